@@ -41,18 +41,21 @@ func (n *Node) onAppend(m Append) error {
 		return err
 	}
 	n.commitTo(min(m.Commit, match))
+	n.reportedExpecting = n.expecting
 	n.promise(AppendAck{Envelope: n.to(m.From), Match: match, Round: m.Round, Expecting: n.expecting})
 	return nil
 }
 
-// SetExpecting sets whether clients of this node wait for entries. Meanwhile the leader sends this node each new commit
-// index immediately.
+// SetExpecting sets whether clients of this node wait for entries. Meanwhile the leader sends this node each new entry
+// and commit index immediately.
 func (n *Node) SetExpecting(expecting bool) {
 	begins := expecting && !n.expecting
 	n.expecting = expecting
-	if begins && n.role == Follower && n.leader != 0 && n.log.commit < n.log.last.Index {
-		// The leader may have committed entries that this node acknowledged before. Match is zero, which is always true.
-		n.send(AppendAck{Envelope: n.to(n.leader), Expecting: true})
+	// The leader may have committed entries that this node acknowledged before, or may defer entries.
+	delayed := n.log.commit < n.log.last.Index || n.config.Thrifty && !n.reportedExpecting
+	if begins && delayed && n.role == Follower && n.leader != 0 {
+		n.reportedExpecting = true
+		n.send(AppendAck{Envelope: n.to(n.leader), Expecting: true}) // Match is zero, which is always true
 	}
 }
 

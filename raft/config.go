@@ -40,6 +40,9 @@ type Config struct {
 	MaxTailBytes int
 	// Snapshots reports whether the driver can send snapshots to peers (Ready.Snapshot).
 	Snapshots bool
+	// Thrifty makes a busy leader send at most one append and one read round per tick to the peers that its quorum does not
+	// need. It should be equal on all nodes.
+	Thrifty bool
 	// MaxReplay is the maximum number of applied entries that a new node receives from a leader that can send a snapshot
 	// instead. Installing a snapshot takes much less time than executing a long log.
 	MaxReplay int

@@ -45,6 +45,12 @@ type peer struct {
 	// silentDue requests a heartbeat without an answer. askedAt is the tick of the last heartbeat with one.
 	silentDue bool
 	askedAt   uint64
+	// roundDue requests a heartbeat for the newest read round. roundAt is the tick of the last such heartbeat.
+	roundDue bool
+	roundAt  uint64
+	// spareForEntries and spareForReads report whether the last commit and the last read round did not need this peer
+	// (thrifty.go).
+	spareForEntries, spareForReads bool
 	// loading is the range that the driver reads for this peer. The node repeats the request at the tick loadAfter.
 	loading   Range
 	loadAfter uint64
@@ -207,6 +213,7 @@ func (n *Node) advanceCommit() {
 	if held <= n.log.commit {
 		return
 	}
+	n.markSpareForEntries(held)
 	if term, _ := n.log.term(held); term == n.hard.Term {
 		n.commitTo(held)
 	}
@@ -286,6 +293,7 @@ func (n *Node) answered(e Envelope, round uint64) *peer {
 func (n *Node) Unreachable(id ID) {
 	if p := n.peer(id); p != nil && p.progress.State() == tracker.Replicate {
 		p.progress.Probe()
+		n.clearSpares()
 	}
 }
 
@@ -317,6 +325,7 @@ func (n *Node) reconcilePeers() {
 		})
 	}
 	n.lead.peers = peers
+	n.clearSpares()
 	n.advanceCommit()
 	n.confirmReads()
 }

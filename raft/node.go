@@ -58,8 +58,9 @@ type Node struct {
 	installing, beginning *Base
 	// needSnapshot reports whether the state machine cannot follow the log (NeedSnapshot).
 	needSnapshot bool
-	// expecting reports whether clients of this node wait for entries (SetExpecting).
-	expecting bool
+	// expecting reports whether clients of this node wait for entries (SetExpecting). reportedExpecting is its value in
+	// the last acknowledgement.
+	expecting, reportedExpecting bool
 
 	// ballots holds the answers in the current election. It is never iterated: the order of a map is random.
 	ballots map[ID]quorum.Answer

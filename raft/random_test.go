@@ -71,7 +71,7 @@ func newWorld(t testing.TB, seed uint64) *world {
 	}
 	limits := Config{
 		ElectionTicks: 10, HeartbeatTicks: 3, MaxMessageBytes: 200, MaxInflightMessages: 4, MaxInflightBytes: 600,
-		MaxUncommittedBytes: 4000, MaxTailBytes: 400, MaxPendingReads: 50,
+		MaxUncommittedBytes: 4000, MaxTailBytes: 400, MaxPendingReads: 50, Thrifty: seed%2 == 0,
 	}
 	w.trouble = w.random.IntN(15)
 	w.compacts = w.random.IntN(4) == 0

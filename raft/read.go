@@ -83,7 +83,7 @@ func (n *Node) beginRound() {
 	n.reads.fresh = nil
 	for i := range n.lead.peers {
 		if p := &n.lead.peers[i]; contains(n.voters, p.id) {
-			p.heartbeatDue = true
+			p.roundDue = true
 		}
 	}
 	n.confirmReads() // a single voter needs no answers
@@ -98,6 +98,7 @@ func (n *Node) confirmReads() {
 	for len(n.reads.rounds) > 0 && n.reads.rounds[0].number <= confirmed {
 		round := n.reads.rounds[0]
 		n.reads.rounds = n.reads.rounds[1:]
+		n.markSpareForReads(round.number)
 		n.answerReads(round.requests, round.index, nil)
 	}
 }

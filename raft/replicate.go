@@ -10,7 +10,12 @@ func (n *Node) replicate() {
 	n.beginRound()
 	for i := range n.lead.peers {
 		p := &n.lead.peers[i]
-		n.sendEntries(p)
+		if !n.defersEntries(p) {
+			n.sendEntries(p)
+		}
+		if p.roundDue && len(n.reads.rounds) > 0 && !n.defersRound(p) {
+			p.heartbeatDue, p.roundDue, p.roundAt = true, false, n.now
+		}
 		n.sendHeartbeat(p)
 	}
 }

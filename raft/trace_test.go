@@ -441,7 +441,7 @@ func configurationOf(t testing.TB, d *datadriven.TestData) Configuration {
 }
 
 func limits(d *datadriven.TestData) Config {
-	c := Config{ElectionTicks: 10, HeartbeatTicks: 3}
+	c := Config{ElectionTicks: 10, HeartbeatTicks: 3, Thrifty: d.HasArg("thrifty")}
 	for _, arg := range d.CmdArgs {
 		if len(arg.Vals) != 1 {
 			continue

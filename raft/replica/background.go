@@ -28,7 +28,7 @@ type applierLoop struct {
 const (
 	// collectTime and collectEntries limit the committed entries for which an applier waits, see collect.
 	collectTime    = 5 * time.Millisecond
-	collectEntries = 256
+	collectEntries = 128
 )
 
 func newApplierLoop(a *Applier, inbox *inbox, mayWait func() bool) *applierLoop {

@@ -14,6 +14,9 @@ import (
 // stalledBatch stalls all disks, so that nothing is committed, and proposes one command after the other. What it returns
 // lets the disks go on and waits for the answers.
 func stalledBatch(t *testing.T, c *cluster, leader *member, commands int) (resume func()) {
+	for _, m := range c.others(leader) {
+		t.Cleanup(m.Expect()) // both peers receive each batch immediately
+	}
 	c.propose(leader, "first") // from here on entries are sent without being asked for
 	synctest.Wait()
 	for _, m := range c.members {

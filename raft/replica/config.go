@@ -209,6 +209,7 @@ func (c Config) core() raft.Config {
 		MaxUncommittedBytes: c.Limits.MaxUncommittedBytes,
 		MaxTailBytes:        c.Limits.MaxTailBytes,
 		Snapshots:           c.Snapshots != nil,
+		Thrifty:             true,
 	}
 }
 

@@ -98,7 +98,7 @@ func (n *node) coreConfig() raft.Config {
 	return raft.Config{
 		ID: n.id, Seed: n.chance.Uint64(), ElectionTicks: factor * ticksPerT, HeartbeatTicks: factor * heartbeatTicks,
 		Snapshots: true, MaxMessageBytes: s.message, MaxInflightMessages: s.inflight, MaxInflightBytes: s.window, MaxTailBytes: s.tail,
-		MaxReplay: s.tail / 40,
+		MaxReplay: s.tail / 40, Thrifty: true,
 	}
 }
 
