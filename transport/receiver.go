@@ -19,6 +19,9 @@ type receiver struct {
 	frame   []byte    // buffer of the last frame
 	awaited bool      // the next frame has a deadline
 	first   int       // the limit of the first message if it is lower than that of its kind, or 0
+	// kept is the capacity up to which buffers are reused if that is higher than usual, or 0. It is set before the stream is
+	// used concurrently.
+	kept int
 	// large is called before a message above SmallFrame is read. If it fails, the message is dropped. It may be nil.
 	large func(bytes int) error
 }
@@ -48,7 +51,7 @@ func (r *receiver) receive(m proto.Message, limit int) error {
 	if err != nil {
 		return err
 	}
-	if r.frame = frame; cap(frame) > keptRequest {
+	if r.frame = frame; cap(frame) > max(keptRequest, r.kept) {
 		r.frame = nil
 	}
 	if err := wire.Unmarshal(frame, m); err != nil {

@@ -40,6 +40,8 @@ const (
 	snapshotBatch = 16
 	// snapshotAhead is the number of unanswered requests, so that the sender always has the next one.
 	snapshotAhead = 2
+	// keptChunk is the capacity of the buffers that the stream of a snapshot reuses for all chunks.
+	keptChunk = 2 * maxChunk
 )
 
 // errStalled is the cause of cancelling a transfer without progress.
@@ -140,6 +142,7 @@ func (e *Endpoint) sendSnapshot(ctx context.Context, to raft.ID, manifest *peerp
 		return err
 	}
 	defer s.Close()
+	s.kept = keptChunk
 	unhook := context.AfterFunc(ctx, func() { s.Close() })
 	defer unhook()
 	return sender.send(s, manifest)

@@ -13,6 +13,7 @@ import (
 
 // serveSnapshot receives a snapshot from the peer.
 func (l *link) serveSnapshot(s *Stream) {
+	s.kept = keptChunk
 	receiver := snapshotReceiver{stall: l.endpoint.config.Limits.SnapshotStall, stream: s}
 	defer receiver.reading.Wait() // the read ends with the stream
 	defer s.finish(finishTimeout)

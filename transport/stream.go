@@ -101,7 +101,7 @@ func (s *Stream) flush() error {
 		return nil
 	}
 	err := write(s.quic, s.out)
-	if s.out = s.out[:0]; cap(s.out) > keptBuffer {
+	if s.out = s.out[:0]; cap(s.out) > max(keptBuffer, s.kept) {
 		s.out = nil
 	}
 	if err != nil {
