@@ -15,6 +15,10 @@ import (
 // checkpoint from finishing, the next one starts after the log has grown by the same size.
 const checkpointBytes = 16 << 20
 
+// writebackBytes is the growth of the log after which its pages are written to the disk. Otherwise a checkpoint would begin
+// with a sync of checkpointBytes, which delays the syncs of the Raft log by 30 to 50 ms.
+const writebackBytes = 1 << 20
+
 // Limits of the first step. A checkpoint after a long read copies gigabytes, and each sync delays all other syncs of
 // the disk. The delay must be shorter than a tick of the Raft core.
 const (
@@ -51,6 +55,8 @@ const checkpointNoop sqlite.CheckpointMode = -1
 type checkpointer struct {
 	engine *Engine
 	wake   chan struct{}
+	// grown holds a signal when the log has grown by writebackBytes.
+	grown chan struct{}
 	// disconnects contains requests to close the goroutine's connection. The goroutine sends the error to the received
 	// channel.
 	disconnects chan chan error
@@ -75,6 +81,8 @@ type checkpointer struct {
 	// nextFrames is the length of the log in frames at which the next checkpoint starts. It is guarded by
 	// Engine.applying.
 	nextFrames int
+	// writtenBack is the value of Engine.Written at the last signal of grown. It is guarded by Engine.applying.
+	writtenBack int64
 	// failing reports whether the last checkpoint failed, so that only changes are logged.
 	failing atomic.Bool
 }
@@ -88,13 +96,23 @@ func (e *Engine) keptLog() sqlite.Pragma {
 var errDisconnected = errors.New("the database is being closed")
 
 func startCheckpointer(e *Engine) *checkpointer {
-	c := &checkpointer{engine: e, wake: make(chan struct{}, 1), disconnects: make(chan chan error), tailDone: make(chan struct{}, 1), stop: make(chan struct{}), nextFrames: checkpointBytes / frameBytes}
+	c := &checkpointer{
+		engine: e, wake: make(chan struct{}, 1), grown: make(chan struct{}, 1), disconnects: make(chan chan error),
+		tailDone: make(chan struct{}, 1), stop: make(chan struct{}), nextFrames: checkpointBytes / frameBytes,
+	}
 	c.done.Go(c.loop)
 	return c
 }
 
 // afterBatch starts a checkpoint if the log is long. The applier calls it.
 func (c *checkpointer) afterBatch(w *writer) {
+	if written := c.engine.Written(); written-c.writtenBack >= writebackBytes {
+		c.writtenBack = written
+		select {
+		case c.grown <- struct{}{}:
+		default:
+		}
+	}
 	const step = checkpointBytes / frameBytes
 	if w.frames < step {
 		c.nextFrames = step // the log was reset
@@ -154,6 +172,10 @@ func (c *checkpointer) loop() {
 		case <-c.wake:
 			c.checkpoint()
 			c.running.Store(false)
+		case <-c.grown:
+			if err := startWriteback(c.engine.file() + "-wal"); err != nil {
+				c.engine.log.Debug("the next checkpoint has to write the whole write-ahead log of SQLite", "err", err)
+			}
 		case outcome := <-c.disconnects:
 			outcome <- c.closeConn()
 		case <-c.stop:

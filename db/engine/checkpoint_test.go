@@ -197,3 +197,23 @@ func TestShrinkTruncatesTheLog(t *testing.T) {
 		t.Errorf("after the log was truncated: %s", got)
 	}
 }
+
+// The log is written to the disk in parts, long before a checkpoint syncs it.
+func TestWriteback(t *testing.T) {
+	e := openEngine(t, Config{})
+	l := newLog(t)
+	l.must(e, "create table t(a)")
+	c := &checkpointer{engine: e, grown: make(chan struct{}, 1)} // without a goroutine, so the signal remains
+	for _, step := range []struct{ megabytes, signals int }{{0, 0}, {2, 1}, {0, 0}, {2, 1}} {
+		fill(l, e, step.megabytes)
+		if c.afterBatch(e.writer); len(c.grown) != step.signals {
+			t.Fatalf("%d signals after %d more MB, want %d", len(c.grown), step.megabytes, step.signals)
+		}
+		for range step.signals {
+			<-c.grown
+		}
+	}
+	if err := startWriteback(e.file() + "-wal"); err != nil {
+		t.Error(err)
+	}
+}
