@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -16,19 +14,6 @@ import (
 
 // runaway is a query that never ends.
 const runaway = "with recursive n(i) as (select 1 union all select i + 1 from n) select count(*) from n"
-
-// cpu returns the processor time of a process (proc(5), in ticks of 10 ms).
-func cpu(t *testing.T, p *process) time.Duration {
-	t.Helper()
-	text := readFile(t, fmt.Sprintf("/proc/%d/stat", p.command.Process.Pid))
-	fields := strings.Fields(text[strings.LastIndexByte(text, ')')+1:])
-	user, err := strconv.Atoi(fields[11])
-	system, wrong := strconv.Atoi(fields[12])
-	if err := errors.Join(err, wrong); err != nil {
-		t.Fatal(err)
-	}
-	return time.Duration(user+system) * 10 * time.Millisecond
-}
 
 // TestCancelRelayed proves that an endless read that a follower has relayed to the leader ends on both within 100 ms
 // after its context, and that the session remains usable.

@@ -6,11 +6,11 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -24,38 +24,79 @@ import (
 )
 
 // benchRounds is the number of measurements per figure. The median is used, because the machine may be shared.
-const benchRounds = 3
+const benchRounds = 5
 
 // bencher runs `rsqld bench` against a cluster of three processes.
 type bencher struct {
 	*testing.T
-	cred string
-	tcp  bool            // use TCP instead of the Unix sockets of the nodes
-	line strings.Builder // the summary line
+	nodes []*process
+	tcp   bool            // use TCP instead of the Unix sockets of the nodes
+	line  strings.Builder // the summary line
 }
 
-// bench runs a workload and returns the value of key in the JSON output of bench.
-func (b *bencher) bench(node *process, key string, args ...string) float64 {
+// benchRun is the result of `rsqld bench`.
+type benchRun struct {
+	Ops    float64 `json:"ops"`
+	Errors int     `json:"errors"`
+	Rate   float64 `json:"rows_per_second"`
+	P50    float64 `json:"p50_ms"`
+	P999   float64 `json:"p999_ms"`
+	// cpu is the processor time of a request in all processes in microseconds. It is 0 except on Linux.
+	cpu float64
+}
+
+// nodesCPU returns the processor time that all nodes have used.
+func (b *bencher) nodesCPU() (sum time.Duration) {
+	for _, p := range b.nodes {
+		sum += cpu(b.T, p)
+	}
+	return sum
+}
+
+// bench runs a workload once.
+func (b *bencher) bench(node *process, args string) (r benchRun) {
 	b.Helper()
 	data := node.data
 	if b.tcp {
 		data = b.TempDir()
 	}
-	out, code := rsqld(b.T, "", append([]string{"bench", node.address + "/?data=" + data, "--cred", b.cred, "--json", "--duration", "4s"}, args...)...)
-	if code != 0 {
-		b.Fatalf("bench exits with %d\n%s", code, out)
+	command := exec.Command(binary, "bench", node.address+"/?data="+data, "--cred", adminOf(b.nodes[0]), "--json", "--duration", "4s")
+	command.Args, command.Stderr = append(command.Args, strings.Fields(args)...), os.Stderr
+	var before time.Duration
+	if runtime.GOOS == "linux" {
+		before = b.nodesCPU()
 	}
-	var figures map[string]any
-	text := strings.TrimSpace(out)
-	if err := json.Unmarshal([]byte(text[strings.LastIndex(text, "\n")+1:]), &figures); err != nil {
-		b.Fatalf("bench prints %q: %v", out, err)
+	out, err := command.Output()
+	if err := errors.Join(err, json.Unmarshal(out, &r)); err != nil || r.Errors > 0 {
+		b.Fatalf("bench %s: %v: %s", args, err, out)
 	}
-	rate, is := figures[key].(float64)
-	if !is {
-		b.Fatalf("bench prints no %s: %q", key, out)
+	if runtime.GOOS == "linux" {
+		const withWarmUp = 1.1 // Ops omits the requests of the warm-up
+		used := b.nodesCPU() - before + command.ProcessState.UserTime() + command.ProcessState.SystemTime()
+		r.cpu = float64(used.Microseconds()) / (withWarmUp * r.Ops)
 	}
-	fmt.Printf("figure=bench args=%q %s=%.0f\n", strings.Join(args, " "), key, rate)
-	return rate
+	return r
+}
+
+// measure runs a workload benchRounds times and prints the medians. If reference is not nil, it runs in turns with the
+// workload and returns a rate for comparison, or 0.
+func (b *bencher) measure(name string, node *process, args string, reference func() float64) {
+	b.Helper()
+	var rates, medians, tails, costs, ratios []float64
+	for range benchRounds {
+		r := b.bench(node, args)
+		rates, medians, tails, costs = append(rates, r.Rate), append(medians, r.P50), append(tails, r.P999), append(costs, r.cpu)
+		if reference != nil {
+			if other := reference(); other > 0 {
+				ratios = append(ratios, r.Rate/other)
+			}
+		}
+	}
+	fmt.Printf("figure=bench name=%s per_second=%.0f p50_ms=%.3f p999_ms=%.1f cpu_us=%.0f\n", name, median(rates), median(medians), median(tails), median(costs))
+	fmt.Fprintf(&b.line, " %s=%.0f", name, median(rates))
+	if len(ratios) > 0 {
+		fmt.Fprintf(&b.line, " %s_ratio=%.2f", name, median(ratios))
+	}
 }
 
 // floor returns the writes per second of the program in RSQLD_FLOOR, or 0 if it is not set.
@@ -75,7 +116,7 @@ func (b *bencher) floor(clients string) (rate float64) {
 	if _, err := fmt.Sscanf(string(out), "clients=%d writes/s=%f", &n, &rate); err != nil {
 		b.Fatalf("%q: %v", out, err)
 	}
-	fmt.Printf("figure=floor clients=%d writes_per_second=%.0f\n", n, rate)
+	fmt.Printf("figure=floor %s", out)
 	return rate
 }
 
@@ -85,57 +126,29 @@ func median(rates []float64) float64 {
 }
 
 // TestFigureBench runs all workloads of `rsqld bench` against three processes, and measures reads in the node's own
-// process. If RSQLD_FLOOR is set, it also runs that program for comparison with the writes. The summary line contains
-// the median of each figure.
+// process. If RSQLD_FLOOR is set, it also runs that program for comparison with the writes. Linearizable reads on the
+// leader are compared with local ones. The summary line contains the median of each figure.
 func TestFigureBench(t *testing.T) {
 	nodes := trio(t)
 	leader := leaderOf(t, nodes...)
 	follower := except(nodes, leader)[0]
-	b := &bencher{T: t, cred: filepath.Join(nodes[0].data, "admin.pem")}
+	b := &bencher{T: t, nodes: nodes}
 	for _, clients := range []string{"1", "16", "64", "256"} {
-		var ours, floors, ratios []float64
-		for range benchRounds {
-			rate, floor := b.bench(leader, "ops_per_second", "--workload", "write", "--clients", clients), b.floor(clients)
-			ours = append(ours, rate)
-			if floor > 0 {
-				floors, ratios = append(floors, floor), append(ratios, rate/floor)
-			}
-		}
-		fmt.Fprintf(&b.line, " writes_%s=%.0f", clients, median(ours))
-		if len(floors) > 0 {
-			fmt.Fprintf(&b.line, " floor_%s=%.0f ratio_%s=%.2f", clients, median(floors), clients, median(ratios))
-		}
+		b.measure("writes_"+clients, leader, "--workload write --clients "+clients, func() float64 { return b.floor(clients) })
 	}
-	for _, figure := range []struct {
-		name string
-		node *process
-		key  string
-		args []string
-	}{
-		{"bulk_100_rows", leader, "rows_per_second", []string{"--workload", "bulk", "--batch", "100", "--clients", "16"}},
-		{"bulk_1000_rows", leader, "rows_per_second", []string{"--workload", "bulk", "--batch", "1000", "--clients", "4"}},
-		{"reads_local_1", leader, "ops_per_second", []string{"--workload", "read", "--level", "local", "--clients", "1"}},
-		{"reads_local", leader, "ops_per_second", []string{"--workload", "read", "--level", "local", "--clients", "16"}},
-		{"reads_session", leader, "ops_per_second", []string{"--workload", "read", "--level", "session", "--clients", "16"}},
-		{"reads_linearizable_leader", leader, "ops_per_second", []string{"--workload", "read", "--level", "linearizable", "--clients", "16"}},
-		{"reads_linearizable_follower", follower, "ops_per_second", []string{"--workload", "read", "--level", "linearizable", "--clients", "16"}},
-		{"reads_strong", leader, "ops_per_second", []string{"--workload", "read", "--level", "strong", "--clients", "16"}},
-		{"transactions", leader, "ops_per_second", []string{"--workload", "tx", "--clients", "1"}},
-	} {
-		var rates []float64
-		for range benchRounds {
-			rates = append(rates, b.bench(figure.node, figure.key, figure.args...))
-		}
-		fmt.Fprintf(&b.line, " %s=%.0f", figure.name, median(rates))
-	}
+	const oneReader, readers = "--workload read --clients 1 --level ", "--workload read --clients 16 --level "
+	b.measure("bulk_100_rows", leader, "--workload bulk --batch 100 --clients 16", nil)
+	b.measure("bulk_1000_rows", leader, "--workload bulk --batch 1000 --clients 4", nil)
+	b.measure("reads_local_1", leader, oneReader+"local", nil)
+	b.measure("reads_local", leader, readers+"local", nil)
+	b.measure("reads_session", leader, readers+"session", nil)
+	b.measure("reads_linearizable_leader", leader, readers+"linearizable", func() float64 { return b.bench(leader, readers+"local").Rate })
+	b.measure("reads_linearizable_follower", follower, readers+"linearizable", nil)
+	b.measure("reads_strong", leader, readers+"strong", nil)
+	b.measure("transactions", leader, "--workload tx --clients 1", nil)
 	b.tcp = true
-	for _, clients := range []string{"1", "16"} {
-		var rates []float64
-		for range benchRounds {
-			rates = append(rates, b.bench(leader, "ops_per_second", "--workload", "read", "--level", "local", "--clients", clients))
-		}
-		fmt.Fprintf(&b.line, " reads_tcp_%s=%.0f", clients, median(rates))
-	}
+	b.measure("reads_tcp_1", leader, oneReader+"local", nil)
+	b.measure("reads_tcp_16", leader, readers+"local", nil)
 	for _, p := range nodes {
 		p.stop() // the next measurement needs an idle machine
 	}

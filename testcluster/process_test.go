@@ -437,3 +437,16 @@ func awaitVoters(t *testing.T, voters int, nodes ...*process) {
 		})
 	}
 }
+
+// cpu returns the processor time that a process has used. It requires Linux.
+func cpu(t *testing.T, p *process) time.Duration {
+	t.Helper()
+	text := readFile(t, fmt.Sprintf("/proc/%d/stat", p.command.Process.Pid))
+	fields := strings.Fields(text[strings.LastIndexByte(text, ')')+1:])
+	user, err := strconv.Atoi(fields[11])
+	system, wrong := strconv.Atoi(fields[12])
+	if err := errors.Join(err, wrong); err != nil {
+		t.Fatal(err)
+	}
+	return time.Duration(user+system) * 10 * time.Millisecond
+}
