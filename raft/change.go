@@ -172,7 +172,7 @@ func (n *Node) configurationCommitted(before *Configuration, after *Configuratio
 // sendRemoved informs a node of its removal. It sends nothing to an id that is unknown here, because this node may lack
 // the entry that adds it.
 func (n *Node) sendRemoved(id ID) {
-	committed := n.configurations.at(n.log.commit)
+	committed := n.configurations.activeAt(n.log.commit)
 	if contains(committed.Configuration.Removed, id) {
 		n.send(Removed{Envelope: n.to(id), Index: committed.Index})
 	}
@@ -181,7 +181,7 @@ func (n *Node) sendRemoved(id ID) {
 // onRemoved handles the notice that this node was removed. Only a newer committed configuration overrides it: an
 // uncommitted one may come from a leader that failed.
 func (n *Node) onRemoved(m Removed) error {
-	committed := n.configurations.at(n.log.commit).Index
+	committed := n.configurations.activeAt(n.log.commit).Index
 	if m.Index <= max(committed, n.removedAt) || !n.configuration().Member(n.config.ID) {
 		return fmt.Errorf("%w: removed by the configuration of %d, committed is that of %d", ErrStale, m.Index, committed)
 	}

@@ -211,8 +211,8 @@ func newConfigurations(from Log) (configurations, error) {
 // active returns the newest configuration.
 func (c *configurations) active() *ConfigurationAt { return &c.list[len(c.list)-1] }
 
-// at returns the configuration that is active at index, which must not be below the log's base.
-func (c *configurations) at(index Index) *ConfigurationAt {
+// activeAt returns the configuration that is active at index, which must not be below the log's base.
+func (c *configurations) activeAt(index Index) *ConfigurationAt {
 	after := sort.Search(len(c.list), func(i int) bool { return c.list[i].Index > index })
 	return &c.list[max(after, 1)-1]
 }

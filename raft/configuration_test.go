@@ -48,7 +48,7 @@ func TestConfigurationsMatchAList(t *testing.T) {
 						want = at
 					}
 				}
-				if got := c.at(index); !reflect.DeepEqual(*got, want) {
+				if got := c.activeAt(index); !reflect.DeepEqual(*got, want) {
 					t.Fatalf("at %d: got %+v, want %+v", index, got, want)
 				}
 			}

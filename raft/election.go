@@ -16,7 +16,7 @@ import (
 // may be the only one that the others can elect, because their logs are shorter. It then leads without counting itself
 // until the removal is committed (§4.2.2).
 func (n *Node) mayCampaign() bool {
-	active, committed := n.configurations.active(), n.configurations.at(n.log.commit)
+	active, committed := n.configurations.active(), n.configurations.activeAt(n.log.commit)
 	voter := active.Configuration.Voter(n.config.ID) || committed.Configuration.Voter(n.config.ID)
 	return n.fit && voter && n.installing == nil && !n.ambiguous && n.log.last == n.newest() && n.removedAt <= committed.Index
 }

@@ -87,7 +87,7 @@ func (n *Node) resign() {
 		n.emit(Transferring{})
 	}
 	n.lead = leadership{}
-	if leaving != 0 && !n.configurations.at(leaving).Configuration.Member(n.config.ID) {
+	if leaving != 0 && !n.configurations.activeAt(leaving).Configuration.Member(n.config.ID) {
 		n.emit(WasRemoved{Index: leaving})
 	}
 }

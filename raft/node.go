@@ -247,13 +247,13 @@ func (n *Node) commitTo(index Index) {
 	if index > n.log.last.Index {
 		panic(fmt.Sprintf("raft: commit %d beyond the log's last %s", index, n.log.last))
 	}
-	before := n.configurations.at(n.log.commit)
+	before := n.configurations.activeAt(n.log.commit)
 	if n.role == Leader {
 		n.lead.uncommitted -= n.log.bytes(n.log.commit+1, index)
 	}
 	n.log.commit = index
 	n.log.trim()
-	after := n.configurations.at(index)
+	after := n.configurations.activeAt(index)
 	if before.Index != after.Index {
 		n.configurationCommitted(&before.Configuration, after)
 	}

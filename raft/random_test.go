@@ -244,7 +244,7 @@ const mostMembers = 12
 // everybodyHolds reports whether all members have the entries up to index. Only then may they be compacted, because
 // this world has no snapshots.
 func (w *world) everybodyHolds(by *member, index Index) bool {
-	removed := by.node.configurations.at(by.node.log.commit).Configuration.Removed
+	removed := by.node.configurations.activeAt(by.node.log.commit).Configuration.Removed
 	for _, m := range w.members {
 		if m.applied < index && w.joined[m.id] && !contains(removed, m.id) {
 			return false

@@ -120,7 +120,7 @@ func (n *Node) Installed(ok bool) {
 	}
 	n.needSnapshot, n.ambiguous, n.divergedFrom = false, false, 0
 	at := base.Applied
-	before := *n.configurations.at(n.log.commit)
+	before := *n.configurations.activeAt(n.log.commit)
 	installed := SnapshotInstalled{Last: at}
 	if !n.log.holds(at) && at.Index > n.log.base.Index {
 		installed.Dropped = n.log.last
@@ -129,7 +129,7 @@ func (n *Node) Installed(ok bool) {
 	n.log.commit = max(n.log.commit, at.Index)
 	n.log.handed, n.log.applied = max(n.log.handed, at.Index), max(n.log.applied, at.Index)
 	n.emit(installed)
-	if after := n.configurations.at(n.log.commit); after.Index != before.Index {
+	if after := n.configurations.activeAt(n.log.commit); after.Index != before.Index {
 		n.configurationCommitted(&before.Configuration, after)
 	}
 	if n.leader != 0 {

@@ -64,7 +64,7 @@ func (n *Node) refuseRemoved(m Message) error {
 	if _, notice := m.(Removed); notice || e.Term < n.hard.Term || e.From == n.leader && e.Term == n.hard.Term {
 		return nil // a message of an older term has no effect
 	}
-	if !contains(n.configurations.at(n.log.commit).Configuration.Removed, e.From) {
+	if !contains(n.configurations.activeAt(n.log.commit).Configuration.Removed, e.From) {
 		return nil
 	}
 	n.sendRemoved(e.From)

@@ -133,7 +133,7 @@ func (a *admission) begin(ctx context.Context, info *quic.ClientInfo) (context.C
 func (a *admission) admit(h *handshake) error {
 	if !h.peer {
 		now := time.Now()
-		if !a.creditOf(h.from).take(now) || !a.credit.take(now) {
+		if !a.creditOf(h.from).allow(now) || !a.credit.allow(now) {
 			return errFastHandshakes
 		}
 		if len(a.open) >= a.limits.Handshakes {
@@ -175,7 +175,7 @@ func (a *admission) await(ctx context.Context, remote net.Addr) error {
 	for !from.Addr().IsLoopback() {
 		a.mu.Lock()
 		now := time.Now()
-		permitted := a.creditOf(from).take(now) && a.credit.take(now)
+		permitted := a.creditOf(from).allow(now) && a.credit.allow(now)
 		a.mu.Unlock()
 		if permitted {
 			break

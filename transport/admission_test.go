@@ -133,7 +133,7 @@ func TestBucket(t *testing.T) {
 	}{{0, 3}, {0, 0}, {499 * time.Millisecond, 0}, {time.Millisecond, 1}, {time.Second, 2}, {time.Hour, 3}, {-time.Hour, 0}} {
 		now = now.Add(step.after)
 		got := 0
-		for b.take(now) {
+		for b.allow(now) {
 			got++
 		}
 		if got != step.want {

@@ -38,9 +38,9 @@ type buffers struct {
 	free chan struct{}  // closed when bytes are released; nil if nothing waits
 }
 
-// take takes bytes for a user. If the user has reached the limit, it waits until other requests of the user end. The
+// acquire takes bytes for a user. If the user has reached the limit, it waits until other requests of the user end. The
 // first request of a user may exceed the limit. Errors wrap ErrBuffers or are those of the context.
-func (b *buffers) take(ctx context.Context, user string, bytes int) error {
+func (b *buffers) acquire(ctx context.Context, user string, bytes int) error {
 	free, refused := b.try(user, bytes)
 	if refused == nil {
 		return nil

@@ -15,7 +15,7 @@ import (
 func TestBuffers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := buffers{limit: 10 << 20, wait: 10 * time.Second, memory: new(memory.Account)}
-		take := func(user string, mib int) error { return b.take(t.Context(), user, mib<<20) }
+		take := func(user string, mib int) error { return b.acquire(t.Context(), user, mib<<20) }
 		for _, first := range []struct {
 			user string
 			mib  int
@@ -39,7 +39,7 @@ func TestBuffers(t *testing.T) {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		gone := errors.New("the client is gone")
 		time.AfterFunc(time.Second, func() { cancel(gone) })
-		if err := b.take(ctx, "blog", 5<<20); err != gone {
+		if err := b.acquire(ctx, "blog", 5<<20); err != gone {
 			t.Errorf("cancelled while it waits: %v", err)
 		}
 		b.release("shop", 49<<20)

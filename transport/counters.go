@@ -60,8 +60,8 @@ type places struct {
 	empty chan struct{} // closed when used becomes zero; nil without a waiter
 }
 
-// take takes a place if fewer than limit are taken.
-func (p *places) take(limit int) bool {
+// tryAcquire takes a place if fewer than limit are taken.
+func (p *places) tryAcquire(limit int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.used >= limit {

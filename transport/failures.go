@@ -40,7 +40,7 @@ func (r *refusalLog) add(remote net.Addr, err error) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.credit.take(time.Now()) {
+	if !r.credit.allow(time.Now()) {
 		r.suppressed++
 		return
 	}
@@ -103,8 +103,8 @@ type bucket struct {
 	last        time.Time
 }
 
-// take removes a token and reports whether there was one.
-func (b *bucket) take(now time.Time) bool {
+// allow removes a token and reports whether there was one.
+func (b *bucket) allow(now time.Time) bool {
 	b.spent = max(0, b.spent-b.rate*max(0, now.Sub(b.last).Seconds()))
 	b.last = now
 	if b.spent+1 > b.burst {

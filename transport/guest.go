@@ -26,7 +26,7 @@ func (g *Guest) Admit(user string, admin bool) error {
 	if g.remote == nil || g.user != "" {
 		return nil
 	}
-	if err := g.endpoint.counters.sessions.take(user, admin); err != nil {
+	if err := g.endpoint.counters.sessions.acquire(user, admin); err != nil {
 		g.endpoint.counters.turnedAway.Add(1)
 		return err
 	}
@@ -82,7 +82,7 @@ func (g *Guest) FrameBytes() int {
 // Hold takes memory from the user's limit (Limits.UserBytes) for an answer, until Free. It waits while other requests of
 // the user use too much. The error wraps ErrBuffers or is that of the context.
 func (g *Guest) Hold(ctx context.Context, bytes int) error {
-	return g.endpoint.buffers.take(ctx, g.user, bytes)
+	return g.endpoint.buffers.acquire(ctx, g.user, bytes)
 }
 
 // Free releases memory that Hold or HoldFrame has taken.
@@ -96,7 +96,7 @@ func (g *Guest) Free(bytes int) {
 // Limits.UserBytes applies to them separately from frames. Otherwise requests whose text is in memory would wait for each
 // other with their frames. The error wraps ErrBuffers or is that of the context.
 func (e *Endpoint) HoldText(ctx context.Context, user string, bytes int) error {
-	return e.texts.take(ctx, user, bytes)
+	return e.texts.acquire(ctx, user, bytes)
 }
 
 // FreeText releases memory that HoldText has taken.

@@ -15,8 +15,8 @@ func newQuota(total, each, admins int) *quota {
 	return &quota{total: total, each: each, admins: admins, by: make(map[string]int)}
 }
 
-// take takes a place for a user. The error contains the limit that was reached and what to do.
-func (q *quota) take(user string, admin bool) error {
+// acquire takes a place for a user. The error contains the limit that was reached and what to do.
+func (q *quota) acquire(user string, admin bool) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	const advice = "close some, or use another node"

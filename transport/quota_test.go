@@ -13,14 +13,14 @@ func TestPlacesOfUsers(t *testing.T) {
 	take := func(user string, admin bool, count int) {
 		t.Helper()
 		for range count {
-			if err := q.take(user, admin); err != nil {
+			if err := q.acquire(user, admin); err != nil {
 				t.Fatalf("%s is refused after %d: %v", user, q.used, err)
 			}
 		}
 	}
 	refuses := func(user string, admin bool, why string) {
 		t.Helper()
-		err := q.take(user, admin)
+		err := q.acquire(user, admin)
 		if err == nil || !strings.Contains(err.Error(), why) || !strings.Contains(err.Error(), "close some, or use another node") {
 			t.Errorf("%s gets one more, or reads %v, want %q", user, err, why)
 		}

@@ -116,7 +116,7 @@ func (l *link) serveStream(s *Stream) {
 			return
 		}
 		session := &Session{Frames: s, Guest: e.Guest(nil), Principal: principal, Peer: l.peer, Remote: l.conn.RemoteAddr()}
-		if !e.counters.relays.take(e.config.Limits.Relays) {
+		if !e.counters.relays.tryAcquire(e.config.Limits.Relays) {
 			e.serveSession(session, fmt.Errorf("this node serves %d sessions of other nodes, the most that it takes (limit relays): close some, or use another node",
 				e.config.Limits.Relays))
 			return

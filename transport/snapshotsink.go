@@ -158,7 +158,7 @@ func (r *snapshotReceiver) read(chunks int, arrived chan<- arrivedChunk, failed 
 	defer places[0].close()
 	defer places[1].close()
 	for i := range chunks {
-		chunk := places[i%len(places)].take(r.stream, r.stall)
+		chunk := places[i%len(places)].receive(r.stream, r.stall)
 		select {
 		case arrived <- chunk:
 		case <-failed:
@@ -176,8 +176,8 @@ type incomingChunk struct {
 	unpacker *unpacker
 }
 
-// take receives a chunk.
-func (c *incomingChunk) take(stream snapshotStream, stall time.Duration) (chunk arrivedChunk) {
+// receive receives a chunk.
+func (c *incomingChunk) receive(stream snapshotStream, stall time.Duration) (chunk arrivedChunk) {
 	defer func() {
 		if value := recover(); value != nil {
 			chunk.err = panicError(value)

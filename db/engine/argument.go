@@ -75,8 +75,8 @@ func (a *Arguments) merge(parameters []string, positional []byte) (row []byte) {
 	return row
 }
 
-// take is Take for a prepared statement. It determines the names of the parameters only if necessary.
-func (a *Arguments) take(stmt *sqlite.Stmt, last bool) (row []byte, err error) {
+// rowFor is Take for a prepared statement. It determines the names of the parameters only if necessary.
+func (a *Arguments) rowFor(stmt *sqlite.Stmt, last bool) (row []byte, err error) {
 	if a.named == nil {
 		if row, rest, ok := wire.CutRow(a.positional, stmt.ParamCount()); ok && (len(rest) == 0 || !last) {
 			a.positional = rest

@@ -64,7 +64,7 @@ func (h *chainHistory) add(chain []Chain) {
 	}
 }
 
-func (h *chainHistory) at(index raft.Index) (hash uint64, kept bool) {
+func (h *chainHistory) lookup(index raft.Index) (hash uint64, kept bool) {
 	if h.first == 0 || index < h.first || index > h.last {
 		return 0, false
 	}

@@ -425,7 +425,7 @@ func (e *Engine) ChainAt(index raft.Index) (Chain, bool) {
 	}
 	e.chains.Lock()
 	defer e.chains.Unlock()
-	hash, kept := e.history.at(index)
+	hash, kept := e.history.lookup(index)
 	return Chain{index, hash}, kept
 }
 

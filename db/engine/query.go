@@ -220,7 +220,7 @@ func (q *query) run(text string, args []byte) error {
 		return ErrSeveral
 	}
 	all := Arguments{positional: args, given: args}
-	row, err := all.take(stmt, true)
+	row, err := all.rowFor(stmt, true)
 	if err != nil {
 		return err
 	}

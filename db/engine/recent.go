@@ -111,15 +111,15 @@ func (s *recentResults) load() error {
 	}
 	s.groups, s.newest = groups, newest
 	for place := range recentEntries {
-		r := s.at(place)
-		if other, known := newest[r.session()]; r.row().entry != 0 && (!known || s.at(other).row().entry < r.row().entry) {
+		r := s.recordAt(place)
+		if other, known := newest[r.session()]; r.row().entry != 0 && (!known || s.recordAt(other).row().entry < r.row().entry) {
 			newest[r.session()] = place
 		}
 	}
 	return s.find.Reset()
 }
 
-func (s *recentResults) at(place int) record {
+func (s *recentResults) recordAt(place int) record {
 	return recordOf(s.groups[place/groupRecords], place%groupRecords)
 }
 
@@ -143,7 +143,7 @@ func findRecent(find *sqlite.Stmt, session []byte) (newest record, err error) {
 // of returns the newest record of a session, or nil. The ring must be loaded.
 func (s *recentResults) of(session []byte) record {
 	if place, known := s.newest[[16]byte(session)]; known {
-		return s.at(place)
+		return s.recordAt(place)
 	}
 	return nil
 }
@@ -151,7 +151,7 @@ func (s *recentResults) of(session []byte) record {
 // edit returns a record that the caller changes.
 func (s *recentResults) edit(place int) record {
 	s.changed[place/groupRecords], s.isChanged = true, true
-	return s.at(place)
+	return s.recordAt(place)
 }
 
 // put stores the result of an entry, whose record must be empty.
@@ -165,7 +165,7 @@ func (s *recentResults) put(session []byte, row sessionRow) record {
 
 // remove empties a record.
 func (s *recentResults) remove(place int) {
-	session := s.at(place).session()
+	session := s.recordAt(place).session()
 	if newest, known := s.newest[session]; known && newest == place {
 		delete(s.newest, session)
 	}

@@ -285,7 +285,7 @@ func mustEqualCopy(t testing.TB, file string, events [][]any) {
 			applyEvents(t, conn, events)
 		}
 		var rows []byte
-		for _, table := range []string{"t", "u", "w", "killer", "parent", "child", "strict_child", "auto", "full", "g"} {
+		for _, table := range []string{"t", "u", "w", "aborting", "parent", "child", "strict_child", "auto", "full", "g"} {
 			rows = append(rows, "\n"+table...)
 			err := queryInternal(conn, "SELECT rowid, * FROM "+table+" ORDER BY rowid", func(s *sqlite.Stmt) error {
 				rows = appendRow(rows, s, s.ColumnCount())

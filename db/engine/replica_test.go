@@ -21,7 +21,7 @@ var hostile = []string{
 	"update t set a = a + 1 where id %% 7 = %d %% 7; insert into t(a) values(changes()), (total_changes())",
 	"insert or rollback into u values(%d %% 20, 1)",
 	"insert into w values(%d %% 15)",
-	"insert into killer values(%d %% 4)",
+	"insert into aborting values(%d %% 4)",
 	"insert into u values(%d %% 30, 2) on conflict(k) do update set v = v + excluded.v returning k, v, random()",
 	"insert or replace into u values(%d %% 10, random()); delete from u where k = %[1]d %% 13 returning *",
 	"insert into child values(%d, %[1]d %% 6)",
@@ -78,9 +78,9 @@ const hostileSchema = `
 create table t(id integer primary key, a, r default (random()), at default current_timestamp, blob default (randomblob(3)));
 create table u(k integer primary key, v);
 create table w(k unique on conflict rollback);
-create table killer(k);
-create trigger killed before insert on killer when new.k = 2 begin insert into t(a) values('dead'); select raise(rollback, 'killed'); end;
-create trigger spared after insert on killer begin insert into t(a, r) values(last_insert_rowid(), random()); end;
+create table aborting(k);
+create trigger killed before insert on aborting when new.k = 2 begin insert into t(a) values('dead'); select raise(rollback, 'killed'); end;
+create trigger spared after insert on aborting begin insert into t(a, r) values(last_insert_rowid(), random()); end;
 create table parent(id integer primary key);
 create table child(id integer primary key, p references parent deferrable initially deferred);
 create table strict_child(p references parent on delete cascade);

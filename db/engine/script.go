@@ -71,7 +71,7 @@ func (x *scriptRun) next(text string, args *Arguments) (rest string, err error) 
 		// PRAGMA must affect the following statements.
 		x.conn.SetForeignKeys(*on)
 	}
-	row, err := args.take(stmt, false)
+	row, err := args.rowFor(stmt, false)
 	if err != nil {
 		return rest, err
 	}

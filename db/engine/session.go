@@ -235,7 +235,7 @@ func (w *writer) makeRoom(index raft.Index) error {
 		return fmt.Errorf("reading recent results: %w", err)
 	}
 	place := int(index % recentEntries)
-	old := recent.at(place)
+	old := recent.recordAt(place)
 	if old.row().entry == 0 {
 		return nil
 	}
@@ -274,7 +274,7 @@ func (w *writer) sweep(index raft.Index) error {
 	}
 	oldest := w.state.age - int64(SessionLifetime)
 	for place := range recentEntries {
-		if row := w.own.recent.at(place).row(); row.entry != 0 && row.age < oldest {
+		if row := w.own.recent.recordAt(place).row(); row.entry != 0 && row.age < oldest {
 			w.own.recent.remove(place)
 		}
 	}

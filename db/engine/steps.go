@@ -154,7 +154,7 @@ func (w *writer) replayStatement(s *sqlpb.Statement) (stepOutcome, error) {
 		return stepOutcome{}, verdict
 	}
 	args := NewArguments(s)
-	row, err := args.take(stmt, true)
+	row, err := args.rowFor(stmt, true)
 	if err != nil {
 		return stepOutcome{}, err
 	}

@@ -106,7 +106,7 @@ func TestEqualTime(t *testing.T) {
 	l := newLog(t)
 	l.bootstrap(nil)
 	l.script("create table t(id integer primary key, at default (strftime('%f %s', 'now')))")
-	l.script("create table killer(a unique on conflict rollback)")
+	l.script("create table aborting(a unique on conflict rollback)")
 	for i := range 400 {
 		l.numbered(sessionID(l.passed.age, byte(i%7)), uint64(i+1), "insert into t default values returning *")
 		switch i % 40 {
@@ -117,7 +117,7 @@ func TestEqualTime(t *testing.T) {
 		case 25:
 			l.setTime()
 		case 30:
-			l.script("insert into killer values(1)")
+			l.script("insert into aborting values(1)")
 		}
 	}
 	want := replica{name: "one by one", batch: 1}.run(t, l)

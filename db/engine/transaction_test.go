@@ -424,7 +424,7 @@ func TestEqualTransactions(t *testing.T) {
 			case 2:
 				statement = workloadContent
 			case 3:
-				statement = w.pick("insert into killer values(0)", "insert into killer values(1)", "insert into killer values(2)")
+				statement = w.pick("insert into aborting values(0)", "insert into aborting values(1)", "insert into aborting values(2)")
 			}
 			x.try(statement)
 			if x.Err() != nil {

@@ -28,7 +28,7 @@ func (t *Transaction) run(ctx context.Context, w *writer, o StepOptions, text st
 		return r, rest, args.finish()
 	}
 	defer w.users.done(stmt)
-	row, err := args.take(stmt, rest == "")
+	row, err := args.rowFor(stmt, rest == "")
 	if err != nil {
 		return r, "", err
 	}

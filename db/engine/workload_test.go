@@ -203,7 +203,7 @@ func (w *workload) schema() string {
 // end is what fails, kills or is refused.
 func (w *workload) end() string {
 	return w.pick("insert into absent values(1)", "this is no SQL", "select abs(-9223372036854775808)", "insert or rollback into parent values(1), (1)",
-		"insert into killer values("+fmt.Sprint(w.IntN(4))+")", "begin", "commit", "vacuum", "create temp table q(a)", "pragma journal_mode=off", "select * from _rsqld_meta",
+		"insert into aborting values("+fmt.Sprint(w.IntN(4))+")", "begin", "commit", "vacuum", "create temp table q(a)", "pragma journal_mode=off", "select * from _rsqld_meta",
 		"insert into "+w.table()+"(id) values(9223372036854775807)", "update sqlite_sequence set seq = 9223372036854775807 where name = 'au'; insert or rollback into au default values",
 		"insert into log with recursive e(n) as (select 1 union all select n + 1 from e) select 'endless', count(*), 1 from e",
 		"insert into log with recursive e(n) as (select 1 union all select n + 1 from e) select 'rows', n, 1 from e", "delete from sqlite_stat1", "update sqlite_stat1 set stat = replace(stat, ' 1', ' 9')", "drop table sqlite_stat1", "analyze temp", "attach 'x' as y",
@@ -211,7 +211,7 @@ func (w *workload) end() string {
 }
 
 const workloadSchema = plainSchema + `
-create table killer(k); create trigger killed before insert on killer when new.k = 2 begin insert into log values('dead', 1, 2); select raise(rollback, 'killed'); end;
+create table aborting(k); create trigger killed before insert on aborting when new.k = 2 begin insert into log values('dead', 1, 2); select raise(rollback, 'killed'); end;
 ` + virtualSchema
 
 // plainSchema has neither triggers nor virtual tables.

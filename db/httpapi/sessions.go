@@ -98,7 +98,7 @@ type openedSession struct {
 	memory  memory // used by the goroutine of the request
 }
 
-func (o *openedSession) take() (*driver.Conn, func(bool)) {
+func (o *openedSession) claim() (*driver.Conn, func(bool)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	conn := o.conn
@@ -109,7 +109,7 @@ func (o *openedSession) take() (*driver.Conn, func(bool)) {
 // close returns the session to the pool if the handler has not taken it, and releases the memory of the request.
 func (o *openedSession) close() {
 	o.memory.free()
-	if conn, release := o.take(); conn != nil {
+	if conn, release := o.claim(); conn != nil {
 		release(true)
 	}
 }
@@ -118,7 +118,7 @@ func (o *openedSession) close() {
 // function closes the session. The results of the session must be closed before.
 func (a *API) session(r *http.Request) (*driver.Conn, func(reuse bool), error) {
 	if opened, is := r.Context().Value(sessionKey{}).(*openedSession); is {
-		if conn, release := opened.take(); conn != nil {
+		if conn, release := opened.claim(); conn != nil {
 			return conn, release, nil
 		}
 	}
@@ -155,14 +155,14 @@ func (s *sessions) open(r *http.Request) (*openedSession, error) {
 		return nil, refuse(http.StatusInternalServerError, "INTERNAL", "the address of the client is unknown: %v", err)
 	}
 	key := clientKey{identity.UserTokenHash(token.Secret()), remote.Addr().Unmap()}
-	conn, release, err := s.take(r.Context(), key, token, remote)
+	conn, release, err := s.acquire(r.Context(), key, token, remote)
 	if err != nil {
 		return nil, err
 	}
 	return &openedSession{conn: conn, release: release, memory: memory{node: s.node, client: hex.EncodeToString(key.token[:])}}, nil
 }
 
-func (s *sessions) take(ctx context.Context, key clientKey, token identity.UserToken, remote netip.AddrPort) (*driver.Conn, func(bool), error) {
+func (s *sessions) acquire(ctx context.Context, key clientKey, token identity.UserToken, remote netip.AddrPort) (*driver.Conn, func(bool), error) {
 	c, conn, err := s.enter(key, token, remote)
 	if err != nil {
 		return nil, nil, err

@@ -15,7 +15,7 @@ type cacheKey struct {
 }
 
 // A cache contains the reusable prepared statements of a connection. A statement in use keeps its map entry, so that
-// take and put cost one map lookup together. If two statements with the same key are released, the second one is freed.
+// acquire and put cost one map lookup together. If two statements with the same key are released, the second one is freed.
 type cache struct {
 	size    int // maximum number of idle statements
 	entries map[cacheKey]*Stmt
@@ -31,9 +31,9 @@ func newCache(size int) *cache {
 	return k
 }
 
-// take returns the idle statement for key, or nil if there is none. If it was compiled for another schema than stamp,
+// acquire returns the idle statement for key, or nil if there is none. If it was compiled for another schema than stamp,
 // it is freed: SQLite would recompile it, which takes two more steps than a newly compiled statement.
-func (k *cache) take(key cacheKey, stamp SchemaStamp) *Stmt {
+func (k *cache) acquire(key cacheKey, stamp SchemaStamp) *Stmt {
 	s := k.entries[key]
 	if s == nil || s.next == nil {
 		return nil

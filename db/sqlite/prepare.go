@@ -79,7 +79,7 @@ func (s *Stmt) drain() error {
 
 func (c *Conn) cached(key cacheKey) (*Stmt, string, error) {
 	key.foreignKeys = c.ForeignKeys()
-	if s := c.cache.take(key, c.SchemaStamp()); s != nil {
+	if s := c.cache.acquire(key, c.SchemaStamp()); s != nil {
 		return s, s.tail, nil
 	}
 	s, tail, err := c.prepare(key.sql, key.internal, lib.SQLITE_PREPARE_PERSISTENT)

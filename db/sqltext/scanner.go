@@ -80,8 +80,8 @@ func span(text string, from int, class uint8) int {
 	return from
 }
 
-// at returns the byte at offset i, or 0 after the end.
-func at(text string, i int) byte {
+// byteAt returns the byte at offset i, or 0 after the end.
+func byteAt(text string, i int) byte {
 	if i < len(text) {
 		return text[i]
 	}
@@ -113,7 +113,7 @@ func scan(text string) (kind Kind, length int, open bool) {
 	case '(', ')', ',', '+', '*', '%', '&', '~', '=', '<', '>', '|', '!', '-', '/', '.':
 		return operator(text)
 	case 'x', 'X':
-		if at(text, 1) == '\'' {
+		if byteAt(text, 1) == '\'' {
 			return blob(text)
 		}
 	case '\xef':
@@ -142,7 +142,7 @@ func quoted(text string, quote byte) (kind Kind, length int, open bool) {
 		if i < 0 {
 			return Illegal, len(text), true
 		}
-		if end += i + 1; at(text, end) != quote {
+		if end += i + 1; byteAt(text, end) != quote {
 			return kind, end, false
 		}
 	}
@@ -151,7 +151,7 @@ func quoted(text string, quote byte) (kind Kind, length int, open bool) {
 // blob scans x'…'. A malformed literal ends at the next quote.
 func blob(text string) (kind Kind, length int, open bool) {
 	end := span(text, 2, hexDigit)
-	if at(text, end) == '\'' && end%2 == 0 {
+	if byteAt(text, end) == '\'' && end%2 == 0 {
 		return Blob, end + 1, false
 	}
 	i := strings.IndexByte(text[end:], '\'')
@@ -163,7 +163,7 @@ func blob(text string) (kind Kind, length int, open bool) {
 
 // operator scans an operator, or a comment or number that begins like one.
 func operator(text string) (kind Kind, length int, open bool) {
-	second := at(text, 1)
+	second := byteAt(text, 1)
 	switch b := text[0]; {
 	case b == '-' && second == '-':
 		if end := strings.IndexByte(text, '\n'); end >= 0 {
@@ -178,7 +178,7 @@ func operator(text string) (kind Kind, length int, open bool) {
 	case b == '.' && classes[second]&digit != 0:
 		kind, length = number(text)
 		return kind, length, false
-	case b == '-' && second == '>' && at(text, 2) == '>':
+	case b == '-' && second == '>' && byteAt(text, 2) == '>':
 		return Operator, 3, false
 	case b == '-' && second == '>', (b == '=' || b == '!' || b == '<' || b == '>') && second == '=',
 		b == '<' && (second == '<' || second == '>'), b == '>' && second == '>', b == '|' && second == '|':
@@ -192,19 +192,19 @@ func operator(text string) (kind Kind, length int, open bool) {
 // number scans a number. If a name follows it without white space, both are one Illegal token.
 func number(text string) (kind Kind, length int) {
 	end := 0
-	if text[0] == '0' && at(text, 1)|0x20 == 'x' && classes[at(text, 2)]&hexDigit != 0 {
+	if text[0] == '0' && byteAt(text, 1)|0x20 == 'x' && classes[byteAt(text, 2)]&hexDigit != 0 {
 		end = span(text, 3, hexDigits)
 	} else {
 		end = span(text, 0, digits)
-		if at(text, end) == '.' {
+		if byteAt(text, end) == '.' {
 			end = span(text, end+1, digits)
 		}
-		if at(text, end)|0x20 == 'e' {
+		if byteAt(text, end)|0x20 == 'e' {
 			exponent := end + 1
-			if sign := at(text, exponent); sign == '+' || sign == '-' {
+			if sign := byteAt(text, exponent); sign == '+' || sign == '-' {
 				exponent++
 			}
-			if classes[at(text, exponent)]&digit != 0 {
+			if classes[byteAt(text, exponent)]&digit != 0 {
 				end = span(text, exponent, digits)
 			}
 		}
@@ -219,15 +219,15 @@ func number(text string) (kind Kind, length int) {
 func parameter(text string) (kind Kind, length int) {
 	kind = Illegal // without a name
 	for i := 1; ; i++ {
-		switch b := at(text, i); {
+		switch b := byteAt(text, i); {
 		case classes[b]&name != 0:
 			kind = Parameter
-		case b == ':' && at(text, i+1) == ':':
+		case b == ':' && byteAt(text, i+1) == ':':
 			i++
 		case b == '(' && kind == Parameter:
-			for i++; at(text, i) != 0 && text[i] != ')' && classes[text[i]]&space == 0; i++ {
+			for i++; byteAt(text, i) != 0 && text[i] != ')' && classes[text[i]]&space == 0; i++ {
 			}
-			if at(text, i) != ')' {
+			if byteAt(text, i) != ')' {
 				return Illegal, i
 			}
 			return Parameter, i + 1

@@ -125,7 +125,7 @@ func (p *Page) Next(ctx context.Context) ([]byte, error) {
 	for {
 		h.mu.Lock()
 		changed := h.changed
-		text := p.take()
+		text := p.dequeue()
 		h.mu.Unlock()
 		if text != nil {
 			return text, nil
@@ -138,8 +138,8 @@ func (p *Page) Next(ctx context.Context) ([]byte, error) {
 	}
 }
 
-// take returns the next message, or nil. The caller holds the lock of the Hub.
-func (p *Page) take() []byte {
+// dequeue returns the next message, or nil. The caller holds the lock of the Hub.
+func (p *Page) dequeue() []byte {
 	h := p.hub
 	oldest := h.count - uint64(len(h.recent)) + 1
 	switch {

@@ -54,24 +54,24 @@ func (h *Hub) Path(ctx context.Context, index uint64) Path {
 func combine(traces map[uint64][]Moment, index uint64) Path {
 	p := Path{Index: index, Marks: []Mark{}}
 	for id, moments := range traces {
-		if at(moments, Acknowledged, 0) != 0 || at(moments, Appended, 0) != 0 && at(moments, Received, 0) == 0 {
+		if timeOf(moments, Acknowledged, 0) != 0 || timeOf(moments, Appended, 0) != 0 && timeOf(moments, Received, 0) == 0 {
 			p.Leader = id
 		}
 	}
 	client := p.Leader
 	for id, moments := range traces {
-		if id != p.Leader && at(moments, Requested, 0) != 0 {
+		if id != p.Leader && timeOf(moments, Requested, 0) != 0 {
 			client = id // it has relayed the request
 		}
 	}
-	began, ended := at(traces[client], Requested, 0), at(traces[client], Finished, 0)
+	began, ended := timeOf(traces[client], Requested, 0), timeOf(traces[client], Finished, 0)
 	leader := traces[p.Leader]
 	if p.Leader == 0 || began == 0 || ended == 0 {
 		return p
 	}
 	shift := began // what is subtracted from the times of the leader
 	if p.Leader != client {
-		shift += (at(leader, Requested, 0) + at(leader, Finished, 0) - began - ended) / 2
+		shift += (timeOf(leader, Requested, 0) + timeOf(leader, Finished, 0) - began - ended) / 2
 	}
 	add := func(node uint64, what string, moment, shift int64) {
 		if moment != 0 {
@@ -79,20 +79,20 @@ func combine(traces map[uint64][]Moment, index uint64) Path {
 		}
 	}
 	add(client, "received", began, began)
-	add(p.Leader, "appended", at(leader, Appended, 0), shift)
-	add(p.Leader, "stored", at(leader, Stored, 0), shift)
-	add(p.Leader, "committed", at(leader, Committed, 0), shift)
-	add(p.Leader, "applied", at(leader, Applied, 0), shift)
+	add(p.Leader, "appended", timeOf(leader, Appended, 0), shift)
+	add(p.Leader, "stored", timeOf(leader, Stored, 0), shift)
+	add(p.Leader, "committed", timeOf(leader, Committed, 0), shift)
+	add(p.Leader, "applied", timeOf(leader, Applied, 0), shift)
 	for id, moments := range traces {
 		if id == p.Leader {
 			continue
 		}
-		sent, acknowledged := at(leader, Sent, id), at(leader, Acknowledged, id)
+		sent, acknowledged := timeOf(leader, Sent, id), timeOf(leader, Acknowledged, id)
 		add(id, "acknowledged", acknowledged, shift)
-		if received, answered := at(moments, Received, 0), at(moments, Answered, 0); min(sent, acknowledged, received, answered) > 0 {
+		if received, answered := timeOf(moments, Received, 0), timeOf(moments, Answered, 0); min(sent, acknowledged, received, answered) > 0 {
 			own := shift + (received+answered-sent-acknowledged)/2
-			add(id, "stored", at(moments, Stored, 0), own)
-			add(id, "applied", at(moments, Applied, 0), own)
+			add(id, "stored", timeOf(moments, Stored, 0), own)
+			add(id, "applied", timeOf(moments, Applied, 0), own)
 		}
 	}
 	add(client, "answered", ended, began)
@@ -100,8 +100,8 @@ func combine(traces map[uint64][]Moment, index uint64) Path {
 	return p
 }
 
-// at returns the time of the first moment of a step with a peer, or with any peer if that is 0. It returns 0 if there is none.
-func at(moments []Moment, step Step, peer uint64) int64 {
+// timeOf returns the time of the first moment of a step with a peer, or with any peer if that is 0. It returns 0 if there is none.
+func timeOf(moments []Moment, step Step, peer uint64) int64 {
 	for _, m := range moments {
 		if m.Step == step && (peer == 0 || m.Peer == peer) {
 			return m.At

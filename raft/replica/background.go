@@ -189,7 +189,7 @@ func (l *loader) run(stopping <-chan struct{}) {
 			return
 		case <-l.work:
 		}
-		for _, load := range l.take() {
+		for _, load := range l.drain() {
 			entries, err := l.log.Entries(load.Range.First, load.Range.Last, load.MaxBytes)
 			_ = l.inbox.put(func(arrived *events) error { // fails only after a stop
 				arrived.loaded = append(arrived.loaded, loaded{load, entries, err})
@@ -200,7 +200,7 @@ func (l *loader) run(stopping <-chan struct{}) {
 	}
 }
 
-func (l *loader) take() []raft.LoadRange {
+func (l *loader) drain() []raft.LoadRange {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	queue := slices.Clone(l.queue)

@@ -129,7 +129,7 @@ func (r *Replica) CancelPending(why error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, p := range r.inbox.takeProposals(nil, math.MaxInt) {
-		if p.take() {
+		if p.accept() {
 			p.Done(Applied{}, notProposed(why))
 		}
 	}

@@ -219,7 +219,7 @@ func (h *Handler) Loaded(load raft.LoadRange, entries []raft.Entry, err error) {
 
 // Propose proposes the given proposals in order. Refused ones are completed immediately, others when they are applied.
 func (h *Handler) Propose(proposals []*Proposal) {
-	proposals = slices.DeleteFunc(proposals, func(p *Proposal) bool { return !p.take() })
+	proposals = slices.DeleteFunc(proposals, func(p *Proposal) bool { return !p.accept() })
 	for len(proposals) > 0 {
 		run := 1
 		if proposals[0].Membership != nil {

@@ -79,8 +79,8 @@ func newInbox(limits Limits) *inbox {
 	return &inbox{limits: limits, wake: make(chan struct{}, 1)}
 }
 
-// take exchanges the collected events with an empty set.
-func (b *inbox) take(empty *events) {
+// swapEvents exchanges the collected events with an empty set.
+func (b *inbox) swapEvents(empty *events) {
 	b.mu.Lock()
 	b.arrived, *empty = *empty, b.arrived
 	b.mu.Unlock()

@@ -27,7 +27,7 @@ func TestInboxDropsWhatDoesNotFit(t *testing.T) {
 		t.Errorf("%d messages are in, %d dropped; want 4 and 4", got, b.droppedMessages())
 	}
 	var taken events
-	b.take(&taken)
+	b.swapEvents(&taken)
 	b.message(appendOf(50))
 	if got := len(b.arrived.messages); got != 1 {
 		t.Errorf("%d messages are in after the loop took all, want 1", got)

@@ -45,7 +45,7 @@ const (
 // not called. Otherwise Done was or will be called.
 func (p *Proposal) Abandon() bool { return p.claim.CompareAndSwap(unclaimed, abandoned) }
 
-func (p *Proposal) take() bool { return p.claim.CompareAndSwap(unclaimed, taken) }
+func (p *Proposal) accept() bool { return p.claim.CompareAndSwap(unclaimed, taken) }
 
 // reset prepares p for reuse after Done was called.
 func (p *Proposal) reset() {

@@ -271,7 +271,7 @@ func (r *Replica) turn(tick bool) {
 // holds r.mu.
 func (r *Replica) process(tick bool) {
 	r.events.reset()
-	r.inbox.take(&r.events)
+	r.inbox.swapEvents(&r.events)
 	h := r.handler
 	for range r.pulse.passed(tick) {
 		h.Tick()
@@ -378,7 +378,7 @@ func (r *Replica) stop(why error) {
 		why := closed(why)
 		proposals, read, transfers := r.inbox.close(why)
 		for _, p := range proposals {
-			if p.take() {
+			if p.accept() {
 				p.Done(Applied{}, why)
 			}
 		}

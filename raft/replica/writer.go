@@ -66,14 +66,14 @@ func (w *writer) Mark() {
 func (w *writer) claim() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.take()
+	return w.claimLocked()
 }
 
 // claimSingle is claim for the loop. It claims only a single write after a streak of single writes.
 func (w *writer) claimSingle() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.inline = w.forLoop() && w.take()
+	w.inline = w.forLoop() && w.claimLocked()
 	return w.inline
 }
 
@@ -87,7 +87,7 @@ func (w *writer) wantsLoop() bool {
 // forLoop reports whether the loop should execute the queued writes. The caller holds w.mu.
 func (w *writer) forLoop() bool { return single(w.queue) && w.streak >= minStreak }
 
-func (w *writer) take() bool {
+func (w *writer) claimLocked() bool {
 	if !w.due() {
 		return false
 	}

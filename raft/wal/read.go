@@ -103,7 +103,7 @@ func (w *WAL) plan(first, last raft.Index, maxBytes int) (p plan, err error) {
 	// The budget counts the lengths of records, which are slightly larger than the data of their entries. The result
 	// may therefore be smaller than maxBytes, but little unneeded data is read.
 	for budget := maxBytes; ; {
-		budget = p.take(x, &pos, last, budget)
+		budget = p.addEntries(x, &pos, last, budget)
 		switch next := pos.first(x); {
 		case budget <= 0 || next == 0 || next > last:
 			return p, nil
@@ -163,10 +163,10 @@ func (p position) last(x *index) raft.Index {
 	return x.last.Index
 }
 
-// take adds the extent that begins at pos to the plan and advances pos to the ref after it. The extent ends at a gap
-// between records, at last, at the first cached entry, or when the budget in bytes is used up. take returns the
+// addEntries adds the extent that begins at pos to the plan and advances pos to the ref after it. The extent ends at a gap
+// between records, at last, at the first cached entry, or when the budget in bytes is used up. addEntries returns the
 // remaining budget.
-func (p *plan) take(x *index, pos *position, last raft.Index, budget int) int {
+func (p *plan) addEntries(x *index, pos *position, last raft.Index, budget int) int {
 	s := x.segments[pos.segment]
 	begin, end := pos.refIndex, pos.refIndex
 	for {

@@ -391,7 +391,7 @@ func (w *WAL) recovered(torn int64) Recovered {
 	x := &w.index
 	log := raft.Log{Base: x.base, BaseConfiguration: x.segments[0].configuration, Last: x.last, Runs: slices.Clone(x.runs)}
 	if x.cache.count > 0 {
-		log.Tail = x.cache.read(x.cache.at(0).ID.Index, x.last.Index, x.cache.bytes)
+		log.Tail = x.cache.read(x.cache.entryAt(0).ID.Index, x.last.Index, x.cache.bytes)
 	}
 	for _, c := range x.configurations {
 		if c.Index > x.base.Index {

@@ -33,8 +33,8 @@ var zeros [64 << 10]byte
 // The work consists of steps, each of which writes at most fillSync bytes and schedules the next one. There is no
 // goroutine.
 //
-// Only the steps use the name spareName while the spare is missing. After take, only the appender uses it, until it has
-// renamed the file and calls again.
+// Only the steps use the name spareName while the spare is missing. After acquire, only the appender uses it, until it has
+// renamed the file and calls replenish.
 type spare struct {
 	files    Files
 	dir      string
@@ -63,7 +63,7 @@ type spare struct {
 	// generation identifies the scheduled step. It changes when the step begins and when another step replaces it. A
 	// step with an older generation has no effect.
 	generation uint64
-	// delayed is set if the scheduled step only waits for spareDelay. take then schedules it at once.
+	// delayed is set if the scheduled step only waits for spareDelay. acquire then schedules it at once.
 	delayed bool
 	closed  bool
 }
@@ -136,9 +136,9 @@ func (p *spare) next(after time.Duration) {
 	p.schedule(after, func() { p.step(generation) })
 }
 
-// take reports whether there is a spare, which then belongs to the appender. If there is none, take schedules a delayed
+// acquire reports whether there is a spare, which then belongs to the appender. If there is none, acquire schedules a delayed
 // first step at once.
-func (p *spare) take() bool {
+func (p *spare) acquire() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.state == spareReady {
@@ -152,8 +152,8 @@ func (p *spare) take() bool {
 	return false
 }
 
-// again ends the use of a taken spare by the appender and schedules the next one.
-func (p *spare) again() {
+// replenish ends the use of a taken spare by the appender and schedules the next one.
+func (p *spare) replenish() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.state = spareMissing

@@ -221,7 +221,7 @@ func (w *WAL) writeTo(s *segment, r *record) error {
 func (w *WAL) roll(r *record) error {
 	need := headerSize + r.size() + recordHeader + lastPage
 	size := max(need, min(FirstSegmentSize, w.options.SegmentSize))
-	spare := need <= w.options.SegmentSize && w.spare.take()
+	spare := need <= w.options.SegmentSize && w.spare.acquire()
 	if spare {
 		size = w.options.SegmentSize
 	}
@@ -234,7 +234,7 @@ func (w *WAL) roll(r *record) error {
 	before := w.active
 	err := w.begin(s, spare, first)
 	if spare {
-		w.spare.again()
+		w.spare.replenish()
 	}
 	if err != nil {
 		return fmt.Errorf("creating a segment of %d bytes: %w", size, err)

@@ -47,7 +47,7 @@ func (k *keyboard) run() {
 	for range k.prompts {
 		for paused, need := false, needInput; need != needNothing; {
 			var out []byte
-			out, need = k.take(paused)
+			out, need = k.convert(paused)
 			if _, err := k.editor.Write(out); err != nil {
 				return
 			}

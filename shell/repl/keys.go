@@ -39,7 +39,7 @@ const (
 
 // convert returns the next input of the line editor, at most up to the end of a line. paused reports that the terminal
 // has sent nothing for keyPause.
-func (k *keys) take(paused bool) (out []byte, need need) {
+func (k *keys) convert(paused bool) (out []byte, need need) {
 	for len(k.in) > 0 {
 		if k.pasting {
 			text, need := k.takePaste(paused)

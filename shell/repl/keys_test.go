@@ -56,7 +56,7 @@ func readKeys(sent string, size int) string {
 
 func (k *keys) drain(paused bool) (read string) {
 	for {
-		out, need := k.take(paused)
+		out, need := k.convert(paused)
 		read += string(out)
 		if need != needNothing {
 			return read
@@ -68,16 +68,16 @@ func (k *keys) drain(paused bool) (read string) {
 // TestPasteTooLong proves that pasted text above maxPaste needs no more memory and returns an error.
 func TestPasteTooLong(t *testing.T) {
 	k := keys{folds: newFolds(), in: bytes.Clone(pasteBegin), paste: make([]byte, maxPaste)}
-	k.take(false)
+	k.convert(false)
 	for range 3 {
 		k.in = append(k.in, make([]byte, 1<<20)...)
-		k.take(false)
+		k.convert(false)
 	}
 	if len(k.paste) > maxPaste+1<<20 {
 		t.Errorf("the shell keeps %d bytes", len(k.paste))
 	}
 	k.in = append(k.in, pasteEnd...)
-	out, _ := k.take(true)
+	out, _ := k.convert(true)
 	if _, err := k.folds.text(string(out)); err == nil {
 		t.Errorf("%q gives no error", out)
 	}

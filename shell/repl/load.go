@@ -55,8 +55,8 @@ func (r *reading) close() error {
 	return err
 }
 
-// take executes a statement of a script or of the user. It detects and loads dumps.
-func (s *Shell) take(ctx context.Context, name string, statement Statement) error {
+// executeOrLoad executes a statement of a script or of the user. It detects and loads dumps.
+func (s *Shell) executeOrLoad(ctx context.Context, name string, statement Statement) error {
 	r := s.reading
 	if r == nil {
 		return s.run(ctx, name, statement)

@@ -188,7 +188,7 @@ func (s *Shell) script(ctx context.Context, name string, script io.Reader) (err 
 		}
 		if end == io.EOF {
 			if statement, ok := splitter.Rest(); ok {
-				if err := s.take(ctx, name, statement); err != nil {
+				if err := s.executeOrLoad(ctx, name, statement); err != nil {
 					return err
 				}
 			}
@@ -256,7 +256,7 @@ func (s *Shell) feed(ctx context.Context, name string, splitter *Splitter, line 
 		if !ok {
 			return nil
 		}
-		if err := s.take(ctx, name, statement); err != nil {
+		if err := s.executeOrLoad(ctx, name, statement); err != nil {
 			return err
 		}
 	}

@@ -36,8 +36,8 @@ func (q *queue) peek() []*raftpb.Message {
 	return q.held
 }
 
-// take removes all messages and appends them to into.
-func (q *queue) take(into []*raftpb.Message) []*raftpb.Message {
+// drain removes all messages and appends them to into.
+func (q *queue) drain(into []*raftpb.Message) []*raftpb.Message {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	into = append(into, q.held...)
@@ -56,7 +56,7 @@ func (n *etcdNode) appendLoop() {
 		case <-n.writes.wake:
 		}
 		n.claim.Lock()
-		batch = n.writes.take(batch[:0])
+		batch = n.writes.drain(batch[:0])
 		n.write(batch)
 		n.claim.Unlock()
 	}

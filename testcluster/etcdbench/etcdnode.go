@@ -195,7 +195,7 @@ func (n *etcdNode) writeLone() bool {
 		n.streak++
 	case n.quiet() && n.claim.TryLock():
 		defer n.claim.Unlock()
-		n.write(n.writes.take(nil))
+		n.write(n.writes.drain(nil))
 		return true
 	}
 	n.writes.signal()
@@ -218,7 +218,7 @@ func (n *etcdNode) applyLoop() {
 			return
 		case <-n.applies.wake:
 		}
-		batch = n.applies.take(batch[:0])
+		batch = n.applies.drain(batch[:0])
 		for _, m := range batch {
 			n.apply(m.GetEntries())
 			n.receive(m.GetResponses()...)

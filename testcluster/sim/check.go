@@ -122,7 +122,7 @@ func (c *checker) queued(n *node, write *raft.Write) {
 	}
 	if from := write.TruncateFrom; from != 0 && from <= before.Index {
 		before = raft.EntryID{Index: from - 1}
-		if e, found := n.shadow.at(from - 1); found {
+		if e, found := n.shadow.entryAt(from - 1); found {
 			before = e.id
 		} else if from-1 == n.shadow.base.Index {
 			before = n.shadow.base
@@ -146,7 +146,7 @@ func (c *checker) checkTruncation(n *node, write *raft.Write) {
 		return
 	}
 	chosen := &c.chosen[from-1]
-	if e, found := n.shadow.at(from); found && e.id == chosen.id && write.HardState.Term >= chosen.term {
+	if e, found := n.shadow.entryAt(from); found && e.id == chosen.id && write.HardState.Term >= chosen.term {
 		c.world.fail("state-machine-safety", "node %d truncates %v in term %d, but it was committed in term %d", n.id, e.id,
 			write.HardState.Term, chosen.term)
 	}
@@ -270,7 +270,7 @@ func (c *checker) acknowledged(n *node, m raft.AppendAck) {
 		c.world.fail("promises-are-durable", "node %d acknowledges %d, but its disk contains entries up to %d", n.id, m.Match, last)
 	}
 	// The promise is the newest acknowledged entry, not the newest index.
-	if e, found := n.durable.at(m.Match); found && e.id.Compare(n.promised.acked) > 0 {
+	if e, found := n.durable.entryAt(m.Match); found && e.id.Compare(n.promised.acked) > 0 {
 		n.promised.acked = e.id
 	}
 }
@@ -279,7 +279,7 @@ func (c *checker) acknowledged(n *node, m raft.AppendAck) {
 func (c *checker) written(n *node, write *raft.Write) {
 	if from := write.TruncateFrom; from != 0 && from <= n.promised.acked.Index {
 		n.promised.acked = raft.EntryID{}
-		if e, found := n.durable.at(from - 1); found {
+		if e, found := n.durable.entryAt(from - 1); found {
 			n.promised.acked = e.id
 		}
 	}
@@ -374,7 +374,7 @@ func (c *checker) committed(n *node, index raft.Index) {
 		return
 	}
 	for i := n.commit + 1; i <= index; i++ {
-		if e, found := n.durable.at(i); found {
+		if e, found := n.durable.entryAt(i); found {
 			c.addCommitted(n, e)
 		}
 	}

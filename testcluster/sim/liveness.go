@@ -199,7 +199,7 @@ func (w *World) decides(core []*node) bool {
 	for _, n := range w.nodes {
 		for _, at := range n.durable.configurations {
 			if at.Index <= raft.Index(len(w.checker.chosen)) && at.Index >= committed.Index {
-				e, found := n.durable.at(at.Index)
+				e, found := n.durable.entryAt(at.Index)
 				if at.Index <= n.durable.base.Index || found && e == w.checker.chosen[at.Index-1].shadowEntry {
 					committed = at
 				}

@@ -31,8 +31,8 @@ func (s *shadow) last() raft.EntryID {
 	return s.entries[len(s.entries)-1].id
 }
 
-// at returns the entry at an index if the log contains it.
-func (s *shadow) at(index raft.Index) (shadowEntry, bool) {
+// entryAt returns the entry at an index if the log contains it.
+func (s *shadow) entryAt(index raft.Index) (shadowEntry, bool) {
 	if index <= s.base.Index || index > s.last().Index {
 		return shadowEntry{}, false
 	}
@@ -41,7 +41,7 @@ func (s *shadow) at(index raft.Index) (shadowEntry, bool) {
 
 // holds reports whether the log contains an entry or has compacted it.
 func (s *shadow) holds(id raft.EntryID) bool {
-	e, found := s.at(id.Index)
+	e, found := s.entryAt(id.Index)
 	return found && e.id == id || id.Index <= s.base.Index
 }
 
@@ -119,13 +119,13 @@ func (s *shadow) differs(hard raft.HardState, log *raft.Log) string {
 			end = log.Runs[i+1].First - 1
 		}
 		for index := run.First; index <= end; index++ {
-			if e, found := s.at(index); found && e.id.Term != run.Term {
+			if e, found := s.entryAt(index); found && e.id.Term != run.Term {
 				return fmt.Sprintf("entry %d has the term %d, but %v was written", index, run.Term, e.id)
 			}
 		}
 	}
 	for i := range log.Tail {
-		if e, found := s.at(log.Tail[i].ID.Index); found && e.hash != mixEntry(0, &log.Tail[i]) {
+		if e, found := s.entryAt(log.Tail[i].ID.Index); found && e.hash != mixEntry(0, &log.Tail[i]) {
 			return fmt.Sprintf("entry %v does not have the written content", e.id)
 		}
 	}

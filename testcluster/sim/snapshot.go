@@ -173,7 +173,7 @@ func (c *checker) installed(n *node, at raft.EntryID) {
 		return // the write is not complete yet
 	}
 	c.world.counts.Checks++
-	if e, found := n.shadow.at(at.Index); found && e.id != at {
+	if e, found := n.shadow.entryAt(at.Index); found && e.id != at {
 		c.world.fail("log-matching", "node %d has installed a snapshot of %v, but its log contains %v at that index", n.id, at, e.id)
 	}
 }

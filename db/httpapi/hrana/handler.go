@@ -152,7 +152,7 @@ func (h *handler) resume(w http.ResponseWriter, r *http.Request, text string, bo
 	case b.node != h.Node:
 		failed = h.forward(w, r, b.node, body)
 	case signed:
-		s, failed = h.streams.take(b, h.User(r))
+		s, failed = h.streams.acquire(b, h.User(r))
 	default:
 		failed = notFound(b.process != h.streams.signer.process)
 	}

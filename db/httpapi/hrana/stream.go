@@ -138,8 +138,8 @@ func (l *streams) head(token string) []byte {
 	return fmt.Appendf(nil, `{"baton":%q,"base_url":null,"stream_ttl_ms":%d`, token, l.idle.Milliseconds())
 }
 
-// take returns the stream of a token for one request. The token is then no longer valid.
-func (l *streams) take(b streamToken, user string) (*stream, *refusal) {
+// acquire returns the stream of a token for one request. The token is then no longer valid.
+func (l *streams) acquire(b streamToken, user string) (*stream, *refusal) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.open[b.stream]

@@ -68,7 +68,7 @@ insert into restricts values(3); pragma defer_foreign_keys=1; delete from p wher
 --- and is immediate otherwise
 delete from p where id = 3; insert into p values(3, 30)
 !!! FOREIGN KEY constraint failed (sqlite code 1811)
---- a killer with deferred violations before it
+--- a batch-aborting entry with deferred violations before it
 insert into later values(78, 'x'); insert or rollback into p values(1, 1)
 !!! UNIQUE constraint failed: p.id (sqlite code 1555)
 --- dropping a parent

@@ -32,7 +32,7 @@ with recursive endless(n) as (select 1 union all select n + 1 from endless) sele
 --- an endless CTE that inserts
 insert into t with recursive endless(n) as (select 1 union all select n + 1 from endless) select n from endless
 !!! too_large: more than 100 changed rows in one entry, the limit of the setting sql.max_rows: do it in smaller parts
---- an endless CTE behind a killer's conflict clause
+--- an endless CTE behind a batch-aborting entry's conflict clause
 insert or rollback into t with recursive endless(n) as (select 1 union all select n + 1 from endless) select count(*) from endless
 !!! too_large: more than 100000 steps of SQLite's virtual machine in one statement, the limit of the setting sql.max_steps: do it in smaller parts
 --- an endless CTE in a trigger

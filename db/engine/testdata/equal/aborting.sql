@@ -79,12 +79,12 @@ create trigger no_long after insert on log when length(new.v) > 20 begin select 
 --- struck with it
 insert into log values('a text of more than twenty letters')
 !!! too long: 34 (sqlite code 1811)
---- an FTS5 table that a killer undoes
+--- an FTS5 table that a batch-aborting entry undoes
 create virtual table f using fts5(a); insert into f values('x'); insert or rollback into u values(1, 'z'), (9, 'y')
 !!! UNIQUE constraint failed: u.k (sqlite code 1555)
 --- can be made again
 create virtual table f using fts5(a); insert into f values('hello')
---- a killer behind a change of FTS5 that is not written yet
+--- a batch-aborting entry behind a change of FTS5 that is not written yet
 insert into f values('world'); insert or rollback into w values(1)
 !!! UNIQUE constraint failed: w.k (sqlite code 2067)
 --- a failing entry in which a virtual table was made
@@ -105,13 +105,13 @@ update sqlite_sequence set seq = 9223372036854775807 where name = 'auto'; insert
 --- the sequence is where it was
 insert into auto(v) values('next') returning id
 >>> 2
---- the schema that a killer undoes
+--- the schema that a batch-aborting entry undoes
 create table gone(a); create index gone_a on gone(a); insert or rollback into u values(9, 'q'), (9, 'r')
 !!! UNIQUE constraint failed: u.k (sqlite code 1555)
 --- is gone
 select count(*) from sqlite_schema where name like 'gone%'
 >>> 0
---- a killer in the second of two texts: statistics are undone
+--- a batch-aborting entry in the second of two texts: statistics are undone
 analyze; insert or rollback into w values(1)
 !!! UNIQUE constraint failed: w.k (sqlite code 2067)
 --- as this shows
