@@ -1,6 +1,9 @@
 package db
 
 import (
+	"cmp"
+	"context"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -135,4 +138,43 @@ type measuredFile struct {
 func (f measuredFile) Sync() error {
 	defer f.syncs.Since(time.Now())
 	return f.File.Sync()
+}
+
+// maxTopStatements is the maximum number of statements that the verb statements returns for each node.
+const maxTopStatements = 50
+
+// statementColumns are the columns of the verb statements. The durations are in seconds.
+var statementColumns = []string{"node", "seconds", "count", "longest", "waited", "rows", "steps", "errors", "statement"}
+
+// listStatements implements the verb that lists the statements with the largest total duration since the start of each node.
+// A node lists the statements that it has executed: its reads, and all writes while it was the leader.
+func (s *session) listStatements(ctx context.Context, _ raft.Term, _ []string) (*table, *Error) {
+	t := &table{columns: statementColumns}
+	for id, rows := range s.queryAll(ctx, s.statementsHere, "top_here") {
+		for _, row := range rows {
+			if _, number := row[0].(float64); number && len(row) == len(statementColumns)-1 {
+				t.rows = append(t.rows, append([]any{s.node.memberName(id)}, row...))
+			}
+		}
+	}
+	slices.SortFunc(t.rows, func(a, b []any) int {
+		return cmp.Or(cmp.Compare(b[1].(float64), a[1].(float64)), strings.Compare(a[0].(string), b[0].(string)))
+	})
+	t.rows = t.rows[:min(len(t.rows), maxTopStatements)]
+	return t, nil
+}
+
+// statementsHere implements the verb that lists the statements of this node.
+func (s *session) statementsHere(context.Context, raft.Term, []string) (*table, *Error) {
+	t := &table{columns: statementColumns[1:]}
+	seconds := func(d time.Duration) float64 { return d.Round(time.Microsecond).Seconds() }
+	for _, one := range s.node.measured.statements.Top(maxTopStatements) {
+		t.rows = append(t.rows, []any{seconds(one.Duration), one.Count, seconds(one.Longest), seconds(one.Waited), one.Rows, one.Steps, one.Failed, one.Text})
+	}
+	return t, nil
+}
+
+// whoami implements the verb that returns the user and the role of the session.
+func (s *session) whoami(context.Context, raft.Term, []string) (*table, *Error) {
+	return &table{columns: []string{"user", "role"}, rows: [][]any{{s.account.name, s.role().String()}}}, nil
 }

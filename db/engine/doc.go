@@ -7,7 +7,7 @@
 // connection, the writer. SQL text is not rewritten. Values that SQLite would take from the local node are taken from
 // the entry instead:
 //
-//	'now', CURRENT_TIMESTAMP, DEFAULTs     the cluster time, see time.go
+//	'now', CURRENT_TIMESTAMP, DEFAULTs     the cluster time, see state.go
 //	localtime                              UTC
 //	random(), randomblob()                 a generator with a seed from the entry
 //	changes(), last_insert_rowid(), …      the session's values, from the entry

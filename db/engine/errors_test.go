@@ -1,8 +1,10 @@
 package engine
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -40,5 +42,71 @@ func TestLimitErrorNamesSettings(t *testing.T) {
 		if err := (&LimitError{Setting: name, Limit: 7, Unit: "rows"}); !strings.Contains(err.Error(), "more than 7 rows, "+want) {
 			t.Errorf("%v does not say %q", err, want)
 		}
+	}
+}
+
+// corrupt overwrites the root page of a table. The engine must be closed.
+func corrupt(t *testing.T, e *Engine, table string) {
+	t.Helper()
+	conn, err := sqlite.Open(e.file(), sqlite.CheckpointOptions())
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := queryInt(conn, "select rootpage from sqlite_schema where name = '"+table+"'")
+	if err := errors.Join(err, conn.Close()); err != nil {
+		t.Fatal(err)
+	}
+	file, err := os.OpenFile(e.file(), os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = file.WriteAt(bytes.Repeat([]byte{0xa5}, sqlite.PageSize), (page-1)*sqlite.PageSize)
+	if err := errors.Join(err, file.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestDamageFoundByARead: after a read has found that the database is damaged, Damage returns the error and Snapshot
+// fails, until a snapshot replaces the database. Errors that statements can cause are not considered damage.
+func TestDamageFoundByARead(t *testing.T) {
+	e, l := openEngine(t, Config{}), newLog(t)
+	l.must(e, "create table t(a); insert into t values(1); create table whole(a)",
+		"create virtual table f using fts5(b, content='whole', content_rowid='a'); insert into f(rowid, b) values(1, 'x')")
+	image := snapshotOf(t, e)
+	if _, err := e.Query(t.Context(), SessionValues{}, "select b from f('x')", nil, new(rows)); err == nil {
+		t.Fatal("a virtual table that disagrees with its content is read")
+	}
+	if err := e.Damage(); err != nil {
+		t.Errorf("a virtual table that disagrees with its content is taken for damage: %v", err)
+	}
+	if err := e.Close(); err != nil {
+		t.Fatal(err)
+	}
+	corrupt(t, e, "t")
+	e = openEngine(t, Config{Dir: e.config.Dir})
+	rowsOf(t, e, "select * from whole")
+	if err := e.Damage(); err != nil {
+		t.Errorf("before a read of the damaged page: %v", err)
+	}
+	if _, err := e.Query(t.Context(), SessionValues{}, "select * from t", nil, new(rows)); !Damaged(err) {
+		t.Fatalf("reading what is damaged: %v", err)
+	}
+	if err := e.Damage(); !Damaged(err) {
+		t.Errorf("afterwards the engine says %v", err)
+	}
+	if taken, err := e.Snapshot(); err == nil {
+		t.Error("it gives its pages to others", taken.Close())
+	}
+	l.must(e, "insert into whole values(2)") // entries that do not use the damaged page are applied
+
+	if err := e.Restore(image.Meta(), delivered(t, image, e.config.SnapshotDir)); err != nil {
+		t.Fatal(err)
+	}
+	if err := e.Damage(); err != nil {
+		t.Errorf("after a snapshot took its place: %v", err)
+	}
+	l.apply(e)
+	if got := rowsOf(t, e, "select * from t, whole"); got != "1|2" {
+		t.Errorf("it holds %s, want 1|2", got)
 	}
 }

@@ -55,3 +55,48 @@ func (m Majority[ID]) Tally(of func(ID) Answer) Result {
 		return Lost
 	}
 }
+
+// Joint is a pair of groups that must both agree. Outside a joint configuration Outgoing has no members.
+type Joint[ID comparable] struct {
+	Incoming Majority[ID]
+	Outgoing Majority[ID]
+}
+
+// Committed returns the highest value that a quorum of both groups has reached.
+func (j Joint[ID]) Committed(of func(ID) uint64) uint64 {
+	return min(j.Incoming.Committed(of), j.Outgoing.Committed(of))
+}
+
+// Tally returns the state of an election that must be won in both groups: one loss loses it, two wins win it.
+func (j Joint[ID]) Tally(of func(ID) Answer) Result {
+	return min(j.Incoming.Tally(of), j.Outgoing.Tally(of))
+}
+
+// Answer is the answer of a voter in an election.
+type Answer uint8
+
+const (
+	// Silent voters have not answered yet.
+	Silent Answer = iota
+	// Granted is a vote for the candidate.
+	Granted
+	// Refused is a vote against the candidate. It is final.
+	Refused
+)
+
+// Result is the state of an election. The order of the constants matters: the result of a joint election is the minimum
+// of the results of its two groups.
+type Result uint8
+
+const (
+	// Lost means that the silent voters cannot complete a quorum.
+	Lost Result = iota
+	// Open means that the result depends on the silent voters.
+	Open
+	// Won means that a quorum has granted its votes.
+	Won
+)
+
+func (r Result) String() string {
+	return [...]string{"lost", "open", "won"}[r]
+}

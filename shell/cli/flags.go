@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -199,3 +201,65 @@ func parseConfig(r io.Reader) (settings []setting, err error) {
 	}
 	return settings, nil
 }
+
+// choice is the value of a flag that accepts one of several words.
+type choice struct {
+	value *string
+	words []string
+}
+
+// choose defines a flag that accepts one of words.
+func choose(flags *pflag.FlagSet, name, value, usage string, words []string) *string {
+	chosen := value
+	flags.Var(&choice{&chosen, words}, name, usage+": "+strings.Join(words, ", "))
+	return &chosen
+}
+
+func (c *choice) String() string { return *c.value }
+func (c *choice) Type() string   { return "word" }
+
+// Set implements [pflag.Value].
+func (c *choice) Set(value string) error {
+	for _, word := range c.words {
+		if strings.EqualFold(word, value) {
+			*c.value = word
+			return nil
+		}
+	}
+	return fmt.Errorf("use one of %s", strings.Join(c.words, ", "))
+}
+
+// byteSize is the value of a flag in bytes, for example 512MB. Units are powers of 1,024; MiB is the same as MB.
+type byteSize int64
+
+// units are the letters of the units, each 1,024 times the one before.
+const units = "KMGT"
+
+// Set implements pflag.Value.
+func (s *byteSize) Set(text string) error {
+	number := strings.TrimSuffix(strings.ToUpper(strings.TrimSpace(text)), "B")
+	number = strings.TrimSuffix(number, "I")
+	unit := int64(1)
+	if n := len(number); n > 0 {
+		if i := strings.IndexByte(units, number[n-1]); i >= 0 {
+			number, unit = strings.TrimSpace(number[:n-1]), 1<<(10*(i+1))
+		}
+	}
+	n, err := strconv.ParseInt(number, 10, 64)
+	if err != nil || n < 0 || n > math.MaxInt64/unit {
+		return fmt.Errorf("%q is not a size like 512MB or 2GB", text)
+	}
+	*s = byteSize(n * unit)
+	return nil
+}
+
+// String implements pflag.Value.
+func (s *byteSize) String() string {
+	if *s == 0 {
+		return ""
+	}
+	return strconv.FormatInt(int64(*s), 10)
+}
+
+// Type implements pflag.Value.
+func (*byteSize) Type() string { return "size" }
