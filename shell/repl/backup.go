@@ -28,22 +28,11 @@ func exportCommands() []Command {
 }
 
 func dotBackup(ctx context.Context, s *Shell, args []string) error {
-	force := false
-	var paths []string
-	for _, arg := range args {
-		switch {
-		case arg == "--force" || arg == "-force":
-			force = true
-		case len(arg) > 1 && arg[0] == '-':
-			return oneOf("option", arg, []string{"--force"})
-		default:
-			paths = append(paths, arg)
-		}
+	path, force, err := fileAndOption(exportCommands()[1], "--force", args)
+	if err != nil {
+		return err
 	}
-	if len(paths) != 1 {
-		return fmt.Errorf("usage: .backup %s", exportCommands()[1].Usage)
-	}
-	x := &export{shell: s, verb: "backup", args: []string{s.exportLevel()}, did: "backed up", path: paths[0]}
+	x := &export{shell: s, verb: "backup", args: []string{s.exportLevel()}, did: "backed up", path: path}
 	return x.toFile(ctx, force)
 }
 
@@ -153,9 +142,8 @@ func (x *export) stage(row []any) error {
 		return fmt.Errorf("the node reports its progress in %d columns instead of 4", len(row))
 	}
 	stage, _ := row[0].(string)
-	index, _ := row[1].(int64)
+	x.index, _ = row[1].(int64)
 	bytes, _ := row[2].(int64)
-	x.index = index
 	if !x.silent {
 		x.progress.updateStage(fmt.Sprintf("%s is %s %s", nodeName(x.shell.Client), stage, byteSize(bytes)))
 	}

@@ -2,6 +2,7 @@ package repl
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -52,6 +53,36 @@ func results(r *driver.Results, err error) (Results, error) {
 		return nil, err
 	}
 	return r, nil
+}
+
+// Execute executes a request and calls visit for each row of its results. visit may be nil.
+func Execute(ctx context.Context, c Client, request driver.Request, visit func(row []any)) error {
+	results, err := c.Execute(ctx, request)
+	if err != nil {
+		return err
+	}
+	return eachRow(results, visit)
+}
+
+// Control executes an administrative command and calls visit for each row of its answer.
+func Control(ctx context.Context, c Client, verb string, args []string, visit func(row []any)) error {
+	results, err := c.Control(ctx, verb, args...)
+	if err != nil {
+		return err
+	}
+	return eachRow(results, visit)
+}
+
+// eachRow reads all results and closes them.
+func eachRow(results Results, visit func(row []any)) error {
+	for results.NextResult() {
+		for results.Next() {
+			if visit != nil {
+				visit(results.Row())
+			}
+		}
+	}
+	return errors.Join(results.Err(), results.Close())
 }
 
 // Levels are the consistency levels of reads, the weakest first.

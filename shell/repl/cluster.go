@@ -18,19 +18,19 @@ func clusterCommands() []Command {
 		{".leader", "", "show the leader", 0, 0, dotControl("leader")},
 		{".status", "", "show the state of this node and the settings of the cluster", 0, 0, dotControl("status")},
 		{".time", "[now]", "compare the cluster's time with the clocks of the nodes; now sets it to the leader's", 0, 1, dotTime},
-		{".promote", "ID|NAME", "make a learner a voter", 1, 1, dotMember("promote")},
-		{".demote", "ID|NAME", "make a voter a permanent learner", 1, 1, dotMember("demote")},
+		{".promote", "ID|NAME", "make a learner a voter", 1, 1, dotControl("promote")},
+		{".demote", "ID|NAME", "make a voter a permanent learner", 1, 1, dotControl("demote")},
 		{".replace", "OLD NEW", "remove a voter and promote a learner in its place, in one step", 2, 2, dotCopyable("replace")},
 		{".remove", "ID|NAME", "remove a member permanently", 1, 1, dotCopyable("remove")},
-		{".transfer", "[ID|NAME]", "transfer the leadership to a member, or to the most suitable one", 0, 1, dotMember("transfer")},
+		{".transfer", "[ID|NAME]", "transfer the leadership to a member, or to the most suitable one", 0, 1, dotControl("transfer")},
 		{".token", "[list | revoke ID]", "print a token for a node that joins; list shows all join tokens, and revoke deletes one", 0, 3, dotToken},
 		{".user", "ACTION [NAME] [OPTION=VALUE …]", "list, add, set, token, revoke or remove a user", 1, 8, dotUser},
 		{".ca", "rotate [--finish [--force]]", "replace the key that signs all certificates; --finish ends the trust in the old one", 1, 3, dotCA},
-		{".set", "NAME=VALUE …", "change settings of the cluster; an empty value is the default", 1, 64, dotMember("set")},
+		{".set", "NAME=VALUE …", "change settings of the cluster; an empty value is the default", 1, 64, dotControl("set")},
 		{".sessions", "", "list the sessions of the cluster; what they execute, and which of them block writers", 0, 0, dotControl("sessions", "level", "address")},
 		{".top", "", "list the statements that took the most time since the nodes started", 0, 0, dotControl("statements", "steps", "waited", "longest")},
-		{".cancel", "SESSION", "end the statement or the transaction of a session", 1, 1, dotMember("cancel")},
-		{".upgrade", "[back]", "make all nodes execute writes with the next version; back: the previous one", 0, 1, dotMember("upgrade")},
+		{".cancel", "SESSION", "end the statement or the transaction of a session", 1, 1, dotControl("cancel")},
+		{".upgrade", "[back]", "make all nodes execute writes with the next version; back: the previous one", 0, 1, dotControl("upgrade")},
 		{".verify", "", "compare a hash of the database on all nodes at the same log index", 0, 0, dotVerify},
 		{".level", "[LEVEL]", "show or set the consistency level of reads; local, session, linearizable or strong", 0, 1, dotLevel},
 	}
@@ -44,10 +44,6 @@ func dotControl(verb string, optional ...string) func(context.Context, *Shell, [
 		defer func() { s.optional = nil }()
 		return s.control(ctx, verb, args...)
 	}
-}
-
-func dotMember(verb string) func(context.Context, *Shell, []string) error {
-	return func(ctx context.Context, s *Shell, args []string) error { return s.control(ctx, verb, args...) }
 }
 
 // dotCopyable returns a command that prints the text of the cluster's answer, if there is any.
@@ -133,18 +129,8 @@ func dotUser(ctx context.Context, s *Shell, args []string) error {
 }
 
 // copyable prints only the values of an answer, in every output mode.
-func (s *Shell) copyable(ctx context.Context, verb string, args []string) (err error) {
-	results, err := s.Client.Control(ctx, verb, args...)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, results.Close()) }()
-	for results.NextResult() {
-		for results.Next() {
-			fmt.Fprintln(s.Out(), plainText(results.Row()[0], ""))
-		}
-	}
-	return results.Err()
+func (s *Shell) copyable(ctx context.Context, verb string, args []string) error {
+	return Control(ctx, s.Client, verb, args, func(row []any) { fmt.Fprintln(s.Out(), plainText(row[0], "")) })
 }
 
 func dotLevel(_ context.Context, s *Shell, args []string) error {
@@ -165,8 +151,8 @@ const rotateAttempts = 5
 
 // dotCA replaces the authority of the cluster.
 func dotCA(ctx context.Context, s *Shell, args []string) error {
-	if args[0] != "rotate" {
-		return oneOf("action", args[0], []string{"rotate"})
+	if err := oneOf("action", args[0], []string{"rotate"}); err != nil {
+		return err
 	}
 	request := make([]byte, 16)
 	rand.Read(request)
@@ -198,8 +184,7 @@ func dotCA(ctx context.Context, s *Shell, args []string) error {
 func (s *Shell) rotate(ctx context.Context, verb []string) error {
 	for attempt := 1; ; attempt++ {
 		err := s.control(ctx, "rotate", verb...)
-		var failed *driver.Error
-		if !errors.As(err, &failed) || attempt == rotateAttempts || ctx.Err() != nil ||
+		if failed, is := errors.AsType[*driver.Error](err); !is || attempt == rotateAttempts || ctx.Err() != nil ||
 			!slices.Contains([]driver.Class{driver.ClassOutcomeUnknown, driver.ClassNoQuorum, driver.ClassShuttingDown}, failed.Class) {
 			return err
 		}

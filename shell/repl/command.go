@@ -20,6 +20,9 @@ type Command struct {
 	Run      func(ctx context.Context, s *Shell, args []string) error
 }
 
+// synopsis returns the name of the command with its arguments.
+func (c Command) synopsis() string { return strings.TrimSpace(c.Name + " " + c.Usage) }
+
 // restOfLine as the maximum number of arguments means that the rest of the line is one argument, with its quotes.
 const restOfLine = -2
 
@@ -43,8 +46,6 @@ func builtins() []Command {
 	}
 	return slices.Concat(commands, parameterCommands(), outputCommands(), schemaCommands(), clusterCommands(), watchCommands(), importCommands(), exportCommands(), restoreCommands())
 }
-
-func compareNames(a, b string) int { return strings.Compare(a, b) }
 
 // isCommand reports whether a line that does not continue a statement is a dot command, or means one.
 func isCommand(line string) bool {
@@ -70,10 +71,7 @@ func (s *Shell) dot(ctx context.Context, name string, number int, line string) e
 	if once != nil && s.once == once {
 		err = s.endOnce(err)
 	}
-	if flush := s.sink().Flush(); flush != nil {
-		err = errors.Join(err, fmt.Errorf("writing to %s: %w", s.sink().name, flush))
-	}
-	return s.fail(Statement{Line: number}, name, err)
+	return s.fail(Statement{Line: number}, name, errors.Join(err, s.sink().flush()))
 }
 
 func (s *Shell) dispatch(ctx context.Context, line string) error {
@@ -105,7 +103,7 @@ func (s *Shell) parse(line string) (command Command, args []string, err error) {
 		return command, nil, err
 	}
 	if len(args) < command.Min || command.Max >= 0 && len(args) > command.Max {
-		return command, nil, fmt.Errorf("usage: %s", strings.TrimSpace(command.Name+" "+command.Usage))
+		return command, nil, fmt.Errorf("usage: %s", command.synopsis())
 	}
 	return command, args, nil
 }
@@ -116,22 +114,20 @@ func (s *Shell) command(name string) (Command, error) {
 		name = "." + name
 	}
 	var names, found []string
-	var first Command
+	var match Command
 	for _, command := range s.commands {
 		if command.Name == name {
 			return command, nil
 		}
-		if names = append(names, command.Name); len(name) > 1 && strings.HasPrefix(command.Name, name) {
-			if found = append(found, command.Name); len(found) == 1 {
-				first = command
-			}
+		names = append(names, command.Name)
+		if len(name) > 1 && strings.HasPrefix(command.Name, name) {
+			match, found = command, append(found, command.Name)
 		}
 	}
-	switch len(found) {
-	case 0:
-	case 1:
-		return first, nil
-	default:
+	if len(found) == 1 {
+		return match, nil
+	}
+	if len(found) > 1 {
 		return Command{}, fmt.Errorf("\"%s\" is the beginning of several commands: %s", name, strings.Join(found, ", "))
 	}
 	if near := Nearest(name, names); near != "" {
@@ -206,6 +202,25 @@ func oneOf(what, word string, known []string) error {
 	return fmt.Errorf("unknown %s %q; use one of %s", what, word, strings.Join(known, ", "))
 }
 
+// fileAndOption parses the arguments of a command that has a file and one option, such as --force.
+func fileAndOption(c Command, option string, args []string) (path string, given bool, err error) {
+	var paths []string
+	for _, arg := range args {
+		switch {
+		case arg == option || arg == option[1:]:
+			given = true
+		case len(arg) > 1 && arg[0] == '-':
+			return "", false, oneOf("option", arg, []string{option})
+		default:
+			paths = append(paths, arg)
+		}
+	}
+	if len(paths) != 1 {
+		return "", false, fmt.Errorf("usage: %s", c.synopsis())
+	}
+	return paths[0], given, nil
+}
+
 // helpColumn is the column at which the descriptions begin in the list of commands.
 const helpColumn = 12
 
@@ -216,7 +231,7 @@ func dotHelp(_ context.Context, s *Shell, args []string) error {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(s.Out(), "%s\n  %s\n", strings.TrimSpace(command.Name+" "+command.Usage), Wrap(command.Help, pageWidth-2))
+		fmt.Fprintf(s.Out(), "%s\n  %s\n", command.synopsis(), Wrap(command.Help, pageWidth-2))
 		return nil
 	}
 	for _, command := range s.commands {

@@ -2,6 +2,7 @@ package repl
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
 	"io"
 )
@@ -23,15 +24,16 @@ type csvReader struct {
 	fields    []any
 }
 
-func newCSVReader(r io.Reader, separator byte, warn func(int, string)) (*csvReader, error) {
+func newCSVReader(r io.Reader, separator byte, warn func(int, string)) *csvReader {
 	c := &csvReader{r: bufio.NewReaderSize(r, 64<<10), separator: separator, line: 1, warn: warn}
 	if mark, err := c.r.Peek(3); err == nil && string(mark) == "\xef\xbb\xbf" {
-		if _, err := c.r.Discard(3); err != nil {
-			return nil, err
-		}
+		c.skip(3)
 	}
-	return c, nil
+	return c
 }
+
+// skip discards bytes that Peek has returned, which cannot fail.
+func (c *csvReader) skip(n int) { _, _ = c.r.Discard(n) }
 
 // read returns the fields of the next record, which are strings, and the line at which it begins. The fields are valid
 // until the next call. At the end of the input it returns io.EOF.
@@ -56,42 +58,25 @@ func (c *csvReader) read() (fields []any, line int, err error) {
 // readField reads one field into c.field and reports whether it is the last of its record.
 func (c *csvReader) readField() (last bool, err error) {
 	c.field = c.field[:0]
-	first, err := c.r.ReadByte()
-	if err == io.EOF {
-		return true, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	if first == '"' {
-		return c.readQuoted()
-	}
-	if err := c.r.UnreadByte(); err != nil {
-		return false, err
-	}
-	for {
+	for first := true; ; first = false {
 		b, err := c.r.ReadByte()
 		switch {
 		case err == io.EOF:
 			return true, nil
 		case err != nil:
 			return false, err
+		case first && b == '"':
+			return c.readQuoted()
 		case b == c.separator:
 			return false, nil
 		case b == '\n':
 			c.line++
-			c.trimCR()
+			c.field = bytes.TrimSuffix(c.field, []byte("\r"))
 			return true, nil
 		}
 		if err := c.add(b); err != nil {
 			return false, err
 		}
-	}
-}
-
-func (c *csvReader) trimCR() {
-	if n := len(c.field); n > 0 && c.field[n-1] == '\r' {
-		c.field = c.field[:n-1]
 	}
 }
 
@@ -142,11 +127,8 @@ func (c *csvReader) closing(begun int) (ended, last bool, err error) {
 	case len(next) == 0:
 		return true, true, nil
 	case next[0] == '"':
-		_, err = c.r.Discard(1)
-		if err == nil {
-			err = c.add('"')
-		}
-		return false, false, err
+		c.skip(1)
+		return false, false, c.add('"')
 	case next[0] == c.separator:
 		ended = true
 	case next[0] == '\n':
@@ -162,6 +144,6 @@ func (c *csvReader) closing(begun int) (ended, last bool, err error) {
 	if last {
 		c.line++
 	}
-	_, err = c.r.Discard(used)
-	return ended, last, err
+	c.skip(used)
+	return ended, last, nil
 }

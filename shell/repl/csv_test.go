@@ -10,14 +10,10 @@ import (
 )
 
 // readAll returns all records as strings, and the warnings.
-func readAll(t testing.TB, text string) (records [][]string, warnings []string, err error) {
-	t.Helper()
-	reader, err := newCSVReader(strings.NewReader(text), ',', func(line int, message string) {
+func readAll(text string) (records [][]string, warnings []string, err error) {
+	reader := newCSVReader(strings.NewReader(text), ',', func(line int, message string) {
 		warnings = append(warnings, fmt.Sprintf("%d: %s", line, message))
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
 	for {
 		fields, line, err := reader.read()
 		if err == io.EOF {
@@ -58,7 +54,7 @@ func TestCSV(t *testing.T) {
 		{"\"a\"\"\"", [][]string{{`a"`}}},
 		{"日本,Zürich\x00\xff", [][]string{{"日本", "Zürich\x00\xff"}}},
 	} {
-		got, _, err := readAll(t, c.in)
+		got, _, err := readAll(c.in)
 		if err != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%q is read as %q, %v, want %q", c.in, got, err, c.want)
 		}
@@ -72,7 +68,7 @@ func TestCSVErrors(t *testing.T) {
 		"a\n\n" + strings.Repeat("x", 17<<20): "3: a field is longer than 16 MiB",
 		"\"" + strings.Repeat("x\n", 9<<20):   "1: a field is longer than 16 MiB",
 	} {
-		if _, _, err := readAll(t, in); err == nil || !strings.HasPrefix(err.Error(), want) {
+		if _, _, err := readAll(in); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%.20q gives %v, want %q", in, err, want)
 		}
 	}
@@ -85,7 +81,7 @@ func FuzzCSV(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		got, _, err := readAll(t, text)
+		got, _, err := readAll(text)
 		strict := csv.NewReader(strings.NewReader(strings.TrimPrefix(text, "\ufeff")))
 		strict.FieldsPerRecord = -1
 		want, bad := strict.ReadAll()

@@ -61,8 +61,8 @@ func (s *Shell) send(ctx context.Context, sql string) error {
 	if err == nil {
 		err = s.print(ctx, results, sql)
 	}
-	var failed *driver.Error
-	s.unknown = errors.As(err, &failed) && failed.Class == driver.ClassOutcomeUnknown
+	failed, is := errors.AsType[*driver.Error](err)
+	s.unknown = is && failed.Class == driver.ClassOutcomeUnknown
 	s.sayMoved()
 	return err
 }
@@ -122,8 +122,8 @@ func (s *Shell) printOne(ctx context.Context, results Results, sql string) error
 			return errors.Join(answerTooLong(s.mode, s.maxBytes), out.Flush())
 		}
 		renderer.row(results.Row())
-		if err := out.Flush(); err != nil {
-			return fmt.Errorf("writing to %s: %w", out.name, err)
+		if err := out.flush(); err != nil {
+			return err
 		}
 	}
 	if ctx.Err() != nil {
@@ -138,10 +138,7 @@ func (s *Shell) printOne(ctx context.Context, results Results, sql string) error
 	if results.Err() == nil && sql != "" {
 		s.count(results, rows, sql)
 	}
-	if err := out.Flush(); err != nil {
-		return fmt.Errorf("writing to %s: %w", out.name, err)
-	}
-	return nil
+	return out.flush()
 }
 
 // width returns the width of the terminal in columns, or 0.
@@ -173,42 +170,18 @@ func (s *Shell) count(results Results, rows int, sql string) {
 	case len(results.Columns()) > 0:
 		fmt.Fprintf(s.sink(), "(%s)\n", counted(rows, "row"))
 	case sqltext.First(sql).Is("insert", "update", "delete", "replace", "with"):
-		fmt.Fprintf(s.sink(), "(%s changed)\n", counted(int(changed), "row"))
+		fmt.Fprintf(s.sink(), "(%s changed)\n", counted(changed, "row"))
 	}
 }
 
 // query executes a read for the shell itself and calls visit for each row.
-func (s *Shell) query(ctx context.Context, level string, visit func([]any), sql string, args ...any) (err error) {
-	results, err := s.Client.Execute(ctx, driver.Request{SQL: sql, Args: args, Level: driver.Level(level), ReadOnly: true})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, results.Close()) }()
-	for results.NextResult() {
-		for results.Next() {
-			visit(results.Row())
-		}
-	}
-	return results.Err()
+func (s *Shell) query(ctx context.Context, level string, visit func([]any), sql string, args ...any) error {
+	return Execute(ctx, s.Client, driver.Request{SQL: sql, Args: args, Level: driver.Level(level), ReadOnly: true}, visit)
 }
 
 // write executes statements for the shell itself, all of them or none.
 func (s *Shell) write(ctx context.Context, sql string, args []any) error {
-	return s.finish(ctx, driver.Request{SQL: sql, Args: args, Atomic: true})
-}
-
-// finish executes a request for the shell itself and ignores its rows.
-func (s *Shell) finish(ctx context.Context, request driver.Request) (err error) {
-	results, err := s.Client.Execute(ctx, request)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, results.Close()) }()
-	for results.NextResult() {
-		for results.Next() {
-		}
-	}
-	return results.Err()
+	return Execute(ctx, s.Client, driver.Request{SQL: sql, Args: args, Atomic: true}, nil)
 }
 
 // interruptible calls f with a context that ends when the user presses Ctrl-C. It then returns errInterrupted.
@@ -238,8 +211,7 @@ func interruption(ctx context.Context, err error) error {
 	if !errors.Is(context.Cause(ctx), errInterrupted) {
 		return err
 	}
-	var reported *driver.Error
-	if errors.As(err, &reported) && reported.Class != driver.ClassCancelled {
+	if reported, is := errors.AsType[*driver.Error](err); is && reported.Class != driver.ClassCancelled {
 		return errors.Join(errInterrupted, reported)
 	}
 	return errInterrupted

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -43,7 +44,7 @@ func OpenHistory(path string) (*History, error) {
 		return nil, fmt.Errorf("reading the history: %w", err)
 	}
 	defer file.Close()
-	lines, err := h.read(bufio.NewReader(file))
+	lines, err := h.read(file)
 	if err != nil {
 		return nil, fmt.Errorf("reading the history %s: %w", path, err)
 	}
@@ -86,7 +87,7 @@ func (h *History) keep(entry string) {
 
 // read reads a history file and returns the number of its lines. It skips invalid lines, such as one that a crash
 // truncated.
-func (h *History) read(r *bufio.Reader) (lines int, err error) {
+func (h *History) read(r io.Reader) (lines int, err error) {
 	scanner := bufio.NewScanner(r)
 	scanner.Buffer(nil, 8*historyBytes)
 	if scanner.Scan() && scanner.Text() != historyFormat {

@@ -2,6 +2,7 @@ package repl
 
 import (
 	"bufio"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/dump"
 )
 
 // Limits of one INSERT of an import. Each INSERT is one log entry and is atomic.
@@ -23,6 +25,11 @@ const (
 	importBytes  = 256 << 10
 	importParams = 30_000 // SQLite allows 32,766 in one statement
 )
+
+// batchFull reports whether an INSERT with a number of rows and bytes has no room for another row.
+func batchFull(rows, size, columns int) bool {
+	return rows >= importRows || size >= importBytes || (rows+1)*columns > importParams
+}
 
 // importWarnings is the maximum number of printed warnings. Further ones are counted.
 const importWarnings = 10
@@ -153,11 +160,9 @@ type importer struct {
 	columns []string
 	at      position // of the current record
 
-	args   []any // values of the batch, row by row
-	rows   []position
-	size   int    // bytes in args
-	sql    string // INSERT for sqlFor rows
-	sqlFor int
+	args []any // values of the batch, row by row
+	rows []position
+	size int // bytes in args
 
 	loaded   int64
 	done     int64 // last loaded record, or last record that was skipped before the first row
@@ -189,7 +194,6 @@ func (m *importer) prepare(ctx context.Context, text io.Reader) (err error) {
 	case "jsonl":
 		objects = newJSONReader(text)
 		m.read = objects.read
-		objects.setColumns(nil)
 	default:
 		separator := map[string]byte{"csv": ',', "tabs": '\t'}[m.format]
 		switch set := m.shell.separator; {
@@ -198,13 +202,9 @@ func (m *importer) prepare(ctx context.Context, text io.Reader) (err error) {
 		case len(set) > 1:
 			return fmt.Errorf("the separator %q has %d bytes, but values in a file must be separated by one", set, len(set))
 		}
-		records, err := newCSVReader(text, separator, m.warn)
-		if err != nil {
-			return fmt.Errorf("reading %s: %w", m.path, err)
-		}
-		m.read = records.read
+		m.read = newCSVReader(text, separator, m.warn).read
 	}
-	if err := m.leaveOut(objects); err != nil {
+	if err := m.skipRecords(objects); err != nil {
 		return err
 	}
 	columns, err := m.tableColumns(ctx)
@@ -223,7 +223,7 @@ func (m *importer) prepare(ctx context.Context, text io.Reader) (err error) {
 }
 
 // skipRecords skips the number of records given by --skip.
-func (m *importer) leaveOut(objects *jsonReader) error {
+func (m *importer) skipRecords(objects *jsonReader) error {
 	for range m.skip {
 		var line int
 		var err error
@@ -232,15 +232,23 @@ func (m *importer) leaveOut(objects *jsonReader) error {
 		} else {
 			_, line, err = m.read()
 		}
-		if err != nil && err != io.EOF {
-			return m.failure(position{line, m.at.record + 1}, err)
-		}
 		if err == io.EOF {
 			return nil
 		}
-		m.at = position{line, m.at.record + 1}
+		if err := m.advance(line, err); err != nil {
+			return err
+		}
 	}
 	m.done = m.at.record
+	return nil
+}
+
+// advance moves to the next record, which begins at a line. It returns the error of its reader with that line.
+func (m *importer) advance(line int, err error) error {
+	m.at = position{line, m.at.record + 1}
+	if err != nil {
+		return m.failure(m.at, err)
+	}
 	return nil
 }
 
@@ -259,9 +267,8 @@ func (m *importer) prepareHeader(ctx context.Context) error {
 	if err == io.EOF {
 		return fmt.Errorf("%s has no header line to create table %s from", m.path, m.table)
 	}
-	m.at = position{line, m.at.record + 1}
-	if err != nil {
-		return m.failure(m.at, err)
+	if err := m.advance(line, err); err != nil {
+		return err
 	}
 	m.done = m.at.record
 	names := make([]string, len(header))
@@ -285,9 +292,8 @@ func (m *importer) prepareObjects(ctx context.Context, objects *jsonReader, colu
 	if err == io.EOF {
 		return fmt.Errorf("%s contains no object", m.path)
 	}
-	m.at = position{line, m.at.record + 1}
-	if err != nil {
-		return m.failure(m.at, err)
+	if err := m.advance(line, err); err != nil {
+		return err
 	}
 	if len(columns) == 0 {
 		if len(names) == 0 {
@@ -355,17 +361,13 @@ func (m *importer) load(ctx context.Context) error {
 		if err == io.EOF {
 			return m.flush(ctx)
 		}
-		m.at = position{line, m.at.record + 1}
-		if err != nil {
-			if sent := m.flush(ctx); sent != nil {
-				return sent
-			}
-			return m.failure(m.at, err)
+		if err := m.advance(line, err); err != nil {
+			return cmp.Or(m.flush(ctx), err) // the rows before the invalid record are loaded
 		}
 		if row, ok := m.fit(values); ok {
 			m.add(row)
 		}
-		if m.full() {
+		if batchFull(len(m.rows), m.size, len(m.columns)) {
 			if err := m.flush(ctx); err != nil {
 				return err
 			}
@@ -418,10 +420,6 @@ func (m *importer) add(values []any) {
 	}
 }
 
-func (m *importer) full() bool {
-	return len(m.rows) >= importRows || m.size >= importBytes || len(m.args)+len(m.columns) > importParams
-}
-
 func (m *importer) flush(ctx context.Context) error {
 	if len(m.rows) == 0 {
 		return nil
@@ -444,8 +442,8 @@ func (m *importer) insert(ctx context.Context, args []any, rows []position) erro
 		m.done = rows[len(rows)-1].record
 		return nil
 	}
-	var refused *driver.Error
-	if !errors.As(err, &refused) || refused.Class != driver.ClassSQL && refused.Class != driver.ClassTooLarge || len(rows) == 1 {
+	refused, is := errors.AsType[*driver.Error](err)
+	if !is || refused.Class != driver.ClassSQL && refused.Class != driver.ClassTooLarge || len(rows) == 1 {
 		return m.failure(rows[0], err)
 	}
 	half := len(rows) / 2
@@ -458,18 +456,11 @@ func (m *importer) insert(ctx context.Context, args []any, rows []position) erro
 // insertSQL returns the INSERT for n rows. All full batches have the same text, so that nodes can use a prepared
 // statement.
 func (m *importer) insertSQL(n int) string {
-	if m.sqlFor == n {
-		return m.sql
+	table := dump.Table{Name: m.table}
+	for _, column := range m.columns {
+		table.Columns = append(table.Columns, quoteName(column))
 	}
-	names := make([]string, len(m.columns))
-	for i, column := range m.columns {
-		names[i] = quoteName(column)
-	}
-	row := "(" + strings.Repeat("?,", len(m.columns)-1) + "?)"
-	m.sqlFor = n
-	m.sql = fmt.Sprintf("INSERT INTO %s(%s) VALUES%s%s", quoteName(m.table), strings.Join(names, ","),
-		strings.Repeat(row+",", n-1), row)
-	return m.sql
+	return table.Insert(n)
 }
 
 // failure adds the file and the line to an error.

@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -117,12 +118,8 @@ func Agrees(answer string) bool {
 }
 
 func (s *Shell) greet() {
-	product := s.Client.Product()
-	if product == "" {
-		product = "rsqld"
-	}
 	fmt.Fprintf(s.Stdout, "%s, connected to %s at %s\nType .help for the commands; a statement ends with a semicolon.\n",
-		product, nodeOf(s.Client), s.Client.Address())
+		cmp.Or(s.Client.Product(), "rsqld"), nodeOf(s.Client), s.Client.Address())
 }
 
 // enter runs the statements and commands that the lines of a text complete, until one is interrupted. It returns nil or
@@ -131,8 +128,7 @@ func (s *Shell) enter(ctx context.Context, splitter *Splitter, text string) erro
 	s.forgetInterrupts()
 	for line := range strings.Lines(text + "\n") {
 		err := s.feed(ctx, "", splitter, line)
-		var exit *Exit
-		if errors.As(err, &exit) {
+		if exit, is := errors.AsType[*Exit](err); is {
 			return exit
 		}
 		if errors.Is(err, errInterrupted) {

@@ -105,7 +105,7 @@ func (k *keys) key(paused bool) (size int, text bool) {
 	return size, true
 }
 
-// convertPaste moves pasted text from in to paste. At its end it returns the whole text for the line editor.
+// takePaste moves pasted text from in to paste. At its end it returns the whole text for the line editor.
 //
 // Some terminals do not remove end marks from the text that is pasted. If a second end mark follows the first one
 // without a new begin mark, the first one belongs to the text. Otherwise pasted text could press Enter.

@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,10 +102,7 @@ func (s *Shell) takeDumped(ctx context.Context, statement Statement) error {
 	if err == nil {
 		return nil
 	}
-	if err := s.fail(statement, r.name, err); err != nil {
-		return err
-	}
-	return errReported
+	return cmp.Or(s.fail(statement, r.name, err), errReported)
 }
 
 // endReading processes the end of a script.
@@ -117,10 +115,7 @@ func (s *Shell) endReading(ctx context.Context) error {
 	if r.load == nil {
 		return nil
 	}
-	if err := s.fail(Statement{}, r.name, errors.New("the dump is incomplete: it ends without COMMIT")); err != nil {
-		return err
-	}
-	return errReported
+	return cmp.Or(s.fail(Statement{}, r.name, errors.New("the dump is incomplete: it ends without COMMIT")), errReported)
 }
 
 // interrupted reports whether the user has pressed Ctrl-C.
@@ -171,10 +166,7 @@ func newStaging(s *Shell, r *reading) (*staging, error) {
 	if err != nil {
 		return nil, fmt.Errorf("creating a temporary database for the dump: %w", err)
 	}
-	l := &staging{shell: s, name: r.name, dir: dir, lines: make(map[string]int)}
-	if l.name == "" {
-		l.name = "the dump"
-	}
+	l := &staging{shell: s, name: cmp.Or(r.name, "the dump"), dir: dir, lines: make(map[string]int)}
 	l.progress = newProgress(s.Stderr, s.Live, s.Now, "reading "+l.name, r.total)
 	l.conn, err = sqlite.Open(filepath.Join(dir, "dump.sqlite"), stagingOptions())
 	if err == nil {
@@ -224,8 +216,7 @@ func (l *staging) stage(ctx context.Context, statement Statement) (ended bool, e
 		return false, errors.New("the dump ends with ROLLBACK: the program that wrote it reported errors")
 	}
 	err = l.conn.Exec(statement.Text)
-	var failed *sqlite.Error
-	if errors.As(err, &failed) {
+	if failed, is := errors.AsType[*sqlite.Error](err); is {
 		if failed.Code == sqlite.CodeInterrupt {
 			return false, errInterrupted
 		}

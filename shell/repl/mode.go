@@ -69,9 +69,9 @@ func (l layout) renderer(w *bufio.Writer, sql string) renderer {
 	case "csv":
 		return &separated{layout: l, w: w, field: l.csvField, comma: ","}
 	case "tabs":
-		return &separated{layout: l, w: w, field: plainField, comma: "\t"}
+		return &separated{layout: l, w: w, field: plainText, comma: "\t"}
 	case "list":
-		return &separated{layout: l, w: w, field: plainField, comma: "|"}
+		return &separated{layout: l, w: w, field: plainText, comma: "|"}
 	case "quote":
 		return &separated{layout: l, w: w, field: quoteField, comma: ","}
 	case "json":

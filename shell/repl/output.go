@@ -67,6 +67,14 @@ func (s *Shell) openSink(name string) (*sink, error) {
 	return &sink{Writer: bufio.NewWriterSize(file, 64<<10), name: name, file: file}, nil
 }
 
+// flush is like Flush, with the name of the sink in its error.
+func (k *sink) flush() error {
+	if err := k.Flush(); err != nil {
+		return fmt.Errorf("writing to %s: %w", k.name, err)
+	}
+	return nil
+}
+
 func (k *sink) close() error {
 	err := k.Flush()
 	if k.file != nil {

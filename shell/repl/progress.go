@@ -3,6 +3,7 @@ package repl
 import (
 	"fmt"
 	"io"
+	"strings"
 	"time"
 )
 
@@ -106,11 +107,7 @@ func (p *progress) close(verb string, rows int64, where string) {
 	p.clear()
 	elapsed := p.now().Sub(p.began)
 	rate := float64(rows) / max(elapsed.Seconds(), 1e-3)
-	noun := "rows"
-	if rows == 1 {
-		noun = "row"
-	}
-	fmt.Fprintf(p.w, "%s %s %s %s in %.2f s (%s rows/s)\n", verb, thousands(rows), noun, where, elapsed.Seconds(), thousands(int64(rate)))
+	fmt.Fprintf(p.w, "%s %s %s in %.2f s (%s rows/s)\n", verb, counted(rows, "row"), where, elapsed.Seconds(), thousands(int64(rate)))
 }
 
 // closeBytes prints the closing line of an operation without rows.
@@ -119,6 +116,18 @@ func (p *progress) closeBytes(did string, bytes int64) {
 	elapsed := p.now().Sub(p.began)
 	rate := float64(bytes) / max(elapsed.Seconds(), 1e-3)
 	fmt.Fprintf(p.w, "%s, %s in %.2f s (%s/s)\n", did, byteSize(bytes), elapsed.Seconds(), byteSize(int64(rate)))
+}
+
+// counted returns a number with its noun in singular or plural.
+func counted[N int | int64](n N, noun string) string {
+	switch {
+	case n == 1:
+	case strings.HasSuffix(noun, "x"):
+		noun += "es"
+	default:
+		noun += "s"
+	}
+	return thousands(int64(n)) + " " + noun
 }
 
 // thousands returns n with its digits in groups of three.

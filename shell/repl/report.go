@@ -22,7 +22,7 @@ func (s *Shell) fail(statement Statement, name string, err error) error {
 	case err == nil || errors.As(err, &exit) || errors.Is(err, errReported):
 		return err
 	case errors.Is(err, errInterrupted):
-		if found := (*driver.Error)(nil); errors.As(err, &found) {
+		if found, is := errors.AsType[*driver.Error](err); is {
 			s.report(statement, name, found)
 		}
 		return errInterrupted
@@ -43,10 +43,9 @@ func (s *Shell) fail(statement Statement, name string, err error) error {
 //	         ^
 //	hint: did you mean users.name?
 func (s *Shell) report(statement Statement, name string, err error) {
-	message, found := err.Error(), (*driver.Error)(nil)
-	errors.As(err, &found)
+	found, _ := errors.AsType[*driver.Error](err)
 	var b strings.Builder
-	b.WriteString(s.message(text.FgRed, "error", message))
+	b.WriteString(s.message(text.FgRed, "error", err.Error()))
 	offset := -1
 	if found != nil && found.Class == driver.ClassSQL {
 		offset = locate(statement.Text, found)
@@ -144,10 +143,8 @@ const sourceColumns = 100
 // sourceLine returns the line of sql that contains offset, shortened to a number of characters, and the column of offset in it.
 func sourceLine(sql string, offset, columns int) (line string, column int) {
 	begin := strings.LastIndexByte(sql[:offset], '\n') + 1
-	before, after := sql[begin:offset], sql[offset:]
-	if end := strings.IndexByte(after, '\n'); end >= 0 {
-		after = after[:end]
-	}
+	before := sql[begin:offset]
+	after, _, _ := strings.Cut(sql[offset:], "\n")
 	head, tail := []rune(before), []rune(strings.TrimRight(after, " \r"))
 	mark, rest := "", ""
 	if len(head) > columns*2/3 {

@@ -20,20 +20,9 @@ func restoreCommands() []Command {
 
 // dotRestore prepares the file locally, asks the user, uploads the file and makes the cluster replace its database.
 func dotRestore(ctx context.Context, s *Shell, args []string) error {
-	yes := false
-	var paths []string
-	for _, arg := range args {
-		switch {
-		case arg == "--yes" || arg == "-yes":
-			yes = true
-		case len(arg) > 1 && arg[0] == '-':
-			return oneOf("option", arg, []string{"--yes"})
-		default:
-			paths = append(paths, arg)
-		}
-	}
-	if len(paths) != 1 {
-		return fmt.Errorf("usage: .restore %s", restoreCommands()[0].Usage)
+	source, yes, err := fileAndOption(restoreCommands()[0], "--yes", args)
+	if err != nil {
+		return err
 	}
 	if !yes && s.Confirm == nil {
 		return errors.New("a restore replaces the whole database of the cluster: confirm it with --yes")
@@ -42,7 +31,7 @@ func dotRestore(ctx context.Context, s *Shell, args []string) error {
 	if err != nil {
 		return fmt.Errorf("creating a directory for the prepared file: %w", err)
 	}
-	r := &restore{shell: s, source: paths[0], path: filepath.Join(dir, "prepared.sqlite")}
+	r := &restore{shell: s, source: source, path: filepath.Join(dir, "prepared.sqlite")}
 	return errors.Join(r.run(ctx, yes), os.RemoveAll(dir))
 }
 
@@ -71,7 +60,7 @@ func (r *restore) run(ctx context.Context, yes bool) error {
 		return err
 	}
 	s.schema.stale = true
-	progress.closeBytes(fmt.Sprintf("restored %s as of index %d, %s", r.source, index, tables(int64(r.prepared.Tables))), r.prepared.Size)
+	progress.closeBytes(fmt.Sprintf("restored %s as of index %d, %s", r.source, index, counted(r.prepared.Tables, "table")), r.prepared.Size)
 	return nil
 }
 
@@ -103,7 +92,7 @@ func (r *restore) confirm(ctx context.Context, yes bool) error {
 	default:
 		return err
 	}
-	fmt.Fprintf(s.Stderr, "%s brings %s, %s\n", r.source, tables(int64(r.prepared.Tables)), byteSize(r.prepared.Size))
+	fmt.Fprintf(s.Stderr, "%s brings %s, %s\n", r.source, counted(r.prepared.Tables, "table"), byteSize(r.prepared.Size))
 	if yes {
 		return nil
 	}
@@ -118,14 +107,13 @@ func (r *restore) confirm(ctx context.Context, yes bool) error {
 func (r *restore) holds(ctx context.Context) (string, error) {
 	s := r.shell
 	cluster, bytes := "", ""
-	_, err := s.controlRows(ctx, "status", nil, func(row []any) error {
+	err := Control(ctx, s.Client, "status", nil, func(row []any) {
 		switch {
 		case len(row) == 2 && row[0] == "cluster":
 			cluster = plainText(row[1], "")
 		case len(row) == 2 && row[0] == "db_bytes":
 			bytes = plainText(row[1], "")
 		}
-		return nil
 	})
 	if err != nil {
 		return "", err
@@ -141,18 +129,10 @@ func (r *restore) holds(ctx context.Context) (string, error) {
 	if count == 0 {
 		return "", err
 	}
-	return fmt.Sprintf("cluster %s holds %s, %s", cluster, tables(count), byteSize(size)), err
+	return fmt.Sprintf("cluster %s holds %s, %s", cluster, counted(count, "table"), byteSize(size)), err
 }
 
-func tables(n int64) string {
-	if n == 1 {
-		return "1 table"
-	}
-	return thousands(n) + " tables"
-}
-
-// controlRows sends an administrative command and calls visit for each row of the answer. It returns the log index of
-// the last result.
+// controlRows implements [dbrestore.Sender.Control].
 func (s *Shell) controlRows(ctx context.Context, verb string, args []string, visit func([]any) error) (index uint64, err error) {
 	results, err := s.Client.Control(ctx, verb, args...)
 	if err != nil {

@@ -50,8 +50,6 @@ func (r *separated) put(i int, v any) {
 
 func (r *separated) end() {}
 
-func plainField(v any, null string) string { return plainText(v, null) }
-
 // quoteField returns an SQL literal, whatever .nullvalue is.
 func quoteField(v any, _ string) string { return sqlLiteral(v) }
 

@@ -36,8 +36,7 @@ type sending struct {
 	*staging
 	schema *dump.Schema
 	early  map[string]bool // indexes that were created before the rows
-	// from is the table whose rows the batch contains.
-	from       *dump.Table
+	// The batch contains rows of one table.
 	args       []any
 	rows, size int
 
@@ -62,7 +61,7 @@ func (l *staging) send(ctx context.Context) error {
 		return fmt.Errorf("%w; nothing of %s was loaded", err, l.name)
 	}
 	// The dump begins with this statement. As in sqlite3, it applies to all further statements of the session.
-	if err = l.shell.query(ctx, "", func([]any) {}, "PRAGMA foreign_keys=OFF"); err == nil {
+	if err = l.shell.query(ctx, "", nil, "PRAGMA foreign_keys=OFF"); err == nil {
 		err = x.all(ctx)
 	}
 	l.progress.clear()
@@ -74,19 +73,6 @@ func (l *staging) send(ctx context.Context) error {
 		counted(len(schema.Tables), "table"), counted(len(schema.Indexes), "index"), counted(len(schema.Views), "view"),
 		counted(len(schema.Triggers), "trigger"), l.name))
 	return x.verify(ctx)
-}
-
-// counted returns a number with its noun in singular or plural.
-func counted(n int, noun string) string {
-	switch {
-	case n == 1:
-		return "1 " + noun
-	case strings.HasSuffix(noun, "x"):
-		noun += "es"
-	default:
-		noun += "s"
-	}
-	return fmt.Sprintf("%s %s", thousands(int64(n)), noun)
 }
 
 // prepare returns an error if the dump contains something that cannot be loaded.
@@ -122,7 +108,7 @@ func (x *sending) write(ctx context.Context, sql string, args []any) error {
 }
 
 func (x *sending) request(ctx context.Context, request driver.Request) error {
-	err := x.shell.finish(ctx, request)
+	err := Execute(ctx, x.shell.Client, request, nil)
 	if err == nil {
 		x.requests++
 	}
@@ -196,7 +182,7 @@ func (x *sending) ordinary(ctx context.Context) error {
 func (x *sending) table(ctx context.Context, t *dump.Table) error {
 	err := t.Rows(ctx, x.conn, func(row *sqlite.Stmt) error { return x.row(ctx, t, row) })
 	if err == nil {
-		err = x.flush(ctx)
+		err = x.flush(ctx, t)
 	}
 	if err == nil {
 		x.done = append(x.done, t.Name)
@@ -227,11 +213,10 @@ func valuesOf(row *sqlite.Stmt, columns int) (values []any, size int) {
 
 // row adds a row to the batch, and sends the batch when it is full.
 func (x *sending) row(ctx context.Context, t *dump.Table, row *sqlite.Stmt) error {
-	if x.from != t || x.full(len(t.Columns)) {
-		if err := x.flush(ctx); err != nil {
+	if batchFull(x.rows, x.size, len(t.Columns)) {
+		if err := x.flush(ctx, t); err != nil {
 			return err
 		}
-		x.from = t
 	}
 	values, size := valuesOf(row, len(t.Columns))
 	x.args = append(x.args, values...)
@@ -240,18 +225,14 @@ func (x *sending) row(ctx context.Context, t *dump.Table, row *sqlite.Stmt) erro
 	return nil
 }
 
-func (x *sending) full(columns int) bool {
-	return x.rows >= importRows || x.size >= importBytes || len(x.args)+columns > importParams
-}
-
 // flush sends the batch.
-func (x *sending) flush(ctx context.Context) error {
+func (x *sending) flush(ctx context.Context, t *dump.Table) error {
 	if x.rows == 0 {
 		return nil
 	}
-	if err := x.write(ctx, x.from.Insert(x.rows), x.args); err != nil {
+	if err := x.write(ctx, t.Insert(x.rows), x.args); err != nil {
 		return fmt.Errorf("loading %s: %s after the first %d of the dump: %w",
-			x.place(x.from.Name), counted(x.rows, "row"), x.loaded, err)
+			x.place(t.Name), counted(x.rows, "row"), x.loaded, err)
 	}
 	x.loaded += int64(x.rows)
 	x.sent += int64(x.size)
@@ -284,11 +265,7 @@ func (x *sending) createRemaining(ctx context.Context) error {
 			return fmt.Errorf("creating index %s: %w", o.Name, err)
 		}
 	}
-	var views []string
-	for _, o := range x.schema.Views {
-		views = append(views, o.SQL)
-	}
-	return x.create(ctx, views)
+	return x.createObjects(ctx, x.schema.Views)
 }
 
 // virtual creates the virtual tables and fills them. For an external content table it fills only the index.
@@ -313,9 +290,11 @@ func (x *sending) virtual(ctx context.Context) error {
 	return nil
 }
 
-func (x *sending) triggers(ctx context.Context) error {
+func (x *sending) triggers(ctx context.Context) error { return x.createObjects(ctx, x.schema.Triggers) }
+
+func (x *sending) createObjects(ctx context.Context, objects []dump.Object) error {
 	var list []string
-	for _, o := range x.schema.Triggers {
+	for _, o := range objects {
 		list = append(list, o.SQL)
 	}
 	return x.create(ctx, list)
@@ -353,7 +332,7 @@ func (x *sending) reportLoaded() {
 		whole = strings.Join(x.done, ", ")
 	}
 	fmt.Fprintf(x.shell.Stderr, "%s of %s were loaded (complete tables: %s); drop its tables before you load it again\n",
-		counted(int(x.loaded), "row"), x.name, whole)
+		counted(x.loaded, "row"), x.name, whole)
 }
 
 // verify looks for violated foreign keys in the tables that have any.
@@ -376,7 +355,7 @@ func (x *sending) verify(ctx context.Context) error {
 			x.warn("the foreign keys of table %s could not be checked: %v", t.Name, err)
 		case broken > 0:
 			x.warn("table %s has %s with a broken foreign key: PRAGMA foreign_key_check(%s) lists them",
-				t.Name, counted(int(broken), "row"), quoteName(t.Name))
+				t.Name, counted(broken, "row"), quoteName(t.Name))
 		}
 	}
 	if checked > 0 && x.warnings == 0 {

@@ -2,6 +2,7 @@ package repl
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,21 +102,16 @@ var (
 
 // New returns a Shell. It fails if options.Mode or options.Level is not valid.
 func New(options Options) (*Shell, error) {
-	s := &Shell{Options: options, level: options.Level, schema: schema{stale: true}}
+	s := &Shell{Options: options, level: cmp.Or(options.Level, "session"), schema: schema{stale: true}}
 	s.node, s.nodeName = options.Client.Node(), nodeName(options.Client)
 	s.maxBytes, s.changes, s.values = DefaultMaxBytes, "auto", make(map[string]any)
-	s.layout = layout{mode: "csv", headers: "auto", records: "auto", null: nullUnset, table: "table", color: options.Color}
+	s.layout = layout{mode: "csv", headers: "auto", records: "auto", null: nullUnset, table: "table"}
 	if options.Terminal {
 		s.layout.mode = "box"
 	}
-	if options.Mode != "" {
-		s.layout.mode = options.Mode
-	}
+	s.layout.mode = cmp.Or(options.Mode, s.layout.mode)
 	if err := oneOf("output mode", s.layout.mode, Modes); err != nil {
 		return nil, err
-	}
-	if s.level == "" {
-		s.level = "session"
 	}
 	if err := oneOf("level", s.level, Levels); err != nil {
 		return nil, err
@@ -127,7 +123,7 @@ func New(options Options) (*Shell, error) {
 		s.Now = time.Now
 	}
 	s.commands = append(builtins(), options.Commands...)
-	slices.SortFunc(s.commands, func(a, b Command) int { return compareNames(a.Name, b.Name) })
+	slices.SortFunc(s.commands, func(a, b Command) int { return strings.Compare(a.Name, b.Name) })
 	s.output = s.stdout()
 	return s, nil
 }

@@ -56,10 +56,7 @@ func (r *tableRows) begin(columns []driver.Column) {
 
 func (r *tableRows) reset() {
 	r.chunk, r.bytes = r.chunk[:0], 0
-	r.numbers = make([]bool, len(r.columns))
-	for i := range r.numbers {
-		r.numbers[i] = true
-	}
+	r.numbers = slices.Repeat([]bool{true}, len(r.columns))
 }
 
 func (r *tableRows) row(values []any) {

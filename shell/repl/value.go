@@ -37,7 +37,7 @@ func visibleText(v any, null string) string {
 	if v == nil {
 		return text
 	}
-	if strings.IndexFunc(text, steers) < 0 && utf8.ValidString(text) {
+	if !strings.ContainsFunc(text, steers) && utf8.ValidString(text) {
 		return text
 	}
 	var b strings.Builder

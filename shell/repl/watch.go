@@ -66,8 +66,8 @@ func dotWatch(ctx context.Context, s *Shell, args []string) error {
 			}
 			fmt.Fprintf(s.Stderr, "error: %s\n", visibleText(err.Error(), ""))
 		}
-		if err := s.sink().Flush(); err != nil {
-			return fmt.Errorf("writing to %s: %w", s.sink().name, err)
+		if err := s.sink().flush(); err != nil {
+			return err
 		}
 		if run == times {
 			return nil
