@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,6 @@ import (
 	"github.com/rsqld/rsqld/db/archive/s3"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
-	"github.com/rsqld/rsqld/shell/repl"
 )
 
 // archiveStore contains the flags for the object store of an archive.
@@ -119,7 +119,7 @@ func (e *Environment) archive(ctx context.Context, t target, o *restoreOptions, 
 	if err != nil {
 		return err
 	}
-	ctx, stop := e.untilSignal(ctx)
+	ctx, stop := e.untilSignal(ctx, &exit{exitInterrupted, errors.New("interrupted")}, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	histories, err := archive.Read(ctx, store)
 	if err != nil {
@@ -163,20 +163,6 @@ func (o *restoreOptions) directory(h *archive.History) (string, error) {
 		return filepath.Join(o.work, "rsqld-restore-"+h.Cluster+"-"+h.Epoch), nil
 	}
 	return os.MkdirTemp("", "rsqld-restore-")
-}
-
-// untilSignal returns a context that ends when the user interrupts the program.
-func (e *Environment) untilSignal(parent context.Context) (ctx context.Context, stop func()) {
-	ctx, cancel := context.WithCancelCause(parent)
-	signals, stopSignals := e.Notify(os.Interrupt, syscall.SIGTERM)
-	go func() {
-		select {
-		case <-signals:
-			cancel(&exit{exitInterrupted, errors.New("interrupted")})
-		case <-ctx.Done():
-		}
-	}()
-	return ctx, func() { stopSignals(); cancel(nil) }
 }
 
 // target returns the moment that --time or --index selects.
@@ -280,10 +266,7 @@ func (e *Environment) restoreArchive(ctx context.Context, t target, o *restoreOp
 		return err
 	}
 	index, at := restored.Applied(), time.Unix(0, restored.LastTime()).UTC()
-	file := filepath.Join(r.Dir, "restored.sqlite")
-	if o.output != "" {
-		file = o.output
-	}
+	file := cmp.Or(o.output, filepath.Join(r.Dir, "restored.sqlite"))
 	if err := errors.Join(saveBackup(ctx, restored, file), restored.Close()); err != nil {
 		return err
 	}
@@ -294,11 +277,7 @@ func (e *Environment) restoreArchive(ctx context.Context, t target, o *restoreOp
 	case o.data != "":
 		return e.foundFrom(ctx, o.data, file)
 	}
-	line := []string{".restore", file}
-	if o.yes {
-		line = []string{".restore", "--yes", file}
-	}
-	return e.runLine(ctx, t, repl.Options{Confirm: e.confirm}, line)
+	return e.restore(ctx, t, file, o.yes)
 }
 
 // saveBackup writes a plain SQLite file with the content of a database.
@@ -333,7 +312,7 @@ func (e *Environment) foundFrom(ctx context.Context, dir, file string) error {
 		return err
 	}
 	t := target{address: n.Address(), credential: filepath.Join(part, "admin.pem"), leader: true}
-	err = e.runLine(ctx, t, repl.Options{}, []string{".restore", "--yes", file})
+	err = e.restore(ctx, t, file, true)
 	if err = errors.Join(err, n.Close(ctx)); err == nil {
 		err = errors.Join(os.Rename(part, dir), os.Remove(outer))
 	}

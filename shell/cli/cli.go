@@ -117,8 +117,7 @@ func findCommand(name string) (command, error) {
 
 // run parses the arguments of a command and runs it.
 func (e *Environment) run(c command, args []string) error {
-	flags := newFlags(c)
-	act := c.define(flags)
+	flags, act := c.flags()
 	err := flags.Parse(normalize(flags, args))
 	if errors.Is(err, pflag.ErrHelp) {
 		printHelp(e.Stdout, c)
@@ -157,22 +156,23 @@ func (e *Environment) report(c command, err error) int {
 
 // silent reports whether nothing is printed for an error, because there is none or it is only an exit code.
 func silent(err error) bool {
-	x := (*exit)(nil)
-	return err == nil || errors.As(err, &x) && x.cause == nil
+	x, is := errors.AsType[*exit](err)
+	return err == nil || is && x.cause == nil
 }
 
 // exitCode returns the exit code for an error.
 func exitCode(err error) int {
-	if x := (*exit)(nil); errors.As(err, &x) {
+	if x, is := errors.AsType[*exit](err); is {
 		return x.code
 	}
 	return exitFailed
 }
 
-func newFlags(c command) *pflag.FlagSet {
+// flags returns a new set of the flags of the command, and the action that uses their values.
+func (c command) flags() (*pflag.FlagSet, action) {
 	flags := pflag.NewFlagSet(c.name, pflag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.Usage = func() {}
 	flags.SortFlags = false
-	return flags
+	return flags, c.define(flags)
 }

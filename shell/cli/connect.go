@@ -25,15 +25,11 @@ func connect(t target) (cluster, error) {
 	if err := t.identify(&config); err != nil {
 		return nil, err
 	}
-	if t.level != "" {
-		config.Level = driver.Level(t.level)
-	}
+	config.Level = cmp.Or(driver.Level(t.level), config.Level)
 	if t.leader {
 		config.Target = driver.TargetLeader
 	}
-	if config.Timeout == 0 {
-		config.Timeout = requestTimeout
-	}
+	config.Timeout = cmp.Or(config.Timeout, requestTimeout)
 	if config.Client = "rsqld"; config.Data == "" && config.Credential == "" {
 		config.Data = cmp.Or(t.data, defaultData) // the driver uses its socket only for the address of its node
 	}

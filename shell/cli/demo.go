@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -109,13 +110,12 @@ func (e *Environment) demo(ctx context.Context, nodes, learners int, file string
 	}
 	finished := make(chan struct{})
 	defer close(finished)
-	stdin, restore := e.Stdin, func() {}
+	stdin, restore := bufio.NewReader(e.Stdin), func() {}
 	if e.interactive(nil) {
 		restore = repl.SaveTerminal()
 	}
 	if !e.StdinTerminal {
-		var empty bool
-		if empty, stdin = isEmpty(e.Stdin); empty {
+		if _, err := stdin.Peek(1); errors.Is(err, io.EOF) {
 			return e.waitDemo(c, interrupts, terminated)
 		}
 	}
@@ -140,7 +140,7 @@ func (e *Environment) fillDemo(ctx context.Context, c demoCluster, file string) 
 	if file == "" {
 		return nil
 	}
-	err := e.runDot(ctx, demoTarget(c), ".restore", "--yes", file)
+	err := e.restore(ctx, demoTarget(c), file, true)
 	if err != nil || !e.interactive(nil) {
 		return err
 	}
@@ -206,13 +206,13 @@ func (e *Environment) demoShell(ctx context.Context, c demoCluster, dir string, 
 	}
 	defer func() { err = errors.Join(err, client.Close(), cluster.Close()) }()
 	shell, err := e.newShell(client, repl.Options{
-		Interrupts: interrupts, Abort: func() { e.Exit(exitInterrupted) },
+		Interrupts: interrupts,
 		Commands: []repl.Command{{
 			Name: ".demo", Usage: demoUsage,
 			Help: "stop, isolate and add nodes of the demo; describes how Raft reacts", Min: 1, Max: -1,
 			Run: func(ctx context.Context, s *repl.Shell, args []string) error {
 				n := &narrator{cluster: c, out: io.Discard, width: e.Width()}
-				if e.StdinTerminal && e.StdoutTerminal {
+				if e.interactive(nil) {
 					n.out = s.Out() // a script gets only rows
 				}
 				err := n.run(ctx, args)
@@ -224,7 +224,7 @@ func (e *Environment) demoShell(ctx context.Context, c demoCluster, dir string, 
 	if err != nil {
 		return err
 	}
-	if e.StdinTerminal && e.StdoutTerminal {
+	if e.interactive(nil) {
 		e.welcome(c, dir)
 		return shellExit(shell, e.interact(ctx, shell))
 	}

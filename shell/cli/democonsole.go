@@ -22,6 +22,7 @@ import (
 	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/shell/console"
+	"github.com/rsqld/rsqld/shell/repl"
 	"github.com/rsqld/rsqld/testcluster"
 )
 
@@ -191,16 +192,9 @@ func (d *servedDemo) addUser(ctx context.Context) (token string, err error) {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, conn.Close()) }()
-	results, err := conn.Control(ctx, "user", "add", "console", "role=admin")
-	if err != nil {
-		return "", err
-	}
-	for results.NextResult() {
-		for results.Next() {
-			token, _ = results.Row()[0].(string)
-		}
-	}
-	return token, errors.Join(results.Err(), results.Close())
+	args := []string{"add", "console", "role=admin"}
+	err = repl.Control(ctx, repl.Session{Conn: conn}, "user", args, func(row []any) { token, _ = row[0].(string) })
+	return token, err
 }
 
 // permits reports whether a request contains the token of the page. Otherwise it answers the request.

@@ -80,8 +80,7 @@ func parseDocumented(args []string) error {
 	if err != nil {
 		return err
 	}
-	flags := newFlags(c)
-	c.define(flags)
+	flags, _ := c.flags()
 	if err := flags.Parse(normalize(flags, args)); err != nil {
 		return flagError(flags, err)
 	}

@@ -1,13 +1,17 @@
 package cli
 
 import (
+	"bufio"
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"os"
 	"os/signal"
 	"path/filepath"
+	"strings"
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/shell/repl"
@@ -66,6 +70,33 @@ func notify(signals ...os.Signal) (<-chan os.Signal, func()) {
 	arrived := make(chan os.Signal, 4)
 	signal.Notify(arrived, signals...)
 	return arrived, func() { signal.Stop(arrived) }
+}
+
+// untilSignal returns a context that ends with a cause, which may be nil, when one of the signals arrives.
+func (e *Environment) untilSignal(parent context.Context, cause error, signals ...os.Signal) (ctx context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(parent)
+	arrived, stopSignals := e.Notify(signals...)
+	go func() {
+		select {
+		case <-arrived:
+			cancel(cause)
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, func() { stopSignals(); cancel(nil) }
+}
+
+// requireYes asks the user to type the word yes, and returns an error for any other answer.
+func (e *Environment) requireYes() error {
+	fmt.Fprint(e.Stdout, "Type yes to continue: ")
+	answer, err := bufio.NewReader(e.Stdin).ReadString('\n')
+	if err != nil && !errors.Is(err, io.EOF) {
+		return fmt.Errorf("reading the answer: %w", err)
+	}
+	if strings.TrimSpace(answer) != "yes" {
+		return errors.New("nothing was changed")
+	}
+	return nil
 }
 
 func (e *Environment) env(name string) string {

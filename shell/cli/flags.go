@@ -39,7 +39,7 @@ func normalize(flags *pflag.FlagSet, args []string) []string {
 	return normal
 }
 
-// takesValue reports whether the argument behind a flag belongs to it.
+// takesValue reports whether the argument after a flag belongs to it.
 func takesValue(flags *pflag.FlagSet, name string) bool {
 	flag := flags.Lookup(name)
 	if flag == nil && len(name) == 1 {
@@ -48,7 +48,7 @@ func takesValue(flags *pflag.FlagSet, name string) bool {
 	return flag != nil && flag.NoOptDefVal == ""
 }
 
-// flagError says in one line what is wrong with a flag.
+// flagError returns an error of one line for an invalid flag.
 func flagError(flags *pflag.FlagSet, err error) error {
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) {
@@ -93,7 +93,7 @@ func (e *Environment) warnVisible(flags *pflag.FlagSet, names []string) {
 // immediate flags belong to one call; neither the environment nor a configuration file sets them.
 var immediate = []string{"command", "file", "config"}
 
-// rivals are flags of which the environment sets none if the command line has the other: both say who connects.
+// rivals are flags of which the environment sets none if the command line has the other: both identify the user.
 var rivals = map[string]string{"cred": "token", "token": "cred"}
 
 // fillFlags sets the flags that the command line did not: from RSQLD_* variables, then from the configuration file.
@@ -171,8 +171,8 @@ type setting struct {
 // maxConfigLine is the longest line of a configuration file, in bytes.
 const maxConfigLine = 64 << 10
 
-// parseConfig reads lines of the form key = value. Empty lines and lines that begin with # are left out; a value may
-// stand between quotation marks, which keep the blanks at its ends. Errors begin with the line's number.
+// parseConfig reads lines of the form key = value. Empty lines and lines that begin with # are skipped. A value may
+// be in quotation marks, which keep the spaces at its ends. Errors begin with the line number.
 func parseConfig(r io.Reader) (settings []setting, err error) {
 	scanner := bufio.NewScanner(r)
 	scanner.Buffer(nil, maxConfigLine)
@@ -210,9 +210,8 @@ type choice struct {
 
 // choose defines a flag that accepts one of words.
 func choose(flags *pflag.FlagSet, name, value, usage string, words []string) *string {
-	chosen := value
-	flags.Var(&choice{&chosen, words}, name, usage+": "+strings.Join(words, ", "))
-	return &chosen
+	flags.Var(&choice{&value, words}, name, usage+": "+strings.Join(words, ", "))
+	return &value
 }
 
 func (c *choice) String() string { return *c.value }

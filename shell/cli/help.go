@@ -33,8 +33,7 @@ func usageLine(c command) string {
 	if c.name == "start" {
 		line = "rsqld [start]"
 	}
-	flags := newFlags(c)
-	c.define(flags)
+	flags, _ := c.flags()
 	if flags.HasFlags() {
 		line += " [FLAGS]"
 	}
@@ -57,8 +56,7 @@ its cluster, 130 interrupted.
 
 func printHelp(w io.Writer, c command) {
 	fmt.Fprintf(w, "%s: %s\n\nusage: %s\n", c.name, c.summary, usageLine(c))
-	flags := newFlags(c)
-	c.define(flags)
+	flags, _ := c.flags()
 	if flags.HasFlags() {
 		// All switches are off by default: the hint of pflag that =false turns one off is useless.
 		usages := strings.ReplaceAll(flags.FlagUsagesWrapped(110), "[=true|false]", strings.Repeat(" ", len("[=true|false]")))

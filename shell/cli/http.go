@@ -67,14 +67,14 @@ func (e *Environment) openServed(ctx context.Context, config db.Config, o httpOp
 		return nil, err
 	}
 	n, err := e.open(ctx, config)
-	if err == nil && o.address == "" {
-		socket = n.HTTPListener()
-	}
 	if err != nil {
 		if socket != nil {
 			err = errors.Join(err, socket.Close())
 		}
 		return nil, err
+	}
+	if o.address == "" {
+		socket = n.HTTPListener()
 	}
 	s := &servedNode{node: n}
 	if socket == nil {
@@ -117,8 +117,7 @@ func urlOf(listen, node string, insecure bool) (url string, shared bool) {
 }
 
 func isLoopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
 // Close completes the requests in progress, and closes the server and the node.

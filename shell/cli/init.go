@@ -37,15 +37,8 @@ func initCommand() command {
 func (e *Environment) init(ctx context.Context, address, secret string) error {
 	ctx, cancel := context.WithTimeout(ctx, initTimeout)
 	defer cancel()
-	interrupts, stop := e.Notify(os.Interrupt)
+	ctx, stop := e.untilSignal(ctx, nil, os.Interrupt)
 	defer stop()
-	go func() {
-		select {
-		case <-interrupts:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
 	cluster, created, err := db.Init(ctx, address, secret)
 	switch {
 	case errors.Is(err, db.ErrUsage):

@@ -1,9 +1,7 @@
 package cli
 
 import (
-	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -28,23 +26,24 @@ func inspectCommand() command {
 					return usageError("no directory given; usage: rsqld inspect DIR, with the --data directory of a stopped node")
 				case *yes && !*accept:
 					return usageError("--yes requires --accept-loss")
-				case *accept:
-					return e.acceptLoss(args[0], *yes)
 				}
-				return e.inspect(args[0])
+				return e.inspect(args[0], *accept, *yes)
 			}
 		},
 	}
 }
 
-// inspect prints the content of the log. If the log is damaged, the exit code is 1.
-func (e *Environment) inspect(dir string) error {
+// inspect prints the content of the log. If the log is damaged, the exit code is 1, unless accept is set.
+func (e *Environment) inspect(dir string, accept, yes bool) error {
 	i, err := offline.Inspect(dir)
 	if err != nil {
 		return err
 	}
 	if err := printInspection(e.Stdout, &i); err != nil {
 		return err
+	}
+	if accept {
+		return e.acceptLoss(dir, yes)
 	}
 	if i.Damage != nil {
 		return &exit{code: exitFailed}
@@ -52,27 +51,16 @@ func (e *Environment) inspect(dir string) error {
 	return nil
 }
 
-// acceptLoss prints the damage, asks the user, and removes the damaged part of the log.
+// acceptLoss asks the user and removes the damaged part of the log.
 func (e *Environment) acceptLoss(dir string, yes bool) error {
-	i, err := offline.Inspect(dir)
-	if err != nil {
-		return err
-	}
-	if err := printInspection(e.Stdout, &i); err != nil {
-		return err
-	}
 	if !yes {
 		if !e.StdinTerminal {
 			return usageError("--accept-loss cannot be undone: make a copy of %s, and add --yes", dir)
 		}
 		fmt.Fprintf(e.Stdout, "\nAfter this, the node has lost entries that it acknowledged. In a cluster with other voters this can\n"+
-			"revert acknowledged writes: remove the node and join a new one instead. This cannot be undone.\nType yes to continue: ")
-		answer, err := bufio.NewReader(e.Stdin).ReadString('\n')
-		if err != nil && !errors.Is(err, io.EOF) {
-			return fmt.Errorf("reading the answer: %w", err)
-		}
-		if strings.TrimSpace(answer) != "yes" {
-			return errors.New("nothing was changed")
+			"revert acknowledged writes: remove the node and join a new one instead. This cannot be undone.\n")
+		if err := e.requireYes(); err != nil {
+			return err
 		}
 	}
 	done, err := offline.AcceptLoss(dir)

@@ -7,6 +7,8 @@ import (
 	"os"
 
 	"github.com/spf13/pflag"
+
+	"github.com/rsqld/rsqld/shell/repl"
 )
 
 // clusterCommand returns a command that runs the dot command with the same name.
@@ -53,37 +55,24 @@ func (e *Environment) health(ctx context.Context, t target, ready bool) (err err
 		return err
 	}
 	defer func() { err = errors.Join(err, client.Close(), cluster.Close()) }()
-	interrupts, stop := e.Notify(os.Interrupt)
+	ctx, stop := e.untilSignal(ctx, nil, os.Interrupt)
 	defer stop()
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	go func() {
-		select {
-		case <-interrupts:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
 	verb := "status"
 	if ready {
 		verb = "health"
 	}
-	results, err := client.Control(ctx, verb)
-	if err != nil {
-		return err
-	}
 	var warnings []any
-	for results.NextResult() {
-		for results.Next() {
-			switch row := results.Row(); {
-			case ready && row[0] != "ok":
-				warnings = append(warnings, row[0])
-			case !ready && (row[0] == "certificate" || row[0] == "time"):
-				warnings = append(warnings, row[1])
-			}
+	err = repl.Control(ctx, client, verb, nil, func(row []any) {
+		switch {
+		case ready && row[0] != "ok":
+			warnings = append(warnings, row[0])
+		case !ready && (row[0] == "certificate" || row[0] == "time"):
+			warnings = append(warnings, row[1])
 		}
-	}
-	if err := errors.Join(results.Err(), results.Close()); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	fmt.Fprintln(e.Stdout, "ok")

@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"bufio"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -106,15 +104,8 @@ func (e *Environment) confirmRecovery(c *offline.Choice, yes bool) error {
 		return usageError("a recovery cannot be undone: keep a copy of %s, and give --yes as well (or --look to change nothing)", c.Dir)
 	}
 	fmt.Fprintf(e.Stdout, "\nAfter this, node %d is the whole cluster. Entries that only other nodes had are lost. The other nodes can only\n"+
-		"join again as new nodes with empty directories. Ensure that no majority of them is running.\nThe recovery cannot be undone. Type yes to continue: ", c.Node)
-	answer, err := bufio.NewReader(e.Stdin).ReadString('\n')
-	if err != nil && !errors.Is(err, io.EOF) {
-		return fmt.Errorf("reading the answer: %w", err)
-	}
-	if strings.TrimSpace(answer) != "yes" {
-		return errors.New("nothing was changed")
-	}
-	return nil
+		"join again as new nodes with empty directories. Ensure that no majority of them is running.\nThe recovery cannot be undone. ", c.Node)
+	return e.requireYes()
 }
 
 // comparison describes which entries of the chosen log the other copies lack.

@@ -24,14 +24,19 @@ func restoreCommand() command {
 				case !*yes && !(e.StdinTerminal && e.StderrTerminal):
 					return usageError("a restore replaces the whole database of the cluster: confirm it with --yes")
 				}
-				line := []string{".restore"}
-				if *yes {
-					line = append(line, "--yes")
-				}
-				return e.runLine(ctx, t, repl.Options{Confirm: e.confirm}, append(line, args[0]))
+				return e.restore(ctx, t, args[0], *yes)
 			}
 		},
 	}
+}
+
+// restore replaces the database of a cluster by a SQLite file. It asks the user unless yes is set.
+func (e *Environment) restore(ctx context.Context, t target, file string, yes bool) error {
+	line := []string{".restore"}
+	if yes {
+		line = append(line, "--yes")
+	}
+	return e.runLine(ctx, t, repl.Options{Confirm: e.confirm}, append(line, file))
 }
 
 // confirm asks the user at the terminal. Any answer except yes means no.

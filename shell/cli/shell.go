@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -21,6 +20,7 @@ func (e *Environment) newShell(client repl.Client, options repl.Options) (*repl.
 	options.Live = ansi && e.StderrTerminal
 	options.Color = e.color()
 	options.Width = e.Width
+	options.Abort = func() { e.Exit(exitInterrupted) }
 	shell, err := repl.New(options)
 	if err != nil {
 		return nil, usageError("%w", err)
@@ -84,7 +84,7 @@ func (e *Environment) endAtSignal() (stop func()) {
 }
 
 // runDot runs one dot command, for the subcommand with the same name.
-func (e *Environment) runDot(ctx context.Context, t target, line ...string) (err error) {
+func (e *Environment) runDot(ctx context.Context, t target, line ...string) error {
 	return e.runLine(ctx, t, repl.Options{}, line)
 }
 
@@ -97,29 +97,16 @@ func (e *Environment) runExport(ctx context.Context, t target, local bool, line 
 	return e.runLine(ctx, t, options, line)
 }
 
-func (e *Environment) runLine(ctx context.Context, t target, options repl.Options, line []string) (err error) {
-	cluster, client, err := e.dial(ctx, t)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, client.Close(), cluster.Close()) }()
-	interrupts, stop := e.Notify(os.Interrupt, syscall.SIGTERM) // long operations clean up when they are interrupted
-	defer stop()
-	options.Interrupts, options.Abort = interrupts, func() { e.Exit(exitInterrupted) }
-	shell, err := e.newShell(client, options)
-	if err != nil {
-		return err
-	}
-	return shellExit(shell, shell.Script(ctx, "", strings.NewReader(quoteWords(line))))
+// runLine is like runDot, with the options of the shell.
+func (e *Environment) runLine(ctx context.Context, t target, options repl.Options, line []string) error {
+	return e.sql(ctx, t, options, []input{{text: quoteWords(line)}})
 }
 
 // quoteWords returns a dot command line that consists of words.
 func quoteWords(words []string) string {
 	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
-	for i, word := range words {
-		if i > 0 {
-			words[i] = `"` + escape.Replace(word) + `"`
-		}
+	for i, word := range words[1:] {
+		words[i+1] = `"` + escape.Replace(word) + `"`
 	}
 	return strings.Join(words, " ")
 }
@@ -137,14 +124,4 @@ func shellExit(shell *repl.Shell, err error) error {
 		return &exit{code: exitFailed}
 	}
 	return nil
-}
-
-// isEmpty reports whether r has no content, and returns a reader for the whole content.
-func isEmpty(r io.Reader) (bool, io.Reader) {
-	first := make([]byte, 1)
-	n, err := io.ReadFull(r, first)
-	if err != nil && n == 0 {
-		return errors.Is(err, io.EOF), r
-	}
-	return false, io.MultiReader(strings.NewReader(string(first)), r)
 }

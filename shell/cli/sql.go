@@ -72,6 +72,7 @@ func sqlCommand() command {
 	}
 }
 
+// sql opens a session and runs the input in a shell.
 func (e *Environment) sql(ctx context.Context, t target, options repl.Options, list []input) (err error) {
 	cluster, client, err := e.dial(ctx, t)
 	if err != nil {
@@ -84,7 +85,7 @@ func (e *Environment) sql(ctx context.Context, t target, options repl.Options, l
 	}
 	interrupts, stop := e.Notify(signals...)
 	defer stop()
-	options.Interrupts, options.Abort = interrupts, func() { e.Exit(exitInterrupted) }
+	options.Interrupts = interrupts
 	shell, err := e.newShell(client, options)
 	if err != nil {
 		return err
@@ -124,7 +125,7 @@ func (e *Environment) feedOne(ctx context.Context, shell *repl.Shell, in input) 
 	}
 	file, err := os.Open(in.text)
 	if err != nil {
-		return &exit{exitFailed, err}
+		return err
 	}
 	return errors.Join(shell.Script(ctx, in.text, file), file.Close())
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -16,7 +17,6 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/httpapi"
-	"github.com/rsqld/rsqld/raft"
 )
 
 const (
@@ -38,7 +38,6 @@ type startOptions struct {
 // node is the part of db.Node that start uses.
 type node interface {
 	httpapi.Node
-	ID() raft.ID
 	Name() string
 	Certificate() *tls.Certificate
 	HTTPListener() net.Listener
@@ -200,10 +199,7 @@ func (e *Environment) start(ctx context.Context, config db.Config, o startOption
 	case <-signals:
 		return e.closeNode(r.node, signals, config.Logger)
 	case <-r.node.Done():
-		why := r.node.Err()
-		if why == nil {
-			why = errors.New("the node stopped")
-		}
+		why := cmp.Or(r.node.Err(), errors.New("the node stopped"))
 		why = errors.Join(why, e.closeNode(r.node, signals, config.Logger))
 		if errors.Is(why, db.ErrRemoved) {
 			return &exit{exitRemoved, why}

@@ -71,7 +71,7 @@ func (e *Environment) dial(ctx context.Context, t target) (cluster, repl.Client,
 
 // asUsage gives an error the exit code of a usage error, unless it has an exit code.
 func asUsage(err error) error {
-	if x := (*exit)(nil); errors.As(err, &x) {
+	if _, is := errors.AsType[*exit](err); is {
 		return err
 	}
 	return &exit{exitUsage, err}

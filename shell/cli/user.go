@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -75,7 +76,7 @@ func (e *Environment) user(ctx context.Context, t target, o userOptions, args []
 	if o.output != "" {
 		return e.userCertificate(ctx, t, o.output, append(args, options...))
 	}
-	return e.runDot(ctx, t, append([]string{".user"}, append(args, options...)...)...)
+	return e.runDot(ctx, t, slices.Concat([]string{".user"}, args, options)...)
 }
 
 // arguments returns the options in the form that the cluster accepts.
@@ -114,8 +115,8 @@ func parseTTL(flag, text string) (string, error) {
 	}
 	wrong := usageError("--%s %q is neither a positive duration such as 90d or 12h nor never", flag, text)
 	if days, is := strings.CutSuffix(text, "d"); is {
-		var n int
-		if _, err := fmt.Sscanf(days, "%d", &n); err != nil || fmt.Sprint(n) != days || n < 1 || n > 36500 {
+		n, err := strconv.Atoi(days)
+		if err != nil || strconv.Itoa(n) != days || n < 1 || n > 36500 {
 			return "", wrong
 		}
 		return (time.Duration(n) * 24 * time.Hour).String(), nil

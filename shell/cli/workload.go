@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -100,11 +101,7 @@ func (b *benchmark) fill(ctx context.Context) error {
 }
 
 func values(n int) []any {
-	args := make([]any, n)
-	for i := range args {
-		args[i] = benchValue
-	}
-	return args
+	return slices.Repeat([]any{benchValue}, n)
 }
 
 // openWorkers opens the sessions. Each one reads at level session before the measurement, so that its node has the
@@ -273,13 +270,5 @@ func (b *benchmark) watch(ctx context.Context, warm, end time.Time) {
 
 // execute runs a request and discards its rows.
 func execute(ctx context.Context, client repl.Client, request driver.Request) error {
-	results, err := client.Execute(ctx, request)
-	if err != nil {
-		return err
-	}
-	for results.NextResult() {
-		for results.Next() {
-		}
-	}
-	return errors.Join(results.Err(), results.Close())
+	return repl.Execute(ctx, client, request, nil)
 }
