@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"net/http/pprof"
@@ -59,9 +58,7 @@ func (a *API) statements(w http.ResponseWriter, r *http.Request) {
 		writeError(w, err)
 		return
 	}
-	w.Header().Set("Content-Type", "application/json")
-	// An error means that the client has disconnected.
-	_ = json.NewEncoder(w).Encode(map[string]any{"statements": rows})
+	writeJSON(w, http.StatusOK, map[string]any{"statements": rows})
 }
 
 // requireAdmin returns a handler for administrators.
@@ -127,7 +124,5 @@ func (a *API) path(w http.ResponseWriter, r *http.Request) {
 		writeError(w, refuse(http.StatusBadRequest, "BAD_REQUEST", "%.64q is not a log index: send index=N with the X-Rsqld-Index of a write", r.FormValue("index")))
 		return
 	}
-	w.Header().Set("Content-Type", "application/json")
-	// An error means that the client has disconnected.
-	_ = json.NewEncoder(w).Encode(a.node.Watch().Path(r.Context(), index))
+	writeJSON(w, http.StatusOK, a.node.Watch().Path(r.Context(), index))
 }

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -78,9 +79,7 @@ func New(node Node, o Options) (*API, error) {
 	if o.ReadyLag < 0 {
 		return nil, fmt.Errorf("the maximum lag of a ready node is %v: it may not be negative", o.ReadyLag)
 	}
-	if o.ReadyLag == 0 {
-		o.ReadyLag = DefaultReadyLag
-	}
+	o.ReadyLag = cmp.Or(o.ReadyLag, DefaultReadyLag)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -132,7 +131,7 @@ func (a *API) rqliteRoutes() {
 		a.mux.Handle(path, a.requireUser(protocol, jsonBody))
 	}
 	a.mux.Handle("/db/load", a.requireUser(protocol,
-		bodies{types: []string{"application/octet-stream", "text/plain", "application/json", ""}, max: rqlite.DefaultMaxFile}))
+		bodies{types: []string{"application/octet-stream", "text/plain", "application/json", ""}, max: rqlite.MaxFile}))
 }
 
 // ServeHTTP implements [http.Handler].
@@ -160,8 +159,8 @@ func refuse(status int, code, format string, args ...any) error {
 
 // loginError returns the error of a session that could not be opened.
 func loginError(err error) error {
-	var failed *driver.Error
-	if !errors.As(err, &failed) {
+	failed, is := errors.AsType[*driver.Error](err)
+	if !is {
 		return refuse(http.StatusServiceUnavailable, "UNAVAILABLE", "%v", err)
 	}
 	switch failed.Class {
@@ -181,13 +180,17 @@ func writeError(w http.ResponseWriter, err error) {
 		// A challenge for Basic would make browsers ask for a password, store it, and send it with requests of other pages.
 		w.Header().Set("WWW-Authenticate", `Bearer realm="rsqld"`)
 	}
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(answer.status)
-	// An error means that the client has disconnected.
-	_ = json.NewEncoder(w).Encode(struct {
+	writeJSON(w, answer.status, struct {
 		Error   string `json:"error"`
 		Message string `json:"message"`
 		Code    string `json:"code"`
 		Index   uint64 `json:"index,omitempty"`
 	}{answer.text, answer.text, answer.code, answer.index})
+}
+
+// writeJSON sends a response that consists of one value.
+func writeJSON(w http.ResponseWriter, status int, value any) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(value) // an error means that the client has disconnected
 }

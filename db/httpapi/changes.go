@@ -91,8 +91,7 @@ func firstChange(r *http.Request) (uint64, error) {
 
 // changesError returns the response for an error before the first event.
 func changesError(err error) error {
-	var failed *driver.Error
-	if errors.Is(err, driver.ErrGone) && errors.As(err, &failed) {
+	if failed, is := errors.AsType[*driver.Error](err); is && errors.Is(err, driver.ErrGone) {
 		return &statusError{http.StatusGone, "GONE", failed.Message, failed.Index()}
 	}
 	return loginError(err)

@@ -63,13 +63,9 @@ func (r *readiness) check(check func() error) error {
 
 // metricsHandler returns the handler that exports the metrics of a node and of its process to Prometheus.
 func metricsHandler(node Node) http.Handler {
-	return promhttp.HandlerFor(newRegistry(node), promhttp.HandlerOpts{MaxRequestsInFlight: 4})
-}
-
-func newRegistry(node Node) *prometheus.Registry {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collector{node}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	return registry
+	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4})
 }
 
 // collector implements [prometheus.Collector].

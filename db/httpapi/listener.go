@@ -67,7 +67,7 @@ func (l *listener) acceptAll() {
 
 // prepare passes a new connection to Accept when it is known whether it uses TLS.
 func (l *listener) prepare(raw net.Conn) {
-	conn := &connection{Conn: raw}
+	conn := &connection{Conn: raw, release: func() {}}
 	err := l.admit(conn)
 	defer context.AfterFunc(l.ctx, func() { conn.Close() })()
 	if err == nil {
@@ -100,14 +100,14 @@ func (l *listener) admit(conn *connection) error {
 	}
 	l.open++
 	l.by[from]++
-	conn.release = func() {
+	conn.release = sync.OnceFunc(func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.open--
 		if l.by[from]--; l.by[from] == 0 {
 			delete(l.by, from)
 		}
-	}
+	})
 	return nil
 }
 
@@ -138,8 +138,7 @@ func (l *listener) Close() error {
 // connection is a connection of a client whose first byte may have been read already.
 type connection struct {
 	net.Conn
-	release func() // nil if the connection is not counted
-	closing sync.Once
+	release func() // stops counting the connection; it may be called several times
 	first   []byte
 }
 
@@ -175,10 +174,6 @@ func (c *connection) Read(p []byte) (int, error) {
 
 // Close implements [net.Conn].
 func (c *connection) Close() error {
-	c.closing.Do(func() {
-		if c.release != nil {
-			c.release()
-		}
-	})
+	c.release()
 	return c.Conn.Close()
 }

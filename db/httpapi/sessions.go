@@ -135,12 +135,9 @@ func userOf(r *http.Request) string {
 }
 
 // holdAnswer takes memory for an answer of a size in bytes that is complete before it is sent. The end of the request releases
-// it.
+// it. requireUser must have accepted the request.
 func holdAnswer(r *http.Request, size int) error {
-	opened, is := r.Context().Value(sessionKey{}).(*openedSession)
-	if !is {
-		return nil
-	}
+	opened := r.Context().Value(sessionKey{}).(*openedSession)
 	return opened.memory.cover(r.Context(), &opened.memory.answer, size)
 }
 

@@ -77,9 +77,6 @@ func (c *collector) fail(step int, f *failure) error {
 	return nil
 }
 
-// first returns the error of the first step, or nil.
-func (c *collector) first() *failure { return c.failures[0] }
-
 // discarder is the output of a sequence, of which the client receives only the first error.
 type discarder struct{ failed *failure }
 

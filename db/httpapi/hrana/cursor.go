@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -16,12 +17,8 @@ const cursorBuffer = 32 << 10
 // serveCursor serves POST /v3/cursor. It sends rows while it reads them, so a result may be larger than memory.
 func (h *handler) serveCursor(w http.ResponseWriter, r *http.Request) {
 	var body cursorBody
-	s, failed := h.begin(w, r, &body, &body.Baton)
-	if failed != nil {
-		h.refuse(w, r, failed)
-		return
-	}
-	if s == nil { // another node has served the request
+	s := h.begin(w, r, &body, &body.Baton)
+	if s == nil {
 		return
 	}
 	defer func() {
@@ -30,8 +27,9 @@ func (h *handler) serveCursor(w http.ResponseWriter, r *http.Request) {
 		}
 	}()
 	steps, token := s.steps(body.Batch), ""
-	keeps := s.hasState() || mayLeaveState(steps)
+	keeps := s.hasState() || slices.ContainsFunc(steps, mayLeaveState)
 	if keeps { // the client receives the stream token first
+		var failed *refusal
 		if token, failed = h.streams.keep(s); failed != nil {
 			h.refuse(w, r, failed)
 			return
@@ -58,15 +56,8 @@ func (h *handler) serveCursor(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// mayLeaveState reports whether a batch may leave a stream with state that the next request needs.
-func mayLeaveState(steps []runStep) bool {
-	for _, s := range steps {
-		if beginsTransaction(s.sql) || sqltext.SetsForeignKeys(s.sql) {
-			return true
-		}
-	}
-	return false
-}
+// mayLeaveState reports whether a step may leave a stream with state that the next request needs.
+func mayLeaveState(s runStep) bool { return beginsTransaction(s.sql) || sqltext.SetsForeignKeys(s.sql) }
 
 // cursor is the output of a batch whose results are sent as lines of JSON.
 type cursor struct {

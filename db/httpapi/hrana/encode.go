@@ -55,21 +55,15 @@ const hexDigits = "0123456789abcdef"
 // appendString appends a JSON string. It replaces each invalid byte by U+FFFD.
 func appendString(b []byte, s string) []byte {
 	b = append(b, '"')
-	for i := 0; i < len(s); {
-		switch c := s[i]; {
-		case c == '"' || c == '\\':
-			b = append(b, '\\', c)
-		case c < ' ':
-			b = append(b, '\\', 'u', '0', '0', hexDigits[c>>4], hexDigits[c&0xf])
-		case c < utf8.RuneSelf:
-			b = append(b, c)
+	for _, r := range s {
+		switch {
+		case r == '"' || r == '\\':
+			b = append(b, '\\', byte(r))
+		case r < ' ':
+			b = append(b, '\\', 'u', '0', '0', hexDigits[r>>4], hexDigits[r&0xf])
 		default:
-			r, size := utf8.DecodeRuneInString(s[i:])
 			b = utf8.AppendRune(b, r)
-			i += size
-			continue
 		}
-		i++
 	}
 	return append(b, '"')
 }

@@ -49,7 +49,7 @@ type runStep struct {
 func (r *run) execute(ctx context.Context) error {
 	r.succeeded, r.singly = make([]bool, len(r.steps)), -1
 	for i := 0; i < len(r.steps); i++ {
-		if err := ctx.Err(); err != nil {
+		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		s := &r.steps[i]
@@ -93,7 +93,7 @@ func (r *run) single(ctx context.Context, i int) error {
 			return r.out.fail(i, &failure{Message: "the transaction was rolled back; must roll back", Code: "SQLITE_ABORT", Extended: "SQLITE_ABORT_ROLLBACK"})
 		}
 		r.undone = false
-		return r.empty(i)
+		return r.empty(i, i+1)
 	}
 	if sqltext.ParseControl(s.sql) == sqltext.Commit {
 		return r.commit(ctx, i)
@@ -136,7 +136,7 @@ func (r *run) commit(ctx context.Context, i int) (err error) {
 		r.undone = begun && conn.Transaction() == driver.TxNone
 		return r.out.fail(i, failureOf(err))
 	}
-	return r.empty(i)
+	return r.empty(i, i+1)
 }
 
 // checkSingle returns an error unless a text consists of one statement.
@@ -169,7 +169,7 @@ func (r *run) result(i int, results *driver.Results) error {
 				continue
 			}
 			if err := r.out.row(results.Row()); err != nil {
-				if large := (*failure)(nil); errors.As(err, &large) {
+				if large, is := errors.AsType[*failure](err); is {
 					return r.out.fail(i, large)
 				}
 				return err
@@ -183,11 +183,16 @@ func (r *run) result(i int, results *driver.Results) error {
 	return r.out.end(i, results.Done())
 }
 
-// empty sends the result of a step that returns nothing.
-func (r *run) empty(i int) error {
-	r.succeeded[i] = true
-	if err := r.out.begin(i, nil); err != nil {
-		return err
+// empty sends the results of the steps from first up to, but not including, end, which return nothing.
+func (r *run) empty(first, end int) error {
+	for i := first; i < end; i++ {
+		r.succeeded[i] = true
+		if err := r.out.begin(i, nil); err != nil {
+			return err
+		}
+		if err := r.out.end(i, driver.Done{}); err != nil {
+			return err
+		}
 	}
-	return r.out.end(i, driver.Done{})
+	return nil
 }

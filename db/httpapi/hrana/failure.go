@@ -1,7 +1,6 @@
 package hrana
 
 import (
-	"encoding/json"
 	"errors"
 	"net/http"
 
@@ -69,8 +68,6 @@ type refusal struct {
 	gone bool
 }
 
-func (r *refusal) Error() string { return r.message }
-
 // invalid returns the refusal of a request that violates the protocol.
 func invalid(err error) *refusal {
 	return &refusal{status: http.StatusBadRequest, code: "PROTOCOL_ERROR", message: err.Error()}
@@ -79,18 +76,6 @@ func invalid(err error) *refusal {
 // cancelled returns the refusal of a request whose context has ended.
 func cancelled(err error) *refusal {
 	return &refusal{status: http.StatusRequestTimeout, code: "CANCELLED", message: err.Error()}
-}
-
-// write sends the refusal. Older clients read the field message, newer ones the field error.
-func (r *refusal) write(w http.ResponseWriter) error {
-	body, err := json.Marshal(map[string]string{"message": r.message, "error": r.message, "code": r.code})
-	if err != nil {
-		return err
-	}
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(r.status)
-	_, err = w.Write(body)
-	return err
 }
 
 // resultCodes contains the names of SQLite's primary result codes (sqlite.org/rescode.html).

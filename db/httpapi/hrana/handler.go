@@ -89,9 +89,18 @@ func setIndex(header http.Header, index uint64) {
 	header.Set(indexHeader, strconv.FormatUint(index, 10))
 }
 
-// begin decodes the body of a request and returns its stream: that of the token in the body, or a new
-// one. If the stream is on another node, begin forwards the request and returns nil.
-func (h *handler) begin(w http.ResponseWriter, r *http.Request, body content, token *string) (*stream, *refusal) {
+// begin returns the stream of a request, or nil after it has refused or forwarded the request.
+func (h *handler) begin(w http.ResponseWriter, r *http.Request, body content, token *string) *stream {
+	s, failed := h.streamOf(w, r, body, token)
+	if failed != nil {
+		h.refuse(w, r, failed)
+	}
+	return s
+}
+
+// streamOf decodes the body of a request and returns its stream: that of the token in the body, or a new
+// one. If the stream is on another node, streamOf forwards the request and returns nil.
+func (h *handler) streamOf(w http.ResponseWriter, r *http.Request, body content, token *string) (*stream, *refusal) {
 	encoded, failed := readBody(r)
 	if failed != nil {
 		return nil, failed
@@ -170,7 +179,7 @@ func (h *handler) resume(w http.ResponseWriter, r *http.Request, text string, bo
 // readBody reads the body of a request.
 func readBody(r *http.Request) ([]byte, *refusal) {
 	body, err := io.ReadAll(r.Body)
-	if large := (*http.MaxBytesError)(nil); errors.As(err, &large) {
+	if large, is := errors.AsType[*http.MaxBytesError](err); is {
 		return nil, &refusal{status: http.StatusRequestEntityTooLarge, code: "REQUEST_TOO_LARGE", message: fmt.Sprintf("the body may have %d bytes", large.Limit)}
 	}
 	if err != nil {
@@ -193,9 +202,12 @@ func readHeaders(header http.Header) (level driver.Level, index uint64, failed *
 	return driver.Level(header.Get(levelHeader)), index, nil
 }
 
-// refuse sends an error for the whole request.
+// refuse sends an error for the whole request. Older clients read the field message, newer ones the field error.
 func (h *handler) refuse(w http.ResponseWriter, r *http.Request, failed *refusal) {
-	if err := failed.write(w); err != nil {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(failed.status)
+	body := appendJSON(nil, map[string]string{"message": failed.message, "error": failed.message, "code": failed.code})
+	if _, err := w.Write(body); err != nil {
 		h.lost(r, err)
 	}
 }

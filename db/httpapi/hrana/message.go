@@ -137,12 +137,7 @@ func (b *pipelineBody) onlyCommits() bool {
 // onlyCommits implements content.
 func (b *cursorBody) onlyCommits() bool { return false }
 
-func (b *cursorBody) check() error {
-	if b.Batch == nil {
-		return errors.New("the field batch is missing")
-	}
-	return b.Batch.check()
-}
+func (b *cursorBody) check() error { return b.Batch.check() }
 
 func (r *request) check() error {
 	switch r.Type {
@@ -152,9 +147,6 @@ func (r *request) check() error {
 		}
 		return r.Stmt.check()
 	case "batch":
-		if r.Batch == nil {
-			return errors.New("the field batch is missing")
-		}
 		return r.Batch.check()
 	case "sequence", "describe":
 		return r.text.check()
@@ -188,6 +180,9 @@ func (s *statement) check() error {
 }
 
 func (b *batch) check() error {
+	if b == nil {
+		return errors.New("the field batch is missing")
+	}
 	for i := range b.Steps {
 		s := &b.Steps[i]
 		err := s.Stmt.check()

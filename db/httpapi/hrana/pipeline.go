@@ -27,12 +27,8 @@ type pipeline struct {
 // servePipeline serves POST /v2/pipeline and /v3/pipeline.
 func (h *handler) servePipeline(w http.ResponseWriter, r *http.Request) {
 	var body pipelineBody
-	s, failed := h.begin(w, r, &body, &body.Baton)
-	if failed != nil {
-		h.refuse(w, r, failed)
-		return
-	}
-	if s == nil { // another node has served the request
+	s := h.begin(w, r, &body, &body.Baton)
+	if s == nil {
 		return
 	}
 	defer func() {
@@ -62,6 +58,7 @@ func (h *handler) servePipeline(w http.ResponseWriter, r *http.Request) {
 		}
 		h.streams.end(s)
 	} else {
+		var failed *refusal
 		if token, failed = h.streams.keep(s); failed != nil {
 			h.refuse(w, r, failed)
 			return
@@ -95,22 +92,10 @@ func send(w http.ResponseWriter, parts ...[]byte) error {
 	return nil
 }
 
-// serve executes one request and appends its result. It returns an error if ctx ends.
-func (p *pipeline) serve(ctx context.Context, i int, q *request) error {
+// serve executes one request and appends its result or its error. It returns an error if ctx ends.
+func (p *pipeline) serve(ctx context.Context, i int, q *request) (err error) {
+	var failed *failure
 	start := len(p.response)
-	failed, err := p.answer(ctx, i, q)
-	if err != nil {
-		return err
-	}
-	if failed != nil {
-		p.response = append(p.response[:start], `{"type":"error","error":`...)
-		p.response = append(appendJSON(p.response, failed), '}')
-	}
-	return nil
-}
-
-// answer executes one request and appends the answer. If the request fails, the caller removes it.
-func (p *pipeline) answer(ctx context.Context, i int, q *request) (failed *failure, err error) {
 	p.response = append(p.response, `{"type":"ok","response":{"type":"`...)
 	p.response = append(p.response, q.Type...)
 	p.response = append(p.response, '"')
@@ -131,7 +116,11 @@ func (p *pipeline) answer(ctx context.Context, i int, q *request) (failed *failu
 		p.response = fmt.Appendf(p.response, `,"is_autocommit":%t`, p.stream.conn.Transaction() == driver.TxNone)
 	}
 	p.response = append(p.response, "}}"...)
-	return failed, err
+	if failed != nil {
+		p.response = append(p.response[:start], `{"type":"error","error":`...)
+		p.response = append(appendJSON(p.response, failed), '}')
+	}
+	return err
 }
 
 // run executes steps with the output out.
@@ -147,7 +136,7 @@ func (p *pipeline) execute(ctx context.Context, i int, s *statement) (*failure, 
 	p.response = append(p.response, `,"result":`...)
 	out := p.newCollector()
 	err := p.run(ctx, i, p.stream.steps(&batch{Steps: []step{{Stmt: *s}}}), out)
-	return out.first(), err
+	return out.failures[0], err
 }
 
 func (p *pipeline) batch(ctx context.Context, i int, b *batch) error {
@@ -255,9 +244,8 @@ func (b *singleBody) onlyCommits() bool { return false }
 // that of the request.
 func (h *handler) serveSingle(w http.ResponseWriter, r *http.Request) {
 	body := singleBody{kind: path.Base(r.URL.Path)}
-	s, failed := h.begin(w, r, &body, new(string))
-	if failed != nil {
-		h.refuse(w, r, failed)
+	s := h.begin(w, r, &body, new(string))
+	if s == nil {
 		return
 	}
 	defer h.streams.end(s)

@@ -89,43 +89,34 @@ func (r *run) atomic(ctx context.Context, begin, commit int) (ended bool, err er
 
 // endFailed ends a transaction after the error of a step. If only rows of its answer are missing, it is committed. The client
 // must not take it for rolled back and execute it again, so the steps after the failed one succeed.
-func (r *run) endFailed(failed, commit int, committed bool) (err error) {
+func (r *run) endFailed(failed, commit int, committed bool) error {
 	r.undone = !committed
-	for i := failed + 1; i <= commit && committed && err == nil; i++ {
-		err = r.empty(i)
+	if !committed {
+		return nil
 	}
-	return err
+	return r.empty(failed+1, commit+1)
 }
 
 // results sends the results of an atomic request up to the first error, and returns the last step that has one.
 func (r *run) results(begin, commit int, sent []int, results *driver.Results) (last int, err error) {
 	next := begin
 	for _, i := range sent {
-		for ; next < i; next++ {
-			if err := r.empty(next); err != nil {
-				return next, err
-			}
+		if err := r.empty(next, i); err != nil {
+			return i, err
 		}
 		if err := r.result(i, results); err != nil || !r.succeeded[i] {
 			return i, err
 		}
-		next++
+		next = i + 1
 	}
-	for ; next <= commit; next++ {
-		if err := r.empty(next); err != nil {
-			return next, err
-		}
-	}
-	return commit, nil
+	return commit, r.empty(next, commit+1)
 }
 
 // failAt sends the results of a transaction in which one step has failed. Those of the steps before are empty, because
 // the cluster does not keep them.
 func (r *run) failAt(begin, failed int, f *failure) error {
-	for i := begin; i < failed; i++ {
-		if err := r.empty(i); err != nil {
-			return err
-		}
+	if err := r.empty(begin, failed); err != nil {
+		return err
 	}
 	return r.out.fail(failed, f)
 }

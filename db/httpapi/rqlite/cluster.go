@@ -87,13 +87,13 @@ func (c *call) answer(v any) error {
 
 // status answers with those values of rqlite's status that rsqld has. The parameter key selects a part.
 func (c *call) status() error {
-	values := make(map[string]string)
-	_, err := c.control(c.ctx, "status", nil, func(row []any) error {
-		values[fmt.Sprint(row[0])] = fmt.Sprint(row[1])
-		return nil
-	})
+	rows, err := c.ask("status")
 	if err != nil {
 		return err
+	}
+	values := make(map[string]string)
+	for _, row := range rows {
+		values[fmt.Sprint(row[0])] = fmt.Sprint(row[1])
 	}
 	members, err := c.members()
 	if err != nil {

@@ -14,13 +14,14 @@ const encodedBytes = 32 << 10
 
 // encoder writes JSON while the values arrive. The caller opens and closes objects and arrays in the right order.
 type encoder struct {
-	out    io.Writer
-	buffer []byte
-	pretty bool // break lines and indent by four spaces
-	depth  int
-	begun  bool  // the innermost object or array has an element
-	keyed  bool  // the next value belongs to a key
-	err    error // the first error of out
+	out       io.Writer
+	buffer    []byte
+	pretty    bool // break lines and indent by four spaces
+	blobArray bool // write a blob as an array of numbers instead of base64
+	depth     int
+	begun     bool  // the innermost object or array has an element
+	keyed     bool  // the next value belongs to a key
+	err       error // the first error of out
 }
 
 // element begins a value or a key.
@@ -79,9 +80,15 @@ func (e *encoder) key(name string) {
 	e.keyed = true
 }
 
-// value writes a scalar or a blob. A blob is base64, or an array of numbers if asArray is set.
-func (e *encoder) value(v any, asArray bool) {
-	if blob, is := v.([]byte); is && asArray {
+// field writes a key and its value.
+func (e *encoder) field(name string, v any) {
+	e.key(name)
+	e.value(v)
+}
+
+// value writes a scalar or a blob.
+func (e *encoder) value(v any) {
+	if blob, is := v.([]byte); is && e.blobArray {
 		e.open('[')
 		for _, b := range blob {
 			e.element()

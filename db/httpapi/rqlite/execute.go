@@ -31,8 +31,7 @@ func (c *call) run(k kind) error {
 			return err
 		}
 	}
-	x := &execution{call: c, kind: k, statements: statements}
-	x.out = newResponse(c)
+	x := &execution{call: c, kind: k, statements: statements, out: newResponse(c)}
 	if c.queue && k == kindExecute {
 		return x.queued()
 	}
@@ -178,8 +177,8 @@ func isRolledBack(e *driver.Error) bool {
 
 // endsRequest reports whether an error concerns the cluster and not only a statement.
 func endsRequest(err error) bool {
-	var refused *driver.Error
-	if !errors.As(err, &refused) {
+	refused, is := errors.AsType[*driver.Error](err)
+	if !is {
 		return true
 	}
 	switch refused.Class {

@@ -1,7 +1,6 @@
 package rqlite
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,13 +29,10 @@ type Options struct {
 	Logger  *slog.Logger
 	// TempDir is the directory for a file that is being restored. The default is that of the system.
 	TempDir string
-	// MaxFile is the maximum size in bytes of a SQLite file for /db/load. The default is DefaultMaxFile.
-	MaxFile int64
 }
 
 // New returns the handler of the rqlite API.
 func New(o Options) http.Handler {
-	o.MaxFile = cmp.Or(o.MaxFile, DefaultMaxFile)
 	return &handler{Options: o, started: time.Now()}
 }
 
@@ -158,8 +154,8 @@ func (h *handler) refuse(w http.ResponseWriter, err error) {
 
 // isUnavailable reports whether nothing of a request was executed, and another node or a later attempt may succeed.
 func isUnavailable(err error) bool {
-	var refused *driver.Error
-	if !errors.As(err, &refused) {
+	refused, is := errors.AsType[*driver.Error](err)
+	if !is {
 		return errors.Is(err, driver.ErrUnreachable)
 	}
 	switch refused.Class {

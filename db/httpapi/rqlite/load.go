@@ -20,8 +20,8 @@ import (
 // fileMagic is the beginning of every SQLite file.
 const fileMagic = "SQLite format 3\x00"
 
-// DefaultMaxFile is the default of Options.MaxFile.
-const DefaultMaxFile = 1 << 30
+// MaxFile is the maximum size in bytes of a SQLite file for /db/load.
+const MaxFile = 1 << 30
 
 // load restores a SQLite file, which replaces the whole database, or executes SQL text.
 func (c *call) load() error {
@@ -32,7 +32,7 @@ func (c *call) load() error {
 	}
 	x := &execution{call: c, kind: kindExecute, out: newResponse(c)}
 	if string(magic) == fileMagic {
-		if err := c.restore(http.MaxBytesReader(c.ResponseWriter, io.NopCloser(body), c.MaxFile)); err != nil {
+		if err := c.restore(http.MaxBytesReader(c.ResponseWriter, io.NopCloser(body), MaxFile)); err != nil {
 			return err
 		}
 		return x.end()

@@ -17,7 +17,7 @@ type response struct {
 }
 
 func newResponse(c *call) *response {
-	return &response{encoder: encoder{out: c.ResponseWriter, pretty: c.pretty}, call: c, last: c.begun}
+	return &response{encoder: encoder{out: c.ResponseWriter, pretty: c.pretty, blobArray: c.blobArray}, call: c, last: c.begun}
 }
 
 // begin begins the object and its list of results.
@@ -41,8 +41,7 @@ func (r *response) beginResult() {
 
 // failure writes the error of the current result.
 func (r *response) failure(text string) {
-	r.key("error")
-	r.value(text, false)
+	r.field("error", text)
 	r.refused = true
 }
 
@@ -65,18 +64,14 @@ func (r *response) end(failed string, sequence, index uint64) {
 	r.begin()
 	r.close(']')
 	if failed != "" {
-		r.key("error")
-		r.value(failed, false)
+		r.field("error", failed)
 	}
 	r.time(r.call.begun)
-	for _, number := range []struct {
-		key   string
-		value uint64
-	}{{"sequence_number", sequence}, {"raft_index", index}} {
-		if number.value != 0 {
-			r.key(number.key)
-			r.value(int64(number.value), false)
-		}
+	if sequence != 0 {
+		r.field("sequence_number", int64(sequence))
+	}
+	if index != 0 {
+		r.field("raft_index", int64(index))
 	}
 	r.close('}')
 	r.flush()
@@ -85,8 +80,7 @@ func (r *response) end(failed string, sequence, index uint64) {
 // time writes the seconds since begun, if the client wants them.
 func (r *response) time(begun time.Time) {
 	if r.call.timings {
-		r.key("time")
-		r.value(time.Since(begun).Seconds(), false)
+		r.field("time", time.Since(begun).Seconds())
 	}
 }
 
@@ -118,16 +112,13 @@ func (x *execution) write(results *driver.Results, statements int) (written bool
 func (x *execution) summary(done driver.Done) {
 	x.out.beginResult()
 	if done.LastInsertID != 0 {
-		x.out.key("last_insert_id")
-		x.out.value(done.LastInsertID, false)
+		x.out.field("last_insert_id", done.LastInsertID)
 	}
 	if done.RowsAffected != 0 {
-		x.out.key("rows_affected")
-		x.out.value(done.RowsAffected, false)
+		x.out.field("rows_affected", done.RowsAffected)
 	}
 	if x.associative && x.kind == kindRequest {
-		x.out.key("rows")
-		x.out.value(nil, false)
+		x.out.field("rows", nil)
 	}
 	x.out.endResult()
 }

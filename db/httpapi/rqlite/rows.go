@@ -51,8 +51,7 @@ func (x *execution) heading(columns []driver.Column, types []string) {
 		x.out.key("types")
 		x.out.open('{')
 		for i, column := range columns {
-			x.out.key(column.Name)
-			x.out.value(types[i], false)
+			x.out.field(column.Name, types[i])
 		}
 		x.out.close('}')
 		return
@@ -60,13 +59,13 @@ func (x *execution) heading(columns []driver.Column, types []string) {
 	x.out.key("columns")
 	x.out.open('[')
 	for _, column := range columns {
-		x.out.value(column.Name, false)
+		x.out.value(column.Name)
 	}
 	x.out.close(']')
 	x.out.key("types")
 	x.out.open('[')
 	for _, name := range types {
-		x.out.value(name, false)
+		x.out.value(name)
 	}
 	x.out.close(']')
 }
@@ -82,7 +81,7 @@ func (x *execution) row(columns []driver.Column, types []string, row []any) {
 		if x.associative {
 			x.out.key(columns[i].Name)
 		}
-		x.out.value(convert(types[i], value), x.blobArray)
+		x.out.value(convert(types[i], value))
 	}
 	x.out.close(end)
 }
