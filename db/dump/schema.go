@@ -86,13 +86,9 @@ const objectsSQL = `SELECT o.type, o.name, o.tbl_name, o.sql, coalesce(t.type, '
 	ORDER BY o.rowid`
 
 func (s *Schema) readObjects(conn *sqlite.Conn, patterns []string) error {
-	chosen := func(string) (bool, error) { return true, nil }
-	if len(patterns) > 0 {
-		chosen = func(name string) (bool, error) { return likeAny(conn, name, patterns) }
-	}
 	err := query(conn, objectsSQL, func(row *sqlite.Stmt) error {
 		o := Object{Name: row.ColumnText(1), Table: row.ColumnText(2), SQL: row.ColumnText(3)}
-		ok, err := chosen(o.Table)
+		ok, err := chosen(conn, o.Table, patterns)
 		if err != nil || !ok || row.ColumnText(4) == "shadow" {
 			return err
 		}
@@ -120,20 +116,24 @@ func (s *Schema) readObjects(conn *sqlite.Conn, patterns []string) error {
 }
 
 // exists reports whether the schema has an object with a name.
-func exists(conn *sqlite.Conn, name string) (is bool, err error) {
-	err = query(conn, "SELECT 1 FROM sqlite_schema WHERE name = ?", func(*sqlite.Stmt) error { is = true; return nil }, name)
-	return is, err
+func exists(conn *sqlite.Conn, name string) (bool, error) {
+	return hasRows(conn, "SELECT 1 FROM sqlite_schema WHERE name = ?", name)
 }
 
-func likeAny(conn *sqlite.Conn, name string, patterns []string) (fits bool, err error) {
+// chosen reports whether a name matches one of the patterns. Without patterns, all names match.
+func chosen(conn *sqlite.Conn, name string, patterns []string) (bool, error) {
 	for _, pattern := range patterns {
-		yes := func(*sqlite.Stmt) error { fits = true; return nil }
-		err = query(conn, "SELECT 1 WHERE ?1 LIKE ?2", yes, name, pattern)
-		if fits || err != nil {
-			return fits, err
+		if matches, err := hasRows(conn, "SELECT 1 WHERE ?1 LIKE ?2", name, pattern); matches || err != nil {
+			return matches, err
 		}
 	}
-	return false, nil
+	return len(patterns) == 0, nil
+}
+
+// hasRows reports whether a statement returns a row.
+func hasRows(conn *sqlite.Conn, sql string, args ...string) (has bool, err error) {
+	err = query(conn, sql, func(*sqlite.Stmt) error { has = true; return nil }, args...)
+	return has, err
 }
 
 // read reads the columns and the kind of a table.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -63,11 +64,9 @@ func Ended(sql string) string {
 }
 
 func (w *writer) schema(s *Schema, whole bool) error {
-	first := len(s.Tables)
-	for i := range s.Tables {
-		if s.Tables[i].Kind != Ordinary {
-			first = min(first, i)
-		}
+	first := slices.IndexFunc(s.Tables, func(t Table) bool { return t.Kind != Ordinary })
+	if first < 0 {
+		first = len(s.Tables)
 	}
 	for i := range s.Tables[:first] {
 		if err := w.table(&s.Tables[i]); err != nil {
@@ -77,10 +76,8 @@ func (w *writer) schema(s *Schema, whole bool) error {
 	if err := w.sequences(s.Tables[:first]); err != nil {
 		return err
 	}
-	for _, objects := range [][]Object{s.Indexes, s.Views} {
-		for _, o := range objects {
-			w.line(Ended(o.SQL))
-		}
+	for _, o := range slices.Concat(s.Indexes, s.Views) {
+		w.line(Ended(o.SQL))
 	}
 	for i := range s.Tables[first:] {
 		if err := w.virtual(&s.Tables[first+i]); err != nil {
@@ -169,13 +166,12 @@ func (w *writer) virtual(t *Table) error {
 		return w.contentless(t)
 	}
 	w.line(Ended(t.SQL))
+	name := quoteName(t.Name)
 	for _, c := range t.Config {
-		name := quoteName(t.Name)
 		w.line(fmt.Sprintf("INSERT INTO %s(%s, rank) VALUES(%s,%s);", name, name, c[0], c[1]))
 	}
 	switch t.Kind {
 	case External:
-		name := quoteName(t.Name)
 		w.line(fmt.Sprintf("INSERT INTO %s(%s) VALUES('rebuild');", name, name))
 	case Virtual:
 		return w.rows(t)

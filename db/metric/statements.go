@@ -2,6 +2,7 @@ package metric
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -106,11 +107,7 @@ func (s *Statements) find(text string) *Statement {
 
 // shrink removes the half of the statements with the smallest total duration. The caller holds s.mu.
 func (s *Statements) shrink() {
-	all := make([]*Statement, 0, len(s.normalized))
-	for _, one := range s.normalized {
-		all = append(all, one)
-	}
-	slices.SortFunc(all, func(a, b *Statement) int { return cmp.Compare(a.duration.Load(), b.duration.Load()) })
+	all := slices.SortedFunc(maps.Values(s.normalized), func(a, b *Statement) int { return cmp.Compare(a.duration.Load(), b.duration.Load()) })
 	for _, one := range all[:len(all)/2] {
 		delete(s.normalized, one.Text)
 	}

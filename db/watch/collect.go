@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -45,23 +46,19 @@ func (h *Hub) collect(ctx context.Context) {
 			next = time.Now().Add(Interval)
 			h.publish(*frame, keeps)
 		}
-		rest := time.NewTimer(RestInterval + Interval)
 		select {
 		case <-c.wake:
 			sleep(ctx, togetherTime)
-		case <-rest.C:
+		case <-time.After(RestInterval + Interval):
 		case <-ctx.Done():
 		}
-		rest.Stop()
 	}
 }
 
 // sleep waits until d has passed. It returns false if ctx ends before.
 func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 		return true
 	case <-ctx.Done():
 		return false
@@ -103,7 +100,7 @@ func (c *collector) followOne(ctx context.Context, f *followed) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			now := time.Now()
-			behind := now.UnixMilli() - r.Now // the difference between the clocks, and the way
+			behind := now.UnixMilli() - r.Now // the difference between the clocks, and the network delay
 			for _, e := range r.Events {
 				if e.At > known {
 					newest = max(newest, e.At)
@@ -182,12 +179,11 @@ func (c *collector) frame(members []Member) (f *Frame, important bool) {
 
 // unreachable returns why a member counts as unreachable, or an empty text.
 func (f *followed) unreachable(now time.Time) string {
-	last := f.heard
-	if last.IsZero() {
-		last = f.since
+	switch {
+	case f.failed != nil:
+		return fmt.Sprintf("%s cannot be reached: %v", f.Name, f.failed)
+	case now.Sub(cmp.Or(f.heard, f.since)) >= SilentTime:
+		return f.Name + " does not answer"
 	}
-	if f.failed == nil && now.Sub(last) < SilentTime {
-		return ""
-	}
-	return lostText(f.Name, f.failed)
+	return ""
 }

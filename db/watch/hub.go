@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"sync"
@@ -185,9 +184,7 @@ func (h *Hub) publish(f Frame, keeps bool) {
 	h.apply(f)
 	h.count++
 	h.recent = append(h.recent, text)
-	if len(h.recent) > maxRecent {
-		h.recent = slices.Delete(h.recent, 0, len(h.recent)-maxRecent)
-	}
+	h.recent = slices.Delete(h.recent, 0, max(0, len(h.recent)-maxRecent))
 	if last := len(h.past) - 1; keeps || last < 0 || now.Sub(h.past[last].at) >= RestInterval {
 		h.past = append(h.past, pastFrame{now, text})
 	}
@@ -235,14 +232,6 @@ func (h *Hub) fresh(events []Event) (unknown []Event) {
 		unknown = append(unknown, e)
 	}
 	return unknown
-}
-
-// lostText returns the reason for which a member counts as unreachable.
-func lostText(name string, failed error) string {
-	if failed != nil {
-		return fmt.Sprintf("%s cannot be reached: %v", name, failed)
-	}
-	return fmt.Sprintf("%s does not answer", name)
 }
 
 // Stream sends the messages of a new Page as Server-Sent Events until ctx ends, the client disconnects, or permitted returns false.
