@@ -25,15 +25,7 @@ func (s *service) watch(token string) *events { return s.stream("/v1/watch", tok
 
 func (s *service) stream(path, token string) *events {
 	s.Helper()
-	r, err := http.NewRequestWithContext(s.Context(), "GET", s.url+path, nil)
-	if err != nil {
-		s.Fatal(err)
-	}
-	bearer(token)(r)
-	response, err := http.DefaultClient.Do(r)
-	if err != nil {
-		s.Fatal(err)
-	}
+	response := s.request("GET", path, bearer(token))
 	s.Cleanup(func() { response.Body.Close() })
 	if response.StatusCode != http.StatusOK || response.Header.Get("Content-Type") != "text/event-stream" {
 		s.Fatalf("the stream: %s, %v", response.Status, response.Header)
@@ -74,7 +66,6 @@ func TestWatch(t *testing.T) {
 	if !stream.next(&past) || len(past.History) != 1 {
 		t.Fatalf("the second message is %+v", past)
 	}
-	query(s)
 	s.expect("GET", "/sql", statement(writer, "create table t(a)"), http.StatusOK, "")
 	for applied := full.Nodes[0].Applied; ; {
 		var frame watch.Frame
@@ -99,22 +90,9 @@ func TestPath(t *testing.T) {
 	s := serve(t, db.Config{}, httpapi.Options{})
 	token := s.control("user", "add", "shop")
 	s.watch(token).next(new(watch.Frame)) // nodes trace entries only while a page is open
-	post := func() (index string, took time.Duration) {
-		r, err := http.NewRequestWithContext(t.Context(), "POST", s.url+"/v3/pipeline",
-			strings.NewReader(`{"requests":[{"type":"execute","stmt":{"sql":"create table if not exists t(a)"}},{"type":"close"}]}`))
-		if err != nil {
-			t.Fatal(err)
-		}
-		bearer(token)(r)
-		began := time.Now()
-		response, err := http.DefaultClient.Do(r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		response.Body.Close()
-		return response.Header.Get("X-Rsqld-Index"), time.Since(began)
-	}
-	index, took := post()
+	began := time.Now()
+	response, _ := s.post("/v3/pipeline", token, `{"requests":[{"type":"execute","stmt":{"sql":"create table if not exists t(a)"}},{"type":"close"}]}`)
+	index, took := response.Header.Get("X-Rsqld-Index"), time.Since(began)
 	_, body := s.send("GET", "/v1/path?index="+index, bearer(token))
 	var path watch.Path
 	if err := json.Unmarshal([]byte(body), &path); err != nil {

@@ -76,19 +76,26 @@ func serve(t *testing.T, config db.Config, o httpapi.Options) *service {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { s.api.Close() })
+	s.serveSQL()
+	s.url = "http://" + listen(t, s.api, httpapi.ServerConfig{Certificate: node.Certificate, Logger: config.Logger})
+	t.Cleanup(http.DefaultClient.CloseIdleConnections)
+	node.SetHTTPAddress(s.url)
+	return s
+}
+
+// listen serves a handler until the end of the test, and returns the address.
+func listen(t *testing.T, handler http.Handler, config httpapi.ServerConfig) string {
+	t.Helper()
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	server, err := httpapi.Serve(socket, s.api, httpapi.ServerConfig{Certificate: node.Certificate, Logger: config.Logger})
+	server, err := httpapi.Serve(socket, handler, config)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { closed(t, server.Close) })
-	t.Cleanup(http.DefaultClient.CloseIdleConnections)
-	s.url = "http://" + socket.Addr().String()
-	node.SetHTTPAddress(s.url)
-	return s
+	return socket.Addr().String()
 }
 
 func closed(t *testing.T, end func(context.Context) error) {
@@ -119,8 +126,8 @@ func (s *service) control(verb string, args ...string) string {
 	return value
 }
 
-// send sends a request and returns the response with its body. edit may be nil.
-func (s *service) send(method, path string, edit func(*http.Request)) (*http.Response, string) {
+// request sends a request and returns the response, whose body the caller must close. edit may be nil.
+func (s *service) request(method, path string, edit func(*http.Request)) *http.Response {
 	s.Helper()
 	r, err := http.NewRequestWithContext(s.Context(), method, s.url+path, nil)
 	if err != nil {
@@ -133,6 +140,13 @@ func (s *service) send(method, path string, edit func(*http.Request)) (*http.Res
 	if err != nil {
 		s.Fatal(err)
 	}
+	return answer
+}
+
+// send is like request, but reads the body.
+func (s *service) send(method, path string, edit func(*http.Request)) (*http.Response, string) {
+	s.Helper()
+	answer := s.request(method, path, edit)
 	defer answer.Body.Close()
 	body, err := io.ReadAll(answer.Body)
 	if err != nil {
@@ -173,12 +187,15 @@ func eventually(t testing.TB, within time.Duration, try func() error) {
 	}
 }
 
-// readiness returns an error unless /readyz answers with a status and a text.
-func (s *service) readiness(edit func(*http.Request), status int, part string) error {
-	if answer, body := s.send("GET", "/readyz", edit); answer.StatusCode != status || !strings.Contains(body, part) {
-		return fmt.Errorf("/readyz: %s: %s; want %d and %q", answer.Status, body, status, part)
-	}
-	return nil
+// await repeats a GET request until its response has a status and a part of the body.
+func (s *service) await(path string, edit func(*http.Request), status int, part string) {
+	s.Helper()
+	eventually(s, patience, func() error {
+		if answer, body := s.send("GET", path, edit); answer.StatusCode != status || !strings.Contains(body, part) {
+			return fmt.Errorf("%s: %s: %s; want %d and %q", path, answer.Status, body, status, part)
+		}
+		return nil
+	})
 }
 
 // The health checks need no token. A node with a full disk is not ready, and only users learn the reason.
@@ -187,10 +204,10 @@ func TestHealth(t *testing.T) {
 	free.Store(10 << 30)
 	s := serve(t, db.Config{DiskSpace: func() (int64, int64, error) { return free.Load(), 20 << 30, nil }}, httpapi.Options{})
 	s.expect("GET", "/healthz", nil, http.StatusOK, "ok")
-	eventually(t, patience, func() error { return s.readiness(nil, http.StatusOK, "ready") })
+	s.await("/readyz", nil, http.StatusOK, "ready")
 	token := s.control("user", "add", "probe", "role=read")
 	free.Store(1 << 20)
-	eventually(t, patience, func() error { return s.readiness(bearer(token), http.StatusServiceUnavailable, "disk full") })
+	s.await("/readyz", bearer(token), http.StatusServiceUnavailable, "disk full")
 	if _, body := s.send("GET", "/readyz", nil); body != "not ready\n" {
 		t.Errorf("a client without a token learns: %s", body)
 	}

@@ -55,13 +55,7 @@ func TestChanges(t *testing.T) {
 	}
 	stream.response.Body.Close()
 
-	eventually(t, patience, func() error { // the node has noticed that the first reader has left
-		answer, body := s.send("GET", "/v1/changes?from=1", bearer(token))
-		if answer.StatusCode != http.StatusGone {
-			return fmt.Errorf("%s: %s", answer.Status, body)
-		}
-		return nil
-	})
+	s.await("/v1/changes?from=1", bearer(token), http.StatusGone, "") // the node has noticed that the first reader has left
 	stream = s.stream(fmt.Sprintf("/v1/changes?from=%d&tables=other", index), token)
 	var event struct{ After map[string]int }
 	if !stream.next(&event) || event.After["a"] != 2 {

@@ -46,7 +46,6 @@ func TestMetricsManual(t *testing.T) {
 // The metrics contain the requests of clients by type, level and result, and need a token.
 func TestMetrics(t *testing.T) {
 	s := serve(t, db.Config{}, httpapi.Options{})
-	query(s)
 	s.expect("GET", "/metrics", nil, http.StatusUnauthorized, "token")
 	token := s.control("user", "add", "prometheus", "role=read")
 	s.expect("GET", "/sql", statement(token, "select 1"), http.StatusOK, "1")
@@ -66,7 +65,6 @@ func TestMetrics(t *testing.T) {
 // An administrator sees the most expensive statements without their values. Slow ones are logged.
 func TestStatements(t *testing.T) {
 	s := serve(t, db.Config{SlowStatement: time.Nanosecond}, httpapi.Options{})
-	query(s)
 	writer, admin := s.control("user", "add", "shop"), s.control("user", "add", "ann", "role=admin")
 	s.expect("GET", "/sql", statement(writer, "create table t(a)"), http.StatusOK, "")
 	for _, value := range []string{"'secret'", "'other'"} {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -32,17 +31,8 @@ func TestMember(t *testing.T) {
 	if found, _ := s.api.Member(t.Context(), id); found != nil {
 		t.Errorf("a member without HTTP has the address %v", found)
 	}
-	socket, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
 	handler := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "other") })
-	server, err := httpapi.Serve(socket, handler, httpapi.ServerConfig{Certificate: other.Certificate})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { closed(t, server.Close) })
-	other.SetHTTPAddress("https://" + socket.Addr().String())
+	other.SetHTTPAddress("https://" + listen(t, handler, httpapi.ServerConfig{Certificate: other.Certificate}))
 	var found *url.URL
 	var transport http.RoundTripper
 	eventually(t, patience, func() error {

@@ -40,7 +40,6 @@ func headers(pairs ...string) func(*http.Request) {
 func TestOrigins(t *testing.T) {
 	const friend, stranger = "https://app.example.com", "https://evil.example.com"
 	s := serve(t, db.Config{}, httpapi.Options{Origin: friend})
-	query(s)
 	token := s.control("user", "add", "shop")
 	post := func(origin string) func(*http.Request) {
 		return headers("Origin", origin, "Sec-Fetch-Site", "cross-site", "Content-Type", "application/json", "Authorization", "Bearer "+token, "Sql", "select 1")

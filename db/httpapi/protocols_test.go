@@ -29,8 +29,9 @@ func serveThree(t *testing.T) []*service {
 			if voters := s.node.Status().Raft.Configuration.Voters; len(voters) != 3 {
 				return fmt.Errorf("the voters are %v", voters)
 			}
-			return s.readiness(nil, http.StatusOK, "ready")
+			return nil
 		})
+		s.await("/readyz", nil, http.StatusOK, "ready")
 	}
 	return services
 }
@@ -142,6 +143,6 @@ func testLostNode(t *testing.T, nodes []*service, reader string) {
 	a.control("remove", fmt.Sprint(removed.node.ID()))
 	b.want(200, `"type":"error"`)(b.pipeline(writer, stream, "commit"))
 	b.want(200, `"value":"3"`)(b.pipeline(writer, "", "insert into t select 7 where false", "select count(*) from t"))
-	eventually(t, patience, func() error { return removed.readiness(bearer(reader), http.StatusServiceUnavailable, "no quorum") })
+	removed.await("/readyz", bearer(reader), http.StatusServiceUnavailable, "no quorum")
 	removed.want(200, `"code":"NO_QUORUM"`)(removed.pipeline(writer, "", "insert into t values(8)"))
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/rsqld/rsqld/db/httpapi"
 )
 
-// query adds a handler at /sql that executes the header Sql in the session of the user, and answers with the node's session
+// serveSQL adds a handler at /sql that executes the header Sql in the session of the user, and answers with the node's session
 // id and the first value.
-func query(s *service) {
+func (s *service) serveSQL() {
 	s.api.RequireUser("/sql", func(w http.ResponseWriter, r *http.Request) {
 		conn, release, err := s.api.Session(r)
 		if err != nil {
@@ -52,7 +52,6 @@ func statement(token, sql string) func(*http.Request) {
 // do. Nothing of a request remains for the next one. A user who loses a right loses the idle sessions too.
 func TestSessions(t *testing.T) {
 	s := serve(t, db.Config{}, httpapi.Options{})
-	query(s)
 	writer, reader := s.control("user", "add", "shop"), s.control("user", "add", "reports", "role=read")
 	run := func(token, sql string) (session, value string) {
 		t.Helper()
@@ -88,18 +87,12 @@ func TestSessions(t *testing.T) {
 // eventuallyUnauthorized waits until the node has ended the sessions of a token, and a new one is refused for a reason.
 func (s *service) eventuallyUnauthorized(token, reason string) {
 	s.Helper()
-	eventually(s, patience, func() error {
-		if answer, body := s.send("GET", "/sql", statement(token, "select 1")); answer.StatusCode != http.StatusUnauthorized || !strings.Contains(body, reason) {
-			return fmt.Errorf("a token without rights: %s: %s", answer.Status, body)
-		}
-		return nil
-	})
+	s.await("/sql", statement(token, "select 1"), http.StatusUnauthorized, reason)
 }
 
 // A token that expires ends the idle sessions of its user.
 func TestExpiry(t *testing.T) {
 	s := serve(t, db.Config{}, httpapi.Options{})
-	query(s)
 	token := s.control("user", "add", "guest", "ttl=1s")
 	s.expect("GET", "/sql", statement(token, "select 1"), http.StatusOK, "1")
 	s.eventuallyUnauthorized(token, "expired")
@@ -108,7 +101,6 @@ func TestExpiry(t *testing.T) {
 // Each way to send a wrong credential has an error with the solution.
 func TestCredentials(t *testing.T) {
 	s := serve(t, db.Config{}, httpapi.Options{})
-	query(s)
 	token := s.control("user", "add", "shop")
 	basic := func(user, password string) func(*http.Request) {
 		return func(r *http.Request) {

@@ -102,6 +102,16 @@ func TestDemoKillMovesOn(t *testing.T) {
 	}
 }
 
+// narrate runs a .demo command and compares a part of the description.
+func (f *fakeDemo) narrate(t *testing.T, line string, says ...string) {
+	t.Helper()
+	var out strings.Builder
+	if err := (&narrator{cluster: f, out: &out}).run(t.Context(), strings.Fields(line)); err != nil {
+		t.Errorf("%s: %v", line, err)
+	}
+	mustContain(t, out.String(), says...)
+}
+
 // TestDemoNarration proves that each .demo command is followed by a description of Raft's reaction, which is based on
 // the state of the nodes.
 func TestDemoNarration(t *testing.T) {
@@ -116,40 +126,20 @@ func TestDemoNarration(t *testing.T) {
 		{"add", "n4 caught up after 0s and became a voter"},
 		{"learner", "n4 joined as a learner. It receives the log and answers reads, but has no vote"},
 	} {
-		var out strings.Builder
-		f := &fakeDemo{nodes: 3}
-		if err := (&narrator{cluster: f, out: &out}).run(t.Context(), strings.Fields(test.line)); err != nil || !strings.Contains(out.String(), test.says) {
-			t.Errorf("%s: %v, and says %q; want %q", test.line, err, out.String(), test.says)
-		}
+		(&fakeDemo{nodes: 3}).narrate(t, test.line, test.says)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		var out strings.Builder
 		f := &fakeDemo{nodes: 3}
-		for _, line := range []string{"kill 1", "restart 1"} {
-			if err := (&narrator{cluster: f, out: &out}).run(t.Context(), strings.Fields(line)); err != nil {
-				t.Fatal(err)
-			}
-		}
-		for _, says := range []string{"n1 was the leader and is dead", "there is no leader without a majority", "n1 runs again with its log"} {
-			if !strings.Contains(out.String(), says) {
-				t.Errorf("it says %q, not %q", out.String(), says)
-			}
-		}
+		f.narrate(t, "kill 1", "n1 was the leader and is dead", "there is no leader without a majority")
+		f.narrate(t, "restart 1", "n1 runs again with its log")
 	})
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeDemo{nodes: 3}
-		for _, step := range []struct{ line, says string }{
-			{"kill 2", "n1 remains the leader"},
-			{"slow 3 20ms", "So is each write, because a majority needs all 2 voters that run."},
-			{"partition 1,2 3", "there is no leader without a majority"},
-			{"slow 1 1s", "longer than the election timeout. The others elect a leader."},
-			{"kill 3", "-- n3 is dead. 1 of 3 voters run, and a majority is 2.\n-- there is no leader without a majority"},
-		} {
-			var out strings.Builder
-			if err := (&narrator{cluster: f, out: &out}).run(t.Context(), strings.Fields(step.line)); err != nil || !strings.Contains(out.String(), step.says) {
-				t.Errorf("%s: %v, and says %q; want %q", step.line, err, out.String(), step.says)
-			}
-		}
+		f.narrate(t, "kill 2", "n1 remains the leader")
+		f.narrate(t, "slow 3 20ms", "So is each write, because a majority needs all 2 voters that run.")
+		f.narrate(t, "partition 1,2 3", "there is no leader without a majority")
+		f.narrate(t, "slow 1 1s", "longer than the election timeout. The others elect a leader.")
+		f.narrate(t, "kill 3", "-- n3 is dead. 1 of 3 voters run, and a majority is 2.\n-- there is no leader without a majority")
 	})
 	f := &fakeDemo{nodes: maxDemoNodes}
 	if err := (&narrator{cluster: f, out: io.Discard}).run(t.Context(), []string{"add"}); err == nil || !strings.Contains(err.Error(), "9 nodes at most") {
@@ -187,9 +177,7 @@ func TestDemoWaits(t *testing.T) {
 	for _, signal := range []os.Signal{os.Interrupt, syscall.SIGTERM} {
 		synctest.Test(t, func(t *testing.T) {
 			w, f := newDemo()
-			code := make(chan int, 1)
-			go func() { code <- w.run() }()
-			synctest.Wait()
+			code := w.background()
 			if f.closed || !strings.Contains(w.out.String(), "rsqld sql 127.0.0.1:5001,127.0.0.1:5002,127.0.0.1:5003 --cred demo.pem") {
 				t.Errorf("closed %t, stdout %q", f.closed, w.out.String())
 			}
@@ -210,9 +198,7 @@ func TestDemoInterrupted(t *testing.T) {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}
-		code := make(chan int, 1)
-		go func() { code <- w.run() }()
-		synctest.Wait()
+		code := w.background()
 		w.signal(os.Interrupt) <- os.Interrupt
 		if got := <-code; got != 130 {
 			t.Errorf("it ends with %d", got)
@@ -224,39 +210,19 @@ func TestDemoInterrupted(t *testing.T) {
 func TestDemoTerminated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, f := newDemo()
-		more := make(chan string)
-		w.Stdin = &lineReader{lines: more}
-		code := make(chan int, 1)
-		go func() { code <- w.run() }()
-		more <- "select 1;\n"
+		stdin, more := io.Pipe()
+		w.Stdin = stdin
+		code := w.background()
+		io.WriteString(more, "select 1;\n")
 		synctest.Wait()
 		w.signal(syscall.SIGTERM) <- syscall.SIGTERM
 		if got := <-w.exits; got != 130 {
 			t.Errorf("the program exits with %d", got)
 		}
 		f.gone(t)
-		close(more)
+		more.CloseWithError(errors.New("the pipe is closed"))
 		<-code
 	})
-}
-
-// lineReader is a pipe to which a test writes lines.
-type lineReader struct {
-	lines <-chan string
-	rest  string
-}
-
-func (r *lineReader) Read(p []byte) (int, error) {
-	if r.rest == "" {
-		line, ok := <-r.lines
-		if !ok {
-			return 0, errors.New("the pipe is closed")
-		}
-		r.rest = line
-	}
-	n := copy(p, r.rest)
-	r.rest = r.rest[n:]
-	return n, nil
 }
 
 // TestDemoStartFails proves that a cluster that does not start returns an error and leaves no files.

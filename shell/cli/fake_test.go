@@ -6,9 +6,11 @@ import (
 	"errors"
 	"net"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/shell/repl"
@@ -90,6 +92,23 @@ func (w *world) signal(s os.Signal) chan os.Signal {
 
 func (w *world) run() int { return Main(w.Environment) }
 
+// background runs the command in a synctest bubble and returns when it is blocked. The channel receives the exit code.
+func (w *world) background() <-chan int {
+	code := make(chan int, 1)
+	go func() { code <- w.run() }()
+	synctest.Wait()
+	return code
+}
+
+// output runs the command, compares the exit code, and returns stdout followed by stderr.
+func (w *world) output(t *testing.T, want int) string {
+	t.Helper()
+	if code := w.run(); code != want {
+		t.Errorf("%q exits with %d, want %d: %s", w.Args, code, want, w.err.String())
+	}
+	return w.out.String() + w.err.String()
+}
+
 // expect runs the command and compares the exit code and the whole stdout; stderr must contain says.
 func (w *world) expect(t *testing.T, code int, stdout, says string) {
 	t.Helper()
@@ -97,6 +116,26 @@ func (w *world) expect(t *testing.T, code int, stdout, says string) {
 	if got != code || w.out.String() != stdout || !strings.Contains(w.err.String(), says) || says == "" && w.err.String() != "" {
 		t.Errorf("%q exits with %d\nstdout %q\nstderr %q\nwant %d, %q, %q", w.Args, got, w.out.String(), w.err.String(), code, stdout, says)
 	}
+}
+
+// mustContain reports each part that a text lacks.
+func mustContain(t *testing.T, got string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(got, part) {
+			t.Errorf("%q is not in\n%s", part, got)
+		}
+	}
+}
+
+// writeFile creates a file in a directory and returns its path.
+func writeFile(t *testing.T, dir, name, content string) string {
+	t.Helper()
+	path := filepath.Join(dir, name)
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
 
 // fakeCluster opens fakeClients.

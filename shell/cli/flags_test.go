@@ -3,8 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"os"
-	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -41,40 +39,36 @@ func TestNormalize(t *testing.T) {
 }
 
 // startedWith runs start and returns the configuration with which a node would be opened.
-func startedWith(t *testing.T, w *world) (config db.Config, code int) {
-	t.Helper()
+func startedWith(w *world) (config db.Config) {
 	w.open = func(_ context.Context, c db.Config) (node, error) {
 		config = c
 		return nil, errors.New("no node today")
 	}
-	code = w.run()
-	return config, code
+	w.run()
+	return config
 }
 
 // TestPrecedence proves that the command line takes precedence over the environment, the environment over the
 // configuration file, and the file over the defaults.
 func TestPrecedence(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "rsqld.conf")
 	content := "# a node\n\ndata = from-file\nlisten = 127.0.0.1:5001\nname = \" n 9 \"\nset = a=1\nset = b=2\nlearner = true\njoin=x:1,y:2\n"
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	path := writeFile(t, t.TempDir(), "rsqld.conf", content)
 	w := newWorld("--config", path, "-data", "from-flag")
 	w.variables["RSQLD_DATA"], w.variables["RSQLD_LISTEN"] = "from-env", "127.0.0.1:6001"
-	config, _ := startedWith(t, w)
+	config := startedWith(w)
 	want := db.Config{Data: "from-flag", Listen: "127.0.0.1:6001", Name: " n 9 ", Learner: true, Join: []string{"x:1", "y:2"},
 		Settings: map[string]string{"a": "1", "b": "2"}, SlowStatement: defaultSlow}
 	config.Logger = nil
 	if !reflect.DeepEqual(config, want) {
 		t.Errorf("the node gets %+v, want %+v", config, want)
 	}
-	config, _ = startedWith(t, newWorld())
+	config = startedWith(newWorld())
 	if config.Data != "./rsqld-data" || config.Listen != "127.0.0.1:4001" {
 		t.Errorf("the defaults are %+v", config)
 	}
 	w = newWorld("start")
 	w.variables["RSQLD_CONFIG"], w.variables["RSQLD_SET"] = path, "c=3,d=4"
-	config, _ = startedWith(t, w)
+	config = startedWith(w)
 	if want := map[string]string{"c": "3", "d": "4"}; !reflect.DeepEqual(config.Settings, want) || config.Data != "from-file" {
 		t.Errorf("with RSQLD_CONFIG and RSQLD_SET the node gets %+v", config)
 	}
@@ -94,10 +88,7 @@ func TestConfigErrors(t *testing.T) {
 		"log-level = loud\n":       `use one of debug, info, warn, error`,
 		strings.Repeat("x", 70000): `:1: bufio.Scanner: token too long`,
 	} {
-		path := filepath.Join(t.TempDir(), "rsqld.conf")
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		path := writeFile(t, t.TempDir(), "rsqld.conf", content)
 		newWorld("--config", path).expect(t, 2, "", want)
 	}
 	newWorld("--config", "no/such/file").expect(t, 2, "", "reading the configuration: open no/such/file")

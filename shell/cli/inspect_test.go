@@ -14,21 +14,13 @@ import (
 	"github.com/rsqld/rsqld/raft/wal"
 )
 
-// stoppedNode creates the data directory of the stopped node 3 with ten entries in its log.
-func stoppedNode(t *testing.T, voters ...raft.ID) (dir, segment string) {
-	t.Helper()
-	return stopped(t, 3, 10, voters...)
-}
-
-// stopped is like stoppedNode, for any node and number of entries.
+// stopped creates the data directory of a stopped node with a number of entries in its log.
 func stopped(t *testing.T, id raft.ID, entries raft.Index, voters ...raft.ID) (dir, segment string) {
 	t.Helper()
 	dir = t.TempDir()
 	cluster := [16]byte{1, 2}
 	node := fmt.Sprintf(`{"format":1,"cluster":"%x","node":%d,"name":"n%[2]d","address":"127.0.0.1:1"}`, cluster, id)
-	if err := os.WriteFile(filepath.Join(dir, "node.json"), []byte(node), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	writeFile(t, dir, "node.json", node)
 	e, err := engine.Open(engine.Config{Dir: filepath.Join(dir, "db"), Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
@@ -78,26 +70,13 @@ func damage(t *testing.T, segment, entry string) {
 
 func inspected(t *testing.T, wantCode int, args ...string) string {
 	t.Helper()
-	w := newWorld(append([]string{"inspect"}, args...)...)
-	if code := w.run(); code != wantCode {
-		t.Errorf("inspect %q exits with %d, want %d: %s", args, code, wantCode, w.err.String())
-	}
-	return w.out.String() + w.err.String()
-}
-
-func mustContain(t *testing.T, got string, parts ...string) {
-	t.Helper()
-	for _, part := range parts {
-		if !strings.Contains(got, part) {
-			t.Errorf("%q is not in\n%s", part, got)
-		}
-	}
+	return newWorld(append([]string{"inspect"}, args...)...).output(t, wantCode)
 }
 
 // TestInspect proves that inspect prints the content of a log. For a damaged log it also prints the damage and the
 // effect of a start, with exit code 1. It changes nothing.
 func TestInspect(t *testing.T) {
-	dir, segment := stoppedNode(t, 1, 2, 3)
+	dir, segment := stopped(t, 3, 10, 1, 2, 3)
 	mustContain(t, inspected(t, 0, dir), "log of node 3, cluster 0102",
 		"0000000000000001-0000000000000000.wal  1 to 10  10       262144  complete",
 		"entries     1 to 10", "terms       1 from 1 on, 2 from 8 on", "hard state  term 2, vote for 1",
@@ -116,7 +95,7 @@ func TestInspect(t *testing.T) {
 		t.Errorf("inspect changed the log, %v", err)
 	}
 
-	dir, segment = stoppedNode(t, 3)
+	dir, segment = stopped(t, 3, 10, 3)
 	damage(t, segment, "number 6")
 	mustContain(t, inspected(t, 1, dir), "this node is the only voter: restore a backup, or see --accept-loss")
 	if err := os.WriteFile(segment, make([]byte, 262144), 0o600); err != nil {
@@ -134,7 +113,7 @@ func TestInspectRefuses(t *testing.T) {
 	if names, err := os.ReadDir(empty); err != nil || len(names) > 0 {
 		t.Errorf("inspect made %v, %v", names, err)
 	}
-	dir, segment := stoppedNode(t, 3)
+	dir, segment := stopped(t, 3, 10, 3)
 	if err := os.Remove(segment); err != nil {
 		t.Fatal(err)
 	}
@@ -144,16 +123,13 @@ func TestInspectRefuses(t *testing.T) {
 // TestAcceptLoss proves that only --yes or the answer yes accepts the loss. The log is then complete and ends before
 // the lost entries.
 func TestAcceptLoss(t *testing.T) {
-	dir, segment := stoppedNode(t, 3)
+	dir, segment := stopped(t, 3, 10, 3)
 	damage(t, segment, "number 6")
 	mustContain(t, inspected(t, 2, "--accept-loss", dir), "cannot be undone", "--yes")
 	ask := func(answer string, wantCode int) string {
 		w := newWorld("inspect", "--accept-loss", dir)
 		w.StdinTerminal, w.Stdin = true, strings.NewReader(answer)
-		if code := w.run(); code != wantCode {
-			t.Errorf("answered %q it exits with %d: %s", answer, code, w.err.String())
-		}
-		return w.out.String() + w.err.String()
+		return w.output(t, wantCode)
 	}
 	mustContain(t, ask("y\n", 1), "Type yes to continue", "nothing was changed")
 	mustContain(t, ask("", 1), "nothing was changed")

@@ -35,10 +35,7 @@ func recovered(t *testing.T, answer string, wantCode int, args ...string) string
 	if answer != "" {
 		w.StdinTerminal, w.Stdin = true, strings.NewReader(answer)
 	}
-	if code := w.run(); code != wantCode {
-		t.Errorf("recover %q exits with %d, want %d: %s", args, code, wantCode, w.err.String())
-	}
-	return w.out.String() + w.err.String()
+	return w.output(t, wantCode)
 }
 
 // TestRecoverCommand proves that recover prints the content of a copy and the effect of a recovery, that it changes
@@ -90,9 +87,7 @@ func TestRecoverRefuses(t *testing.T) {
 func TestRecoverCompares(t *testing.T) {
 	long, _ := stoppedMember(t, 3, 10, 1, 2, 3, 4, 5)
 	short, _ := stoppedMember(t, 2, 8, 1, 2, 3, 4, 5)
-	if err := os.WriteFile(filepath.Join(long, "quarantine"), []byte("unreadable"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	writeFile(t, long, "quarantine", "unreadable")
 	unreadable, segment := stoppedMember(t, 4, 8, 1, 2, 3, 4, 5)
 	if err := os.Remove(segment); err != nil {
 		t.Fatal(err)

@@ -13,10 +13,7 @@ import (
 
 // TestSQL proves the order in which the input of -c, -f and stdin runs, and the exit codes.
 func TestSQL(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "a.sql")
-	if err := os.WriteFile(path, []byte("select file;\n.mode csv\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	path := writeFile(t, t.TempDir(), "a.sql", "select file;\n.mode csv\n")
 	newWorld("sql", "-c", "select 1; select 2", "-f", path, "-c", ".mode json", "-c", "select 3").
 		expect(t, 0, "x\nselect 1;\nx\nselect 2\nx\nselect file;\n[{\"x\":\"select 3\"}]\n", "")
 
@@ -144,9 +141,7 @@ func TestStartFile(t *testing.T) {
 		{".exit 3\n", "", ""},
 	} {
 		if test.content != "" {
-			if err := os.WriteFile(filepath.Join(home, ".rsqldrc"), []byte(test.content), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			writeFile(t, home, ".rsqldrc", test.content)
 		}
 		w.out.b.Reset()
 		err := runStartFile(t.Context(), shell)

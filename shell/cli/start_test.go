@@ -30,8 +30,7 @@ type fakeNode struct {
 }
 
 func newFakeNode() *fakeNode {
-	n := &fakeNode{done: make(chan struct{}), closed: make(chan context.Context, 1), free: make(chan struct{})}
-	return n
+	return &fakeNode{done: make(chan struct{}), closed: make(chan context.Context, 1), free: make(chan struct{})}
 }
 
 func (n *fakeNode) ID() raft.ID                   { return 1 }
@@ -54,12 +53,10 @@ func (n *fakeNode) Close(ctx context.Context) error {
 }
 
 // starting runs start in a synctest bubble and returns when it is blocked.
-func starting(n node, err error) (w *world, code chan int) {
-	w, code = newWorld("--data", "d"), make(chan int, 1)
+func starting(n node, err error) (w *world, code <-chan int) {
+	w = newWorld("--data", "d")
 	w.open = func(context.Context, db.Config) (node, error) { return n, err }
-	go func() { code <- w.run() }()
-	synctest.Wait()
-	return w, code
+	return w, w.background()
 }
 
 // TestStartStop proves that start prints how to connect and how to add a node, and that the first signal closes the
@@ -69,15 +66,9 @@ func TestStartStop(t *testing.T) {
 		n := newFakeNode()
 		close(n.free)
 		w, code := starting(n, nil)
-		out := w.out.String()
-		for _, want := range []string{
-			"rsqld " + db.Version, "node n1 (id 1) of cluster ab00", "listening on 127.0.0.1:4001, data in d",
-			"rsqld user add admin1 --role admin --data d --output d/admin.pem",
-		} {
-			if !strings.Contains(out, want) {
-				t.Errorf("%q is not in\n%s", want, out)
-			}
-		}
+		mustContain(t, w.out.String(),
+			"rsqld "+db.Version, "node n1 (id 1) of cluster ab00", "listening on 127.0.0.1:4001, data in d",
+			"rsqld user add admin1 --role admin --data d --output d/admin.pem")
 		w.signal(os.Interrupt) <- os.Interrupt
 		if got := <-code; got != 0 {
 			t.Errorf("a signal ends it with %d", got)
@@ -109,18 +100,28 @@ func TestStartSecondSignal(t *testing.T) {
 	})
 }
 
-// TestStartFails proves that start returns an error with the reason if the node stops by itself.
+// TestStartFails proves that start returns an error with the reason if the node stops by itself. A node that was removed
+// has its own exit code.
 func TestStartFails(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newFakeNode()
-		close(n.free)
-		w, code := starting(n, nil)
-		n.err = errors.New("the disk is gone")
-		close(n.done)
-		if got := <-code; got != 1 || !strings.Contains(w.err.String(), "rsqld: the disk is gone") {
-			t.Errorf("it ends with %d and says %q", got, w.err.String())
-		}
-	})
+	for _, c := range []struct {
+		err  error
+		code int
+		says string
+	}{
+		{errors.New("the disk is gone"), 1, "rsqld: the disk is gone"},
+		{fmt.Errorf("%w (as of index 7)", db.ErrRemoved), 3, "removed from the cluster"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newFakeNode()
+			close(n.free)
+			w, code := starting(n, nil)
+			n.err = c.err
+			close(n.done)
+			if got := <-code; got != c.code || !strings.Contains(w.err.String(), c.says) {
+				t.Errorf("it ends with %d and says %q, want %d and %q", got, w.err.String(), c.code, c.says)
+			}
+		})
+	}
 }
 
 // TestStartRefused proves the exit codes if a node cannot be opened.
@@ -145,10 +146,9 @@ func TestStartRefused(t *testing.T) {
 // TestStartInterrupted proves that a signal ends a start that takes long.
 func TestStartInterrupted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, code := newWorld(), make(chan int, 1)
+		w := newWorld()
 		w.open = func(ctx context.Context, _ db.Config) (node, error) { <-ctx.Done(); return nil, ctx.Err() }
-		go func() { code <- w.run() }()
-		synctest.Wait()
+		code := w.background()
 		w.signal(os.Interrupt) <- os.Interrupt
 		if got := <-code; got != 130 {
 			t.Errorf("it ends with %d", got)
@@ -159,19 +159,13 @@ func TestStartInterrupted(t *testing.T) {
 // TestAnnounceFiles proves that the printed commands contain existing files.
 func TestAnnounceFiles(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "admin.pem"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	writeFile(t, dir, "admin.pem", "")
 	var out bytes.Buffer
 	n := newFakeNode()
 	n.token = filepath.Join(dir, "join-token")
 	announce(&out, &servedNode{node: n}, db.Config{Data: dir})
-	for _, want := range []string{"rsqld sql 127.0.0.1:4001 --cred " + filepath.Join(dir, "admin.pem"),
-		"rsqld --data n2 --listen 127.0.0.1:4002 --join 127.0.0.1:4001 --join-token @" + n.token} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("%q is not in\n%s", want, &out)
-		}
-	}
+	mustContain(t, out.String(), "rsqld sql 127.0.0.1:4001 --cred "+filepath.Join(dir, "admin.pem"),
+		"rsqld --data n2 --listen 127.0.0.1:4002 --join 127.0.0.1:4001 --join-token @"+n.token)
 }
 
 // TestNextNode proves which directory and address are suggested for another node: unused ones, and none if a member is on
@@ -232,18 +226,4 @@ func TestJSONLog(t *testing.T) {
 			}
 		}
 	}
-}
-
-// TestRemovedExitCode proves that a node that was removed has its own exit code.
-func TestRemovedExitCode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newFakeNode()
-		close(n.free)
-		w, code := starting(n, nil)
-		n.err = fmt.Errorf("%w (as of index 7)", db.ErrRemoved)
-		close(n.done)
-		if got := <-code; got != 3 || !strings.Contains(w.err.String(), "removed from the cluster") {
-			t.Errorf("it exits with %d and prints %q", got, w.err.String())
-		}
-	})
 }

@@ -1,13 +1,8 @@
 package cli
 
 import (
-	"context"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/rsqld/rsqld/db"
 )
 
 // TestToken proves which request each form of the command sends, and that invalid forms send none.
@@ -35,10 +30,7 @@ func TestToken(t *testing.T) {
 // line takes precedence over the environment and the configuration file, and RSQLD_TOKEN contains a user's token. A
 // token on the command line causes a warning.
 func TestJoinTokenSources(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "config")
-	if err := os.WriteFile(file, []byte("token = @file\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	file := writeFile(t, t.TempDir(), "config", "token = @file\n")
 	for _, c := range []struct {
 		args     []string
 		variable string // RSQLD_JOIN_TOKEN
@@ -60,12 +52,7 @@ func TestJoinTokenSources(t *testing.T) {
 		if c.variable != "" {
 			w.variables["RSQLD_JOIN_TOKEN"] = c.variable
 		}
-		var got string
-		w.open = func(_ context.Context, config db.Config) (node, error) {
-			got = config.Token
-			return nil, db.ErrInUse
-		}
-		w.run()
+		got := startedWith(w).Token
 		if warned := strings.Contains(w.err.String(), "use --join-token @FILE"); warned != c.warned {
 			t.Errorf("%q prints %q", c.args, w.err.String())
 		}

@@ -76,11 +76,8 @@ func exportShell(t *testing.T, x *exporter, options Options, line string) (stdou
 	x.place = place{id: 1, name: "n1", leads: true}
 	options.Client, options.Stdout, options.Stderr = x, &out, &told
 	options.Now = func() time.Time { clock = clock.Add(1300 * time.Millisecond); return clock }
-	shell, err := New(options)
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = shell.Script(t.Context(), "", strings.NewReader(line))
+	shell := newShell(t, options)
+	err = runScript(t, shell, line)
 	if closed := shell.Close(); closed != nil {
 		t.Error(closed)
 	}
@@ -141,14 +138,11 @@ func TestBackupLeavesNothing(t *testing.T) {
 		}
 	}
 	_, told, err := exportShell(t, x, Options{Interrupts: interrupts}, ".backup "+path)
-	var exit *Exit
-	if left, _ := os.ReadDir(dir); !errors.As(err, &exit) || exit.Code != ExitInterrupted || len(left) != 0 {
+	if left, _ := os.ReadDir(dir); exitCode(err) != ExitInterrupted || len(left) != 0 {
 		t.Errorf("interrupted: %v, left %v, says %q", err, left, told)
 	}
 
-	if err := os.WriteFile(path, []byte("old"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	writeFile(t, dir, "b.sqlite", "old")
 	for _, line := range []string{".backup " + path, ".backup --force " + path} {
 		if _, _, err := exportShell(t, &exporter{pieces: piece, err: lost}, Options{}, line); err == nil {
 			t.Errorf("%s succeeds", line)

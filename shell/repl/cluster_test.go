@@ -2,7 +2,6 @@ package repl
 
 import (
 	"context"
-	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -43,11 +42,8 @@ func TestRotate(t *testing.T) {
 		{".ca renew", 0, "", `unknown action "renew"`},
 	} {
 		client := &rotations{fakeClient: newFake(), losses: test.losses}
-		shell, err := New(Options{Client: client, Stdout: io.Discard, Stderr: io.Discard})
-		if err != nil {
-			t.Fatal(err)
-		}
-		err = shell.dispatch(t.Context(), test.line)
+		shell := newShell(t, Options{Client: client})
+		err := shell.dispatch(t.Context(), test.line)
 		if (err == nil) != (test.says == "") || err != nil && !strings.Contains(err.Error(), test.says) {
 			t.Errorf("%s with %d losses: %v, want %q", test.line, test.losses, err, test.says)
 		}

@@ -1,11 +1,7 @@
 package repl
 
 import (
-	"io"
-	"os"
-	"path/filepath"
 	"reflect"
-	"strings"
 	"testing"
 )
 
@@ -15,10 +11,7 @@ func TestComplete(t *testing.T) {
 	fake.prefix["SELECT m.name, c.name FROM"] = &answer{rows: [][]any{
 		{"users", "id"}, {"users", "name"}, {"orders", "id"}, {"orders", "owner"}, {"my table", "a b"},
 	}}
-	shell, err := New(Options{Client: fake, Stdout: io.Discard, Stderr: io.Discard})
-	if err != nil {
-		t.Fatal(err)
-	}
+	shell := newShell(t, Options{Client: fake})
 	for _, c := range []struct {
 		before, after string
 		head          string
@@ -58,7 +51,7 @@ func TestComplete(t *testing.T) {
 	if reads := len(fake.seen); reads != 1 {
 		t.Errorf("the schema was read %d times", reads)
 	}
-	if err := shell.Script(t.Context(), "", strings.NewReader("CREATE TABLE x(y);")); err == nil {
+	if err := runScript(t, shell, "CREATE TABLE x(y);"); err == nil {
 		t.Fatal("the fake made a table")
 	}
 	shell.Complete("us", 2)
@@ -69,14 +62,8 @@ func TestComplete(t *testing.T) {
 
 // TestCompleteFiles proves that arguments that are files are completed.
 func TestCompleteFiles(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "script.sql")
-	if err := os.WriteFile(path, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	shell, err := New(Options{Client: newFake(), Stdout: io.Discard, Stderr: io.Discard})
-	if err != nil {
-		t.Fatal(err)
-	}
+	path := writeFile(t, t.TempDir(), "script.sql", "")
+	shell := newShell(t, Options{Client: newFake()})
 	line := ".read " + path[:len(path)-5]
 	if _, got, _ := shell.Complete(line, len([]rune(line))); !reflect.DeepEqual(got, []string{path}) {
 		t.Errorf("%q is completed to %q", line, got)

@@ -56,15 +56,12 @@ func TestHistoryRoundTrip(t *testing.T) {
 
 // TestHistoryBounded proves that the size of the file and of the list is limited, and that the newest entries are kept.
 func TestHistoryBounded(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "history")
 	var b strings.Builder
 	b.WriteString(historyFormat + "\n")
 	for i := range 3 * historyEntries {
 		fmt.Fprintf(&b, "%q\n", fmt.Sprintf("select %d;", i))
 	}
-	if err := os.WriteFile(path, []byte(b.String()), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	path := writeFile(t, t.TempDir(), "history", b.String())
 	got := openHistory(t, path).Entries()
 	if len(got) != historyEntries || got[len(got)-1] != "select 2999;" {
 		t.Errorf("%d entries are kept, the last is %q", len(got), got[len(got)-1])
@@ -81,17 +78,12 @@ func TestHistoryBounded(t *testing.T) {
 // TestHistoryDamaged proves that only an incomplete line of a damaged file is lost, and that a file with another format
 // is not changed.
 func TestHistoryDamaged(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "history")
-	if err := os.WriteFile(path, []byte(historyFormat+"\n\"a\"\n\"b\n\"c\"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	path := writeFile(t, t.TempDir(), "history", historyFormat+"\n\"a\"\n\"b\n\"c\"\n")
 	if got := openHistory(t, path).Entries(); !reflect.DeepEqual(got, []string{"a", "c"}) {
 		t.Errorf("a damaged history is read as %q", got)
 	}
 	foreign := "another format\n"
-	if err := os.WriteFile(path, []byte(foreign), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	path = writeFile(t, t.TempDir(), "history", foreign)
 	if _, err := OpenHistory(path); err == nil || !strings.Contains(err.Error(), "another format") {
 		t.Errorf("a foreign file gives %v", err)
 	}

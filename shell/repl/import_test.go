@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -64,16 +62,10 @@ func (l *loader) load(_ context.Context, request driver.Request) error {
 // importFile runs .import with a file and returns the output.
 func importFile(t *testing.T, client Client, content []byte, arguments string) (said string, err error) {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "data.csv")
-	if err := os.WriteFile(path, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	path := writeFile(t, t.TempDir(), "data.csv", string(content))
 	var out bytes.Buffer
-	shell, err := New(Options{Client: client, Stdout: &out, Stderr: &out})
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = shell.Script(t.Context(), "", strings.NewReader(fmt.Sprintf(".import --csv %s '%s' t", arguments, path)))
+	shell := newShell(t, Options{Client: client, Stdout: &out, Stderr: &out})
+	err = runScript(t, shell, fmt.Sprintf(".import --csv %s '%s' t", arguments, path))
 	return out.String(), err
 }
 
@@ -125,7 +117,7 @@ func TestImportRefused(t *testing.T) {
 		l := newLoader(t, 2)
 		l.refuse[fmt.Sprint(bad)] = &driver.Error{Class: driver.ClassSQL, Message: "UNIQUE constraint failed: t.c0", Offset: -1}
 		said, err := importFile(t, l, numbered(1000), "")
-		if exit := (*Exit)(nil); !errors.As(err, &exit) || exit.Code != 1 {
+		if exitCode(err) != 1 {
 			t.Errorf("row %d: the import ends with %v", bad, err)
 		}
 		if len(l.rows) != bad || bad > 0 && l.rows[bad-1] != fmt.Sprint(bad-1) {

@@ -1,7 +1,6 @@
 package repl
 
 import (
-	"io"
 	"reflect"
 	"strings"
 	"testing"
@@ -11,10 +10,7 @@ import (
 func TestPastedLines(t *testing.T) {
 	fake, out := newFake(), &transcript{}
 	fake.prefix[""] = &answer{}
-	shell, err := New(Options{Client: fake, Stdout: io.Discard, Stderr: out})
-	if err != nil {
-		t.Fatal(err)
-	}
+	shell := newShell(t, Options{Client: fake, Stderr: out})
 	text := "select 1; select\n2;\r\n.changes on\r\nselect '3"
 	if err := shell.Interact(t.Context(), &typist{lines: []string{text, ".show';", "^D"}, out: out}); err != nil {
 		t.Fatal(err)

@@ -3,81 +3,58 @@ package repl
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/rsqld/rsqld/db/driver"
 )
 
-// TestInterruptScript proves that Ctrl-C ends the running statement and the script, with exit code 130.
+// TestInterruptScript proves that Ctrl-C ends the running statement and the script, with exit code 130. During .read it
+// ends both scripts.
 func TestInterruptScript(t *testing.T) {
-	fake, interrupts := newFake(), make(chan os.Signal, 1)
-	fake.answers["select sleep"] = &answer{block: true}
-	fake.onExecute = func(context.Context, driver.Request) error { interrupts <- os.Interrupt; return nil }
-	var out bytes.Buffer
-	shell, err := New(Options{Client: fake, Stdout: &out, Stderr: &out, Interrupts: interrupts, KeepGoing: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = shell.Script(t.Context(), "", strings.NewReader("select sleep; select 1;"))
-	var exit *Exit
-	if !errors.As(err, &exit) || exit.Code != 130 || len(fake.seen) != 1 || out.String() != "interrupted\n" {
-		t.Errorf("the script ends with %v after %q and says %q", err, fake.seen, out.String())
+	const statements = "select sleep; select 1;"
+	inner := writeFile(t, t.TempDir(), "inner.sql", statements)
+	for _, script := range []string{statements, ".read '" + inner + "'\nselect 2;"} {
+		fake, interrupts := newFake(), make(chan os.Signal, 1)
+		fake.answers["select sleep"] = &answer{block: true}
+		fake.onExecute = func(context.Context, driver.Request) error { interrupts <- os.Interrupt; return nil }
+		var out bytes.Buffer
+		shell := newShell(t, Options{Client: fake, Stdout: &out, Stderr: &out, Interrupts: interrupts, KeepGoing: true})
+		if err := runScript(t, shell, script); exitCode(err) != 130 || len(fake.seen) != 1 || out.String() != "interrupted\n" {
+			t.Errorf("%q ends with %v after %q and says %q", script, err, fake.seen, out.String())
+		}
 	}
 }
 
 // TestInterruptWaiting proves that Ctrl-C ends a script that waits for its next line.
 func TestInterruptWaiting(t *testing.T) {
 	interrupts := make(chan os.Signal, 1)
-	shell, err := New(Options{Client: newFake(), Stdout: io.Discard, Stderr: io.Discard, Interrupts: interrupts})
-	if err != nil {
-		t.Fatal(err)
-	}
+	shell := newShell(t, Options{Client: newFake(), Interrupts: interrupts})
 	input, writer := io.Pipe()
 	defer writer.Close()
 	interrupts <- os.Interrupt
-	err = shell.Script(t.Context(), "", input)
-	if exit := (*Exit)(nil); !errors.As(err, &exit) || exit.Code != 130 {
+	err := shell.Script(t.Context(), "", input)
+	if exitCode(err) != 130 {
 		t.Errorf("the script ends with %v", err)
-	}
-}
-
-// TestInterruptNested proves that Ctrl-C during .read ends both scripts.
-func TestInterruptNested(t *testing.T) {
-	fake, interrupts := newFake(), make(chan os.Signal, 1)
-	fake.answers["select sleep"] = &answer{block: true}
-	fake.onExecute = func(context.Context, driver.Request) error { interrupts <- os.Interrupt; return nil }
-	path := filepath.Join(t.TempDir(), "inner.sql")
-	if err := os.WriteFile(path, []byte("select sleep; select 1;"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	var out bytes.Buffer
-	shell, err := New(Options{Client: fake, Stdout: &out, Stderr: &out, Interrupts: interrupts, KeepGoing: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = shell.Script(t.Context(), "", strings.NewReader(".read '"+path+"'\nselect 2;"))
-	if exit := (*Exit)(nil); !errors.As(err, &exit) || exit.Code != 130 || len(fake.seen) != 1 || out.String() != "interrupted\n" {
-		t.Errorf("the script ends with %v after %q and says %q", err, fake.seen, out.String())
 	}
 }
 
 // TestInterruptTwice proves that a second Ctrl-C calls Abort if the statement has not ended after the first one.
 func TestInterruptTwice(t *testing.T) {
 	fake, interrupts, aborted := newFake(), make(chan os.Signal, 2), make(chan struct{})
-	deaf := &deafClient{fake, aborted, interrupts}
-	shell, err := New(Options{Client: deaf, Stdout: io.Discard, Stderr: io.Discard, Interrupts: interrupts,
-		Abort: func() { close(aborted) }})
-	if err != nil {
-		t.Fatal(err)
+	fake.onExecute = func(ctx context.Context, _ driver.Request) error { // does not end with its context
+		interrupts <- os.Interrupt
+		interrupts <- os.Interrupt
+		<-aborted
+		return ctx.Err()
 	}
-	err = shell.Script(t.Context(), "", strings.NewReader("select 1;"))
-	if exit := (*Exit)(nil); !errors.As(err, &exit) || exit.Code != 130 {
+	shell := newShell(t, Options{Client: fake, Interrupts: interrupts,
+		Abort: func() { close(aborted) }})
+	err := runScript(t, shell, "select 1;")
+	if exitCode(err) != 130 {
 		t.Errorf("the script ends with %v", err)
 	}
 }
@@ -87,12 +64,16 @@ func TestInterruptTwice(t *testing.T) {
 func TestInterruptAtPrompt(t *testing.T) {
 	fake, interrupts := newFake(), make(chan os.Signal, 1)
 	fake.answers["select 1"] = &answer{columns: []driver.Column{{Name: "x"}}, rows: [][]any{{int64(1)}}}
-	unsure := &unsureClient{fake, interrupts}
-	out := &transcript{}
-	shell, err := New(Options{Client: unsure, Stdout: out, Stderr: out, Interrupts: interrupts, Mode: "csv"})
-	if err != nil {
-		t.Fatal(err)
+	fake.onExecute = func(ctx context.Context, request driver.Request) error {
+		if !strings.HasPrefix(request.SQL, "insert") {
+			return nil
+		}
+		interrupts <- os.Interrupt
+		<-ctx.Done()
+		return fmt.Errorf("writing: %w", &driver.Error{Class: driver.ClassOutcomeUnknown, Message: "outcome not known", Offset: -1})
 	}
+	out := &transcript{}
+	shell := newShell(t, Options{Client: fake, Stdout: out, Stderr: out, Interrupts: interrupts, Mode: "csv"})
 	editor := &typist{lines: []string{"insert into t values(1); select 2;", "select 1;", "^D"}, out: out}
 	if err := shell.Interact(t.Context(), editor); err != nil {
 		t.Fatal(err)
@@ -107,46 +88,13 @@ func TestInterruptAtPrompt(t *testing.T) {
 	}
 }
 
-// deafClient is interrupted twice in each statement, which does not end with its context.
-type deafClient struct {
-	*fakeClient
-	until      chan struct{}
-	interrupts chan<- os.Signal
-}
-
-func (d *deafClient) Execute(ctx context.Context, _ driver.Request) (Results, error) {
-	d.interrupts <- os.Interrupt
-	d.interrupts <- os.Interrupt
-	<-d.until
-	return nil, ctx.Err()
-}
-
-// unsureClient is interrupted in each INSERT, whose outcome is then unknown.
-type unsureClient struct {
-	*fakeClient
-	interrupts chan<- os.Signal
-}
-
-func (u *unsureClient) Execute(ctx context.Context, request driver.Request) (Results, error) {
-	if strings.HasPrefix(request.SQL, "insert") {
-		u.seen = append(u.seen, request.SQL)
-		u.interrupts <- os.Interrupt
-		<-ctx.Done()
-		return nil, fmt.Errorf("writing: %w", &driver.Error{Class: driver.ClassOutcomeUnknown, Message: "outcome not known", Offset: -1})
-	}
-	return u.fakeClient.Execute(ctx, request)
-}
-
 // TestInterruptRows proves that after Ctrl-C the shell prints no further rows, even if they have arrived.
 func TestInterruptRows(t *testing.T) {
 	for _, mode := range []string{"csv", "box"} {
 		fake, interrupts, out := newFake(), make(chan os.Signal, 1), &transcript{}
 		fake.answers["select n"] = &answer{columns: []driver.Column{{Name: "n"}}, rows: [][]any{{int64(1)}, {int64(2)}, {int64(3)}}}
 		late := &lateClient{fake, interrupts}
-		shell, err := New(Options{Client: late, Stdout: out, Stderr: out, Interrupts: interrupts, Mode: mode})
-		if err != nil {
-			t.Fatal(err)
-		}
+		shell := newShell(t, Options{Client: late, Stdout: out, Stderr: out, Interrupts: interrupts, Mode: mode})
 		if err := shell.Interact(t.Context(), &typist{lines: []string{"select n;", "^D"}, out: out}); err != nil {
 			t.Fatal(err)
 		}

@@ -28,11 +28,11 @@ type plainCluster struct {
 	refuse func(driver.Request) error
 }
 
-func newCluster(t *testing.T, foreignKeys string) *plainCluster {
+func newCluster(t *testing.T) *plainCluster {
 	t.Helper()
 	conn, err := sqlite.Open(filepath.Join(t.TempDir(), "cluster.sqlite"), sqlite.Options{Create: true,
 		Configs: []sqlite.ConfigValue{{Config: sqlite.ConfigDefensive, On: true}},
-		Pragmas: []sqlite.Pragma{{Name: "foreign_keys", Value: foreignKeys}}})
+		Pragmas: []sqlite.Pragma{{Name: "foreign_keys", Value: "on"}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,16 +135,10 @@ func (c *plainCluster) step(stmt *sqlite.Stmt, args []any) (rows [][]any, used i
 // load runs a script from a file in a shell and returns the output.
 func (c *plainCluster) load(script string, options Options) (told string, err error) {
 	c.t.Helper()
-	path := filepath.Join(c.t.TempDir(), "d.sql")
-	if err := os.WriteFile(path, []byte(script), 0o600); err != nil {
-		c.t.Fatal(err)
-	}
+	path := writeFile(c.t, c.t.TempDir(), "d.sql", script)
 	var out, says bytes.Buffer
 	options.Client, options.Stdout, options.Stderr = c, &out, &says
-	shell, err := New(options)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	shell := newShell(c.t, options)
 	file, err := os.Open(path)
 	if err != nil {
 		c.t.Fatal(err)
@@ -195,7 +189,7 @@ func TestLoad(t *testing.T) {
 	}
 	want := staged(t, string(script))
 	for name, text := range map[string]string{"of sqlite3": string(script), "of ours": "-- a comment\n" + want, "in capitals": strings.Replace(string(script), "PRAGMA foreign_keys=OFF", "pragma  foreign_keys = off ", 1)} {
-		c := newCluster(t, "on")
+		c := newCluster(t)
 		told, err := c.load(text, Options{})
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", name, err, told)
@@ -222,7 +216,7 @@ func TestLoadBounds(t *testing.T) {
 		fmt.Fprintf(&b, "INSERT INTO t VALUES(%d,'%s');\n", i, strings.Repeat("x", 60))
 	}
 	blob := strings.Repeat("ab", MaxStatement/2+1000)
-	c := newCluster(t, "on")
+	c := newCluster(t)
 	told, err := c.load(frame("CREATE TABLE t(a, b);\n"+b.String()+"CREATE TABLE big(x);\nINSERT INTO big VALUES(X'"+blob+"');"), Options{})
 	if err != nil || !strings.Contains(told, "loaded 20,001 rows into 2 tables") {
 		t.Fatalf("%v, %.1000s", err, told)
@@ -233,7 +227,7 @@ func TestLoadBounds(t *testing.T) {
 	if c.requests < 20_000/importRows {
 		t.Errorf("it took %d requests", c.requests)
 	}
-	c = newCluster(t, "on")
+	c = newCluster(t)
 	if told, err := c.load(frame("CREATE TABLE t(a, b);\n"+b.String()), Options{}); err != nil || c.largest > 2*importBytes {
 		t.Errorf("%v, the largest request has %d bytes; %s", err, c.largest, told)
 	}
@@ -247,7 +241,7 @@ CREATE TABLE b(id INTEGER PRIMARY KEY, a NOT NULL REFERENCES a(id));
 INSERT INTO b VALUES(10,1); INSERT INTO b VALUES(20,2);
 CREATE TABLE chain(id INTEGER PRIMARY KEY, next REFERENCES chain(id));
 WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2000) INSERT INTO chain SELECT i, nullif(i + 1, 2001) FROM n;`)
-	c := newCluster(t, "on")
+	c := newCluster(t)
 	if told, err := c.load(script, Options{}); err != nil || dumped(t, c.conn) != staged(t, script) {
 		t.Errorf("%v, %s", err, told)
 	}
@@ -267,7 +261,7 @@ func TestLoadRefused(t *testing.T) {
 		"an existing table":  {frame("CREATE TABLE old(a);\nCREATE TABLE t(a);"), "creating the schema: table old already exists"},
 	} {
 		for _, keepGoing := range []bool{false, true} {
-			c := newCluster(t, "on")
+			c := newCluster(t)
 			if _, err := c.run(driver.Request{SQL: "create table old(kept)"}); err != nil {
 				t.Fatal(err)
 			}
@@ -286,7 +280,7 @@ func TestLoadRefused(t *testing.T) {
 // TestLoadBrokenKeys proves that rows that violate a foreign key are loaded, as by sqlite3, with a warning. Foreign
 // keys stay off in the session.
 func TestLoadBrokenKeys(t *testing.T) {
-	c := newCluster(t, "on")
+	c := newCluster(t)
 	told, err := c.load(frame("CREATE TABLE c(p REFERENCES p);\nINSERT INTO c VALUES(7);\nCREATE TABLE p(id INTEGER PRIMARY KEY);"), Options{})
 	if err != nil || !strings.Contains(told, `warning: table c has 1 row with a broken foreign key: PRAGMA foreign_key_check("c") lists them`) {
 		t.Errorf("%v, %s", err, told)
@@ -301,7 +295,7 @@ func TestLoadBrokenKeys(t *testing.T) {
 func TestLoadTooLong(t *testing.T) {
 	defer func(limit int) { maxDumpStatement = limit }(maxDumpStatement)
 	maxDumpStatement = 1000
-	c := newCluster(t, "on")
+	c := newCluster(t)
 	told, err := c.load(frame("CREATE TABLE t(a);\nINSERT INTO t VALUES('"+strings.Repeat("x\n", 600)+"');"), Options{KeepGoing: true})
 	if err == nil || c.requests > 0 || !strings.Contains(told, "longer than") || !strings.Contains(told, "nothing of d.sql was loaded") {
 		t.Errorf("%v, %d requests, %s", err, c.requests, told)
@@ -319,7 +313,7 @@ func TestLoadFails(t *testing.T) {
 			return &driver.Error{Class: driver.ClassCancelled, Message: "cancelled", Offset: -1}
 		},
 	} {
-		c := newCluster(t, "on")
+		c := newCluster(t)
 		c.refuse = func(r driver.Request) error {
 			if len(r.Args) == 2 && r.Args[1] == "stop" {
 				return refuse()
@@ -344,11 +338,10 @@ func TestLoadInterrupted(t *testing.T) {
 		once.Do(func() { go func() { interrupts <- os.Interrupt }() })
 		return time.Now()
 	}
-	c := newCluster(t, "on")
+	c := newCluster(t)
 	told, err := c.load("PRAGMA foreign_keys=OFF; BEGIN TRANSACTION; WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n; COMMIT;",
 		Options{Interrupts: interrupts, Now: now})
-	var exit *Exit
-	if !errors.As(err, &exit) || exit.Code != ExitInterrupted || c.requests > 0 || told != "nothing of d.sql was loaded\ninterrupted\n" {
+	if exitCode(err) != ExitInterrupted || c.requests > 0 || told != "nothing of d.sql was loaded\ninterrupted\n" {
 		t.Errorf("%v, %d requests, says %q", err, c.requests, told)
 	}
 }
@@ -361,7 +354,7 @@ func TestNoLoad(t *testing.T) {
 		"later":           "SELECT 1;\nPRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t(a);\nCOMMIT;",
 		"another setting": "PRAGMA foreign_keys=ON;\nBEGIN TRANSACTION;\nCREATE TABLE t(a);\nCOMMIT;",
 	} {
-		c := newCluster(t, "on")
+		c := newCluster(t)
 		want := len(strings.Split(script, "\n"))
 		if told, err := c.load(script, Options{}); err != nil || c.requests != want {
 			t.Errorf("%s: %d requests instead of %d, %v, %s", name, c.requests, want, err, told)

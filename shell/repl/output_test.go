@@ -2,7 +2,6 @@ package repl
 
 import (
 	"bytes"
-	"context"
 	"strings"
 	"testing"
 
@@ -43,11 +42,8 @@ func TestControlCharacters(t *testing.T) {
 			var out, errors bytes.Buffer
 			client := newFake()
 			client.answers["select 1"] = &answer{columns: []driver.Column{{Name: evil}}, rows: [][]any{{evil}}}
-			s, err := New(Options{Client: client, Stdout: &out, Stderr: &errors, Terminal: terminal, Mode: mode})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := s.Script(context.Background(), "", strings.NewReader("select 1;")); err != nil {
+			s := newShell(t, Options{Client: client, Stdout: &out, Stderr: &errors, Terminal: terminal, Mode: mode})
+			if err := runScript(t, s, "select 1;"); err != nil {
 				t.Fatalf("%s: %v\n%s", mode, err, errors.String())
 			}
 			if terminal && strings.Contains(out.String(), "\x1b]") {
@@ -64,11 +60,8 @@ func TestControlCharacters(t *testing.T) {
 func TestReaderEnds(t *testing.T) {
 	fake, out := newFake(), &transcript{}
 	fake.answers["select long"] = &answer{columns: []driver.Column{{Name: "x"}}, rows: [][]any{{strings.Repeat("x", 1<<20)}, {"y"}}}
-	shell, err := New(Options{Client: fake, Stdout: out, Stderr: out})
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = shell.Interact(t.Context(), &typist{lines: []string{".once '|head -c 1 >/dev/null'", "select long;", "^D"}, out: out})
+	shell := newShell(t, Options{Client: fake, Stdout: out, Stderr: out})
+	err := shell.Interact(t.Context(), &typist{lines: []string{".once '|head -c 1 >/dev/null'", "select long;", "^D"}, out: out})
 	if err != nil || strings.Contains(out.String(), "error") {
 		t.Errorf("the shell ends with %v and prints %q", err, out.String())
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"testing"
 	"time"
@@ -52,15 +51,12 @@ func TestStreaming(t *testing.T) {
 			}
 		}}
 		rows.fakeResults.answer = &answer{columns: []driver.Column{{Name: "n"}, {Name: "t"}}}
-		shell, err := New(Options{Client: &rowsClient{newFake(), rows}, Stdout: &out, Stderr: io.Discard, Mode: mode})
-		if err != nil {
-			t.Fatal(err)
-		}
+		shell := newShell(t, Options{Client: &rowsClient{newFake(), rows}, Stdout: &out, Mode: mode})
 		rows.total = min(rows.total, 50) // the test searches the whole output for each row
 		if shell.tabular() {
 			rows.total, rows.next = 2*chunkRows+10, func(int) {}
 		}
-		if err := shell.Script(t.Context(), "", strings.NewReader(".nodes")); err != nil {
+		if err := runScript(t, shell, ".nodes"); err != nil {
 			t.Fatal(err)
 		}
 		if lag > 0 {
@@ -77,12 +73,9 @@ func TestOutputFails(t *testing.T) {
 	fake := newFake()
 	fake.answers["select 1"] = &answer{columns: []driver.Column{{Name: "x"}}, rows: [][]any{{int64(1)}}}
 	var said bytes.Buffer
-	shell, err := New(Options{Client: fake, Stdout: brokenWriter{}, Stderr: &said})
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = shell.Script(t.Context(), "", strings.NewReader("select 1;"))
-	if exit := (*Exit)(nil); !errors.As(err, &exit) || exit.Code != 1 || !strings.Contains(said.String(), "writing to stdout: the pipe is broken") {
+	shell := newShell(t, Options{Client: fake, Stdout: brokenWriter{}, Stderr: &said})
+	err := runScript(t, shell, "select 1;")
+	if exitCode(err) != 1 || !strings.Contains(said.String(), "writing to stdout: the pipe is broken") {
 		t.Errorf("%v, %q", err, said.String())
 	}
 }

@@ -67,11 +67,8 @@ func restoreShell(t *testing.T, r *receiver, confirm func(string) bool, script s
 		options.Confirm = func(_ context.Context, question string) (bool, error) { return confirm(question), nil }
 	}
 	t.Setenv("TMPDIR", t.TempDir())
-	shell, err := New(options)
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = shell.Script(t.Context(), "", strings.NewReader(script))
+	shell := newShell(t, options)
+	err = runScript(t, shell, script)
 	if left, _ := os.ReadDir(os.TempDir()); len(left) != 0 {
 		t.Errorf("it leaves %v", left)
 	}

@@ -1,11 +1,49 @@
 package repl
 
 import (
+	"cmp"
+	"errors"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 )
+
+// newShell returns a Shell. It discards the output for which the options have no writer.
+func newShell(t *testing.T, options Options) *Shell {
+	t.Helper()
+	options.Stdout, options.Stderr = cmp.Or(options.Stdout, io.Discard), cmp.Or(options.Stderr, io.Discard)
+	shell, err := New(options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return shell
+}
+
+// runScript runs a text as that of the command line.
+func runScript(t *testing.T, shell *Shell, text string) error {
+	return shell.Script(t.Context(), "", strings.NewReader(text))
+}
+
+// exitCode returns the code of an *Exit, or -1 for any other error and for nil.
+func exitCode(err error) int {
+	if exit, is := errors.AsType[*Exit](err); is {
+		return exit.Code
+	}
+	return -1
+}
+
+// writeFile creates a file in a directory and returns its path.
+func writeFile(t *testing.T, dir, name, content string) string {
+	t.Helper()
+	path := filepath.Join(dir, name)
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
 
 // TestLineEnds proves that a text in a file does not contain the CR of its line ends, as in sqlite3, and that a text of
 // the command line is not changed.
@@ -17,10 +55,7 @@ func TestLineEnds(t *testing.T) {
 	} {
 		client := newFake()
 		client.prefix["SELECT"] = &answer{}
-		shell, err := New(Options{Client: client, Stdout: io.Discard, Stderr: io.Discard})
-		if err != nil {
-			t.Fatal(err)
-		}
+		shell := newShell(t, Options{Client: client})
 		if err := shell.Script(t.Context(), name, strings.NewReader(script)); err != nil || !slices.Equal(client.seen, want) {
 			t.Errorf("script %q: %v, executed %q, want %q", name, err, client.seen, want)
 		}

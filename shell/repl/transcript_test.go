@@ -29,9 +29,7 @@ func TestTranscripts(t *testing.T) {
 				if d.HasArg("bare") {
 					content = strings.TrimSuffix(content, "\n")
 				}
-				if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
-					t.Fatal(err)
-				}
+				writeFile(t, dir, name, content)
 				return ""
 			case "show":
 				content, err := os.ReadFile(filepath.Join(dir, d.CmdArgs[0].Key))

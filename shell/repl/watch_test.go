@@ -3,7 +3,6 @@ package repl
 import (
 	"bytes"
 	"context"
-	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -62,12 +61,9 @@ func TestWatch(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			fake := newCounting()
 			var out bytes.Buffer
-			shell, err := New(Options{Client: fake, Stdout: &out, Stderr: &out, Terminal: test.terminal})
-			if err != nil {
-				t.Fatal(err)
-			}
+			shell := newShell(t, Options{Client: fake, Stdout: &out, Stderr: &out, Terminal: test.terminal})
 			begun := time.Now()
-			err = shell.Script(t.Context(), "", strings.NewReader(test.line))
+			err := runScript(t, shell, test.line)
 			if fake.runs != test.runs || time.Since(begun) != test.took {
 				t.Errorf("%q ran %d times in %v; want %d runs in %v", test.line, fake.runs, time.Since(begun), test.runs, test.took)
 			}
@@ -83,14 +79,11 @@ func TestWatchInterrupted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fake, interrupts := newCounting(), make(chan os.Signal, 1)
 		var out bytes.Buffer
-		shell, err := New(Options{Client: fake, Stdout: &out, Stderr: &out, Terminal: true, Interrupts: interrupts})
-		if err != nil {
-			t.Fatal(err)
-		}
+		shell := newShell(t, Options{Client: fake, Stdout: &out, Stderr: &out, Terminal: true, Interrupts: interrupts})
 		time.AfterFunc(3500*time.Millisecond, func() { interrupts <- os.Interrupt })
 		begun := time.Now()
-		err = shell.Script(t.Context(), "", strings.NewReader(".watch .leader"))
-		if exit := (*Exit)(nil); !errors.As(err, &exit) || exit.Code != 130 || fake.runs != 4 || time.Since(begun) != 3500*time.Millisecond {
+		err := runScript(t, shell, ".watch .leader")
+		if exitCode(err) != 130 || fake.runs != 4 || time.Since(begun) != 3500*time.Millisecond {
 			t.Errorf("it ended with %v after %v and %d runs", err, time.Since(begun), fake.runs)
 		}
 	})

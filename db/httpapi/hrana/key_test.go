@@ -23,11 +23,11 @@ func atomicBody(statements ...string) string {
 // TestBatchIsOneEntry proves that a transaction in one batch is one log entry.
 func TestBatchIsOneEntry(t *testing.T) {
 	s := start(t, 1)
-	before, err := strconv.Atoi(s.post(t, 1, "/v2/pipeline", executeBody("create table t(a)")).header.Get("X-Rsqld-Index"))
+	before, err := strconv.Atoi(s.pipeline(t, 1, executeBody("create table t(a)")).header.Get("X-Rsqld-Index"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := s.post(t, 1, "/v2/pipeline", atomicBody("insert into t values(1)", "insert into t values(2) returning a", "select count(*) from t"))
+	a := s.pipeline(t, 1, atomicBody("insert into t values(1)", "insert into t values(2) returning a", "select count(*) from t"))
 	if strings.Contains(a.body, `"error"`) || !strings.Contains(a.body, `"rows":[[{"type":"integer","value":"2"}]]`) {
 		t.Fatal(a.body)
 	}
@@ -39,31 +39,25 @@ func TestBatchIsOneEntry(t *testing.T) {
 // TestUndoneTransaction proves that a statement after a failed transaction is not executed outside of it.
 func TestUndoneTransaction(t *testing.T) {
 	s := start(t, 1)
-	s.post(t, 1, "/v2/pipeline", executeBody("create table t(a)"))
+	s.pipeline(t, 1, executeBody("create table t(a)"))
 	body := strings.Replace(atomicBody("insert into missing values(1)"), `{"condition":{"type":"not"`, `{"stmt":{"sql":"insert into t values(1)"}},{"condition":{"type":"not"`, 1)
-	if a := s.post(t, 1, "/v2/pipeline", body, "Idempotency-Key", "k"); !strings.Contains(a.body, "must roll back") {
-		t.Error(a.body)
-	}
-	if a := s.post(t, 1, "/v2/pipeline", executeBody("select 'rows', count(*) from t")); !strings.Contains(a.body, `"value":"0"`) {
-		t.Error(a.body)
-	}
+	s.pipeline(t, 1, body, "Idempotency-Key", "k").expect(t, http.StatusOK, "must roll back")
+	s.pipeline(t, 1, executeBody("select 'rows', count(*) from t")).expect(t, http.StatusOK, `"value":"0"`)
 }
 
 // TestRowsAreMissing proves that a client does not take a committed batch for rolled back if its rows are too large to keep.
 func TestRowsAreMissing(t *testing.T) {
 	s := start(t, 1)
-	s.post(t, 1, "/v2/pipeline", executeBody("create table t(a)"))
+	s.pipeline(t, 1, executeBody("create table t(a)"))
 	const large = "select hex(zeroblob(1000000))"
 	for i, statements := range [][]string{{"insert into t values(1)", large, "select 2"}, {"insert into t values(2) returning hex(zeroblob(1000000))"}} {
-		a := s.post(t, 1, "/v2/pipeline", atomicBody(statements...))
+		a := s.pipeline(t, 1, atomicBody(statements...))
 		// COMMIT has a result, and ROLLBACK, which depends on its failure, has none.
 		if !strings.Contains(a.body, `"last_insert_rowid":null,"rows_read":0,"rows_written":0,"query_duration_ms":`) ||
 			!strings.Contains(a.body, `},null],"step_errors":[null,`) || !strings.Contains(a.body, "applied at index") {
 			t.Errorf("%q: %s", statements, a.body)
 		}
-		if a := s.post(t, 1, "/v2/pipeline", executeBody("select 'rows', count(*) from t")); !strings.Contains(a.body, fmt.Sprintf(`"value":"%d"`, i+1)) {
-			t.Errorf("after %q: %s", statements, a.body)
-		}
+		s.pipeline(t, 1, executeBody("select 'rows', count(*) from t")).expect(t, http.StatusOK, fmt.Sprintf(`"value":"%d"`, i+1))
 	}
 }
 
@@ -71,35 +65,29 @@ func TestRowsAreMissing(t *testing.T) {
 // response is the same.
 func TestKey(t *testing.T) {
 	s := start(t, 3)
-	s.post(t, 1, "/v2/pipeline", executeBody("create table t(a)"))
+	s.pipeline(t, 1, executeBody("create table t(a)"))
 	for name, body := range map[string]string{
 		"executions": executeBody("insert into t values(1) returning a", "create table u(a)", "insert into u values(1)", "insert into missing values(1)"),
 		"batch":      atomicBody("insert into t values(2)", "create table v(a)", "insert into v values(3) returning a"),
 		"failure":    atomicBody("insert into t values(2)", "insert into missing values(1)"),
 		"sequence":   `{"requests":[{"type":"sequence","sql":"insert into t values(3); begin; insert into t values(4); create table w(a); commit"},{"type":"close"}]}`,
 	} {
-		first := s.post(t, 1, "/v2/pipeline", body, "Idempotency-Key", name)
+		first := s.pipeline(t, 1, body, "Idempotency-Key", name)
 		for i := 1; i <= 3; i++ {
-			again := s.post(t, i, "/v2/pipeline", body, "Idempotency-Key", name)
+			again := s.pipeline(t, i, body, "Idempotency-Key", name)
 			if got, want := durationField.ReplaceAllString(again.body, ""), durationField.ReplaceAllString(first.body, ""); got != want {
 				t.Errorf("%s: node %d answers\n%s\nthe first response was\n%s", name, i, got, want)
 			}
 		}
 	}
-	if a := s.post(t, 2, "/v2/pipeline", executeBody("select group_concat(a order by a) from t"), "X-Rsqld-Level", "strong"); !strings.Contains(a.body, `"value":"1,2,3,4"`) {
-		t.Errorf("the rows are %s", a.body)
-	}
-	s.post(t, 1, "/v2/pipeline", executeBody("create table missing(a)"))
-	if a := s.post(t, 2, "/v2/pipeline", atomicBody("insert into t values(2)", "insert into missing values(1)"), "Idempotency-Key", "failure"); !strings.Contains(a.body, "an earlier request with this idempotency key has failed") {
-		t.Errorf("a request that could succeed now: %s", a.body)
-	}
-	if a := s.post(t, 2, "/v2/pipeline", executeBody("insert into t values(9)"), "Idempotency-Key", "executions"); !strings.Contains(a.body, "the idempotency key was used for another request") {
-		t.Errorf("another request with a used key: %s", a.body)
-	}
-	if a := s.post(t, 2, "/v2/pipeline", executeBody("begin", "insert into t values(9)", "commit"), "Idempotency-Key", "transaction"); !strings.Contains(a.body, "must be one batch") {
-		t.Errorf("a transaction in several requests of a pipeline: %s", a.body)
-	}
-	if a := s.post(t, 2, "/v2/pipeline", executeBody("insert into t values(9)"), "Idempotency-Key", strings.Repeat("x", driver.MaxKey)); a.status != http.StatusBadRequest {
-		t.Errorf("a long key: %d %s", a.status, a.body)
-	}
+	s.pipeline(t, 2, executeBody("select group_concat(a order by a) from t"), "X-Rsqld-Level", "strong").expect(t, http.StatusOK, `"value":"1,2,3,4"`)
+	s.pipeline(t, 1, executeBody("create table missing(a)"))
+	// A request that could succeed now.
+	s.pipeline(t, 2, atomicBody("insert into t values(2)", "insert into missing values(1)"), "Idempotency-Key", "failure").expect(t, http.StatusOK, "an earlier request with this idempotency key has failed")
+	// Another request with a used key.
+	s.pipeline(t, 2, executeBody("insert into t values(9)"), "Idempotency-Key", "executions").expect(t, http.StatusOK, "the idempotency key was used for another request")
+	// A transaction in several requests of a pipeline.
+	s.pipeline(t, 2, executeBody("begin", "insert into t values(9)", "commit"), "Idempotency-Key", "transaction").expect(t, http.StatusOK, "must be one batch")
+	// A long key.
+	s.pipeline(t, 2, executeBody("insert into t values(9)"), "Idempotency-Key", strings.Repeat("x", driver.MaxKey)).expect(t, http.StatusBadRequest, "")
 }

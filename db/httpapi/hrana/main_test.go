@@ -132,6 +132,20 @@ func (s *servers) post(t testing.TB, i int, path, body string, headers ...string
 	return a
 }
 
+// pipeline is like post, for /v2/pipeline.
+func (s *servers) pipeline(t testing.TB, i int, body string, headers ...string) answer {
+	t.Helper()
+	return s.post(t, i, "/v2/pipeline", body, headers...)
+}
+
+// expect compares the status and a part of the body.
+func (a answer) expect(t testing.TB, status int, part string) {
+	t.Helper()
+	if a.status != status || !strings.Contains(a.body, part) {
+		t.Errorf("got %d %.1000s, want %d and %q", a.status, a.body, status, part)
+	}
+}
+
 func (s *servers) try(ctx context.Context, i int, path, body string, headers ...string) (a answer, err error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, s.http[i-1].URL+path, strings.NewReader(body))
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 func TestRepeatedWrites(t *testing.T) {
 	const writers, writes = 6, 25
 	s := start(t, 3)
-	s.post(t, 1, "/v2/pipeline", executeBody("create table t(writer, number)"))
+	s.pipeline(t, 1, executeBody("create table t(writer, number)"))
 	var working sync.WaitGroup
 	half := make(chan struct{}, writers)
 	for writer := range writers {
@@ -39,7 +39,7 @@ func TestRepeatedWrites(t *testing.T) {
 		t.Error(err)
 	}
 	working.Wait()
-	a := s.post(t, leader%3+1, "/v2/pipeline", executeBody("select count(*), count(distinct writer * 1000 + number) from t"), "X-Rsqld-Level", "linearizable")
+	a := s.pipeline(t, leader%3+1, executeBody("select count(*), count(distinct writer * 1000 + number) from t"), "X-Rsqld-Level", "linearizable")
 	want := fmt.Sprintf(`"rows":[[{"type":"integer","value":"%d"},{"type":"integer","value":"%[1]d"}]]`, writers*writes)
 	if !strings.Contains(a.body, want) {
 		t.Errorf("got %s, want %s", a.body, want)

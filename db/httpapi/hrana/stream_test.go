@@ -33,35 +33,31 @@ const beginBody = `{"requests":[{"type":"execute","stmt":{"sql":"begin immediate
 // TestStreamTokens proves that each node accepts a stream token, that it is valid once, and only for the user who opened the stream.
 func TestStreamTokens(t *testing.T) {
 	s := start(t, 3)
-	s.post(t, 1, "/v2/pipeline", executeBody("create table t(a)"))
-	first := tokenOf(t, s.post(t, 1, "/v2/pipeline", beginBody, "Authorization", "ann"))
+	s.pipeline(t, 1, executeBody("create table t(a)"))
+	first := tokenOf(t, s.pipeline(t, 1, beginBody, "Authorization", "ann"))
 	for name, request := range map[string]answer{
-		"another user":                 s.post(t, 1, "/v2/pipeline", continued(first, "select 1"), "Authorization", "bob"),
-		"another user at another node": s.post(t, 2, "/v2/pipeline", continued(first, "select 1"), "Authorization", "bob"),
-		"forged":                       s.post(t, 1, "/v2/pipeline", continued(first[:len(first)-1]+"-", "select 1"), "Authorization", "ann"),
-		"unknown node":                 s.post(t, 2, "/v2/pipeline", continued("Z"+first[1:], "select 1"), "Authorization", "ann"),
+		"another user":                 s.pipeline(t, 1, continued(first, "select 1"), "Authorization", "bob"),
+		"another user at another node": s.pipeline(t, 2, continued(first, "select 1"), "Authorization", "bob"),
+		"forged":                       s.pipeline(t, 1, continued(first[:len(first)-1]+"-", "select 1"), "Authorization", "ann"),
+		"unknown node":                 s.pipeline(t, 2, continued("Z"+first[1:], "select 1"), "Authorization", "ann"),
 	} {
 		if request.status != http.StatusNotFound || !strings.Contains(request.body, "STREAM_NOT_FOUND") {
 			t.Errorf("%s: %d %s", name, request.status, request.body)
 		}
 	}
-	second := tokenOf(t, s.post(t, 2, "/v2/pipeline", `{"baton":"`+first+`","requests":[{"type":"execute","stmt":{"sql":"insert into t values(2)"}}]}`, "Authorization", "ann"))
-	if a := s.post(t, 3, "/v2/pipeline", continued(first, "commit"), "Authorization", "ann"); a.status != http.StatusNotFound {
-		t.Errorf("a used stream token: %d %s", a.status, a.body)
-	}
-	last := s.post(t, 3, "/v2/pipeline", continued(second, "commit"), "Authorization", "ann")
+	second := tokenOf(t, s.pipeline(t, 2, `{"baton":"`+first+`","requests":[{"type":"execute","stmt":{"sql":"insert into t values(2)"}}]}`, "Authorization", "ann"))
+	// A used stream token.
+	s.pipeline(t, 3, continued(first, "commit"), "Authorization", "ann").expect(t, http.StatusNotFound, "")
+	last := s.pipeline(t, 3, continued(second, "commit"), "Authorization", "ann")
 	if last.status != http.StatusOK || strings.Contains(last.body, `"error"`) {
 		t.Fatalf("commit through another node: %d %s", last.status, last.body)
 	}
 	index := last.header.Get("X-Rsqld-Index")
-	if a := s.post(t, 2, "/v2/pipeline", executeBody("select count(*) from t"), "X-Rsqld-Index", index); !strings.Contains(a.body, `"value":"2"`) {
-		t.Errorf("after the commit: %s", a.body)
-	}
-	lost := tokenOf(t, s.post(t, 1, "/v2/pipeline", beginBody, "Authorization", "ann"))
+	s.pipeline(t, 2, executeBody("select count(*) from t"), "X-Rsqld-Index", index).expect(t, http.StatusOK, `"value":"2"`)
+	lost := tokenOf(t, s.pipeline(t, 1, beginBody, "Authorization", "ann"))
 	s.http[0].Close()
-	if a := s.post(t, 2, "/v2/pipeline", continued(lost, "select 1"), "Authorization", "ann"); a.status != http.StatusBadGateway || !strings.Contains(a.body, "STREAM_UNREACHABLE") {
-		t.Errorf("a node that cannot be reached: %d %s", a.status, a.body)
-	}
+	// A node that cannot be reached.
+	s.pipeline(t, 2, continued(lost, "select 1"), "Authorization", "ann").expect(t, http.StatusBadGateway, "STREAM_UNREACHABLE")
 }
 
 // TestStateToken proves that a client can continue a stream that it has not closed at any node, also after the first one has
@@ -71,21 +67,18 @@ func TestStateToken(t *testing.T) {
 	open := func(token, sql string) string {
 		return fmt.Sprintf(`{"baton":%q,"requests":[{"type":"execute","stmt":{"sql":%q}}]}`, token, sql)
 	}
-	s.post(t, 1, "/v2/pipeline", executeBody("create table t(a)"))
+	s.pipeline(t, 1, executeBody("create table t(a)"))
 	state := regexp.MustCompile(`"baton":"(state[^"]+)"`)
-	found := state.FindStringSubmatch(s.post(t, 1, "/v2/pipeline", open("", "insert into t values(1), (2)")).body)
+	found := state.FindStringSubmatch(s.pipeline(t, 1, open("", "insert into t values(1), (2)")).body)
 	if found == nil || s.sessions.Load() != 0 {
 		t.Fatalf("the stream token is %v, and %d sessions are in use", found, s.sessions.Load())
 	}
 	s.http[0].Close()
 	for i := 2; i <= 3; i++ {
-		if a := s.post(t, i, "/v2/pipeline", open(found[1], "select last_insert_rowid() + (select count(*) from t)")); !strings.Contains(a.body, `"value":"4"`) {
-			t.Errorf("node %d: %d %s", i, a.status, a.body)
-		}
+		s.pipeline(t, i, open(found[1], "select last_insert_rowid() + (select count(*) from t)")).expect(t, http.StatusOK, `"value":"4"`)
 	}
-	if a := s.post(t, 2, "/v2/pipeline", open("state.gICA", "select 1")); a.status != http.StatusBadRequest {
-		t.Errorf("an invalid state: %d %s", a.status, a.body)
-	}
+	// An invalid state.
+	s.pipeline(t, 2, open("state.gICA", "select 1")).expect(t, http.StatusBadRequest, "")
 	if n := s.sessions.Load(); n != 0 {
 		t.Errorf("%d sessions are in use", n)
 	}
@@ -95,19 +88,17 @@ func TestStateToken(t *testing.T) {
 // transaction has stopped. A transaction that was lost with its node is not committed.
 func TestRepeatedCommit(t *testing.T) {
 	s := start(t, 3)
-	s.post(t, 1, "/v2/pipeline", executeBody("create table t(a)"))
-	committed := continued(tokenOf(t, s.post(t, 1, "/v2/pipeline", beginBody)), "commit")
+	s.pipeline(t, 1, executeBody("create table t(a)"))
+	committed := continued(tokenOf(t, s.pipeline(t, 1, beginBody)), "commit")
 	repeat := func(i int, body, want string) {
 		t.Helper()
-		if a := s.post(t, i, "/v2/pipeline", body, "Idempotency-Key", "commit"); a.status != http.StatusOK || !strings.Contains(a.body, want) {
-			t.Errorf("node %d answers %d %s", i, a.status, a.body)
-		}
+		s.pipeline(t, i, body, "Idempotency-Key", "commit").expect(t, http.StatusOK, want)
 	}
 	const success = `"affected_row_count":0`
 	for i := 1; i <= 3; i++ {
 		repeat(i, committed, success)
 	}
-	lost := continued(tokenOf(t, s.post(t, 1, "/v2/pipeline", beginBody)), "commit")
+	lost := continued(tokenOf(t, s.pipeline(t, 1, beginBody)), "commit")
 	s.http[0].Close()
 	if err := s.cluster.Kill(1); err != nil {
 		t.Fatal(err)
@@ -115,29 +106,23 @@ func TestRepeatedCommit(t *testing.T) {
 	repeat(2, committed, success)
 	repeat(3, lost, "the transaction was not committed")
 	repeat(2, lost, "the transaction was not committed")
-	if a := s.post(t, 2, "/v2/pipeline", executeBody("select count(*) from t"), "X-Rsqld-Level", "linearizable"); !strings.Contains(a.body, `"value":"1"`) {
-		t.Errorf("the rows are %s", a.body)
-	}
+	s.pipeline(t, 2, executeBody("select count(*) from t"), "X-Rsqld-Level", "linearizable").expect(t, http.StatusOK, `"value":"1"`)
 }
 
 // TestIdleStream proves that an idle stream ends together with its transaction.
 func TestIdleStream(t *testing.T) {
 	s := startWith(t, 1, 50*time.Millisecond)
-	s.post(t, 1, "/v2/pipeline", executeBody("create table t(a)"))
-	token := tokenOf(t, s.post(t, 1, "/v2/pipeline", beginBody))
+	s.pipeline(t, 1, executeBody("create table t(a)"))
+	token := tokenOf(t, s.pipeline(t, 1, beginBody))
 	// This write waits for the end of the transaction.
-	if a := s.post(t, 1, "/v2/pipeline", executeBody("insert into t values(7)", "select group_concat(a) from t")); !strings.Contains(a.body, `"value":"7"`) {
-		t.Errorf("after the stream: %s", a.body)
-	}
-	if a := s.post(t, 1, "/v2/pipeline", continued(token, "commit")); a.status != http.StatusGone || !strings.Contains(a.body, "STREAM_EXPIRED") {
-		t.Errorf("the expired stream answers %d %s", a.status, a.body)
-	}
+	s.pipeline(t, 1, executeBody("insert into t values(7)", "select group_concat(a) from t")).expect(t, http.StatusOK, `"value":"7"`)
+	s.pipeline(t, 1, continued(token, "commit")).expect(t, http.StatusGone, "STREAM_EXPIRED")
 }
 
 // TestLeavingClient proves that a client which leaves during a request leaves no transaction.
 func TestLeavingClient(t *testing.T) {
 	s := start(t, 1)
-	s.post(t, 1, "/v2/pipeline", executeBody("create table t(a)"))
+	s.pipeline(t, 1, executeBody("create table t(a)"))
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	endless := `{"requests":[{"type":"execute","stmt":{"sql":"begin"}},{"type":"execute","stmt":{"sql":"insert into t values(1)"}},
@@ -145,9 +130,7 @@ func TestLeavingClient(t *testing.T) {
 	if a, err := s.try(ctx, 1, "/v2/pipeline", endless); err == nil {
 		t.Fatalf("the endless request answers %d %s", a.status, a.body)
 	}
-	if a := s.post(t, 1, "/v2/pipeline", executeBody("insert into t values(7)", "select group_concat(a) from t")); !strings.Contains(a.body, `"value":"7"`) {
-		t.Errorf("after the client: %s", a.body)
-	}
+	s.pipeline(t, 1, executeBody("insert into t values(7)", "select group_concat(a) from t")).expect(t, http.StatusOK, `"value":"7"`)
 }
 
 // TestManyStreams proves that a user who tries to open 10,000 streams receives an error after MaxStreams, that other users
@@ -170,13 +153,13 @@ func TestManyStreams(t *testing.T) {
 	if len(opened) != hrana.MaxStreams {
 		t.Errorf("%d streams were opened", len(opened))
 	}
-	opened = append(opened, tokenOf(t, s.post(t, 1, "/v2/pipeline", keep, "Authorization", "bob")))
+	opened = append(opened, tokenOf(t, s.pipeline(t, 1, keep, "Authorization", "bob")))
 	for i, token := range opened {
 		user := "ann"
 		if i == hrana.MaxStreams {
 			user = "bob"
 		}
-		if a := s.post(t, 1, "/v2/pipeline", continued(token), "Authorization", user); a.status != http.StatusOK {
+		if a := s.pipeline(t, 1, continued(token), "Authorization", user); a.status != http.StatusOK {
 			t.Fatal(a.status, a.body)
 		}
 	}

@@ -130,7 +130,7 @@ func TestRoles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	serveWith(t, reader, listener)
+	serve(t, reader, listener)
 	run(t, ctx, listener.Addr().String(), []step{
 		{"POST", "/db/query", `["SELECT 1"]`, 200, `{"results":[{"columns":["1"],"types":["integer"],"values":[[1]]}]}`},
 		{"POST", "/db/execute", `["CREATE TABLE t(x)"]`, 200, `{"results":[{"error":"attempt to write a readonly database: role read of reader may not write"}]}`},

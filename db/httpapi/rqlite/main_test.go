@@ -44,19 +44,13 @@ func startWith(t testing.TB, config testcluster.Config) (context.Context, *testc
 		}
 	})
 	for i := 1; i <= c.Size(); i++ {
-		serve(t, c, i)
+		serve(t, c.Node(i).Connector(), c.Node(i).HTTPListener())
 	}
 	return ctx, c
 }
 
-// serve starts a server for a node at the port of its address.
-func serve(t testing.TB, c *testcluster.Cluster, i int) {
-	t.Helper()
-	serveWith(t, c.Node(i).Connector(), c.Node(i).HTTPListener())
-}
-
-// serveWith starts a server. Each request has a new session of a connector, which the end of the test closes.
-func serveWith(t testing.TB, connector *driver.Connector, listener net.Listener) {
+// serve starts a server. Each request has a new session of a connector, which the end of the test closes.
+func serve(t testing.TB, connector *driver.Connector, listener net.Listener) {
 	t.Helper()
 	server := httptest.NewUnstartedServer(rqlite.New(rqlite.Options{
 		Logger: slog.New(slog.DiscardHandler), TempDir: t.TempDir(),
