@@ -59,6 +59,8 @@ func TestRequests(t *testing.T) {
 			{"POST", "/db/query", `["SELECT * FROM c"]`, 200, `{"results":[{"columns":["i","f","s","b","t","o"],"types":["integer","real","text","blob","timestamp","boolean"],` +
 				`"values":[[-9223372036854775808,1000,"<&>é","","1970-01-02T00:00:00Z",false]]}]}`},
 			{"POST", "/db/query", `["SELECT 9e999 AS high, NULL AS none, 1.5 AS f"]`, 200, `{"results":[{"columns":["high","none","f"],"types":["real","","real"],"values":[[9e999,null,1.5]]}]}`},
+			{"POST", "/db/query", `[["SELECT ? AS a, ? AS b", 100000000000000000000.0, 100000000000000000000e1]]`, 200,
+				`{"results":[{"columns":["a","b"],"types":["real","real"],"values":[[100000000000000000000,1e+21]]}]}`},
 		},
 		"invalid input": {
 			{"POST", "/db/execute", `[["SELECT ?", {"a": {}}]]`, 400, "unsupported type: an argument cannot contain an object"},

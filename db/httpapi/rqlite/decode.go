@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"strings"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/sqltext"
@@ -185,7 +186,7 @@ func number(digits string) (any, error) {
 	if err == nil {
 		return i, nil
 	}
-	if errors.Is(err, strconv.ErrRange) {
+	if !strings.ContainsAny(digits, ".eE") { // ParseInt reports an overflow before it reaches these characters
 		return nil, fmt.Errorf("invalid number %.40s: it does not fit into 64 bits; write it with an exponent, or as a text", digits)
 	}
 	f, err := strconv.ParseFloat(digits, 64)
