@@ -278,28 +278,25 @@ func dotShow(_ context.Context, s *Shell, _ []string) error {
 	return nil
 }
 
-func dotTimer(_ context.Context, s *Shell, args []string) (err error) {
+func dotTimer(_ context.Context, s *Shell, args []string) error {
 	if len(args) == 0 {
 		s.timer = !s.timer
 		fmt.Fprintf(s.Out(), "timer: %s\n", switchName(s.timer))
 		return nil
 	}
-	s.timer, err = parseSwitch(args[0])
-	return err
+	return setSwitch(&s.timer, args[0])
 }
 
 func dotChanges(_ context.Context, s *Shell, args []string) error {
 	return setAuto(&s.changes, args[0])
 }
 
-func dotEQP(_ context.Context, s *Shell, args []string) (err error) {
-	s.plans, err = parseSwitch(args[0])
-	return err
+func dotEQP(_ context.Context, s *Shell, args []string) error {
+	return setSwitch(&s.plans, args[0])
 }
 
-func dotEcho(_ context.Context, s *Shell, args []string) (err error) {
-	s.echo, err = parseSwitch(args[0])
-	return err
+func dotEcho(_ context.Context, s *Shell, args []string) error {
+	return setSwitch(&s.echo, args[0])
 }
 
 // dotBail changes the current script and the following ones. A mistake of a user never ends the shell.

@@ -258,6 +258,15 @@ func parseSwitch(word string) (bool, error) {
 	return false, fmt.Errorf("%q is neither on nor off", word)
 }
 
+// setSwitch sets a setting to on or off. An invalid word does not change it.
+func setSwitch(setting *bool, word string) error {
+	on, err := parseSwitch(word)
+	if err == nil {
+		*setting = on
+	}
+	return err
+}
+
 // setAuto sets a setting to on, off or auto.
 func setAuto(setting *string, word string) error {
 	if word != "auto" {

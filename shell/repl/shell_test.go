@@ -61,3 +61,13 @@ func TestLineEnds(t *testing.T) {
 		}
 	}
 }
+
+// TestInvalidSwitch proves that a word that is neither on nor off does not change a setting.
+func TestInvalidSwitch(t *testing.T) {
+	shell := newShell(t, Options{Client: newFake()})
+	for command, setting := range map[string]*bool{".timer": &shell.timer, ".eqp": &shell.plans, ".echo": &shell.echo} {
+		if err := runScript(t, shell, command+" on\n"+command+" onn"); err == nil || !*setting {
+			t.Errorf("%s: %v, and the setting is %t", command, err, *setting)
+		}
+	}
+}
