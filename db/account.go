@@ -1,6 +1,7 @@
 package db
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -84,10 +85,7 @@ func (n *Node) userRole(a *account) (identity.Role, error) {
 
 // role returns the session's current role, or 0 if it has none.
 func (s *session) role() identity.Role {
-	role, err := s.node.roleOf(&s.account)
-	if err != nil {
-		return 0
-	}
+	role, _ := s.node.roleOf(&s.account) // the role is 0 after an error
 	return role
 }
 
@@ -150,12 +148,7 @@ func (s *session) resolve() error {
 }
 
 // shown returns the name of the account for messages and logs.
-func (a *account) shown() string {
-	if a.name == "" {
-		return "the token"
-	}
-	return a.name
-}
+func (a *account) shown() string { return cmp.Or(a.name, "the token") }
 
 // accountOf returns the account of a session that a member relays.
 func accountOf(p *sqlpb.Principal) account {
@@ -240,9 +233,7 @@ func keySessionID(user, key string) (id [16]byte) {
 // node that knows no voter yet has just joined. It is connected only to the members that admitted it, and accepts their
 // reports.
 func (n *Node) updateAge(peer raft.ID, age int64) {
-	select {
-	case <-n.opened:
-	default:
+	if !isClosed(n.opened) {
 		return
 	}
 	if c := n.replica.Status().Configuration; len(c.Voters) > 0 && !c.Voter(peer) {

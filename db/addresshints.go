@@ -85,7 +85,7 @@ func (n *Node) seekMembers(ctx context.Context) {
 		} else {
 			rest = seekInterval
 		}
-		if _, ended := pause(ctx, transport.UntilNext(rest), nil); ended != nil {
+		if !sleep(ctx, transport.UntilNext(rest)) {
 			return
 		}
 		rest = min(2*rest, maxSeekInterval)

@@ -151,10 +151,8 @@ func (a *applicant) query(ctx context.Context, address string) (*joinpb.JoinAnsw
 	for {
 		answer, err := transport.Ask(ctx, address, a.node.secret, &joinpb.JoinRequest{Version: joinVersion, Purpose: joinpb.JoinRequest_PURPOSE_QUERY},
 			transport.DialOptions{Socket: a.node.config.DialSocket})
-		if errors.Is(err, transport.ErrRefused) { // a node refuses connections for a moment when it becomes a member
-			if _, ended := pause(ctx, joinRetry, nil); ended == nil {
-				continue
-			}
+		if errors.Is(err, transport.ErrRefused) && sleep(ctx, joinRetry) {
+			continue // a node refuses connections for a moment when it becomes a member
 		}
 		if err == nil && answer.Error != "" {
 			err = fmt.Errorf("%s answers: %s", address, answer.Error)
@@ -187,7 +185,7 @@ func Init(ctx context.Context, address, secret string) (cluster [16]byte, create
 		case answer.Founding:
 			created = true
 		}
-		if _, ended := pause(ctx, joinRetry, nil); ended != nil {
+		if !sleep(ctx, joinRetry) {
 			return cluster, created, errors.Join(fmt.Errorf("%s does not answer as a member yet: see its log", address), err)
 		}
 	}

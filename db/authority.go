@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command"
@@ -109,9 +108,7 @@ func (n *Node) updateKeys(change func(identity.Keys) (identity.Keys, error)) err
 
 // storeKey is the OnKey callback of the transport. It returns after the key is durable.
 func (n *Node) storeKey(from raft.ID, der []byte) error {
-	select {
-	case <-n.opened:
-	default:
+	if !isClosed(n.opened) {
 		return errors.New("this node is starting")
 	}
 	if !n.replica.Status().Configuration.Voter(from) {
@@ -223,14 +220,12 @@ func (n *Node) offerKey(ctx context.Context, authority *identity.Authority) *Err
 	if configuration.Joint() {
 		return busy("the voters are being changed")
 	}
-	errs := make([]error, len(configuration.Voters))
-	var offering sync.WaitGroup
-	for i, id := range configuration.Voters {
-		if id != n.self.Node {
-			offering.Go(func() { errs[i] = n.endpoint.OfferKey(ctx, id, authority.KeyDER()) })
+	errs := inParallel(configuration.Voters, func(id raft.ID) error {
+		if id == n.self.Node {
+			return nil
 		}
-	}
-	offering.Wait()
+		return n.endpoint.OfferKey(ctx, id, authority.KeyDER())
+	})
 	stored := 0
 	for _, err := range errs {
 		if err == nil {
@@ -258,14 +253,8 @@ func (n *Node) finishRotation(ctx context.Context, term raft.Term, force bool) *
 func (n *Node) awaitAuthorities(ctx context.Context) *table {
 	ctx, cancel := context.WithTimeout(ctx, rotationTimeout)
 	defer cancel()
-	members := n.members()
-	t := &table{columns: []string{"id", "name", "state"}, rows: make([][]any, len(members))}
-	var waiting sync.WaitGroup
-	for i, m := range members {
-		waiting.Go(func() { t.rows[i] = []any{int64(m.ID), m.Name, n.awaitMember(ctx, m.ID)} })
-	}
-	waiting.Wait()
-	return t
+	rows := inParallel(n.members(), func(m Member) []any { return []any{int64(m.ID), m.Name, n.awaitMember(ctx, m.ID)} })
+	return &table{columns: []string{"id", "name", "state"}, rows: rows}
 }
 
 // settleAuthorities waits for the members while a rotation is in progress: a client whose credential belongs to the new
@@ -289,7 +278,7 @@ func (n *Node) awaitMember(ctx context.Context, id raft.ID) string {
 		if err == nil && n.authoritiesOf(ctx, id) == known.String() {
 			return "ready"
 		}
-		if _, ended := pause(ctx, housekeepingInterval, nil); ended != nil {
+		if !sleep(ctx, housekeepingInterval) {
 			return "not ready: see its log"
 		}
 	}
@@ -300,11 +289,8 @@ func (n *Node) authoritiesOf(ctx context.Context, id raft.ID) string {
 	if id == n.self.Node {
 		return *n.followed.Load()
 	}
-	rows, failed := n.ask(ctx, id, "authority")
-	if failed != nil || len(rows) != 1 || len(rows[0]) != 1 {
-		return ""
-	}
-	text, _ := rows[0][0].(string)
+	rows, _ := n.ask(ctx, id, "authority") // there are no rows after an error
+	text, _ := onlyValue[string](rows)
 	return text
 }
 

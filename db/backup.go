@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/dump"
@@ -35,9 +35,6 @@ const (
 // levelLocal is the argument that selects the entries that this node has applied.
 const levelLocal = "local"
 
-// exports limits a node to one copy at a time, because each copy needs as much disk space as the database.
-type exports struct{ turn sync.Mutex }
-
 // export is the state of one backup or dump.
 type export struct {
 	*session
@@ -64,10 +61,10 @@ func (s *session) export(
 	if failed := x.fresh(ctx, args[:min(len(args), 1)]); failed != nil {
 		return failure(id, failed)
 	}
-	if !s.node.exports.turn.TryLock() {
+	if !s.node.exporting.TryLock() {
 		return failure(id, busy("this node is making a backup or a dump for another client: retry later"))
 	}
-	defer s.node.exports.turn.Unlock()
+	defer s.node.exporting.Unlock()
 	began := time.Now()
 	if err := x.prepare(ctx, take); err != nil {
 		return failure(id, x.clientError(ctx, what, err))
@@ -103,20 +100,19 @@ func (s *session) waitNewest(ctx context.Context) *Error {
 
 // prepare makes the copy and sends its progress as the first result. The error may concern the copy or the session.
 func (x *export) prepare(ctx context.Context, take copyFunc) error {
-	err := x.out.Columns([]engine.Column{{Name: "stage"}, {Name: "index"}, {Name: "bytes"}, {Name: "warning"}})
-	if err != nil {
+	if err := x.out.sendColumns("stage", "index", "bytes", "warning"); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	states, made := make(chan engine.BackupState), make(chan error)
-	go func() {
-		made <- x.recoverPanic(func() (err error) {
-			x.copied, err = take(ctx, func(s engine.BackupState) { states <- s })
-			return err
-		})
-	}()
-	err = x.reportProgress(states, made, cancel)
+	var state atomic.Pointer[engine.BackupState]
+	err := errors.Join(x.withProgress(ctx, func(ctx context.Context) (err error) {
+		x.copied, err = take(ctx, func(s engine.BackupState) { state.Store(&s) })
+		return err
+	}, func() error {
+		if now := state.Load(); now != nil && now.Stage != "" {
+			return x.sendProgress(*now, nil)
+		}
+		return nil
+	}))
 	if err == nil {
 		err = x.reportCopy()
 	}
@@ -126,23 +122,25 @@ func (x *export) prepare(ctx context.Context, take copyFunc) error {
 	return err
 }
 
-// reportProgress sends the progress to the client until the copy is complete. If sending fails, it cancels the copy.
-func (x *export) reportProgress(states <-chan engine.BackupState, made <-chan error, cancel context.CancelCauseFunc) error {
+// withProgress calls work, and calls report every exportTick until work returns or ctx ends. If report fails, it cancels
+// work. A panic of work is returned as workErr.
+func (s *session) withProgress(ctx context.Context, work func(context.Context) error, report func() error) (workErr, reportErr error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	done := make(chan error, 1)
+	go func() { done <- s.recoverPanic(func() error { return work(ctx) }) }()
 	tick := time.NewTicker(exportTick)
 	defer tick.Stop()
-	var now engine.BackupState
-	var sendErr error
 	for {
 		select {
-		case now = <-states:
+		case workErr = <-done:
+			return workErr, reportErr
 		case <-tick.C:
-			if sendErr == nil && now.Stage != "" {
-				if sendErr = x.sendProgress(now, nil); sendErr != nil {
-					cancel(sendErr)
-				}
+		}
+		if ctx.Err() == nil {
+			if reportErr = report(); reportErr != nil {
+				cancel(reportErr)
 			}
-		case err := <-made:
-			return errors.Join(err, sendErr)
 		}
 	}
 }
@@ -162,16 +160,12 @@ func (x *export) reportCopy() error {
 }
 
 func (x *export) sendProgress(state engine.BackupState, warning any) error {
-	row := wire.AppendRow(nil, []any{string(state.Stage), int64(state.Index), state.Bytes, warning})
-	if err := x.out.Row(row); err != nil {
-		return err
-	}
-	return x.out.flush(true)
+	return x.out.sendRow(string(state.Stage), int64(state.Index), state.Bytes, warning)
 }
 
 // sendPieces sends content as the rows of the second result. It stops when ctx ends.
 func (x *export) sendPieces(ctx context.Context, content io.Reader) error {
-	if err := x.out.Columns([]engine.Column{{Name: "piece"}}); err != nil {
+	if err := x.out.sendColumns("piece"); err != nil {
 		return err
 	}
 	piece, packed := make([]byte, exportPiece), []byte(nil)

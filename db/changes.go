@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/changes"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -106,11 +105,7 @@ var errNoChanges = errors.New("there are no changes")
 
 // run sends changes until ctx or the reader ends.
 func (f *feed) run(ctx context.Context, reader *changes.Reader) error {
-	columns := make([]engine.Column, len(changesColumns))
-	for i, name := range changesColumns {
-		columns[i].Name = name
-	}
-	if err := f.out.Columns(columns); err != nil {
+	if err := f.out.sendColumns(changesColumns...); err != nil {
 		return err
 	}
 	position := f.from - 1
@@ -182,11 +177,7 @@ func (f *feed) sendPending(last bool) error {
 }
 
 func (f *feed) sendPosition(index uint64) error {
-	row := wire.AppendRow(nil, []any{int64(index), "position", nil, nil, nil, nil, nil, nil, int64(1)})
-	if err := f.out.Row(row); err != nil {
-		return err
-	}
-	return f.out.flush(true)
+	return f.out.sendRow(int64(index), "position", nil, nil, nil, nil, nil, nil, int64(1))
 }
 
 // changesMetrics returns the metrics of the change feed.

@@ -11,7 +11,7 @@ import (
 
 // The kernel of a client that was killed closes its connection. But a machine that is switched off or disconnected closes
 // nothing. If a transaction of its client holds the write lock, all writers would wait for the idle limit. The node
-// therefore sends the client a frame now and then while the lock is held, and ends the session if the client's kernel
+// therefore sends the client a frame periodically while the lock is held, and ends the session if the client's kernel
 // does not confirm it.
 
 const (

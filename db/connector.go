@@ -89,10 +89,8 @@ func (n *Node) HTTPAddress(ctx context.Context, id raft.ID) (string, error) {
 	if failed != nil {
 		return "", fmt.Errorf("asking node %d for its HTTP address: %w", id, failed)
 	}
-	if len(rows) == 1 && len(rows[0]) == 1 {
-		if url, _ := rows[0][0].(string); url != "" {
-			return url, nil
-		}
+	if url, _ := onlyValue[string](rows); url != "" {
+		return url, nil
 	}
 	return "", fmt.Errorf("node %d serves no HTTP for other machines", id)
 }

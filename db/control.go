@@ -170,13 +170,9 @@ func (s *session) answer(id uint64) func(*table, *Error) *sqlpb.ServerFrame {
 			return failure(id, failed)
 		}
 		out := &output{session: s, request: id}
-		columns := make([]engine.Column, len(t.columns))
-		for i, name := range t.columns {
-			columns[i].Name = name
-		}
 		var err error
-		if len(columns) > 0 {
-			err = out.Columns(columns)
+		if len(t.columns) > 0 {
+			err = out.sendColumns(t.columns...)
 		}
 		for _, row := range t.rows {
 			if err == nil {
@@ -193,12 +189,43 @@ func (s *session) answer(id uint64) func(*table, *Error) *sqlpb.ServerFrame {
 	}
 }
 
+// sendColumns begins a result whose columns have only names.
+func (o *output) sendColumns(names ...string) error {
+	columns := make([]engine.Column, len(names))
+	for i, name := range names {
+		columns[i].Name = name
+	}
+	return o.Columns(columns)
+}
+
+// sendRow sends a row without waiting for further ones.
+func (o *output) sendRow(values ...any) error {
+	if err := o.Row(wire.AppendRow(nil, values)); err != nil {
+		return err
+	}
+	return o.flush(true)
+}
+
+// controlFrame returns the request with a control verb.
+func controlFrame(id uint64, name string, args ...string) *sqlpb.ClientFrame {
+	return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: wire.NewControl(id, name, args...)}}
+}
+
 // ask sends a control verb to a peer in a new session and returns the rows of the result.
 func (n *Node) ask(ctx context.Context, peer raft.ID, name string, args ...string) (rows [][]any, failed *Error) {
 	if failed = n.follow(ctx, peer, func(row []any) { rows = append(rows, row) }, name, args...); failed != nil {
 		return nil, failed
 	}
 	return rows, nil
+}
+
+// onlyValue returns the value of a result with one row and one column. ok is false if the result has another form or
+// the value has another type.
+func onlyValue[T any](rows [][]any) (value T, ok bool) {
+	if len(rows) == 1 && len(rows[0]) == 1 {
+		value, ok = rows[0][0].(T)
+	}
+	return value, ok
 }
 
 // follow sends a control verb to a peer in a new session, and calls take with each row as it arrives.
@@ -213,10 +240,7 @@ func (n *Node) follow(ctx context.Context, peer raft.ID, take func(row []any), n
 	}
 	defer stream.Close()
 	defer context.AfterFunc(ctx, func() { stream.Close() })()
-	err = stream.Send(&sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: wire.NewControl(1, name, args...)}})
-	if err == nil {
-		err = stream.Flush()
-	}
+	err = sendAndFlush(stream, controlFrame(1, name, args...))
 	columns := 0
 	for err == nil {
 		var frame sqlpb.ServerFrame

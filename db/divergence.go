@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/rsqld/rsqld/db/datadir"
@@ -59,15 +58,12 @@ func judgeChains(mine uint64, voters []raft.ID, chains map[raft.ID]uint64) verdi
 // watchChains compares chains while entries are applied, until the node closes.
 func (n *Node) watchChains(ctx context.Context) {
 	judged, last := raft.Index(0), raft.Index(0)
-	for {
-		if _, ended := pause(ctx, transport.UntilNext(chainInterval), nil); ended != nil {
-			return
-		}
+	for sleep(ctx, transport.UntilNext(chainInterval)) {
 		// The other nodes have applied this index by now, or will soon.
 		at := last
 		last = n.engine.Applied()
 		if at == judged && last == at {
-			_ = n.replica.WaitApplied(ctx, last+1) // after an error, the pause ends the loop
+			_ = n.replica.WaitApplied(ctx, last+1) // after an error, sleep ends the loop
 			continue
 		}
 		if at == 0 || at == judged || n.engine.Quarantined() != nil {
@@ -119,28 +115,18 @@ func (n *Node) updateFitness() {
 func (n *Node) askChains(ctx context.Context, voters []raft.ID, at raft.Index) map[raft.ID]uint64 {
 	ctx, cancel := context.WithTimeout(ctx, n.answerTimeout(chainTimeout))
 	defer cancel()
-	chains := make(map[raft.ID]uint64)
-	var (
-		mu     sync.Mutex
-		asking sync.WaitGroup
-	)
-	for _, id := range voters {
-		if id == n.self.Node {
-			continue
+	answers := inParallel(voters, func(id raft.ID) (rows [][]any) {
+		if id != n.self.Node {
+			rows, _ = n.ask(ctx, id, "chain", strconv.FormatUint(uint64(at), 10)) // there are no rows after an error
 		}
-		asking.Go(func() {
-			rows, failed := n.ask(ctx, id, "chain", strconv.FormatUint(uint64(at), 10))
-			if failed != nil || len(rows) != 1 || len(rows[0]) != 1 {
-				return
-			}
-			if chain, ok := rows[0][0].(int64); ok {
-				mu.Lock()
-				defer mu.Unlock()
-				chains[id] = uint64(chain)
-			}
-		})
+		return rows
+	})
+	chains := make(map[raft.ID]uint64)
+	for i, rows := range answers {
+		if chain, ok := onlyValue[int64](rows); ok {
+			chains[voters[i]] = uint64(chain)
+		}
 	}
-	asking.Wait()
 	return chains
 }
 

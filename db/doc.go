@@ -56,7 +56,7 @@
 //	                                                                             changes.
 //	restore     the data of the cluster        an administrator (.restore)       A backup replaces the tables of the users on all nodes.
 //	recover     a cluster that has lost its    an administrator (rsqld recover,  One stopped node becomes the only member, in a new
-//	            majority for good              package offline)                  epoch. Members of the old epoch are refused.
+//	            majority permanently           package offline)                  epoch. Members of the old epoch are refused.
 //
 // # Embedding
 //

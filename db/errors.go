@@ -323,3 +323,11 @@ func entryError(r *engine.Result) *Error {
 	}
 	return e
 }
+
+// succeeded returns the result of a proposal, or an error if the proposal failed or its entry was rolled back.
+func succeeded(result *engine.Result, failed *Error) (*engine.Result, *Error) {
+	if failed == nil && result.Err != nil {
+		return nil, entryError(result)
+	}
+	return result, failed
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"encoding/hex"
+	"errors"
 	"fmt"
 
 	"github.com/rsqld/rsqld/db/command"
@@ -89,23 +90,29 @@ func (n *Node) foundIdentity(cluster identity.Cluster) (*identity.Identity, erro
 
 // foundLog writes the first two entries. The only voter elects itself at its first start and commits them.
 func (n *Node) foundLog(cluster identity.Cluster, bootstrap []byte) error {
-	log, err := wal.Create(n.walOptions(cluster))
-	if err != nil {
-		return fmt.Errorf("creating the log: %w", err)
-	}
 	configuration, err := raft.Configuration{Voters: []raft.ID{founder}}.AppendBinary(nil)
 	if err != nil {
 		return fmt.Errorf("encoding the first configuration: %w", err)
 	}
-	err = log.Append(&raft.Write{
+	return n.createLog(cluster, &raft.Write{
 		Seq: 1, HardState: raft.HardState{Term: 1},
 		Entries: []raft.Entry{
 			{ID: raft.EntryID{Term: 1, Index: 1}, Kind: raft.EntryConfiguration, Data: configuration},
 			{ID: raft.EntryID{Term: 1, Index: bootstrapIndex}, Kind: raft.EntryCommand, Data: bootstrap},
 		},
 	})
+}
+
+// createLog creates the log of a new node. first is its first record, or nil.
+func (n *Node) createLog(cluster identity.Cluster, first *raft.Write) error {
+	log, err := wal.Create(n.walOptions(cluster))
 	if err != nil {
-		return fmt.Errorf("writing the first entries: %w", err)
+		return fmt.Errorf("creating the log: %w", err)
+	}
+	if first != nil {
+		if err := log.Append(first); err != nil {
+			return errors.Join(fmt.Errorf("writing the first entries: %w", err), log.Close())
+		}
 	}
 	if err := log.Close(); err != nil {
 		return fmt.Errorf("closing the log: %w", err)

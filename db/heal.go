@@ -24,7 +24,8 @@ const (
 	// healInterval is the interval at which a node checks whether it can apply entries.
 	healInterval = time.Second
 	// healDelay is how long applying must fail before the node requests a snapshot. If the content of the database is
-	// damaged, or if this program does not contain the version of old entries, there is no delay. If the disk is full, the node requests none, because the copy would need more space.
+	// damaged, or if this program does not contain the version of old entries, there is no delay. If the disk is full,
+	// the node requests none, because the copy would need more space.
 	healDelay = 30 * time.Second
 	// minHealRetry is the delay after the first request. Each further delay is twice as long, up to maxHealRetry.
 	minHealRetry = 5 * time.Second
@@ -54,7 +55,7 @@ type healer struct {
 func (n *Node) heal(ctx context.Context) {
 	for {
 		n.healOnce(ctx, time.Now())
-		if _, ended := pause(ctx, transport.UntilNext(healInterval), nil); ended != nil {
+		if !sleep(ctx, transport.UntilNext(healInterval)) {
 			return
 		}
 	}
@@ -115,15 +116,9 @@ func (n *Node) donors() []raft.ID {
 		donors = q.Donors(donors)
 	}
 	donors = slices.DeleteFunc(donors, func(id raft.ID) bool { return id == n.self.Node || !n.endpoint.Connected(id) })
-	slices.SortStableFunc(donors, func(a, b raft.ID) int {
-		if a == status.Leader {
-			return -1
-		}
-		if b == status.Leader {
-			return 1
-		}
-		return 0
-	})
+	if i := slices.Index(donors, status.Leader); i > 0 {
+		donors = slices.Concat(donors[i:i+1], donors[:i], donors[i+1:])
+	}
 	return donors
 }
 

@@ -17,7 +17,7 @@ const holdRetry = 10 * time.Millisecond
 // hold calls attempt with the current leader, and repeats it while it reports that nothing was executed because there
 // is no leader. An election is therefore invisible to the client. hold fails noLeaderWait after the last contact
 // with a quorum, or after the first failure of a leader that does not answer, and in any case after Config.Timeout. It
-// also repeats a write with an unknown outcome if that is safe (Error.again). The outcome then remains unknown until
+// also repeats a write with an unknown outcome if that is safe (Error.repeatable). The outcome then remains unknown until
 // another attempt returns it.
 func (n *Node) hold(ctx context.Context, attempt func(leader raft.ID, term raft.Term) *Error) *Error {
 	begun := time.Now()
@@ -74,15 +74,6 @@ func (e *Error) finalError(unknown *Error) *Error {
 	return unknown
 }
 
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
-
 // hold is Node.hold for a request of the session. It returns an error immediately if the request was relayed and this
 // node is not the leader. The relaying node then holds the request, and may learn of the new leader earlier.
 func (s *session) hold(ctx context.Context, attempt func(leader raft.ID, term raft.Term) *Error) *Error {
@@ -94,21 +85,6 @@ func (s *session) hold(ctx context.Context, attempt func(leader raft.ID, term ra
 		return s.node.notLeader()
 	}
 	return attempt(leader, term)
-}
-
-// pause waits until wake is closed or the time d has passed. woken reports whether wake was closed. It returns an error
-// if ctx ends first.
-func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) (woken bool, failed *Error) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-wake:
-		return true, nil
-	case <-timer.C:
-		return false, nil
-	case <-ctx.Done():
-		return false, ended(ctx)
-	}
 }
 
 // noLeaderWait returns Config.NoLeaderWait. The default is proportional to the election timeout, so that it exceeds the

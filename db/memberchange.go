@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
@@ -41,7 +40,7 @@ func (n *Node) change(ctx context.Context, wanted func(raft.Configuration) (raft
 		case err == nil:
 			return nil
 		case errors.Is(err, raft.ErrChangePending):
-			if _, failed := pause(ctx, holdRetry, nil); failed != nil {
+			if !sleep(ctx, holdRetry) {
 				return busy("another change of the members is in progress")
 			}
 		default:
@@ -169,12 +168,7 @@ func (n *Node) lagging(ctx context.Context, ids []raft.ID) (behind []raft.ID) {
 	ctx, cancel := context.WithTimeout(ctx, n.answerTimeout(progressTimeout))
 	defer cancel()
 	commit := n.replica.Status().Commit
-	reached := make([]bool, len(ids))
-	var asking sync.WaitGroup
-	for i, id := range ids {
-		asking.Go(func() { reached[i] = n.awaitApplied(ctx, id, commit) })
-	}
-	asking.Wait()
+	reached := inParallel(ids, func(id raft.ID) bool { return n.awaitApplied(ctx, id, commit) })
 	for i, id := range ids {
 		if !reached[i] {
 			behind = append(behind, id)
@@ -189,7 +183,7 @@ func (n *Node) awaitApplied(ctx context.Context, id raft.ID, index raft.Index) b
 		if state := n.queryState(ctx, id); state != nil && state[2].(int64) >= int64(index) {
 			return true
 		}
-		if _, failed := pause(ctx, housekeepingInterval, nil); failed != nil {
+		if !sleep(ctx, housekeepingInterval) {
 			return false
 		}
 	}

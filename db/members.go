@@ -79,12 +79,11 @@ func (n *Node) wireMembers() (members []*sqlpb.Member) {
 func (n *Node) reachableVoters() (reached, voters int) {
 	configuration := n.replica.Status().Configuration
 	for _, id := range configuration.Voters {
-		voters++
 		if id == n.self.Node || n.endpoint.Connected(id) {
 			reached++
 		}
 	}
-	return reached, voters
+	return reached, len(configuration.Voters)
 }
 
 const (
@@ -109,7 +108,7 @@ func (n *Node) poll(ctx context.Context, check func() bool) {
 			_ = n.replica.WaitApplied(idle, next) // without an entry, the check is due too
 			cancel()
 		}
-		if _, ended := pause(ctx, housekeepingInterval-time.Since(begun), nil); ended != nil {
+		if !sleep(ctx, housekeepingInterval-time.Since(begun)) {
 			return
 		}
 	}
@@ -145,7 +144,7 @@ func (n *Node) housekeeping(ctx context.Context) {
 			}
 		}
 		if announced || failed != nil {
-			_, _ = pause(ctx, choreDelay, nil) // poll returns if ctx has ended
+			sleep(ctx, choreDelay) // poll returns if ctx has ended
 		}
 		return n.hasChores()
 	})

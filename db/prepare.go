@@ -5,7 +5,6 @@ import (
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
-	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -16,8 +15,7 @@ func (s *session) prepare(ctx context.Context, id uint64, args []string) *sqlpb.
 	answer := func(first *engine.Piece, failed *Error) *sqlpb.ServerFrame {
 		return s.answer(id)(description(first), failed)
 	}
-	call := relayCall{session: s, id: id, frame: &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{
-		Control: wire.NewControl(id, "prepare", args...)}}}
+	call := relayCall{session: s, id: id, frame: controlFrame(id, "prepare", args...)}
 	if o := s.opened; o != nil && o.local != nil {
 		defer o.local.work()()
 		return answer(checkText(ctx, o.local.body, args[0]))

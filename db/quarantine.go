@@ -31,7 +31,7 @@ func (n *Node) restoreQuarantine() {
 	n.noted.mu.Lock()
 	defer n.noted.mu.Unlock()
 	n.noted.written = true
-	if !q.About(n.generation()) {
+	if !q.About(n.engine.Generation()) {
 		// The node stopped after a snapshot had replaced the database, and before the file was removed.
 		n.log.Info("the quarantine is obsolete: a snapshot has replaced the database", "node", n.self.Node, "err", q)
 		n.deleteQuarantineFile()
@@ -49,15 +49,11 @@ func (n *Node) restoreQuarantine() {
 // hexChain formats the hash of a result chain.
 func hexChain(hash uint64) string { return fmt.Sprintf("%016x", hash) }
 
-// generation returns the name of the current database file. A snapshot creates a new one.
-func (n *Node) generation() string { return n.engine.Generation() }
-
 // quarantine quarantines this node's database durably because of the chain found.
 func (n *Node) quarantine(found engine.Chain, q datadir.Quarantine) {
-	if !n.noteQuarantine(found, q) {
-		return
+	if n.noteQuarantine(found, q) {
+		n.updateFitness()
 	}
-	n.updateFitness()
 }
 
 // noteQuarantine is quarantine without the update of the node's fitness. It returns false if a snapshot has replaced
@@ -65,7 +61,7 @@ func (n *Node) quarantine(found engine.Chain, q datadir.Quarantine) {
 func (n *Node) noteQuarantine(found engine.Chain, q datadir.Quarantine) bool {
 	n.noted.mu.Lock()
 	defer n.noted.mu.Unlock()
-	q.Generation = n.generation()
+	q.Generation = n.engine.Generation()
 	if !n.engine.Quarantine(found, q) {
 		return false
 	}

@@ -49,10 +49,14 @@ func (r *relay) abandon(why error) {
 func (r *relay) send(frame *sqlpb.ClientFrame) error {
 	r.out.Lock()
 	defer r.out.Unlock()
-	if err := r.stream.Send(frame); err != nil {
+	return sendAndFlush(r.stream, frame)
+}
+
+func sendAndFlush(stream stream, frame *sqlpb.ClientFrame) error {
+	if err := stream.Send(frame); err != nil {
 		return err
 	}
-	return r.stream.Flush()
+	return stream.Flush()
 }
 
 // relayTo returns the session's relay to leader, and opens it if necessary. If it returns an error, no request has been
@@ -121,11 +125,7 @@ func (n *Node) openRelay(ctx context.Context, peer raft.ID, hello *sqlpb.Hello) 
 
 // greet sends hello and waits for the Welcome.
 func greet(stream stream, hello *sqlpb.Hello) error {
-	err := stream.Send(&sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Hello{Hello: hello}})
-	if err == nil {
-		err = stream.Flush()
-	}
-	if err != nil {
+	if err := sendAndFlush(stream, &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Hello{Hello: hello}}); err != nil {
 		return err
 	}
 	var answer sqlpb.ServerFrame

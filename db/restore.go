@@ -3,13 +3,10 @@ package db
 import (
 	"context"
 	"errors"
-	"sync/atomic"
-	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
-	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -70,8 +67,7 @@ func (s *session) restoreStep(ctx context.Context, id uint64, args []string) *sq
 			last, failed = s.leadRestore(ctx, id, term, args)
 			return failed
 		}
-		call := relayCall{session: s, id: id, changes: args[2] == restoreEnter,
-			frame: &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: wire.NewControl(id, "restore", args...)}}}
+		call := relayCall{session: s, id: id, changes: args[2] == restoreEnter, frame: controlFrame(id, "restore", args...)}
 		failed = call.run(ctx, leader)
 		last = call.last
 		return failed
@@ -102,41 +98,53 @@ func (s *session) leadRestore(ctx context.Context, id uint64, term raft.Term, ar
 		failed.unchanged = true
 		return nil, failed
 	}
-	t := &progress{export: &export{session: s, id: id, out: output{session: s, request: id}}}
-	done := &sqlpb.Done{Id: id}
-	failed = t.run(ctx, func(ctx context.Context) *Error {
-		if failed := n.checkUpload(ctx, term, u, t); failed != nil || args[2] != restoreEnter {
-			return failed
+	out, done := output{session: s, request: id}, &sqlpb.Done{Id: id}
+	if err := out.sendColumns("stage"); err != nil {
+		return nil, out.failed.afterRows("nothing was replaced")
+	}
+	checks := n.uploads.checked != u.First
+	panicErr, _ := s.withProgress(ctx, func(ctx context.Context) error { // a failed report only cancels the work
+		if checks {
+			failed = n.checkUpload(ctx, term, u)
 		}
-		result, failed := n.propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_Restore{Restore: &commandpb.Restore{First: uint64(u.First)}}})
-		if failed == nil && result.Err != nil {
-			failed = entryError(result)
+		if failed == nil && args[2] == restoreEnter {
+			failed = n.proposeRestore(ctx, term, u, done)
 		}
-		if failed == nil {
-			done.Index, done.Wrote = uint64(result.Index), true
+		return nil
+	}, func() error {
+		if !checks {
+			return nil
 		}
-		return failed
+		return out.sendRow("the leader checks the file")
 	})
+	if panicErr != nil {
+		failed = panicked()
+	}
 	if failed != nil {
 		return nil, failed.afterRows("nothing was replaced")
 	}
-	if err := t.out.flush(false); err != nil {
-		return nil, t.out.failed
+	if err := out.flush(false); err != nil {
+		return nil, out.failed
 	}
 	return &sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Done{Done: done}}, nil
 }
 
-// checkUpload checks an uploaded file unless this node has already checked it. Replicas could diverge after restoring a
-// file that PrepareRestore did not create. A file that cannot be restored is removed.
-func (n *Node) checkUpload(ctx context.Context, term raft.Term, u engine.Upload, t *progress) *Error {
-	if n.uploads.checked.Load() == uint64(u.First) {
-		return nil
+// proposeRestore proposes the entry that installs an uploaded file, and stores its index in done.
+func (n *Node) proposeRestore(ctx context.Context, term raft.Term, u engine.Upload, done *sqlpb.Done) *Error {
+	result, failed := succeeded(n.propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_Restore{Restore: &commandpb.Restore{First: uint64(u.First)}}}))
+	if failed == nil {
+		done.Index, done.Wrote = uint64(result.Index), true
 	}
-	t.setStage("the leader checks the file")
+	return failed
+}
+
+// checkUpload checks an uploaded file, because replicas could diverge after restoring a file that PrepareRestore did not
+// create. A file that cannot be restored is removed. The caller holds uploads.using.
+func (n *Node) checkUpload(ctx context.Context, term raft.Term, u engine.Upload) *Error {
 	err := n.engine.CheckUpload(ctx, u)
 	switch {
 	case err == nil:
-		n.uploads.checked.Store(uint64(u.First))
+		n.uploads.checked = u.First
 		return nil
 	case ctx.Err() != nil:
 		return ended(ctx)
@@ -157,50 +165,4 @@ func (e *Error) afterRows(meaning string) *Error {
 		e.Message += ": " + meaning
 	}
 	return e
-}
-
-// progress sends the stages of a long request to the client.
-type progress struct {
-	*export
-	stage atomic.Pointer[string]
-}
-
-func (t *progress) setStage(stage string) { t.stage.Store(&stage) }
-
-// run calls work, and sends the current stage every second until work returns. If sending fails, it cancels work.
-func (t *progress) run(ctx context.Context, work func(context.Context) *Error) *Error {
-	if err := t.out.Columns([]engine.Column{{Name: "stage"}}); err != nil {
-		return t.out.failed
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	ended := make(chan *Error, 1)
-	go func() {
-		var failed *Error
-		if t.recoverPanic(func() error { failed = work(ctx); return nil }) != nil {
-			failed = panicked()
-		}
-		ended <- failed
-	}()
-	tick := time.NewTicker(exportTick)
-	defer tick.Stop()
-	for {
-		select {
-		case failed := <-ended:
-			return failed
-		case <-tick.C:
-		}
-		if stage := t.stage.Load(); stage != nil && ctx.Err() == nil {
-			if err := t.sendStage(*stage); err != nil {
-				cancel(err)
-			}
-		}
-	}
-}
-
-func (t *progress) sendStage(stage string) error {
-	if err := t.out.Row(wire.AppendRow(nil, []any{stage})); err != nil {
-		return err
-	}
-	return t.out.flush(true)
 }

@@ -103,27 +103,19 @@ func (s *session) listSessions(ctx context.Context, _ raft.Term, _ []string) (*t
 func (s *session) queryAll(ctx context.Context, local func(context.Context, raft.Term, []string) (*table, *Error), verb string, args ...string) map[raft.ID][][]any {
 	ctx, cancel := context.WithTimeout(ctx, s.node.answerTimeout(queryTimeout))
 	defer cancel()
-	var asking sync.WaitGroup
-	var mu sync.Mutex
+	members := s.node.members()
+	results := inParallel(members, func(m Member) (rows [][]any) {
+		if m.ID != s.node.self.Node {
+			rows, _ = s.node.ask(ctx, m.ID, verb, args...) // there are no rows after an error
+		} else if t, failed := local(ctx, 0, args); failed == nil {
+			rows = t.rows
+		}
+		return rows
+	})
 	answers := make(map[raft.ID][][]any)
-	for _, m := range s.node.members() {
-		asking.Go(func() {
-			var rows [][]any
-			if m.ID == s.node.self.Node {
-				t, failed := local(ctx, 0, args)
-				if failed != nil {
-					return
-				}
-				rows = t.rows
-			} else if answer, failed := s.node.ask(ctx, m.ID, verb, args...); failed == nil {
-				rows = answer
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			answers[m.ID] = rows
-		})
+	for i, m := range members {
+		answers[m.ID] = results[i]
 	}
-	asking.Wait()
 	return answers
 }
 

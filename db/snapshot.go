@@ -50,9 +50,7 @@ func (s *snapshots) tidy() {
 
 // receive is the OnSnapshot callback of the transport.
 func (s *snapshots) receive(from raft.ID, encoded *peerpb.SnapshotManifest) (transport.SnapshotSink, error) {
-	select {
-	case <-s.node.opened:
-	default:
+	if !isClosed(s.node.opened) {
 		return nil, errors.New("this node is starting")
 	}
 	if !s.expects(from) {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/rsqld/rsqld/raft"
@@ -15,10 +14,8 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-const (
-	// queryTimeout limits the time in which a peer has to answer a query of its state.
-	queryTimeout = 300 * time.Millisecond
-)
+// queryTimeout limits the time in which a peer has to answer a query of its state.
+const queryTimeout = 300 * time.Millisecond
 
 // Status is the state of a node and its view of the cluster.
 type Status struct {
@@ -184,12 +181,7 @@ func (s *session) nodes(ctx context.Context, _ raft.Term, _ []string) (*table, *
 	ctx, cancel := context.WithTimeout(ctx, s.node.answerTimeout(queryTimeout))
 	defer cancel()
 	members := s.node.members()
-	answers := make([][]any, len(members))
-	var asking sync.WaitGroup
-	for i, m := range members {
-		asking.Go(func() { answers[i] = s.node.queryState(ctx, m.ID) })
-	}
-	asking.Wait()
+	answers := inParallel(members, func(m Member) []any { return s.node.queryState(ctx, m.ID) })
 	newest := int64(s.node.replica.Status().Commit)
 	for _, a := range answers {
 		if a != nil {

@@ -73,10 +73,7 @@ func (s *session) setTime(ctx context.Context, term raft.Term, _ []string) (*tab
 			n.self.Node, -lead.Round(time.Millisecond))
 	}
 	before := n.engine.LastTime()
-	result, failed := n.submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetTime{SetTime: &commandpb.SetTime{}}}, 0, 0)
-	if failed == nil && result.Err != nil {
-		failed = entryError(result)
-	}
+	_, failed = succeeded(n.submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetTime{SetTime: &commandpb.SetTime{}}}, 0, 0))
 	if failed != nil {
 		return nil, failed
 	}

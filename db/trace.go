@@ -129,7 +129,7 @@ func (n *Node) moments(ctx context.Context, index uint64) []watch.Moment {
 	return n.tracer.Moments(index)
 }
 
-// traceWait is how long a node waits for an entry before it tells its steps.
+// traceWait is how long a node waits for an entry before it reports its steps.
 const traceWait = 200 * time.Millisecond
 
 // Trace implements watch.Source.
@@ -147,10 +147,8 @@ func (m members) Trace(ctx context.Context, id, index uint64) ([]watch.Moment, e
 
 // decodeOnly decodes the JSON in the only value of a result.
 func decodeOnly(rows [][]any, into any) error {
-	if len(rows) == 1 && len(rows[0]) == 1 {
-		if text, ok := rows[0][0].(string); ok && len(text) <= watch.MaxReportBytes {
-			return json.Unmarshal([]byte(text), into)
-		}
+	if text, ok := onlyValue[string](rows); ok && len(text) <= watch.MaxReportBytes {
+		return json.Unmarshal([]byte(text), into)
 	}
 	return fmt.Errorf("a node has sent %d rows instead of one text", len(rows))
 }

@@ -26,10 +26,7 @@ const upgradeInterval = time.Second / 2
 // watchUpgrade changes the execution version when all members are ready, until the node closes.
 func (n *Node) watchUpgrade(ctx context.Context) {
 	logged := ""
-	for {
-		if _, ended := pause(ctx, transport.UntilNext(upgradeInterval), nil); ended != nil {
-			return
-		}
+	for sleep(ctx, transport.UntilNext(upgradeInterval)) {
 		next, exists := n.versionNumber(n.engine.Execution() + 1)
 		if !exists || n.engine.ManualUpgrade() || n.replica.Status().Role != raft.Leader || len(n.lackingVersion(next)) > 0 {
 			continue
@@ -163,10 +160,7 @@ func (n *Node) setExecution(ctx context.Context, term raft.Term, v engine.Versio
 			return protocolError("%v; change or drop it first", err)
 		}
 	}
-	result, failed := n.submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetExecution{
-		SetExecution: &commandpb.SetExecution{Execution: v.Execution()}}}, 0, 0)
-	if failed == nil && result.Err != nil {
-		failed = entryError(result)
-	}
+	_, failed = succeeded(n.submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetExecution{
+		SetExecution: &commandpb.SetExecution{Execution: v.Execution()}}}, 0, 0))
 	return failed
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
@@ -33,8 +32,8 @@ const (
 type uploads struct {
 	// using is held while this node, as the leader, checks, restores or removes the file.
 	using sync.Mutex
-	// checked is the first index of the upload that this node has checked.
-	checked atomic.Uint64
+	// checked is the first index of the upload that this node has checked. It is guarded by using.
+	checked raft.Index
 
 	mu    sync.Mutex // guards the fields below
 	seen  engine.Upload
@@ -61,7 +60,7 @@ func (n *Node) watchUploads(ctx context.Context) {
 				n.log.Info("cannot remove the file of an unfinished restore yet", "node", n.self.Node, "err", failed)
 			}
 		}
-		if _, ended := pause(ctx, transport.UntilNext(uploadInterval), nil); ended != nil {
+		if !sleep(ctx, transport.UntilNext(uploadInterval)) {
 			return
 		}
 	}

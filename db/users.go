@@ -115,15 +115,8 @@ func (n *Node) removesRight(change *commandpb.SetUser) bool {
 	return false
 }
 
-func (s *session) proposeUser(ctx context.Context, term raft.Term, change *commandpb.SetUser) (raft.Index, *Error) {
-	result, failed := s.node.propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: change}})
-	if failed != nil {
-		return 0, failed
-	}
-	if result.Err != nil {
-		return 0, entryError(result)
-	}
-	return result.Index, nil
+func (s *session) proposeUser(ctx context.Context, term raft.Term, change *commandpb.SetUser) (*engine.Result, *Error) {
+	return succeeded(s.node.propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: change}}))
 }
 
 // issueCredential creates a credential for a user: a token or a certificate. The cluster does not store it, so the
@@ -138,7 +131,7 @@ func (s *session) issueCredential(ctx context.Context, term raft.Term, change *c
 			return nil, busy(err.Error())
 		}
 		change.User.Expires, change.Certificate = o.expires(made), true
-		index, failed := s.proposeUser(ctx, term, change)
+		result, failed := s.proposeUser(ctx, term, change)
 		if failed != nil {
 			return nil, failed
 		}
@@ -146,7 +139,7 @@ func (s *session) issueCredential(ctx context.Context, term raft.Term, change *c
 		if err != nil {
 			return nil, outcomeUnknown(fmt.Errorf("the user exists, but the certificate cannot be signed: %w", err))
 		}
-		credential, err := authority.NewUserCredential(change.User.Name, index)
+		credential, err := authority.NewUserCredential(change.User.Name, result.Index)
 		if err != nil {
 			return nil, outcomeUnknown(fmt.Errorf("the user exists, but signing the certificate failed: %w", err))
 		}

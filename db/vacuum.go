@@ -39,13 +39,10 @@ func (v *vacuumer) step(ctx context.Context, n *Node, term raft.Term) (unused in
 	v.pages = max(v.pages, 1)
 	sql := fmt.Sprintf("PRAGMA incremental_vacuum(%d); PRAGMA freelist_count", v.pages)
 	began := time.Now()
-	result, failed := n.propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_Script{
-		Script: &commandpb.Script{Statements: []*sqlpb.Statement{{Sql: sql}}}}})
-	switch {
-	case failed != nil:
+	result, failed := succeeded(n.propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_Script{
+		Script: &commandpb.Script{Statements: []*sqlpb.Statement{{Sql: sql}}}}}))
+	if failed != nil {
 		return 0, 0, failed
-	case result.Err != nil:
-		return 0, 0, entryError(result)
 	}
 	count, err := wire.DecodeRows(result.Statements[len(result.Statements)-1].Rows, 1, 1)
 	if err != nil {
@@ -71,7 +68,7 @@ func (e *execution) isVacuum() bool {
 }
 
 // vacuum executes a VACUUM. It returns as many pages as are unused when it begins, so that it ends although other clients
-// delete rows. If it fails, the pages that it has returned remain so.
+// delete rows. If it fails, the pages that it has already returned stay with the file system.
 func (e *execution) vacuum(ctx context.Context, term raft.Term) *Error {
 	var v vacuumer
 	unused, index, failed := v.step(ctx, e.node, term)

@@ -2,13 +2,13 @@ package db
 
 import (
 	"context"
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
@@ -36,36 +36,23 @@ const (
 // verify implements the verb by which every member hashes its content as of one entry. It runs on the leader and
 // returns the hashes.
 func (s *session) verify(ctx context.Context, term raft.Term, _ []string) (*table, *Error) {
-	var id [8]byte
-	hexID := fmt.Sprintf("%016x", rand.Uint64()|1)
-	if _, err := hex.Decode(id[:], []byte(hexID)); err != nil {
-		return nil, protocolError("%v", err)
-	}
+	id := binary.BigEndian.AppendUint64(nil, rand.Uint64()|1)
+	hexID := hex.EncodeToString(id)
 	n := s.node
-	entry := &commandpb.Command{Body: &commandpb.Command_Verify{Verify: &commandpb.Verify{Id: id[:]}}}
+	entry := &commandpb.Command{Body: &commandpb.Command_Verify{Verify: &commandpb.Verify{Id: id}}}
 	result, failed := n.propose(ctx, term, entry)
 	if failed != nil {
 		return nil, failed
 	}
-	members := n.members()
-	columns := []string{"id", "name", "index", "hash", "rows", "seconds", "state"}
-	t := &table{columns: columns, rows: make([][]any, len(members))}
-	var asking sync.WaitGroup
-	for i, m := range members {
-		asking.Go(func() {
-			h := awaitHash(ctx, func(ctx context.Context) (hashing, *Error) { return n.askHash(ctx, m.ID, hexID, result.Index) })
-			row := []any{int64(m.ID), m.Name, int64(result.Index), nil, nil, nil, nil}
-			if h.why != "" {
-				row[6] = h.why
-			} else {
-				row[3], row[4], row[5] = h.hash, h.rows, h.seconds
-			}
-			t.rows[i] = row
-		})
-	}
-	asking.Wait()
-	judgeHashes(t.rows)
-	return t, nil
+	rows := inParallel(n.members(), func(m Member) []any {
+		h := awaitHash(ctx, func(ctx context.Context) (hashing, *Error) { return n.askHash(ctx, m.ID, hexID, result.Index) })
+		if h.why != "" {
+			return []any{int64(m.ID), m.Name, int64(result.Index), nil, nil, nil, h.why}
+		}
+		return []any{int64(m.ID), m.Name, int64(result.Index), h.hash, h.rows, h.seconds, nil}
+	})
+	judgeHashes(rows)
+	return &table{columns: []string{"id", "name", "index", "hash", "rows", "seconds", "state"}, rows: rows}, nil
 }
 
 // judgeHashes sets the column state of the rows that contain a hash.

@@ -8,13 +8,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/transport"
-	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -49,7 +47,7 @@ func (m members) Follow(ctx context.Context, id uint64, report func(watch.Report
 			cancel(err)
 			return
 		}
-		r.ID = id // a node speaks only for itself
+		r.ID = id // a node may report only its own state
 		report(r)
 	}, "watch")
 	switch {
@@ -64,17 +62,14 @@ func (m members) Follow(ctx context.Context, id uint64, report func(watch.Report
 // watch implements the verb that sends the reports of this node to a peer.
 func (s *session) watch(ctx context.Context, id uint64, _ []string) *sqlpb.ServerFrame {
 	out := output{session: s, request: id}
-	err := out.Columns([]engine.Column{{Name: "report"}})
+	err := out.sendColumns("report")
 	if err == nil {
 		err = s.node.reportTo(ctx, func(r watch.Report) error {
 			text, err := json.Marshal(r)
-			if err == nil {
-				err = out.Row(wire.AppendRow(nil, []any{string(text)}))
+			if err != nil {
+				return err
 			}
-			if err == nil {
-				err = out.flush(true)
-			}
-			return err
+			return out.sendRow(string(text))
 		})
 	}
 	return failure(id, protocolError("the reports of this node have ended: %v", err))
@@ -103,7 +98,7 @@ func (n *Node) reportTo(ctx context.Context, send func(watch.Report) error) erro
 			events = count
 		}
 		n.awaitChange(ctx, raft.Index(r.Applied), changed)
-		if _, ended := pause(ctx, watch.Interval-time.Since(now), nil); ended != nil {
+		if !sleep(ctx, watch.Interval-time.Since(now)) {
 			return context.Cause(ctx)
 		}
 	}
