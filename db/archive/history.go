@@ -160,11 +160,8 @@ func (h *History) stamps() (stamps []stamp) {
 
 // newest returns the time of the newest object.
 func (h *History) newest() (t time.Time) {
-	for _, s := range h.Log {
-		t = later(t, s.Time)
-	}
-	for _, s := range h.Snapshots {
-		t = later(t, s.Time)
+	for _, s := range h.stamps() {
+		t = later(t, *s.time)
 	}
 	return t
 }
@@ -232,9 +229,7 @@ func Find(histories []History, t Target) (*History, error) {
 		if err == nil {
 			return &histories[i], nil
 		}
-		if newest == nil {
-			newest = err
-		}
+		newest = cmp.Or(newest, err)
 	}
 	return nil, newest
 }
@@ -313,6 +308,13 @@ func (h *History) describe() string {
 
 // RecordVerification stores that a restore up to an index has succeeded. The metrics of the leader contain the time.
 func RecordVerification(ctx context.Context, store Store, h *History, index raft.Index) error {
-	name := fmt.Sprintf("%s/%s%s%016x-%016x-%016x", h.Cluster, h.Epoch, verifiedDir, uint64(index), 0, milliseconds(time.Now()))
-	return store.Put(ctx, name, []byte("ok\n"))
+	return store.Put(ctx, objectName(h.Cluster+"/"+h.Epoch, verifiedDir, index, 0, time.Now()), []byte("ok\n"))
 }
+
+// objectName returns the name of an object of the kind dir, with two indexes and a time.
+func objectName(prefix, dir string, a, b raft.Index, at time.Time) string {
+	return fmt.Sprintf("%s%s%016x-%016x-%016x", prefix, dir, uint64(a), uint64(b), milliseconds(at))
+}
+
+// milliseconds rounds up, so that the result is not before any entry.
+func milliseconds(t time.Time) int64 { return t.Add(time.Millisecond - 1).UnixMilli() }

@@ -138,7 +138,7 @@ func (h *History) expired(now time.Time, keep time.Duration) (names []string) {
 // mergeAge is the minimum age of entries that are merged. Younger ones may still be written by two leaders.
 const mergeAge = 10 * time.Minute
 
-// merge replaces consecutive small objects of a day by larger ones, because a store lists and charges objects singly. Objects of
+// merge replaces consecutive small objects of a day by larger ones, because a store lists objects one by one and charges for each. Objects of
 // several days would expire late.
 func (u *Uploader) merge(ctx context.Context, h *History, now time.Time) error {
 	var group []Span
@@ -190,7 +190,7 @@ func (u *Uploader) replace(ctx context.Context, spans []Span) error {
 		all.Origin, all.Chain, all.Entries = m.Origin, m.Chain, append(all.Entries, m.Entries...)
 	}
 	all.First = uint64(spans[0].First)
-	n, err := put(ctx, u.config.Store, logName(u.prefix(), spans[0].First, spans[len(spans)-1].Last, at), &all)
+	n, err := put(ctx, u.config.Store, objectName(u.prefix(), logDir, spans[0].First, spans[len(spans)-1].Last, at), &all)
 	u.update(func(s *Status) { s.Uploaded += int64(n) })
 	for _, s := range spans {
 		if err == nil {

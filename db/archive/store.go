@@ -32,12 +32,9 @@ type Object struct {
 }
 
 // Directory returns a Store whose objects are files.
-func Directory(path string) Store { return directory{path, wal.OS()} }
+func Directory(path string) Store { return directory{filepath.Clean(path)} }
 
-type directory struct {
-	root  string
-	files wal.Files
-}
+type directory struct{ root string }
 
 // partial begins the names of incomplete files.
 const partial = ".partial-"
@@ -67,8 +64,8 @@ func (d directory) Put(_ context.Context, name string, content []byte) error {
 	if err != nil {
 		return errors.Join(err, os.Remove(file.Name()))
 	}
-	for ; len(dir) >= len(filepath.Clean(d.root)); dir = filepath.Dir(dir) { // the directories may be new too
-		if err := d.files.SyncDir(dir); err != nil {
+	for ; len(dir) >= len(d.root); dir = filepath.Dir(dir) { // the directories may be new too
+		if err := wal.OS().SyncDir(dir); err != nil {
 			return err
 		}
 	}

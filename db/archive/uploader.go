@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,7 +52,7 @@ const (
 	defaultSnapshotInterval = time.Hour
 	// DefaultKeep is the default of Config.Keep.
 	DefaultKeep = 30 * 24 * time.Hour
-	// followInterval is the time between two looks of a follower at the archive. It must keep the entries that are not
+	// followInterval is the interval at which a follower reads the archive. It must keep the entries that are not
 	// archived, because it may become the leader.
 	followInterval = time.Minute
 	// longestReplay is how long a restore may execute entries. Then a snapshot is due. It costs the changed pages, which can be
@@ -62,10 +63,9 @@ const (
 // Uploader archives the history of a cluster while its node is the leader. Another leader continues where it stopped.
 type Uploader struct {
 	config Config
-	log    *slog.Logger
 	// looked is the last time at which this node has read the archive as a follower.
 	looked time.Time
-	// due is the time at which maintain has to look at the archive again. A new execution version or a gap in the log are
+	// due is the time at which maintain has to read the archive again. A new execution version or a gap in the log are
 	// reasons to do so immediately. Only the goroutine of maintain uses these fields.
 	due       time.Time
 	execution uint32
@@ -100,17 +100,13 @@ type Status struct {
 
 // NewUploader returns an Uploader. It does nothing until Run is called.
 func NewUploader(c Config) *Uploader {
-	for field, value := range map[*time.Duration]time.Duration{
-		&c.Interval: defaultInterval, &c.SnapshotInterval: defaultSnapshotInterval, &c.Keep: DefaultKeep,
-	} {
-		if *field == 0 {
-			*field = value
-		}
-	}
+	c.Interval = cmp.Or(c.Interval, defaultInterval)
+	c.SnapshotInterval = cmp.Or(c.SnapshotInterval, defaultSnapshotInterval)
+	c.Keep = cmp.Or(c.Keep, DefaultKeep)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Uploader{config: c, log: c.Logger}
+	return &Uploader{config: c}
 }
 
 // Status returns the current state.
@@ -148,24 +144,22 @@ func (u *Uploader) repeat(ctx context.Context, what string, f func(context.Conte
 			return
 		case err != nil:
 			if failures == 0 {
-				u.log.Warn("the archive cannot be written; the log keeps the entries up to its limit", "what", what, "err", err)
+				u.config.Logger.Warn("the archive cannot be written; the log keeps the entries up to its limit", "what", what, "err", err)
 			}
 			failures++
 			wait = u.config.Interval
 		case failures > 0:
-			u.log.Info("the archive is written again", "what", what, "failures", failures)
+			u.config.Logger.Info("the archive is written again", "what", what, "failures", failures)
 			failures = 0
 		}
-		timer := time.NewTimer(wait)
 		select {
-		case <-timer.C:
+		case <-time.After(wait):
 		case <-ctx.Done():
-			timer.Stop()
 		}
 	}
 }
 
-// uploadLog uploads the entries that were applied since the last call. On a follower it looks how far the leader is.
+// uploadLog uploads the entries that were applied since the last call. On a follower it reads which entries are archived.
 func (u *Uploader) uploadLog(ctx context.Context) (next time.Duration, err error) {
 	leading := u.config.Source.Leading()
 	if leading && u.Status().Archived == 0 || !leading && time.Since(u.looked) >= followInterval {
@@ -186,7 +180,7 @@ func (u *Uploader) uploadLog(ctx context.Context) (next time.Duration, err error
 		}
 		entries, err := u.config.Source.Entries(from+1, chain.Index, partBytes)
 		if errors.Is(err, wal.ErrCompacted) {
-			u.log.Error("entries have left the log before they were archived: the moments between two snapshots cannot be restored",
+			u.config.Logger.Error("entries have left the log before they were archived: the moments between two snapshots cannot be restored",
 				"first", uint64(from+1), "last", uint64(chain.Index))
 			u.update(func(s *Status) { s.First, s.Archived, s.Gaps = chain.Index+1, chain.Index, s.Gaps+1 })
 			continue
@@ -221,13 +215,10 @@ func (u *Uploader) look(ctx context.Context) error {
 // run returns the last range of entries without a gap.
 func (h *History) run() (first, last raft.Index) {
 	for _, s := range h.Log {
-		if s.First > last+1 {
+		if last == 0 || s.First > last+1 {
 			first = s.First
 		}
 		last = max(last, s.Last)
-	}
-	if first == 0 && last > 0 {
-		first = 1
 	}
 	return first, last
 }
@@ -276,19 +267,12 @@ func (u *Uploader) put(ctx context.Context, entries []raft.Entry, chain engine.C
 	if last == chain.Index {
 		m.Chain = chain.Hash
 	}
-	n, err := put(ctx, u.config.Store, logName(u.prefix(), entries[0].ID.Index, last, at), m)
+	n, err := put(ctx, u.config.Store, objectName(u.prefix(), logDir, entries[0].ID.Index, last, at), m)
 	if err == nil {
 		u.update(func(s *Status) { s.Archived, s.Uploaded = last, s.Uploaded+int64(n) })
 	}
 	return err
 }
-
-func logName(prefix string, first, last raft.Index, at time.Time) string {
-	return fmt.Sprintf("%s%s%016x-%016x-%016x", prefix, logDir, uint64(first), uint64(last), milliseconds(at))
-}
-
-// milliseconds rounds up, so that the result is not before any entry.
-func milliseconds(t time.Time) int64 { return t.Add(time.Millisecond - 1).UnixMilli() }
 
 // maintain takes a snapshot if one is due, and then merges and deletes objects.
 func (u *Uploader) maintain(ctx context.Context) (next time.Duration, err error) {
@@ -358,13 +342,12 @@ func (u *Uploader) uploadSnapshot(ctx context.Context, h *History, execution uin
 	}
 	_, at := u.config.Source.Applied()
 	parent := h.parentOf(image.Meta().Applied.Index, at)
-	w := snapshotWriter{store: u.config.Store, parent: parent.name, name: fmt.Sprintf("%s%s%016x-%016x-%016x/", u.prefix(), snapshotDir,
-		uint64(image.Meta().Applied.Index), uint64(parent.Index), milliseconds(at))}
+	w := snapshotWriter{store: u.config.Store, parent: parent.name, name: objectName(u.prefix(), snapshotDir, image.Meta().Applied.Index, parent.Index, at) + "/"}
 	err = w.write(ctx, image, &u.config.Program, execution)
 	u.update(func(s *Status) { s.Uploaded += w.bytes })
 	if err != nil {
 		return fmt.Errorf("archiving a snapshot: %w", err)
 	}
-	u.log.Info("archived a snapshot", "index", uint64(image.Meta().Applied.Index), "bytes", image.Meta().Size, "uploaded", w.bytes, "dur", time.Since(began))
+	u.config.Logger.Info("archived a snapshot", "index", uint64(image.Meta().Applied.Index), "bytes", image.Meta().Size, "uploaded", w.bytes, "dur", time.Since(began))
 	return nil
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 
@@ -140,34 +141,18 @@ func checkTransaction(t *commandpb.Transaction) error {
 }
 
 func checkBootstrap(b *commandpb.Bootstrap) error {
-	if len(b.GetCluster()) != ClusterBytes {
-		return length("cluster id", len(b.GetCluster()), ClusterBytes)
+	err := cmp.Or(checkLength("cluster id", b.GetCluster(), ClusterBytes), checkSettings(b.GetSettings()))
+	if err == nil && b.Token != nil {
+		err = checkToken(b.Token)
 	}
-	if err := checkSettings(b.Settings); err != nil {
-		return err
-	}
-	if b.Token != nil {
-		if err := checkToken(b.Token); err != nil {
-			return err
-		}
-	}
-	if err := checkMember(b.Member); err != nil {
-		return err
-	}
-	if err := checkExecution(b.Execution); err != nil {
-		return err
-	}
-	return checkAuthority(b.Authority, 0)
+	return cmp.Or(err, checkMember(b.GetMember()), checkExecution(b.GetExecution()), checkAuthority(b.GetAuthority(), 0))
 }
 
 func checkExecution(e *sqlpb.Execution) error {
-	switch n := len(e.GetFingerprint()); {
-	case e.GetVersion() == 0:
+	if e.GetVersion() == 0 {
 		return fmt.Errorf("%w: the execution version is missing", ErrMalformed)
-	case n != FingerprintBytes:
-		return length("fingerprint of an execution version", n, FingerprintBytes)
 	}
-	return nil
+	return checkLength("fingerprint of an execution version", e.Fingerprint, FingerprintBytes)
 }
 
 // checkAuthority checks an authority. request is the required length of its request id, which the first authority does
@@ -209,11 +194,8 @@ func checkSettings(settings map[string]string) error {
 }
 
 func checkToken(t *commandpb.MintToken) error {
-	if len(t.GetId()) != TokenIDBytes {
-		return length("token id", len(t.GetId()), TokenIDBytes)
-	}
-	if len(t.Key) != TokenKeyBytes {
-		return length("token key", len(t.Key), TokenKeyBytes)
+	if err := cmp.Or(checkLength("token id", t.GetId(), TokenIDBytes), checkLength("token key", t.GetKey(), TokenKeyBytes)); err != nil {
+		return err
 	}
 	if len(t.Maker) > MaxNameBytes {
 		return tooLarge("bytes of the name of a token's creator", len(t.Maker), MaxNameBytes)

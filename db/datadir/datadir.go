@@ -90,12 +90,12 @@ func Open(path string) (*Dir, error) {
 		return nil, fmt.Errorf("opening the data directory's lock: %w", err)
 	}
 	err = lockFile(lock)
-	for begun := time.Now(); errors.Is(err, errLocked) && time.Since(begun) < lockWait; err = lockFile(lock) {
+	for begun := time.Now(); errors.Is(err, ErrInUse) && time.Since(begun) < lockWait; err = lockFile(lock) {
 		time.Sleep(lockRetry)
 	}
 	if err != nil {
 		lock.Close()
-		if errors.Is(err, errLocked) {
+		if errors.Is(err, ErrInUse) {
 			return nil, fmt.Errorf("%w: %s; stop it first, or choose another --data", ErrInUse, path)
 		}
 		return nil, fmt.Errorf("locking the data directory: %w", err)

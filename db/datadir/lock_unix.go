@@ -8,13 +8,11 @@ import (
 	"syscall"
 )
 
-var errLocked = errors.New("locked")
-
-// lockFile takes an exclusive lock that ends with the process. It does not wait, but returns errLocked.
+// lockFile takes an exclusive lock that ends with the process. It does not wait, but returns ErrInUse.
 func lockFile(file *os.File) error {
 	err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) {
-		return errLocked
+		return ErrInUse
 	}
 	return err
 }

@@ -7,14 +7,12 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-var errLocked = errors.New("locked")
-
-// lockFile takes an exclusive lock that ends with the process. It does not wait, but returns errLocked.
+// lockFile takes an exclusive lock that ends with the process. It does not wait, but returns ErrInUse.
 func lockFile(file *os.File) error {
 	err := windows.LockFileEx(windows.Handle(file.Fd()),
 		windows.LOCKFILE_EXCLUSIVE_LOCK|windows.LOCKFILE_FAIL_IMMEDIATELY, 0, 1, 0, new(windows.Overlapped))
 	if errors.Is(err, windows.ERROR_LOCK_VIOLATION) {
-		return errLocked
+		return ErrInUse
 	}
 	return err
 }

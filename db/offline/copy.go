@@ -48,6 +48,9 @@ type Copy struct {
 
 	self datadir.Node
 	base raft.Base
+	// id is the certificate of the node. authority is nil unless HasKey is set.
+	id        *identity.Identity
+	authority *identity.Authority
 	// generation is the generation of the database.
 	generation string
 	// log and hard have the values in the files. If the log is damaged, log begins after the damage.
@@ -77,15 +80,13 @@ func survey(d *datadir.Dir, self datadir.Node, files wal.Files) (c Copy, err err
 	if c.Cluster, err = self.ClusterID(); err != nil {
 		return c, err
 	}
-	id, err := identity.Load(d.File("tls"))
-	if err != nil {
+	if c.id, err = identity.Load(d.File("tls")); err != nil {
 		return c, fmt.Errorf("loading the node's certificate: %w", err)
 	}
-	authority, err := id.LoadAuthority(d.File("tls"))
-	if err != nil {
+	if c.authority, err = c.id.LoadAuthority(d.File("tls")); err != nil {
 		return c, fmt.Errorf("loading the authority's key: %w", err)
 	}
-	c.HasKey = authority != nil
+	c.HasKey = c.authority != nil
 	c.BadRows = c.readDatabase(d)
 	if q, found := d.Quarantine(); found && q.About(c.generation) {
 		c.Quarantined = q

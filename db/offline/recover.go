@@ -146,15 +146,7 @@ func recovered(d *datadir.Dir, c Copy, kept raft.Index) (Recovered, error) {
 	if _, err := os.Stat(credential); !errors.Is(err, fs.ErrNotExist) || !c.HasKey {
 		return done, nil
 	}
-	id, err := identity.Load(d.File("tls"))
-	if err != nil {
-		return done, fmt.Errorf("loading the node's certificate: %w", err)
-	}
-	authority, err := id.LoadAuthority(d.File("tls"))
-	if err != nil {
-		return done, fmt.Errorf("loading the authority's key: %w", err)
-	}
-	made, err := authority.NewUserCredential(engine.FirstAdmin, kept)
+	made, err := c.authority.NewUserCredential(engine.FirstAdmin, kept)
 	if err != nil {
 		return done, fmt.Errorf("creating the administrator's credential: %w", err)
 	}
@@ -177,7 +169,7 @@ func FinishRecovery(d *datadir.Dir, self datadir.Node, files wal.Files) (datadir
 	if err != nil {
 		return fail(err)
 	}
-	record, err := recoveryRecord(d, &c)
+	record, err := recoveryRecord(&c)
 	if err != nil {
 		return fail(err)
 	}
@@ -204,11 +196,7 @@ func FinishRecovery(d *datadir.Dir, self datadir.Node, files wal.Files) (datadir
 }
 
 // recoveryRecord returns the record with the entries that make the node of a copy the only member.
-func recoveryRecord(d *datadir.Dir, c *Copy) (*raft.Write, error) {
-	id, err := identity.Load(d.File("tls"))
-	if err != nil {
-		return nil, fmt.Errorf("loading the node's certificate: %w", err)
-	}
+func recoveryRecord(c *Copy) (*raft.Write, error) {
 	configuration, err := c.Configuration.Configuration.Recovered(c.Node).AppendBinary(nil)
 	if err != nil {
 		return nil, fmt.Errorf("encoding the configuration: %w", err)
@@ -216,7 +204,7 @@ func recoveryRecord(d *datadir.Dir, c *Copy) (*raft.Write, error) {
 	data, err := command.Encode(&commandpb.Command{
 		Version: command.Version, Time: time.Now().UnixNano(),
 		Body: &commandpb.Command_Recover{Recover: &commandpb.Recover{Epoch: c.Epoch.String(), Survivor: &commandpb.Member{
-			Id: uint64(c.Node), Name: c.self.Name, Address: c.self.Address, PublicKey: id.PublicKey()}}},
+			Id: uint64(c.Node), Name: c.self.Name, Address: c.self.Address, PublicKey: c.id.PublicKey()}}},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("encoding the recovery entry: %w", err)
