@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"strings"
 	"testing"
@@ -45,7 +44,7 @@ type opened struct {
 // open starts the i-th node and does not wait for it. ctx ends the wait for the cluster.
 func (a *applicants) open(ctx context.Context, i int, change func(*db.Config)) <-chan opened {
 	config := db.Config{Data: a.TempDir(), Name: fmt.Sprint("db", i), Join: a.list, JoinSecret: joinSecret, PacketConn: a.conns[i],
-		Logger: slog.New(slog.NewTextHandler(a.log, nil))}
+		Logger: a.log.logger()}
 	if change != nil {
 		change(&config)
 	}

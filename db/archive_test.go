@@ -3,6 +3,7 @@ package db_test
 import (
 	"errors"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -12,7 +13,6 @@ import (
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -50,20 +50,11 @@ func restored(t *testing.T, store archive.Store, h *archive.History, dir string,
 		t.Fatal(err)
 	}
 	defer b.Close()
-	conn, err := sqlite.Open(b.Path(), sqlite.Options{ReadOnly: true})
+	content, err := os.ReadFile(b.Path())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer conn.Close()
-	stmt, _, err := conn.Prepare(query)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer stmt.Release()
-	if _, err := stmt.Step(); err != nil {
-		t.Fatal(err)
-	}
-	return stmt.ColumnText(0)
+	return queryFile(t, content, query)[0]
 }
 
 // TestArchive proves that every moment of a cluster can be restored, also after another node has become the leader, and that
@@ -95,9 +86,7 @@ func TestArchive(t *testing.T) {
 		mustRun(t, conn, "delete from t where a % 7 = ?", round)
 		if round == 2 {
 			archivedUpTo(t, store, moments[len(moments)-2].Index)
-			if _, err := control(t, conn, "transfer"); err != nil {
-				t.Fatal(err)
-			}
+			mustControl(t, conn, "transfer")
 		}
 	}
 	h := archivedUpTo(t, store, raft.Index(conn.Index()))
@@ -135,9 +124,7 @@ func TestArchiveClock(t *testing.T) {
 	write()
 	wrong := archive.Target{Index: raft.Index(conn.Index())}
 	ahead.Store(0)
-	if _, err := control(t, conn, "settime"); err != nil {
-		t.Fatal(err)
-	}
+	mustControl(t, conn, "settime")
 	after := write()
 	h := archivedUpTo(t, store, raft.Index(conn.Index()))
 	for i, target := range []archive.Target{before, wrong, after} {

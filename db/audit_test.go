@@ -2,7 +2,6 @@ package db_test
 
 import (
 	"errors"
-	"log/slog"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -15,14 +14,10 @@ import (
 // The audit log identifies the user of each action, and contains no values, SQL text or secrets.
 func TestAudit(t *testing.T) {
 	dir, logged := t.TempDir(), new(lines)
-	n := openWith(t, db.Config{Data: dir, Logger: slog.New(slog.NewTextHandler(logged, nil))})
+	n := openWith(t, db.Config{Data: dir, Logger: logged.logger()})
 	admin := open(t, n, dir)
 	token := only(t, admin, "user", "add", "shop", "label=hidden-label")
-	shop, connector, err := withToken(n, token)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer connector.Close()
+	shop := openAs(t, n, driver.Config{Token: token})
 	mustRun(t, shop, "create table t(a default 'hidden-default')")
 	mustRun(t, shop, "insert into t values('create view'); /* hidden-comment */ CREATE\n-- c\nINDEX hidden_index on t(a)")
 	mustRun(t, shop, "insert into t values('hidden-value')")
@@ -35,19 +30,16 @@ func TestAudit(t *testing.T) {
 	}
 	join := only(t, admin, "token")
 	for _, args := range [][]string{{"set", "sql.max_rows=4242424"}, {"user", "remove", "shop"}, {"backup"}} {
-		if _, err := control(t, admin, args[0], args[1:]...); err != nil {
-			t.Fatalf("%v: %v", args, err)
-		}
+		mustControl(t, admin, args[0], args[1:]...)
 	}
-	if _, _, err := withToken(n, token); err == nil {
+	if _, err := connect(t, n, driver.Config{Token: token}); err == nil {
 		t.Error("a removed user can log in")
 	}
 	for _, want := range []string{
 		`audit=login user=admin credential=certificate address=local`, `audit=login user=shop credential="token `,
-		`audit=user user=admin`, `subject="user add shop"`, `subject="remove shop"`, `audit=set user=admin`, `subject=sql.max_rows`, `audit=token user=admin`,
+		`audit=user user=admin`, `subject="add shop"`, `subject="remove shop"`, `audit=set user=admin`, `subject=sql.max_rows`, `audit=token user=admin`,
 		`audit=schema user=shop`, `subject="create table"`, `subject="create index"`, `subject="alter table"`, `audit=backup user=admin`, `level=WARN msg=refused audit=login`,
 	} {
-		want = strings.Replace(want, `"user add shop"`, `"add shop"`, 1)
 		eventually(t, want, func() error {
 			if logged.count(want) == 0 {
 				return errors.New("no such line")
@@ -65,7 +57,7 @@ func TestAudit(t *testing.T) {
 // Changes of members, the time, the authority and the whole content are logged with the user and without the content.
 func TestAuditCluster(t *testing.T) {
 	dir, logged := t.TempDir(), new(lines)
-	n := openWith(t, db.Config{Data: dir, Logger: slog.New(slog.NewTextHandler(logged, nil))})
+	n := openWith(t, db.Config{Data: dir, Logger: logged.logger()})
 	admin := open(t, n, dir)
 	openWith(t, db.Config{Data: t.TempDir(), Name: "spare", Learner: true, Join: []string{n.Address()}, Token: "@" + filepath.Join(dir, "join-token")})
 	file := prepare(t, sqliteFile(t, "create table hidden_table(x)", "insert into hidden_table values('hidden-value')"))

@@ -18,13 +18,7 @@ var requestA, requestB = strings.Repeat("0a", 16), strings.Repeat("0b", 16)
 // tryAs opens a session with config and executes a query.
 func tryAs(t testing.TB, n *db.Node, config driver.Config) error {
 	t.Helper()
-	config.Addresses = []string{n.Address()}
-	connector, err := driver.NewConnector(config)
-	if err != nil {
-		return err
-	}
-	defer connector.Close()
-	conn, err := connector.Open(t.Context())
+	conn, err := connect(t, n, config)
 	if err != nil {
 		return err
 	}
@@ -69,12 +63,6 @@ func TestRotation(t *testing.T) {
 	}
 	eve := openAs(t, n, driver.Config{Cred: forged()})
 
-	refuses := func(says string, args ...string) {
-		t.Helper()
-		if _, err := control(t, admin, "rotate", args...); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("rotate %v is answered by %v, want %q", args, err, says)
-		}
-	}
 	ready := fmt.Sprintf("[[1 %s ready]]", n.Name())
 	does := func(conn *driver.Conn, args ...string) {
 		t.Helper()
@@ -90,13 +78,13 @@ func TestRotation(t *testing.T) {
 		}
 	}
 	for _, args := range [][]string{{"begin"}, {"begin", "0a"}, {"finish", "now"}, {"end"}} {
-		refuses("the arguments of rotate are begin and 32 hexadecimal digits", args...)
+		refuses(t, admin, "the arguments of rotate are begin and 32 hexadecimal digits", "rotate", args...)
 	}
 	does(admin, "begin", requestA)
 	does(admin, "begin", requestA)
-	refuses("another replacement of the cluster's authority is not finished", "begin", requestB)
+	refuses(t, admin, "another replacement of the cluster's authority is not finished", "rotate", "begin", requestB)
 	marks("[[admin admin enabled <nil> 0 certificate] [shop write enabled <nil> 1 token]]")
-	refuses("admin: certificate; shop: token; replace each", "finish")
+	refuses(t, admin, "admin: certificate; shop: token; replace each", "rotate", "finish")
 
 	newToken := only(t, admin, "user", "token", "shop")
 	holder, _, err := db.KeyHolder(dir)

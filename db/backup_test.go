@@ -90,12 +90,7 @@ func TestBackup(t *testing.T) {
 	if _, _, err := export(t, conn, "backup", "strong"); err == nil || !strings.Contains(err.Error(), `"local" or empty`) {
 		t.Errorf("at another level: %v", err)
 	}
-	writer := credential(t, dir, identity.RoleWrite)
-	path := filepath.Join(t.TempDir(), "writer.pem")
-	if err := os.WriteFile(path, writer.PEM(), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if _, _, err := export(t, openAs(t, n, driver.Config{Credential: path}), "backup"); !isDenied(err) {
+	if _, _, err := export(t, openRole(t, n, dir, identity.RoleWrite), "backup"); !isDenied(err) {
 		t.Errorf("with role write: %v", err)
 	}
 }

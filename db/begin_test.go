@@ -67,9 +67,7 @@ func TestBeginIsFollowedAtOnce(t *testing.T) {
 	n := openNode(t, dir)
 	mustRun(t, open(t, n, dir), "create table t(a); insert into t values(1)")
 	for _, role := range []identity.Role{identity.RoleWrite, identity.RoleRead} {
-		r := dialRaw(t, n, credential(t, dir, role))
-		r.hello(&sqlpb.Hello{Version: 1})
-		r.next()
+		r := greetedAs(t, n, credential(t, dir, role), good)
 		for range 200 {
 			r.id++
 			begin := &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Begin{Begin: &sqlpb.Begin{Id: r.id}}}
@@ -173,9 +171,7 @@ func TestLeaderChangesAfterBegin(t *testing.T) {
 		sessions = append(sessions, r)
 	}
 	former := c.leader()
-	if _, err := control(t, c.open(former), "transfer"); err != nil {
-		t.Fatal(err)
-	}
+	mustControl(t, c.open(former), "transfer")
 	for i, r := range sessions {
 		r.in(fmt.Sprintf("insert into t values(%d)", i)).well(t, isOpen)
 		r.commit(1).well(t, isNone)
@@ -185,9 +181,7 @@ func TestLeaderChangesAfterBegin(t *testing.T) {
 	if next == former {
 		t.Error("the leader has not changed")
 	}
-	if err := c.nodes[next].Abort(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	abortNode(t, c.nodes[next])
 	sessions[former].in("insert into t values(3)").well(t, isOpen)
 	sessions[former].commit(2).well(t, isNone)
 	expect(t, c.open(former), driver.Request{SQL: "select group_concat(a) from t"}, "[[0,1,2,3]]")
@@ -201,9 +195,7 @@ func TestClientDisappears(t *testing.T) {
 	mustRun(t, c.open(leader), "create table t(a)")
 	for i := range c.nodes {
 		for _, killed := range []bool{false, true} {
-			r := dialRaw(t, c.nodes[i], credential(t, c.dir(0), identity.RoleAdmin))
-			r.hello(&sqlpb.Hello{Version: 1})
-			r.next()
+			r := c.raw(i)
 			r.begin(&sqlpb.Begin{}).well(t, isOpen)
 			r.in("insert into t values(1)").well(t, isOpen)
 			if killed { // without the answer, the kernel resets the connection

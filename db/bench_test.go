@@ -8,7 +8,6 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/transport/identity"
-	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // BenchmarkLocalRead measures a read of one row by its primary key with LevelLocal through database/sql in the node's
@@ -38,11 +37,7 @@ func BenchmarkLocalReads(b *testing.B) {
 func BenchmarkSocketRead(b *testing.B) {
 	dir := b.TempDir()
 	n := openNode(b, dir)
-	connector, err := driver.NewConnector(driver.Config{Addresses: []string{n.Address()}, Cred: credential(b, dir, identity.RoleAdmin)})
-	if err != nil {
-		b.Fatal(err)
-	}
-	readByKey(b, sql.OpenDB(connector))
+	readByKey(b, sql.OpenDB(newConnector(b, n, driver.Config{Cred: credential(b, dir, identity.RoleAdmin)})))
 }
 
 // byKey creates a table and returns a statement that reads one row of it by its primary key.
@@ -76,21 +71,13 @@ func BenchmarkIdleSession(b *testing.B) {
 	dir := b.TempDir()
 	n := openNode(b, dir)
 	reader := credential(b, dir, identity.RoleRead)
-	used := func() uint64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return m.HeapAlloc + m.StackInuse
-	}
-	before := used()
+	before := measure()
 	var sessions []*raw
 	for b.Loop() {
-		r := dialRaw(b, n, reader)
-		r.hello(&sqlpb.Hello{Version: 1})
-		r.next()
+		r := greetedAs(b, n, reader, good)
 		if sessions = append(sessions, r); len(sessions) == 1000 {
 			b.StopTimer()
-			b.ReportMetric(float64(used()-before)/float64(len(sessions)), "B/session")
+			b.ReportMetric(float64(measure().bytes-before.bytes)/float64(len(sessions)), "B/session")
 			for _, r := range sessions {
 				r.Close()
 			}

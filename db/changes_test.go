@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -18,20 +17,11 @@ func TestChanges(t *testing.T) {
 	dir := t.TempDir()
 	n := openWith(t, db.Config{Data: dir, Settings: map[string]string{"changes.keep": "1h"}})
 	config := driver.Config{Addresses: []string{n.Address()}, Credential: filepath.Join(dir, "admin.pem")}
-	connector, err := driver.NewConnector(config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer connector.Close()
+	connector := newConnector(t, n, config)
 	write := func(sql string) uint64 {
 		conn := open(t, n, dir)
 		defer conn.Close()
-		results, err := conn.Execute(t.Context(), driver.Request{SQL: sql, Atomic: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		results.NextResult()
-		return results.Done().Index
+		return indexOf(t, conn, driver.Request{SQL: sql, Atomic: true})
 	}
 	first := write("create table t(a)")
 	write("insert into t values(1), (2)")
@@ -62,9 +52,7 @@ func TestChanges(t *testing.T) {
 	}
 
 	closeNode(t, n)
-	if err := os.RemoveAll(filepath.Join(dir, "db", "changes")); err != nil {
-		t.Fatal(err)
-	}
+	remove(t, filepath.Join(dir, "db"), "changes")
 	n = openWith(t, db.Config{Data: dir, Listen: config.Addresses[0]})
 	for _, err := range connector.Changes(t.Context(), first) {
 		var gone *driver.Error

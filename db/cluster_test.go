@@ -1,7 +1,6 @@
 package db_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -99,10 +98,8 @@ func TestCluster(t *testing.T) {
 	t.Run("cancel a relayed read", func(t *testing.T) { c.testCancelRelayed(t, follower) })
 	t.Run("large relayed result", func(t *testing.T) { c.testLargeRelayed(t, follower) })
 	t.Run("roles", func(t *testing.T) {
-		as := func(role identity.Role) *driver.Conn {
-			return openAs(t, c.nodes[follower], driver.Config{Cred: credential(t, c.dir(0), role)})
-		}
-		testRoles(t, as(identity.RoleRead), as(identity.RoleWrite))
+		n := c.nodes[follower]
+		testRoles(t, openRole(t, n, c.dir(0), identity.RoleRead), openRole(t, n, c.dir(0), identity.RoleWrite))
 	})
 	t.Run("errors", func(t *testing.T) { c.testErrors(t, follower) })
 	t.Run("partly executed", func(t *testing.T) { c.testPartly(t, follower) })
@@ -123,14 +120,7 @@ func (c *cluster) testSession(t *testing.T) {
 	}
 	for i := range 30 {
 		// The test passes the index from one node to the next, as a Connector does.
-		results, err := conns[i%3].Execute(t.Context(), driver.Request{SQL: "insert into t values(?)", Args: []any{i}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		var index uint64
-		for results.NextResult() {
-			index = results.Done().Index
-		}
+		index := indexOf(t, conns[i%3], driver.Request{SQL: "insert into t values(?)", Args: []any{i}})
 		if index == 0 {
 			t.Fatal("the write has no index")
 		}
@@ -231,19 +221,12 @@ func (c *cluster) testControl(t *testing.T, follower int) {
 	if rows, err := control(t, conn, "token", "learner"); err != nil || len(rows) != 1 || !strings.HasPrefix(rows[0], "[rsqld1-") {
 		t.Errorf("token answers %v, %v", rows, err)
 	}
-	for verb, says := range map[string]string{"promote": "is a voter already", "remove": "there is no node", "dance": "is not a command"} {
-		arg := map[string]string{"promote": "n1", "remove": "n9", "dance": "n1"}[verb]
-		if _, err := control(t, conn, verb, arg); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%s %s returns %v", verb, arg, err)
-		}
-	}
-	if _, err := control(t, conn, "promote"); err == nil || !strings.Contains(err.Error(), "takes 1 to 1 arguments, not 0") {
-		t.Errorf("promote without an argument returns %v", err)
-	}
+	refuses(t, conn, "is a voter already", "promote", "n1")
+	refuses(t, conn, "there is no node", "remove", "n9")
+	refuses(t, conn, "is not a command", "dance", "n1")
+	refuses(t, conn, "takes 1 to 1 arguments, not 0", "promote")
 }
 
-// testTransfer proves that a transfer changes the leader once and to the given node, that clients are notified, and
-// that a client that does not read delays no notification of others.
 // The description of a statement in a transaction includes the transaction's changes of the schema, on each node.
 func (c *cluster) testDescribe(t *testing.T) {
 	for i := range c.nodes {
@@ -274,11 +257,7 @@ func (c *cluster) testLostRights(t *testing.T) {
 	for i, change := range [][]string{{"remove", "shop"}, {"revoke", "shop"}, {"set", "shop", "disabled=true"}} {
 		admin := c.open((i + 1) % 3)
 		control(t, admin, "user", "remove", "shop") // of the iteration before, if it exists
-		shop, connector, err := withToken(c.nodes[i], only(t, admin, "user", "add", "shop"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer connector.Close()
+		shop := openAs(t, c.nodes[i], driver.Config{Token: only(t, admin, "user", "add", "shop")})
 		mustRun(t, shop, "begin immediate")
 		ended := make(chan error, 1)
 		go func() {
@@ -301,6 +280,8 @@ func (c *cluster) testLostRights(t *testing.T) {
 	}
 }
 
+// testTransfer proves that a transfer changes the leader once and to the given node, that clients are notified, and
+// that a client that does not read delays no notification of others.
 func (c *cluster) testTransfer(t *testing.T) {
 	leader := c.leader()
 	target, other := (leader+1)%3, (leader+2)%3
@@ -413,9 +394,7 @@ func TestNoQuorum(t *testing.T) {
 	leader := c.leader()
 	for i := range c.nodes {
 		if i != leader {
-			if err := c.nodes[i].Abort(context.Background()); err != nil {
-				t.Fatal(err)
-			}
+			abortNode(t, c.nodes[i])
 		}
 	}
 	r := c.raw(leader)

@@ -50,15 +50,7 @@ func (w waits) String() string {
 // besideCrowd returns how long clients and joining nodes take while a crowd occupies a node with these limits.
 func besideCrowd(t *testing.T, limits transport.Limits) waits {
 	dir := t.TempDir()
-	n, err := Open(t.Context(), Config{Data: dir, Listen: "127.0.0.1:0", Limits: limits})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := n.Close(context.Background()); err != nil {
-			t.Error(err)
-		}
-	}()
+	n := openUnitWith(t, Config{Data: dir, Limits: limits})
 	credential, err := identity.LoadCredential(filepath.Join(dir, "admin.pem"))
 	if err != nil {
 		t.Fatal(err)
@@ -90,7 +82,7 @@ type crowd struct {
 	inside  atomic.Int64  // number of connections whose handshake the node has answered
 }
 
-// startCrowd connects the crowd to a node. It returns when all connections exist. stop closes them.
+// gather connects the crowd to a node. It returns when all connections exist. disperse closes them.
 func gather(t *testing.T, n *Node, stay time.Duration) (disperse func()) {
 	t.Helper()
 	address, err := net.ResolveUDPAddr("udp", n.Address())
@@ -125,7 +117,7 @@ func gather(t *testing.T, n *Node, stay time.Duration) (disperse func()) {
 	return disperse
 }
 
-// connect connects to the node repeatedly: with an incomplete handshake, or with a complete one of a joining node that
+// visit connects to the node repeatedly: with an incomplete handshake, or with a complete one of a joining node that
 // sends no request.
 func (c *crowd) visit(half bool) {
 	counted := false
@@ -169,28 +161,7 @@ func readFromElsewhere(ctx context.Context, n *Node, credential *identity.Creden
 		return err
 	}
 	defer stream.Close()
-	if err := greet(stream, &sqlpb.Hello{Version: protocolVersion}); err != nil {
-		return err
-	}
-	read := &sqlpb.Execute{Id: 1, Statements: []*sqlpb.Statement{{Sql: "select 1"}}}
-	if err := stream.Send(&sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Execute{Execute: read}}); err != nil {
-		return err
-	}
-	if err := stream.Flush(); err != nil {
-		return err
-	}
-	for {
-		var frame sqlpb.ServerFrame
-		if err := stream.Recv(&frame); err != nil {
-			return err
-		}
-		if failed := frame.GetError(); failed != nil {
-			return fmt.Errorf("the read fails: %s", failed.Message)
-		}
-		if frame.GetDone() != nil {
-			return nil
-		}
-	}
+	return exchange(stream, &sqlpb.Hello{Version: protocolVersion}, request("", "select 1"))
 }
 
 // joinFromElsewhere joins as a learner.

@@ -1,12 +1,10 @@
 package db_test
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
@@ -16,11 +14,7 @@ func TestDump(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "n1")
 	n := openNode(t, dir)
 	mustRun(t, open(t, n, dir), "create table t(x); create table other(y); insert into t values(1), ('two')")
-	path := filepath.Join(t.TempDir(), "reader.pem")
-	if err := os.WriteFile(path, credential(t, dir, identity.RoleRead).PEM(), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	conn := openAs(t, n, driver.Config{Credential: path})
+	conn := openRole(t, n, dir, identity.RoleRead)
 	_, content, err := export(t, conn, "dump")
 	head, script, _ := strings.Cut(string(content), "\n")
 	const want = `PRAGMA foreign_keys=OFF;

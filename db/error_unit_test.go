@@ -18,21 +18,6 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// openUnit opens a node for tests of states that a client cannot cause.
-func openUnit(t *testing.T) *Node {
-	t.Helper()
-	n, err := Open(t.Context(), Config{Data: t.TempDir(), Listen: "127.0.0.1:0"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := n.Close(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
-	return n
-}
-
 // Each error of a proposal has its class. Only errors of proposals that were certainly not made permit a retry.
 func TestProposalErrors(t *testing.T) {
 	n := openUnit(t)

@@ -255,13 +255,11 @@ func TestRoles(t *testing.T) {
 	n := openNode(t, dir)
 	admin := open(t, n, dir)
 	mustRun(t, admin, "create table t(x)")
-	reader := openAs(t, n, driver.Config{Cred: credential(t, dir, identity.RoleRead)})
-	writer := openAs(t, n, driver.Config{Cred: credential(t, dir, identity.RoleWrite)})
+	reader := openRole(t, n, dir, identity.RoleRead)
+	writer := openRole(t, n, dir, identity.RoleWrite)
 	testRoles(t, reader, writer)
 	for _, verb := range []string{"admit", "announce"} {
-		if _, err := control(t, admin, verb, "x", "y"); err == nil || !strings.Contains(err.Error(), "is not a command") {
-			t.Errorf("the administrator can use %s: %v", verb, err)
-		}
+		refuses(t, admin, "is not a command", verb, "x", "y")
 	}
 	if _, err := control(t, openAs(t, n, driver.Config{Credential: filepath.Join(dir, "admin.pem")}), "token"); err != nil {
 		t.Errorf("the administrator cannot create a token: %v", err)
@@ -288,9 +286,7 @@ func testRoles(t *testing.T, reader, writer *driver.Conn) {
 		if _, err := run(t, reader, driver.Request{SQL: "select count(*) from t; explain insert into t values(1)", Level: level}); err != nil {
 			t.Errorf("a reader may not read at level %s: %v", level, err)
 		}
-		if _, err := run(t, reader, driver.Request{SQL: "select nope from t", Level: level}); err == nil || !strings.Contains(err.Error(), "no such column") {
-			t.Errorf("a reader's mistake at level %s is answered by %v", level, err)
-		}
+		expectError(t, reader, driver.Request{SQL: "select nope from t", Level: level}, "no such column")
 	}
 	for verb, args := range map[string][]string{"token": nil, "transfer": nil, "remove": {"1"}, "promote": {"1"}} {
 		for name, conn := range map[string]*driver.Conn{"reader": reader, "writer": writer} {

@@ -19,21 +19,8 @@ func TestWhatDoesNotPrepareIsTheLeadersToJudge(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	dir := t.TempDir()
-	node := func(config Config) *Node {
-		config.Listen = "127.0.0.1:0"
-		n, err := Open(ctx, config)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() {
-			if err := n.Close(context.Background()); err != nil {
-				t.Error(err)
-			}
-		})
-		return n
-	}
-	first := node(Config{Data: filepath.Join(dir, "n1"), Settings: map[string]string{"sql.max_statement_bytes": "2000"}})
-	second := node(Config{Data: filepath.Join(dir, "n2"), Learner: true, Timeout: 500 * time.Millisecond,
+	first := openUnitWith(t, Config{Data: filepath.Join(dir, "n1"), Settings: map[string]string{"sql.max_statement_bytes": "2000"}})
+	second := openUnitWith(t, Config{Data: filepath.Join(dir, "n2"), Learner: true, Timeout: 500 * time.Millisecond,
 		Join: []string{first.Address()}, Token: "@" + filepath.Join(dir, "n1", "join-token")})
 	open := func(n *Node) *driver.Conn {
 		connector, err := driver.NewConnector(driver.Config{Addresses: []string{n.Address()}, Credential: filepath.Join(dir, "n1", "admin.pem")})

@@ -1,8 +1,8 @@
 package db_test
 
 import (
-	"context"
 	"errors"
+	"log/slog"
 	"path/filepath"
 	"testing"
 	"time"
@@ -33,27 +33,15 @@ func pack(f *testing.F, frames ...*sqlpb.ClientFrame) (packed []byte) {
 // other sessions must not be affected.
 func FuzzSession(f *testing.F) {
 	dir := filepath.Join(f.TempDir(), "data")
-	n, err := db.Open(context.Background(), db.Config{Data: dir, Listen: "127.0.0.1:0"})
-	if err != nil {
-		f.Fatal(err)
-	}
-	f.Cleanup(func() {
-		if err := n.Close(context.Background()); err != nil {
-			f.Error(err)
-		}
-	})
+	n := openWith(f, db.Config{Data: dir, Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}) // f has no output while it fuzzes
 	writer := credential(f, dir, identity.RoleWrite)
 	addSeeds(f)
 	f.Fuzz(func(t *testing.T, script []byte) {
 		r := dialRaw(t, n, writer)
 		r.play(script)
 		r.Close() // a read that still runs would delay the next session
-		other := dialRaw(t, n, writer)
+		other := greetedAs(t, n, writer, good)
 		defer other.Close()
-		other.hello(good)
-		if other.next().GetWelcome() == nil {
-			t.Error("another session is refused")
-		}
 		other.execute(&sqlpb.Execute{}, "select 1")
 		if a := other.answer(); a.err != nil || len(a.rows) != 1 {
 			t.Errorf("another session answers %v, %v", a.rows, a.err)
@@ -97,11 +85,10 @@ func addSeeds(f *testing.F) {
 	control := func(id uint64, verb string, args ...string) *sqlpb.ClientFrame {
 		return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: wire.NewControl(id, verb, args...)}}
 	}
-	text := func(sql string) []*sqlpb.Statement { return []*sqlpb.Statement{{Sql: sql}} }
 	f.Add([]byte("\x00\x05hello"))
-	f.Add(pack(f, x(&sqlpb.Execute{Id: 1, Seq: 1, Statements: text("create table if not exists t(x); insert into t values(?); select * from t")})))
-	f.Add(pack(f, x(&sqlpb.Execute{Id: 1, Level: 99, MinIndex: 1 << 63, TimeoutMs: 1, Statements: text("select ?5, :a, x'")}), x(&sqlpb.Execute{})))
-	f.Add(pack(f, x(&sqlpb.Execute{Id: 1, TimeoutMs: 5, Statements: text(endless)}), &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Cancel{Cancel: &sqlpb.Cancel{Id: 1}}},
+	f.Add(pack(f, x(&sqlpb.Execute{Id: 1, Seq: 1, Statements: texts("create table if not exists t(x); insert into t values(?); select * from t")})))
+	f.Add(pack(f, x(&sqlpb.Execute{Id: 1, Level: 99, MinIndex: 1 << 63, TimeoutMs: 1, Statements: texts("select ?5, :a, x'")}), x(&sqlpb.Execute{})))
+	f.Add(pack(f, x(&sqlpb.Execute{Id: 1, TimeoutMs: 5, Statements: texts(endless)}), &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Cancel{Cancel: &sqlpb.Cancel{Id: 1}}},
 		&sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Ping{Ping: &sqlpb.Ping{Id: 3}}}))
 	f.Add(pack(f, x(&sqlpb.Execute{Id: 1, Atomic: true, Statements: []*sqlpb.Statement{{Sql: "select ?", Args: []byte{0, 3, 1, 'x'}, Names: []string{"\x00"}}, {}}})))
 	f.Add(pack(f, x(&sqlpb.Execute{Id: 1, Seq: 1, Atomic: true, Statements: []*sqlpb.Statement{{Sql: "create table if not exists t(x); insert into t values(?)", Args: []byte{4, 9}}}})))

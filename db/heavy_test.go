@@ -78,9 +78,7 @@ func TestHeavyInsertOrFail(t *testing.T) {
 	for _, rows := range []int{5, 50} {
 		mustRun(t, conn, "drop table if exists t; create table t(a unique)")
 		sql := fmt.Sprintf("insert or fail into t with recursive n(i) as (select 1 union all select i + 1 from n) select min(i, %d) from n limit 100", rows)
-		if _, err := run(t, conn, driver.Request{SQL: sql, Atomic: true}); err == nil || !strings.Contains(err.Error(), "UNIQUE") {
-			t.Errorf("%d rows: %v", rows, err)
-		}
+		expectError(t, conn, driver.Request{SQL: sql, Atomic: true}, "UNIQUE")
 		expect(t, conn, driver.Request{SQL: "select count(*) from t"}, fmt.Sprintf("[[%d]]", rows))
 	}
 }
@@ -161,8 +159,6 @@ func TestHeavyIsLimited(t *testing.T) {
 	n := openWith(t, db.Config{Data: dir, Settings: map[string]string{engine.SettingMaxRows: "30000"}})
 	conn := open(t, n, dir)
 	mustRun(t, conn, "create table t(a)")
-	if _, err := run(t, conn, driver.Request{SQL: endlessInsert}); err == nil || !strings.Contains(err.Error(), engine.SettingMaxRows) {
-		t.Errorf("an endless insert: %v", err)
-	}
+	expectError(t, conn, driver.Request{SQL: endlessInsert}, engine.SettingMaxRows)
 	expect(t, conn, driver.Request{SQL: "select count(*) from t"}, "[[0]]")
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/identity"
-	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/peerpb"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -69,24 +68,7 @@ func (i *impostor) ask(behalf *sqlpb.Principal, frame *sqlpb.ClientFrame) error 
 	}
 	defer stream.Close()
 	defer context.AfterFunc(ctx, func() { stream.Close() })()
-	if err := greet(stream, &sqlpb.Hello{Version: protocolVersion, OnBehalf: behalf}); err != nil {
-		return err
-	}
-	if err := errors.Join(stream.Send(frame), stream.Flush()); err != nil {
-		return err
-	}
-	for {
-		var answer sqlpb.ServerFrame
-		if err := stream.Recv(&answer); err != nil {
-			return err
-		}
-		if failed := answer.GetError(); failed != nil {
-			return errors.New(failed.Message)
-		}
-		if answer.GetDone() != nil {
-			return nil
-		}
-	}
+	return exchange(stream, &sqlpb.Hello{Version: protocolVersion, OnBehalf: behalf}, frame)
 }
 
 // request returns a statement, or a control verb with the minimum number of arguments.
@@ -94,7 +76,7 @@ func request(verb, sql string) *sqlpb.ClientFrame {
 	if verb == "" {
 		return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Execute{Execute: &sqlpb.Execute{Id: 1, Statements: []*sqlpb.Statement{{Sql: sql}}}}}
 	}
-	return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: wire.NewControl(1, verb, slices.Repeat([]string{"1"}, verbs[verb].minimum)...)}}
+	return controlFrame(1, verb, slices.Repeat([]string{"1"}, verbs[verb].minimum)...)
 }
 
 // status returns the victim's status with its newest entry, because a published status may be older by one tick.
@@ -107,7 +89,7 @@ func (i *impostor) status() (s raft.Status) {
 	return s
 }
 
-// principals returns users for which a session can be opened: nil for the node itself, the first administrator, and one
+// somebody returns users for which a session can be opened: nil for the node itself, the first administrator, and one
 // with a fixed role.
 func somebody() []*sqlpb.Principal {
 	return []*sqlpb.Principal{nil, {Name: "admin", Issued: math.MaxInt64}, {Name: "other", Role: sqlpb.Role_ROLE_ADMIN}}
@@ -223,17 +205,8 @@ func pairOfNodes(t *testing.T, learner bool) (first *Node, second string) {
 	t.Helper()
 	dir := t.TempDir()
 	second = filepath.Join(dir, "n2")
-	open := func(config Config) *Node {
-		config.Listen, config.ElectionTimeout = "127.0.0.1:0", time.Second
-		n, err := Open(t.Context(), config)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { n.Close(context.Background()) })
-		return n
-	}
-	first = open(Config{Data: filepath.Join(dir, "n1")})
-	other := open(Config{Data: second, Learner: learner, Join: []string{first.address}, Token: "@" + first.JoinToken()})
+	first = openUnitWith(t, Config{Data: filepath.Join(dir, "n1"), ElectionTimeout: time.Second})
+	other := openUnitWith(t, Config{Data: second, ElectionTimeout: time.Second, Learner: learner, Join: []string{first.address}, Token: "@" + first.JoinToken()})
 	wait := &impostor{T: t}
 	wait.await("the second node", func() bool {
 		c := first.replica.Status().Configuration

@@ -3,7 +3,6 @@ package db_test
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,7 +19,7 @@ import (
 func TestJoin(t *testing.T) {
 	log := new(lines)
 	first := t.TempDir()
-	n1 := openWith(t, db.Config{Data: first, Logger: slog.New(slog.NewTextHandler(log, nil))})
+	n1 := openWith(t, db.Config{Data: first, Logger: log.logger()})
 	id, err := identity.Load(filepath.Join(first, "tls"))
 	if err != nil {
 		t.Fatal(err)
@@ -33,9 +32,7 @@ func TestJoin(t *testing.T) {
 		{"@" + filepath.Join(first, "absent"), "reading the join token"},
 	} {
 		config.Token = test.token
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		_, err := db.Open(ctx, config)
-		cancel()
+		_, err := tryOpen(t, config)
 		if err == nil || !strings.Contains(err.Error(), test.says) {
 			t.Errorf("token %q: Open fails with %v, want %q", test.token, err, test.says)
 		}
@@ -64,21 +61,10 @@ func TestLearner(t *testing.T) {
 	first := t.TempDir()
 	n1 := openNode(t, first)
 	admin := open(t, n1, first)
-	tokens, err := control(t, admin, "token", "learner")
-	if err != nil {
-		t.Fatal(err)
-	}
-	token := strings.Trim(tokens[0], "[]")
+	token := only(t, admin, "token", "learner")
 	join := func(config db.Config) (*db.Node, error) {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		defer cancel()
-		config.Data, config.Listen = t.TempDir(), "127.0.0.1:0"
-		config.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
-		n, err := db.Open(ctx, config)
-		if err == nil {
-			t.Cleanup(func() { closeNode(t, n) })
-		}
-		return n, err
+		config.Data = t.TempDir()
+		return tryOpen(t, config)
 	}
 	if _, err := join(db.Config{Join: []string{n1.Address()}, Token: token}); err == nil || !strings.Contains(err.Error(), "admits learners only") {
 		t.Errorf("a voter with a learner's token: %v", err)
@@ -102,12 +88,8 @@ func TestLearner(t *testing.T) {
 	if err != nil || len(rows) != 2 || !strings.Contains(rows[1], "learner") || learner.Status().Role() != "learner" {
 		t.Errorf("nodes answers %v, %v", rows, err)
 	}
-	if _, err := control(t, admin, "remove", "1"); err == nil || !strings.Contains(err.Error(), "only voter") {
-		t.Errorf("removing the only voter returns %v", err)
-	}
-	if _, err := control(t, admin, "remove", "reader"); err != nil {
-		t.Fatal(err)
-	}
+	refuses(t, admin, "only voter", "remove", "1")
+	mustControl(t, admin, "remove", "reader")
 	if rows, err := control(t, admin, "nodes"); err != nil || len(rows) != 1 {
 		t.Errorf("after the removal nodes answers %v, %v", rows, err)
 	}
@@ -134,14 +116,7 @@ func TestJoinInterrupted(t *testing.T) {
 	first := t.TempDir()
 	n1 := openNode(t, first)
 	admin := open(t, n1, first)
-	token := func() string {
-		t.Helper()
-		rows, err := control(t, admin, "token", "learner")
-		if err != nil {
-			t.Fatal(err)
-		}
-		return strings.Trim(rows[0], "[]")
-	}
+	token := func() string { return only(t, admin, "token", "learner") }
 	config := db.Config{Listen: "127.0.0.1:0", Join: []string{n1.Address()}, Learner: true}
 	config.Data, config.Token = t.TempDir(), token()
 	admitted := openWith(t, config)
@@ -154,11 +129,8 @@ func TestJoinInterrupted(t *testing.T) {
 	interrupted := func() string {
 		t.Helper()
 		dir := t.TempDir()
-		for name, content := range map[string][]byte{"joining.key": key, "node.json.new": nil} {
-			if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
+		write(t, filepath.Join(dir, "joining.key"), string(key))
+		write(t, filepath.Join(dir, "node.json.new"), "")
 		return dir
 	}
 	hasKey := func(dir string) bool {
@@ -172,14 +144,10 @@ func TestJoinInterrupted(t *testing.T) {
 		t.Errorf("the node is %d, but was admitted as %d; its joining key still exists: %v", again.ID(), admitted.ID(), hasKey(config.Data))
 	}
 	closeNode(t, again)
-	if _, err := control(t, admin, "remove", fmt.Sprint(admitted.ID())); err != nil {
-		t.Fatal(err)
-	}
+	mustControl(t, admin, "remove", fmt.Sprint(admitted.ID()))
 
 	config.Data, config.Token = interrupted(), token()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	if _, err := db.Open(ctx, config); err == nil || !strings.Contains(err.Error(), "removed") || hasKey(config.Data) {
+	if _, err := tryOpen(t, config); err == nil || !strings.Contains(err.Error(), "removed") || hasKey(config.Data) {
 		t.Errorf("joining with the key of a removed node: %v; its joining key still exists: %v", err, hasKey(config.Data))
 	}
 	if other := openWith(t, config); other.ID() == admitted.ID() {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/testcluster"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -64,15 +66,26 @@ func (l *lines) count(text string) int {
 	return bytes.Count(l.log.Bytes(), []byte(text))
 }
 
+// logger returns a logger that writes to l.
+func (l *lines) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
+
+// awaitRaft waits until the published status of a node satisfies a condition.
+func awaitRaft(t testing.TB, n *db.Node, what string, holds func(raft.Status) bool) {
+	t.Helper()
+	eventually(t, what, func() error {
+		if s := n.Status().Raft; !holds(s) {
+			return fmt.Errorf("the status of node %d is %+v", n.ID(), s)
+		}
+		return nil
+	})
+}
+
 // openNode founds a cluster of one node in dir. It returns when the node has applied its first entries.
 func openNode(t testing.TB, dir string) *db.Node {
 	t.Helper()
 	n := openWith(t, db.Config{Data: dir})
-	eventually(t, "waiting for the founding entries", func() error {
-		if s := n.Status().Raft; s.Leader != n.ID() || s.Applied < s.Last.Index {
-			return fmt.Errorf("the node has applied %d of %v", s.Applied, s.Last)
-		}
-		return nil
+	awaitRaft(t, n, "waiting for the founding entries", func(s raft.Status) bool {
+		return s.Leader == n.ID() && s.Applied >= s.Last.Index
 	})
 	return n
 }
@@ -90,6 +103,16 @@ func freeAddress(t testing.TB) string {
 // openWith opens a node and closes it at the end of the test. By default it listens on a free address.
 func openWith(t testing.TB, config db.Config) *db.Node {
 	t.Helper()
+	n, err := tryOpen(t, config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
+
+// tryOpen is openWith for a node that may fail to open.
+func tryOpen(t testing.TB, config db.Config) (*db.Node, error) {
+	t.Helper()
 	if config.Listen == "" {
 		config.Listen = freeAddress(t)
 	}
@@ -99,11 +122,10 @@ func openWith(t testing.TB, config db.Config) *db.Node {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	n, err := db.Open(ctx, config)
-	if err != nil {
-		t.Fatal(err)
+	if err == nil {
+		t.Cleanup(func() { closeNode(t, n) })
 	}
-	t.Cleanup(func() { closeNode(t, n) })
-	return n
+	return n, err
 }
 
 func closeNode(t testing.TB, n *db.Node) {
@@ -112,6 +134,14 @@ func closeNode(t testing.TB, n *db.Node) {
 	defer cancel()
 	if err := n.Close(ctx); err != nil {
 		t.Errorf("closing node %d: %v", n.ID(), err)
+	}
+}
+
+// abortNode stops a node like a crash.
+func abortNode(t testing.TB, n *db.Node) {
+	t.Helper()
+	if err := n.Abort(t.Context()); err != nil {
+		t.Fatalf("aborting node %d: %v", n.ID(), err)
 	}
 }
 
@@ -139,8 +169,14 @@ func open(t testing.TB, n *db.Node, dir string) *driver.Conn {
 	return openAs(t, n, driver.Config{Credential: filepath.Join(dir, "admin.pem")})
 }
 
-// openAs opens a session with a new Connector.
-func openAs(t testing.TB, n *db.Node, config driver.Config) *driver.Conn {
+// openRole opens a session with a new credential for a role.
+func openRole(t testing.TB, n *db.Node, dir string, role identity.Role) *driver.Conn {
+	t.Helper()
+	return openAs(t, n, driver.Config{Cred: credential(t, dir, role)})
+}
+
+// newConnector returns a Connector that the test closes at its end. By default it connects to n.
+func newConnector(t testing.TB, n *db.Node, config driver.Config) *driver.Connector {
 	t.Helper()
 	if config.Addresses == nil {
 		config.Addresses = []string{n.Address()}
@@ -150,7 +186,19 @@ func openAs(t testing.TB, n *db.Node, config driver.Config) *driver.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { connector.Close() })
-	conn, err := connector.Open(t.Context())
+	return connector
+}
+
+// connect opens a session that the node may refuse.
+func connect(t testing.TB, n *db.Node, config driver.Config) (*driver.Conn, error) {
+	t.Helper()
+	return newConnector(t, n, config).Open(t.Context())
+}
+
+// openAs opens a session with a new Connector.
+func openAs(t testing.TB, n *db.Node, config driver.Config) *driver.Conn {
+	t.Helper()
+	conn, err := connect(t, n, config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -203,6 +251,31 @@ func mustRun(t testing.TB, conn *driver.Conn, sql string, args ...any) []string 
 	return got
 }
 
+func mustControl(t testing.TB, conn *driver.Conn, verb string, args ...string) []string {
+	t.Helper()
+	rows, err := control(t, conn, verb, args...)
+	if err != nil {
+		t.Fatalf("%s %.100q: %v", verb, args, err)
+	}
+	return rows
+}
+
+// refuses executes a control verb and expects an error that contains says.
+func refuses(t testing.TB, conn *driver.Conn, says, verb string, args ...string) {
+	t.Helper()
+	if _, err := control(t, conn, verb, args...); err == nil || !strings.Contains(err.Error(), says) {
+		t.Errorf("%s %.100q returns %v, want %q", verb, args, err, says)
+	}
+}
+
+// expectError executes a request and expects an error that contains says.
+func expectError(t testing.TB, conn *driver.Conn, request driver.Request, says string) {
+	t.Helper()
+	if _, err := run(t, conn, request); err == nil || !strings.Contains(err.Error(), says) {
+		t.Errorf("%+v returns %v, want %q", request, err, says)
+	}
+}
+
 // expect executes a request and compares its rows.
 func expect(t testing.TB, conn *driver.Conn, request driver.Request, want string) {
 	t.Helper()
@@ -231,11 +304,17 @@ func dialRaw(t testing.TB, n *db.Node, credential *identity.Credential) *raw {
 	return &raw{TB: t, Conn: conn}
 }
 
-// greeted opens a raw session.
+// greeted opens a raw session with the role admin.
 func greeted(t testing.TB, n *db.Node, dir string) *raw {
 	t.Helper()
-	r := dialRaw(t, n, credential(t, dir, identity.RoleAdmin))
-	r.hello(&sqlpb.Hello{Version: 1})
+	return greetedAs(t, n, credential(t, dir, identity.RoleAdmin), good)
+}
+
+// greetedAs opens a raw session with a Hello that the node must accept.
+func greetedAs(t testing.TB, n *db.Node, credential *identity.Credential, hello *sqlpb.Hello) *raw {
+	t.Helper()
+	r := dialRaw(t, n, credential)
+	r.hello(hello)
 	if frame := r.next(); frame.GetWelcome() == nil {
 		t.Fatalf("the answer to hello is %v", frame)
 	}

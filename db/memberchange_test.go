@@ -69,16 +69,12 @@ func (c *cluster) awaitStop(i int) {
 // refuses executes a verb and expects an error that contains says.
 func (c *cluster) refuses(says, verb string, args ...string) {
 	c.Helper()
-	if _, err := control(c, c.open(0), verb, args...); err == nil || !strings.Contains(err.Error(), says) {
-		c.Errorf("%s %v returns %v, want %q", verb, args, err, says)
-	}
+	refuses(c, c.open(0), says, verb, args...)
 }
 
 func (c *cluster) does(verb string, args ...string) {
 	c.Helper()
-	if _, err := control(c, c.open(0), verb, args...); err != nil {
-		c.Fatalf("%s %v: %v", verb, args, err)
-	}
+	mustControl(c, c.open(0), verb, args...)
 }
 
 // The verbs for members change the configuration, return an error if there is nothing to change, and refuse a change
@@ -218,9 +214,7 @@ func (c *cluster) testNoMajorityLeft(t *testing.T, voters []int) {
 	if down == 0 {
 		down, up = up, down
 	}
-	if err := c.nodes[down].Abort(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	abortNode(t, c.nodes[down])
 	for _, verb := range []string{"remove", "demote"} {
 		eventually(t, "waiting for the refusal", func() error {
 			_, err := control(t, c.open(0), verb, c.nodes[up].Name())
@@ -232,15 +226,11 @@ func (c *cluster) testNoMajorityLeft(t *testing.T, voters []int) {
 		})
 	}
 	c.does("remove", c.nodes[down].Name())
-	if _, err := control(t, c.open(leader), "remove", c.nodes[up].Name()); err != nil {
-		t.Fatal(err)
-	}
+	mustControl(t, c.open(leader), "remove", c.nodes[up].Name())
 	only := slices.DeleteFunc(slices.Clone(voters), func(i int) bool { return i == down || i == up })[0]
 	conn := open(t, c.nodes[only], c.dir(0))
 	for _, verb := range []string{"remove", "demote"} {
-		if _, err := control(t, conn, verb, c.nodes[only].Name()); err == nil || !strings.Contains(err.Error(), "is the only voter") {
-			t.Errorf("%s of the only voter returns %v", verb, err)
-		}
+		refuses(t, conn, "is the only voter", verb, c.nodes[only].Name())
 	}
 	mustRun(t, conn, "insert into t values(1)")
 }
@@ -258,9 +248,7 @@ func TestTargetVoters(t *testing.T) {
 	leader := c.leader()
 	away := (leader + 1) % 3
 	address := c.nodes[away].Address()
-	if err := c.nodes[away].Abort(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	abortNode(t, c.nodes[away])
 	remain := slices.DeleteFunc([]int{0, 1, 2, 3}, func(i int) bool { return i == away })
 	c.awaitMembers("waiting for the promotion of the spare", remain, []int{away, 4})
 	if n := c.nodes[leader].Status().Raft.Configuration; n.Voter(stays.ID()) || !n.Voter(spare.ID()) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -50,17 +49,10 @@ func TestRecover(t *testing.T) {
 	}
 	conn, address := c.open(leader), c.nodes[leader].Address()
 	for _, i := range others {
-		if err := c.nodes[i].Abort(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		abortNode(t, c.nodes[i])
 	}
 	// The published status may be older than the last acknowledgement by one tick.
-	eventually(t, "waiting until the leader has committed all entries", func() error {
-		if s := c.nodes[leader].Status().Raft; s.Last.Index != s.Commit {
-			return fmt.Errorf("the log ends at %v, the commit index is %d", s.Last, s.Commit)
-		}
-		return nil
-	})
+	awaitRaft(t, c.nodes[leader], "waiting until the leader has committed all entries", func(s raft.Status) bool { return s.Last.Index == s.Commit })
 	ctx, cancel := context.WithCancel(t.Context())
 	written := make(chan error, 1)
 	go func() {
@@ -70,12 +62,7 @@ func TestRecover(t *testing.T) {
 		}
 		written <- err
 	}()
-	eventually(t, "waiting for an entry that cannot be committed", func() error {
-		if s := c.nodes[leader].Status().Raft; s.Last.Index <= s.Commit {
-			return fmt.Errorf("the log ends at %v, the commit index is %d", s.Last, s.Commit)
-		}
-		return nil
-	})
+	awaitRaft(t, c.nodes[leader], "waiting for an entry that cannot be committed", func(s raft.Status) bool { return s.Last.Index > s.Commit })
 	cancel()
 	if err := <-written; err == nil {
 		t.Fatal("one of three nodes acknowledged a write")
@@ -102,12 +89,8 @@ func TestRecover(t *testing.T) {
 	}
 
 	survivor := openWith(t, db.Config{Data: c.dir(leader), Listen: address})
-	eventually(t, "waiting until the survivor is the leader", func() error {
-		s := survivor.Status().Raft
-		if s.Role != raft.Leader || s.Applied < s.Last.Index || len(s.Configuration.Voters) != 1 {
-			return fmt.Errorf("the role is %v, applied %d of %v, voters %v", s.Role, s.Applied, s.Last, s.Configuration)
-		}
-		return nil
+	awaitRaft(t, survivor, "waiting until the survivor is the leader", func(s raft.Status) bool {
+		return s.Role == raft.Leader && s.Applied >= s.Last.Index && len(s.Configuration.Voters) == 1
 	})
 	expect(t, open(t, survivor, c.dir(0)), driver.Request{SQL: "select group_concat(x) from t"}, "[[acknowledged,uncommitted]]")
 	mustRun(t, open(t, survivor, c.dir(0)), "insert into t values('after')")
@@ -127,7 +110,7 @@ func (c *cluster) testLeftBehind(t *testing.T, survivor *db.Node, others []int) 
 	for _, i := range others {
 		config := c.config(i)
 		log := new(lines)
-		config.Logger = slog.New(slog.NewTextHandler(log, nil))
+		config.Logger = log.logger()
 		config.Listen = c.nodes[i].Address()
 		old, logs = append(old, openWith(t, config)), append(logs, log)
 	}
@@ -154,11 +137,8 @@ func (c *cluster) testGrown(t *testing.T, survivor *db.Node, done offline.Recove
 	t.Helper()
 	dir := filepath.Join(c.root, "fresh")
 	fresh := openWith(t, db.Config{Data: dir, Join: []string{survivor.Address()}, Token: "@" + filepath.Join(c.dir(0), "join-token")})
-	eventually(t, "waiting for the new voter", func() error {
-		if s := fresh.Status().Raft; len(s.Configuration.Voters) != 2 || !s.Configuration.Voter(fresh.ID()) {
-			return fmt.Errorf("the configuration is %v", s.Configuration)
-		}
-		return nil
+	awaitRaft(t, fresh, "waiting for the new voter", func(s raft.Status) bool {
+		return len(s.Configuration.Voters) == 2 && s.Configuration.Voter(fresh.ID())
 	})
 	expect(t, open(t, fresh, c.dir(0)), driver.Request{SQL: "select count(*) from t", Level: driver.LevelLinearizable}, "[[4]]")
 	closeNode(t, fresh)
@@ -192,16 +172,9 @@ func TestRecoverSkip(t *testing.T) {
 	poison.execute(&sqlpb.Execute{Seq: 1}, "insert into t values('poison')")
 	<-reached
 	greeted(t, n, dir).execute(&sqlpb.Execute{Seq: 1}, "insert into t values('after')")
-	eventually(t, "waiting for the entry after the poisoned one", func() error {
-		if s := n.Status().Raft; s.Last.Index <= skipped {
-			return fmt.Errorf("the log ends at %v", s.Last)
-		}
-		return nil
-	})
+	awaitRaft(t, n, "waiting for the entry after the poisoned one", func(s raft.Status) bool { return s.Last.Index > skipped })
 	close(fail)
-	if err := n.Abort(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	abortNode(t, n)
 
 	c, err := offline.Choose(surveys(t, dir))
 	if err != nil || c.Applied.Index != skipped-1 || c.Last.Index != skipped+1 {
@@ -221,9 +194,7 @@ func TestRecoverSkip(t *testing.T) {
 	for _, n := range []*db.Node{survivor, second} {
 		expect(t, open(t, n, dir), driver.Request{SQL: "select group_concat(x) from t", Level: driver.LevelStrong}, "[[before,after]]")
 	}
-	again := dialRaw(t, survivor, credential(t, dir, identity.RoleAdmin))
-	again.hello(&sqlpb.Hello{Version: 1, Session: poison.session})
-	again.next()
+	again := greetedAs(t, survivor, credential(t, dir, identity.RoleAdmin), &sqlpb.Hello{Version: 1, Session: poison.session})
 	again.execute(&sqlpb.Execute{Seq: 1, Repeated: true}, "insert into t values('poison')")
 	if a := again.answer(); a.err == nil || !strings.Contains(a.err.Message, "was not committed") {
 		t.Errorf("the repeated request returns %+v", a)
@@ -242,9 +213,7 @@ func TestRecoverWithRowsOfAnother(t *testing.T) {
 	closeNode(t, c.nodes[behind])
 	mustRun(t, conn, "insert into t values('on two')")
 	for _, i := range []int{(leader + 2) % 3, leader} {
-		if err := c.nodes[i].Abort(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		abortNode(t, c.nodes[i])
 	}
 	for name, spoil := range map[string]func(dir, file string) error{
 		"a quarantined database": func(dir, _ string) error {
@@ -264,9 +233,7 @@ func TestRecoverWithRowsOfAnother(t *testing.T) {
 			var dirs []string
 			for _, i := range []int{behind, leader} {
 				dirs = append(dirs, filepath.Join(t.TempDir(), "data"))
-				if err := os.CopyFS(dirs[len(dirs)-1], os.DirFS(c.dir(i))); err != nil {
-					t.Fatal(err)
-				}
+				copyDir(t, dirs[len(dirs)-1], c.dir(i))
 			}
 			file := filepath.Join(dirs[1], "db", "1", "main.sqlite")
 			conn, err := sqlite.Open(file, sqlite.Options{})
@@ -314,11 +281,8 @@ func TestRecoveredApart(t *testing.T) {
 	}
 	for i := range 2 {
 		n := openWith(t, db.Config{Data: c.dir(i), Listen: addresses[i]})
-		eventually(t, "waiting until the node is the leader", func() error {
-			if s := n.Status().Raft; s.Role != raft.Leader || len(s.Configuration.Voters) != 1 {
-				return fmt.Errorf("the role is %v, the configuration %v", s.Role, s.Configuration)
-			}
-			return nil
+		awaitRaft(t, n, "waiting until the node is the leader", func(s raft.Status) bool {
+			return s.Role == raft.Leader && len(s.Configuration.Voters) == 1
 		})
 		mustRun(t, open(t, n, c.dir(0)), fmt.Sprintf("insert into t values(%d)", i))
 		expect(t, open(t, n, c.dir(0)), driver.Request{SQL: "select count(*) from t"}, "[[1]]")

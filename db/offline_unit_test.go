@@ -19,22 +19,26 @@ import (
 // recoveryEntries is the number of entries that a recovery appends to the log: the configuration and a command.
 const recoveryEntries = 2
 
-// founderDirectory creates the directory of a stopped node that is one of two voters.
-func founderDirectory(t *testing.T) string {
+// survey reads the copy of a stopped node.
+func survey(t *testing.T, dir string) offline.Copy {
 	t.Helper()
-	dir := filepath.Join(t.TempDir(), "data")
-	n, err := Open(t.Context(), Config{Data: dir, Listen: "127.0.0.1:0"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	cluster := n.cluster
-	if err := n.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
 	c, err := offline.Survey(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return c
+}
+
+// founderDirectory creates the directory of a stopped node that is one of two voters.
+func founderDirectory(t *testing.T) string {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "data")
+	n := openUnitWith(t, Config{Data: dir})
+	cluster := n.cluster
+	if err := n.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	c := survey(t, dir)
 	log, _, err := wal.Open(wal.Options{Dir: filepath.Join(dir, "wal"), Cluster: cluster, Node: founder, Seed: 1})
 	if err != nil {
 		t.Fatal(err)
@@ -78,10 +82,7 @@ func TestRecoveryCrashes(t *testing.T) {
 		for _, again := range []bool{false, true} {
 			t.Run(map[bool]string{false: test.name + ", started", true: test.name + ", again"}[again], func(t *testing.T) {
 				dir := founderDirectory(t)
-				before, err := offline.Survey(dir)
-				if err != nil {
-					t.Fatal(err)
-				}
+				before := survey(t, dir)
 				test.crash(t, dir)
 				after, err := offline.Survey(dir)
 				if err != nil || after.Epoch.Number != test.epoch {
@@ -102,10 +103,7 @@ func TestRecoveryCrashes(t *testing.T) {
 // checkRecovered starts the node. It must be the only voter if it was recovered, or else one of two voters.
 func checkRecovered(t *testing.T, dir string, before offline.Copy, recovered bool) {
 	t.Helper()
-	n, err := Open(t.Context(), Config{Data: dir, Listen: "127.0.0.1:0"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	n := openUnitWith(t, Config{Data: dir})
 	if recovered {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
@@ -133,10 +131,7 @@ func checkRecovered(t *testing.T, dir string, before offline.Copy, recovered boo
 // still the old one. It returns the content of node.json.
 func decide(t *testing.T, dir string) []byte {
 	t.Helper()
-	before, err := offline.Survey(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	before := survey(t, dir)
 	complete := filepath.Join(t.TempDir(), "data")
 	if err := os.CopyFS(complete, os.DirFS(dir)); err != nil {
 		t.Fatal(err)
@@ -145,10 +140,7 @@ func decide(t *testing.T, dir string) []byte {
 	if _, err := offline.Recover(offline.Choice{Copy: before}); err != nil {
 		t.Fatal(err)
 	}
-	after, err := offline.Survey(complete)
-	if err != nil {
-		t.Fatal(err)
-	}
+	after := survey(t, complete)
 	self, err := datadir.ReadNode(filepath.Join(complete, "node.json"))
 	if err != nil {
 		t.Fatal(err)
@@ -185,10 +177,7 @@ func finish(t *testing.T, dir string) {
 // runUntil runs the node in dir until it has applied an entry. It creates the node if dir is empty.
 func runUntil(t *testing.T, dir string, index raft.Index) {
 	t.Helper()
-	n, err := Open(t.Context(), Config{Data: dir, Listen: "127.0.0.1:0"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	n := openUnitWith(t, Config{Data: dir})
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	if err := errors.Join(n.replica.WaitApplied(ctx, index), n.Close(ctx)); err != nil {
@@ -205,10 +194,7 @@ func TestRecoverWhereLogEndsEarly(t *testing.T) {
 	if err := os.CopyFS(saved, os.DirFS(filepath.Join(dir, "wal"))); err != nil {
 		t.Fatal(err)
 	}
-	early, err := offline.Survey(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	early := survey(t, dir)
 	runUntil(t, dir, early.Last.Index+1) // each start appends the entry of a new term
 	runUntil(t, dir, early.Last.Index+2)
 	if err := errors.Join(os.RemoveAll(filepath.Join(dir, "wal")), os.CopyFS(filepath.Join(dir, "wal"), os.DirFS(saved))); err != nil {
@@ -222,15 +208,7 @@ func TestRecoverWhereLogEndsEarly(t *testing.T) {
 	if err != nil || done.Kept != c.Applied.Index {
 		t.Fatalf("recovering: %+v, %v", done, err)
 	}
-	n, err := Open(t.Context(), Config{Data: dir, Listen: "127.0.0.1:0"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	if err := errors.Join(n.replica.WaitApplied(ctx, done.Kept+recoveryEntries+1), n.Close(ctx)); err != nil {
-		t.Error(err)
-	}
+	runUntil(t, dir, done.Kept+recoveryEntries+1)
 }
 
 // Damaged entries that the database has applied do not affect a recovery. A copy is unusable if other entries are
@@ -238,10 +216,7 @@ func TestRecoverWhereLogEndsEarly(t *testing.T) {
 func TestRecoverDamagedLog(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	runUntil(t, dir, 3)
-	before, err := offline.Survey(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	before := survey(t, dir)
 	segments, err := filepath.Glob(filepath.Join(dir, "wal", "*-*.wal"))
 	if err != nil || len(segments) == 0 {
 		t.Fatal(segments, err)
@@ -279,10 +254,7 @@ func TestRecoverDamagedLog(t *testing.T) {
 // acknowledged entry.
 func TestSurveyOfForgottenEntries(t *testing.T) {
 	dir := founderDirectory(t)
-	before, err := offline.Survey(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	before := survey(t, dir)
 	log, _, err := wal.Open(wal.Options{Dir: filepath.Join(dir, "wal"), Cluster: before.Cluster, Node: founder, Seed: 1})
 	if err != nil {
 		t.Fatal(err)

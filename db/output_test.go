@@ -218,9 +218,7 @@ func TestSessionValues(t *testing.T) {
 		before := c.open(follower)
 		expect(t, before, driver.Request{SQL: "pragma foreign_keys"}, "[[1]]")
 		for value, want := range map[string]string{"off": "[[0]]", "on": "[[1]]"} {
-			if _, err := control(t, c.open(leader), "set", "sql.foreign_keys="+value); err != nil {
-				t.Fatal(err)
-			}
+			mustControl(t, c.open(leader), "set", "sql.foreign_keys="+value)
 			expect(t, before, driver.Request{SQL: "pragma foreign_keys", Level: driver.LevelStrong}, "[[1]]")
 			expect(t, c.open(follower), driver.Request{SQL: "pragma foreign_keys", Level: driver.LevelStrong}, want)
 			expect(t, c.open(leader), driver.Request{SQL: "create table if not exists s(a); pragma foreign_keys"}, want)
@@ -234,9 +232,7 @@ func TestSessionValues(t *testing.T) {
 		mustRun(t, conn, "PRAGMA foreign_keys=off")
 		mustRun(t, conn, "CREATE TABLE n(id INTEGER PRIMARY KEY); INSERT INTO n SELECT id FROM p")
 		counters := fmt.Sprint(mustRun(t, conn, "SELECT last_insert_rowid(), changes()"))
-		if err := c.nodes[leader].Abort(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		abortNode(t, c.nodes[leader])
 		mustRun(t, conn, "DROP TABLE p")
 		if conn.Node() == uint64(c.nodes[leader].ID()) {
 			t.Error("the session has not moved")

@@ -3,7 +3,6 @@ package db_test
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -19,7 +18,7 @@ import (
 func panicking(t *testing.T) (n *db.Node, dir string, armed *atomic.Bool, logged *lines) {
 	t.Helper()
 	dir, armed, logged = t.TempDir(), new(atomic.Bool), new(lines)
-	n = openWith(t, db.Config{Data: dir, Memory: memory.Least, Logger: slog.New(slog.NewTextHandler(logged, nil)),
+	n = openWith(t, db.Config{Data: dir, Memory: memory.Least, Logger: logged.logger(),
 		SQLFault: func(op sqlite.FaultOp, _ string, _ int64, _ int) int {
 			if op == sqlite.FaultWrite && armed.Load() {
 				panic("a test")

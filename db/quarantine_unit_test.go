@@ -13,7 +13,6 @@ import (
 
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/db/offline"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -247,10 +246,7 @@ func TestSurveyOfQuarantined(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, datadir.QuarantineFile), []byte(note), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		c, err := offline.Survey(dir)
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := survey(t, dir)
 		if (c.Quarantined != nil) != (want != "") || want != "" && !strings.Contains(c.Quarantined.Error(), want) {
 			t.Errorf("%s: quarantined: %v", note, c.Quarantined)
 		}

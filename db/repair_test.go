@@ -2,7 +2,6 @@ package db_test
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"log/slog"
 	"os"
@@ -26,9 +25,7 @@ func TestDamagedSingleNode(t *testing.T) {
 	n := openNode(t, dir)
 	mustRun(t, open(t, n, dir), "create table t(x)")
 	closeNode(t, n)
-	if err := os.CopyFS(saved, os.DirFS(filepath.Join(dir, "db"))); err != nil {
-		t.Fatal(err)
-	}
+	copyDir(t, saved, filepath.Join(dir, "db"))
 	n = openNode(t, dir)
 	conn := open(t, n, dir)
 	mustRun(t, conn, "insert into t values('one')")
@@ -48,12 +45,9 @@ func TestDamagedSingleNode(t *testing.T) {
 	mustRun(t, open(t, n, dir), "insert into t values('four')")
 	closeNode(t, n)
 	flipInLog(t, dir, "'four'")
-	if err := errors.Join(os.RemoveAll(filepath.Join(dir, "db")), os.CopyFS(filepath.Join(dir, "db"), os.DirFS(saved))); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	_, err := db.Open(ctx, db.Config{Data: dir, Listen: "127.0.0.1:0"})
+	remove(t, dir, "db")
+	copyDir(t, filepath.Join(dir, "db"), saved)
+	_, err := tryOpen(t, db.Config{Data: dir})
 	if !errors.Is(err, raft.ErrLost) || !strings.Contains(err.Error(), "rsqld inspect --accept-loss "+dir) ||
 		!strings.Contains(err.Error(), ".wal") {
 		t.Errorf("opening a log without the entries that the database needs returns %v", err)

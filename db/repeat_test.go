@@ -16,7 +16,7 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// text formats an answer without the IDs, which differ between attempts of a request.
+// told formats an answer without the IDs, which differ between attempts of a request.
 func (a answer) told() string {
 	text := fmt.Sprint(a.rows)
 	for _, done := range a.dones {
@@ -68,9 +68,7 @@ func sentAgain(t *testing.T, n *db.Node, dir string) {
 	for i, request := range requests {
 		var first string
 		for attempt := range 3 {
-			r := dialRaw(t, n, c)
-			r.hello(&sqlpb.Hello{Version: 1, Session: session})
-			r.next()
+			r := greetedAs(t, n, c, &sqlpb.Hello{Version: 1, Session: session})
 			x := proto.CloneOf(request)
 			x.Seq, x.Repeated = uint64(i+1), attempt == 2
 			r.execute(x)
@@ -84,9 +82,7 @@ func sentAgain(t *testing.T, n *db.Node, dir string) {
 	}
 	expect(t, conn, driver.Request{SQL: "select count(*) from sqlite_schema where name not like '%rsqld%' and name <> 't'"}, "[[0]]")
 
-	r := dialRaw(t, n, c)
-	r.hello(&sqlpb.Hello{Version: 1, Session: session})
-	r.next()
+	r := greetedAs(t, n, c, &sqlpb.Hello{Version: 1, Session: session})
 	for _, seq := range []uint64{uint64(len(requests)), 1} {
 		r.execute(&sqlpb.Execute{Seq: seq}, "create table other(x)")
 		if a := r.answer(); a.err.GetClass() != sqlpb.Class_CLASS_SESSION {

@@ -92,12 +92,8 @@ func TestRestore(t *testing.T) {
 	n := openNode(t, dir)
 	conn := open(t, n, dir)
 	mustRun(t, conn, "create table gone(x); insert into gone values(1)")
-	if _, err := control(t, conn, "set", "sql.max_rows=777"); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := control(t, conn, "token", "rotate"); err != nil {
-		t.Fatal(err)
-	}
+	mustControl(t, conn, "set", "sql.max_rows=777")
+	mustControl(t, conn, "token", "rotate")
 	p := prepare(t, sqliteFile(t, "create table t(x)", "insert into t(rowid, x) values(7, zeroblob(2500000))", "pragma user_version=5"))
 	half := db.MaxUploadPiece
 	for step, want := range []string{fmt.Sprintf("[[%d]]", half), fmt.Sprintf("[[%d]]", half)} {
@@ -108,17 +104,13 @@ func TestRestore(t *testing.T) {
 	if have, err := control(t, conn, "upload", p.args...); err != nil || fmt.Sprint(have) != fmt.Sprintf("[[%d]]", half) {
 		t.Errorf("continuing the upload returns %v, %v", have, err)
 	}
-	if _, err := control(t, conn, "restore", p.args...); err == nil || !strings.Contains(err.Error(), "not all of it") {
-		t.Errorf("restoring half a file: %v", err)
-	}
+	refuses(t, conn, "not all of it", "restore", p.args...)
 	for from := half; from < len(p.content); from += half {
 		if _, err := p.piece(t, conn, from, min(from+half, len(p.content))); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := control(t, conn, "restore", p.args...); err != nil {
-		t.Fatal(err)
-	}
+	mustControl(t, conn, "restore", p.args...)
 	expect(t, conn, driver.Request{SQL: "select t.rowid, length(x), (select count(*) from sqlite_schema where name = 'gone'), user_version from t, pragma_user_version"}, "[[7 2500000 0 5]]")
 	if got := n.Status().Settings["sql.max_rows"]; got != "777" {
 		t.Errorf("the setting is %q", got)
@@ -131,13 +123,9 @@ func TestRestore(t *testing.T) {
 	if left := databases(t, dir); len(left) != 1 {
 		t.Errorf("the remaining databases are %v", left)
 	}
-	if _, err := control(t, conn, "restore", p.args...); err == nil || !strings.Contains(err.Error(), "is not here") {
-		t.Errorf("restoring a file twice: %v", err)
-	}
+	refuses(t, conn, "is not here", "restore", p.args...)
 	p.upload(t, conn)
-	if _, err := control(t, conn, "restore", p.args...); err != nil {
-		t.Fatal(err)
-	}
+	mustControl(t, conn, "restore", p.args...)
 	expect(t, conn, driver.Request{SQL: "select max(rowid) from t"}, "[[7]]")
 }
 
@@ -180,15 +168,9 @@ func TestRestoreRefused(t *testing.T) {
 		"reserved for members":  {"restore", p.args[0], p.args[1], "enter"},
 		"exceeds the size":      {"upload", p.args[0], "3", "0", string(p.content)},
 	} {
-		if _, err := control(t, conn, args[0], args[1:]...); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("want %q: %v", want, err)
-		}
+		refuses(t, conn, want, args[0], args[1:]...)
 	}
-	path := filepath.Join(t.TempDir(), "writer.pem")
-	if err := os.WriteFile(path, credential(t, dir, identity.RoleWrite).PEM(), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	writer := openAs(t, n, driver.Config{Credential: path})
+	writer := openRole(t, n, dir, identity.RoleWrite)
 	for _, verb := range []string{"upload", "restore"} {
 		if _, err := control(t, writer, verb, p.args...); !isDenied(err) {
 			t.Errorf("%s with role write: %v", verb, err)

@@ -250,9 +250,7 @@ func TestSessionID(t *testing.T) {
 	if e := r.next().GetError(); e.GetClass() != sqlpb.Class_CLASS_DENIED {
 		t.Errorf("resuming another user's session: %v", e)
 	}
-	r = dialRaw(t, n, admin)
-	r.hello(&sqlpb.Hello{Version: 1, Session: ownID("tester", 0)})
-	r.next()
+	r = greetedAs(t, n, admin, &sqlpb.Hello{Version: 1, Session: ownID("tester", 0)})
 	r.execute(&sqlpb.Execute{Seq: 1}, "create table t(x)")
 	if a := r.answer(); a.err.GetClass() != sqlpb.Class_CLASS_SESSION {
 		t.Fatalf("a write of an expired session: %v", a.err)

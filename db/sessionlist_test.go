@@ -37,13 +37,7 @@ func TestSessions(t *testing.T) {
 		asker := c.open((i + 1) % 3)
 		r := c.raw(i)
 		id := hex.EncodeToString(r.session[8:12])
-		list := func() []string {
-			list, err := control(t, asker, "sessions")
-			if err != nil {
-				t.Fatal(err)
-			}
-			return list
-		}
+		list := func() []string { return mustControl(t, asker, "sessions") }
 		if row := rowOf(t, list(), r.session); !strings.Contains(row, "tester 127.0.0.1:") || !strings.Contains(row, fmt.Sprintf(" %d session idle ", c.nodes[i].ID())) {
 			t.Errorf("an idle session is listed as %q", row)
 		}

@@ -1,7 +1,6 @@
 package db_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"runtime"
@@ -32,11 +31,7 @@ func TestManySessions(t *testing.T) {
 	const mostGoroutines, mostBytes = 4, 64 << 10 // of a session, both its ends
 	dir := t.TempDir()
 	n := openNode(t, dir)
-	connector, err := driver.NewConnector(driver.Config{Addresses: []string{n.Address()}, Credential: dir + "/admin.pem"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer connector.Close()
+	connector := newConnector(t, n, driver.Config{Credential: dir + "/admin.pem"})
 	open := func(count int) (sessions []*driver.Conn) {
 		for range count {
 			c, err := connector.Open(t.Context())
@@ -60,20 +55,16 @@ func TestManySessions(t *testing.T) {
 	busy := open(active)
 	var working sync.WaitGroup
 	var errs [active]error
-	working.Add(active)
 	begin, peak := make(chan struct{}), usage{}
 	for i, c := range busy {
-		go func() {
-			defer working.Done()
+		working.Go(func() {
 			<-begin
+			statements := [2]string{"insert into t(by) values(?)", "select count(*) from t where id % 7 = ?"}
 			for k := range requests {
-				if k%2 == 0 {
-					errs[i] = errors.Join(errs[i], executes(t.Context(), c, "insert into t(by) values(?)", i))
-				} else {
-					errs[i] = errors.Join(errs[i], executes(t.Context(), c, "select count(*) from t where id % 7 = ?", i))
-				}
+				_, err := run(t, c, driver.Request{SQL: statements[k%2], Args: []any{i}})
+				errs[i] = errors.Join(errs[i], err)
 			}
-		}()
+		})
 	}
 	close(begin)
 	done := make(chan struct{})
@@ -116,14 +107,4 @@ func TestManySessions(t *testing.T) {
 	if left > idle*mostBytes/4 {
 		t.Errorf("%d bytes are still in use after the sessions were closed", left)
 	}
-}
-
-// executes executes a request and reads its results.
-func executes(ctx context.Context, c *driver.Conn, sql string, args ...any) error {
-	results, err := c.Execute(ctx, driver.Request{SQL: sql, Args: args})
-	if err != nil {
-		return err
-	}
-	_, err = drain(results)
-	return err
 }

@@ -1,7 +1,6 @@
 package db_test
 
 import (
-	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -50,27 +49,16 @@ func TestUnixSocket(t *testing.T) {
 		c.Close()
 	}
 	other := openNode(t, t.TempDir())
-	if c, err := connect(t, other, filepath.Join(dir, "admin.pem")); err == nil {
+	if c, err := connect(t, other, driver.Config{Credential: filepath.Join(dir, "admin.pem")}); err == nil {
 		t.Errorf("a client of another node is connected with node %v", c.Node())
 	}
-}
-
-// connect opens a session with a credential file.
-func connect(t *testing.T, n *db.Node, credential string) (*driver.Conn, error) {
-	t.Helper()
-	connector, err := driver.NewConnector(driver.Config{Addresses: []string{n.Address()}, Credential: credential})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { connector.Close() })
-	return connector.Open(t.Context())
 }
 
 // If the path of the Unix socket is too long, the node logs it, and clients use TCP.
 func TestLongSocketPath(t *testing.T) {
 	logged := new(lines)
 	dir := filepath.Join(t.TempDir(), strings.Repeat("long", 30))
-	n := openWith(t, db.Config{Data: dir, Logger: slog.New(slog.NewTextHandler(logged, nil))})
+	n := openWith(t, db.Config{Data: dir, Logger: logged.logger()})
 	if logged.count("its path has more than 107 bytes") != 1 {
 		t.Error("the node does not explain why it has no Unix socket")
 	}

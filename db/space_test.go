@@ -41,9 +41,7 @@ func TestReserve(t *testing.T) {
 	if _, err := control(t, conn, "set", "sql.max_rows=1000000"); err != nil {
 		t.Errorf("changing a setting on a full disk: %v", err)
 	}
-	if said, err := control(t, conn, "health"); err == nil || !strings.Contains(err.Error(), "not ready: disk full") {
-		t.Errorf("health on a full disk: %v, %v", said, err)
-	}
+	refuses(t, conn, "not ready: disk full", "health")
 	before := fileSize(t, dir)
 	mustRun(t, conn, "delete from t where rowid > 10")
 	mustRun(t, conn, "insert into t values(1)") // in the place of the deleted rows

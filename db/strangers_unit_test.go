@@ -1,8 +1,6 @@
 package db
 
 import (
-	"context"
-	"path/filepath"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -13,24 +11,9 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// fuzzedNode returns the node for all inputs of a fuzz target.
-func fuzzedNode(f *testing.F) *Node {
-	f.Helper()
-	n, err := Open(context.Background(), Config{Data: filepath.Join(f.TempDir(), "data"), Listen: "127.0.0.1:0"})
-	if err != nil {
-		f.Fatal(err)
-	}
-	f.Cleanup(func() {
-		if err := n.Close(context.Background()); err != nil {
-			f.Error(err)
-		}
-	})
-	return n
-}
-
 // FuzzJoinRequest sends arbitrary join requests without a valid proof. The node refuses all of them and admits no member.
 func FuzzJoinRequest(f *testing.F) {
-	n := fuzzedNode(f)
+	n := openUnit(f)
 	for _, r := range []*joinpb.JoinRequest{
 		{}, {Version: 1, Renew: 1, Csr: []byte{0x30, 0}},
 		{Version: 1, TokenId: make([]byte, 8), Proof: make([]byte, 64), Csr: []byte{0x30, 0}, Address: "127.0.0.1:1", Name: "n2", Executions: n.executions()},
@@ -58,7 +41,7 @@ func FuzzJoinRequest(f *testing.F) {
 // FuzzFirstFrame opens sessions without a valid credential and sends arbitrary first frames. The node must refuse all
 // of them.
 func FuzzFirstFrame(f *testing.F) {
-	n := fuzzedNode(f)
+	n := openUnit(f)
 	token, err := identity.NewUserToken("nobody", n.identity.Load().CA)
 	if err != nil {
 		f.Fatal(err)

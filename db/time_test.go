@@ -19,11 +19,7 @@ func TestSetTime(t *testing.T) {
 	conn := open(t, n, dir)
 	warned := func() bool {
 		t.Helper()
-		health, err := control(t, conn, "health")
-		if err != nil {
-			t.Fatal(err)
-		}
-		return strings.Contains(strings.Join(health, ""), "`rsqld time now` sets it")
+		return strings.Contains(strings.Join(mustControl(t, conn, "health"), ""), "`rsqld time now` sets it")
 	}
 	mustRun(t, conn, "create table t(year)")
 	year := func() string {
@@ -38,9 +34,7 @@ func TestSetTime(t *testing.T) {
 	if got := year(); got != wrong || wrong == right || !warned() {
 		t.Errorf("with a right clock again the year is %s, warned %v; want %s, not %s, and a warning", got, warned(), wrong, right)
 	}
-	if _, err := control(t, conn, "settime"); err != nil {
-		t.Fatal(err)
-	}
+	mustControl(t, conn, "settime")
 	if got := year(); got != right || warned() {
 		t.Errorf("after the time was set the year is %s, warned %v; want %s and no warning", got, warned(), right)
 	}

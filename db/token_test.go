@@ -1,7 +1,6 @@
 package db_test
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -16,13 +15,7 @@ import (
 // joinThrough joins the cluster through a node with a token. It returns the new node or the error.
 func (c *cluster) joinThrough(i int, token string) (*db.Node, error) {
 	c.Helper()
-	ctx, cancel := context.WithTimeout(c.Context(), patience)
-	defer cancel()
-	n, err := db.Open(ctx, db.Config{Data: c.TempDir(), Listen: "127.0.0.1:0", Join: []string{c.nodes[i].Address()}, Token: token, Learner: true})
-	if err == nil {
-		c.Cleanup(func() { closeNode(c, n) })
-	}
-	return n, err
+	return tryOpen(c, db.Config{Data: c.TempDir(), Listen: "127.0.0.1:0", Join: []string{c.nodes[i].Address()}, Token: token, Learner: true})
 }
 
 // refusesToken proves that no node accepts a token, and that the error contains the reason and the remedy.
@@ -38,10 +31,7 @@ func (c *cluster) refusesToken(what, token, why string) {
 // tokens returns the rows of the list of join tokens, and the IDs in them.
 func (c *cluster) tokens(i int) (rows, ids []string) {
 	c.Helper()
-	rows, err := control(c, c.open(i), "token", "list")
-	if err != nil {
-		c.Fatal(err)
-	}
+	rows = mustControl(c, c.open(i), "token", "list")
 	for _, row := range rows {
 		ids = append(ids, strings.Fields(strings.Trim(row, "[]"))[0])
 	}

@@ -170,9 +170,7 @@ func TestTransactionRefusals(t *testing.T) {
 	r.commit(1).well(t, isNone)
 	expect(t, open(t, n, dir), driver.Request{SQL: "select group_concat(a) from t"}, "[[1,4,5]]")
 
-	reader := dialRaw(t, n, credential(t, dir, identity.RoleRead))
-	reader.hello(&sqlpb.Hello{Version: 1})
-	reader.next()
+	reader := greetedAs(t, n, credential(t, dir, identity.RoleRead), good)
 	reader.begin(&sqlpb.Begin{Immediate: true}).fails(t, sqlpb.Class_CLASS_DENIED, sqlpb.Retry_RETRY_NEVER, isNone, "readonly database")
 	reader.begin(&sqlpb.Begin{}).well(t, isOpen)
 	reader.in("select * from t").well(t, isOpen)
@@ -255,9 +253,7 @@ func TestCommitAskedAgain(t *testing.T) {
 	r.in("insert into t values(1)").well(t, isOpen)
 	r.commit(5).well(t, isNone)
 	for i := range 2 * len(c.nodes) {
-		asks := dialRaw(t, c.nodes[i%3], credential(t, c.dir(0), identity.RoleAdmin))
-		asks.hello(&sqlpb.Hello{Version: 1, Session: session})
-		asks.next()
+		asks := greetedAs(t, c.nodes[i%3], credential(t, c.dir(0), identity.RoleAdmin), &sqlpb.Hello{Version: 1, Session: session})
 		if i < len(c.nodes) {
 			asks.commit(5).well(t, isNone)
 			continue
@@ -279,9 +275,7 @@ func TestTransactionLosesItsLeader(t *testing.T) {
 	r := c.raw(follower)
 	r.begin(&sqlpb.Begin{}).well(t, isOpen)
 	r.in("insert into t values(1)").well(t, isOpen)
-	if err := c.nodes[leader].Abort(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	abortNode(t, c.nodes[leader])
 	eventually(t, "the transaction to end", func() error {
 		a := r.in("select count(*) from t")
 		if a.err == nil {
@@ -357,9 +351,7 @@ func TestSessionIsSuperseded(t *testing.T) {
 	r.begin(&sqlpb.Begin{}).well(t, isOpen)
 	r.in("insert into t values(1)").well(t, isOpen)
 	for i := range c.nodes {
-		next := dialRaw(t, c.nodes[(leader+i)%3], credential(t, c.dir(0), identity.RoleAdmin))
-		next.hello(&sqlpb.Hello{Version: 1, Session: r.session})
-		next.next()
+		next := greetedAs(t, c.nodes[(leader+i)%3], credential(t, c.dir(0), identity.RoleAdmin), &sqlpb.Hello{Version: 1, Session: r.session})
 		next.begin(&sqlpb.Begin{TimeoutMs: 4000}).well(t, isOpen)
 		next.in("insert into t values(2)").well(t, isOpen)
 		if i == 0 {
@@ -386,9 +378,7 @@ func TestTransactionOfOneStatement(t *testing.T) {
 		{driver.Request{Statements: []driver.Statement{{SQL: some}}, Atomic: true}, "UNIQUE"},
 		{driver.Request{SQL: "begin; vacuum; commit"}, "cannot VACUUM from within a transaction"},
 	} {
-		if _, err := run(t, conn, test.request); err == nil || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("%+v: %v", test.request, err)
-		}
+		expectError(t, conn, test.request, test.want)
 		expect(t, conn, driver.Request{SQL: "select count(*) from t"}, "[[0]]")
 	}
 }

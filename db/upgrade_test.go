@@ -31,11 +31,7 @@ func (c *cluster) replace(i int, program []engine.Version) {
 // statusOf returns a value of the verb status.
 func (c *cluster) statusOf(i int, key string) string {
 	c.Helper()
-	lines, err := control(c, c.open(i), "status")
-	if err != nil {
-		c.Fatal(err)
-	}
-	for _, line := range lines {
+	for _, line := range mustControl(c, c.open(i), "status") {
 		if value, found := strings.CutPrefix(line, "["+key+" "); found {
 			return strings.TrimSuffix(value, "]")
 		}
@@ -82,9 +78,7 @@ func TestUpgrade(t *testing.T) {
 	if lines, err := control(t, c.open(2), "nodes"); err != nil || strings.Count(fmt.Sprint(lines), db.Version+"+3 ") != 2 || strings.Count(fmt.Sprint(lines), db.Version+"+2 ") != 1 {
 		t.Errorf("nodes: %q, %v", lines, err)
 	}
-	if _, err := control(t, c.open(0), "upgrade"); err == nil || !strings.Contains(err.Error(), "start the new program on node ") {
-		t.Errorf("an early upgrade: %v", err)
-	}
+	refuses(t, c.open(0), "start the new program on node ", "upgrade")
 	c.awaitExecution(2, 0, 1, 2)
 	c.replace(2, newProgram)
 	c.awaitExecution(3, 0, 1, 2)
@@ -115,9 +109,7 @@ func TestUpgrade(t *testing.T) {
 	c.nodes = append(c.nodes, openWith(t, config))
 	c.awaitExecution(3, 3)
 	closeNode(t, c.nodes[3])
-	if _, err := control(t, c.open(0), "remove", "n4"); err != nil {
-		t.Fatal(err)
-	}
+	mustControl(t, c.open(0), "remove", "n4")
 	c.nodes = c.nodes[:3]
 
 	for _, step := range []struct {

@@ -2,7 +2,6 @@ package db_test
 
 import (
 	"errors"
-	"log/slog"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -30,7 +29,7 @@ func limited(t *testing.T, config db.Config) (n *db.Node, admin *driver.Conn, sh
 func TestFailedLogins(t *testing.T) {
 	logged := new(lines)
 	dir := t.TempDir()
-	n := openWith(t, db.Config{Data: dir, Logger: slog.New(slog.NewTextHandler(logged, nil))})
+	n := openWith(t, db.Config{Data: dir, Logger: logged.logger()})
 	shop := only(t, open(t, n, dir), "user", "add", "shop")
 	id, err := identity.Load(filepath.Join(dir, "tls"))
 	if err != nil {
@@ -42,7 +41,7 @@ func TestFailedLogins(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, _, err = withToken(n, unknown.String())
+		_, err = connect(t, n, driver.Config{Token: unknown.String()})
 		if !errors.Is(err, driver.ErrDenied) {
 			t.Fatalf("an unknown token: %v", err)
 		}
@@ -62,25 +61,12 @@ func TestFailedLogins(t *testing.T) {
 	if got := logged.count("msg=refused audit=login"); got != limit+1 {
 		t.Errorf("%d log lines for refused logins, want %d", got, limit+1)
 	}
-	conn, connector, err := withToken(n, shop)
-	if err != nil {
-		t.Fatalf("a valid token from the same address: %v", err)
-	}
-	defer connector.Close()
-	mustRun(t, conn, "select 1")
+	mustRun(t, openAs(t, n, driver.Config{Token: shop}), "select 1")
 }
 
 // The sessions of each user are limited, and some sessions of a node are reserved for administrators.
 func TestUserSessions(t *testing.T) {
 	n, admin, shop := limited(t, db.Config{Limits: transport.Limits{Sessions: 4, UserSessions: 2, AdminSessions: 1}})
-	connect := func(token string) error {
-		t.Helper()
-		_, connector, err := withToken(n, token)
-		if err == nil {
-			t.Cleanup(func() { connector.Close() })
-		}
-		return err
-	}
 	blog, root := only(t, admin, "user", "add", "blog"), only(t, admin, "user", "add", "root", "role=admin")
 	for _, step := range []struct{ token, refused string }{
 		{shop, ""}, {shop, ""},
@@ -89,7 +75,7 @@ func TestUserSessions(t *testing.T) {
 		{root, ""},
 		{root, "clients have 4 sessions with this node, the most that it takes (limit sessions)"},
 	} {
-		err := connect(step.token)
+		_, err := connect(t, n, driver.Config{Token: step.token})
 		if step.refused == "" && err != nil || step.refused != "" && (!errors.Is(err, driver.ErrBusy) || !strings.Contains(err.Error(), step.refused)) {
 			t.Errorf("%v, want %q", err, step.refused)
 		}
@@ -105,12 +91,7 @@ func TestUserBytes(t *testing.T) {
 		t.Fatal(err)
 	}
 	session := func() *raw {
-		r := dialRaw(t, n, token.Credential())
-		r.hello(&sqlpb.Hello{Version: 1, Token: token.Secret()})
-		if frame := r.next(); frame.GetWelcome() == nil {
-			t.Fatalf("the answer to Hello is %v", frame)
-		}
-		return r
+		return greetedAs(t, n, token.Credential(), &sqlpb.Hello{Version: 1, Token: token.Secret()})
 	}
 	const large = "select zeroblob(30000000)" // more than the kernel buffers
 	slow, other := session(), session()

@@ -1,7 +1,6 @@
 package db_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -25,19 +24,6 @@ func only(t testing.TB, conn *driver.Conn, verb string, args ...string) string {
 	return strings.Trim(rows[0], "[]")
 }
 
-// withToken opens a session with a token.
-func withToken(n *db.Node, token string) (*driver.Conn, *driver.Connector, error) {
-	connector, err := driver.NewConnector(driver.Config{Addresses: []string{n.Address()}, Token: token})
-	if err != nil {
-		return nil, nil, err
-	}
-	conn, err := connector.Open(context.Background())
-	if err != nil {
-		return nil, nil, errors.Join(err, connector.Close())
-	}
-	return conn, connector, nil
-}
-
 // A user needs only a token. Changes of the user's role apply to open sessions, and a removed, disabled or expired user
 // cannot do anything.
 func TestUsers(t *testing.T) {
@@ -46,11 +32,7 @@ func TestUsers(t *testing.T) {
 	admin := open(t, n, dir)
 	mustRun(t, admin, "create table t(a)")
 	token := only(t, admin, "user", "add", "shop", "role=read")
-	shop, connector, err := withToken(n, token)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer connector.Close()
+	shop := openAs(t, n, driver.Config{Token: token})
 	mustRun(t, shop, "select * from t")
 	refused := func(what string, conn *driver.Conn, sql string) {
 		t.Helper()
@@ -64,18 +46,12 @@ func TestUsers(t *testing.T) {
 	}
 	change := func(args ...string) {
 		t.Helper()
-		if _, err := control(t, admin, "user", args...); err != nil {
-			t.Fatalf("user %v: %v", args, err)
-		}
+		mustControl(t, admin, "user", args...)
 	}
 	change("set", "shop", "role=write")
 	mustRun(t, shop, "insert into t values(1)")
 	reader := only(t, admin, "user", "token", "shop", "role=read", "label=reports")
-	reports, connector2, err := withToken(n, reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer connector2.Close()
+	reports := openAs(t, n, driver.Config{Token: reader})
 	refused("a token for reading writes", reports, "insert into t values(2)")
 	change("set", "shop", "disabled=true")
 	refused("a disabled user", shop, "select 1")
@@ -85,7 +61,7 @@ func TestUsers(t *testing.T) {
 		t.Errorf("users %v, %v", got, err)
 	}
 	change("revoke", "shop")
-	if _, _, err := withToken(n, token); !errors.Is(err, driver.ErrDenied) {
+	if _, err := connect(t, n, driver.Config{Token: token}); !errors.Is(err, driver.ErrDenied) {
 		t.Errorf("a revoked token: %v", err)
 	}
 	other := open(t, n, dir)
@@ -108,16 +84,10 @@ func TestReaderUsesKey(t *testing.T) {
 	dir := t.TempDir()
 	n := openNode(t, dir)
 	admin := open(t, n, dir)
-	reader, connector, err := withToken(n, only(t, admin, "user", "add", "reports", "role=read"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer connector.Close()
+	reader := openAs(t, n, driver.Config{Token: only(t, admin, "user", "add", "reports", "role=read")})
 	mustRun(t, admin, "create table t(a)")
 	before := admin.Index()
-	if _, err := run(t, reader, driver.Request{SQL: "insert into missing values(1)", Key: "k"}); err == nil || !strings.Contains(err.Error(), "no such table") {
-		t.Errorf("a write with a key: %v", err)
-	}
+	expectError(t, reader, driver.Request{SQL: "insert into missing values(1)", Key: "k"}, "no such table")
 	mustRun(t, admin, "drop table t")
 	if after := admin.Index(); after != before+1 {
 		t.Errorf("the log has %d new entries, want that of the administrator", after-before)
@@ -129,11 +99,7 @@ func TestUserIsRemoved(t *testing.T) {
 	dir := t.TempDir()
 	n := openNode(t, dir)
 	admin := open(t, n, dir)
-	shop, connector, err := withToken(n, only(t, admin, "user", "add", "shop"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer connector.Close()
+	shop := openAs(t, n, driver.Config{Token: only(t, admin, "user", "add", "shop")})
 	ended := make(chan error, 1)
 	go func() {
 		_, err := run(t, shop, driver.Request{SQL: "with recursive c(x) as (select 1 union all select x + 1 from c) select count(*) from c"})
@@ -146,9 +112,7 @@ func TestUserIsRemoved(t *testing.T) {
 		return nil
 	})
 	begun := time.Now()
-	if _, err := control(t, admin, "user", "remove", "shop"); err != nil {
-		t.Fatal(err)
-	}
+	mustControl(t, admin, "user", "remove", "shop")
 	if err := <-ended; err == nil || time.Since(begun) > time.Second {
 		t.Errorf("the removed user's read ended with %v after %v", err, time.Since(begun))
 	}
@@ -173,20 +137,12 @@ func TestUserCertificates(t *testing.T) {
 	ann := openAs(t, n, driver.Config{Cred: credential})
 	mustRun(t, ann, "create table t(a)")
 	for _, revoked := range []string{"ann", "admin"} {
-		if _, err := control(t, admin, "user", "revoke", revoked); err != nil {
-			t.Fatal(err)
-		}
+		mustControl(t, admin, "user", "revoke", revoked)
 	}
 	for _, config := range []driver.Config{{Cred: credential}, {Credential: filepath.Join(dir, "admin.pem")}} {
-		config.Addresses = []string{n.Address()}
-		connector, err := driver.NewConnector(config)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := connector.Open(t.Context()); !errors.Is(err, driver.ErrDenied) {
+		if _, err := connect(t, n, config); !errors.Is(err, driver.ErrDenied) {
 			t.Errorf("a revoked certificate: %v", err)
 		}
-		connector.Close()
 	}
 	if err := os.Remove(filepath.Join(dir, "admin.pem")); err != nil {
 		t.Fatal(err)

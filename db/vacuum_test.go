@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -94,14 +93,10 @@ func TestVacuumIsAlone(t *testing.T) {
 		"insert into t values(3); vacuum": within, "vacuum; insert into t values(3)": within,
 		"create table u(a); vacuum": within,
 	} {
-		if _, err := run(t, conn, driver.Request{SQL: sql, Atomic: true}); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: got %v, want %s", sql, err, want)
-		}
+		expectError(t, conn, driver.Request{SQL: sql, Atomic: true}, want)
 	}
 	mustRun(t, conn, "begin")
-	if _, err := run(t, conn, driver.Request{SQL: "vacuum"}); err == nil || !strings.Contains(err.Error(), within) {
-		t.Errorf("in a transaction: %v", err)
-	}
+	expectError(t, conn, driver.Request{SQL: "vacuum"}, within)
 	mustRun(t, conn, "insert into t values(3); commit")
 	expect(t, conn, driver.Request{SQL: "select count(*) from t"}, "[[3]]")
 }

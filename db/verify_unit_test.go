@@ -83,15 +83,7 @@ func TestAwaitHash(t *testing.T) {
 // A node reports immediately that it will have no hash if it is quarantined or had applied the entry before the
 // verification was known to it. Otherwise it reports its progress.
 func TestHashing(t *testing.T) {
-	n, err := Open(t.Context(), Config{Data: t.TempDir(), Listen: "127.0.0.1:0"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := n.Close(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
+	n := openUnit(t)
 	ask := func(id string, index raft.Index) hashing {
 		t.Helper()
 		h, failed := n.hashing(t.Context(), id, index)

@@ -38,6 +38,7 @@ type node struct {
 	now       time.Time
 }
 
+// newNode returns a node with the empty table t.
 func newNode(t testing.TB, versions ...engine.Version) *node {
 	t.Helper()
 	e, err := engine.Open(engine.Config{Dir: filepath.Join(t.TempDir(), "db"), Versions: versions, Logger: slog.New(slog.DiscardHandler)})
@@ -59,6 +60,7 @@ func newNode(t testing.TB, versions ...engine.Version) *node {
 		Token:     &commandpb.MintToken{Id: []byte("standing"), Key: make([]byte, 32), Standing: true},
 		Authority: &commandpb.Authority{Number: 1, Certificate: []byte("authority")}, Execution: version.Execution(),
 	}}})
+	n.run("create table t(a integer primary key, b)")
 	return n
 }
 
@@ -108,8 +110,14 @@ func (n *node) Executed() time.Duration { return n.executed }
 func (n *node) archive(u *Uploader) {
 	n.Helper()
 	u.due = time.Time{}
-	for _, f := range []func(context.Context) (time.Duration, error){u.uploadLog, u.maintain} {
-		if _, err := f(n.Context()); err != nil {
+	n.do(u.uploadLog, u.maintain)
+}
+
+// do executes steps of an Uploader once.
+func (n *node) do(steps ...func(context.Context) (time.Duration, error)) {
+	n.Helper()
+	for _, step := range steps {
+		if _, err := step(n.Context()); err != nil {
 			n.Fatal(err)
 		}
 	}
@@ -146,7 +154,6 @@ func TestKeep(t *testing.T) {
 	n := newNode(t)
 	u := newTestUploader(n)
 	u.config.Keep = 2 * day
-	n.run("create table t(a integer primary key, b)")
 	type moment struct {
 		Target
 		content any
@@ -203,15 +210,12 @@ func TestSwitch(t *testing.T) {
 	n := newNode(t, engine.Newest(), next)
 	u := newTestUploader(n)
 	u.config.Program = Program{Version: "1.2.3", Executions: []engine.Version{engine.Newest(), next}}
-	n.run("create table t(a integer primary key, b)")
 	n.archive(u)
 	n.run("insert into t values (1, 'x')")
 	before, old := n.Engine.Applied(), content(t, n.Engine)
 	n.apply(&commandpb.Command{Body: &commandpb.Command_SetExecution{SetExecution: &commandpb.SetExecution{Execution: next.Execution()}}})
 	n.run("insert into t values (2, 'y')")
-	if _, err := u.maintain(t.Context()); err != nil { // is not due otherwise
-		t.Fatal(err)
-	}
+	n.do(u.maintain) // is not due otherwise
 	n.run("insert into t values (3, 'z')")
 	n.archive(u)
 	if got, err := restore(t, u, historyOf(t, u), Target{Index: before}, t.TempDir()); got != old {
@@ -232,13 +236,10 @@ func TestInterrupted(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
 	u := newTestUploader(n)
-	n.run("create table t(a integer primary key, b)")
 	n.archive(u)
 	for range 5 {
 		n.run("insert into t(b) values (random())")
-		if _, err := u.uploadLog(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		n.do(u.uploadLog)
 	}
 	h, dir, store := historyOf(t, u), t.TempDir(), u.config.Store.(memory)
 	n.now = n.now.Add(time.Hour)
@@ -264,7 +265,6 @@ func TestWrongContent(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
 	u := newTestUploader(n)
-	n.run("create table t(a integer primary key, b)")
 	n.archive(u)
 	n.run("insert into t values (1, 'x')")
 	n.archive(u)
@@ -297,16 +297,11 @@ func TestAfterGap(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
 	u := newTestUploader(n)
-	n.run("create table t(a integer primary key, b)")
 	n.archive(u)
 	n.now = n.now.Add(10 * time.Hour) // the clock is wrong
 	n.run("insert into t values (1, 'lost')")
 	n.compacted = n.Engine.Applied()
-	for _, f := range []func(context.Context) (time.Duration, error){u.uploadLog, u.maintain} {
-		if _, err := f(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-	}
+	n.do(u.uploadLog, u.maintain)
 	n.run("insert into t values (2, 'x')")
 	n.now = n.now.Add(-9 * time.Hour)
 	n.apply(&commandpb.Command{Body: &commandpb.Command_SetTime{SetTime: new(commandpb.SetTime)}})
@@ -336,7 +331,6 @@ func TestVolume(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
 	u := newTestUploader(n)
-	n.run("create table t(a integer primary key, b)")
 	rows := *volume << 20 / *rowBytes
 	for first := 0; first < rows; first += 10_000 {
 		n.run("insert into t with recursive c(i) as (select ?1 union all select i + 1 from c where i < ?2) select i, randomblob(?3) from c",
@@ -352,9 +346,7 @@ func TestVolume(t *testing.T) {
 		random.Read(value)
 		n.run("update t set b = ? where a = ?", value, int64(random.Uint64()%uint64(rows)))
 		if i%max(1, writes/1800) == 0 { // every two seconds
-			if _, err := u.uploadLog(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			n.do(u.uploadLog)
 		}
 		if (i+1)%writes == 0 {
 			n.archive(u)
