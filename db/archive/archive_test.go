@@ -319,6 +319,16 @@ func TestDirectory(t *testing.T) {
 	}
 }
 
+// TestDirectoryShortPath proves that Put returns if the path of the store is as short as that of its parent.
+func TestDirectoryShortPath(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, path := range []string{".", "a"} {
+		if err := Directory(path).Put(t.Context(), "b/c", nil); err != nil {
+			t.Errorf("in %q: %v", path, err)
+		}
+	}
+}
+
 // FuzzDecode proves that damaged objects are errors.
 func FuzzDecode(f *testing.F) {
 	valid, err := encode(&archivepb.Log{First: 7, Entries: []*archivepb.Entry{{Term: 1, Data: []byte("x")}}})

@@ -64,12 +64,11 @@ func (d directory) Put(_ context.Context, name string, content []byte) error {
 	if err != nil {
 		return errors.Join(err, os.Remove(file.Name()))
 	}
-	for ; len(dir) >= len(d.root); dir = filepath.Dir(dir) { // the directories may be new too
-		if err := wal.OS().SyncDir(dir); err != nil {
+	for ; ; dir = filepath.Dir(dir) { // the directories may be new too
+		if err := wal.OS().SyncDir(dir); err != nil || dir == d.root || dir == filepath.Dir(dir) {
 			return err
 		}
 	}
-	return nil
 }
 
 func (d directory) Get(_ context.Context, name string) ([]byte, error) {
