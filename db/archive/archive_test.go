@@ -329,6 +329,37 @@ func TestDirectoryShortPath(t *testing.T) {
 	}
 }
 
+// onErr is a context that calls a function whenever its error is requested.
+type onErr struct {
+	context.Context
+	call func()
+}
+
+func (c onErr) Err() error {
+	c.call()
+	return nil
+}
+
+// TestListDuringDelete proves that a listing succeeds if the leader deletes an object after its directory was read.
+func TestListDuringDelete(t *testing.T) {
+	store := Directory(t.TempDir())
+	if err := errors.Join(store.Put(t.Context(), "a/b", nil), store.Put(t.Context(), "c", nil)); err != nil {
+		t.Fatal(err)
+	}
+	directories := 0
+	ctx := onErr{t.Context(), func() { // List checks its context before each directory
+		if directories++; directories == 2 {
+			if err := store.Delete(t.Context(), "c"); err != nil {
+				t.Error(err)
+			}
+		}
+	}}
+	// On Windows, the entries of a directory contain the sizes, so that c is still listed.
+	if found, err := store.List(ctx, ""); err != nil || len(found) == 0 || found[0].Name != "a/b" || directories != 2 {
+		t.Errorf("after %d directories: %v, %v", directories, found, err)
+	}
+}
+
 // FuzzDecode proves that damaged objects are errors.
 func FuzzDecode(f *testing.F) {
 	valid, err := encode(&archivepb.Log{First: 7, Entries: []*archivepb.Entry{{Term: 1, Data: []byte("x")}}})

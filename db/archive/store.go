@@ -88,6 +88,9 @@ func (d directory) List(ctx context.Context, prefix string) (found []Object, err
 			return nil
 		}
 		info, err := entry.Info()
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // it was deleted after its directory was read
+		}
 		if err != nil {
 			return fmt.Errorf("listing the archive: %w", err)
 		}
