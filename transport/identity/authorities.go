@@ -99,7 +99,7 @@ func (a Authorities) String() string {
 
 // Equal reports whether both trust the same authorities.
 func (a Authorities) Equal(b Authorities) bool {
-	return slices.EqualFunc(a.Trusted, b.Trusted, func(x, y *x509.Certificate) bool { return bytes.Equal(x.Raw, y.Raw) })
+	return slices.EqualFunc(a.Trusted, b.Trusted, (*x509.Certificate).Equal)
 }
 
 // Number returns the number of an authority from its certificate, or zero if the certificate is not that of an

@@ -11,7 +11,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
 	"net/url"
 	"slices"
 	"strconv"
@@ -51,10 +50,7 @@ type Authority struct {
 // NewAuthority creates the first authority of a new cluster.
 func NewAuthority(cluster Cluster) (*Authority, error) {
 	template := authorityTemplate(cluster, 1)
-	key, err := newKey()
-	if err != nil {
-		return nil, fmt.Errorf("creating the authority's key: %w", err)
-	}
+	key := newKey()
 	certificate, err := signAuthority(template, template, key.Public(), key)
 	if err != nil {
 		return nil, err
@@ -66,10 +62,7 @@ func NewAuthority(cluster Cluster) (*Authority, error) {
 // replacement is complete: those of both authorities, and that of the successor signed by a.
 func (a *Authority) Successor() (*Authority, Authorities, error) {
 	template := authorityTemplate(a.Cluster, Number(a.Certificate)+1)
-	key, err := newKey()
-	if err != nil {
-		return nil, Authorities{}, fmt.Errorf("creating the authority's key: %w", err)
-	}
+	key := newKey()
 	certificate, err := signAuthority(template, template, key.Public(), key)
 	if err != nil {
 		return nil, Authorities{}, err
@@ -82,9 +75,10 @@ func (a *Authority) Successor() (*Authority, Authorities, error) {
 	return next, Authorities{Trusted: []*x509.Certificate{certificate, a.Certificate}, Bridge: bridge}, nil
 }
 
-func newKey() (ed25519.PrivateKey, error) {
-	_, key, err := ed25519.GenerateKey(rand.Reader)
-	return key, err
+func newKey() ed25519.PrivateKey {
+	seed := make([]byte, ed25519.SeedSize)
+	rand.Read(seed)
+	return ed25519.NewKeyFromSeed(seed)
 }
 
 // authorityTemplate returns the certificate of an authority without its key and signature. It has no limit for the
@@ -100,7 +94,7 @@ func authorityTemplate(cluster Cluster, number uint64) *x509.Certificate {
 }
 
 func signAuthority(template, parent *x509.Certificate, public crypto.PublicKey, key ed25519.PrivateKey) (*x509.Certificate, error) {
-	der, err := x509.CreateCertificate(rand.Reader, serial(template), parent, public, key)
+	der, err := x509.CreateCertificate(rand.Reader, template, parent, public, key)
 	if err != nil {
 		return nil, fmt.Errorf("signing the authority's certificate: %w", err)
 	}
@@ -109,16 +103,6 @@ func signAuthority(template, parent *x509.Certificate, public crypto.PublicKey, 
 		return nil, fmt.Errorf("reading the authority's certificate back: %w", err)
 	}
 	return certificate, nil
-}
-
-// serial sets a random serial number.
-func serial(template *x509.Certificate) *x509.Certificate {
-	var b [16]byte
-	rand.Read(b[:])
-	b[0] &= 0x7f // a serial number must be positive
-	b[0] |= 0x40 // and must not be zero
-	template.SerialNumber = new(big.Int).SetBytes(b[:])
-	return template
 }
 
 // KeyDER returns the private key (PKCS #8), which gives full control over the cluster.
@@ -150,7 +134,7 @@ func (a *Authority) sign(key ed25519.PublicKey, template *x509.Certificate) ([]b
 	template.NotBefore = time.Now().Add(-Backdate)
 	template.KeyUsage = x509.KeyUsageDigitalSignature
 	template.BasicConstraintsValid = true
-	der, err := x509.CreateCertificate(rand.Reader, serial(template), a.Certificate, key, a.key)
+	der, err := x509.CreateCertificate(rand.Reader, template, a.Certificate, key, a.key)
 	if err != nil {
 		return nil, fmt.Errorf("signing the certificate of %s: %w", template.Subject.CommonName, err)
 	}
@@ -159,10 +143,7 @@ func (a *Authority) sign(key ed25519.PublicKey, template *x509.Certificate) ([]b
 
 // NewIdentity creates the key and the certificate of the founding node.
 func (a *Authority) NewIdentity(node raft.ID) (*Identity, error) {
-	key, err := newKey()
-	if err != nil {
-		return nil, fmt.Errorf("creating the node's key: %w", err)
-	}
+	key := newKey()
 	der, err := a.signNode(key.Public().(ed25519.PublicKey), node)
 	if err != nil {
 		return nil, err
@@ -190,10 +171,7 @@ func (a *Authority) newCredential(name, query string, validity time.Duration) (*
 	if err := CheckName(name); err != nil {
 		return nil, err
 	}
-	key, err := newKey()
-	if err != nil {
-		return nil, fmt.Errorf("creating the client's key: %w", err)
-	}
+	key := newKey()
 	der, err := a.sign(key.Public().(ed25519.PublicKey), &x509.Certificate{
 		Subject:     pkix.Name{CommonName: "rsqld client " + name},
 		NotAfter:    time.Now().Add(validity),
@@ -204,15 +182,6 @@ func (a *Authority) newCredential(name, query string, validity time.Duration) (*
 		return nil, err
 	}
 	return newCredential(der, a.Certificate, key)
-}
-
-// SignClient is like [Authority.NewCredential] and returns the content of the credential file.
-func (a *Authority) SignClient(name string, role Role) ([]byte, error) {
-	credential, err := a.NewCredential(name, role)
-	if err != nil {
-		return nil, err
-	}
-	return credential.PEM(), nil
 }
 
 // pair returns a key and its certificate chain for crypto/tls. The chain includes the certificates of authorities,

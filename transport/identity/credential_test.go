@@ -22,7 +22,7 @@ import (
 func TestCredential(t *testing.T) {
 	w := newWorld(t)
 	path := filepath.Join(t.TempDir(), "alice.pem")
-	if err := WriteSecret(path, must(w.authority.SignClient("alice@example.org", RoleRead))(t)); err != nil {
+	if err := WriteSecret(path, must(w.authority.NewCredential("alice@example.org", RoleRead))(t).PEM()); err != nil {
 		t.Fatal(err)
 	}
 	loaded := must(LoadCredential(path))(t)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 )
 
 // WriteSecret writes a file that only its owner can read (mode 0600; on Windows the access list of the directory
@@ -57,4 +58,16 @@ func makeDirectory(dir string) error {
 		return fmt.Errorf("creating %s: %w", dir, err)
 	}
 	return nil
+}
+
+// syncDirectory makes the names in dir durable. Windows has no such call, but NTFS journals names itself.
+func syncDirectory(dir string) error {
+	if runtime.GOOS == "windows" {
+		return nil
+	}
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), d.Close())
 }

@@ -115,21 +115,12 @@ func (p *pinned) Pin(ca *x509.Certificate) { p.fingerprint = fingerprint(ca.Raw)
 // tls returns the configuration for connecting to a node with a protocol. It accepts a node of the cluster whose
 // authority has the fingerprint, and sends no client certificate.
 func (p pinned) tls(protocol string) *tls.Config {
-	return &tls.Config{
-		MinVersion:         tls.VersionTLS13,
-		NextProtos:         []string{protocol},
-		InsecureSkipVerify: true, // VerifyConnection verifies everything except the host name
-		VerifyConnection: func(state tls.ConnectionState) error {
-			if state.NegotiatedProtocol != protocol {
-				return fmt.Errorf("%w: the server does not support %s", ErrUntrusted, protocol)
+	return dialTLS(protocol, func(state tls.ConnectionState) error {
+		for _, ca := range state.PeerCertificates[min(1, len(state.PeerCertificates)):] {
+			if p.Matches(ca.Raw) {
+				return verify(state, trust{authorities: []*x509.Certificate{ca}}, nodes, x509.ExtKeyUsageServerAuth)
 			}
-			for _, ca := range state.PeerCertificates[min(1, len(state.PeerCertificates)):] {
-				if p.Matches(ca.Raw) {
-					_, err := verify(state, trust{authorities: []*x509.Certificate{ca}}, nodes, x509.ExtKeyUsageServerAuth)
-					return err
-				}
-			}
-			return fmt.Errorf("%w: the node belongs to another cluster than the token, or the cluster has replaced its authority since the token was created", ErrUntrusted)
-		},
-	}
+		}
+		return fmt.Errorf("%w: the node belongs to another cluster than the token, or the cluster has replaced its authority since the token was created", ErrUntrusted)
+	})
 }

@@ -21,11 +21,7 @@ type Request struct {
 
 // NewRequest creates a key and a request for it. The request contains no node id, because the node has none yet.
 func NewRequest() (*Request, error) {
-	key, err := newKey()
-	if err != nil {
-		return nil, fmt.Errorf("creating the node's key: %w", err)
-	}
-	return requestOf(key)
+	return requestOf(newKey())
 }
 
 // Save writes the key to a file that only its owner can read. A node whose join was interrupted must join with the same

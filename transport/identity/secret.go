@@ -44,28 +44,28 @@ func ParseSecret(text string) (Secret, error) {
 	case len(different) < minSecretVariety:
 		return Secret{}, fmt.Errorf("%w: it has only %d different characters: %s", ErrSecret, len(different), create)
 	}
-	return Secret{hash([]byte(text), "rsqld join secret")}, nil
+	return Secret{[sha256.Size]byte(hash([]byte(text), "rsqld join secret"))}, nil
 }
 
-func hash(key []byte, parts ...string) [sha256.Size]byte {
+// hash returns the HMAC-SHA-256 of the concatenated parts.
+func hash(key []byte, parts ...string) []byte {
 	mac := hmac.New(sha256.New, key)
 	for _, part := range parts {
 		mac.Write([]byte(part))
 	}
-	return [sha256.Size]byte(mac.Sum(nil))
+	return mac.Sum(nil)
 }
 
 // IsZero reports whether there is no secret.
 func (s Secret) IsZero() bool { return s == Secret{} }
 
-// String prevents that a secret is printed.
+// String prevents a secret from being printed.
 func (s Secret) String() string { return "(join secret)" }
 
 // proof returns the proof of one end of a connection. The ends have different proofs, so that neither can return that of
 // the other.
 func (s Secret) proof(end string, message []byte) []byte {
-	sum := hash(s.key[:], end, string(message))
-	return sum[:]
+	return hash(s.key[:], end, string(message))
 }
 
 // Prove adds a proof of the secret to a request. All other fields must be set before.

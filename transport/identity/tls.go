@@ -54,8 +54,7 @@ func (i *Identity) ServerTLS(protocols ...string) *tls.Config {
 			if wanted == nobody || wanted == clients && len(state.PeerCertificates) == 0 {
 				return nil // the session or the join authenticates the client with a token
 			}
-			_, err := verify(state, i.trust(), wanted, x509.ExtKeyUsageClientAuth)
-			return err
+			return verify(state, i.trust(), wanted, x509.ExtKeyUsageClientAuth)
 		},
 	}
 }
@@ -106,27 +105,35 @@ func (c *Credential) ClientTLS() *tls.Config {
 	return clientTLS(ProtocolSQL, trust{authorities: []*x509.Certificate{c.CA}}, c.Certificate)
 }
 
+// clientTLS returns the configuration for connecting to a trusted node with a certificate.
 func clientTLS(protocol string, believed trust, certificate tls.Certificate) *tls.Config {
+	config := dialTLS(protocol, func(state tls.ConnectionState) error {
+		return verify(state, believed, nodes, x509.ExtKeyUsageServerAuth)
+	})
+	// The client sends it only after VerifyConnection has accepted the server (RFC 8446 §4.4.2).
+	config.Certificates = []tls.Certificate{certificate}
+	return config
+}
+
+// dialTLS returns the configuration for connecting to a server that supports the protocol and that verifyServer accepts.
+func dialTLS(protocol string, verifyServer func(tls.ConnectionState) error) *tls.Config {
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13,
-		NextProtos: []string{protocol},
-		// The client sends it only after VerifyConnection has accepted the server (RFC 8446 §4.4.2).
-		Certificates:       []tls.Certificate{certificate},
+		MinVersion:         tls.VersionTLS13,
+		NextProtos:         []string{protocol},
 		InsecureSkipVerify: true, // VerifyConnection verifies everything except the host name
 		VerifyConnection: func(state tls.ConnectionState) error {
 			if state.NegotiatedProtocol != protocol {
 				return fmt.Errorf("%w: the server does not support %s", ErrUntrusted, protocol)
 			}
-			_, err := verify(state, believed, nodes, x509.ExtKeyUsageServerAuth)
-			return err
+			return verifyServer(state)
 		},
 	}
 }
 
-// verify verifies the certificate at the other end of a connection and returns its holder.
-func verify(state tls.ConnectionState, believed trust, wanted audience, usage x509.ExtKeyUsage) (Principal, error) {
-	fail := func(format string, args ...any) (Principal, error) {
-		return Principal{}, fmt.Errorf("%w: "+format, append([]any{ErrUntrusted}, args...)...)
+// verify verifies the certificate at the other end of a connection.
+func verify(state tls.ConnectionState, believed trust, wanted audience, usage x509.ExtKeyUsage) error {
+	fail := func(format string, args ...any) error {
+		return fmt.Errorf("%w: "+format, append([]any{ErrUntrusted}, args...)...)
 	}
 	if state.Version < tls.VersionTLS13 {
 		return fail("the connection is older than TLS 1.3")
@@ -160,7 +167,7 @@ func verify(state tls.ConnectionState, believed trust, wanted audience, usage x5
 	if isNode := principal.Node != 0; isNode != (wanted == nodes) {
 		return fail("%v may not use %s", principal, state.NegotiatedProtocol)
 	}
-	return principal, nil
+	return nil
 }
 
 func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -95,12 +95,12 @@ func forge(t testing.TB, a *Authority, change func(*x509.Certificate)) tls.Certi
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := serial(&x509.Certificate{
+	template := &x509.Certificate{
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		URIs:        []*url.URL{nodeURI(a.Cluster, 2)},
-	})
+	}
 	change(template)
 	der := must(x509.CreateCertificate(rand.Reader, template, a.Certificate, public, a.key))(t)
 	return pair(must(x509.ParseCertificate(der))(t), key, a.Certificate)
@@ -276,7 +276,7 @@ func TestOldTLS(t *testing.T) {
 	if _, _, serverErr, _ := handshake(t, w.one.ServerTLS(), old); serverErr == nil {
 		t.Error("the server accepts TLS 1.2")
 	}
-	if _, err := verify(tls.ConnectionState{Version: tls.VersionTLS12}, only(w.authority), nodes, x509.ExtKeyUsageAny); !errors.Is(err, ErrUntrusted) {
+	if err := verify(tls.ConnectionState{Version: tls.VersionTLS12}, only(w.authority), nodes, x509.ExtKeyUsageAny); !errors.Is(err, ErrUntrusted) {
 		t.Errorf("verifying a TLS 1.2 connection: %v", err)
 	}
 }

@@ -3,8 +3,6 @@ package identity
 import (
 	"bytes"
 	"crypto/ed25519"
-	"crypto/hmac"
-	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/binary"
@@ -62,11 +60,7 @@ func ParseToken(text string) (Token, error) {
 }
 
 // derive returns a value that is derived from the secret and does not reveal it.
-func (t Token) derive(purpose string) []byte {
-	mac := hmac.New(sha256.New, t.secret[:])
-	mac.Write([]byte("rsqld join token " + purpose))
-	return mac.Sum(nil)
-}
+func (t Token) derive(purpose string) []byte { return hash(t.secret[:], "rsqld join token ", purpose) }
 
 // ID returns the id of the token in the cluster. It does not reveal the secret.
 func (t Token) ID() [8]byte { return [8]byte(t.derive("id")) }
