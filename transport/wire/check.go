@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -43,12 +44,12 @@ func checkBody(e raft.Envelope, m raft.Message) string {
 	case raft.AppendAck:
 		return checkAppendAck(m)
 	case raft.Heartbeat:
-		return first(needTerm(e), checkID("match", m.Match), notNewer("match", m.Match, e.Term),
+		return cmp.Or(needTerm(e), checkID("match", m.Match), notNewer("match", m.Match, e.Term),
 			checkID("commit", m.Commit), notNewer("commit", m.Commit, e.Term))
 	case raft.Vote:
-		return first(needTerm(e), checkID("last", m.Last), notNewer("last", m.Last, e.Term))
+		return cmp.Or(needTerm(e), checkID("last", m.Last), notNewer("last", m.Last, e.Term))
 	case raft.TimeoutNow:
-		return first(needTerm(e), checkID("last", m.Last), notNewer("last", m.Last, e.Term), checkIndex("commit", m.Commit))
+		return cmp.Or(needTerm(e), checkID("last", m.Last), notNewer("last", m.Last, e.Term), checkIndex("commit", m.Commit))
 	case raft.ReadIndexAck:
 		return checkIndex("its", m.Index)
 	case raft.Removed:
@@ -60,7 +61,7 @@ func checkBody(e raft.Envelope, m raft.Message) string {
 }
 
 func checkAppend(m raft.Append) string {
-	if problem := first(needTerm(m.Envelope), checkID("prev", m.Prev), notNewer("prev", m.Prev, m.Term),
+	if problem := cmp.Or(needTerm(m.Envelope), checkID("prev", m.Prev), notNewer("prev", m.Prev, m.Term),
 		checkIndex("commit", m.Commit), checkIndex("last", m.Prev.Index+raft.Index(len(m.Entries)))); problem != "" {
 		return problem
 	}
@@ -90,10 +91,10 @@ func checkAppendAck(m raft.AppendAck) string {
 	case m.Rejected && m.Hint.Index > m.Prev:
 		return fmt.Sprintf("a rejection of index %d has the later hint %v", m.Prev, m.Hint)
 	}
-	return first(needTerm(m.Envelope), checkIndex("match", m.Match), checkIndex("prev", m.Prev), checkID("hint", m.Hint))
+	return cmp.Or(needTerm(m.Envelope), checkIndex("match", m.Match), checkIndex("prev", m.Prev), checkID("hint", m.Hint))
 }
 
-// needTerm returns an error if the term is zero, although the sender must have one as a candidate, a leader or a
+// needTerm returns a problem if the term is zero, although the sender must have one as a candidate, a leader or a
 // follower.
 func needTerm(e raft.Envelope) string {
 	if e.Term == 0 {
@@ -109,7 +110,7 @@ func checkIndex(what string, index raft.Index) string {
 	return ""
 }
 
-// checkID returns an error if only one of index and term is zero.
+// checkID returns a problem if only one of index and term is zero.
 func checkID(what string, id raft.EntryID) string {
 	if (id.Term == 0) != (id.Index == 0) {
 		return fmt.Sprintf("%s is %v", what, id)
@@ -120,16 +121,6 @@ func checkID(what string, id raft.EntryID) string {
 func notNewer(what string, id raft.EntryID, term raft.Term) string {
 	if id.Term > term {
 		return fmt.Sprintf("%s is %v, but the term of the message is only %d", what, id, term)
-	}
-	return ""
-}
-
-// first returns the first problem that is not empty, or "".
-func first(problems ...string) string {
-	for _, problem := range problems {
-		if problem != "" {
-			return problem
-		}
 	}
 	return ""
 }
@@ -147,10 +138,8 @@ func CheckArguments(s *sqlpb.Statement) error {
 	if len(s.GetNames()) > count {
 		return fmt.Errorf("%w: %d names for %d values", ErrArguments, len(s.GetNames()), count)
 	}
-	for i, name := range s.GetNames() {
-		if name == "" {
-			return fmt.Errorf("%w: name %d is empty", ErrArguments, i+1)
-		}
+	if i := slices.Index(s.GetNames(), ""); i >= 0 {
+		return fmt.Errorf("%w: name %d is empty", ErrArguments, i+1)
 	}
 	return nil
 }

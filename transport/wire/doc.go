@@ -4,7 +4,7 @@
 // peerpb (members) and joinpb (joins). This package adds:
 //
 //   - frames: a message on a stream consists of a uvarint length and that many bytes of protobuf ([AppendFrame],
-//     [WriteFrame], [ReadFrame], [ReadFrameBytes]). Each kind of message has a maximum size ([Limit]).
+//     [ReadFrame], [ReadFrameBytes]). Each kind of message has a maximum size ([Limit]).
 //   - peer messages: conversion between [raft.Message] and peerpb ([EncodePeer], [AppendPeerFrame], [DecodePeer]).
 //   - packed rows: [AppendRow] and its parts, [RowDecoder], [DecodeRows], [CutRow], [CutValue]. Results, the arguments of
 //     statements and log entries use this format.

@@ -13,8 +13,7 @@ import (
 func Example() {
 	packed := wire.AppendRow(nil, []any{int64(1), "one"})
 	packed = wire.AppendRow(packed, []any{int64(2), nil})
-	var stream bytes.Buffer
-	err := wire.WriteFrame(&stream, &sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Rows{
+	stream, err := wire.AppendFrame(nil, &sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Rows{
 		Rows: &sqlpb.Rows{Id: 1, Count: 2, Packed: packed}}})
 	if err != nil {
 		fmt.Println(err)
@@ -22,7 +21,7 @@ func Example() {
 	}
 
 	var frame sqlpb.ServerFrame
-	if err := wire.ReadFrame(bufio.NewReader(&stream), wire.MaxClientFrame, &frame); err != nil {
+	if err := wire.ReadFrame(bufio.NewReader(bytes.NewReader(stream)), wire.MaxClientFrame, &frame); err != nil {
 		fmt.Println(err)
 		return
 	}

@@ -68,43 +68,14 @@ func AppendFrame(dst []byte, m proto.Message) ([]byte, error) {
 	return framed, nil
 }
 
-// WriteFrame writes m as a frame with a single call of Write.
-func WriteFrame(w io.Writer, m proto.Message) error {
-	frame, err := AppendFrame(nil, m)
-	if err != nil {
-		return err
-	}
-	if _, err := w.Write(frame); err != nil {
-		return fmt.Errorf("writing %s: %w", name(m), err)
-	}
-	return nil
-}
-
 // ReadFrame reads a frame of at most max bytes into m and replaces its old content. m shares no memory with r. If the
 // stream ends before the first byte of a frame, ReadFrame returns [io.EOF].
 func ReadFrame(r *bufio.Reader, max int, m proto.Message) error {
-	length, err := ReadLength(r, max)
+	frame, err := ReadFrameBytes(r, max, nil)
 	if err != nil {
 		return err
 	}
-	if length > r.Size() {
-		frame, err := ReadBody(r, length, nil)
-		if err != nil {
-			return err
-		}
-		return unmarshal(frame, m)
-	}
-	frame, err := r.Peek(length)
-	if err != nil {
-		return truncated(err, len(frame), length)
-	}
-	if err := unmarshal(frame, m); err != nil {
-		return err
-	}
-	if _, err := r.Discard(length); err != nil {
-		return truncated(err, 0, length)
-	}
-	return nil
+	return unmarshal(frame, m)
 }
 
 // ReadFrameBytes reads a frame of at most max bytes and returns its encoded message. It uses the memory of buf if that

@@ -33,9 +33,11 @@ func TestFrame(t *testing.T) {
 		m := executeFrame(strings.Repeat("x", size))
 		want = append(want, m, &sqlpb.ClientFrame{})
 		for _, m := range want[len(want)-2:] {
-			if err := WriteFrame(&stream, m); err != nil {
+			frame, err := AppendFrame(nil, m)
+			if err != nil {
 				t.Fatal(err)
 			}
+			stream.Write(frame)
 		}
 	}
 	for name, source := range map[string]io.Reader{
@@ -137,9 +139,6 @@ func TestFrameLimit(t *testing.T) {
 	frame, err = AppendFrame([]byte("before"), fits)
 	if !errors.Is(err, ErrFrameTooLarge) || string(frame) != "before" {
 		t.Errorf("a message above its limit: %d bytes, %v", len(frame), err)
-	}
-	if err := WriteFrame(new(bytes.Buffer), fits); !errors.Is(err, ErrFrameTooLarge) {
-		t.Errorf("writing it: %v", err)
 	}
 	if Limit(new(sqlpb.ServerFrame)) != MaxClientFrame || Limit(new(peerpb.PeerMessage)) != MaxPeerFrame {
 		t.Error("a kind of message has another kind's limit")
