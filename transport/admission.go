@@ -227,8 +227,7 @@ func (a *admission) complete(conn *quic.Conn) {
 
 // handshakeError explains the error of a failed handshake.
 func handshakeError(err error) error {
-	var transport *quic.TransportError
-	if errors.As(err, &transport) && transport.Remote {
+	if transport, ok := errors.AsType[*quic.TransportError](err); ok && transport.Remote {
 		if alert, ok := alertOf(transport); ok {
 			return fmt.Errorf("the other end refused this node (%w): it belongs to another cluster, or its clock or version differs", alert)
 		}

@@ -294,10 +294,7 @@ func (e *Endpoint) inquireAll(ctx context.Context, links []*link, inquiry *peerp
 func (l *link) serveInquiry(s *Stream) {
 	defer s.finish(finishTimeout)
 	e, inquiry := l.endpoint, new(peerpb.Inquiry)
-	if err := s.awaitFirst(e.config.Limits.FirstFrame); err != nil {
-		return // it was closed meanwhile
-	}
-	if err := s.recv(inquiry, maxInquiry); err != nil {
+	if err := s.recvWithin(e.config.Limits.FirstFrame, inquiry, maxInquiry); err != nil {
 		l.closeIfInvalid(err)
 		return
 	}

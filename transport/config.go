@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,7 +29,7 @@ type Config struct {
 	Conn      net.PacketConn
 	Listeners []net.Listener
 	Listen    string
-	// KeepConn prevents that the Endpoint closes Conn.
+	// KeepConn prevents the Endpoint from closing Conn.
 	KeepConn bool
 
 	Identity *identity.Identity
@@ -136,9 +137,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.OnUnreachable == nil {
 		c.OnUnreachable = func(raft.ID) {}
 	}
-	if c.maxDatagram == 0 {
-		c.maxDatagram = largestDatagram
-	}
+	c.maxDatagram = cmp.Or(c.maxDatagram, largestDatagram)
 	c.Limits = c.Limits.withDefaults()
 	return c, nil
 }

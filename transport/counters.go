@@ -28,7 +28,7 @@ type Counters struct {
 	TurnedAway uint64
 }
 
-// counters is Counters while it counts.
+// counters holds the current values of Counters.
 type counters struct {
 	sent, received, datagrams, oversized atomic.Uint64
 	clocks, noConnection, queueFull      atomic.Uint64
@@ -40,7 +40,7 @@ type counters struct {
 	sessions                             *quota
 }
 
-// Counters returns the counters as of now.
+// Counters returns the current values of the counters.
 func (e *Endpoint) Counters() Counters {
 	c := &e.counters
 	return Counters{

@@ -52,12 +52,11 @@ func (e *Endpoint) dialLoop(ctx context.Context, p *peer) {
 			continue
 		}
 		up, err := e.dialPeer(ctx, p, attempt)
-		var different *mismatch
 		switch {
 		case up:
 			attempt, pause = 0, e.dialDelay(p)
 			p.clearLinked()
-		case errors.As(err, &different), errors.Is(err, ErrRefused) && !errors.Is(err, errContested),
+		case errors.As(err, new(*mismatch)), errors.Is(err, ErrRefused) && !errors.Is(err, errContested),
 			errors.Is(err, identity.ErrUntrusted):
 			pause = refusedPause + rand.N(dialJitter)
 		default:
@@ -86,10 +85,8 @@ func (e *Endpoint) dialDelay(p *peer) time.Duration {
 
 // pause waits for d or until the peer is connected. It returns false if ctx has ended.
 func (p *peer) pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 	case <-p.linked:
 	case <-ctx.Done():
 	}

@@ -79,7 +79,7 @@ type Endpoint struct {
 	conns                    map[*quic.Conn]struct{} // all open connections, which Close closes
 	clients                  map[*Conn]struct{}      // those of clients
 	// failures are the kinds of failures that were logged since the last connection with each node.
-	failures map[raft.ID]map[string]struct{}
+	failures map[raft.ID][]string
 }
 
 // Listen opens the Endpoint of a node. The caller must close it.
@@ -99,7 +99,7 @@ func Listen(config Config) (*Endpoint, error) {
 	e := &Endpoint{
 		config: config, log: config.Logger, self: config.Identity.Node, cluster: config.Identity.Cluster, conn: conn,
 		refusals: newRefusalLog(config.Logger), peers: make(map[raft.ID]*peer), conns: make(map[*quic.Conn]struct{}), clients: make(map[*Conn]struct{}),
-		failures: make(map[raft.ID]map[string]struct{}), present: make(map[raft.ID][]*link), changes: make(chan struct{}, 1),
+		failures: make(map[raft.ID][]string), present: make(map[raft.ID][]*link), changes: make(chan struct{}, 1),
 	}
 	e.ctx, e.cancel = context.WithCancelCause(context.Background())
 	limits := config.Limits

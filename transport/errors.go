@@ -66,9 +66,6 @@ func explain(err error) error {
 		application *quic.ApplicationError
 		transport   *quic.TransportError
 		stream      *quic.StreamError
-		reset       *quic.StatelessResetError
-		idle        *quic.IdleTimeoutError
-		handshake   *quic.HandshakeTimeoutError
 	)
 	switch {
 	case err == nil:
@@ -82,11 +79,11 @@ func explain(err error) error {
 		return fmt.Errorf("%w by the other end with code %d", ErrCancelled, stream.ErrorCode)
 	case isRefused(err):
 		return fmt.Errorf("%w: no process listens at its address anymore", ErrLost)
-	case errors.As(err, &reset):
+	case errors.As(err, new(*quic.StatelessResetError)):
 		return fmt.Errorf("%w: the other end was restarted", ErrLost)
-	case errors.As(err, &idle):
+	case errors.As(err, new(*quic.IdleTimeoutError)):
 		return fmt.Errorf("%w: the other end was silent for too long", ErrLost)
-	case errors.As(err, &handshake):
+	case errors.As(err, new(*quic.HandshakeTimeoutError)):
 		return fmt.Errorf("%w: the handshake was not completed in time", ErrUnreachable)
 	case errors.As(err, &transport):
 		return explainTransport(transport)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -59,14 +60,12 @@ func (e *Endpoint) logPeerFailure(id raft.ID, address net.Addr, err error) {
 		return // Config.OnCloned reports ErrCloned
 	}
 	kind, level := err.Error(), slog.LevelWarn
-	var different *mismatch
-	var taken *conflict
 	switch {
-	case errors.As(err, &taken):
+	case errors.As(err, new(*conflict)):
 		kind, level = "cloned", slog.LevelError
 	case errors.Is(err, ErrUnreachable):
 		kind, level = "unreachable", slog.LevelInfo // the peer may not have been started yet
-	case errors.As(err, &different), errors.Is(err, ErrRefused):
+	case errors.As(err, new(*mismatch)), errors.Is(err, ErrRefused):
 		kind = "refused" // both sides report the same difference, as different errors
 		e.counters.refused.Add(1)
 	}
@@ -80,19 +79,11 @@ func (e *Endpoint) logPeerFailure(id raft.ID, address net.Addr, err error) {
 func (e *Endpoint) rememberFailure(id raft.ID, kind string) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	kinds := e.failures[id]
-	_, known := kinds[kind]
-	if known || len(kinds) >= maxFailureKinds {
+	kinds, known := e.failures[id]
+	if slices.Contains(kinds, kind) || len(kinds) >= maxFailureKinds || !known && len(e.failures) >= maxFailedPeers {
 		return false
 	}
-	if kinds == nil {
-		if len(e.failures) >= maxFailedPeers {
-			return false
-		}
-		kinds = make(map[string]struct{})
-		e.failures[id] = kinds
-	}
-	kinds[kind] = struct{}{}
+	e.failures[id] = append(kinds, kind)
 	return true
 }
 

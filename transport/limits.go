@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"time"
@@ -102,39 +103,29 @@ func (l Limits) check() error {
 }
 
 func (l Limits) withDefaults() Limits {
-	number := func(field *int, otherwise int) {
-		if *field == 0 {
-			*field = otherwise
-		}
-	}
-	duration := func(field *time.Duration, otherwise time.Duration) {
-		if *field == 0 {
-			*field = otherwise
-		}
-	}
-	number(&l.Sessions, 10_000)
-	number(&l.Relays, 40_000)
-	number(&l.UserSessions, (l.Sessions+1)/2)
-	number(&l.AdminSessions, min(16, l.Sessions/4))
-	number(&l.UserBytes, 64<<20)
-	duration(&l.UserBytesWait, 10*time.Second)
-	number(&l.FailedLogins, 10)
-	number(&l.Joins, 16)
-	number(&l.Strangers, 64)
-	number(&l.Arrivals, 256)
-	number(&l.Handshakes, 128)
-	number(&l.Unvalidated, 16)
-	number(&l.HandshakesPerSecond, 500)
-	number(&l.QueueMessages, 1024)
-	number(&l.QueueBytes, 16<<20)
-	duration(&l.Handshake, 2*time.Second)
-	duration(&l.FirstFrame, 5*time.Second)
-	duration(&l.JoinRequest, time.Second)
-	duration(&l.JoinAnswer, 15*time.Second)
-	duration(&l.SnapshotStall, 30*time.Second)
-	duration(&l.SnapshotInstall, 10*time.Minute)
-	duration(&l.PeerSilence, 2*time.Second)
-	duration(&l.StartWait, 500*time.Millisecond)
-	duration(&l.CloseGrace, 300*time.Millisecond)
+	l.Sessions = cmp.Or(l.Sessions, 10_000)
+	l.Relays = cmp.Or(l.Relays, 40_000)
+	l.UserSessions = cmp.Or(l.UserSessions, (l.Sessions+1)/2)
+	l.AdminSessions = cmp.Or(l.AdminSessions, min(16, l.Sessions/4))
+	l.UserBytes = cmp.Or(l.UserBytes, 64<<20)
+	l.UserBytesWait = cmp.Or(l.UserBytesWait, 10*time.Second)
+	l.FailedLogins = cmp.Or(l.FailedLogins, 10)
+	l.Joins = cmp.Or(l.Joins, 16)
+	l.Strangers = cmp.Or(l.Strangers, 64)
+	l.Arrivals = cmp.Or(l.Arrivals, 256)
+	l.Handshakes = cmp.Or(l.Handshakes, 128)
+	l.Unvalidated = cmp.Or(l.Unvalidated, 16)
+	l.HandshakesPerSecond = cmp.Or(l.HandshakesPerSecond, 500)
+	l.QueueMessages = cmp.Or(l.QueueMessages, 1024)
+	l.QueueBytes = cmp.Or(l.QueueBytes, 16<<20)
+	l.Handshake = cmp.Or(l.Handshake, 2*time.Second)
+	l.FirstFrame = cmp.Or(l.FirstFrame, 5*time.Second)
+	l.JoinRequest = cmp.Or(l.JoinRequest, time.Second)
+	l.JoinAnswer = cmp.Or(l.JoinAnswer, 15*time.Second)
+	l.SnapshotStall = cmp.Or(l.SnapshotStall, 30*time.Second)
+	l.SnapshotInstall = cmp.Or(l.SnapshotInstall, 10*time.Minute)
+	l.PeerSilence = cmp.Or(l.PeerSilence, 2*time.Second)
+	l.StartWait = cmp.Or(l.StartWait, 500*time.Millisecond)
+	l.CloseGrace = cmp.Or(l.CloseGrace, 300*time.Millisecond)
 	return l
 }

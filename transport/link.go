@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -106,12 +107,11 @@ func (e *Endpoint) serveLink(conn *quic.Conn, peer raft.ID, dialled bool) (up bo
 	return true, err
 }
 
-// reject closes a connection after a failed greeting and returns the error.
+// reject closes a connection after a failed exchange of hellos and returns the error.
 func (l *link) reject(err error) error {
-	var different *mismatch
 	var taken *conflict
 	switch {
-	case errors.As(err, &different):
+	case errors.As(err, new(*mismatch)):
 		shut(l.conn, codeMismatch, err.Error())
 	case errors.As(err, &taken):
 		shut(l.conn, taken.code, taken.address)
@@ -213,12 +213,10 @@ func (e *Endpoint) readHeader(in *bufio.Reader, from raft.ID, incarnation uint64
 	if err := e.checkHeader(header, from, incarnation); err != nil {
 		return nil, err
 	}
-	for _, kind := range kinds {
-		if header.Kind == kind {
-			return header, nil
-		}
+	if !slices.Contains(kinds, header.Kind) {
+		return nil, &mismatch{fmt.Sprintf("node %d opened a stream of kind %d, but %v is expected", from, header.Kind, kinds)}
 	}
-	return nil, &mismatch{fmt.Sprintf("node %d opened a stream of kind %d, but %v is expected", from, header.Kind, kinds)}
+	return header, nil
 }
 
 // run serves the link until its connection ends, and returns the reason.
@@ -238,9 +236,8 @@ func (l *link) run() error {
 // closeIfInvalid closes the connection if err is a violation of the protocol by the peer. It ignores the errors of a
 // connection that has ended.
 func (l *link) closeIfInvalid(err error) {
-	var different *mismatch
 	switch {
-	case errors.As(err, &different), errors.Is(err, wire.ErrFrame), errors.Is(err, wire.ErrFrameTooLarge),
+	case errors.As(err, new(*mismatch)), errors.Is(err, wire.ErrFrame), errors.Is(err, wire.ErrFrameTooLarge),
 		errors.Is(err, wire.ErrFrameTruncated), errors.Is(err, ErrCancelled), errors.Is(err, errStreamEnded):
 	default:
 		return
@@ -308,7 +305,6 @@ func (l *link) sendDatagrams() {
 				continue
 			}
 			buffer = encoded
-			var large *quic.DatagramTooLargeError
 			_, clock := m.(wire.Clock)
 			switch err := l.sendDatagram(encoded, clock); {
 			case err == nil:
@@ -316,7 +312,7 @@ func (l *link) sendDatagrams() {
 					e.counters.sent.Add(1)
 					e.counters.datagrams.Add(1)
 				}
-			case errors.As(err, &large):
+			case errors.As(err, new(*quic.DatagramTooLargeError)):
 				e.counters.oversized.Add(1)
 				l.post(m)
 			default:

@@ -3,7 +3,7 @@ package transport
 import (
 	"context"
 	"fmt"
-	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -205,7 +205,7 @@ func (e *Endpoint) servePeer(conn *quic.Conn, peer raft.ID) {
 // TellSpace immediately sends the free disk space of this node to all connected peers. They receive it regularly too.
 // It does not block.
 func (e *Endpoint) TellSpace() {
-	for l := range maps.Values(*e.links.Load()) {
+	for _, l := range *e.links.Load() {
 		l.sendClock()
 	}
 }
@@ -228,7 +228,7 @@ func (e *Endpoint) watchSilence() {
 		case now := <-timer.C:
 			timer.Reset(UntilNext(silence / 4))
 			ticks++
-			for l := range maps.Values(*e.links.Load()) {
+			for _, l := range *e.links.Load() {
 				if ticks%2 == 0 {
 					l.sendClock()
 				}
@@ -268,11 +268,7 @@ func (r *roundTrip) measure(now time.Time, took time.Duration) {
 	r.at = now
 	r.newest[r.count%len(r.newest)] = took
 	r.count++
-	least := took
-	for _, d := range r.newest[:min(r.count, len(r.newest))] {
-		least = min(least, d)
-	}
-	r.least.Store(int64(least))
+	r.least.Store(int64(slices.Min(r.newest[:min(r.count, len(r.newest))])))
 }
 
 // RoundTrip returns the minimum of the recent round trip times to a peer, or 0 if there is no connection with it. It

@@ -130,10 +130,7 @@ func (l *link) serveStream(s *Stream) {
 func (l *link) serveKey(s *Stream) {
 	defer s.finish(finishTimeout)
 	offer := new(peerpb.KeyOffer)
-	if err := s.awaitFirst(l.endpoint.config.Limits.FirstFrame); err != nil {
-		return // it was closed meanwhile
-	}
-	if err := s.recv(offer, maxKey); err != nil {
+	if err := s.recvWithin(l.endpoint.config.Limits.FirstFrame, offer, maxKey); err != nil {
 		l.closeIfInvalid(err)
 		return
 	}

@@ -113,7 +113,7 @@ type snapshotStream interface {
 	Flush() error
 	CloseWrite() error
 	recv(m proto.Message, limit int) error
-	awaitFirst(within time.Duration) error
+	recvWithin(within time.Duration, m proto.Message, limit int) error
 }
 
 // SendSnapshot sends a snapshot to a peer. It returns nil when the peer has durably installed the snapshot or has a

@@ -107,10 +107,13 @@ func (s *cutStream) recv(m proto.Message, limit int) error {
 	return proto.Unmarshal(frame, m)
 }
 
-func (s *cutStream) Context() context.Context       { return s.ctx }
-func (s *cutStream) Flush() error                   { return nil }
-func (s *cutStream) CloseWrite() error              { return nil }
-func (s *cutStream) awaitFirst(time.Duration) error { return nil }
+func (s *cutStream) recvWithin(_ time.Duration, m proto.Message, limit int) error {
+	return s.recv(m, limit)
+}
+
+func (s *cutStream) Context() context.Context { return s.ctx }
+func (s *cutStream) Flush() error             { return nil }
+func (s *cutStream) CloseWrite() error        { return nil }
 
 // arriving is the sink of a snapshot that is installed by a rename.
 type arriving struct {

@@ -18,10 +18,7 @@ func (l *link) serveSnapshot(s *Stream) {
 	defer receiver.reading.Wait() // the read ends with the stream
 	defer s.finish(finishTimeout)
 	manifest := new(peerpb.SnapshotManifest)
-	if err := s.awaitFirst(l.endpoint.config.Limits.SnapshotStall); err != nil {
-		return // it was closed meanwhile
-	}
-	if err := s.recv(manifest, maxManifest); err != nil {
+	if err := s.recvWithin(l.endpoint.config.Limits.SnapshotStall, manifest, maxManifest); err != nil {
 		l.closeIfMalformed(err)
 		return
 	}
@@ -188,10 +185,7 @@ func (c *incomingChunk) receive(stream snapshotStream, stall time.Duration) (chu
 			return chunk
 		}
 	}
-	if chunk.err = stream.awaitFirst(stall); chunk.err != nil {
-		return chunk
-	}
-	if chunk.err = stream.recv(&c.message, maxChunk); chunk.err != nil {
+	if chunk.err = stream.recvWithin(stall, &c.message, maxChunk); chunk.err != nil {
 		if errors.Is(chunk.err, ErrFirstFrame) {
 			chunk.err = errStalled
 		}

@@ -61,17 +61,16 @@ func (s *strangers) remove(conn interface{ RemoteAddr() net.Addr }) bool {
 // crowded returns the index of the oldest place of the network that has the most. There are count places, the oldest
 // first, and from returns the network of each.
 func crowded(count int, from func(int) netip.Prefix) int {
-	most, places := 0, make(map[netip.Prefix]int)
+	oldest, places := 0, make(map[netip.Prefix]int)
 	for i := range count {
 		places[from(i)]++
-		most = max(most, places[from(i)])
 	}
 	for i := range count {
-		if places[from(i)] == most {
-			return i
+		if places[from(i)] > places[from(oldest)] {
+			oldest = i
 		}
 	}
-	return 0
+	return oldest
 }
 
 // networkOf returns the network to which limits apply: a single IPv4 address, or the /64 of an IPv6 address, because a

@@ -134,16 +134,18 @@ func write(w writer, p []byte) error {
 // not be called again.
 func (s *Stream) Recv(m proto.Message) error { return s.recv(m, wire.Limit(m)) }
 
-func (s *Stream) recv(m proto.Message, limit int) error {
-	if err := s.receive(m, limit); err != nil {
-		return s.readError(err)
+// recvWithin is recv for a frame that must be complete within a time. Otherwise the error wraps ErrFirstFrame.
+func (s *Stream) recvWithin(within time.Duration, m proto.Message, limit int) error {
+	if err := s.awaitFirst(within); err != nil {
+		return err
 	}
-	return nil
+	return s.recv(m, limit)
 }
 
-// readError converts an error of a read. It ends the context if the stream has ended in both directions.
-func (s *Stream) readError(err error) error {
-	if err == io.EOF || isFrameError(err) {
+// recv is Recv with a limit in bytes. It ends the context if the stream has ended in both directions.
+func (s *Stream) recv(m proto.Message, limit int) error {
+	err := s.receive(m, limit)
+	if err == nil || err == io.EOF || isFrameError(err) {
 		return err
 	}
 	err = explain(err)
