@@ -68,20 +68,16 @@ func (i *Image) fill(ctx context.Context, conn *sqlite.Conn, base func() (raft.B
 	if i.manifest.Base, err = base(); err != nil {
 		return err
 	}
-	if err := i.copy(ctx, conn); err != nil {
-		return err
-	}
-	return i.manifest.Check()
-}
-
-// copy copies the pages in order.
-func (i *Image) copy(ctx context.Context, conn *sqlite.Conn) error {
-	return eachChunk(ctx, conn, func(chunk []byte) error {
+	err = eachChunk(ctx, conn, func(chunk []byte) error {
 		if err := i.add(chunk); err != nil {
 			return err
 		}
 		return i.pace(ctx)
 	})
+	if err != nil {
+		return err
+	}
+	return i.manifest.Check()
 }
 
 // add appends a chunk.
@@ -97,7 +93,7 @@ func (i *Image) add(chunk []byte) error {
 	return nil
 }
 
-// pace syncs the file after every paceBytes and then pauses for the duration of the sync.
+// pace syncs the file after every paceBytes and then pauses for the duration of the sync, at most longestPause.
 func (i *Image) pace(ctx context.Context) error {
 	if i.manifest.Size%paceBytes != 0 {
 		return ctx.Err()
@@ -106,15 +102,8 @@ func (i *Image) pace(ctx context.Context) error {
 	if err := i.file.Sync(); err != nil {
 		return err
 	}
-	return rest(ctx, time.Since(began))
-}
-
-// rest pauses for the given duration, at most longestPause.
-func rest(ctx context.Context, took time.Duration) error {
-	timer := time.NewTimer(min(took, longestPause))
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(min(time.Since(began), longestPause)):
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)

@@ -107,7 +107,7 @@ func (in *Incoming) recall(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := in.offer(ctx, b, &in.sources.Kept); err != nil {
+		if err := in.accept(ctx, sha256.Sum256(b), b, &in.sources.Kept); err != nil {
 			return err
 		}
 	}
@@ -143,11 +143,6 @@ func (in *Incoming) read(at int) ([]byte, error) {
 	_, err := io.ReadFull(io.NewSectionReader(in.file, offset, int64(length)), in.buffer)
 	in.broken = in.broken || err != nil
 	return in.buffer, err
-}
-
-// offer writes content to all positions that need it.
-func (in *Incoming) offer(ctx context.Context, b []byte, from *int64) error {
-	return in.accept(ctx, sha256.Sum256(b), b, from)
 }
 
 // accept writes content with a hash to all positions that need it.

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // Often only a few pages of a chunk differ: updating one row changes one page of 256. A receiver with other content at
@@ -31,9 +32,7 @@ var ErrOutline = errors.New("malformed outline of a chunk")
 
 // appendOutline appends the outline of held.
 func appendOutline(outline, held []byte) []byte {
-	for len(held) > 0 {
-		block := held[:min(BlockSize, len(held))]
-		held = held[len(block):]
+	for block := range slices.Chunk(held, BlockSize) {
 		mark := sha256.Sum256(block)
 		outline = append(outline, mark[:markSize]...)
 	}

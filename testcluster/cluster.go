@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -185,6 +186,14 @@ func (c *Cluster) Size() int {
 	return len(c.members)
 }
 
+// checkNumber returns an error if no node has the number i.
+func (c *Cluster) checkNumber(i int) error {
+	if size := c.Size(); i < 1 || i > size {
+		return fmt.Errorf("there is no node %d: the nodes are 1 to %d", i, size)
+	}
+	return nil
+}
+
 // Node returns the i-th node, or nil while it is down.
 func (c *Cluster) Node(i int) *db.Node {
 	c.mu.Lock()
@@ -252,8 +261,8 @@ func (c *Cluster) Stop(ctx context.Context, i int) error {
 }
 
 func (c *Cluster) close(ctx context.Context, i int, stop func(*db.Node, context.Context) error) error {
-	if i < 1 || i > c.Size() {
-		return fmt.Errorf("there is no node %d: the nodes are 1 to %d", i, c.Size())
+	if err := c.checkNumber(i); err != nil {
+		return err
 	}
 	c.mu.Lock()
 	m := c.members[i-1]
@@ -269,8 +278,8 @@ func (c *Cluster) close(ctx context.Context, i int, stop func(*db.Node, context.
 
 // Restart starts a stopped node with its directory and address.
 func (c *Cluster) Restart(ctx context.Context, i int) error {
-	if i < 1 || i > c.Size() {
-		return fmt.Errorf("there is no node %d: the nodes are 1 to %d", i, c.Size())
+	if err := c.checkNumber(i); err != nil {
+		return err
 	}
 	if c.Node(i) != nil {
 		return fmt.Errorf("node %d is running", i)
@@ -281,25 +290,17 @@ func (c *Cluster) Restart(ctx context.Context, i int) error {
 
 // Partition disconnects groups of nodes from each other. A node without a group is isolated.
 func (c *Cluster) Partition(groups ...[]int) error {
-	group := make(map[int]int)
-	for g, members := range groups {
-		for _, i := range members {
-			if i < 1 || i > c.Size() {
-				return fmt.Errorf("there is no node %d: the nodes are 1 to %d", i, c.Size())
-			}
-			if _, twice := group[i]; twice {
-				return fmt.Errorf("node %d is in two groups", i)
-			}
-			group[i] = g + 1
+	seen := make(map[int]bool)
+	for _, i := range slices.Concat(groups...) {
+		if err := c.checkNumber(i); err != nil {
+			return err
 		}
-	}
-	for a := 1; a <= c.Size(); a++ {
-		for b := 1; b <= c.Size(); b++ {
-			if a != b {
-				c.network.Cut(a, b, group[a] == 0 || group[a] != group[b])
-			}
+		if seen[i] {
+			return fmt.Errorf("node %d is in two groups", i)
 		}
+		seen[i] = true
 	}
+	c.network.Partition(groups...)
 	return nil
 }
 
@@ -318,8 +319,8 @@ func (c *Cluster) Heal() { c.network.Heal() }
 
 // Slow delays all packets from a node to the other nodes.
 func (c *Cluster) Slow(i int, delay time.Duration) error {
-	if i < 1 || i > c.Size() {
-		return fmt.Errorf("there is no node %d: the nodes are 1 to %d", i, c.Size())
+	if err := c.checkNumber(i); err != nil {
+		return err
 	}
 	c.network.Slow(i, delay)
 	return nil
@@ -330,8 +331,8 @@ func (c *Cluster) Disk(i int) *Disk { return c.member(i).disk }
 
 // SetClock sets the wall clock of a node ahead of the system clock.
 func (c *Cluster) SetClock(i int, ahead time.Duration) error {
-	if i < 1 || i > c.Size() {
-		return fmt.Errorf("there is no node %d: the nodes are 1 to %d", i, c.Size())
+	if err := c.checkNumber(i); err != nil {
+		return err
 	}
 	c.member(i).clock.Store(int64(ahead))
 	return nil
