@@ -22,11 +22,7 @@ type client struct {
 
 func (r *realm) client(n *node) *client {
 	r.t.Helper()
-	credential, err := r.authority.NewCredential("ann", identity.RoleWrite)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	return &client{n, credential}
+	return &client{n, newCredential(r.t, r.authority, "ann", identity.RoleWrite)}
 }
 
 // open opens a session, which ends with the test.
@@ -47,10 +43,7 @@ func (c *client) open(t testing.TB) *Conn {
 // DialSQL reports an unused port, a silent one and an invalid address.
 func TestDialErrors(t *testing.T) {
 	r := newRealm(t)
-	credential, err := r.authority.NewCredential("ann", identity.RoleRead)
-	if err != nil {
-		t.Fatal(err)
-	}
+	credential := newCredential(t, r.authority, "ann", identity.RoleRead)
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -86,11 +79,8 @@ func TestDialErrors(t *testing.T) {
 func TestCredentialOfAnotherCluster(t *testing.T) {
 	r, other := newRealm(t), newRealm(t)
 	n := r.start(1, serving(echo))
-	credential, err := other.authority.NewCredential("eve", identity.RoleAdmin)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = DialSQL(timeout(t), n.sessions, credential, SessionOptions{})
+	credential := newCredential(t, other.authority, "eve", identity.RoleAdmin)
+	_, err := DialSQL(timeout(t), n.sessions, credential, SessionOptions{})
 	if want := fmt.Sprintf("node 1 belongs to cluster %x, but this is cluster %x", r.authority.Cluster, other.authority.Cluster); !errors.Is(err, identity.ErrUntrusted) || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want %s", err, want)
 	}

@@ -62,15 +62,11 @@ func start(incarnation uint64) func(*Config) {
 // mustEnd waits until OnCloned is called with an error that names the other process.
 func (n *node) mustEnd(other *node, words ...string) {
 	n.t.Helper()
-	select {
-	case err := <-n.cloned:
-		for _, word := range append(words, other.address()) {
-			if !errors.Is(err, ErrCloned) || !strings.Contains(err.Error(), word) {
-				n.t.Errorf("the process at %s heard %q, which does not say %q", n.address(), err, word)
-			}
+	err := awaitValue(n.t, "the end of the process at "+n.address(), n.cloned)
+	for _, word := range append(words, other.address()) {
+		if !errors.Is(err, ErrCloned) || !strings.Contains(err.Error(), word) {
+			n.t.Errorf("the process at %s heard %q, which does not say %q", n.address(), err, word)
 		}
-	case <-time.After(patience):
-		n.t.Fatalf("the process at %s was not informed that it must end", n.address())
 	}
 }
 

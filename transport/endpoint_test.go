@@ -132,10 +132,7 @@ func TestSendWithoutConnection(t *testing.T) {
 // Listen says what is missing or wrong, and a socket that it was given stays the caller's when it fails.
 func TestListenErrors(t *testing.T) {
 	r := newRealm(t)
-	who, err := r.authority.NewIdentity(1)
-	if err != nil {
-		t.Fatal(err)
-	}
+	who := r.identity(1)
 	taken := r.start(2)
 	for want, config := range map[string]Config{
 		"opening an endpoint: an identity is required":                             {Listen: "127.0.0.1:0", Incarnation: 1},

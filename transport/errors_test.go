@@ -41,10 +41,7 @@ func TestPanicOfMessage(t *testing.T) {
 				panics = false
 				panic("a test")
 			}
-			select {
-			case heard <- m:
-			default:
-			}
+			offer(heard, m)
 		}
 	})
 	meet(t, first, second)

@@ -63,10 +63,7 @@ func TestFlood(t *testing.T) {
 		burst(50)
 		a.reach(b)
 		b.reach(a)
-		session.say(t, ping(round))
-		if got := session.hear(t).GetPong().GetId(); got != round {
-			t.Fatalf("got pong %d, want %d", got, round)
-		}
+		echoes(t, session, round)
 		if round%20 == 19 {
 			if !a.admission.mustEcho(address(1)) {
 				t.Error("the flood has not got all the handshakes that it may: it proves nothing")

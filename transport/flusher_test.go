@@ -151,12 +151,7 @@ func TestCloseWritesWhatWasFlushed(t *testing.T) {
 	}
 	s.flusher.add(&s.lane, s.out)
 	s.Close()
-	select {
-	case got := <-heard:
-		if got != 7 {
-			t.Errorf("got ping %d, want 7", got)
-		}
-	case <-timeout(t).Done():
-		t.Error("what was flushed did not arrive")
+	if got := awaitValue(t, "the flushed frame", heard); got != 7 {
+		t.Errorf("got ping %d, want 7", got)
 	}
 }

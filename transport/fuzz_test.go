@@ -98,13 +98,12 @@ func FuzzHeader(f *testing.F) {
 		l := strayLink(nil)
 		in := bufio.NewReaderSize(bytes.NewReader(stream), readBuffer)
 		header, err := l.endpoint.readHeader(in, 2, 22, peerpb.StreamHeader_KIND_RELAY, peerpb.StreamHeader_KIND_KEY)
-		var different *mismatch
 		switch {
 		case err == nil && (header.From != 2 || header.To != 1 || header.Kind != peerpb.StreamHeader_KIND_RELAY && header.Kind != peerpb.StreamHeader_KIND_KEY):
 			t.Errorf("took %v", header)
 		case err != nil && header != nil:
 			t.Errorf("got a header with %v", err)
-		case err != nil && !errors.As(err, &different) && err.Error() == "":
+		case err != nil && !errors.As(err, new(*mismatch)) && err.Error() == "":
 			t.Error("an error without words")
 		}
 	})

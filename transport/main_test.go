@@ -47,6 +47,48 @@ func newRealm(t testing.TB) *realm {
 	return &realm{t: t, authority: authority, identities: make(map[raft.ID]*identity.Identity), logs: new(logs), listen: OpenSockets}
 }
 
+// newCredential returns the credential of a client.
+func newCredential(t testing.TB, authority *identity.Authority, name string, role identity.Role) *identity.Credential {
+	t.Helper()
+	c, err := authority.NewCredential(name, role)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// identity returns the identity of a node. A restarted node keeps its key.
+func (r *realm) identity(id raft.ID) *identity.Identity {
+	r.t.Helper()
+	if r.identities[id] == nil {
+		who, err := r.authority.NewIdentity(id)
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		r.identities[id] = who
+	}
+	return r.identities[id]
+}
+
+// offer sends a value unless the channel is full.
+func offer[T any](c chan<- T, value T) {
+	select {
+	case c <- value:
+	default:
+	}
+}
+
+// awaitValue returns the next value of a channel. what describes it.
+func awaitValue[T any](t testing.TB, what string, c <-chan T) (value T) {
+	t.Helper()
+	select {
+	case value = <-c:
+	case <-time.After(patience):
+		t.Fatalf("timeout while waiting for %s", what)
+	}
+	return value
+}
+
 // node is an endpoint that records received messages and reported losses.
 type node struct {
 	*Endpoint
@@ -75,21 +117,13 @@ func (r *realm) startAt(id raft.ID, address string, changes ...func(*Config)) *n
 // begin starts a node that is not active yet.
 func (r *realm) begin(id raft.ID, address string, changes ...func(*Config)) *node {
 	r.t.Helper()
-	who := r.identities[id] // a restarted node keeps its key
-	if who == nil {
-		var err error
-		if who, err = r.authority.NewIdentity(id); err != nil {
-			r.t.Fatal(err)
-		}
-		r.identities[id] = who
-	}
 	socket, sessions, err := r.listen(address)
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	n := &node{t: r.t, conn: &faultyConn{PacketConn: socket}, messages: make(chan raft.Message, 4096), lost: make(chan raft.ID, 64), cloned: make(chan error, 64)}
 	config := Config{
-		Conn: n.conn, Identity: who, Executions: executions("same everywhere"), Execution: func() uint32 { return 2 }, Incarnation: rand.Uint64() | 1, Logger: r.logs.logger(),
+		Conn: n.conn, Identity: r.identity(id), Executions: executions("same everywhere"), Execution: func() uint32 { return 2 }, Incarnation: rand.Uint64() | 1, Logger: r.logs.logger(),
 		OnMessage: func(m raft.Message) {
 			select {
 			case n.messages <- m:
@@ -97,18 +131,8 @@ func (r *realm) begin(id raft.ID, address string, changes ...func(*Config)) *nod
 				r.t.Errorf("node %d: the messages are not received", id)
 			}
 		},
-		OnCloned: func(err error) {
-			select {
-			case n.cloned <- err:
-			default:
-			}
-		},
-		OnUnreachable: func(id raft.ID) {
-			select {
-			case n.lost <- id:
-			default:
-			}
-		},
+		OnCloned:      func(err error) { offer(n.cloned, err) },
+		OnUnreachable: func(id raft.ID) { offer(n.lost, id) },
 	}
 	if sessions != nil {
 		config.Listeners, n.sessions = []net.Listener{sessions}, sessions.Addr().String()
@@ -178,13 +202,7 @@ func (n *node) awaitConnected(peer raft.ID) {
 // receive returns the next message.
 func (n *node) receive() raft.Message {
 	n.t.Helper()
-	select {
-	case m := <-n.messages:
-		return m
-	case <-time.After(patience):
-		n.t.Fatalf("node %d got no message", n.self)
-		return nil
-	}
+	return awaitValue(n.t, fmt.Sprint("a message to node ", n.self), n.messages)
 }
 
 // reach sends heartbeats to a node until one arrives, because they may be lost while connections change.

@@ -192,13 +192,8 @@ func TestPeerRestarts(t *testing.T) {
 			if now := stays.linkTo(restarted); now == nil || now.incarnation != again.config.Incarnation || now == before {
 				t.Error("the connection is not with the new incarnation")
 			}
-			select {
-			case lost := <-stays.lost:
-				if lost != restarted {
-					t.Errorf("messages to node %d were lost, says OnUnreachable", lost)
-				}
-			case <-time.After(patience):
-				t.Error("OnUnreachable was not called")
+			if lost := awaitValue(t, "a call of OnUnreachable", stays.lost); lost != restarted {
+				t.Errorf("messages to node %d were lost, says OnUnreachable", lost)
 			}
 		})
 	}
@@ -397,14 +392,8 @@ func TestStrangersAreRefused(t *testing.T) {
 	meet(t, a, b)
 	link := a.linkTo(2)
 	stranger := newRealm(t)
-	who, err := stranger.authority.NewIdentity(2)
-	if err != nil {
-		t.Fatal(err)
-	}
-	client, err := r.authority.NewCredential("ann", identity.RoleAdmin)
-	if err != nil {
-		t.Fatal(err)
-	}
+	who := stranger.identity(2)
+	client := newCredential(t, r.authority, "ann", identity.RoleAdmin)
 	tests := []struct {
 		protocol    string
 		certificate []tls.Certificate
@@ -517,18 +506,8 @@ func TestIdlePeersTellTheirClocks(t *testing.T) {
 	heard, aged := make(chan told, 1), make(chan int64, 1)
 	wrong := time.Unix(1_000_000_000, 0)
 	a := r.start(1, impatient, func(c *Config) {
-		c.OnClock = func(peer raft.ID, clock int64) {
-			select {
-			case heard <- told{peer, clock}:
-			default:
-			}
-		}
-		c.OnAge = func(_ raft.ID, age int64) {
-			select {
-			case aged <- age:
-			default:
-			}
-		}
+		c.OnClock = func(peer raft.ID, clock int64) { offer(heard, told{peer, clock}) }
+		c.OnAge = func(_ raft.ID, age int64) { offer(aged, age) }
 	})
 	b := r.start(2, impatient, func(c *Config) {
 		c.Now = func() time.Time { return wrong }
@@ -539,13 +518,9 @@ func TestIdlePeersTellTheirClocks(t *testing.T) {
 		t.Errorf("node 1 heard the age %d, want 42", got)
 	}
 	for range 3 {
-		select {
-		case got := <-heard:
-			if want := (told{2, wrong.UnixNano()}); got != want {
-				t.Errorf("node 1 heard %v, want %v", got, want)
-			}
-		case <-time.After(patience):
-			t.Fatal("node 1 heard no clock")
+		got := awaitValue(t, "a clock", heard)
+		if want := (told{2, wrong.UnixNano()}); got != want {
+			t.Errorf("node 1 heard %v, want %v", got, want)
 		}
 	}
 	select {

@@ -25,10 +25,7 @@ func TestRelay(t *testing.T) {
 		t.Fatal(err)
 	}
 	for id := range uint64(3) {
-		s.say(t, ping(id))
-		if got := s.hear(t).GetPong().GetId(); got != id {
-			t.Errorf("got pong %d, want %d", got, id)
-		}
+		echoes(t, s, id)
 	}
 	session := <-served
 	if want := (identity.Principal{Name: "node 1", Role: identity.RoleAdmin, Node: 1}); session.Peer != 1 || session.Principal != want {

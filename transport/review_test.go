@@ -41,10 +41,7 @@ func TestRetiredAuthorityEndsConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	show(a, renewed)
-	credential, err := next.NewCredential("ann", identity.RoleAdmin)
-	if err != nil {
-		t.Fatal(err)
-	}
+	credential := newCredential(t, next, "ann", identity.RoleAdmin)
 	fresh := (&client{a, credential}).open(t)
 	for _, s := range []*Conn{old, fresh} {
 		s.say(t, ping(1))

@@ -72,15 +72,19 @@ func hear(t testing.TB, s Frames) *sqlpb.ServerFrame {
 	return frame
 }
 
+// echoes sends a ping and checks that the next frame is its pong.
+func echoes(t testing.TB, s Frames, id uint64) {
+	t.Helper()
+	say(t, s, ping(id))
+	if got := hear(t, s).GetPong().GetId(); got != id {
+		t.Fatalf("got pong %d, want %d", got, id)
+	}
+}
+
 func awaitEnd(t testing.TB, ctx context.Context) error {
 	t.Helper()
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(patience):
-		t.Fatal("the context does not end")
-		return nil
-	}
+	awaitValue(t, "the end of the context", ctx.Done())
+	return context.Cause(ctx)
 }
 
 // A session receives the client's frames, its name and its address, and the client receives the answers.
@@ -90,10 +94,7 @@ func TestSession(t *testing.T) {
 	n := r.start(1, serving(func(ctx context.Context, s *Session) { served <- s; echo(ctx, s) }))
 	s := r.client(n).open(t)
 	for id := range uint64(3) {
-		s.say(t, ping(id))
-		if got := s.hear(t).GetPong().GetId(); got != id {
-			t.Errorf("got pong %d, want %d", got, id)
-		}
+		echoes(t, s, id)
 	}
 	session := <-served
 	if want := (identity.Principal{Name: "ann", Role: identity.RoleWrite}); session.Principal != want || session.Peer != 0 {
@@ -150,13 +151,8 @@ func TestSessionContextEnds(t *testing.T) {
 			s.say(t, ping(1))
 			s.hear(t)
 			test.end(n, s)
-			select {
-			case cause := <-causes:
-				if !errors.Is(cause, test.want) {
-					t.Errorf("the cause is %v, want %v", cause, test.want)
-				}
-			case <-time.After(patience):
-				t.Fatal("the context does not end")
+			if cause := awaitValue(t, "the end of the context", causes); !errors.Is(cause, test.want) {
+				t.Errorf("the cause is %v, want %v", cause, test.want)
 			}
 		})
 	}
@@ -269,10 +265,7 @@ func TestSessionLimit(t *testing.T) {
 	second.Close()
 	await(t, "a place", func() bool { return n.Counters().Sessions == 1 })
 	fourth := c.open(t)
-	fourth.say(t, ping(4))
-	if got := fourth.hear(t).GetPong().GetId(); got != 4 {
-		t.Errorf("got pong %d, want 4", got)
-	}
+	echoes(t, fourth, 4)
 	if got := n.Counters().TurnedAway; got != 1 {
 		t.Errorf("%d were turned away, want 1", got)
 	}
@@ -304,10 +297,7 @@ func TestLaterFramesHaveNoDeadline(t *testing.T) {
 	s.say(t, ping(1))
 	s.hear(t)
 	<-time.After(2 * within)
-	s.say(t, ping(2))
-	if got := s.hear(t).GetPong().GetId(); got != 2 {
-		t.Errorf("got pong %d, want 2", got)
-	}
+	echoes(t, s, 2)
 }
 
 // A stream that has closed its sending direction detects the loss of its connection, although no goroutine receives.

@@ -68,11 +68,7 @@ func (s *sink) Close() error {
 
 func (s *sink) wait(t testing.TB) {
 	t.Helper()
-	select {
-	case <-s.ended:
-	case <-time.After(patience):
-		t.Fatal("the sink was not closed")
-	}
+	awaitValue(t, "the sink to be closed", s.ended)
 }
 
 // pair starts two nodes. The second one passes its snapshots to the sink that open returns.

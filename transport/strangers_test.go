@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"testing"
-	"time"
 
 	"github.com/quic-go/quic-go"
 
@@ -54,11 +53,7 @@ func TestSilentStrangers(t *testing.T) {
 			t.Errorf("joining beside %d silent ones: %v", len(silent), err)
 		}
 	}
-	select {
-	case <-silent[0].Context().Done():
-	case <-time.After(patience):
-		t.Error("the oldest silent connection has kept its place")
-	}
+	awaitValue(t, "the oldest silent connection to lose its place", silent[0].Context().Done())
 	await(t, "the silent to be ended", func() bool { return n.strangers.count() == 0 })
 }
 

@@ -11,13 +11,13 @@ import (
 	"github.com/rsqld/rsqld/raft/replica"
 )
 
-// stalledBatch stalls all disks, so that nothing is committed, and proposes one command after the other. What it returns
-// lets the disks go on and waits for the answers.
+// stalledBatch stalls all disks, so that nothing is committed, and proposes commands one after the other. resume ends
+// the stalls and waits for the answers.
 func stalledBatch(t *testing.T, c *cluster, leader *member, commands int) (resume func()) {
 	for _, m := range c.others(leader) {
 		t.Cleanup(m.Expect()) // both peers receive each batch immediately
 	}
-	c.propose(leader, "first") // from here on entries are sent without being asked for
+	c.propose(leader, "first") // afterwards the leader sends entries without a request
 	synctest.Wait()
 	for _, m := range c.members {
 		m.disk.stall()
@@ -40,7 +40,7 @@ func stalledBatch(t *testing.T, c *cluster, leader *member, commands int) (resum
 	}
 }
 
-// Proposals that come while a batch is on its way are the next batch: one append to each peer carries all of them.
+// Proposals that arrive before a batch is committed form the next batch: one append to each peer carries all of them.
 func TestProposalsWaitForTheBatchBefore(t *testing.T) {
 	testCluster(t, 3, func(t *testing.T, c *cluster) {
 		resume := stalledBatch(t, c, c.leader(), 21)
@@ -57,7 +57,7 @@ func TestProposalsWaitForTheBatchBefore(t *testing.T) {
 	})
 }
 
-// A batch that is not committed holds up the next one for a tick, not for as long as it takes.
+// A batch that is not committed delays the next one by at most one tick.
 func TestTickEndsTheWaitForABatch(t *testing.T) {
 	testCluster(t, 3, func(t *testing.T, c *cluster) {
 		resume := stalledBatch(t, c, c.leader(), 3)
@@ -74,8 +74,8 @@ func TestTickEndsTheWaitForABatch(t *testing.T) {
 	})
 }
 
-// Giving up ends every wait: of what is in the log the outcome is unknown, of what waits for its batch it is certain that
-// nothing was proposed, also when the batch before it is committed later.
+// CancelPending ends all waits. The outcome of a proposal in the log is unknown. A proposal that waits for its batch is
+// never proposed, also if the previous batch is committed later.
 func TestGiveUpEndsEveryWait(t *testing.T) {
 	testCluster(t, 3, func(t *testing.T, c *cluster) {
 		leader := c.leader()
@@ -108,8 +108,8 @@ func TestGiveUpEndsEveryWait(t *testing.T) {
 	})
 }
 
-// What arrives while the loop is away in a write is acted upon at once, by whoever brings it: a read of a follower takes
-// no time although the leader's loop waits for its disk.
+// While the loop waits for a write, the goroutine that delivers an event also processes it. Therefore a read of a
+// follower takes no time although the disk of the leader is stalled.
 func TestArrivalsDoNotWaitForTheLoop(t *testing.T) {
 	testCluster(t, 3, func(t *testing.T, c *cluster) {
 		leader := c.leader()

@@ -267,6 +267,16 @@ func (c *cluster) propose(m *member, command string) replica.Applied {
 	return applied
 }
 
+// startProposal proposes a command in the background. The channel receives the error of Propose.
+func (c *cluster) startProposal(m *member, term raft.Term, command string) <-chan error {
+	outcome := make(chan error, 1)
+	go func() {
+		_, err := m.Propose(c.Context(), term, []byte(command))
+		outcome <- err
+	}()
+	return outcome
+}
+
 // write proposes a command to the current leader until one has applied it.
 func (c *cluster) write(command string, among ...raft.ID) replica.Applied {
 	c.Helper()

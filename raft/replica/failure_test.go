@@ -44,11 +44,7 @@ func TestMachineFailurePausesAndResumes(t *testing.T) {
 		m := c.leader()
 		c.propose(m, "a")
 		m.machine.fail(errDiskFull)
-		outcome := make(chan error, 1)
-		go func() {
-			_, err := m.Propose(t.Context(), 0, []byte("b"))
-			outcome <- err
-		}()
+		outcome := c.startProposal(m, 0, "b")
 		c.eventually("the failure is published", func() bool { return errors.Is(m.ApplyErr(), errDiskFull) })
 		next := c.leader()
 		if next == m {
@@ -80,11 +76,7 @@ func TestSingleVoterResumesLeading(t *testing.T) {
 	testCluster(t, 1, func(t *testing.T, c *cluster) {
 		m := c.leader()
 		m.machine.fail(errDiskFull)
-		outcome := make(chan error, 1)
-		go func() {
-			_, err := m.Propose(t.Context(), 0, []byte("a"))
-			outcome <- err
-		}()
+		outcome := c.startProposal(m, 0, "a")
 		c.eventually("it is no longer leader", func() bool { return m.Status().Role != raft.Leader })
 		if _, err := m.Propose(t.Context(), 0, []byte("b")); !errors.Is(err, raft.ErrNotLeader) {
 			t.Errorf("got %v, want ErrNotLeader", err)
@@ -105,11 +97,7 @@ func TestSlowMachineKeepsLeading(t *testing.T) {
 		c.propose(m, "a")
 		_, term, changed := m.Leader()
 		open := m.machine.block()
-		slow := make(chan error, 1)
-		go func() {
-			_, err := m.Propose(t.Context(), term, []byte("b"))
-			slow <- err
-		}()
+		slow := c.startProposal(m, term, "b")
 		c.pass(20 * T)
 		select {
 		case <-changed:
@@ -140,11 +128,7 @@ func TestShortStallKeepsLeadership(t *testing.T) {
 		}
 		_, _, changed := m.Leader()
 		resume := m.disk.stall()
-		stalled := make(chan error, 1)
-		go func() {
-			_, err := m.Propose(t.Context(), 0, []byte("b"))
-			stalled <- err
-		}()
+		stalled := c.startProposal(m, 0, "b")
 		c.pass(time.Second)
 		start := time.Now()
 		if _, err := m.ReadIndex(within(t, time.Second)); err != nil || time.Since(start) > 0 {
@@ -202,11 +186,7 @@ func TestStalledDiskHandsOver(t *testing.T) {
 		m := c.leader()
 		c.propose(m, "a")
 		resume := m.disk.stall()
-		stalled := make(chan error, 1)
-		go func() {
-			_, err := m.Propose(t.Context(), 0, []byte("b"))
-			stalled <- err
-		}()
+		stalled := c.startProposal(m, 0, "b")
 		c.pass(1400 * time.Millisecond)
 		if got := m.Status().Role; got != raft.Leader {
 			t.Errorf("%v after 1.4 s of a stall, want leader", got)

@@ -10,7 +10,7 @@ import (
 	"github.com/rsqld/rsqld/raft"
 )
 
-// bench is a Handler with an environment that a test plays: nothing completes by itself.
+// bench is a Handler with an environment that the test controls: no operation completes automatically.
 type bench struct {
 	*Handler
 	t       *testing.T
@@ -77,7 +77,7 @@ func (b *bench) settle() {
 	}
 }
 
-// elect makes the handler the leader of three by granting what it asks for.
+// elect makes the handler the leader of three by granting the votes that it requests.
 func (b *bench) elect() {
 	b.t.Helper()
 	for range 10 * raft.DefaultElectionTicks {
@@ -99,14 +99,14 @@ func (b *bench) elect() {
 	b.t.Fatal("no leader")
 }
 
-// take returns what was sent since the last call.
+// take returns the messages that were sent since the last call.
 func (b *bench) take() []raft.Message {
 	sent := b.sent
 	b.sent = nil
 	return sent
 }
 
-// A message that promises what a write holds leaves when that write is durable, neither before nor with another one.
+// A message that depends on a write is sent when that write is durable, not before and not with another one.
 func TestPromisesWaitForTheDisk(t *testing.T) {
 	b := newBench(t, Limits{}, 1, 2, 3)
 	for _, candidate := range []raft.ID{2, 3} {
@@ -134,7 +134,7 @@ func TestPromisesWaitForTheDisk(t *testing.T) {
 	}
 }
 
-// Entries leave for the peers before the leader's own write is durable, and heartbeats go on while it is not.
+// Entries are sent to the peers before the leader's own write is durable, and heartbeats continue meanwhile.
 func TestLeaderDoesNotWaitForItsDisk(t *testing.T) {
 	b := newBench(t, Limits{}, 1, 2, 3)
 	b.elect()
@@ -154,7 +154,7 @@ func TestLeaderDoesNotWaitForItsDisk(t *testing.T) {
 	}
 }
 
-// After a failed write nothing leaves the node any more, and nobody is told of a success.
+// After a failed write the node sends no messages and reports no success.
 func TestNothingLeavesAfterAFailedWrite(t *testing.T) {
 	b := newBench(t, Limits{}, 1, 2, 3)
 	b.elect()
@@ -205,7 +205,7 @@ func TestProposalsTogetherAreOneWrite(t *testing.T) {
 	}
 }
 
-// When a batch is too much for the core, what fits is proposed and the rest is refused as busy.
+// If a batch exceeds the limit of the core, the proposals that fit are proposed, and the others return ErrBusy.
 func TestBusyCoreTakesWhatFits(t *testing.T) {
 	b := newBench(t, Limits{MaxUncommittedBytes: 1000}, 1, 2, 3)
 	b.elect()
@@ -225,7 +225,7 @@ func TestBusyCoreTakesWhatFits(t *testing.T) {
 	}
 }
 
-// The marker is asked for once, 50 ms after the newest write, and not while a write is pending.
+// The marker is requested once, 50 ms after the newest write, and not while a write is pending.
 func TestIdleLogIsMarkedOnce(t *testing.T) {
 	b := newBench(t, Limits{}, 1)
 	propose := func() { b.Propose([]*Proposal{{Data: []byte("a"), Done: func(Applied, error) {}}}); b.Process() }
@@ -288,7 +288,7 @@ func TestRetriesBackOff(t *testing.T) {
 	}
 }
 
-// Beyond MaxReadRounds a read is refused; the others end with the leader that they asked, the oldest first.
+// Beyond MaxReadRounds a read is refused; the others fail when their leader is lost, the oldest first.
 func TestReadRoundsAreBounded(t *testing.T) {
 	b := newBench(t, Limits{MaxReadRounds: 3}, 1, 2, 3)
 	b.elect()
@@ -311,7 +311,7 @@ func TestReadRoundsAreBounded(t *testing.T) {
 	}
 }
 
-// Messages that wait are seen before the tick that waits: a node that was paused does not campaign against a leader
+// Waiting messages are processed before a waiting tick: a node that was paused does not campaign against a leader
 // whose heartbeat is in its inbox.
 func TestInboxIsDrainedBeforeTheTick(t *testing.T) {
 	hardState, log := founded(1, 2, 3)

@@ -169,11 +169,7 @@ func TestMinorityAppliesNothing(t *testing.T) {
 		c.propose(old, "shared")
 		c.network.isolate(old.id)
 
-		patient := make(chan error, 1)
-		go func() {
-			_, err := old.Propose(t.Context(), 0, []byte("minority, patient"))
-			patient <- err
-		}()
+		patient := c.startProposal(old, 0, "minority, patient")
 		_, err := old.Propose(within(t, T/2), 0, []byte("minority, in a hurry"))
 		if !errors.Is(err, replica.ErrOutcomeUnknown) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("proposal whose context ended: got %v, want ErrOutcomeUnknown with the context's error", err)

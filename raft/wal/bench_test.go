@@ -66,9 +66,7 @@ func BenchmarkOpen(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	if err := appendMany(w, 1, 64, 1<<20); err != nil {
-		b.Fatal(err)
-	}
+	mustAppendMany(b, w, 1, 64, 1<<20)
 	closeLog(b, w)
 	for b.Loop() {
 		w, _, err := wal.Open(o)
@@ -86,9 +84,7 @@ func BenchmarkEntries(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	if err := appendMany(w, 1, 100, 100<<10); err != nil {
-		b.Fatal(err)
-	}
+	mustAppendMany(b, w, 1, 100, 100<<10)
 	for what, first := range map[string]raft.Index{"cache": 85, "disk": 1} {
 		b.Run(what, func(b *testing.B) {
 			b.ReportAllocs()

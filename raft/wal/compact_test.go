@@ -21,9 +21,7 @@ func TestCompact(t *testing.T) {
 		mustAppend(t, w, &raft.Write{HardState: raft.HardState{Term: 2, Vote: 2}, Entries: []raft.Entry{entry(2, i, 100)}})
 	}
 	before := len(files.segments())
-	if err := w.Compact(200); err != nil {
-		t.Fatal(err)
-	}
+	mustCompact(t, w, 200)
 	if after := len(files.segments()); after >= before {
 		t.Errorf("%d segments before and %d after", before, after)
 	}
@@ -35,10 +33,7 @@ func TestCompact(t *testing.T) {
 		t.Errorf("reading a compacted entry returned %v", err)
 	}
 	closeLog(t, w)
-	w, r, err := wal.Open(options(files))
-	if err != nil {
-		t.Fatal(err)
-	}
+	w, r := open(t, files)
 	if r.Log.Base != (raft.EntryID{Term: 2, Index: first - 1}) || r.HardState != (raft.HardState{Term: 2, Vote: 2}) ||
 		!reflect.DeepEqual(r.Log.BaseConfiguration, raft.ConfigurationAt{Index: 1, Configuration: raft.Configuration{Voters: []raft.ID{1, 2, 3}}}) {
 		t.Errorf("recovered %+v", r)
@@ -167,9 +162,7 @@ func TestAbove(t *testing.T) {
 		if (through == 0) != (before <= limit) || w.Frees(through) != (through != 0) {
 			t.Fatalf("the log has %d bytes, the limit is %d, and Above returned %d", before, limit, through)
 		}
-		if err := w.Compact(through); err != nil {
-			t.Fatal(err)
-		}
+		mustCompact(t, w, through)
 		if after := size(); after > limit && len(files.segments()) > 1 || segments-len(files.segments()) > 1 {
 			t.Fatalf("%d of %d segments remain, with %d bytes, the limit is %d", len(files.segments()), segments, after, limit)
 		}
@@ -199,13 +192,9 @@ func TestAboveAfterTruncation(t *testing.T) {
 			next++
 		}
 		limit := w.Size() * int64(1+chance.IntN(9)) / 10
-		if err := w.Compact(w.Above(limit)); err != nil {
-			t.Fatal(err)
-		}
+		mustCompact(t, w, w.Above(limit))
 		if after := w.Size(); after > limit {
-			if err := w.Compact(next - 1); err != nil {
-				t.Fatal(err)
-			}
+			mustCompact(t, w, next-1)
 			if w.Size() < after {
 				t.Errorf("seed %d: %d bytes remain, the limit is %d, and %d are possible", seed, after, limit, w.Size())
 			}
@@ -236,9 +225,7 @@ func TestBehind(t *testing.T) {
 		last = index
 	}
 	newest := w.Size()
-	if err := w.Compact(w.Behind(1)); err != nil {
-		t.Fatal(err)
-	}
+	mustCompact(t, w, w.Behind(1))
 	if n := len(files.segments()); n > 3 || w.Size() >= newest {
 		t.Errorf("%d segments remain", n)
 	}

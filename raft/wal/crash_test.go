@@ -143,9 +143,7 @@ func TestCrashBehindMarker(t *testing.T) {
 			write := &raft.Write{HardState: raft.HardState{Term: 1}, Entries: []raft.Entry{entry(1, m.last()+1, 300+chance.IntN(600))}}
 			m.apply(write)
 			mustAppend(t, w, write)
-			if err := w.Mark(); err != nil {
-				t.Fatal(err)
-			}
+			mustMark(t, w)
 		}
 		after := m.clone()
 		files.failOn("sync", ".wal")

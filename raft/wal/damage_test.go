@@ -56,12 +56,8 @@ func TestDamage(t *testing.T) {
 	const entries, size = 1000, 64
 	files := newDisk(1)
 	w := create(t, files)
-	for i := raft.Index(1); i <= entries; i++ {
-		mustAppend(t, w, &raft.Write{HardState: raft.HardState{Term: 1}, Entries: []raft.Entry{entry(1, i, size)}})
-	}
-	if err := w.Mark(); err != nil {
-		t.Fatal(err)
-	}
+	mustAppendMany(t, w, 1, entries, size)
+	mustMark(t, w)
 	closeLog(t, w)
 	place := func(index int) (segment string, offset int) {
 		mark := []byte(fmt.Sprintf("1/%d", index))
@@ -107,9 +103,7 @@ func TestDamage(t *testing.T) {
 func TestDamagedSegments(t *testing.T) {
 	files := newDisk(1)
 	w := create(t, files)
-	if err := appendMany(w, 1, 300, 100); err != nil {
-		t.Fatal(err)
-	}
+	mustAppendMany(t, w, 1, 300, 100)
 	closeLog(t, w)
 	t.Run("a short file", func(t *testing.T) {
 		node := files.live[files.segments()[1]]
@@ -156,9 +150,7 @@ func TestDamagedSegments(t *testing.T) {
 func TestRot(t *testing.T) {
 	files := newDisk(1)
 	w := create(t, files)
-	for i := raft.Index(1); i <= 100; i++ { // more than the cache holds
-		mustAppend(t, w, &raft.Write{HardState: raft.HardState{Term: 1}, Entries: []raft.Entry{entry(1, i, 100)}})
-	}
+	mustAppendMany(t, w, 1, 100, 100) // more than the cache holds
 	content := files.live[files.segments()[0]].live
 	content[bytes.Index(content, []byte("1/5"))+50] ^= 1
 	if _, err := w.Entries(4, 4, 1000); err != nil {
@@ -237,9 +229,7 @@ func TestStaleRecord(t *testing.T) {
 func TestDamageBeforeEmptySegment(t *testing.T) {
 	files := newDisk(1)
 	w := create(t, files)
-	if err := appendMany(w, 1, 10, 1000); err != nil {
-		t.Fatal(err)
-	}
+	mustAppendMany(t, w, 1, 10, 1000)
 	first := files.segments()[0]
 	end := len(bytes.TrimRight(files.live[first].live, "\x00"))
 	files.failOn("write", "0001.wal")
@@ -262,9 +252,7 @@ func TestAnyByte(t *testing.T) {
 	for len(files.segments()) < 3 {
 		mustAppend(t, w, m.writes(t, chance)...)
 	}
-	if err := w.Mark(); err != nil {
-		t.Fatal(err)
-	}
+	mustMark(t, w)
 	closeLog(t, w)
 	for _, name := range files.segments() {
 		node := files.live[name]
@@ -316,9 +304,7 @@ func TestLostPage(t *testing.T) {
 	for vote := raft.ID(1); vote <= 9; vote++ {
 		mustAppend(t, w, &raft.Write{HardState: raft.HardState{Term: 1, Vote: vote}})
 	}
-	if err := w.Mark(); err != nil {
-		t.Fatal(err)
-	}
+	mustMark(t, w)
 	closeLog(t, w)
 	w, r := open(t, files.settled())
 	if r.TornBytes != 0 {
@@ -341,9 +327,7 @@ func TestLostPage(t *testing.T) {
 func TestLostNewestSegment(t *testing.T) {
 	files := newDisk(1)
 	w := create(t, files)
-	if err := appendMany(w, 1, 100, 300); err != nil {
-		t.Fatal(err)
-	}
+	mustAppendMany(t, w, 1, 100, 300)
 	closeLog(t, w)
 	for names := files.segments(); len(names) > 1; names = files.segments() {
 		delete(files.live, names[len(names)-1])

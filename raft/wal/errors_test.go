@@ -33,13 +33,11 @@ func testNoRoom(t *testing.T, failing string) {
 		return nil
 	})
 	o := largeSegments(files)
-	w, err := wal.Create(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	w := createWith(t, o)
 	pass(time.Second)
 	full.Store(true)
 	last := raft.Index(0)
+	var err error
 	for ; err == nil; last++ {
 		err = appendMany(w, last+1, last+1, 1000)
 	}
@@ -88,13 +86,8 @@ func TestNoRoomForLargeRecord(t *testing.T) {
 	}{{"write", false}, {"write", true}, {"sync", false}} {
 		files := newDisk(1)
 		o := largeSegments(files)
-		w, err := wal.Create(o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := appendMany(w, 1, 10, 1000); err != nil {
-			t.Fatal(err)
-		}
+		w := createWith(t, o)
+		mustAppendMany(t, w, 1, 10, 1000)
 		full := true
 		files.set(func(op, name string) error {
 			if full && op == test.failing && name != "next.part" && name != "spare.part" {
@@ -110,6 +103,7 @@ func TestNoRoomForLargeRecord(t *testing.T) {
 		if test.restart {
 			closeLog(t, w)
 			var r wal.Recovered
+			var err error
 			if w, r, err = wal.Open(o); err != nil || r.Log.Last.Index != 10 {
 				t.Fatalf("recovered %v, %v; want 10", r.Log.Last, err)
 			}
@@ -117,9 +111,7 @@ func TestNoRoomForLargeRecord(t *testing.T) {
 		if err := appendMany(w, 11, 11, large); err != nil {
 			t.Fatalf("with space again, Append returned %v", err)
 		}
-		if err := appendMany(w, 12, 20, 1000); err != nil {
-			t.Fatal(err)
-		}
+		mustAppendMany(t, w, 12, 20, 1000)
 		closeLog(t, w)
 		w, r, err := wal.Open(o)
 		if err != nil || r.Log.Last.Index != 20 {

@@ -35,7 +35,12 @@ func configuration(t testing.TB, term raft.Term, index raft.Index, voters ...raf
 
 func create(t testing.TB, files wal.Files) *wal.WAL {
 	t.Helper()
-	w, err := wal.Create(options(files))
+	return createWith(t, options(files))
+}
+
+func createWith(t testing.TB, o wal.Options) *wal.WAL {
+	t.Helper()
+	w, err := wal.Create(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,6 +50,27 @@ func create(t testing.TB, files wal.Files) *wal.WAL {
 func mustAppend(t testing.TB, w *wal.WAL, writes ...*raft.Write) {
 	t.Helper()
 	if err := w.Append(writes...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func mustAppendMany(t testing.TB, w *wal.WAL, first, last raft.Index, size int) {
+	t.Helper()
+	if err := appendMany(w, first, last, size); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func mustMark(t testing.TB, w *wal.WAL) {
+	t.Helper()
+	if err := w.Mark(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func mustCompact(t testing.TB, w *wal.WAL, through raft.Index) {
+	t.Helper()
+	if err := w.Compact(through); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -243,7 +269,12 @@ func (m *model) compare(t testing.TB, w *wal.WAL, r *wal.Recovered) {
 
 func open(t testing.TB, files wal.Files) (*wal.WAL, wal.Recovered) {
 	t.Helper()
-	w, r, err := wal.Open(options(files))
+	return openWith(t, options(files))
+}
+
+func openWith(t testing.TB, o wal.Options) (*wal.WAL, wal.Recovered) {
+	t.Helper()
+	w, r, err := wal.Open(o)
 	if err != nil {
 		t.Fatal(err)
 	}

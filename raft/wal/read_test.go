@@ -82,18 +82,13 @@ func TestCatchUpReads(t *testing.T) {
 	files := &counting{disk: newDisk(1)}
 	o := options(files)
 	o.SegmentSize = 1 << 20
-	w, err := wal.Create(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	w := createWith(t, o)
 	large := &raft.Write{HardState: raft.HardState{Term: 1}}
 	for i := raft.Index(1); i <= 3000; i++ {
 		large.Entries = append(large.Entries, entry(1, i, 100))
 	}
 	mustAppend(t, w, large)
-	if err := appendMany(w, 3001, 6000, 100); err != nil {
-		t.Fatal(err)
-	}
+	mustAppendMany(t, w, 3001, 6000, 100)
 	files.reads, files.bytes = 0, 0
 	for next := raft.Index(1); next <= 6000; {
 		got, err := w.Entries(next, 6000, 10_000)
@@ -163,9 +158,7 @@ func TestChangesDuringRead(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				files := &during{disk: newDisk(1)}
 				w := create(t, files)
-				if err := appendMany(w, 1, 100, 300); err != nil {
-					t.Fatal(err)
-				}
+				mustAppendMany(t, w, 1, 100, 300)
 				files.do = func() { change(t, w) }
 				got, err := w.Entries(1, 70, 1<<20)
 				if err != nil {

@@ -24,18 +24,11 @@ func recycling(t *testing.T, records int) (files *disk, last raft.Index) {
 		}
 		return nil
 	})
-	w, err := wal.Create(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	w := createWith(t, o)
 	for range records {
 		last++
-		if err := appendMany(w, last, last, 500); err != nil {
-			t.Fatal(err)
-		}
-		if err := w.Compact(last - 1); err != nil {
-			t.Fatal(err)
-		}
+		mustAppendMany(t, w, last, last, 500)
+		mustCompact(t, w, last-1)
 		for a.step() {
 		}
 		if n := len(files.segments()); n > 2 {
@@ -65,9 +58,7 @@ func TestRecycled(t *testing.T) {
 		if r.Log.Last.Index != last || r.TornBytes != 0 {
 			t.Fatalf("recovered %v with %d torn bytes, want %d and none", r.Log.Last, r.TornBytes, last)
 		}
-		if err := w.Mark(); err != nil {
-			t.Fatal(err)
-		}
+		mustMark(t, w)
 		closeLog(t, w)
 		files = files.crash()
 	}
@@ -94,9 +85,7 @@ func TestRecycledTorn(t *testing.T) {
 
 	files.live[name].live = slices.Clone(saved)
 	w, _ = open(t, files)
-	if err := w.Mark(); err != nil {
-		t.Fatal(err)
-	}
+	mustMark(t, w)
 	closeLog(t, w)
 	files.live[name].live[at+300] ^= 1
 	if _, r, err := wal.Open(options(files)); err == nil {
@@ -124,17 +113,12 @@ func TestReserveIsMadeOnce(t *testing.T) {
 	files := &compacting{disk: newDisk(1)}
 	a, o := &scheduler{}, options(files.disk)
 	o.Files, o.Schedule = files, a.schedule
-	w, err := wal.Create(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	w := createWith(t, o)
 	last := raft.Index(0)
 	grow := func(segments int) {
 		for len(files.segments()) < segments {
 			last++
-			if err := appendMany(w, last, last, 500); err != nil {
-				t.Fatal(err)
-			}
+			mustAppendMany(t, w, last, last, 500)
 		}
 	}
 	compact := func() {

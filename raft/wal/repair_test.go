@@ -35,21 +35,15 @@ func newDamaged(t *testing.T, seed uint64) *damaged {
 		switch chance.IntN(12) {
 		case 0:
 			d.m.through += raft.Index(chance.IntN(int(d.m.last()-d.m.through) + 1))
-			if err := w.Compact(d.m.through); err != nil {
-				t.Fatal(err)
-			}
+			mustCompact(t, w, d.m.through)
 		case 1:
 			closeLog(t, w)
 			w, _ = open(t, d.files)
 		case 2:
-			if err := w.Mark(); err != nil {
-				t.Fatal(err)
-			}
+			mustMark(t, w)
 		}
 	}
-	if err := w.Mark(); err != nil {
-		t.Fatal(err)
-	}
+	mustMark(t, w)
 	closeLog(t, w)
 	return d
 }
@@ -235,9 +229,7 @@ func nineEntries(t testing.TB) (files *disk, segment string) {
 		mustAppend(t, w, &raft.Write{HardState: raft.HardState{Term: 4, Vote: 2}, Entries: []raft.Entry{entry(4, i, 100)}})
 	}
 	mustAppend(t, w, &raft.Write{HardState: raft.HardState{Term: 6, Vote: 1}})
-	if err := w.Mark(); err != nil {
-		t.Fatal(err)
-	}
+	mustMark(t, w)
 	closeLog(t, w)
 	return files, files.segments()[0]
 }
@@ -335,9 +327,7 @@ func TestRepairTwice(t *testing.T) {
 	for i := raft.Index(5); i <= 6; i++ {
 		mustAppend(t, w, &raft.Write{HardState: r.HardState, Entries: []raft.Entry{entry(4, i, 100)}})
 	}
-	if err := w.Mark(); err != nil {
-		t.Fatal(err)
-	}
+	mustMark(t, w)
 	closeLog(t, w)
 	files.flip(t, files.segments()[0], "4/5")
 	done, err := wal.Repair(options(files), base)

@@ -52,10 +52,7 @@ func scheduled(t *testing.T, files wal.Files) (*wal.WAL, *scheduler) {
 	t.Helper()
 	a, o := &scheduler{}, options(files)
 	o.SegmentSize, o.Schedule = 4<<20, a.schedule
-	w, err := wal.Create(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	w := createWith(t, o)
 	return w, a
 }
 
@@ -90,9 +87,7 @@ func TestScheduledSteps(t *testing.T) {
 			if written > 1<<20 {
 				t.Errorf("a step wrote %d bytes", written)
 			}
-			if err := appendMany(w, last+1, last+20, 1000); err != nil {
-				t.Fatal(err)
-			}
+			mustAppendMany(t, w, last+1, last+20, 1000)
 			last += 20
 		}
 		if a.step() {

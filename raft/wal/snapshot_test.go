@@ -136,8 +136,8 @@ func TestSnapshotRetires(t *testing.T) {
 			var r wal.Recovered
 			w, r = open(t, files)
 			m.compare(t, w, &r)
-		} else if err := w.Compact(1000); err != nil {
-			t.Fatal(err)
+		} else {
+			mustCompact(t, w, 1000)
 		}
 		if len(removed) < len(old) || len(files.segments()) != 1 {
 			t.Errorf("removed %v of %v", removed, old)

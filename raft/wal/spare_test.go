@@ -39,16 +39,11 @@ func TestStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files := newDisk(1)
 		o := largeSegments(files)
-		w, err := wal.Create(o)
-		if err != nil {
-			t.Fatal(err)
-		}
+		w := createWith(t, o)
 		if n := files.bytes(""); n != wal.FirstSegmentSize {
 			t.Errorf("Create wrote %d bytes, want %d", n, wal.FirstSegmentSize)
 		}
-		if err := appendMany(w, 1, 10, 100); err != nil {
-			t.Fatal(err)
-		}
+		mustAppendMany(t, w, 1, 10, 100)
 		synctest.Wait()
 		if files.holds("spare") || files.holds("spare.part") {
 			t.Error("the spare is filled during the start")
@@ -69,16 +64,12 @@ func TestStart(t *testing.T) {
 			}
 			return nil
 		})
-		if w, _, err = wal.Open(o); err != nil {
-			t.Fatal(err)
-		}
+		w, _ = openWith(t, o)
 		pass(time.Minute)
 		if n, other := writes.Load(), others.Load(); n != 1 || other != 0 {
 			t.Errorf("Open of a log with a spare wrote the newest record %d times, and %d times elsewhere", n, other)
 		}
-		if err := appendMany(w, 11, 300, 1000); err != nil {
-			t.Fatal(err)
-		}
+		mustAppendMany(t, w, 11, 300, 1000)
 		if n := files.bytes("0001.wal"); n != int(o.SegmentSize) {
 			t.Errorf("the second segment has %d bytes, want those of the spare", n)
 		}
@@ -91,18 +82,13 @@ func TestSpareOfAnotherSize(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files := newDisk(1)
 		o := largeSegments(files)
-		w, err := wal.Create(o)
-		if err != nil {
-			t.Fatal(err)
-		}
+		w := createWith(t, o)
 		pass(time.Second)
 		closeLog(t, w)
 		files.live["/wal/spare.part"] = &inode{live: []byte("half"), dirty: map[int]bool{}}
 		files.live["/wal/next.part"] = &inode{live: []byte("half"), dirty: map[int]bool{}}
 		o.SegmentSize = 2 << 20
-		if w, _, err = wal.Open(o); err != nil {
-			t.Fatal(err)
-		}
+		w, _ = openWith(t, o)
 		if files.holds("spare.part") || files.holds("next.part") {
 			t.Error("the incomplete spare remains")
 		}
@@ -110,13 +96,9 @@ func TestSpareOfAnotherSize(t *testing.T) {
 		if n := files.bytes("spare"); n != 2<<20 {
 			t.Errorf("the spare has %d bytes, want %d", n, 2<<20)
 		}
-		if err := appendMany(w, 1, 600, 1000); err != nil {
-			t.Fatal(err)
-		}
+		mustAppendMany(t, w, 1, 600, 1000)
 		closeLog(t, w)
-		if w, _, err = wal.Open(o); err != nil {
-			t.Fatal(err)
-		}
+		w, _ = openWith(t, o)
 		closeLog(t, w)
 	})
 }
@@ -149,10 +131,7 @@ func TestDiskFull(t *testing.T) {
 		files := newFullDisk()
 		files.spareFull.Store(true)
 		o := largeSegments(files)
-		w, err := wal.Create(o)
-		if err != nil {
-			t.Fatal(err)
-		}
+		w := createWith(t, o)
 		pass(10*time.Second + time.Millisecond)
 		if !errors.Is(w.Spare(), errDisk) {
 			t.Errorf("there is no spare, and Spare returned %v", w.Spare())
@@ -181,6 +160,7 @@ func TestDiskFull(t *testing.T) {
 		files.spareFull.Store(true)
 		files.nextFull.Store(true)
 		last := raft.Index(1000)
+		var err error
 		for ; err == nil; last++ {
 			err = appendMany(w, last+1, last+1, 1000)
 		}
@@ -203,10 +183,7 @@ func TestCloseStopsFilling(t *testing.T) {
 		files := newDisk(1)
 		o := largeSegments(files)
 		o.SegmentSize = 64 << 20
-		w, err := wal.Create(o)
-		if err != nil {
-			t.Fatal(err)
-		}
+		w := createWith(t, o)
 		var once bool
 		reached, resume := make(chan struct{}), make(chan struct{})
 		files.set(func(op, name string) error {

@@ -29,9 +29,7 @@ func TestUnread(t *testing.T) {
 			files, _ = recycling(t, entries)
 		} else {
 			w := create(t, files)
-			if err := appendMany(w, 1, raft.Index(entries), size); err != nil {
-				t.Fatal(err)
-			}
+			mustAppendMany(t, w, 1, raft.Index(entries), size)
 			closeLog(t, w)
 		}
 		w, r := open(t, files)
@@ -42,9 +40,7 @@ func TestUnread(t *testing.T) {
 			tear(t, files, w, raft.EntryID{Term: 1, Index: r.Log.Last.Index + 1}, size)
 		}
 		if d.HasArg("mark") {
-			if err := w.Mark(); err != nil {
-				t.Fatal(err)
-			}
+			mustMark(t, w)
 		}
 		closeLog(t, w)
 		return eachPage(t, files)
@@ -243,9 +239,7 @@ func TestHeaderBecomesUnreadable(t *testing.T) {
 func TestUnreadDisk(t *testing.T) {
 	files := newDisk(1)
 	w := create(t, files)
-	if err := appendMany(w, 1, 1, 100*page); err != nil {
-		t.Fatal(err)
-	}
+	mustAppendMany(t, w, 1, 1, 100*page)
 	closeLog(t, w)
 	large := files.live[files.segments()[1]]
 	large.unread = map[int]bool{}
@@ -268,10 +262,7 @@ func TestUnreadSpare(t *testing.T) {
 	}
 	a, o := &scheduler{}, options(files)
 	o.Schedule = a.schedule
-	w, _, err := wal.Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	w, _ := openWith(t, o)
 	for range 200 {
 		for a.step() {
 		}
@@ -279,12 +270,8 @@ func TestUnreadSpare(t *testing.T) {
 			files.live["/wal/spare.old"].unread = map[int]bool{1: true}
 		}
 		last++
-		if err := appendMany(w, last, last, 500); err != nil {
-			t.Fatal(err)
-		}
-		if err := w.Compact(last - 1); err != nil {
-			t.Fatal(err)
-		}
+		mustAppendMany(t, w, last, last, 500)
+		mustCompact(t, w, last-1)
 	}
 	closeLog(t, w)
 }

@@ -17,21 +17,12 @@ func TestErrors(t *testing.T) {
 		files := newDisk(1)
 		w := create(t, files)
 		mustAppend(t, w, &raft.Write{HardState: raft.HardState{Term: 1}, Entries: []raft.Entry{entry(1, 1, 10)}})
-		files.mu.Lock()
-		files.fault = func(what, _ string) error {
-			if what == op {
-				return errDisk
-			}
-			return nil
-		}
-		files.mu.Unlock()
+		files.failOn(op, "")
 		next := &raft.Write{HardState: raft.HardState{Term: 1}, Entries: []raft.Entry{entry(1, 2, 10)}}
 		if err := w.Append(next); !errors.Is(err, errDisk) {
 			t.Errorf("%s fails and Append returned %v", op, err)
 		}
-		files.mu.Lock()
-		files.fault = nil
-		files.mu.Unlock()
+		files.set(nil)
 		if err := w.Append(next); !errors.Is(err, errDisk) {
 			t.Errorf("after a failed %s the log accepts writes: %v", op, err)
 		}
@@ -55,10 +46,7 @@ func TestRefusals(t *testing.T) {
 	closeLog(t, w)
 	o := options(files)
 	o.MaxEntry = 10
-	w, _, err := wal.Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	w, _ = openWith(t, o)
 	if err := w.Append(&raft.Write{Entries: []raft.Entry{entry(1, 1, 11)}}); !errors.Is(err, wal.ErrTooLarge) {
 		t.Errorf("an entry that is too large: %v", err)
 	}
@@ -92,9 +80,7 @@ func TestRoundTrip(t *testing.T) {
 			case 0:
 				m.compare(t, w, nil)
 			case 1:
-				if err := w.Mark(); err != nil {
-					t.Fatal(err)
-				}
+				mustMark(t, w)
 			case 2:
 				closeLog(t, w)
 				var r wal.Recovered
@@ -102,9 +88,7 @@ func TestRoundTrip(t *testing.T) {
 				m.compare(t, w, &r)
 			case 3:
 				m.through += raft.Index(chance.IntN(int(m.last()-m.through) + 1))
-				if err := w.Compact(m.through); err != nil {
-					t.Fatal(err)
-				}
+				mustCompact(t, w, m.through)
 			}
 		}
 		m.compare(t, w, nil)
@@ -157,9 +141,7 @@ func TestMarkerFits(t *testing.T) {
 		for i := raft.Index(1); len(files.segments()) < 3; i++ {
 			mustAppend(t, w, &raft.Write{HardState: raft.HardState{Term: 1}, Entries: []raft.Entry{entry(1, i, 1500+size)}})
 			before := files.bytes(".wal")
-			if err := w.Mark(); err != nil {
-				t.Fatal(err)
-			}
+			mustMark(t, w)
 			if files.bytes(".wal") != before {
 				t.Fatalf("a marker after records of %d bytes extended the segment", size)
 			}
@@ -200,9 +182,7 @@ func TestWritesThatDoNotFollow(t *testing.T) {
 	for i := raft.Index(1); i <= 300; i++ {
 		mustAppend(t, w, &raft.Write{Entries: []raft.Entry{entry(5, i, 200)}})
 	}
-	if err := w.Compact(200); err != nil {
-		t.Fatal(err)
-	}
+	mustCompact(t, w, 200)
 	first, _ := w.Bounds()
 	if first == 1 {
 		t.Fatal("nothing was compacted")
