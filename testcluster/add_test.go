@@ -10,8 +10,7 @@ import (
 // Add fails if no node runs.
 func TestAdd(t *testing.T) {
 	c := startCluster(t, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
+	ctx := timeout(t, patience)
 	for i, learner := range []bool{false, true} {
 		if got, err := c.Add(ctx, learner); err != nil || got != i+2 {
 			t.Fatalf("added node %d, %v", got, err)
@@ -29,9 +28,7 @@ func TestAdd(t *testing.T) {
 		t.Errorf("the cluster has %d nodes", c.Size())
 	}
 	for i := 1; i <= 3; i++ {
-		if err := c.Kill(i); err != nil {
-			t.Fatal(err)
-		}
+		must(t, c.Kill(i))
 	}
 	if s := c.State(1); s.Role != "" {
 		t.Errorf("the state of a stopped node is %+v", s)

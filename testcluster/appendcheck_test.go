@@ -22,11 +22,7 @@ func (a *appenders) final(config driver.Config) {
 	r := a.record("final read")
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	var rows [][]any
-	err := withConn(ctx, config, func(c *driver.Conn) (err error) {
-		rows, err = query(ctx, c, driver.LevelLinearizable, allLists)
-		return err
-	})
+	rows, err := queryAt(ctx, config, driver.LevelLinearizable, allLists)
 	if err != nil {
 		a.t.Fatal(err)
 	}

@@ -117,13 +117,7 @@ func (a *appenders) outcome(err error) history.Outcome {
 // await waits until the given number of further transactions has succeeded.
 func (a *appenders) await(more int64) {
 	a.t.Helper()
-	target := a.committed.Load() + more
-	eventually(a.t, "more transactions", func(context.Context) error {
-		if committed := a.committed.Load(); committed < target {
-			return fmt.Errorf("%d are missing", target-committed)
-		}
-		return nil
-	})
+	awaitMore(a.t, more, "transactions", a.committed.Load)
 }
 
 // appender is a client: a session, and a pool of database/sql that shares the last seen index with it.
@@ -141,12 +135,7 @@ const sessionLength = 300
 
 func (a *appenders) run(number int) {
 	c := &appender{appenders: a, random: rand.New(rand.NewPCG(a.seed, uint64(number)))}
-	for {
-		select {
-		case <-a.stop:
-			return
-		default:
-		}
+	for !isClosed(a.stop) {
 		a.mu.Lock()
 		config := a.config
 		a.mu.Unlock()
@@ -175,10 +164,8 @@ func (c *appender) transactions() {
 	ways := []func(*appender, context.Context){(*appender).single, (*appender).atomic, (*appender).script, (*appender).failing,
 		(*appender).interactive, (*appender).pooled, (*appender).snapshot}
 	for range sessionLength {
-		select {
-		case <-c.stop:
+		if isClosed(c.stop) {
 			return
-		default:
 		}
 		limit := patience
 		if c.random.IntN(20) == 0 { // a short deadline

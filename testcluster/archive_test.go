@@ -14,11 +14,7 @@ import (
 func TestArchiveCommands(t *testing.T) {
 	t.Parallel()
 	store := "file://" + filepath.ToSlash(t.TempDir())
-	nodes := []*process{newProcess(t, "n1", "--archive", store).start()}
-	for _, name := range []string{"n2", "n3"} {
-		nodes = append(nodes, newProcess(t, name, "--archive", store).joins(nodes[0], nodes[0]).start())
-	}
-	awaitVoters(t, 3, nodes...)
+	nodes := trio(t, "--archive", store)
 	nodes[0].exec("create table t(a integer primary key, b)",
 		"with recursive n(i) as (select 1 union all select i + 1 from n where i < 100) insert into t(b) select random() from n")
 	const query = "select count(*) || ' ' || total(b) from t"

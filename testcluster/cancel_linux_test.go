@@ -23,8 +23,7 @@ func TestCancelRelayed(t *testing.T) {
 	follower := except(nodes, leader)[0]
 	const rounds, most = 9, 100 * time.Millisecond
 	var late []time.Duration
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
+	ctx := timeout(t, patience)
 	err := withConn(ctx, follower.config(), func(c *driver.Conn) error {
 		for range rounds {
 			before := cpu(t, leader)
@@ -72,8 +71,7 @@ func TestCancelledWrite(t *testing.T) {
 	leader := leaderOf(t, nodes...)
 	follower := except(nodes, leader)[0]
 	follower.exec("create table w(id integer, part integer)")
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
-	defer cancel()
+	ctx := timeout(t, 2*patience)
 	const writes, parts = 60, 2000
 	outcome := make(map[int64]string)
 	err := withConn(ctx, follower.config(), func(c *driver.Conn) error {

@@ -10,8 +10,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/rsqld/rsqld/db/driver"
 )
 
 var certificateTime = flag.Duration("certificates.time", 5*time.Minute, "how long TestDrillCertificates loads the cluster")
@@ -40,9 +38,7 @@ func TestDrillCertificates(t *testing.T) {
 	if attempts != writes || c.failed.Load() > 0 {
 		t.Errorf("%d of %d writes were not acknowledged, %d of %d clients were rejected", attempts-writes, attempts, c.failed.Load(), c.served.Load()+c.failed.Load())
 	}
-	for _, p := range nodes {
-		w.check(p)
-	}
+	w.check(nodes...)
 
 	away := except(nodes, leaderOf(t, nodes...))[0]
 	stopFor(t, off, away)
@@ -62,12 +58,7 @@ func stopFor(t *testing.T, off time.Duration, nodes ...*process) {
 		p.kill()
 	}
 	<-time.After(off)
-	for _, p := range nodes {
-		p.launch()
-	}
-	for _, p := range nodes {
-		p.await()
-	}
+	startAll(nodes)
 }
 
 // callers open a new connection for each request, so that each request requires a valid certificate of the node.
@@ -110,10 +101,7 @@ func (c *callers) finish() { c.once.Do(func() { close(c.stop) }) }
 func (p *process) call() error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	return withConn(ctx, p.config(), func(c *driver.Conn) error {
-		_, err := query(ctx, c, driver.LevelSession, "select count(*) from written where k = 1")
-		return err
-	})
+	return execute(ctx, p.config(), "select count(*) from written where k = 1")
 }
 
 // withCertificates sets the lifetime of the process's certificates. It also sets a long election timeout, so that load

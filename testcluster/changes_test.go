@@ -151,7 +151,7 @@ func (r *replicaOfChanges) follow(ctx context.Context, nodes []*process, from ui
 	}
 }
 
-// contents returns the rows of the tables of a node in the form of replicaOfChanges.rows.
+// changedTables returns the rows of the tables of a node in the form of replicaOfChanges.rows.
 func changedTables(t *testing.T, p *process) map[string][]any {
 	t.Helper()
 	rows := make(map[string][]any)

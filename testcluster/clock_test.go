@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/testcluster"
 )
 
@@ -18,19 +17,14 @@ import (
 func TestLeaderClockAhead(t *testing.T) {
 	const jump = 1000 * time.Second
 	c := startCluster(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	old, err := c.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	ctx := timeout(t, patience)
+	old := awaitLeader(t, ctx, c)
 	mustAsk(t, ctx, c, old, "create table t(x integer)")
 	for i := 1; i <= 3; i++ {
 		awaitClock(t, c, i, func(ahead time.Duration) bool { return ahead.Abs() < time.Second })
 	}
 	// This session is already open. The first stamp after the jump must be correct, and no write may fail.
-	config := driver.Config{Addresses: []string{c.Address(old)}, Credential: c.Credential()}
-	err = withConn(ctx, config, func(conn *driver.Conn) error {
+	err := withConn(ctx, at(c, old), func(conn *driver.Conn) error {
 		if err := c.SetClock(old, jump); err != nil {
 			return err
 		}
@@ -65,9 +59,7 @@ func TestLeaderClockAhead(t *testing.T) {
 	if leader, err := c.Leader(ctx); err != nil || leader == old {
 		t.Fatalf("node %d is the leader: %v", leader, err)
 	}
-	if err := c.SetClock(old, 0); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.SetClock(old, 0))
 	eventually(t, "the node to be fit again", func(ctx context.Context) error {
 		leader, err := c.Leader(ctx)
 		if err != nil || leader == old {
@@ -82,22 +74,16 @@ func TestLeaderClockAhead(t *testing.T) {
 // other leaders fail, and that no entry has its time.
 func TestFollowerClockAhead(t *testing.T) {
 	c := startCluster(t, 5)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
+	ctx := timeout(t, patience)
 	var ahead []int
 	for range 2 {
-		leader, err := c.Leader(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		leader := awaitLeader(t, ctx, c)
 		follower := leader%5 + 1
 		for len(ahead) > 0 && follower == ahead[0] {
 			follower = follower%5 + 1
 		}
 		ahead = append(ahead, follower)
-		if err := c.SetClock(follower, 10*time.Second); err != nil {
-			t.Fatal(err)
-		}
+		must(t, c.SetClock(follower, 10*time.Second))
 		awaitClock(t, c, follower, func(by time.Duration) bool { return by > 9*time.Second })
 		eventually(t, "the follower to be unfit", func(ctx context.Context) error {
 			if c.Node(follower).Status().Raft.Fit {
@@ -110,20 +96,12 @@ func TestFollowerClockAhead(t *testing.T) {
 		}
 	}
 	for range 2 {
-		leader, err := c.Leader(ctx, without(c, ahead...)...)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := c.Kill(leader); err != nil {
-			t.Fatal(err)
-		}
+		leader := awaitLeader(t, ctx, c, without(c, ahead...)...)
+		must(t, c.Kill(leader))
 	}
 	// A node whose clock is ahead may become the leader briefly if only it has the complete log. It then transfers the
 	// leadership.
-	leader, err := c.Leader(ctx, without(c, ahead...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	leader := awaitLeader(t, ctx, c, without(c, ahead...)...)
 	mustAsk(t, ctx, c, leader, "create table t as select unixepoch() as x")
 	rows, err := ask(ctx, c, leader, driver.LevelLocal, "select x from t")
 	if err != nil {
@@ -147,23 +125,12 @@ func awaitClock(t *testing.T, c *testcluster.Cluster, node int, holds func(time.
 
 // health returns an error if a node is not ready.
 func health(ctx context.Context, c *testcluster.Cluster, node int) error {
-	return manage(ctx, c, node, "health")
+	return manage(ctx, at(c, node), "health")
 }
 
 // transfer transfers the leadership to a node.
 func transfer(ctx context.Context, c *testcluster.Cluster, through, to int) error {
-	return manage(ctx, c, through, "transfer", fmt.Sprint(uint64(nodeID(c, to))))
-}
-
-func nodeID(c *testcluster.Cluster, node int) raft.ID { return c.Node(node).ID() }
-
-// manage executes a control verb on a node.
-func manage(ctx context.Context, c *testcluster.Cluster, node int, verb string, args ...string) error {
-	config := driver.Config{Addresses: []string{c.Address(node)}, Credential: c.Credential()}
-	return withConn(ctx, config, func(conn *driver.Conn) error {
-		_, err := control(ctx, conn, verb, args...)
-		return err
-	})
+	return manage(ctx, at(c, through), "transfer", fmt.Sprint(uint64(c.Node(to).ID())))
 }
 
 // TestClusterTime proves that after the clocks of all nodes were ten years ahead, the cluster's time can be set on all
@@ -171,20 +138,16 @@ func manage(ctx context.Context, c *testcluster.Cluster, node int, verb string, 
 // usable.
 func TestClusterTime(t *testing.T) {
 	c := startCluster(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
+	ctx := timeout(t, patience)
 	turn := func(ahead time.Duration) {
 		for i := 1; i <= 3; i++ {
-			if err := c.SetClock(i, ahead); err != nil {
-				t.Fatal(err)
-			}
+			must(t, c.SetClock(i, ahead))
 		}
 		for i := 1; i <= 3; i++ { // the nodes must receive each other's new clocks first
 			awaitClock(t, c, i, func(by time.Duration) bool { return by.Abs() < time.Second })
 		}
 	}
-	config := driver.Config{Addresses: []string{c.Address(1)}, Credential: c.Credential()}
-	err := withConn(ctx, config, func(conn *driver.Conn) error {
+	err := withConn(ctx, at(c, 1), func(conn *driver.Conn) error {
 		year := func() string {
 			t.Helper()
 			rows, err := query(ctx, conn, driver.LevelSession, "insert into t values(strftime('%Y')) returning year")
@@ -205,7 +168,7 @@ func TestClusterTime(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if err := manage(ctx, c, leader%3+1, "settime"); err != nil {
+		if err := manage(ctx, at(c, leader%3+1), "settime"); err != nil {
 			return err
 		}
 		for range 3 {

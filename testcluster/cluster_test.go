@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -16,10 +18,16 @@ import (
 // startCluster starts a cluster in this process.
 func startCluster(t *testing.T, nodes int) *testcluster.Cluster {
 	t.Helper()
+	return startWith(t, patience, testcluster.Config{Nodes: nodes}, t.Output())
+}
+
+// startWith is startCluster with a time limit, a configuration and a writer for the logs.
+func startWith(t *testing.T, patience time.Duration, config testcluster.Config, logs io.Writer) *testcluster.Cluster {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	c, err := testcluster.Start(ctx, testcluster.Config{Nodes: nodes, Dir: t.TempDir(), Seed: 1,
-		Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
+	config.Dir, config.Seed, config.Logger = t.TempDir(), 1, slog.New(slog.NewTextHandler(logs, nil))
+	c, err := testcluster.Start(ctx, config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,14 +39,46 @@ func startCluster(t *testing.T, nodes int) *testcluster.Cluster {
 	return c
 }
 
+// awaitLeader waits until one of the given nodes, by default any node, is the leader, and returns its number.
+func awaitLeader(t *testing.T, ctx context.Context, c *testcluster.Cluster, among ...int) int {
+	t.Helper()
+	leader, err := c.Leader(ctx, among...)
+	must(t, err)
+	return leader
+}
+
+// dataDir returns the data directory of a node.
+func dataDir(c *testcluster.Cluster, node int) string {
+	return filepath.Join(filepath.Dir(filepath.Dir(c.Credential())), fmt.Sprintf("n%d", node))
+}
+
+// configOf returns the configuration of clients for all nodes of a cluster in this process.
+func configOf(c *testcluster.Cluster) driver.Config {
+	config := driver.Config{Credential: c.Credential()}
+	for i := range c.Size() {
+		config.Addresses = append(config.Addresses, c.Address(i+1))
+	}
+	return config
+}
+
+// at returns the configuration of clients for one node.
+func at(c *testcluster.Cluster, node int) driver.Config {
+	return driver.Config{Addresses: []string{c.Address(node)}, Credential: c.Credential()}
+}
+
+// without returns the numbers of all nodes except the given ones.
+func without(c *testcluster.Cluster, nodes ...int) (others []int) {
+	for i := 1; i <= c.Size(); i++ {
+		if !slices.Contains(nodes, i) {
+			others = append(others, i)
+		}
+	}
+	return others
+}
+
 // ask executes a statement on a node.
-func ask(ctx context.Context, c *testcluster.Cluster, node int, level driver.Level, sql string, args ...any) (rows [][]any, err error) {
-	config := driver.Config{Addresses: []string{c.Address(node)}, Credential: c.Credential()}
-	err = withConn(ctx, config, func(conn *driver.Conn) (err error) {
-		rows, err = query(ctx, conn, level, sql, args...)
-		return err
-	})
-	return rows, err
+func ask(ctx context.Context, c *testcluster.Cluster, node int, level driver.Level, sql string, args ...any) ([][]any, error) {
+	return queryAt(ctx, at(c, node), level, sql, args...)
 }
 
 // TestPartition proves that two nodes of five that are disconnected from the others, including the leader, refuse
@@ -46,38 +86,24 @@ func ask(ctx context.Context, c *testcluster.Cluster, node int, level driver.Lev
 // partition heals, all five nodes have the same content, without the uncommitted writes of the minority.
 func TestPartition(t *testing.T) {
 	c := startCluster(t, 5)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
-	defer cancel()
-	old, err := c.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	ctx := timeout(t, 2*patience)
+	old := awaitLeader(t, ctx, c)
 	mustAsk(t, ctx, c, old, "create table t(x integer primary key)")
 	mustAsk(t, ctx, c, old, "insert into t values(1)")
 	minority := []int{old, old%5 + 1}
-	var majority []int
-	for i := 1; i <= 5; i++ {
-		if !slices.Contains(minority, i) {
-			majority = append(majority, i)
-		}
-	}
+	majority := without(c, minority...)
 	for i := 1; i <= 5; i++ {
 		eventually(t, fmt.Sprintf("node %d to have the first row", i), func(ctx context.Context) error {
 			return want(ctx, c, i, "select group_concat(x) from t", "1")
 		})
 	}
 	// A write during the partition reaches the log of the old leader, but no majority.
-	if err := c.Partition(minority, majority); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Partition(minority, majority))
 	// The driver would repeat a single statement through the majority.
 	if _, err := ask(ctx, c, old, driver.LevelSession, "insert into t values(1000); select 1"); !errors.Is(err, driver.ErrOutcomeUnknown) && !errors.Is(err, driver.ErrNoQuorum) {
 		t.Errorf("a write on the disconnected leader returns %v", err)
 	}
-	leader, err := c.Leader(ctx, majority...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	leader := awaitLeader(t, ctx, c, majority...)
 	mustAsk(t, ctx, c, leader, "insert into t values(2)")
 	for _, i := range minority {
 		begun := time.Now()
@@ -121,24 +147,13 @@ func want(ctx context.Context, c *testcluster.Cluster, node int, sql, value stri
 // after its restart.
 func TestKillAndRestart(t *testing.T) {
 	c := startCluster(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	old, err := c.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	ctx := timeout(t, patience)
+	old := awaitLeader(t, ctx, c)
 	mustAsk(t, ctx, c, old, "create table t(x)")
-	if err := c.Kill(old); err != nil {
-		t.Fatal(err)
-	}
-	leader, err := c.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Kill(old))
+	leader := awaitLeader(t, ctx, c)
 	mustAsk(t, ctx, c, leader, "insert into t values(1)")
-	if err := c.Restart(ctx, old); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Restart(ctx, old))
 	eventually(t, "the restarted node to catch up", func(ctx context.Context) error {
 		return want(ctx, c, old, "select count(*) from t", "1")
 	})
@@ -148,29 +163,19 @@ func TestKillAndRestart(t *testing.T) {
 // the election and is executed by the next leader.
 func TestWriteAcrossFailover(t *testing.T) {
 	c := startCluster(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	old, err := c.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	ctx := timeout(t, patience)
+	old := awaitLeader(t, ctx, c)
 	mustAsk(t, ctx, c, old, "create table t(x)")
 	for round := range 3 {
 		follower := old%3 + 1
-		if err := c.Kill(old); err != nil {
-			t.Fatal(err)
-		}
+		must(t, c.Kill(old))
 		if _, err := ask(ctx, c, follower, driver.LevelSession, "insert into t values(?)", round); err != nil {
 			t.Errorf("round %d: a write through node %d after node %d failed: %v", round, follower, old, err)
 		}
-		if err := c.Restart(ctx, old); err != nil {
-			t.Fatal(err)
-		}
+		must(t, c.Restart(ctx, old))
 		eventually(t, "the restarted node to catch up", func(ctx context.Context) error {
 			return want(ctx, c, old, "select count(*) from t", fmt.Sprint(round+1))
 		})
-		if old, err = c.Leader(ctx); err != nil {
-			t.Fatal(err)
-		}
+		old = awaitLeader(t, ctx, c)
 	}
 }

@@ -50,11 +50,9 @@ func (l *load) write(seed uint64) {
 	for {
 		conn, err := connector.Open(context.Background())
 		for err == nil {
-			select {
-			case <-l.stop:
+			if isClosed(l.stop) {
 				conn.Close()
 				return
-			default:
 			}
 			l.quiet.RLock()
 			mine, err = l.one(conn, chance, mine)
@@ -149,10 +147,7 @@ func (l *load) check(rows [][]any) (lost, doubled int) {
 func TestCrash(t *testing.T) {
 	nodes := trio(t)
 	nodes[0].exec("create table crash(k integer, v integer, b blob, at text)", "create index crash_k on crash(k)", "create index crash_v on crash(v)")
-	l := &load{t: t, config: nodes[0].config(), stop: make(chan struct{}), there: map[int64]bool{}, open: map[int64]bool{}}
-	for _, p := range nodes[1:] {
-		l.config.Addresses = append(l.config.Addresses, p.address)
-	}
+	l := &load{t: t, config: configFor(nodes...), stop: make(chan struct{}), there: map[int64]bool{}, open: map[int64]bool{}}
 	for i := range 8 {
 		l.group.Go(func() { l.write(uint64(i)) })
 	}

@@ -12,11 +12,6 @@ import (
 	"github.com/rsqld/rsqld/testcluster"
 )
 
-// dataDir returns the data directory of a node.
-func dataDir(c *testcluster.Cluster, node int) string {
-	return filepath.Join(filepath.Dir(filepath.Dir(c.Credential())), fmt.Sprintf("n%d", node))
-}
-
 // rot flips a bit of a stopped node's log in the record that contains text.
 func rot(t *testing.T, c *testcluster.Cluster, node int, text string) {
 	t.Helper()
@@ -31,9 +26,7 @@ func rot(t *testing.T, c *testcluster.Cluster, node int, text string) {
 		}
 		if at := bytes.Index(content, []byte(text)); at >= 0 {
 			content[at] ^= 1
-			if err := os.WriteFile(name, content, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			must(t, os.WriteFile(name, content, 0o600))
 			return
 		}
 	}
@@ -51,12 +44,8 @@ func TestDamagedLog(t *testing.T) {
 
 func testDamagedLog(t *testing.T, behind bool) {
 	c := startCluster(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
-	defer cancel()
-	leader, err := c.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	ctx := timeout(t, 3*patience)
+	leader := awaitLeader(t, ctx, c)
 	node := leader%3 + 1
 	other := 6 - leader - node
 	mustAsk(t, ctx, c, leader, "create table t(x integer primary key, y text)")
@@ -70,45 +59,27 @@ func testDamagedLog(t *testing.T, behind bool) {
 			return want(ctx, c, node, "select count(*) from t", rows)
 		})
 	}
-	stop := func() {
-		if err := c.Stop(ctx, node); err != nil {
-			t.Fatal(err)
-		}
-	}
-	start := func() {
-		if err := c.Restart(ctx, node); err != nil {
-			t.Fatal(err)
-		}
-	}
 	insert(100, 110)
 	has(node, "11")
-	stop()
+	must(t, c.Stop(ctx, node))
 	db, saved := filepath.Join(dataDir(c, node), "db"), filepath.Join(t.TempDir(), "db")
-	if err := os.CopyFS(saved, os.DirFS(db)); err != nil {
-		t.Fatal(err)
-	}
-	start()
+	must(t, os.CopyFS(saved, os.DirFS(db)))
+	must(t, c.Restart(ctx, node))
 	insert(111, 140)
 	has(node, "41")
-	stop()
+	must(t, c.Stop(ctx, node))
 	if behind {
-		if err := os.RemoveAll(db); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.CopyFS(db, os.DirFS(saved)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.RemoveAll(db))
+		must(t, os.CopyFS(db, os.DirFS(saved)))
 	}
 	rot(t, c, node, "row 125")
-	start()
+	must(t, c.Restart(ctx, node))
 	has(node, "41")
 	if first := c.Node(node).Status().Raft.First; first == 1 {
 		t.Error("the log begins at index 1: it was not repaired")
 	}
 	// The node has all entries durably again, so that it can form a majority while another node is stopped.
-	if err := c.Stop(ctx, other); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Stop(ctx, other))
 	eventually(t, "a write with the repaired node", func(ctx context.Context) error {
 		_, err := ask(ctx, c, node, driver.LevelSession, "insert or replace into t values(141, 'row 141')")
 		return err

@@ -45,8 +45,7 @@ func equalContent(ctx context.Context, t *testing.T, nodes []*process) {
 // on all nodes, or are refused with an error. The nodes are restarted in turn between the statements.
 func TestNoDifferences(t *testing.T) {
 	nodes := trio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
-	defer cancel()
+	ctx := timeout(t, 4*patience)
 	nodes[0].exec("create table t(id integer primary key, a, b default (random()), at default current_timestamp)",
 		"create table parent(id integer primary key)", "create table child(id integer primary key, p references parent(id))")
 	one := func(sql string, args ...any) []driver.Request { return []driver.Request{{SQL: sql, Args: args}} }
@@ -106,8 +105,7 @@ func TestEndlessWrite(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			nodes := trioWith(t, "--set", "sql.max_rows=500000", "--set", "sql.max_steps=20000000")
-			ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
-			defer cancel()
+			ctx := timeout(t, 4*patience)
 			nodes[0].exec("create table t(a)")
 			followers := except(nodes, leaderOf(t, nodes...))
 			ended := make(chan error, 1)

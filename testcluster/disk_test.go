@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,29 +15,12 @@ import (
 	"github.com/rsqld/rsqld/testcluster"
 )
 
-// configOf returns the configuration of clients for all nodes of a cluster in this process.
-func configOf(c *testcluster.Cluster) driver.Config {
-	config := driver.Config{Credential: c.Credential()}
-	for i := range c.Size() {
-		config.Addresses = append(config.Addresses, c.Address(i+1))
-	}
-	return config
-}
-
-// at returns the configuration of clients for one node.
-func at(c *testcluster.Cluster, node int) driver.Config {
-	return driver.Config{Addresses: []string{c.Address(node)}, Credential: c.Credential()}
-}
-
 // checkAll waits until all nodes have applied all entries, and proves that no write is lost or repeated on any of them.
 func checkAll(t *testing.T, c *testcluster.Cluster, w *writers) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	leader, err := c.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	leader := awaitLeader(t, ctx, c)
 	mustAsk(t, ctx, c, leader, "create table settled(x)")
 	for i := 1; i <= c.Size(); i++ {
 		eventually(t, fmt.Sprintf("node %d to have applied all", i), func(ctx context.Context) error {
@@ -52,20 +34,13 @@ func checkAll(t *testing.T, c *testcluster.Cluster, w *writers) {
 // continue, and that the node catches up after its disk resumes.
 func TestDrillStalledDisk(t *testing.T) {
 	c := startCluster(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
-	defer cancel()
+	ctx := timeout(t, 2*patience)
 	w := startWritersAt(t, 4, configOf(c))
 	w.awaitAcks(100)
-	old, err := c.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	old := awaitLeader(t, ctx, c)
 	begun := time.Now()
 	c.Disk(old).Stall()
-	next, err := c.Leader(ctx, without(c, old)...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	next := awaitLeader(t, ctx, c, without(c, old)...)
 	moved := time.Since(begun)
 	w.awaitAcks(100)
 	if limit := 3 * time.Second; soaking && moved > limit {
@@ -81,16 +56,6 @@ func TestDrillStalledDisk(t *testing.T) {
 	checkAll(t, c, w)
 }
 
-// without returns the numbers of all nodes except the given ones.
-func without(c *testcluster.Cluster, nodes ...int) (others []int) {
-	for i := 1; i <= c.Size(); i++ {
-		if !slices.Contains(nodes, i) {
-			others = append(others, i)
-		}
-	}
-	return others
-}
-
 // row is an insert that fills the log quickly, because its argument is in the entry. SQL functions would not, because
 // an entry contains only their text.
 const row = "insert into big values(?)"
@@ -102,7 +67,7 @@ var padding = make([]byte, 50_000)
 func awaitSpare(t *testing.T, c *testcluster.Cluster, node int) {
 	t.Helper()
 	eventually(t, fmt.Sprintf("node %d to have a spare segment", node), func(context.Context) error {
-		_, err := os.Stat(filepath.Join(filepath.Dir(c.Credential()), "..", fmt.Sprint("n", node), "wal", "spare"))
+		_, err := os.Stat(filepath.Join(dataDir(c, node), "wal", "spare"))
 		return err
 	})
 }
@@ -111,19 +76,15 @@ func awaitSpare(t *testing.T, c *testcluster.Cluster, node int) {
 // the leadership, is not ready, continues to answer and to follow, and is ready again when the disk has space.
 func TestDrillFullDisk(t *testing.T) {
 	c := startCluster(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
-	defer cancel()
+	ctx := timeout(t, 2*patience)
 	w := startWritersAt(t, 4, configOf(c))
-	old, err := c.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	old := awaitLeader(t, ctx, c)
 	mustAsk(t, ctx, c, old, "create table big(x)")
 	w.awaitAcks(50)
 	awaitSpare(t, c, old)
 	c.Disk(old).Fill(true)
 	refused := 0
-	err = withConn(ctx, at(c, old), func(conn *driver.Conn) error {
+	err := withConn(ctx, at(c, old), func(conn *driver.Conn) error {
 		for c.Node(old).Status().Raft.Role == raft.Leader && ctx.Err() == nil {
 			if _, err := query(ctx, conn, driver.LevelSession, row, padding); err != nil {
 				t.Errorf("a write although another node can lead: %v", err)
@@ -166,8 +127,7 @@ func TestDrillFullDisk(t *testing.T) {
 func TestOnlyNodeWithFullDisk(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
+	ctx := timeout(t, patience)
 	mustAsk(t, ctx, c, 1, "create table big(x)")
 	awaitSpare(t, c, 1)
 	c.Disk(1).Fill(true)
@@ -190,14 +150,10 @@ func TestOnlyNodeWithFullDisk(t *testing.T) {
 // TestDrillBrokenDisk proves that a node stops with an error when a sync fails, and that the other nodes continue.
 func TestDrillBrokenDisk(t *testing.T) {
 	c := startCluster(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
+	ctx := timeout(t, patience)
 	w := startWritersAt(t, 4, configOf(c))
 	w.awaitAcks(100)
-	old, err := c.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	old := awaitLeader(t, ctx, c)
 	node := c.Node(old)
 	c.Disk(old).Fail()
 	select {
@@ -213,10 +169,7 @@ func TestDrillBrokenDisk(t *testing.T) {
 	}
 	w.awaitAcks(100)
 	w.finish()
-	leader, err := c.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	leader := awaitLeader(t, ctx, c)
 	w.checkAt(fmt.Sprintf("node %d", leader), at(c, leader))
 	report("broken_disk node_ended=true writes_went_on=true")
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,10 +17,10 @@ import (
 	"github.com/rsqld/rsqld/testcluster"
 )
 
-// tamper changes rows in the database file of a stopped node.
-func tamper(t *testing.T, c *testcluster.Cluster, i int, sql string) {
+// tamper changes rows in the database file in the data directory of a stopped node.
+func tamper(t *testing.T, data, sql string) {
 	t.Helper()
-	databases, err := filepath.Glob(filepath.Join(dataOf(c, i), "db", "*", "main.sqlite"))
+	databases, err := filepath.Glob(filepath.Join(data, "db", "*", "main.sqlite"))
 	if err != nil || len(databases) != 1 {
 		t.Fatalf("%v, %v", databases, err)
 	}
@@ -32,10 +31,6 @@ func tamper(t *testing.T, c *testcluster.Cluster, i int, sql string) {
 	if err := errors.Join(conn.Exec(sql), conn.Close()); err != nil {
 		t.Fatal(err)
 	}
-}
-
-func dataOf(c *testcluster.Cluster, i int) string {
-	return filepath.Join(filepath.Dir(filepath.Dir(c.Credential())), fmt.Sprintf("n%d", i))
 }
 
 // journal collects the log lines of all nodes.
@@ -80,19 +75,8 @@ func diverge(t *testing.T, nodes, learners int) (c *testcluster.Cluster, logged 
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 	defer cancel()
 	logged = &journal{t: t}
-	c, err := testcluster.Start(ctx, testcluster.Config{Nodes: nodes, Learners: learners, Dir: t.TempDir(), Seed: 1,
-		Logger: slog.New(slog.NewTextHandler(logged, nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	if leader, err = c.Leader(ctx); err != nil {
-		t.Fatal(err)
-	}
+	c = startWith(t, 2*patience, testcluster.Config{Nodes: nodes, Learners: learners}, logged)
+	leader = awaitLeader(t, ctx, c)
 	mustAsk(t, ctx, c, leader, "create table t(id integer primary key, b)")
 	mustAsk(t, ctx, c, leader, "insert into t(b) values('a'), ('b'), ('c')")
 	if other = leader%nodes + 1; learners > 0 {
@@ -101,13 +85,9 @@ func diverge(t *testing.T, nodes, learners int) (c *testcluster.Cluster, logged 
 	eventually(t, "the node to have the rows", func(ctx context.Context) error {
 		return want(ctx, c, other, "select count(*) from t", "3")
 	})
-	if err := c.Stop(ctx, other); err != nil {
-		t.Fatal(err)
-	}
-	tamper(t, c, other, "delete from t where b = 'b'")
-	if err := c.Restart(ctx, other); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Stop(ctx, other))
+	tamper(t, dataDir(c, other), "delete from t where b = 'b'")
+	must(t, c.Restart(ctx, other))
 	eventually(t, "the node to follow", func(ctx context.Context) error {
 		return want(ctx, c, other, "select count(*) from t", "2")
 	})
@@ -119,10 +99,8 @@ func quarantined(t *testing.T, c *testcluster.Cluster, i int) (why string) {
 	t.Helper()
 	began := time.Now()
 	eventually(t, "the node to stop", func(context.Context) error {
-		if _, err := os.Stat(filepath.Join(dataOf(c, i), "quarantine")); err != nil {
-			return err
-		}
-		return nil
+		_, err := os.Stat(filepath.Join(dataDir(c, i), "quarantine"))
+		return err
 	})
 	if took := time.Since(began); took > 2*time.Second {
 		t.Errorf("the node was quarantined after %v", took)
@@ -159,7 +137,7 @@ func TestDivergedFollowerHeals(t *testing.T) {
 				sameContent(t, c, leader, i)
 			}
 			eventually(t, "the node to be ready", func(context.Context) error {
-				if _, err := os.Stat(filepath.Join(dataOf(c, other), "quarantine")); err == nil {
+				if _, err := os.Stat(filepath.Join(dataDir(c, other), "quarantine")); err == nil {
 					return errors.New("the quarantine file exists")
 				}
 				return c.Node(other).Status().Unfit
@@ -175,15 +153,9 @@ func TestDivergedFollowerHeals(t *testing.T) {
 // statement depends on the number of rows in t.
 func writeBeside(c *testcluster.Cluster, node int, stop <-chan struct{}) <-chan error {
 	done := make(chan error, 1)
-	config := driver.Config{Addresses: []string{c.Address(node)}, Credential: c.Credential()}
 	go func() {
-		done <- withConn(context.Background(), config, func(conn *driver.Conn) error {
-			for i := 0; ; i++ {
-				select {
-				case <-stop:
-					return nil
-				default:
-				}
+		done <- withConn(context.Background(), at(c, node), func(conn *driver.Conn) error {
+			for i := 0; !isClosed(stop); i++ {
 				ctx, cancel := context.WithTimeout(context.Background(), patience)
 				_, err := query(ctx, conn, driver.LevelSession, "update t set b = ?", i)
 				cancel()
@@ -191,6 +163,7 @@ func writeBeside(c *testcluster.Cluster, node int, stop <-chan struct{}) <-chan 
 					return err
 				}
 			}
+			return nil
 		})
 	}()
 	return done
@@ -199,14 +172,13 @@ func writeBeside(c *testcluster.Cluster, node int, stop <-chan struct{}) <-chan 
 // A leader that differs from the majority is quarantined too, and another node becomes the leader.
 func TestDivergedLeaderStops(t *testing.T) {
 	c, logged, leader, other := diverge(t, 3, 0)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
-	defer cancel()
+	ctx := timeout(t, 2*patience)
 	third := 6 - leader - other
 	eventually(t, "the other node to be the leader", func(ctx context.Context) error {
 		if now, err := c.Leader(ctx); err != nil || now == other {
 			return err
 		}
-		_, err := askControl(ctx, c, leader, "transfer", fmt.Sprint(c.Node(other).ID()))
+		_, err := controlAt(ctx, at(c, leader), "transfer", fmt.Sprint(c.Node(other).ID()))
 		return errors.Join(err, errors.New("it is not the leader yet"))
 	})
 	mustAsk(t, ctx, c, third, "update t set b = 'x'")
@@ -231,8 +203,7 @@ func TestDivergedLeaderStops(t *testing.T) {
 // restart.
 func TestTwoThatDifferStop(t *testing.T) {
 	c, _, leader, other := diverge(t, 2, 0)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
-	defer cancel()
+	ctx := timeout(t, 2*patience)
 	mustAsk(t, ctx, c, leader, "update t set b = 'x'")
 	for _, i := range []int{leader, other} {
 		quarantined(t, c, i)
@@ -244,9 +215,7 @@ func TestTwoThatDifferStop(t *testing.T) {
 			return nil
 		})
 	}
-	if err := errors.Join(c.Kill(other), c.Restart(ctx, other)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(c.Kill(other), c.Restart(ctx, other)))
 	if unfit := c.Node(other).Status().Unfit; unfit == nil || !strings.Contains(unfit.Error(), "quarantined") {
 		t.Errorf("after a restart: %v", unfit)
 	}
@@ -257,15 +226,10 @@ func TestTwoThatDifferStop(t *testing.T) {
 func TestUnreadableQuarantineHeals(t *testing.T) {
 	t.Parallel()
 	c, logged, leader, other := diverge(t, 3, 0)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
-	defer cancel()
-	if err := c.Kill(other); err != nil {
-		t.Fatal(err)
-	}
-	note := filepath.Join(dataOf(c, other), "quarantine")
-	if err := os.WriteFile(note, []byte(`{"index":`), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	ctx := timeout(t, 2*patience)
+	must(t, c.Kill(other))
+	note := filepath.Join(dataDir(c, other), "quarantine")
+	must(t, os.WriteFile(note, []byte(`{"index":`), 0o600))
 	if err := c.Restart(ctx, other); err != nil {
 		t.Fatalf("the node does not start: %v", err)
 	}
@@ -286,30 +250,17 @@ func TestUnreadableQuarantineHeals(t *testing.T) {
 func TestVerifySaysWhoHasNoHash(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 5)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
-	defer cancel()
-	leader, err := c.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	ctx := timeout(t, 2*patience)
+	leader := awaitLeader(t, ctx, c)
 	mustAsk(t, ctx, c, leader, "create table t(a)")
 	apart, away := leader%5+1, (leader+1)%5+1
-	if err := c.Kill(apart); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Kill(apart))
 	// Without the chain of a majority, no other node may send a snapshot.
-	if err := os.WriteFile(filepath.Join(dataOf(c, apart), "quarantine"), []byte(`{"index":1,"mine":"0a"}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Restart(ctx, apart); err != nil {
-		t.Fatal(err)
-	}
-	rest := slices.DeleteFunc([]int{1, 2, 3, 4, 5}, func(i int) bool { return i == away })
-	if err := c.Partition([]int{away}, rest); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filepath.Join(dataDir(c, apart), "quarantine"), []byte(`{"index":1,"mine":"0a"}`), 0o600))
+	must(t, c.Restart(ctx, apart))
+	must(t, c.Partition([]int{away}, without(c, away)))
 	eventually(t, "a verification with both reasons", func(ctx context.Context) error {
-		rows, err := askControl(ctx, c, leader, "verify")
+		rows, err := controlAt(ctx, at(c, leader), "verify")
 		if err != nil {
 			return err
 		}

@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -31,12 +30,9 @@ func readCorpora(t *testing.T) (all []corpus) {
 		t.Fatalf("no corpus: %v", err)
 	}
 	for _, path := range paths {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := readFile(t, path)
 		c := corpus{name: strings.TrimSuffix(filepath.Base(path), ".sql")}
-		for line := range strings.Lines(string(text)) {
+		for line := range strings.Lines(text) {
 			kind, rest, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
 			if setting, is := strings.CutPrefix(rest, "setting "); is && kind == "===" {
 				c.settings = append(c.settings, "--set", strings.Replace(setting, " ", "=", 1))
@@ -101,8 +97,7 @@ func TestEqualOnProcesses(t *testing.T) {
 	nodes, done := trio(t), 0
 	for i, c := range readCorpora(t) {
 		t.Run(c.name, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
-			defer cancel()
+			ctx := timeout(t, 3*patience)
 			cluster := nodes
 			if len(c.settings) > 0 {
 				cluster = trioWith(t, c.settings...)
@@ -141,14 +136,7 @@ func (c *corpus) run(ctx context.Context, t *testing.T, nodes []*process, victim
 		if reads(entry.SQL) {
 			continue
 		}
-		err := withConn(ctx, alive[i%len(alive)].config(), func(conn *driver.Conn) error {
-			results, err := conn.Execute(ctx, entry)
-			if err != nil {
-				return err
-			}
-			_, err = collect(results)
-			return errors.Join(err, results.Close())
-		})
+		err := send(ctx, alive[i%len(alive)], entry)
 		var refused *driver.Error
 		switch {
 		case err == nil:
@@ -158,16 +146,7 @@ func (c *corpus) run(ctx context.Context, t *testing.T, nodes []*process, victim
 		}
 	}
 	victim.start()
-	want := content(ctx, t, nodes[0], driver.LevelStrong)
-	for _, p := range nodes {
-		p.eventually("to have the content of the others", func(ctx context.Context) error {
-			got, err := dump(ctx, p, driver.LevelLocal)
-			if err == nil && got != want {
-				err = fmt.Errorf("the content differs:\n%s", difference(got, want))
-			}
-			return err
-		})
-	}
+	equalContent(ctx, t, nodes)
 	return done
 }
 

@@ -4,14 +4,11 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -57,9 +54,7 @@ func TestMistakes(t *testing.T) {
 	wrong := []byte(strings.TrimSpace(token))
 	wrong[len(wrong)/2] ^= 1 // a typo in the secret
 	mixed := t.TempDir()
-	if err := os.WriteFile(filepath.Join(mixed, "admin.pem"), []byte("x"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filepath.Join(mixed, "admin.pem"), []byte("x"), 0o600))
 	for _, c := range []struct {
 		mistake string
 		args    []string
@@ -112,15 +107,9 @@ func TestDirectoryOfAnotherCluster(t *testing.T) {
 	for _, part := range []string{"wal", "db", "tls"} {
 		t.Run(part, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "mixed")
-			if err := os.CopyFS(dir, os.DirFS(a.data)); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.RemoveAll(filepath.Join(dir, part)); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.CopyFS(filepath.Join(dir, part), os.DirFS(filepath.Join(b.data, part))); err != nil {
-				t.Fatal(err)
-			}
+			must(t, os.CopyFS(dir, os.DirFS(a.data)))
+			must(t, os.RemoveAll(filepath.Join(dir, part)))
+			must(t, os.CopyFS(filepath.Join(dir, part), os.DirFS(filepath.Join(b.data, part))))
 			out, code := rsqld(t, "", "--data", dir, "--listen", "127.0.0.1:0", "--http", "off")
 			if code != 1 || !strings.Contains(out, "cluster") {
 				t.Errorf("a directory with another cluster's %s exits with %d and prints\n%s", part, code, out)
@@ -143,7 +132,7 @@ func TestGarbage(t *testing.T) {
 	}
 	nodes := trio(t)
 	leader := leaderOf(t, nodes...)
-	before, memory := statusOf(t, leader), residentBytes(t, leader)
+	before, resident := termOf(t, leader), memory(t, leader, "VmRSS")
 	w := startWriters(t, 2, leader)
 	w.awaitAcks(100)
 	sent := throwGarbage(t, duration, nodes...)
@@ -153,10 +142,10 @@ func TestGarbage(t *testing.T) {
 	if failed := w.next.Load() - w.acked.Load(); failed != 0 {
 		t.Errorf("%d of %d writes failed during the attack", failed, w.next.Load())
 	}
-	if after := statusOf(t, leader); after["term"] != before["term"] {
-		t.Errorf("the term changed from %s to %s", before["term"], after["term"])
+	if after := termOf(t, leader); after != before {
+		t.Errorf("the term changed from %d to %d", before, after)
 	}
-	grown := residentBytes(t, leader) - memory
+	grown := (memory(t, leader, "VmRSS") - resident) << 10
 	t.Logf("garbage: %d packets in %v, %d writes, memory of the leader grew by %d KiB", sent, duration, w.acked.Load(), grown>>10)
 	if grown > 50<<20 {
 		t.Errorf("memory grew by %d MiB", grown>>20)
@@ -241,40 +230,4 @@ func garbage(count int) (packets [][]byte) {
 		packets = append(packets, packet)
 	}
 	return packets
-}
-
-func statusOf(t *testing.T, p *process) map[string]string {
-	t.Helper()
-	status := make(map[string]string)
-	err := withConn(t.Context(), p.config(), func(c *driver.Conn) error {
-		rows, err := control(t.Context(), c, "status")
-		for _, row := range rows {
-			status[row[0].(string)] = fmt.Sprint(row[1])
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return status
-}
-
-var residentLine = regexp.MustCompile(`VmRSS:\s+(\d+) kB`)
-
-// residentBytes returns the resident memory of a process on Linux, and 0 on other systems.
-func residentBytes(t *testing.T, p *process) int {
-	t.Helper()
-	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.command.Process.Pid))
-	if err != nil {
-		return 0
-	}
-	found := residentLine.FindSubmatch(content)
-	if found == nil {
-		t.Fatal("no VmRSS")
-	}
-	kilobytes, err := strconv.Atoi(string(found[1]))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return kilobytes << 10
 }

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/rsqld/rsqld/db/driver"
 )
 
 // TestBrokenLogEndsTheProcess proves that a node that cannot write its log exits with a code other than 0 and logs the
@@ -20,20 +18,13 @@ func TestBrokenLogEndsTheProcess(t *testing.T) {
 	nodes[0].exec("create table big(x)")
 	broken := leaderOf(t, nodes...)
 	others := except(nodes, broken)
-	if err := os.RemoveAll(filepath.Join(broken.data, "wal")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.RemoveAll(filepath.Join(broken.data, "wal")))
 	// The open files can still be written. The node stops when it needs a new segment.
 	eventually(t, broken.name+" to end", func(ctx context.Context) error {
-		select {
-		case <-broken.exited:
+		if isClosed(broken.exited) {
 			return nil
-		default:
 		}
-		err := withConn(ctx, broken.config(), func(c *driver.Conn) error {
-			_, err := query(ctx, c, driver.LevelSession, "insert into big values(?)", make([]byte, 100_000))
-			return err
-		})
+		err := execute(ctx, broken.config(), "insert into big values(?)", make([]byte, 100_000))
 		if err == nil {
 			err = errors.New("the node still accepts writes")
 		}

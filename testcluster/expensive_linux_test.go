@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -31,11 +30,8 @@ func TestDrillExpensive(t *testing.T) {
 	if soaking {
 		statements = 1000
 	}
-	n1 := newProcess(t, "n1", "--memory", expensiveMemory).start()
-	n2 := newProcess(t, "n2", "--memory", expensiveMemory).joins(n1, n1).start()
-	n3 := newProcess(t, "n3", "--memory", expensiveMemory).joins(n1, n2).start()
-	nodes := []*process{n1, n2, n3}
-	awaitVoters(t, 3, nodes...)
+	nodes := trio(t, "--memory", expensiveMemory)
+	n1 := nodes[0]
 	n1.exec(expensiveSchema()...)
 	term := termOf(t, n1)
 
@@ -53,16 +49,15 @@ func TestDrillExpensive(t *testing.T) {
 			failed++
 		}
 	})
-	outcomes := runExpensive(t, statements, nodes, userOf(t, n1, "reader", "read"), userOf(t, n1, "writer", "write"))
+	reader, writer := driver.Config{Token: n1.newUser("reader", "read")}, driver.Config{Token: n1.newUser("writer", "write")}
+	outcomes := runExpensive(t, statements, nodes, reader, writer)
 	cancel()
 	others.Wait()
 
 	peak := 0
 	for _, p := range nodes {
-		select {
-		case <-p.exited:
+		if isClosed(p.exited) {
 			t.Fatalf("%s has ended: %v\noutcomes: %v", p.name, p.command.ProcessState, outcomes)
-		default:
 		}
 		peak = max(peak, memory(t, p, "VmHWM")>>10)
 	}
@@ -79,25 +74,6 @@ func TestDrillExpensive(t *testing.T) {
 	}
 	report("expensive statements=%d elections=%d peak_mib=%d writes=%d failed=%d p50=%v p99=%v max=%v outcomes=%v", statements, elections, peak,
 		len(all), failed, quantile(all, 0.5), quantile(all, 0.99), all[len(all)-1], outcomes)
-}
-
-// userOf adds a user and returns how a client connects as this user.
-func userOf(t *testing.T, p *process, name, role string) driver.Config {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	config := driver.Config{}
-	err := withConn(ctx, p.config(), func(c *driver.Conn) error {
-		rows, err := control(ctx, c, "user", "add", name, "role="+role)
-		if err == nil {
-			config.Token = fmt.Sprint(rows[0][0])
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatalf("adding the user %s: %v", name, err)
-	}
-	return config
 }
 
 // runExpensive executes generated statements with several clients and counts their outcomes.
@@ -152,18 +128,4 @@ func outcomeOf(config driver.Config, sql string) string {
 		return strings.ToLower(fmt.Sprint(failed.Class))
 	}
 	return "connection lost"
-}
-
-// memory returns a value of /proc/<pid>/status in KiB. VmHWM is the maximum resident set, which includes pages of
-// files.
-func memory(t *testing.T, p *process, what string) (kib int) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.command.Process.Pid))
-	if err != nil {
-		return 0 // the process has not started or was killed
-	}
-	_, rest, found := strings.Cut(string(text), what+":")
-	if _, err := fmt.Sscan(rest, &kib); !found || err != nil {
-		t.Errorf("%s: %v", what, err)
-	}
-	return kib
 }

@@ -96,8 +96,7 @@ func TestBackupCommand(t *testing.T) {
 		t.Fatalf("exit %d: %s", code, printed)
 	}
 	const all = "select rowid, k, writer from written order by k"
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
+	ctx := timeout(t, patience)
 	err := withConn(ctx, nodes[0].config(), func(c *driver.Conn) error {
 		rows, err := query(ctx, c, driver.LevelStrong, all)
 		got := fileRows(t, quiet, all)
@@ -156,9 +155,7 @@ func TestBackupKilled(t *testing.T) {
 	code = ended(c)
 	switch left, _ := os.ReadDir(dir); {
 	case code == 0 && len(left) == 1 && left[0].Name() == filepath.Base(path): // another node made it
-		if err := os.Remove(path); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Remove(path))
 	case code != 1 || len(left) != 0:
 		t.Errorf("a backup whose node failed exits with %d and leaves %v", code, left)
 	}
@@ -178,16 +175,13 @@ func TestBackupKilled(t *testing.T) {
 // plainDump executes a script in SQLite without rsqld and returns a dump of the result.
 func plainDump(t *testing.T, script string) string {
 	t.Helper()
-	text, err := os.ReadFile(script)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := readFile(t, script)
 	conn, err := sqlite.Open(filepath.Join(t.TempDir(), "plain.sqlite"), sqlite.Options{Create: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if err := conn.Exec(string(text) + "; PRAGMA writable_schema=RESET"); err != nil {
+	if err := conn.Exec(text + "; PRAGMA writable_schema=RESET"); err != nil {
 		t.Fatal(err)
 	}
 	var b strings.Builder
@@ -203,8 +197,7 @@ func plainDump(t *testing.T, script string) string {
 func TestDumpAndLoadCommands(t *testing.T) {
 	t.Parallel()
 	nodes := trio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
-	defer cancel()
+	ctx := timeout(t, 3*patience)
 	followers := except(nodes, leaderOf(t, nodes...))
 	const given = "../db/dump/testdata/sqlite3.sql"
 	want := plainDump(t, given)

@@ -114,12 +114,10 @@ func (f *faults) join(p *process) {
 	f.t.Helper()
 	p.launch()
 	p.eventually("to join", func(ctx context.Context) error {
-		select {
-		case <-p.exited: // it could not reach the member in --join
+		if isClosed(p.exited) { // it could not reach the member in --join
 			p.launch()
-		default:
 		}
-		return f.health(ctx, p)
+		return manage(ctx, p.config(), "health")
 	})
 	f.mu.Lock()
 	f.members = append(f.members, p)
@@ -135,13 +133,6 @@ func (f *faults) leave(p *process) {
 	f.changed()
 }
 
-func (f *faults) health(ctx context.Context, p *process) error {
-	return withConn(ctx, p.config(), func(c *driver.Conn) error {
-		_, err := control(ctx, c, "health")
-		return err
-	})
-}
-
 // restart restarts killed nodes and waits until they are healthy or no longer members.
 func (f *faults) restart(killed ...*process) {
 	f.t.Helper()
@@ -153,7 +144,7 @@ func (f *faults) restart(killed ...*process) {
 			if !slices.Contains(f.nodes(), p) {
 				return nil
 			}
-			return f.health(ctx, p)
+			return manage(ctx, p.config(), "health")
 		})
 	}
 }
@@ -208,16 +199,6 @@ func (f *faults) harm() (end func()) {
 	return f.disconnect(victim)
 }
 
-// killAll kills nodes as simultaneously as possible.
-func killAll(nodes []*process) {
-	for _, p := range nodes {
-		p.command.Process.Kill()
-	}
-	for _, p := range nodes {
-		p.kill()
-	}
-}
-
 // disconnect injects a random fault into the connections of one node. It returns the function that ends the fault.
 func (f *faults) disconnect(victim *process) (end func()) {
 	way := f.draw(3)
@@ -245,10 +226,7 @@ func (f *faults) disconnect(victim *process) (end func()) {
 func (f *faults) control(verb string, args ...string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	return withConn(ctx, f.config(), func(c *driver.Conn) error {
-		_, err := control(ctx, c, verb, args...)
-		return err
-	})
+	return manage(ctx, f.config(), verb, args...)
 }
 
 // recover simulates the permanent loss of all members but one. It kills all members under load, recovers the cluster
@@ -326,15 +304,12 @@ func (f *faults) role(member *process) (role string, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	role = "gone"
-	err = withConn(ctx, f.config(), func(c *driver.Conn) error {
-		rows, err := control(ctx, c, "nodes")
-		for _, row := range rows {
-			if row[1] == member.name {
-				role = row[2].(string)
-			}
+	rows, err := controlAt(ctx, f.config(), "nodes")
+	for _, row := range rows {
+		if row[1] == member.name {
+			role = row[2].(string)
 		}
-		return err
-	})
+	}
 	if slices.Contains([]string{"leader", "follower", "candidate"}, role) {
 		role = "voter"
 	}

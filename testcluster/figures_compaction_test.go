@@ -22,14 +22,7 @@ import (
 // Then it measures the start of a node with a database of RSQLD_BYTES (default 268435456), after SIGTERM and after kill
 // -9.
 func TestFigureCompaction(t *testing.T) {
-	minutes, size := 1, 256<<20
-	for name, value := range map[string]*int{"RSQLD_MINUTES": &minutes, "RSQLD_BYTES": &size} {
-		if text := os.Getenv(name); text != "" {
-			if _, err := fmt.Sscan(text, value); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
+	minutes, size := fromEnvironment(t, "RSQLD_MINUTES", 1), fromEnvironment(t, "RSQLD_BYTES", 256<<20)
 	nodes := trio(t)
 	leader := leaderOf(t, nodes...)
 	fillCities(t, leader, size)

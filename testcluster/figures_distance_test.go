@@ -5,7 +5,6 @@ package testcluster_test
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -19,11 +18,7 @@ import (
 // for RSQLD_MINUTES. Then the distant clusters run in parallel, because they mostly wait.
 func TestFigureDistance(t *testing.T) {
 	load := 5 * time.Second
-	if text := os.Getenv("RSQLD_MINUTES"); text != "" {
-		var minutes int
-		if _, err := fmt.Sscan(text, &minutes); err != nil {
-			t.Fatal(err)
-		}
+	if minutes := fromEnvironment(t, "RSQLD_MINUTES", 0); minutes > 0 {
 		load = time.Duration(minutes) * time.Minute
 	}
 	for _, roundTrip := range []time.Duration{1, 10, 50, 100, 200, 400, 800} {
@@ -39,28 +34,20 @@ func TestFigureDistance(t *testing.T) {
 func measureDistance(t *testing.T, roundTrip, load time.Duration) {
 	c := startCluster(t, 3)
 	for i := 1; i <= 3; i++ {
-		if err := c.Slow(i, roundTrip/2); err != nil {
-			t.Fatal(err)
-		}
+		must(t, c.Slow(i, roundTrip/2))
 	}
 	restart := restartAll(t, c)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience+load)
 	defer cancel()
-	leader, err := c.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	leader := awaitLeader(t, ctx, c)
 	term := c.State(leader).Term
-	writes := writeFor(t, ctx, nodeConfig(c, leader), load)
-	after, err := c.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	writes := writeFor(t, ctx, at(c, leader), load)
+	after := awaitLeader(t, ctx, c)
 	elections := c.State(after).Term - term
 	var others []driver.Config
 	for i := 1; i <= 3; i++ {
 		if i != after {
-			others = append(others, nodeConfig(c, i))
+			others = append(others, at(c, i))
 		}
 	}
 	failed := failover(t, func() {
@@ -73,18 +60,12 @@ func measureDistance(t *testing.T, roundTrip, load time.Duration) {
 		quantile(writes, 0.99).Round(100*time.Microsecond), elections, failed.Round(time.Millisecond), restart.Round(time.Millisecond))
 }
 
-func nodeConfig(c *testcluster.Cluster, node int) driver.Config {
-	return driver.Config{Addresses: []string{c.Address(node)}, Credential: c.Credential()}
-}
-
 // restartAll stops all nodes, starts them at once, and returns the time until a write is acknowledged.
 func restartAll(t *testing.T, c *testcluster.Cluster) time.Duration {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 	defer cancel()
 	for i := 1; i <= 3; i++ {
-		if err := c.Stop(ctx, i); err != nil {
-			t.Fatal(err)
-		}
+		must(t, c.Stop(ctx, i))
 	}
 	begun := time.Now()
 	var starting sync.WaitGroup

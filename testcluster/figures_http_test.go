@@ -39,13 +39,13 @@ func TestFigureHTTP(t *testing.T) {
 	const read, write = "select a from f where id = 77", "insert into f(a) values(1)"
 	for _, sql := range []string{read, write} {
 		for _, clients := range []int{1, 16, 64} {
-			var web, quic []float64
+			var web, native []float64
 			for range httpRounds {
 				web = append(web, rate(t, clients, func() (func() error, func()) { return postPipeline(t, url, token, pipelineOf(sql)) }))
-				quic = append(quic, rate(t, clients, func() (func() error, func()) { return driverRequest(t, leader, sql) }))
+				native = append(native, rate(t, clients, func() (func() error, func()) { return driverRequest(t, leader, sql) }))
 			}
 			fmt.Printf("figure=http sql=%q clients=%d http_per_second=%.0f driver_per_second=%.0f ratio=%.2f\n",
-				sql, clients, median(web), median(quic), median(web)/median(quic))
+				sql, clients, median(web), median(native), median(web)/median(native))
 		}
 	}
 	steps := []string{`{"stmt":{"sql":"BEGIN IMMEDIATE"}}`}

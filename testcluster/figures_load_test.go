@@ -24,9 +24,7 @@ func TestFigureImport(t *testing.T) {
 		for i := range 170_000 {
 			text = fmt.Appendf(text, "\"Place, number %d\",%d.%05d,%d.%05d,XX,%02d,\n", i, i%90, i, i%180, i, i%37)
 		}
-		if err := os.WriteFile(file, text, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(file, text, 0o600))
 	}
 	nodes := trio(t)
 	follower := except(nodes, leaderOf(t, nodes...))[0]
@@ -52,12 +50,7 @@ func TestFigureImport(t *testing.T) {
 // every node: one minute without, RSQLD_MINUTES (default 1) with the reads, and one minute without. When
 // sql.reader_timeout ends a read, the next one begins.
 func TestFigureLongReader(t *testing.T) {
-	minutes := 1
-	if text := os.Getenv("RSQLD_MINUTES"); text != "" {
-		if _, err := fmt.Sscan(text, &minutes); err != nil {
-			t.Fatal(err)
-		}
-	}
+	minutes := fromEnvironment(t, "RSQLD_MINUTES", 1)
 	nodes := trio(t)
 	nodes[0].exec("create table load(k integer primary key, b)", "create table few(a)", "insert into few values(1), (2), (3)")
 	ctx, cancel := context.WithCancel(t.Context())

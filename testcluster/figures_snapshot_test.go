@@ -23,12 +23,7 @@ import (
 // while some rows changed, either adjacent or distributed. RSQLD_CSV is the path of a file with rows for the database.
 // By default the test generates them.
 func TestFigureSnapshot(t *testing.T) {
-	size := 256 << 20
-	if text := os.Getenv("RSQLD_BYTES"); text != "" {
-		if _, err := fmt.Sscan(text, &size); err != nil {
-			t.Fatal(err)
-		}
-	}
+	size := fromEnvironment(t, "RSQLD_BYTES", 256<<20)
 	nodes := trio(t)
 	leader := leaderOf(t, nodes...)
 	fillCities(t, leader, size)
@@ -109,7 +104,7 @@ func (f *snapshotFigure) writing(do func()) {
 // phase prints the latency of the writes during do.
 func (f *snapshotFigure) phase(name string, do func()) {
 	f.t.Helper()
-	terms := f.term()
+	terms := termOf(f.t, f.leader)
 	f.times.take()
 	began := time.Now()
 	do()
@@ -118,22 +113,7 @@ func (f *snapshotFigure) phase(name string, do func()) {
 		f.t.Fatalf("no write succeeded in %v", took)
 	}
 	fmt.Printf("figure=snapshot phase=%s seconds=%.1f writes_per_second=%.0f median=%v p99=%v max=%v elections=%d\n", name, took.Seconds(),
-		float64(len(all))/took.Seconds(), quantile(all, 0.5), quantile(all, 0.99), all[len(all)-1], f.term()-terms)
-}
-
-func (f *snapshotFigure) term() (term int64) {
-	f.leader.eventually("to know a term", func(ctx context.Context) error {
-		return withConn(ctx, f.leader.config(), func(c *driver.Conn) error {
-			rows, err := control(ctx, c, "status")
-			for _, row := range rows {
-				if row[0] == "term" {
-					term, err = strconv.ParseInt(fmt.Sprint(row[1]), 10, 64)
-				}
-			}
-			return err
-		})
-	})
-	return term
+		float64(len(all))/took.Seconds(), quantile(all, 0.5), quantile(all, 0.99), all[len(all)-1], termOf(f.t, f.leader)-terms)
 }
 
 // join measures the snapshot of a new learner, and the memory of the sender and the receiver.

@@ -3,10 +3,13 @@
 package testcluster_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -24,10 +27,7 @@ func TestFigureStart(t *testing.T) {
 		begun := time.Now()
 		p.launch()
 		for {
-			err := withConn(t.Context(), p.config(), func(c *driver.Conn) error {
-				_, err := query(t.Context(), c, driver.LevelSession, "select 1")
-				return err
-			})
+			err := execute(t.Context(), p.config(), "select 1")
 			if err == nil {
 				break
 			}
@@ -122,4 +122,12 @@ func failover(t *testing.T, kill func(), others []driver.Config) time.Duration {
 		}
 	}
 	return first.Sub(begun)
+}
+
+// fromEnvironment returns the number in an environment variable, or otherwise if the variable is empty.
+func fromEnvironment(t *testing.T, name string, otherwise int) int {
+	t.Helper()
+	number, err := strconv.Atoi(cmp.Or(os.Getenv(name), strconv.Itoa(otherwise)))
+	must(t, err)
+	return number
 }

@@ -9,8 +9,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/rsqld/rsqld/db/driver"
 )
 
 var fireLasts = flag.Duration("fire.lasts", 10*time.Minute, "duration of TestDrillFire")
@@ -19,14 +17,9 @@ var fireLasts = flag.Duration("fire.lasts", 10*time.Minute, "duration of TestDri
 // leadership.
 func TestDrillFire(t *testing.T) {
 	nodes := trio(t)
-	config := nodes[0].config()
-	each := []driver.Config{nodes[0].config()}
-	for _, p := range nodes[1:] {
-		config.Addresses = append(config.Addresses, p.address)
-		each = append(each, p.config())
-	}
+	config := configFor(nodes...)
 	config.Spread = true
-	f := startFire(t, config, each...)
+	f := startFire(t, config, nodes[0].config(), nodes[1].config(), nodes[2].config())
 	kills, pauses, moves := 0, 0, 0
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
@@ -53,7 +46,7 @@ func TestDrillFire(t *testing.T) {
 			}
 		}
 	}
-	f.put()
+	f.finish()
 	f.worked()
 	report("fire_processes seconds=%.0f kills=%d pauses=%d transfers_of_leadership=%d %s", fireLasts.Seconds(), kills, pauses, moves, f.check())
 }
@@ -62,8 +55,5 @@ func TestDrillFire(t *testing.T) {
 func handOver(leader *process) error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	return withConn(ctx, leader.config(), func(c *driver.Conn) error {
-		_, err := control(ctx, c, "transfer")
-		return err
-	})
+	return manage(ctx, leader.config(), "transfer")
 }

@@ -101,10 +101,7 @@ func startFire(t *testing.T, config driver.Config, each ...driver.Config) *fire 
 // arrived waits until a node has all accounts, because an earlier local read may miss some of them.
 func (f *fire) arrived(ctx context.Context, node driver.Config) {
 	f.t.Helper()
-	err := withConn(ctx, node, func(conn *driver.Conn) error {
-		_, err := query(ctx, conn, driver.LevelLinearizable, "select count(*) from account")
-		return err
-	})
+	_, err := queryAt(ctx, node, driver.LevelLinearizable, "select count(*) from account")
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -130,12 +127,7 @@ func (f *fire) loop(level driver.Level, one func(context.Context, *sql.DB)) {
 
 func (f *fire) on(db *sql.DB, one func(context.Context, *sql.DB)) {
 	f.group.Go(func() {
-		for {
-			select {
-			case <-f.stop:
-				return
-			default:
-			}
+		for !isClosed(f.stop) {
 			ctx, cancel := context.WithTimeout(context.Background(), patience)
 			one(ctx, db)
 			cancel()
@@ -301,12 +293,7 @@ func (f *fire) local(config driver.Config) {
 	seen := map[uint64]int64{}
 	for {
 		err := withConn(context.Background(), config, func(conn *driver.Conn) error {
-			for {
-				select {
-				case <-f.stop:
-					return nil
-				default:
-				}
+			for !isClosed(f.stop) {
 				ctx, cancel := context.WithTimeout(context.Background(), patience)
 				rows, err := query(ctx, conn, driver.LevelLocal, "select count(*) from once")
 				cancel()
@@ -320,6 +307,7 @@ func (f *fire) local(config driver.Config) {
 				}
 				seen[node] = count
 			}
+			return nil
 		})
 		if err == nil {
 			return
@@ -328,7 +316,7 @@ func (f *fire) local(config driver.Config) {
 }
 
 // finish ends the load.
-func (f *fire) put() {
+func (f *fire) finish() {
 	close(f.stop)
 	f.group.Wait()
 }
@@ -429,10 +417,9 @@ func TestTransfersUnderFire(t *testing.T) {
 	config := configOf(c)
 	config.Spread = true
 	f := startFire(t, config, at(c, 1), at(c, 2), at(c, 3))
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
-	defer cancel()
+	ctx := timeout(t, 10*time.Minute)
 	kills, cuts, moves := hurt(ctx, t, c, time.Now().Add(lasting(5*time.Second, 5*time.Minute)))
-	f.put()
+	f.finish()
 	f.worked()
 	line := f.check()
 	report("fire_network kills=%d partitions=%d transfers_of_leadership=%d %s", kills, cuts, moves, line)
@@ -443,10 +430,7 @@ func TestTransfersUnderFire(t *testing.T) {
 func hurt(ctx context.Context, t *testing.T, c *testcluster.Cluster, until time.Time) (kills, cuts, moves int) {
 	t.Helper()
 	for round := 0; time.Now().Before(until); round++ {
-		leader, err := c.Leader(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		leader := awaitLeader(t, ctx, c)
 		victim := leader
 		if round%4 == 3 {
 			victim = leader%3 + 1
@@ -454,24 +438,18 @@ func hurt(ctx context.Context, t *testing.T, c *testcluster.Cluster, until time.
 		others := without(c, victim)
 		switch round % 3 {
 		case 0:
-			if err := c.Kill(victim); err != nil {
-				t.Fatal(err)
-			}
+			must(t, c.Kill(victim))
 			kills++
 			awaitWrites(t, c, others)
-			if err := c.Restart(ctx, victim); err != nil {
-				t.Fatal(err)
-			}
+			must(t, c.Restart(ctx, victim))
 		case 1:
-			if err := c.Partition([]int{victim}, others); err != nil {
-				t.Fatal(err)
-			}
+			must(t, c.Partition([]int{victim}, others))
 			cuts++
 			awaitWrites(t, c, others)
 			c.Heal()
 		case 2:
 			// A transfer may fail without an effect during an election.
-			if _, err := askControl(ctx, c, leader, "transfer"); err == nil {
+			if _, err := controlAt(ctx, at(c, leader), "transfer"); err == nil {
 				moves++
 			}
 		}
@@ -484,12 +462,6 @@ func hurt(ctx context.Context, t *testing.T, c *testcluster.Cluster, until time.
 func awaitWrites(t *testing.T, c *testcluster.Cluster, nodes []int) {
 	t.Helper()
 	for _, i := range nodes {
-		from := c.Node(i).Status().Raft.Applied
-		eventually(t, fmt.Sprintf("node %d to apply further entries", i), func(context.Context) error {
-			if now := c.Node(i).Status().Raft.Applied; now < from+50 {
-				return fmt.Errorf("the applied index is %d, before it was %d", now, from)
-			}
-			return nil
-		})
+		awaitMore(t, 50, fmt.Sprint("applied entries on node ", i), func() int64 { return int64(c.Node(i).Status().Raft.Applied) })
 	}
 }

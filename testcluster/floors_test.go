@@ -2,6 +2,7 @@ package testcluster_test
 
 import (
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -108,14 +109,7 @@ func checkImport(t *testing.T, room string, floor int, imported string) {
 		t.Errorf("%s imports %s: the consensus core may import only the standard library", room, imported)
 	}
 	for prefix, rooms := range doors {
-		if !strings.HasPrefix(imported, prefix) {
-			continue
-		}
-		allowed := false
-		for _, r := range rooms {
-			allowed = allowed || r == room
-		}
-		if !allowed {
+		if strings.HasPrefix(imported, prefix) && !slices.Contains(rooms, room) {
 			t.Errorf("%s imports %s, which only %v may import", room, imported, rooms)
 		}
 	}

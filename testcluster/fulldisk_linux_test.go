@@ -74,8 +74,7 @@ func TestFullDisks(t *testing.T) {
 			if nodes == nil {
 				return
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
-			defer cancel()
+			ctx := timeout(t, 4*patience)
 			written := writeUntilFull(ctx, t, nodes[1], test.row)
 			// The nodes may meanwhile have removed old entries from their logs, so that there is space for a small row.
 			if err := send(ctx, nodes[2], driver.Request{SQL: "insert into t(b) values(1)"}); err != nil && !errors.Is(err, driver.ErrDiskFull) {
@@ -89,10 +88,7 @@ func TestFullDisks(t *testing.T) {
 			}
 			for _, p := range nodes { // they are not ready on a full disk
 				p.eventually("to know the leader", func(ctx context.Context) error {
-					return withConn(ctx, p.config(), func(c *driver.Conn) error {
-						_, err := control(ctx, c, "leader")
-						return err
-					})
+					return manage(ctx, p.config(), "leader")
 				})
 			}
 			if test.deletions > 1 {
@@ -141,8 +137,7 @@ func TestFullDisksOfOthers(t *testing.T) {
 	if nodes == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 8*patience)
-	defer cancel()
+	ctx := timeout(t, 8*patience)
 	const row = "insert into t(b) values(zeroblob(100000))"
 	for full := 1; full <= 3; full++ {
 		starved := []*process{leaderOf(t, nodes...)}

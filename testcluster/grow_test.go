@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/rsqld/rsqld/db/driver"
 )
 
 // TestDrillGrowAndShrink proves that no write is lost or repeated while a cluster under load grows from 1 voter to 3
@@ -119,20 +117,16 @@ func TestDrillAddressesChange(t *testing.T) {
 	for _, p := range nodes {
 		p.await()
 		p.eventually("to know all new addresses", func(ctx context.Context) error {
-			return withConn(ctx, p.config(), func(c *driver.Conn) error {
-				rows, err := control(ctx, c, "nodes")
-				for i, other := range nodes {
-					if text := fmt.Sprint(rows); !strings.Contains(text, other.address) || strings.Contains(text, before[i]) {
-						return fmt.Errorf("the nodes are %s", text)
-					}
+			rows, err := controlAt(ctx, p.config(), "nodes")
+			for i, other := range nodes {
+				if text := fmt.Sprint(rows); !strings.Contains(text, other.address) || strings.Contains(text, before[i]) {
+					return fmt.Errorf("the nodes are %s", text)
 				}
-				return err
-			})
+			}
+			return err
 		})
 	}
 	settle(t, nodes...)
-	for _, p := range nodes {
-		w.check(p)
-	}
+	w.check(nodes...)
 	report("addresses_change nodes=%d seconds=%.1f rows=%d lost=0", len(nodes), time.Since(begun).Seconds(), w.acked.Load())
 }

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/rsqld/rsqld/db/driver"
 )
 
 var printedURL = regexp.MustCompile(`HTTP API: +(\S+)`)
@@ -62,13 +60,11 @@ func (p *process) expectHTTP(path, token string, status int, part string) {
 func (p *process) newUser(name, role string) (token string) {
 	p.t.Helper()
 	p.eventually("to add a user", func(ctx context.Context) error {
-		return withConn(ctx, p.config(), func(c *driver.Conn) error {
-			rows, err := control(ctx, c, "user", "add", name, "role="+role)
-			if err == nil {
-				token = rows[0][0].(string)
-			}
-			return err
-		})
+		rows, err := controlAt(ctx, p.config(), "user", "add", name, "role="+role)
+		if err == nil {
+			token = rows[0][0].(string)
+		}
+		return err
 	})
 	return token
 }
@@ -77,12 +73,10 @@ func (p *process) newUser(name, role string) (token string) {
 // client keeps its connection.
 func TestHTTP(t *testing.T) {
 	defer http.DefaultClient.CloseIdleConnections()
-	n1 := newProcess(t, "n1", "--http", "127.0.0.1:0").start()
-	n2 := newProcess(t, "n2", "--http", "127.0.0.1:0").joins(n1, n1).start()
-	n3 := newProcess(t, "n3", "--http", "127.0.0.1:0").joins(n1, n1).start()
-	awaitVoters(t, 3, n1, n2, n3)
+	nodes := trio(t, "--http", "127.0.0.1:0")
+	n1, n2, n3 := nodes[0], nodes[1], nodes[2]
 	token := n1.newUser("ops", "admin")
-	for _, p := range []*process{n1, n2, n3} {
+	for _, p := range nodes {
 		p.expectHTTP("/readyz", "", http.StatusOK, "ready")
 		p.expectHTTP("/metrics", token, http.StatusOK, "rsqld_voters 3")
 	}

@@ -150,10 +150,8 @@ func TestDrillKeys(t *testing.T) {
 	if soaking {
 		writes, kills = 10_000, 10
 	}
-	web := []string{"--http", "127.0.0.1:0"}
-	n1 := newProcess(t, "n1", web...).start()
-	nodes := []*process{n1, newProcess(t, "n2", web...).joins(n1, n1).start(), newProcess(t, "n3", web...).joins(n1, n1).start()}
-	awaitVoters(t, 3, nodes...)
+	nodes := trio(t, "--http", "127.0.0.1:0")
+	n1 := nodes[0]
 	n1.exec("create table once(n)")
 	k, broken := &keyed{T: t, token: n1.newUser("shop", "write")}, new(atomic.Int64)
 	for _, p := range nodes {
@@ -181,13 +179,10 @@ func TestDrillKeys(t *testing.T) {
 	writing.Wait()
 	took := time.Since(begun)
 	var total, distinct any
-	err := withConn(ctx, n1.config(), func(c *driver.Conn) error {
-		rows, err := query(ctx, c, driver.LevelStrong, "select count(*), count(distinct n) from once")
-		if err == nil {
-			total, distinct = rows[0][0], rows[0][1]
-		}
-		return err
-	})
+	rows, err := queryAt(ctx, n1.config(), driver.LevelStrong, "select count(*), count(distinct n) from once")
+	if err == nil {
+		total, distinct = rows[0][0], rows[0][1]
+	}
 	if err != nil || total != writes || distinct != writes {
 		t.Errorf("%d writes were confirmed, and there are %v rows with %v numbers: %v", writes, total, distinct, err)
 	}

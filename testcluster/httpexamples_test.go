@@ -21,17 +21,12 @@ var codeBlock = regexp.MustCompile("(?s)```([a-z]+)\n(.*?)```")
 
 // TestExamples executes the examples in docs/http.md in their order, each at another node.
 func TestExamples(t *testing.T) {
-	text, err := os.ReadFile("../docs/http.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	web := []string{"--http", "127.0.0.1:0"}
-	n1 := newProcess(t, "n1", web...).start()
-	nodes := []*process{n1, newProcess(t, "n2", web...).joins(n1, n1).start(), newProcess(t, "n3", web...).joins(n1, n1).start()}
-	awaitVoters(t, 3, nodes...)
+	text := readFile(t, "../docs/http.md")
+	nodes := trio(t, "--http", "127.0.0.1:0")
+	n1 := nodes[0]
 	token := n1.newUser("shop", "write")
 	executed := make(map[string]int)
-	for i, block := range codeBlock.FindAllStringSubmatch(string(text), -1) {
+	for i, block := range codeBlock.FindAllStringSubmatch(text, -1) {
 		language := block[1]
 		command := interpreters[language]
 		if command == nil {

@@ -50,9 +50,7 @@ func TestLostLogIsRefused(t *testing.T) {
 // copyPart copies a file or directory of a node. If part ends with a slash, it creates an empty directory.
 func copyPart(t *testing.T, from, to, part string) {
 	t.Helper()
-	if err := os.MkdirAll(to, 0o700); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.MkdirAll(to, 0o700))
 	source, target := filepath.Join(from, part), filepath.Join(to, part)
 	stat, err := os.Stat(source)
 	switch {
@@ -100,9 +98,7 @@ func TestWipedDiskIsANewNode(t *testing.T) {
 	for round := range 2 {
 		old := wiped.id()
 		wiped.kill()
-		if err := os.RemoveAll(wiped.data); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.RemoveAll(wiped.data))
 		if round == 0 { // the other round removes it later
 			nodes[0].control("remove", fmt.Sprint(old))
 		}
@@ -140,10 +136,7 @@ func (p *process) control(verb string, args ...string) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	err := withConn(ctx, p.config(), func(c *driver.Conn) error {
-		_, err := control(ctx, c, verb, args...)
-		return err
-	})
+	err := manage(ctx, p.config(), verb, args...)
 	if err != nil {
 		p.t.Fatalf("%s %v: %v", verb, args, err)
 	}

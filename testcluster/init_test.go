@@ -11,8 +11,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/rsqld/rsqld/db/driver"
 )
 
 // secretNodes returns processes that are started like those of a package: each has the same list of addresses and the same
@@ -20,9 +18,7 @@ import (
 func secretNodes(t *testing.T, names ...string) (nodes []*process, secret string) {
 	t.Helper()
 	secret = "@" + filepath.Join(t.TempDir(), "join-secret")
-	if err := os.WriteFile(secret[1:], []byte("0f3a9c1be4772d580f3a9c1be4772d58\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(secret[1:], []byte("0f3a9c1be4772d580f3a9c1be4772d58\n"), 0o600))
 	var list []string
 	for _, name := range names {
 		nodes = append(nodes, newProcess(t, name))
@@ -85,9 +81,7 @@ func TestInitOnce(t *testing.T) {
 	for _, p := range nodes {
 		p.kill()
 	}
-	if err := os.RemoveAll(founder.data); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.RemoveAll(founder.data))
 	founder.launch() // without its disk and without the others
 	initialize(t, atFounder, "all nodes of --join must run")
 	nodes[2].launch()
@@ -119,14 +113,12 @@ func TestNames(t *testing.T) {
 	fourth := newProcess(t, "n2").joins(nodes[0], nodes[0]).start()
 	var names []string
 	fourth.eventually("to list the members", func(ctx context.Context) error {
-		return withConn(ctx, fourth.config(), func(c *driver.Conn) error {
-			rows, err := control(ctx, c, "nodes")
-			names = nil
-			for _, row := range rows {
-				names = append(names, fmt.Sprint(row[0], row[1]))
-			}
-			return err
-		})
+		rows, err := controlAt(ctx, fourth.config(), "nodes")
+		names = nil
+		for _, row := range rows {
+			names = append(names, fmt.Sprint(row[0], row[1]))
+		}
+		return err
 	})
 	if got := strings.Join(names, " "); got != "1n1 2n2 3n3 4n2-2" {
 		t.Errorf("the members are %s", got)

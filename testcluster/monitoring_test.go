@@ -48,9 +48,7 @@ func startPrometheus(t *testing.T, token string, nodes ...*process) *prometheus 
 		t.Fatal(err)
 	}
 	config := filepath.Join(dir, "prometheus.yml") // JSON is YAML
-	if err := os.WriteFile(config, encoded, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(config, encoded, 0o600))
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -142,10 +140,8 @@ func tool(t *testing.T, input string, args ...string) {
 // two have one after two of three nodes have stopped. promtool accepts the names of all metrics.
 func TestMonitoring(t *testing.T) {
 	defer http.DefaultClient.CloseIdleConnections()
-	n1 := newProcess(t, "n1", "--http", "127.0.0.1:0", "--disk-reserve", "64MB").start()
-	n2 := newProcess(t, "n2", "--http", "127.0.0.1:0", "--disk-reserve", "64MB").joins(n1, n1).start()
-	n3 := newProcess(t, "n3", "--http", "127.0.0.1:0", "--disk-reserve", "64MB").joins(n1, n1).start()
-	awaitVoters(t, 3, n1, n2, n3)
+	nodes := trio(t, "--http", "127.0.0.1:0", "--disk-reserve", "64MB")
+	n1 := nodes[0]
 	token := n1.newUser("prometheus", "read")
 	n1.exec("create table t(a)", "insert into t values(1)")
 	n1.expectHTTP("/metrics", token, http.StatusOK, "rsqld_term")
@@ -156,7 +152,7 @@ func TestMonitoring(t *testing.T) {
 	tool(t, metrics, "check", "metrics")
 	tool(t, "", "check", "rules", monitoring+"alerts.yml")
 	tool(t, "", "check", "config", "--syntax-only", monitoring+"prometheus.yml")
-	p := startPrometheus(t, token, n1, n2, n3)
+	p := startPrometheus(t, token, nodes...)
 	for _, query := range dashboardQueries(t) {
 		if !strings.Contains(query, `result!="ok"`) {
 			p.expect(query, true)
@@ -178,8 +174,8 @@ func TestMonitoring(t *testing.T) {
 	for _, alert := range alerts {
 		p.expect(alert[1], false)
 	}
-	leader := leaderOf(t, n1, n2, n3)
-	others := except([]*process{n1, n2, n3}, leader)
+	leader := leaderOf(t, nodes...)
+	others := except(nodes, leader)
 	others[0].kill()
 	p.expect(alerts[1][1], true)
 	others[1].kill()

@@ -25,10 +25,7 @@ type inserter struct {
 }
 
 func startInserters(t *testing.T, c *testcluster.Cluster, count int) *inserter {
-	i := &inserter{t: t, stop: make(chan struct{}), config: driver.Config{Credential: c.Credential()}}
-	for n := 1; n <= c.Size(); n++ {
-		i.config.Addresses = append(i.config.Addresses, c.Address(n))
-	}
+	i := &inserter{t: t, stop: make(chan struct{}), config: configOf(c)}
 	for range count {
 		i.group.Go(i.run)
 	}
@@ -50,11 +47,9 @@ func (i *inserter) run() {
 			return
 		}
 		for err == nil {
-			select {
-			case <-i.stop:
+			if isClosed(i.stop) {
 				conn.Close()
 				return
-			default:
 			}
 			err = i.insert(conn)
 		}
@@ -84,57 +79,35 @@ func (i *inserter) insert(conn *driver.Conn) error {
 // await waits for more inserts.
 func (i *inserter) await(more int64) {
 	i.t.Helper()
-	target := i.next.Load() + more
-	eventually(i.t, "more keys", func(context.Context) error {
-		if n := i.next.Load(); n < target {
-			return fmt.Errorf("%d of %d", n, target)
-		}
-		return nil
-	})
+	awaitMore(i.t, more, "keys", i.next.Load)
 }
 
 // An application that only inserts is not affected by killed, replaced and disconnected leaders: each insert returns
 // its own row and is executed exactly once, because the driver and the nodes repeat it with the same number.
 func TestWritesHappenOnce(t *testing.T) {
 	c := startCluster(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
-	defer cancel()
-	leader, err := c.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	ctx := timeout(t, 3*patience)
+	leader := awaitLeader(t, ctx, c)
 	mustAsk(t, ctx, c, leader, "create table once(k integer)")
 	i := startInserters(t, c, 8)
 	for round := range 6 {
 		i.await(100)
-		if leader, err = c.Leader(ctx); err != nil {
-			t.Fatal(err)
-		}
+		leader = awaitLeader(t, ctx, c)
 		others := []int{leader%3 + 1, (leader+1)%3 + 1}
 		switch round % 3 {
 		case 0:
-			if err := c.Kill(leader); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := c.Leader(ctx, others...); err != nil {
-				t.Fatal(err)
-			}
+			must(t, c.Kill(leader))
+			awaitLeader(t, ctx, c, others...)
 			i.await(50)
-			if err := c.Restart(ctx, leader); err != nil {
-				t.Fatal(err)
-			}
+			must(t, c.Restart(ctx, leader))
 		case 1:
-			if err := c.Partition([]int{leader}, others); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := c.Leader(ctx, others...); err != nil {
-				t.Fatal(err)
-			}
+			must(t, c.Partition([]int{leader}, others))
+			awaitLeader(t, ctx, c, others...)
 			i.await(50)
 			c.Heal()
 		case 2:
 			// A transfer may fail without an effect during an election.
-			_, _ = askControl(ctx, c, leader, "transfer")
+			_, _ = controlAt(ctx, at(c, leader), "transfer")
 		}
 	}
 	i.await(100)
@@ -166,23 +139,4 @@ func TestWritesHappenOnce(t *testing.T) {
 	if n := i.failed.Load(); n > 0 {
 		t.Errorf("%d inserts failed", n)
 	}
-}
-
-// askControl executes a control verb on a node and returns its rows.
-func askControl(ctx context.Context, c *testcluster.Cluster, node int, verb string, args ...string) (rows [][]any, err error) {
-	config := driver.Config{Addresses: []string{c.Address(node)}, Credential: c.Credential()}
-	err = withConn(ctx, config, func(conn *driver.Conn) error {
-		results, err := conn.Control(ctx, verb, args...)
-		if err != nil {
-			return err
-		}
-		defer results.Close()
-		for results.NextResult() {
-			for results.Next() {
-				rows = append(rows, append([]any(nil), results.Row()...))
-			}
-		}
-		return results.Err()
-	})
-	return rows, err
 }

@@ -21,12 +21,9 @@ var (
 // TestOperations executes the commands of docs/operations.md in their order, against the nodes that they start. It replaces
 // only the ports.
 func TestOperations(t *testing.T) {
-	text, err := os.ReadFile("../docs/operations.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := readFile(t, "../docs/operations.md")
 	script := "set -eux\n"
-	for _, block := range shellBlock.FindAllStringSubmatch(string(text), -1) {
+	for _, block := range shellBlock.FindAllStringSubmatch(text, -1) {
 		script += block[1]
 	}
 	addresses := make(map[string]string)

@@ -49,9 +49,7 @@ func TestDrillPausedNode(t *testing.T) {
 	}
 	w.finish()
 	settle(t, nodes...)
-	for _, p := range nodes {
-		w.check(p)
-	}
+	w.check(nodes...)
 }
 
 func (p *process) signal(s syscall.Signal) {

@@ -148,15 +148,10 @@ func (p *process) launch() {
 func (p *process) await() {
 	p.t.Helper()
 	p.eventually("to be healthy", func(ctx context.Context) error {
-		select {
-		case <-p.exited:
+		if isClosed(p.exited) {
 			p.t.Fatalf("%s exited before it was healthy:\n%s", p.name, p.logs)
-		default:
 		}
-		return withConn(ctx, p.config(), func(c *driver.Conn) error {
-			_, err := control(ctx, c, "health")
-			return err
-		})
+		return manage(ctx, p.config(), "health")
 	})
 }
 
@@ -205,80 +200,10 @@ func (p *process) joins(founder *process, through *process) *process {
 	return p
 }
 
-// patience limits every wait of these tests. It is much longer than any of them takes.
-const patience = 30 * time.Second
-
 // eventually repeats try until it succeeds.
 func (p *process) eventually(what string, try func(context.Context) error) {
 	p.t.Helper()
 	eventually(p.t, p.name+" "+what, try)
-}
-
-func eventually(t *testing.T, what string, try func(context.Context) error) {
-	t.Helper()
-	eventuallyWithin(t, patience, what, try)
-}
-
-// eventuallyWithin is eventually with a time limit.
-func eventuallyWithin(t *testing.T, patience time.Duration, what string, try func(context.Context) error) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	ticker := time.NewTicker(20 * time.Millisecond)
-	defer ticker.Stop()
-	for {
-		once, stop := context.WithTimeout(ctx, 3*time.Second)
-		err := try(once)
-		stop()
-		if err == nil {
-			return
-		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			t.Fatalf("waited %v for %s: %v", patience, what, err)
-		}
-	}
-}
-
-// withConn calls use with a new session.
-func withConn(ctx context.Context, config driver.Config, use func(*driver.Conn) error) error {
-	connector, err := driver.NewConnector(config)
-	if err != nil {
-		return err
-	}
-	defer connector.Close()
-	conn, err := connector.Open(ctx)
-	if err != nil {
-		return err
-	}
-	return errors.Join(use(conn), conn.Close())
-}
-
-// query returns all rows of a statement.
-func query(ctx context.Context, c *driver.Conn, level driver.Level, sql string, args ...any) ([][]any, error) {
-	results, err := c.Execute(ctx, driver.Request{SQL: sql, Args: args, Level: level})
-	if err != nil {
-		return nil, err
-	}
-	return collect(results)
-}
-
-func control(ctx context.Context, c *driver.Conn, verb string, args ...string) ([][]any, error) {
-	results, err := c.Control(ctx, verb, args...)
-	if err != nil {
-		return nil, err
-	}
-	return collect(results)
-}
-
-func collect(results *driver.Results) (rows [][]any, err error) {
-	for results.NextResult() {
-		for results.Next() {
-			rows = append(rows, append([]any(nil), results.Row()...))
-		}
-	}
-	return rows, errors.Join(results.Err(), results.Close())
 }
 
 // exec executes statements on the node.
@@ -311,12 +236,8 @@ func (p *process) value(sql string) any {
 	return rows[0][0]
 }
 
-func (p *process) local(ctx context.Context, sql string) (rows [][]any, err error) {
-	err = withConn(ctx, p.config(), func(c *driver.Conn) (err error) {
-		rows, err = query(ctx, c, driver.LevelLocal, sql)
-		return err
-	})
-	return rows, err
+func (p *process) local(ctx context.Context, sql string) ([][]any, error) {
+	return queryAt(ctx, p.config(), driver.LevelLocal, sql)
 }
 
 // eventuallyValue waits until the result of a query at LevelLocal is want.
@@ -336,15 +257,12 @@ func (p *process) eventuallyValue(want any, sql string) {
 
 // status returns a value of the node's status.
 func (p *process) status(ctx context.Context, key string) (value string, err error) {
-	err = withConn(ctx, p.config(), func(c *driver.Conn) error {
-		rows, err := control(ctx, c, "status")
-		for _, row := range rows {
-			if row[0] == key {
-				value = row[1].(string)
-			}
+	rows, err := controlAt(ctx, p.config(), "status")
+	for _, row := range rows {
+		if row[0] == key {
+			value = row[1].(string)
 		}
-		return err
-	})
+	}
 	return value, err
 }
 
@@ -425,15 +343,13 @@ func awaitVoters(t *testing.T, voters int, nodes ...*process) {
 	t.Helper()
 	for _, p := range nodes {
 		p.eventually(fmt.Sprintf("to have %d voters", voters), func(ctx context.Context) error {
-			return withConn(ctx, p.config(), func(c *driver.Conn) error {
-				rows, err := control(ctx, c, "status")
-				for _, row := range rows {
-					if row[0] == "voters" && row[1] == fmt.Sprint(voters) {
-						return nil
-					}
+			rows, err := controlAt(ctx, p.config(), "status")
+			for _, row := range rows {
+				if row[0] == "voters" && row[1] == fmt.Sprint(voters) {
+					return nil
 				}
-				return errors.Join(err, fmt.Errorf("the status is %v", rows))
-			})
+			}
+			return errors.Join(err, fmt.Errorf("the status is %v", rows))
 		})
 	}
 }
@@ -449,4 +365,47 @@ func cpu(t *testing.T, p *process) time.Duration {
 		t.Fatal(err)
 	}
 	return time.Duration(user+system) * 10 * time.Millisecond
+}
+
+// memory returns a value of /proc/<pid>/status in KiB. VmHWM is the maximum resident set, which includes pages of
+// files.
+func memory(t *testing.T, p *process, what string) (kib int) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.command.Process.Pid))
+	if err != nil {
+		return 0 // the process has not started or was killed, or the system is not Linux
+	}
+	_, rest, found := strings.Cut(string(text), what+":")
+	if _, err := fmt.Sscan(rest, &kib); !found || err != nil {
+		t.Errorf("%s: %v", what, err)
+	}
+	return kib
+}
+
+// killAll kills nodes as simultaneously as possible.
+func killAll(nodes []*process) {
+	for _, p := range nodes {
+		p.command.Process.Kill()
+	}
+	for _, p := range nodes {
+		p.kill()
+	}
+}
+
+// startAll runs all nodes before it waits until each is healthy.
+func startAll(nodes []*process) {
+	for _, p := range nodes {
+		p.launch()
+	}
+	for _, p := range nodes {
+		p.await()
+	}
+}
+
+// configFor returns the configuration of clients for several nodes of one cluster.
+func configFor(nodes ...*process) driver.Config {
+	config := nodes[0].config()
+	for _, p := range nodes[1:] {
+		config.Addresses = append(config.Addresses, p.address)
+	}
+	return config
 }

@@ -23,9 +23,7 @@ func TestDrillRecovery(t *testing.T) {
 		p.kill()
 	}
 	survivor, back := nodes[2], nodes[1]
-	if err := os.RemoveAll(nodes[0].data); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.RemoveAll(nodes[0].data))
 	out, code := rsqld(t, "", "recover", "--look", survivor.data, back.data)
 	if code != 0 || !strings.Contains(out, "2 of 3 voters are known, a majority") || !strings.Contains(out, "most advanced: ") {
 		t.Fatalf("recover --look exits with %d and prints\n%s", code, out)
@@ -59,18 +57,14 @@ func TestDrillRecovery(t *testing.T) {
 	awaitVoters(t, 3, nodes...)
 	nodes[1].exec("create table after_recovery(x)", "insert into after_recovery values(1)")
 	settle(t, nodes...)
-	for _, p := range nodes {
-		w.check(p)
-	}
+	w.check(nodes...)
 	if after := termOf(t, survivor); after != before {
 		t.Errorf("the term changed from %d to %d after the old node returned", before, after)
 	}
 
 	// As its log recommends, the old node can join again with an empty directory.
 	back.kill()
-	if err := os.RemoveAll(back.data); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.RemoveAll(back.data))
 	founders.Store(back, survivor)
 	back.args = []string{"--join", survivor.address, "--token", mintToken(t, survivor)}
 	nodes = append(nodes, back.start())

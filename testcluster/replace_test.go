@@ -45,13 +45,9 @@ func openLedger(t *testing.T, count int, nodes ...*process) *ledger {
 
 // use sets the nodes for the next sessions of the writers.
 func (l *ledger) use(nodes []*process) {
-	config := nodes[0].config()
-	for _, p := range nodes[1:] {
-		config.Addresses = append(config.Addresses, p.address)
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.config = config
+	l.config = configFor(nodes...)
 }
 
 // write writes the rows of a writer in one session after another.
@@ -65,12 +61,7 @@ func (l *ledger) write(writer int) {
 		first := (writer + session) % len(config.Addresses)
 		config.Addresses = slices.Concat(config.Addresses[first:], config.Addresses[:first])
 		err := withConn(context.Background(), config, func(c *driver.Conn) error {
-			for {
-				select {
-				case <-l.stop:
-					return nil
-				default:
-				}
+			for !isClosed(l.stop) {
 				if err := l.insert(c, writer, row); err != nil {
 					return err
 				}
@@ -78,6 +69,7 @@ func (l *ledger) write(writer int) {
 				l.rows.Add(1)
 				l.noteAck(time.Now().UnixNano())
 			}
+			return nil
 		})
 		if err == nil {
 			return
@@ -118,13 +110,7 @@ func (l *ledger) longestPause() time.Duration {
 // await waits for more rows.
 func (l *ledger) await(more int64) {
 	l.t.Helper()
-	target := l.rows.Load() + more
-	eventually(l.t, fmt.Sprintf("%d more rows", more), func(context.Context) error {
-		if rows := l.rows.Load(); rows < target {
-			return fmt.Errorf("%d are missing", target-rows)
-		}
-		return nil
-	})
+	awaitMore(l.t, more, "rows", l.rows.Load)
 }
 
 // String returns the figures of a closed ledger.
@@ -205,10 +191,7 @@ func replace(t *testing.T, l *ledger, nodes []*process, old, founder *process) [
 func (p *process) eventuallyControl(verb string, args ...string) {
 	p.t.Helper()
 	p.eventually("to do "+verb, func(ctx context.Context) error {
-		err := withConn(ctx, p.config(), func(c *driver.Conn) error {
-			_, err := control(ctx, c, verb, args...)
-			return err
-		})
+		err := manage(ctx, p.config(), verb, args...)
 		var refused *driver.Error
 		if errors.As(err, &refused) && refused.Class == driver.ClassProtocol {
 			return nil // the node no longer exists

@@ -35,12 +35,7 @@ func startStamped(t *testing.T, nodes ...*process) *stamped {
 	w := &stamped{stop: make(chan struct{}), written: make(map[int64]uint64)}
 	for _, p := range nodes {
 		w.group.Go(func() {
-			for {
-				select {
-				case <-w.stop:
-					return
-				default:
-				}
+			for !isClosed(w.stop) {
 				w.session(p.config())
 			}
 		})
@@ -53,12 +48,7 @@ func (w *stamped) session(config driver.Config) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	withConn(ctx, config, func(c *driver.Conn) error { // the next session continues after any error
-		for {
-			select {
-			case <-w.stop:
-				return nil
-			default:
-			}
+		for !isClosed(w.stop) {
 			w.mu.Lock()
 			w.next++
 			key := w.next
@@ -81,13 +71,14 @@ func (w *stamped) session(config driver.Config) {
 			w.written[key] = index
 			w.mu.Unlock()
 		}
+		return nil
 	})
 }
 
 // await waits for more rows.
-func (w *stamped) await(t *testing.T, more int) {
+func (w *stamped) await(t *testing.T, more int64) {
 	t.Helper()
-	count := func() (n int) {
+	awaitMore(t, more, "rows", func() (n int64) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		for _, index := range w.written {
@@ -96,13 +87,6 @@ func (w *stamped) await(t *testing.T, more int) {
 			}
 		}
 		return n
-	}
-	target := count() + more
-	eventually(t, "more rows", func(context.Context) error {
-		if n := count(); n < target {
-			return fmt.Errorf("%d of %d", n, target)
-		}
-		return nil
 	})
 }
 

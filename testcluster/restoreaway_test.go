@@ -27,15 +27,9 @@ func TestRestoreWhileDown(t *testing.T) {
 	verified(t, nodes...)
 
 	nodes[0].restore(numberedFile(t, 2, 4))
+	killAll(nodes)
+	startAll(nodes)
 	for _, p := range nodes {
-		p.command.Process.Kill()
-	}
-	for _, p := range nodes {
-		p.kill()
-		p.launch()
-	}
-	for _, p := range nodes {
-		p.await()
 		p.eventuallyValue("2 40", "select group_concat(distinct number) || ' ' || count(*) from t")
 	}
 	verified(t, nodes...)
@@ -43,8 +37,7 @@ func TestRestoreWhileDown(t *testing.T) {
 
 // restoreAt restores a file on a node of a cluster in this process.
 func restoreAt(ctx context.Context, c *testcluster.Cluster, node int, prepared []byte, args []string) error {
-	config := driver.Config{Addresses: []string{c.Address(node)}, Credential: c.Credential()}
-	return withConn(ctx, config, func(conn *driver.Conn) error {
+	return withConn(ctx, at(c, node), func(conn *driver.Conn) error {
 		_, err := control(ctx, conn, "upload", append(args, "0", string(prepared))...)
 		if err == nil {
 			_, err = control(ctx, conn, "restore", args...)
@@ -71,41 +64,27 @@ func prepareSmall(t *testing.T, source string) (prepared []byte, args []string) 
 // quorum fails.
 func TestRestoreBySnapshot(t *testing.T) {
 	t.Parallel()
-	c := startShortLog(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
-	defer cancel()
-	leader, err := c.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := startWith(t, patience, shortLog(3), t.Output())
+	ctx := timeout(t, 2*patience)
+	leader := awaitLeader(t, ctx, c)
 	away, other := leader%3+1, (leader+1)%3+1
 	mustAsk(t, ctx, c, leader, "create table t(id integer primary key, b)")
 	sameContent(t, c, leader, 1, 2, 3)
-	if err := c.Kill(away); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Kill(away))
 	prepared, args := prepareSmall(t, numberedFile(t, 7, 0))
-	if err := c.Kill(other); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Kill(other))
 	if err := restoreAt(ctx, c, leader, prepared, args); !errors.Is(err, driver.ErrNoQuorum) {
 		t.Errorf("without a quorum: %v", err)
 	}
-	if err := c.Restart(ctx, other); err != nil {
-		t.Fatal(err)
-	}
-	if leader, err = c.Leader(ctx, leader, other); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Restart(ctx, other))
+	leader = awaitLeader(t, ctx, c, leader, other)
 	if err := restoreAt(ctx, c, other, prepared, args); err != nil {
 		t.Fatal(err)
 	}
 	index := c.Node(leader).Status().Raft.Applied
 	mustAsk(t, ctx, c, leader, "drop table t; create table t(id integer primary key, b)")
-	fill(t, ctx, c, leader, index)
-	if err := c.Restart(ctx, away); err != nil {
-		t.Fatal(err)
-	}
+	fill(t, ctx, c, leader, index, largeRow)
+	must(t, c.Restart(ctx, away))
 	sameContent(t, c, leader, 1, 2, 3)
 	if first := c.Node(away).Status().Raft.First; first <= index {
 		t.Errorf("the log of the stopped node begins at %d: it got no snapshot", first)

@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/rsqld/rsqld/db/driver"
 )
 
 // A file that is too large for the disk of a member is refused before it is sent, and can be restored when the disk has
@@ -24,22 +22,18 @@ func TestRestoreWithoutRoom(t *testing.T) {
 	small.start()
 	awaitVoters(t, 2, n1, small)
 	filler := small.inside(filepath.Join(small.data, "filler"))
-	if err := os.WriteFile(filler, make([]byte, 160<<20), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filler, make([]byte, 160<<20), 0o600))
 	shown := func(ok func(mebibytes int) bool) {
 		n1.eventually("to show the free space of n2", func(ctx context.Context) error {
-			return withConn(ctx, n1.config(), func(c *driver.Conn) error {
-				rows, err := control(ctx, c, "nodes")
-				if err != nil {
-					return err
-				}
-				var mebibytes int
-				if _, err := fmt.Sscanf(fmt.Sprint(rows[1][9]), "%d MiB", &mebibytes); err != nil || !ok(mebibytes) {
-					return fmt.Errorf("it shows %v, %v", rows[1], err)
-				}
-				return nil
-			})
+			rows, err := controlAt(ctx, n1.config(), "nodes")
+			if err != nil {
+				return err
+			}
+			var mebibytes int
+			if _, err := fmt.Sscanf(fmt.Sprint(rows[1][9]), "%d MiB", &mebibytes); err != nil || !ok(mebibytes) {
+				return fmt.Errorf("it shows %v, %v", rows[1], err)
+			}
+			return nil
 		})
 	}
 	shown(func(mebibytes int) bool { return mebibytes <= 40 })
@@ -49,9 +43,7 @@ func TestRestoreWithoutRoom(t *testing.T) {
 			t.Errorf("through %s: exit %d, %s", through.name, code, printed)
 		}
 	}
-	if err := os.Remove(filler); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Remove(filler))
 	shown(func(mebibytes int) bool { return mebibytes > 100 })
 	small.restore(path)
 	for _, p := range []*process{n1, small} {

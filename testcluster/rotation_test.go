@@ -17,9 +17,7 @@ func TestRotateCommand(t *testing.T) {
 	nodes[0].exec("create table t(x)", "insert into t values(1)")
 	admin := filepath.Join(nodes[0].data, "admin.pem")
 	old := filepath.Join(t.TempDir(), "old.pem")
-	if err := os.WriteFile(old, []byte(readFile(t, admin)), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(old, []byte(readFile(t, admin)), 0o600))
 	command := func(credential string, code int, says []string, args ...string) string {
 		t.Helper()
 		out, got := rsqld(t, "", append(args, "--addr", nodes[0].address, "--cred", credential)...)

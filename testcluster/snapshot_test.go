@@ -18,30 +18,19 @@ import (
 	"github.com/rsqld/rsqld/testcluster"
 )
 
-// startShortLog starts a cluster whose nodes keep short logs.
-func startShortLog(t *testing.T, nodes int) *testcluster.Cluster {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	c, err := testcluster.Start(ctx, testcluster.Config{Nodes: nodes, Dir: t.TempDir(), Seed: 1,
-		LogSegmentBytes: 256 << 10, LogKeepBytes: 256 << 10, LogMaxBytes: 4 << 20,
-		Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	return c
+// shortLog returns the configuration of a cluster whose nodes keep short logs.
+func shortLog(nodes int) testcluster.Config {
+	return testcluster.Config{Nodes: nodes, LogSegmentBytes: 256 << 10, LogKeepBytes: 256 << 10, LogMaxBytes: 4 << 20}
 }
 
-// fill writes until the logs of all running nodes begin after an index.
-func fill(t *testing.T, ctx context.Context, c *testcluster.Cluster, by int, upTo raft.Index) {
+// largeRow is a write that fills the log quickly.
+var largeRow = "insert into t(b) values('" + strings.Repeat("text ", 8<<10) + "')"
+
+// fill repeats a write until the logs of all running nodes begin after an index.
+func fill(t *testing.T, ctx context.Context, c *testcluster.Cluster, by int, upTo raft.Index, sql string) {
 	t.Helper()
 	for short := false; !short; {
-		mustAsk(t, ctx, c, by, "insert into t(b) values('"+strings.Repeat("text ", 8<<10)+"')")
+		mustAsk(t, ctx, c, by, sql)
 		short = true
 		for i := 1; i <= c.Size(); i++ {
 			if node := c.Node(i); node != nil {
@@ -70,33 +59,23 @@ func sameContent(t *testing.T, c *testcluster.Cluster, leader int, nodes ...int)
 // also after another restart. A new node gets one too and becomes a voter. The logs of all nodes remain short.
 func TestSnapshotHealsAnAbsence(t *testing.T) {
 	t.Parallel()
-	c := startShortLog(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
-	defer cancel()
-	leader, err := c.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := startWith(t, patience, shortLog(3), t.Output())
+	ctx := timeout(t, 2*patience)
+	leader := awaitLeader(t, ctx, c)
 	away := leader%3 + 1
 	mustAsk(t, ctx, c, leader, "create table t(id integer primary key, b)")
 	sameContent(t, c, leader, 1, 2, 3)
 	before := c.Node(away).Status().Raft.Last.Index
-	if err := c.Kill(away); err != nil {
-		t.Fatal(err)
-	}
-	fill(t, ctx, c, leader, before+1)
-	if err := c.Restart(ctx, away); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Kill(away))
+	fill(t, ctx, c, leader, before+1, largeRow)
+	must(t, c.Restart(ctx, away))
 	sameContent(t, c, leader, 1, 2, 3)
 	if first := c.Node(away).Status().Raft.First; first <= before+1 {
 		t.Errorf("the log of the stopped node begins at %d: it got no snapshot", first)
 	}
 	mustAsk(t, ctx, c, away, "insert into t(b) values('after')")
 	sameContent(t, c, leader, 1, 2, 3)
-	if err := errors.Join(c.Kill(away), c.Restart(ctx, away)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(c.Kill(away), c.Restart(ctx, away)))
 	sameContent(t, c, leader, 1, 2, 3)
 
 	conn, err := testcluster.NewNetwork(7).PacketConn(1)
@@ -130,7 +109,7 @@ func TestSnapshotHealsAnAbsence(t *testing.T) {
 
 func logBytes(t *testing.T, c *testcluster.Cluster, i int) (size int64) {
 	t.Helper()
-	dir := filepath.Join(filepath.Dir(filepath.Dir(c.Credential())), fmt.Sprintf("n%d", i), "wal")
+	dir := filepath.Join(dataDir(c, i), "wal")
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -148,7 +127,7 @@ func logBytes(t *testing.T, c *testcluster.Cluster, i int) (size int64) {
 // spoil overwrites the root page of a table in the database of a stopped node.
 func spoil(t *testing.T, c *testcluster.Cluster, i int, table string) {
 	t.Helper()
-	path := filepath.Join(filepath.Dir(filepath.Dir(c.Credential())), fmt.Sprintf("n%d", i), "db", "1", "main.sqlite")
+	path := filepath.Join(dataDir(c, i), "db", "1", "main.sqlite")
 	conn, err := sqlite.Open(path, sqlite.CheckpointOptions())
 	if err != nil {
 		t.Fatal(err)
@@ -175,27 +154,26 @@ func spoil(t *testing.T, c *testcluster.Cluster, i int, table string) {
 	}
 }
 
-// A node with a damaged database stops applying entries, gets a snapshot from another member, and continues. Writes are
-// not affected, whether or not its log contains the damaged rows.
-func TestDamagedDatabaseIsReplaced(t *testing.T) {
-	c := startShortLog(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
-	defer cancel()
-	leader, err := c.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	sick := leader%3 + 1
+// startDamaged starts a cluster in which the table t of a follower is damaged.
+func startDamaged(t *testing.T, ctx context.Context) (c *testcluster.Cluster, leader, sick int) {
+	t.Helper()
+	c = startWith(t, patience, shortLog(3), t.Output())
+	leader = awaitLeader(t, ctx, c)
+	sick = leader%3 + 1
 	mustAsk(t, ctx, c, leader, "create table t(id integer primary key, b)")
 	mustAsk(t, ctx, c, leader, "insert into t(b) values('before')")
 	sameContent(t, c, leader, 1, 2, 3)
-	if err := c.Stop(ctx, sick); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Stop(ctx, sick))
 	spoil(t, c, sick, "t")
-	if err := c.Restart(ctx, sick); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Restart(ctx, sick))
+	return c, leader, sick
+}
+
+// A node with a damaged database stops applying entries, gets a snapshot from another member, and continues. Writes are
+// not affected, whether or not its log contains the damaged rows.
+func TestDamagedDatabaseIsReplaced(t *testing.T) {
+	ctx := timeout(t, 2*patience)
+	c, leader, sick := startDamaged(t, ctx)
 	for i := range 20 {
 		mustAsk(t, ctx, c, leader, fmt.Sprintf("insert into t(b) values('row %d')", i))
 	}
@@ -208,24 +186,8 @@ func TestDamagedDatabaseIsReplaced(t *testing.T) {
 
 // A node that detects damage during a read is not ready, and gets a snapshot.
 func TestDamageFoundByAReadIsReplaced(t *testing.T) {
-	c := startShortLog(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
-	defer cancel()
-	leader, err := c.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	sick := leader%3 + 1
-	mustAsk(t, ctx, c, leader, "create table t(id integer primary key, b)")
-	mustAsk(t, ctx, c, leader, "insert into t(b) values('before')")
-	sameContent(t, c, leader, 1, 2, 3)
-	if err := c.Stop(ctx, sick); err != nil {
-		t.Fatal(err)
-	}
-	spoil(t, c, sick, "t")
-	if err := c.Restart(ctx, sick); err != nil {
-		t.Fatal(err)
-	}
+	ctx := timeout(t, 2*patience)
+	c, leader, sick := startDamaged(t, ctx)
 	if rows, err := ask(ctx, c, sick, driver.LevelLocal, "select b from t"); err == nil {
 		t.Fatalf("reading a damaged table returns %v", rows)
 	}

@@ -88,8 +88,7 @@ func starve(ctx context.Context, t *testing.T, nodes []*process, starved *proces
 func TestFollowerWithoutSpace(t *testing.T) {
 	t.Parallel()
 	nodes := trio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
-	defer cancel()
+	ctx := timeout(t, 4*patience)
 	nodes[0].exec("create table t(id integer primary key, b)")
 	starved := except(nodes, leaderOf(t, nodes...))[0]
 	starved.limitFiles(wal.DefaultSegmentSize) // the size of log segments, which SQLite's files will exceed
@@ -154,8 +153,7 @@ func TestFollowerOnFullDisk(t *testing.T) {
 	small.start()
 	nodes := []*process{n1, n2, small}
 	awaitVoters(t, 3, nodes...)
-	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
-	defer cancel()
+	ctx := timeout(t, 4*patience)
 	n1.exec("create table t(id integer primary key, b)")
 	equalContent(ctx, t, nodes)
 

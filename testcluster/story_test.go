@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/rsqld/rsqld/db/driver"
 )
 
 // TestSingleNodeSurvivesKill proves that a single node keeps every acknowledged write after kill -9.
@@ -51,9 +49,7 @@ func TestLeaderKilled(t *testing.T) {
 	w.awaitAcks(100)
 	w.finish()
 	settle(t, nodes...)
-	for _, p := range nodes {
-		w.check(p)
-	}
+	w.check(nodes...)
 }
 
 // settle waits until all nodes have applied all entries.
@@ -72,24 +68,12 @@ func TestAllKilled(t *testing.T) {
 	nodes := trio(t)
 	w := startWriters(t, 6, nodes...)
 	w.awaitAcks(500)
-	for _, p := range nodes {
-		p.command.Process.Kill()
-	}
-	for _, p := range nodes {
-		p.kill()
-	}
-	for _, p := range nodes {
-		p.launch()
-	}
-	for _, p := range nodes {
-		p.await()
-	}
+	killAll(nodes)
+	startAll(nodes)
 	w.awaitAcks(100)
 	w.finish()
 	settle(t, nodes...)
-	for _, p := range nodes {
-		w.check(p)
-	}
+	w.check(nodes...)
 }
 
 // TestLearner proves that a learner receives the data and answers reads, and does not count for the majority.
@@ -115,16 +99,8 @@ func TestLearner(t *testing.T) {
 	follower.start()
 	learner.start()
 	learner.eventuallyValue(int64(2), "select count(*) from t")
-	leader := leaderOf(t, nodes...)
-	for _, p := range nodes {
-		if p != leader {
-			p.kill()
-		}
-	}
-	err := withConn(t.Context(), learner.config(), func(c *driver.Conn) error {
-		_, err := query(t.Context(), c, driver.LevelSession, "insert into t values(3)")
-		return err
-	})
+	killAll(except(nodes, leaderOf(t, nodes...)))
+	err := execute(t.Context(), learner.config(), "insert into t values(3)")
 	if err == nil {
 		t.Error("a write was acknowledged by one voter of three and a learner")
 	}
@@ -145,14 +121,8 @@ func TestImportThroughFollower(t *testing.T) {
 		fmt.Fprintf(&csv, "%s,%d.5,%d.25,XX\n", names[i%len(names)], i%90, i%180)
 	}
 	file := filepath.Join(t.TempDir(), "cities.csv")
-	if err := os.WriteFile(file, []byte(csv.String()), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	leader := leaderOf(t, nodes...)
-	follower := nodes[0]
-	if follower == leader {
-		follower = nodes[1]
-	}
+	must(t, os.WriteFile(file, []byte(csv.String()), 0o600))
+	follower := except(nodes, leaderOf(t, nodes...))[0]
 	out, code := rsqld(t, "", "sql", follower.address, "--cred", adminOf(follower), "-c", ".import --csv "+file+" cities")
 	if code != 0 {
 		t.Fatalf("import exits with %d:\n%s", code, out)

@@ -40,8 +40,7 @@ func one(t *testing.T, ctx context.Context, q interface {
 // open when a connection returns to its pool is rolled back.
 func TestTransactionsOfDatabaseSQL(t *testing.T) {
 	c := startCluster(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
-	defer cancel()
+	ctx := timeout(t, 2*patience)
 	mustAsk(t, ctx, c, 1, "create table t(id integer primary key, a unique)")
 	for node := 1; node <= 3; node++ {
 		db := pool(t, c, node)
@@ -117,21 +116,17 @@ func TestTransactionsOfDatabaseSQL(t *testing.T) {
 func TestTransactionLosesItsNode(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
-	defer cancel()
+	ctx := timeout(t, 4*patience)
 	mustAsk(t, ctx, c, 1, "create table t(a)")
 	for round, which := range []struct {
 		connected  int  // number of nodes after the leader
 		killLeader bool // and not the node to which the client is connected
 	}{{0, false}, {1, false}, {1, true}} {
-		leader, err := c.Leader(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		leader := awaitLeader(t, ctx, c)
 		victim := (leader+which.connected-1)%3 + 1
 		db := pool(t, c, victim)
 		runs := 0
-		err = driver.RunTx(ctx, db, nil, func(tx *sql.Tx) error {
+		err := driver.RunTx(ctx, db, nil, func(tx *sql.Tx) error {
 			if runs++; runs > 1 {
 				_, err := tx.ExecContext(ctx, "insert into t values(?)", round)
 				return err
@@ -140,13 +135,9 @@ func TestTransactionLosesItsNode(t *testing.T) {
 				return err
 			}
 			if which.killLeader {
-				if victim, err = c.Leader(ctx); err != nil { // there may be another one by now
-					t.Fatal(err)
-				}
+				victim = awaitLeader(t, ctx, c) // there may be another one by now
 			}
-			if err := c.Kill(victim); err != nil {
-				t.Fatal(err)
-			}
+			must(t, c.Kill(victim))
 			_, err := tx.ExecContext(ctx, "insert into t values('lost too')")
 			var failed *driver.Error
 			if !errors.As(err, &failed) || failed.Retry != driver.RetryTransaction {
@@ -160,9 +151,7 @@ func TestTransactionLosesItsNode(t *testing.T) {
 		if err != nil || runs < 2 {
 			t.Errorf("after %d runs: %v", runs, err)
 		}
-		if err := c.Restart(ctx, victim); err != nil {
-			t.Fatal(err)
-		}
+		must(t, c.Restart(ctx, victim))
 	}
 	if got := one(t, driver.WithLevel(ctx, driver.LevelLinearizable), pool(t, c, 1), "select group_concat(a) from t"); got != "0,1,2" {
 		t.Errorf("the table contains %s", got)
@@ -172,15 +161,11 @@ func TestTransactionLosesItsNode(t *testing.T) {
 // The result of a commit during which the leader fails is correct.
 func TestCommitTellsTheTruth(t *testing.T) {
 	c := startCluster(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
-	defer cancel()
+	ctx := timeout(t, 4*patience)
 	mustAsk(t, ctx, c, 1, "create table t(a)")
 	done, undone := 0, 0
 	for round := range 4 {
-		leader, err := c.Leader(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		leader := awaitLeader(t, ctx, c)
 		db := pool(t, c, leader%3+1)
 		tx, err := db.BeginTx(ctx, nil)
 		if err != nil {
@@ -192,9 +177,7 @@ func TestCommitTellsTheTruth(t *testing.T) {
 		ended := make(chan error, 1)
 		if answerLost := round%2 == 1; answerLost {
 			// The leader receives the commit, but its answer does not reach the client's node.
-			if err := c.Cut(leader, leader%3+1, true); err != nil {
-				t.Fatal(err)
-			}
+			must(t, c.Cut(leader, leader%3+1, true))
 			before := c.Node(leader).Status().Raft.Last.Index
 			go func() { ended <- tx.Commit() }()
 			eventually(t, "the commit to be committed", func(context.Context) error {
@@ -206,9 +189,7 @@ func TestCommitTellsTheTruth(t *testing.T) {
 		} else {
 			go func() { ended <- tx.Commit() }()
 		}
-		if err := c.Kill(leader); err != nil {
-			t.Fatal(err)
-		}
+		must(t, c.Kill(leader))
 		c.Heal()
 		committed := <-ended
 		if committed != nil && round%2 == 1 {
@@ -228,9 +209,7 @@ func TestCommitTellsTheTruth(t *testing.T) {
 		if got := one(t, driver.WithLevel(ctx, driver.LevelLinearizable), db, fmt.Sprintf("select count(*) from t where a = %d", round)); got != want {
 			t.Errorf("the commit returns %v, but %s rows exist", committed, got)
 		}
-		if err := c.Restart(ctx, leader); err != nil {
-			t.Fatal(err)
-		}
+		must(t, c.Restart(ctx, leader))
 	}
 	t.Logf("%d committed, %d not committed", done, undone)
 	if done < 2 {

@@ -28,23 +28,14 @@ type transferCluster struct {
 
 func startTransfers(t *testing.T, nodes int) *transferCluster {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
-	t.Cleanup(cancel)
+	ctx := timeout(t, 2*patience)
 	c := &transferCluster{t: t, ctx: ctx}
-	var err error
-	c.Cluster, err = testcluster.Start(ctx, testcluster.Config{Nodes: nodes, Dir: t.TempDir(), Seed: 1, LogSegmentBytes: 256 << 10,
-		LogKeepBytes: 256 << 10, LogMaxBytes: 4 << 20, Logger: slog.New(slog.NewTextHandler(&c.logs, nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
 	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Error(err)
-		}
 		if t.Failed() {
 			t.Log(tail(c.logs.String(), 60))
 		}
 	})
+	c.Cluster = startWith(t, 2*patience, shortLog(nodes), &c.logs)
 	leader := c.leader()
 	mustAsk(t, ctx, c.Cluster, leader, "create table t(id integer primary key, b)")
 	mustAsk(t, ctx, c.Cluster, leader,
@@ -55,26 +46,14 @@ func startTransfers(t *testing.T, nodes int) *transferCluster {
 
 func (c *transferCluster) leader(among ...int) int {
 	c.t.Helper()
-	leader, err := c.Leader(c.ctx, among...)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	return leader
+	return awaitLeader(c.t, c.ctx, c.Cluster, among...)
 }
 
 // outgrow executes writes without an effect until the logs of all running nodes begin after an index.
 func (c *transferCluster) outgrow(by int, upTo raft.Index) {
 	c.t.Helper()
 	text := strings.Repeat("text ", 16<<10)
-	for short := false; !short; {
-		mustAsk(c.t, c.ctx, c.Cluster, by, "insert into t(b) select 1 where length('"+text+"') < 0")
-		short = true
-		for i := 1; i <= c.Size(); i++ {
-			if node := c.Node(i); node != nil {
-				short = short && node.Status().Raft.First > upTo
-			}
-		}
-	}
+	fill(c.t, c.ctx, c.Cluster, by, upTo, "insert into t(b) select 1 where length('"+text+"') < 0")
 }
 
 // sent returns the number of bytes of snapshots that all running nodes have sent.
@@ -85,11 +64,6 @@ func (c *transferCluster) sent() (bytes int64) {
 		}
 	}
 	return bytes
-}
-
-// dir returns the data directory of a node.
-func (c *transferCluster) dir(i int) string {
-	return filepath.Join(filepath.Dir(filepath.Dir(c.Credential())), fmt.Sprintf("n%d", i))
 }
 
 // awaitSender waits until one of two nodes has sent a number of bytes of snapshots. It returns the numbers of that node and
@@ -154,14 +128,10 @@ func TestSnapshotBringsWhatDiffers(t *testing.T) {
 	away := leader%3 + 1
 	sameContent(t, c.Cluster, leader, 1, 2, 3)
 	before := c.Node(away).Status().Raft.Last.Index
-	if err := c.Kill(away); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Kill(away))
 	mustAsk(t, c.ctx, c.Cluster, leader, "update t set b = randomblob(4000) where id = 1500")
 	c.outgrow(leader, before+1)
-	if err := c.Restart(c.ctx, away); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Restart(c.ctx, away))
 	c.awaitInstalled(away, leader)
 	if sent := c.sent(); sent == 0 || sent > c.size/20 {
 		t.Errorf("%d of %d bytes were sent", sent, c.size)
@@ -169,7 +139,7 @@ func TestSnapshotBringsWhatDiffers(t *testing.T) {
 	if own := c.logged("a snapshot has arrived", "own"); own < c.size/2 {
 		t.Errorf("%d of %d bytes came from the node's own database", own, c.size)
 	}
-	c.noPart(c.dir(away))
+	c.noPart(dataDir(c.Cluster, away))
 }
 
 // The received parts of a snapshot remain if the receiver or the sender is killed. The receiver uses them after a
@@ -180,34 +150,22 @@ func TestSnapshotSurvivesDeaths(t *testing.T) {
 	leader := c.leader()
 	away := leader%3 + 1
 	other := 6 - leader - away
-	if err := c.Kill(away); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Kill(away))
 	mustAsk(t, c.ctx, c.Cluster, leader, "update t set b = randomblob(4000)") // so that all rows differ
 	c.outgrow(leader, c.Node(leader).Status().Raft.Last.Index)
-	if err := errors.Join(c.Slow(leader, 40*time.Millisecond), c.Slow(other, 40*time.Millisecond)); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Restart(c.ctx, away); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(c.Slow(leader, 40*time.Millisecond), c.Slow(other, 40*time.Millisecond)))
+	must(t, c.Restart(c.ctx, away))
 	c.awaitSender(c.size/4, leader, other)
-	if err := errors.Join(c.Kill(away), c.Restart(c.ctx, away)); err != nil { // the receiver
-		t.Fatal(err)
-	}
+	must(t, errors.Join(c.Kill(away), c.Restart(c.ctx, away))) // the receiver
 	leader, other = c.awaitSender(c.size/2, leader, other)
-	if err := c.Kill(leader); err != nil { // the sender
-		t.Fatal(err)
-	}
+	must(t, c.Kill(leader)) // the sender
 	next := c.leader(away, other)
-	if err := errors.Join(c.Slow(leader, 0), c.Slow(other, 0), c.Restart(c.ctx, leader)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(c.Slow(leader, 0), c.Slow(other, 0), c.Restart(c.ctx, leader)))
 	c.awaitInstalled(away, next)
 	if kept := c.logged("a snapshot has arrived", "kept"); kept < c.size/8 {
 		t.Errorf("%d of %d bytes were kept", kept, c.size)
 	}
-	c.noPart(c.dir(away))
+	c.noPart(dataDir(c.Cluster, away))
 }
 
 // Two nodes that join at the same time share one copy of the database and become voters.
@@ -238,7 +196,7 @@ func TestTwoJoinersShareASnapshot(t *testing.T) {
 			return nil
 		})
 	}
-	if copies, _ := filepath.Glob(filepath.Join(c.dir(1), "snapshots", "outgoing-*")); len(copies) != 0 {
+	if copies, _ := filepath.Glob(filepath.Join(dataDir(c.Cluster, 1), "snapshots", "outgoing-*")); len(copies) != 0 {
 		t.Errorf("copies remain: %v", copies)
 	}
 	if n := strings.Count(c.logs.String(), `msg="a snapshot has arrived"`); n != 2 {

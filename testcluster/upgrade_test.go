@@ -9,12 +9,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/rsqld/rsqld/db/driver"
 )
 
 // upgrade is a cluster under load whose nodes are replaced.
@@ -117,9 +114,6 @@ func (u *upgrade) awaitExecution(version int) {
 func (p *process) eventuallyUpgrade(verb []string) {
 	p.t.Helper()
 	p.eventually("to do "+strings.Join(verb, " "), func(ctx context.Context) error {
-		return withConn(ctx, p.config(), func(c *driver.Conn) error {
-			_, err := control(ctx, c, verb[0], slices.Clone(verb[1:])...)
-			return err
-		})
+		return manage(ctx, p.config(), verb[0], verb[1:]...)
 	})
 }

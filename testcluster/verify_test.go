@@ -3,11 +3,8 @@ package testcluster_test
 import (
 	"context"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // subcommand executes a subcommand on the cluster of a node and returns its output and exit code.
@@ -40,20 +37,7 @@ func TestVerifyCommand(t *testing.T) {
 
 	other := except(nodes, leader)[0]
 	other.stop()
-	databases, err := filepath.Glob(filepath.Join(other.data, "db", "*", "main.sqlite"))
-	if err != nil || len(databases) != 1 {
-		t.Fatal(databases, err)
-	}
-	conn, err := sqlite.Open(databases[0], sqlite.CheckpointOptions())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := conn.Exec("update written set writer = writer + 100 where k = (select min(k) from written)"); err != nil {
-		t.Fatal(err)
-	}
-	if err := conn.Close(); err != nil {
-		t.Fatal(err)
-	}
+	tamper(t, other.data, "update written set writer = writer + 100 where k = (select min(k) from written)")
 	other.start()
 	printed, code = leader.subcommand("verify")
 	if code != 1 || strings.Count(printed, "equal") != 2 || strings.Count(printed, "differs") != 1 || !strings.Contains(printed, "hold different rows") {
@@ -70,8 +54,7 @@ func TestVerifyCommand(t *testing.T) {
 // that an invalid setting is refused with an error.
 func TestSetCommand(t *testing.T) {
 	nodes := trio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
-	defer cancel()
+	ctx := timeout(t, 3*patience)
 	nodes[0].exec("create table p(id integer primary key)", "create table c(p references p(id))")
 	if printed, code := nodes[1].subcommand("set", "sql.foreign_keys=off"); code != 0 || !strings.Contains(printed, "sql.foreign_keys") || !strings.Contains(printed, "off") {
 		t.Errorf("exit %d: %s", code, printed)

@@ -57,10 +57,7 @@ func (p *picture) until(t *testing.T, within time.Duration, what string, there f
 // A page on a follower sees all nodes, the way of a write through them, the death of the leader, the election, and the return.
 func TestWatch(t *testing.T) {
 	c := startCluster(t, 3)
-	leader, err := c.Leader(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	leader := awaitLeader(t, t.Context(), c)
 	at := leader%3 + 1
 	p := openPage(t, c.Node(at))
 	p.until(t, patience, "the first picture", func() bool { return len(p.nodes) == 3 })
@@ -69,9 +66,7 @@ func TestWatch(t *testing.T) {
 		t.Errorf("the leader reports %+v", r)
 	}
 	checkPath(t, c.Node(at), old)
-	if err := c.Kill(leader); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Kill(leader))
 	p.until(t, patience, "the death of the leader", func() bool {
 		return p.lost[old] != "" && slices.ContainsFunc([]int{1, 2, 3}, func(i int) bool {
 			return i != leader && p.nodes[uint64(c.Node(i).ID())].Role == "leader"
@@ -80,9 +75,7 @@ func TestWatch(t *testing.T) {
 	if !strings.Contains(p.text, "has the votes of a majority and is the leader of term") || !strings.Contains(p.text, "does not answer") {
 		t.Errorf("the events are:\n%s", p.text)
 	}
-	if err := c.Restart(t.Context(), leader); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Restart(t.Context(), leader))
 	p.until(t, patience, "the return", func() bool { return p.lost[old] == "" && p.nodes[old].Role == "follower" })
 }
 

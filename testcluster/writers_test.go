@@ -30,11 +30,7 @@ const writersTable = "create table if not exists written(k integer primary key, 
 // startWriters starts count writers with sessions to all nodes. Each begins with another node.
 func startWriters(t *testing.T, count int, nodes ...*process) *writers {
 	t.Helper()
-	config := nodes[0].config()
-	for _, p := range nodes[1:] {
-		config.Addresses = append(config.Addresses, p.address)
-	}
-	return startWritersAt(t, count, config)
+	return startWritersAt(t, count, configFor(nodes...))
 }
 
 func startWritersAt(t *testing.T, count int, config driver.Config) *writers {
@@ -51,21 +47,8 @@ func startWritersAt(t *testing.T, count int, config driver.Config) *writers {
 	return w
 }
 
-// execute executes a statement in a new session.
-func execute(ctx context.Context, config driver.Config, sql string, args ...any) error {
-	return withConn(ctx, config, func(c *driver.Conn) error {
-		_, err := query(ctx, c, driver.LevelSession, sql, args...)
-		return err
-	})
-}
-
 func (w *writers) write(writer int) {
-	for {
-		select {
-		case <-w.stop:
-			return
-		default:
-		}
+	for !isClosed(w.stop) {
 		config := w.config
 		first := writer % len(config.Addresses)
 		config.Addresses = slices.Concat(w.config.Addresses[first:], w.config.Addresses[:first])
@@ -76,12 +59,7 @@ func (w *writers) write(writer int) {
 
 // session inserts keys until an error other than ErrNoQuorum or ErrOutcomeUnknown.
 func (w *writers) session(c *driver.Conn, writer int) error {
-	for {
-		select {
-		case <-w.stop:
-			return nil
-		default:
-		}
+	for !isClosed(w.stop) {
 		key := w.next.Add(1)
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		_, err := query(ctx, c, driver.LevelSession, "insert into written values(?, ?)", key, writer)
@@ -102,6 +80,7 @@ func (w *writers) session(c *driver.Conn, writer int) error {
 			return err
 		}
 	}
+	return nil
 }
 
 func (w *writers) record(key int64, outcome string) {
@@ -132,21 +111,19 @@ func (w *writers) finish() {
 	w.group.Wait()
 }
 
-// check proves that a node has each acknowledged key exactly once, each unknown one at most once, and no other key.
-func (w *writers) check(p *process) {
+// check proves that each node has each acknowledged key exactly once, each unknown one at most once, and no other key.
+func (w *writers) check(nodes ...*process) {
 	w.t.Helper()
-	w.checkAt(p.name, p.config())
+	for _, p := range nodes {
+		w.checkAt(p.name, p.config())
+	}
 }
 
 func (w *writers) checkAt(name string, node driver.Config) {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	var rows [][]any
-	err := withConn(ctx, node, func(c *driver.Conn) (err error) {
-		rows, err = query(ctx, c, driver.LevelLocal, "select k, count(*) from written group by k")
-		return err
-	})
+	rows, err := queryAt(ctx, node, driver.LevelLocal, "select k, count(*) from written group by k")
 	if err != nil {
 		w.t.Fatalf("reading the keys on %s: %v", name, err)
 	}
