@@ -10,23 +10,22 @@ import (
 
 // WriteSecret writes a file that only its owner can read (mode 0600; on Windows the access list of the directory
 // applies). It replaces path atomically and durably: after a crash the file has its old or its new content.
-func WriteSecret(path string, content []byte) error { return write(path, content, 0o600) }
+func WriteSecret(path string, content []byte) error {
+	return write(path, content, 0o600, syncDirectory)
+}
 
-func writePublic(path string, content []byte) error { return write(path, content, 0o644) }
+func writePublic(path string, content []byte) error {
+	return write(path, content, 0o644, syncDirectory)
+}
 
-// write writes a temporary file in the same directory, syncs it, and renames it to path.
-func write(path string, content []byte, mode os.FileMode) (err error) {
+// write writes a temporary file in the same directory, syncs it, renames it to path, and calls syncDir.
+func write(path string, content []byte, mode os.FileMode, syncDir func(dir string) error) error {
 	dir := filepath.Dir(path)
 	// CreateTemp creates the file with mode 0600, so that others can never read a secret.
 	file, err := os.CreateTemp(dir, filepath.Base(path)+".*.new")
 	if err != nil {
 		return fmt.Errorf("writing %s: %w", path, err)
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(fmt.Errorf("writing %s: %w", path, err), os.Remove(file.Name()))
-		}
-	}()
 	_, err = file.Write(content)
 	if err == nil {
 		err = file.Chmod(mode)
@@ -37,14 +36,14 @@ func write(path string, content []byte, mode os.FileMode) (err error) {
 	if closed := file.Close(); err == nil {
 		err = closed
 	}
+	if err == nil {
+		err = os.Rename(file.Name(), path)
+	}
 	if err != nil {
-		return err
+		return errors.Join(fmt.Errorf("writing %s: %w", path, err), os.Remove(file.Name()))
 	}
-	if err = os.Rename(file.Name(), path); err != nil {
-		return err
-	}
-	if synced := syncDirectory(dir); synced != nil {
-		return fmt.Errorf("writing %s: %w", path, synced)
+	if err := syncDir(dir); err != nil {
+		return fmt.Errorf("writing %s: %w", path, err)
 	}
 	return nil
 }
