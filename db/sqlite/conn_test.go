@@ -122,15 +122,13 @@ func TestCloseFreesEverything(t *testing.T) {
 				s.Release()
 			}
 		}
-		if err := c.Close(); err != nil {
-			t.Fatal(err)
+		counted := account.Used()
+		if err := c.Close(); err != nil || account.Used() >= counted {
+			t.Fatalf("%d bytes are counted before Close and %d after it, error %v", counted, account.Used(), err)
 		}
 	}
 	use() // what lives as long as the process is there after the first time
-	blocks, bytes := allocations.Load(), account.Used()
-	if bytes == 0 {
-		t.Fatal("the memory that lives as long as the process is not counted")
-	}
+	blocks, bytes, open := allocations.Load(), account.Used(), countLayers()
 	for range 3 {
 		use()
 	}
@@ -140,7 +138,17 @@ func TestCloseFreesEverything(t *testing.T) {
 	if got := account.Used(); got != bytes {
 		t.Errorf("%d bytes of sqlite are left", got-bytes)
 	}
-	faultyFiles.Range(func(_, f any) bool { t.Errorf("file %q is left", f.(*faultyFile).name); return true })
+	if got := countLayers(); got != open {
+		t.Errorf("%d layers of files are left", got-open)
+	}
+}
+
+// countLayers returns the number of layers of open files. Connections that have panicked never close theirs.
+func countLayers() (n int) {
+	for range layers.Range {
+		n++
+	}
+	return n
 }
 
 // An interrupt from another goroutine ends a statement that would never end.
@@ -307,7 +315,7 @@ func TestWriterAndReaders(t *testing.T) {
 	for i := range transactions {
 		mustExec(t, writer, fmt.Sprintf("BEGIN; INSERT INTO t VALUES (%[1]d, %[1]d); INSERT INTO t VALUES (%[1]d, -%[1]d); COMMIT", i))
 		if i%20 == 19 {
-			if _, _, err := writer.WALCheckpointPassive(); err != nil {
+			if _, _, err := writer.WALCheckpoint(CheckpointPassive); err != nil {
 				t.Error(err)
 			}
 		}
@@ -321,7 +329,7 @@ func TestPassiveCheckpoint(t *testing.T) {
 	writer := mustOpen(t, path, WriterOptions(NewClock()))
 	checkpointer := mustOpen(t, path, CheckpointOptions())
 	mustExec(t, writer, "CREATE TABLE t(a); INSERT INTO t VALUES (1)")
-	log, done, err := checkpointer.WALCheckpointPassive()
+	log, done, err := checkpointer.WALCheckpoint(CheckpointPassive)
 	if err != nil || log == 0 || done != log {
 		t.Fatalf("got %d of %d frames, %v; want all", done, log, err)
 	}
@@ -329,7 +337,7 @@ func TestPassiveCheckpoint(t *testing.T) {
 	mustExec(t, writer, "INSERT INTO t VALUES (2)")
 	mustExec(t, reader, "BEGIN; SELECT * FROM t")
 	mustExec(t, writer, "INSERT INTO t VALUES (randomblob(50000))")
-	log, done, err = checkpointer.WALCheckpointPassive()
+	log, done, err = checkpointer.WALCheckpoint(CheckpointPassive)
 	if err != nil || done >= log || done == 0 {
 		t.Errorf("beside a reader: got %d of %d frames, %v; want a part", done, log, err)
 	}
@@ -339,7 +347,7 @@ func TestPassiveCheckpoint(t *testing.T) {
 	if log, done, err = writer.WALCheckpoint(CheckpointTruncate); err != nil || log != 0 || done != 0 {
 		t.Errorf("truncating: got %d of %d frames, %v; want an empty WAL", done, log, err)
 	}
-	if log, _, err := inMemory(t).WALCheckpointPassive(); err != nil || log != -1 {
+	if log, _, err := inMemory(t).WALCheckpoint(CheckpointPassive); err != nil || log != -1 {
 		t.Errorf("without a WAL: got %d frames, %v; want -1", log, err)
 	}
 }

@@ -1,9 +1,7 @@
 package sqlite
 
 import (
-	"sync"
 	"time"
-	"unsafe"
 
 	"modernc.org/libc"
 	lib "modernc.org/sqlite/lib"
@@ -22,33 +20,19 @@ type Pace struct {
 
 // A pacedFile is the open database file of a connection with a Pace.
 type pacedFile struct {
-	pace  *Pace
-	base  *lib.Tsqlite3_io_methods // the methods of the base VFS
-	table uintptr                  // the method table of the file, in C memory
-	keep  []any                    // the closures to which table points
+	layer
+	pace *Pace
 	// unsynced is the number of bytes written since the last sync.
 	unsynced int64
 }
 
-// pacedFiles contains every open pacedFile, and thereby refers to its closures. The key is the address of its
-// sqlite3_file.
-var pacedFiles sync.Map // uintptr → *pacedFile
-
 // paceFile replaces the methods of a file that was just opened. If there is no memory, the file has no pace.
 func paceFile(tls *libc.TLS, file uintptr, pace *Pace) {
 	p := &pacedFile{pace: pace}
-	if p.table = alloc(tls, int(unsafe.Sizeof(lib.Tsqlite3_io_methods{}))); p.table == 0 {
-		return
+	if m := p.install(tls, file); m != nil {
+		m.FxWrite = keepMethod(&p.layer, transferMethod(p.write))
+		m.FxSync = keepMethod(&p.layer, syncMethod(p.sync))
 	}
-	f := at[lib.Tsqlite3_file](file)
-	p.base = at[lib.Tsqlite3_io_methods](f.FpMethods)
-	m := at[lib.Tsqlite3_io_methods](p.table)
-	*m = *p.base
-	write, closeFile, syncFile := transferMethod(p.write), closeMethod(p.close), syncMethod(p.sync)
-	m.FxWrite, m.FxClose, m.FxSync = pointer(write), pointer(closeFile), pointer(syncFile)
-	p.keep = append(p.keep, write, closeFile, syncFile)
-	pacedFiles.Store(file, p)
-	f.FpMethods = p.table
 }
 
 // write is xWrite. The additional syncs have no effect on correctness: SQLite still syncs the file itself.
@@ -69,13 +53,5 @@ func (p *pacedFile) sync(tls *libc.TLS, file uintptr, flags int32) int32 {
 	if rc == lib.SQLITE_OK {
 		p.unsynced = 0
 	}
-	return rc
-}
-
-func (p *pacedFile) close(tls *libc.TLS, file uintptr) int32 {
-	rc := function[closeMethod](p.base.FxClose)(tls, file)
-	at[lib.Tsqlite3_file](file).FpMethods = 0
-	pacedFiles.Delete(file)
-	release(tls, p.table)
 	return rc
 }

@@ -128,9 +128,7 @@ func (v *vfs) open(tls *libc.TLS, _, name, file uintptr, flags int32, outFlags u
 	}
 	rc := open(tls, name, file, flags, outFlags)
 	if rc == lib.SQLITE_OK && v.clock != nil && !v.watchFile(tls, name, file) {
-		function[closeMethod](at[lib.Tsqlite3_io_methods](at[lib.Tsqlite3_file](file).FpMethods).FxClose)(tls, file)
-		at[lib.Tsqlite3_file](file).FpMethods = 0 // SQLite does not close a file after an error of xOpen
-		return lib.SQLITE_NOMEM
+		return abortOpen(tls, file)
 	}
 	switch {
 	case rc != lib.SQLITE_OK:

@@ -2,8 +2,6 @@ package sqlite
 
 import (
 	"encoding/binary"
-	"sync"
-	"unsafe"
 
 	"modernc.org/libc"
 	lib "modernc.org/sqlite/lib"
@@ -24,10 +22,8 @@ import (
 //
 // The format of the log is described at https://sqlite.org/fileformat2.html#walformat.
 type walFile struct {
-	file  uintptr                  // the sqlite3_file
-	base  *lib.Tsqlite3_io_methods // the methods of the base VFS
-	table uintptr                  // the method table of the file, in C memory
-	keep  []any                    // the closures to which table points
+	layer
+	file uintptr // the sqlite3_file
 
 	// buffer is C memory of walBufferSize bytes. Its first n bytes belong at offset start of the file.
 	buffer uintptr
@@ -48,48 +44,24 @@ const (
 	walBufferSize   = 16 * (frameHeaderSize + PageSize) // a longer transaction needs more than one write
 )
 
-// The signatures of further file methods (https://sqlite.org/c3ref/io_methods.html).
-type (
-	sizeMethod    = func(tls *libc.TLS, file, size uintptr) int32
-	controlMethod = func(tls *libc.TLS, file uintptr, op int32, arg uintptr) int32
-)
-
-// walFiles contains every open walFile, and thereby refers to its closures. The key is the address of its sqlite3_file.
-var walFiles sync.Map // uintptr → *walFile
-
 // holdFrames replaces the methods of a file that was just opened. If there is no memory, the file is not buffered.
 func holdFrames(tls *libc.TLS, file uintptr) {
 	w := &walFile{file: file, end: -1}
-	w.table = alloc(tls, int(unsafe.Sizeof(lib.Tsqlite3_io_methods{})))
-	w.buffer = alloc(tls, walBufferSize)
-	if w.table == 0 || w.buffer == 0 {
-		w.free(tls)
+	if w.buffer = alloc(tls, walBufferSize); w.buffer == 0 {
 		return
 	}
-	f := at[lib.Tsqlite3_file](file)
-	w.base = at[lib.Tsqlite3_io_methods](f.FpMethods)
-	m := at[lib.Tsqlite3_io_methods](w.table)
-	*m = *w.base
-	m.FxClose = keepMethod(w, closeMethod(w.close))
-	m.FxRead = keepMethod(w, transferMethod(w.read))
-	m.FxWrite = keepMethod(w, transferMethod(w.write))
-	m.FxTruncate = keepMethod(w, truncateMethod(w.truncate))
-	m.FxSync = keepMethod(w, syncMethod(w.sync))
-	m.FxFileSize = keepMethod(w, sizeMethod(w.size))
-	m.FxFileControl = keepMethod(w, controlMethod(w.control))
-	walFiles.Store(file, w)
-	f.FpMethods = w.table
-}
-
-// keepMethod returns the C function pointer of a method and keeps the method referenced by w.
-func keepMethod[F any](w *walFile, f F) uintptr {
-	w.keep = append(w.keep, f)
-	return pointer(f)
-}
-
-func (w *walFile) free(tls *libc.TLS) {
-	release(tls, w.table)
-	release(tls, w.buffer)
+	m := w.install(tls, file)
+	if m == nil {
+		release(tls, w.buffer)
+		return
+	}
+	m.FxClose = keepMethod(&w.layer, closeMethod(w.close))
+	m.FxRead = keepMethod(&w.layer, transferMethod(w.read))
+	m.FxWrite = keepMethod(&w.layer, transferMethod(w.write))
+	m.FxTruncate = keepMethod(&w.layer, truncateMethod(w.truncate))
+	m.FxSync = keepMethod(&w.layer, syncMethod(w.sync))
+	m.FxFileSize = keepMethod(&w.layer, sizeMethod(w.size))
+	m.FxFileControl = keepMethod(&w.layer, controlMethod(w.control))
 }
 
 // flush writes the buffer. The buffer is empty afterwards, also after an error.
@@ -146,11 +118,8 @@ func (w *walFile) bufferBytes(buffer uintptr, n int32, offset int64) {
 
 // close is xClose. It discards the buffer, which belongs to a transaction that was not committed.
 func (w *walFile) close(tls *libc.TLS, file uintptr) int32 {
-	rc := function[closeMethod](w.base.FxClose)(tls, file)
-	at[lib.Tsqlite3_file](file).FpMethods = 0
-	walFiles.Delete(file)
-	w.free(tls)
-	return rc
+	release(tls, w.buffer)
+	return w.layer.close(tls, file)
 }
 
 func (w *walFile) read(tls *libc.TLS, file, buffer uintptr, n int32, offset int64) int32 {

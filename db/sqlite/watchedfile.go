@@ -2,8 +2,6 @@ package sqlite
 
 import (
 	"path/filepath"
-	"sync"
-	"unsafe"
 
 	"modernc.org/libc"
 	lib "modernc.org/sqlite/lib"
@@ -16,16 +14,10 @@ import (
 // An error within a virtual table may be replaced by another one, or be ignored. An error may also have rolled the
 // transaction back. A replica that continued after such an error would have other rows than the rest.
 type watchedFile struct {
-	name  string
-	vfs   *vfs
-	base  *lib.Tsqlite3_io_methods // the methods of the base VFS
-	table uintptr                  // the method table of the file, in C memory
-	keep  []any                    // the closures to which table points
+	layer
+	name string
+	vfs  *vfs
 }
-
-// watchedFiles contains every open watchedFile, and thereby refers to its closures. The key is the address of its
-// sqlite3_file.
-var watchedFiles sync.Map // uintptr → *watchedFile
 
 // watchFile replaces the methods of a file that was just opened. It returns false if there is no memory.
 func (v *vfs) watchFile(tls *libc.TLS, name, file uintptr) bool {
@@ -33,20 +25,14 @@ func (v *vfs) watchFile(tls *libc.TLS, name, file uintptr) bool {
 	if name != 0 {
 		w.name = filepath.Base(goString(name))
 	}
-	if w.table = alloc(tls, int(unsafe.Sizeof(lib.Tsqlite3_io_methods{}))); w.table == 0 {
+	m := w.install(tls, file)
+	if m == nil {
 		return false
 	}
-	f := at[lib.Tsqlite3_file](file)
-	w.base = at[lib.Tsqlite3_io_methods](f.FpMethods)
-	m := at[lib.Tsqlite3_io_methods](w.table)
-	*m = *w.base
-	closeFile, read, write := closeMethod(w.close), transferMethod(w.read), transferMethod(w.write)
-	truncate, syncFile := truncateMethod(w.truncate), syncMethod(w.sync)
-	m.FxClose, m.FxRead, m.FxWrite = pointer(closeFile), pointer(read), pointer(write)
-	m.FxTruncate, m.FxSync = pointer(truncate), pointer(syncFile)
-	w.keep = append(w.keep, closeFile, read, write, truncate, syncFile)
-	watchedFiles.Store(file, w)
-	f.FpMethods = w.table
+	m.FxRead = keepMethod(&w.layer, transferMethod(w.read))
+	m.FxWrite = keepMethod(&w.layer, transferMethod(w.write))
+	m.FxTruncate = keepMethod(&w.layer, truncateMethod(w.truncate))
+	m.FxSync = keepMethod(&w.layer, syncMethod(w.sync))
 	return true
 }
 
@@ -80,14 +66,6 @@ func (w *watchedFile) truncate(tls *libc.TLS, file uintptr, size int64) int32 {
 
 func (w *watchedFile) sync(tls *libc.TLS, file uintptr, flags int32) int32 {
 	return w.note(FaultSync, function[syncMethod](w.base.FxSync)(tls, file, flags))
-}
-
-func (w *watchedFile) close(tls *libc.TLS, file uintptr) int32 {
-	rc := function[closeMethod](w.base.FxClose)(tls, file)
-	at[lib.Tsqlite3_file](file).FpMethods = 0
-	watchedFiles.Delete(file)
-	release(tls, w.table)
-	return rc
 }
 
 // watched reports whether this connection opens its files as watchedFiles.

@@ -1,0 +1,71 @@
+package sqlite
+
+import (
+	"sync"
+	"unsafe"
+
+	"modernc.org/libc"
+	lib "modernc.org/sqlite/lib"
+)
+
+// The signatures of file methods (https://sqlite.org/c3ref/io_methods.html).
+type (
+	closeMethod    = func(tls *libc.TLS, file uintptr) int32
+	transferMethod = func(tls *libc.TLS, file, buffer uintptr, n int32, offset int64) int32
+	truncateMethod = func(tls *libc.TLS, file uintptr, size int64) int32
+	syncMethod     = func(tls *libc.TLS, file uintptr, flags int32) int32
+	sizeMethod     = func(tls *libc.TLS, file, size uintptr) int32
+	controlMethod  = func(tls *libc.TLS, file uintptr, op int32, arg uintptr) int32
+)
+
+// A layer replaces some methods of an open file until the file is closed. A file can have several layers. Each one calls
+// the methods of the one below it, and the lowest one calls those of the base VFS.
+type layer struct {
+	base  *lib.Tsqlite3_io_methods // the methods below the layer
+	table uintptr                  // the methods of the layer, in C memory
+	keep  []any                    // the closures to which table points
+}
+
+// layers contains the layers of all open files, and thereby keeps their closures reachable.
+var layers sync.Map // *layer → struct{}
+
+// install adds the layer to a file that was just opened, and returns a copy of the file's methods, in which the caller
+// replaces some. A replacement of xClose must call l.close. If there is no memory, install returns nil and the file is
+// unchanged.
+func (l *layer) install(tls *libc.TLS, file uintptr) *lib.Tsqlite3_io_methods {
+	if l.table = alloc(tls, int(unsafe.Sizeof(lib.Tsqlite3_io_methods{}))); l.table == 0 {
+		return nil
+	}
+	f := at[lib.Tsqlite3_file](file)
+	l.base = at[lib.Tsqlite3_io_methods](f.FpMethods)
+	m := at[lib.Tsqlite3_io_methods](l.table)
+	*m = *l.base
+	m.FxClose = keepMethod(l, closeMethod(l.close))
+	layers.Store(l, struct{}{})
+	f.FpMethods = l.table
+	return m
+}
+
+// keepMethod returns the C function pointer of a method, which is valid until the file of the layer is closed.
+func keepMethod[F any](l *layer, f F) uintptr {
+	l.keep = append(l.keep, f)
+	return pointer(f)
+}
+
+// close implements xClose.
+func (l *layer) close(tls *libc.TLS, file uintptr) int32 {
+	rc := function[closeMethod](l.base.FxClose)(tls, file)
+	at[lib.Tsqlite3_file](file).FpMethods = 0
+	layers.Delete(l)
+	release(tls, l.table)
+	return rc
+}
+
+// abortOpen closes a file for whose layer there is no memory, and returns the result of xOpen. SQLite does not close a
+// file after an error of xOpen.
+func abortOpen(tls *libc.TLS, file uintptr) int32 {
+	f := at[lib.Tsqlite3_file](file)
+	function[closeMethod](at[lib.Tsqlite3_io_methods](f.FpMethods).FxClose)(tls, file)
+	f.FpMethods = 0
+	return lib.SQLITE_NOMEM
+}
