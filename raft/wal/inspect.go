@@ -70,7 +70,7 @@ func Inspect(files Files, dir string) (i Inspection, err error) {
 	}
 	i = Inspection{
 		Cluster: w.options.Cluster, Node: w.options.Node, HardState: v.tip.hard, TornBytes: v.torn,
-		Damage: v.damage, EndUnknown: v.endUnknown,
+		Configuration: v.configuration(), Damage: v.damage, EndUnknown: v.endUnknown,
 	}
 	for _, s := range v.dead {
 		size, err := s.file.Size()
@@ -85,9 +85,6 @@ func Inspect(files Files, dir string) (i Inspection, err error) {
 	}
 	for _, e := range v.epochs {
 		i.Parts = append(i.Parts, InspectedPart{Base: e.base, Last: e.last, Terms: e.runs})
-		if c := e.configuration(); c.Index > i.Configuration.Index {
-			i.Configuration = c
-		}
 	}
 	if len(v.epochs) > 0 {
 		oldest := v.chain()[0]

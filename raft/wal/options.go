@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -80,15 +81,9 @@ func (o Options) withDefaults() (Options, error) {
 	if o.Schedule == nil {
 		o.Schedule = func(after time.Duration, do func()) { time.AfterFunc(after, do) }
 	}
-	if o.SegmentSize == 0 {
-		o.SegmentSize = DefaultSegmentSize
-	}
-	if o.CacheBytes == 0 {
-		o.CacheBytes = DefaultCacheBytes
-	}
-	if o.MaxEntry == 0 {
-		o.MaxEntry = DefaultMaxEntry
-	}
+	o.SegmentSize = cmp.Or(o.SegmentSize, DefaultSegmentSize)
+	o.CacheBytes = cmp.Or(o.CacheBytes, DefaultCacheBytes)
+	o.MaxEntry = cmp.Or(o.MaxEntry, DefaultMaxEntry)
 	switch {
 	case o.Dir == "":
 		return o, errors.New("the log needs a directory")

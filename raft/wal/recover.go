@@ -34,14 +34,7 @@ func Open(o Options) (*WAL, Recovered, error) {
 		return nil, Recovered{}, err
 	}
 	w := newWAL(o)
-	names, err := o.Files.List(o.Dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, Recovered{}, fmt.Errorf("%w in %s", ErrNoLog, o.Dir)
-	}
-	if err != nil {
-		return nil, Recovered{}, fmt.Errorf("listing the log: %w", err)
-	}
-	found, err := w.find(names)
+	found, names, err := w.find()
 	var torn int64
 	if err == nil {
 		torn, err = w.recover(found, names)
@@ -57,8 +50,13 @@ func Open(o Options) (*WAL, Recovered, error) {
 }
 
 // find opens the segments in the order of their numbers and reads their headers. The field damage of a segment holds an
-// error of its header or length. find returns the opened segments also with an error.
-func (w *WAL) find(names []string) (found []*segment, err error) {
+// error of its header or length. find returns the opened segments also with an error. names contains all files of the
+// directory.
+func (w *WAL) find() (found []*segment, names []string, err error) {
+	names, err = w.options.Files.List(w.options.Dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, nil, fmt.Errorf("listing the log: %w", err)
+	}
 	for _, name := range names {
 		first, sequence, ok := parseSegmentName(name)
 		if !ok {
@@ -66,7 +64,7 @@ func (w *WAL) find(names []string) (found []*segment, err error) {
 		}
 		s := &segment{name: name, end: headerSize}
 		if s.file, err = w.options.Files.Open(w.path(name), 0); err != nil {
-			return found, fmt.Errorf("opening %s: %w", name, err)
+			return found, nil, fmt.Errorf("opening %s: %w", name, err)
 		}
 		found = append(found, s)
 		err := s.load()
@@ -77,21 +75,21 @@ func (w *WAL) find(names []string) (found []*segment, err error) {
 		case errors.Is(err, errHeader):
 			s.header, s.damage = header{sequence: sequence}, err
 		case err != nil && !errors.Is(err, errLength):
-			return found, fmt.Errorf("opening %s: %w", name, err)
+			return found, nil, fmt.Errorf("opening %s: %w", name, err)
 		case s.cluster != w.options.Cluster || s.node != w.options.Node:
-			return found, fmt.Errorf("%s belongs to node %d of cluster %x, but this is node %d of cluster %x: the directory mixes two nodes",
+			return found, nil, fmt.Errorf("%s belongs to node %d of cluster %x, but this is node %d of cluster %x: the directory mixes two nodes",
 				name, s.node, s.cluster, w.options.Node, w.options.Cluster)
 		case s.sequence != sequence || s.base.Index+1 != first:
-			return found, fmt.Errorf("%s has the header of %s: rename it to that", name, segmentName(s.base.Index+1, s.sequence))
+			return found, nil, fmt.Errorf("%s has the header of %s: rename it to that", name, segmentName(s.base.Index+1, s.sequence))
 		default:
 			s.damage = err
 		}
 	}
 	slices.SortFunc(found, func(a, b *segment) int { return cmp.Compare(a.sequence, b.sequence) })
 	if len(found) == 0 {
-		return found, fmt.Errorf("%w in %s", ErrNoLog, w.options.Dir)
+		return found, nil, fmt.Errorf("%w in %s", ErrNoLog, w.options.Dir)
 	}
-	return found, nil
+	return found, names, nil
 }
 
 // checkFiles returns a CorruptionError if a file is damaged or missing.
@@ -242,7 +240,7 @@ func (w *WAL) replayOne(s *segment, later []*segment) (torn int64, err error) {
 	from, newest := int64(0), int64(0)
 	for from == 0 {
 		switch {
-		case r.decode(b[s.end:], s.placed(s.end)) != nil || !w.follows(&r) || s.unread.overlaps(s.end, s.end+int64(r.length)):
+		case r.decode(b[s.end:], s.placed(s.end)) != nil || !r.follows(w.tip, &w.index) || s.unread.overlaps(s.end, s.end+int64(r.length)):
 			from = s.end
 			continue
 		case r.flags&flagMarker != 0:
@@ -276,14 +274,14 @@ func rewrite(s *segment, at int64, b []byte) error {
 	return nil
 }
 
-// follows reports whether a record continues the log. A valid record that does not is an older one at this position, or
-// its predecessor is missing. checkTail distinguishes these cases.
-func (w *WAL) follows(r *record) bool {
-	if r.previous != w.tip.chain || r.number != w.tip.number+1 {
+// follows reports whether a record continues the log x, whose newest record has led to t. A valid record that does not is
+// an older one at this position, or its predecessor is missing. checkTail distinguishes these cases.
+func (r *record) follows(t tip, x *index) bool {
+	if r.previous != t.chain || r.number != t.number+1 {
 		return false
 	}
-	below := r.truncateFrom != 0 && r.truncateFrom <= w.index.base.Index // see replayOne
-	return below || r.before == w.index.end(r.truncateFrom)
+	below := r.truncateFrom != 0 && r.truncateFrom <= x.base.Index // see replayOne and survey.add
+	return below || r.before == x.end(r.truncateFrom)
 }
 
 // checkTail decides whether the bytes after the last valid record of a segment are damage or an incomplete write. from
@@ -325,7 +323,7 @@ func (w *WAL) checkEnd(s *segment, b []byte) error {
 	damage := &CorruptionError{Segment: s.name, Offset: s.end, First: w.index.last.Index + 1}
 	if r, ok := secondMarker(w.buffer[len(b):], s.placed(int64(len(b)))); ok && r.number > w.tip.number {
 		switch {
-		case !w.follows(&r):
+		case !r.follows(w.tip, &w.index):
 			damage.Last = r.before.Index
 			return damage
 		case r.flags&flagSealed != 0:

@@ -3,8 +3,8 @@ package wal
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
+	"slices"
 
 	"github.com/rsqld/rsqld/raft"
 )
@@ -106,13 +106,11 @@ func (v *survey) checkRecoverable(self raft.ID, machine raft.Base, lost raft.Ent
 	if lost == (raft.EntryID{}) {
 		return nil
 	}
-	newest := raft.ConfigurationAt{Index: machine.ConfigurationIndex, Configuration: machine.Configuration}
-	for _, e := range v.epochs {
-		if c := e.configuration(); c.Index > newest.Index {
-			newest = c
-		}
+	newest := machine.Configuration
+	if c := v.configuration(); c.Index > machine.ConfigurationIndex {
+		newest = c.Configuration
 	}
-	if onlyVoter(newest.Configuration, self) {
+	if onlyVoter(newest, self) {
 		return fmt.Errorf("%w: %w, and no other node has the entries, because this node is the only voter", raft.ErrLost, v.damage)
 	}
 	return nil
@@ -181,15 +179,12 @@ func (v *survey) chain() (parts []part) {
 // replace creates a segment that begins a new log at the machine's base and contains the kept entries. Its sequence
 // number is higher than all existing ones.
 func (w *WAL) replace(v *survey, machine raft.Base, k kept, hard raft.HardState) error {
-	s := &segment{end: headerSize}
-	s.cluster, s.node = w.options.Cluster, w.options.Node
-	for _, files := range [][]*surveyedSegment{v.dead, v.live} {
-		for _, old := range files {
-			s.sequence = max(s.sequence, old.sequence+1)
-		}
+	sequence := uint64(0)
+	for _, old := range slices.Concat(v.dead, v.live) {
+		sequence = max(sequence, old.sequence+1)
 	}
+	s := w.newSegment(sequence)
 	s.tip = tip{number: v.tip.number + 1, hard: hard} // greater than the number of a marker
-	s.setSalt(rand.New(rand.NewPCG(w.options.Seed, s.sequence)).Uint64())
 	s.beginAt(&machine)
 	file, err := w.options.Files.Open(w.path(nextPart), os.O_CREATE|os.O_TRUNC)
 	if err != nil {

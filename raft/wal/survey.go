@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io/fs"
+	"slices"
 
 	"github.com/rsqld/rsqld/raft"
 )
@@ -38,9 +38,7 @@ type survey struct {
 // surveyedSegment is a segment with the results of its survey.
 type surveyedSegment struct {
 	*segment
-	// nameIndex is the first index according to the file name. records is the number of valid records. first and last
-	// are the first and the last index in them, or 0.
-	nameIndex   raft.Index
+	// records is the number of valid records. first and last are the first and the last index in them, or 0.
 	records     int
 	first, last raft.Index
 	// marked is set if a marker follows the last record, which proves that no other record does.
@@ -58,21 +56,14 @@ func newEpoch(base raft.EntryID) *epoch {
 
 // newSurvey reads the log of w. The caller must close the survey, also after an error.
 func newSurvey(w *WAL) (*survey, error) {
-	names, err := w.options.Files.List(w.options.Dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return &survey{}, fmt.Errorf("%w in %s", ErrNoLog, w.options.Dir)
-	}
-	if err != nil {
-		return &survey{}, fmt.Errorf("listing the log: %w", err)
-	}
-	found, err := w.find(names)
+	found, _, err := w.find()
 	live, dead := splitAtOrigin(found)
 	v := &survey{}
 	for _, s := range dead {
-		v.dead = append(v.dead, &surveyedSegment{segment: s, nameIndex: nameIndex(s.name)})
+		v.dead = append(v.dead, &surveyedSegment{segment: s})
 	}
 	for _, s := range live {
-		v.live = append(v.live, &surveyedSegment{segment: s, nameIndex: nameIndex(s.name)})
+		v.live = append(v.live, &surveyedSegment{segment: s})
 	}
 	if err != nil {
 		return v, err
@@ -96,7 +87,7 @@ func (v *survey) checkStart() {
 	}
 	if len(v.live) > 0 && v.damage == nil {
 		s := v.live[0]
-		v.damage = &CorruptionError{Segment: s.name, First: s.nameIndex, Err: errRewritten}
+		v.damage = &CorruptionError{Segment: s.name, First: nameIndex(s.name), Err: errRewritten}
 	}
 }
 
@@ -112,6 +103,7 @@ func (v *survey) markRewritten(by *surveyedSegment, from raft.Index) {
 	}
 }
 
+// nameIndex returns the first index of a segment according to its file name.
 func nameIndex(name string) raft.Index {
 	first, _, _ := parseSegmentName(name) // find opens only files with a valid name
 	return first
@@ -119,10 +111,8 @@ func nameIndex(name string) raft.Index {
 
 func (v *survey) close() error {
 	var errs []error
-	for _, files := range [][]*surveyedSegment{v.dead, v.live} {
-		for _, s := range files {
-			errs = append(errs, s.file.Close())
-		}
+	for _, s := range slices.Concat(v.dead, v.live) {
+		errs = append(errs, s.file.Close())
 	}
 	return errors.Join(errs...)
 }
@@ -138,6 +128,16 @@ func (v *survey) last() raft.EntryID {
 	return v.newest().last
 }
 
+// configuration returns the newest readable configuration. Its index is zero if there is none.
+func (v *survey) configuration() (newest raft.ConfigurationAt) {
+	for _, e := range v.epochs {
+		if c := e.configuration(); c.Index > newest.Index {
+			newest = c
+		}
+	}
+	return newest
+}
+
 // addDamage records damage, unless earlier damage was found. until is the last index known to be in or after the
 // damage, or 0.
 func (v *survey) addDamage(s *surveyedSegment, offset int64, until raft.Index, cause error) {
@@ -146,7 +146,7 @@ func (v *survey) addDamage(s *surveyedSegment, offset int64, until raft.Index, c
 	}
 	first := v.last().Index + 1
 	if len(v.epochs) == 0 {
-		first = s.nameIndex
+		first = nameIndex(s.name)
 	}
 	v.damage = &CorruptionError{Segment: s.name, Offset: offset, First: first, Last: until, Err: cause}
 }
@@ -204,10 +204,8 @@ func (v *survey) addSegment(i int) {
 	if i > 0 {
 		v.addDamage(v.live[i-1], v.live[i-1].end, s.base.Index, nil)
 	}
-	e := newEpoch(s.base)
-	if s.configuration.Index != 0 {
-		e.configurations = []raft.ConfigurationAt{s.configuration}
-	}
+	e := new(epoch)
+	e.start(s.segment)
 	v.epochs = append(v.epochs, e)
 	v.tip = s.tip
 }
@@ -279,12 +277,7 @@ func (v *survey) readSecondMarker(s *surveyedSegment, b []byte, newest bool) {
 
 // follows reports whether a record continues the newest epoch.
 func (v *survey) follows(r *record) bool {
-	if len(v.epochs) == 0 || r.previous != v.tip.chain || r.number != v.tip.number+1 {
-		return false
-	}
-	e := v.newest()
-	below := r.truncateFrom != 0 && r.truncateFrom <= e.base.Index // add begins a new epoch
-	return below || r.before == e.end(r.truncateFrom)
+	return len(v.epochs) > 0 && r.follows(v.tip, &v.newest().index)
 }
 
 // add adds a record to the newest epoch.

@@ -319,16 +319,24 @@ func (w *WAL) extend(file File, size int64) error {
 	return fill(file, 0, size)
 }
 
-// nextSegment returns the segment that follows the active one and continues the current log.
-func (w *WAL) nextSegment(size int64) *segment {
+// newSegment returns an empty segment of this log.
+func (w *WAL) newSegment(sequence uint64) *segment {
 	s := &segment{end: headerSize}
-	s.size, s.cluster, s.node, s.tip = size, w.options.Cluster, w.options.Node, w.tip
-	if w.active != nil {
-		s.sequence = w.active.sequence + 1
-	}
+	s.cluster, s.node, s.sequence = w.options.Cluster, w.options.Node, sequence
 	// The salt also depends on the sequence number, so that no two segments of a log that is always opened with the
 	// same seed have the same salt.
-	s.setSalt(rand.New(rand.NewPCG(w.options.Seed, s.sequence)).Uint64())
+	s.setSalt(rand.New(rand.NewPCG(w.options.Seed, sequence)).Uint64())
+	return s
+}
+
+// nextSegment returns the segment that follows the active one and continues the current log.
+func (w *WAL) nextSegment(size int64) *segment {
+	sequence := uint64(0)
+	if w.active != nil {
+		sequence = w.active.sequence + 1
+	}
+	s := w.newSegment(sequence)
+	s.size, s.tip = size, w.tip
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s.base, s.configuration = w.index.last, w.index.configuration()
