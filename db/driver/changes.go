@@ -59,7 +59,7 @@ func (c *Connector) Changes(ctx context.Context, from uint64, tables ...string) 
 	return func(yield func(Change, error) bool) {
 		f := follower{next: from}
 		conn := &Conn{connector: c}
-		defer func() { conn.Close() }()
+		defer conn.Close()
 		for refused := map[uint64]bool{}; ; {
 			before := f
 			err := f.follow(ctx, conn, tables, yield)
@@ -69,7 +69,7 @@ func (c *Connector) Changes(ctx context.Context, from uint64, tables ...string) 
 			if f != before {
 				clear(refused)
 			}
-			if refused[conn.node] = true; ctx.Err() != nil || !f.moves(ctx, conn, err, refused) {
+			if refused[conn.node] = true; ctx.Err() != nil || !prepareAttempt(ctx, conn, err, refused) {
 				yield(Change{}, err)
 				return
 			}
@@ -79,7 +79,7 @@ func (c *Connector) Changes(ctx context.Context, from uint64, tables ...string) 
 
 // follower is the position of a reader of changes.
 type follower struct {
-	// next is the index of the next change, of which the first seen ones were returned.
+	// next is the log index of the next change. seen is the number of changes with this index that were returned.
 	next uint64
 	seen int
 }
@@ -113,12 +113,11 @@ func (f *follower) follow(ctx context.Context, conn *Conn, tables []string, yiel
 	return contextEnded(ctx)
 }
 
-// moves prepares another attempt after an error, at another node if there is one that has not refused. It reports whether one
-// can succeed.
-func (f *follower) moves(ctx context.Context, conn *Conn, err error, refused map[uint64]bool) bool {
-	var failed *Error
+// prepareAttempt prepares another attempt after an error, at another node if there is one that has not refused. It reports
+// whether the attempt can succeed.
+func prepareAttempt(ctx context.Context, conn *Conn, err error, refused map[uint64]bool) bool {
 	lacking := errors.Is(err, ErrGone)
-	if errors.As(err, &failed) && failed.Retry != RetrySame && !lacking {
+	if failed, ok := errors.AsType[*Error](err); ok && failed.Retry != RetrySame && !lacking {
 		return false
 	}
 	for _, m := range conn.connector.Members() {

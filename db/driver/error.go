@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -162,14 +163,8 @@ var (
 
 // wireError converts an error of the protocol.
 func wireError(e *sqlpb.Error) *Error {
-	class, known := classes[e.Class]
-	if !known {
-		class = ClassProtocol
-	}
-	retry, known := retries[e.Retry]
-	if !known {
-		retry = RetryNever // a newer server may send values that this driver does not know
-	}
+	// A newer server may send values that this driver does not know.
+	class, retry := cmp.Or(classes[e.Class], ClassProtocol), cmp.Or(retries[e.Retry], RetryNever)
 	return &Error{Code: int(e.Code), ExtendedCode: int(e.ExtendedCode), Message: e.Message, Offset: int(e.Offset),
 		Class: class, Retry: retry, SQL: e.Sql, Statement: int(e.Statement), Applied: e.Applied, index: e.Index}
 }

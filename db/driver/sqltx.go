@@ -53,7 +53,7 @@ func RunTx(ctx context.Context, db *sql.DB, opts *sql.TxOptions, f func(*sql.Tx)
 	pause := 5 * time.Millisecond
 	for begun := time.Now(); ; pause = min(2*pause, time.Second) {
 		err := runOnce(ctx, db, opts, f)
-		if err == nil || !mayRunAgain(err) || time.Since(begun) > RunTxPatience {
+		if !mayRunAgain(err) || time.Since(begun) > RunTxPatience {
 			return err
 		}
 		if sleep(ctx, pause/2+rand.N(pause)) != nil {
@@ -77,8 +77,8 @@ func runOnce(ctx context.Context, db *sql.DB, opts *sql.TxOptions, f func(*sql.T
 
 // mayRunAgain reports whether an error means that the transaction was rolled back and may be repeated.
 func mayRunAgain(err error) bool {
-	var failed *Error
-	if !errors.As(err, &failed) {
+	failed, ok := errors.AsType[*Error](err)
+	if !ok {
 		return false
 	}
 	switch failed.Class {

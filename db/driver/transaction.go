@@ -124,11 +124,10 @@ type TxOptions struct {
 }
 
 // BeginTransaction begins a transaction. All requests until Commit or Rollback are executed as a whole or not at all.
-// Unless the options say otherwise, the node receives it together with the first statement, which takes the write lock of
-// the cluster. It waits for other transactions until Config.BusyTimeout has
-// passed or its context ends. The error is then [ErrBusy] and names the session with the open transaction, and the
-// statement can be repeated. Requests in a transaction have no write numbers, are never repeated, and fail with
-// RetryTransaction if their node is lost.
+// Unless the options say otherwise, the node receives it together with the first statement, which takes the write lock
+// of the cluster. It waits for other transactions until Config.BusyTimeout has passed or its context ends. The error is
+// then [ErrBusy] and names the session with the open transaction, and the statement can be repeated. Requests in a
+// transaction have no write numbers, are never repeated, and fail with RetryTransaction if their node is lost.
 func (c *Conn) BeginTransaction(ctx context.Context, o TxOptions) error {
 	if err := checkLevel(o.Level); err != nil {
 		return protocolError("%v", err)
@@ -222,9 +221,7 @@ func (c *Conn) Commit(ctx context.Context) error {
 		// The session may now move to other nodes with its id, because the write number identifies the commit.
 		c.tx, c.outcomePending, call.numbered = txStatus{}, true, true
 	}
-	call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame {
-		return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Commit{Commit: &sqlpb.Commit{Id: id, Seq: call.seq, TimeoutMs: c.timeoutMs(ctx)}}}
-	}
+	call.frame = call.commitFrame
 	err := call.runWithoutRows(ctx)
 	if errors.Is(err, ErrForeignKey) && c.tx.state == TxOpen {
 		c.tx = begun
@@ -241,6 +238,11 @@ func (c *Conn) Commit(ctx context.Context) error {
 		c.closeStream()
 	}
 	return c.commitError(err)
+}
+
+// commitFrame returns the frame that commits a transaction.
+func (r *call) commitFrame(ctx context.Context, id uint64) *sqlpb.ClientFrame {
+	return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Commit{Commit: &sqlpb.Commit{Id: id, Seq: r.seq, TimeoutMs: r.conn.timeoutMs(ctx)}}}
 }
 
 // CommitID identifies a commit in the whole cluster.
@@ -263,9 +265,7 @@ func (c *Conn) ResolveCommit(ctx context.Context, id CommitID) error {
 	c.closeStream()
 	c.session, c.seq, c.storedAt, c.outcomePending = id.Session[:], id.Seq-1, time.Now(), true
 	call := &call{conn: c, single: true, transacts: true, numbered: true}
-	call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame {
-		return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Commit{Commit: &sqlpb.Commit{Id: id, Seq: call.seq, TimeoutMs: c.timeoutMs(ctx)}}}
-	}
+	call.frame = call.commitFrame
 	return c.commitError(call.runWithoutRows(ctx))
 }
 
