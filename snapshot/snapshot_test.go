@@ -65,7 +65,7 @@ func TestImageIsPageExact(t *testing.T) {
 	conn, path := database(t)
 	dir := t.TempDir()
 	image := take(t, conn, dir)
-	if _, _, err := conn.WALCheckpointPassive(); err != nil {
+	if _, _, err := conn.WALCheckpoint(sqlite.CheckpointPassive); err != nil {
 		t.Fatal(err)
 	}
 	file, err := os.ReadFile(path)

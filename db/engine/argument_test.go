@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -134,7 +135,7 @@ func TestArguments(t *testing.T) {
 		r := l.apply(e)[0]
 		var wrong *ArgumentError
 		if errors.As(r.Err, &wrong) {
-			if !strings.Contains(r.Err.Error(), test.want) || r.Code != codeRange {
+			if !strings.Contains(r.Err.Error(), test.want) || r.Code != sqlite.CodeRange {
 				t.Errorf("%q: got %v (code %d), want %q", test.sql, r.Err, r.Code, test.want)
 			}
 		} else if got := rowsOf(t, e, "select a, b from t"); r.Err != nil || got != test.want {
@@ -188,7 +189,7 @@ func TestMalformedArguments(t *testing.T) {
 			{Sql: "insert into t values(1, 2); insert into t values(?, 2)", Args: []byte{1}},
 		} {
 			l.command(&commandpb.Command{Body: &commandpb.Command_Script{Script: &commandpb.Script{Statements: []*sqlpb.Statement{s}}}})
-			if r := l.apply(e)[0]; !errors.As(r.Err, new(*ArgumentError)) || r.Code != codeRange {
+			if r := l.apply(e)[0]; !errors.As(r.Err, new(*ArgumentError)) || r.Code != sqlite.CodeRange {
 				t.Errorf("%v: %v (code %d)", s, r.Err, r.Code)
 			}
 		}

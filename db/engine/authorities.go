@@ -31,16 +31,15 @@ type Authority struct {
 // Bootstrap. The caller must not modify them.
 func (e *Engine) Authorities() []Authority { return e.committed.Load().authorities }
 
-func (s *state) loadAuthorities(conn *sqlite.Conn) error {
-	s.authorities = nil
+func (s *state) loadAuthorities(conn *sqlite.Conn) (err error) {
 	const sql = "SELECT number, certificate, bridge, request, entry FROM _rsqld_authorities ORDER BY number DESC"
-	return queryInternal(conn, sql, func(stmt *sqlite.Stmt) error {
-		s.authorities = append(s.authorities, Authority{
+	s.authorities, err = queryAll(conn, sql, func(stmt *sqlite.Stmt) Authority {
+		return Authority{
 			Number: uint64(stmt.ColumnInt64(0)), Certificate: stmt.ColumnBytes(1, nil), Bridge: stmt.ColumnBytes(2, nil),
 			Request: stmt.ColumnBytes(3, nil), Entry: raft.Index(stmt.ColumnInt64(4)),
-		})
-		return nil
+		}
 	})
+	return err
 }
 
 func (w *writer) insertAuthority(index raft.Index, a *commandpb.Authority) error {

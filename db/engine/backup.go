@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -59,24 +60,22 @@ type Backup struct {
 // executed meanwhile. It returns the cause if ctx ends, ErrClosed if the engine is closed, and ErrBackupDamaged if the
 // copy is damaged. The caller must close the Backup.
 func (e *Engine) Backup(ctx context.Context, watch func(BackupState)) (*Backup, error) {
-	return e.backup(ctx, watch, (*Backup).check)
+	return e.backup(ctx, watch, true)
 }
 
 // Copy is like Backup, but does not check the copy. It can be used to save the readable rows of a damaged database.
 func (e *Engine) Copy(ctx context.Context, watch func(BackupState)) (*Backup, error) {
-	return e.backup(ctx, watch, nil)
+	return e.backup(ctx, watch, false)
 }
 
-func (e *Engine) backup(
-	ctx context.Context, watch func(BackupState), check func(*Backup, *sqlite.Conn) error,
-) (*Backup, error) {
+func (e *Engine) backup(ctx context.Context, watch func(BackupState), check bool) (*Backup, error) {
 	e.connecting.RLock()
 	defer e.connecting.RUnlock()
 	if e.closed.Load() {
 		return nil, ErrClosed
 	}
 	err := e.Quarantined()
-	if check != nil {
+	if check {
 		err = cmp.Or(err, e.Damage())
 	}
 	if err != nil {
@@ -88,11 +87,12 @@ func (e *Engine) backup(
 	generation := e.generation.Load()
 	err = b.copy(ctx, e, watch)
 	if err == nil {
-		if err = b.finish(ctx, e, watch, check); err != nil {
-			err = errors.Join(err, b.Close())
-		}
+		err = b.finish(ctx, e, watch, check)
 	}
 	if err != nil {
+		if b.image != nil {
+			err = errors.Join(err, b.Close())
+		}
 		e.noteDamage(generation, err)
 		if cause := context.Cause(ctx); cause != nil {
 			err = cause
@@ -121,37 +121,30 @@ func (b *Backup) copy(ctx context.Context, e *Engine, watch func(BackupState)) e
 		watch(b.BackupState)
 		return s.base, err
 	})
-	if err := errors.Join(err, conn.Close()); err != nil {
-		if b.image != nil {
-			err = errors.Join(err, b.image.Close())
-		}
-		return err
-	}
-	return nil
+	return errors.Join(err, conn.Close())
 }
 
 // databaseSize returns the size of a database in bytes, as of the open read transaction.
-func databaseSize(conn *sqlite.Conn) (bytes int64, err error) {
-	const size = "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size"
-	err = queryInternal(conn, size, func(stmt *sqlite.Stmt) error {
-		bytes = stmt.ColumnInt64(0)
-		return nil
-	})
-	return bytes, err
+func databaseSize(conn *sqlite.Conn) (int64, error) {
+	return queryInt(conn, "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
 }
 
 // roomFor returns an error if a copy of this size would fill the disk.
-func (e *Engine) roomFor(bytes int64) error {
-	free, err := e.freeSpace(e.config.SnapshotDir)
+func (e *Engine) roomFor(bytes int64) error { return e.checkRoom(e.config.SnapshotDir, "copy", bytes) }
+
+// checkRoom returns an error if a file of this size would leave less than Config.Reserve in dir. The error calls the file
+// what.
+func (e *Engine) checkRoom(dir, what string, bytes int64) error {
+	free, err := e.freeSpace(dir)
 	if err == nil && free < bytes+e.config.Reserve {
-		err = fmt.Errorf("%w: %d MiB are free in %s, and the copy takes %d MiB and leaves %d", ErrBackupSpace,
-			free>>20, e.config.SnapshotDir, bytes>>20, e.config.Reserve>>20)
+		err = fmt.Errorf("%w: %d MiB are free in %s, and the %s takes %d MiB and leaves %d", ErrBackupSpace,
+			free>>20, dir, what, bytes>>20, e.config.Reserve>>20)
 	}
 	return err
 }
 
-// finish converts the copy to a plain database and checks it.
-func (b *Backup) finish(ctx context.Context, e *Engine, watch func(BackupState), check func(*Backup, *sqlite.Conn) error) error {
+// finish converts the copy to a plain database, and checks it if check is set.
+func (b *Backup) finish(ctx context.Context, e *Engine, watch func(BackupState), check bool) error {
 	conn, err := sqlite.Open(b.Path(), e.limited(scratchOptions()))
 	if err != nil {
 		return err
@@ -159,10 +152,10 @@ func (b *Backup) finish(ctx context.Context, e *Engine, watch func(BackupState),
 	stop := context.AfterFunc(ctx, conn.Interrupt)
 	b.Stage = BackupCleaning
 	watch(b.BackupState)
-	if err = dropInternal(conn); err == nil && check != nil {
+	if err = dropInternal(conn); err == nil && check {
 		b.Stage = BackupChecking
 		watch(b.BackupState)
-		err = check(b, conn)
+		b.Warnings, err = checkIntegrity(conn)
 	}
 	stop()
 	if err := errors.Join(err, conn.Close()); err != nil {
@@ -194,13 +187,9 @@ func scratchOptions() sqlite.Options {
 
 // dropInternal drops the engine's tables and removes free pages from the file.
 func dropInternal(conn *sqlite.Conn) error {
-	var drops []string
 	const internal = `SELECT format('DROP TABLE "%w"', name) FROM sqlite_schema
 		WHERE type = 'table' AND name LIKE '\_rsqld%' ESCAPE '\'`
-	err := queryInternal(conn, internal, func(stmt *sqlite.Stmt) error {
-		drops = append(drops, stmt.ColumnText(0))
-		return nil
-	})
+	drops, err := queryAll(conn, internal, func(stmt *sqlite.Stmt) string { return stmt.ColumnText(0) })
 	if err != nil {
 		return err
 	}
@@ -224,16 +213,13 @@ var warningPrefixes = []string{
 	"CHECK constraint failed in ", "malformed inverted index for FTS", "unable to validate the inverted index for FTS",
 }
 
-// check runs PRAGMA integrity_check. It returns ErrBackupDamaged for problems that are not warnings.
-func (b *Backup) check(conn *sqlite.Conn) error {
+// checkIntegrity runs PRAGMA integrity_check. It returns ErrBackupDamaged for problems that are not warnings.
+func checkIntegrity(conn *sqlite.Conn) (warnings []string, err error) {
 	var problems []string
-	err := queryInternal(conn, "PRAGMA integrity_check", func(stmt *sqlite.Stmt) error {
-		problem := stmt.ColumnText(0)
-		list := &problems
-		for _, prefix := range warningPrefixes {
-			if strings.HasPrefix(problem, prefix) {
-				list = &b.Warnings
-			}
+	err = queryInternal(conn, "PRAGMA integrity_check", func(stmt *sqlite.Stmt) error {
+		problem, list := stmt.ColumnText(0), &problems
+		if slices.ContainsFunc(warningPrefixes, func(prefix string) bool { return strings.HasPrefix(problem, prefix) }) {
+			list = &warnings
 		}
 		if problem != "ok" && len(*list) < maxProblems {
 			*list = append(*list, problem)
@@ -241,9 +227,9 @@ func (b *Backup) check(conn *sqlite.Conn) error {
 		return nil
 	})
 	if err == nil && len(problems) > 0 {
-		return fmt.Errorf("%w: %s", ErrBackupDamaged, strings.Join(problems, "; "))
+		err = fmt.Errorf("%w: %s", ErrBackupDamaged, strings.Join(problems, "; "))
 	}
-	return err
+	return warnings, err
 }
 
 // Check reads the whole database in a directory, which must not be open, and returns an error if it is damaged.
@@ -256,7 +242,8 @@ func Check(dir string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(new(Backup).check(conn), conn.Close())
+	_, err = checkIntegrity(conn)
+	return errors.Join(err, conn.Close())
 }
 
 // Path returns the path of the file, which must not be changed.

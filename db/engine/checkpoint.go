@@ -42,8 +42,8 @@ const (
 // frameBytes is the size of one page in the write-ahead log (sqlite.org/fileformat2.html#walformat).
 const frameBytes = sqlite.PageSize + 24
 
-// checkpointNoop only returns the length of the log (SQLITE_CHECKPOINT_NOOP, sqlite.org/c3ref/wal_checkpoint_v2.html).
-const checkpointNoop sqlite.CheckpointMode = -1
+// checkpointFrames is checkpointBytes in frames.
+const checkpointFrames = checkpointBytes / frameBytes
 
 // checkpointer moves SQLite's write-ahead log to the database in two steps. The first step moves most of it on a
 // separate connection while the writer works. The second step moves the tail on the writer's connection between two
@@ -98,7 +98,7 @@ var errDisconnected = errors.New("the database is being closed")
 func startCheckpointer(e *Engine) *checkpointer {
 	c := &checkpointer{
 		engine: e, wake: make(chan struct{}, 1), grown: make(chan struct{}, 1), disconnects: make(chan chan error),
-		tailDone: make(chan struct{}, 1), stop: make(chan struct{}), nextFrames: checkpointBytes / frameBytes,
+		tailDone: make(chan struct{}, 1), stop: make(chan struct{}), nextFrames: checkpointFrames,
 	}
 	c.done.Go(c.loop)
 	return c
@@ -113,12 +113,11 @@ func (c *checkpointer) afterBatch(w *writer) {
 		default:
 		}
 	}
-	const step = checkpointBytes / frameBytes
-	if w.frames < step {
-		c.nextFrames = step // the log was reset
+	if w.frames < checkpointFrames {
+		c.nextFrames = checkpointFrames // the log was reset
 		return
 	}
-	c.begin(w, step)
+	c.begin(w, checkpointFrames)
 }
 
 // begin wakes the goroutine if at least this number of frames are not in the database yet. The caller must hold
@@ -127,7 +126,7 @@ func (c *checkpointer) begin(w *writer, least int) {
 	if c.running.Load() || c.tailPending.Load() {
 		return
 	}
-	frames, inDatabase, err := w.conn.WALCheckpoint(checkpointNoop)
+	frames, inDatabase, err := w.conn.WALCheckpoint(sqlite.CheckpointNoop)
 	if err != nil {
 		c.report(fmt.Errorf("reading the length of the write-ahead log: %w", err))
 		return
@@ -135,7 +134,7 @@ func (c *checkpointer) begin(w *writer, least int) {
 	if remaining := frames - inDatabase; remaining < least || frames < c.nextFrames && !c.blockingReadEnded.Load() {
 		return
 	}
-	c.nextFrames = frames + checkpointBytes/frameBytes
+	c.nextFrames = frames + checkpointFrames
 	c.blockingRead.Store(c.engine.readers.oldest())
 	c.blockingReadEnded.Store(false)
 	c.running.Store(true)
@@ -148,7 +147,7 @@ func (c *checkpointer) beforeBatch(w *writer) {
 	if !c.tailPending.Swap(false) {
 		return
 	}
-	_, _, err := w.conn.WALCheckpointPassive()
+	_, _, err := w.conn.WALCheckpoint(sqlite.CheckpointPassive)
 	if refused := w.conn.TakeRefusal(); err == nil {
 		err = refused // no data is lost: the rows are in the log
 	}
@@ -194,7 +193,7 @@ func (c *checkpointer) disconnect() error {
 		return ErrClosed
 	}
 	c.tailPending.Store(false)
-	c.nextFrames = checkpointBytes / frameBytes
+	c.nextFrames = checkpointFrames
 	return <-outcome
 }
 
@@ -235,14 +234,12 @@ func (c *checkpointer) checkpoint() {
 // wait waits until done is closed or receives a value. It returns false after the timeout, and if the connection or the
 // checkpointer is closed.
 func (c *checkpointer) wait(done <-chan struct{}, timeout time.Duration) bool {
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
 	select {
 	case <-done:
 		return true
 	case outcome := <-c.disconnects:
 		outcome <- c.closeConn()
-	case <-timer.C:
+	case <-time.After(timeout):
 	case <-c.stop:
 	}
 	return false
@@ -275,21 +272,19 @@ func (c *checkpointer) firstStep() (remaining int, err error) {
 		}
 		c.conn.Store(conn)
 	}
-	conn := c.conn.Load()
-	if _, _, err := c.retryBusy(conn.WALCheckpointPassive); err != nil {
+	if _, _, err := c.retryBusy(sqlite.CheckpointPassive); err != nil {
 		return 0, err
 	}
-	frames, done, err := c.retryBusy(func() (int, int, error) { return conn.WALCheckpoint(checkpointNoop) })
+	frames, done, err := c.retryBusy(sqlite.CheckpointNoop)
 	return frames - done, err
 }
 
 // retryBusy repeats a checkpoint that fails because the writer is changing the header of the WAL index. This takes only
 // a moment, but SQLite's busy timeout does not apply to passive checkpoints.
-func (c *checkpointer) retryBusy(checkpoint func() (int, int, error)) (frames, done int, err error) {
+func (c *checkpointer) retryBusy(mode sqlite.CheckpointMode) (frames, done int, err error) {
 	for start := time.Now(); ; {
-		frames, done, err = checkpoint()
-		var failed *sqlite.Error
-		if !errors.As(err, &failed) || failed.Code != sqlite.CodeBusy || time.Since(start) > sqlite.BusyMillis*time.Millisecond {
+		frames, done, err = c.conn.Load().WALCheckpoint(mode)
+		if sqliteCode(err) != sqlite.CodeBusy || time.Since(start) > sqlite.BusyMillis*time.Millisecond {
 			return frames, done, err
 		}
 		c.pause(time.Millisecond)
@@ -299,10 +294,8 @@ func (c *checkpointer) retryBusy(checkpoint func() (int, int, error)) (frames, d
 // pause waits as long as the preceding disk access took, but at most longestPause, so that others can use the disk. It
 // ends early when the checkpointer is closed.
 func (c *checkpointer) pause(took time.Duration) {
-	timer := time.NewTimer(min(took, longestPause))
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(min(took, longestPause)):
 	case <-c.stop:
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // fill applies entries that write the given number of megabytes.
@@ -94,7 +96,7 @@ func settle(l *log, e *Engine) {
 
 func noop(t *testing.T, e *Engine) (frames, done int) {
 	t.Helper()
-	frames, done, err := e.writer.conn.WALCheckpoint(checkpointNoop)
+	frames, done, err := e.writer.conn.WALCheckpoint(sqlite.CheckpointNoop)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +110,7 @@ func TestCloseLeavesOneFile(t *testing.T) {
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
 	}
-	files, err := os.ReadDir(e.Path())
+	files, err := os.ReadDir(e.generation.Load().path())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -8,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -73,35 +75,19 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	if c.MaxReaders == 0 {
-		c.MaxReaders = DefaultMaxReaders
-	}
+	c.MaxReaders = cmp.Or(c.MaxReaders, DefaultMaxReaders)
+	c.ReaderTimeout = cmp.Or(c.ReaderTimeout, DefaultReaderTimeout)
+	c.MaxTempBytes = cmp.Or(c.MaxTempBytes, DefaultMaxTempBytes)
+	c.SnapshotDir = cmp.Or(c.SnapshotDir, c.Dir)
+	c.Reserve = cmp.Or(c.Reserve, DefaultReserve)
+	c.KeptLogBytes = cmp.Or(c.KeptLogBytes, sqlite.WALSizeLimitBytes)
+	c.Logger = cmp.Or(c.Logger, slog.Default())
+	c.Files = cmp.Or(c.Files, wal.OS())
 	if c.Memory == nil {
 		c.Memory = memory.New(memory.Default())
 	}
-	if c.MaxTempBytes == 0 {
-		c.MaxTempBytes = DefaultMaxTempBytes
-	}
-	if c.SnapshotDir == "" {
-		c.SnapshotDir = c.Dir
-	}
-	if c.Reserve == 0 {
-		c.Reserve = DefaultReserve
-	}
-	if c.KeptLogBytes == 0 {
-		c.KeptLogBytes = sqlite.WALSizeLimitBytes
-	}
 	if c.Versions == nil {
 		c.Versions = []Version{Newest()}
-	}
-	if c.Logger == nil {
-		c.Logger = slog.Default()
-	}
-	if c.Files == nil {
-		c.Files = wal.OS()
-	}
-	if c.ReaderTimeout == 0 {
-		c.ReaderTimeout = DefaultReaderTimeout
 	}
 	return c
 }
@@ -202,7 +188,7 @@ func (e *Engine) open() error {
 	}
 	e.generation.Store(&found)
 	if isNew {
-		if err := e.create(); err != nil {
+		if err := e.create(found); err != nil {
 			return err
 		}
 	}
@@ -223,21 +209,21 @@ func (e *Engine) open() error {
 
 // create creates the first generation. The file is closed before the generation becomes the current one, so that it has
 // no write-ahead log.
-func (e *Engine) create() error {
-	if err := e.generation.Load().begin(); err != nil {
+func (e *Engine) create(g generation) error {
+	if err := g.begin(); err != nil {
 		return err
 	}
-	w, err := e.openWriter(*e.generation.Load(), true)
+	w, err := e.openWriter(g, true)
 	if err != nil {
 		return err
 	}
 	if err := errors.Join(w.finish(), w.close()); err != nil {
 		return err
 	}
-	if err := e.generation.Load().commit(wal.OS()); err != nil {
+	if err := g.commit(wal.OS()); err != nil {
 		return err
 	}
-	e.log.Info("database created", "file", e.file())
+	e.log.Info("database created", "file", g.file())
 	return nil
 }
 
@@ -481,8 +467,5 @@ func (e *Engine) Size() int64 {
 	return size
 }
 
-// Path returns the directory of the current generation, for messages.
-func (e *Engine) Path() string { return filepath.Clean(e.generation.Load().path()) }
-
 // Generation returns the name of the current generation. A snapshot or a restore replaces it.
-func (e *Engine) Generation() string { return filepath.Base(e.Path()) }
+func (e *Engine) Generation() string { return strconv.Itoa(e.generation.Load().number) }

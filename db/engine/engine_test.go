@@ -250,7 +250,7 @@ func TestDiskFullInAStatement(t *testing.T) {
 	e := openEngine(t, Config{Fault: func(op sqlite.FaultOp, file string, offset int64, n int) int {
 		if broken && op == sqlite.FaultWrite {
 			broken = false
-			return codeFull
+			return sqlite.CodeFull
 		}
 		return 0
 	}})

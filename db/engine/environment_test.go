@@ -61,8 +61,8 @@ func (o *outage) fault(op sqlite.FaultOp, file string, _ int64, _ int) int {
 // not fit into the cache, and it reads pages that are not in the cache.
 func outages() map[string]*outage {
 	return map[string]*outage{
-		"a full disk":            {op: sqlite.FaultWrite, code: codeFull, lasting: true},
-		"one write without room": {op: sqlite.FaultWrite, code: codeFull},
+		"a full disk":            {op: sqlite.FaultWrite, code: sqlite.CodeFull, lasting: true},
+		"one write without room": {op: sqlite.FaultWrite, code: sqlite.CodeFull},
 		"writes that fail":       {op: sqlite.FaultWrite, code: codeIOWrite, lasting: true},
 		"one write that fails":   {op: sqlite.FaultWrite, code: codeIOWrite},
 		"reads that fail":        {op: sqlite.FaultRead, code: codeIORead, lasting: true},
@@ -161,7 +161,7 @@ func churn(l *log, e *Engine, megabytes int) error {
 func TestCheckpointOutage(t *testing.T) {
 	const database = ".sqlite"
 	for name, o := range map[string]*outage{
-		"no room in the database":   {op: sqlite.FaultWrite, file: database, code: codeFull, lasting: true},
+		"no room in the database":   {op: sqlite.FaultWrite, file: database, code: sqlite.CodeFull, lasting: true},
 		"database not written":      {op: sqlite.FaultWrite, file: database, code: codeIOWrite, lasting: true},
 		"database not synced":       {op: sqlite.FaultSync, file: database, code: codeIOSync, lasting: true},
 		"log not synced":            {op: sqlite.FaultSync, file: "-wal", code: codeIOSync, lasting: true},
@@ -216,7 +216,7 @@ func TestOpenWritesNothing(t *testing.T) {
 	if err := churn(l, e, 6); err != nil { // more than SQLite's automatic checkpoint threshold
 		t.Fatal(err)
 	}
-	o := &outage{op: sqlite.FaultWrite, code: codeFull, lasting: true}
+	o := &outage{op: sqlite.FaultWrite, code: sqlite.CodeFull, lasting: true}
 	o.arm(1)
 	config := copyFiles(t, e)
 	config.Fault = o.fault

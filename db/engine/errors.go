@@ -122,15 +122,6 @@ func (e *VetoError) Error() string {
 	return fmt.Sprintf("table %q may not hold the rowid %d: the rowid after it would be random; use a smaller one", e.Table, e.RowID)
 }
 
-// SQLite's result codes for errors of the engine (sqlite.org/rescode.html).
-const (
-	codeError  = 1
-	codeFull   = 13
-	codeTooBig = 18
-	codeAuth   = 23
-	codeRange  = 25
-)
-
 // codeForeignKey is SQLITE_CONSTRAINT_FOREIGNKEY.
 const codeForeignKey = 787
 
@@ -152,13 +143,13 @@ func codes(err error) (code, extended int) {
 	case errors.As(err, &fromSQLite):
 		return fromSQLite.Code, fromSQLite.Extended
 	case errors.As(err, &policy):
-		return codeAuth, codeAuth
+		return sqlite.CodeAuth, sqlite.CodeAuth
 	case errors.As(err, &limit):
-		return codeTooBig, codeTooBig
+		return sqlite.CodeTooBig, sqlite.CodeTooBig
 	case errors.As(err, &argument):
-		return codeRange, codeRange
+		return sqlite.CodeRange, sqlite.CodeRange
 	}
-	return codeError, codeError
+	return sqlite.CodeError, sqlite.CodeError
 }
 
 // refusal marks an error of a command as deterministic if it has no type or sentinel.
@@ -176,8 +167,7 @@ var refusals = []error{
 // deterministic reports whether err depends only on the entry and the rows, and is therefore the result of the entry.
 // Unknown errors are errors of the environment, for which no result is stored.
 func deterministic(err error) bool {
-	var fromSQLite *sqlite.Error
-	if errors.As(err, &fromSQLite) {
+	if fromSQLite, ok := errors.AsType[*sqlite.Error](err); ok {
 		return fromSQLite.TableFull || fromSQLite.Extended == codeLockedVTable ||
 			sqlite.Class(fromSQLite.Extended) == sqlite.Deterministic
 	}
@@ -189,20 +179,22 @@ func deterministic(err error) bool {
 	return slices.ContainsFunc(refusals, func(sentinel error) bool { return errors.Is(err, sentinel) })
 }
 
-// interrupted reports whether err is the error of an interrupted statement.
-func interrupted(err error) bool {
-	var fromSQLite *sqlite.Error
-	return errors.As(err, &fromSQLite) && fromSQLite.Code == sqlite.CodeInterrupt
+// sqliteCode returns the primary result code of an error of SQLite, and sqlite.CodeOK for any other error.
+func sqliteCode(err error) int {
+	if fromSQLite, ok := errors.AsType[*sqlite.Error](err); ok {
+		return fromSQLite.Code
+	}
+	return sqlite.CodeOK
 }
+
+// interrupted reports whether err is the error of an interrupted statement.
+func interrupted(err error) bool { return sqliteCode(err) == sqlite.CodeInterrupt }
 
 // Damaged reports whether an error of Apply or Base means that the database is damaged, so that it must be replaced by
 // another copy. Other errors of the environment can be temporary.
 func Damaged(err error) bool {
-	var failed *sqlite.Error
-	if !errors.As(err, &failed) {
-		return false
-	}
-	return failed.Code == sqlite.CodeCorrupt || failed.Code == sqlite.CodeNotADB
+	code := sqliteCode(err)
+	return code == sqlite.CodeCorrupt || code == sqlite.CodeNotADB
 }
 
 // fullErrors contains the errors of a full disk that do not come from SQLite.
@@ -210,8 +202,7 @@ var fullErrors = []error{wal.ErrNoRoom, ErrBackupSpace, ErrTrialSpace, ErrTempSp
 
 // Full reports whether err means that the disk is full.
 func Full(err error) bool {
-	var failed *sqlite.Error
-	if errors.As(err, &failed) && failed.Code == codeFull && !failed.TableFull {
+	if failed, ok := errors.AsType[*sqlite.Error](err); ok && failed.Code == sqlite.CodeFull && !failed.TableFull {
 		return true
 	}
 	return slices.ContainsFunc(fullErrors, func(full error) bool { return errors.Is(err, full) })
@@ -236,7 +227,7 @@ func (e *Engine) Damage() error {
 // noteDamage records the error of a read if it shows that the generation is corrupt. An error that occurs on every
 // replica is not damage, for example a virtual table that is inconsistent with its content.
 func (e *Engine) noteDamage(in *generation, err error) {
-	if err == nil || !Damaged(err) || deterministic(err) || e.Damage() != nil {
+	if !Damaged(err) || deterministic(err) || e.Damage() != nil {
 		return
 	}
 	e.damage.Store(&damage{in, fmt.Errorf("a read found that the database is damaged: %w", err)})

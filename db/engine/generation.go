@@ -169,15 +169,7 @@ func (g generation) commit(files wal.Files) error {
 // writeCurrent replaces the pointer. The change is durable after the next sync of the directory.
 func (g generation) writeCurrent(files wal.Files) error {
 	path := filepath.Join(g.dir, currentName)
-	file, err := files.Open(path+".new", os.O_CREATE|os.O_TRUNC)
-	if err != nil {
-		return err
-	}
-	_, err = file.WriteAt([]byte(strconv.Itoa(g.number)+"\n"), 0)
-	if err == nil {
-		err = file.Sync()
-	}
-	if err = errors.Join(err, file.Close()); err != nil {
+	if err := writeSynced(files, path+".new", os.O_CREATE|os.O_TRUNC, []byte(strconv.Itoa(g.number)+"\n"), 0); err != nil {
 		return err
 	}
 	return files.Rename(path+".new", path)
@@ -233,6 +225,18 @@ func syncFile(files wal.Files, path string) error {
 		return err
 	}
 	return errors.Join(file.Sync(), file.Close())
+}
+
+// writeSynced opens a file with flag, writes content at an offset, and syncs the file.
+func writeSynced(files wal.Files, path string, flag int, content []byte, offset int64) error {
+	file, err := files.Open(path, flag)
+	if err != nil {
+		return err
+	}
+	if _, err = file.WriteAt(content, offset); err == nil {
+		err = file.Sync()
+	}
+	return errors.Join(err, file.Close())
 }
 
 // A lifetime is the time in which connections to the database may be open. It ends with ErrClosed when the engine is

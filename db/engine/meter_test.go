@@ -4,6 +4,8 @@ import (
 	"errors"
 	"math"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // sql.max_steps stops an endless write with an error that names the setting. The entry has no effect, and the other
@@ -30,7 +32,7 @@ func TestEndlessWriteIsTooLarge(t *testing.T) {
 			for _, any := range results {
 				r := any.(*Result)
 				var limit *LimitError
-				tooLarge := errors.As(r.Err, &limit) && limit.Setting == SettingMaxSteps && limit.Limit == 100000 && r.Code == codeTooBig
+				tooLarge := errors.As(r.Err, &limit) && limit.Setting == SettingMaxSteps && limit.Limit == 100000 && r.Code == sqlite.CodeTooBig
 				if want := r.Index == 4 || r.Index == 6 || r.Index == 7; tooLarge != want {
 					t.Errorf("batch size %d, entry %d: %v", size, r.Index, r.Err)
 				}
@@ -111,7 +113,7 @@ func TestMaxRows(t *testing.T) {
 		e.writer.meter.limits.maxRows = 9
 		r := l.run(e, sql)
 		var limit *LimitError
-		if errors.As(r.Err, &limit) != tooLarge || tooLarge && (limit.Setting != SettingMaxRows || r.Extended != codeTooBig) {
+		if errors.As(r.Err, &limit) != tooLarge || tooLarge && (limit.Setting != SettingMaxRows || r.Extended != sqlite.CodeTooBig) {
 			t.Errorf("%q: %v, want too large: %t", sql, r.Err, tooLarge)
 		}
 	}
@@ -128,7 +130,7 @@ func TestFullSequence(t *testing.T) {
 	l.script("update sqlite_sequence set seq = 9223372036854775807; insert or rollback into auto(v) select 1 union select 2")
 	l.script("insert into t values(2)")
 	for i, r := range l.apply(e) {
-		if want := i == 1 || i == 2; (r.Code == codeFull) != want || (r.Err != nil) != want {
+		if want := i == 1 || i == 2; (r.Code == sqlite.CodeFull) != want || (r.Err != nil) != want {
 			t.Errorf("entry %d: %v", r.Index, r.Err)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // refused are statements that the policy refuses, with what the refusal says.
@@ -77,7 +79,7 @@ func TestPolicyRefusals(t *testing.T) {
 				t.Errorf("%s of %q:\n got %v\nwant %s", way, test.sql, err, test.says)
 			}
 		}
-		if r.Err != nil && r.Code != codeAuth {
+		if r.Err != nil && r.Code != sqlite.CodeAuth {
 			t.Errorf("%q has the code %d", test.sql, r.Code)
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 const endless = "with recursive n(i) as (select 1 union all select i + 1 from n) select "
@@ -360,7 +362,7 @@ func testSlowClient(t *testing.T, sql string) {
 	l.must(e, "update t set a = zeroblob(50000)")
 	for deadline := time.Now().Add(20 * time.Second); ; runtime.Gosched() {
 		// A checkpoint is complete as soon as no read needs what was there before.
-		if frames, done, err := e.writer.conn.WALCheckpointPassive(); err != nil || time.Now().After(deadline) {
+		if frames, done, err := e.writer.conn.WALCheckpoint(sqlite.CheckpointPassive); err != nil || time.Now().After(deadline) {
 			t.Fatalf("%d of %d frames are in the database: %v", done, frames, err)
 		} else if done == frames {
 			break

@@ -3,7 +3,6 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"strings"
 
@@ -62,7 +61,7 @@ func (e *Engine) succeed(g generation, entry decodedEntry, r *Result) (*writer, 
 // beginLog sets the mode of a database to WAL (sqlite.org/fileformat2.html#file_format_version_numbers) and removes an
 // old write-ahead log. PRAGMA journal_mode would need a transaction, and a crash could leave its rollback journal.
 func beginLog(path string) error {
-	if err := os.Remove(path + "-wal"); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := removeIfExists(path + "-wal"); err != nil {
 		return err
 	}
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)

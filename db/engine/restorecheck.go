@@ -160,10 +160,7 @@ func (r *Restorable) convert(conn *sqlite.Conn) error {
 
 // inspect returns an error for a database that replicas cannot use, or after which they could diverge.
 func (r *Restorable) inspect(conn *sqlite.Conn) error {
-	if err := r.encoding(conn); err != nil {
-		return err
-	}
-	if err := r.integrity(conn); err != nil {
+	if err := r.checkContent(conn); err != nil {
 		return err
 	}
 	if count, err := queryInt(conn, "SELECT count(*) FROM sqlite_schema WHERE name = '_rsqld_meta'"); err != nil {
@@ -176,28 +173,26 @@ func (r *Restorable) inspect(conn *sqlite.Conn) error {
 	return r.schema(conn)
 }
 
-// encoding rejects texts that are not UTF-8, because all databases of a cluster have the same encoding.
-func (r *Restorable) encoding(conn *sqlite.Conn) error {
+// checkContent rejects a damaged database, and texts that are not UTF-8, because all databases of a cluster have the same
+// encoding. It adds other problems of the rows to r.Warnings.
+func (r *Restorable) checkContent(conn *sqlite.Conn) error {
 	encoding := ""
 	err := queryInternal(conn, "PRAGMA encoding", func(stmt *sqlite.Stmt) error { encoding = stmt.ColumnText(0); return nil })
-	if err == nil && encoding != "UTF-8" {
-		err = fmt.Errorf("%w: its text is %s: dump it with sqlite3, and load the dump with `rsqld sql -f FILE`", ErrNotRestorable, encoding)
+	if err != nil {
+		return err
 	}
-	return err
-}
-
-func (r *Restorable) integrity(conn *sqlite.Conn) error {
-	b := new(Backup)
-	if err := b.check(conn); err != nil {
+	if encoding != "UTF-8" {
+		return fmt.Errorf("%w: its text is %s: dump it with sqlite3, and load the dump with `rsqld sql -f FILE`", ErrNotRestorable, encoding)
+	}
+	if r.Warnings, err = checkIntegrity(conn); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotRestorable, err)
 	}
-	for _, warning := range b.Warnings {
+	for _, warning := range r.Warnings {
 		if strings.Contains(warning, "inverted index") {
 			return fmt.Errorf("%w: %s: a write to it could stop every node; INSERT INTO f(f) VALUES ('rebuild') for a table f "+
 				"makes a new index; or drop the table first", ErrNotRestorable, warning)
 		}
 	}
-	r.Warnings = append(r.Warnings, b.Warnings...)
 	violated, err := queryInt(conn, "SELECT count(*) FROM pragma_foreign_key_check")
 	switch {
 	case deterministic(err):
@@ -260,10 +255,7 @@ func (r *Restorable) checkPrepared(conn *sqlite.Conn) error {
 			return fmt.Errorf("%w: its %s is %d, and %d is needed", ErrNotRestorable, pragma, got, want)
 		}
 	}
-	if err := r.encoding(conn); err != nil {
-		return err
-	}
-	if err := r.integrity(conn); err != nil {
+	if err := r.checkContent(conn); err != nil {
 		return err
 	}
 	return r.schema(conn)
@@ -271,8 +263,7 @@ func (r *Restorable) checkPrepared(conn *sqlite.Conn) error {
 
 // notRestorable wraps errors of SQLite that are caused by the file in ErrNotRestorable. Others are returned unchanged.
 func notRestorable(err error) error {
-	var fromSQLite *sqlite.Error
-	if errors.As(err, &fromSQLite) && (deterministic(err) || Damaged(err)) && !errors.Is(err, ErrNotRestorable) {
+	if sqliteCode(err) != sqlite.CodeOK && (deterministic(err) || Damaged(err)) && !errors.Is(err, ErrNotRestorable) {
 		return fmt.Errorf("%w: %w", ErrNotRestorable, err)
 	}
 	return err
@@ -284,12 +275,10 @@ func (r *Restorable) schema(conn *sqlite.Conn) error {
 		kind, name, sql string
 		virtual         bool
 	}
-	var objects []object
 	const all = `SELECT type, name, coalesce(sql, ''), type = 'table' AND name IN (SELECT name FROM pragma_table_list WHERE type = 'virtual')
 		FROM sqlite_schema ORDER BY name`
-	err := queryInternal(conn, all, func(stmt *sqlite.Stmt) error {
-		objects = append(objects, object{stmt.ColumnText(0), stmt.ColumnText(1), stmt.ColumnText(2), stmt.ColumnInt64(3) != 0})
-		return nil
+	objects, err := queryAll(conn, all, func(stmt *sqlite.Stmt) object {
+		return object{stmt.ColumnText(0), stmt.ColumnText(1), stmt.ColumnText(2), stmt.ColumnInt64(3) != 0}
 	})
 	if err != nil {
 		return err
@@ -308,25 +297,21 @@ func (r *Restorable) schema(conn *sqlite.Conn) error {
 		return err
 	}
 	r.Tables = int(count)
-	return r.rowids(conn)
+	return checkRowIDs(conn)
 }
 
-// rowids rejects tables whose next rowid could be random.
-func (r *Restorable) rowids(conn *sqlite.Conn) error {
+// checkRowIDs rejects tables whose next rowid could be random.
+func checkRowIDs(conn *sqlite.Conn) error {
 	type table struct {
 		name string
 		root int64
 	}
-	tables := []table{{"sqlite_schema", 1}}
 	const all = `SELECT name, rootpage FROM sqlite_schema WHERE type = 'table' AND rootpage > 0`
-	err := queryInternal(conn, all, func(stmt *sqlite.Stmt) error {
-		tables = append(tables, table{stmt.ColumnText(0), stmt.ColumnInt64(1)})
-		return nil
-	})
+	tables, err := queryAll(conn, all, func(stmt *sqlite.Stmt) table { return table{stmt.ColumnText(0), stmt.ColumnInt64(1)} })
 	if err != nil {
 		return err
 	}
-	for _, t := range tables {
+	for _, t := range append([]table{{"sqlite_schema", 1}}, tables...) {
 		largest, found, err := largestRowID(conn, t.root)
 		if err != nil {
 			return fmt.Errorf("looking for the largest rowid of table %q: %w", t.name, err)

@@ -219,3 +219,12 @@ func queryInternal(conn *sqlite.Conn, sql string, row func(*sqlite.Stmt) error, 
 		}
 	}
 }
+
+// queryAll returns the result of read for each row of an internal query.
+func queryAll[T any](conn *sqlite.Conn, sql string, read func(*sqlite.Stmt) T) (rows []T, err error) {
+	err = queryInternal(conn, sql, func(stmt *sqlite.Stmt) error {
+		rows = append(rows, read(stmt))
+		return nil
+	})
+	return rows, err
+}

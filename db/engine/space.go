@@ -27,16 +27,12 @@ func (e *Engine) Unused() (bytes int64, ok bool) {
 	if e.writer == nil || e.transaction.Load() != nil {
 		return 0, false
 	}
-	const pages = "SELECT freelist_count, page_count FROM pragma_freelist_count, pragma_page_count"
-	err := queryInternal(e.writer.conn, pages, func(stmt *sqlite.Stmt) error {
-		bytes = (stmt.ColumnInt64(0) - stmt.ColumnInt64(1)) * sqlite.PageSize
-		return nil
-	})
+	pages, err := queryInt(e.writer.conn, "SELECT freelist_count - page_count FROM pragma_freelist_count, pragma_page_count")
 	file, failed := os.Stat(e.file())
 	if err != nil || failed != nil {
 		return 0, false // the next Apply returns the error
 	}
-	return bytes + file.Size(), true
+	return pages*sqlite.PageSize + file.Size(), true
 }
 
 // Shrink moves SQLite's write-ahead log to the database file without waiting for further batches, and truncates it. This also
@@ -61,7 +57,7 @@ func (w *writer) truncateLog(file string) error {
 	if info, err := os.Stat(file); err != nil || info.Size() < leastTruncated {
 		return err
 	}
-	frames, moved, err := w.conn.WALCheckpoint(checkpointNoop)
+	frames, moved, err := w.conn.WALCheckpoint(sqlite.CheckpointNoop)
 	if err != nil || moved < frames {
 		return err
 	}
@@ -69,8 +65,7 @@ func (w *writer) truncateLog(file string) error {
 		return err
 	}
 	_, _, err = w.conn.WALCheckpoint(sqlite.CheckpointTruncate)
-	var failed *sqlite.Error
-	if errors.As(err, &failed) && failed.Code == sqlite.CodeBusy {
+	if sqliteCode(err) == sqlite.CodeBusy {
 		err = nil
 	}
 	return errors.Join(err, w.conn.TakeRefusal(), w.conn.Exec(fmt.Sprintf("PRAGMA busy_timeout=%d", sqlite.BusyMillis)))

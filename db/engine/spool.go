@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/rsqld/rsqld/db/sqlite"
 )
@@ -98,10 +99,7 @@ func readRows(r *bufio.Reader, row func(packed []byte) error) error {
 			return nil
 		}
 		if err == nil {
-			if uint64(cap(packed)) < length {
-				packed = make([]byte, length)
-			}
-			packed = packed[:length]
+			packed = slices.Grow(packed[:0], int(length))[:length]
 			_, err = io.ReadFull(r, packed)
 		}
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -23,7 +24,7 @@ func founded(t *testing.T) (*Engine, *log) {
 func TestBootstrap(t *testing.T) {
 	e, l := founded(t)
 	l.bootstrap(nil)
-	if r := l.apply(e)[0]; !errors.Is(r.Err, ErrBootstrapped) || r.Code != codeError {
+	if r := l.apply(e)[0]; !errors.Is(r.Err, ErrBootstrapped) || r.Code != sqlite.CodeError {
 		t.Errorf("a second one: %v", r.Err)
 	}
 	for range 2 {

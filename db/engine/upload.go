@@ -67,14 +67,7 @@ func (e *Engine) CheckUpload(ctx context.Context, u Upload) error {
 }
 
 // RoomForUpload returns an error if the disk of this node has no room for a file.
-func (e *Engine) RoomForUpload(size int64) error {
-	free, err := e.freeSpace(e.config.Dir)
-	if err == nil && free < size+e.config.Reserve {
-		err = fmt.Errorf("%w: %d MiB are free in %s, and the file takes %d MiB and leaves %d", ErrBackupSpace, free>>20, e.config.Dir, size>>20,
-			e.config.Reserve>>20)
-	}
-	return err
-}
+func (e *Engine) RoomForUpload(size int64) error { return e.checkRoom(e.config.Dir, "file", size) }
 
 func (s *state) loadUpload(conn *sqlite.Conn) error {
 	s.upload = Upload{}
@@ -124,15 +117,7 @@ func (f *uploadFile) write(offset int64, content []byte) error {
 			return err
 		}
 	}
-	file, err := f.files.Open(f.file(), flag)
-	if err != nil {
-		return err
-	}
-	_, err = file.WriteAt(content, offset)
-	if err == nil {
-		err = file.Sync()
-	}
-	if err = errors.Join(err, file.Close()); err != nil || offset > 0 {
+	if err := writeSynced(f.files, f.file(), flag, content, offset); err != nil || offset > 0 {
 		return err
 	}
 	return errors.Join(f.files.SyncDir(f.path()), f.files.SyncDir(f.dir))

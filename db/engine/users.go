@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -32,7 +33,7 @@ type User struct {
 	Since raft.Index
 	// Tokens is the number of the user's tokens.
 	Tokens int
-	// Certified is the index of the newest entry that issued a certificate for the user, or 0 if exists is none.
+	// Certified is the index of the newest entry that issued a certificate for the user, or 0 if there is none.
 	Certified raft.Index
 }
 
@@ -67,11 +68,7 @@ func (u *Users) Token(hash [32]byte) (UserToken, bool) {
 
 // All returns the users sorted by name.
 func (u *Users) All() []User {
-	list := make([]User, 0, len(u.byName))
-	for _, name := range slices.Sorted(maps.Keys(u.byName)) {
-		list = append(list, u.byName[name])
-	}
-	return list
+	return slices.SortedFunc(maps.Values(u.byName), func(a, b User) int { return strings.Compare(a.Name, b.Name) })
 }
 
 // NextExpiry returns the first time after now at which a user or a token expires, in Unix nanoseconds, or math.MaxInt64 if

@@ -192,11 +192,7 @@ func (e *Engine) hashContent(ctx context.Context, conn *sqlite.Conn, rows *atomi
 	if err := h.hashTable("schema", "SELECT type, name, tbl_name, sql FROM sqlite_schema ORDER BY type, name"); err != nil {
 		return sum, err
 	}
-	var queries [][2]string
-	err = queryInternal(conn, storedTables, func(stmt *sqlite.Stmt) error {
-		queries = append(queries, [2]string{stmt.ColumnText(0), stmt.ColumnText(1)})
-		return nil
-	})
+	queries, err := queryAll(conn, storedTables, func(stmt *sqlite.Stmt) [2]string { return [2]string{stmt.ColumnText(0), stmt.ColumnText(1)} })
 	if err != nil {
 		return sum, err
 	}

@@ -59,7 +59,7 @@ func (e *Engine) compileSchema(ctx context.Context, v Version, objects []schemaO
 }
 
 // schemaObjects returns the objects that users have created: tables first, then indexes, views and triggers.
-func (e *Engine) schemaObjects() (list []schemaObject, err error) {
+func (e *Engine) schemaObjects() ([]schemaObject, error) {
 	e.connecting.RLock()
 	defer e.connecting.RUnlock()
 	conn, err := openSnapshotReader(*e.generation.Load())
@@ -69,9 +69,8 @@ func (e *Engine) schemaObjects() (list []schemaObject, err error) {
 	const sql = `SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE sql IS NOT NULL AND name NOT LIKE 'sqlite\_%' ESCAPE '\'
 		AND name NOT LIKE '\_rsqld%' ESCAPE '\' AND name NOT IN (SELECT name FROM pragma_table_list WHERE type = 'shadow')
 		ORDER BY CASE type WHEN 'table' THEN 1 WHEN 'index' THEN 2 WHEN 'view' THEN 3 ELSE 4 END, rowid`
-	err = queryInternal(conn, sql, func(stmt *sqlite.Stmt) error {
-		list = append(list, schemaObject{stmt.ColumnText(0), stmt.ColumnText(1), stmt.ColumnText(2), stmt.ColumnText(3)})
-		return nil
+	list, err := queryAll(conn, sql, func(stmt *sqlite.Stmt) schemaObject {
+		return schemaObject{stmt.ColumnText(0), stmt.ColumnText(1), stmt.ColumnText(2), stmt.ColumnText(3)}
 	})
 	return list, errors.Join(err, conn.Close())
 }

@@ -98,9 +98,6 @@ func (s *Stmt) ColumnBytes(i int, dst []byte) []byte { return append(dst, s.Colu
 // ColumnText returns a copy of ColumnRaw as a string.
 func (s *Stmt) ColumnText(i int) string { return string(s.ColumnRaw(i)) }
 
-// ColumnLen returns the number of bytes of ColumnRaw.
-func (s *Stmt) ColumnLen(i int) int { return len(s.ColumnRaw(i)) }
-
 // Column returns the value of column i. Its Bytes are those of ColumnRaw.
 func (s *Stmt) Column(i int) Value {
 	v := Value{Type: s.ColumnType(i)}

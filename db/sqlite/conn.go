@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -215,7 +216,7 @@ func (c *Conn) pragma(p Pragma) error {
 	if err != nil {
 		return err
 	}
-	if !sameSetting(got, p.Want) {
+	if !strings.EqualFold(got, p.Want) {
 		return fmt.Errorf("the value is %q, want %q", got, p.Want)
 	}
 	return nil
@@ -404,21 +405,14 @@ type CheckpointMode int
 
 // The checkpoint modes.
 const (
-	CheckpointPassive  CheckpointMode = 0 // copies frames up to the oldest reader's snapshot; does not wait
-	CheckpointFull     CheckpointMode = 1 // waits for writers and readers
-	CheckpointRestart  CheckpointMode = 2 // like Full; the next writer starts at the beginning of the WAL
-	CheckpointTruncate CheckpointMode = 3 // like Restart; truncates the WAL file to 0 bytes
+	CheckpointNoop     CheckpointMode = -1 // only returns the length of the WAL
+	CheckpointPassive  CheckpointMode = 0  // copies frames up to the oldest reader's snapshot; another connection may write meanwhile
+	CheckpointTruncate CheckpointMode = 3  // waits for writers and readers, and truncates the WAL file to 0 bytes
 )
 
-// WALCheckpointPassive copies pages from the WAL to the database as far as readers allow. Another connection may write
-// at the same time. log is the number of frames in the WAL, and done is the number of them that are in the database.
-// The error is CodeBusy if another connection is running a checkpoint.
-func (c *Conn) WALCheckpointPassive() (log, done int, err error) {
-	return c.WALCheckpoint(CheckpointPassive)
-}
-
-// WALCheckpoint runs a checkpoint of the given mode; see WALCheckpointPassive. Both results are -1 if the database has
-// no WAL.
+// WALCheckpoint copies pages from the WAL to the database. log is the number of frames in the WAL, and done is the number
+// of them that are in the database. Both are -1 if the database has no WAL. The error is CodeBusy if another connection
+// is running a checkpoint.
 func (c *Conn) WALCheckpoint(mode CheckpointMode) (log, done int, err error) {
 	if c.db == 0 {
 		return 0, 0, ErrClosed

@@ -2,7 +2,6 @@ package sqlite
 
 import (
 	"strconv"
-	"strings"
 
 	"github.com/rsqld/rsqld/db/memory"
 )
@@ -108,12 +107,9 @@ type Config int
 // The connection options.
 const (
 	ConfigForeignKeys         Config = 1002
-	ConfigTriggers            Config = 1003
 	ConfigLoadExtension       Config = 1005
 	ConfigNoCheckpointOnClose Config = 1006
 	ConfigDefensive           Config = 1010
-	ConfigDQSDML              Config = 1013 // double-quoted strings in queries and DML
-	ConfigDQSDDL              Config = 1014 // double-quoted strings in DDL
 	ConfigTrustedSchema       Config = 1017
 )
 
@@ -234,6 +230,3 @@ func CheckpointOptions() Options {
 		},
 	}
 }
-
-// sameSetting reports whether the result of a pragma equals the expected value, ignoring case.
-func sameSetting(got, want string) bool { return strings.EqualFold(got, want) }

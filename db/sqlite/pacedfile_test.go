@@ -33,11 +33,11 @@ func TestPace(t *testing.T) {
 	}
 	c := mustOpen(t, path, o)
 	var failed *Error
-	if _, _, err := c.WALCheckpointPassive(); !errors.As(err, &failed) || failed.Extended != 1034 {
+	if _, _, err := c.WALCheckpoint(CheckpointPassive); !errors.As(err, &failed) || failed.Extended != 1034 {
 		t.Fatalf("with a sync that fails: %v", err)
 	}
 	failing = false
-	log, done, err := c.WALCheckpointPassive()
+	log, done, err := c.WALCheckpoint(CheckpointPassive)
 	if err != nil || done != log {
 		t.Fatalf("%d of %d frames, %v", done, log, err)
 	}

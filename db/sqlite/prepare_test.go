@@ -206,7 +206,7 @@ func TestUseAfterClose(t *testing.T) {
 	_, internal := c.Internal("SELECT 1")
 	_, step := s.Step()
 	_, deferred := c.DeferredFKs()
-	_, _, checkpoint := c.WALCheckpointPassive()
+	_, _, checkpoint := c.WALCheckpoint(CheckpointPassive)
 	_, version := c.SchemaVersion()
 	for i, err := range []error{
 		prepare, cached, internal, step, deferred, checkpoint, version, c.Exec("SELECT 1"), s.Reset(), s.BindNull(1),

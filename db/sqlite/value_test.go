@@ -167,7 +167,7 @@ func TestColumnReaders(t *testing.T) {
 		t.Fatal(row, err)
 	}
 	got := fmt.Sprint(s.ColumnCount(), s.ColumnName(1), s.ColumnDeclType(0), s.ColumnDeclType(2),
-		string(s.ColumnBytes(1, []byte("pre-"))), s.ColumnText(0), s.ColumnLen(1), s.ColumnInt64(4), s.ColumnFloat64(4),
+		string(s.ColumnBytes(1, []byte("pre-"))), s.ColumnText(0), len(s.ColumnRaw(1)), s.ColumnInt64(4), s.ColumnFloat64(4),
 		s.ColumnType(3), s.ColumnRaw(3) == nil, s.ColumnType(99), s.ColumnType(-1), s.ColumnInt64(99))
 	want := fmt.Sprint(5, "label", "DECIMAL(10, 2)", "", "pre-x", "12.5", 1, int64(42), 42.0, Null, true, Null, Null, int64(0))
 	if got != want {
