@@ -135,9 +135,7 @@ func TestUploads(t *testing.T) {
 		if again, err := other.Upload(second, 0); err != nil || again != next {
 			c.Errorf("a repeated piece: %d, %v; want %d", again, err, next)
 		}
-		if got := c.uploads(); got != 3 {
-			c.Errorf("%d nodes have the file", got)
-		}
+		c.Eventually("file on all nodes", func() bool { return c.uploads() == 3 }) // the answer requires only a quorum
 		time.Sleep(9 * time.Minute)
 		if got := c.uploads(); got != 3 {
 			c.Errorf("%d nodes have the file after nine minutes", got)
