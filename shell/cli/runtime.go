@@ -15,10 +15,11 @@ import (
 // processors increased the throughput of 64 writers by a factor of 1.8.
 const leastProcessors = 4
 
-// raiseProcessors raises GOMAXPROCS to leastProcessors, unless the user has set it.
-func raiseProcessors() {
+// tuneScheduler adapts Go's scheduler to a machine with fewer than leastProcessors cores, unless the user has set GOMAXPROCS.
+func tuneScheduler() {
 	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < leastProcessors {
 		runtime.GOMAXPROCS(leastProcessors)
+		raiseTimerSlack()
 	}
 }
 

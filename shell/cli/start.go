@@ -51,7 +51,7 @@ type node interface {
 }
 
 func openNode(ctx context.Context, config db.Config) (node, error) {
-	raiseProcessors()
+	tuneScheduler()
 	config.Memory = limitMemory(config.Memory)
 	n, err := db.Open(ctx, config)
 	adaptCollector()
