@@ -114,7 +114,7 @@ func (n *Node) seekHints(ctx context.Context, found []raft.ID) {
 
 // census returns the members that are connected, and whether another one is missing.
 func (n *Node) census() (connected []raft.ID, missing bool) {
-	for _, m := range n.members() {
+	for _, m := range n.Members() {
 		switch {
 		case m.ID == n.self.Node:
 		case n.endpoint.Connected(m.ID):
@@ -169,7 +169,7 @@ func (s *session) addressHints(_ context.Context, _ raft.Term, args []string) (*
 	}
 	n.receiveHint([]any{int64(s.peer), args[0]})
 	t := &table{columns: []string{"id", "address"}, rows: [][]any{{int64(n.self.Node), n.address}}}
-	for _, m := range n.members() {
+	for _, m := range n.Members() {
 		if m.ID != n.self.Node && m.ID != s.peer && n.endpoint.Connected(m.ID) {
 			t.rows = append(t.rows, []any{int64(m.ID), n.hints.address(m.ID, m.Address, time.Now())})
 		}

@@ -253,7 +253,7 @@ func (n *Node) finishRotation(ctx context.Context, term raft.Term, force bool) *
 func (n *Node) awaitAuthorities(ctx context.Context) *table {
 	ctx, cancel := context.WithTimeout(ctx, rotationTimeout)
 	defer cancel()
-	rows := inParallel(n.members(), func(m Member) []any { return []any{int64(m.ID), m.Name, n.awaitMember(ctx, m.ID)} })
+	rows := inParallel(n.Members(), func(m Member) []any { return []any{int64(m.ID), m.Name, n.awaitMember(ctx, m.ID)} })
 	return &table{columns: []string{"id", "name", "state"}, rows: rows}
 }
 

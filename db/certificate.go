@@ -174,7 +174,7 @@ func (n *Node) requestCertificate(ctx context.Context, current *identity.Identit
 // renewalTargets returns the addresses of the nodes that may renew the node's certificate.
 func (n *Node) renewalTargets() []string {
 	var targets []string
-	for _, m := range n.members() {
+	for _, m := range n.Members() {
 		if m.ID != n.self.Node {
 			targets = append(targets, n.hints.address(m.ID, m.Address, time.Now()))
 		}

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/command"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -189,23 +188,6 @@ func (s *session) answer(id uint64) func(*table, *Error) *sqlpb.ServerFrame {
 	}
 }
 
-// sendColumns begins a result whose columns have only names.
-func (o *output) sendColumns(names ...string) error {
-	columns := make([]engine.Column, len(names))
-	for i, name := range names {
-		columns[i].Name = name
-	}
-	return o.Columns(columns)
-}
-
-// sendRow sends a row without waiting for further ones.
-func (o *output) sendRow(values ...any) error {
-	if err := o.Row(wire.AppendRow(nil, values)); err != nil {
-		return err
-	}
-	return o.flush(true)
-}
-
 // controlFrame returns the request with a control verb.
 func controlFrame(id uint64, name string, args ...string) *sqlpb.ClientFrame {
 	return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: wire.NewControl(id, name, args...)}}
@@ -228,8 +210,8 @@ func onlyValue[T any](rows [][]any) (value T, ok bool) {
 	return value, ok
 }
 
-// follow sends a control verb to a peer in a new session, and calls take with each row as it arrives.
-func (n *Node) follow(ctx context.Context, peer raft.ID, take func(row []any), name string, args ...string) *Error {
+// follow sends a control verb to a peer in a new session, and calls visit with each row as it arrives.
+func (n *Node) follow(ctx context.Context, peer raft.ID, visit func(row []any), name string, args ...string) *Error {
 	stream, err := n.openRelay(ctx, peer, &sqlpb.Hello{
 		Version: protocolVersion, Client: n.self.Name})
 	if err != nil {
@@ -254,7 +236,7 @@ func (n *Node) follow(ctx context.Context, peer raft.ID, take func(row []any), n
 			var more [][]any
 			more, err = wire.DecodeRows(f.Rows.Packed, columns, int(f.Rows.Count))
 			for _, row := range more {
-				take(row)
+				visit(row)
 			}
 		case *sqlpb.ServerFrame_Done:
 			return nil
@@ -376,7 +358,7 @@ func (s *session) remove(ctx context.Context, term raft.Term, args []string) (*t
 
 // parseMember returns the ID of the member with the ID or the name text.
 func (n *Node) parseMember(text string) (raft.ID, *Error) {
-	for _, m := range n.members() {
+	for _, m := range n.Members() {
 		if m.Name == text || strconv.FormatUint(uint64(m.ID), 10) == text {
 			return m.ID, nil
 		}

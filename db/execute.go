@@ -1,6 +1,7 @@
 package db
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -22,12 +23,9 @@ func (s *session) execute(ctx context.Context, turn *readTurn, x *sqlpb.Execute)
 	if len(x.Statements) > 0 {
 		s.setStatement(x.Statements[0].Sql)
 	}
-	e := &execution{session: s, readTurn: turn, request: x, level: x.Level, owner: s.id}
+	e := &execution{session: s, readTurn: turn, request: x, level: cmp.Or(x.Level, s.level), owner: s.id}
 	if e.hasKey() {
 		e.owner, x.Seq, x.Repeated = keySessionID(s.account.name, x.Key), 1, true
-	}
-	if e.level == sqlpb.Level_LEVEL_UNSPECIFIED {
-		e.level = s.level
 	}
 	s.requestLevel = e.level
 	began := time.Now()

@@ -85,7 +85,7 @@ func (n *Node) watchAge(ctx context.Context) {
 		bounded, cancel := context.WithTimeout(ctx, n.answerTimeout(proofInterval))
 		_, _ = n.prove(bounded) // without a leader the data become older
 		cancel()
-		if _, ended := pause(ctx, transport.UntilNext(proofInterval), nil); ended != nil {
+		if !sleep(ctx, transport.UntilNext(proofInterval)) {
 			return
 		}
 	}

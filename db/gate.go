@@ -58,7 +58,7 @@ func (g *gate) tryEnter() bool {
 }
 
 // enter acquires the gate for a single write, which calls leave when it has its result.
-func (g *gate) enter(ctx context.Context) *Error { return g.pass(ctx, nil) }
+func (g *gate) enter(ctx context.Context) *Error { return g.acquire(ctx, nil) }
 
 // enterFirst is enter for a write that precedes all waiting ones and ends the open transaction.
 func (g *gate) enterFirst(ctx context.Context) *Error {
@@ -78,8 +78,15 @@ func (g *gate) leave() {
 	g.admit()
 }
 
-// acquire acquires the gate for a transaction, which calls release when it has ended.
-func (g *gate) acquire(ctx context.Context, t *writeTx) *Error { return g.pass(ctx, t) }
+// acquire acquires the gate for a transaction, which calls release when it has ended, or for a single write if t is nil.
+func (g *gate) acquire(ctx context.Context, t *writeTx) *Error {
+	g.mu.Lock()
+	w := &gateWaiter{wants: t, since: time.Now(), ready: make(chan struct{})}
+	g.queue = append(g.queue, w)
+	g.admit()
+	g.mu.Unlock()
+	return g.wait(ctx, w)
+}
 
 // release releases the gate if the transaction t holds it.
 func (g *gate) release(t *writeTx) {
@@ -105,15 +112,6 @@ func (g *gate) admit() {
 		}
 		close(first.ready)
 	}
-}
-
-func (g *gate) pass(ctx context.Context, t *writeTx) *Error {
-	g.mu.Lock()
-	w := &gateWaiter{wants: t, since: time.Now(), ready: make(chan struct{})}
-	g.queue = append(g.queue, w)
-	g.admit()
-	g.mu.Unlock()
-	return g.wait(ctx, w)
 }
 
 // wait waits until the gate is granted. It ends a transaction that is idle in the meantime, or any if w is urgent.
@@ -146,7 +144,7 @@ func (g *gate) endIdleHolder(w *gateWaiter) time.Duration {
 		return g.idle
 	}
 	if w.urgent {
-		holder.end(errRevocation)
+		holder.kill(errRevocation)
 		return holdRetry // the holder may not have begun yet
 	}
 	quiet, is := holder.idleSince()
@@ -240,11 +238,8 @@ func (t *writeTx) setCommitting(is bool) {
 	t.committing = is
 }
 
-// kill rolls back a transaction that has begun.
-func (t *writeTx) kill(why error) { t.body.Kill(why) }
-
-// end is kill for a transaction that may not have begun yet.
-func (t *writeTx) end(why error) {
+// kill rolls back the transaction. It has no effect if the transaction has not begun yet.
+func (t *writeTx) kill(why error) {
 	t.mu.Lock()
 	body := t.body
 	t.mu.Unlock()

@@ -24,7 +24,7 @@ func TestGateOrder(t *testing.T) {
 		var passed []string
 		pass := func(name string, tx *writeTx) {
 			go func() {
-				if failed := g.pass(t.Context(), tx); failed != nil {
+				if failed := g.acquire(t.Context(), tx); failed != nil {
 					t.Error(failed)
 				}
 				mu.Lock()

@@ -138,7 +138,7 @@ func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *command
 		if failed == nil || !failed.noSpace || time.Since(since) > e.node.noLeaderWait() {
 			return result, failed
 		}
-		if _, ended := pause(ctx, holdRetry, nil); ended != nil {
+		if !sleep(ctx, holdRetry) {
 			return nil, failed
 		}
 	}

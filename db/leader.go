@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/rsqld/rsqld/raft"
@@ -243,4 +244,43 @@ func (n *Node) noQuorum() *Error {
 
 func noLeader(message string) *Error {
 	return &Error{Class: sqlpb.Class_CLASS_NO_QUORUM, Retry: sqlpb.Retry_RETRY_SAME, Message: message}
+}
+
+// pause waits until wake is closed or the time d has passed. woken reports whether wake was closed. It returns an error
+// if ctx ends first.
+func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) (woken bool, failed *Error) {
+	select {
+	case <-wake:
+		return true, nil
+	case <-time.After(d):
+		return false, nil
+	case <-ctx.Done():
+		return false, ended(ctx)
+	}
+}
+
+// sleep waits until the time d has passed. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	_, failed := pause(ctx, d, nil)
+	return failed == nil
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// inParallel calls f for all items concurrently and returns the results in the order of the items.
+func inParallel[T, R any](items []T, f func(T) R) []R {
+	results := make([]R, len(items))
+	var group sync.WaitGroup
+	for i, item := range items {
+		group.Go(func() { results[i] = f(item) })
+	}
+	group.Wait()
+	return results
 }

@@ -25,10 +25,10 @@ type Member struct {
 	Learner bool
 }
 
-// members returns the known members, sorted by ID. Until this node has applied the entry that admitted it, it uses the
+// Members returns the known members, sorted by ID. Until this node has applied the entry that admitted it, it uses the
 // list that it received when it joined: the replicated table may still contain outdated addresses and may not contain
 // the leader.
-func (n *Node) members() []Member {
+func (n *Node) Members() []Member {
 	var members []Member
 	if n.engine.MemberKey(n.self.Node) == nil {
 		for _, m := range n.self.Members {
@@ -43,11 +43,8 @@ func (n *Node) members() []Member {
 	return members
 }
 
-// Members returns the members of the cluster that the node knows, sorted by ID.
-func (n *Node) Members() []Member { return n.members() }
-
 func (n *Node) member(id raft.ID) (Member, bool) {
-	for _, m := range n.members() {
+	for _, m := range n.Members() {
 		if m.ID == id {
 			return m, true
 		}
@@ -67,7 +64,7 @@ func (n *Node) memberWithKey(key []byte) raft.ID {
 
 func (n *Node) wireMembers() (members []*sqlpb.Member) {
 	configuration := n.replica.Status().Configuration
-	for _, m := range n.members() {
+	for _, m := range n.Members() {
 		members = append(members, &sqlpb.Member{Id: uint64(m.ID), Name: m.Name, Address: m.Address,
 			Learner: configuration.Learner(m.ID)})
 	}
@@ -165,7 +162,7 @@ func (n *Node) hasChores() bool {
 // it is in the configuration, so that the leader can reach a learner as soon as it replicates to it.
 func (n *Node) updatePeers() {
 	peers := make(map[raft.ID]string)
-	for _, m := range n.members() {
+	for _, m := range n.Members() {
 		if m.ID != n.self.Node {
 			peers[m.ID] = n.hints.address(m.ID, m.Address, time.Now())
 		}

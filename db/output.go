@@ -90,6 +90,23 @@ func (o *output) Row(row []byte) error {
 	return o.flush(true)
 }
 
+// sendColumns begins a result whose columns have only names.
+func (o *output) sendColumns(names ...string) error {
+	columns := make([]engine.Column, len(names))
+	for i, name := range names {
+		columns[i].Name = name
+	}
+	return o.Columns(columns)
+}
+
+// sendRow sends a row without waiting for further ones.
+func (o *output) sendRow(values ...any) error {
+	if err := o.Row(wire.AppendRow(nil, values)); err != nil {
+		return err
+	}
+	return o.flush(true)
+}
+
 // context returns the context that limits the waits of the output.
 func (o *output) context() context.Context {
 	if o.reading != nil {

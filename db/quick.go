@@ -1,6 +1,7 @@
 package db
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
@@ -20,10 +21,7 @@ func (s *session) quick(x *sqlpb.Execute) []*sqlpb.ServerFrame {
 	if !isShort(x) || x.Id == 0 || x.InTransaction || x.MaxStalenessMs != 0 || s.role() < identity.RoleRead || s.node.refuseQuarantined() != nil {
 		return nil
 	}
-	level := x.Level
-	if level == sqlpb.Level_LEVEL_UNSPECIFIED {
-		level = s.level
-	}
+	level := cmp.Or(x.Level, s.level)
 	switch level {
 	case sqlpb.Level_LEVEL_LOCAL:
 	case sqlpb.Level_LEVEL_SESSION:

@@ -142,7 +142,7 @@ func (n *Node) fullVoters(d demand) string {
 // checkMembersSpace returns an error if a member reports too little disk space for a new file of this size.
 func (n *Node) checkMembersSpace(size uint64) *Error {
 	n.checkDisk()
-	for _, m := range n.members() {
+	for _, m := range n.Members() {
 		if s := n.spaceOf(m.ID); s.Free > 0 && s.Free < size+s.Reserve {
 			return &Error{Class: sqlpb.Class_CLASS_DISK_FULL, Code: codeFull, Extended: codeFull, unchanged: true, Message: fmt.Sprintf(
 				fullText+"the file has %s, but node %d has %s free and reserves %s (limit disk.reserve); free space on its disk, or remove the node",
@@ -215,7 +215,7 @@ func (n *Node) watchSpace(ctx context.Context) {
 		if n.vacuumShort(ctx, &v) {
 			rest = vacuumPause
 		}
-		if _, ended := pause(ctx, rest, nil); ended != nil {
+		if !sleep(ctx, rest) {
 			return
 		}
 	}

@@ -1,6 +1,7 @@
 package db
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -216,10 +217,7 @@ func (s *session) initialize(ctx context.Context, hello *sqlpb.Hello) *Error {
 	default:
 		return protocolError("a session id has 16 bytes, not %d", len(hello.Session))
 	}
-	if s.level = hello.Level; s.level == sqlpb.Level_LEVEL_UNSPECIFIED {
-		s.level = sqlpb.Level_LEVEL_SESSION
-	}
-	s.client = hello.Client
+	s.level, s.client = cmp.Or(hello.Level, sqlpb.Level_LEVEL_SESSION), hello.Client
 	return nil
 }
 
@@ -375,9 +373,9 @@ func (s *session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (run fun
 			return s.commitTransaction(ctx, f.Commit)
 		})
 	case *sqlpb.ClientFrame_Rollback:
-		return s.startRequest(ctx, transactionRequest, f.Rollback.Id, f.Rollback.TimeoutMs, func(ctx context.Context, turn *readTurn) *sqlpb.ServerFrame {
+		return s.startRequest(ctx, transactionRequest, f.Rollback.Id, f.Rollback.TimeoutMs, func(_ context.Context, turn *readTurn) *sqlpb.ServerFrame {
 			turn.end()
-			return s.rollbackTransaction(ctx, f.Rollback)
+			return s.rollbackTransaction(f.Rollback)
 		})
 	case *sqlpb.ClientFrame_Hello:
 		return nil, protocolError("a session has one hello")

@@ -103,7 +103,7 @@ func (s *session) listSessions(ctx context.Context, _ raft.Term, _ []string) (*t
 func (s *session) queryAll(ctx context.Context, local func(context.Context, raft.Term, []string) (*table, *Error), verb string, args ...string) map[raft.ID][][]any {
 	ctx, cancel := context.WithTimeout(ctx, s.node.answerTimeout(queryTimeout))
 	defer cancel()
-	members := s.node.members()
+	members := s.node.Members()
 	results := inParallel(members, func(m Member) (rows [][]any) {
 		if m.ID != s.node.self.Node {
 			rows, _ = s.node.ask(ctx, m.ID, verb, args...) // there are no rows after an error
@@ -220,7 +220,7 @@ func (s *session) cancelHere(_ context.Context, _ raft.Term, args []string) (*ta
 			continue
 		}
 		if holder := s.node.gate.currentHolder(); holder != nil && holder.session == o {
-			holder.end(errCancelled)
+			holder.kill(errCancelled)
 		}
 		o.mu.Lock()
 		if o.cancel != nil {

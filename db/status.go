@@ -180,7 +180,7 @@ func (s *session) self(ctx context.Context, _ raft.Term, _ []string) (*table, *E
 func (s *session) nodes(ctx context.Context, _ raft.Term, _ []string) (*table, *Error) {
 	ctx, cancel := context.WithTimeout(ctx, s.node.answerTimeout(queryTimeout))
 	defer cancel()
-	members := s.node.members()
+	members := s.node.Members()
 	answers := inParallel(members, func(m Member) []any { return s.node.queryState(ctx, m.ID) })
 	newest := int64(s.node.replica.Status().Commit)
 	for _, a := range answers {

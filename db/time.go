@@ -39,7 +39,7 @@ func (s *session) time(context.Context, raft.Term, []string) (*table, *Error) {
 	if last := n.engine.LastTime(); last != 0 { // an entry was applied
 		t.rows[0][1] = text(last)
 	}
-	for _, m := range n.members() {
+	for _, m := range n.Members() {
 		row := []any{fmt.Sprintf("node %d", m.ID), nil, "unknown"}
 		if clock, known := n.clockOf(m.ID); known {
 			row[1], row[2] = text(clock), ""

@@ -1,6 +1,7 @@
 package db
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -127,10 +128,7 @@ func (s *session) beginAtLeader(ctx context.Context, b *sqlpb.Begin, leader raft
 
 // pinSnapshot begins a read-only transaction on this node.
 func (s *session) pinSnapshot(ctx context.Context, b *sqlpb.Begin) (raft.Index, *Error) {
-	e := &execution{session: s, level: b.Level, request: &sqlpb.Execute{Id: b.Id, MinIndex: b.MinIndex, MaxStalenessMs: b.MaxStalenessMs}}
-	if e.level == sqlpb.Level_LEVEL_UNSPECIFIED {
-		e.level = s.level
-	}
+	e := &execution{session: s, level: cmp.Or(b.Level, s.level), request: &sqlpb.Execute{Id: b.Id, MinIndex: b.MinIndex, MaxStalenessMs: b.MaxStalenessMs}}
 	failed := e.waitFresh(ctx)
 	if failed != nil && failed.notExecuted() {
 		failed = s.node.hold(ctx, func(raft.ID, raft.Term) *Error { return e.waitFresh(ctx) })
@@ -169,7 +167,7 @@ func (s *session) closePin(pin *engine.Pin) {
 }
 
 // rollbackTransaction executes a Rollback and returns its last frame.
-func (s *session) rollbackTransaction(_ context.Context, r *sqlpb.Rollback) *sqlpb.ServerFrame {
+func (s *session) rollbackTransaction(r *sqlpb.Rollback) *sqlpb.ServerFrame {
 	s.endTransaction(errRolledBack)
 	return s.doneTransaction(r.Id, s.node.replica.Applied())
 }

@@ -70,7 +70,7 @@ func (n *Node) lackingVersion(v engine.Version) []string {
 
 // membersWithout returns the members whose programs contain no execution version for which has returns true.
 func (n *Node) membersWithout(has func(*sqlpb.Execution) bool) (names []string) {
-	for _, m := range n.members() {
+	for _, m := range n.Members() {
 		executions := n.executions()
 		if m.ID != n.self.Node {
 			executions = n.endpoint.Executions(m.ID)
@@ -87,7 +87,7 @@ func (n *Node) membersWithout(has func(*sqlpb.Execution) bool) (names []string) 
 func (n *Node) upgradeText() string {
 	next := n.engine.Execution() + 1
 	without := n.membersWithout(func(x *sqlpb.Execution) bool { return x.Version == next })
-	all := len(n.members())
+	all := len(n.Members())
 	switch {
 	case next == 1 || len(without) == all:
 		return ""
@@ -133,7 +133,7 @@ func (s *session) upgrade(ctx context.Context, term raft.Term, args []string) (*
 	case exists:
 	case back:
 		return nil, protocolError("this program does not contain execution version %d: only a released program contains the previous one", target)
-	case len(lacking) == len(n.members()):
+	case len(lacking) == len(n.Members()):
 		return nil, protocolError("execution version %d is in use, and this program contains no newer one: install a newer rsqld on all nodes", inUse)
 	}
 	if len(lacking) > 0 {

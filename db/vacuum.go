@@ -86,7 +86,7 @@ func (e *execution) vacuum(ctx context.Context, term raft.Term) *Error {
 // reports whether there may be further pages.
 func (n *Node) vacuumShort(ctx context.Context, v *vacuumer) (more bool) {
 	leader, term, _ := n.replica.Leader()
-	if leader != n.self.Node || !slices.ContainsFunc(n.members(), func(m Member) bool { return short(n.spaceOf(m.ID)) }) {
+	if leader != n.self.Node || !slices.ContainsFunc(n.Members(), func(m Member) bool { return short(n.spaceOf(m.ID)) }) {
 		return false
 	}
 	if unused, ok := n.engine.Unused(); !ok || unused <= 0 {

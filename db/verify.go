@@ -44,7 +44,7 @@ func (s *session) verify(ctx context.Context, term raft.Term, _ []string) (*tabl
 	if failed != nil {
 		return nil, failed
 	}
-	rows := inParallel(n.members(), func(m Member) []any {
+	rows := inParallel(n.Members(), func(m Member) []any {
 		h := awaitHash(ctx, func(ctx context.Context) (hashing, *Error) { return n.askHash(ctx, m.ID, hexID, result.Index) })
 		if h.why != "" {
 			return []any{int64(m.ID), m.Name, int64(result.Index), nil, nil, nil, h.why}

@@ -25,7 +25,7 @@ type members struct{ node *Node }
 // Members implements watch.Source.
 func (m members) Members() []watch.Member {
 	var all []watch.Member
-	for _, one := range m.node.members() {
+	for _, one := range m.node.Members() {
 		all = append(all, watch.Member{ID: uint64(one.ID), Name: one.Name, Address: one.Address})
 	}
 	return all
@@ -153,7 +153,7 @@ func (n *Node) report(known uint64) (r watch.Report, events uint64) {
 
 // nameOf returns the name of the member with an ID.
 func (n *Node) nameOf(id string) string {
-	for _, m := range n.members() {
+	for _, m := range n.Members() {
 		if strconv.FormatUint(uint64(m.ID), 10) == id {
 			return m.Name
 		}

@@ -88,10 +88,7 @@ func digest(request proto.Message) uint64 {
 
 // proposeMember is propose for a command about the cluster. It also returns the error of the applied command.
 func (n *Node) proposeMember(ctx context.Context, term raft.Term, c *commandpb.Command) *Error {
-	result, failed := n.propose(ctx, term, c)
-	if failed == nil && result.Err != nil {
-		failed = entryError(result)
-	}
+	_, failed := succeeded(n.propose(ctx, term, c))
 	return failed
 }
 

@@ -51,7 +51,7 @@
 //   - Read rounds, numbered by the leader, confirm linearizable reads (read.go).
 //   - Followers learn the commit index from the next append, or from a heartbeat of its own: immediately if a client of
 //     the follower waits for it, otherwise at the next tick (replicate.go).
-//   - A busy leader sends each batch immediately to one quorum, and to the other peers once per tick (thrifty.go).
+//   - A busy leader sends each batch immediately to one quorum, and to the other peers once per tick (replicate.go).
 //   - A node whose disk returned to an older state learns from its leader which entries it has lost (rollback.go).
 //
 // # What it does not do

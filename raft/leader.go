@@ -49,7 +49,7 @@ type peer struct {
 	roundDue bool
 	roundAt  uint64
 	// spareForEntries and spareForReads report whether the last commit and the last read round did not need this peer
-	// (thrifty.go).
+	// (replicate.go).
 	spareForEntries, spareForReads bool
 	// loading is the range that the driver reads for this peer. The node repeats the request at the tick loadAfter.
 	loading   Range

@@ -180,7 +180,7 @@ func TestChunksAreKnownByTheirHash(t *testing.T) {
 // pages of a chunk are sent.
 func TestOwnDatabaseIsASource(t *testing.T) {
 	conn, _ := database(t)
-	image := take(t, conn, t.TempDir())
+	image := takeImage(t, conn, t.TempDir())
 	content := make([]byte, image.Meta().Size)
 	if _, err := image.ReadAt(content, 0); err != nil {
 		t.Fatal(err)

@@ -41,7 +41,7 @@ func database(t testing.TB) (conn *sqlite.Conn, path string) {
 	return conn, path
 }
 
-func take(t testing.TB, conn *sqlite.Conn, dir string) *Image {
+func takeImage(t testing.TB, conn *sqlite.Conn, dir string) *Image {
 	t.Helper()
 	image, err := Take(t.Context(), conn, dir, [16]byte{1}, func() (raft.Base, error) { return base, nil })
 	if err != nil {
@@ -64,7 +64,7 @@ func closeAll(t testing.TB, all ...io.Closer) {
 func TestImageIsPageExact(t *testing.T) {
 	conn, path := database(t)
 	dir := t.TempDir()
-	image := take(t, conn, dir)
+	image := takeImage(t, conn, dir)
 	if _, _, err := conn.WALCheckpoint(sqlite.CheckpointPassive); err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +114,7 @@ func TestImageIsPageExact(t *testing.T) {
 func TestWrongChunks(t *testing.T) {
 	conn, _ := database(t)
 	dir := t.TempDir()
-	image := take(t, conn, dir)
+	image := takeImage(t, conn, dir)
 	in := receive(t, arrivals(t, dir), image.Manifest())
 	defer closeAll(t, image, in)
 	offset, length := image.Manifest().Extent(1)

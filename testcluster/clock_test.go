@@ -24,7 +24,7 @@ func TestLeaderClockAhead(t *testing.T) {
 		awaitClock(t, c, i, func(ahead time.Duration) bool { return ahead.Abs() < time.Second })
 	}
 	// This session is already open. The first stamp after the jump must be correct, and no write may fail.
-	err := withConn(ctx, at(c, old), func(conn *driver.Conn) error {
+	err := withConn(ctx, nodeConfig(c, old), func(conn *driver.Conn) error {
 		if err := c.SetClock(old, jump); err != nil {
 			return err
 		}
@@ -125,12 +125,12 @@ func awaitClock(t *testing.T, c *testcluster.Cluster, node int, holds func(time.
 
 // health returns an error if a node is not ready.
 func health(ctx context.Context, c *testcluster.Cluster, node int) error {
-	return manage(ctx, at(c, node), "health")
+	return manage(ctx, nodeConfig(c, node), "health")
 }
 
 // transfer transfers the leadership to a node.
 func transfer(ctx context.Context, c *testcluster.Cluster, through, to int) error {
-	return manage(ctx, at(c, through), "transfer", fmt.Sprint(uint64(c.Node(to).ID())))
+	return manage(ctx, nodeConfig(c, through), "transfer", fmt.Sprint(uint64(c.Node(to).ID())))
 }
 
 // TestClusterTime proves that after the clocks of all nodes were ten years ahead, the cluster's time can be set on all
@@ -147,7 +147,7 @@ func TestClusterTime(t *testing.T) {
 			awaitClock(t, c, i, func(by time.Duration) bool { return by.Abs() < time.Second })
 		}
 	}
-	err := withConn(ctx, at(c, 1), func(conn *driver.Conn) error {
+	err := withConn(ctx, nodeConfig(c, 1), func(conn *driver.Conn) error {
 		year := func() string {
 			t.Helper()
 			rows, err := query(ctx, conn, driver.LevelSession, "insert into t values(strftime('%Y')) returning year")
@@ -168,7 +168,7 @@ func TestClusterTime(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if err := manage(ctx, at(c, leader%3+1), "settime"); err != nil {
+		if err := manage(ctx, nodeConfig(c, leader%3+1), "settime"); err != nil {
 			return err
 		}
 		for range 3 {

@@ -61,8 +61,8 @@ func configOf(c *testcluster.Cluster) driver.Config {
 	return config
 }
 
-// at returns the configuration of clients for one node.
-func at(c *testcluster.Cluster, node int) driver.Config {
+// nodeConfig returns the configuration of clients for one node.
+func nodeConfig(c *testcluster.Cluster, node int) driver.Config {
 	return driver.Config{Addresses: []string{c.Address(node)}, Credential: c.Credential()}
 }
 
@@ -78,7 +78,7 @@ func without(c *testcluster.Cluster, nodes ...int) (others []int) {
 
 // ask executes a statement on a node.
 func ask(ctx context.Context, c *testcluster.Cluster, node int, level driver.Level, sql string, args ...any) ([][]any, error) {
-	return queryAt(ctx, at(c, node), level, sql, args...)
+	return queryAt(ctx, nodeConfig(c, node), level, sql, args...)
 }
 
 // TestPartition proves that two nodes of five that are disconnected from the others, including the leader, refuse

@@ -26,7 +26,7 @@ func checkAll(t *testing.T, c *testcluster.Cluster, w *writers) {
 		eventually(t, fmt.Sprintf("node %d to have applied all", i), func(ctx context.Context) error {
 			return want(ctx, c, i, "select count(*) from sqlite_schema where name = 'settled'", "1")
 		})
-		w.checkAt(fmt.Sprintf("node %d", i), at(c, i))
+		w.checkAt(fmt.Sprintf("node %d", i), nodeConfig(c, i))
 	}
 }
 
@@ -84,7 +84,7 @@ func TestDrillFullDisk(t *testing.T) {
 	awaitSpare(t, c, old)
 	c.Disk(old).Fill(true)
 	refused := 0
-	err := withConn(ctx, at(c, old), func(conn *driver.Conn) error {
+	err := withConn(ctx, nodeConfig(c, old), func(conn *driver.Conn) error {
 		for c.Node(old).Status().Raft.Role == raft.Leader && ctx.Err() == nil {
 			if _, err := query(ctx, conn, driver.LevelSession, row, padding); err != nil {
 				t.Errorf("a write although another node can lead: %v", err)
@@ -131,7 +131,7 @@ func TestOnlyNodeWithFullDisk(t *testing.T) {
 	mustAsk(t, ctx, c, 1, "create table big(x)")
 	awaitSpare(t, c, 1)
 	c.Disk(1).Fill(true)
-	err := withConn(ctx, at(c, 1), func(conn *driver.Conn) (err error) {
+	err := withConn(ctx, nodeConfig(c, 1), func(conn *driver.Conn) (err error) {
 		for err == nil {
 			_, err = query(ctx, conn, driver.LevelSession, row, padding)
 		}
@@ -144,7 +144,7 @@ func TestOnlyNodeWithFullDisk(t *testing.T) {
 		t.Errorf("reading with a full disk: %v", err)
 	}
 	c.Disk(1).Fill(false)
-	eventually(t, "the node to write again", func(ctx context.Context) error { return execute(ctx, at(c, 1), row, padding) })
+	eventually(t, "the node to write again", func(ctx context.Context) error { return execute(ctx, nodeConfig(c, 1), row, padding) })
 }
 
 // TestDrillBrokenDisk proves that a node stops with an error when a sync fails, and that the other nodes continue.
@@ -170,6 +170,6 @@ func TestDrillBrokenDisk(t *testing.T) {
 	w.awaitAcks(100)
 	w.finish()
 	leader := awaitLeader(t, ctx, c)
-	w.checkAt(fmt.Sprintf("node %d", leader), at(c, leader))
+	w.checkAt(fmt.Sprintf("node %d", leader), nodeConfig(c, leader))
 	report("broken_disk node_ended=true writes_went_on=true")
 }

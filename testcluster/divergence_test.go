@@ -154,7 +154,7 @@ func TestDivergedFollowerHeals(t *testing.T) {
 func writeBeside(c *testcluster.Cluster, node int, stop <-chan struct{}) <-chan error {
 	done := make(chan error, 1)
 	go func() {
-		done <- withConn(context.Background(), at(c, node), func(conn *driver.Conn) error {
+		done <- withConn(context.Background(), nodeConfig(c, node), func(conn *driver.Conn) error {
 			for i := 0; !isClosed(stop); i++ {
 				ctx, cancel := context.WithTimeout(context.Background(), patience)
 				_, err := query(ctx, conn, driver.LevelSession, "update t set b = ?", i)
@@ -178,7 +178,7 @@ func TestDivergedLeaderStops(t *testing.T) {
 		if now, err := c.Leader(ctx); err != nil || now == other {
 			return err
 		}
-		_, err := controlAt(ctx, at(c, leader), "transfer", fmt.Sprint(c.Node(other).ID()))
+		_, err := controlAt(ctx, nodeConfig(c, leader), "transfer", fmt.Sprint(c.Node(other).ID()))
 		return errors.Join(err, errors.New("it is not the leader yet"))
 	})
 	mustAsk(t, ctx, c, third, "update t set b = 'x'")
@@ -260,7 +260,7 @@ func TestVerifySaysWhoHasNoHash(t *testing.T) {
 	must(t, c.Restart(ctx, apart))
 	must(t, c.Partition([]int{away}, without(c, away)))
 	eventually(t, "a verification with both reasons", func(ctx context.Context) error {
-		rows, err := controlAt(ctx, at(c, leader), "verify")
+		rows, err := controlAt(ctx, nodeConfig(c, leader), "verify")
 		if err != nil {
 			return err
 		}

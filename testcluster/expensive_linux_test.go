@@ -68,7 +68,7 @@ func TestDrillExpensive(t *testing.T) {
 	if soaking && elections > 0 {
 		t.Errorf("%d elections", elections)
 	}
-	all := times.take()
+	all := times.drain()
 	if len(all) == 0 {
 		t.Fatal("the other client has written nothing")
 	}

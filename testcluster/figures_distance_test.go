@@ -41,13 +41,13 @@ func measureDistance(t *testing.T, roundTrip, load time.Duration) {
 	defer cancel()
 	leader := awaitLeader(t, ctx, c)
 	term := c.State(leader).Term
-	writes := writeFor(t, ctx, at(c, leader), load)
+	writes := writeFor(t, ctx, nodeConfig(c, leader), load)
 	after := awaitLeader(t, ctx, c)
 	elections := c.State(after).Term - term
 	var others []driver.Config
 	for i := 1; i <= 3; i++ {
 		if i != after {
-			others = append(others, at(c, i))
+			others = append(others, nodeConfig(c, i))
 		}
 	}
 	failed := failover(t, func() {

@@ -70,12 +70,12 @@ func TestFigureLongReader(t *testing.T) {
 				ended.Go(func() { longReader(reading, t, p, &reads) })
 			}
 		}
-		times.take()
+		times.drain()
 		largest, last := logSizes(t, nodes, time.Duration(phase.minutes)*time.Minute)
-		all := times.take()
+		all := times.drain()
 		stop()
 		ended.Wait()
-		took := reads.take()
+		took := reads.drain()
 		longest := time.Duration(0)
 		if len(took) > 0 {
 			longest = took[len(took)-1]

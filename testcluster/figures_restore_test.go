@@ -41,7 +41,7 @@ func TestFigureRestore(t *testing.T) {
 	if code != 0 {
 		t.Fatalf("restore exits with %d:\n%s", code, out)
 	}
-	all := times.take()
+	all := times.drain()
 	fmt.Printf("figure=restore bytes=%d seconds=%.1f writes=%d median=%v p99=%v max=%v\n", found.Size(), took.Seconds(), len(all),
 		quantile(all, 0.5), quantile(all, 0.99), all[len(all)-1])
 	settle(t, nodes...)

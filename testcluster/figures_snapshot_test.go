@@ -105,10 +105,10 @@ func (f *snapshotFigure) writing(do func()) {
 func (f *snapshotFigure) phase(name string, do func()) {
 	f.t.Helper()
 	terms := termOf(f.t, f.leader)
-	f.times.take()
+	f.times.drain()
 	began := time.Now()
 	do()
-	took, all := time.Since(began), f.times.take()
+	took, all := time.Since(began), f.times.drain()
 	if len(all) == 0 {
 		f.t.Fatalf("no write succeeded in %v", took)
 	}

@@ -416,7 +416,7 @@ func TestTransfersUnderFire(t *testing.T) {
 	c := startCluster(t, 3)
 	config := configOf(c)
 	config.Spread = true
-	f := startFire(t, config, at(c, 1), at(c, 2), at(c, 3))
+	f := startFire(t, config, nodeConfig(c, 1), nodeConfig(c, 2), nodeConfig(c, 3))
 	ctx := timeout(t, 10*time.Minute)
 	kills, cuts, moves := hurt(ctx, t, c, time.Now().Add(lasting(5*time.Second, 5*time.Minute)))
 	f.finish()
@@ -449,7 +449,7 @@ func hurt(ctx context.Context, t *testing.T, c *testcluster.Cluster, until time.
 			c.Heal()
 		case 2:
 			// A transfer may fail without an effect during an election.
-			if _, err := controlAt(ctx, at(c, leader), "transfer"); err == nil {
+			if _, err := controlAt(ctx, nodeConfig(c, leader), "transfer"); err == nil {
 				moves++
 			}
 		}

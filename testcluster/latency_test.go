@@ -21,8 +21,8 @@ func (l *latencies) add(took time.Duration) {
 	l.times = append(l.times, took)
 }
 
-// take returns the durations since the last call, sorted.
-func (l *latencies) take() []time.Duration {
+// drain returns the durations since the last call, sorted.
+func (l *latencies) drain() []time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	times := l.times

@@ -107,7 +107,7 @@ func TestWritesHappenOnce(t *testing.T) {
 			c.Heal()
 		case 2:
 			// A transfer may fail without an effect during an election.
-			_, _ = controlAt(ctx, at(c, leader), "transfer")
+			_, _ = controlAt(ctx, nodeConfig(c, leader), "transfer")
 		}
 	}
 	i.await(100)

@@ -16,7 +16,7 @@ func TestPromoteLagging(t *testing.T) {
 	ctx := timeout(t, 2*patience)
 	c := startWith(t, 2*patience, testcluster.Config{Nodes: 1, Learners: 1}, t.Output())
 	promote := func(ctx context.Context) error {
-		return manage(ctx, at(c, 1), "promote", "n2")
+		return manage(ctx, nodeConfig(c, 1), "promote", "n2")
 	}
 	c.Disk(2).Stall()
 	mustAsk(t, ctx, c, 1, "create table t(x)")

@@ -37,7 +37,7 @@ func TestRestoreWhileDown(t *testing.T) {
 
 // restoreAt restores a file on a node of a cluster in this process.
 func restoreAt(ctx context.Context, c *testcluster.Cluster, node int, prepared []byte, args []string) error {
-	return withConn(ctx, at(c, node), func(conn *driver.Conn) error {
+	return withConn(ctx, nodeConfig(c, node), func(conn *driver.Conn) error {
 		_, err := control(ctx, conn, "upload", append(args, "0", string(prepared))...)
 		if err == nil {
 			_, err = control(ctx, conn, "restore", args...)

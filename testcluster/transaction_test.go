@@ -15,7 +15,7 @@ import (
 // pool opens a pool whose sessions begin on a node.
 func pool(t *testing.T, c *testcluster.Cluster, node int) *sql.DB {
 	t.Helper()
-	connector, err := driver.NewConnector(at(c, node))
+	connector, err := driver.NewConnector(nodeConfig(c, node))
 	if err != nil {
 		t.Fatal(err)
 	}

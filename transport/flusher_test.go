@@ -26,7 +26,7 @@ func (b *writeLog) add(line string) {
 	b.lines = append(b.lines, line)
 }
 
-func (b *writeLog) take() string {
+func (b *writeLog) drain() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	text := strings.Join(b.lines, " ")
@@ -71,15 +71,15 @@ func TestFlusherWritesForAll(t *testing.T) {
 	if !slices.Equal(got, []bool{true, false, false}) {
 		t.Errorf("to write are %v, want the first alone", got)
 	}
-	if got := b.take(); got != "" {
+	if got := b.drain(); got != "" {
 		t.Errorf("%q was written by those who add", got)
 	}
 	f.write()
-	if got := b.take(); got != "a b c" {
+	if got := b.drain(); got != "a b c" {
 		t.Errorf("wrote %q, want all in order", got)
 	}
 	f.flush(two, []byte("d"))
-	if got := b.take(); got != "d" {
+	if got := b.drain(); got != "d" {
 		t.Errorf("a flush alone wrote %q, want its own frames", got)
 	}
 	if f.add(one, make([]byte, flushBytes-1)); !f.add(two, []byte("e")) {
@@ -100,7 +100,7 @@ func TestFlusherHoldsWhatHasNoRoom(t *testing.T) {
 		}
 		f.write()
 		synctest.Wait()
-		if got := b.take(); got != "x" {
+		if got := b.drain(); got != "x" {
 			t.Errorf("wrote %q, want what the other stream flushed", got)
 		}
 		var waiting sync.WaitGroup
@@ -108,13 +108,13 @@ func TestFlusherHoldsWhatHasNoRoom(t *testing.T) {
 		waiting.Go(func() { f.settle(one) })
 		synctest.Wait()
 		f.flush(two, []byte("y"))
-		if got := b.take(); got != "y" {
+		if got := b.drain(); got != "y" {
 			t.Errorf("wrote %q while one stream waits, want what the other flushed", got)
 		}
 		full.full = false
 		close(full.opened)
 		waiting.Wait()
-		if got := b.take(); got != "a b c d" {
+		if got := b.drain(); got != "a b c d" {
 			t.Errorf("wrote %q, want the order of the flushes", got)
 		}
 	})

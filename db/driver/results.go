@@ -76,7 +76,7 @@ func (r *Results) NextResult() bool {
 	case *sqlpb.ServerFrame_Done:
 		r.end(f.Done)
 	default:
-		r.unexpectedFrame(frame)
+		r.refuse(fmt.Errorf("unexpected %T", f))
 		return false
 	}
 	return true
@@ -127,7 +127,7 @@ func (r *Results) readFrame() {
 	case *sqlpb.ServerFrame_Done:
 		r.end(f.Done)
 	default:
-		r.unexpectedFrame(frame)
+		r.refuse(fmt.Errorf("unexpected %T", f))
 	}
 }
 
@@ -229,11 +229,7 @@ func (r *Results) streamError(cause error) error {
 	return lost(r.call.node, !r.call.reads, cause)
 }
 
-// unexpectedFrame ends the session after a frame that violates the protocol.
-func (r *Results) unexpectedFrame(frame *sqlpb.ServerFrame) {
-	r.refuse(fmt.Errorf("unexpected %T", frame.Frame))
-}
-
+// refuse ends the session after a frame that violates the protocol.
 func (r *Results) refuse(cause error) {
 	r.err = protocolError("invalid answer from the node: %v", cause)
 	r.current, r.rows = false, nil

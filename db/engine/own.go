@@ -6,7 +6,7 @@ import (
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
-// ownStatements are the statements that the writer executes for every entry and every batch. They are prepared once for
+// ownStatements are the statements that the writer executes for each entry and each batch. They are prepared once for
 // each connection. SQLite recompiles them itself when the schema has changed.
 type ownStatements struct {
 	begin, commit      *sqlite.Stmt // around a batch

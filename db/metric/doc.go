@@ -1,6 +1,6 @@
 // Package metric counts and measures the work of a node. It is internal to rsqld.
 //
-// The types in this package are updated for every request. An update is some atomic additions: it allocates no memory and
+// The types in this package are updated for each request. An update is a few atomic additions: it allocates no memory and
 // takes no lock, except for a statement whose text is new. Their zero values are ready to use, and their methods are safe for
 // concurrent use.
 //

@@ -90,7 +90,7 @@ func (c *Conn) module(name string) *lib.TModule {
 // statement, because only connections that have not read the options yet read them.
 const maxOption = 64 << 10
 
-// fullTextUpdate is xUpdate. FTS5 calls it for every write of a row and for every command.
+// fullTextUpdate is xUpdate. FTS5 calls it for each write of a row and for each command.
 func (l *Library) fullTextUpdate(tls *libc.TLS, table uintptr, argc int32, argv, rowid uintptr) int32 {
 	t := at[lib.TFts5FullTable](table)
 	index, config := at[lib.TFts5Index](t.Fp.FpIndex), at[lib.TFts5Config](t.Fp.FpConfig)

@@ -83,7 +83,7 @@ func (b *bench) elect() {
 	for range 10 * raft.DefaultElectionTicks {
 		b.tick()
 		b.settle()
-		for _, m := range b.take() {
+		for _, m := range b.drain() {
 			if v, ok := m.(raft.Vote); ok && v.To == 2 {
 				ack := raft.VoteAck{Envelope: raft.Envelope{From: 2, To: 1, Term: v.Term}, Pre: v.Pre, Granted: true}
 				if err := b.Step(ack); err != nil {
@@ -99,8 +99,8 @@ func (b *bench) elect() {
 	b.t.Fatal("no leader")
 }
 
-// take returns the messages that were sent since the last call.
-func (b *bench) take() []raft.Message {
+// drain returns the messages that were sent since the last call.
+func (b *bench) drain() []raft.Message {
 	sent := b.sent
 	b.sent = nil
 	return sent
@@ -122,13 +122,13 @@ func TestPromisesWaitForTheDisk(t *testing.T) {
 	if len(b.writes) != 2 || b.writes[0].HardState.Vote != 2 || b.writes[1].HardState.Vote != 3 {
 		t.Fatalf("writes %+v, want two with a vote each", b.writes)
 	}
-	if sent := b.take(); len(sent) != 0 {
+	if sent := b.drain(); len(sent) != 0 {
 		t.Errorf("sent %+v before a vote was durable", sent)
 	}
 	for i, w := range b.writes {
 		b.Written(w.Seq, nil)
 		b.Process()
-		if sent := b.take(); len(sent) != 1 || sent[0].Header().To != raft.ID(i+2) {
+		if sent := b.drain(); len(sent) != 1 || sent[0].Header().To != raft.ID(i+2) {
 			t.Errorf("sent %+v after write %d, want the answer to %d", sent, w.Seq, i+2)
 		}
 	}
@@ -143,7 +143,7 @@ func TestLeaderDoesNotWaitForItsDisk(t *testing.T) {
 	heartbeats := 0
 	for range 3 * raft.DefaultHeartbeatTicks {
 		b.tick()
-		for _, m := range b.take() {
+		for _, m := range b.drain() {
 			if _, ok := m.(raft.Heartbeat); ok {
 				heartbeats++
 			}
@@ -158,7 +158,7 @@ func TestLeaderDoesNotWaitForItsDisk(t *testing.T) {
 func TestNothingLeavesAfterAFailedWrite(t *testing.T) {
 	b := newBench(t, Limits{}, 1, 2, 3)
 	b.elect()
-	b.take()
+	b.drain()
 	failure := errors.New("input/output error")
 	b.Written(b.queued+1, failure)
 	for range 2 * raft.DefaultElectionTicks {
@@ -168,7 +168,7 @@ func TestNothingLeavesAfterAFailedWrite(t *testing.T) {
 	b.Propose([]*Proposal{{Done: func(_ Applied, err error) { refused = err }}})
 	b.Read(&ReadRound{Done: func(_ raft.Index, err error) { refused = errors.Join(refused, err) }})
 	b.Process()
-	if sent := b.take(); len(sent) > 0 {
+	if sent := b.drain(); len(sent) > 0 {
 		t.Errorf("sent %+v", sent)
 	}
 	if !errors.Is(refused, ErrClosed) || !errors.Is(refused, failure) || !errors.Is(b.Err(), failure) {
@@ -336,7 +336,7 @@ func TestInboxIsDrainedBeforeTheTick(t *testing.T) {
 		}
 		r.Step(heartbeat)
 		r.turn(true)
-		for _, m := range peers.take() {
+		for _, m := range peers.drain() {
 			if vote, ok := m.(raft.Vote); ok {
 				t.Fatalf("asked for a vote with a heartbeat in the inbox: %+v", vote)
 			}

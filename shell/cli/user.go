@@ -20,7 +20,7 @@ import (
 // userActions are the values of the argument ACTION.
 var userActions = []string{"list", "add", "set", "token", "revoke", "remove"}
 
-// userOptions contains the flags of user.
+// userOptions contains the flags of the subcommand user.
 type userOptions struct {
 	role, ttl, label, output, data string
 	disable, enable                bool

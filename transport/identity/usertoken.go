@@ -65,8 +65,8 @@ func ParseUserToken(text string) (UserToken, error) {
 	return token, nil
 }
 
-// ParseUserSecret returns a token with the secret of a user, given as the part before the last of the token's text. It identifies
-// no cluster, so it is of use only at a node.
+// ParseUserSecret returns a token with the secret of a user, which is the next to last part of a token's text. It identifies
+// no cluster, so only a node can use it.
 func ParseUserSecret(user, secret string) (UserToken, error) {
 	token := UserToken{User: user}
 	if err := CheckName(user); err != nil {
