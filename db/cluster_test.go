@@ -288,12 +288,14 @@ func (c *cluster) testTransfer(t *testing.T) {
 	deaf := c.raw(other)
 	deaf.execute(&sqlpb.Execute{}, "with recursive c(x) as (select 1 union all select x + 1 from c) select hex(zeroblob(10000)) from c")
 	listener := c.raw(other)
-	rows, err := control(t, c.open(other), "transfer", c.nodes[target].Name())
-	if err != nil || len(rows) != 1 || !strings.Contains(rows[0], c.nodes[target].Name()) {
-		t.Fatalf("transfer answers %v, %v", rows, err)
-	}
-	if now := c.leader(); now != target {
-		t.Errorf("node %d leads, not %d", now+1, target+1)
+	for attempt := range 2 { // the target of the second one is the leader
+		rows, err := control(t, c.open(other), "transfer", c.nodes[target].Name())
+		if err != nil || len(rows) != 1 || !strings.Contains(rows[0], c.nodes[target].Name()) {
+			t.Fatalf("transfer %d answers %v, %v", attempt+1, rows, err)
+		}
+		if now := c.leader(); now != target {
+			t.Errorf("node %d leads, not %d", now+1, target+1)
+		}
 	}
 	watch := time.AfterFunc(patience, func() { listener.Close() })
 	defer watch.Stop()

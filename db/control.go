@@ -248,6 +248,8 @@ func (n *Node) follow(ctx context.Context, peer raft.ID, visit func(row []any), 
 	return outcomeUnknown(fmt.Errorf("lost the connection to node %d before its answer: %w", peer, err))
 }
 
+// transfer implements the verb that transfers the leadership. A transfer to the leader succeeds without an effect: the
+// target may have been elected after the client chose it, or the client may repeat a request whose answer was lost.
 func (s *session) transfer(ctx context.Context, _ raft.Term, args []string) (*table, *Error) {
 	var target raft.ID
 	if len(args) == 1 {
@@ -258,7 +260,7 @@ func (s *session) transfer(ctx context.Context, _ raft.Term, args []string) (*ta
 		target = id
 	}
 	if target == s.node.self.Node {
-		return nil, protocolError("node %d leads already", target)
+		return s.nextLeader(ctx)
 	}
 	ctx, cancel := s.node.bounded(ctx)
 	defer cancel()

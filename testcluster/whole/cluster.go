@@ -232,16 +232,12 @@ func (c *Cluster) Transfer() {
 	c.Tally.add(func(t *Counts) { t.Faults++ })
 	admin := c.Admin()
 	defer admin.Close()
-	transferred := false
 	c.Eventually("transfer", func() bool {
-		if !transferred {
-			err := admin.Control("transfer", fmt.Sprint(to.db.ID()))
-			if errors.Is(err, driver.ErrBusy) { // a node whose clock has been corrected learns that from its peers within a second
-				return false
-			}
-			c.must(err)
-			transferred = true
+		err := admin.Control("transfer", fmt.Sprint(to.db.ID()))
+		if errors.Is(err, driver.ErrBusy) { // a node whose clock has been corrected learns that from its peers within a second
+			return false
 		}
+		c.must(err)
 		return to.db.Status().Raft.Role == raft.Leader // the status may be older than the answer
 	})
 }
