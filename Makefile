@@ -88,7 +88,7 @@ upgrade: ## Upgrade three nodes under load, forward and back, while random ones 
 	@$(GO) test -tags upgrade -timeout 600s -count=1 -v -run '^TestUpgrade$$' ./testcluster | $(call show,^ *(upgrade:|--- FAIL|FAIL|ok|panic)|upgrade_test.go)
 
 soak: ## Drills on whole clusters: transactions, fire, pauses, stalled, full and broken disks, load, replacement (an hour)
-	@$(GO) test -tags soak -timeout 5400s -count=1 -v -run 'TestDrill|TestTransfersUnderFire' ./testcluster | \
+	@mkdir -p bin; $(GO) test -tags soak -timeout 5400s -count=1 -v -run 'TestDrill|TestTransfersUnderFire' ./testcluster | tee bin/soak.out | \
 		$(call show,^ *(drill=|--- FAIL|FAIL|ok|panic)|_test.go:.*(became|later|after)|^        time=.*role changed)
 
 changes: ## Follow 100,000 random changes while leaders are killed and the reader moves to other nodes

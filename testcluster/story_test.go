@@ -55,7 +55,8 @@ func TestLeaderKilled(t *testing.T) {
 // settle waits until all nodes have applied all entries.
 func settle(t *testing.T, nodes ...*process) {
 	t.Helper()
-	nodes[0].exec("create table if not exists settled(x); insert into settled values(1)")
+	// The node may still be reconnecting. The driver repeats a single statement whose answer is lost, but not a script.
+	nodes[0].exec("create table if not exists settled(x)", "insert into settled values(1)")
 	want := nodes[0].value("select count(*) from settled")
 	for _, p := range nodes {
 		p.eventuallyValue(want, "select count(*) from settled")
