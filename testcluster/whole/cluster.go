@@ -106,6 +106,11 @@ func (c *Cluster) found() {
 	admin := c.Admin()
 	defer admin.Close()
 	c.must(admin.Exec(schema))
+	// A snapshot of another session contains only the tables that its node has.
+	created := admin.conn.Index()
+	for _, n := range c.nodes {
+		c.Eventually("tables on every node", func() bool { return uint64(n.db.Status().Raft.Applied) >= created })
+	}
 }
 
 // learnSecrets reads the first node's credential and join token.
