@@ -111,11 +111,11 @@ func TestTCP(t *testing.T) {
 	}
 	one.members, two.members = members, members
 	credential := filepath.Join(t.TempDir(), "app.pem")
-	app, err := authority.NewCredential("app", identity.RoleWrite)
+	content, err := authority.SignClient("app", identity.RoleWrite)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := identity.WriteSecret(credential, app.PEM()); err != nil {
+	if err := identity.WriteSecret(credential, content); err != nil {
 		t.Fatal(err)
 	}
 	connector, err := NewConnector(Config{Addresses: []string{one.Addr().String()}, Credential: credential})

@@ -184,6 +184,15 @@ func (a *Authority) newCredential(name, query string, validity time.Duration) (*
 	return newCredential(der, a.Certificate, key)
 }
 
+// SignClient is like [Authority.NewCredential] and returns the content of the credential file.
+func (a *Authority) SignClient(name string, role Role) ([]byte, error) {
+	credential, err := a.NewCredential(name, role)
+	if err != nil {
+		return nil, err
+	}
+	return credential.PEM(), nil
+}
+
 // pair returns a key and its certificate chain for crypto/tls. The chain includes the certificates of authorities,
 // because a joiner knows only the fingerprint of one.
 func pair(leaf *x509.Certificate, key ed25519.PrivateKey, authorities ...*x509.Certificate) tls.Certificate {
