@@ -224,12 +224,13 @@ func (p *process) exec(statements ...string) {
 	}
 }
 
-// value returns the only value of a query at LevelLocal.
+// value returns the only value of a query on the node. The read is linearizable: a command that was given the address of
+// this node may have sent its writes to the leader.
 func (p *process) value(sql string) any {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	rows, err := p.local(ctx, sql)
+	rows, err := queryAt(ctx, p.config(), driver.LevelLinearizable, sql)
 	if err != nil || len(rows) != 1 || len(rows[0]) != 1 {
 		p.t.Fatalf("%s on %s: %v, %v", sql, p.name, rows, err)
 	}

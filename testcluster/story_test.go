@@ -105,8 +105,8 @@ func TestLearner(t *testing.T) {
 	if err == nil {
 		t.Error("a write was acknowledged by one voter of three and a learner")
 	}
-	if got := learner.value("select count(*) from t"); got != int64(2) {
-		t.Errorf("the learner has %v rows, want 2", got)
+	if rows, err := learner.local(t.Context(), "select count(*) from t"); fmt.Sprint(rows) != "[[2]]" {
+		t.Errorf("the learner counts %v, %v; want 2 rows", rows, err)
 	}
 }
 

@@ -162,30 +162,27 @@ func TestTransactionLosesItsNode(t *testing.T) {
 func TestCommitTellsTheTruth(t *testing.T) {
 	c := startCluster(t, 3)
 	ctx := timeout(t, 4*patience)
-	mustAsk(t, ctx, c, 1, "create table t(a)")
+	mustAsk(t, ctx, c, 1, "create table t(id integer primary key, b)")
 	done, undone := 0, 0
 	for round := range 4 {
+		// The restarted node must follow again: the leader needs it for a majority without the client's node.
+		mustAsk(t, ctx, c, 1, "insert into t(b) values('before')")
+		sameContent(t, c, awaitLeader(t, ctx, c), 1, 2, 3)
 		leader := awaitLeader(t, ctx, c)
-		db := pool(t, c, leader%3+1)
+		db, count := pool(t, c, leader%3+1), fmt.Sprintf("select count(*) from t where b = %d", round)
 		tx, err := db.BeginTx(ctx, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := tx.ExecContext(ctx, "insert into t values(?)", round); err != nil {
+		if _, err := tx.ExecContext(ctx, "insert into t(b) values(?)", round); err != nil {
 			t.Fatal(err)
 		}
 		ended := make(chan error, 1)
 		if answerLost := round%2 == 1; answerLost {
 			// The leader receives the commit, but its answer does not reach the client's node.
 			must(t, c.Cut(leader, leader%3+1, true))
-			before := c.Node(leader).Status().Raft.Last.Index
 			go func() { ended <- tx.Commit() }()
-			eventually(t, "the commit to be committed", func(context.Context) error {
-				if s := c.Node(leader).Status().Raft; s.Commit <= before {
-					return fmt.Errorf("the commit index is %d, and the log ended at %d", s.Commit, before)
-				}
-				return nil
-			})
+			eventually(t, "the leader to apply the commit", func(ctx context.Context) error { return want(ctx, c, leader, count, "1") })
 		} else {
 			go func() { ended <- tx.Commit() }()
 		}
@@ -196,17 +193,17 @@ func TestCommitTellsTheTruth(t *testing.T) {
 			t.Errorf("committing a committed transaction returns %v", committed)
 		}
 		var failed *driver.Error
-		want := "1"
+		rows := "1"
 		switch {
 		case committed == nil:
 			done++
 		case errors.As(committed, &failed) && failed.Retry == driver.RetryTransaction:
 			undone++
-			want = "0"
+			rows = "0"
 		default:
 			t.Fatalf("the commit returns %v", committed)
 		}
-		if got := one(t, driver.WithLevel(ctx, driver.LevelLinearizable), db, fmt.Sprintf("select count(*) from t where a = %d", round)); got != want {
+		if got := one(t, driver.WithLevel(ctx, driver.LevelLinearizable), db, count); got != rows {
 			t.Errorf("the commit returns %v, but %s rows exist", committed, got)
 		}
 		must(t, c.Restart(ctx, leader))

@@ -229,7 +229,8 @@ func (r *Replica) Unreachable(id raft.ID) {
 }
 
 // Status returns the state of the replica, which is at most one tick old, with the current applied index. All applied
-// entries count as committed in it. It does not block. The caller must not modify slices in the result.
+// entries count as committed in it, so Commit may be after Last. It does not block. The caller must not modify slices in
+// the result.
 func (r *Replica) Status() raft.Status {
 	status := *r.status.Load()
 	status.Applied = max(status.Applied, r.Applied())
