@@ -75,15 +75,15 @@ func (n *Node) seekMembers(ctx context.Context) {
 	found := make([]raft.ID, len(n.config.Join)) // the nodes at the addresses of --join
 	rest := seekInterval
 	for {
-		if leader, _, _ := n.replica.Leader(); leader == 0 {
+		leader, _, _ := n.replica.Leader()
+		if leader == 0 {
 			n.seekHints(ctx, found)
 			rest = seekInterval
 		}
-		connected, missing := n.census()
-		if missing {
+		if connected, missing := n.census(); missing {
 			n.exchangeHints(ctx, connected)
-		} else {
-			rest = seekInterval
+		} else if leader != 0 {
+			rest = idleInterval
 		}
 		if !sleep(ctx, transport.UntilNext(rest)) {
 			return

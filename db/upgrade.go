@@ -27,7 +27,11 @@ const upgradeInterval = time.Second / 2
 func (n *Node) watchUpgrade(ctx context.Context) {
 	logged := ""
 	for sleep(ctx, transport.UntilNext(upgradeInterval)) {
+		applied := n.replica.Applied()
 		next, exists := n.versionNumber(n.engine.Execution() + 1)
+		if !exists {
+			_ = n.replica.WaitApplied(ctx, applied+1) // after an error, sleep ends the loop
+		}
 		if !exists || n.engine.ManualUpgrade() || n.replica.Status().Role != raft.Leader || len(n.lackingVersion(next)) > 0 {
 			continue
 		}

@@ -220,21 +220,18 @@ func UntilNext(interval time.Duration) time.Duration {
 // is much longer.
 func (e *Endpoint) watchSilence() {
 	silence := e.config.Limits.PeerSilence
-	timer := time.NewTimer(UntilNext(silence / 4))
-	ticks := 0
+	interval := silence / 2
+	timer := time.NewTimer(UntilNext(interval))
 	defer timer.Stop()
 	for {
 		select {
 		case now := <-timer.C:
-			timer.Reset(UntilNext(silence / 4))
-			ticks++
+			timer.Reset(UntilNext(interval))
 			for _, l := range *e.links.Load() {
-				if ticks%2 == 0 {
-					l.sendClock()
-				}
+				l.sendClock()
 				if packets := l.conn.ConnectionStats().PacketsReceived + l.direct.received.Load(); packets != l.packets {
 					l.packets, l.lastReceived = packets, now
-				} else if now.Sub(l.lastReceived) > silence {
+				} else if now.Sub(l.lastReceived) > silence-interval/10 { // timers are not exact
 					shut(l.conn, codeSilence, fmt.Sprintf("no packets were received for %v", silence))
 				}
 			}

@@ -15,16 +15,16 @@ const compactionInterval = time.Second
 // compact removes old segments of the log according to Retention, every compactionInterval and immediately when the log
 // is near its limit. It needs one sync of the state machine per removed segment or more.
 func (r *Replica) compact() {
-	ticker := time.NewTicker(compactionInterval)
-	defer ticker.Stop()
 	failing := false
 	for {
+		// The other periodic checks of a node also run at whole seconds, so an idle process wakes up once for all.
+		due := time.Now().Truncate(compactionInterval).Add(compactionInterval)
 		select {
 		case <-r.stopping:
 			return
-		case <-ticker.C:
+		case <-time.After(time.Until(due)):
 		case <-r.cut:
-			if failing { // the ticker causes the next attempt
+			if failing { // the timer causes the next attempt
 				continue
 			}
 		}
