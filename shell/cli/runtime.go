@@ -5,6 +5,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"sync"
 	"time"
 
 	"github.com/rsqld/rsqld/db/memory"
@@ -28,42 +29,66 @@ const (
 	// 100 % would cause many collections a second. With 400 %, writes are 1.1 times as fast. An idle node needs less memory with
 	// 50 %.
 	idlePercent, busyPercent = 50, 400
-	// busyInterval and idleInterval are the intervals between two collections below and above which a node counts as busy or
-	// idle.
+	// A node is busy if two collections are less than busyInterval apart. It is idle again after idleInterval without a
+	// collection.
 	busyInterval, idleInterval = time.Second, 10 * time.Second
 )
 
 // adaptCollector adapts the garbage collector to the load, unless the user has set GOGC. Close to the memory limit the
-// runtime collects earlier. A node calls it when it has started, and returns the memory that it no longer needs.
+// runtime collects earlier. A node calls it when it has started.
 func adaptCollector() {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	percent, last := idlePercent, time.Now()
-	debug.SetGCPercent(percent)
-	debug.FreeOSMemory()
+	c := newCollector(func(percent int) { debug.SetGCPercent(percent) }, debug.FreeOSMemory)
 	var collected func(*[64]byte)
 	collected = func(sentinel *[64]byte) { // runs after each collection
-		now := time.Now()
-		if next := collectorPercent(percent, now.Sub(last)); next != percent {
-			percent = next
-			debug.SetGCPercent(percent)
-		}
-		last = now
+		c.collected()
 		runtime.SetFinalizer(sentinel, collected)
 	}
 	runtime.SetFinalizer(new([64]byte), collected)
 }
 
-// collectorPercent returns the next value of GOGC from the current one and the time between the last two collections.
-func collectorPercent(current int, interval time.Duration) int {
-	switch {
-	case interval < busyInterval:
-		return busyPercent
-	case interval > idleInterval:
-		return idlePercent
+// collector chooses GOGC, and returns free memory to the system when a node becomes idle. The runtime alone would keep the
+// heap of the busy time for minutes, because an idle node causes no collection.
+type collector struct {
+	setPercent func(int)
+	free       func()
+
+	mu   sync.Mutex // guards the fields below
+	busy bool
+	last time.Time   // of the last collection
+	idle *time.Timer // calls rest
+}
+
+// newCollector frees the memory that the start has needed. It does so again after idleInterval, when the node has connected.
+func newCollector(setPercent func(int), free func()) *collector {
+	c := &collector{setPercent: setPercent, free: free}
+	c.rest()
+	c.idle = time.AfterFunc(idleInterval, c.rest)
+	return c
+}
+
+// collected is called after each collection.
+func (c *collector) collected() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.busy && time.Since(c.last) < busyInterval {
+		c.busy = true
+		c.setPercent(busyPercent)
 	}
-	return current
+	if c.last = time.Now(); c.busy {
+		c.idle.Reset(idleInterval)
+	}
+}
+
+// rest adapts the collector to an idle node.
+func (c *collector) rest() {
+	c.mu.Lock()
+	c.busy, c.last = false, time.Time{} // the collection that frees the memory is no sign of load
+	c.setPercent(idlePercent)
+	c.mu.Unlock()
+	c.free()
 }
 
 // limitMemory returns the memory limit of a node, which is --memory or, if that is 0, the default. It sets the limit of

@@ -4,10 +4,11 @@ import (
 	"runtime"
 	"runtime/metrics"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
-// TestAdaptCollector proves that frequent collections raise GOGC, and that it returns to its default after rare ones.
+// TestAdaptCollector proves that frequent collections raise GOGC.
 func TestAdaptCollector(t *testing.T) {
 	t.Setenv("GOGC", "")
 	adaptCollector()
@@ -21,13 +22,31 @@ func TestAdaptCollector(t *testing.T) {
 			t.Fatalf("GOGC is %d after many collections", sample[0].Value.Uint64())
 		}
 	}
-	for _, test := range []struct {
-		current  int
-		interval time.Duration
-		want     int
-	}{{busyPercent, 5 * time.Second, busyPercent}, {busyPercent, time.Minute, idlePercent}, {idlePercent, 5 * time.Second, idlePercent}} {
-		if got := collectorPercent(test.current, test.interval); got != test.want {
-			t.Errorf("%v after the previous collection, GOGC changes from %d to %d, want %d", test.interval, test.current, got, test.want)
+}
+
+// TestCollector proves that a node returns its memory once when it becomes idle, and not while collections continue.
+func TestCollector(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var percent, freed int
+		c := newCollector(func(p int) { percent = p }, func() { freed++ })
+		for i, step := range []struct {
+			pause                  time.Duration // before a collection
+			wantPercent, wantFreed int
+		}{
+			{0, idlePercent, 1},
+			{time.Minute, idlePercent, 2}, // after the start
+			{time.Minute, idlePercent, 2},
+			{busyInterval / 2, busyPercent, 2},
+			{idleInterval * 2 / 3, busyPercent, 2},
+			{idleInterval * 2 / 3, busyPercent, 2},
+			{time.Minute, idlePercent, 3},
+			{idleInterval / 2, idlePercent, 3},
+		} {
+			<-time.After(step.pause)
+			synctest.Wait()
+			if c.collected(); percent != step.wantPercent || freed != step.wantFreed {
+				t.Fatalf("step %d: GOGC is %d and memory was freed %d times, want %+v", i, percent, freed, step)
+			}
 		}
-	}
+	})
 }
