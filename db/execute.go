@@ -19,11 +19,11 @@ import (
 )
 
 // execute executes a request and returns its last frame.
-func (s *session) execute(ctx context.Context, turn *readTurn, x *sqlpb.Execute) *sqlpb.ServerFrame {
+func (s *session) execute(ctx context.Context, x *sqlpb.Execute) *sqlpb.ServerFrame {
 	if len(x.Statements) > 0 {
 		s.setStatement(x.Statements[0].Sql)
 	}
-	e := &execution{session: s, readTurn: turn, request: x, level: cmp.Or(x.Level, s.level), owner: s.id}
+	e := &execution{session: s, request: x, level: cmp.Or(x.Level, s.level), owner: s.id}
 	if e.hasKey() {
 		e.owner, x.Seq, x.Repeated = keySessionID(s.account.name, x.Key), 1, true
 	}
@@ -47,9 +47,8 @@ func (s *session) execute(ctx context.Context, turn *readTurn, x *sqlpb.Execute)
 // execution is the state of one Execute request.
 type execution struct {
 	*session
-	readTurn *readTurn
-	request  *sqlpb.Execute
-	level    sqlpb.Level
+	request *sqlpb.Execute
+	level   sqlpb.Level
 	// owner is the session ID under which the writes are numbered: that of the session, or of the request's key.
 	owner [16]byte
 	out   output
@@ -87,13 +86,9 @@ func (e *execution) run(ctx context.Context) *Error {
 	if refused := e.node.refuseQuarantined(); refused != nil {
 		return refused
 	}
-	e.out = output{session: e.session, readTurn: e.readTurn, request: e.request.Id}
+	e.out = output{session: e.session, request: e.request.Id}
 	if e.opened != nil || e.request.InTransaction {
-		e.readTurn.end()
 		return e.transact(ctx)
-	}
-	if !isShort(e.request) {
-		e.readTurn.end()
 	}
 	write, failed := e.classify(ctx)
 	if failed != nil && !e.mayPrepareAtLeader(failed) {
@@ -131,7 +126,6 @@ func (e *execution) run(ctx context.Context) *Error {
 // runAtLeader executes the request on the leader, which may be this node. failed is the error of preparing its text on
 // this node, or nil.
 func (e *execution) runAtLeader(ctx context.Context, write bool, failed *Error) *Error {
-	e.readTurn.end()
 	return e.hold(ctx, func(leader raft.ID, term raft.Term) *Error {
 		var refused *Error
 		if e.elsewhere = leader != e.node.self.Node; !e.elsewhere {
@@ -159,15 +153,6 @@ func (e *execution) attemptError(ctx context.Context, refused *Error) *Error {
 		return shuttingDown() // the leader does not know why this node has cancelled the request
 	}
 	return refused
-}
-
-// shortTextBytes is the maximum length of a text that is prepared before the readTurn ends.
-const shortTextBytes = 4 << 10
-
-// isShort reports whether a request is probably short if it only reads. Such a request is executed before the readTurn
-// ends.
-func isShort(x *sqlpb.Execute) bool {
-	return len(x.Statements) == 1 && len(x.Statements[0].Sql) <= shortTextBytes
 }
 
 // repeatable reports whether the request may be sent again although it may have been executed: it has a number, it is
@@ -366,7 +351,6 @@ func atStatement(statement int, sql string, err *Error) *Error {
 // readLocally executes a request that only reads on this node, which may be a follower.
 func (e *execution) readLocally(ctx context.Context) *Error {
 	if e.level == sqlpb.Level_LEVEL_LINEARIZABLE {
-		e.readTurn.end()
 		// The read index requires a leader. hold waits for an election.
 		err := e.node.hold(ctx, func(raft.ID, raft.Term) *Error { return e.waitFresh(ctx) })
 		if err != nil {

@@ -168,7 +168,6 @@ func (e *execution) checkStaleness(ctx context.Context) *Error {
 	if bound == 0 {
 		return nil
 	}
-	e.readTurn.end()
 	if err := e.node.checkAge(ctx, bound, e.node.config.Timeout); err != nil {
 		if ctx.Err() != nil {
 			return ended(ctx)
@@ -183,7 +182,6 @@ func (e *execution) waitApplied(ctx context.Context, index raft.Index) *Error {
 	if e.node.replica.Applied() >= index {
 		return nil
 	}
-	e.readTurn.end()
 	bounded, cancel := e.node.bounded(ctx)
 	defer cancel()
 	defer e.node.replica.Expect()()

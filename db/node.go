@@ -53,6 +53,7 @@ type Node struct {
 	freshness freshness
 	age       atomic.Int64 // maximum of the cluster's age that voters have reported
 	sessions  sessions
+	handovers handovers
 	snapshots snapshots
 	exporting sync.Mutex // permits one backup or dump at a time, because each needs as much disk space as the database
 	healer    healer

@@ -36,12 +36,11 @@ const (
 
 // output converts the results of statements to frames. It implements engine.Sink.
 type output struct {
-	session  *session
-	readTurn *readTurn
-	request  uint64
-	rows     sqlpb.Rows
-	sent     int64  // number of rows of the request
-	failed   *Error // the error of sending a frame
+	session *session
+	request uint64
+	rows    sqlpb.Rows
+	sent    int64  // number of rows of the request
+	failed  *Error // the error of sending a frame
 	// bounded makes receiveTimeout apply.
 	bounded bool
 	// reading is the context of the current read. The read ends at the latest at deadline.
@@ -52,9 +51,6 @@ type output struct {
 	gathered int
 	unwatch  func()
 }
-
-// Lingers implements engine.Lingerer.
-func (o *output) Lingers() { o.readTurn.end() }
 
 // Columns implements engine.Sink.
 func (o *output) Columns(columns []engine.Column) error {
@@ -180,7 +176,6 @@ func (e *execution) release() *Error {
 
 // watch limits the time that an ended read waits for a client that does not read its rows.
 func (o *output) watch() {
-	o.readTurn.end()
 	if o.reading != nil && o.unwatch == nil {
 		o.unwatch = o.session.limitStall(o.reading, o.deadline)
 	}

@@ -12,9 +12,8 @@ import (
 )
 
 // quick executes a request with a single short read if this node is up to date for its level, which is the case for
-// most reads of applications. Such a read never waits, so it needs no context, no timer and no second goroutine for the
-// stream. quick returns the frames of the answer. If it returns none, the caller must execute the request in the usual
-// way, which also reports errors.
+// most reads of applications. Such a read never waits, so it needs no context and no timer. quick returns the frames of the
+// answer. If it returns none, the caller must execute the request in the usual way, which also reports errors.
 //
 // The session must not run another request at the same time. quick may run on the client's own goroutine.
 func (s *session) quick(x *sqlpb.Execute) []*sqlpb.ServerFrame {
@@ -54,6 +53,14 @@ func (s *session) quick(x *sqlpb.Execute) []*sqlpb.ServerFrame {
 	s.measureStatement(x, metric.Use{Duration: took, Rows: int64(answer.rows.Count)})
 	s.node.measured.count(s, readRequest, level, 0, took)
 	return answer.end(done.Index)
+}
+
+// shortTextBytes is the maximum length of the text of a short read.
+const shortTextBytes = 4 << 10
+
+// isShort reports whether a request is probably short if it only reads.
+func isShort(x *sqlpb.Execute) bool {
+	return len(x.Statements) == 1 && len(x.Statements[0].Sql) <= shortTextBytes
 }
 
 // quickHere is quick for a client in this process. A panic ends the session and not the client's goroutine.

@@ -75,9 +75,8 @@ func (unlimited) Free(int)                        {}
 // session serves one SQL session, which is one stream. It runs one request at a time, and handles Cancel and Ping
 // during the request.
 //
-// Two goroutines alternate: one reads a request and runs it, and the other one continues reading. No request is passed
-// between goroutines. A short request ends before the other goroutine is woken, because waking it would cost more than
-// the request. The idle goroutine informs the client of a new leader.
+// Two goroutines alternate: one reads a request and runs it, and the other one continues reading if the request takes
+// long (see handovers). No request is passed between goroutines. The idle goroutine informs the client of a new leader.
 type session struct {
 	node      *Node
 	stream    stream
@@ -239,32 +238,17 @@ func (n *Node) welcome(session [16]byte) *sqlpb.Welcome {
 	}
 }
 
-// readTurn is the right of a goroutine to read the stream. A request must end it before it waits or runs for a long
-// time, because the node does not notice a Cancel or a disconnection before that.
-type readTurn struct {
-	turn chan<- struct{}
-	over bool
-}
-
-// end permits the other goroutine to read the stream. It has no effect on a turn that is nil or has ended.
-func (t *readTurn) end() {
-	if t != nil && !t.over {
-		t.over = true
-		t.turn <- struct{}{}
-	}
-}
-
 // serveRequests reads the stream and executes its requests, in turns with another goroutine, until the stream ends.
 // stop ends the whole session.
 func (s *session) serveRequests(ctx context.Context, stop func()) {
+	turn := &readTurn{next: s.turn}
 	for {
 		select {
 		case _, open := <-s.turn:
 			if !open {
 				return
 			}
-			for turn := (&readTurn{turn: s.turn}); !turn.over; {
-				s.serveFrame(ctx, turn, stop)
+			for s.serveFrame(ctx, turn, stop) {
 			}
 		case <-s.leaderChanged:
 			s.sendLeader()
@@ -272,41 +256,40 @@ func (s *session) serveRequests(ctx context.Context, stop func()) {
 	}
 }
 
-// serveFrame reads a frame and executes its request. At the end of the stream it ends the turn.
-func (s *session) serveFrame(ctx context.Context, turn *readTurn, stop func()) {
-	defer func() {
-		if value := recover(); value != nil {
-			s.panicked(value)
-			if !turn.over {
-				turn.over = true
-				close(s.turn)
-			}
+// serveFrame reads a frame and executes its request, during which the turn may end. It reports whether the goroutine
+// still has the turn. At the end of the stream it closes s.turn.
+func (s *session) serveFrame(ctx context.Context, turn *readTurn, stop func()) (hasTurn bool) {
+	hasTurn = true
+	err := s.recoverPanic(func() error {
+		frame := new(sqlpb.ClientFrame)
+		err := s.stream.Recv(frame)
+		defer s.limits.Free(s.limits.FrameBytes())
+		var run func()
+		var failed *Error
+		if err == nil {
+			run, failed = s.accept(ctx, frame)
+		} else if errors.Is(err, transport.ErrBuffers) {
+			failed = busy(err.Error())
+		} else if !errors.Is(err, io.EOF) && ctx.Err() == nil && s.stream.Context().Err() == nil {
+			failed = protocolError("reading a frame: %v", err)
 		}
-	}()
-	frame := new(sqlpb.ClientFrame)
-	err := s.stream.Recv(frame)
-	defer s.limits.Free(s.limits.FrameBytes())
-	var run func(*readTurn)
-	var failed *Error
-	if err == nil {
-		run, failed = s.accept(ctx, frame)
-	} else if errors.Is(err, transport.ErrBuffers) {
-		failed = busy(err.Error())
-	} else if !errors.Is(err, io.EOF) && ctx.Err() == nil && s.stream.Context().Err() == nil {
-		failed = protocolError("reading a frame: %v", err)
-	}
-	if failed != nil {
-		s.send(failure(0, failed))
-	}
-	if err != nil || failed != nil {
-		stop()
-		turn.over = true
+		if failed != nil {
+			s.send(failure(0, failed))
+			err = failed
+		}
+		if err != nil {
+			stop()
+		} else if run != nil {
+			s.node.handovers.begin(turn)
+			defer func() { hasTurn = s.node.handovers.end(turn) }()
+			run()
+		}
+		return err
+	})
+	if err != nil && hasTurn {
 		close(s.turn)
-		return
 	}
-	if run != nil {
-		run(turn)
-	}
+	return err == nil && hasTurn
 }
 
 // recoverPanic calls f. If f panics, it ends the session and returns an error.
@@ -341,7 +324,7 @@ func (s *session) sendLeader() {
 
 // accept handles a frame. It processes a Ping, a Cancel and a short read immediately. For any other request it returns
 // a function that executes it. An error ends the session.
-func (s *session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (run func(*readTurn), err *Error) {
+func (s *session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (run func(), err *Error) {
 	switch f := frame.Frame.(type) {
 	case *sqlpb.ClientFrame_Ping:
 		return nil, s.send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Pong{Pong: &sqlpb.Pong{Id: f.Ping.Id}}})
@@ -352,29 +335,23 @@ func (s *session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (run fun
 		if frames := s.quick(f.Execute); frames != nil {
 			return nil, s.send(frames...)
 		}
-		return s.startRequest(ctx, readRequest, f.Execute.Id, f.Execute.TimeoutMs, func(ctx context.Context, turn *readTurn) *sqlpb.ServerFrame {
-			return s.execute(ctx, turn, f.Execute)
+		return s.startRequest(ctx, readRequest, f.Execute.Id, f.Execute.TimeoutMs, func(ctx context.Context) *sqlpb.ServerFrame {
+			return s.execute(ctx, f.Execute)
 		})
 	case *sqlpb.ClientFrame_Control:
-		return s.startRequest(ctx, controlRequest, f.Control.Id, f.Control.TimeoutMs, func(ctx context.Context, turn *readTurn) *sqlpb.ServerFrame {
-			turn.end()
+		return s.startRequest(ctx, controlRequest, f.Control.Id, f.Control.TimeoutMs, func(ctx context.Context) *sqlpb.ServerFrame {
 			return s.control(ctx, f.Control)
 		})
 	case *sqlpb.ClientFrame_Begin:
-		return s.startRequest(ctx, transactionRequest, f.Begin.Id, f.Begin.TimeoutMs, func(ctx context.Context, turn *readTurn) *sqlpb.ServerFrame {
-			if f.Begin.ReadOnly || f.Begin.Immediate { // otherwise the first request may follow at once
-				turn.end()
-			}
+		return s.startRequest(ctx, transactionRequest, f.Begin.Id, f.Begin.TimeoutMs, func(ctx context.Context) *sqlpb.ServerFrame {
 			return s.beginTransaction(ctx, f.Begin)
 		})
 	case *sqlpb.ClientFrame_Commit:
-		return s.startRequest(ctx, transactionRequest, f.Commit.Id, f.Commit.TimeoutMs, func(ctx context.Context, turn *readTurn) *sqlpb.ServerFrame {
-			turn.end()
+		return s.startRequest(ctx, transactionRequest, f.Commit.Id, f.Commit.TimeoutMs, func(ctx context.Context) *sqlpb.ServerFrame {
 			return s.commitTransaction(ctx, f.Commit)
 		})
 	case *sqlpb.ClientFrame_Rollback:
-		return s.startRequest(ctx, transactionRequest, f.Rollback.Id, f.Rollback.TimeoutMs, func(_ context.Context, turn *readTurn) *sqlpb.ServerFrame {
-			turn.end()
+		return s.startRequest(ctx, transactionRequest, f.Rollback.Id, f.Rollback.TimeoutMs, func(context.Context) *sqlpb.ServerFrame {
 			return s.rollbackTransaction(f.Rollback)
 		})
 	case *sqlpb.ClientFrame_Hello:
@@ -385,7 +362,7 @@ func (s *session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (run fun
 
 // startRequest registers a request as the running one. It returns a function that executes the request and sends its
 // last frame.
-func (s *session) startRequest(ctx context.Context, kind requestKind, id uint64, timeoutMs uint32, serve func(context.Context, *readTurn) *sqlpb.ServerFrame) (func(*readTurn), *Error) {
+func (s *session) startRequest(ctx context.Context, kind requestKind, id uint64, timeoutMs uint32, serve func(context.Context) *sqlpb.ServerFrame) (func(), *Error) {
 	if id == 0 {
 		return nil, protocolError("a request needs an id above zero")
 	}
@@ -405,12 +382,12 @@ func (s *session) startRequest(ctx context.Context, kind requestKind, id uint64,
 		ctx, cancel = context.WithCancel(ctx)
 	}
 	s.running, s.cancel = id, cancel
-	return func(turn *readTurn) {
+	return func() {
 		s.kind, s.requestLevel = kind, sqlpb.Level_LEVEL_UNSPECIFIED
 		s.send(func() *sqlpb.ServerFrame {
 			defer s.endRequest() // before the answer, after which the client may send its next request
 			began := time.Now()
-			last := serve(ctx, turn)
+			last := serve(ctx)
 			s.measure(last, time.Since(began))
 			return last
 		}())

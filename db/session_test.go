@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -185,6 +186,36 @@ func TestPingAndCancel(t *testing.T) {
 	if a := r.answer(); fmt.Sprint(a.rows) != "[[alive]]" {
 		t.Errorf("after the cancellation the session returns %v", a)
 	}
+}
+
+// Exactly one goroutine reads the stream after each request, also if the request ends at the moment at which another goroutine
+// begins to read (after 20 to 40 ms).
+func TestHandover(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	n := openWith(t, db.Config{Data: dir, TransactionIdle: time.Minute})
+	mustRun(t, open(t, n, dir), "create table t(a)")
+	greeted(t, n, dir).begin(&sqlpb.Begin{Immediate: true}).well(t, isOpen)
+	var clients sync.WaitGroup
+	for range 8 {
+		r := greeted(t, n, dir)
+		clients.Go(func() {
+			for i := range uint32(40) {
+				id := r.execute(&sqlpb.Execute{TimeoutMs: 15 + i%30}, "insert into t values(1)")
+				r.ping(id)
+				a := r.answer()
+				if a.err.GetId() != id || a.pongs == 0 && r.next().GetPong().GetId() != id {
+					t.Errorf("request %d, which waits for the write lock, and its ping end with %v", id, a)
+					return
+				}
+			}
+			r.cancel(r.execute(&sqlpb.Execute{}, endless))
+			if a := r.answer(); a.err.GetClass() != sqlpb.Class_CLASS_CANCELLED {
+				t.Errorf("the cancelled request ends with %v", a.err)
+			}
+		})
+	}
+	clients.Wait()
 }
 
 // Closing the connection ends the running request.

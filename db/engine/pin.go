@@ -36,7 +36,7 @@ func (e *Engine) Pin(ctx context.Context, v SessionValues) (*Pin, error) {
 	if err := e.Quarantined(); err != nil {
 		return nil, err
 	}
-	reader, err := e.readers.acquire(ctx, func() {})
+	reader, err := e.readers.acquire(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -20,13 +20,6 @@ type Sink interface {
 	Row(packed []byte) error
 }
 
-// Lingerer is implemented by a Sink that is notified of a long read.
-type Lingerer interface {
-	// Lingers is called by the reading goroutine before the read waits for another read or for the sink, and when it
-	// has run for some tens of microseconds. It may be called several times and must not block.
-	Lingers()
-}
-
 // QueryDone describes a completed read.
 type QueryDone struct {
 	// Index is the index of an entry. The read has seen this entry and all before it, and possibly later ones.
@@ -49,7 +42,7 @@ func (e *Engine) Query(ctx context.Context, v SessionValues, text string, args [
 	defer cancel()
 	for {
 		q := newQuery(e, ctx, v, sink)
-		reader, err := e.readers.acquire(ctx, q.lingers)
+		reader, err := e.readers.acquire(ctx)
 		if err != nil {
 			return QueryDone{}, err
 		}
@@ -114,13 +107,6 @@ type query struct {
 
 func newQuery(e *Engine, ctx context.Context, v SessionValues, sink Sink) *query {
 	return &query{engine: e, ctx: ctx, session: v, sink: sink}
-}
-
-// lingers notifies the sink of a long read.
-func (q *query) lingers() {
-	if sink, ok := q.sink.(Lingerer); ok {
-		sink.Lingers()
-	}
 }
 
 // runOn runs the read on a reader that the caller has acquired. It does not pass the last rows to the sink. The caller
@@ -194,7 +180,7 @@ func (q *query) translateError(err error, life *lifetime) error {
 
 func (q *query) run(text string, args []byte) error {
 	if !q.quick { // a quick read is too short to need a turn
-		if err := q.engine.readers.step(q.ctx, q.lingers); err != nil {
+		if err := q.engine.readers.step(q.ctx); err != nil {
 			return err
 		}
 		defer q.engine.readers.stepped()
@@ -238,7 +224,6 @@ func (q *query) prepare(text string) (stmt *sqlite.Stmt, rest string, err error)
 	if q.quick || len(text) <= shortText {
 		return q.reader.users.prepare(text)
 	}
-	q.lingers()
 	q.engine.readers.stepped()
 	defer func() { q.engine.readers.turns <- struct{}{} }()
 	place, err := q.engine.classifier.acquirePlace(q.ctx, text)
@@ -275,7 +260,6 @@ func (q *query) tick() (stop bool) {
 		return true
 	}
 	q.done.Steps += stepsPerTick
-	q.lingers()
 	if time.Since(q.turnStart) < sliceTime {
 		return false
 	}
@@ -332,7 +316,6 @@ func (q *query) pause() error {
 		q.reader.mu.Lock()
 		q.turnStart = time.Now()
 	}()
-	q.lingers()
 	if err := q.flush(); err != nil {
 		return sinkError{err}
 	}

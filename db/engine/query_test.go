@@ -132,37 +132,6 @@ func TestShortReadHoldsNoReader(t *testing.T) {
 	}
 }
 
-// lingering is a Sink that counts how often it is told that the read takes its time.
-type lingering struct {
-	rows
-	told int
-	on   func()
-}
-
-func (s *lingering) Lingers() {
-	if s.told++; s.told == 1 && s.on != nil {
-		s.on()
-	}
-}
-
-// A sink is notified of a long read, and of no other.
-func TestLingers(t *testing.T) {
-	e := openEngine(t, Config{MaxReaders: 2})
-	for sql, lingers := range map[string]bool{"select 1": false, manyRows: true, counting(20_000): true} {
-		s := new(lingering)
-		if _, err := e.Query(t.Context(), SessionValues{}, sql, nil, s); err != nil || (s.told > 0) != lingers {
-			t.Errorf("%q: told %d times, %v", sql, s.told, err)
-		}
-	}
-	for range cap(e.readers.turns) {
-		e.readers.turns <- struct{}{}
-	}
-	waits := &lingering{on: e.readers.stepped} // the turn that it waits for
-	if _, err := e.Query(t.Context(), SessionValues{}, "select 1", nil, waits); err != nil || waits.told == 0 {
-		t.Errorf("waiting for a turn: told %d times, %v", waits.told, err)
-	}
-}
-
 // Quick answers as Query does what is over in a moment. Of anything else it leaves no trace: neither at the sink nor on the
 // reader.
 func TestQuick(t *testing.T) {

@@ -90,12 +90,11 @@ func (r *reader) progress() (stop bool) { return r.query != nil && r.query.tick(
 // (sql.max_readers).
 var ErrReadersBusy = errors.New("every reader of this node is in use")
 
-// acquire returns a reader, which the caller must release. If it has to wait, it calls waits first.
-func (r *readers) acquire(ctx context.Context, waits func()) (*reader, error) {
+// acquire returns a reader, which the caller must release.
+func (r *readers) acquire(ctx context.Context) (*reader, error) {
 	select {
 	case r.slots <- struct{}{}:
 	default:
-		waits()
 		select {
 		case r.slots <- struct{}{}:
 		case <-ctx.Done():
@@ -110,7 +109,6 @@ func (r *readers) acquire(ctx context.Context, waits func()) (*reader, error) {
 			}
 			return found, err
 		}
-		waits()
 		select {
 		case <-blocked:
 		case <-ctx.Done():
@@ -265,16 +263,10 @@ func (r *readers) oldest() uint64 {
 	return oldest
 }
 
-// step waits for a turn. If it has to wait, it calls waits first. The caller must call stepped to release the turn.
-func (r *readers) step(ctx context.Context, waits func()) error {
+// step waits for a turn. The caller must call stepped to release the turn.
+func (r *readers) step(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
-	}
-	select {
-	case r.turns <- struct{}{}:
-		return nil
-	default:
-		waits()
 	}
 	select {
 	case r.turns <- struct{}{}:

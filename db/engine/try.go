@@ -62,7 +62,7 @@ func (e *Engine) try(ctx context.Context, c *commandpb.Command) (t *Trial, err e
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, e.config.ReaderTimeout, ErrTrialTimeout)
 	defer cancel()
-	reader, err := e.readers.acquire(ctx, func() {})
+	reader, err := e.readers.acquire(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func (e *Engine) trialRoom() (limit int64, full error) {
 // runTrial executes a script with the writer of a view. Like a read, it takes turns, so that one core remains for the
 // applier.
 func (e *Engine) runTrial(ctx context.Context, w *writer, c *commandpb.Command) (*Trial, error) {
-	if err := e.readers.step(ctx, func() {}); err != nil {
+	if err := e.readers.step(ctx); err != nil {
 		return nil, err
 	}
 	defer e.readers.stepped()

@@ -228,7 +228,7 @@ func (h *contentHasher) hashTable(name, sql string) error {
 		if h.ctx.Err() != nil {
 			return context.Cause(h.ctx)
 		}
-		if err := h.readers.step(h.ctx, func() {}); err != nil {
+		if err := h.readers.step(h.ctx); err != nil {
 			return err
 		}
 		more, err = h.hashBatch(stmt)
