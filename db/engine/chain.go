@@ -16,6 +16,9 @@ type Chain struct {
 // of entries can compare their hashes at an index that both have applied.
 const chainWindow = 64 << 10
 
+// chainPart is the number of hashes that are allocated at once.
+const chainPart = 1 << 10
+
 // next returns the chain after the entry with the given index and result. r is nil for an entry that is not a command.
 func (c Chain) next(index raft.Index, r *Result) Chain {
 	h := mix(c.Hash, uint64(index))
@@ -45,13 +48,11 @@ type chainHistory struct {
 	// first and last are the lowest and the highest stored index. first is 0 if the history is empty. There are no gaps
 	// between them.
 	first, last raft.Index
-	ring        []uint64
+	// ring is allocated in parts, so that a node with few writes does not need all of it.
+	ring [chainWindow / chainPart]*[chainPart]uint64
 }
 
 func (h *chainHistory) add(chain []Chain) {
-	if h.ring == nil {
-		h.ring = make([]uint64, chainWindow)
-	}
 	for _, c := range chain {
 		if h.first == 0 || c.Index != h.last+1 {
 			h.first = c.Index
@@ -60,7 +61,11 @@ func (h *chainHistory) add(chain []Chain) {
 		if h.last-h.first >= chainWindow {
 			h.first = h.last - chainWindow + 1
 		}
-		h.ring[c.Index%chainWindow] = c.Hash
+		part := &h.ring[c.Index%chainWindow/chainPart]
+		if *part == nil {
+			*part = new([chainPart]uint64)
+		}
+		(*part)[c.Index%chainPart] = c.Hash
 	}
 }
 
@@ -68,5 +73,5 @@ func (h *chainHistory) lookup(index raft.Index) (hash uint64, kept bool) {
 	if h.first == 0 || index < h.first || index > h.last {
 		return 0, false
 	}
-	return h.ring[index%chainWindow], true
+	return h.ring[index%chainWindow/chainPart][index%chainPart], true
 }

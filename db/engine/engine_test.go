@@ -352,3 +352,21 @@ func TestRowsDropped(t *testing.T) {
 		t.Errorf("%s rows in the table", got)
 	}
 }
+
+// The history contains the hashes of the newest chainWindow entries after the last gap.
+func TestChainHistory(t *testing.T) {
+	var h chainHistory
+	for _, step := range []struct{ from, to, oldest raft.Index }{
+		{5, 7, 5}, {8, chainWindow + 4, 5}, {chainWindow + 5, 2*chainWindow + chainPart, chainWindow + chainPart + 1}, {1 << 20, 1 << 20, 1 << 20},
+	} {
+		for index := step.from; index <= step.to; index++ {
+			h.add([]Chain{{index, mix(1, uint64(index))}})
+		}
+		for index := step.oldest - 1; index <= step.to+1; index++ {
+			hash, kept := h.lookup(index)
+			if kept != (index >= step.oldest && index <= step.to) || kept && hash != mix(1, uint64(index)) {
+				t.Fatalf("after entry %d, entry %d has hash %x, kept=%t", step.to, index, hash, kept)
+			}
+		}
+	}
+}

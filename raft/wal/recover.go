@@ -219,10 +219,8 @@ func (w *WAL) replay(segments []*segment) (torn int64, err error) {
 			return 0, err
 		}
 		torn += cut
-		if cap(w.buffer) > maxIdleBuffer && i == len(segments)-1 {
-			w.buffer = nil
-		}
 	}
+	w.buffer = nil // records are much smaller than segments
 	return torn, nil
 }
 

@@ -40,7 +40,7 @@ func adaptCollector() {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	c := newCollector(func(percent int) { debug.SetGCPercent(percent) }, debug.FreeOSMemory)
+	c := newCollector(func(percent int) { debug.SetGCPercent(percent) }, freeMemory)
 	var collected func(*[64]byte)
 	collected = func(sentinel *[64]byte) { // runs after each collection
 		c.collected()
@@ -49,16 +49,24 @@ func adaptCollector() {
 	runtime.SetFinalizer(new([64]byte), collected)
 }
 
+// freeMemory returns all unused memory to the system. That takes two collections, because a sync.Pool keeps its content for
+// one of them.
+func freeMemory() {
+	runtime.GC()
+	debug.FreeOSMemory()
+}
+
 // collector chooses GOGC, and returns free memory to the system when a node becomes idle. The runtime alone would keep the
 // heap of the busy time for minutes, because an idle node causes no collection.
 type collector struct {
 	setPercent func(int)
 	free       func()
 
-	mu   sync.Mutex // guards the fields below
-	busy bool
-	last time.Time   // of the last collection
-	idle *time.Timer // calls rest
+	mu     sync.Mutex // guards the fields below
+	busy   bool
+	last   time.Time   // of the last collection
+	rested time.Time   // of the last call of rest
+	idle   *time.Timer // calls rest
 }
 
 // newCollector frees the memory that the start has needed. It does so again after idleInterval, when the node has connected.
@@ -73,6 +81,9 @@ func newCollector(setPercent func(int), free func()) *collector {
 func (c *collector) collected() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if time.Since(c.rested) < busyInterval {
+		return // the collections that free the memory are no sign of load
+	}
 	if !c.busy && time.Since(c.last) < busyInterval {
 		c.busy = true
 		c.setPercent(busyPercent)
@@ -85,7 +96,7 @@ func (c *collector) collected() {
 // rest adapts the collector to an idle node.
 func (c *collector) rest() {
 	c.mu.Lock()
-	c.busy, c.last = false, time.Time{} // the collection that frees the memory is no sign of load
+	c.busy, c.rested = false, time.Now()
 	c.setPercent(idlePercent)
 	c.mu.Unlock()
 	c.free()

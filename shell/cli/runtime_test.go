@@ -33,6 +33,7 @@ func TestCollector(t *testing.T) {
 			pause                  time.Duration // before a collection
 			wantPercent, wantFreed int
 		}{
+			{0, idlePercent, 1}, // the two collections of freeMemory
 			{0, idlePercent, 1},
 			{time.Minute, idlePercent, 2}, // after the start
 			{time.Minute, idlePercent, 2},
