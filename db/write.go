@@ -14,6 +14,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/wire"
 )
 
 // propose adds the time and the seed to a command, proposes it in term, and returns its result after this node has
@@ -78,7 +79,8 @@ func (n *Node) submit(ctx context.Context, term raft.Term, c *commandpb.Command,
 
 // digest returns a hash of a request as its client sent it, never zero. It detects a second request with a used number.
 func digest(request proto.Message) uint64 {
-	encoded, err := proto.MarshalOptions{Deterministic: true}.Marshal(request)
+	const usualRequest = 256 // bytes
+	encoded, err := wire.Marshal(make([]byte, 0, usualRequest), request)
 	if err != nil {
 		return 1 // not UTF-8: command.Encode refuses it
 	}

@@ -58,6 +58,8 @@ type direction struct {
 	aead   cipher.AEAD
 	number uint64
 	buffer []byte
+
+	nonceMemory [12]byte
 }
 
 // exporter derives a secret from a TLS session (RFC 8446 §7.5).
@@ -112,10 +114,10 @@ func (d *direct) send(message []byte, to net.Addr) error {
 	p := append(o.buffer[:0], 0)
 	p = append(p, o.tag...)
 	p = binary.BigEndian.AppendUint64(p, o.number)
-	plain := binary.BigEndian.AppendUint64(nil, uint64(now))
-	plain = binary.BigEndian.AppendUint64(plain, uint64(echo))
-	plain = append(plain, message...)
-	o.buffer = o.aead.Seal(p, nonce(o.number), plain, p)
+	p = binary.BigEndian.AppendUint64(p, uint64(now))
+	p = binary.BigEndian.AppendUint64(p, uint64(echo))
+	p = append(p, message...)
+	o.buffer = o.aead.Seal(p[:directHeader], o.nonce(o.number), p[directHeader:], p[:directHeader])
 	_, err := d.write(o.buffer, to)
 	return err
 }
@@ -129,7 +131,7 @@ func (d *direct) open(packet []byte) (message []byte, roundTrip time.Duration, o
 	}
 	header := packet[:directHeader]
 	number := binary.BigEndian.Uint64(header[9:])
-	plain, err := in.aead.Open(in.buffer[:0], nonce(number), packet[directHeader:], header)
+	plain, err := in.aead.Open(in.buffer[:0], in.nonce(number), packet[directHeader:], header)
 	if err != nil || number <= in.number || len(plain) < directTimes {
 		return nil, 0, false
 	}
@@ -147,7 +149,10 @@ func (d *direct) open(packet []byte) (message []byte, roundTrip time.Duration, o
 // isDirect reports whether a packet is a direct packet, and not one of QUIC.
 func isDirect(packet []byte) bool { return len(packet) > 0 && packet[0] == 0 }
 
-func nonce(number uint64) []byte { return binary.BigEndian.AppendUint64(make([]byte, 4, 12), number) }
+// nonce returns the nonce of a packet. It is valid until the next call.
+func (d *direction) nonce(number uint64) []byte {
+	return binary.BigEndian.AppendUint64(d.nonceMemory[:4], number)
+}
 
 // readDirect delivers the direct packets that the socket does not deliver itself, until the Endpoint closes.
 func (e *Endpoint) readDirect() {

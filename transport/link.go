@@ -331,7 +331,8 @@ func (l *link) sendNow(m raft.Message) bool {
 	if !l.direct.works(e.config.Limits.PeerSilence) {
 		return false
 	}
-	encoded, err := wire.EncodePeer(nil, e.cluster, e.config.Incarnation, e.config.Now().UnixNano(), m)
+	var memory [192]byte
+	encoded, err := wire.EncodePeer(memory[:0], e.cluster, e.config.Incarnation, e.config.Now().UnixNano(), m)
 	if err != nil || l.direct.send(encoded, l.conn.RemoteAddr()) != nil {
 		return false // the goroutine for datagrams handles the error
 	}

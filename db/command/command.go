@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/transport/wire/field"
 )
 
 // Version is the newest format of commands that this program writes and executes.
@@ -39,7 +40,7 @@ func Encode(c *commandpb.Command) ([]byte, error) {
 	if err := check(c); err != nil {
 		return nil, fmt.Errorf("encoding a command: %w", err)
 	}
-	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(c)
+	data, err := marshal(c)
 	if err != nil { // the only cause is a string with invalid UTF-8
 		return nil, fmt.Errorf("encoding a command: %w: %w", ErrMalformed, err)
 	}
@@ -47,6 +48,24 @@ func Encode(c *commandpb.Command) ([]byte, error) {
 		return nil, fmt.Errorf("encoding a command: %w", tooLarge("bytes", len(data), MaxBytes))
 	}
 	return data, nil
+}
+
+// marshal encodes a command. It encodes an ordinary script without the reflection of package proto, with the same result.
+func marshal(c *commandpb.Command) ([]byte, error) {
+	if script := c.GetScript(); script != nil && c.Budget == nil {
+		const commandBytes, statementBytes = 80, 12 // the usual size of everything but texts and arguments
+		size := commandBytes
+		for _, s := range script.Statements {
+			size += statementBytes + len(s.GetSql()) + len(s.GetArgs())
+		}
+		w := field.Writer{Data: make([]byte, 0, size)}.Varints(1, uint64(c.Version), uint64(c.Time)).Fixed64(3, c.Seed)
+		w = w.Bytes(4, c.Session).Varints(5, c.Seq, uint64(c.Part)).Fixed64(7, c.Digest).SessionValues(8, c.SessionValues)
+		from := len(w.Data)
+		if w = w.Statements(1, script.Statements).Unknown(script).Enclose(10, from).Unknown(c); !w.Invalid {
+			return w.Data, nil
+		}
+	}
+	return proto.MarshalOptions{Deterministic: true}.Marshal(c)
 }
 
 // Decode returns the command in data, and keeps no reference to data. Every error is a *VersionError or wraps

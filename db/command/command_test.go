@@ -203,6 +203,38 @@ func TestEncodingIsDeterministic(t *testing.T) {
 	}
 }
 
+// TestEncodeScript proves that Encode encodes scripts like package proto, whichever fields they have.
+func TestEncodeScript(t *testing.T) {
+	full := insert("insert into t values(1)")
+	full.Session, full.Seq, full.Part, full.Digest, full.SessionValues = make([]byte, 16), 1, 2, 3, new(sqlpb.SessionValues)
+	heavy := proto.CloneOf(full)
+	heavy.Budget = &commandpb.Budget{Steps: 1}
+	fields := heavy.ProtoReflect().Descriptor().Fields()
+	for i := range fields.Len() {
+		if f := fields.Get(i); f.ContainingOneof() == nil && !heavy.ProtoReflect().Has(f) {
+			t.Errorf("the test does not set the field %s", f.Name())
+		}
+	}
+	newer := proto.CloneOf(full)
+	for _, m := range []proto.Message{newer, newer.SessionValues, newer.GetScript(), newer.GetScript().Statements[0]} {
+		m.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, 99, protowire.VarintType), 1))
+	}
+	for _, c := range append(inserts(), full, heavy, newer) {
+		encodeBoth(t, c)
+	}
+}
+
+// encodeBoth returns the result of Encode, which must be that of package proto.
+func encodeBoth(t *testing.T, c *commandpb.Command) []byte {
+	t.Helper()
+	got, err := command.Encode(c)
+	want, wrong := proto.MarshalOptions{Deterministic: true}.Marshal(c)
+	if err := errors.Join(err, wrong); err != nil || !bytes.Equal(got, want) {
+		t.Fatalf("%v is encoded as %x, and by package proto as %x: %v", c, got, want, err)
+	}
+	return got
+}
+
 // FuzzDecode proves that decoding never panics, and that a decoded command can be encoded and decoded again.
 func FuzzDecode(f *testing.F) {
 	for _, c := range commands() {
@@ -218,11 +250,7 @@ func FuzzDecode(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := command.Encode(c)
-		if err != nil {
-			t.Fatalf("%v was decoded, but cannot be encoded: %v", c, err)
-		}
-		if d, err := command.Decode(again); err != nil || !proto.Equal(c, d) {
+		if d, err := command.Decode(encodeBoth(t, c)); err != nil || !proto.Equal(c, d) {
 			t.Fatalf("%v became %v (%v)", c, d, err)
 		}
 	})

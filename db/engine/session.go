@@ -4,13 +4,16 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/wire/field"
 )
 
 // A write is executed once, even if the client sends it several times. An entry contains the ID of its session, the
@@ -215,7 +218,7 @@ func (w *writer) storeResult(c *commandpb.Command, r *Result) error {
 	if r.Repeated || !numbered(c) || errors.Is(r.Err, ErrHeavy) {
 		return nil
 	}
-	encoded, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(w.own.session.encoded[:0], encodeResult(r))
+	encoded, err := appendResult(w.own.session.encoded[:0], r)
 	if err != nil {
 		return fmt.Errorf("encoding the result of a session's write: %w", err)
 	}
@@ -293,6 +296,26 @@ type RecalledError struct {
 }
 
 func (e *RecalledError) Error() string { return e.Message }
+
+// appendResult appends the encoding of a StoredResult. It encodes the usual result, which has neither rows nor an error, without
+// the reflection of package proto. The data are the same.
+func appendResult(dst []byte, r *Result) ([]byte, error) {
+	hasRows := func(s StatementResult) bool {
+		return len(s.Columns) > 0 || len(s.Rows) > 0 || s.RowCount > 0 || s.RowsDropped
+	}
+	if r.Err != nil || slices.ContainsFunc(r.Statements, hasRows) {
+		return proto.MarshalOptions{Deterministic: true}.MarshalAppend(dst, encodeResult(r))
+	}
+	w := field.Writer{Data: dst}
+	for _, s := range r.Statements {
+		from := len(w.Data)
+		w = w.Varints(1, protowire.EncodeZigZag(s.RowsAffected), protowire.EncodeZigZag(s.LastInsertID)).Enclose(1, from)
+	}
+	if r.Session != nil {
+		w = w.SessionValues(8, r.Session.Message())
+	}
+	return w.Data, nil
+}
 
 func encodeResult(r *Result) *commandpb.StoredResult {
 	stored := new(commandpb.StoredResult)

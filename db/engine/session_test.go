@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/raft"
@@ -312,6 +315,23 @@ func TestEqualSessions(t *testing.T) {
 	for _, r := range []replica{{name: "17", batch: 17, restarts: 100}, {name: "500", batch: 500}, {name: "61", batch: 61, restarts: 300}} {
 		if differs := l.difference(r.run(t, l), want); differs != "" {
 			t.Errorf("replica %s: %s", r.name, differs)
+		}
+	}
+}
+
+// Results are stored in the database, so appendResult must encode them exactly like package proto in older versions.
+func TestAppendResult(t *testing.T) {
+	results := []*Result{{}, {Err: errors.New("failed")}, {Session: new(SessionValues), Statements: make([]StatementResult, 2)}}
+	for _, s := range []StatementResult{
+		{RowsAffected: 300, LastInsertID: -1 << 63}, {Columns: []Column{{Name: "a"}}}, {Rows: []byte{0}}, {RowCount: 1}, {RowsDropped: true},
+	} {
+		results = append(results, &Result{Session: &SessionValues{ForeignKeys: true}, Statements: []StatementResult{{RowsAffected: 1}, s}})
+	}
+	for _, r := range results {
+		got, err := appendResult([]byte("before"), r)
+		want, wrong := proto.MarshalOptions{Deterministic: true}.MarshalAppend([]byte("before"), encodeResult(r))
+		if err := errors.Join(err, wrong); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%+v is encoded as %x, want %x: %v", r, got, want, err)
 		}
 	}
 }

@@ -196,159 +196,57 @@ func readColumns(data []byte, c *sqlpb.Columns) bool {
 	return r.End()
 }
 
-// appendServerFrame appends a frame with its length. The message must contain Columns, Rows or Done and have at most
-// limit bytes. If ok is false, dst is unchanged and package proto must encode the frame.
-func appendServerFrame(dst []byte, m *sqlpb.ServerFrame, limit int) (framed []byte, ok bool) {
-	var number protowire.Number
-	var size int
-	switch f := m.Frame.(type) {
-	case *sqlpb.ServerFrame_Columns:
-		number, size = 2, sizeColumns(f.Columns)
-	case *sqlpb.ServerFrame_Rows:
-		number, size = 3, sizeRows(f.Rows)
-	case *sqlpb.ServerFrame_Done:
-		number, size = 4, sizeDone(f.Done)
-	default:
-		return dst, false
+// Marshal appends the encoding of m, which is the same for equal messages. Errors are those of package proto.
+func Marshal(dst []byte, m proto.Message) ([]byte, error) {
+	if w, ok := writeFrequent(field.Writer{Data: dst}, m); ok && !w.Invalid {
+		return w.Data, nil
 	}
-	whole := protowire.SizeTag(number) + protowire.SizeBytes(size)
-	if size < 0 || whole > limit || extended(m) {
-		return dst, false
-	}
-	dst = protowire.AppendVarint(dst, uint64(whole))
-	dst = protowire.AppendTag(dst, number, protowire.BytesType)
-	dst = protowire.AppendVarint(dst, uint64(size))
-	switch f := m.Frame.(type) {
-	case *sqlpb.ServerFrame_Columns:
-		dst = appendVarint(dst, 1, f.Columns.Id)
-		for _, c := range f.Columns.Columns {
-			dst = protowire.AppendTag(dst, 2, protowire.BytesType)
-			dst = protowire.AppendVarint(dst, uint64(sizeString(c.Name)+sizeString(c.DeclaredType)))
-			dst = appendString(dst, 1, c.Name)
-			dst = appendString(dst, 2, c.DeclaredType)
-		}
-	case *sqlpb.ServerFrame_Rows:
-		dst = appendVarint(dst, 1, f.Rows.Id)
-		dst = appendVarint(dst, 2, uint64(f.Rows.Count))
-		if len(f.Rows.Packed) > 0 {
-			dst = protowire.AppendTag(dst, 3, protowire.BytesType)
-			dst = protowire.AppendBytes(dst, f.Rows.Packed)
-		}
-	case *sqlpb.ServerFrame_Done:
-		done := valuesOfDone(f.Done)
-		dst = appendVarints(dst, done[:])
-		if f.Done.SessionValues != nil {
-			values := valuesOfSession(f.Done.SessionValues)
-			dst = protowire.AppendTag(dst, 8, protowire.BytesType)
-			dst = protowire.AppendVarint(dst, uint64(sizeVarints(values[:])))
-			dst = appendVarints(dst, values[:])
-		}
-	}
-	return dst, true
+	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(dst, m)
 }
 
-// extended reports whether a message has fields that this program does not know. Such a message comes from a newer node
-// and is forwarded completely.
-func extended(m proto.Message) bool { return len(m.ProtoReflect().GetUnknown()) > 0 }
-
-// The functions below return a negative size for a message that package proto must encode.
-
-func sizeColumns(c *sqlpb.Columns) int {
-	if c == nil || extended(c) {
-		return -1
+// writeFrequent encodes an Execute, or a frame that contains Execute, Columns, Rows or Done.
+func writeFrequent(w field.Writer, m proto.Message) (_ field.Writer, ok bool) {
+	from := len(w.Data)
+	switch m := m.(type) {
+	case *sqlpb.Execute:
+		return writeExecute(w, m), true
+	case *sqlpb.ClientFrame:
+		if x := m.GetExecute(); x != nil {
+			return writeExecute(w, x).Enclose(2, from).Unknown(m), true
+		}
+	case *sqlpb.ServerFrame:
+		if c := m.GetColumns(); c != nil {
+			return writeColumns(w, c).Enclose(2, from).Unknown(m), true
+		}
+		if r := m.GetRows(); r != nil {
+			return w.Varints(1, r.Id, uint64(r.Count)).Bytes(3, r.Packed).Unknown(r).Enclose(3, from).Unknown(m), true
+		}
+		if d := m.GetDone(); d != nil {
+			w = w.Varints(1, d.Id, uint64(d.RowsAffected), uint64(d.LastInsertId), d.Index, flag(d.More), flag(d.Wrote), uint64(d.Transaction))
+			return w.SessionValues(8, d.SessionValues).Unknown(d).Enclose(4, from).Unknown(m), true
+		}
 	}
-	size := sizeVarint(c.Id)
+	return w, false
+}
+
+func writeExecute(w field.Writer, x *sqlpb.Execute) field.Writer {
+	w = w.Varints(1, x.Id).Statements(2, x.Statements)
+	w = w.Varints(3, flag(x.Atomic), uint64(x.Level), x.MinIndex, x.Seq, uint64(x.TimeoutMs), uint64(x.MaxStalenessMs),
+		flag(x.ReadOnly), flag(x.InTransaction), flag(x.Repeated))
+	return w.SessionValues(12, x.SessionValues).Varints(13, flag(x.Heavy)).String(14, x.Key).Unknown(x)
+}
+
+func writeColumns(w field.Writer, c *sqlpb.Columns) field.Writer {
+	w = w.Varints(1, c.Id)
 	for _, column := range c.Columns {
-		if column == nil || !utf8.ValidString(column.Name) || !utf8.ValidString(column.DeclaredType) || extended(column) {
-			return -1
-		}
-		size += 1 + protowire.SizeBytes(sizeString(column.Name)+sizeString(column.DeclaredType))
+		from := len(w.Data)
+		w = w.String(1, column.GetName()).String(2, column.GetDeclaredType()).Unknown(column).Enclose(2, from)
 	}
-	return size
+	return w.Unknown(c)
 }
 
-func sizeRows(r *sqlpb.Rows) int {
-	if r == nil || extended(r) {
-		return -1
-	}
-	size := sizeVarint(r.Id) + sizeVarint(uint64(r.Count))
-	if len(r.Packed) > 0 {
-		size += 1 + protowire.SizeBytes(len(r.Packed))
-	}
-	return size
-}
-
-func sizeDone(d *sqlpb.Done) int {
-	if d == nil || extended(d) || d.SessionValues != nil && extended(d.SessionValues) {
-		return -1
-	}
-	done := valuesOfDone(d)
-	size := sizeVarints(done[:])
-	if d.SessionValues != nil {
-		values := valuesOfSession(d.SessionValues)
-		size += 1 + protowire.SizeBytes(sizeVarints(values[:]))
-	}
-	return size
-}
-
-// valuesOfDone returns the fields of a Done in the order of their numbers.
-func valuesOfDone(d *sqlpb.Done) [7]uint64 {
-	return [...]uint64{
-		d.Id, uint64(d.RowsAffected), uint64(d.LastInsertId), d.Index, protowire.EncodeBool(d.More), protowire.EncodeBool(d.Wrote),
-		uint64(d.Transaction),
-	}
-}
-
-// valuesOfSession returns the fields of SessionValues in the order of their numbers.
-func valuesOfSession(v *sqlpb.SessionValues) [4]uint64 {
-	return [...]uint64{protowire.EncodeBool(v.ForeignKeys), uint64(v.LastInsertRowid), uint64(v.Changes), uint64(v.TotalChanges)}
-}
-
-// The functions below skip fields that are zero, as proto3 requires. The field numbers are below 16, so a tag has one
-// byte.
-
-func sizeVarint(v uint64) int {
-	if v == 0 {
-		return 0
-	}
-	return 1 + protowire.SizeVarint(v)
-}
-
-func appendVarint(dst []byte, number protowire.Number, v uint64) []byte {
-	if v == 0 {
-		return dst
-	}
-	return protowire.AppendVarint(protowire.AppendTag(dst, number, protowire.VarintType), v)
-}
-
-// sizeVarints returns the size of the fields 1, 2, … with these values.
-func sizeVarints(values []uint64) (size int) {
-	for _, v := range values {
-		size += sizeVarint(v)
-	}
-	return size
-}
-
-func appendVarints(dst []byte, values []uint64) []byte {
-	for i, v := range values {
-		dst = appendVarint(dst, protowire.Number(i+1), v)
-	}
-	return dst
-}
-
-func sizeString(s string) int {
-	if s == "" {
-		return 0
-	}
-	return 1 + protowire.SizeBytes(len(s))
-}
-
-func appendString(dst []byte, number protowire.Number, s string) []byte {
-	if s == "" {
-		return dst
-	}
-	return protowire.AppendString(protowire.AppendTag(dst, number, protowire.BytesType), s)
-}
+// flag returns the varint of a bool field.
+func flag(b bool) uint64 { return protowire.EncodeBool(b) }
 
 // unmarshal is like Unmarshal, but its errors wrap ErrFrame.
 func unmarshal(frame []byte, m proto.Message) error {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/rsqld/rsqld/transport/wire/field"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -96,12 +97,15 @@ func decodeBoth(t *testing.T, data []byte, a, b proto.Message) {
 // encode these to the same data.
 func checkCodec(t *testing.T, data []byte) {
 	t.Helper()
-	decodeBoth(t, data, executes(&sqlpb.Statement{Sql: "old"}), executes(nil))
-	m := answer(&sqlpb.ServerFrame_Done{Done: &sqlpb.Done{Id: 77}})
-	decodeBoth(t, data, m, new(sqlpb.ServerFrame))
-	if proto.Unmarshal(data, m) != nil {
-		return
+	for _, m := range []proto.Message{executes(&sqlpb.Statement{Sql: "old"}), answer(&sqlpb.ServerFrame_Done{Done: &sqlpb.Done{Id: 77}})} {
+		if decodeBoth(t, data, m, m.ProtoReflect().New().Interface()); proto.Unmarshal(data, m) == nil {
+			encodeBoth(t, m)
+		}
 	}
+}
+
+func encodeBoth(t *testing.T, m proto.Message) {
+	t.Helper()
 	framed, err := AppendFrame([]byte("before"), m)
 	if err != nil {
 		t.Fatal(err)
@@ -118,6 +122,7 @@ func TestCodec(t *testing.T) {
 	newer := protowire.AppendString(protowire.AppendTag(nil, 99, protowire.BytesType), "new")
 	for _, m := range frequent() {
 		data := encoded(t, m)
+		encodeBoth(t, m)
 		checkCodec(t, data)
 		checkCodec(t, append(bytes.Clone(data), data...))
 		checkCodec(t, append(bytes.Clone(data), newer...))
@@ -137,6 +142,18 @@ func TestCodec(t *testing.T) {
 		if content, n := protowire.ConsumeBytes(data[min(max(number, 0), len(data)):]); n > 0 {
 			inner := append(bytes.Clone(content), newer...)
 			checkCodec(t, protowire.AppendBytes(protowire.AppendVarint(nil, tag), inner))
+		}
+	}
+}
+
+// TestCodecRefusesText proves that a string that is not UTF-8 is not encoded.
+func TestCodecRefusesText(t *testing.T) {
+	for _, m := range []proto.Message{
+		executes(&sqlpb.Statement{Sql: "\xff"}, &sqlpb.Statement{Sql: "valid"}), executes(&sqlpb.Statement{Names: []string{"\xff"}}),
+		answer(&sqlpb.ServerFrame_Columns{Columns: &sqlpb.Columns{Columns: []*sqlpb.Column{{Name: "\xff"}}}}),
+	} {
+		if got, err := AppendFrame([]byte("before"), m); err == nil || string(got) != "before" {
+			t.Errorf("%v is written as %q: %v", m, got, err)
 		}
 	}
 }
@@ -197,7 +214,10 @@ func TestCodecKnows(t *testing.T) {
 				continue
 			}
 			if !readClientFrame(encoded(t, m), new(sqlpb.ClientFrame)) {
-				t.Errorf("%v is left to package proto", m)
+				t.Errorf("reading %v is left to package proto", m)
+			}
+			if _, ok := writeFrequent(field.Writer{}, m); !ok {
+				t.Errorf("writing %v is left to package proto", m)
 			}
 		case *sqlpb.ServerFrame:
 			if m.GetColumns() == nil && m.GetRows() == nil && m.GetDone() == nil {
@@ -206,7 +226,7 @@ func TestCodecKnows(t *testing.T) {
 			if !readServerFrame(encoded(t, m), new(sqlpb.ServerFrame)) {
 				t.Errorf("reading %v is left to package proto", m)
 			}
-			if _, ok := appendServerFrame(nil, m, MaxClientFrame); !ok {
+			if _, ok := writeFrequent(field.Writer{}, m); !ok {
 				t.Errorf("writing %v is left to package proto", m)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/rsqld/rsqld/transport/wire/field"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -52,13 +53,12 @@ func Limit(m proto.Message) int {
 // AppendFrame appends m as a frame. It returns [ErrFrameTooLarge] for a message above its [Limit]. After an error dst
 // is unchanged.
 func AppendFrame(dst []byte, m proto.Message) ([]byte, error) {
-	if frame, is := m.(*sqlpb.ServerFrame); is {
-		if framed, ok := appendServerFrame(dst, frame, MaxClientFrame); ok {
-			return framed, nil
-		}
+	limit := Limit(m)
+	if w, ok := writeFrequent(field.Writer{Data: dst}, m); ok && !w.Invalid && len(w.Data)-len(dst) <= limit {
+		return w.Frame(len(dst)).Data, nil
 	}
 	size := proto.Size(m)
-	if limit := Limit(m); size > limit {
+	if size > limit {
 		return dst, fmt.Errorf("%w: %s has %d bytes, but at most %d are allowed", ErrFrameTooLarge, name(m), size, limit)
 	}
 	framed, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(binary.AppendUvarint(dst, uint64(size)), m)

@@ -1,16 +1,38 @@
 package wire
 
 import (
-	"encoding/binary"
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/raft"
-	"github.com/rsqld/rsqld/transport/wire/peerpb"
+	"github.com/rsqld/rsqld/transport/wire/field"
 )
+
+// This file encodes and decodes the PeerMessage of peer.proto. It does not use the generated code, which needs reflection and a
+// copy of every message. TestPeerSchema compares both.
+
+// The fields of a PeerMessage that contain a message. The field space is the body of a Clock.
+const (
+	fieldSpace protowire.Number = iota + 8
+	_
+	fieldAppend
+	fieldAppendAck
+	fieldHeartbeat
+	fieldHeartbeatAck
+	fieldVote
+	fieldVoteAck
+	fieldTimeoutNow
+	fieldReadIndex
+	fieldReadIndexAck
+	fieldRemoved
+)
+
+// fieldEntries is the field of an Append that contains an entry.
+const fieldEntries protowire.Number = 2
 
 // ErrPeerMessage is wrapped by errors about a message that violates the invariants of its type.
 var ErrPeerMessage = errors.New("bad peer message")
@@ -57,67 +79,71 @@ func appendPeer(dst []byte, cluster [16]byte, incarnation uint64, clock int64, m
 	if err := checkPeer(incarnation, m); err != nil {
 		return dst, fmt.Errorf("encoding a %T: %w", m, err)
 	}
-	if h, ok := m.(raft.Heartbeat); ok && !framed {
-		return appendHeartbeat(dst, cluster, incarnation, clock, h), nil
-	}
 	e := m.Header()
-	p := &peerpb.PeerMessage{
-		Cluster: cluster[:], From: uint64(e.From), To: uint64(e.To), Incarnation: incarnation,
-		Term: uint64(e.Term), Clock: uint64(clock),
+	w := field.Writer{Data: dst}.Bytes(1, cluster[:]).Varints(2, uint64(e.From), uint64(e.To), incarnation, uint64(e.Term))
+	w = w.Fixed64(6, uint64(clock))
+	if c, is := m.(Clock); is {
+		w = w.Varints(7, uint64(c.Age))
 	}
-	packBody(p, m)
-	size := proto.Size(p)
-	if size > MaxPeerFrame {
+	from := len(w.Data)
+	kind, w := writeBody(w, m)
+	w = w.Enclose(kind, from)
+	if size := len(w.Data) - len(dst); size > MaxPeerFrame {
 		return dst, fmt.Errorf("%w: a %T has %d bytes, but at most %d are allowed", ErrFrameTooLarge, m, size, MaxPeerFrame)
 	}
-	out := dst
 	if framed {
-		out = binary.AppendUvarint(out, uint64(size))
+		w = w.Frame(len(dst))
 	}
-	out, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(out, p)
-	if err != nil {
-		return dst, fmt.Errorf("encoding a %T: %w", m, err)
-	}
-	return out, nil
+	return w.Data, nil
 }
 
-// appendHeartbeat encodes a heartbeat like package proto, whose reflection took a tenth of the time of an idle leader.
-func appendHeartbeat(b []byte, cluster [16]byte, incarnation uint64, clock int64, h raft.Heartbeat) []byte {
-	var silent uint64
-	if h.Silent {
-		silent = 1
-	}
-	var buffer [96]byte
-	body := appendID(buffer[:0], 1, h.Match)
-	body = appendID(body, 2, h.Commit)
-	body = appendNumbers(body, 3, h.Round, silent, uint64(h.ElectionTicks))
-	b = protowire.AppendTag(b, 1, protowire.BytesType)
-	b = protowire.AppendBytes(b, cluster[:])
-	b = appendNumbers(b, 2, uint64(h.From), uint64(h.To), incarnation, uint64(h.Term))
-	b = protowire.AppendTag(b, 6, protowire.Fixed64Type)
-	b = protowire.AppendFixed64(b, uint64(clock))
-	b = protowire.AppendTag(b, 12, protowire.BytesType)
-	return protowire.AppendBytes(b, body)
-}
-
-// appendNumbers appends consecutive fields, the first of which has the given number. It omits zeros.
-func appendNumbers(b []byte, first protowire.Number, values ...uint64) []byte {
-	for i, v := range values {
-		if v != 0 {
-			b = protowire.AppendTag(b, first+protowire.Number(i), protowire.VarintType)
-			b = protowire.AppendVarint(b, v)
+// writeBody encodes the fields of a message. kind is its field in a PeerMessage. This type switch and the switch of
+// peerDecoder.body must have a case for each kind of message.
+func writeBody(w field.Writer, m raft.Message) (kind protowire.Number, _ field.Writer) {
+	switch m := m.(type) {
+	case raft.Append:
+		const entryFields = 16 // the usual bytes of an entry besides its data
+		size := 0
+		for _, entry := range m.Entries {
+			size += entryFields + len(entry.Data)
 		}
+		w = writeID(w.Grow(size), 1, m.Prev)
+		for _, entry := range m.Entries {
+			from := len(w.Data)
+			w = w.Varints(1, uint64(entry.ID.Term), uint64(entry.Kind)).Bytes(3, entry.Data).Enclose(fieldEntries, from)
+		}
+		return fieldAppend, w.Varints(3, uint64(m.Commit), m.Round, uint64(m.ElectionTicks))
+	case raft.AppendAck:
+		w = writeID(w.Varints(1, uint64(m.Match), flag(m.Rejected), uint64(m.Prev)), 4, m.Hint)
+		return fieldAppendAck, w.Varints(5, m.Round, flag(m.Lost), flag(m.Diverged), flag(m.Expecting))
+	case raft.Heartbeat:
+		w = writeID(writeID(w, 1, m.Match), 2, m.Commit)
+		return fieldHeartbeat, w.Varints(3, m.Round, flag(m.Silent), uint64(m.ElectionTicks))
+	case raft.HeartbeatAck:
+		return fieldHeartbeatAck, w.Varints(1, m.Round)
+	case raft.Vote:
+		return fieldVote, writeID(w, 1, m.Last).Varints(2, flag(m.Pre), flag(m.Transfer), uint64(m.ElectionTicks))
+	case raft.VoteAck:
+		return fieldVoteAck, w.Varints(1, flag(m.Pre), flag(m.Granted))
+	case raft.TimeoutNow:
+		return fieldTimeoutNow, writeID(w, 1, m.Last).Varints(2, uint64(m.Commit))
+	case raft.ReadIndex:
+		return fieldReadIndex, w.Varints(1, m.Seq)
+	case raft.ReadIndexAck:
+		return fieldReadIndexAck, w.Varints(1, m.Seq, uint64(m.Index), flag(m.Rejected))
+	case raft.Removed:
+		return fieldRemoved, w.Varints(1, uint64(m.Index))
 	}
-	return b
+	s := m.(Clock).Space // checkPeer has refused other types
+	return fieldSpace, w.Varints(1, s.Free, s.Reserve, s.Room, s.Applied)
 }
 
-func appendID(b []byte, field protowire.Number, id raft.EntryID) []byte {
+func writeID(w field.Writer, number protowire.Number, id raft.EntryID) field.Writer {
 	if id == (raft.EntryID{}) {
-		return b
+		return w
 	}
-	var buffer [32]byte
-	b = protowire.AppendTag(b, field, protowire.BytesType)
-	return protowire.AppendBytes(b, appendNumbers(buffer[:0], 1, uint64(id.Term), uint64(id.Index)))
+	from := len(w.Data)
+	return w.Varints(1, uint64(id.Term), uint64(id.Index)).Enclose(number, from)
 }
 
 // DecodePeer is the inverse of [EncodePeer]. The message shares no memory with b. Errors wrap [ErrFrame] if b is not a
@@ -126,146 +152,137 @@ func DecodePeer(b []byte) (PeerEnvelope, error) {
 	if len(b) > MaxPeerFrame {
 		return PeerEnvelope{}, fmt.Errorf("%w: a peer message has %d bytes, but at most %d are allowed", ErrFrameTooLarge, len(b), MaxPeerFrame)
 	}
-	var p peerpb.PeerMessage
-	if err := unmarshal(b, &p); err != nil {
-		return PeerEnvelope{}, err
+	var d peerDecoder
+	kind, body := fieldSpace, []byte(nil)
+	f := d.fields(b, func(number protowire.Number, content []byte) {
+		// The last known body counts. An unknown field is a body of a newer version if there is no other one.
+		if number >= fieldAppend && number <= fieldRemoved || number >= fieldSpace && kind == fieldSpace {
+			kind, body = number, content
+		}
+	})
+	envelope := PeerEnvelope{Incarnation: f.number[4], Clock: int64(f.number[6])}
+	if cluster := f.content[1]; len(cluster) == len(envelope.Cluster) {
+		envelope.Cluster = [16]byte(cluster)
+	} else {
+		d.fail(fmt.Errorf("%w: a cluster id of %d bytes", ErrPeerMessage, len(cluster)))
 	}
-	envelope := PeerEnvelope{Incarnation: p.Incarnation, Clock: int64(p.Clock)}
-	if copy(envelope.Cluster[:], p.Cluster) != len(p.Cluster) || len(p.Cluster) != len(envelope.Cluster) {
-		return PeerEnvelope{}, fmt.Errorf("%w: a cluster id of %d bytes", ErrPeerMessage, len(p.Cluster))
+	e := raft.Envelope{From: raft.ID(f.number[2]), To: raft.ID(f.number[3]), Term: raft.Term(f.number[5])}
+	if envelope.Message = d.body(e, kind, body, int64(f.number[7])); d.err == nil {
+		d.err = checkPeer(envelope.Incarnation, envelope.Message)
 	}
-	m, err := unpackBody(&p)
-	if err != nil {
-		return PeerEnvelope{}, err
+	if d.err != nil {
+		return PeerEnvelope{}, d.err
 	}
-	if err := checkPeer(p.Incarnation, m); err != nil {
-		return PeerEnvelope{}, err
-	}
-	envelope.Message = m
 	return envelope, nil
 }
 
-// packBody sets the body of p. Its type switch and that of unpackBody must have a case for each kind of message.
-func packBody(p *peerpb.PeerMessage, m raft.Message) {
-	switch m := m.(type) {
-	case raft.Append:
-		p.Body = &peerpb.PeerMessage_Append{Append: &peerpb.Append{
-			Prev: packID(m.Prev), Entries: packEntries(m.Entries), Commit: uint64(m.Commit), Round: m.Round,
-			ElectionTicks: uint32(m.ElectionTicks)}}
-	case raft.AppendAck:
-		p.Body = &peerpb.PeerMessage_AppendAck{AppendAck: &peerpb.AppendAck{
-			Match: uint64(m.Match), Rejected: m.Rejected, Prev: uint64(m.Prev), Hint: packID(m.Hint), Round: m.Round,
-			Lost: m.Lost, Diverged: m.Diverged, Expecting: m.Expecting}}
-	case raft.Heartbeat:
-		p.Body = &peerpb.PeerMessage_Heartbeat{Heartbeat: &peerpb.Heartbeat{
-			Match: packID(m.Match), Commit: packID(m.Commit), Round: m.Round, Silent: m.Silent,
-			ElectionTicks: uint32(m.ElectionTicks)}}
-	case raft.HeartbeatAck:
-		p.Body = &peerpb.PeerMessage_HeartbeatAck{HeartbeatAck: &peerpb.HeartbeatAck{Round: m.Round}}
-	case raft.Vote:
-		p.Body = &peerpb.PeerMessage_Vote{Vote: &peerpb.Vote{Last: packID(m.Last), Pre: m.Pre, Transfer: m.Transfer,
-			ElectionTicks: uint32(m.ElectionTicks)}}
-	case raft.VoteAck:
-		p.Body = &peerpb.PeerMessage_VoteAck{VoteAck: &peerpb.VoteAck{Pre: m.Pre, Granted: m.Granted}}
-	case raft.TimeoutNow:
-		p.Body = &peerpb.PeerMessage_TimeoutNow{TimeoutNow: &peerpb.TimeoutNow{Last: packID(m.Last), Commit: uint64(m.Commit)}}
-	case raft.ReadIndex:
-		p.Body = &peerpb.PeerMessage_ReadIndex{ReadIndex: &peerpb.ReadIndex{Seq: m.Seq}}
-	case raft.ReadIndexAck:
-		p.Body = &peerpb.PeerMessage_ReadIndexAck{ReadIndexAck: &peerpb.ReadIndexAck{
-			Seq: m.Seq, Index: uint64(m.Index), Rejected: m.Rejected}}
-	case raft.Removed:
-		p.Body = &peerpb.PeerMessage_Removed{Removed: &peerpb.Removed{Index: uint64(m.Index)}}
-	case Clock:
-		p.Age, p.Space = uint64(m.Age), packSpace(m.Space)
-	}
+// peerDecoder decodes the parts of a PeerMessage. Its results are invalid after an error.
+type peerDecoder struct {
+	err error // the first error
 }
 
-func unpackBody(p *peerpb.PeerMessage) (raft.Message, error) {
-	e := raft.Envelope{From: raft.ID(p.From), To: raft.ID(p.To), Term: raft.Term(p.Term)}
-	switch b := p.Body.(type) {
-	case *peerpb.PeerMessage_Append:
-		return unpackAppend(e, b.Append)
-	case *peerpb.PeerMessage_AppendAck:
-		a := b.AppendAck
-		return raft.AppendAck{Envelope: e, Match: raft.Index(a.Match), Rejected: a.Rejected, Prev: raft.Index(a.Prev),
-			Hint: unpackID(a.Hint), Lost: a.Lost, Diverged: a.Diverged, Round: a.Round, Expecting: a.Expecting}, nil
-	case *peerpb.PeerMessage_Heartbeat:
-		h := b.Heartbeat
-		return raft.Heartbeat{Envelope: e, Match: unpackID(h.Match), Commit: unpackID(h.Commit), Round: h.Round, Silent: h.Silent,
-			ElectionTicks: int(h.ElectionTicks)}, nil
-	case *peerpb.PeerMessage_HeartbeatAck:
-		return raft.HeartbeatAck{Envelope: e, Round: b.HeartbeatAck.Round}, nil
-	case *peerpb.PeerMessage_Vote:
-		return raft.Vote{Envelope: e, Last: unpackID(b.Vote.Last), Pre: b.Vote.Pre, Transfer: b.Vote.Transfer,
-			ElectionTicks: int(b.Vote.ElectionTicks)}, nil
-	case *peerpb.PeerMessage_VoteAck:
-		return raft.VoteAck{Envelope: e, Pre: b.VoteAck.Pre, Granted: b.VoteAck.Granted}, nil
-	case *peerpb.PeerMessage_TimeoutNow:
-		return raft.TimeoutNow{Envelope: e, Last: unpackID(b.TimeoutNow.Last), Commit: raft.Index(b.TimeoutNow.Commit)}, nil
-	case *peerpb.PeerMessage_ReadIndex:
-		return raft.ReadIndex{Envelope: e, Seq: b.ReadIndex.Seq}, nil
-	case *peerpb.PeerMessage_ReadIndexAck:
-		a := b.ReadIndexAck
-		return raft.ReadIndexAck{Envelope: e, Seq: a.Seq, Index: raft.Index(a.Index), Rejected: a.Rejected}, nil
-	case *peerpb.PeerMessage_Removed:
-		return raft.Removed{Envelope: e, Index: raft.Index(b.Removed.Index)}, nil
-	}
-	if p.Body == nil && len(p.ProtoReflect().GetUnknown()) == 0 {
-		return Clock{e, int64(p.Age), unpackSpace(p.Space)}, nil
-	}
-	return nil, fmt.Errorf("%w: the body is of an unknown kind", ErrPeerMessage)
+func (d *peerDecoder) fail(err error) { d.err = cmp.Or(d.err, err) }
+
+// fields contains the values of the fields 1 to 8 of a message, by their numbers.
+type fields struct {
+	number  [9]uint64
+	content [9][]byte // refers to the encoded message
 }
 
-func packID(id raft.EntryID) *peerpb.EntryID {
-	if id == (raft.EntryID{}) {
-		return nil
-	}
-	return &peerpb.EntryID{Term: uint64(id.Term), Index: uint64(id.Index)}
-}
-
-func unpackID(id *peerpb.EntryID) raft.EntryID {
-	return raft.EntryID{Term: raft.Term(id.GetTerm()), Index: raft.Index(id.GetIndex())}
-}
-
-// packEntries converts all entries with two allocations. It does not copy their data.
-func packEntries(entries []raft.Entry) []*peerpb.Entry {
-	if len(entries) == 0 {
-		return nil
-	}
-	packed, pointers := make([]peerpb.Entry, len(entries)), make([]*peerpb.Entry, len(entries))
-	for i, entry := range entries {
-		p := &packed[i]
-		p.Term, p.Kind, p.Data = uint64(entry.ID.Term), uint32(entry.Kind), entry.Data
-		pointers[i] = p
-	}
-	return pointers
-}
-
-// unpackAppend sets the indexes of the entries, which follow Prev. Their data refers to the copy made by protobuf.
-func unpackAppend(e raft.Envelope, a *peerpb.Append) (raft.Message, error) {
-	m := raft.Append{Envelope: e, Prev: unpackID(a.Prev), Commit: raft.Index(a.Commit), Round: a.Round, ElectionTicks: int(a.ElectionTicks)}
-	if len(a.Entries) == 0 {
-		return m, nil
-	}
-	m.Entries = make([]raft.Entry, len(a.Entries))
-	for i, entry := range a.Entries {
-		if entry.Kind > uint32(raft.EntryConfiguration) {
-			return nil, fmt.Errorf("%w: entry %d of an append has the unknown kind %d", ErrPeerMessage, i, entry.Kind)
+// fields decodes a message and skips its unknown fields. Unless each is nil, it is called for all length-delimited fields.
+func (d *peerDecoder) fields(b []byte, each func(protowire.Number, []byte)) (f fields) {
+	for len(b) > 0 {
+		number, kind, n := protowire.ConsumeTag(b)
+		var value uint64
+		var content []byte
+		if n > 0 {
+			switch b = b[n:]; kind {
+			case protowire.VarintType:
+				value, n = protowire.ConsumeVarint(b)
+			case protowire.Fixed64Type:
+				value, n = protowire.ConsumeFixed64(b)
+			case protowire.BytesType:
+				content, n = protowire.ConsumeBytes(b)
+			default:
+				n = protowire.ConsumeFieldValue(number, kind, b)
+			}
 		}
-		m.Entries[i] = raft.Entry{ID: raft.EntryID{Term: raft.Term(entry.Term), Index: m.Prev.Index + raft.Index(i) + 1},
-			Kind: raft.EntryKind(entry.Kind)}
-		if len(entry.Data) > 0 {
-			m.Entries[i].Data = entry.Data // data without content are nil, however they were encoded
+		if n < 0 {
+			d.fail(fmt.Errorf("%w: it is not a PeerMessage: %w", ErrFrame, protowire.ParseError(n)))
+			break
+		}
+		if b = b[n:]; int(number) < len(f.number) {
+			f.number[number], f.content[number] = value, content
+		}
+		if kind == protowire.BytesType && each != nil {
+			each(number, content)
 		}
 	}
-	return m, nil
+	return f
 }
 
-func packSpace(s Space) *peerpb.Space {
-	return &peerpb.Space{Free: s.Free, Reserve: s.Reserve, Room: s.Room, Applied: s.Applied}
+// body decodes the content of the field kind of a PeerMessage.
+func (d *peerDecoder) body(e raft.Envelope, kind protowire.Number, body []byte, age int64) raft.Message {
+	if kind == fieldAppend {
+		return d.append(e, body)
+	}
+	f := d.fields(body, nil)
+	n := &f.number
+	switch kind {
+	case fieldAppendAck:
+		return raft.AppendAck{Envelope: e, Match: raft.Index(n[1]), Rejected: n[2] != 0, Prev: raft.Index(n[3]), Hint: d.id(f.content[4]),
+			Round: n[5], Lost: n[6] != 0, Diverged: n[7] != 0, Expecting: n[8] != 0}
+	case fieldHeartbeat:
+		return raft.Heartbeat{Envelope: e, Match: d.id(f.content[1]), Commit: d.id(f.content[2]), Round: n[3], Silent: n[4] != 0,
+			ElectionTicks: int(uint32(n[5]))}
+	case fieldHeartbeatAck:
+		return raft.HeartbeatAck{Envelope: e, Round: n[1]}
+	case fieldVote:
+		return raft.Vote{Envelope: e, Last: d.id(f.content[1]), Pre: n[2] != 0, Transfer: n[3] != 0, ElectionTicks: int(uint32(n[4]))}
+	case fieldVoteAck:
+		return raft.VoteAck{Envelope: e, Pre: n[1] != 0, Granted: n[2] != 0}
+	case fieldTimeoutNow:
+		return raft.TimeoutNow{Envelope: e, Last: d.id(f.content[1]), Commit: raft.Index(n[2])}
+	case fieldReadIndex:
+		return raft.ReadIndex{Envelope: e, Seq: n[1]}
+	case fieldReadIndexAck:
+		return raft.ReadIndexAck{Envelope: e, Seq: n[1], Index: raft.Index(n[2]), Rejected: n[3] != 0}
+	case fieldRemoved:
+		return raft.Removed{Envelope: e, Index: raft.Index(n[1])}
+	case fieldSpace:
+		return Clock{e, age, Space{Free: n[1], Reserve: n[2], Room: n[3], Applied: n[4]}}
+	}
+	d.fail(fmt.Errorf("%w: the body is of an unknown kind", ErrPeerMessage))
+	return nil
 }
 
-func unpackSpace(s *peerpb.Space) Space {
-	return Space{Free: s.GetFree(), Reserve: s.GetReserve(), Room: s.GetRoom(), Applied: s.GetApplied()}
+// append decodes an Append. The indexes of its entries follow Prev.
+func (d *peerDecoder) append(e raft.Envelope, body []byte) raft.Append {
+	count := 0
+	f := d.fields(body, func(number protowire.Number, _ []byte) {
+		if number == fieldEntries {
+			count++
+		}
+	})
+	m := raft.Append{Envelope: e, Prev: d.id(f.content[1]), Commit: raft.Index(f.number[3]), Round: f.number[4],
+		ElectionTicks: int(uint32(f.number[5])), Entries: slices.Grow([]raft.Entry(nil), count)}
+	d.fields(body, func(number protowire.Number, content []byte) {
+		if number != fieldEntries || d.err != nil {
+			return
+		}
+		i, entry := len(m.Entries), d.fields(content, nil)
+		if kind := entry.number[2]; kind > uint64(raft.EntryConfiguration) {
+			d.fail(fmt.Errorf("%w: entry %d of an append has the unknown kind %d", ErrPeerMessage, i, kind))
+		}
+		m.Entries = append(m.Entries, raft.Entry{
+			ID:   raft.EntryID{Term: raft.Term(entry.number[1]), Index: m.Prev.Index + raft.Index(i) + 1},
+			Kind: raft.EntryKind(entry.number[2]), Data: append([]byte(nil), entry.content[3]...), // nil if it is empty
+		})
+	})
+	return m
+}
+
+func (d *peerDecoder) id(content []byte) raft.EntryID {
+	f := d.fields(content, nil)
+	return raft.EntryID{Term: raft.Term(f.number[1]), Index: raft.Index(f.number[2])}
 }

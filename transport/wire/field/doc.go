@@ -1,12 +1,13 @@
-// Package field decodes protobuf messages that are so frequent that the reflection of package proto would be too slow.
-// It is internal to rsqld.
+// Package field encodes and decodes protobuf messages that are so frequent that the reflection of package proto would be
+// too slow. It is internal to rsqld.
 //
 // A [Reader] decodes the fields of one message in ascending order of their numbers, as package proto encodes them: each
 // field at most once, and no unknown fields. Its users handle one fixed form and pass all other messages to package
-// proto, so that both always return the same result. Field numbers must be below 16, so that tags have one byte.
+// proto, so that both always return the same result. Field numbers must be below 16, so that tags have one byte. A Reader
+// does not know the types of fields, and does not check whether strings are valid UTF-8. Its users do.
 //
-// The package does not encode, does not know the types of fields, and does not check whether strings are valid UTF-8,
-// as proto3 requires. Its users do.
+// A [Writer] produces the same data as package proto if its user appends the fields in ascending order, then the field of
+// a oneof, then unknown fields.
 //
 // Source: protobuf.dev/programming-guides/encoding.
 package field

@@ -24,6 +24,14 @@ func ExampleReader() {
 	// Output: 7 ab 1152921504606846976 0 9223372036854775808 true
 }
 
+func ExampleWriter() {
+	w := field.Writer{}.Varints(1, 7, 0, 9) // field 2 is zero
+	from := len(w.Data)
+	w = w.String(1, "ab").Enclose(4, from)
+	fmt.Printf("% x\n", w.Data)
+	// Output: 08 07 18 09 22 04 0a 02 61 62
+}
+
 // TestReaderOrder proves that a missing field is zero, and that a field that was not read at its position remains in
 // Rest.
 func TestReaderOrder(t *testing.T) {
