@@ -112,7 +112,8 @@ func (a *applicant) init(ctx context.Context) (cluster []byte, err error) {
 		a.founding.Store(false)
 		return cluster, err
 	}
-	close(a.found) // once, because founding stays true
+	// Creating the cluster closes the endpoint, which could lose the answer. This runs once, because founding stays true.
+	context.AfterFunc(ctx, func() { close(a.found) })
 	return nil, nil
 }
 

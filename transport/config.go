@@ -67,7 +67,8 @@ type Config struct {
 	// other end closes the stream, when its connection is lost, and when the Endpoint closes.
 	OnSession func(context.Context, *Session)
 	// OnJoin answers the request of a joining node, which is not authenticated yet. exporter binds the proof in the
-	// request to the node's connection.
+	// request to the node's connection. The context ends with this connection, which the node closes when it has received the
+	// answer, and at the latest after Limits.JoinRequest and Limits.JoinAnswer.
 	OnJoin func(ctx context.Context, request *joinpb.JoinRequest, exporter []byte) *joinpb.JoinAnswer
 	// JoinSecret authenticates joining nodes without a token, and this node to them. The zero Secret refuses them.
 	JoinSecret identity.Secret
