@@ -87,7 +87,7 @@ const (
 	// housekeepingInterval is the interval at which a node checks for changes of the members, and the leader for
 	// learners that can be promoted. idleInterval is that interval while nothing is applied.
 	housekeepingInterval = 50 * time.Millisecond
-	idleInterval         = time.Second
+	idleInterval         = 2 * time.Second
 	// choreTimeout limits one attempt to publish an address. choreDelay is the delay after a task of housekeeping that
 	// failed or changed something: a failed attempt rarely succeeds immediately, and a change must first be applied on
 	// this node.

@@ -421,8 +421,8 @@ func (e *Engine) Cluster() [16]byte { return e.committed.Load().cluster }
 // Epoch returns the epoch of the last applied Recover, or an empty string if there is none.
 func (e *Engine) Epoch() string { return e.committed.Load().epoch }
 
-// Members returns the members, sorted by ID. The caller owns the list.
-func (e *Engine) Members() []Member { return cloneMembers(e.committed.Load().members) }
+// Members returns the members, sorted by ID. The caller must not change them.
+func (e *Engine) Members() []Member { return e.committed.Load().members }
 
 // MemberKey returns the public key (PKIX, DER) of a current or removed member, or nil if there is none. The caller must
 // not change it.

@@ -370,3 +370,23 @@ func TestChainHistory(t *testing.T) {
 		}
 	}
 }
+
+// Unused follows the entries, although it does not count the pages at each call.
+func TestUnused(t *testing.T) {
+	e := openEngine(t, Config{})
+	l := newLog(t)
+	l.bootstrap(nil)
+	unusedAfter := func(sql string) int64 {
+		l.must(e, sql)
+		bytes, ok := e.Unused()
+		if again, _ := e.Unused(); !ok || again != bytes {
+			t.Fatalf("after %q: %d bytes, then %d, ok=%t", sql, bytes, again, ok)
+		}
+		return bytes
+	}
+	const rowBytes = 100_000
+	full := unusedAfter(fmt.Sprintf("create table t(a); insert into t values(zeroblob(%d))", rowBytes))
+	if freed := unusedAfter("delete from t") - full; freed < rowBytes*9/10 || freed > rowBytes {
+		t.Errorf("a row of %d bytes has freed %d", rowBytes, freed)
+	}
+}

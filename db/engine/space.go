@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/raft"
 )
 
 func freeSpace(dir string) (int64, error) {
@@ -24,15 +25,37 @@ func (e *Engine) Unused() (bytes int64, ok bool) {
 		return 0, false
 	}
 	defer e.applying.Unlock()
-	if e.writer == nil || e.transaction.Load() != nil {
-		return 0, false
+	pages, fileBytes, ok := e.extent()
+	return fileBytes - (pages.all-pages.free)*sqlite.PageSize, ok
+}
+
+// pageCounts are the numbers of pages in the database after the entry at an index.
+type pageCounts struct {
+	index     raft.Index
+	all, free int64
+}
+
+// extent returns the numbers of pages and the size of the file. It queries SQLite only after further entries, because an idle
+// node calls it every second. ok is false during a transaction and after an error, which the next Apply returns. The caller must
+// hold e.applying.
+func (e *Engine) extent() (_ pageCounts, fileBytes int64, ok bool) {
+	w := e.writer
+	if w == nil || e.transaction.Load() != nil {
+		return pageCounts{}, 0, false
 	}
-	pages, err := queryInt(e.writer.conn, "SELECT freelist_count - page_count FROM pragma_freelist_count, pragma_page_count")
-	file, failed := os.Stat(e.file())
-	if err != nil || failed != nil {
-		return 0, false // the next Apply returns the error
+	if index := e.Applied(); w.pages.all == 0 || w.pages.index != index {
+		all, err := queryInt(w.conn, "PRAGMA page_count")
+		free, failed := queryInt(w.conn, "PRAGMA freelist_count")
+		if err != nil || failed != nil {
+			return pageCounts{}, 0, false
+		}
+		w.pages = pageCounts{index, all, free}
 	}
-	return pages*sqlite.PageSize + file.Size(), true
+	file, err := os.Stat(e.file())
+	if err != nil {
+		return pageCounts{}, 0, false
+	}
+	return w.pages, file.Size(), true
 }
 
 // Shrink moves SQLite's write-ahead log to the database file without waiting for further batches, and truncates it. This also
@@ -78,12 +101,7 @@ func (e *Engine) Trim() {
 		return
 	}
 	defer e.applying.Unlock()
-	if e.writer == nil || e.transaction.Load() != nil {
-		return
-	}
-	pages, err := queryInt(e.writer.conn, "PRAGMA page_count")
-	file, failed := os.Stat(e.file())
-	if err == nil && failed == nil && file.Size() > pages*sqlite.PageSize { // the next Apply returns an error
+	if pages, fileBytes, ok := e.extent(); ok && fileBytes > pages.all*sqlite.PageSize {
 		e.shrink()
 	}
 }

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -131,15 +130,6 @@ func (s *state) loadMembers(conn *sqlite.Conn) error {
 		}
 		return nil
 	})
-}
-
-// cloneMembers returns a deep copy, which the caller may modify.
-func cloneMembers(members []Member) []Member {
-	list := slices.Clone(members)
-	for i := range list {
-		list[i].PublicKey = slices.Clone(list[i].PublicKey)
-	}
-	return list
 }
 
 // Each entry contains the clock of the leader that proposed it. Three times are derived from it, equally on all

@@ -30,6 +30,8 @@ type writer struct {
 	entry raft.EntryID
 	// frames is the length of the write-ahead log after the last commit.
 	frames int
+	// pages is the last result of Engine.extent, or zero.
+	pages pageCounts
 	// written is Engine.written.
 	written *atomic.Int64
 	// verify is the verification that the last entry of the batch requests, or zero. The batch ends with this entry.
