@@ -110,7 +110,7 @@ func (f *fire) arrived(ctx context.Context, node driver.Config) {
 // open opens a new pool.
 func (f *fire) open(level driver.Level) *sql.DB {
 	config := f.config
-	config.Level = level
+	config.Level, config.OwnConnections = level, 1 // further sessions share a connection
 	connector, err := driver.NewConnector(config)
 	if err != nil {
 		f.t.Fatal(err)

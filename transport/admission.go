@@ -248,7 +248,7 @@ type shown struct {
 // SetIdentity replaces the node's certificate and the trusted authorities for new connections. Existing connections
 // remain, except those whose other end was authenticated by an authority that is no longer trusted.
 func (e *Endpoint) SetIdentity(id *identity.Identity) {
-	s := &shown{identity: id, servers: make(map[string]*tls.Config, len(protocols)), sessions: id.ServerTLS(identity.ProtocolSQL)}
+	s := &shown{identity: id, servers: make(map[string]*tls.Config, len(protocols)), sessions: id.ServerTLS(identity.ProtocolShared, identity.ProtocolSQL)}
 	s.sessions.DynamicRecordSizingDisabled = true // small records would delay large results
 	for _, protocol := range protocols {
 		config := id.ServerTLS(protocol)

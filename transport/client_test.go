@@ -18,17 +18,37 @@ import (
 type client struct {
 	node       *node
 	credential *identity.Credential
+	// dialer opens the sessions. If it is nil, each one has its own connection.
+	dialer *Dialer
 }
 
+// client returns a client. Within TestOnChannels, all its sessions share a connection.
 func (r *realm) client(n *node) *client {
 	r.t.Helper()
-	return &client{n, newCredential(r.t, r.authority, "ann", identity.RoleWrite)}
+	c := &client{node: n, credential: newCredential(r.t, r.authority, "ann", identity.RoleWrite)}
+	if strings.HasPrefix(r.t.Name(), "TestOnChannels/") {
+		return c.sharing(0)
+	}
+	return c
+}
+
+// sharing makes the sessions share connections, except for own of them.
+func (c *client) sharing(own int) *client {
+	c.dialer = NewDialer(c.credential, SessionOptions{}, own)
+	return c
+}
+
+func (c *client) dial(ctx context.Context) (*Conn, error) {
+	if c.dialer != nil {
+		return c.dialer.Dial(ctx, c.node.sessions)
+	}
+	return DialSQL(ctx, c.node.sessions, c.credential, SessionOptions{})
 }
 
 // open opens a session, which ends with the test.
 func (c *client) open(t testing.TB) *Conn {
 	t.Helper()
-	conn, err := DialSQL(timeout(t), c.node.sessions, c.credential, SessionOptions{})
+	conn, err := c.dial(timeout(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +106,7 @@ func TestCredentialOfAnotherCluster(t *testing.T) {
 	}
 	r.logs.await(t, "refused a connection from", "the handshake was not completed")
 	credential.CA = r.authority.Certificate // now the client trusts the node, but not the reverse
-	c := &client{n, credential}
+	c := &client{node: n, credential: credential}
 	if err := c.open(t).Recv(new(sqlpb.ServerFrame)); !errors.Is(err, ErrRefused) {
 		t.Errorf("a node that refuses the client: %v", err)
 	}
@@ -96,13 +116,17 @@ func TestCredentialOfAnotherCluster(t *testing.T) {
 func TestNodeDies(t *testing.T) {
 	r := newRealm(t)
 	n := r.start(1, serving(echo))
-	s := r.client(n).open(t)
+	c := r.client(n)
+	s := c.open(t)
 	s.say(t, ping(1))
 	s.hear(t)
 	if err := s.Err(); err != nil {
 		t.Errorf("the open connection has ended: %v", err)
 	}
 	n.close()
+	if c.dialer != nil { // another goroutine reads a shared connection
+		awaitEnd(t, s.Context())
+	}
 	if err := s.Err(); !errors.Is(err, ErrLost) {
 		t.Errorf("the connection has ended with %v, want ErrLost", err)
 	}

@@ -13,15 +13,21 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire"
 )
 
-// Conn is the connection of one session, at either end: frames over TLS, on a TCP connection or a Unix socket. The
-// session ends with it. One goroutine may send while another one receives. Close and Cancel may be called concurrently.
+// Conn is the connection of one session, at either end: frames over TLS, on a TCP connection or a Unix socket, or on a channel
+// of such a connection. The session ends with it. One goroutine may send while another one receives. Close and Cancel may be
+// called concurrently.
 type Conn struct {
 	receiver
 	tls    *tls.Conn
 	socket net.Conn // below tls
+	// line has the deadlines of the session and ends with it, and writer receives its frames. They are socket and tls, or both
+	// a *channel.
+	line   net.Conn
+	writer io.Writer
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	watch  *watch // of the client's end, else nil
@@ -36,10 +42,24 @@ type Conn struct {
 
 // newConn returns a Conn for a connection whose TLS handshake is complete. Its context is a child of parent.
 func newConn(parent context.Context, secured *tls.Conn, socket net.Conn) *Conn {
-	c := &Conn{tls: secured, socket: socket}
+	c := &Conn{tls: secured, socket: socket, line: socket, writer: secured}
 	c.receiver = newReceiver(secured, c)
 	c.ctx, c.cancel = context.WithCancelCause(parent)
 	return c
+}
+
+// newChannelConn returns a Conn for a channel of a shared connection.
+func newChannelConn(line *channel) *Conn {
+	whole := line.shared.conn
+	c := &Conn{tls: whole.tls, socket: whole.socket, line: line, writer: line, watch: whole.watch}
+	c.receiver = newReceiver(line, c)
+	c.ctx, c.cancel = context.WithCancelCause(whole.ctx)
+	return c
+}
+
+// isShared reports whether c carries the chunks of channels, and not the frames of a session.
+func (c *Conn) isShared() bool {
+	return c.line == c.socket && c.tls.ConnectionState().NegotiatedProtocol == identity.ProtocolShared
 }
 
 // Context returns a context that ends when this end closes the connection, or when Recv or Send notices its end. Its
@@ -49,10 +69,17 @@ func (c *Conn) Context() context.Context { return c.ctx }
 // Err returns the reason why the connection has ended, or nil. It also notices that the other end has closed it while
 // no goroutine was receiving. A client that has just received data omits this check, which takes as long as sending a request.
 func (c *Conn) Err() error {
-	if c.ctx.Err() == nil && !c.watch.hasJustRead() && isClosed(c.socket) {
+	if c.ctx.Err() == nil && c.isClosed() {
 		c.cancel(errOtherEnd)
 	}
 	return context.Cause(c.ctx)
+}
+
+func (c *Conn) isClosed() bool {
+	if line, is := c.line.(*channel); is {
+		return line.isClosed()
+	}
+	return !c.watch.hasJustRead() && isClosed(c.socket)
 }
 
 var errOtherEnd = fmt.Errorf("%w: the other end has closed it", ErrLost)
@@ -99,7 +126,7 @@ func (c *Conn) flush() error {
 		return nil
 	}
 	c.watch.begin(len(c.out))
-	_, err := c.tls.Write(c.out)
+	_, err := c.writer.Write(c.out)
 	c.watch.end()
 	if c.out = c.out[:0]; cap(c.out) > keptBuffer {
 		c.out = nil
@@ -160,7 +187,7 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 	if c.stopped {
 		return nil
 	}
-	return c.socket.SetReadDeadline(t)
+	return c.line.SetReadDeadline(t)
 }
 
 // stopReceiving ends Recv. Frames can still be sent.
@@ -168,14 +195,14 @@ func (c *Conn) stopReceiving() {
 	c.stopping.Lock()
 	defer c.stopping.Unlock()
 	c.stopped = true
-	_ = c.socket.SetReadDeadline(time.Unix(1, 0)) // it fails only for a closed socket
+	_ = c.line.SetReadDeadline(time.Unix(1, 0)) // it fails only for a closed socket
 }
 
 // Close ends the connection without blocking. Flushed frames still arrive. A blocked Send or Recv returns.
 func (c *Conn) Close() error {
 	c.cancel(ErrClosed)
-	c.watch.stop()
-	if err := c.socket.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
+	c.watch.stop(c)
+	if err := c.line.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
 		return err
 	}
 	return nil
@@ -184,17 +211,20 @@ func (c *Conn) Close() error {
 // Cancel is Close. The code has a meaning only for the streams of QUIC.
 func (c *Conn) Cancel(uint32) { c.Close() }
 
+// halfCloser is a connection that can still receive after it has ended its own direction.
+type halfCloser interface{ CloseWrite() error }
+
 // finish flushes and closes the connection, and waits for at most within until the other end has read the last frames.
 // It discards incoming data meanwhile: if the socket were closed with unread data, the other end could lose the last
 // frames.
 func (c *Conn) finish(within time.Duration) error {
 	limit := time.Now().Add(within)
-	if errors.Is(context.Cause(c.ctx), ErrLost) || c.socket.SetDeadline(limit) != nil {
+	if errors.Is(context.Cause(c.ctx), ErrLost) || c.line.SetDeadline(limit) != nil {
 		return c.Close()
 	}
 	err := c.Flush()
-	if half, is := c.socket.(interface{ CloseWrite() error }); err == nil && is && half.CloseWrite() == nil {
-		_, _ = io.Copy(io.Discard, c.socket) // it ends with the connection or at the deadline
+	if half, is := c.line.(halfCloser); err == nil && is && half.CloseWrite() == nil {
+		_, _ = io.Copy(io.Discard, c.line) // it ends with the connection or at the deadline
 	}
 	return errors.Join(err, c.Close())
 }

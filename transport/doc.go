@@ -6,9 +6,10 @@
 // An [Endpoint] listens and dials on the same socket. The protocol (ALPN) determines which credential the other end
 // must present, and package identity verifies it:
 //
-//	rsqld-peer/1   QUIC: a member, one connection per pair of nodes
-//	rsqld-join/1   QUIC: a new node, which proves that it knows a join token
-//	rsqld-sql/1    TCP or a Unix socket: a client, one connection per session
+//	rsqld-peer/1     QUIC: a member, one connection per pair of nodes
+//	rsqld-join/1     QUIC: a new node, which proves that it knows a join token
+//	rsqld-sql/1      TCP or a Unix socket: a client, one connection per session
+//	rsqld-shared/1   TCP or a Unix socket: a client, up to 256 sessions per connection
 //
 // [Endpoint.SetPeers] sets the members. The endpoint dials each member until it answers, and again after a lost
 // connection. It detects a silent peer after [Limits].PeerSilence. If both sides dial at the same time, the connection
@@ -54,6 +55,9 @@
 // receiver does not read. The context of a session ends when the other end closes it or disappears. Streams of one
 // connection that flush at the same time share packets. [Endpoint.Others] passes TCP connections with other protocols to the
 // HTTP server.
+//
+// A [Dialer] puts the sessions of a client with many of them on channels of shared connections. A session behaves the same
+// there: it has its own flow control, and the same limits and checks apply to it.
 //
 // # Snapshots
 //

@@ -42,7 +42,7 @@ func TestRetiredAuthorityEndsConnections(t *testing.T) {
 	}
 	show(a, renewed)
 	credential := newCredential(t, next, "ann", identity.RoleAdmin)
-	fresh := (&client{a, credential}).open(t)
+	fresh := (&client{node: a, credential: credential}).open(t)
 	for _, s := range []*Conn{old, fresh} {
 		s.say(t, ping(1))
 		s.hear(t)

@@ -41,7 +41,7 @@ type Frames interface {
 	finish(within time.Duration) error
 }
 
-// serveClient serves the session of a client's connection. A certificate alone proves no rights, because the cluster
+// serveClient serves a client's connection or channel. A certificate alone proves no rights, because the cluster
 // manages users and rights, and not the authority. Until Admit has succeeded, the connection keeps its place among the
 // arrivals.
 func (e *Endpoint) serveClient(c *Conn, made *shown) {
@@ -64,16 +64,50 @@ func (e *Endpoint) serveClient(c *Conn, made *shown) {
 			return
 		}
 	}
-	guest := e.Guest(c.RemoteAddr())
-	defer guest.Leave()
-	guest.admitted = func() { e.arrivals.remove(c.socket) }
 	late := time.AfterFunc(e.config.Limits.FirstFrame, func() {
-		if e.arrivals.remove(c.socket) {
+		if e.arrivals.remove(c.line) {
 			c.Close()
 		}
 	})
 	defer late.Stop()
+	if c.isShared() {
+		e.serveShared(c)
+		return
+	}
+	guest := e.Guest(c.RemoteAddr())
+	defer guest.Leave()
+	guest.admitted = func() { e.arrivals.remove(c.line) }
 	e.serveSession(&Session{Frames: c, Guest: guest, Principal: who, Remote: c.RemoteAddr()}, nil)
+}
+
+// serveShared serves the channels of a shared connection. Each one is an arrival like a new connection. The shared connection
+// needs no place of its own after its first channel, because it ends with its last one.
+func (e *Endpoint) serveShared(c *Conn) {
+	violation := newShared(c, nodeWindow, func(line *channel) {
+		e.arrivals.remove(c.line)
+		session := newChannelConn(line)
+		if !e.arrivals.add(line, func() { session.Close() }) {
+			session.Close()
+			return
+		}
+		e.group.Go(func() { e.serveChannel(session, line) })
+	}).run()
+	if violation != nil {
+		e.refuse(c.RemoteAddr(), violation)
+	}
+}
+
+// serveChannel serves the session of a channel. The limits and checks of a handshake apply to it, because a connection may
+// outlive its certificate. If they refuse the channel, the client learns the reason from a new connection.
+func (e *Endpoint) serveChannel(c *Conn, line *channel) {
+	defer e.protectSocket(line)
+	defer e.arrivals.remove(line)
+	defer c.Close()
+	shown := e.shown.Load()
+	if e.admission.await(c.ctx, line.RemoteAddr()) == nil && shown.sessions.VerifyConnection(c.tls.ConnectionState()) == nil {
+		line.accept()
+		e.serveClient(c, shown)
+	}
 }
 
 // holdClient registers a connection, so that Close closes it. It returns false if Close has begun.

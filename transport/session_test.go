@@ -278,7 +278,7 @@ func TestFirstFrameTimeout(t *testing.T) {
 	n := r.start(1, serving(func(_ context.Context, s *Session) { errs <- s.Recv(new(sqlpb.ClientFrame)) }),
 		func(c *Config) { c.Limits.FirstFrame = 100 * time.Millisecond })
 	s := r.client(n).open(t)
-	if _, err := s.tls.Write([]byte{200}); err != nil {
+	if _, err := s.writer.Write([]byte{200}); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-errs; !errors.Is(err, ErrFirstFrame) {
@@ -330,7 +330,7 @@ func TestOversizedFrames(t *testing.T) {
 	if err := s.Send(huge); !errors.Is(err, wire.ErrFrameTooLarge) {
 		t.Errorf("sending: %v", err)
 	}
-	if _, err := s.tls.Write([]byte{0xff, 0xff, 0xff, 0xff, 0x7f}); err != nil {
+	if _, err := s.writer.Write([]byte{0xff, 0xff, 0xff, 0xff, 0x7f}); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-errs; !errors.Is(err, wire.ErrFrameTooLarge) {
@@ -344,7 +344,7 @@ func TestGarbageFrame(t *testing.T) {
 	errs := make(chan error, 1)
 	n := r.start(1, serving(func(_ context.Context, s *Session) { errs <- s.Recv(new(sqlpb.ClientFrame)) }))
 	s := r.client(n).open(t)
-	if _, err := s.tls.Write([]byte{3, 0xff, 0xff, 0xff}); err != nil {
+	if _, err := s.writer.Write([]byte{3, 0xff, 0xff, 0xff}); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-errs; !errors.Is(err, wire.ErrFrame) || !strings.Contains(err.Error(), "3 bytes are not a valid ClientFrame") {
@@ -427,7 +427,7 @@ func TestArrivals(t *testing.T) {
 	})
 	c := r.client(n)
 	first := c.open(t)
-	if _, err := first.tls.Write([]byte{200}); err != nil { // an incomplete frame
+	if _, err := first.writer.Write([]byte{200}); err != nil { // an incomplete frame
 		t.Fatal(err)
 	}
 	for range 5 { // they do not even begin a handshake

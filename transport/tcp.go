@@ -114,7 +114,7 @@ func (e *Endpoint) newSessionTLS() *tls.Config {
 		MinVersion: tls.VersionTLS13,
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			o := hello.Conn.(*opening)
-			if !slices.Contains(hello.SupportedProtos, identity.ProtocolSQL) {
+			if offered := hello.SupportedProtos; !slices.Contains(offered, identity.ProtocolSQL) && !slices.Contains(offered, identity.ProtocolShared) {
 				o.isOther, o.muted = true, true
 				return nil, errOther
 			}

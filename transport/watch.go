@@ -14,7 +14,7 @@ import (
 // if it has not confirmed data, and never notices a process that hangs.
 //
 // While the client waits, watch sends a Ping a few times per ClientIdle, which a node answers also during a request.
-// Connections that are not in use cost nothing: the timer stops.
+// Connections that are not in use cost nothing: the timer stops. The sessions of a shared connection have one watch.
 type watch struct {
 	conn  *Conn
 	idle  time.Duration
@@ -22,9 +22,9 @@ type watch struct {
 
 	waiting atomic.Int32 // number of goroutines that send or receive
 	running atomic.Bool  // the timer runs
-	// moved counts reads and writes of the socket, except those of ping.
+	// moved counts the reads of the socket, and its writes of a full TLS record. The kernel accepts small writes also while
+	// the node hangs.
 	moved atomic.Uint64
-	pings atomic.Bool // ping writes
 	// read is the time of the newest read, in nanoseconds after processStart.
 	read atomic.Int64
 	// large reports that a large request was sent after the last answer. The node may not have received it completely, or
@@ -43,6 +43,8 @@ const (
 	hangFactor = 5
 	// largeIdle is the time without an answer after which a client abandons a large request.
 	largeIdle = 30 * time.Second
+	// fullRecord is the maximum number of bytes of data in a TLS record.
+	fullRecord = 16 << 10
 )
 
 // watchedSocket counts the reads and writes of a socket.
@@ -61,7 +63,7 @@ func (s watchedSocket) Read(p []byte) (int, error) {
 
 func (s watchedSocket) Write(p []byte) (int, error) {
 	n, err := s.Conn.Write(p)
-	if !s.watch.pings.Load() {
+	if n >= fullRecord {
 		s.watch.moved.Add(1)
 	}
 	return n, err
@@ -101,8 +103,9 @@ func (w *watch) end() {
 	}
 }
 
-func (w *watch) stop() {
-	if w != nil {
+// stop ends the watch if c is its connection, and not a channel of it.
+func (w *watch) stop(c *Conn) {
+	if w != nil && w.conn == c {
 		w.timer.Stop()
 	}
 }
@@ -154,8 +157,9 @@ func (w *watch) ping() {
 	if err != nil || len(c.out) > 0 {
 		return
 	}
-	w.pings.Store(true)
-	defer w.pings.Store(false)
+	if c.isShared() {
+		ping = wire.AppendChunk(nil, wire.Chunk{Kind: wire.ChunkPing})
+	}
 	_, _ = c.tls.Write(ping) // Recv returns the error of the connection
 }
 

@@ -22,6 +22,7 @@ func TestParseDSN(t *testing.T) {
 		"a,b:5/?level=strong":                               {Addresses: []string{"a:4001", "b:5"}, Level: LevelStrong},
 		"rsqld://a?cred=%2Ftmp%2Fa+b.pem&busy_timeout=5s":   {Addresses: []string{"a:4001"}, Credential: "/tmp/a b.pem", Timeout: 5 * time.Second, BusyTimeout: 5 * time.Second},
 		"rsqld://a/?cred=x/y.pem&target=learner":            {Addresses: []string{"a:4001"}, Credential: "x/y.pem", Target: TargetLearner},
+		"rsqld://a/?own_connections=100":                    {Addresses: []string{"a:4001"}, OwnConnections: 100},
 		"rsqld://a/?max_staleness=500ms&level=local&cred=c": {Addresses: []string{"a:4001"}, Credential: "c", MaxStaleness: 500 * time.Millisecond, Level: LevelLocal},
 	}
 	for dsn, want := range tests {
@@ -50,6 +51,7 @@ func TestParseDSNRefuses(t *testing.T) {
 		"rsqld://a/?level=eventual":          `unknown level "eventual"`,
 		"rsqld://a/?target=follower":         `unknown target "follower"`,
 		"rsqld://a/?busy_timeout=5":          `"5" is not a positive duration`,
+		"rsqld://a/?own_connections=0":       `"0" is not a positive number`,
 		"rsqld://a/?max_staleness=-1s":       `"-1s" is not a positive duration`,
 		"rsqld://a/?level=local&level=local": "appears 2 times",
 		"rsqld://a/?level=%zz":               "is not a list of key=value",

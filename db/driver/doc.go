@@ -4,7 +4,7 @@
 // # Model
 //
 // A [Connector] represents a cluster. It knows the members and the leader from the reports of nodes.
-// [Connector.Open] opens a session, a [Conn]: one connection with one node. [Conn.Execute]
+// [Connector.Open] opens a session, a [Conn], at one node. [Conn.Execute]
 // sends a [Request], which contains one or several statements with their arguments, and returns [Results], which are
 // received while they are read. database/sql uses the same types: sql.Open("rsqld", "rsqld://host/?cred=FILE"), see
 // [ParseDSN], or sql.OpenDB with a Connector.

@@ -17,7 +17,7 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// Stream is the connection of a session with its node: a *transport.Conn, or a stream within this process (see
+// Stream connects a session with its node: a *transport.Conn, or a stream within this process (see
 // [NewLocalConnector]). It transfers frames of the session protocol in both directions, in order. One goroutine
 // receives. Several goroutines send, one at a time. After Close, also by another goroutine, Send, Flush and Recv fail.
 type Stream interface {
@@ -103,17 +103,17 @@ func (s *streams) close() {
 const SocketFile = "rsqld.sock"
 
 // dialWith returns a dialer that connects with a credential: through the Unix socket of the node in the directory data
-// if the address is that of the node, and otherwise over TLS on TCP.
-func dialWith(credential *identity.Credential, data string) dialer {
-	options := transport.SessionOptions{Resumed: tls.NewLRUClientSessionCache(0)}
+// if the address is that of the node, and otherwise over TLS on TCP. own is Config.OwnConnections.
+func dialWith(credential *identity.Credential, data string, own int) dialer {
+	d := transport.NewDialer(credential, transport.SessionOptions{Resumed: tls.NewLRUClientSessionCache(0)}, own)
 	return func(ctx context.Context, address string) (Stream, error) {
 		if data != "" && isNodeIn(data, address) {
-			if s, err := transport.DialSQL(ctx, "unix://"+filepath.Join(data, SocketFile), credential, options); err == nil {
+			if s, err := d.Dial(ctx, "unix://"+filepath.Join(data, SocketFile)); err == nil {
 				return s, nil
 			}
 			// The node may have no socket, or not permit this user of the machine to use it.
 		}
-		s, err := transport.DialSQL(ctx, address, credential, options)
+		s, err := d.Dial(ctx, address)
 		if err != nil {
 			return nil, err // s would be a non-nil interface that contains a nil pointer
 		}

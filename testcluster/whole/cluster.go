@@ -227,6 +227,7 @@ func (c *Cluster) end() {
 			c.abort(n)
 		}
 	}
+	<-time.After(time.Second) // a shared connection waits for its node after its last session
 }
 
 // Transfer transfers the leadership to another node and returns when that is the leader.

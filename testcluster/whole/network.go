@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quic-go/quic-go/testutils/simnet"
@@ -54,6 +55,8 @@ func Apart(nodes ...int) Way {
 // Network delivers packets between simulated sockets, which it identifies by their ports. It is a [simnet.Router].
 // Packets arrive after a random latency, so that they can overtake each other.
 type Network struct {
+	dialers atomic.Int64 // number of calls of dialer
+
 	mu      sync.Mutex // guards the fields below; never held while blocking
 	random  *rand.Rand
 	sockets map[int]*simnet.SimConn // connected sockets by port
@@ -164,17 +167,22 @@ func numberOf(port int) int {
 func addressOf(node int) string { return fmt.Sprintf("127.0.0.1:%d", firstPort+node) }
 
 // dialer returns the [driver.Config.Dial] of a client whose streams pass through a Tap. It reads the credential again
-// for each connection.
+// for each session. The sessions of every second client are on channels of shared connections.
 func (n *Network) dialer(credential func() *identity.Credential, tap *Tap) func(context.Context, string) (driver.Stream, error) {
+	own := int(n.dialers.Add(1)%2) * driver.DefaultOwnConnections
+	dialers := make(map[*identity.Credential]*transport.Dialer) // guarded by tap.mu
 	return func(ctx context.Context, address string) (driver.Stream, error) {
 		tap.mu.Lock()
-		then := tap.then
-		tap.then = nil
+		then, current := tap.then, credential()
+		if tap.then = nil; dialers[current] == nil {
+			dialers[current] = transport.NewDialer(current, transport.SessionOptions{Dial: n.dial}, own)
+		}
+		dialer := dialers[current]
 		tap.mu.Unlock()
 		if then != nil {
 			then()
 		}
-		conn, err := transport.DialSQL(ctx, address, credential(), transport.SessionOptions{Dial: n.dial})
+		conn, err := dialer.Dial(ctx, address)
 		if err != nil {
 			return nil, err
 		}

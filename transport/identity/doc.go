@@ -21,10 +21,11 @@
 // ([Identity.MemberKey]). Any other holder needs a chain to a trusted authority. [tls.Config.InsecureSkipVerify] is set
 // because crypto/tls would require a host name; all other checks are done here.
 //
-//	ALPN          server certificate   client certificate
-//	rsqld-peer/1  node                 node
-//	rsqld-sql/1   node                 client, or none: each session then sends a token
-//	rsqld-join/1  node                 none: the joiner proves that it has a token or the join secret
+//	ALPN            server certificate   client certificate
+//	rsqld-peer/1    node                 node
+//	rsqld-sql/1     node                 client, or none: each session then sends a token
+//	rsqld-shared/1  node                 as for rsqld-sql/1
+//	rsqld-join/1    node                 none: the joiner proves that it has a token or the join secret
 //
 // # Rotation
 //

@@ -15,6 +15,8 @@ const (
 	ProtocolPeer = "rsqld-peer/1"
 	ProtocolSQL  = "rsqld-sql/1"
 	ProtocolJoin = "rsqld-join/1"
+	// ProtocolShared carries several sessions of ProtocolSQL.
+	ProtocolShared = "rsqld-shared/1"
 )
 
 // protocolHTTP is the protocol of HTTPS connections between nodes.
@@ -33,12 +35,12 @@ const (
 )
 
 // callers maps each protocol to the kind of client certificate that the server requires.
-var callers = map[string]audience{ProtocolPeer: nodes, ProtocolSQL: clients, ProtocolJoin: nobody}
+var callers = map[string]audience{ProtocolPeer: nodes, ProtocolSQL: clients, ProtocolShared: clients, ProtocolJoin: nobody}
 
 // ServerTLS returns the configuration of a node's listener for protocols. Without arguments it accepts all protocols.
 func (i *Identity) ServerTLS(protocols ...string) *tls.Config {
 	if len(protocols) == 0 {
-		protocols = []string{ProtocolPeer, ProtocolSQL, ProtocolJoin}
+		protocols = []string{ProtocolPeer, ProtocolShared, ProtocolSQL, ProtocolJoin}
 	}
 	return &tls.Config{
 		MinVersion:   tls.VersionTLS13,
@@ -97,7 +99,8 @@ func (i *Identity) HTTPTLS(node raft.ID) *tls.Config {
 	return config
 }
 
-// ClientTLS returns the configuration for connecting to a node of the credential's cluster.
+// ClientTLS returns the configuration for connecting to a node of the credential's cluster. The caller may add ProtocolShared
+// to its NextProtos.
 func (c *Credential) ClientTLS() *tls.Config {
 	if c.token != nil {
 		return c.token.tls(ProtocolSQL)
@@ -122,7 +125,7 @@ func dialTLS(protocol string, verifyServer func(tls.ConnectionState) error) *tls
 		NextProtos:         []string{protocol},
 		InsecureSkipVerify: true, // VerifyConnection verifies everything except the host name
 		VerifyConnection: func(state tls.ConnectionState) error {
-			if state.NegotiatedProtocol != protocol {
+			if state.NegotiatedProtocol == "" { // package tls refuses a protocol that was not offered
 				return fmt.Errorf("%w: the server does not support %s", ErrUntrusted, protocol)
 			}
 			return verifyServer(state)

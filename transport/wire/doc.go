@@ -5,6 +5,7 @@
 //
 //   - frames: a message on a stream consists of a uvarint length and that many bytes of protobuf ([AppendFrame],
 //     [ReadFrame], [ReadFrameBytes]). Each kind of message has a maximum size ([Limit]).
+//   - chunks: the units of a connection that several sessions share ([Chunk]).
 //   - peer messages: a [raft.Message] in the format of peerpb.PeerMessage ([EncodePeer], [AppendPeerFrame], [DecodePeer]).
 //   - packed rows: [AppendRow] and its parts, [RowDecoder], [DecodeRows], [CutRow], [CutValue]. Results, the arguments of
 //     statements and log entries use this format.

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: transport/wire/sql.proto
 
-// The SQL session protocol (ALPN rsqld-sql/1): a session is a bidirectional QUIC stream. Each frame is a uvarint length
+// The SQL session protocol (ALPN rsqld-sql/1): a session is a bidirectional stream of bytes. Each frame is a uvarint length
 // followed by one ClientFrame or ServerFrame; a frame has at most 32 MiB. A session executes one request at a time.
 // Cancel and Ping may be sent meanwhile.
 
