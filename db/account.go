@@ -59,8 +59,8 @@ func (n *Node) userRole(a *account) (identity.Role, error) {
 	if a.fixed != 0 {
 		return a.fixed, nil
 	}
-	users, now := n.engine.Users(), n.clocks.now().UnixNano()
-	over := func(expires int64) bool { return expires != 0 && now >= expires }
+	users := n.engine.Users()
+	over := func(expires int64) bool { return expires != 0 && n.clocks.now().UnixNano() >= expires }
 	most := identity.RoleAdmin
 	if a.token != [32]byte{} {
 		token, known := users.Token(a.token)

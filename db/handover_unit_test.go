@@ -1,6 +1,7 @@
 package db
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,7 +12,7 @@ func TestHandovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var h handovers
 		next := make(chan struct{}, 1)
-		turn := &readTurn{next: next}
+		turn := &readTurn{end: func() { next <- struct{}{} }}
 		for i := range 20 {
 			for _, test := range []struct {
 				takes time.Duration
@@ -31,6 +32,53 @@ func TestHandovers(t *testing.T) {
 		<-time.After(2 * handoverInterval)
 		if synctest.Wait(); h.due {
 			t.Error("a check is scheduled without a request")
+		}
+	})
+}
+
+// The context of a request ends exactly at its deadline, whether the timer starts with the request or at its handover.
+func TestRequestDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r requestContext
+		for _, timeout := range []time.Duration{time.Millisecond, nearDeadline, nearDeadline + 1, time.Hour} {
+			began := time.Now()
+			ctx := r.begin(t.Context(), began, timeout)
+			child, cancel := context.WithCancel(ctx)
+			handover := time.AfterFunc(2*handoverInterval, r.startTimer)
+			<-child.Done()
+			handover.Stop()
+			cancel()
+			if deadline, _ := ctx.Deadline(); time.Since(began) != timeout || !deadline.Equal(time.Now()) {
+				t.Errorf("a timeout of %v ends after %v, and its deadline is %v", timeout, time.Since(began), deadline)
+			}
+			if ctx.Err() != context.DeadlineExceeded || context.Cause(child) != context.DeadlineExceeded {
+				t.Errorf("the error is %v, and the cause of a child %v", ctx.Err(), context.Cause(child))
+			}
+			r.end()
+		}
+	})
+}
+
+// Neither the deadline nor the cancellation of a request affects the next one.
+func TestRequestsAreIndependent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r requestContext
+		for name, first := range map[string]func(){
+			"ends in time":         func() {},
+			"is handed over":       r.startTimer,
+			"ends at its deadline": func() { r.startTimer(); <-time.After(time.Second) },
+			"is cancelled":         func() { r.cancel(nil) },
+		} {
+			r.begin(t.Context(), time.Now(), time.Second)
+			first()
+			r.end()
+			next := r.begin(t.Context(), time.Now(), 0)
+			r.startTimer()
+			<-time.After(time.Hour)
+			if _, has := next.Deadline(); has || next.Err() != nil {
+				t.Errorf("after a request that %s, the next one has a deadline (%t) or the error %v", name, has, next.Err())
+			}
+			r.end()
 		}
 	})
 }

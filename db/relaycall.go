@@ -109,7 +109,7 @@ func (c *relayCall) cancel(ctx context.Context) {
 	}
 	c.grace = time.AfterFunc(c.session.node.answerTimeout(relayGrace), func() { c.relay.abandon(errSilent) })
 	c.mu.Unlock()
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 		return
 	}
 	// The Cancel contains the id of the request, so the leader ignores it after the end of the request.

@@ -110,9 +110,9 @@ type session struct {
 	leaderChanged chan struct{} // holds a token while the client must be informed of a new leader
 	out           sync.Mutex    // guards the sending half of stream
 
-	mu      sync.Mutex // guards the fields below
-	running uint64     // ID of the running request, or 0
-	cancel  context.CancelFunc
+	mu       sync.Mutex // guards the fields below
+	running  uint64     // ID of the running request, or 0
+	contexts requestContext
 	// statement is the newest statement. transacting reports that a transaction is open.
 	statement   string
 	transacting bool
@@ -241,7 +241,7 @@ func (n *Node) welcome(session [16]byte) *sqlpb.Welcome {
 // serveRequests reads the stream and executes its requests, in turns with another goroutine, until the stream ends.
 // stop ends the whole session.
 func (s *session) serveRequests(ctx context.Context, stop func()) {
-	turn := &readTurn{next: s.turn}
+	turn := &readTurn{end: s.handOver}
 	for {
 		select {
 		case _, open := <-s.turn:
@@ -254,6 +254,14 @@ func (s *session) serveRequests(ctx context.Context, stop func()) {
 			s.sendLeader()
 		}
 	}
+}
+
+// handOver passes the turn to the other goroutine, because a request takes long.
+func (s *session) handOver() {
+	s.mu.Lock()
+	s.contexts.startTimer()
+	s.mu.Unlock()
+	s.turn <- struct{}{}
 }
 
 // serveFrame reads a frame and executes its request, during which the turn may end. It reports whether the goroutine
@@ -375,18 +383,12 @@ func (s *session) startRequest(ctx context.Context, kind requestKind, id uint64,
 		return nil, protocolError("request %d arrived while request %d runs: a session runs one at a time", id, s.running)
 	}
 	// If the client cancels the request, its context ends without a cause. In all other cases there is a cause.
-	var cancel context.CancelFunc
-	if timeoutMs > 0 {
-		ctx, cancel = context.WithTimeout(ctx, time.Duration(timeoutMs)*time.Millisecond)
-	} else {
-		ctx, cancel = context.WithCancel(ctx)
-	}
-	s.running, s.cancel = id, cancel
+	began := time.Now()
+	ctx, s.running = s.contexts.begin(ctx, began, time.Duration(timeoutMs)*time.Millisecond), id
 	return func() {
 		s.kind, s.requestLevel = kind, sqlpb.Level_LEVEL_UNSPECIFIED
 		s.send(func() *sqlpb.ServerFrame {
 			defer s.endRequest() // before the answer, after which the client may send its next request
-			began := time.Now()
 			last := serve(ctx)
 			s.measure(last, time.Since(began))
 			return last
@@ -400,16 +402,16 @@ func (s *session) endRequest() {
 	s.heldBytes = 0
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.cancel()
-	s.running, s.cancel = 0, nil
+	s.contexts.end()
+	s.running = 0
 	s.checkLeft()
 }
 
 func (s *session) cancelRequest(id uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.running == id && s.cancel != nil {
-		s.cancel()
+	if s.running == id && id != 0 {
+		s.contexts.cancel(nil)
 	}
 }
 

@@ -223,8 +223,8 @@ func (s *session) cancelHere(_ context.Context, _ raft.Term, args []string) (*ta
 			holder.kill(errCancelled)
 		}
 		o.mu.Lock()
-		if o.cancel != nil {
-			o.cancel()
+		if o.running != 0 {
+			o.contexts.cancel(nil)
 		}
 		o.mu.Unlock()
 		t.rows = append(t.rows, []any{args[0]})
