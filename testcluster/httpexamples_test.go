@@ -19,9 +19,9 @@ var interpreters = map[string][]string{
 
 var codeBlock = regexp.MustCompile("(?s)```([a-z]+)\n(.*?)```")
 
-// TestExamples executes the examples in docs/http.md in their order, each at another node.
+// TestExamples executes the examples in docs/libsql.md and docs/rqlite.md in their order, each at another node.
 func TestExamples(t *testing.T) {
-	text := readFile(t, "../docs/http.md")
+	text := readFile(t, "../docs/libsql.md") + readFile(t, "../docs/rqlite.md")
 	nodes := trio(t, "--http", "127.0.0.1:0")
 	n1 := nodes[0]
 	token := n1.newUser("shop", "write")
@@ -30,7 +30,7 @@ func TestExamples(t *testing.T) {
 		language := block[1]
 		command := interpreters[language]
 		if command == nil {
-			t.Fatalf("docs/http.md contains an example in %s, which this test cannot execute", language)
+			t.Fatalf("the manual contains an example in %s, which this test cannot execute", language)
 		}
 		url, err := nodes[i%len(nodes)].url()
 		if err != nil {

@@ -1,5 +1,5 @@
 // Package hrana serves the protocol of libSQL clients, which its authors call Hrana over HTTP. It executes SQL only
-// through sessions of [github.com/rsqld/rsqld/db/driver]. docs/http.md describes the protocol for users.
+// through sessions of [github.com/rsqld/rsqld/db/driver]. docs/libsql.md describes the protocol for users.
 //
 // # Model
 //

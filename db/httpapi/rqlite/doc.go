@@ -9,7 +9,7 @@
 //	POST /db/load            restores a SQLite file, or executes SQL text
 //	GET /status /nodes /leader
 //
-// docs/http.md describes the parameters, and the differences from rqlite.
+// docs/rqlite.md describes the parameters, and the differences from rqlite.
 //
 // # Contract
 //

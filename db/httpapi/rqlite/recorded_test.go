@@ -22,7 +22,7 @@ type exchange struct {
 
 // difference is a deliberate difference from rqlite.
 type difference struct {
-	name     string // the first cell of its row in docs/http.md; empty if the answer depends on the moment
+	name     string // the first cell of its row in docs/rqlite.md; empty if the answer depends on the moment
 	status   int
 	contains string // a part of the answer
 }
@@ -79,7 +79,7 @@ func TestRecorded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	docs, err := os.ReadFile("../../../docs/http.md")
+	docs, err := os.ReadFile("../../../docs/rqlite.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +106,7 @@ func TestRecorded(t *testing.T) {
 		case got.status != d.status || !strings.Contains(got.body, d.contains):
 			t.Errorf("line %d, %s %s:\n got %d %s\nwant %d and a part %s", line, x.Method, x.Path, got.status, got.body, d.status, d.contains)
 		case d.name != "" && !strings.Contains(string(docs), "\n| "+d.name+" |"):
-			t.Errorf("line %d: docs/http.md does not explain the difference %q", line, d.name)
+			t.Errorf("line %d: docs/rqlite.md does not explain the difference %q", line, d.name)
 		}
 	}
 	if line < firstWithoutQuorum {
