@@ -18,7 +18,7 @@ archives:
   - name_template: "rsqld_{{ .Version }}_{{ .Os }}_{{ .Arch }}"
     format_overrides:
       - {goos: windows, formats: [zip]}
-    files: [LICENSE, README.md, docs/*.md]
+    files: [LICENSE, README.md, CHANGELOG.md, CONTRIBUTING.md, SECURITY.md, docs/*.md, docs/images/*]
 
 nfpms:
   - formats: [deb, rpm]

@@ -155,7 +155,7 @@ CERTIFICATES ?= /etc/ssl/certs/ca-certificates.crt
 release: ## Build programs, packages, the container image and an SBOM in bin/release (needs goreleaser, cyclonedx-gomod and buildah)
 	@test -d .git || { echo "make release needs a complete clone, because cyclonedx-gomod cannot read a git worktree"; exit 1; }
 	@for program in goreleaser cyclonedx-gomod buildah; do \
-		command -v $$program >/dev/null || { echo "make release needs $$program, see README.md"; exit 1; }; done
+		command -v $$program >/dev/null || { echo "make release needs $$program, see docs/testing.md"; exit 1; }; done
 	@PROGRAM="$(PROGRAM)" VERSION=$(VERSION) goreleaser release --snapshot --clean
 	@mkdir -p $(RELEASE)/image/empty; cp $(CERTIFICATES) $(RELEASE)/image/ca-certificates.crt
 	@if buildah manifest exists rsqld:$(VERSION); then buildah manifest rm rsqld:$(VERSION); fi
@@ -168,7 +168,7 @@ release: ## Build programs, packages, the container image and an SBOM in bin/rel
 	@cp deploy/compose.yaml deploy/kubernetes.yaml $(RELEASE)
 	@cd $(RELEASE) && sha256sum *.tar.gz *.zip *.deb *.rpm *.tar *.cdx.json compose.yaml kubernetes.yaml >rsqld_$(VERSION)_checksums.txt && cat rsqld_$(VERSION)_checksums.txt
 
-packages: ## Install and start what `make release` has built (needs Linux, root, and the programs that README.md names)
+packages: ## Install and start what `make release` has built (needs Linux, root, and the programs that docs/testing.md names)
 	@cd deploy/check && $(GO) vet . && $(GO) test -count=1 -timeout 600s -v . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))
 
 clean: ## Remove what was built

@@ -12,6 +12,7 @@ const module = "github.com/rsqld/rsqld"
 // floors assigns each package to a layer. A package may import only packages of lower layers.
 var floors = map[string]int{
 	"":                        100, // main
+	"/docs":                   96,
 	"/docs/examples/client":   96,
 	"/docs/examples/embedded": 96,
 	"/docs/examples/notes":    95,

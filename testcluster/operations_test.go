@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -18,14 +19,28 @@ var (
 	printedPort = regexp.MustCompile(`127\.0\.0\.1:400\d`)
 )
 
-// TestOperations executes the commands of docs/operations.md in their order, against the nodes that they start. It replaces
-// only the ports.
-func TestOperations(t *testing.T) {
-	text := readFile(t, "../docs/operations.md")
+// manualScript returns the highlighted commands of the pages for operators, in the order that docs/install.md names.
+func manualScript(t *testing.T) string {
+	t.Helper()
 	script := "set -eux\n"
-	for _, block := range shellBlock.FindAllStringSubmatch(text, -1) {
-		script += block[1]
+	for _, page := range []string{"install.md", "operations.md", "backup.md", "recovery.md"} {
+		blocks := shellBlock.FindAllStringSubmatch(readFile(t, "../docs/"+page), -1)
+		if blocks == nil {
+			t.Fatalf("docs/%s has no highlighted commands", page)
+		}
+		for _, block := range blocks {
+			if strings.Contains(block[1], "s3://") {
+				t.Fatalf("this block of docs/%s would contact an object store: indent it instead of highlighting it\n%s", page, block[1])
+			}
+			script += block[1]
+		}
 	}
+	return script
+}
+
+// TestOperations executes the commands of the manual against the nodes that they start. It replaces only the ports.
+func TestOperations(t *testing.T) {
+	script := manualScript(t)
 	addresses := make(map[string]string)
 	script = printedPort.ReplaceAllStringFunc(script, func(printed string) string {
 		if addresses[printed] == "" {
@@ -42,7 +57,7 @@ func TestOperations(t *testing.T) {
 	shell.Cancel = func() error { return syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) }
 	out, failed := shell.CombinedOutput()
 	if err := syscall.Kill(-shell.Process.Pid, syscall.SIGKILL); err != nil {
-		t.Errorf("the nodes do not run at the end of the page: %v", err)
+		t.Errorf("the nodes do not run at the end of the pages: %v", err)
 	}
 	if failed == nil {
 		return

@@ -12,7 +12,7 @@ import (
 // `make release` hashes all files of the clone.
 const debian = "../../bin/debian.tar"
 
-// script runs as a service in the booted root. The secret is read as docs/operations.md describes.
+// script runs as a service in the booted root. The secret is read as docs/install.md describes.
 const script = `set -ex
 systemctl show --property=UnitFileState,ActiveState rsqld
 systemd-analyze verify rsqld.service
