@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -23,6 +24,7 @@ type cluster struct {
 	root     string
 	election time.Duration
 	archive  archive.Store
+	versions []engine.Version
 	nodes    []*db.Node
 }
 
@@ -47,7 +49,7 @@ func (c *cluster) dir(i int) string { return filepath.Join(c.root, fmt.Sprintf("
 
 func (c *cluster) config(i int) db.Config {
 	config := db.Config{Data: c.dir(i), Name: fmt.Sprintf("n%d", i+1), ElectionTimeout: c.election, NoLeaderWait: 6 * c.election, Archive: c.archive,
-		Logger: slog.New(slog.NewTextHandler(c.Output(), nil)).With("on", i+1)}
+		Versions: c.versions, Logger: slog.New(slog.NewTextHandler(c.Output(), nil)).With("on", i+1)}
 	if i > 0 {
 		config.Join, config.Token = []string{c.nodes[0].Address()}, "@"+filepath.Join(c.dir(0), "join-token")
 	}

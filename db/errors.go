@@ -162,6 +162,12 @@ func outcomeUnknown(err error) *Error {
 		Message: fmt.Sprintf("the outcome of the write is unknown: %v; read before writing it again", err)}
 }
 
+// executed returns the error for a write that is committed at index, and whose answer cannot be delivered because of why.
+func executed(index raft.Index, why *Error) *Error {
+	return &Error{Class: sqlpb.Class_CLASS_TOO_LARGE, applied: true, index: index,
+		Message: fmt.Sprintf("the write was executed at index %d, but its rows cannot be delivered: %s; do not repeat it", index, why.Message)}
+}
+
 // ended returns the error for a request that ctx ended before it changed anything.
 func ended(ctx context.Context) *Error {
 	e := interrupted("cancelled by the client")

@@ -291,7 +291,7 @@ func (e *execution) classify(ctx context.Context) (write bool, failed *Error) {
 				return true, nil
 			}
 			e.updateValues(piece)
-			e.reads = e.reads || piece.Class == engine.Read && piece.ForeignKeys == nil
+			e.reads = e.reads || piece.Class == engine.Read && !piece.SetsSession()
 			text = rest
 		}
 	}

@@ -205,10 +205,13 @@ func TestReturning(t *testing.T) {
 		t.Errorf("%d frames", len(a.frames))
 	}
 	r.execute(&sqlpb.Execute{Seq: 3, Statements: []*sqlpb.Statement{{Sql: insert, Args: many(1100)}}})
+	if a = r.answer(); a.err != nil || len(a.rows) != 1100 {
+		t.Errorf("more rows than are stored: %d rows, %v", len(a.rows), a.err)
+	}
+	r.execute(&sqlpb.Execute{Seq: 3, Statements: []*sqlpb.Statement{{Sql: insert, Args: many(1100)}}})
 	a = r.answer()
-	if a.err.GetClass() != sqlpb.Class_CLASS_TOO_LARGE || a.err.Retry != sqlpb.Retry_RETRY_NEVER || len(a.rows) != 0 ||
-		!strings.HasPrefix(a.err.Message, "applied at index ") || !strings.Contains(a.err.Message, "rows not kept (over 1 MiB)") {
-		t.Errorf("too many rows end with %v", a.err)
+	if !a.err.GetApplied() || a.err.Retry != sqlpb.Retry_RETRY_NEVER || len(a.rows) != 0 || !strings.HasPrefix(a.err.Message, "the write was executed") {
+		t.Errorf("their repetition ends with %v", a.err)
 	}
 	r.execute(&sqlpb.Execute{}, "select count(*) from t")
 	if a := r.answer(); fmt.Sprint(a.rows) != "[[2100]]" {

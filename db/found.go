@@ -42,7 +42,7 @@ func (n *Node) foundCluster(address string) error {
 	}
 	tokenID, tokenKey := token.ID(), token.Key()
 	data, err := command.Encode(&commandpb.Command{
-		Version: command.Version, Time: n.clocks.now().UnixNano(),
+		Version: command.FirstVersion, Time: n.clocks.now().UnixNano(),
 		Body: &commandpb.Command_Bootstrap{Bootstrap: &commandpb.Bootstrap{
 			Cluster:   cluster[:],
 			Member:    &commandpb.Member{Id: uint64(founder), Name: n.self.Name, Address: address, PublicKey: id.PublicKey()},

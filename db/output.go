@@ -17,8 +17,8 @@ import (
 const (
 	// rowsFrameBytes is the size at which a frame of rows is sent.
 	rowsFrameBytes = 64 << 10
-	// maxRowBytes is the maximum size of a packed row. A frame has a little more space.
-	maxRowBytes = wire.MaxClientFrame - 1<<10
+	// maxRowBytes is the maximum size of a packed row.
+	maxRowBytes = engine.MaxRowBytes
 	// stallGrace is how long a client may leave the rows of an ended read unread. After that its session is closed,
 	// because the read occupies one of the shared readers and holds a snapshot, which prevents checkpoints of SQLite's
 	// WAL.
@@ -208,6 +208,7 @@ func (e *execution) read(ctx context.Context, sql string, args []byte) *Error {
 				return failed
 			}
 		}
+		e.pin.SetSession(e.sessionValues())
 		return e.readOn(ctx, e.pin, sql, args)
 	}
 	defer e.out.begin(ctx, e.node.config.ReaderTimeout)()
@@ -322,7 +323,7 @@ func (e *execution) answer(result *engine.Result) *Error {
 	}
 	for _, statement := range result.Statements {
 		if err := e.sendStatementResult(result.Index, statement); err != nil {
-			return err
+			return executed(result.Index, err)
 		}
 	}
 	if len(result.Statements) == 0 {
@@ -337,9 +338,7 @@ func (e *execution) sendStatementResult(index raft.Index, r engine.StatementResu
 		return err
 	}
 	if r.RowsDropped {
-		failed := tooLarge("applied at index %d, rows not kept (over %d MiB): select them", index, engine.MaxResultBytes>>20)
-		failed.applied = true
-		return failed
+		return tooLarge("rows of more than %d MiB are not kept", engine.MaxResultBytes>>20)
 	}
 	if len(r.Columns) > 0 {
 		if err := e.sendRows(r); err != nil {
@@ -351,7 +350,7 @@ func (e *execution) sendStatementResult(index raft.Index, r engine.StatementResu
 	})
 }
 
-// sendRows sends the rows that a statement of an entry returned. Their size is at most engine.MaxResultBytes.
+// sendRows sends the rows that a statement of an entry returned.
 func (e *execution) sendRows(r engine.StatementResult) *Error {
 	if e.out.Columns(r.Columns) != nil {
 		return e.out.failed
@@ -402,7 +401,7 @@ func (e *execution) sessionValues() engine.SessionValues {
 
 // updateValues updates the session values after a statement outside of a transaction.
 func (e *execution) updateValues(p engine.Piece) {
-	if p.ForeignKeys != nil {
+	if p.SetsSession() {
 		values := e.sessionValues().After(p)
 		e.values = &values
 	}

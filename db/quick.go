@@ -32,7 +32,7 @@ func (s *session) quick(x *sqlpb.Execute) []*sqlpb.ServerFrame {
 	}
 	statement := x.Statements[0]
 	piece, rest, err := s.node.engine.NextNow(statement.Sql)
-	if err != nil || rest != "" || piece.Class != engine.Read || piece.ForeignKeys != nil || !s.noteQuick(statement.Sql) {
+	if err != nil || rest != "" || piece.Class != engine.Read || piece.SetsSession() || !s.noteQuick(statement.Sql) {
 		return nil
 	}
 	began := time.Now()

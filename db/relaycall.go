@@ -199,6 +199,9 @@ func (c *relayCall) forward(ctx context.Context, answer *sqlpb.ServerFrame) (fin
 	}
 	if failed != nil {
 		c.session.dropRelay() // the rest of the answer is not needed
+		if c.changes {
+			failed = outcomeUnknown(fmt.Errorf("forwarding the answer of the leader: %s", failed.Message))
+		}
 		return true, failed
 	}
 	return false, nil

@@ -16,7 +16,7 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// A program contains the newest execution version and the previous one (engine.Version). While the nodes are replaced one
+// A program contains the newest execution version and earlier ones (engine.Versions). While the nodes are replaced one
 // by one, all of them execute entries with the previous version. When all members contain the next version, the leader
 // proposes SetExecution. With the setting cluster.upgrade=manual, an administrator does this (rsqld upgrade).
 
@@ -136,7 +136,7 @@ func (s *session) upgrade(ctx context.Context, term raft.Term, args []string) (*
 	switch {
 	case exists:
 	case back:
-		return nil, protocolError("this program does not contain execution version %d: only a released program contains the previous one", target)
+		return nil, protocolError("this program does not contain execution version %d: only a released program contains versions with an earlier SQLite", target)
 	case len(lacking) == len(n.Members()):
 		return nil, protocolError("execution version %d is in use, and this program contains no newer one: install a newer rsqld on all nodes", inUse)
 	}

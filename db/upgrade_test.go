@@ -15,8 +15,8 @@ import (
 
 // Two programs: the old one contains one execution version, and the new one also the next.
 var (
-	oldProgram = []engine.Version{engine.Newest()}
-	newProgram = []engine.Version{engine.Newest(), {Number: engine.NewestVersion + 1, Library: sqlite.Newest}}
+	oldProgram = []engine.Version{{Number: 2, Library: sqlite.Newest}}
+	newProgram = engine.Versions(nil)
 )
 
 // replace stops a node and starts it with another program.
@@ -56,7 +56,8 @@ func (c *cluster) awaitExecution(version int, nodes ...int) {
 // node with the old program then stops applying, and continues with the new one. An administrator goes back and forward.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 500*time.Millisecond)
+	c := &cluster{TB: t, root: t.TempDir(), election: 500 * time.Millisecond, versions: oldProgram}
+	c.start()
 	mustRun(t, c.open(0), "create table t(a)")
 	for i := range 2 {
 		c.replace(i, newProgram)
@@ -79,6 +80,7 @@ func TestUpgrade(t *testing.T) {
 		t.Errorf("nodes: %q, %v", lines, err)
 	}
 	refuses(t, c.open(0), "start the new program on node ", "upgrade")
+	refuses(t, c.open(0), "needs execution version 3", "set", "sql.max_result_bytes=2000000")
 	c.awaitExecution(2, 0, 1, 2)
 	c.replace(2, newProgram)
 	c.awaitExecution(3, 0, 1, 2)
@@ -105,13 +107,16 @@ func TestUpgrade(t *testing.T) {
 
 	// The log begins with entries of a version that the program after the next does not contain.
 	config := c.config(3)
-	config.Learner, config.Versions = true, []engine.Version{newProgram[1], {Number: engine.NewestVersion + 2, Library: sqlite.Newest}}
+	config.Learner, config.Versions = true, []engine.Version{newProgram[1], {Number: engine.NewestVersion + 1, Library: sqlite.Newest}}
 	c.nodes = append(c.nodes, openWith(t, config))
 	c.awaitExecution(3, 3)
 	closeNode(t, c.nodes[3])
 	mustControl(t, c.open(0), "remove", "n4")
 	c.nodes = c.nodes[:3]
 
+	mustControl(t, c.open(0), "set", "sql.max_result_bytes=2000000")
+	refuses(t, c.open(0), "does not have the setting sql.max_result_bytes", "upgrade", "back")
+	mustControl(t, c.open(0), "set", "sql.max_result_bytes=")
 	for _, step := range []struct {
 		args    []string
 		version int

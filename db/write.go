@@ -48,7 +48,10 @@ func (n *Node) submit(ctx context.Context, term raft.Term, c *commandpb.Command,
 	if failed != nil {
 		return nil, failed
 	}
-	c.Version, c.Time = command.Version, stamp
+	if err := n.engine.Admit(c); err != nil {
+		return nil, denied("%v", err)
+	}
+	c.Version, c.Time = command.LeastVersion(c), stamp
 	c.Seed = rand.Uint64()
 	data, err := command.Encode(c)
 	if err != nil {

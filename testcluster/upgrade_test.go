@@ -41,10 +41,12 @@ func TestUpgrade(t *testing.T) {
 	}{
 		{"forward, two nodes", newer, []int{0, 1}, nil, 1},
 		{"back before the change", older, []int{1, 0}, nil, 1},
-		{"forward", newer, []int{2, 1, 0}, nil, 2},
+		{"forward", newer, []int{2, 1, 0}, nil, 3},
+		{"back to the same SQLite", newer, nil, []string{"upgrade", "back"}, 2},
 		{"back after the change", newer, nil, []string{"upgrade", "back"}, 1},
 		{"the old program again", older, []int{0, 1, 2}, nil, 1},
 		{"forward by hand", newer, []int{1, 2, 0}, []string{"upgrade"}, 2},
+		{"forward to the newest", newer, nil, []string{"upgrade"}, 3},
 	} {
 		for _, i := range step.nodes {
 			u.replace(u.nodes[i], step.program)

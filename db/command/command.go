@@ -10,8 +10,22 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/field"
 )
 
-// Version is the newest format of commands that this program writes and executes.
-const Version = 1
+// The formats of commands that this program writes and executes.
+const (
+	// FirstVersion is the format that every program executes.
+	FirstVersion = 1
+	// Version is the newest format.
+	Version = 2
+)
+
+// LeastVersion returns the lowest format that has all fields of a command. A leader writes this one, so that earlier programs
+// can execute all commands that do not need a later one. Format 2 adds SessionValues.legacy_alter_table.
+func LeastVersion(c *commandpb.Command) uint32 {
+	if c.GetSessionValues().GetLegacyAlterTable() {
+		return 2
+	}
+	return FirstVersion
+}
 
 // ErrMalformed is wrapped by errors of Encode and Decode about the structure of a command.
 var ErrMalformed = errors.New("malformed command")
@@ -33,7 +47,7 @@ func (e *VersionError) Error() string {
 }
 
 // Encode returns the data of a log entry for a command. Equal commands give equal data. The caller must set the
-// version, because only it knows which version all nodes understand.
+// version, see LeastVersion.
 //
 // Every error is a *VersionError or wraps ErrMalformed or ErrTooLarge. Decode accepts everything that Encode accepts.
 func Encode(c *commandpb.Command) ([]byte, error) {

@@ -174,14 +174,19 @@ func TestVersions(t *testing.T) {
 	if !errors.As(err, &version) || version.Version != 3 {
 		t.Fatalf("decoding version 3: got %v, want a *VersionError of 3", err)
 	}
-	if says := version.Error(); !strings.Contains(says, "version 3") || !strings.Contains(says, "up to 1") || strings.Contains(says, "\n") {
+	if says := version.Error(); !strings.Contains(says, "version 3") || !strings.Contains(says, "up to 2") || strings.Contains(says, "\n") {
 		t.Errorf("the error is %q, want one sentence with both versions", says)
 	}
 	if _, err := command.Decode(nil); !errors.As(err, &version) || version.Version != 0 {
 		t.Errorf("decoding nothing: got %v, want a *VersionError of 0", err)
 	}
-	if _, err := command.Encode(&commandpb.Command{Version: 2}); !errors.As(err, &version) || version.Version != 2 {
-		t.Errorf("encoding version 2: got %v, want a *VersionError of 2", err)
+	if _, err := command.Encode(&commandpb.Command{Version: 3}); !errors.As(err, &version) || version.Version != 3 {
+		t.Errorf("encoding version 3: got %v, want a *VersionError of 3", err)
+	}
+	later := &commandpb.Command{Version: command.FirstVersion, SessionValues: &sqlpb.SessionValues{LegacyAlterTable: true},
+		Body: &commandpb.Command_Abandon{Abandon: &commandpb.Abandon{}}}
+	if _, err := command.Encode(later); !errors.Is(err, command.ErrMalformed) || command.LeastVersion(later) != 2 {
+		t.Errorf("encoding a field of version 2 as version 1: %v", err)
 	}
 }
 

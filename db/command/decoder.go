@@ -115,11 +115,12 @@ func (s *simple) read(d *Decoder, data []byte) bool {
 		s.SessionValues = &s.values
 		s.values.ForeignKeys, s.values.LastInsertRowid = values.Varint(1) != 0, int64(values.Varint(2))
 		s.values.Changes, s.values.TotalChanges = int64(values.Varint(3)), int64(values.Varint(4))
+		s.values.LegacyAlterTable = values.Varint(5) != 0
 		if !values.End() {
 			return false
 		}
 	}
-	if version != Version || !r.Next(10, protowire.BytesType) {
+	if version > Version || !r.Next(10, protowire.BytesType) {
 		return false
 	}
 	script := field.Reader{Rest: r.Content()}

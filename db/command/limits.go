@@ -52,6 +52,9 @@ func check(c *commandpb.Command) error {
 	if c.Version == 0 || c.Version > Version {
 		return &VersionError{Version: c.Version}
 	}
+	if least := LeastVersion(c); c.Version < least {
+		return fmt.Errorf("%w: it has version %d and a field of version %d", ErrMalformed, c.Version, least)
+	}
 	if len(c.Session) != 0 && len(c.Session) != SessionBytes {
 		return length("session", len(c.Session), SessionBytes)
 	}

@@ -44,6 +44,8 @@ type Piece struct {
 	// ForeignKeys is the new value of [SessionValues].ForeignKeys if the statement is executed outside of a
 	// transaction, or nil if it does not change the value.
 	ForeignKeys *bool
+	// LegacyAlterTable is the new value of [SessionValues].LegacyAlterTable, or nil.
+	LegacyAlterTable *bool
 	// Columns are the columns of the result. They are nil if the statement returns no rows.
 	Columns []Column
 	// IsExplain reports whether the statement is an EXPLAIN or EXPLAIN QUERY PLAN.
@@ -53,6 +55,9 @@ type Piece struct {
 	// Vacuum reports whether the statement is a VACUUM. An entry cannot contain it.
 	Vacuum bool
 }
+
+// SetsSession reports whether the statement sets a value of the session. It then reads nothing of the database.
+func (p Piece) SetsSession() bool { return p.ForeignKeys != nil || p.LegacyAlterTable != nil }
 
 // Classify splits a text into statements and classifies them, up to the first write. The statements after a write may
 // need tables that it creates, so they cannot be prepared yet. In this case the last piece is a Write. Its SQL is the
@@ -114,8 +119,8 @@ func (p *preparer) classify(text string) (Piece, string, error) {
 	}
 	defer p.done(stmt)
 	piece := Piece{SQL: text[:len(text)-len(rest)], Class: classOf(text, stmt, &p.facts), Parameters: parameters(stmt),
-		ForeignKeys: p.facts.foreignKeys, ChangesSchema: p.facts.schema, Vacuum: sqltext.First(text).Is("vacuum"),
-		Columns: columns(stmt), IsExplain: stmt.IsExplain() != 0}
+		ForeignKeys: p.facts.foreignKeys, LegacyAlterTable: p.facts.legacyAlterTable, ChangesSchema: p.facts.schema,
+		Vacuum: sqltext.First(text).Is("vacuum"), Columns: columns(stmt), IsExplain: stmt.IsExplain() != 0}
 	if piece.Class == Write {
 		if refusal := p.facts.verdict(); refusal != nil {
 			return Piece{}, "", refusal

@@ -12,6 +12,7 @@
 //	random(), randomblob()                 a generator with a seed from the entry
 //	changes(), last_insert_rowid(), …      the session's values, from the entry
 //	PRAGMA foreign_keys                    the same
+//	PRAGMA legacy_alter_table              the same
 //	the schema and statistics in memory    read again after an entry that changed them
 //	options of full-text tables in memory  read again after a rollback
 //	the next rowid after the largest       an error (SQLite would choose a random one)
@@ -41,7 +42,7 @@
 // # Versions
 //
 // The log determines with which execution version, and thereby with which SQLite, all replicas execute an entry. A program
-// contains one or two versions ([Version]). See version.go.
+// contains several versions ([Versions]). See version.go, and rules.go for their differences.
 //
 // # Reads
 //

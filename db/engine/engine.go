@@ -62,7 +62,7 @@ type Config struct {
 	// MaxChangesBytes is the maximum size of the recorded changes (--changes-max-bytes). The default is
 	// changes.DefaultMaxBytes.
 	MaxChangesBytes int64
-	// Versions are the execution versions of the program, in increasing order. The default is only the newest one.
+	// Versions are the execution versions of the program, in increasing order. The function Versions completes them.
 	Versions []Version
 	// executions are those of Versions.
 	executions []execution
@@ -86,9 +86,7 @@ func (c Config) withDefaults() Config {
 	if c.Memory == nil {
 		c.Memory = memory.New(memory.Default())
 	}
-	if c.Versions == nil {
-		c.Versions = []Version{Newest()}
-	}
+	c.Versions = Versions(c.Versions)
 	return c
 }
 

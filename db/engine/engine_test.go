@@ -103,7 +103,7 @@ func TestConfigurationOutlivesRestart(t *testing.T) {
 // An entry out of order, of an unknown kind, of a newer version or undecodable stops applying with a sentence that names
 // it; what precedes it is applied, and applying goes on once the program can.
 func TestEntriesThatStop(t *testing.T) {
-	future := []byte{8, 2} // version 2
+	future := []byte{8, 3} // version 3
 	tests := []struct {
 		name  string
 		entry raft.Entry
@@ -111,7 +111,7 @@ func TestEntriesThatStop(t *testing.T) {
 	}{
 		{"gap", raft.Entry{ID: raft.EntryID{Term: 3, Index: 9}, Kind: raft.EntryNoop}, "entry 3/9 cannot be applied: the next index is 2"},
 		{"kind", raft.Entry{ID: raft.EntryID{Term: 3, Index: 2}, Kind: 77}, "upgrade this node"},
-		{"version", raft.Entry{ID: raft.EntryID{Term: 3, Index: 2}, Data: future}, "the command has version 2, but this node knows versions up to 1"},
+		{"version", raft.Entry{ID: raft.EntryID{Term: 3, Index: 2}, Data: future}, "the command has version 3, but this node knows versions up to 2"},
 		{"garbage", raft.Entry{ID: raft.EntryID{Term: 3, Index: 2}, Data: []byte("garbage")}, "malformed command"},
 		{"configuration", raft.Entry{ID: raft.EntryID{Term: 3, Index: 2}, Kind: raft.EntryConfiguration, Data: []byte("x")}, "not a configuration"},
 	}
@@ -333,10 +333,9 @@ func TestApplyKeepsNothingOfTheEntries(t *testing.T) {
 	}
 }
 
-// Rows of one entry beyond the limit are dropped, said so, and change nothing of what the statement does.
+// Execution version 2 drops the rows of an entry beyond the limit, reports it, and executes the statement completely.
 func TestRowsDropped(t *testing.T) {
-	e := openEngine(t, Config{})
-	l := newLog(t)
+	l, e := openAt(t, 2)
 	l.must(e, "create table t(a, b)")
 	r := l.must(e, "insert into t values(1, zeroblob(900000)) returning b", "insert into t select value, zeroblob(20000) from json_each('[1,2,3,4,5,6,7,8]') returning b", "select 1")
 	if first := r.Statements[0]; first.RowCount != 1 || first.RowsDropped {

@@ -117,6 +117,9 @@ func (w *writer) run(index raft.Index, c *commandpb.Command, b budget) (*Result,
 
 // body executes the body of a command.
 func (w *writer) body(c *commandpb.Command, r *Result) (err error) {
+	if err := checkCommandRules(c, w.state.execution.version); err != nil {
+		return &refusal{err}
+	}
 	switch body := c.Body.(type) {
 	case *commandpb.Command_Script:
 		return w.script(body.Script, r)

@@ -125,6 +125,10 @@ func (e *VetoError) Error() string {
 // codeForeignKey is SQLITE_CONSTRAINT_FOREIGNKEY.
 const codeForeignKey = 787
 
+// foreseenConstraints are the extended codes of the constraints for which SQLite opens a statement journal if it needs one:
+// CHECK, FOREIGN KEY, NOT NULL, PRIMARY KEY, UNIQUE and the rowid.
+var foreseenConstraints = []int{275, codeForeignKey, 1299, 1555, 2067, 2579}
+
 // codeLockedVTable is SQLITE_LOCKED_VTAB: a statement writes to an R-tree that it reads. The error is deterministic,
 // because only statements of the current entry are open on the writer.
 const codeLockedVTable = 518

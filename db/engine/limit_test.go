@@ -128,10 +128,9 @@ func TestLimitOfArguments(t *testing.T) {
 	}
 }
 
-// The rows that an entry returns are kept if they have at most MaxResultBytes.
+// Execution version 2 keeps the rows that an entry returns if they have at most MaxResultBytes.
 func TestLimitOfResults(t *testing.T) {
-	e := openEngine(t, Config{})
-	l := newLog(t)
+	l, e := openAt(t, 2)
 	const header = 1 + 3 // the tag of a blob and its length
 	for n, dropped := range map[int]bool{MaxResultBytes - header: false, MaxResultBytes - header + 1: true} {
 		r := l.must(e, fmt.Sprintf("select zeroblob(%d)", n)).Statements[0]
@@ -156,7 +155,7 @@ func TestSettingBounds(t *testing.T) {
 		SettingMaxRows: {1, math.MaxInt64}, SettingMaxSteps: {1000, math.MaxInt64}, SettingMaxValue: {leastValue, largestValue},
 		SettingMaxStatement: {leastStatement, largestStatement}, SettingMaxParameters: {leastParameters, largestParameters},
 		SettingTargetVoters: {0, largestTarget}, SettingMaxBytes: {largestValue, math.MaxInt64}, SettingLightSteps: {leastLightSteps, math.MaxInt64},
-		SettingLightRows: {1, math.MaxInt64}, SettingLightBytes: {1, math.MaxInt64},
+		SettingLightRows: {1, math.MaxInt64}, SettingLightBytes: {1, math.MaxInt64}, SettingMaxResult: {MaxResultBytes, largestValue},
 	}
 	for value, good := range map[string]bool{"read": true, "admin": true, "": true, "king": false, "3": false} {
 		if err := CheckSettings(map[string]string{SettingLearnerRole: value}); (err == nil) != good {

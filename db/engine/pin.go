@@ -57,6 +57,12 @@ func (e *Engine) Pin(ctx context.Context, v SessionValues) (*Pin, error) {
 // ones.
 func (p *Pin) Index() raft.Index { return p.index }
 
+// Session returns the values of the session that the next read has.
+func (p *Pin) Session() SessionValues { return p.session }
+
+// SetSession sets them.
+func (p *Pin) SetSession(v SessionValues) { p.session = v }
+
 // Query runs one read statement on the snapshot, see Engine.Query.
 func (p *Pin) Query(ctx context.Context, text string, args []byte, sink Sink) (QueryDone, error) {
 	if ctx.Err() != nil {

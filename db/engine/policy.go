@@ -66,6 +66,8 @@ type facts struct {
 	replacement string
 	// foreignKeys is the new value of PRAGMA foreign_keys, or nil if the statement does not set it.
 	foreignKeys *bool
+	// legacyAlterTable is the same for PRAGMA legacy_alter_table.
+	legacyAlterTable *bool
 	// defersForeignKeys reports whether the statement sets PRAGMA defer_foreign_keys.
 	defersForeignKeys bool
 	// violated reports whether deferred foreign keys were violated before the statement.
@@ -74,6 +76,8 @@ type facts struct {
 	beganTransaction bool
 	// recursiveTriggers is the setting of the cluster.
 	recursiveTriggers bool
+	// version is the execution version in use.
+	version uint32
 }
 
 // uncacheable reports whether the statement must be compiled for each execution: its facts are needed, and some PRAGMAs

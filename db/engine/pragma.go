@@ -66,6 +66,7 @@ var pragmaPolicy = []struct {
 	// These apply to the session or to the transaction. checkForeignKeyPragma has further rules for them.
 	{reads, reads, "foreign_keys"},
 	{reads, writes, "defer_foreign_keys"},
+	{reads, reads, "legacy_alter_table"}, // see checkLegacyAlterTable
 
 	// These tune a connection or the file, which rsqld does itself.
 	{reads, answers("'wal'"), "journal_mode"},
@@ -83,7 +84,7 @@ var pragmaPolicy = []struct {
 
 	// These would change the results of statements on one node.
 	{answers("0"), only("off"), "query_only writable_schema trusted_schema secure_delete ignore_check_constraints"},
-	{answers("0"), only("off"), "legacy_alter_table reverse_unordered_selects count_changes full_column_names"},
+	{answers("0"), only("off"), "reverse_unordered_selects count_changes full_column_names"},
 	{answers("1"), only("on"), "short_column_names"},
 	{ignored, only("off"), "case_sensitive_like"},
 	{answers("4294967294"), only("no value"), "max_page_count"},
@@ -121,6 +122,14 @@ func (f *facts) checkPragma(a sqlite.Action) (refusal *PolicyError, ignore bool)
 		f.localPragma = "pragma " + name
 	}
 	f.pragma = max(f.pragma, pragmaReads)
+	if name == "legacy_alter_table" {
+		if a.HasArg2 {
+			return f.checkLegacyAlterTable(a.Arg2), true
+		}
+		if !migrationPragmas.in(f.version) {
+			use = answers("0")
+		}
+	}
 	switch use.kind {
 	case pragmaWrites:
 		f.pragma = pragmaWrites
@@ -161,11 +170,25 @@ func (f *facts) checkForeignKeyPragma(name string, a sqlite.Action) *PolicyError
 	return nil
 }
 
+// checkLegacyAlterTable checks and stores the argument of PRAGMA legacy_alter_table. SQLite does not execute the PRAGMA itself,
+// because it would compile all cached statements again.
+func (f *facts) checkLegacyAlterTable(argument string) *PolicyError {
+	on := pragmaSwitch(argument)
+	if on && !migrationPragmas.in(f.version) {
+		return f.checkFixedPragma("legacy_alter_table", argument, "off")
+	}
+	f.legacyAlterTable = &on
+	return nil
+}
+
 // checkFixedPragma returns an error if the argument differs from the current value.
 func (f *facts) checkFixedPragma(name, argument, value string) *PolicyError {
 	advice := "it would change the results of statements on one node only; leave it out"
-	if name == "recursive_triggers" {
+	switch {
+	case name == "recursive_triggers":
 		value, advice = switchWord(f.recursiveTriggers), "it is the setting sql.recursive_triggers of the cluster"
+	case name == "writable_schema" && migrationPragmas.in(f.version):
+		advice = "a mistake would damage the database of every node; edit a copy from `rsqld backup` with sqlite3, and load it with `rsqld restore`"
 	}
 	if value == switchWord(pragmaSwitch(argument)) {
 		return nil

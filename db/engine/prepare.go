@@ -54,7 +54,8 @@ func (p *preparer) prepare(text string) (stmt *sqlite.Stmt, rest string, err err
 	if err != nil {
 		return nil, "", err
 	}
-	p.facts = facts{violated: violated != 0, recursiveTriggers: p.settings().recursiveTriggers}
+	current := p.settings()
+	p.facts = facts{violated: violated != 0, recursiveTriggers: current.recursiveTriggers, version: current.version}
 	if sqltext.First(text).Is("vacuum") {
 		if err := checkVacuum(text, p.role); err != nil {
 			return nil, "", err

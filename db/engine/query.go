@@ -189,7 +189,7 @@ func (q *query) run(text string, args []byte) error {
 	defer q.reader.mu.Unlock()
 	q.turnStart = time.Now()
 	users := q.reader.users
-	users.conn.SetForeignKeys(q.session.ForeignKeys)
+	q.session.setPragmas(users.conn)
 	users.conn.SetCounters(q.session.Counters)
 	if err := users.updateSchema(q.engine.committed.Load().schemaVersion); err != nil {
 		return err

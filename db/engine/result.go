@@ -6,9 +6,13 @@ import (
 	"github.com/rsqld/rsqld/transport/wire"
 )
 
-// MaxResultBytes is the maximum total size in bytes of the packed rows that the statements of an entry return. If a
-// statement exceeds it, the statement is executed, but StatementResult.RowsDropped is set and its rows are discarded.
-const MaxResultBytes = 1 << 20
+const (
+	// MaxResultBytes is the maximum total size in bytes of the packed rows that are stored with the result of a write, for a
+	// client that repeats it. The first result has up to sql.max_result_bytes.
+	MaxResultBytes = 1 << 20
+	// MaxRowBytes is the maximum size of a packed row that can be sent to a client. A frame has a little more space.
+	MaxRowBytes = wire.MaxClientFrame - 1<<10
+)
 
 // Result is the outcome of a command, for the node that proposed it. All fields but the rows of a SELECT are the same
 // on every replica. A Result does not change after Apply has returned it.
@@ -64,10 +68,12 @@ type StatementResult struct {
 	// Rows contains RowCount rows in the packed format of package wire.
 	Rows     []byte
 	RowCount int
-	// RowsDropped reports that the rows exceeded MaxResultBytes. The statement was executed completely, but Rows is
-	// empty.
+	// RowsDropped reports that the statement was executed completely, but Rows is empty, because they exceeded
+	// MaxResultBytes. From execution version 3 on, only the result of a repeated write can lack rows.
 	RowsDropped bool
 }
+
+func (r *StatementResult) dropRows() { r.Rows, r.RowCount, r.RowsDropped = nil, 0, true }
 
 // Column describes one column of a result.
 type Column struct {

@@ -326,8 +326,12 @@ func encodeResult(r *Result) *commandpb.StoredResult {
 		stored.Error = encodeError(r)
 		return stored
 	}
-	for i := range r.Statements {
-		s := &r.Statements[i]
+	room := MaxResultBytes
+	for _, s := range r.Statements {
+		if len(s.Rows) > room {
+			s.dropRows()
+		}
+		room -= len(s.Rows)
 		one := &commandpb.StoredStatement{
 			RowsAffected: s.RowsAffected, LastInsertId: s.LastInsertID, Rows: s.Rows, RowCount: uint32(s.RowCount), RowsDropped: s.RowsDropped,
 		}

@@ -83,7 +83,7 @@ func TestWriteHappensOnce(t *testing.T) {
 		"attach 'x' as y",
 		"insert into t(a) values(?)",
 		"insert into t(a) with recursive n(i) as (select 1 union all select i + 1 from n) select i from n",
-		"insert into t(a) values(zeroblob(2000000)) returning a",
+		"insert into t(a) values(zeroblob(1000000)) returning a",
 		"select 1",
 	} {
 		session := sessionID(l.passed.age, byte(i))

@@ -14,6 +14,14 @@ type SessionValues struct {
 	ForeignKeys bool
 	// Counters are the results of last_insert_rowid(), changes() and total_changes().
 	sqlite.Counters
+	// LegacyAlterTable is the value of PRAGMA legacy_alter_table, which also has an effect inside a transaction.
+	LegacyAlterTable bool
+}
+
+// setPragmas gives a connection the values that pragmas set.
+func (v SessionValues) setPragmas(conn *sqlite.Conn) {
+	conn.SetForeignKeys(v.ForeignKeys)
+	conn.SetLegacyAlterTable(v.LegacyAlterTable)
 }
 
 // NewSessionValues returns the values of a new session.
@@ -24,7 +32,8 @@ func (s settings) sessionValues() SessionValues { return SessionValues{ForeignKe
 
 // Message returns the values in the form that requests, responses and entries contain.
 func (v SessionValues) Message() *sqlpb.SessionValues {
-	return &sqlpb.SessionValues{ForeignKeys: v.ForeignKeys, LastInsertRowid: v.LastInsertRowID, Changes: v.Changes, TotalChanges: v.TotalChanges}
+	return &sqlpb.SessionValues{ForeignKeys: v.ForeignKeys, LastInsertRowid: v.LastInsertRowID, Changes: v.Changes, TotalChanges: v.TotalChanges,
+		LegacyAlterTable: v.LegacyAlterTable}
 }
 
 // DecodeSessionValues returns the values of a message, or those of a new session if it is nil.
@@ -37,12 +46,13 @@ func decodeSessionValues(m *sqlpb.SessionValues, fallback SessionValues) Session
 	if m == nil {
 		return fallback
 	}
-	return SessionValues{m.ForeignKeys, sqlite.Counters{LastInsertRowID: m.LastInsertRowid, Changes: m.Changes, TotalChanges: m.TotalChanges}}
+	return SessionValues{m.ForeignKeys, sqlite.Counters{LastInsertRowID: m.LastInsertRowid, Changes: m.Changes, TotalChanges: m.TotalChanges},
+		m.LegacyAlterTable}
 }
 
 // sessionValues returns the values on the writer's connection.
 func (w *writer) sessionValues() SessionValues {
-	return SessionValues{w.conn.ForeignKeys(), w.conn.Counters()}
+	return SessionValues{w.conn.ForeignKeys(), w.conn.Counters(), w.conn.LegacyAlterTable()}
 }
 
 // sessionAfter stores the values on the writer's connection in now, and returns it, or nil if they are still those of
@@ -63,6 +73,14 @@ func (w *writer) sessionAfter(before SessionValues, now *SessionValues) *Session
 func (v SessionValues) After(p Piece) SessionValues {
 	if p.ForeignKeys != nil {
 		v.ForeignKeys = *p.ForeignKeys
+	}
+	return v.AfterInTransaction(p)
+}
+
+// AfterInTransaction returns the values after a read in a transaction.
+func (v SessionValues) AfterInTransaction(p Piece) SessionValues {
+	if p.LegacyAlterTable != nil {
+		v.LegacyAlterTable = *p.LegacyAlterTable
 	}
 	return v
 }

@@ -41,6 +41,9 @@ const (
 	// would fail to apply entries that others can apply. The default is 30,000,000, which fits into one frame to a
 	// client.
 	SettingMaxValue = "sql.max_value_bytes"
+	// SettingMaxResult is the maximum total size of the rows that the statements of a script return, in bytes. Every node
+	// has them in memory while it applies the entry. The default is 32 MiB.
+	SettingMaxResult = "sql.max_result_bytes"
 	// SettingMaxStatement is the maximum length of an SQL statement in bytes. A text with several statements may be
 	// longer. The default is 32 MiB, the maximum length of a frame from a client.
 	SettingMaxStatement = "sql.max_statement_bytes"
@@ -68,6 +71,9 @@ const (
 
 // settings contains the parsed values. They are the same on every replica at the same index.
 type settings struct {
+	// version is the execution version in use, which decides about each rule.
+	version uint32
+
 	foreignKeys       bool
 	recursiveTriggers bool
 	maxRows           int64
@@ -75,6 +81,7 @@ type settings struct {
 	maxBytes          int64
 	light             budget
 	maxValue          int64
+	maxResult         int64
 	maxStatement      int64
 	maxParameters     int64
 	targetVoters      int64
@@ -96,6 +103,7 @@ var settingDefaults = map[string]string{
 	SettingLightRows:         "20000",
 	SettingLightBytes:        "33554432",
 	SettingMaxValue:          "30000000",
+	SettingMaxResult:         "33554432",
 	SettingMaxStatement:      "33554432",
 	SettingMaxParameters:     "32766",
 	SettingTargetVoters:      "0",
@@ -170,6 +178,8 @@ func (s *settings) parse(name, value string) (err error) {
 		s.light.bytes, err = parseLimit(value, 1, unbounded)
 	case SettingMaxValue:
 		s.maxValue, err = parseLimit(value, leastValue, largestValue)
+	case SettingMaxResult:
+		s.maxResult, err = parseLimit(value, MaxResultBytes, largestValue)
 	case SettingMaxStatement:
 		s.maxStatement, err = parseLimit(value, leastStatement, largestStatement)
 	case SettingMaxParameters:

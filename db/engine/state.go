@@ -112,7 +112,13 @@ func (s *state) loadSettings(conn *sqlite.Conn) error {
 	s.epoch = stored[epochRow]
 	delete(stored, epochRow)
 	s.settings = withDefaults(stored)
+	for name, r := range settingRules {
+		if !r.in(s.execution.version) {
+			delete(s.settings, name)
+		}
+	}
 	s.limits, err = parseSettings(stored)
+	s.limits.version = s.execution.version
 	return err
 }
 

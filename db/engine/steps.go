@@ -46,8 +46,8 @@ func (w *writer) stepContext(unixNano int64, seed uint64) {
 	}
 }
 
-// step executes a prepared statement as a step. The error is a *fatalError, or an error of SQLite for a statement that
-// it has rolled back. The latter is a regular outcome.
+// step executes a prepared statement as a step. The error is a *fatalError, or an error of SQLite after which the
+// transaction continues. The latter is a regular outcome.
 func (w *writer) step(stmt *sqlite.Stmt, steps func() error) (o stepOutcome, err error) {
 	o.rowsAffected, err = w.execute(stmt, steps)
 	f := w.users.facts

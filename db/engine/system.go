@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -23,7 +24,7 @@ func (w *writer) bootstrap(index raft.Index, b *commandpb.Bootstrap) error {
 	if w.state.cluster != [16]byte{} {
 		return ErrBootstrapped
 	}
-	if err := CheckSettings(b.Settings); err != nil {
+	if err := cmp.Or(CheckSettings(b.Settings), checkSettingRules(b.Settings, b.Execution.GetVersion())); err != nil {
 		return &refusal{err}
 	}
 	var cluster [16]byte

@@ -42,7 +42,7 @@ func (t *Transaction) run(ctx context.Context, w *writer, o StepOptions, text st
 	if r.Columns != nil {
 		r.Rows = &Spool{engine: t.engine}
 	}
-	if r.Wrote {
+	if r.Wrote || w.users.facts.legacyAlterTable != nil { // later steps depend on the PRAGMA
 		// The step is kept until the end of the transaction and must not refer to the memory of the request, which may
 		// be large.
 		step := &sqlpb.Statement{Sql: strings.Clone(text[:len(text)-len(rest)]), Args: bytes.Clone(row)}
@@ -108,7 +108,8 @@ func (t *Transaction) write(w *writer, stmt *sqlite.Stmt, recorded *sqlpb.Statem
 	r.RowsAffected, r.LastInsertID = got.rowsAffected, got.lastInsertID
 	t.record(step)
 	if err == nil && storeErr != nil {
-		return fmt.Errorf("the statement was executed, and its rows cannot be kept: %w", storeErr)
+		// SQLite cannot undo the statement alone, and its client must not commit changes whose rows it has lost.
+		return &fatalError{fmt.Errorf("keeping the rows of a write: %w", storeErr)}
 	}
 	return err
 }

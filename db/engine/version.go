@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -17,17 +18,21 @@ import (
 // limits and functions) and the format of commands. All replicas execute each entry with the same version, also while
 // the nodes of a cluster are upgraded:
 //
-//   - A program contains the newest version and usually the previous one. The log determines which one is in use:
-//     Bootstrap sets the first one, and SetExecution changes it.
+//   - Every program contains all versions that use the newest SQLite. The released program also contains version 1, with
+//     an earlier SQLite. The log determines which one is in use: Bootstrap sets the first one, and SetExecution changes it.
 //   - A change of this package that alters the result of an entry, even of a statement that was rejected before, belongs
-//     to a new version. The old branch is deleted when no supported program contains its version.
+//     to a new version, see type rule.
 //   - A release increases NewestVersion by at most one.
 //
 // There is no list of SQLite versions that are considered equal, because no test can prove that they choose the same
 // query plans for unknown data.
 
-// NewestVersion is the newest execution version.
-const NewestVersion = 2
+const (
+	// NewestVersion is the newest execution version.
+	NewestVersion = 3
+	// builtinVersion is the first version that uses sqlite.Newest.
+	builtinVersion = 2
+)
 
 // Version is an execution version that the program contains.
 type Version struct {
@@ -35,8 +40,30 @@ type Version struct {
 	Library *sqlite.Library
 }
 
-// Newest returns the newest version. It is the only one of a program that is built from this module alone.
+// Newest returns the newest version.
 func Newest() Version { return Version{NewestVersion, sqlite.Newest} }
+
+// Versions returns the versions of a program that names the given ones, or the newest if there are none. It adds the
+// earlier versions that use the newest SQLite, because a program must open what its earlier builds have stored.
+//
+// A version 2 with another SQLite becomes version 1. Programs that bring an earlier SQLite have numbered it NewestVersion-1.
+func Versions(named []Version) []Version {
+	all := slices.Clone(named)
+	if len(all) == 0 {
+		all = append(all, Newest())
+	}
+	for i, v := range all {
+		if v.Number == builtinVersion && v.Library != sqlite.Newest {
+			all[i].Number--
+		}
+	}
+	for number := uint32(builtinVersion); number < min(all[len(all)-1].Number, NewestVersion); number++ {
+		if i, found := slices.BinarySearchFunc(all, number, func(v Version, n uint32) int { return cmp.Compare(v.Number, n) }); !found {
+			all = slices.Insert(all, i, Version{number, sqlite.Newest})
+		}
+	}
+	return all
+}
 
 // Execution returns the number of the version and a hash of results that it computes.
 func (v Version) Execution() *sqlpb.Execution {
@@ -146,6 +173,9 @@ func (w *writer) setExecution(s *commandpb.SetExecution) error {
 	case !current.precedes(next):
 		return &refusal{fmt.Errorf("execution version %d cannot follow version %d", next.version, current.version)}
 	case next.version < current.version:
+		if err := w.checkReturn(next.version); err != nil {
+			return err
+		}
 		if err := w.storeSettings(map[string]string{SettingUpgrade: upgradeManual}); err != nil {
 			return err
 		}

@@ -230,7 +230,7 @@ create view v0(a, b) as select a, b from ta;
 // session are the values of some session, nil for a new one.
 func (w *workload) session() *SessionValues {
 	if n := w.IntN(4); n > 0 {
-		return &SessionValues{n > 1, sqlite.Counters{LastInsertRowID: int64(n) - 2, Changes: int64(n), TotalChanges: 100 * int64(n)}}
+		return &SessionValues{ForeignKeys: n > 1, Counters: sqlite.Counters{LastInsertRowID: int64(n) - 2, Changes: int64(n), TotalChanges: 100 * int64(n)}}
 	}
 	return nil
 }

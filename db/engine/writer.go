@@ -252,6 +252,9 @@ const (
 	sourceTemporary
 )
 
+// follows reports whether the execution version in use follows a rule.
+func (w *writer) follows(r rule) bool { return r.in(w.state.execution.version) }
+
 // uses reports whether a source is enabled. Only tests disable one.
 func (w *writer) uses(s determinismSource) bool { return w.omitted&s == 0 }
 
@@ -263,6 +266,6 @@ func (w *writer) setContext(unixNano int64, seed uint64, v SessionValues) {
 		w.conn.SetCounters(v.Counters)
 	}
 	if w.uses(sourceSession) {
-		w.conn.SetForeignKeys(v.ForeignKeys)
+		v.setPragmas(w.conn)
 	}
 }

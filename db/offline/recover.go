@@ -202,7 +202,7 @@ func recoveryRecord(c *Copy) (*raft.Write, error) {
 		return nil, fmt.Errorf("encoding the configuration: %w", err)
 	}
 	data, err := command.Encode(&commandpb.Command{
-		Version: command.Version, Time: time.Now().UnixNano(),
+		Version: command.FirstVersion, Time: time.Now().UnixNano(),
 		Body: &commandpb.Command_Recover{Recover: &commandpb.Recover{Epoch: c.Epoch.String(), Survivor: &commandpb.Member{
 			Id: uint64(c.Node), Name: c.self.Name, Address: c.self.Address, PublicKey: c.id.PublicKey()}}},
 	})

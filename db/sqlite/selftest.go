@@ -9,8 +9,8 @@ import (
 
 // SelfTest checks, on private in-memory databases, the undocumented properties of the library on which
 // deterministic execution depends: the clock, the random generator, local time, the reset of the connection's counters,
-// step counts, the schema stamp and the state of full-text tables in memory. If it returns an error, the program must
-// not apply entries. The first call takes a few milliseconds, and later ones return its result.
+// step counts, the schema stamp, statement journals and the state of full-text tables in memory. If it returns an error,
+// the program must not apply entries. The first call takes a few milliseconds, and later ones return its result.
 func (l *Library) SelfTest() error { return l.selfTest() }
 
 func (l *Library) runSelfTest() error {
@@ -28,6 +28,8 @@ func (l *Library) runSelfTest() error {
 		{"schema stamp", l.onConn(testStamp)},
 		{"foreign keys", l.onConn(testForeignKeys)},
 		{"deferred foreign keys", l.onConn(testDeferred)},
+		{"legacy alter table", l.onConn(testLegacyAlterTable)},
+		{"statement journal", l.onConn(testJournal)},
 		{"full-text tables", l.onConn(testFullText)},
 		{"fingerprint", func() error { _, err := l.fingerprint(); return err }},
 	} {
@@ -235,6 +237,43 @@ func testDeferred(c *Conn, _ *Clock) error {
 		}
 	}
 	return c.Exec("COMMIT")
+}
+
+// testLegacyAlterTable checks that SetLegacyAlterTable sets the flag of the pragma.
+func testLegacyAlterTable(c *Conn, _ *Clock) error {
+	c.SetLegacyAlterTable(true)
+	if err := c.expect("PRAGMA legacy_alter_table", "1"); err != nil {
+		return err
+	}
+	c.SetLegacyAlterTable(false)
+	return c.expect("PRAGMA legacy_alter_table", "0")
+}
+
+// testJournal checks that HasJournal reports whether SQLite undoes a statement that fails at its second row. The statements
+// differ only in a constraint that does not fail, so that no other bit of the statement can pass the test.
+func testJournal(c *Conn, _ *Clock) error {
+	if err := c.Exec("CREATE TABLE plain(a INTEGER) STRICT; CREATE TABLE checked(a INTEGER NOT NULL) STRICT; BEGIN"); err != nil {
+		return err
+	}
+	for _, t := range []struct {
+		table, rows string
+		journal     bool
+	}{{"plain", "1", false}, {"checked", "0", true}} {
+		s, _, err := c.Prepare("INSERT INTO " + t.table + " VALUES (1), ('text')")
+		if err != nil {
+			return err
+		}
+		_, failure := s.Step()
+		journal := s.HasJournal()
+		s.Release()
+		if failure == nil || journal != t.journal {
+			return fmt.Errorf("an insert into table %s: journal %t, error %v", t.table, journal, failure)
+		}
+		if err := c.expect("SELECT count(*) FROM "+t.table, t.rows); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // testFullText checks that a rollback also restores the options of a full-text table in memory.

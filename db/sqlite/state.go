@@ -105,22 +105,31 @@ func (c *Conn) ClearDeferredFKs() {
 }
 
 // ForeignKeys reports whether newly prepared statements enforce foreign keys.
-func (c *Conn) ForeignKeys() bool {
-	return c.db != 0 && *c.lib.Flags.of(c.db)&lib.SQLITE_ForeignKeys != 0
-}
+func (c *Conn) ForeignKeys() bool { return c.flag(lib.SQLITE_ForeignKeys) }
 
 // SetForeignKeys has the effect of PRAGMA foreign_keys, but also inside a transaction, where the pragma has none. The
 // pragma and ConfigForeignKeys make SQLite recompile all statements of the connection, which takes about 10 µs for
 // each. SetForeignKeys avoids this: the cache stores statements with and without foreign keys separately. It does not
 // affect statements in use.
-func (c *Conn) SetForeignKeys(on bool) {
+func (c *Conn) SetForeignKeys(on bool) { c.setFlag(lib.SQLITE_ForeignKeys, on) }
+
+// LegacyAlterTable returns the value of PRAGMA legacy_alter_table.
+func (c *Conn) LegacyAlterTable() bool { return c.flag(lib.SQLITE_LegacyAlter) }
+
+// SetLegacyAlterTable has the effect of PRAGMA legacy_alter_table on newly prepared statements. Unlike the pragma, it does not
+// make SQLite recompile the others.
+func (c *Conn) SetLegacyAlterTable(on bool) { c.setFlag(lib.SQLITE_LegacyAlter, on) }
+
+func (c *Conn) flag(bit uint64) bool { return c.db != 0 && *c.lib.Flags.of(c.db)&bit != 0 }
+
+func (c *Conn) setFlag(bit uint64, on bool) {
 	if c.db == 0 {
 		return
 	}
 	if flags := c.lib.Flags.of(c.db); on {
-		*flags |= lib.SQLITE_ForeignKeys
+		*flags |= bit
 	} else {
-		*flags &^= lib.SQLITE_ForeignKeys
+		*flags &^= bit
 	}
 }
 

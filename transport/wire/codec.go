@@ -93,6 +93,7 @@ func readSessionValues(data []byte, v *sqlpb.SessionValues) bool {
 	r := field.Reader{Rest: data}
 	v.ForeignKeys, v.LastInsertRowid = r.Varint(1) != 0, int64(r.Varint(2))
 	v.Changes, v.TotalChanges = int64(r.Varint(3)), int64(r.Varint(4))
+	v.LegacyAlterTable = r.Varint(5) != 0
 	return r.End()
 }
 

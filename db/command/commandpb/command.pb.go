@@ -140,7 +140,7 @@ func (StoredError_Kind) EnumDescriptor() ([]byte, []int) {
 
 type Command struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`                                 // format version, now 1
+	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`                                 // the lowest format that has all its fields, see command.LeastVersion
 	Time          int64                  `protobuf:"varint,2,opt,name=time,proto3" json:"time,omitempty"`                                       // leader's clock, Unix nanoseconds
 	Seed          uint64                 `protobuf:"fixed64,3,opt,name=seed,proto3" json:"seed,omitempty"`                                      // of this entry's random numbers
 	Session       []byte                 `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`                                  // 16 bytes, or empty

@@ -1,4 +1,4 @@
-// Command older contains only the previous execution version. Tests of upgrades use it as the previous release.
+// Command older contains only execution version 1. Tests of upgrades use it as a release with an earlier SQLite.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// Package previous contains the previous execution version, with its own version of SQLite.
+// Package previous contains execution version 1, with its own version of SQLite.
 package previous
 
 import (
@@ -8,11 +8,11 @@ import (
 
 //go:generate sh -c "sed -f table.sed ../../../db/sqlite/newest.go | gofmt >table.go"
 
-// Version returns the previous execution version. It panics if package sqlite cannot use its SQLite.
+// Version returns execution version 1. It panics if package sqlite cannot use its SQLite.
 func Version() engine.Version {
 	library, err := sqlite.NewLibrary(previous)
 	if err != nil {
 		panic(err)
 	}
-	return engine.Version{Number: engine.NewestVersion - 1, Library: library}
+	return engine.Version{Number: 1, Library: library}
 }

@@ -19,7 +19,7 @@ func TestSelfTest(t *testing.T) {
 	if err := sqlite.Newest.SelfTest(); err != nil {
 		t.Error(err)
 	}
-	if v.Library.Version == sqlite.Newest.Version || v.Library.Fingerprint() == sqlite.Newest.Fingerprint() || v.Number+1 != engine.NewestVersion {
+	if v.Library.Version == sqlite.Newest.Version || v.Library.Fingerprint() == sqlite.Newest.Fingerprint() || v.Number != 1 {
 		t.Errorf("version %d has SQLite %s, and version %d has %s", v.Number, v.Library.Version, engine.NewestVersion, sqlite.Newest.Version)
 	}
 }

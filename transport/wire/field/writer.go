@@ -115,6 +115,7 @@ func (w Writer) SessionValues(number protowire.Number, v *sqlpb.SessionValues) W
 		return w
 	}
 	from := len(w.Data)
-	w = w.Varints(1, protowire.EncodeBool(v.ForeignKeys), uint64(v.LastInsertRowid), uint64(v.Changes), uint64(v.TotalChanges))
+	w = w.Varints(1, protowire.EncodeBool(v.ForeignKeys), uint64(v.LastInsertRowid), uint64(v.Changes), uint64(v.TotalChanges),
+		protowire.EncodeBool(v.LegacyAlterTable))
 	return w.Unknown(v).Enclose(number, from)
 }

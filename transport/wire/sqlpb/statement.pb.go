@@ -89,13 +89,14 @@ func (x *Statement) GetNames() []string {
 
 // SessionValues are the values that SQLite keeps for each connection, and rsqld for each session.
 type SessionValues struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	ForeignKeys     bool                   `protobuf:"varint,1,opt,name=foreign_keys,json=foreignKeys,proto3" json:"foreign_keys,omitempty"`               // PRAGMA foreign_keys; the default of a session is the setting sql.foreign_keys
-	LastInsertRowid int64                  `protobuf:"varint,2,opt,name=last_insert_rowid,json=lastInsertRowid,proto3" json:"last_insert_rowid,omitempty"` // last_insert_rowid(), and the functions of the same names:
-	Changes         int64                  `protobuf:"varint,3,opt,name=changes,proto3" json:"changes,omitempty"`
-	TotalChanges    int64                  `protobuf:"varint,4,opt,name=total_changes,json=totalChanges,proto3" json:"total_changes,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	ForeignKeys      bool                   `protobuf:"varint,1,opt,name=foreign_keys,json=foreignKeys,proto3" json:"foreign_keys,omitempty"`               // PRAGMA foreign_keys; the default of a session is the setting sql.foreign_keys
+	LastInsertRowid  int64                  `protobuf:"varint,2,opt,name=last_insert_rowid,json=lastInsertRowid,proto3" json:"last_insert_rowid,omitempty"` // last_insert_rowid(), and the functions of the same names:
+	Changes          int64                  `protobuf:"varint,3,opt,name=changes,proto3" json:"changes,omitempty"`
+	TotalChanges     int64                  `protobuf:"varint,4,opt,name=total_changes,json=totalChanges,proto3" json:"total_changes,omitempty"`
+	LegacyAlterTable bool                   `protobuf:"varint,5,opt,name=legacy_alter_table,json=legacyAlterTable,proto3" json:"legacy_alter_table,omitempty"` // PRAGMA legacy_alter_table; a command in which it is set has version 2
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *SessionValues) Reset() {
@@ -154,6 +155,13 @@ func (x *SessionValues) GetTotalChanges() int64 {
 		return x.TotalChanges
 	}
 	return 0
+}
+
+func (x *SessionValues) GetLegacyAlterTable() bool {
+	if x != nil {
+		return x.LegacyAlterTable
+	}
+	return false
 }
 
 // Execution identifies how a node executes entries: an execution version, and a hash of results that it computes.
@@ -217,12 +225,13 @@ const file_transport_wire_statement_proto_rawDesc = "" +
 	"\tStatement\x12\x10\n" +
 	"\x03sql\x18\x01 \x01(\tR\x03sql\x12\x12\n" +
 	"\x04args\x18\x02 \x01(\fR\x04args\x12\x14\n" +
-	"\x05names\x18\x03 \x03(\tR\x05names\"\x9d\x01\n" +
+	"\x05names\x18\x03 \x03(\tR\x05names\"\xcb\x01\n" +
 	"\rSessionValues\x12!\n" +
 	"\fforeign_keys\x18\x01 \x01(\bR\vforeignKeys\x12*\n" +
 	"\x11last_insert_rowid\x18\x02 \x01(\x03R\x0flastInsertRowid\x12\x18\n" +
 	"\achanges\x18\x03 \x01(\x03R\achanges\x12#\n" +
-	"\rtotal_changes\x18\x04 \x01(\x03R\ftotalChanges\"G\n" +
+	"\rtotal_changes\x18\x04 \x01(\x03R\ftotalChanges\x12,\n" +
+	"\x12legacy_alter_table\x18\x05 \x01(\bR\x10legacyAlterTable\"G\n" +
 	"\tExecution\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12 \n" +
 	"\vfingerprint\x18\x02 \x01(\fR\vfingerprintB-Z+github.com/rsqld/rsqld/transport/wire/sqlpbb\x06proto3"

@@ -144,9 +144,12 @@ pragma journal_size_limit=1
 >>> -1
 --- no effect: key
 pragma key='x'
---- refused: legacy_alter_table
-pragma legacy_alter_table=1
-!!! pragma legacy_alter_table=1 is not supported: it would change the results of statements on one node only; leave it out
+--- of the session: legacy_alter_table
+pragma legacy_alter_table=1; pragma legacy_alter_table
+>>> 1
+--- of another session: legacy_alter_table
+pragma legacy_alter_table
+>>> 0
 --- no effect: legacy_file_format
 pragma legacy_file_format=1
 --- no effect: locking_mode
@@ -215,7 +218,7 @@ pragma wal_checkpoint(truncate)
 >>> 0|0|0
 --- refused: writable_schema
 pragma writable_schema=1
-!!! pragma writable_schema=1 is not supported: it would change the results of statements on one node only; leave it out
+!!! pragma writable_schema=1 is not supported: a mistake would damage the database of every node; edit a copy from `rsqld backup` with sqlite3, and load it with `rsqld restore`
 --- no effect: cache_size
 pragma cache_size
 >>> -2000

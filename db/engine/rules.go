@@ -1,0 +1,74 @@
+package engine
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/rsqld/rsqld/db/command"
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+// A rule is a way of executing entries that earlier execution versions do not have. Its value is the first version that
+// follows it. The code for earlier versions must stay as it is, including its faults and the texts of its errors, because
+// logs and archives contain entries whose results clients have received.
+type rule uint32
+
+const (
+	// atomicStatements: a failed script leaves nothing, also if SQLite does not undo its statement, and RAISE(FAIL) keeps
+	// all that SQLite keeps.
+	atomicStatements rule = 3
+	// schemaChangesNoRows: a change of the schema reports no affected rows.
+	schemaChangesNoRows rule = 3
+	// wholeResults: a script returns all its rows, or fails at the setting sql.max_result_bytes.
+	wholeResults rule = 3
+	// migrationPragmas: PRAGMA legacy_alter_table is a value of the session, and the refusal of PRAGMA writable_schema
+	// names another way.
+	migrationPragmas rule = 3
+)
+
+// settingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database
+// that stores one.
+var settingRules = map[string]rule{SettingMaxResult: wholeResults}
+
+// in reports whether an execution version follows the rule. Version 0, before Bootstrap, follows all rules.
+func (r rule) in(version uint32) bool { return version == 0 || version >= uint32(r) }
+
+// needs returns the error for a feature of a rule that the execution version in use does not follow.
+func (r rule) needs(feature string, version uint32) error {
+	return fmt.Errorf("%s needs execution version %d, and the cluster uses version %d: upgrade all nodes, see `rsqld upgrade`", feature, r, version)
+}
+
+// checkSettingRules returns an error if an execution version does not have one of the settings.
+func checkSettingRules(values map[string]string, version uint32) error {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if r, isNew := settingRules[name]; isNew && !r.in(version) {
+			return r.needs("the setting "+name, version)
+		}
+	}
+	return nil
+}
+
+// checkCommandRules returns an error if a command uses something that an execution version does not have.
+func checkCommandRules(c *commandpb.Command, version uint32) error {
+	if command.LeastVersion(c) > command.FirstVersion && !migrationPragmas.in(version) {
+		return migrationPragmas.needs("pragma legacy_alter_table=on", version)
+	}
+	return checkSettingRules(c.GetChangeSettings().GetSettings(), version)
+}
+
+// Admit returns an error for a command that the execution version in use does not have. Such a command must not be
+// proposed, because a node with an earlier program could not execute it.
+func (e *Engine) Admit(c *commandpb.Command) error { return checkCommandRules(c, e.Execution()) }
+
+// checkReturn returns a refusal if the database contains something that an earlier execution version does not have.
+func (w *writer) checkReturn(version uint32) error {
+	return queryInternal(w.conn, "SELECT name FROM _rsqld_settings ORDER BY name", func(stmt *sqlite.Stmt) error {
+		name := stmt.ColumnText(0)
+		if r, isNew := settingRules[name]; isNew && !r.in(version) {
+			return &refusal{fmt.Errorf("execution version %d does not have the setting %s: reset it first with `rsqld set %[2]s=`", version, name)}
+		}
+		return nil
+	})
+}
