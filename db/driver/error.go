@@ -9,12 +9,15 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// Class is the kind of an [Error].
+// Class is the kind of an [Error]. An error means that the request changed nothing, unless its class is
+// ClassOutcomeUnknown or ClassExecuted. The exceptions are SQLite's own, see ClassSQL, and the earlier statements of a
+// text that is not atomic.
 type Class string
 
 const (
-	// ClassSQL is an error of the statement. It is deterministic: the statement changed nothing, and fails in the same
-	// way as long as the rows are the same.
+	// ClassSQL is an error of the statement, which fails in the same way as long as the rows are the same. As in SQLite,
+	// the rows before the error remain after OR FAIL and RAISE(FAIL), and inside a transaction after a few other errors,
+	// such as a wrong type in a STRICT table.
 	ClassSQL Class = "sql"
 	// ClassBusy means that another writer or another change of the cluster is in progress.
 	ClassBusy Class = "busy"
@@ -22,6 +25,9 @@ const (
 	ClassNoQuorum Class = "no_quorum"
 	// ClassOutcomeUnknown means that a write was sent and it is not known whether it was executed.
 	ClassOutcomeUnknown Class = "outcome_unknown"
+	// ClassExecuted means that the request was executed as a whole, and that only rows of its answer are missing. It
+	// must not be repeated.
+	ClassExecuted Class = "executed"
 	// ClassStale means that the data of the node are older than the read permits.
 	ClassStale Class = "stale"
 	// ClassTooLarge means that a limit was exceeded. The message names the limit.
@@ -79,8 +85,11 @@ type Error struct {
 	Retry        Retry
 	SQL          string // text of the statement that failed, if the request has several
 	Statement    int    // its index in Request.Statements
-	// Applied reports that the request was executed as a whole, and that only rows of its answer are missing.
+	// Applied is set if the class is ClassExecuted.
 	Applied bool
+
+	// reason is the class of the failure that has lost the rows, for ClassExecuted.
+	reason Class
 
 	cause error  // of errors that the driver created
 	index uint64 // of the log entry that failed; zero if the error concerns a single attempt
@@ -92,9 +101,16 @@ func (e *Error) Error() string { return e.Message }
 // index as of which the tables can be copied, or later.
 func (e *Error) Index() uint64 { return e.index }
 
+// markExecuted turns e into the error of a request that was executed, and whose rows are missing because of e.
+func (e *Error) markExecuted() {
+	e.Class, e.reason, e.Retry, e.Applied = ClassExecuted, e.Class, RetryNever, true
+}
+
 // isFinal reports whether e determines the result of a write that was sent before: the write was executed and failed,
 // or it will never be executed.
-func (e *Error) isFinal() bool { return e != nil && (e.index != 0 || e.Retry == RetryTransaction) }
+func (e *Error) isFinal() bool {
+	return e != nil && (e.index != 0 || e.Applied || e.Retry == RetryTransaction)
+}
 
 // Unwrap returns the cause of an error that the driver created: the failure of the connection, or the end of the
 // context.
@@ -143,14 +159,17 @@ var (
 	ErrBusy           = ofClass("busy", ClassBusy)
 	ErrNoQuorum       = ofClass("no quorum", ClassNoQuorum)
 	ErrOutcomeUnknown = ofClass("outcome unknown", ClassOutcomeUnknown)
+	ErrExecuted       = ofClass("executed", ClassExecuted)
 	ErrStale          = ofClass("stale", ClassStale)
-	ErrTooLarge       = ofClass("too large", ClassTooLarge)
 	ErrDenied         = ofClass("denied", ClassDenied)
 	ErrDiskFull       = ofClass("disk full", ClassDiskFull)
 	ErrCancelled      = ofClass("cancelled", ClassCancelled)
 	ErrShuttingDown   = ofClass("shutting down", ClassShuttingDown)
 	ErrProtocol       = ofClass("protocol error", ClassProtocol)
 	ErrGone           = ofClass("changes gone", ClassGone)
+
+	// ErrTooLarge also matches an error of ClassExecuted whose rows were too large.
+	ErrTooLarge error = &sentinel{"too large", func(e *Error) bool { return e.Class == ClassTooLarge || e.reason == ClassTooLarge }}
 )
 
 // Errors that do not come from a node and are not an [*Error].
@@ -165,8 +184,12 @@ var (
 func wireError(e *sqlpb.Error) *Error {
 	// A newer server may send values that this driver does not know.
 	class, retry := cmp.Or(classes[e.Class], ClassProtocol), cmp.Or(retries[e.Retry], RetryNever)
-	return &Error{Code: int(e.Code), ExtendedCode: int(e.ExtendedCode), Message: e.Message, Offset: int(e.Offset),
-		Class: class, Retry: retry, SQL: e.Sql, Statement: int(e.Statement), Applied: e.Applied, index: e.Index}
+	converted := &Error{Code: int(e.Code), ExtendedCode: int(e.ExtendedCode), Message: e.Message, Offset: int(e.Offset),
+		Class: class, Retry: retry, SQL: e.Sql, Statement: int(e.Statement), index: e.Index}
+	if e.Applied {
+		converted.markExecuted()
+	}
+	return converted
 }
 
 // lost returns the error of a request whose answer was lost with the connection.

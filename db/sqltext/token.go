@@ -92,3 +92,14 @@ func (t Token) Closing() string {
 	}
 	return t.Text[:1]
 }
+
+// FoldName returns a name in the form in which SQLite compares names: only the letters of ASCII are in lower case.
+func FoldName(name string) string {
+	folded := []byte(name)
+	for i, b := range folded {
+		if 'A' <= b && b <= 'Z' {
+			folded[i] = b + 'a' - 'A'
+		}
+	}
+	return string(folded)
+}

@@ -226,9 +226,9 @@ func (e *Environment) demoShell(ctx context.Context, c demoCluster, dir string, 
 	}
 	if e.interactive(nil) {
 		e.welcome(c, dir)
-		return shellExit(shell, e.interact(ctx, shell))
+		return shellExit(ctx, shell, e.interact(ctx, shell))
 	}
-	return shellExit(shell, shell.Script(ctx, "stdin", stdin))
+	return shellExit(ctx, shell, shell.Script(ctx, "stdin", stdin))
 }
 
 // leaveKilledNode moves a session to another node if its node was just killed. Otherwise the outcome of its next write

@@ -112,8 +112,8 @@ func quoteWords(words []string) string {
 }
 
 // shellExit closes the shell and returns the exit error of the program. err is the error with which the shell ended.
-func shellExit(shell *repl.Shell, err error) error {
-	err = errors.Join(err, shell.Close())
+func shellExit(ctx context.Context, shell *repl.Shell, err error) error {
+	err = errors.Join(shell.EndInput(ctx, err), shell.Close())
 	var left *repl.Exit
 	switch {
 	case errors.As(err, &left) && left.Code != exitOK:

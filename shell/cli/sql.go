@@ -90,7 +90,7 @@ func (e *Environment) sql(ctx context.Context, t target, options repl.Options, l
 	if err != nil {
 		return err
 	}
-	return shellExit(shell, e.feed(ctx, shell, list))
+	return shellExit(ctx, shell, e.feed(ctx, shell, list))
 }
 
 // interactive reports whether a user types the input.

@@ -37,8 +37,13 @@ type Results interface {
 // Session is a Client that uses a connection of the driver.
 type Session struct{ *driver.Conn }
 
-// Execute implements Client.
+// Execute implements Client. An atomic request changes nothing if it fails, also if it is a single statement that
+// SQLite would end half way because of ON CONFLICT FAIL or RAISE(FAIL).
 func (s Session) Execute(ctx context.Context, request driver.Request) (Results, error) {
+	if request.Atomic && request.Statements == nil {
+		request.Statements = []driver.Statement{{SQL: request.SQL, Args: request.Args}}
+		request.SQL, request.Args = "", nil
+	}
 	return results(s.Conn.Execute(ctx, request))
 }
 

@@ -24,7 +24,11 @@
 //
 // A script that begins like a dump of sqlite3 is loaded in two steps. The shell first executes it on a plain database
 // in a temporary file. It then sends the content of that database in requests of limited size, each of which is atomic.
-// Errors of the dump are therefore found before the cluster changes. A CRLF at the end of a line of a file is read as LF.
+// Errors of the dump are therefore found before the cluster changes. If the script turns out to contain anything that a
+// dump does not, or to use an object of the cluster, it runs on the cluster statement by statement instead. A CRLF at
+// the end of a line of a file is read as LF.
+//
+// EndInput rolls back a transaction that the input has left open. For a script that is an error.
 //
 // Pasted text is not changed, whatever tabs and control characters it contains, and runs when the user presses Enter.
 // Bytes that the line editor cannot display are shown as literals, and a long text as a label.
@@ -36,7 +40,7 @@
 //
 // # Limits
 //
-// The shell parses SQL only to find the ends of statements and the beginning of a dump. Completion and hints use a copy
+// The shell parses SQL only to find the ends of statements and to recognize a dump. Completion and hints use a copy
 // of the schema that may be outdated; nothing else depends on it. The shell never repeats a statement: the Client
 // repeats requests if that is safe.
 package repl

@@ -60,9 +60,11 @@ func (s *Shell) send(ctx context.Context, sql string) error {
 	results, err := s.Client.Execute(ctx, driver.Request{SQL: sql, Args: s.arguments(sql), Level: driver.Level(s.level)})
 	if err == nil {
 		err = s.print(ctx, results, sql)
+		if (err != nil || ctx.Err() != nil) && results.Err() == nil && !sqltext.IsSelect(sql) {
+			fmt.Fprintln(s.Stderr, "the statement was executed; only its output is incomplete")
+		}
 	}
-	failed, is := errors.AsType[*driver.Error](err)
-	s.unknown = is && failed.Class == driver.ClassOutcomeUnknown
+	s.unknown = errors.Is(err, driver.ErrOutcomeUnknown)
 	s.sayMoved()
 	return err
 }

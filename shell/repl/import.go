@@ -167,6 +167,8 @@ type importer struct {
 	loaded   int64
 	done     int64 // last loaded record, or last record that was skipped before the first row
 	warnings int
+	doubtful []position // rows of an INSERT whose outcome is unknown
+	undone   bool       // an INSERT has ended the user's transaction, and with it all loaded rows
 }
 
 func (m *importer) run(ctx context.Context, text io.Reader) error {
@@ -178,13 +180,28 @@ func (m *importer) run(ctx context.Context, text io.Reader) error {
 	if m.warnings > importWarnings {
 		fmt.Fprintf(m.shell.Stderr, "%d more warnings of this kind\n", m.warnings-importWarnings)
 	}
+	m.reportLoaded(err)
+	return err
+}
+
+// reportLoaded prints which rows the table contains, and where to continue after a failure.
+func (m *importer) reportLoaded(failure error) {
+	if m.undone {
+		fmt.Fprintf(m.shell.Stderr, "nothing of %s was loaded: the transaction was rolled back\n", m.path)
+		return
+	}
 	if m.columns != nil {
 		m.progress.close("imported", m.loaded, "into "+m.table)
 	}
-	if err != nil && m.loaded > 0 {
+	switch {
+	case m.doubtful != nil:
+		m.shell.unknown = true
+		last := m.doubtful[len(m.doubtful)-1]
+		fmt.Fprintf(m.shell.Stderr, "the next %s of %s, up to line %d, may have been loaded too: if so, continue with --skip %d, otherwise with --skip %d\n",
+			counted(len(m.doubtful), "row"), m.path, last.line, last.record, m.done)
+	case failure != nil && m.loaded > 0:
 		fmt.Fprintf(m.shell.Stderr, "the rest of %s was not loaded: continue with --skip %d\n", m.path, m.done)
 	}
-	return err
 }
 
 // prepare opens the reader of the format, skips records, and reads the columns of the table or creates it.
@@ -436,14 +453,19 @@ func (m *importer) insert(ctx context.Context, args []any, rows []position) erro
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	before := m.shell.Client.Transaction()
 	err := m.shell.write(ctx, m.insertSQL(len(rows)), args)
 	if err == nil {
 		m.loaded += int64(len(rows))
 		m.done = rows[len(rows)-1].record
 		return nil
 	}
+	if errors.Is(err, driver.ErrOutcomeUnknown) {
+		m.doubtful = slices.Clone(rows)
+	}
+	m.undone = before != driver.TxNone && m.shell.Client.Transaction() != driver.TxOpen
 	refused, is := errors.AsType[*driver.Error](err)
-	if !is || refused.Class != driver.ClassSQL && refused.Class != driver.ClassTooLarge || len(rows) == 1 {
+	if !is || m.undone || refused.Class != driver.ClassSQL && refused.Class != driver.ClassTooLarge || len(rows) == 1 {
 		return m.failure(rows[0], err)
 	}
 	half := len(rows) / 2

@@ -55,7 +55,7 @@ var otherEnd = regexp.MustCompile(`(?i)^\s*([.\\][a-z]|(exit|quit|help|go)\s*$)|
 // Interact reads statements and commands from an Editor until .quit or the end of the input. Ctrl-C discards the typed
 // text and never leaves the shell. Interact returns nil or an *Exit.
 func (s *Shell) Interact(ctx context.Context, editor Editor) error {
-	s.keep = true
+	s.keep, s.typed = true, true
 	if s.Confirm == nil {
 		s.Confirm = func(_ context.Context, question string) (bool, error) { return ask(editor, question) }
 	}

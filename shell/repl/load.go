@@ -7,11 +7,9 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
@@ -20,6 +18,10 @@ import (
 // be larger than a log entry. It is loaded in two steps. First, the shell executes all statements on a plain database
 // in a temporary file. This finds every error of the script, with its line, before the cluster changes. Then it sends
 // the content of that database to the cluster in requests of limited size; see sending.
+//
+// A migration begins in the same way. The shell therefore loads a script only if that has the effect of its statements:
+// all of them have a form that dumps contain (see dumpForm), and none uses an object of the cluster (see footprint).
+// As soon as one of these conditions fails, the script runs on the cluster from its first statement, like any other.
 
 // maxDumpStatement is the maximum size of a statement in a dump, in bytes. A blob needs two bytes of text for each of
 // its bytes. Only tests change it.
@@ -30,8 +32,8 @@ type reading struct {
 	name  string
 	total int64 // size in bytes; zero if it is not known
 	begun bool  // a statement was executed
-	// held is the first statement while it may be the beginning of a dump.
-	held *Statement
+	// held contains the PRAGMA and the BEGIN while they may be the beginning of a dump.
+	held []Statement
 	load *staging // the dump that is being loaded; nil for any other script
 }
 
@@ -68,54 +70,155 @@ func (s *Shell) executeOrLoad(ctx context.Context, name string, statement Statem
 	first := !r.begun
 	r.begun = true
 	if first && isStatement(statement.Text, "pragma", "foreign_keys", "=", "off") {
-		r.held = &statement
+		r.held = []Statement{statement}
 		return nil
 	}
-	if held := r.held; held != nil {
-		r.held = nil
-		if isStatement(statement.Text, "begin", "transaction") || isStatement(statement.Text, "begin") {
-			var err error
-			r.load, err = newStaging(s, r)
-			return s.fail(statement, name, err)
-		}
-		if err := s.run(ctx, name, *held); err != nil {
-			return err
-		}
+	if r.held != nil && (isStatement(statement.Text, "begin", "transaction") || isStatement(statement.Text, "begin")) {
+		var err error
+		r.held = append(r.held, statement)
+		r.load, err = newStaging(s, r)
+		return s.failLoad(statement, err)
 	}
-	return s.run(ctx, name, statement)
+	return s.releaseAndRun(ctx, statement)
 }
 
-// takeDumped processes a statement of a dump. An error ends the script even with --keep-going, because the dump cannot
-// be loaded without the statement.
+// takeDumped processes a statement of a script that has been a dump so far.
 func (s *Shell) takeDumped(ctx context.Context, statement Statement) error {
-	r := s.reading
 	if s.interrupted(ctx) {
 		return errInterrupted
 	}
-	ended, err := r.load.stage(ctx, statement)
-	if err == nil && ended {
-		s.schema.stale = true
-		err = s.interruptible(ctx, r.load.send)
-		err = errors.Join(err, r.load.close())
-		r.load, statement = nil, Statement{} // errors of the load do not concern the COMMIT
+	l := s.reading.load
+	switch sqltext.ParseControl(statement.Text) {
+	case sqltext.Commit:
+		return s.commitDump(ctx, statement)
+	case sqltext.Rollback:
+		return s.refuseDump(ctx, statement, errors.New("the dump ends with ROLLBACK: the program that wrote it reported errors"))
 	}
+	form := parseDumpForm(statement.Text)
+	if !l.footprint.add(form) {
+		return s.releaseAndRun(ctx, statement)
+	}
+	err := l.stage(ctx, statement)
+	if _, is := errors.AsType[*driver.Error](err); is {
+		l.footprint.addFailed(form)
+		return s.refuseDump(ctx, statement, err)
+	}
+	if err == nil {
+		err = l.spool.add(statement)
+	}
+	return s.failLoad(statement, err)
+}
+
+// commitDump loads a script that consists of the statements of a dump, unless its effect depends on the cluster.
+func (s *Shell) commitDump(ctx context.Context, commit Statement) error {
+	r := s.reading
+	if !r.load.footprint.tables { // there are no rows to load
+		return s.releaseAndRun(ctx, commit)
+	}
+	found, err := s.overlap(ctx)
+	switch {
+	case err != nil:
+	case found.used:
+		return s.releaseAndRun(ctx, commit)
+	case found.taken != "":
+		err = fmt.Errorf("creating the schema: %s already exists", found.taken)
+	default:
+		err = r.load.commit()
+	}
+	if err == nil {
+		s.schema.stale = true
+		err = errors.Join(s.interruptible(ctx, r.load.send), r.load.close())
+		r.load, r.held = nil, nil
+	}
+	return s.failLoad(Statement{}, err) // errors of the load do not concern the COMMIT
+}
+
+// refuseDump reports the error of a statement in a dump. If the script uses objects of the cluster, it is no dump, and
+// the statement runs there.
+func (s *Shell) refuseDump(ctx context.Context, statement Statement, refusal error) error {
+	found, err := s.overlap(ctx)
+	if err == nil && found.used {
+		return s.releaseAndRun(ctx, statement)
+	}
+	return s.failLoad(statement, cmp.Or(err, refusal))
+}
+
+// overlap compares the objects that the staged statements name with those of the cluster. It reads at level strong
+// because the following writes depend on the result.
+func (s *Shell) overlap(ctx context.Context) (found overlap, err error) {
+	footprint := &s.reading.load.footprint
+	err = s.interruptible(ctx, func(ctx context.Context) error {
+		return s.query(ctx, "strong", func(row []any) { footprint.compare(plainText(row[0], ""), plainText(row[1], ""), &found) },
+			`SELECT type, name FROM sqlite_schema WHERE tbl_name NOT LIKE '\_rsqld%' ESCAPE '\'`)
+	})
+	if err != nil {
+		return overlap{}, fmt.Errorf("reading the schema of the cluster: %w", err)
+	}
+	return found, nil
+}
+
+// failLoad is like fail, but an error ends the script even with --keep-going, because a dump cannot be loaded without
+// one of its statements.
+func (s *Shell) failLoad(statement Statement, err error) error {
 	if err == nil {
 		return nil
 	}
-	return cmp.Or(s.fail(statement, r.name, err), errReported)
+	return cmp.Or(s.fail(statement, s.reading.name, err), errReported)
+}
+
+// releaseAndRun executes the statements that were held back, and then one that shows that the script is no dump.
+func (s *Shell) releaseAndRun(ctx context.Context, statement Statement) error {
+	if err := s.release(ctx, statement); err != nil {
+		return err
+	}
+	return s.run(ctx, s.reading.name, statement)
+}
+
+// release executes on the cluster all statements that were held back because the script might be a dump. next is the
+// place that shows that it is none.
+func (s *Shell) release(ctx context.Context, next Statement) (err error) {
+	r := s.reading
+	if r == nil {
+		return nil
+	}
+	held, l := r.held, r.load
+	if l != nil && l.spool.full {
+		return s.failLoad(next, fmt.Errorf("the script is no dump of new tables, and it is too large for one transaction (more than %d MiB): "+
+			"split it, or run it with sqlite3 on a file and load this with rsqld restore", maxSpool>>20))
+	}
+	r.held, r.load = nil, nil
+	if l != nil {
+		l.progress.clear()
+		defer func() { err = errors.Join(err, s.failLoad(Statement{}, l.close())) }()
+	}
+	for _, statement := range held {
+		if err := s.run(ctx, r.name, statement); err != nil {
+			return err
+		}
+	}
+	if l == nil {
+		return nil
+	}
+	for statement, err := range l.spool.all() {
+		if err != nil {
+			return s.failLoad(Statement{}, err)
+		}
+		if err := s.run(ctx, r.name, statement); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // endReading processes the end of a script.
 func (s *Shell) endReading(ctx context.Context) error {
-	r := s.reading
-	if held := r.held; held != nil {
-		r.held = nil
-		return s.run(ctx, r.name, *held)
+	if l := s.reading.load; l != nil && l.footprint.tables {
+		found, err := s.overlap(ctx)
+		if err != nil || !found.used {
+			return s.failLoad(Statement{}, cmp.Or(err, errors.New("the dump is incomplete: it ends without COMMIT")))
+		}
 	}
-	if r.load == nil {
-		return nil
-	}
-	return cmp.Or(s.fail(Statement{}, r.name, errors.New("the dump is incomplete: it ends without COMMIT")), errReported)
+	return s.release(ctx, Statement{})
 }
 
 // interrupted reports whether the user has pressed Ctrl-C.
@@ -140,120 +243,4 @@ func isStatement(text string, words ...string) bool {
 		}
 	}
 	return s.Rest() == ""
-}
-
-// staging is a dump in a temporary database.
-type staging struct {
-	shell *Shell
-	name  string
-	dir   string // of the temporary database
-	conn  *sqlite.Conn
-	// lines contains the line that creates each table.
-	lines    map[string]int
-	newest   int64 // highest rowid in sqlite_schema
-	staged   int64 // bytes of the executed statements
-	progress *progress
-	// ended reports whether the running statement must end.
-	ended func() bool
-}
-
-// stepsPerLook is the number of virtual machine steps between two calls of ended.
-const stepsPerLook = 100_000
-
-// newStaging creates a temporary database.
-func newStaging(s *Shell, r *reading) (*staging, error) {
-	dir, err := os.MkdirTemp("", "rsqld-load-")
-	if err != nil {
-		return nil, fmt.Errorf("creating a temporary database for the dump: %w", err)
-	}
-	l := &staging{shell: s, name: cmp.Or(r.name, "the dump"), dir: dir, lines: make(map[string]int)}
-	l.progress = newProgress(s.Stderr, s.Live, s.Now, "reading "+l.name, r.total)
-	l.conn, err = sqlite.Open(filepath.Join(dir, "dump.sqlite"), stagingOptions())
-	if err == nil {
-		l.conn.SetProgress(stepsPerLook, func() bool { return l.ended != nil && l.ended() })
-		err = l.conn.Exec("BEGIN")
-	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("creating a temporary database for the dump: %w", err), l.close())
-	}
-	return l, nil
-}
-
-// stagingOptions returns the options of a database that is deleted after any error and needs no durability. Like
-// sqlite3 it executes the dump without restrictions, except that it cannot attach files.
-func stagingOptions() sqlite.Options {
-	return sqlite.Options{
-		Create: true,
-		Limits: []sqlite.LimitValue{{Limit: sqlite.LimitAttached, Value: 0}},
-		Pragmas: []sqlite.Pragma{
-			{Name: "journal_mode", Value: "off", Want: "off"},
-			{Name: "synchronous", Value: "off", Want: "0"},
-			{Name: "foreign_keys", Value: "off", Want: "0"},
-			{Name: "trusted_schema", Value: "off", Want: "0"},
-		},
-	}
-}
-
-func (l *staging) close() error {
-	l.progress.clear()
-	var err error
-	if l.conn != nil {
-		err = l.conn.Close()
-	}
-	return errors.Join(err, os.RemoveAll(l.dir))
-}
-
-// stage executes a statement on the temporary database. ended reports that it was the last one of the dump.
-func (l *staging) stage(ctx context.Context, statement Statement) (ended bool, err error) {
-	l.ended = func() bool { return l.shell.interrupted(ctx) }
-	switch {
-	case isStatement(statement.Text, "commit"), isStatement(statement.Text, "commit", "transaction"),
-		isStatement(statement.Text, "end"):
-		// RESET reads the schema again. Otherwise SQLite does not find virtual tables that were inserted into
-		// sqlite_schema.
-		return true, l.conn.Exec("COMMIT; PRAGMA writable_schema=RESET")
-	case isStatement(statement.Text, "rollback"):
-		return false, errors.New("the dump ends with ROLLBACK: the program that wrote it reported errors")
-	}
-	err = l.conn.Exec(statement.Text)
-	if failed, is := errors.AsType[*sqlite.Error](err); is {
-		if failed.Code == sqlite.CodeInterrupt {
-			return false, errInterrupted
-		}
-		return false, &driver.Error{Class: driver.ClassSQL, Code: failed.Code, ExtendedCode: failed.Extended, Offset: failed.Offset,
-			Message: failed.Message + " (the script begins like a dump of sqlite3 and is loaded as one)"}
-	}
-	if err == nil && changesSchema(statement.Text) {
-		err = l.created(statement.Line)
-	}
-	l.staged += int64(len(statement.Text)) + 1
-	l.progress.updateBytes(l.staged)
-	return false, err
-}
-
-// created records the line of the script that created the newest objects of the schema, for errors.
-func (l *staging) created(line int) error {
-	stmt, err := l.conn.Internal("SELECT name, rowid FROM sqlite_schema WHERE rowid > ? ORDER BY rowid")
-	if err != nil {
-		return err
-	}
-	defer stmt.Release()
-	if err := stmt.BindInt64(1, l.newest); err != nil {
-		return err
-	}
-	for {
-		more, err := stmt.Step()
-		if err != nil || !more {
-			return err
-		}
-		l.lines[stmt.ColumnText(0)], l.newest = line, stmt.ColumnInt64(1)
-	}
-}
-
-// place returns the name of a table and the line that creates it.
-func (l *staging) place(table string) string {
-	if line := l.lines[table]; line > 0 {
-		return fmt.Sprintf("table %s (%s:%d)", table, l.name, line)
-	}
-	return "table " + table
 }

@@ -2,6 +2,7 @@ package repl
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -66,7 +67,7 @@ func (l *staging) send(ctx context.Context) error {
 	}
 	l.progress.clear()
 	if err != nil {
-		x.reportLoaded()
+		x.reportLoaded(err)
 		return err
 	}
 	l.progress.close("loaded", x.loaded, fmt.Sprintf("into %s, with %s, %s and %s, from %s",
@@ -322,8 +323,9 @@ func (x *sending) header(ctx context.Context) error {
 }
 
 // reportLoaded prints what the cluster contains after a load has failed.
-func (x *sending) reportLoaded() {
-	if x.requests == 0 {
+func (x *sending) reportLoaded(failure error) {
+	unknown := errors.Is(failure, driver.ErrOutcomeUnknown)
+	if x.requests == 0 && !unknown {
 		fmt.Fprintf(x.shell.Stderr, "nothing of %s was loaded\n", x.name)
 		return
 	}
@@ -331,8 +333,11 @@ func (x *sending) reportLoaded() {
 	if len(x.done) > 0 {
 		whole = strings.Join(x.done, ", ")
 	}
-	fmt.Fprintf(x.shell.Stderr, "%s of %s were loaded (complete tables: %s); drop its tables before you load it again\n",
-		counted(x.loaded, "row"), x.name, whole)
+	rows := counted(x.loaded, "row")
+	if unknown {
+		rows = "at least " + rows
+	}
+	fmt.Fprintf(x.shell.Stderr, "%s of %s were loaded (complete tables: %s); drop its tables before you load it again\n", rows, x.name, whole)
 }
 
 // verify looks for violated foreign keys in the tables that have any.

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/rsqld/rsqld/db/driver"
 )
 
 // Options are the options of a Shell. Client, Stdout and Stderr are required.
@@ -74,6 +76,7 @@ type Shell struct {
 	once     *sink    // file or command of .once, which replaces output for one statement
 	catching bool     // a goroutine is watching for interrupts
 	keep     bool     // continue after an error
+	typed    bool     // a user types the input, and the prompt shows an open transaction
 	reading  *reading // the current script; nil while the user types
 	node     uint64   // last node of the session
 	nodeName string   // its name
@@ -139,6 +142,32 @@ func (s *Shell) Close() error {
 	return errors.Join(s.closeOnce(), s.setOutput(""))
 }
 
+// EndInput takes the result of Interact or of the last Script, and returns that of the whole input. If a transaction is
+// still open, it rolls it back and prints that. Scripts then fail with ExitFailed. A transaction may span several scripts.
+func (s *Shell) EndInput(ctx context.Context, result error) error {
+	if s.Client.Transaction() == driver.TxNone {
+		return result
+	}
+	if err := Execute(context.WithoutCancel(ctx), s.Client, driver.Request{SQL: "ROLLBACK"}, nil); err != nil {
+		s.report(Statement{}, "", fmt.Errorf("the open transaction is not committed, and its rollback failed: %w", err))
+		return cmp.Or(failure(result), error(&Exit{ExitFailed}))
+	}
+	if s.typed || failure(result) != nil {
+		fmt.Fprintln(s.Stderr, "the open transaction was rolled back")
+		return result
+	}
+	s.report(Statement{}, "", errors.New("the script ends inside a transaction, which was rolled back: end it with COMMIT or ROLLBACK"))
+	return &Exit{ExitFailed}
+}
+
+// failure returns the result of a script, or nil if it is an exit with ExitOK.
+func failure(result error) error {
+	if exit, is := errors.AsType[*Exit](result); is && exit.Code == ExitOK {
+		return nil
+	}
+	return result
+}
+
 // Script runs a script until its end, or until the first error unless KeepGoing is set. Errors contain name; it is
 // empty for a text given on the command line. Script returns nil or an *Exit.
 func (s *Shell) Script(ctx context.Context, name string, script io.Reader) error {
@@ -190,7 +219,7 @@ func (s *Shell) script(ctx context.Context, name string, script io.Reader) (err 
 			}
 			return s.endReading(ctx)
 		}
-		if s.reading.load != nil {
+		if splitter.limit = MaxStatement; s.reading.load != nil {
 			splitter.limit = maxDumpStatement
 		}
 	}
@@ -238,14 +267,17 @@ func (s *Shell) feed(ctx context.Context, name string, splitter *Splitter, line 
 			return err
 		}
 		splitter.Next()
+		if err := s.release(ctx, Statement{Line: number}); err != nil { // no dump contains a command
+			return err
+		}
 		return s.dot(ctx, name, number, line)
 	}
 	if err := splitter.Feed(line); err != nil {
 		splitter.Reset()
-		if err := s.fail(Statement{}, name, err); err != nil || s.reading == nil || s.reading.load == nil {
-			return err
+		if s.reading != nil && s.reading.load != nil {
+			return s.failLoad(Statement{}, err)
 		}
-		return errReported // a dump cannot be loaded without one of its statements
+		return s.fail(Statement{}, name, err)
 	}
 	for {
 		statement, ok := splitter.Next()
