@@ -33,26 +33,29 @@ func (k *canceller) start(ctx context.Context, c *Conn, id uint64) {
 // deadline itself, and its error contains what the request waited for.
 const deadlineMargin = 100 * time.Millisecond
 
+// deadlineGrace replaces CancelGrace after a deadline: the node has known it from the start, and the caller relies on it.
+const deadlineGrace = 200 * time.Millisecond
+
 func (k *canceller) cancel(c *Conn, s Stream, id uint64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.ended || k.grace != nil {
 		return
 	}
-	wait := time.Duration(0)
+	wait, grace := time.Duration(0), CancelGrace
 	if errors.Is(k.ctx.Err(), context.DeadlineExceeded) {
-		wait = deadlineMargin
+		wait, grace = deadlineMargin, deadlineGrace
 	}
-	k.grace = time.AfterFunc(wait, func() { k.send(c, s, id) })
+	k.grace = time.AfterFunc(wait, func() { k.send(c, s, id, grace) })
 }
 
-func (k *canceller) send(c *Conn, s Stream, id uint64) {
+func (k *canceller) send(c *Conn, s Stream, id uint64, grace time.Duration) {
 	k.mu.Lock()
 	if k.ended {
 		k.mu.Unlock()
 		return
 	}
-	k.grace = time.AfterFunc(CancelGrace, func() { s.Close() })
+	k.grace = time.AfterFunc(grace, func() { s.Close() })
 	k.mu.Unlock()
 	// The node ignores the Cancel if the request with this id has ended.
 	if err := c.send(s, &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Cancel{Cancel: &sqlpb.Cancel{Id: id}}}); err != nil {

@@ -17,7 +17,7 @@ import (
 // Limits of a session. They are not configurable.
 const (
 	// CancelGrace is how long a node may take to answer after a Cancel. Then the driver closes the stream, and the next
-	// request opens another one.
+	// request opens another one. After a deadline the driver waits only 300 ms.
 	CancelGrace = 2 * time.Second
 	// NoQuorumPatience is how long the driver repeats a request that a node refuses because it has no quorum.
 	NoQuorumPatience = time.Second

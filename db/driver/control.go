@@ -49,7 +49,7 @@ func wholeTransactions(parts []string) (text string, ok bool) {
 		switch {
 		case !within && (kind.Begins() || s.Verb == sqltext.SetSavepoint):
 			within, savepoint = true, s
-		case within && (kind == sqltext.Commit || s.Verb == sqltext.ReleaseSavepoint && savepoint.Verb != "" && strings.EqualFold(s.Name, savepoint.Name)):
+		case within && (kind == sqltext.Commit || s.Verb == sqltext.ReleaseSavepoint && savepoint.Verb != "" && sqltext.FoldName(s.Name) == sqltext.FoldName(savepoint.Name)):
 			within = false
 		case kind != sqltext.NoControl || is:
 			return "", false

@@ -16,12 +16,18 @@
 // A time.Time argument is stored as text in UTC, 2006-01-02 15:04:05.999999999. This is the format of CURRENT_TIMESTAMP, so
 // that "at = ?" finds the times that SQLite has written, and it sorts by time. A zone at the end would prevent the first. The
 // time zone of an argument is lost. For a column with dates only, bind t.Format(time.DateOnly): a time at midnight is stored
-// with its time, because it may also be compared with a CURRENT_TIMESTAMP.
+// with its time, because it may also be compared with a CURRENT_TIMESTAMP. [TimeZoned] is for databases whose times end
+// with +00:00.
+//
+// With database/sql, the parameter $2 takes the second argument, wherever it stands. [Conn.Execute] keeps SQLite's rule,
+// for which $2 is a name: positional arguments are assigned in the order in which the parameters appear.
 //
 // max(at), min(at) and subqueries have the type of the column at. Other expressions, such as datetime(at), have none and
 // return text, because database/sql does not tell a driver the type of the destination.
 //
 // # Contract
+//
+// An error means that nothing changed, unless its [Class] is ClassOutcomeUnknown or ClassExecuted.
 //
 // No write is executed twice. A request that may write contains the session's id and a write number. The driver never
 // uses a number for two requests, and the cluster executes a number once. Id and number stay the same when the Conn
@@ -40,6 +46,7 @@
 //	lost in a transaction                           an error with RetryTransaction, until Rollback or Commit
 //	lost while committing                           requests the result with the same number, from any node
 //	the context ends                                cancels the request, waits for the answer for CancelGrace at most
+//	the deadline of the context passes              the same, but waits for 300 ms at most
 //
 // A request only reads if [Request.ReadOnly] is set or if it is a single SELECT, VALUES or EXPLAIN.
 //
@@ -67,5 +74,5 @@
 //
 // Several statements in one Exec are atomic. A Conn has at most one transaction. There are no passwords: a token or a
 // certificate identifies the client. The driver caches nothing, and parses SQL only to find the ends of
-// statements, and those that begin or end a transaction.
+// statements, their parameters, and the statements that begin or end a transaction.
 package driver

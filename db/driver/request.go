@@ -64,7 +64,7 @@ func (c *Conn) Execute(ctx context.Context, r Request) (*Results, error) {
 
 // execute executes a request that neither begins nor ends a transaction.
 func (c *Conn) execute(ctx context.Context, r Request) (*Results, error) {
-	statements, err := r.pack()
+	statements, err := r.pack(c.connector.config.TimeFormat)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,8 @@ func (c *Conn) execute(ctx context.Context, r Request) (*Results, error) {
 	level := cmp.Or(r.Level, c.level)
 	call := &call{conn: c, single: len(statements) == 1 && r.all(isSingle), reads: r.ReadOnly || r.all(sqltext.IsSelect), atomic: r.Atomic, transacts: true, within: within, begin: begin}
 	inTransaction := within || begin != nil
-	call.numbered = !call.reads && !inTransaction
+	call.writes = !call.reads
+	call.numbered = call.writes && !inTransaction
 	call.reads = call.reads || begin != nil // a transaction whose first answer is lost has no effect
 	if r.Key != "" && call.numbered && !call.repeatable() {
 		return nil, protocolError("a request with a key must be atomic or a single statement")
@@ -148,6 +149,8 @@ type call struct {
 	conn *Conn
 	// reads is set if the request changes nothing or may be executed twice. It may be repeated without a write number.
 	reads bool
+	// writes is set if the statements of the request may write, also in a transaction.
+	writes bool
 	// single is set if the text has one statement, atomic if all statements are one write.
 	single, atomic bool
 	// within is set if the request is part of a transaction, which ends with the stream.
@@ -188,8 +191,8 @@ type call struct {
 
 // run sends the request, and repeats it while that is safe and can succeed.
 func (r *call) run(ctx context.Context) (*Results, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, contextEnded(ctx)
+	if ctx.Err() != nil {
+		return nil, r.finalError(ctx, contextEnded(ctx), nil)
 	}
 	defer func() { r.conn.outcomePending = false }()
 	for begun := time.Now(); ; {
@@ -257,8 +260,8 @@ func (r *call) finalError(ctx context.Context, err error, refused *Error) error 
 	switch {
 	case r.unknown == nil, refused.isFinal():
 		return err
-	case ctx.Err() != nil:
-		r.unknown.cause = context.Cause(ctx)
+	case causeOf(ctx) != nil:
+		r.unknown.cause = causeOf(ctx)
 	}
 	return r.unknown
 }
@@ -420,7 +423,7 @@ func (r *call) streamError(ctx context.Context, cause error) error {
 	r.streamLost = true
 	switch {
 	case r.within:
-		return r.conn.loseTransaction(r.node, cause)
+		return r.conn.loseTransaction(r.node, cmp.Or(causeOf(ctx), cause))
 	case ctx.Err() == nil:
 		return lost(r.node, !r.reads, cause)
 	case r.reads:

@@ -398,7 +398,7 @@ func TestCancel(t *testing.T) {
 	}
 }
 
-// TestCancelGrace proves that a session leaves a node that does not answer a Cancel within CancelGrace. The outcome of
+// TestCancelGrace proves that a session leaves a node that has not answered 300 ms after a deadline. The outcome of
 // a write is then unknown, a read is cancelled, and the next request uses another node.
 func TestCancelGrace(t *testing.T) {
 	for text, want := range map[string]error{"insert": ErrOutcomeUnknown, "select 1": ErrCancelled} {
@@ -410,7 +410,7 @@ func TestCancelGrace(t *testing.T) {
 			defer cancel()
 			begun := time.Now()
 			_, err := all(ctx, c, Request{SQL: text})
-			if took := time.Since(begun); !errors.Is(err, want) || !errors.Is(err, context.DeadlineExceeded) || took != time.Second+deadlineMargin+CancelGrace {
+			if took := time.Since(begun); !errors.Is(err, want) || !errors.Is(err, context.DeadlineExceeded) || took != 1300*time.Millisecond {
 				t.Errorf("%s: %v after %v", text, err, took)
 			}
 			run(t, c, "insert")

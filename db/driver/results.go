@@ -220,7 +220,7 @@ func (r *Results) streamError(cause error) error {
 		return r.call.conn.loseTransaction(r.call.node, cause)
 	}
 	var refused *Error
-	if errors.As(cause, &refused) && refused.Class == ClassProtocol {
+	if errors.As(cause, &refused) && refused.Class == ClassProtocol && r.call.reads {
 		return refused
 	}
 	if ended != nil && r.call.reads {
@@ -231,7 +231,11 @@ func (r *Results) streamError(cause error) error {
 
 // refuse ends the session after a frame that violates the protocol.
 func (r *Results) refuse(cause error) {
-	r.err = protocolError("invalid answer from the node: %v", cause)
+	invalid := protocolError("invalid answer from the node: %v", cause)
+	if r.call.numbered {
+		invalid = lost(r.call.node, true, invalid)
+	}
+	r.err = invalid
 	r.current, r.rows = false, nil
 	if r.more {
 		r.finish()
@@ -240,29 +244,23 @@ func (r *Results) refuse(cause error) {
 }
 
 // Close ends the results. The remaining rows of a single statement are not received. The remaining statements of a
-// script are still executed: only the end of the context cancels them.
+// script are still executed: only the end of the context cancels them. Close returns their error, unless Err has.
 func (r *Results) Close() error {
 	if r.closed {
 		return nil
 	}
+	failure := r.failure
 	r.closed = true
 	r.queue, r.failure, r.columns, r.rows, r.row, r.current = nil, nil, nil, nil, nil, false
-	if !r.more {
+	if r.more {
+		failure = r.discard()
+	}
+	// A single statement has been executed when its answer begins, and Close needs no rows.
+	if r.call.single || failure == nil || errors.Is(failure, ErrExecuted) {
 		return nil
 	}
-	r.cancelRest()
-	for r.more {
-		frame, err := r.call.receive(&r.call.current)
-		if err != nil {
-			r.streamError(err) // the next request reports the loss, and Close needs no rows
-			return nil
-		}
-		if err := r.track(frame); err != nil && !r.call.single {
-			r.err = err
-			return err
-		}
-	}
-	return nil
+	r.err = failure
+	return failure
 }
 
 // cancelRest cancels the request if its remaining rows are not needed. It does not cancel a request that is about to
@@ -289,9 +287,7 @@ func (r *Results) buffer() {
 			return
 		}
 		if size += len(frame.GetRows().GetPacked()); size > MaxBuffered {
-			r.failure = &Error{Class: ClassTooLarge, Retry: RetryNever, Offset: -1, Message: fmt.Sprintf(
-				"the unread rows of this result were dropped: another request was sent, and they have more than %d bytes; read or close the result first, or use another connection", MaxBuffered)}
-			r.discard()
+			r.failure = r.overflow()
 			return
 		}
 		if r.failure = r.track(frame); r.failure == nil {
@@ -300,17 +296,30 @@ func (r *Results) buffer() {
 	}
 }
 
-// discard receives the remaining frames and drops them.
-func (r *Results) discard() {
+// overflow drops the rest of results that exceed MaxBuffered, and returns their error.
+func (r *Results) overflow() error {
+	if err := r.discard(); err != nil && !r.call.single {
+		return err // a later statement has failed
+	}
+	dropped := &Error{Class: ClassTooLarge, Retry: RetryNever, Offset: -1, Message: fmt.Sprintf(
+		"the unread rows of this result were dropped: another request was sent, and they have more than %d bytes; read or close the result first, or use another connection", MaxBuffered)}
+	if r.call.writes {
+		dropped.markExecuted()
+	}
+	return dropped
+}
+
+// discard receives the remaining frames and drops them. It returns the error that ends them.
+func (r *Results) discard() (err error) {
 	r.cancelRest()
 	for r.more {
-		frame, err := r.call.receive(&r.call.current)
-		if err != nil {
-			r.streamError(err)
-			return
+		frame, broken := r.call.receive(&r.call.current)
+		if broken != nil {
+			return r.streamError(broken)
 		}
-		r.track(frame)
+		err = r.track(frame)
 	}
+	return err
 }
 
 // abandon ends the results of a Conn that is being closed.

@@ -7,13 +7,12 @@ import (
 	"reflect"
 	"strings"
 	"time"
-
-	"github.com/rsqld/rsqld/transport/wire"
 )
 
 // rows implements [driver.Rows] for Results. It converts values by the declared types of their columns.
 type rows struct {
 	results *Results
+	times   TimeFormat
 	columns []Column // of the current result
 	types   []string // of columns, see databaseType
 	// atNext is set when results has moved to the next result and database/sql has not asked for it yet.
@@ -78,7 +77,7 @@ func (r *rows) Columns() []string {
 func (r *rows) Next(dst []driver.Value) error {
 	if !r.atNext && !r.over && r.results.Next() {
 		for i, value := range r.results.Row() {
-			dst[i] = convert(r.types[i], value)
+			dst[i] = convert(r.types[i], value, r.times)
 		}
 		return nil
 	}
@@ -139,7 +138,7 @@ func isBool(declared string) bool { return declared == "BOOLEAN" || declared == 
 
 // convert converts a value to a time or a bool if the declared type of its column is one. It returns any other value
 // unchanged.
-func convert(declared string, value any) driver.Value {
+func convert(declared string, value any, times TimeFormat) driver.Value {
 	switch v := value.(type) {
 	case string:
 		if isTime(declared) {
@@ -151,34 +150,13 @@ func convert(declared string, value any) driver.Value {
 		if isBool(declared) && (v == 0 || v == 1) {
 			return v == 1
 		}
+		if times == TimeZoned && isTime(declared) {
+			if t, ok := unixTime(v); ok {
+				return t
+			}
+		}
 	case []byte:
 		return bytes.Clone(v) // database/sql keeps the value longer than the frame exists
 	}
 	return value
-}
-
-// timeLayouts are the formats that SQLite's date functions accept (https://www.sqlite.org/lang_datefunc.html) and those
-// that drivers write. The last one is that of [time.Time.String].
-var timeLayouts = []string{
-	wire.TimeLayout, "2006-01-02 15:04:05.999999999Z07:00", "2006-01-02", "2006-01-02 15:04Z07:00", "2006-01-02 15:04",
-	"2006-01-02T15:04:05.999999999Z07:00", "2006-01-02T15:04:05.999999999", "2006-01-02T15:04Z07:00", "2006-01-02T15:04",
-	"2006-01-02 15:04:05.999999999 -0700 MST",
-}
-
-// ParseTime parses a time in one of the formats that SQLite's date functions accept, as database/sql does for columns
-// declared DATETIME, TIMESTAMP or DATE. A time without a zone, or with an offset of zero, is in UTC.
-func ParseTime(text string) (time.Time, bool) {
-	if len(text) < len("2006-01-02") || text[4] != '-' {
-		return time.Time{}, false
-	}
-	text, _, _ = strings.Cut(text, " m=") // the monotonic clock of time.Time.String
-	for _, layout := range timeLayouts {
-		if t, err := time.Parse(layout, text); err == nil {
-			if _, offset := t.Zone(); offset == 0 {
-				t = t.UTC()
-			}
-			return t, true
-		}
-	}
-	return time.Time{}, false
 }

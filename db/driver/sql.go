@@ -11,7 +11,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -66,7 +65,7 @@ var (
 
 // ExecContext implements [driver.ExecerContext]. It executes all statements of the text or none.
 func (c *Conn) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
-	results, err := c.Execute(ctx, Request{SQL: query, Args: fromNamed(args), Atomic: true, Level: levelOf(ctx)})
+	results, err := c.executeSQL(ctx, query, args, true)
 	if err != nil {
 		return nil, err
 	}
@@ -97,29 +96,27 @@ func (r result) RowsAffected() (int64, error) { return r.rows, nil }
 // QueryContext implements [driver.QueryerContext]. It skips results without columns that precede the first one with
 // columns.
 func (c *Conn) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
-	results, err := c.Execute(ctx, Request{SQL: query, Args: fromNamed(args), Level: levelOf(ctx)})
+	results, err := c.executeSQL(ctx, query, args, false)
 	if err != nil {
 		return nil, err
 	}
-	rows := &rows{results: results}
+	rows := &rows{results: results, times: c.connector.config.TimeFormat}
 	if err := rows.NextResultSet(); err != nil && err != io.EOF {
 		return nil, err
 	}
 	return rows, nil
 }
 
-func fromNamed(args []driver.NamedValue) []any {
-	values := make([]any, len(args))
-	for i, arg := range args {
-		values[i] = arg.Value
-		if arg.Name != "" {
-			values[i] = sql.NamedArg{Name: arg.Name, Value: arg.Value}
-		}
+// executeSQL executes a text with the arguments of database/sql.
+func (c *Conn) executeSQL(ctx context.Context, query string, args []driver.NamedValue, atomic bool) (*Results, error) {
+	values, err := arguments(query, args)
+	if err != nil {
+		return nil, err
 	}
-	return values
+	return c.Execute(ctx, Request{SQL: query, Args: values, Atomic: atomic, Level: levelOf(ctx)})
 }
 
-// CheckNamedValue implements [driver.NamedValueChecker]. It accepts the types of [wire.ToValue] and [driver.Valuer].
+// CheckNamedValue implements [driver.NamedValueChecker]. It accepts the types of [Request.Args] and [driver.Valuer].
 func (c *Conn) CheckNamedValue(arg *driver.NamedValue) error {
 	if _, isOut := arg.Value.(sql.Out); isOut {
 		return errors.New("SQLite has no output parameters: use RETURNING")
@@ -131,7 +128,7 @@ func (c *Conn) CheckNamedValue(arg *driver.NamedValue) error {
 		}
 		arg.Value = value
 	}
-	value, err := wire.ToValue(arg.Value)
+	value, err := c.connector.config.TimeFormat.toValue(arg.Value)
 	if err != nil {
 		return fmt.Errorf("argument %d: %w", arg.Ordinal, err)
 	}

@@ -20,14 +20,14 @@ type Statement struct {
 }
 
 // pack returns the statements of the request as they are sent.
-func (r *Request) pack() (packed []*sqlpb.Statement, err error) {
+func (r *Request) pack(times TimeFormat) (packed []*sqlpb.Statement, err error) {
 	statements := r.Statements
 	if statements == nil {
 		statements = []Statement{{r.SQL, r.Args}}
 	}
 	packed = make([]*sqlpb.Statement, len(statements), len(statements)+1)
 	for i, s := range statements {
-		if packed[i], err = newStatement(s.SQL, s.Args); err != nil {
+		if packed[i], err = newStatement(s.SQL, s.Args, times); err != nil {
 			return nil, err
 		}
 	}
@@ -62,7 +62,7 @@ func (r *Request) check() error {
 
 // newStatement packs a text and its arguments. It copies the arguments, because the caller may modify them while the
 // request is repeated.
-func newStatement(text string, args []any) (*sqlpb.Statement, error) {
+func newStatement(text string, args []any, times TimeFormat) (*sqlpb.Statement, error) {
 	const usual = 16 // bytes of a packed value
 	s := &sqlpb.Statement{Sql: text}
 	positional := make([]byte, 0, usual*len(args))
@@ -71,7 +71,7 @@ func newStatement(text string, args []any) (*sqlpb.Statement, error) {
 		if isNamed {
 			arg = named.Value
 		}
-		value, err := wire.ToValue(arg)
+		value, err := times.toValue(arg)
 		if err != nil {
 			return nil, fmt.Errorf("argument %d: %w", i+1, err)
 		}

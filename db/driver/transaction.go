@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/rsqld/rsqld/db/sqltext"
@@ -265,6 +264,9 @@ func (c *Conn) ResolveCommit(ctx context.Context, id CommitID) error {
 	c.closeStream()
 	c.session, c.seq, c.storedAt, c.outcomePending = id.Session[:], id.Seq-1, time.Now(), true
 	call := &call{conn: c, single: true, transacts: true, numbered: true}
+	// The other Conn may have sent the commit, so only a final answer proves a rollback.
+	call.unknown = &Error{Class: ClassOutcomeUnknown, Retry: RetryNever, Offset: -1,
+		Message: "outcome unknown: the cluster cannot tell whether the transaction was committed; check that before you repeat it"}
 	call.frame = call.commitFrame
 	return c.commitError(call.runWithoutRows(ctx))
 }
@@ -388,6 +390,9 @@ func (c *Conn) sequence(ctx context.Context, r Request, parts []string) (*Result
 			break
 		}
 	}
+	if failed, is := errors.AsType[*Error](all.failure); is && len(all.queue) > 0 && failed.Retry == RetrySame {
+		failed.Retry = RetryNever // a repetition would execute the earlier parts again
+	}
 	if len(all.queue) == 0 {
 		return nil, all.failure
 	}
@@ -412,7 +417,7 @@ func (c *Conn) savepoint(ctx context.Context, r Request, s sqltext.Savepoint) (*
 	}
 	names := c.tx.savepoints
 	at := len(names) - 1
-	for at >= 0 && !strings.EqualFold(names[at], s.Name) {
+	for at >= 0 && sqltext.FoldName(names[at]) != sqltext.FoldName(s.Name) {
 		at--
 	}
 	if s.Verb == sqltext.ReleaseSavepoint && at == 0 {

@@ -61,6 +61,8 @@ func (e *Environment) dial(ctx context.Context, t target) (cluster, repl.Client,
 	defer cancel()
 	client, err := cluster.Open(ctx)
 	switch {
+	case errors.Is(err, driver.ErrCancelled) && errors.Is(err, context.DeadlineExceeded):
+		return nil, nil, errors.Join(usageError("%w within %v: is rsqld running there? (%w)", driver.ErrUnreachable, connectTimeout, err), cluster.Close())
 	case errors.Is(err, driver.ErrUnreachable): // the error names the addresses
 		return nil, nil, errors.Join(usageError("%w", err), cluster.Close())
 	case err != nil:
