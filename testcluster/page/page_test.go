@@ -305,3 +305,36 @@ func loadOf[T any](b *browser) T {
 		return {bytes: files.reduce((sum, e) => sum + e.decodedBodySize, 0), hosts: [...new Set(all.map((e) => new URL(e.name).origin))], first: performance.getEntriesByName("first picture")[0].startTime};
 	})()`)
 }
+
+// Ctrl-Enter, Run and Explain use only the selection if there is one.
+func TestSelection(t *testing.T) {
+	url, token := startNode(t, "write")
+	b := startBrowser(t)
+	b.look(1024, 768, "light")
+	b.do(chromedp.Navigate(url))
+	b.until(`document.querySelector("#login").open`)
+	b.do(chromedp.SendKeys("#token", token+"\r"))
+	b.until(`document.querySelector(".node.leader")`)
+	b.run("create table b(a); insert into b values(1), (2)")
+	const first, idle = "select count(*) from b;", `!document.querySelector("#run").disabled`
+	const cell, label = `document.querySelector("#results td")?.textContent`, `document.querySelector("#run").textContent`
+	selectRange := func(from, to int) {
+		evaluate[bool](b, fmt.Sprintf(`document.querySelector("#results").replaceChildren(), document.querySelector("#text").setSelectionRange(%d, %d), true`, from, to))
+	}
+	b.do(chromedp.SetValue("#text", first+"\ndelete from b;"), chromedp.Focus("#text"))
+	selectRange(0, len(first))
+	b.until(label + ` === "Run selection"`)
+	b.do(chromedp.KeyEvent(kb.Enter, chromedp.KeyModifiers(kb.ModifierCtrl)))
+	b.until(cell + ` === "2" && ` + idle)
+	selectRange(0, len(first))
+	b.do(chromedp.Click("#run"))
+	b.until(cell + ` === "2" && ` + idle)
+	b.do(chromedp.Click("#explain"))
+	b.until(`document.querySelectorAll("#results > *").length === 1 && document.querySelector(".plan li") && ` + idle)
+	selectRange(len(first), len(first)+1) // only the line end: nothing runs
+	b.do(chromedp.Click("#run"))
+	selectRange(0, 0)
+	b.until(label + ` === "Run" && ` + idle)
+	b.do(chromedp.Click("#run"))
+	b.until(cell + ` === "2" && document.querySelector("#results .done")?.textContent === "2 rows changed."`)
+}

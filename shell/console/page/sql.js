@@ -29,8 +29,16 @@ function fillHistory() {
   byId("history").replaceChildren(html("option", { value: "" }, "–"), ...past().map((sql) => html("option", { value: sql }, sql.replace(/\s+/g, " ").slice(0, 80))));
 }
 
+/** chosen returns the selected part of the editor's text, or all of it if nothing is selected. */
+const chosen = () => text.value.slice(text.selectionStart, text.selectionEnd) || text.value;
+
+/** label tells on the button whether it runs a selection. */
+function label() {
+  byId("run").textContent = text.selectionStart === text.selectionEnd ? "Run" : "Run selection";
+}
+
 /** run executes the statements of a text until one fails, and shows their results. It returns true if none has failed. */
-export async function run(sql = text.value, explain = false) {
+export async function run(sql = chosen(), explain = false) {
   if (running) return false;
   const statements = split(sql);
   if (!statements.length) return text.focus();
@@ -38,10 +46,11 @@ export async function run(sql = text.value, explain = false) {
   busy(true);
   remember(sql);
   results.replaceChildren();
-  let wrote, failed;
+  let wrote, failed, doubtful;
   try {
     for (const { sql } of statements) {
       const text = explain ? `explain query plan ${sql}` : sql;
+      doubtful = !explain && !byId("readonly").checked && (session.baton ? /^(commit|end|release)\b/i.test(sql) : !/^(select|values|explain)\b/i.test(sql));
       const result = await session.execute(text, { level: byId("level").value, readOnly: byId("readonly").checked, signal: running.signal });
       results.append(one(result, text, explain));
       if (result.wrote) wrote = result;
@@ -51,7 +60,9 @@ export async function run(sql = text.value, explain = false) {
     failed = error;
     session.baton = null; // a transaction ends with its connection
     const stopped = running.signal.aborted;
-    results.append(failure({ message: stopped ? "The statement was stopped." : error instanceof Refused ? error.message : `The node does not answer: ${error.message}` }));
+    const refused = !stopped && error instanceof Refused;
+    const reason = refused ? error.message : stopped ? "The statement was stopped." : `The node does not answer: ${error.message}.`;
+    results.append(failure({ message: doubtful && !refused ? `${reason} The outcome is unknown: check whether it was executed before you repeat it.` : reason }));
   }
   byId("open").hidden = !session.baton;
   if (wrote && /\b(create|drop|alter)\b/i.test(sql)) tables();
@@ -112,7 +123,8 @@ export async function tables() {
 export function type(sql, now) {
   text.value = sql;
   complete();
-  if (now) return run();
+  label();
+  if (now) return run(sql);
   text.focus();
 }
 
@@ -141,6 +153,8 @@ export function start(given) {
   byId("stop").addEventListener("click", () => running?.abort());
   byId("history").addEventListener("change", (event) => event.target.value && type(event.target.value));
   text.addEventListener("input", complete);
+  text.addEventListener("input", label);
+  document.addEventListener("selectionchange", label);
   text.addEventListener("keydown", (event) => {
     if (!(event.ctrlKey || event.metaKey)) return;
     if (event.key === "Enter") run();

@@ -55,7 +55,7 @@ export class Session {
 
   /** #read adds a line of the answer to the result of a step. */
   #read(line, result, step) {
-    if (line.type === undefined) this.baton = line.baton;
+    if (line.type === undefined) this.baton = line.baton?.startsWith("state.") ? null : line.baton; // a state token is no transaction
     else if (line.type === "step_begin") result.step = line.step;
     else if (line.type === "step_error" && !result.error) result.error = line.error;
     if (result.step !== step) return;
