@@ -69,7 +69,7 @@ func (s *session) leave(ctx context.Context) (idle <-chan struct{}) {
 
 // checkLeft closes the channel of leave if the session is idle. The caller holds s.mu.
 func (s *session) checkLeft() {
-	if s.left != nil && s.running == 0 && !s.transacting {
+	if s.left != nil && !s.running() && !s.transacting {
 		s.left()
 	}
 }

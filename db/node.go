@@ -53,7 +53,6 @@ type Node struct {
 	freshness freshness
 	age       atomic.Int64 // maximum of the cluster's age that voters have reported
 	sessions  sessions
-	handovers handovers
 	snapshots snapshots
 	exporting sync.Mutex // permits one backup or dump at a time, because each needs as much disk space as the database
 	healer    healer
@@ -375,18 +374,18 @@ func (n *Node) stopClone(why error) {
 		"a new node joins the cluster with an empty one", why))
 }
 
-// enter registers a session. ok is false if the node is closing. The context ends with the node or when cancel is
-// called. The caller must call leave when the session ends.
-func (n *Node) enter(parent context.Context) (ctx context.Context, cancel context.CancelFunc, leave func(), ok bool) {
+// enter registers a session. ok is false if the node is closing. The context ends with the node.
+// The caller must call leave when the session ends.
+func (n *Node) enter(parent context.Context) (ctx context.Context, leave func(), ok bool) {
 	n.entering.Lock()
 	defer n.entering.Unlock()
 	if n.closed {
-		return nil, nil, nil, false
+		return nil, nil, false
 	}
 	n.group.Add(1)
 	ctx, end := context.WithCancelCause(parent)
 	unhook := context.AfterFunc(n.ctx, func() { end(errClosing) })
-	return ctx, func() { end(nil) }, func() { unhook(); end(nil); n.group.Done() }, true
+	return ctx, func() { unhook(); end(nil); n.group.Done() }, true
 }
 
 // ID returns the node's ID.

@@ -23,7 +23,7 @@ type pipe struct {
 	// ctx ends when one of the ends is closed. Its cause is the reason.
 	ctx context.Context
 	end context.CancelCauseFunc
-	// requests contains frames of the client: one request, and a Cancel or Ping.
+	// requests contains frames of the client: a request, and a Cancel, a Ping or the request after a Begin.
 	requests chan *sqlpb.ClientFrame
 	// answers contains the frames of each flush of the node. The node waits when its client has not received
 	// pipeAnswers flushes.

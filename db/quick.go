@@ -140,7 +140,7 @@ func (m *columnsMessage) set(request uint64, columns []engine.Column) *sqlpb.Ser
 func (s *session) noteQuick(statement string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.running != 0 || s.transacting {
+	if s.running() || s.transacting {
 		return false
 	}
 	s.statement = statement

@@ -75,8 +75,8 @@ func (unlimited) Free(int)                        {}
 // session serves one SQL session, which is one stream. It runs one request at a time, and handles Cancel and Ping
 // during the request.
 //
-// Two goroutines alternate: one reads a request and runs it, and the other one continues reading if the request takes
-// long (see handovers). No request is passed between goroutines. The idle goroutine informs the client of a new leader.
+// One goroutine reads the stream and answers what needs no waiting. Another one executes the requests, and informs the
+// client of a new leader between them.
 type session struct {
 	node      *Node
 	stream    stream
@@ -104,15 +104,14 @@ type session struct {
 	kind         requestKind
 	requestLevel sqlpb.Level
 
-	// turn holds a token while no goroutine reads the stream. The goroutine that takes the token puts it back, or
-	// closes the channel after it has read the end of the stream or a frame that ends the session.
-	turn          chan struct{}
+	// requests passes accepted requests to the goroutine that executes them. It has room for all of them. The reader closes it.
+	requests      chan *sessionRequest
 	leaderChanged chan struct{} // holds a token while the client must be informed of a new leader
 	out           sync.Mutex    // guards the sending half of stream
 
-	mu       sync.Mutex // guards the fields below
-	running  uint64     // ID of the running request, or 0
-	contexts requestContext
+	mu sync.Mutex // guards the fields below
+	// accepted contains the requests that have not ended, in their order. The first one runs.
+	accepted []*sessionRequest
 	// statement is the newest statement. transacting reports that a transaction is open.
 	statement   string
 	transacting bool
@@ -135,8 +134,8 @@ func (n *Node) serve(ctx context.Context, s *session) {
 		return
 	}
 	s.node, s.started = n, time.Now()
-	s.turn, s.leaderChanged = make(chan struct{}, 1), make(chan struct{}, 1)
-	ctx, stop, leave, ok := n.enter(ctx)
+	s.requests, s.leaderChanged = make(chan *sessionRequest, maxAccepted), make(chan struct{}, 1)
+	ctx, leave, ok := n.enter(ctx)
 	if !ok {
 		s.send(failure(0, shuttingDown()))
 		return
@@ -160,13 +159,13 @@ func (n *Node) serve(ctx context.Context, s *session) {
 		own.session.Store(s) // the client sends no request before it receives the Welcome
 	}
 	s.send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Welcome{Welcome: n.welcome(s.id)}})
-	s.turn <- struct{}{}
-	var workers sync.WaitGroup
-	workers.Go(func() { s.serveRequests(ctx, stop) })
-	s.serveRequests(ctx, stop)
-	workers.Wait()
+	go s.readFrames(ctx)
+	s.executeRequests()
 	s.endTransaction(errSessionEnded)
 	s.dropRelay()
+	for r := range s.requests { // waits for the reader; requests remain only after a panic
+		s.endRequest(r)
+	}
 	if n.ctx.Err() != nil {
 		// All requests that were read have been answered. This error tells the client that later ones were not executed.
 		s.send(failure(0, shuttingDown()))
@@ -238,66 +237,43 @@ func (n *Node) welcome(session [16]byte) *sqlpb.Welcome {
 	}
 }
 
-// serveRequests reads the stream and executes its requests, in turns with another goroutine, until the stream ends.
-// stop ends the whole session.
-func (s *session) serveRequests(ctx context.Context, stop func()) {
-	turn := &readTurn{end: s.handOver}
-	for {
-		select {
-		case _, open := <-s.turn:
-			if !open {
-				return
-			}
-			for s.serveFrame(ctx, turn, stop) {
-			}
-		case <-s.leaderChanged:
-			s.sendLeader()
-		}
+// readFrames reads the stream until it ends or a frame ends the session. It then cancels the accepted requests.
+func (s *session) readFrames(ctx context.Context) {
+	defer close(s.requests)
+	for s.recoverPanic(func() error { return s.serveFrame(ctx) }) == nil {
 	}
+	s.stop(context.Cause(s.node.ctx)) // the stream may end before ctx reports that the node closes
 }
 
-// handOver passes the turn to the other goroutine, because a request takes long.
-func (s *session) handOver() {
-	s.mu.Lock()
-	s.contexts.startTimer()
-	s.mu.Unlock()
-	s.turn <- struct{}{}
-}
-
-// serveFrame reads a frame and executes its request, during which the turn may end. It reports whether the goroutine
-// still has the turn. At the end of the stream it closes s.turn.
-func (s *session) serveFrame(ctx context.Context, turn *readTurn, stop func()) (hasTurn bool) {
-	hasTurn = true
-	err := s.recoverPanic(func() error {
-		frame := new(sqlpb.ClientFrame)
-		err := s.stream.Recv(frame)
-		defer s.limits.Free(s.limits.FrameBytes())
-		var run func()
-		var failed *Error
-		if err == nil {
-			run, failed = s.accept(ctx, frame)
-		} else if errors.Is(err, transport.ErrBuffers) {
-			failed = busy(err.Error())
-		} else if !errors.Is(err, io.EOF) && ctx.Err() == nil && s.stream.Context().Err() == nil {
-			failed = protocolError("reading a frame: %v", err)
+// serveFrame reads a frame, and answers it or passes its request on. An error ends the session.
+func (s *session) serveFrame(ctx context.Context) error {
+	frame := new(sqlpb.ClientFrame)
+	err := s.stream.Recv(frame)
+	frameBytes := s.limits.FrameBytes()
+	var r *sessionRequest
+	defer func() {
+		if r == nil { // a request keeps the memory until it ends
+			s.limits.Free(frameBytes)
 		}
-		if failed != nil {
-			s.send(failure(0, failed))
-			err = failed
-		}
-		if err != nil {
-			stop()
-		} else if run != nil {
-			s.node.handovers.begin(turn)
-			defer func() { hasTurn = s.node.handovers.end(turn) }()
-			run()
-		}
-		return err
-	})
-	if err != nil && hasTurn {
-		close(s.turn)
+	}()
+	var failed *Error
+	switch {
+	case err == nil:
+		r, failed = s.accept(ctx, frame)
+	case errors.Is(err, transport.ErrBuffers):
+		failed = busy(err.Error())
+	case !errors.Is(err, io.EOF) && ctx.Err() == nil && s.stream.Context().Err() == nil:
+		failed = protocolError("reading a frame: %v", err)
 	}
-	return err == nil && hasTurn
+	if failed != nil {
+		s.send(failure(0, failed))
+		return failed
+	}
+	if r != nil {
+		r.frameBytes = frameBytes
+		s.requests <- r
+	}
+	return err
 }
 
 // recoverPanic calls f. If f panics, it ends the session and returns an error.
@@ -327,91 +303,6 @@ func (s *session) sendLeader() {
 	if leader, _, _ := s.node.replica.Leader(); leader != 0 {
 		s.send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Moved{
 			Moved: &sqlpb.Moved{Leader: uint64(leader), Members: s.node.wireMembers()}}})
-	}
-}
-
-// accept handles a frame. It processes a Ping, a Cancel and a short read immediately. For any other request it returns
-// a function that executes it. An error ends the session.
-func (s *session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (run func(), err *Error) {
-	switch f := frame.Frame.(type) {
-	case *sqlpb.ClientFrame_Ping:
-		return nil, s.send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Pong{Pong: &sqlpb.Pong{Id: f.Ping.Id}}})
-	case *sqlpb.ClientFrame_Cancel:
-		s.cancelRequest(f.Cancel.Id)
-		return nil, nil
-	case *sqlpb.ClientFrame_Execute:
-		if frames := s.quick(f.Execute); frames != nil {
-			return nil, s.send(frames...)
-		}
-		return s.startRequest(ctx, readRequest, f.Execute.Id, f.Execute.TimeoutMs, func(ctx context.Context) *sqlpb.ServerFrame {
-			return s.execute(ctx, f.Execute)
-		})
-	case *sqlpb.ClientFrame_Control:
-		return s.startRequest(ctx, controlRequest, f.Control.Id, f.Control.TimeoutMs, func(ctx context.Context) *sqlpb.ServerFrame {
-			return s.control(ctx, f.Control)
-		})
-	case *sqlpb.ClientFrame_Begin:
-		return s.startRequest(ctx, transactionRequest, f.Begin.Id, f.Begin.TimeoutMs, func(ctx context.Context) *sqlpb.ServerFrame {
-			return s.beginTransaction(ctx, f.Begin)
-		})
-	case *sqlpb.ClientFrame_Commit:
-		return s.startRequest(ctx, transactionRequest, f.Commit.Id, f.Commit.TimeoutMs, func(ctx context.Context) *sqlpb.ServerFrame {
-			return s.commitTransaction(ctx, f.Commit)
-		})
-	case *sqlpb.ClientFrame_Rollback:
-		return s.startRequest(ctx, transactionRequest, f.Rollback.Id, f.Rollback.TimeoutMs, func(context.Context) *sqlpb.ServerFrame {
-			return s.rollbackTransaction(f.Rollback)
-		})
-	case *sqlpb.ClientFrame_Hello:
-		return nil, protocolError("a session has one hello")
-	}
-	return nil, protocolError("a frame of a kind that this version does not know")
-}
-
-// startRequest registers a request as the running one. It returns a function that executes the request and sends its
-// last frame.
-func (s *session) startRequest(ctx context.Context, kind requestKind, id uint64, timeoutMs uint32, serve func(context.Context) *sqlpb.ServerFrame) (func(), *Error) {
-	if id == 0 {
-		return nil, protocolError("a request needs an id above zero")
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.left != nil && !s.transacting {
-		return nil, shuttingDown()
-	}
-	if s.running != 0 {
-		return nil, protocolError("request %d arrived while request %d runs: a session runs one at a time", id, s.running)
-	}
-	// If the client cancels the request, its context ends without a cause. In all other cases there is a cause.
-	began := time.Now()
-	ctx, s.running = s.contexts.begin(ctx, began, time.Duration(timeoutMs)*time.Millisecond), id
-	return func() {
-		s.kind, s.requestLevel = kind, sqlpb.Level_LEVEL_UNSPECIFIED
-		s.send(func() *sqlpb.ServerFrame {
-			defer s.endRequest() // before the answer, after which the client may send its next request
-			last := serve(ctx)
-			s.measure(last, time.Since(began))
-			return last
-		}())
-	}, nil
-}
-
-// endRequest ends the running request.
-func (s *session) endRequest() {
-	s.limits.Free(s.heldBytes)
-	s.heldBytes = 0
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.contexts.end()
-	s.running = 0
-	s.checkLeft()
-}
-
-func (s *session) cancelRequest(id uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.running == id && id != 0 {
-		s.contexts.cancel(nil)
 	}
 }
 

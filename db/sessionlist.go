@@ -147,9 +147,9 @@ func (s *session) activity() (state, statement string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.running != 0 && s.transacting:
+	case s.running() && s.transacting:
 		state = "running in a transaction"
-	case s.running != 0:
+	case s.running():
 		state = "running"
 	case s.transacting:
 		return "idle in a transaction", ""
@@ -223,8 +223,8 @@ func (s *session) cancelHere(_ context.Context, _ raft.Term, args []string) (*ta
 			holder.kill(errCancelled)
 		}
 		o.mu.Lock()
-		if o.running != 0 {
-			o.contexts.cancel(nil)
+		for _, r := range o.accepted {
+			r.cancel()
 		}
 		o.mu.Unlock()
 		t.rows = append(t.rows, []any{args[0]})

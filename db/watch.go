@@ -77,7 +77,7 @@ func (s *session) watch(ctx context.Context, id uint64, _ []string) *sqlpb.Serve
 
 // reportTo sends the reports of this node until ctx or the node ends, or send fails. Meanwhile the node traces log entries.
 func (n *Node) reportTo(ctx context.Context, send func(watch.Report) error) error {
-	ctx, _, leave, ok := n.enter(ctx)
+	ctx, leave, ok := n.enter(ctx)
 	if !ok {
 		return errClosing
 	}

@@ -1,0 +1,138 @@
+package db
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// maxAccepted is the maximum number of a session's requests that have not ended: a Begin and the request that follows it.
+const maxAccepted = 2
+
+// sessionRequest is a request that a session has read and not yet answered.
+type sessionRequest struct {
+	id        uint64
+	kind      requestKind
+	timeoutMs uint32 // 0 sets no deadline
+	// mayBeFollowed is set if the client may send another request without waiting for the answer to this one.
+	mayBeFollowed bool
+	// serve executes the request and returns its last frame.
+	serve func(context.Context) *sqlpb.ServerFrame
+
+	arrived time.Time
+	// ctx ends without a cause if the client cancels the request or disconnects. In all other cases there is a cause.
+	ctx        context.Context
+	cancel     context.CancelFunc
+	frameBytes int // the part of the user's memory that the frame occupies
+}
+
+// accept handles a frame. It processes a Ping, a Cancel and a short read immediately. It returns any other request, which the
+// caller must pass on for execution. An error ends the session.
+func (s *session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (*sessionRequest, *Error) {
+	var r sessionRequest
+	switch f := frame.Frame.(type) {
+	case *sqlpb.ClientFrame_Ping:
+		return nil, s.send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Pong{Pong: &sqlpb.Pong{Id: f.Ping.Id}}})
+	case *sqlpb.ClientFrame_Cancel:
+		s.cancelRequest(f.Cancel.Id)
+		return nil, nil
+	case *sqlpb.ClientFrame_Execute:
+		if frames := s.quick(f.Execute); frames != nil {
+			return nil, s.send(frames...)
+		}
+		r = sessionRequest{id: f.Execute.Id, kind: readRequest, timeoutMs: f.Execute.TimeoutMs}
+		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.execute(ctx, f.Execute) }
+	case *sqlpb.ClientFrame_Control:
+		r = sessionRequest{id: f.Control.Id, kind: controlRequest, timeoutMs: f.Control.TimeoutMs}
+		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.control(ctx, f.Control) }
+	case *sqlpb.ClientFrame_Begin:
+		r = sessionRequest{id: f.Begin.Id, kind: transactionRequest, timeoutMs: f.Begin.TimeoutMs, mayBeFollowed: true}
+		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.beginTransaction(ctx, f.Begin) }
+	case *sqlpb.ClientFrame_Commit:
+		r = sessionRequest{id: f.Commit.Id, kind: transactionRequest, timeoutMs: f.Commit.TimeoutMs}
+		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.commitTransaction(ctx, f.Commit) }
+	case *sqlpb.ClientFrame_Rollback:
+		r = sessionRequest{id: f.Rollback.Id, kind: transactionRequest, timeoutMs: f.Rollback.TimeoutMs}
+		r.serve = func(context.Context) *sqlpb.ServerFrame { return s.rollbackTransaction(f.Rollback) }
+	case *sqlpb.ClientFrame_Hello:
+		return nil, protocolError("a session has one hello")
+	default:
+		return nil, protocolError("a frame of a kind that this version does not know")
+	}
+	return s.startRequest(ctx, r)
+}
+
+// startRequest adds a request to the accepted ones. From then on its timeout runs and it can be cancelled, also while it
+// waits for a Begin.
+func (s *session) startRequest(ctx context.Context, r sessionRequest) (*sessionRequest, *Error) {
+	if r.id == 0 {
+		return nil, protocolError("a request needs an id above zero")
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	followsBegin := len(s.accepted) == 1 && s.accepted[0].mayBeFollowed
+	if s.left != nil && !s.transacting && !followsBegin {
+		return nil, shuttingDown()
+	}
+	if s.running() && !followsBegin {
+		return nil, protocolError("request %d arrived while request %d runs: a session runs one at a time", r.id, s.accepted[0].id)
+	}
+	if r.arrived = time.Now(); r.timeoutMs == 0 {
+		r.ctx, r.cancel = context.WithCancel(ctx)
+	} else {
+		r.ctx, r.cancel = context.WithTimeout(ctx, time.Duration(r.timeoutMs)*time.Millisecond)
+	}
+	s.accepted = append(s.accepted, &r)
+	return &r, nil
+}
+
+// running reports whether the session has a request that has not ended. The caller holds s.mu.
+func (s *session) running() bool { return len(s.accepted) > 0 }
+
+// executeRequests executes the accepted requests in their order, until the reader has ended or a request has panicked.
+func (s *session) executeRequests() {
+	for {
+		select {
+		case r, open := <-s.requests:
+			if !open || s.recoverPanic(func() error { s.send(s.runRequest(r)); return nil }) != nil {
+				return
+			}
+		case <-s.leaderChanged:
+			s.sendLeader()
+		}
+	}
+}
+
+// runRequest executes a request and returns its last frame. The request ends before this frame is sent, after which the
+// client may send its next request.
+func (s *session) runRequest(r *sessionRequest) *sqlpb.ServerFrame {
+	defer s.endRequest(r)
+	s.kind, s.requestLevel = r.kind, sqlpb.Level_LEVEL_UNSPECIFIED
+	last := r.serve(r.ctx)
+	s.measure(last, time.Since(r.arrived))
+	return last
+}
+
+// endRequest ends the first of the accepted requests.
+func (s *session) endRequest(r *sessionRequest) {
+	r.cancel()
+	s.limits.Free(r.frameBytes + s.heldBytes)
+	s.heldBytes = 0
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.accepted = slices.Delete(s.accepted, 0, 1)
+	s.checkLeft()
+}
+
+// cancelRequest cancels the request with an ID. It has no effect if the request has ended.
+func (s *session) cancelRequest(id uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range s.accepted {
+		if r.id == id {
+			r.cancel()
+		}
+	}
+}
