@@ -27,6 +27,8 @@ import (
 // its bytes. Only tests change it.
 var maxDumpStatement = 256 << 20
 
+var errIncompleteDump = errors.New("the dump is incomplete: it ends without COMMIT")
+
 // reading is a script that is being read.
 type reading struct {
 	name  string
@@ -96,6 +98,9 @@ func (s *Shell) takeDumped(ctx context.Context, statement Statement) error {
 	}
 	form := parseDumpForm(statement.Text)
 	if !l.footprint.add(form) {
+		if l.footprint.tables && !strings.HasSuffix(statement.Text, ";") { // the file may be truncated in any word
+			return s.refuseDump(ctx, statement, errIncompleteDump)
+		}
 		return s.releaseAndRun(ctx, statement)
 	}
 	err := l.stage(ctx, statement)
@@ -203,7 +208,10 @@ func (s *Shell) release(ctx context.Context, next Statement) (err error) {
 		if err != nil {
 			return s.failLoad(Statement{}, err)
 		}
-		if err := s.run(ctx, r.name, statement); err != nil {
+		if err = s.run(ctx, r.name, statement); errors.Is(err, errReported) {
+			fmt.Fprintln(s.Stderr, "the script runs as one transaction: it has a statement that no dump contains, or uses an object of the cluster")
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -215,7 +223,7 @@ func (s *Shell) endReading(ctx context.Context) error {
 	if l := s.reading.load; l != nil && l.footprint.tables {
 		found, err := s.overlap(ctx)
 		if err != nil || !found.used {
-			return s.failLoad(Statement{}, cmp.Or(err, errors.New("the dump is incomplete: it ends without COMMIT")))
+			return s.failLoad(Statement{}, cmp.Or(err, errIncompleteDump))
 		}
 	}
 	return s.release(ctx, Statement{})

@@ -254,6 +254,7 @@ func TestLoadRefused(t *testing.T) {
 		"a wrong statement":  {frame("CREATE TABLE t(a);\nINSERT INTO nowhere VALUES(1);"), "error: no such table: nowhere (the script begins like a dump of sqlite3 and is loaded as one)\n  at d.sql:4\n"},
 		"incomplete":         {"PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t(a);\n", "ends without COMMIT"},
 		"cut in a statement": {"PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t(a);\nINSERT INTO t VALUES('x", "error: unrecognized token"},
+		"cut in a word":      {"PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t(a);\nINSERT INTO t VAL", "ends without COMMIT"},
 		"rolled back":        {"PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t(a);\nROLLBACK; -- due to errors\n", "ends with ROLLBACK"},
 		"contentless":        {staged(t, "CREATE VIRTUAL TABLE f USING fts5(x, content='')"), "is a contentless full-text table"},
 		"another module":     {frame("CREATE VIRTUAL TABLE f USING fts5vocab(x, row);"), "table f (d.sql:3) is a virtual table of an unsupported module"},
@@ -266,7 +267,11 @@ func TestLoadRefused(t *testing.T) {
 				t.Fatal(err)
 			}
 			before := dumped(t, c.conn)
-			told, err := c.load(test.script+"\nCREATE TABLE behind(x);", Options{KeepGoing: keepGoing})
+			script := test.script
+			if !strings.HasPrefix(name, "cut") {
+				script += "\nCREATE TABLE behind(x);"
+			}
+			told, err := c.load(script, Options{KeepGoing: keepGoing})
 			if err == nil || !strings.Contains(told, test.says) || strings.Count(told, "nothing of d.sql was loaded") != 1 {
 				t.Errorf("%s: %v, says %q", name, err, told)
 			}
