@@ -1,6 +1,6 @@
 // Package changes keeps the changes that a node has recorded while it applied log entries. It is internal to rsqld.
 //
-// A [Log] consists of files in one directory, which together have at most Config.MaxBytes:
+// A [Log] consists of files in one directory, which have at most Config.MaxBytes between two batches:
 //
 //	<index>.changes   the changes from this log index on, up to the first index of the next file
 //
@@ -20,7 +20,10 @@
 // again after entries that were not recorded here, because they arrived in a snapshot or the files were lost. [Reader.Next]
 // then returns a [GoneError].
 //
+// Only Publish removes old files. Events that are undone therefore have no effect on the range, however large they are.
+//
 // The files are not synced. After a power failure, a node may therefore begin again too.
 //
-// An error of the disk never prevents that entries are applied. It ends the range in the same way.
+// An error of the disk never prevents that entries are applied. It ends the range in the same way, unless the
+// affected events are undone.
 package changes

@@ -32,7 +32,8 @@ var errBatch = errors.New("the changes of one batch of log entries exceed --chan
 // Config contains the parameters of a Log.
 type Config struct {
 	Dir string
-	// MaxBytes is the maximum size of all files. The oldest file is removed before it is exceeded. Default: DefaultMaxBytes.
+	// MaxBytes is the maximum size of the readable changes. Publish removes the oldest files to keep it. Until then the current
+	// batch may need as much again, because it may still be undone. Default: DefaultMaxBytes.
 	MaxBytes int64
 	// Logger receives errors and gaps.
 	Logger *slog.Logger
@@ -54,7 +55,8 @@ type Log struct {
 	base    int64
 	spilled []position
 	frame   []byte // reused
-	failed  error  // the first error since the last Publish
+	failed  error  // the first error of the current batch that was not undone; no events are added after it
+	written int64  // the greatest end since the last Publish, which includes undone frames
 	warned  bool   // begin has logged its error
 
 	mu sync.Mutex // guards the following fields
@@ -147,17 +149,28 @@ func (l *Log) Add(event []byte) {
 	if l.batch = append(l.batch, event...); len(l.batch) < frameBytes {
 		return
 	}
-	l.spilled = append(l.spilled, position{l.base, l.end})
-	l.base += int64(len(l.batch))
-	l.write(0)
+	at, size := position{l.base, l.end}, int64(len(l.batch))
+	if l.write(0); l.failed == nil {
+		l.spilled, l.base = append(l.spilled, at), l.base+size
+	}
 }
 
-// Mark returns the current position in the batch for Undo.
-func (l *Log) Mark() int64 { return l.base + int64(len(l.batch)) }
+// Mark returns the current position in the batch for Undo. An error occupies one position after the events.
+func (l *Log) Mark() int64 {
+	mark := l.base + int64(len(l.batch))
+	if l.failed != nil {
+		mark++
+	}
+	return mark
+}
 
-// Undo removes the events after a position of the current batch. Position 0 is its beginning.
+// Undo removes the events after a position of the current batch, and an error after it: changes that are rolled back need not
+// have been recorded. Position 0 is the beginning of the batch.
 func (l *Log) Undo(mark int64) {
-	for l.failed == nil && mark < l.base {
+	if mark >= l.Mark() {
+		return
+	}
+	for l.failed = nil; mark < l.base; {
 		from := l.spilled[len(l.spilled)-1]
 		f, _, err := readFrame(bufio.NewReader(io.NewSectionReader(l.newest(), from.offset, l.end-from.offset)))
 		if err != nil {
@@ -167,9 +180,7 @@ func (l *Log) Undo(mark int64) {
 		l.batch, l.base, l.end = f.Events, from.base, from.offset
 		l.spilled = l.spilled[:len(l.spilled)-1]
 	}
-	if l.failed == nil {
-		l.batch = l.batch[:mark-l.base]
-	}
+	l.batch = l.batch[:mark-l.base]
 }
 
 // Finish writes the current batch, which ends with the entry at an index. It has no effect if the batch is empty and the
@@ -191,40 +202,23 @@ func (l *Log) write(last uint64) {
 		return
 	}
 	l.frame = Frame{last, l.batch}.append(l.frame[:0])
-	l.makeRoom(int64(len(l.frame)))
-	if l.failed != nil {
+	end := l.end + int64(len(l.frame))
+	if end > l.config.MaxBytes {
+		l.Fail(errBatch)
 		return
 	}
+	l.written = max(l.written, end)
 	if _, err := newest.WriteAt(l.frame, l.end); err != nil {
 		l.Fail(fmt.Errorf("writing changes: %w", err))
 		return
 	}
-	l.end += int64(len(l.frame))
-	l.batch = l.batch[:0]
+	l.end, l.batch = end, l.batch[:0]
 	if cap(l.frame) > 2*frameBytes { // an event was large
 		l.frame, l.batch = nil, nil
 	}
 }
 
-// makeRoom removes old files, so that the newest one can grow.
-func (l *Log) makeRoom(bytes int64) {
-	for {
-		total := l.end + bytes
-		for _, f := range l.files[:len(l.files)-1] {
-			total += f.size
-		}
-		switch {
-		case total <= l.config.MaxBytes:
-			return
-		case len(l.files) == 1:
-			l.Fail(errBatch)
-			return
-		}
-		l.removeFirst(1)
-	}
-}
-
-// Fail ends the recording of the current batch after an error. The next Publish begins again.
+// Fail ends the recording of the current batch after an error. Unless Undo removes the error, the next Publish begins again.
 func (l *Log) Fail(err error) {
 	if l.failed == nil {
 		l.failed = err
@@ -234,7 +228,7 @@ func (l *Log) Fail(err error) {
 // Publish makes the recorded changes readable that the database has committed. applied is the index of its last entry. keep
 // is how long changes are kept, or 0 if none are recorded.
 func (l *Log) Publish(applied uint64, keep time.Duration) {
-	defer func() { l.batch, l.base, l.spilled, l.failed = l.batch[:0], 0, l.spilled[:0], nil }()
+	defer func() { l.batch, l.base, l.spilled, l.failed, l.written = l.batch[:0], 0, l.spilled[:0], nil, 0 }()
 	if keep == 0 {
 		l.removeFirst(len(l.files))
 		return
@@ -246,6 +240,11 @@ func (l *Log) Publish(applied uint64, keep time.Duration) {
 	if newest == nil {
 		return // there was an error, and the next Publish tries again
 	}
+	if l.written > l.end {
+		if err := newest.Truncate(l.end); err != nil {
+			l.config.Logger.Warn("removing undone changes", "err", err)
+		}
+	}
 	l.mu.Lock()
 	if newest.size < l.end {
 		newest.size = l.end
@@ -256,10 +255,10 @@ func (l *Log) Publish(applied uint64, keep time.Duration) {
 	l.rotate(newest, keep)
 }
 
-// rotate removes files that are older than keep, and begins another file if the newest one is large or old.
+// rotate removes files that are older than keep or exceed the limit, and begins another file if the newest one is large or old.
 func (l *Log) rotate(newest *file, keep time.Duration) {
 	now := time.Now()
-	for len(l.files) > 1 && now.Sub(l.files[0].until) > keep {
+	for len(l.files) > 1 && (now.Sub(l.files[0].until) > keep || l.Status().Bytes > l.config.MaxBytes) {
 		l.removeFirst(1)
 	}
 	if l.end > 0 && (l.end >= l.config.MaxBytes/fileShare || now.Sub(newest.since) > keep) {
@@ -268,7 +267,7 @@ func (l *Log) rotate(newest *file, keep time.Duration) {
 	}
 }
 
-// begin creates a file for the changes after the last entry. An undone batch may have left bytes at the end of the previous
+// begin creates a file for the changes after the last entry. A crash may have left bytes at the end of the previous
 // file.
 func (l *Log) begin() {
 	err := os.MkdirAll(l.config.Dir, 0o700)

@@ -144,9 +144,48 @@ func TestUndo(t *testing.T) {
 	l.Undo(0)
 	l.record(2, "c")
 	expect(t, l, 2, "2c")
-	if l.Close() != nil || open(t, l.config).newest().size <= l.end { // bytes of the undone frames remain
-		t.Error("the file has no rest of undone frames")
+	if l.Close() != nil || open(t, l.config).newest().size != l.end {
+		t.Error("bytes of the undone frames remain in the file")
 	}
+}
+
+// Events that are undone or not committed remove no older ones, even if they exceed the limit or cannot be recorded.
+func TestUndoneEventsLeaveNoGap(t *testing.T) {
+	large := event(2, strings.Repeat("x", frameBytes))
+	for name, add := range map[string]func(*Log){
+		"within the limit": func(l *Log) { l.Add(large); l.Add(large) },
+		"beyond the limit": func(l *Log) { l.Add(large); l.Add(large); l.Add(large); l.Add(large) },
+		"too large":        func(l *Log) { l.Add(make([]byte, MaxEventBytes+1)) },
+		"unreadable":       func(l *Log) { l.Fail(errFrame) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := open(t, Config{MaxBytes: 3 * frameBytes})
+			l.Publish(0, time.Hour)
+			l.record(1, strings.Repeat("a", 2*frameBytes))
+			add(l)
+			l.Finish(2)
+			l.Publish(1, time.Hour) // the commit has failed
+			expect(t, l, 1, "1a")
+			l.Add(event(2, "b"))
+			mark := l.Mark()
+			add(l)
+			l.Undo(mark)
+			l.record(2, "c")
+			expect(t, l, 1, "1a 2b 2c")
+		})
+	}
+}
+
+// An error remains if only later events are undone.
+func TestUndoAfterError(t *testing.T) {
+	l := open(t, Config{})
+	l.Publish(0, time.Hour)
+	l.Fail(errFrame)
+	mark := l.Mark()
+	l.Add(event(1, "a"))
+	l.Undo(mark)
+	l.record(1, "b")
+	expect(t, l, 1, (&GoneError{2}).Error())
 }
 
 // The files stay within the limit, and an error of the disk or a batch that is too large begins the log again.
