@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/rsqld/rsqld/db/changes"
@@ -27,6 +25,8 @@ var changesColumns = []string{"index", "operation", "table", "columns", "key", "
 // with 0, it begins after the last applied entry. The other arguments are names of tables; without them, it sends the changes
 // of all tables. Events of the whole database are always sent.
 //
+// A row with the operation "restore" and a table follows a rename that gives a selected name to rows that were not sent.
+//
 // A row with the operation "position" reports that all changes up to its index were sent.
 func (s *session) changes(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
 	if s.node.feeds.Add(1) > int64(s.node.config.ChangesClients) {
@@ -42,7 +42,7 @@ func (s *session) changes(ctx context.Context, id uint64, args []string) *sqlpb.
 	if err != nil {
 		return failure(id, changesError(err))
 	}
-	f := &feed{out: output{session: s, request: id, bounded: true}, from: from, tables: args[min(len(args), 1):]}
+	f := &feed{out: output{session: s, request: id, bounded: true}, from: from, tables: selectTables(args[min(len(args), 1):])}
 	err = f.run(ctx, reader)
 	switch {
 	case f.out.failed != nil:
@@ -93,8 +93,8 @@ func changesError(err error) *Error {
 // feed sends changes to a client.
 type feed struct {
 	out    output
-	from   uint64   // the first index
-	tables []string // empty: all
+	from   uint64 // the first index
+	tables tableSelection
 	// pending is an event that was not sent, because it is not known whether it is the last one of its entry.
 	pending changes.Event
 	row     []byte
@@ -148,18 +148,30 @@ func (f *feed) send(frame changes.Frame) error {
 		if event, rest, err = changes.CutEvent(rest); err != nil {
 			return err
 		}
-		if event.Index < f.from || event.Table != "" && len(f.tables) > 0 && !slices.ContainsFunc(f.tables, func(name string) bool { return strings.EqualFold(name, event.Table) }) {
+		if event.Index < f.from || event.Table != "" && !f.tables.contains(event.Table) {
 			continue
 		}
-		if err := f.sendPending(event.Index != f.pending.Index); err != nil {
+		if err := f.add(event); err != nil {
 			return err
 		}
-		f.pending = event
+		if table, ok := f.tables.renamedInto(event.SQL()); ok {
+			row := []any{int64(event.Index), changes.Restore, table, nil, nil, nil, nil, nil}
+			if err := f.add(changes.Event{Index: event.Index, Packed: wire.AppendRow(nil, row)}); err != nil {
+				return err
+			}
+		}
 	}
 	if frame.Last == 0 {
 		return nil
 	}
 	return f.sendPending(true)
+}
+
+// add makes an event the pending one, and sends the previous one.
+func (f *feed) add(event changes.Event) error {
+	err := f.sendPending(event.Index != f.pending.Index)
+	f.pending = event
+	return err
 }
 
 // sendPending sends the pending event, if there is one.

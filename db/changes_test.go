@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/rsqld/rsqld/db"
@@ -66,6 +67,39 @@ func TestChanges(t *testing.T) {
 	for change, err := range connector.Changes(ctx, 0) {
 		if cancel(); err == nil && (change.Operation != driver.OperationPosition || change.Index < last) || err != nil && !errors.Is(err, driver.ErrCancelled) {
 			t.Errorf("%+v, %v", change, err)
+		}
+	}
+}
+
+// A reader receives the rows of the tables that SQLite knows by the selected names. It is told to copy a table that gets a
+// selected name, unless it has received its rows.
+func TestChangesOfSelectedTables(t *testing.T) {
+	dir := t.TempDir()
+	n := openWith(t, db.Config{Data: dir, Settings: map[string]string{"changes.keep": "1h"}})
+	conn, reader := open(t, n, dir), open(t, n, dir)
+	mustRun(t, conn, "create table t(a); create table u(a); create table x(a); create table Ä(a); create table ä(a); create table \u212a(a)")
+	for _, test := range []struct{ sql, want string }{
+		{"insert into ä values(1); insert into Ä values(1); insert into \u212a values(1); insert into T values(1)", "insert:Ä insert:t"},
+		{"create table new(a); insert into new select a from t; drop table t; alter table new rename to t", "schema: schema: schema: restore:t"},
+		{"alter table t rename to old; insert into old values(2)", "schema:"},
+		{`/**/ ALTER TABLE "main" . [old] RENAME /**/ TO 'T'; insert into t values(3)`, "schema: restore:T insert:T"},
+		{"drop table u; alter table t rename to u", "schema: schema:"},
+		{"alter table x rename a to t; alter table x rename column t to u; alter table x rename to y", "schema: schema: schema:"},
+		{"drop table Ä; alter table ä rename to Ä", "schema: schema: restore:Ä"},
+	} {
+		var got []string
+		for change, err := range reader.Changes(t.Context(), indexOf(t, conn, driver.Request{SQL: test.sql, Atomic: true}), "t", "U", "Ä", "k") {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if change.Operation != driver.OperationPosition {
+				if got = append(got, fmt.Sprint(change.Operation, ":", change.Table)); change.Last {
+					break
+				}
+			}
+		}
+		if strings.Join(got, " ") != test.want {
+			t.Errorf("%s\n got %s\nwant %s", test.sql, got, test.want)
 		}
 	}
 }

@@ -106,6 +106,16 @@ type Event struct {
 	Packed []byte
 }
 
+// SQL returns the statement of an event of the operation Schema, and otherwise an empty text.
+func (e Event) SQL() string {
+	if e.Operation != Schema {
+		return ""
+	}
+	_, rest, _ := wire.CutRow(e.Packed, Fields-1) // CutEvent has decoded it
+	sql, _, _ := wire.CutValue(rest)
+	return string(sql.Bytes)
+}
+
 // CutEvent decodes the first event and returns those after it.
 func CutEvent(events []byte) (e Event, rest []byte, err error) {
 	packed, rest, ok := wire.CutRow(events, Fields)

@@ -22,7 +22,8 @@ const (
 	OperationDelete Operation = "delete"
 	// OperationSchema is a statement that has changed the schema. Change.SQL contains it.
 	OperationSchema Operation = "schema"
-	// OperationRestore means that another database has replaced this one. The tables must be copied again.
+	// OperationRestore means that the tables must be copied again, because another database has replaced this one. If
+	// Change.Table is set, only this table must be copied: a table that was not selected has been renamed to it.
 	OperationRestore Operation = "restore"
 	// OperationPosition reports that there are no other changes up to the index.
 	OperationPosition Operation = "position"

@@ -30,7 +30,7 @@ type recorder struct {
 }
 
 type savedMark struct {
-	name string
+	name string // folded
 	mark int64
 }
 
@@ -90,11 +90,11 @@ func (r *recorder) moveSavepoint(m sqltext.Savepoint) {
 		return
 	}
 	if m.Verb == sqltext.SetSavepoint {
-		r.savepoints = append(r.savepoints, savedMark{m.Name, r.mark()})
+		r.savepoints = append(r.savepoints, savedMark{sqltext.FoldName(m.Name), r.mark()})
 		return
 	}
 	i := len(r.savepoints) - 1
-	for ; i > 0 && !strings.EqualFold(r.savepoints[i].name, m.Name); i-- {
+	for name := sqltext.FoldName(m.Name); i > 0 && r.savepoints[i].name != name; i-- {
 	}
 	if m.Verb == sqltext.RollbackTo {
 		r.undo(r.savepoints[i].mark)
@@ -124,7 +124,7 @@ func describeTable(t sqlite.ChangedTable, onlyKey bool) *recordedTable {
 	var columns, keys []byte // packed names
 	if !slices.ContainsFunc(t.Columns, isKey) {
 		d.rowid = freeRowidName(func(name string) bool {
-			return slices.ContainsFunc(t.Columns, func(c sqlite.ChangedColumn) bool { return strings.EqualFold(c.Name, name) })
+			return slices.ContainsFunc(t.Columns, func(c sqlite.ChangedColumn) bool { return sqltext.FoldName(c.Name) == name })
 		})
 		keys, columns = wire.AppendText(keys, d.rowid), wire.AppendText(columns, d.rowid)
 	}
@@ -287,10 +287,17 @@ func (w *writer) recordRows(table string) error {
 	all.Release()
 	d := describeTable(t, false)
 	return queryInternal(w.conn, "SELECT "+d.rowid+", * FROM "+quoted, func(s *sqlite.Stmt) error {
-		r.beginEvent(changes.Insert, d.packed)
-		r.row = appendRow(r.row[:0], s, 1+len(t.Columns))
-		r.event = wire.AppendNull(wire.AppendBlob(wire.AppendNull(r.event), r.row))
+		if r.packSelected(s, d); len(r.event) > changes.MaxEventBytes {
+			r.packSelected(s, describeTable(t, true))
+		}
 		r.log.Add(r.event)
 		return nil
 	})
+}
+
+// packSelected makes the event of an inserted row from a query that returns its rowid and its columns.
+func (r *recorder) packSelected(s *sqlite.Stmt, t *recordedTable) {
+	r.beginEvent(changes.Insert, t.packed)
+	r.row = appendRow(r.row[:0], s, 1+len(t.columns))
+	r.event = wire.AppendNull(wire.AppendBlob(wire.AppendNull(r.event), r.row))
 }

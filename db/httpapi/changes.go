@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"math"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/rsqld/rsqld/db/driver"
 )
@@ -112,6 +114,8 @@ func appendChange(b []byte, c driver.Change) []byte {
 	}
 	if c.Table != "" {
 		b = appendText(append(b, `,"table":`...), c.Table)
+	}
+	if c.Columns != nil {
 		row := c.Before
 		if row == nil {
 			row = c.After
@@ -132,7 +136,7 @@ func appendObject(b []byte, columns []string, row []any, only []string) []byte {
 	separator := byte('{')
 	for i, column := range columns {
 		if only == nil || slices.Contains(only, column) {
-			b = appendText(append(b, separator), column)
+			b = appendName(append(b, separator), column)
 			b = appendValue(append(b, ':'), row[i])
 			separator = ','
 		}
@@ -169,7 +173,27 @@ func appendValue(b []byte, value any) []byte {
 	return append(b, "null"...)
 }
 
+// taggedText is the beginning of the object for a text that is not UTF-8.
+const taggedText = `{"text_base64":`
+
+// appendText appends a string, or an object if the text is not UTF-8, which JSON requires.
 func appendText(b []byte, text string) []byte {
+	if !utf8.ValidString(text) {
+		return appendTaggedText(b, text)
+	}
 	encoded, _ := json.Marshal(text) // cannot fail
 	return append(b, encoded...)
+}
+
+func appendTaggedText(b []byte, text string) []byte {
+	return append(base64.StdEncoding.AppendEncode(append(b, taggedText+`"`...), []byte(text)), `"}`...)
+}
+
+// appendName appends the name of a column as that of a member, which must be a string. For a name that is not UTF-8, the
+// string contains the JSON of its object. So does that of a name that looks like such an object, so that all names differ.
+func appendName(b []byte, name string) []byte {
+	if !utf8.ValidString(name) || strings.HasPrefix(name, taggedText) {
+		name = string(appendTaggedText(nil, name))
+	}
+	return appendText(b, name)
 }

@@ -41,9 +41,10 @@ type ChangedTable struct {
 
 // ChangedColumn is a column of a changed table.
 type ChangedColumn struct {
-	Name  string
-	IsKey bool // belongs to the primary key
-	index int32
+	Name   string
+	IsKey  bool // belongs to the primary key
+	index  int32
+	isReal bool // has the affinity REAL
 }
 
 // TableID identifies the definition of a table on its connection. After a change of the schema, also one that was rolled back,
@@ -80,7 +81,8 @@ func (c *Change) Table() ChangedTable {
 	}
 	for i, column := range unsafe.Slice(at[lib.TColumn](table.FaCol), int(table.FnCol)) {
 		if column.FcolFlags&lib.COLFLAG_GENERATED == 0 {
-			t.Columns = append(t.Columns, ChangedColumn{goString(column.FzCnName), column.FcolFlags&lib.COLFLAG_PRIMKEY != 0, int32(i)})
+			t.Columns = append(t.Columns, ChangedColumn{Name: goString(column.FzCnName), IsKey: column.FcolFlags&lib.COLFLAG_PRIMKEY != 0,
+				index: int32(i), isReal: column.Faffinity == lib.SQLITE_AFF_REAL})
 		}
 	}
 	return t
@@ -91,7 +93,12 @@ func (c *Change) RowIDs() (before, after int64) { return c.before, c.after }
 
 // Before returns the value of a column before the change, which must not be an OpInsert.
 func (c *Change) Before(column ChangedColumn) (Value, error) {
-	return c.value(c.conn.lib.PreupdateOld(c.conn.tls, c.conn.db, column.index, c.conn.mem+slotA))
+	v, err := c.value(c.conn.lib.PreupdateOld(c.conn.tls, c.conn.db, column.index, c.conn.mem+slotA))
+	// For a row that is older than its column, SQLite returns the default without the conversion that a query makes.
+	if column.isReal && v.Type == Integer {
+		v = Value{Type: Float, Float: float64(v.Int)}
+	}
+	return v, err
 }
 
 // After returns the value of a column after the change, which must not be an OpDelete.
