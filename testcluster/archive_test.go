@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestArchiveCommands restores an earlier state of a cluster with the commands that docs/backup.md shows: to a file, to a new
+// TestArchiveCommands restores an earlier state of a cluster with the commands that docs/archive.md shows: to a file, to a new
 // cluster and to the running one. The leader is killed in between.
 func TestArchiveCommands(t *testing.T) {
 	t.Parallel()
