@@ -63,6 +63,8 @@ var floors = map[string]int{
 
 	"/testcluster/conformance":    81,
 	"/testcluster/clients/rqlite": 81,
+
+	"/db/httpapi/internal/stateless": 61,
 }
 
 // doors lists external packages that only some packages may import.

@@ -35,6 +35,7 @@ func run(t *testing.T, ctx context.Context, address string, steps []step) {
 }
 
 func TestRequests(t *testing.T) {
+	const notKept = `{"results":[{"error":"pragma foreign_keys lasts only until the end of its request`
 	ctx, c := start(t, 1)
 	for name, steps := range map[string][]step{
 		"a transaction of statements": {
@@ -62,6 +63,30 @@ func TestRequests(t *testing.T) {
 			{"POST", "/db/query", `[["SELECT ? AS a, ? AS b", 100000000000000000000.0, 100000000000000000000e1]]`, 200,
 				`{"results":[{"columns":["a","b"],"types":["real","real"],"values":[[100000000000000000000,1e+21]]}]}`},
 		},
+		"state for later requests": {
+			{"POST", "/db/execute", `["PRAGMA foreign_keys=off"]`, 200, notKept},
+			{"POST", "/db/execute?transaction", `["pragma main.\"FOREIGN_KEYS\"(0)"]`, 200, notKept},
+			{"POST", "/db/execute?queue", `["PRAGMA foreign_keys=off"]`, 400, "pragma foreign_keys lasts only"},
+			{"POST", "/db/request", `["PRAGMA foreign_keys=no", "PRAGMA foreign_keys", "SELECT 1"]`, 200, notKept},
+			{"GET", "/db/query?q=PRAGMA+foreign_keys%3Doff", "", 200, notKept},
+			{"POST", "/db/load", "CREATE TABLE d(x); PRAGMA foreign_keys=off", 200, notKept},
+			{"POST", "/db/execute", `["PRAGMA legacy_alter_table=on"]`, 200, `{"results":[{"error":"pragma legacy_alter_table lasts only`},
+			{"POST", "/db/execute", `["CREATE TEMP TABLE d(x)"]`, 200, `{"results":[{"error":"a temporary object at the end of a request`},
+			{"POST", "/db/request", `["SAVEPOINT s"]`, 200, `{"results":[{},{"error":"the request began a transaction`},
+			{"POST", "/db/execute", `["PRAGMA foreign_keys=ON", "PRAGMA legacy_alter_table=0"]`, 200, `{"results":[{},{}]}`},
+			{"POST", "/db/execute", `["PRAGMA foreign_keys=off", "CREATE TABLE d(x PRIMARY KEY, y REFERENCES d)", "INSERT INTO d VALUES(1, 2)", "PRAGMA foreign_keys=on"]`, 200,
+				`{"results":[{},{},{"last_insert_id":1,"rows_affected":1},{`},
+			// The pragma does not apply to the statement before it when they are executed one by one.
+			{"POST", "/db/execute", `["DELETE FROM d", "CREATE TABLE d1(x PRIMARY KEY)", "CREATE TABLE d2(x REFERENCES d1 ON DELETE CASCADE)",
+				"INSERT INTO d1 VALUES(1)", "INSERT INTO d2 VALUES(1)"]`, 200, `{"results":[{"rows_affected":1},`},
+			{"POST", "/db/execute", `["DELETE FROM d1", "PRAGMA foreign_keys=off", "INSERT INTO d VALUES(1, 1), (1, 1)"]`, 200, `{"results":[{"rows_affected":1},{},{"error":"UNIQUE`},
+			{"POST", "/db/query", `["SELECT * FROM d2"]`, 200, `{"results":[{"columns":["x"],"types":[""]}]}`},
+		},
+		"rows that are large": {
+			{"POST", "/db/execute", `["CREATE TABLE e(x)"]`, 200, `{"results":[{}]}`},
+			{"POST", "/db/execute?queue", `["INSERT INTO e VALUES(1) RETURNING zeroblob(2000000)"]`, 200, `{"results":[],"sequence_number":`},
+			{"POST", "/db/execute", `["INSERT INTO e VALUES(2)", "INSERT INTO e VALUES(zeroblob(2000000000))"]`, 200, `{"results":[{"last_insert_id":2,"rows_affected":1},{"error":`},
+		},
 		"invalid input": {
 			{"POST", "/db/execute", `[["SELECT ?", {"a": {}}]]`, 400, "unsupported type: an argument cannot contain an object"},
 			{"POST", "/db/execute", `[["SELECT ?", [1, 256]]]`, 400, "unsupported type: an array is a blob"},
@@ -78,6 +103,25 @@ func TestRequests(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) { run(t, ctx, c.Address(1), steps) })
+	}
+}
+
+// Without the parameter transaction, deferred foreign keys are checked after each statement, as in SQLite and rqlite.
+func TestDeferredKeys(t *testing.T) {
+	ctx, c := start(t, 1)
+	const violated = `{"error":"FOREIGN KEY constraint failed`
+	for _, path := range []string{"/db/execute", "/db/request"} {
+		run(t, ctx, c.Address(1), []step{
+			{"POST", path, `["CREATE TABLE p(id INTEGER PRIMARY KEY)", "CREATE TABLE c(p REFERENCES p DEFERRABLE INITIALLY DEFERRED)",
+				"INSERT INTO c VALUES(1)", "INSERT INTO p VALUES(1)"]`, 200, `{"results":[{},{},` + violated},
+			{"POST", path, `["INSERT INTO p VALUES(2)", "INSERT INTO c VALUES(2)", "SELECT 1"]`, 200,
+				`{"results":[{"last_insert_id":2,"rows_affected":1},{"last_insert_id":1,"rows_affected":1},{"columns":["1"],"types":["integer"],"values":[[1]]}]}`},
+			{"POST", path, `["INSERT INTO c VALUES(3)", "INSERT INTO p VALUES(3)"]`, 200, `{"results":[` + violated},
+			{"POST", path + "?transaction", `["INSERT INTO c VALUES(4)", "INSERT INTO p VALUES(4)"]`, 200, `{"results":[{"last_insert_id":2,"rows_affected":1},{"last_insert_id":4,`},
+			{"POST", "/db/query", `["SELECT group_concat(id) || ' ' || (SELECT group_concat(p) FROM c) AS v FROM p"]`, 200,
+				`{"results":[{"columns":["v"],"types":["text"],"values":[["1,2,3,4 2,4"]]}]}`},
+			{"POST", path, `["DROP TABLE c", "DROP TABLE p"]`, 200, `{"results":[{},{}]}`},
+		})
 	}
 }
 

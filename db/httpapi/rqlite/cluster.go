@@ -5,13 +5,17 @@ import (
 	"fmt"
 	"net/http"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
 // member is a node as rqlite's clients see it. The field names are those of rqlite.
 type member struct {
+	id uint64
+
 	ID        string `json:"id"`
 	API       string `json:"api_addr,omitempty"`
 	Address   string `json:"addr,omitempty"`
@@ -22,12 +26,12 @@ type member struct {
 	Error     string `json:"error,omitempty"`
 }
 
-// members returns all members of the cluster.
+// members returns all members of the cluster, without their URLs.
 func (c *call) members() (members []member, err error) {
 	rows, err := c.ask("nodes")
 	for _, row := range rows {
 		id, role, address, version := row[0].(int64), fmt.Sprint(row[2]), fmt.Sprint(row[3]), row[8]
-		m := member{ID: strconv.FormatInt(id, 10), API: c.url(address), Address: address, Voter: role != "learner",
+		m := member{id: uint64(id), ID: strconv.FormatInt(id, 10), Address: address, Voter: role != "learner",
 			Reachable: role != "unreachable", Leader: role == "leader"}
 		if m.Reachable {
 			m.Version = fmt.Sprint(version)
@@ -39,36 +43,50 @@ func (c *call) members() (members []member, err error) {
 	return members, err
 }
 
-func (c *call) nodes() error {
+// selectMembers returns the members for which keep is true, with the URLs of those that are reachable.
+func (c *call) selectMembers(keep func(member) bool) ([]member, error) {
 	members, err := c.members()
+	if err != nil {
+		return nil, err
+	}
+	members = slices.DeleteFunc(members, func(m member) bool { return !keep(m) })
+	var asking sync.WaitGroup
+	for i := range members {
+		switch m := &members[i]; {
+		case m.id == c.conn.Node():
+			m.API = c.ownURL(m.Address)
+		case m.Reachable:
+			asking.Go(func() { m.API = c.memberURL(m.id, m.Address) })
+		}
+	}
+	asking.Wait()
+	return members, nil
+}
+
+func (c *call) nodes() error {
+	members, err := c.selectMembers(func(m member) bool { return m.Voter || c.values.Has("nonvoters") })
 	if err != nil {
 		return err
 	}
-	byID := make(map[string]member)
-	list := []member{}
-	for _, m := range members {
-		if m.Voter || c.values.Has("nonvoters") {
-			byID[m.ID] = m
-			list = append(list, m)
-		}
-	}
 	if c.values.Get("ver") == "2" {
-		return c.answer(map[string]any{"nodes": list})
+		return c.answer(map[string]any{"nodes": members})
+	}
+	byID := make(map[string]member)
+	for _, m := range members {
+		byID[m.ID] = m
 	}
 	return c.answer(byID)
 }
 
 func (c *call) leader() error {
-	members, err := c.members()
+	leaders, err := c.selectMembers(func(m member) bool { return m.Leader })
 	if err != nil {
 		return err
 	}
-	for _, m := range members {
-		if m.Leader {
-			return c.answer(m)
-		}
+	if len(leaders) == 0 {
+		return &httpError{http.StatusServiceUnavailable, "leader not found"}
 	}
-	return &httpError{http.StatusServiceUnavailable, "leader not found"}
+	return c.answer(leaders[0])
 }
 
 // answer writes a value as JSON.
@@ -102,7 +120,7 @@ func (c *call) status() error {
 	_, unready := c.ask("health")
 	status := map[string]any{
 		"build": map[string]any{"version": apiVersion, "product": c.conn.Product(), "compiler": runtime.Compiler},
-		"http":  map[string]any{"bind_addr": c.conn.Address()},
+		"http":  map[string]any{"bind_addr": c.boundAddress()},
 		"node": map[string]any{"start_time": c.started, "current_time": time.Now(),
 			"uptime": time.Since(c.started).Round(time.Millisecond).String()},
 		"os": map[string]any{"os": runtime.GOOS},

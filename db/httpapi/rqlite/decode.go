@@ -58,12 +58,8 @@ func decodeStatements(body []byte) ([]driver.Statement, error) {
 
 // countStatements returns the number of statements in a text.
 func countStatements(text string) (n int) {
-	for text != "" {
-		var statement string
-		statement, text = sqltext.Split(text)
-		if first := sqltext.First(statement); first.Kind != sqltext.End && first.Text != ";" {
-			n++
-		}
+	for range sqltext.Statements(text) {
+		n++
 	}
 	return n
 }

@@ -9,6 +9,8 @@ import (
 	"net/http"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/httpapi/internal/stateless"
+	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // kind is what the statements of a request may do.
@@ -36,7 +38,7 @@ func (c *call) run(k kind) error {
 		return x.queued()
 	}
 	next := 0
-	if x.fitsTogether() {
+	if x.failed = x.checkPragmas(); x.failed == nil && x.fitsTogether() {
 		next = x.together()
 	}
 	for ; next < len(statements) && x.failed == nil; next++ {
@@ -95,6 +97,19 @@ type execution struct {
 	failed     error  // the error that ended the request
 }
 
+// checkPragmas returns an error if the statements change a pragma for later requests. rqlite would keep it.
+func (x *execution) checkPragmas() error {
+	return stateless.CheckPragmas(x.ctx, x.conn, func(yield func(string) bool) {
+		for _, s := range x.statements {
+			for statement := range sqltext.Statements(s.SQL) {
+				if !yield(statement) {
+					return
+				}
+			}
+		}
+	})
+}
+
 // fitsTogether reports whether all statements are sent to the node at once. The statements of /db/execute are then one
 // log entry, those of /db/query wait only once for a quorum.
 func (x *execution) fitsTogether() bool {
@@ -114,21 +129,31 @@ func (x *execution) options() driver.Request {
 func (x *execution) together() (written int) {
 	request := x.options()
 	request.Statements = x.statements
+	checked, err := x.needsKeyChecks()
+	if err != nil {
+		x.failed = err
+		return 0
+	}
+	if checked {
+		request.Statements = withKeyChecks(x.statements)
+	}
+	before := x.conn.State()
 	results, err := x.conn.Execute(x.ctx, request)
 	if err == nil {
 		x.answered = true
-		for written < len(x.statements) && err == nil && results.NextResult() {
-			var ok bool
-			if ok, err = x.write(results, countStatements(x.statements[written].SQL)); ok {
-				written++
-			}
+		written, err = x.writeAll(results, checked)
+	} else if request.Atomic { // a pragma of a later statement must not apply when the first ones are executed again
+		if x.failed = x.conn.SetState(before); x.failed != nil {
+			return 0
 		}
-		err = cmp.Or(err, results.Err(), results.Close())
 	}
 	var refused *driver.Error
 	switch {
 	case err == nil:
-	case !errors.As(err, &refused), endsRequest(err), request.Atomic && !isRolledBack(refused):
+	case !errors.As(err, &refused), endsRequest(err), refused.Applied:
+		x.failed = err
+	case checked && refused.Class == driver.ClassTooLarge: // the checks count towards the limits
+	case request.Atomic && !isRolledBack(refused):
 		x.failed = err
 	case x.transaction:
 		for ; written < refused.Statement; written++ { // rolled back, or without a result because of the error
@@ -139,6 +164,21 @@ func (x *execution) together() (written int) {
 		return len(x.statements)
 	}
 	return written
+}
+
+// writeAll writes the results of all statements up to the first error, and returns their number. checked reports that there is
+// the result of a keyCheck between each two.
+func (x *execution) writeAll(results *driver.Results, checked bool) (written int, err error) {
+	for written < len(x.statements) && err == nil && results.NextResult() {
+		var ok bool
+		if ok, err = x.write(results, countStatements(x.statements[written].SQL)); ok {
+			written++
+		}
+		if checked {
+			results.NextResult()
+		}
+	}
+	return written, cmp.Or(err, results.Err(), results.Close())
 }
 
 // alone executes one text and writes its result or its error.
@@ -169,10 +209,9 @@ func (x *execution) alone(s driver.Statement) {
 	}
 }
 
-// isRolledBack reports whether an atomic request with this error has changed nothing for certain. After ClassTooLarge it
-// may have been executed without keeping its rows.
+// isRolledBack reports whether one statement has caused the error of an atomic request, which has changed nothing.
 func isRolledBack(e *driver.Error) bool {
-	return e.Class == driver.ClassSQL || e.Class == driver.ClassDenied
+	return e.Class == driver.ClassSQL || e.Class == driver.ClassDenied || e.Class == driver.ClassTooLarge && e.SQL != ""
 }
 
 // endsRequest reports whether an error concerns the cluster and not only a statement.
@@ -182,7 +221,7 @@ func endsRequest(err error) bool {
 		return true
 	}
 	switch refused.Class {
-	case driver.ClassSQL, driver.ClassDenied, driver.ClassTooLarge, driver.ClassProtocol, driver.ClassCancelled:
+	case driver.ClassSQL, driver.ClassDenied, driver.ClassTooLarge, driver.ClassExecuted, driver.ClassProtocol, driver.ClassCancelled:
 		return false
 	}
 	return true
@@ -191,7 +230,7 @@ func endsRequest(err error) bool {
 // text returns the message of an error, with rqlite's text for those that its clients may know.
 func (x *execution) text(err error) string {
 	switch {
-	case x.statementTimeout > 0 && errors.Is(err, context.DeadlineExceeded):
+	case x.statementTimeout > 0 && errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, driver.ErrOutcomeUnknown):
 		return string(x.kind) + " timeout"
 	case errors.Is(err, driver.ErrStale):
 		return "stale read"
@@ -230,6 +269,21 @@ func (x *execution) wantedIndex() uint64 {
 // and reports errors. The sequence number is the index of the entry. After an error nothing was written, unless the
 // outcome is unknown.
 func (x *execution) queued() error {
+	err := x.checkPragmas()
+	if err == nil {
+		err = x.enqueue()
+	}
+	switch {
+	case err == nil:
+		x.out.end("", x.index, x.wantedIndex())
+	case !endsRequest(err), errors.Is(err, stateless.ErrNotKept):
+		return badRequest(err)
+	}
+	return err
+}
+
+// enqueue executes the statements as one log entry, and drops their rows.
+func (x *execution) enqueue() error {
 	request := x.options()
 	request.Statements, request.Atomic = x.statements, true
 	results, err := x.conn.Execute(x.ctx, request)
@@ -241,11 +295,9 @@ func (x *execution) queued() error {
 		}
 		err = cmp.Or(results.Err(), results.Close())
 	}
-	if err != nil && !endsRequest(err) {
-		return badRequest(err)
-	}
-	if err == nil {
-		x.out.end("", x.index, x.wantedIndex())
+	if errors.Is(err, driver.ErrExecuted) { // only rows are missing
+		x.index = max(x.index, x.conn.Index())
+		return nil
 	}
 	return err
 }

@@ -26,7 +26,10 @@ type Options struct {
 	// Session returns a session for the user of a request, and a function that returns it to the pool, which must reset its
 	// settings. With reuse=false the function closes the session, because a transaction is open.
 	Session func(r *http.Request) (conn *driver.Conn, release func(reuse bool), err error)
-	Logger  *slog.Logger
+	// HTTPAddress returns the base URL of the HTTP server of another member. If it is nil, each node is taken to serve HTTP at the
+	// port of its address.
+	HTTPAddress func(ctx context.Context, node uint64) (string, error)
+	Logger      *slog.Logger
 	// TempDir is the directory for a file that is being restored. The default is that of the system.
 	TempDir string
 }
@@ -122,7 +125,7 @@ func (h *handler) serve(e endpoint, w http.ResponseWriter, r *http.Request) erro
 			return err
 		}
 	}
-	w.Header().Set("X-Rqlite-Served-By", conn.Address())
+	w.Header().Set("X-Rqlite-Served-By", c.boundAddress())
 	return e.serve(c)
 }
 
@@ -172,27 +175,4 @@ func (c *call) ask(verb string, args ...string) (rows [][]any, err error) {
 		return nil
 	})
 	return rows, err
-}
-
-// redirectToLeader sends the client to the leader, unless this node leads or a read needs no leader.
-func (c *call) redirectToLeader() (moved bool, err error) {
-	if c.level == driver.LevelLocal {
-		return false, nil
-	}
-	leader, err := c.ask("leader")
-	if err != nil || len(leader) != 1 || leader[0][0] == int64(c.conn.Node()) {
-		return false, err
-	}
-	c.Header().Set("Location", c.url(leader[0][2])+c.request.URL.RequestURI())
-	c.WriteHeader(http.StatusMovedPermanently)
-	return true, nil
-}
-
-// url returns the URL of the node with an address. A node serves HTTP at the port of its address.
-func (c *call) url(address any) string {
-	scheme := "http"
-	if c.request.TLS != nil {
-		scheme = "https"
-	}
-	return fmt.Sprintf("%s://%s", scheme, address)
 }

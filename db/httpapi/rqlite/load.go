@@ -44,12 +44,15 @@ func (c *call) load() error {
 	if countStatements(string(text)) == 0 {
 		return badRequest(errNoStatements)
 	}
-	x.alone(driver.Statement{SQL: string(text)})
+	x.statements = []driver.Statement{{SQL: string(text)}}
+	if x.failed = x.checkPragmas(); x.failed == nil {
+		x.alone(x.statements[0])
+	}
 	return x.end()
 }
 
 // restore replaces the database of the cluster by the file that a body contains.
-func (c *call) restore(body io.Reader) (err error) {
+func (c *call) restore(body io.Reader) error {
 	// Ask for the state of an upload first: only an administrator may do that, and make the node store a large file.
 	if _, err := c.ask("upload", strings.Repeat("0", 2*sha256.Size), "1"); err != nil {
 		return err
@@ -58,7 +61,11 @@ func (c *call) restore(body io.Reader) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	defer func() {
+		if err := os.RemoveAll(dir); err != nil { // the client would take it for an error of the restore
+			c.Logger.Warn("removing a file received over HTTP", "err", err)
+		}
+	}()
 	source := filepath.Join(dir, "received.sqlite")
 	if err := receive(source, body); err != nil {
 		return err
