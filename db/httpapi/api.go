@@ -94,6 +94,7 @@ func New(node Node, o Options) (*API, error) {
 // routes registers all handlers. requireUser protects all paths with data.
 func (a *API) routes() {
 	a.mux.HandleFunc("GET /healthz", a.health)
+	a.mux.HandleFunc("GET /health", a.health) // the path of sqld
 	a.mux.HandleFunc("GET /readyz", a.ready)
 	a.mux.Handle("GET /metrics", a.requireUser(metricsHandler(a.node), bodies{}))
 	a.mux.Handle("GET /v1/statements", a.requireUser(http.HandlerFunc(a.statements), bodies{}))
@@ -120,13 +121,14 @@ func (a *API) libsqlRoutes() {
 	for _, path := range []string{"POST /v1/execute", "POST /v1/batch", "POST /v2/pipeline", "POST /v3/pipeline", "POST /v3/cursor"} {
 		a.mux.Handle(path, hrana.KeepIndex(a.requireUser(protocol, jsonBody)))
 	}
+	a.mux.Handle("GET /v1", protocol)
 	a.mux.Handle("GET /v2", protocol)
 	a.mux.Handle("GET /v3", protocol)
 }
 
 // rqliteRoutes registers the API of rqlite.
 func (a *API) rqliteRoutes() {
-	protocol := rqlite.New(rqlite.Options{Session: a.session, Logger: a.log})
+	protocol := rqlite.New(rqlite.Options{Session: a.session, HTTPAddress: a.httpAddress, Logger: a.log})
 	for _, path := range []string{"/db/", "/status", "/nodes", "/leader"} {
 		a.mux.Handle(path, a.requireUser(protocol, jsonBody))
 	}

@@ -31,9 +31,7 @@ type members struct {
 // member returns the base URL of the HTTP server of another member and the transport for requests to it, or nil if the member
 // cannot be reached. A protocol uses them to send a request on to the node that has the client's transaction.
 func (a *API) member(ctx context.Context, id uint64) (*url.URL, http.RoundTripper) {
-	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
-	defer cancel()
-	text, err := a.node.HTTPAddress(ctx, raft.ID(id))
+	text, err := a.httpAddress(ctx, id)
 	if err != nil {
 		a.log.Debug("a request cannot be sent on to another node", "peer", id, "err", err)
 		return nil, nil
@@ -44,6 +42,13 @@ func (a *API) member(ctx context.Context, id uint64) (*url.URL, http.RoundTrippe
 		return nil, nil
 	}
 	return found, a.members.transport(raft.ID(id))
+}
+
+// httpAddress asks another member for the base URL of its HTTP server.
+func (a *API) httpAddress(ctx context.Context, id uint64) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
+	defer cancel()
+	return a.node.HTTPAddress(ctx, raft.ID(id))
 }
 
 // transport returns the transport for requests to a member. Members do not share one, because a connection belongs to the

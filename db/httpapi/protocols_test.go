@@ -146,3 +146,39 @@ func testLostNode(t *testing.T, nodes []*service, reader string) {
 	removed.await("/readyz", bearer(reader), http.StatusServiceUnavailable, "no quorum")
 	removed.want(200, `"code":"NO_QUORUM"`)(removed.pipeline(writer, "", "insert into t values(8)"))
 }
+
+// Clients of rqlite learn the addresses at which the nodes serve HTTP, which have other ports than the nodes here.
+func TestHTTPAddresses(t *testing.T) {
+	services := serveThree(t)
+	token := services[0].control("user", "add", "app", "role=write")
+	asked := services[2]
+	for _, s := range services {
+		asked.await("/nodes", bearer(token), http.StatusOK, fmt.Sprintf(`"api_addr":%q,"addr":%q`, s.url, s.node.Address()))
+	}
+	asked.expect("GET", "/status?key=http", bearer(token), http.StatusOK, strings.TrimPrefix(asked.url, "http://"))
+	for _, s := range services {
+		answer, body := s.send("GET", "/db/query?redirect&q=SELECT+1", func(r *http.Request) { r.SetBasicAuth("app", token) })
+		if answer.StatusCode != http.StatusOK {
+			t.Errorf("after the redirect from %s: %s: %s", s.url, answer.Status, body)
+		}
+		asked.expect("GET", "/leader", bearer(token), http.StatusOK, `"api_addr":"http://`+answer.Header.Get("X-Rqlite-Served-By")+`"`)
+	}
+}
+
+// No route serves the only database under the name of another one. The probes of sqld need no token.
+func TestPathsOfSqld(t *testing.T) {
+	s := serve(t, db.Config{}, httpapi.Options{})
+	token := s.control("user", "add", "app", "role=write")
+	for _, path := range []string{"/health", "/v1", "/db/query?q=SELECT+1", "/db/backup", "/v1/changes", "/status"} {
+		s.expect("GET", path, headers("Authorization", "Bearer "+token, "x-namespace", "shop"), http.StatusNotFound, "NAMESPACE_NOT_FOUND")
+	}
+	const create = `{"stmt":{"sql":"create table t(a)"}}`
+	if answer, body := s.post("/v1/execute", token, create, "x-namespace", "shop"); answer.StatusCode != http.StatusNotFound {
+		t.Errorf("another namespace: %s: %s", answer.Status, body)
+	}
+	if answer, body := s.post("/v1/execute", token, create, "x-namespace", "default"); answer.StatusCode != http.StatusOK {
+		t.Errorf("the default namespace: %s: %s", answer.Status, body)
+	}
+	s.expect("GET", "/health", nil, http.StatusOK, "ok")
+	s.expect("GET", "/v1", nil, http.StatusOK, "")
+}

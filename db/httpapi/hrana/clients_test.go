@@ -14,6 +14,8 @@ var (
 	stateField    = regexp.MustCompile(`"baton":"state[^"]+"`)
 	durationField = regexp.MustCompile(`"query_duration_ms":[0-9.]+`)
 	elements      = regexp.MustCompile(`([\[}][,]?)({"type":"(ok|error)","(response|error)")`)
+	indexField    = regexp.MustCompile(`,"replication_index":"[0-9]+"`)
+	indexLine     = regexp.MustCompile(`"replication_index":[0-9]+`)
 	zeroFields    = regexp.MustCompile(`,"rows_read":0,"rows_written":0,"query_duration_ms":T`)
 )
 
@@ -34,6 +36,7 @@ func TestTranscripts(t *testing.T) {
 			a := s.post(t, 1, d.CmdArgs[0].Key, body, headers...)
 			received := durationField.ReplaceAllString(a.body, `"query_duration_ms":T`)
 			received = stateField.ReplaceAllString(received, `"baton":"state.S"`)
+			received = indexLine.ReplaceAllString(indexField.ReplaceAllString(received, ""), `"replication_index":N`)
 			received = zeroFields.ReplaceAllString(received, "")
 			if token := tokenField.FindStringSubmatch(received); token != nil {
 				tokens = append(tokens, token[1])

@@ -9,6 +9,7 @@ import (
 
 // collector is the output of a batch whose results are a list in a response.
 type collector struct {
+	conn     *driver.Conn
 	response *[]byte
 	hold     func(size int) error // takes memory for the response
 	failures map[int]*failure
@@ -21,7 +22,7 @@ type collector struct {
 }
 
 func (p *pipeline) newCollector() *collector {
-	return &collector{response: &p.response, hold: p.hold, failures: make(map[int]*failure), began: time.Now()}
+	return &collector{conn: p.stream.conn, response: &p.response, hold: p.hold, failures: make(map[int]*failure), began: time.Now()}
 }
 
 // skipTo appends null for each step before i that has no result.
@@ -63,7 +64,7 @@ func (c *collector) row(values []any) error {
 }
 
 func (c *collector) end(_ int, done driver.Done) error {
-	*c.response = appendDone(append(*c.response, `],`...), done)
+	*c.response = appendIndex(appendDone(append(*c.response, `],`...), done), c.conn.Index())
 	*c.response = fmt.Appendf(*c.response, `,"rows_read":0,"rows_written":0,"query_duration_ms":%.3f}`, float64(time.Since(c.began))/float64(time.Millisecond))
 	c.next, c.start, c.began = c.next+1, 0, time.Now()
 	return nil

@@ -43,16 +43,25 @@ func (c *condition) check(step, depth int) error {
 	return nil
 }
 
-// holds reports whether the condition is true. succeeded contains the steps that were executed without an error.
-func (c *condition) holds(succeeded []bool, autocommit bool) bool {
-	each := func(d condition) bool { return d.holds(succeeded, autocommit) }
+// outcome is the outcome of a step.
+type outcome uint8
+
+const (
+	stepSkipped outcome = iota
+	stepSucceeded
+	stepFailed
+)
+
+// holds reports whether the condition is true.
+func (c *condition) holds(outcomes []outcome, autocommit bool) bool {
+	each := func(d condition) bool { return d.holds(outcomes, autocommit) }
 	switch c.Type {
 	case "ok":
-		return succeeded[*c.Step]
+		return outcomes[*c.Step] == stepSucceeded
 	case "error":
-		return !succeeded[*c.Step]
+		return outcomes[*c.Step] == stepFailed
 	case "not":
-		return !c.Cond.holds(succeeded, autocommit)
+		return !c.Cond.holds(outcomes, autocommit)
 	case "and":
 		return !slices.ContainsFunc(c.Conds, func(d condition) bool { return !each(d) })
 	case "or":

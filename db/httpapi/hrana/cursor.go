@@ -1,18 +1,22 @@
 package hrana
 
 import (
-	"bufio"
+	"context"
 	"fmt"
 	"net/http"
-	"slices"
 	"strconv"
+	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
-// cursorBuffer is the size of the parts in which a cursor is sent, in bytes.
-const cursorBuffer = 32 << 10
+const (
+	// cursorBuffer is the size of the parts in which a cursor is sent, in bytes.
+	cursorBuffer = 32 << 10
+	// maxDelayed is the size in bytes up to which a cursor delays its first part while the session may still change.
+	maxDelayed = 4 << 20
+)
 
 // serveCursor serves POST /v3/cursor. It sends rows while it reads them, so a result may be larger than memory.
 func (h *handler) serveCursor(w http.ResponseWriter, r *http.Request) {
@@ -26,96 +30,142 @@ func (h *handler) serveCursor(w http.ResponseWriter, r *http.Request) {
 			h.streams.end(s)
 		}
 	}()
-	steps, token := s.steps(body.Batch), ""
-	keeps := s.hasState() || slices.ContainsFunc(steps, mayLeaveState)
-	if keeps { // the client receives the stream token first
-		var failed *refusal
-		if token, failed = h.streams.keep(s); failed != nil {
-			h.refuse(w, r, failed)
-			return
-		}
-	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
-	c := newCursor(w, s.conn)
-	err := c.send(h.streams.head(token))
+	steps := s.steps(body.Batch)
+	c := &cursor{streams: h.streams, stream: s, out: w, request: r.Context(), step: -1, readsFrom: readsFrom(steps),
+		hold: func(size int) error { return h.Hold(r, size) }}
+	err := c.execute(&run{stream: s, out: c, key: r.Header.Get(keyHeader), steps: steps})
+	received := c.head != nil // the client may have the stream token
 	if err == nil {
-		err = (&run{stream: s, out: c, key: r.Header.Get(keyHeader), steps: steps}).execute(r.Context())
+		c.finish()
+	}
+	lost := func() {}
+	// If the client drops a cursor of which only reads remain, its transaction continues.
+	if c.keeps && c.settled() {
+		lost = h.streams.wait(s) // before the client can send its next request
+		s = nil
 	}
 	if err != nil {
 		h.lost(r, err)
 		panic(http.ErrAbortHandler) // the client must not take the response for complete
 	}
-	lost := func() {}
-	if keeps {
-		lost = h.streams.wait(s) // before the client can send its next request
-		s = nil
-	}
-	if err := c.close(); err != nil {
-		lost()
+	if err := c.flush(); err != nil {
+		if !received {
+			lost()
+		}
 		h.lost(r, err)
 	}
 }
 
-// mayLeaveState reports whether a step may leave a stream with state that the next request needs.
-func mayLeaveState(s runStep) bool { return beginsTransaction(s.sql) || sqltext.SetsForeignKeys(s.sql) }
-
-// cursor is the output of a batch whose results are sent as lines of JSON.
-type cursor struct {
-	conn  *driver.Conn
-	out   http.ResponseWriter
-	lines *bufio.Writer // writes to the cursor
-	line  []byte        // a reusable buffer
-	// index is the log index that the client has seen after the last line. sent reports that the headers were sent.
-	index uint64
-	sent  bool
-}
-
-func newCursor(w http.ResponseWriter, conn *driver.Conn) *cursor {
-	c := &cursor{conn: conn, out: w, index: conn.Index()}
-	c.lines = bufio.NewWriterSize(c, cursorBuffer)
-	return c
-}
-
-// Write sends a part of the response, before the first one the headers.
-func (c *cursor) Write(b []byte) (int, error) {
-	if !c.sent {
-		c.sent = true
-		setIndex(c.out.Header(), c.index)
+// readsFrom returns the step from which on all steps only read.
+func readsFrom(steps []runStep) int {
+	from := len(steps)
+	for from > 0 && sqltext.IsSelect(steps[from-1].sql) {
+		from--
 	}
-	return c.out.Write(b)
+	return from
 }
 
-// close sends the last line. If the response is long, its headers contain the log index as of its first part, and a
-// trailer the final one.
-func (c *cursor) close() error {
-	if _, err := c.lines.WriteString("{\"type\":\"replication_index\",\"replication_index\":null}\n"); err != nil {
+// cursor is the output of a batch whose results are sent as lines of JSON. The first line contains the stream token, which
+// depends on the state that the batch leaves. The cursor therefore sends nothing until this state is settled, if it has room.
+type cursor struct {
+	streams *streams
+	stream  *stream
+	out     http.ResponseWriter
+	request context.Context      // ends when the client leaves
+	hold    func(size int) error // takes memory for lines
+	lines   []byte               // not sent yet
+	// step is the step of the last line, or -1. The steps from readsFrom on do not change the session.
+	step, readsFrom int
+	// head is the first line, or nil until it is known. keeps reports that its token belongs to an open stream.
+	head  []byte
+	keeps bool
+	sent  bool // the headers and the first line were sent
+	// delivering is set while the rows of a step in a transaction arrive.
+	delivering atomic.Bool
+}
+
+// execute executes a batch until the client leaves. That cancels a statement, but not while its rows arrive in a transaction: a
+// node that relays them from the leader would lose the transaction. The cursor then stops at the next row.
+func (c *cursor) execute(batch *run) error {
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(c.request))
+	defer cancel(nil)
+	defer context.AfterFunc(c.request, func() {
+		if !c.delivering.Load() {
+			cancel(context.Cause(c.request))
+		}
+	})()
+	if err := context.Cause(c.request); err != nil {
 		return err
 	}
-	c.out.Header().Set(http.TrailerPrefix+indexHeader, strconv.FormatUint(c.index, 10))
-	return c.lines.Flush()
+	return batch.execute(ctx)
 }
 
-func (c *cursor) send(line []byte) error {
-	c.line = append(line, '}', '\n')
-	_, err := c.lines.Write(c.line)
+// settled reports whether the session has the state with which the batch ends.
+func (c *cursor) settled() bool { return c.step >= c.readsFrom }
+
+// start determines the first line, if it is not known yet.
+func (c *cursor) start() {
+	if c.head == nil {
+		var token string
+		token, c.keeps = c.streams.next(c.stream, c.settled())
+		c.head = append(c.streams.head(token), '}', '\n')
+		setIndex(c.out.Header(), c.stream.conn.Index())
+	}
+}
+
+// finish adds the last line. If the response is long, its headers contain the log index as of its first part, and a trailer the
+// final one. The cursor does not use its stream afterwards.
+func (c *cursor) finish() {
+	c.step = c.readsFrom
+	c.start()
+	index := c.stream.conn.Index()
+	c.lines = fmt.Appendf(c.lines, "{\"type\":\"replication_index\",\"replication_index\":%d}\n", index)
+	c.out.Header().Set(http.TrailerPrefix+indexHeader, strconv.FormatUint(index, 10))
+}
+
+// flush sends the lines.
+func (c *cursor) flush() error {
+	if c.start(); !c.sent {
+		c.sent = true
+		if _, err := c.out.Write(c.head); err != nil {
+			return err
+		}
+	}
+	_, err := c.out.Write(c.lines)
+	c.lines = c.lines[:0]
 	return err
 }
 
+// endLine ends the line that the caller has appended to the others.
+func (c *cursor) endLine(lines []byte) error {
+	if err := c.request.Err(); err != nil {
+		return err
+	}
+	c.lines = append(lines, '}', '\n')
+	if size := len(c.lines); size < cursorBuffer || !c.sent && !c.settled() && size < maxDelayed && c.hold(size) == nil {
+		return nil
+	}
+	return c.flush()
+}
+
 func (c *cursor) begin(step int, columns []driver.Column) error {
-	c.index = c.conn.Index()
-	return c.send(appendColumns(fmt.Appendf(c.line[:0], `{"type":"step_begin","step":%d,"cols":`, step), columns))
+	c.step = step
+	c.delivering.Store(c.stream.conn.Transaction() != driver.TxNone)
+	return c.endLine(appendColumns(fmt.Appendf(c.lines, `{"type":"step_begin","step":%d,"cols":`, step), columns))
 }
 
 func (c *cursor) row(values []any) error {
-	return c.send(appendRow(append(c.line[:0], `{"type":"row","row":`...), values))
+	return c.endLine(appendRow(append(c.lines, `{"type":"row","row":`...), values))
 }
 
 func (c *cursor) end(_ int, done driver.Done) error {
-	c.index = c.conn.Index()
-	return c.send(appendDone(append(c.line[:0], `{"type":"step_end",`...), done))
+	c.delivering.Store(false)
+	return c.endLine(appendDone(append(c.lines, `{"type":"step_end",`...), done))
 }
 
 func (c *cursor) fail(step int, f *failure) error {
-	c.index = c.conn.Index()
-	return c.send(appendJSON(fmt.Appendf(c.line[:0], `{"type":"step_error","step":%d,"error":`, step), f))
+	c.step = step
+	c.delivering.Store(false)
+	return c.endLine(appendJSON(fmt.Appendf(c.lines, `{"type":"step_error","step":%d,"error":`, step), f))
 }

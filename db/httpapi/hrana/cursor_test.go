@@ -3,6 +3,7 @@ package hrana_test
 import (
 	"bufio"
 	"net/http"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -44,4 +45,59 @@ func TestCursorMemory(t *testing.T) {
 	if a.status != http.StatusOK || !strings.Contains(a.body, "RESPONSE_TOO_LARGE") {
 		t.Errorf("the same result in a pipeline: %d %.200s", a.status, a.body)
 	}
+}
+
+var anyToken = regexp.MustCompile(`"baton":"([^"]+)"`)
+
+const manyRows = "with recursive n(x) as (select 1 union all select x+1 from n limit 5000) select x from n"
+
+// TestCursorKeepsSession proves that the session continues after a cursor, also if the token precedes the write. The stream stays
+// open only in that case.
+func TestCursorKeepsSession(t *testing.T) {
+	s := start(t, 1)
+	s.pipeline(t, 1, executeBody("create table t(a integer primary key)"))
+	const insert = "replace into t values(42)"
+	for _, test := range []struct {
+		statements []string
+		room       string
+		open       bool
+	}{
+		{[]string{insert}, "", false}, {[]string{insert, manyRows}, "0", false}, {[]string{manyRows, insert}, "", false}, {[]string{manyRows, insert}, "0", true},
+	} {
+		a := s.post(t, 1, "/v3/cursor", cursorOf("", test.statements...), roomHeader, test.room)
+		if open := tokenField.MatchString(a.body); open != test.open {
+			t.Errorf("%v: the first line is %.200s", test, a.body)
+		}
+		a = s.post(t, 1, "/v3/cursor", cursorOf(anyToken.FindStringSubmatch(a.body)[1], "select 1"))
+		s.post(t, 1, "/v3/cursor", cursorOf(anyToken.FindStringSubmatch(a.body)[1], "select last_insert_rowid() || ' ' || changes()")).
+			expect(t, http.StatusOK, `"value":"42 1"`)
+	}
+}
+
+// TestDroppedCursor proves that a transaction continues after its client has dropped a cursor, unless that has left a write undone.
+func TestDroppedCursor(t *testing.T) {
+	s := start(t, 2)
+	s.pipeline(t, 1, executeBody("create table t(a)"))
+	const long = "with recursive n(x) as (select 1 union all select x+1 from n limit 300) select zeroblob(100000) from n" // more than sockets hold
+	drop := func(node int, begin string, statements ...string) string {
+		token := tokenOf(t, s.pipeline(t, node, begin))
+		response, err := s.client.Post(s.http[0].URL+"/v3/cursor", "application/json", strings.NewReader(cursorOf(token, statements...)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		head, err := bufio.NewReader(response.Body).ReadString('\n')
+		if err != nil {
+			t.Fatal(err)
+		}
+		return tokenOf(t, answer{status: response.StatusCode, body: head})
+	}
+	for node := 1; node <= 2; node++ {
+		s.pipeline(t, 1, continued(drop(node, beginBody, long), "insert into t values(2)", "commit")).expect(t, http.StatusOK, "")
+		s.expectRows(t, 1, 2*node)
+		token := drop(node, `{"requests":[{"type":"execute","stmt":{"sql":"begin transaction readonly"}}]}`, strings.Replace(long, "300", "-1", 1))
+		s.pipeline(t, 1, continued(token, "select 'continues'", "commit")).expect(t, http.StatusOK, `"value":"continues"`)
+	}
+	s.pipeline(t, 1, continued(drop(1, beginBody, long, "insert into t values(2)"), "commit")).expect(t, http.StatusInternalServerError, "")
+	s.expectRows(t, 1, 4)
 }

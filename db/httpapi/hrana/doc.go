@@ -11,7 +11,7 @@
 // is stored, it becomes a stream: the response contains a stream token, and the next request with this token uses the
 // same Conn. The node that has the stream is named in the token. All other nodes forward the request to it. If the
 // client has not closed a stream without such a state, the token itself contains the values of the session, and any
-// node can continue.
+// node can continue. A cursor delays its first line, which contains the token, until it knows the state that it leaves.
 //
 // # Contract
 //
@@ -20,6 +20,10 @@
 //
 // A stream token is valid for one request of the user who opened the stream. A stream without a request for
 // Options.StreamIdle ends, and its transaction is rolled back.
+//
+// An error means that its request or step has changed nothing, unless its code is OUTCOME_UNKNOWN or RESPONSE_TOO_LARGE.
+//
+// Reads are linearizable, unless the request names a level or a log index in a header.
 //
 // A write with an Idempotency-Key is executed once, whichever nodes receive the request, for [driver.SessionLifetime].
 // A repeated COMMIT of a stream needs no key: its token identifies the commit, and every node finds its result.

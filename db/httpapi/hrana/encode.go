@@ -33,9 +33,12 @@ func appendValue(b []byte, v any) []byte {
 		return append(b, `"}`...)
 	case float64:
 		b = append(b, `{"type":"float","value":`...)
-		if math.IsInf(v, 0) || math.IsNaN(v) { // JSON has no such numbers
-			b = append(b, "null"...)
-		} else {
+		switch { // JSON has no infinity, but a number that is too large becomes one. SQLite has no NaN.
+		case math.IsInf(v, 1):
+			b = append(b, "1e999"...)
+		case math.IsInf(v, -1):
+			b = append(b, "-1e999"...)
+		default:
 			b = strconv.AppendFloat(b, v, 'g', -1, 64)
 		}
 		return append(b, '}')
@@ -86,6 +89,11 @@ func appendColumns(b []byte, columns []driver.Column) []byte {
 		b = append(b, '}')
 	}
 	return append(b, ']')
+}
+
+// appendIndex appends a field with the log index that the client has seen.
+func appendIndex(b []byte, index uint64) []byte {
+	return append(strconv.AppendUint(append(b, `,"replication_index":"`...), index, 10), '"')
 }
 
 // appendDone appends the fields that summarize a statement.

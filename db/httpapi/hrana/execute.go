@@ -25,10 +25,9 @@ type run struct {
 	stream *stream
 	out    output
 	// key is the idempotency key for this batch, or empty.
-	key   string
-	steps []runStep
-	// succeeded contains the steps that were executed without an error.
-	succeeded []bool
+	key      string
+	steps    []runStep
+	outcomes []outcome // of each step
 	// undone is set after an atomic request or a COMMIT has failed. For the client, the transaction is open until it sends
 	// ROLLBACK.
 	undone bool
@@ -47,13 +46,13 @@ type runStep struct {
 
 // execute executes the steps. It returns an error if out does, and if ctx ends.
 func (r *run) execute(ctx context.Context) error {
-	r.succeeded, r.singly = make([]bool, len(r.steps)), -1
+	r.outcomes, r.singly = make([]outcome, len(r.steps)), -1
 	for i := 0; i < len(r.steps); i++ {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		s := &r.steps[i]
-		if s.condition != nil && !s.condition.holds(r.succeeded, r.autocommit()) {
+		if s.condition != nil && !s.condition.holds(r.outcomes, r.autocommit()) {
 			continue
 		}
 		if i > r.singly && r.autocommit() {
@@ -86,55 +85,61 @@ func (r *run) single(ctx context.Context, i int) error {
 		s.failure = checkSingle(s.sql)
 	}
 	if s.failure != nil {
-		return r.out.fail(i, s.failure)
+		return r.fail(i, s.failure)
 	}
 	if r.undone {
 		if sqltext.ParseControl(s.sql) != sqltext.Rollback {
-			return r.out.fail(i, &failure{Message: "the transaction was rolled back; must roll back", Code: "SQLITE_ABORT", Extended: "SQLITE_ABORT_ROLLBACK"})
+			return r.fail(i, &failure{Message: "an earlier step has ended the transaction with an error; must roll back", Code: "SQLITE_ABORT", Extended: "SQLITE_ABORT_ROLLBACK"})
 		}
 		r.undone = false
 		return r.empty(i, i+1)
 	}
+	if r.stream.conn.Transaction() == driver.TxNone {
+		r.stream.nesting = sqltext.Nesting{}
+	}
+	if r.key != "" && !r.stream.resumed && r.stream.nesting.Commits(s.sql) { // a repeated request would commit again
+		return r.fail(i, &failure{Code: codeInput, Message: "with an Idempotency-Key, a transaction that ends in the same request must be " +
+			"one batch of BEGIN, statements that each depend on the success of the one before, and COMMIT"})
+	}
 	if sqltext.ParseControl(s.sql) == sqltext.Commit {
 		return r.commit(ctx, i)
 	}
+	return r.statement(ctx, i)
+}
+
+// statement executes a step that is not COMMIT.
+func (r *run) statement(ctx context.Context, i int) error {
+	s := &r.steps[i]
 	request := driver.Request{SQL: s.sql, Args: s.args, Key: r.keyOf(i)}
 	if isReadOnlyBegin(s.sql) {
 		request.SQL, request.ReadOnly = "BEGIN", true
 	}
 	results, err := r.stream.conn.Execute(ctx, request)
 	if err != nil {
-		return r.out.fail(i, failureOf(err))
+		return r.fail(i, failureOf(err))
 	}
 	if err := r.result(i, results); err != nil {
 		return errors.Join(err, results.Close())
 	}
-	if r.succeeded[i] && sqltext.SetsForeignKeys(s.sql) {
-		r.stream.changed = true
+	succeeded := r.outcomes[i] == stepSucceeded
+	if succeeded {
+		r.stream.nesting.Add(request.SQL)
+		r.stream.changed = r.stream.changed || sqltext.SetsForeignKeys(s.sql)
 	}
-	if err := results.Close(); err != nil && r.succeeded[i] {
+	if err := results.Close(); err != nil && succeeded {
 		return err
 	}
 	return nil
 }
 
 // commit executes a COMMIT.
-func (r *run) commit(ctx context.Context, i int) (err error) {
-	conn, lost := r.stream.conn, r.stream.lost
+func (r *run) commit(ctx context.Context, i int) error {
+	conn := r.stream.conn
 	begun := conn.Transaction() != driver.TxNone
-	switch {
-	case lost != nil:
-		err = conn.ResolveCommit(ctx, *lost)
-	case begun && r.key != "" && !r.stream.resumed:
-		return r.out.fail(i, &failure{Code: codeInput, Message: "with an Idempotency-Key, a transaction that ends in the same request must be " +
-			"one batch of BEGIN, statements that each depend on the success of the one before, and COMMIT"})
-	default:
-		err = conn.Commit(ctx)
-	}
-	if err != nil {
+	if err := r.stream.commitOnce(ctx); err != nil {
 		// In SQLite, a transaction stays open after its COMMIT has failed. Here it may have been rolled back.
 		r.undone = begun && conn.Transaction() == driver.TxNone
-		return r.out.fail(i, failureOf(err))
+		return r.fail(i, failureOf(err))
 	}
 	return r.empty(i, i+1)
 }
@@ -170,23 +175,29 @@ func (r *run) result(i int, results *driver.Results) error {
 			}
 			if err := r.out.row(results.Row()); err != nil {
 				if large, is := errors.AsType[*failure](err); is {
-					return r.out.fail(i, large)
+					return r.fail(i, large)
 				}
 				return err
 			}
 		}
 	}
 	if err := results.Err(); err != nil {
-		return r.out.fail(i, failureOf(err))
+		return r.fail(i, failureOf(err))
 	}
-	r.succeeded[i] = true
+	r.outcomes[i] = stepSucceeded
 	return r.out.end(i, results.Done())
+}
+
+// fail sends the error of a step.
+func (r *run) fail(i int, f *failure) error {
+	r.outcomes[i] = stepFailed
+	return r.out.fail(i, f)
 }
 
 // empty sends the results of the steps from first up to, but not including, end, which return nothing.
 func (r *run) empty(first, end int) error {
 	for i := first; i < end; i++ {
-		r.succeeded[i] = true
+		r.outcomes[i] = stepSucceeded
 		if err := r.out.begin(i, nil); err != nil {
 			return err
 		}

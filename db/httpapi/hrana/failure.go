@@ -18,18 +18,31 @@ type failure struct {
 
 func (f *failure) Error() string { return f.Message }
 
+// refusal returns the failure as that of a whole request. Status 400 would say that nothing was executed.
+func (f *failure) refusal() *refusal {
+	status := http.StatusBadRequest
+	if f.Code == codeResponseLarge || f.Code == codeUnknown {
+		status = http.StatusInternalServerError
+	}
+	return &refusal{status: status, code: f.Code, message: f.Message}
+}
+
 // Codes of errors that do not come from SQLite.
 const (
 	codeNoStatement    = "SQL_PARSE_ERROR"
 	codeManyStatements = "SQL_MANY_STATEMENTS"
 	codeInput          = "SQL_INPUT_ERROR"
-	codeResponseLarge  = "RESPONSE_TOO_LARGE"
+	codeRange          = "SQLITE_RANGE"
+	// codeResponseLarge means that the statement was executed, and codeUnknown that it may have been. After any other code
+	// the statement has changed nothing.
+	codeResponseLarge = "RESPONSE_TOO_LARGE"
+	codeUnknown       = "OUTCOME_UNKNOWN"
 )
 
 // classCodes contains the codes for classes of errors that have no result code of SQLite.
 var classCodes = map[driver.Class]string{
 	driver.ClassSQL: "SQLITE_ERROR", driver.ClassBusy: "SQLITE_BUSY", driver.ClassNoQuorum: "NO_QUORUM",
-	driver.ClassOutcomeUnknown: "OUTCOME_UNKNOWN", driver.ClassStale: "STALE", driver.ClassTooLarge: "SQLITE_TOOBIG",
+	driver.ClassStale: "STALE", driver.ClassTooLarge: "SQLITE_TOOBIG",
 	driver.ClassDenied: "SQLITE_AUTH", driver.ClassDiskFull: "SQLITE_FULL", driver.ClassCancelled: "SQLITE_INTERRUPT",
 	driver.ClassShuttingDown: "SHUTTING_DOWN", driver.ClassProtocol: codeInput, driver.ClassSession: "SQLITE_BUSY",
 }
@@ -45,6 +58,10 @@ func failureOf(err error) *failure {
 		return &failure{Message: err.Error(), Code: "NO_QUORUM"}
 	case !errors.As(err, &failed):
 		return &failure{Message: err.Error(), Code: codeInput} // an argument that cannot be converted
+	case failed.Applied:
+		return &failure{Message: failed.Message, Code: codeResponseLarge}
+	case failed.Class == driver.ClassOutcomeUnknown: // whatever SQLite's code is
+		return &failure{Message: failed.Message, Code: codeUnknown}
 	}
 	f := &failure{Message: failed.Message, Code: classCodes[failed.Class]}
 	if name, known := resultCodes[failed.Code]; known {
@@ -64,6 +81,8 @@ type refusal struct {
 	status  int
 	code    string
 	message string
+	// spent is set if the stream token may have been used by an earlier attempt of the request, with an unknown effect.
+	spent bool
 	// gone is set if the stream does not exist any more. The result of its commit can still be found.
 	gone bool
 }
@@ -73,8 +92,17 @@ func invalid(err error) *refusal {
 	return &refusal{status: http.StatusBadRequest, code: "PROTOCOL_ERROR", message: err.Error()}
 }
 
-// cancelled returns the refusal of a request whose context has ended.
-func cancelled(err error) *refusal {
+// unknown returns the refusal of a request that may have changed the database.
+func unknown(cause string) *refusal {
+	return (&failure{Code: codeUnknown, Message: "outcome unknown: " + cause +
+		"; the request may have been executed and committed: check that before you repeat it"}).refusal()
+}
+
+// cancelled returns the refusal of requests whose context has ended.
+func cancelled(err error, o outline) *refusal {
+	if o.mayChange(false) {
+		return unknown(err.Error())
+	}
 	return &refusal{status: http.StatusRequestTimeout, code: "CANCELLED", message: err.Error()}
 }
 

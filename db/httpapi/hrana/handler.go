@@ -70,6 +70,7 @@ func New(o Options) http.Handler {
 	mux.HandleFunc("POST /v3/pipeline", h.servePipeline)
 	mux.HandleFunc("POST /v3/cursor", h.serveCursor)
 	supported := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) }
+	mux.HandleFunc("GET /v1", supported)
 	mux.HandleFunc("GET /v2", supported)
 	mux.HandleFunc("GET /v3", supported)
 	return mux
@@ -115,9 +116,11 @@ func (h *handler) streamOf(w http.ResponseWriter, r *http.Request, body content,
 	var s *stream
 	state, hasState := strings.CutPrefix(*token, statePrefix)
 	if *token == "" || hasState {
-		s, failed = h.open(r)
+		if failed = h.streams.admit(h.User(r), body.outline()); failed == nil {
+			s, failed = h.open(r)
+		}
 	} else {
-		s, failed = h.resume(w, r, *token, encoded, body.onlyCommits())
+		s, failed = h.resume(w, r, *token, encoded, body.outline())
 	}
 	if s == nil {
 		return nil, failed
@@ -128,7 +131,7 @@ func (h *handler) streamOf(w http.ResponseWriter, r *http.Request, body content,
 			return nil, failed
 		}
 	}
-	s.conn.SetMinIndex(max(index, s.conn.Index()))
+	s.conn.SetMinIndex(max(index, body.outline().index(), s.conn.Index()))
 	if err := s.conn.SetLevel(level); err != nil {
 		h.streams.end(s)
 		return nil, invalid(fmt.Errorf("header %s: %w", levelHeader, err))
@@ -139,8 +142,7 @@ func (h *handler) streamOf(w http.ResponseWriter, r *http.Request, body content,
 // content is the decoded body of a request.
 type content interface {
 	check() error
-	// onlyCommits reports whether the request has no other effect than to commit a transaction.
-	onlyCommits() bool
+	outline() outline
 }
 
 // open returns a new stream.
@@ -152,28 +154,37 @@ func (h *handler) open(r *http.Request) (*stream, *refusal) {
 	return &stream{user: h.User(r), conn: conn, release: release}, nil
 }
 
-// resume returns the stream of a token, or nil after it has forwarded the request. If the stream is gone and the request
-// only commits, the request may be a repeated one. It then gets a new stream, on which COMMIT returns the result of the
-// first request.
-func (h *handler) resume(w http.ResponseWriter, r *http.Request, text string, body []byte, commits bool) (s *stream, failed *refusal) {
+// resume returns the stream of a token, or nil after it has forwarded the request.
+//
+// If the token is not valid any more, the request may be a repeated one. If it only commits and the stream is gone, it gets
+// a new stream, on which COMMIT returns the result of the first request. The outcome of other changes is unknown.
+func (h *handler) resume(w http.ResponseWriter, r *http.Request, text string, body []byte, o outline) (s *stream, failed *refusal) {
 	b, signed, ok := h.streams.signer.decode(text)
 	switch {
-	case !ok:
-		return nil, notFound(false)
+	case !ok, b.node == h.Node && !signed && b.process == h.streams.signer.process:
+		return nil, notFound()
 	case b.node != h.Node:
 		failed = h.forward(w, r, b.node, body)
 	case signed:
-		s, failed = h.streams.acquire(b, h.User(r))
+		h.streams.awaitCursor(r.Context(), b)
+		s, failed = h.streams.acquire(b, h.User(r), o.onlyCommits())
 	default:
-		failed = notFound(b.process != h.streams.signer.process)
+		failed = gone()
 	}
-	if failed == nil || !failed.gone || !commits {
+	switch {
+	case failed == nil, !failed.spent:
 		return s, failed
-	}
-	if s, failed = h.open(r); failed == nil {
+	case failed.gone && b.inTransaction() && o.onlyCommits():
+		if s, failed = h.open(r); failed != nil {
+			return nil, unknown(failed.message)
+		}
 		s.resumed, s.lost = true, &b.commit
+		return s, nil
+	case o.mayChange(b.inTransaction()):
+		return nil, unknown(failed.message)
 	}
-	return s, failed
+	failed.message += "; this request has changed nothing: open a new stream, and repeat a transaction that you have not committed"
+	return nil, failed
 }
 
 // readBody reads the body of a request.
@@ -189,6 +200,9 @@ func readBody(r *http.Request) ([]byte, *refusal) {
 }
 
 // readHeaders returns the consistency level and the lowest log index that the client requests, and checks its key.
+//
+// Clients of libSQL expect to read all their writes, also those of their other streams. Behind a load balancer, only
+// linearizable reads guarantee that, unless the program itself passes the log index from request to request.
 func readHeaders(header http.Header) (level driver.Level, index uint64, failed *refusal) {
 	if text := header.Get(indexHeader); text != "" {
 		var err error
@@ -199,7 +213,10 @@ func readHeaders(header http.Header) (level driver.Level, index uint64, failed *
 	if key := header.Get(keyHeader); len(key) > maxKey {
 		return "", 0, invalid(fmt.Errorf("header %s: it has %d bytes and may have %d", keyHeader, len(key), maxKey))
 	}
-	return driver.Level(header.Get(levelHeader)), index, nil
+	if level = driver.Level(header.Get(levelHeader)); level == "" && index == 0 {
+		level = driver.LevelLinearizable
+	}
+	return level, index, nil
 }
 
 // refuse sends an error for the whole request. Older clients read the field message, newer ones the field error.
@@ -221,11 +238,11 @@ func (h *handler) lost(r *http.Request, err error) {
 // returns an error if there is no such node.
 func (h *handler) forward(w http.ResponseWriter, r *http.Request, node uint64, body []byte) *refusal {
 	if r.Header.Get(forwardHeader) != "" { // forwarded once is enough
-		return notFound(true)
+		return gone()
 	}
 	target, transport := h.Peer(r.Context(), node)
 	if target == nil {
-		return notFound(true)
+		return gone()
 	}
 	var failed *refusal
 	proxy := httputil.ReverseProxy{
@@ -245,8 +262,8 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, node uint64, b
 		},
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) {
 			h.Logger.Debug("forwarding a request", "node", node, "err", err)
-			failed = &refusal{gone: true, status: http.StatusBadGateway, code: "STREAM_UNREACHABLE", message: fmt.Sprintf(
-				"node %d, which has the stream, cannot be reached: its open transaction is rolled back", node)}
+			failed = &refusal{spent: true, gone: true, status: http.StatusBadGateway, code: "STREAM_UNREACHABLE", message: fmt.Sprintf(
+				"node %d, which has the stream, cannot be reached", node)}
 		},
 	}
 	proxy.ServeHTTP(w, r)

@@ -54,6 +54,11 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var p pipelineBody
 		if decode(body, &p) == nil {
+			o := p.outline()
+			if o.onlyCommits() && !o.mayChange(true) || o.mayChange(true) && !o.mayChange(false) {
+				t.Errorf("the effects of %s contradict each other", body)
+			}
+			o.index()
 			for _, r := range p.Requests {
 				if r.Stmt != nil && r.Type == "execute" {
 					checkBatch(&batch{Steps: []step{{Stmt: *r.Stmt}}})
@@ -76,10 +81,10 @@ func FuzzDecode(f *testing.F) {
 // checkBatch uses each part of a batch as its execution does.
 func checkBatch(b *batch) {
 	s := new(stream)
-	r := &run{steps: s.steps(b), succeeded: make([]bool, len(b.Steps))}
+	r := &run{steps: s.steps(b), outcomes: make([]outcome, len(b.Steps))}
 	for i, step := range r.steps {
 		if step.condition != nil {
-			step.condition.holds(r.succeeded, true)
+			step.condition.holds(r.outcomes, true)
 		}
 		r.transactionAt(i)
 		isReadOnlyBegin(step.sql)

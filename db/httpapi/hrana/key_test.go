@@ -45,19 +45,54 @@ func TestUndoneTransaction(t *testing.T) {
 	s.pipeline(t, 1, executeBody("select 'rows', count(*) from t")).expect(t, http.StatusOK, `"value":"0"`)
 }
 
-// TestRowsAreMissing proves that a client does not take a committed batch for rolled back if its rows are too large to keep.
-func TestRowsAreMissing(t *testing.T) {
+// TestLargeRows proves that a batch delivers rows of some megabytes, and that a client does not take a committed batch for rolled
+// back if the response has no room for its rows.
+func TestLargeRows(t *testing.T) {
 	s := start(t, 1)
 	s.pipeline(t, 1, executeBody("create table t(a)"))
-	const large = "select hex(zeroblob(1000000))"
-	for i, statements := range [][]string{{"insert into t values(1)", large, "select 2"}, {"insert into t values(2) returning hex(zeroblob(1000000))"}} {
-		a := s.pipeline(t, 1, atomicBody(statements...))
-		// COMMIT has a result, and ROLLBACK, which depends on its failure, has none.
-		if !strings.Contains(a.body, `"last_insert_rowid":null,"rows_read":0,"rows_written":0,"query_duration_ms":`) ||
-			!strings.Contains(a.body, `},null],"step_errors":[null,`) || !strings.Contains(a.body, "applied at index") {
-			t.Errorf("%q: %s", statements, a.body)
+	const large = "hex(zeroblob(1000000))"
+	for i, statements := range [][]string{{"insert into t values(1)", "select " + large, "select 'last'"}, {"insert into t values(2) returning " + large, "select 'last'"}} {
+		if a := s.pipeline(t, 1, atomicBody(statements...)); len(a.body) < 2_000_000 || strings.Contains(a.body, `"code"`) {
+			t.Errorf("%q: %.500s", statements, a.body)
 		}
-		s.pipeline(t, 1, executeBody("select 'rows', count(*) from t")).expect(t, http.StatusOK, fmt.Sprintf(`"value":"%d"`, i+1))
+		a := s.pipeline(t, 1, atomicBody(statements...), roomHeader, "100000")
+		a.expect(t, http.StatusOK, `"code":"RESPONSE_TOO_LARGE"`)
+		a.expect(t, http.StatusOK, `"value":"last"`)
+		a.expect(t, http.StatusOK, `},null],"step_errors":[null,`) // COMMIT has a result, and ROLLBACK has none
+		s.expectRows(t, 1, 2*(i+1))
+	}
+	s.post(t, 1, "/v1/execute", `{"stmt":{"sql":"insert into t values(3) returning `+large+`"}}`, roomHeader, "100000").
+		expect(t, http.StatusInternalServerError, "RESPONSE_TOO_LARGE")
+}
+
+// stable returns the body of a response without the values that differ between two attempts.
+func stable(a answer) string {
+	return indexField.ReplaceAllString(durationField.ReplaceAllString(a.body, ""), "")
+}
+
+// TestKeyAndSavepoints proves that a transaction which a savepoint begins is executed once under a key, or is refused.
+func TestKeyAndSavepoints(t *testing.T) {
+	s := start(t, 1)
+	s.pipeline(t, 1, executeBody("create table t(a)"))
+	const insert, refused = "insert into t values(1)", "must be one batch"
+	for i, test := range []struct {
+		path, body, want string
+		rows             int
+	}{
+		{"/v3/pipeline", `{"requests":[{"type":"sequence","sql":"savepoint s; ` + insert + `; release S"},{"type":"close"}]}`, `[{"type":"ok"`, 1},
+		{"/v3/pipeline", `{"requests":[{"type":"sequence","sql":"savepoint s; ` + insert + `; commit"},{"type":"close"}]}`, `[{"type":"ok"`, 1},
+		{"/v3/pipeline", executeBody("savepoint s", insert, "release s"), refused, 0},
+		{"/v3/pipeline", executeBody("savepoint s", insert, "end"), refused, 0},
+		{"/v3/pipeline", executeBody("savepoint s", "savepoint s", insert, "release s", "release savepoint [s]"), refused, 0},
+		{"/v3/pipeline", executeBody("savepoint s", "savepoint u", "savepoint s", "rollback to u", insert, "release s"), refused, 0},
+		{"/v3/pipeline", executeBody("begin", "rollback", "savepoint s", insert, "release s"), refused, 0},
+		{"/v3/cursor", cursorOf("", "savepoint s", insert, "release s", "rollback"), refused, 0},
+	} {
+		s.pipeline(t, 1, executeBody("delete from t"))
+		for range 2 {
+			s.post(t, 1, test.path, test.body, "Idempotency-Key", fmt.Sprint(i)).expect(t, http.StatusOK, test.want)
+		}
+		s.expectRows(t, 1, test.rows)
 	}
 }
 
@@ -75,7 +110,7 @@ func TestKey(t *testing.T) {
 		first := s.pipeline(t, 1, body, "Idempotency-Key", name)
 		for i := 1; i <= 3; i++ {
 			again := s.pipeline(t, i, body, "Idempotency-Key", name)
-			if got, want := durationField.ReplaceAllString(again.body, ""), durationField.ReplaceAllString(first.body, ""); got != want {
+			if got, want := stable(again), stable(first); got != want {
 				t.Errorf("%s: node %d answers\n%s\nthe first response was\n%s", name, i, got, want)
 			}
 		}

@@ -3,12 +3,14 @@ package hrana_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -25,6 +27,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // patience limits each wait of a test. It is much longer than any of them takes.
 const patience = 20 * time.Second
+
+// roomHeader limits the memory for the response to a request, in bytes.
+const roomHeader = "Test-Room"
 
 // servers are the HTTP servers of a cluster.
 type servers struct {
@@ -100,6 +105,12 @@ func (s *servers) handler(t testing.TB, i int, streamIdle time.Duration) http.Ha
 			return conn, release(conn), nil
 		},
 		User: func(r *http.Request) string { return r.Header.Get("Authorization") },
+		Hold: func(r *http.Request, size int) error {
+			if room, err := strconv.Atoi(r.Header.Get(roomHeader)); err == nil && size > room {
+				return errors.New("no room")
+			}
+			return nil
+		},
 		Node: uint64(s.cluster.Node(i).ID()),
 		Peer: func(_ context.Context, node uint64) (*url.URL, http.RoundTripper) {
 			for i, server := range s.http {
@@ -162,6 +173,21 @@ func (s *servers) try(ctx context.Context, i int, path, body string, headers ...
 	defer response.Body.Close()
 	received, err := io.ReadAll(response.Body)
 	return answer{response.StatusCode, string(bytes.TrimSpace(received)), response.Header}, err
+}
+
+// expectRows compares the number of rows in the table t, as the i-th node reads it.
+func (s *servers) expectRows(t testing.TB, i, rows int) {
+	t.Helper()
+	s.pipeline(t, i, executeBody("select count(*) from t")).expect(t, http.StatusOK, fmt.Sprintf(`"value":"%d"`, rows))
+}
+
+// cursorOf returns the body of a cursor that executes statements. The stream token may be empty.
+func cursorOf(token string, statements ...string) string {
+	var steps []string
+	for _, sql := range statements {
+		steps = append(steps, fmt.Sprintf(`{"stmt":{"sql":%q}}`, sql))
+	}
+	return `{"baton":"` + token + `","batch":{"steps":[` + strings.Join(steps, ",") + `]}}`
 }
 
 // executeBody returns the body of a pipeline that executes statements and closes the stream.

@@ -1,16 +1,14 @@
 package hrana
 
 import (
-	"database/sql"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 const (
@@ -39,6 +37,7 @@ type request struct {
 	Stmt  *statement `json:"stmt"`
 	Batch *batch     `json:"batch"`
 	text
+	replicated
 }
 
 // text is SQL, or the number under which store_sql has stored it.
@@ -47,8 +46,39 @@ type text struct {
 	SQLID *int32  `json:"sql_id"`
 }
 
+// replicated contains the log index that a client has seen. Some clients send a number, others a text.
+type replicated struct {
+	Index logIndex `json:"replication_index"`
+}
+
+type logIndex uint64
+
+// UnmarshalJSON implements [json.Unmarshaler].
+func (i *logIndex) UnmarshalJSON(encoded []byte) error {
+	digits := strings.Trim(string(encoded), `"`)
+	if digits == "null" || digits == "" {
+		return nil
+	}
+	index, err := strconv.ParseUint(digits, 10, 64)
+	if err != nil {
+		return fmt.Errorf("the replication_index %.64q is not a log index", digits)
+	}
+	*i = logIndex(index)
+	return nil
+}
+
+// resolve returns the SQL of a text. known is false if it refers to none of the stored texts.
+func (t text) resolve(stored map[int32]string) (sql string, known bool) {
+	if t.SQL != nil {
+		return *t.SQL, true
+	}
+	sql, known = stored[*t.SQLID]
+	return sql, known
+}
+
 type statement struct {
 	text
+	replicated
 	Args      []value    `json:"args"`
 	NamedArgs []namedArg `json:"named_args"`
 	WantRows  *bool      `json:"want_rows"`
@@ -60,6 +90,7 @@ type namedArg struct {
 }
 
 type batch struct {
+	replicated
 	Steps []step `json:"steps"`
 }
 
@@ -119,23 +150,9 @@ func (b *pipelineBody) check() error {
 	return nil
 }
 
-// onlyCommits implements content.
-func (b *pipelineBody) onlyCommits() bool {
-	for i, r := range b.Requests {
-		switch {
-		case i == 0:
-			if r.Type != "execute" || r.Stmt.SQL == nil || sqltext.ParseControl(*r.Stmt.SQL) != sqltext.Commit {
-				return false
-			}
-		case r.Type != "close" && r.Type != "get_autocommit":
-			return false
-		}
-	}
-	return len(b.Requests) > 0
-}
+func (b *pipelineBody) outline() outline { return b.Requests }
 
-// onlyCommits implements content.
-func (b *cursorBody) onlyCommits() bool { return false }
+func (b *cursorBody) outline() outline { return outline{{Type: "batch", Batch: b.Batch}} }
 
 func (b *cursorBody) check() error { return b.Batch.check() }
 
@@ -199,18 +216,6 @@ func (b *batch) check() error {
 // wantsRows reports whether the client needs the rows of the statement.
 func (s *statement) wantsRows() bool { return s.WantRows == nil || *s.WantRows }
 
-// arguments returns the arguments for the driver.
-func (s *statement) arguments() []any {
-	args := make([]any, 0, len(s.Args)+len(s.NamedArgs))
-	for _, arg := range s.Args {
-		args = append(args, arg.any)
-	}
-	for _, arg := range s.NamedArgs {
-		args = append(args, sql.Named(arg.Name, arg.Value.any))
-	}
-	return args
-}
-
 // value is an SQL value: nil, int64, float64, string or []byte.
 type value struct{ any }
 
@@ -236,10 +241,7 @@ func (v *value) UnmarshalJSON(encoded []byte) error {
 			}
 		}
 	case "float":
-		var number *float64 // null is NaN, which SQLite stores as NULL
-		if err = json.Unmarshal(tagged.Value, &number); err == nil && number != nil {
-			v.any = *number
-		}
+		v.any, err = decodeFloat(tagged.Value)
 	case "text":
 		var text *string
 		if err = json.Unmarshal(tagged.Value, &text); err == nil && text == nil {
@@ -259,4 +261,16 @@ func (v *value) UnmarshalJSON(encoded []byte) error {
 		return fmt.Errorf("a value of type %s: %w", tagged.Type, err)
 	}
 	return nil
+}
+
+// decodeFloat decodes a number. One that is too large is infinite, and null is NaN, which SQLite stores as NULL.
+func decodeFloat(encoded json.RawMessage) (any, error) {
+	if string(encoded) == "null" {
+		return nil, nil
+	}
+	number, err := strconv.ParseFloat(string(encoded), 64)
+	if err != nil && !math.IsInf(number, 0) {
+		return nil, fmt.Errorf("%.64s is not a number", encoded)
+	}
+	return number, nil
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"path"
 	"strconv"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -45,25 +44,20 @@ func (h *handler) servePipeline(w http.ResponseWriter, r *http.Request) {
 		}
 		if err := p.serve(r.Context(), i, &body.Requests[i]); err != nil {
 			setIndex(w.Header(), s.conn.Index())
-			h.refuse(w, r, cancelled(err))
+			h.refuse(w, r, cancelled(err, body.outline()))
 			return
 		}
 		closed = body.Requests[i].Type == "close"
 	}
 	setIndex(w.Header(), s.conn.Index())
-	token, lost := "", func() {}
-	if closed || !s.hasState() {
-		if !closed {
-			token = stateToken(s.conn)
-		}
-		h.streams.end(s)
-	} else {
-		var failed *refusal
-		if token, failed = h.streams.keep(s); failed != nil {
-			h.refuse(w, r, failed)
-			return
-		}
+	token, keeps, lost := "", false, func() {}
+	if !closed {
+		token, keeps = h.streams.next(s, true)
+	}
+	if keeps {
 		lost = h.streams.wait(s) // before the client can send its next request
+	} else {
+		h.streams.end(s)
 	}
 	s = nil
 	if err := send(w, h.streams.head(token), []byte(`,"results":`), p.response, []byte("]}")); err != nil {
@@ -151,7 +145,7 @@ func (p *pipeline) batch(ctx context.Context, i int, b *batch) error {
 		}
 		p.response = appendJSON(p.response, out.failures[i])
 	}
-	p.response = append(p.response, "]}"...)
+	p.response = append(appendIndex(append(p.response, ']'), p.stream.conn.Index()), '}')
 	return err
 }
 
@@ -162,11 +156,7 @@ func (p *pipeline) sequence(ctx context.Context, i int, t text) (*failure, error
 		return failed, nil
 	}
 	var steps []runStep
-	for sql != "" {
-		var one string
-		if one, sql = sqltext.Split(sql); sqltext.Skip(one) == "" {
-			continue
-		}
+	for one := range sqltext.Statements(sql) {
 		s := runStep{sql: one}
 		if previous := len(steps) - 1; previous >= 0 {
 			s.condition = &condition{Type: "ok", Step: &previous}
@@ -186,6 +176,9 @@ func (p *pipeline) describe(ctx context.Context, t text) *failure {
 	if failed != nil {
 		return failed
 	}
+	if err := p.stream.catchUp(ctx); err != nil {
+		return failureOf(err)
+	}
 	d, err := p.stream.conn.Describe(ctx, sql)
 	if err != nil {
 		return failureOf(err)
@@ -193,10 +186,11 @@ func (p *pipeline) describe(ctx context.Context, t text) *failure {
 	type parameter struct {
 		Name *string `json:"name"`
 	}
-	parameters := make([]parameter, len(d.Parameters))
-	for i := range d.Parameters {
-		if d.Parameters[i] != "" {
-			parameters[i].Name = &d.Parameters[i]
+	names := sqltext.Parameters(sql) // those of the driver have no prefix
+	parameters := make([]parameter, len(names))
+	for i := range names {
+		if names[i] != "" {
+			parameters[i].Name = &names[i]
 		}
 	}
 	p.response = append(p.response, `,"result":{"params":`...)
@@ -206,13 +200,29 @@ func (p *pipeline) describe(ctx context.Context, t text) *failure {
 	return nil
 }
 
+// catchUp waits until the schema of the node is as recent as a read of the stream needs it.
+func (s *stream) catchUp(ctx context.Context) error {
+	if s.conn.Transaction() != driver.TxNone {
+		return nil
+	}
+	results, err := s.conn.Execute(ctx, driver.Request{SQL: "SELECT 1 FROM sqlite_schema LIMIT 0"})
+	if err != nil {
+		return err
+	}
+	return results.Close()
+}
+
 // steps resolves the texts of a batch.
 func (s *stream) steps(b *batch) []runStep {
 	steps := make([]runStep, len(b.Steps))
 	for i := range steps {
 		from := &b.Steps[i]
 		sql, failed := s.resolve(from.Stmt.text)
-		steps[i] = runStep{condition: from.Condition, sql: sql, args: from.Stmt.arguments(), rows: from.Stmt.wantsRows(), failure: failed}
+		var args []any
+		if failed == nil {
+			args, failed = from.Stmt.arguments(sql)
+		}
+		steps[i] = runStep{condition: from.Condition, sql: sql, args: args, rows: from.Stmt.wantsRows(), failure: failed}
 	}
 	return steps
 }
@@ -224,49 +234,4 @@ func appendJSON(b []byte, v any) []byte {
 		panic(err)
 	}
 	return append(b, encoded...)
-}
-
-// singleBody is the body of a request to /v1/execute or /v1/batch.
-type singleBody struct {
-	request
-	kind string // the last part of the path
-}
-
-func (b *singleBody) check() error {
-	b.Type = b.kind
-	return b.request.check()
-}
-
-// onlyCommits implements content.
-func (b *singleBody) onlyCommits() bool { return false }
-
-// serveSingle serves POST /v1/execute and /v1/batch, the requests of Hrana 1. They have no streams. The error of a statement is
-// that of the request.
-func (h *handler) serveSingle(w http.ResponseWriter, r *http.Request) {
-	body := singleBody{kind: path.Base(r.URL.Path)}
-	s := h.begin(w, r, &body, new(string))
-	if s == nil {
-		return
-	}
-	defer h.streams.end(s)
-	p := h.newPipeline(r, s)
-	var refused *failure
-	var err error
-	if body.kind == "execute" {
-		refused, err = p.execute(r.Context(), 0, body.Stmt)
-	} else {
-		err = p.batch(r.Context(), 0, body.Batch)
-	}
-	setIndex(w.Header(), s.conn.Index())
-	switch {
-	case err != nil:
-		h.refuse(w, r, cancelled(err))
-	case refused != nil:
-		h.refuse(w, r, &refusal{status: http.StatusBadRequest, code: refused.Code, message: refused.Message})
-	default:
-		p.response[0] = '{' // instead of the comma before the first field
-		if err := send(w, p.response, []byte("}")); err != nil {
-			h.lost(r, err)
-		}
-	}
 }

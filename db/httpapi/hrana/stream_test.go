@@ -109,6 +109,65 @@ func TestRepeatedCommit(t *testing.T) {
 	s.pipeline(t, 2, executeBody("select count(*) from t"), "X-Rsqld-Level", "linearizable").expect(t, http.StatusOK, `"value":"1"`)
 }
 
+// TestRepeatedCommitForms proves that each form of a lone COMMIT can be repeated, whether its stream is still open or not.
+func TestRepeatedCommitForms(t *testing.T) {
+	s := start(t, 1)
+	s.pipeline(t, 1, executeBody("create table t(a)"))
+	rows := 0
+	for _, first := range []string{"", `{"type":"store_sql","sql_id":1,"sql":"select 1"},`, `{"type":"execute","stmt":{"sql":"pragma foreign_keys=off"}},`} {
+		for _, commit := range [][2]string{
+			{"/v3/pipeline", `"requests":[{"type":"execute","stmt":{"sql":"commit"}}]`},
+			{"/v3/pipeline", `"requests":[{"type":"sequence","sql":"END;"},{"type":"get_autocommit"}]`},
+			{"/v3/cursor", `"batch":{"steps":[{"stmt":{"sql":"commit"}}]}`},
+		} {
+			token := tokenOf(t, s.pipeline(t, 1, strings.Replace(beginBody, "[", "["+first, 1)))
+			var a answer
+			for attempt := range 3 {
+				if a = s.post(t, 1, commit[0], `{"baton":"`+token+`",`+commit[1]+`}`); a.status != http.StatusOK || strings.Contains(a.body, `"error"`) {
+					t.Fatalf("attempt %d of %s after %s: %d %s", attempt, commit[1], first, a.status, a.body)
+				}
+			}
+			if first != "" { // the stream continues
+				s.pipeline(t, 1, continued(tokenOf(t, a), "select 7")).expect(t, http.StatusOK, `"value":"7"`)
+			}
+			rows++
+			s.expectRows(t, 1, rows)
+		}
+	}
+}
+
+// TestLostAnswer proves that the repetition of a request that has changed the database never receives an error which denies
+// that: not while its stream is open, after its end, or when its node cannot be reached.
+func TestLostAnswer(t *testing.T) {
+	s := start(t, 2)
+	s.pipeline(t, 1, executeBody("create table t(a unique)", "insert into t values('used')"))
+	const store, insert = `{"type":"store_sql","sql_id":1,"sql":"commit"}`, "insert into t values(null)"
+	sequence := func(sql string) string { return fmt.Sprintf(`{"type":"sequence","sql":%q}`, sql) }
+	var sent []string
+	for i, requests := range [][2]string{
+		{sequence("begin"), sequence(insert + "; commit")},
+		{store + "," + sequence("begin"), sequence(insert + "; commit")},
+		{store + "," + sequence("begin;"+insert), `{"type":"execute","stmt":{"sql_id":1}}`},
+		{sequence("savepoint s;" + insert), sequence("release s")},
+		{sequence("begin"), sequence("rollback;" + insert)},
+		{sequence("begin"), sequence("insert or rollback into t values('used')") + "," + sequence(insert)},
+		{store, sequence(insert)},
+	} {
+		token := tokenOf(t, s.pipeline(t, 1, `{"requests":[`+requests[0]+`]}`))
+		body := `{"baton":"` + token + `","requests":[` + requests[1] + `]}`
+		s.pipeline(t, 1, body).expect(t, http.StatusOK, "")
+		s.pipeline(t, 2, body).expect(t, http.StatusInternalServerError, "OUTCOME_UNKNOWN")
+		s.expectRows(t, 1, i+2)
+		sent = append(sent, body)
+	}
+	open := tokenOf(t, s.pipeline(t, 1, beginBody))
+	s.http[0].Close()
+	for _, body := range sent {
+		s.pipeline(t, 2, body).expect(t, http.StatusInternalServerError, "OUTCOME_UNKNOWN")
+	}
+	s.pipeline(t, 2, continued(open, insert)).expect(t, http.StatusBadGateway, "this request has changed nothing")
+}
+
 // TestIdleStream proves that an idle stream ends together with its transaction.
 func TestIdleStream(t *testing.T) {
 	s := startWith(t, 1, 50*time.Millisecond)
@@ -153,6 +212,10 @@ func TestManyStreams(t *testing.T) {
 	if len(opened) != hrana.MaxStreams {
 		t.Errorf("%d streams were opened", len(opened))
 	}
+	// A refused request changes nothing, and one that needs no open stream is executed.
+	s.pipeline(t, 1, executeBody("create table t(a)"), "Authorization", "ann").expect(t, http.StatusOK, "")
+	s.pipeline(t, 1, `{"requests":[{"type":"sequence","sql":"insert into t values(1); begin"}]}`, "Authorization", "ann").expect(t, http.StatusTooManyRequests, "")
+	s.expectRows(t, 1, 0)
 	opened = append(opened, tokenOf(t, s.pipeline(t, 1, keep, "Authorization", "bob")))
 	for i, token := range opened {
 		user := "ann"

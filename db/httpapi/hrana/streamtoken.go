@@ -17,7 +17,7 @@ import (
 //	8–15   process: a random number that changes with each start of the node
 //	16–23  number of the stream
 //	24–31  turn: the number of requests that the stream has had
-//	32–55  session and number of the commit that ends the open transaction
+//	32–55  session and number of the commit that ends the open transaction; zero if none is known to be open
 //	56–71  HMAC-SHA256 of the bytes before, with a key that only this process knows
 //
 // Other nodes need no key: they send the request to the node that the stream token names, which checks it. If that node has
@@ -26,6 +26,9 @@ type streamToken struct {
 	node, process, stream, turn uint64
 	commit                      driver.CommitID
 }
+
+// inTransaction reports whether the next request of the stream is known to begin in a transaction.
+func (b streamToken) inTransaction() bool { return b.commit.Seq != 0 }
 
 // statePrefix begins the stream token of a stream that has no transaction and no stored texts. The rest is the state of its session.
 // Any node accepts it at any time, and no session waits for the next request. Some clients never close such streams.

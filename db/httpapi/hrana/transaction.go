@@ -18,11 +18,14 @@ import (
 //
 // Either all statements take effect or none, so it is executed as one atomic request, which is one log entry. Unlike an
 // interactive transaction, it does not block other writers while the client or another node is waiting, and it survives
-// the loss of the leader.
+// the loss of the leader. With an idempotency key, which needs one log entry, SAVEPOINT and its RELEASE are treated like BEGIN
+// and COMMIT.
 
 // transactionAt returns the step with the COMMIT of the transaction that begins at a step, if it has the form above.
 func (r *run) transactionAt(begin int) (commit int, ok bool) {
-	if !sqltext.ParseControl(r.steps[begin].sql).Begins() {
+	first := r.steps[begin].sql
+	var nesting sqltext.Nesting
+	if nesting.Add(first); !nesting.Open() || checkSingle(first) != nil || r.key == "" && !sqltext.ParseControl(first).Begins() {
 		return 0, false
 	}
 	statements := 0
@@ -33,9 +36,11 @@ func (r *run) transactionAt(begin int) (commit int, ok bool) {
 		}
 		_, _, savepoint := sqltext.ParseSavepoint(s.sql)
 		switch control := sqltext.ParseControl(s.sql); {
-		case control == sqltext.Commit:
+		case checkSingle(s.sql) != nil:
+			return 0, false
+		case nesting.Commits(s.sql):
 			return i, statements > 0
-		case control != sqltext.NoControl, savepoint, checkSingle(s.sql) != nil:
+		case control != sqltext.NoControl, savepoint:
 			return 0, false
 		case !sqltext.SetsForeignKeys(s.sql):
 			statements++
@@ -78,11 +83,9 @@ func (r *run) atomic(ctx context.Context, begin, commit int) (ended bool, err er
 		return true, errors.Join(r.failAt(begin, step, failureOf(err)), r.endFailed(step, commit, failed.Applied))
 	}
 	last, err := r.results(begin, commit, sent, results)
-	if err == nil && !r.succeeded[commit] {
-		for results.Next() { // the client does not receive these rows
-		}
+	if err == nil && r.outcomes[commit] != stepSucceeded {
 		failed := new(driver.Error)
-		err = r.endFailed(last, commit, results.Done().Wrote || errors.As(results.Err(), &failed) && failed.Applied)
+		err = r.endFailed(last, commit, errors.As(results.Err(), &failed) && failed.Applied)
 	}
 	return true, errors.Join(err, results.Close())
 }
@@ -97,15 +100,21 @@ func (r *run) endFailed(failed, commit int, committed bool) error {
 	return r.empty(failed+1, commit+1)
 }
 
-// results sends the results of an atomic request up to the first error, and returns the last step that has one.
+// results sends the results of an atomic request, and returns the last step that has one. It ends at the first error, unless
+// the request is committed and only the rows of a step have no room in the response.
 func (r *run) results(begin, commit int, sent []int, results *driver.Results) (last int, err error) {
 	next := begin
 	for _, i := range sent {
 		if err := r.empty(next, i); err != nil {
 			return i, err
 		}
-		if err := r.result(i, results); err != nil || !r.succeeded[i] {
+		if err := r.result(i, results); err != nil {
 			return i, err
+		}
+		for results.Next() { // the client does not receive these rows
+		}
+		if r.outcomes[i] == stepFailed && (results.Err() != nil || !results.Done().Wrote) {
+			return i, nil
 		}
 		next = i + 1
 	}
@@ -118,5 +127,5 @@ func (r *run) failAt(begin, failed int, f *failure) error {
 	if err := r.empty(begin, failed); err != nil {
 		return err
 	}
-	return r.out.fail(failed, f)
+	return r.fail(failed, f)
 }

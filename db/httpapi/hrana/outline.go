@@ -1,0 +1,121 @@
+package hrana
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/rsqld/rsqld/db/sqltext"
+)
+
+// outline contains the requests in a body. Its methods tell what they may do without executing them.
+type outline []request
+
+// unknownText stands for a text that an earlier HTTP request has stored.
+const unknownText = ""
+
+// statements returns the statements that the requests may execute, in their order.
+func (o outline) statements() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		stored := make(map[int32]string)
+		for _, q := range o {
+			if q.Type == "store_sql" {
+				stored[*q.SQLID] = *q.SQL
+			}
+			for t := range q.texts {
+				sql, known := t.resolve(stored)
+				if !known && !yield(unknownText) {
+					return
+				}
+				for statement := range sqltext.Statements(sql) {
+					if !yield(statement) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// texts yields the texts that a request executes.
+func (q *request) texts(yield func(text) bool) {
+	switch q.Type {
+	case "execute":
+		yield(q.Stmt.text)
+	case "sequence":
+		yield(q.text)
+	case "batch":
+		for i := 0; i < len(q.Batch.Steps) && yield(q.Batch.Steps[i].Stmt.text); i++ {
+		}
+	}
+}
+
+// index returns the highest replication_index of the requests.
+func (o outline) index() uint64 {
+	var highest logIndex
+	for _, q := range o {
+		highest = max(highest, q.Index)
+		switch q.Type {
+		case "execute":
+			highest = max(highest, q.Stmt.Index)
+		case "batch":
+			highest = max(highest, q.Batch.Index)
+			for i := range q.Batch.Steps {
+				highest = max(highest, q.Batch.Steps[i].Stmt.Index)
+			}
+		}
+	}
+	return uint64(highest)
+}
+
+// onlyCommits reports whether the requests execute one statement, without a condition, and it is COMMIT.
+func (o outline) onlyCommits() (commits bool) {
+	for statement := range o.statements() {
+		if commits || sqltext.ParseControl(statement) != sqltext.Commit {
+			return false
+		}
+		commits = true
+	}
+	return commits && !slices.ContainsFunc(o, func(q request) bool {
+		return q.Type == "batch" && slices.ContainsFunc(q.Batch.Steps, func(s step) bool { return s.Condition != nil })
+	})
+}
+
+// mayChange reports whether the requests may change the database for good. within reports that they begin in a transaction.
+func (o outline) mayChange(within bool) bool {
+	for statement := range o.statements() {
+		control := sqltext.ParseControl(statement)
+		savepoint, _, _ := sqltext.ParseSavepoint(statement)
+		switch {
+		case statement == unknownText, control == sqltext.Commit, savepoint.Verb == sqltext.ReleaseSavepoint:
+			return true
+		case sqltext.IsSelect(statement), beginsTransaction(statement):
+		case !within && control != sqltext.Rollback:
+			return true
+		default:
+			within = false // OR ROLLBACK and RAISE(ROLLBACK) end a transaction too
+		}
+	}
+	return false
+}
+
+// mayLeaveState reports whether the requests may leave a new stream with state that keeps it open.
+func (o outline) mayLeaveState() bool {
+	if len(o) > 0 && o[len(o)-1].Type == "close" {
+		return false
+	}
+	for statement := range o.statements() {
+		if beginsTransaction(statement) || sqltext.SetsForeignKeys(statement) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(o, func(q request) bool { return q.Type == "store_sql" })
+}
+
+// leavesTransaction reports whether the requests begin a transaction and contain no statement that ends it.
+func (o outline) leavesTransaction() bool {
+	var nesting sqltext.Nesting
+	for statement := range o.statements() {
+		nesting.Add(statement)
+	}
+	return nesting.Open()
+}

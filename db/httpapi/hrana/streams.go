@@ -1,0 +1,199 @@
+package hrana
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/rsqld/rsqld/db/driver"
+)
+
+// streams contains the streams that wait for another request or execute one. Each has a token, which is valid for one
+// request.
+type streams struct {
+	node   uint64
+	idle   time.Duration // before a stream expires
+	signer *signer
+
+	mu    sync.Mutex // guards the fields below, and those of the streams that are named above
+	last  uint64     // id of the newest stream
+	open  map[uint64]*stream
+	users map[string]int // number of open streams
+	// ended contains the stream tokens with which expired streams would have continued, and order their ids, the oldest first.
+	ended map[uint64]uint64
+	order []uint64
+}
+
+func newStreams(node uint64, idle time.Duration) *streams {
+	return &streams{node: node, idle: idle, signer: newSigner(), open: make(map[uint64]*stream), users: make(map[string]int), ended: make(map[uint64]uint64)}
+}
+
+// admit refuses requests that may need an open stream if their user has too many. It precedes their execution, because a
+// refusal must mean that nothing was changed. Concurrent requests may therefore exceed MaxStreams.
+func (l *streams) admit(user string, o outline) *refusal {
+	l.mu.Lock()
+	full := l.users[user] >= MaxStreams
+	l.mu.Unlock()
+	if full && o.mayLeaveState() {
+		return &refusal{status: http.StatusTooManyRequests, code: "TOO_MANY_STREAMS", message: fmt.Sprintf(
+			"this user has %d open streams at this node, which is the maximum: close streams that are no longer used", MaxStreams)}
+	}
+	return nil
+}
+
+// next returns the token for the next request of a stream. settled reports that the current request does not change the session
+// any more. If keeps is true, the stream stays open and busy, and the caller calls wait.
+func (l *streams) next(s *stream, settled bool) (token string, keeps bool) {
+	switch {
+	case s.lost != nil: // the values and the stored texts of the client are gone
+		return "", false
+	case settled && !s.hasState():
+		return stateToken(s.conn), false
+	}
+	var commit driver.CommitID
+	if settled && s.conn.Transaction() != driver.TxNone {
+		commit = s.conn.NextCommit()
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s.id == 0 {
+		l.last++
+		s.id, s.busy = l.last, true
+		l.open[s.id] = s
+		l.users[s.user]++
+	}
+	s.turn++
+	s.commit, s.sending = commit, make(chan struct{})
+	return l.signer.encode(streamToken{node: l.node, stream: s.id, turn: s.turn, commit: commit}), true
+}
+
+// head returns the beginning of the JSON object that contains the stream token, which may be empty.
+func (l *streams) head(token string) []byte {
+	if token == "" {
+		return []byte(`{"baton":null,"base_url":null`)
+	}
+	return fmt.Appendf(nil, `{"baton":%q,"base_url":null,"stream_ttl_ms":%d`, token, l.idle.Milliseconds())
+}
+
+// awaitCursor waits for the end of the response that has begun with a token. A client that drops a cursor may send its next
+// request before the node has noticed that.
+func (l *streams) awaitCursor(ctx context.Context, b streamToken) {
+	var sending chan struct{}
+	l.mu.Lock()
+	if s := l.open[b.stream]; s != nil && s.turn == b.turn {
+		sending = s.sending
+	}
+	l.mu.Unlock()
+	if sending != nil {
+		select {
+		case <-sending:
+		case <-ctx.Done():
+		case <-time.After(cursorPatience):
+		}
+	}
+}
+
+// acquire returns the stream of a token for one request. The token is then no longer valid, except for the repetition of a
+// request that only commits.
+func (l *streams) acquire(b streamToken, user string, onlyCommits bool) (*stream, *refusal) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.open[b.stream]
+	switch turn, expired := l.ended[b.stream]; {
+	case expired && turn == b.turn:
+		return nil, &refusal{status: http.StatusGone, code: "STREAM_EXPIRED", message: fmt.Sprintf(
+			"the stream has expired after %v without a request; its open transaction was rolled back: open a new stream and repeat the transaction", l.idle)}
+	case s == nil:
+		return nil, gone()
+	case s.user != user:
+		return nil, notFound()
+	case s.busy && s.turn <= b.turn+1:
+		return nil, &refusal{status: http.StatusConflict, code: "STREAM_BUSY", message: "a request with this stream token is still being executed: repeat this one later"}
+	case s.turn == b.turn:
+		if s.lone = nil; onlyCommits {
+			s.lone = new(loneCommit)
+		}
+	case s.turn == b.turn+1 && onlyCommits && s.lone != nil && s.lone.done:
+		s.turn-- // the response contains the same token as the first one
+	default:
+		failed := notFound()
+		failed.spent = !b.inTransaction() || b.commit != s.commit // otherwise the transaction of the token is still open
+		return nil, failed
+	}
+	s.busy, s.resumed = true, true
+	s.idle.Stop()
+	return s, nil
+}
+
+// notFound returns the refusal of a stream token that is not valid.
+func notFound() *refusal {
+	return &refusal{status: http.StatusNotFound, code: "STREAM_NOT_FOUND",
+		message: "the stream token does not belong to an open stream: it was used before, its stream is closed, or its node has stopped"}
+}
+
+// gone returns the refusal of a token whose stream does not exist any more.
+func gone() *refusal {
+	failed := notFound()
+	failed.spent, failed.gone = true, true
+	return failed
+}
+
+// wait ends a request. The stream then waits for the next one. If the client has not received the stream token, the caller calls
+// lost, which closes the stream.
+func (l *streams) wait(s *stream) (lost func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	turn := s.turn
+	lost = func() { l.expire(s, turn) }
+	s.busy, s.idle = false, time.AfterFunc(l.idle, lost)
+	s.endSending()
+	return lost
+}
+
+// endSending wakes the callers of awaitCursor. The caller holds the mutex of the streams.
+func (s *stream) endSending() {
+	if s.sending != nil {
+		close(s.sending)
+		s.sending = nil
+	}
+}
+
+// expire closes a stream unless it has received another request.
+func (l *streams) expire(s *stream, turn uint64) {
+	l.mu.Lock()
+	expired := !s.busy && s.turn == turn && l.open[s.id] == s
+	if expired {
+		l.remove(s)
+		s.idle.Stop()
+		if l.order = append(l.order, s.id); len(l.order) > maxEnded {
+			delete(l.ended, l.order[0])
+			l.order = l.order[1:]
+		}
+		l.ended[s.id] = turn
+	}
+	l.mu.Unlock()
+	if expired {
+		s.close()
+	}
+}
+
+// end closes a stream that executes a request.
+func (l *streams) end(s *stream) {
+	l.mu.Lock()
+	if s.id != 0 {
+		l.remove(s)
+	}
+	l.mu.Unlock()
+	s.close()
+}
+
+// remove removes an open stream. The caller holds the mutex.
+func (l *streams) remove(s *stream) {
+	s.endSending()
+	delete(l.open, s.id)
+	if l.users[s.user]--; l.users[s.user] == 0 {
+		delete(l.users, s.user)
+	}
+}
