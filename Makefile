@@ -12,7 +12,7 @@ export CGO_ENABLED = 0
 show = awk '/$(1)/; /^ok/ {passed=1} /^ *(--- )?FAIL/ {failed=1} END {exit failed || !passed}'
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test fmt vet lint unit cross race figures bench compare archive changes soak suites clients pocketbase conformance monitoring terminal mutants sim crash equal garbage fuzz proto test-page pictures release packages program upgrade clean
+.PHONY: help build run test fmt vet lint unit cross race figures bench compare archive changes soak suites clients pocketbase conformance monitoring terminal mutants sim oracle crash equal garbage fuzz proto test-page pictures release packages program upgrade clean
 
 help: ## List the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -65,6 +65,9 @@ sim: ## Simulate SEEDS (300) clusters of cores, and a tenth of it of whole nodes
 	@mkdir -p bin; $(GO) test -timeout 0 -count=1 -v -run '^TestSim$$' ./testcluster/sim -seeds=$(SEEDS) -seconds=60 >bin/sim.out 2>&1; \
 	status=$$?; $(GO) test -timeout 0 -count=1 -v -run '^TestWhole$$' ./testcluster/whole -seeds=$$(($(SEEDS) / 10)) -seconds=60 >bin/whole.out 2>&1 || status=1; \
 	grep -hE '^(violation|panic|seeds=|whole nodes:|FAIL|#|.*\.go:[0-9]+:)' bin/sim.out bin/whole.out; exit $$status
+
+oracle: ## Compare three nodes with plain SQLite on SEEDS (300) random scripts, through the driver and HTTP
+	@$(GO) test -timeout 0 -count=1 -v -parallel 4 -run '^TestSameAsSQLite$$' ./testcluster/internal/oracle -seeds=$(SEEDS) -clusters=4
 
 monitoring: ## Run the queries of deploy/monitoring on a real Prometheus and three nodes (needs prometheus and promtool)
 	@$(GO) test -tags monitoring -timeout 300s -count=1 -run '^TestMonitoring$$' ./testcluster

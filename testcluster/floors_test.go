@@ -61,15 +61,16 @@ var floors = map[string]int{
 	"/transport/wire/peerpb":  6,
 	"/transport/wire/joinpb":  6,
 
-	"/testcluster/conformance":    81,
-	"/testcluster/clients/rqlite": 81,
+	"/testcluster/conformance":     81,
+	"/testcluster/internal/oracle": 81,
+	"/testcluster/clients/rqlite":  81,
 
 	"/db/httpapi/internal/stateless": 61,
 }
 
 // doors lists external packages that only some packages may import.
 var doors = map[string][]string{
-	"modernc.org/":                 {"/db/sqlite", "/testcluster/conformance"},
+	"modernc.org/":                 {"/db/sqlite", "/testcluster/conformance", "/testcluster/internal/oracle"},
 	"github.com/quic-go/quic-go":   {"/transport", "/testcluster/whole"},
 	"github.com/spf13/pflag":       {"/shell/cli"},
 	"github.com/peterh/liner":      {"/shell/repl", "/shell/cli"},

@@ -1,0 +1,135 @@
+package oracle
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/shell/cli"
+)
+
+// ruleNode is the node of the clients. It is a follower, so that the errors of the leader have to travel.
+const ruleNode = 2
+
+// client is a kind of program for which the rule for errors must hold.
+type client struct {
+	name    string
+	address func(*cluster) string
+	// run sends requests in one session, also after an error, and returns all their results.
+	run func(ctx context.Context, address, token string, requests []request) (answer, error)
+	// notAtomic is the grouping of its requests that are not atomic.
+	notAtomic grouping
+	// forms are those that it can send, or nil for all.
+	forms []form
+	// omitsRows reports that it receives no rows, and alwaysAtomic that it has no exception for OR FAIL.
+	omitsRows, alwaysAtomic bool
+}
+
+var clients = []client{
+	{name: "driver", address: nativeAddress, run: runDriver, notAtomic: untilError},
+	{name: "shell", address: nativeAddress, run: runShell, notAtomic: untilError},
+	{name: "libsql", address: httpAddress, run: runLibSQL(false), notAtomic: untilError},
+	{name: "libsql with a key", address: httpAddress, run: runLibSQL(true), notAtomic: untilError},
+	{name: "rqlite request", address: httpAddress, run: runRqlite(viaRequest, ""), notAtomic: separate, forms: []form{alone, together, oneByOne}},
+	{name: "rqlite execute", address: httpAddress, run: runRqlite(viaExecute, ""), notAtomic: separate, forms: []form{alone, together, oneByOne}},
+	{name: "rqlite queue", address: httpAddress, run: runRqlite(viaExecute, "&queue"), notAtomic: separate, forms: []form{alone, together},
+		omitsRows: true, alwaysAtomic: true},
+}
+
+func nativeAddress(c *cluster) string { return c.Address(ruleNode) }
+
+func httpAddress(c *cluster) string { return c.entrances[ruleNode].server.Listener.Addr().String() }
+
+// sendAll sends requests through a door and closes it. It reads the failure of a whole HTTP request as docs/http.md says.
+func sendAll(ctx context.Context, d door, requests []request) (all answer, err error) {
+	for _, r := range requests {
+		a, err := d.send(ctx, r)
+		refused, hasStatus := errors.AsType[*statusError](err)
+		switch {
+		case errors.Is(err, errNoAnswer), hasStatus && refused.status == http.StatusInternalServerError:
+			return append(all, result{failure: &failure{message: err.Error(), effect: unknown}}), nil
+		case hasStatus:
+			return append(all, result{failure: &failure{message: err.Error()}}), nil
+		case err != nil:
+			return nil, err
+		}
+		all = append(all, a...)
+	}
+	return all, d.close(ctx)
+}
+
+func runDriver(ctx context.Context, address, token string, requests []request) (_ answer, err error) {
+	connector, err := driver.NewConnector(driver.Config{Addresses: []string{address}, Token: token})
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, connector.Close()) }()
+	conn, err := connector.Open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return sendAll(ctx, driverDoor{conn}, requests)
+}
+
+// runShell runs `rsqld sql`. Each line that it prints is a row of one text.
+func runShell(_ context.Context, address, token string, requests []request) (answer, error) {
+	var stdout, stderr bytes.Buffer
+	e := cli.OS()
+	e.Stdin, e.Stdout, e.Stderr = strings.NewReader(""), &stdout, &stderr
+	e.StdinTerminal, e.StdoutTerminal, e.StderrTerminal = false, false, false
+	e.LookupEnv = func(string) (string, bool) { return "", false }
+	e.Args = []string{"sql", address, "--token", token, "--format", "list", fmt.Sprint("--keep-going=", len(requests) > 1)}
+	for _, r := range requests {
+		text, _ := r.text()
+		if r.isAtomic() {
+			text = "begin; " + text + "; commit"
+		}
+		e.Args = append(e.Args, "-c", text)
+	}
+	switch code := cli.Main(e); code {
+	case 0:
+		var printed result
+		for line := range strings.Lines(stdout.String()) {
+			printed.rows = append(printed.rows, []any{strings.TrimSuffix(line, "\n")})
+		}
+		return answer{printed}, nil
+	case 1:
+		return answer{{failure: failureOfText(stderr.String())}}, nil
+	default:
+		return nil, fmt.Errorf("the shell exits with %d: %s", code, &stderr)
+	}
+}
+
+// runLibSQL returns a client of libSQL. With keys, it repeats a request whose answer is lost.
+func runLibSQL(keys bool) func(context.Context, string, string, []request) (answer, error) {
+	return func(ctx context.Context, address, token string, requests []request) (answer, error) {
+		return sendAll(ctx, &libsqlDoor{post: func(ctx context.Context, path string, body, response any) error {
+			header := bearer(token)
+			if keys {
+				header.Set("Idempotency-Key", rand.Text())
+			}
+			err := post(ctx, onceClient, "http://"+address+path, header, body, response)
+			if keys && errors.Is(err, errNoAnswer) {
+				return post(ctx, onceClient, "http://"+address+path, header, body, response)
+			}
+			return err
+		}}, requests)
+	}
+}
+
+// runRqlite returns a client of a route of rqlite, with further parameters.
+func runRqlite(r route, parameters string) func(context.Context, string, string, []request) (answer, error) {
+	return func(ctx context.Context, address, token string, requests []request) (answer, error) {
+		return sendAll(ctx, rqliteDoor{path: string(r), post: func(ctx context.Context, path string, body, response any) error {
+			return post(ctx, onceClient, "http://"+address+path+parameters, bearer(token), body, response)
+		}}, requests)
+	}
+}
+
+// onceClient uses each connection once, so that package http never repeats a request by itself.
+var onceClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}

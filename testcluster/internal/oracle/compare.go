@@ -1,0 +1,200 @@
+package oracle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// difference is a result of the cluster that SQLite does not have.
+type difference struct {
+	subject string // what differs; a reduced script must differ in the same subject
+	detail  string
+}
+
+func (d *difference) Error() string { return d.subject + ": " + d.detail }
+
+// compareAnswers returns a *difference unless two answers to a request are equal.
+func compareAnswers(subject string, r request, got, want answer) error {
+	at := mismatch(got, want)
+	switch {
+	case at < 0:
+		return nil
+	case len(got) == len(r.statements) && len(want) == len(got):
+		return &difference{subject, fmt.Sprintf("%v\n    rsqld:  %v\n    SQLite: %v", r.statements[at], got[at], want[at])}
+	}
+	return &difference{subject, fmt.Sprintf("%v\n    rsqld:  %v\n    SQLite: %v", r, got, want)}
+}
+
+// comparison is a run of a script on the cluster and on the model.
+type comparison struct {
+	options
+	cluster *cluster
+	door    door
+	model   *model
+	others  *noise
+	tally   *tally
+	// createdVirtual reports that the open transaction has executed CREATE VIRTUAL TABLE.
+	createdVirtual bool
+}
+
+// compare runs a script on an empty database. It returns the first *difference, or another error that has ended the run.
+func (c *cluster) compare(ctx context.Context, s script, t *tally) (err error) {
+	start, err := c.configure(ctx, s.options)
+	if err != nil {
+		return err
+	}
+	run := &comparison{options: s.options, cluster: c, tally: t, others: &noise{connector: c.entrances[s.node].connector}}
+	if run.model, err = openModel(commonTables + "; pragma foreign_keys=1"); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(run.model.close(), err) }()
+	run.accept(foreignKeysOn)
+	if run.door, err = c.open(ctx, s.route, s.node); err != nil {
+		return err
+	}
+	if err := errors.Join(run.all(ctx, s), run.door.close(ctx), run.others.close()); err != nil {
+		return err
+	}
+	if run.model.inTransaction() {
+		run.model.must("rollback")
+	}
+	if err := run.compareReplicas(ctx); err != nil || !s.feed {
+		return err
+	}
+	return run.compareFeed(ctx, start)
+}
+
+// configure empties the database and applies the options. It returns the log index after which the changes of the script begin.
+func (c *cluster) configure(ctx context.Context, o options) (start uint64, err error) {
+	keep := "changes.keep=off"
+	if o.feed {
+		keep = "changes.keep=1h"
+	}
+	if _, err := c.control(ctx, "set", "sql.light_rows=", "sql.light_bytes=", keep); err != nil {
+		return 0, err
+	}
+	if start, err = c.reset(ctx, o.node, commonTables); err == nil && o.light != "" {
+		_, err = c.control(ctx, "set", o.light)
+	}
+	return start, err
+}
+
+// all sends the requests of a script, and compares the states after the schema and after each other request.
+func (c *comparison) all(ctx context.Context, s script) error {
+	c.model.setCounters(0, 0, 0)
+	for _, r := range s.schema {
+		if err := c.step(ctx, r, false, c.model.run(r)); err != nil {
+			return err
+		}
+	}
+	if err := c.compareState(ctx); err != nil {
+		return err
+	}
+	for i, r := range s.requests {
+		if err := c.next(ctx, r); err != nil {
+			return fmt.Errorf("request %d after the schema: %w", i+1, err)
+		}
+	}
+	return nil
+}
+
+func (c *comparison) next(ctx context.Context, r request) error {
+	within := c.model.inTransaction()
+	if r.needsTransaction && !within {
+		return nil
+	}
+	if err := c.disturb(ctx, r, within); err != nil {
+		return err
+	}
+	written := c.model.written
+	want := c.model.run(r)
+	c.tally.count(c.options, r, within, want.failure() != nil && c.model.written > written)
+	if err := c.step(ctx, r, within, want); err != nil {
+		return err
+	}
+	return c.compareState(ctx)
+}
+
+// disturb restarts a node and starts other writers before a request, as far as the script asks for that.
+func (c *comparison) disturb(ctx context.Context, r request, within bool) error {
+	if r.restart != 0 && !within {
+		c.tally.restarts++
+		if err := errors.Join(c.others.wait(), c.cluster.restart(ctx, r.restart)); err != nil {
+			return err
+		}
+	}
+	if !c.cluster.leads(c.node) {
+		c.tally.atFollowers++
+	}
+	if c.noise && !within {
+		return c.others.write(ctx)
+	}
+	return nil
+}
+
+// step sends a request to which the model has answered want, and compares the answers. within reports whether a
+// transaction was open before.
+func (c *comparison) step(ctx context.Context, r request, within bool, want answer) error {
+	got, err := c.door.send(ctx, r)
+	if err != nil {
+		return err
+	}
+	c.createdVirtual = within && (c.createdVirtual || r.has("create virtual"))
+	rolledBack := false
+	if within && got.failure() != nil {
+		if rolledBack, err = c.followRollback(ctx, r, got, want); err != nil {
+			return err
+		}
+	}
+	if !rolledBack {
+		if err := c.compare("answer", r, got, want); err != nil {
+			return err
+		}
+	}
+	if open := c.model.inTransaction(); open != c.door.inTransaction() {
+		return &difference{"transaction", fmt.Sprintf("it is open in SQLite: %t, in rsqld: %t, after %v", open, !open, got)}
+	}
+	if got.failure() != nil && c.route == viaDriver {
+		c.accept(countersAfterFailure)
+		return c.adoptCounters(ctx)
+	}
+	return nil
+}
+
+func (c *comparison) compare(subject string, r request, got, want answer) error {
+	want, err := c.expect(r, got, want)
+	if err != nil {
+		return err
+	}
+	return compareAnswers(subject, r, got, want)
+}
+
+// compareState reads the session and the database through the door.
+func (c *comparison) compareState(ctx context.Context) error {
+	groupings := c.route.groupings()
+	r := newRequest(groupings[len(groupings)-1], append(c.sessionQueries(), c.model.contentQueries()...)...)
+	got, err := c.door.send(ctx, r)
+	if err != nil {
+		return err
+	}
+	return c.compare("state", r, got, c.model.run(r))
+}
+
+// compareReplicas reads the database of each node.
+func (c *comparison) compareReplicas(ctx context.Context) error {
+	r := newRequest(untilError, c.model.contentQueries()...)
+	want := append(answer{{rows: [][]any{{c.others.acknowledged}}}}, c.model.run(r)...)
+	r.statements = slices.Insert(r.statements, 0, statement{sql: "select count(*) from noise"})
+	for node := 1; node <= nodes; node++ {
+		got, err := c.cluster.read(ctx, node, r)
+		if err == nil {
+			err = compareAnswers("replica", r, got, want)
+		}
+		if err != nil {
+			return fmt.Errorf("node %d: %w", node, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,30 @@
+// Package oracle compares a cluster with plain SQLite. Unlike a comparison of replicas with each other, it finds mistakes that
+// all nodes share.
+//
+// # Model
+//
+// A seed determines a script: a schema, about 40 random requests, and the options under which they run. At least a third of the
+// requests fail after they have changed a row, because most mistakes are in what a failure leaves behind. Each request goes to
+// the model, which is a connection of modernc.org/sqlite, and through a door to one of three nodes. A door is the driver, the
+// API of libSQL, or a route of rqlite.
+//
+// After each request, the answers, the state of the transaction, the schema and all tables must be equal. After the script, each
+// replica must have the rows of the model, and so must a database that is built from the change feed. A script with a difference
+// is reduced to the requests that cause it.
+//
+// # Contract
+//
+// The comparison accepts only the differences in accepted.go. Each of them is a row of a table in docs/sql.md.
+//
+// The same doors, and the shell, also prove the rule for errors (rule_test.go): an error means that nothing has changed, unless it
+// says "unknown" or "executed".
+//
+// `make test` runs the first seeds, and `make oracle SEEDS=2000` many. This command repeats one:
+//
+//	go test ./testcluster/internal/oracle -run TestSameAsSQLite -seed 123 -seeds 1
+//
+// # Limits
+//
+// Nodes restart only between requests and outside of transactions, and the network has no faults: packages sim and whole test
+// those. Scripts use no times and no random numbers, which the model could not predict.
+package oracle
