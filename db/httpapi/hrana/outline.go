@@ -10,7 +10,7 @@ import (
 // outline contains the requests in a body. Its methods tell what they may do without executing them.
 type outline []request
 
-// unknownText stands for a text that an earlier HTTP request has stored.
+// unknownText replaces a text that an earlier HTTP request has stored.
 const unknownText = ""
 
 // statements returns the statements that the requests may execute, in their order.

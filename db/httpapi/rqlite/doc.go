@@ -18,7 +18,8 @@
 // memory.
 //
 // A response with status 503 means that nothing was executed, because some clients then send the request to another node.
-// The errors of statements have status 200, as in rqlite.
+// The errors of statements have status 200, as in rqlite. Each request has a new session, so state for later requests, such
+// as a pragma or an open transaction, is an error.
 //
 // The package does not listen, authenticate, limit connections or report readiness. That is the task of the server that mounts the handler.
 // It is internal to rsqld.
