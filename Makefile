@@ -105,7 +105,7 @@ crash: ## Kill all processes of a cluster N (50) times under load, and look for 
 suites: ## Run the tests of well-known tools against a cluster whose leader moves (downloads them)
 	@$(GO) run ./testcluster/suites
 
-clients: ## Run clients of libSQL and rqlite, and the examples of docs/http.md (downloads them; needs Node.js, Python, PHP and curl)
+clients: ## Run clients of libSQL and rqlite, and the examples of their pages in docs (downloads them; needs Node.js, Python, PHP and curl)
 	@cd testcluster/clients/node && npm ci --silent
 	@mkdir -p bin; $(GO) test -tags clients -timeout 600s -count=1 -v -run '^TestClients$$' ./db/httpapi/hrana >bin/clients.out 2>&1; \
 	status=$$?; grep -E '^ *(--- |✔|✖|written:|FAIL|ok|panic)' bin/clients.out; exit $$status
