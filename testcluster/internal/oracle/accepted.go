@@ -67,7 +67,7 @@ func (c *comparison) hasInvalidStatement(r request) bool {
 	return false
 }
 
-// endsTransaction returns the exception by which the cluster may give up a transaction in which a request has failed.
+// endsTransaction returns the exception by which the cluster may roll back a transaction in which a request has failed.
 func (c *comparison) endsTransaction(r request) (_ exception, may bool) {
 	switch {
 	case r.has(endless):
@@ -80,7 +80,7 @@ func (c *comparison) endsTransaction(r request) (_ exception, may bool) {
 	return "", false
 }
 
-// followRollback rolls back both transactions if the cluster has given up its own for an accepted reason after a failed request.
+// followRollback rolls back both transactions if the cluster has rolled back its own for an accepted reason after a failed request.
 // If it continues the transaction, the comparison continues too.
 func (c *comparison) followRollback(ctx context.Context, r request, got, want answer) (followed bool, err error) {
 	reason, may := c.endsTransaction(r)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -30,37 +31,57 @@ type client struct {
 	omitsRows, alwaysAtomic bool
 }
 
+// oneRequest are the forms that need no session.
+var oneRequest = []form{alone, together, oneByOne}
+
 var clients = []client{
 	{name: "driver", address: nativeAddress, run: runDriver, notAtomic: untilError},
 	{name: "shell", address: nativeAddress, run: runShell, notAtomic: untilError},
 	{name: "libsql", address: httpAddress, run: runLibSQL(false), notAtomic: untilError},
 	{name: "libsql with a key", address: httpAddress, run: runLibSQL(true), notAtomic: untilError},
-	{name: "rqlite request", address: httpAddress, run: runRqlite(viaRequest, ""), notAtomic: separate, forms: []form{alone, together, oneByOne}},
-	{name: "rqlite execute", address: httpAddress, run: runRqlite(viaExecute, ""), notAtomic: separate, forms: []form{alone, together, oneByOne}},
-	{name: "rqlite queue", address: httpAddress, run: runRqlite(viaExecute, "&queue"), notAtomic: separate, forms: []form{alone, together},
-		omitsRows: true, alwaysAtomic: true},
+	{name: "libsql cursor", address: httpAddress, run: runCursor, notAtomic: untilError, forms: oneRequest},
+	{name: "libsql sequence", address: httpAddress, run: runSequence, notAtomic: untilError, forms: oneRequest, omitsRows: true},
+	{name: "rqlite request", address: httpAddress, run: runRqlite(viaRequest, ""), notAtomic: separate, forms: oneRequest},
+	{name: "rqlite execute", address: httpAddress, run: runRqlite(viaExecute, ""), notAtomic: separate, forms: oneRequest},
+	{name: "rqlite queue", address: httpAddress, run: runRqlite(viaExecute, "&queue"), notAtomic: separate,
+		forms: []form{alone, together}, omitsRows: true, alwaysAtomic: true},
 }
 
 func nativeAddress(c *cluster) string { return c.Address(ruleNode) }
 
 func httpAddress(c *cluster) string { return c.entrances[ruleNode].server.Listener.Addr().String() }
 
-// sendAll sends requests through a door and closes it. It reads the failure of a whole HTTP request as docs/http.md says.
+// sendAll sends requests through a door and closes it.
 func sendAll(ctx context.Context, d door, requests []request) (all answer, err error) {
 	for _, r := range requests {
 		a, err := d.send(ctx, r)
-		refused, hasStatus := errors.AsType[*statusError](err)
-		switch {
-		case errors.Is(err, errNoAnswer), hasStatus && refused.status == http.StatusInternalServerError:
-			return append(all, result{failure: &failure{message: err.Error(), effect: unknown}}), nil
-		case hasStatus:
-			return append(all, result{failure: &failure{message: err.Error()}}), nil
-		case err != nil:
-			return nil, err
+		if err != nil {
+			return afterHTTPError(all, err)
 		}
 		all = append(all, a...)
 	}
 	return all, d.close(ctx)
+}
+
+// afterHTTPError adds the failure of a whole HTTP request to an answer. It returns other errors.
+func afterHTTPError(a answer, err error) (answer, error) {
+	refused, hasStatus := errors.AsType[*statusError](err)
+	switch {
+	case errors.Is(err, errNoAnswer), hasStatus && refused.status == http.StatusInternalServerError:
+		return append(a, result{failure: &failure{message: err.Error(), effect: unknown}}), nil
+	case hasStatus:
+		return append(a, result{failure: &failure{message: err.Error()}}), nil
+	}
+	return nil, err
+}
+
+// asScript returns a request as a text for a client that has no other way to make it atomic.
+func asScript(r request) string {
+	text, _ := r.text()
+	if r.isAtomic() {
+		return "begin; " + text + "; commit"
+	}
+	return text
 }
 
 func runDriver(ctx context.Context, address, token string, requests []request) (_ answer, err error) {
@@ -85,11 +106,7 @@ func runShell(_ context.Context, address, token string, requests []request) (ans
 	e.LookupEnv = func(string) (string, bool) { return "", false }
 	e.Args = []string{"sql", address, "--token", token, "--format", "list", fmt.Sprint("--keep-going=", len(requests) > 1)}
 	for _, r := range requests {
-		text, _ := r.text()
-		if r.isAtomic() {
-			text = "begin; " + text + "; commit"
-		}
-		e.Args = append(e.Args, "-c", text)
+		e.Args = append(e.Args, "-c", asScript(r))
 	}
 	switch code := cli.Main(e); code {
 	case 0:
@@ -120,6 +137,48 @@ func runLibSQL(keys bool) func(context.Context, string, string, []request) (answ
 			return err
 		}}, requests)
 	}
+}
+
+// runCursor sends one request to the cursor of libSQL, which answers with a line for each row and each end of a statement.
+func runCursor(ctx context.Context, address, token string, requests []request) (answer, error) {
+	steps, _, end := new(libsqlDoor).steps(requests[0])
+	var lines []byte
+	if err := post(ctx, onceClient, "http://"+address+"/v3/cursor", bearer(token), object{"batch": object{"steps": steps}}, &lines); err != nil {
+		return afterHTTPError(nil, err)
+	}
+	var received hranaResult
+	for line := range bytes.Lines(lines) {
+		var entry struct {
+			Step  int
+			Row   []hranaValue
+			Error *hranaError
+		}
+		switch err := json.Unmarshal(line, &entry); {
+		case err != nil:
+			return nil, err
+		case entry.Error != nil && entry.Step < end:
+			return answer{{failure: entry.Error.failure()}}, nil
+		case entry.Row != nil:
+			received.Rows = append(received.Rows, entry.Row)
+		}
+	}
+	all, err := received.decode()
+	return answer{all}, err
+}
+
+// runSequence sends one request as a sequence of libSQL, which is a text without results.
+func runSequence(ctx context.Context, address, token string, requests []request) (answer, error) {
+	d := libsqlDoor{post: func(ctx context.Context, path string, body, response any) error {
+		return post(ctx, onceClient, "http://"+address+path, bearer(token), body, response)
+	}}
+	responses, err := d.pipeline(ctx, object{"type": "sequence", "sql": asScript(requests[0])}, object{"type": "close"})
+	switch {
+	case err != nil:
+		return afterHTTPError(nil, err)
+	case responses[0].Error != nil:
+		return answer{{failure: responses[0].Error.failure()}}, nil
+	}
+	return nil, nil
 }
 
 // runRqlite returns a client of a route of rqlite, with further parameters.

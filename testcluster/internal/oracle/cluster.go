@@ -147,7 +147,7 @@ func (c *cluster) read(ctx context.Context, node int, queries request) (a answer
 	return a, err
 }
 
-// reset drops all objects of users, executes a text, and returns the log index of that.
+// reset drops all objects of users, executes a text, and returns the log index of this write.
 func (c *cluster) reset(ctx context.Context, node int, setup string) (index uint64, err error) {
 	objects, err := c.read(ctx, node, single("select 'drop ' || type || ' ' || name "+scriptObjects+" and type in ('table', 'view')"))
 	if err != nil || objects.failure() != nil {

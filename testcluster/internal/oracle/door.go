@@ -70,7 +70,8 @@ func must(ctx context.Context, d door, r request) (answer, error) {
 // object is an object of JSON.
 type object = map[string]any
 
-// poster sends a value as JSON to a path, and decodes the response into another one. A status other than 200 is a *statusError.
+// poster sends a value as JSON to a path, and decodes the response into another one. A *[]byte receives it unchanged. A status
+// other than 200 is a *statusError.
 type poster func(ctx context.Context, path string, body, response any) error
 
 // errNoAnswer means that an HTTP request has no response.
@@ -115,6 +116,10 @@ func post(ctx context.Context, client *http.Client, url string, header http.Head
 	}
 	if received.StatusCode != http.StatusOK {
 		return &statusError{received.StatusCode, string(text)}
+	}
+	if raw, is := response.(*[]byte); is {
+		*raw = text
+		return nil
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()

@@ -21,8 +21,8 @@ var grammar = map[string][]string{
 	"V":      {"$N", "$N", "$N", "$N", "$N$N", "$N$N", "$N$N", "$ARG", "$ARG", "$ARG", "{'$N'|$N.0}", "null", "{$N|$N|$N|$N|$N|$COSTLY}"},
 	"COSTLY": {"(select v||'a'>'' from big)"},
 	"WRONG":  {"'x'", "'x'", "1.5", "x'01'", "-1", "null"},
-	"FAILS":  {"abs(-9223372036854775807-1)", "json('[')", "('['->>0)", "(select 1 limit 'x')", "(select 1 limit 1.5)", "{zeroblob(3000000)|zeroblob(3000000)|$HUGE}"},
-	"HUGE":   {"(select v||v from big)"},
+	"FAILS":  {"abs(-9223372036854775807-1)", "json('[')", "('['->>0)", "(select 1 limit 'x')", "(select 1 limit 1.5)", "$TOOBIG"},
+	"TOOBIG": {"zeroblob(3000000)", "zeroblob(3000000)", "(select v||v from big)"},
 	"BAD":    {"$WRONG", "$FAILS"},
 	"E": {
 		"$V", "$V", "$C", "$C+1", "id+$N", "$C*2", "10-id", "(select max(a) from $T)", "$COUNTER",
@@ -49,8 +49,11 @@ var grammar = map[string][]string{
 	"SELECT": {"select id,$E from $T order by 1,2"},
 
 	// In most schemas, SUCCEEDS changes a row, and DOOMED changes a row and then fails.
-	"NEWROW":   {"($FRESH,$FRESH,$FRESH,null)"},
-	"LASTROW":  {"($FRESH,$FAILS,1,null)", "($FRESH,$FAILS,1,null)", "('x','x',1,null)", "(1.5,null,-1,77)", "{(1,1,2,null)|(1,1,2,null)|($FRESH,1,$BIG,$BIG)}"},
+	"NEWROW": {"($FRESH,$FRESH,$FRESH,null)"},
+	"LASTROW": {
+		"($FRESH,$FAILS,1,null)", "($FRESH,$FAILS,1,null)", "('x','x',1,null)", "(1.5,null,-1,77)",
+		"{(1,1,2,null)|(1,1,2,null)|($FRESH,1,$BIG,$BIG)}",
+	},
 	"SUCCEEDS": {"insert into $T(id,a,b,c) values $NEWROW"},
 	"DOOMED": {
 		"$INTO values $NEWROW,$LASTROW$RETURN",

@@ -92,8 +92,10 @@ var ruleCases = []ruleCase{
 	// All rows arrive, or nothing changes.
 	{name: "large returning", setup: largeJobs, statements: list("delete from job returning body"), valid: true},
 	{name: "large value in returning", statements: list("insert into job select 1, v from big returning body"), valid: true},
-	{name: "large select before delete", setup: largeJobs, form: together, statements: list("select body from job", "delete from job"), valid: true},
-	{name: "large returning in a transaction", setup: largeJobs, form: transactional, statements: list("delete from job returning body"), valid: true},
+	{name: "large select before delete", setup: largeJobs, form: together,
+		statements: list("select body from job", "delete from job"), valid: true},
+	{name: "large returning in a transaction", setup: largeJobs, form: transactional,
+		statements: list("delete from job returning body"), valid: true},
 
 	// No write is executed twice, and none is denied.
 	{name: "lost answer", statements: list(addsTen), valid: true, lost: true},

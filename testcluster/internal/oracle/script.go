@@ -158,7 +158,8 @@ func (g *generator) request() request {
 	case n == 0:
 		return g.requestOf(atomic, "pragma defer_foreign_keys=1", "$STATEMENT", last)
 	case n == 1:
-		return g.requestOf(atomic, "create temp table m as select * from $T", last, "insert$OR into $T(a,b) select $E,b from m limit 3", "drop table m")
+		return g.requestOf(atomic, "create temp table m as select * from $T", last,
+			"insert$OR into $T(a,b) select $E,b from m limit 3", "drop table m")
 	case n == 2 && g.route == viaDriver:
 		return g.requestOf(atomic, "pragma foreign_keys={0|1|1}", "$STATEMENT", last)
 	case n < 6:

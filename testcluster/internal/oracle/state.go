@@ -23,9 +23,11 @@ func (m *model) tables() (list []table) {
 	return list
 }
 
-// contentQueries returns queries for everything that a script can store in a database with the tables of the model.
+// contentQueries returns queries for the schema and for all tables of the model.
 func (m *model) contentQueries() []string {
-	queries := []string{"select name, sql " + scriptObjects, "select * from sqlite_sequence where name<>'noise'", "pragma user_version"}
+	queries := []string{
+		"select name, sql " + scriptObjects, "select * from sqlite_sequence where name<>'noise'", "pragma user_version",
+	}
 	for _, t := range m.tables() {
 		if t.name == "f" {
 			queries = append(queries, "select rowid from f where f match 'red OR dog'") // reads the index of FTS5
