@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/dump"
 	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -35,6 +36,20 @@ const (
 // levelLocal is the argument that selects the entries that this node has applied.
 const levelLocal = "local"
 
+// checkQuick is the second argument of a backup that is checked with PRAGMA quick_check.
+const checkQuick = "quick"
+
+// exportSlots limits the backups and dumps of a node, because each needs as much disk space as the database. Administrators
+// have a slot of their own, so that no other user can prevent a backup.
+type exportSlots struct{ admins, others sync.Mutex }
+
+func (e *exportSlots) of(role identity.Role) *sync.Mutex {
+	if role >= identity.RoleAdmin {
+		return &e.admins
+	}
+	return &e.others
+}
+
 // export is the state of one backup or dump.
 type export struct {
 	*session
@@ -45,7 +60,14 @@ type export struct {
 
 // backup implements the verb that sends the pages of the database without the internal tables.
 func (s *session) backup(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
-	return s.export(ctx, id, args, "backup", s.node.engine.Backup, func(x *export) error {
+	take := s.node.engine.Backup
+	if len(args) > 1 {
+		if args[1] != checkQuick {
+			return failure(id, protocolError("the check must be %q, not %.64q", checkQuick, args[1]))
+		}
+		take = s.node.engine.QuickBackup
+	}
+	return s.export(ctx, id, args, "backup", take, func(x *export) error {
 		return x.sendPieces(ctx, io.NewSectionReader(x.copied, 0, x.copied.Bytes))
 	})
 }
@@ -61,10 +83,11 @@ func (s *session) export(
 	if failed := x.fresh(ctx, args[:min(len(args), 1)]); failed != nil {
 		return failure(id, failed)
 	}
-	if !s.node.exporting.TryLock() {
+	slot := s.node.exporting.of(s.role())
+	if !slot.TryLock() {
 		return failure(id, busy("this node is making a backup or a dump for another client: retry later"))
 	}
-	defer s.node.exporting.Unlock()
+	defer slot.Unlock()
 	began := time.Now()
 	if err := x.prepare(ctx, take); err != nil {
 		return failure(id, x.clientError(ctx, what, err))
@@ -220,7 +243,7 @@ func (s *session) dump(ctx context.Context, id uint64, args []string) *sqlpb.Ser
 
 // sendScript sends the SQL text of the copy while it is generated.
 func (x *export) sendScript(ctx context.Context, tables []string) error {
-	conn, err := sqlite.Open(x.copied.Path(), sqlite.Options{ReadOnly: true})
+	conn, err := x.copied.Open()
 	if err != nil {
 		return err
 	}

@@ -130,3 +130,31 @@ func TestBackupStalled(t *testing.T) {
 		return err
 	})
 }
+
+// TestBackupBesideDump proves that a user who stops receiving a dump does not prevent a backup, with either check.
+func TestBackupBesideDump(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "n1")
+	n := openNode(t, dir)
+	admin := open(t, n, dir)
+	mustRun(t, admin, "create table t(x)")
+	for range 3 { // the text is larger than the flow control windows of a stream
+		mustRun(t, admin, "insert into t values(randomblob(4000000))")
+	}
+	token := driver.Config{Token: only(t, admin, "user", "add", "reader", "role=read")}
+	slow, err := openAs(t, n, token).Control(t.Context(), "dump")
+	if err != nil || !slow.NextResult() || !slow.Next() {
+		t.Fatal(err)
+	}
+	defer slow.Close()
+	if _, _, err := export(t, openAs(t, n, token), "dump"); !errors.Is(err, driver.ErrBusy) {
+		t.Errorf("a second dump at the same time: %v", err)
+	}
+	for _, args := range [][]string{nil, {"", "quick"}} {
+		if _, content, err := export(t, admin, "backup", args...); err != nil || queryFile(t, content, "select count(*) from t")[0] != "3" {
+			t.Errorf("%q: %v", args, err)
+		}
+	}
+	if _, _, err := export(t, admin, "backup", "", "none"); !errors.Is(err, driver.ErrProtocol) {
+		t.Errorf("an unknown check: %v", err)
+	}
+}

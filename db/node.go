@@ -54,7 +54,7 @@ type Node struct {
 	age       atomic.Int64 // maximum of the cluster's age that voters have reported
 	sessions  sessions
 	snapshots snapshots
-	exporting sync.Mutex // permits one backup or dump at a time, because each needs as much disk space as the database
+	exporting exportSlots
 	healer    healer
 	space     space
 	fitness   sync.Mutex // guards unfit

@@ -5,6 +5,8 @@
 //
 // A [Schema] describes everything except the rows: tables, each with a SELECT for all values that an INSERT needs,
 // indexes, views and triggers. [Read] reads it from a connection. [Write] writes the schema and the rows as a script.
+// [Copy] writes them to another database. [ModuleAdvice] and [ReplaceCollations] tell a user how to convert what a
+// cluster cannot store.
 //
 // The script has the form of sqlite3's .dump (sqlite.org/cli.html#converting_an_entire_database_to_a_text_file):
 // foreign keys off, one transaction. It differs where sqlite3 would lose information or needs a writable schema:
@@ -12,16 +14,18 @@
 //	rowids                  written if no column contains them
 //	texts                   with NUL, CR or invalid UTF-8: CAST(X'…' AS TEXT)
 //	reals                   enough digits for the same value
-//	FTS5, R-tree, geopoly   CREATE VIRTUAL TABLE and INSERT statements; the index of an external content table is rebuilt
-//	FTS5 without content    shadow tables with a writable schema, as in sqlite3, because there is no text to insert
+//	FTS5, R-tree, geopoly   CREATE VIRTUAL TABLE and INSERT statements
+//	FTS5 without own text   the same, with texts that give its index (see [Table.FindTexts]); if there are none, its
+//	                        shadow tables with a writable schema, as in sqlite3
 //	order                   tables, indexes, views, virtual tables, triggers
 //	statistics              ANALYZE, if there are any
 //	header                  user_version and application_id
 //
 // # Contract
 //
-// The connection must see a single state of the database while Write runs. Write keeps one row in memory. SQLite
-// creates the same schema, rows and rowids from the script, but not the same pages.
+// The connection must see a single state of the database while Write runs. Write keeps one row in memory, and uses
+// temporary tables for full-text indexes. SQLite creates the same schema, rows, rowids and results of searches from
+// the script, but not the same pages.
 //
 // # Limits
 //

@@ -78,5 +78,5 @@ func appendBlob(dst, blob []byte) []byte {
 // quoteName returns a quoted SQL identifier.
 func quoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
-// quoteText returns an SQL literal for a text.
-func quoteText(text string) string { return string(appendText(nil, []byte(text))) }
+// QuoteText returns an SQL expression for a text that keeps every byte.
+func QuoteText(text string) string { return string(appendText(nil, []byte(text))) }

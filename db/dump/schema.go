@@ -2,6 +2,7 @@ package dump
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,7 +22,7 @@ const (
 	Virtual
 	// External is an FTS5 table whose text is in another table or view. An INSERT changes only its index.
 	External
-	// Contentless is an FTS5 table that does not store its text. Only its shadow tables can be copied.
+	// Contentless is an FTS5 table that does not store its text. See [Table.FindTexts].
 	Contentless
 	// Foreign is a virtual table of a module other than fts5, rtree and geopoly. It is created without rows.
 	Foreign
@@ -45,8 +46,11 @@ type Table struct {
 	Select string
 	// Config contains the settings of an FTS5 table as pairs of literals.
 	Config [][2]string
-	// shadows are the shadow tables of a Contentless table.
-	shadows []Table
+	// shadows are the shadow tables of a virtual table.
+	shadows      []Table
+	withoutRowid bool
+	// rebuilds is set if FindTexts has found that the content of an External table gives its index.
+	rebuilds bool
 }
 
 // Schema describes everything in a database except the rows.
@@ -79,40 +83,80 @@ func Read(conn *sqlite.Conn, patterns ...string) (*Schema, error) {
 	return s, nil
 }
 
-// objectsSQL lists the objects. An object of a table that belongs to a virtual table has the type shadow.
-const objectsSQL = `SELECT o.type, o.name, o.tbl_name, o.sql, coalesce(t.type, '') FROM sqlite_schema AS o
-	LEFT JOIN pragma_table_list AS t ON t.schema = 'main' AND t.name = o.tbl_name
-	WHERE o.sql IS NOT NULL AND o.name NOT LIKE 'sqlite\_%' ESCAPE '\' AND o.tbl_name NOT LIKE '\_rsqld%' ESCAPE '\'
-	ORDER BY o.rowid`
+// objectsSQL lists the objects.
+const objectsSQL = `SELECT type, name, tbl_name, sql FROM sqlite_schema
+	WHERE sql IS NOT NULL AND name NOT LIKE 'sqlite\_%' ESCAPE '\' AND tbl_name NOT LIKE '\_rsqld%' ESCAPE '\' ORDER BY rowid`
 
-func (s *Schema) readObjects(conn *sqlite.Conn, patterns []string) error {
-	err := query(conn, objectsSQL, func(row *sqlite.Stmt) error {
-		o := Object{Name: row.ColumnText(1), Table: row.ColumnText(2), SQL: row.ColumnText(3)}
-		ok, err := chosen(conn, o.Table, patterns)
-		if err != nil || !ok || row.ColumnText(4) == "shadow" {
-			return err
-		}
-		switch row.ColumnText(0) {
-		case "table":
-			t := Table{Name: o.Name, SQL: o.SQL}
-			if row.ColumnText(4) == "virtual" {
-				t.Kind = Foreign
-			}
-			s.Tables = append(s.Tables, t)
-		case "index":
-			s.Indexes = append(s.Indexes, o)
-		case "view":
-			s.Views = append(s.Views, o)
-		case "trigger":
-			s.Triggers = append(s.Triggers, o)
+// listed is a row of PRAGMA table_list.
+type listed struct {
+	virtual, shadow, withoutRowid bool
+}
+
+// listTables returns the tables by their folded names. It is called once, because the PRAGMA always reads all tables.
+func listTables(conn *sqlite.Conn) (map[string]listed, error) {
+	tables := make(map[string]listed)
+	err := query(conn, "SELECT name, type, wr FROM pragma_table_list WHERE schema = 'main'", func(row *sqlite.Stmt) error {
+		kind := row.ColumnText(1)
+		tables[sqltext.FoldName(row.ColumnText(0))] = listed{kind == "virtual", kind == "shadow", row.ColumnInt64(2) != 0}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	// SQLite lists a table f_content as a shadow table of f, even if it is a user's table and f has external content.
+	return tables, query(conn, "SELECT name, sql FROM sqlite_schema WHERE type = 'table' AND rootpage = 0", func(row *sqlite.Stmt) error {
+		if content, _ := moduleArguments(row.ColumnText(1)).value("content"); content != "" {
+			name := sqltext.FoldName(row.ColumnText(0)) + "_content"
+			tables[name] = listed{withoutRowid: tables[name].withoutRowid}
 		}
 		return nil
+	})
+}
+
+func (s *Schema) readObjects(conn *sqlite.Conn, patterns []string) error {
+	tables, err := listTables(conn)
+	if err != nil {
+		return err
+	}
+	shadows := make(map[string][]Table) // by the folded name of their virtual table
+	err = query(conn, objectsSQL, func(row *sqlite.Stmt) error {
+		o := Object{Name: row.ColumnText(1), Table: row.ColumnText(2), SQL: row.ColumnText(3)}
+		kind, table := row.ColumnText(0), tables[sqltext.FoldName(o.Table)]
+		if table.shadow && kind == "table" {
+			owner := sqltext.FoldName(o.Name[:strings.LastIndexByte(o.Name, '_')])
+			shadows[owner] = append(shadows[owner], Table{Name: o.Name, SQL: o.SQL, withoutRowid: table.withoutRowid})
+		}
+		ok, err := chosen(conn, o.Table, patterns)
+		if ok && !table.shadow {
+			s.add(kind, o, table)
+		}
+		return err
 	})
 	if err != nil {
 		return err
 	}
+	for i := range s.Tables {
+		s.Tables[i].shadows = shadows[sqltext.FoldName(s.Tables[i].Name)]
+	}
 	s.Analyzed, err = exists(conn, "sqlite_stat1")
 	return err
+}
+
+func (s *Schema) add(kind string, o Object, table listed) {
+	switch kind {
+	case "table":
+		t := Table{Name: o.Name, SQL: o.SQL, withoutRowid: table.withoutRowid}
+		if table.virtual {
+			t.Kind = Foreign
+		}
+		s.Tables = append(s.Tables, t)
+	case "index":
+		s.Indexes = append(s.Indexes, o)
+	case "view":
+		s.Views = append(s.Views, o)
+	case "trigger":
+		s.Triggers = append(s.Triggers, o)
+	}
 }
 
 // exists reports whether the schema has an object with a name.
@@ -143,11 +187,20 @@ func (t *Table) read(conn *sqlite.Conn) error {
 			return err
 		}
 	}
+	if t.Kind == Foreign { // SQLite may not have the module, and then does not know the columns
+		t.Select = "SELECT * FROM " + quoteName(t.Name)
+		return nil
+	}
+	for i := range t.shadows {
+		if err := t.shadows[i].readColumns(conn); err != nil {
+			return err
+		}
+	}
 	return t.readColumns(conn)
 }
 
 func (t *Table) readVirtual(conn *sqlite.Conn) error {
-	name, args := sqltext.Module(t.SQL)
+	name, _ := sqltext.Module(t.SQL)
 	switch name {
 	case "rtree", "rtree_i32", "geopoly":
 		t.Kind = Virtual
@@ -157,11 +210,10 @@ func (t *Table) readVirtual(conn *sqlite.Conn) error {
 		return nil
 	}
 	t.Kind = Virtual
-	if content, given := option(args, "content"); given {
+	if content, given := moduleArguments(t.SQL).value("content"); given {
 		t.Kind = External
 		if content == "" {
 			t.Kind = Contentless
-			return t.readShadows(conn)
 		}
 	}
 	config := "SELECT k, v FROM " + quoteName(t.Name+"_config") + " WHERE k <> 'version' ORDER BY k"
@@ -172,39 +224,18 @@ func (t *Table) readVirtual(conn *sqlite.Conn) error {
 	})
 }
 
-// option returns the value of the argument name=value of a module.
-func option(args sqltext.Scanner, name string) (value string, given bool) {
-	for t := args.Next(); t.Kind != sqltext.End; t = args.Next() {
-		if t.Text != "(" && t.Text != "," {
-			continue
-		}
-		option := args // args stays before the value, which may be empty
-		if !option.Next().Is(name) || option.Next().Text != "=" {
-			continue
-		}
-		t = option.Next()
-		if t.Kind == sqltext.Number {
-			return t.Text, true
-		}
-		value, _ = t.Name()
-		return value, true
+// shadow returns the shadow table whose name ends with a suffix, or nil.
+func (t *Table) shadow(suffix string) *Table {
+	if i := slices.IndexFunc(t.shadows, func(s Table) bool { return strings.EqualFold(s.Name, t.Name+"_"+suffix) }); i >= 0 {
+		return &t.shadows[i]
 	}
-	return "", false
+	return nil
 }
 
-func (t *Table) readShadows(conn *sqlite.Conn) error {
-	const sql = `SELECT o.name, o.sql FROM sqlite_schema AS o
-		JOIN pragma_table_list AS t ON t.schema = 'main' AND t.name = o.name AND t.type = 'shadow'
-		WHERE o.name IN (?1 || '_data', ?1 || '_idx', ?1 || '_content', ?1 || '_docsize', ?1 || '_config')
-		ORDER BY o.rowid`
-	err := query(conn, sql, func(row *sqlite.Stmt) error {
-		t.shadows = append(t.shadows, Table{Name: row.ColumnText(0), SQL: row.ColumnText(1)})
-		return nil
-	}, t.Name)
-	for i := 0; i < len(t.shadows) && err == nil; i++ {
-		err = t.shadows[i].readColumns(conn)
-	}
-	return err
+// schemaRow returns a statement that creates a virtual table without its shadow tables. It needs a writable schema.
+func (t *Table) schemaRow() string {
+	name := QuoteText(t.Name)
+	return fmt.Sprintf("INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql) VALUES('table',%s,%s,0,%s);", name, name, QuoteText(t.SQL))
 }
 
 // rowidNames are the names of the rowid, each of which a column may hide.
@@ -229,13 +260,7 @@ func (t *Table) readColumns(conn *sqlite.Conn) error {
 	if err != nil {
 		return err
 	}
-	withoutRowid, indexed := false, false
-	const kept = `SELECT (SELECT wr FROM pragma_table_list WHERE schema = 'main' AND name = ?1),
-		EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk')`
-	err = query(conn, kept, func(row *sqlite.Stmt) error {
-		withoutRowid, indexed = row.ColumnInt64(0) != 0, row.ColumnInt64(1) != 0
-		return nil
-	}, t.Name)
+	indexed, err := hasRows(conn, "SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk'", t.Name)
 	if err != nil {
 		return err
 	}
@@ -245,7 +270,7 @@ func (t *Table) readColumns(conn *sqlite.Conn) error {
 		inColumn = name != "fts5" && name != "geopoly"
 	}
 	free := slices.IndexFunc(rowidNames, func(name string) bool { return !taken[name] })
-	if !withoutRowid && !inColumn && free >= 0 && t.Kind != Foreign {
+	if !t.withoutRowid && !inColumn && free >= 0 {
 		t.Columns = slices.Insert(t.Columns, 0, rowidNames[free])
 	}
 	t.Select = "SELECT " + strings.Join(t.Columns, ", ") + " FROM " + quoteName(t.Name)
@@ -257,12 +282,7 @@ func (t *Table) readColumns(conn *sqlite.Conn) error {
 
 // Rows calls visit for each row. The columns of the statement are t.Columns.
 func (t *Table) Rows(ctx context.Context, conn *sqlite.Conn, visit func(*sqlite.Stmt) error) error {
-	return query(conn, t.Select, func(row *sqlite.Stmt) error {
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		return visit(row)
-	})
+	return queryUntil(ctx, conn, t.Select, visit)
 }
 
 // Insert returns an INSERT statement with parameters for a number of rows.
@@ -297,4 +317,20 @@ func query(conn *sqlite.Conn, sql string, visit func(*sqlite.Stmt) error, args .
 			return err
 		}
 	}
+}
+
+// queryUntil is like query, but returns the cause of ctx when ctx ends.
+func queryUntil(ctx context.Context, conn *sqlite.Conn, sql string, visit func(*sqlite.Stmt) error) error {
+	return query(conn, sql, func(row *sqlite.Stmt) error {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		return visit(row)
+	})
+}
+
+// execute executes a statement that returns no rows, and makes it ready for other arguments.
+func execute(stmt *sqlite.Stmt) error {
+	_, err := stmt.Step()
+	return errors.Join(err, stmt.Reset())
 }

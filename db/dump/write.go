@@ -26,13 +26,13 @@ func Write(ctx context.Context, conn *sqlite.Conn, to io.Writer, o Options) erro
 	if err != nil {
 		return err
 	}
-	w := &writer{ctx: ctx, conn: conn, out: bufio.NewWriterSize(to, 64<<10)}
+	w := &writer{ctx: ctx, conn: conn, out: bufio.NewWriterSize(to, 64<<10), whole: len(o.Tables) == 0}
 	if o.Comment != "" {
 		w.line("-- " + o.Comment)
 	}
 	w.line("PRAGMA foreign_keys=OFF;")
 	w.line("BEGIN TRANSACTION;")
-	if err := w.schema(schema, len(o.Tables) == 0); err != nil {
+	if err := w.schema(schema); err != nil {
 		return fmt.Errorf("writing a dump: %w", err)
 	}
 	w.line("COMMIT;")
@@ -41,15 +41,18 @@ func Write(ctx context.Context, conn *sqlite.Conn, to io.Writer, o Options) erro
 
 // writer writes one script. After an error out returns it for all further writes and for Flush.
 type writer struct {
-	ctx  context.Context
-	conn *sqlite.Conn
-	out  *bufio.Writer
-	row  []byte // buffer for one line
+	ctx   context.Context
+	conn  *sqlite.Conn
+	out   *bufio.Writer
+	row   []byte // buffer for one line
+	whole bool   // all tables are written
 }
 
-func (w *writer) line(text string) {
-	w.out.WriteString(text)
-	w.out.WriteByte('\n')
+func (w *writer) line(texts ...string) {
+	for _, text := range texts {
+		w.out.WriteString(text)
+		w.out.WriteByte('\n')
+	}
 }
 
 // Ended returns a statement of the schema with its semicolon. The text of a view or a trigger in the schema may end
@@ -63,7 +66,7 @@ func Ended(sql string) string {
 	return sql + last.Closing() + ";"
 }
 
-func (w *writer) schema(s *Schema, whole bool) error {
+func (w *writer) schema(s *Schema) error {
 	first := slices.IndexFunc(s.Tables, func(t Table) bool { return t.Kind != Ordinary })
 	if first < 0 {
 		first = len(s.Tables)
@@ -87,23 +90,24 @@ func (w *writer) schema(s *Schema, whole bool) error {
 	for _, o := range s.Triggers {
 		w.line(Ended(o.SQL))
 	}
-	if whole {
-		w.header(s)
+	if w.whole {
+		w.line(s.header()...)
 	}
 	return nil
 }
 
-// header writes the values that belong to no table.
-func (w *writer) header(s *Schema) {
+// header returns the statements for the values that belong to no table.
+func (s *Schema) header() (statements []string) {
 	if s.UserVersion != 0 {
-		w.line(fmt.Sprintf("PRAGMA user_version=%d;", s.UserVersion))
+		statements = append(statements, fmt.Sprintf("PRAGMA user_version=%d;", s.UserVersion))
 	}
 	if s.ApplicationID != 0 {
-		w.line(fmt.Sprintf("PRAGMA application_id=%d;", s.ApplicationID))
+		statements = append(statements, fmt.Sprintf("PRAGMA application_id=%d;", s.ApplicationID))
 	}
 	if s.Analyzed {
-		w.line("ANALYZE;")
+		statements = append(statements, "ANALYZE;")
 	}
+	return statements
 }
 
 func (w *writer) table(t *Table) error {
@@ -135,11 +139,18 @@ func (w *writer) rows(t *Table) error {
 // sequences writes the counters of AUTOINCREMENT.
 func (w *writer) sequences(tables []Table) error {
 	return Sequences(w.conn, tables, func(table string, value sqlite.Value) error {
-		name := quoteText(table)
-		w.line("DELETE FROM sqlite_sequence WHERE name=" + name + ";")
-		w.line("INSERT INTO sqlite_sequence VALUES(" + name + "," + string(appendLiteral(nil, value)) + ");")
+		w.line(SetSequence(table, value)...)
 		return nil
 	})
+}
+
+// SetSequence returns the statements that set the counter of a table.
+func SetSequence(table string, value sqlite.Value) []string {
+	name := QuoteText(table)
+	return []string{
+		"DELETE FROM sqlite_sequence WHERE name=" + name + ";",
+		"INSERT INTO sqlite_sequence VALUES(" + name + "," + string(appendLiteral(nil, value)) + ");",
+	}
 }
 
 // Sequences calls visit for the AUTOINCREMENT counter of each table that has one.
@@ -162,30 +173,31 @@ func Sequences(conn *sqlite.Conn, tables []Table, visit func(table string, value
 
 // virtual writes a virtual table.
 func (w *writer) virtual(t *Table) error {
-	if t.Kind == Contentless {
-		return w.contentless(t)
+	fidelity, err := t.FindTexts(w.ctx, w.conn)
+	if err != nil {
+		return err
+	}
+	if fidelity != Same {
+		return w.shadows(t)
 	}
 	w.line(Ended(t.SQL))
 	name := quoteName(t.Name)
 	for _, c := range t.Config {
 		w.line(fmt.Sprintf("INSERT INTO %s(%s, rank) VALUES(%s,%s);", name, name, c[0], c[1]))
 	}
-	switch t.Kind {
-	case External:
+	switch {
+	case t.rebuilds && w.whole: // other dumps may lack the content
 		w.line(fmt.Sprintf("INSERT INTO %s(%s) VALUES('rebuild');", name, name))
-	case Virtual:
+	case t.Kind != Foreign:
 		return w.rows(t)
 	}
 	return nil
 }
 
-// contentless writes the shadow tables of an FTS5 table. It inserts the table itself as a row of the schema, because
+// shadows writes the shadow tables of an FTS5 table. It inserts the table itself as a row of the schema, because
 // CREATE VIRTUAL TABLE would create the shadow tables.
-func (w *writer) contentless(t *Table) error {
-	w.line("PRAGMA writable_schema=ON;")
-	name := quoteText(t.Name)
-	w.line(fmt.Sprintf("INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql) VALUES('table',%s,%s,0,%s);",
-		name, name, quoteText(t.SQL)))
+func (w *writer) shadows(t *Table) error {
+	w.line("PRAGMA writable_schema=ON;", t.schemaRow())
 	for i := range t.shadows {
 		if err := w.table(&t.shadows[i]); err != nil {
 			return err

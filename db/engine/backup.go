@@ -54,28 +54,34 @@ type Backup struct {
 	// violates a CHECK constraint, or a full-text index that is inconsistent with its text.
 	Warnings []string
 	image    *snapshot.Image
+	reading  sqlite.Options
 }
 
 // Backup creates a backup of the current content. It calls watch at the beginning of each stage. Reads and entries are
 // executed meanwhile. It returns the cause if ctx ends, ErrClosed if the engine is closed, and ErrBackupDamaged if the
 // copy is damaged. The caller must close the Backup.
 func (e *Engine) Backup(ctx context.Context, watch func(BackupState)) (*Backup, error) {
-	return e.backup(ctx, watch, true)
+	return e.backup(ctx, watch, fullCheck)
+}
+
+// QuickBackup is like Backup, but does not compare the indexes of the copy with their tables.
+func (e *Engine) QuickBackup(ctx context.Context, watch func(BackupState)) (*Backup, error) {
+	return e.backup(ctx, watch, quickCheck)
 }
 
 // Copy is like Backup, but does not check the copy. It can be used to save the readable rows of a damaged database.
 func (e *Engine) Copy(ctx context.Context, watch func(BackupState)) (*Backup, error) {
-	return e.backup(ctx, watch, false)
+	return e.backup(ctx, watch, noCheck)
 }
 
-func (e *Engine) backup(ctx context.Context, watch func(BackupState), check bool) (*Backup, error) {
+func (e *Engine) backup(ctx context.Context, watch func(BackupState), check integrityCheck) (*Backup, error) {
 	e.connecting.RLock()
 	defer e.connecting.RUnlock()
 	if e.closed.Load() {
 		return nil, ErrClosed
 	}
 	err := e.Quarantined()
-	if check {
+	if check != noCheck {
 		err = cmp.Or(err, e.Damage())
 	}
 	if err != nil {
@@ -83,7 +89,7 @@ func (e *Engine) backup(ctx context.Context, watch func(BackupState), check bool
 	}
 	ctx, cancel := e.within(ctx)
 	defer cancel()
-	b := new(Backup)
+	b := &Backup{reading: e.limited(sqlite.Options{ReadOnly: true, Pragmas: []sqlite.Pragma{{Name: "temp_store", Value: "file"}}})}
 	generation := e.generation.Load()
 	err = b.copy(ctx, e, watch)
 	if err == nil {
@@ -143,8 +149,8 @@ func (e *Engine) checkRoom(dir, what string, bytes int64) error {
 	return err
 }
 
-// finish converts the copy to a plain database, and checks it if check is set.
-func (b *Backup) finish(ctx context.Context, e *Engine, watch func(BackupState), check bool) error {
+// finish converts the copy to a plain database, and checks it.
+func (b *Backup) finish(ctx context.Context, e *Engine, watch func(BackupState), check integrityCheck) error {
 	conn, err := sqlite.Open(b.Path(), e.limited(scratchOptions()))
 	if err != nil {
 		return err
@@ -152,10 +158,10 @@ func (b *Backup) finish(ctx context.Context, e *Engine, watch func(BackupState),
 	stop := context.AfterFunc(ctx, conn.Interrupt)
 	b.Stage = BackupCleaning
 	watch(b.BackupState)
-	if err = dropInternal(conn); err == nil && check {
+	if err = dropInternal(conn); err == nil && check != noCheck {
 		b.Stage = BackupChecking
 		watch(b.BackupState)
-		b.Warnings, err = checkIntegrity(conn)
+		b.Warnings, err = check.run(conn)
 	}
 	stop()
 	if err := errors.Join(err, conn.Close()); err != nil {
@@ -213,10 +219,19 @@ var warningPrefixes = []string{
 	"CHECK constraint failed in ", "malformed inverted index for FTS", "unable to validate the inverted index for FTS",
 }
 
-// checkIntegrity runs PRAGMA integrity_check. It returns ErrBackupDamaged for problems that are not warnings.
-func checkIntegrity(conn *sqlite.Conn) (warnings []string, err error) {
+// integrityCheck is the PRAGMA that checks a database.
+type integrityCheck string
+
+const (
+	noCheck    integrityCheck = ""
+	quickCheck integrityCheck = "quick_check" // takes linear time, because it does not look up rows in indexes
+	fullCheck  integrityCheck = "integrity_check"
+)
+
+// run returns ErrBackupDamaged for problems that are not warnings.
+func (check integrityCheck) run(conn *sqlite.Conn) (warnings []string, err error) {
 	var problems []string
-	err = queryInternal(conn, "PRAGMA integrity_check", func(stmt *sqlite.Stmt) error {
+	err = queryInternal(conn, "PRAGMA "+string(check), func(stmt *sqlite.Stmt) error {
 		problem, list := stmt.ColumnText(0), &problems
 		if slices.ContainsFunc(warningPrefixes, func(prefix string) bool { return strings.HasPrefix(problem, prefix) }) {
 			list = &warnings
@@ -242,12 +257,15 @@ func Check(dir string) error {
 	if err != nil {
 		return err
 	}
-	_, err = checkIntegrity(conn)
+	_, err = fullCheck.run(conn)
 	return errors.Join(err, conn.Close())
 }
 
 // Path returns the path of the file, which must not be changed.
 func (b *Backup) Path() string { return b.image.Path() }
+
+// Open returns a read-only connection to the file, within the limits of the node for memory and temporary files.
+func (b *Backup) Open() (*sqlite.Conn, error) { return sqlite.Open(b.Path(), b.reading) }
 
 // ReadAt implements io.ReaderAt.
 func (b *Backup) ReadAt(p []byte, offset int64) (int, error) { return b.image.ReadAt(p, offset) }

@@ -9,11 +9,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"github.com/rsqld/rsqld/db/dump"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
-	"github.com/rsqld/rsqld/raft/wal"
 )
 
 // ErrNotRestorable rejects a file that cannot replace the database of a cluster. The text of the wrapping error
@@ -29,36 +30,6 @@ type Restorable struct {
 	Tables int
 	// Warnings contains problems of the content that do not prevent a restore.
 	Warnings []string
-}
-
-// PrepareRestore creates the file target, which can replace the database of a cluster, from any SQLite database: a
-// backup of rsqld or a database of another program, in WAL mode or not, with any page size. Rowids are preserved, and
-// internal tables of rsqld are omitted. Errors that are caused by the source wrap ErrNotRestorable.
-//
-// PrepareRestore also reads the -wal file of the source and changes neither. No process may write to the source
-// meanwhile.
-func PrepareRestore(ctx context.Context, source, target string) (Restorable, error) {
-	r := Restorable{Path: target}
-	scratch := target + ".copy"
-	defer removeDatabase(scratch)
-	if err := copyDatabase(source, scratch); err != nil {
-		return r, err
-	}
-	conn, err := sqlite.Open(scratch, scratchOptionsFor(scratch))
-	if err != nil {
-		return r, fmt.Errorf("%w: opening a copy of %s: %w", ErrNotRestorable, source, err)
-	}
-	stop := context.AfterFunc(ctx, conn.Interrupt)
-	err = r.convert(conn)
-	stop()
-	if err := errors.Join(err, conn.Close()); err != nil {
-		if cause := context.Cause(ctx); cause != nil {
-			err = cause
-		}
-		return r, errors.Join(err, removeIfExists(target))
-	}
-	r.SHA256, r.Size, err = hashFile(target)
-	return r, err
 }
 
 // scratchOptionsFor returns the options of a connection to a temporary copy. SQLite's temporary files are in the same
@@ -79,40 +50,6 @@ const formatOffset = 18
 
 // pagesOffset is the offset of the number of pages in the header, a 32-bit big-endian number.
 const pagesOffset = 28
-
-// copyDatabase copies a database file with its write-ahead log or rollback journal.
-func copyDatabase(source, target string) error {
-	removeDatabase(target)
-	file, err := os.Open(source)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	begin := make([]byte, len(header))
-	if n, err := io.ReadFull(file, begin); err != nil || string(begin) != header {
-		return fmt.Errorf("%w: %s is no SQLite database: it begins with %q", ErrNotRestorable, source, begin[:n])
-	}
-	for _, suffix := range []string{"", "-wal", "-journal"} {
-		if err := copyFile(source+suffix, target+suffix); err != nil && (suffix == "" || !errors.Is(err, fs.ErrNotExist)) {
-			return fmt.Errorf("copying %s: %w", source+suffix, err)
-		}
-	}
-	return nil
-}
-
-func copyFile(source, target string) error {
-	from, err := os.Open(source)
-	if err != nil {
-		return err
-	}
-	defer from.Close()
-	to, err := os.OpenFile(target, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(to, from)
-	return errors.Join(err, to.Close())
-}
 
 func removeDatabase(path string) {
 	for _, suffix := range []string{"", "-wal", "-shm", "-journal"} {
@@ -142,66 +79,28 @@ func hashFile(path string) (sum [sha256.Size]byte, size int64, err error) {
 	return sum, size, nil
 }
 
-// convert checks the copy and writes it with the page size and the format of rsqld.
-func (r *Restorable) convert(conn *sqlite.Conn) error {
-	if err := r.inspect(conn); err != nil {
-		return notRestorable(err)
-	}
-	for _, sql := range []string{
-		fmt.Sprintf("PRAGMA page_size=%d", sqlite.PageSize), "PRAGMA auto_vacuum=2",
-		"VACUUM INTO '" + strings.ReplaceAll(r.Path, "'", "''") + "'",
-	} {
-		if err := conn.Exec(sql); err != nil {
-			return notRestorable(fmt.Errorf("converting the database: %w", err))
-		}
-	}
-	return syncFile(wal.OS(), r.Path)
+// clusterEncoding is the text encoding of all databases of a cluster.
+const clusterEncoding = "UTF-8"
+
+func textEncoding(conn *sqlite.Conn) (encoding string, err error) {
+	err = queryInternal(conn, "PRAGMA encoding", func(stmt *sqlite.Stmt) error { encoding = stmt.ColumnText(0); return nil })
+	return encoding, err
 }
 
-// inspect returns an error for a database that replicas cannot use, or after which they could diverge.
-func (r *Restorable) inspect(conn *sqlite.Conn) error {
-	if err := r.checkContent(conn); err != nil {
-		return err
-	}
-	if count, err := queryInt(conn, "SELECT count(*) FROM sqlite_schema WHERE name = '_rsqld_meta'"); err != nil {
-		return err
-	} else if count > 0 {
-		if err := dropInternal(conn); err != nil {
-			return err
-		}
-	}
-	return r.schema(conn)
-}
-
-// checkContent rejects a damaged database, and texts that are not UTF-8, because all databases of a cluster have the same
-// encoding. It adds other problems of the rows to r.Warnings.
-func (r *Restorable) checkContent(conn *sqlite.Conn) error {
-	encoding := ""
-	err := queryInternal(conn, "PRAGMA encoding", func(stmt *sqlite.Stmt) error { encoding = stmt.ColumnText(0); return nil })
+// checkContent rejects a damaged database. It adds other problems of the rows to r.Warnings.
+func (r *Restorable) checkContent(conn *sqlite.Conn, check integrityCheck) error {
+	warnings, err := check.run(conn)
 	if err != nil {
-		return err
-	}
-	if encoding != "UTF-8" {
-		return fmt.Errorf("%w: its text is %s: dump it with sqlite3, and load the dump with `rsqld sql -f FILE`", ErrNotRestorable, encoding)
-	}
-	if r.Warnings, err = checkIntegrity(conn); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotRestorable, err)
 	}
-	for _, warning := range r.Warnings {
+	for _, warning := range warnings {
 		if strings.Contains(warning, "inverted index") {
 			return fmt.Errorf("%w: %s: a write to it could stop every node; INSERT INTO f(f) VALUES ('rebuild') for a table f "+
 				"makes a new index; or drop the table first", ErrNotRestorable, warning)
 		}
 	}
-	violated, err := queryInt(conn, "SELECT count(*) FROM pragma_foreign_key_check")
-	switch {
-	case deterministic(err):
-		r.Warnings = append(r.Warnings, fmt.Sprintf("foreign keys cannot be checked: %v", err))
-		return nil
-	case err == nil && violated > 0:
-		r.Warnings = append(r.Warnings, fmt.Sprintf("%d rows violate foreign keys: PRAGMA foreign_key_check lists them", violated))
-	}
-	return err
+	r.Warnings = append(r.Warnings, warnings...)
+	return nil
 }
 
 // checkRestorable returns an error if PrepareRestore cannot have created a file, or if the SQLite in use cannot read it. It
@@ -244,7 +143,7 @@ func checkHeader(path string) error {
 	return nil
 }
 
-// checkPrepared rejects databases that convert cannot have written.
+// checkPrepared rejects databases that PrepareRestore cannot have written.
 func (r *Restorable) checkPrepared(conn *sqlite.Conn) error {
 	for pragma, want := range map[string]int64{"page_size": sqlite.PageSize, "auto_vacuum": 2} {
 		got, err := queryInt(conn, "PRAGMA "+pragma)
@@ -255,10 +154,17 @@ func (r *Restorable) checkPrepared(conn *sqlite.Conn) error {
 			return fmt.Errorf("%w: its %s is %d, and %d is needed", ErrNotRestorable, pragma, got, want)
 		}
 	}
-	if err := r.checkContent(conn); err != nil {
+	encoding, err := textEncoding(conn)
+	if err != nil {
 		return err
 	}
-	return r.schema(conn)
+	if encoding != clusterEncoding {
+		return fmt.Errorf("%w: its text is %s, and %s is needed", ErrNotRestorable, encoding, clusterEncoding)
+	}
+	if err := r.schema(conn); err != nil {
+		return err
+	}
+	return r.checkContent(conn, fullCheck)
 }
 
 // notRestorable wraps errors of SQLite that are caused by the file in ErrNotRestorable. Others are returned unchanged.
@@ -269,27 +175,65 @@ func notRestorable(err error) error {
 	return err
 }
 
-// schema rejects objects that no statement could have created, and tables whose next rowid would be random.
-func (r *Restorable) schema(conn *sqlite.Conn) error {
-	type object struct {
-		kind, name, sql string
-		virtual         bool
-	}
-	const all = `SELECT type, name, coalesce(sql, ''), type = 'table' AND name IN (SELECT name FROM pragma_table_list WHERE type = 'virtual')
-		FROM sqlite_schema ORDER BY name`
-	objects, err := queryAll(conn, all, func(stmt *sqlite.Stmt) object {
-		return object{stmt.ColumnText(0), stmt.ColumnText(1), stmt.ColumnText(2), stmt.ColumnInt64(3) != 0}
+// schemaRow is a row of sqlite_schema.
+type schemaRow struct{ kind, name, table, sql string }
+
+func readObjects(conn *sqlite.Conn) ([]schemaRow, error) {
+	return queryAll(conn, "SELECT lower(type), name, tbl_name, sql FROM sqlite_schema ORDER BY name", func(stmt *sqlite.Stmt) schemaRow {
+		return schemaRow{stmt.ColumnText(0), stmt.ColumnText(1), stmt.ColumnText(2), stmt.ColumnText(3)}
 	})
-	if err != nil {
-		return err
-	}
+}
+
+func (o schemaRow) quoted() string { return `"` + strings.ReplaceAll(o.name, `"`, `""`) + `"` }
+
+// module returns the module of a virtual table, or an empty string.
+func (o schemaRow) module() string {
+	module, _ := sqltext.Module(o.sql)
+	return module
+}
+
+// checkObjects returns an error for the objects that no statement could have created. virtual contains the names of the
+// virtual tables.
+func checkObjects(objects []schemaRow, virtual []string) error {
+	var refusals, collated, clauses []string
 	for _, o := range objects {
 		if isInternal(o.name) {
 			return fmt.Errorf("%w: the %s %q: names that begin with %s belong to rsqld itself; rename it first", ErrNotRestorable, o.kind, o.name, internalPrefix)
 		}
-		if module, _ := sqltext.Module(o.sql); o.virtual && !modules[module] {
-			return fmt.Errorf("%w: the virtual table %q is of module %q: its content would not be the same on every replica; drop it first", ErrNotRestorable, o.name, module)
+		if o.kind == "table" && (o.module() != "" || slices.Contains(virtual, o.name)) && !modules[o.module()] {
+			refusals = append(refusals, fmt.Sprintf("the virtual table %q %s", o.name, dump.ModuleAdvice(o.name, o.sql)))
 		}
+		if unknown := dump.UnknownCollations(o.sql); len(unknown) > 0 && (o.kind == "table" || o.kind == "index") {
+			collated = append(collated, fmt.Sprintf("table %q", o.table))
+			clauses = append(clauses, unknown...)
+		}
+	}
+	if len(clauses) > 0 {
+		slices.Sort(collated)
+		slices.Sort(clauses)
+		clauses = slices.Compact(clauses)
+		refusals = append(refusals, fmt.Sprintf("SQLite does not have %s, used by %s; to keep the rows and compare their texts by bytes, "+
+			"run this with `sqlite3 -cmd '.dbconfig defensive off'` on a copy of the file:\n%s",
+			strings.Join(clauses, ", "), strings.Join(slices.Compact(collated), ", "), dump.ReplaceCollations(clauses)))
+	}
+	if len(refusals) > 0 {
+		return fmt.Errorf("%w: %s", ErrNotRestorable, strings.Join(refusals, "\n"))
+	}
+	return nil
+}
+
+// schema rejects objects that no statement could have created, and tables whose next rowid would be random.
+func (r *Restorable) schema(conn *sqlite.Conn) error {
+	objects, err := readObjects(conn)
+	if err != nil {
+		return err
+	}
+	virtual, err := queryAll(conn, "SELECT name FROM pragma_table_list WHERE type = 'virtual'", func(stmt *sqlite.Stmt) string { return stmt.ColumnText(0) })
+	if err != nil {
+		return err
+	}
+	if err := checkObjects(objects, virtual); err != nil {
+		return err
 	}
 	const tables = `SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite\_%' ESCAPE '\'`
 	count, err := queryInt(conn, tables)

@@ -15,6 +15,7 @@ func backupCommand() command {
 		define: func(flags *pflag.FlagSet) action {
 			var t target
 			force := flags.Bool("force", false, "replace FILE if it exists, when the new file is complete")
+			quick := flags.Bool("quick", false, "check the copy with quick_check, which does not compare indexes with their tables")
 			local := flags.Bool("local", false, localUsage)
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
@@ -27,6 +28,9 @@ func backupCommand() command {
 				line := []string{".backup"}
 				if *force {
 					line = append(line, "--force")
+				}
+				if *quick {
+					line = append(line, "--quick")
 				}
 				return e.runExport(ctx, t, *local, append(line, args[0])...)
 			}

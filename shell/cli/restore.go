@@ -12,7 +12,7 @@ import (
 
 func restoreCommand() command {
 	return command{
-		name: "restore", args: "FILE", most: 1, summary: "replace the whole database of the cluster by a SQLite file",
+		name: "restore", args: "FILE|-", most: 1, summary: "replace the whole database of the cluster by a SQLite file or a dump",
 		define: func(flags *pflag.FlagSet) action {
 			t := target{leader: true} // avoids that another node relays the file
 			yes := flags.Bool("yes", false, "do not ask")
@@ -20,7 +20,9 @@ func restoreCommand() command {
 			return func(ctx context.Context, e *Environment, args []string) error {
 				switch {
 				case len(args) == 0:
-					return usageError("no file given; usage: rsqld restore FILE")
+					return usageError("no file given; usage: rsqld restore FILE, or - for stdin")
+				case args[0] == "-" && e.StdinTerminal:
+					return usageError("cannot read a database from a terminal: give a file name, or redirect stdin")
 				case !*yes && !(e.StdinTerminal && e.StderrTerminal):
 					return usageError("a restore replaces the whole database of the cluster: confirm it with --yes")
 				}
@@ -36,7 +38,7 @@ func (e *Environment) restore(ctx context.Context, t target, file string, yes bo
 	if yes {
 		line = append(line, "--yes")
 	}
-	return e.runLine(ctx, t, repl.Options{Confirm: e.confirm}, append(line, file))
+	return e.runLine(ctx, t, repl.Options{Confirm: e.confirm, Stdin: e.Stdin}, append(line, file))
 }
 
 // confirm asks the user at the terminal. Any answer except yes means no.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 )
 
@@ -22,17 +23,21 @@ func exportCommands() []Command {
 	return []Command{
 		{".dump", "[--to FILE [--force]] [PATTERN …]",
 			"write the database as SQL text; PATTERN selects tables, as for LIKE. The text has the state of one log index", 0, maxPatterns + 3, dotDump},
-		{".backup", "[--force] FILE",
-			"write the database to a SQLite file; it has the state of one log index. - is stdout", 1, 2, dotBackup},
+		{".backup", "[--force] [--quick] FILE",
+			"write the database to a SQLite file; it has the state of one log index. - is stdout. --quick does not check the indexes", 1, 3, dotBackup},
 	}
 }
 
 func dotBackup(ctx context.Context, s *Shell, args []string) error {
-	path, force, err := fileAndOption(exportCommands()[1], "--force", args)
+	others := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg == "--quick" || arg == "-quick" })
+	path, force, err := fileAndOption(exportCommands()[1], "--force", others)
 	if err != nil {
 		return err
 	}
 	x := &export{shell: s, verb: "backup", args: []string{s.exportLevel()}, did: "backed up", path: path}
+	if len(others) < len(args) {
+		x.args = append(x.args, "quick")
+	}
 	return x.toFile(ctx, force)
 }
 
@@ -84,11 +89,16 @@ func (x *export) toFile(ctx context.Context, force bool) error {
 func (x *export) run(ctx context.Context, to string, w io.Writer, finish func() error) error {
 	s := x.shell
 	x.progress = newProgress(s.Stderr, s.Live, s.Now, x.verb, 0)
-	defer func() { x.progress.clear() }()
+	stop := func() {}
+	if !x.silent {
+		x.progress.updateStage("waiting for " + nodeName(s.Client))
+		stop = x.progress.keepShowing()
+	}
 	err := x.fetch(ctx, w)
 	if err == nil {
 		err = finish()
 	}
+	stop()
 	if err == nil {
 		did := fmt.Sprintf("%s as of index %d from %s to %s", x.did, x.index, nodeName(s.Client), to)
 		x.progress.closeBytes(did, x.written)
@@ -148,11 +158,11 @@ func (x *export) stage(row []any) error {
 		x.progress.updateStage(fmt.Sprintf("%s is %s %s", nodeName(x.shell.Client), stage, byteSize(bytes)))
 	}
 	if stage == "ready" && x.verb == "backup" {
-		x.total, x.progress.total = bytes, bytes
+		x.total = bytes
+		x.progress.expect(bytes)
 	}
 	if warning, ok := row[3].(string); ok {
-		x.progress.clear()
-		fmt.Fprintf(x.shell.Stderr, "warning: %s\n", visibleText(warning, ""))
+		x.progress.warn("%s", warning)
 	}
 	return nil
 }

@@ -23,10 +23,10 @@
 // second interrupt before the statement has ended calls Options.Abort.
 //
 // A script that begins like a dump of sqlite3 is loaded in two steps. The shell first executes it on a plain database
-// in a temporary file. It then sends the content of that database in requests of limited size, each of which is atomic.
+// in a temporary file. It then sends the content of that database in one atomic request, or in parts if that is too large.
 // Errors of the dump are therefore found before the cluster changes. If the script turns out to contain anything that a
 // dump does not, or to use an object of the cluster, it runs on the cluster statement by statement instead. A CRLF at
-// the end of a line of a file is read as LF.
+// the end of a line of a file is read as LF. Scripts and the files of .restore may be compressed with gzip.
 //
 // EndInput rolls back a transaction that the input has left open. For a script that is an error.
 //

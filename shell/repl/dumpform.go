@@ -98,7 +98,7 @@ func parseCreate(s sqltext.Scanner, text string) dumpForm {
 	switch {
 	case !ok:
 	case virtual:
-		form.other, ok = contentTable(text)
+		form.other = contentTable(text)
 	case form.kind == "table":
 		ok = !s.Take("as")
 	case form.kind == "index", form.kind == "trigger":
@@ -112,17 +112,16 @@ func parseCreate(s sqltext.Scanner, text string) dumpForm {
 	return formIf(ok, form)
 }
 
-// contentTable returns the table that contains the texts of a virtual table, if there is one. ok is false for a
-// contentless table, which dumps insert into sqlite_schema instead of creating it.
-func contentTable(create string) (table string, ok bool) {
+// contentTable returns the table that contains the texts of a virtual table, or an empty string.
+func contentTable(create string) (table string) {
 	_, args := sqltext.Module(create)
 	for t := args.Next(); t.Kind != sqltext.End; t = args.Next() {
 		if value := args; t.Is("content") && value.Next().Text == "=" {
 			table, _ = value.Next().Name()
-			return table, table != ""
+			return table
 		}
 	}
-	return "", true
+	return ""
 }
 
 func parseDrop(s sqltext.Scanner) dumpForm {

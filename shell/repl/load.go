@@ -5,19 +5,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/sqltext"
+	"github.com/rsqld/rsqld/shell/internal/userfile"
 )
 
 // A script that begins like a dump of sqlite3, with foreign keys off and a transaction, cannot be sent statement by
 // statement: its tables may have any order, it may write shadow tables and the schema itself, and one transaction may
 // be larger than a log entry. It is loaded in two steps. First, the shell executes all statements on a plain database
 // in a temporary file. This finds every error of the script, with its line, before the cluster changes. Then it sends
-// the content of that database to the cluster in requests of limited size; see sending.
+// the content of that database to the cluster, in one request if it fits; see sending.
 //
 // A migration begins in the same way. The shell therefore loads a script only if that has the effect of its statements:
 // all of them have a form that dumps contain (see dumpForm), and none uses an object of the cluster (see footprint).
@@ -27,27 +26,19 @@ import (
 // its bytes. Only tests change it.
 var maxDumpStatement = 256 << 20
 
-var errIncompleteDump = errors.New("the dump is incomplete: it ends without COMMIT")
+var (
+	errIncompleteDump = errors.New("the dump is incomplete: it ends without COMMIT")
+	errDumpRolledBack = errors.New("the dump ends with ROLLBACK: the program that wrote it reported errors")
+)
 
 // reading is a script that is being read.
 type reading struct {
 	name  string
-	total int64 // size in bytes; zero if it is not known
-	begun bool  // a statement was executed
+	text  *userfile.Reader
+	begun bool // a statement was executed
 	// held contains the PRAGMA and the BEGIN while they may be the beginning of a dump.
 	held []Statement
 	load *staging // the dump that is being loaded; nil for any other script
-}
-
-// newReading begins a script. The caller must close it.
-func newReading(name string, script io.Reader) *reading {
-	r := &reading{name: name}
-	if file, ok := script.(*os.File); ok {
-		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
-			r.total = info.Size()
-		}
-	}
-	return r
 }
 
 // close discards an incomplete dump and prints that nothing was loaded.
@@ -94,7 +85,7 @@ func (s *Shell) takeDumped(ctx context.Context, statement Statement) error {
 	case sqltext.Commit:
 		return s.commitDump(ctx, statement)
 	case sqltext.Rollback:
-		return s.refuseDump(ctx, statement, errors.New("the dump ends with ROLLBACK: the program that wrote it reported errors"))
+		return s.refuseDump(ctx, statement, errDumpRolledBack)
 	}
 	form := parseDumpForm(statement.Text)
 	if !l.footprint.add(form) {
@@ -168,6 +159,9 @@ func (s *Shell) failLoad(statement Statement, err error) error {
 	if err == nil {
 		return nil
 	}
+	if l := s.reading.load; l != nil {
+		l.stopProgress()
+	}
 	return cmp.Or(s.fail(statement, s.reading.name, err), errReported)
 }
 
@@ -193,7 +187,7 @@ func (s *Shell) release(ctx context.Context, next Statement) (err error) {
 	}
 	r.held, r.load = nil, nil
 	if l != nil {
-		l.progress.clear()
+		l.stopProgress()
 		defer func() { err = errors.Join(err, s.failLoad(Statement{}, l.close())) }()
 	}
 	for _, statement := range held {

@@ -47,6 +47,10 @@ func newCluster(t *testing.T) *plainCluster {
 // Execute implements Client. It executes an atomic request in a transaction.
 func (c *plainCluster) Execute(_ context.Context, request driver.Request) (Results, error) {
 	c.requests++
+	for _, statement := range request.Statements {
+		request.SQL += statement.SQL + ";\n"
+		request.Args = append(request.Args, statement.Args...)
+	}
 	size := len(request.SQL)
 	for _, arg := range request.Args {
 		switch v := arg.(type) {
@@ -175,6 +179,13 @@ func staged(t *testing.T, script string) string {
 	return dumped(t, conn)
 }
 
+// inParts makes every dump too large for one request.
+func inParts(t *testing.T) {
+	before := maxWhole
+	t.Cleanup(func() { maxWhole = before })
+	maxWhole = 0
+}
+
 // frame returns a dump that contains statements.
 func frame(statements string) string {
 	return "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n" + statements + "\nCOMMIT;\n"
@@ -211,6 +222,7 @@ func TestLoad(t *testing.T) {
 // TestLoadBounds proves that requests stay small for a dump of any size, and that a statement of a dump may be longer
 // than a cluster permits.
 func TestLoadBounds(t *testing.T) {
+	inParts(t)
 	var b strings.Builder
 	for i := range 20_000 {
 		fmt.Fprintf(&b, "INSERT INTO t VALUES(%d,'%s');\n", i, strings.Repeat("x", 60))
@@ -256,8 +268,10 @@ func TestLoadRefused(t *testing.T) {
 		"cut in a statement": {"PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t(a);\nINSERT INTO t VALUES('x", "error: unrecognized token"},
 		"cut in a word":      {"PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t(a);\nINSERT INTO t VAL", "ends without COMMIT"},
 		"rolled back":        {"PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t(a);\nROLLBACK; -- due to errors\n", "ends with ROLLBACK"},
-		"contentless":        {staged(t, "CREATE VIRTUAL TABLE f USING fts5(x, content='')"), "is a contentless full-text table"},
-		"another module":     {frame("CREATE VIRTUAL TABLE f USING fts5vocab(x, row);"), "table f (d.sql:3) is a virtual table of an unsupported module"},
+		"contentless":        {staged(t, "CREATE VIRTUAL TABLE f USING fts5(x, content='', tokenize=trigram, detail=none); INSERT INTO f VALUES('zyxabc')"), "`rsqld restore` of the dump"},
+		"another module":     {frame("CREATE VIRTUAL TABLE f USING dbstat;"), `table f (d.sql:3) is of the unsupported module "dbstat"`},
+		"FTS4":               {frame("PRAGMA writable_schema=ON;\nINSERT INTO sqlite_schema VALUES('table','docs','docs',0,'CREATE VIRTUAL TABLE docs USING fts4(x)');\nCREATE TABLE docs_content(docid, c0x);"), `CREATE VIRTUAL TABLE "docs" USING fts5("x")`},
+		"a collation":        {frame("CREATE TABLE notes(s COLLATE LOCALIZED);"), "rows of table notes and compare their texts by bytes, replace COLLATE LOCALIZED by"},
 		"an existing name":   {frame("CREATE TABLE t(a);\nCREATE INDEX OLD ON t(a);"), "creating the schema: table old already exists"},
 		"an existing table":  {frame("CREATE TABLE old(a);\nCREATE TABLE t(a);"), "creating the schema: table old already exists"},
 	} {
@@ -309,7 +323,8 @@ func TestLoadTooLong(t *testing.T) {
 
 // TestLoadFails proves that a load that fails or is interrupted reports what was loaded.
 func TestLoadFails(t *testing.T) {
-	script := frame("CREATE TABLE one(a);\nINSERT INTO one VALUES(1);\nINSERT INTO one VALUES(2);\nCREATE TABLE two(a);\nINSERT INTO two VALUES('stop');\nCREATE TABLE three(a);")
+	inParts(t)
+	script := frame("CREATE TABLE one(a);\nINSERT INTO one VALUES(1);\nINSERT INTO one VALUES(2);\nCREATE TABLE two(a);\nINSERT INTO two VALUES('stop');\nCREATE TABLE three(a);\nCREATE TRIGGER late AFTER INSERT ON one BEGIN SELECT 1; END;")
 	interrupts := make(chan os.Signal)
 	for name, refuse := range map[string]func() error{
 		"lost": func() error { return &driver.Error{Class: driver.ClassNoQuorum, Message: "no quorum", Offset: -1} },
@@ -326,7 +341,8 @@ func TestLoadFails(t *testing.T) {
 			return nil
 		}
 		told, err := c.load(script, Options{Interrupts: interrupts})
-		if err == nil || !strings.Contains(told, "2 rows of d.sql were loaded (complete tables: one); drop its tables before you load it again\n") {
+		if err == nil || !strings.Contains(told, "2 rows of d.sql were loaded (complete tables: one, three); drop its tables before you load it again\n"+
+			"  incomplete tables: two (0 of 1 row)\n  not created: trigger late, any counters of AUTOINCREMENT\n") {
 			t.Errorf("%s: %v, says %q", name, err, told)
 		}
 		if name == "lost" && !strings.Contains(told, "error: loading table two (d.sql:6): 1 row after the first 2 of the dump: no quorum") {

@@ -150,6 +150,7 @@ func TestEndInput(t *testing.T) {
 
 // TestUnknownOutcome proves that a load and an import do not claim that rows are missing whose outcome is unknown.
 func TestUnknownOutcome(t *testing.T) {
+	inParts(t)
 	csv := writeFile(t, t.TempDir(), "n.csv", "a\n1\n2\n")
 	for _, test := range []struct{ script, lost, says string }{
 		{frame("CREATE TABLE n(a);"), "CREATE", "at least 0 rows of d.sql were loaded"},

@@ -4,28 +4,35 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"time"
 )
 
 // Intervals between two progress messages: on a terminal, and elsewhere.
 const (
 	liveEvery = 200 * time.Millisecond
-	lineEvery = 5 * time.Second
+	lineEvery = 4 * time.Second
+	// idleEvery is the interval at which keepShowing looks whether a message is due.
+	idleEvery = 500 * time.Millisecond
 )
 
 // progress reports the progress of long operations on stderr: on a terminal in one line that it overwrites, elsewhere
 // with a new line every few seconds.
 type progress struct {
-	w     io.Writer
-	live  bool
-	now   func() time.Time
-	what  string
-	total int64 // total size in bytes; zero if it is not known
+	w    io.Writer
+	live bool
+	now  func() time.Time
+	what string
+
+	mu    sync.Mutex // guards w and the fields below
+	total int64      // total size in bytes; zero if it is not known
 	began time.Time
 	// moving is when the transfer of bytes began.
 	moving time.Time
 	shown  time.Time
 	dirty  bool // the terminal shows a line that must be overwritten
+	// state describes the last update.
+	state func() string
 }
 
 func newProgress(w io.Writer, live bool, now func() time.Time, what string, total int64) *progress {
@@ -33,27 +40,76 @@ func newProgress(w io.Writer, live bool, now func() time.Time, what string, tota
 	return &progress{w: w, live: live, now: now, what: what, total: total, began: began, moving: began, shown: began}
 }
 
-// update shows the progress, if the interval has passed.
-func (p *progress) update(bytes, rows int64) {
-	if p.due() {
-		p.show(fmt.Sprintf("%s: %s rows, %s", p.what, thousands(rows), p.pace(bytes)))
+// keepShowing repeats the last update when it is due, until stop is called. It is for steps that report nothing for a long
+// time. Meanwhile, all output to w must use p.
+func (p *progress) keepShowing() (stop func()) {
+	done := make(chan struct{})
+	var showing sync.WaitGroup
+	showing.Go(func() {
+		tick := time.NewTicker(idleEvery)
+		defer tick.Stop()
+		for {
+			select {
+			case <-done:
+				return
+			case <-tick.C:
+				p.set(nil)
+			}
+		}
+	})
+	return sync.OnceFunc(func() {
+		close(done)
+		showing.Wait()
+		p.clear()
+	})
+}
+
+// set replaces the state unless it is nil, and shows it if the interval has passed.
+func (p *progress) set(state func() string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if state != nil {
+		p.state = state
+	}
+	if p.state != nil && p.due() {
+		p.show(p.what + ": " + p.state())
 	}
 }
 
-// updateBytes is like update, for operations without rows.
-func (p *progress) updateBytes(bytes int64) {
-	if p.due() {
-		p.show(fmt.Sprintf("%s: %s", p.what, p.pace(bytes)))
-	}
+// update shows the progress, if the interval has passed.
+func (p *progress) update(bytes, rows int64) {
+	p.set(func() string { return fmt.Sprintf("%s rows, %s", thousands(rows), p.pace(bytes)) })
 }
+
+// updateBytes is like update, for operations without rows.
+func (p *progress) updateBytes(bytes int64) { p.set(func() string { return p.pace(bytes) }) }
 
 // updateStage shows what the operation is waiting for, if the interval has passed. It restarts the measurement of the
 // speed.
 func (p *progress) updateStage(stage string) {
-	if p.due() {
-		p.show(fmt.Sprintf("%s: %s, %s", p.what, stage, p.now().Sub(p.began).Round(time.Second)))
-	}
+	p.set(func() string { return fmt.Sprintf("%s, %s", stage, p.now().Sub(p.began).Round(time.Second)) })
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.moving = p.now()
+}
+
+// expect sets the total size.
+func (p *progress) expect(bytes int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.total = bytes
+}
+
+// say prints a line that remains.
+func (p *progress) say(line string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.erase()
+	fmt.Fprintln(p.w, line)
+}
+
+func (p *progress) warn(format string, args ...any) {
+	p.say("warning: " + visibleText(fmt.Sprintf(format, args...), ""))
 }
 
 // due reports whether the interval since the last message has passed.
@@ -96,6 +152,12 @@ func (p *progress) show(line string) {
 
 // clear removes the progress line from the terminal, so that other text can be printed.
 func (p *progress) clear() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.erase()
+}
+
+func (p *progress) erase() {
 	if p.dirty {
 		fmt.Fprint(p.w, "\r\x1b[K")
 		p.dirty = false

@@ -8,14 +8,14 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/engine"
 	dbrestore "github.com/rsqld/rsqld/db/restore"
+	"github.com/rsqld/rsqld/shell/internal/userfile"
 )
 
 func restoreCommands() []Command {
 	return []Command{{".restore", "[--yes] FILE",
-		"replace the whole database of the cluster by a SQLite file; for example by a backup", 1, 2, dotRestore}}
+		"replace the whole database of the cluster by a SQLite file; FILE may also be a dump, or compressed with gzip", 1, 2, dotRestore}}
 }
 
 // dotRestore prepares the file locally, asks the user, uploads the file and makes the cluster replace its database.
@@ -31,7 +31,7 @@ func dotRestore(ctx context.Context, s *Shell, args []string) error {
 	if err != nil {
 		return fmt.Errorf("creating a directory for the prepared file: %w", err)
 	}
-	r := &restore{shell: s, source: source, path: filepath.Join(dir, "prepared.sqlite")}
+	r := &restore{shell: s, source: source, dir: dir}
 	return errors.Join(r.run(ctx, yes), os.RemoveAll(dir))
 }
 
@@ -39,8 +39,11 @@ func dotRestore(ctx context.Context, s *Shell, args []string) error {
 type restore struct {
 	shell    *Shell
 	source   string
-	path     string // of the prepared file
+	dir      string // of temporary files
 	prepared engine.Restorable
+	// status is that of the node, unless statusErr is set.
+	status    map[string]string
+	statusErr error
 }
 
 func (r *restore) run(ctx context.Context, yes bool) error {
@@ -52,28 +55,63 @@ func (r *restore) run(ctx context.Context, yes bool) error {
 	}
 	s := r.shell
 	progress := newProgress(s.Stderr, s.Live, s.Now, "restore", r.prepared.Size)
-	defer progress.clear()
+	progress.updateBytes(0)
+	stop := progress.keepShowing()
 	sender := dbrestore.Sender{Control: s.controlRows, File: r.prepared, Sent: progress.updateBytes,
 		Stage: func(stage string) { progress.updateStage(visibleText(stage, "")) }}
 	index, err := sender.Send(ctx)
+	stop()
 	if err != nil {
 		return err
 	}
 	s.schema.stale = true
-	progress.closeBytes(fmt.Sprintf("restored %s as of index %d, %s", r.source, index, counted(r.prepared.Tables, "table")), r.prepared.Size)
+	progress.closeBytes(fmt.Sprintf("restored %s as of index %d, %s", r.name(), index, counted(r.prepared.Tables, "table")), r.prepared.Size)
 	return nil
+}
+
+// name returns the name of the source for messages.
+func (r *restore) name() string {
+	if r.source == userfile.StdinName {
+		return "stdin"
+	}
+	return r.source
 }
 
 // prepare creates the file that is sent to the cluster.
 func (r *restore) prepare(ctx context.Context) error {
-	var err error
-	if r.prepared, err = db.PrepareRestore(ctx, r.source, r.path); err != nil {
+	s := r.shell
+	progress := newProgress(s.Stderr, s.Live, s.Now, "restore", 0)
+	progress.updateStage("reading " + r.name())
+	defer progress.keepShowing()()
+	source, err := r.database(ctx)
+	if err != nil {
+		return err
+	}
+	progress.updateStage("checking and converting " + r.name())
+	// The default applies if the node does not report the setting. confirm reports the error.
+	var options engine.RestoreOptions
+	r.status, r.statusErr = s.statusValues(ctx)
+	options.MaxValue, _ = strconv.ParseInt(r.status["setting."+engine.SettingMaxValue], 10, 64)
+	if r.prepared, err = options.Prepare(ctx, source, filepath.Join(r.dir, "prepared.sqlite")); err != nil {
 		return err
 	}
 	for _, warning := range r.prepared.Warnings {
-		fmt.Fprintf(r.shell.Stderr, "warning: %s\n", visibleText(warning, ""))
+		progress.warn("%s", warning)
+	}
+	if source != r.source {
+		return os.Remove(source)
 	}
 	return nil
+}
+
+// statusValues returns the status of the node by its names.
+func (s *Shell) statusValues(ctx context.Context) (map[string]string, error) {
+	values := make(map[string]string)
+	return values, Control(ctx, s.Client, "status", nil, func(row []any) {
+		if len(row) == 2 {
+			values[plainText(row[0], "")] = plainText(row[1], "")
+		}
+	})
 }
 
 // confirm prints what will be deleted and what replaces it, and asks the user unless yes is set or the database is empty. With
@@ -92,7 +130,7 @@ func (r *restore) confirm(ctx context.Context, yes bool) error {
 	default:
 		return err
 	}
-	fmt.Fprintf(s.Stderr, "%s brings %s, %s\n", r.source, counted(r.prepared.Tables, "table"), byteSize(r.prepared.Size))
+	fmt.Fprintf(s.Stderr, "%s brings %s, %s\n", r.name(), counted(r.prepared.Tables, "table"), byteSize(r.prepared.Size))
 	if yes {
 		return nil
 	}
@@ -106,18 +144,10 @@ func (r *restore) confirm(ctx context.Context, yes bool) error {
 // holds describes the content of the cluster. It is empty if there is no table.
 func (r *restore) holds(ctx context.Context) (string, error) {
 	s := r.shell
-	cluster, bytes := "", ""
-	err := Control(ctx, s.Client, "status", nil, func(row []any) {
-		switch {
-		case len(row) == 2 && row[0] == "cluster":
-			cluster = plainText(row[1], "")
-		case len(row) == 2 && row[0] == "db_bytes":
-			bytes = plainText(row[1], "")
-		}
-	})
-	if err != nil {
-		return "", err
+	if r.statusErr != nil {
+		return "", r.statusErr
 	}
+	cluster, bytes := r.status["cluster"], r.status["db_bytes"]
 	size, err := strconv.ParseInt(bytes, 10, 64)
 	if err != nil {
 		return "", fmt.Errorf("the node reports %q as the size of its database", bytes)

@@ -25,6 +25,7 @@ type receiver struct {
 	refuse []error
 	// silent is set if the content of the cluster cannot be read.
 	silent bool
+	stdin  io.Reader
 }
 
 func (r *receiver) Control(ctx context.Context, verb string, args ...string) (Results, error) {
@@ -62,7 +63,7 @@ func restoreShell(t *testing.T, r *receiver, confirm func(string) bool, script s
 		r.prefix["SELECT count(*) FROM sqlite_schema"] = &answer{rows: [][]any{{int64(3)}}}
 	}
 	var out bytes.Buffer
-	options := Options{Client: r, Stdout: io.Discard, Stderr: &out}
+	options := Options{Client: r, Stdout: io.Discard, Stderr: &out, Stdin: r.stdin}
 	if confirm != nil {
 		options.Confirm = func(_ context.Context, question string) (bool, error) { return confirm(question), nil }
 	}
@@ -147,5 +148,40 @@ func TestRestoreMoves(t *testing.T) {
 	r = &receiver{refuse: []error{&driver.Error{Class: driver.ClassOutcomeUnknown, Message: "who knows", Offset: -1}}}
 	if told, err := restoreShell(t, r, nil, ".restore --yes "+path); err == nil || strings.Count(fmt.Sprint(r.asked), "restore") != 1 || !strings.Contains(told, "who knows") {
 		t.Errorf("with an unknown outcome: %v, %v, %s", err, r.asked, told)
+	}
+}
+
+// TestRestoreSources proves that a database and a dump are restored from a file or a pipe, compressed or not, with a full-text
+// index that no statement can build, and that incomplete ones are refused.
+func TestRestoreSources(t *testing.T) {
+	original, path := plainSQLite(t, "CREATE VIRTUAL TABLE f USING fts5(x, content='', tokenize=trigram, detail=none); INSERT INTO f(rowid, x) VALUES(7, 'zyxabc')")
+	file, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	script, packed := dumped(t, original.conn), gzipped(t, string(file))
+	for content, refusal := range map[string]string{
+		string(file): "", packed: "", script: "", gzipped(t, strings.ReplaceAll(script, "\n", "\r\n")): "",
+		packed[:len(packed)/2]: "incomplete", strings.TrimSuffix(script, "COMMIT;\n"): "incomplete", "": "it is empty",
+		script + "DROP TABLE f;": "after its COMMIT", "CREATE TABLE t(a);": "no dump", "PK\x03\x04": "xlsx",
+	} {
+		for _, source := range []string{"-", writeFile(t, t.TempDir(), "source", content)} {
+			r := &receiver{stdin: strings.NewReader(content)}
+			told, err := restoreShell(t, r, nil, ".restore --yes "+source)
+			if (err != nil) != (refusal != "") || !strings.Contains(told, refusal) || err != nil && len(r.asked) > 0 {
+				t.Fatalf("%.20q from %s: %v, %s", content, source, err, told)
+			}
+			if err != nil {
+				continue
+			}
+			conn, err := sqlite.Open(writeFile(t, t.TempDir(), "received", r.file.String()), sqlite.Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			const search = "SELECT rowid FROM f('xab')"
+			if got := (&plainCluster{t: t, conn: conn}).answer(search); conn.Close() != nil || got != original.answer("SELECT 7") {
+				t.Errorf("%.20q from %s: %s", content, source, got)
+			}
+		}
 	}
 }

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/dump"
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // A dump is sent in this order:
@@ -19,76 +21,156 @@ import (
 //	indexes, views
 //	virtual tables, their rows
 //	triggers                      after the rows, because inserts would fire them
-//	user_version, application_id, ANALYZE
+//	user_version, application_id
 //
-// Each request is one log entry and is atomic. Content that cannot be loaded is refused before the first request, as
-// far as it can be detected.
+// All of this is one atomic request if the cluster accepts it. Otherwise it is sent in parts, each of which is atomic. ANALYZE
+// follows separately. Content that cannot be loaded is refused before the first request, as far as it can be detected.
 
 const (
-	// schemaBytes bounds a request with CREATE statements.
-	schemaBytes = 1 << 20
-	// manyRows is the number of rows from which an index is created before the rows are loaded. Creating it afterwards
-	// is one log entry, during which all nodes apply nothing else.
-	manyRows = 1_000_000
+	// schemaBytes bounds a part with CREATE statements, and schemaStatements their number.
+	schemaBytes      = 1 << 20
+	schemaStatements = 1000
+	// An index of a table with fewRows to manyRows is created after the rows, which is faster. For smaller tables that is not
+	// worth a request. For larger ones the log entry would delay all other writes for too long.
+	fewRows, manyRows = 10_000, 1_000_000
 )
+
+// maxWhole bounds the bytes of a dump that is sent as one request. A client frame has at most 32 MiB. Only tests change it.
+var maxWhole = 32 << 20
+
+var errNotWhole = errors.New("it is too large for one request")
 
 // sending is a staged dump that is being sent to the cluster.
 type sending struct {
 	*staging
+	tally
 	schema *dump.Schema
-	early  map[string]bool // indexes that were created before the rows
+	counts map[string]int64 // rows of each table
+	// If atomic is set, the statements are collected in whole, which has wholeSize bytes.
+	atomic    bool
+	whole     []driver.Statement
+	wholeSize int
 	// The batch contains rows of one table.
 	args       []any
 	rows, size int
-
-	requests int      // number of executed requests
-	loaded   int64    // rows
-	sent     int64    // bytes of values
-	done     []string // tables whose rows are complete
-	warnings int
 }
 
 // send sends the staged database to the cluster.
 func (l *staging) send(ctx context.Context) error {
 	l.ended = func() bool { return ctx.Err() != nil }
-	schema, err := dump.Read(l.conn)
-	if err != nil {
+	l.stopProgress()
+	l.progress = newProgress(l.shell.Stderr, l.shell.Live, l.shell.Now, "loading "+l.name, 0)
+	l.stopProgress = l.progress.keepShowing()
+	x := &sending{staging: l, tally: newTally(), counts: make(map[string]int64)}
+	if err := x.prepare(ctx); err != nil {
+		l.stopProgress()
+		x.reportLoaded(err)
 		return err
 	}
-	x := &sending{staging: l, schema: schema, early: make(map[string]bool)}
-	l.progress.clear()
-	l.progress = newProgress(l.shell.Stderr, l.shell.Live, l.shell.Now, "loading "+l.name, 0)
-	if err := x.prepare(); err != nil {
-		return fmt.Errorf("%w; nothing of %s was loaded", err, l.name)
-	}
 	// The dump begins with this statement. As in sqlite3, it applies to all further statements of the session.
-	if err = l.shell.query(ctx, "", nil, "PRAGMA foreign_keys=OFF"); err == nil {
-		err = x.all(ctx)
+	err := l.shell.query(ctx, "", nil, "PRAGMA foreign_keys=OFF")
+	if err == nil {
+		err = x.wholeOrInParts(ctx)
 	}
-	l.progress.clear()
+	if err == nil {
+		x.analyze(ctx)
+	}
+	l.stopProgress()
 	if err != nil {
 		x.reportLoaded(err)
 		return err
 	}
 	l.progress.close("loaded", x.loaded, fmt.Sprintf("into %s, with %s, %s and %s, from %s",
-		counted(len(schema.Tables), "table"), counted(len(schema.Indexes), "index"), counted(len(schema.Views), "view"),
-		counted(len(schema.Triggers), "trigger"), l.name))
+		counted(len(x.schema.Tables), "table"), counted(len(x.schema.Indexes), "index"), counted(len(x.schema.Views), "view"),
+		counted(len(x.schema.Triggers), "trigger"), l.name))
+	l.progress.updateStage("checking foreign keys")
+	l.stopProgress = l.progress.keepShowing()
 	return x.verify(ctx)
 }
 
-// prepare returns an error if the dump contains something that cannot be loaded.
-func (x *sending) prepare() error {
+// prepare determines the tables and their rows. It returns an error if the dump contains something that cannot be loaded.
+func (x *sending) prepare(ctx context.Context) (err error) {
+	x.progress.updateStage("reading the tables")
+	if x.schema, err = dump.Read(x.conn); err != nil {
+		return err
+	}
+	x.schema.Tables = slices.DeleteFunc(x.schema.Tables, func(t dump.Table) bool {
+		module, _ := sqltext.Module(t.SQL)
+		if module == "fts5vocab" {
+			x.progress.warn("%s is left out: an fts5vocab table has no data of its own, and a cluster does not have this module", x.place(t.Name))
+		}
+		return module == "fts5vocab"
+	})
 	for i := range x.schema.Tables {
-		switch t := &x.schema.Tables[i]; t.Kind {
-		case dump.Contentless:
-			return fmt.Errorf("%s is a contentless full-text table, and its text is not in the dump: remove it from the dump, "+
-				"and index the texts again", x.place(t.Name))
-		case dump.Foreign:
-			return fmt.Errorf("%s is a virtual table of an unsupported module: fts5, rtree and geopoly are supported",
-				x.place(t.Name))
+		t := &x.schema.Tables[i]
+		if t.Kind == dump.Foreign {
+			return fmt.Errorf("%s %s", x.place(t.Name), dump.ModuleAdvice(t.Name, t.SQL))
+		}
+		if err := x.findTexts(ctx, t); err != nil {
+			return err
+		}
+		if x.counts[t.Name], err = x.count("(" + t.Select + ")"); err != nil {
+			return fmt.Errorf("reading %s: %w", x.place(t.Name), err)
 		}
 	}
 	return nil
+}
+
+// findTexts finds the texts for a full-text index, and warns if searches will have other results.
+func (x *sending) findTexts(ctx context.Context, t *dump.Table) error {
+	const remedy = "`rsqld restore` of the dump keeps the index as it is, and replaces the whole database"
+	fidelity, err := t.FindTexts(ctx, x.conn)
+	switch {
+	case err != nil:
+		return err
+	case fidelity == dump.SameMatches:
+		x.progress.warn("searches in %s find the same rows, but ranks differ, because its statistics count rows that it does not contain; %s", x.place(t.Name), remedy)
+	case fidelity == dump.SameWords:
+		x.progress.warn("searches in %s find the same words, but phrases and ranks may differ, because rows were indexed twice; %s", x.place(t.Name), remedy)
+	case fidelity == dump.Different && t.Kind == dump.External:
+		x.progress.warn("the index of %s is built from its content, and searches find other rows than before; %s", x.place(t.Name), remedy)
+	case fidelity == dump.Different:
+		return fmt.Errorf("%s is a contentless full-text table whose index cannot be built by statements; %s", x.place(t.Name), remedy)
+	}
+	return nil
+}
+
+// count returns the number of rows of a table or a subquery in the staged database.
+func (x *sending) count(from string) (count int64, err error) {
+	stmt, err := x.conn.Internal("SELECT count(*) FROM " + from)
+	if err != nil {
+		return 0, err
+	}
+	defer stmt.Release()
+	_, err = stmt.Step()
+	return stmt.ColumnInt64(0), err
+}
+
+// wholeOrInParts sends the dump as one request, or in parts if that exceeds a limit.
+func (x *sending) wholeOrInParts(ctx context.Context) error {
+	x.atomic = true
+	err := x.all(ctx)
+	if err == nil {
+		x.progress.updateStage(fmt.Sprintf("writing %s in one transaction", counted(x.loaded, "row")))
+		if err = Execute(ctx, x.shell.Client, driver.Request{Statements: x.whole, Atomic: true}, nil); err == nil {
+			return nil
+		}
+	}
+	if ctx.Err() != nil || !exceedsLimit(err) {
+		return fmt.Errorf("loading %s: %w", x.name, err)
+	}
+	x.progress.say(fmt.Sprintf("%s is loaded in parts, because it does not fit into one log entry", x.name))
+	x.atomic, x.whole, x.tally = false, nil, newTally()
+	x.args, x.rows, x.size = nil, 0, 0
+	return x.all(ctx)
+}
+
+// exceedsLimit reports whether a request had no effect because of its size or duration. A node that lacks the memory for it
+// is busy.
+func exceedsLimit(err error) bool {
+	refused, is := errors.AsType[*driver.Error](err)
+	return errors.Is(err, errNotWhole) ||
+		is && slices.Contains([]driver.Class{driver.ClassTooLarge, driver.ClassCancelled, driver.ClassBusy}, refused.Class)
 }
 
 // all runs all steps in order.
@@ -103,64 +185,63 @@ func (x *sending) all(ctx context.Context) error {
 	return nil
 }
 
-// write sends a request.
-func (x *sending) write(ctx context.Context, sql string, args []any) error {
-	return x.request(ctx, driver.Request{SQL: sql, Args: args, Atomic: true})
-}
-
-func (x *sending) request(ctx context.Context, request driver.Request) error {
-	err := Execute(ctx, x.shell.Client, request, nil)
+// write sends a part, or adds it to the whole request. size is that of its arguments.
+func (x *sending) write(ctx context.Context, part driver.Request, size int) error {
+	if x.atomic {
+		if x.wholeSize += len(part.SQL) + size; x.wholeSize > maxWhole {
+			return errNotWhole
+		}
+		x.whole = append(x.whole, driver.Statement{SQL: part.SQL, Args: slices.Clone(part.Args)})
+		return nil
+	}
+	part.Atomic = true
+	err := Execute(ctx, x.shell.Client, part, nil)
 	if err == nil {
 		x.requests++
 	}
 	return err
 }
 
-// tables creates the ordinary tables, and the indexes of large tables.
+// definition is a statement that creates an object. kind is empty for other statements.
+type definition struct{ kind, name, sql string }
+
+func definitions(kind string, objects []dump.Object) (list []definition) {
+	for _, o := range objects {
+		list = append(list, definition{kind, o.Name, o.SQL})
+	}
+	return list
+}
+
+// tables creates the ordinary tables, and the indexes that precede the rows.
 func (x *sending) tables(ctx context.Context) error {
-	var list []string
-	large := make(map[string]bool)
-	for i := range x.schema.Tables {
-		t := &x.schema.Tables[i]
-		if t.Kind != dump.Ordinary {
-			continue
+	var list []definition
+	for _, t := range x.schema.Tables {
+		if t.Kind == dump.Ordinary {
+			list = append(list, definition{"table", t.Name, t.SQL})
 		}
-		list = append(list, t.SQL)
-		count, err := x.count(t)
-		if err != nil {
-			return err
-		}
-		large[t.Name] = count >= manyRows
 	}
 	for _, o := range x.schema.Indexes {
-		if large[o.Table] {
-			x.early[o.Name] = true
-			list = append(list, o.SQL)
+		if rows := x.counts[o.Table]; rows < fewRows || rows >= manyRows {
+			list = append(list, definition{"index", o.Name, o.SQL})
 		}
 	}
 	return x.create(ctx, list)
 }
 
-func (x *sending) count(t *dump.Table) (count int64, err error) {
-	stmt, err := x.conn.Internal("SELECT count(*) FROM " + quoteName(t.Name))
-	if err != nil {
-		return 0, err
-	}
-	defer stmt.Release()
-	_, err = stmt.Step()
-	return stmt.ColumnInt64(0), err
-}
-
-// create sends CREATE statements in as few requests as schemaBytes permits.
-func (x *sending) create(ctx context.Context, list []string) error {
+// create sends statements without arguments in as few parts as possible.
+func (x *sending) create(ctx context.Context, list []definition) error {
 	var b strings.Builder
-	for i, sql := range list {
-		b.WriteString(dump.Ended(sql) + "\n")
-		if b.Len() < schemaBytes && i < len(list)-1 {
+	first := 0
+	for i, d := range list {
+		b.WriteString(dump.Ended(d.sql) + "\n")
+		if b.Len() < schemaBytes && i+1-first < schemaStatements && i < len(list)-1 {
 			continue
 		}
-		if err := x.write(ctx, b.String(), nil); err != nil {
+		if err := x.write(ctx, driver.Request{SQL: b.String()}, 0); err != nil {
 			return fmt.Errorf("creating the schema: %w", err)
+		}
+		for ; first <= i; first++ {
+			x.exists[nameOf(list[first].kind, list[first].name)] = true
 		}
 		b.Reset()
 	}
@@ -181,14 +262,10 @@ func (x *sending) ordinary(ctx context.Context) error {
 
 // table sends the rows of a table.
 func (x *sending) table(ctx context.Context, t *dump.Table) error {
-	err := t.Rows(ctx, x.conn, func(row *sqlite.Stmt) error { return x.row(ctx, t, row) })
-	if err == nil {
-		err = x.flush(ctx, t)
+	if err := t.Rows(ctx, x.conn, func(row *sqlite.Stmt) error { return x.row(ctx, t, row) }); err != nil {
+		return err
 	}
-	if err == nil {
-		x.done = append(x.done, t.Name)
-	}
-	return err
+	return x.flush(ctx, t)
 }
 
 // valuesOf returns the values of a row and their size in bytes.
@@ -231,42 +308,51 @@ func (x *sending) flush(ctx context.Context, t *dump.Table) error {
 	if x.rows == 0 {
 		return nil
 	}
-	if err := x.write(ctx, t.Insert(x.rows), x.args); err != nil {
+	if err := x.write(ctx, driver.Request{SQL: t.Insert(x.rows), Args: x.args}, x.size); err != nil {
 		return fmt.Errorf("loading %s: %s after the first %d of the dump: %w",
 			x.place(t.Name), counted(x.rows, "row"), x.loaded, err)
 	}
 	x.loaded += int64(x.rows)
+	x.filled[t.Name] += int64(x.rows)
 	x.sent += int64(x.size)
 	clear(x.args)
 	x.args, x.rows, x.size = x.args[:0], 0, 0
-	x.progress.update(x.sent, x.loaded)
+	if !x.atomic {
+		x.progress.update(x.sent, x.loaded)
+	}
 	return nil
 }
 
 // sequences sets the counters of AUTOINCREMENT.
 func (x *sending) sequences(ctx context.Context) error {
-	return dump.Sequences(x.conn, x.schema.Tables, func(table string, value sqlite.Value) error {
-		const sql = "DELETE FROM sqlite_sequence WHERE name = ?; INSERT INTO sqlite_sequence VALUES(?, ?)"
-		err := x.write(ctx, sql, []any{table, table, value.Int})
-		if err != nil {
-			return fmt.Errorf("setting the counter of %s: %w", x.place(table), err)
+	var list []definition
+	err := dump.Sequences(x.conn, x.schema.Tables, func(table string, value sqlite.Value) error {
+		for _, sql := range dump.SetSequence(table, value) {
+			list = append(list, definition{sql: strings.TrimSuffix(sql, ";")})
 		}
 		return nil
 	})
+	if err == nil {
+		err = x.create(ctx, list)
+	}
+	x.counters = err == nil
+	return err
 }
 
 // createRemaining creates the remaining indexes, and the views.
 func (x *sending) createRemaining(ctx context.Context) error {
 	for _, o := range x.schema.Indexes {
-		if x.early[o.Name] {
+		if x.exists[nameOf("index", o.Name)] {
 			continue
 		}
 		// One log entry each, because it reads the whole table.
-		if err := x.request(ctx, driver.Request{SQL: o.SQL, Atomic: true, Heavy: true}); err != nil {
+		x.progress.updateStage("creating index " + visibleText(o.Name, ""))
+		if err := x.write(ctx, driver.Request{SQL: o.SQL, Heavy: true}, 0); err != nil {
 			return fmt.Errorf("creating index %s: %w", o.Name, err)
 		}
+		x.exists[nameOf("index", o.Name)] = true
 	}
-	return x.createObjects(ctx, x.schema.Views)
+	return x.create(ctx, definitions("view", x.schema.Views))
 }
 
 // virtual creates the virtual tables and fills them. For an external content table it fills only the index.
@@ -276,10 +362,9 @@ func (x *sending) virtual(ctx context.Context) error {
 		if t.Kind == dump.Ordinary {
 			continue
 		}
-		list := []string{t.SQL}
+		list := []definition{{"table", t.Name, t.SQL}}
 		for _, c := range t.Config {
-			name := quoteName(t.Name)
-			list = append(list, fmt.Sprintf("INSERT INTO %s(%s, rank) VALUES(%s, %s)", name, name, c[0], c[1]))
+			list = append(list, definition{sql: fmt.Sprintf("INSERT INTO %s(%[1]s, rank) VALUES(%s, %s)", quoteName(t.Name), c[0], c[1])})
 		}
 		if err := x.create(ctx, list); err != nil {
 			return err
@@ -291,85 +376,29 @@ func (x *sending) virtual(ctx context.Context) error {
 	return nil
 }
 
-func (x *sending) triggers(ctx context.Context) error { return x.createObjects(ctx, x.schema.Triggers) }
-
-func (x *sending) createObjects(ctx context.Context, objects []dump.Object) error {
-	var list []string
-	for _, o := range objects {
-		list = append(list, o.SQL)
-	}
-	return x.create(ctx, list)
+func (x *sending) triggers(ctx context.Context) error {
+	return x.create(ctx, definitions("trigger", x.schema.Triggers))
 }
 
 // header sets the values that belong to no table.
 func (x *sending) header(ctx context.Context) error {
-	for pragma, value := range map[string]int64{
-		"user_version": x.schema.UserVersion, "application_id": x.schema.ApplicationID,
-	} {
-		if value == 0 {
-			continue
-		}
-		if err := x.write(ctx, fmt.Sprintf("PRAGMA %s=%d", pragma, value), nil); err != nil {
-			return err
-		}
+	var list []definition
+	if v := x.schema.UserVersion; v != 0 {
+		list = append(list, definition{sql: fmt.Sprintf("PRAGMA user_version=%d", v)})
 	}
-	if !x.schema.Analyzed {
-		return nil
+	if v := x.schema.ApplicationID; v != 0 {
+		list = append(list, definition{sql: fmt.Sprintf("PRAGMA application_id=%d", v)})
 	}
-	if err := x.request(ctx, driver.Request{SQL: "ANALYZE", Atomic: true, Heavy: true}); err != nil {
-		fmt.Fprintf(x.shell.Stderr, "warning: everything was loaded except the statistics: %v\n", err)
-	}
-	return nil
+	return x.create(ctx, list)
 }
 
-// reportLoaded prints what the cluster contains after a load has failed.
-func (x *sending) reportLoaded(failure error) {
-	unknown := errors.Is(failure, driver.ErrOutcomeUnknown)
-	if x.requests == 0 && !unknown {
-		fmt.Fprintf(x.shell.Stderr, "nothing of %s was loaded\n", x.name)
+// analyze computes the statistics, if the dump has any.
+func (x *sending) analyze(ctx context.Context) {
+	if !x.schema.Analyzed {
 		return
 	}
-	whole := "none"
-	if len(x.done) > 0 {
-		whole = strings.Join(x.done, ", ")
+	x.progress.updateStage("computing the statistics")
+	if err := Execute(ctx, x.shell.Client, driver.Request{SQL: "ANALYZE", Atomic: true, Heavy: true}, nil); err != nil {
+		x.progress.warn("everything was loaded except the statistics: %v", err)
 	}
-	rows := counted(x.loaded, "row")
-	if unknown {
-		rows = "at least " + rows
-	}
-	fmt.Fprintf(x.shell.Stderr, "%s of %s were loaded (complete tables: %s); drop its tables before you load it again\n", rows, x.name, whole)
-}
-
-// verify looks for violated foreign keys in the tables that have any.
-func (x *sending) verify(ctx context.Context) error {
-	checked := 0
-	for i := range x.schema.Tables {
-		t := &x.schema.Tables[i]
-		var keys, broken int64
-		take := func(to *int64) func([]any) { return func(row []any) { *to, _ = row[0].(int64) } }
-		err := x.shell.query(ctx, "strong", take(&keys), "SELECT count(*) FROM pragma_foreign_key_list(?1)", t.Name)
-		if err == nil && keys > 0 {
-			checked++
-			const check = "SELECT count(*) FROM pragma_foreign_key_check(?1)"
-			err = x.shell.query(ctx, "strong", take(&broken), check, t.Name)
-		}
-		switch {
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case err != nil:
-			x.warn("the foreign keys of table %s could not be checked: %v", t.Name, err)
-		case broken > 0:
-			x.warn("table %s has %s with a broken foreign key: PRAGMA foreign_key_check(%s) lists them",
-				t.Name, counted(broken, "row"), quoteName(t.Name))
-		}
-	}
-	if checked > 0 && x.warnings == 0 {
-		fmt.Fprintf(x.shell.Stderr, "checked the foreign keys of %s: no violation\n", counted(checked, "table"))
-	}
-	return nil
-}
-
-func (x *sending) warn(format string, args ...any) {
-	x.warnings++
-	fmt.Fprintf(x.shell.Stderr, "warning: %s\n", visibleText(fmt.Sprintf(format, args...), ""))
 }

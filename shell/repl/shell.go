@@ -7,12 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/shell/internal/userfile"
 )
 
 // Options are the options of a Shell. Client, Stdout and Stderr are required.
@@ -20,6 +22,8 @@ type Options struct {
 	Client Client
 	Stdout io.Writer
 	Stderr io.Writer
+	// Stdin is the file - of .restore. It must be nil if the shell reads its commands from there.
+	Stdin io.Reader
 
 	// Terminal is set if Stdout is a terminal. The default mode is then box instead of csv.
 	Terminal bool
@@ -169,7 +173,7 @@ func failure(result error) error {
 }
 
 // Script runs a script until its end, or until the first error unless KeepGoing is set. Errors contain name; it is
-// empty for a text given on the command line. Script returns nil or an *Exit.
+// empty for a text given on the command line. The script may be compressed with gzip. Script returns nil or an *Exit.
 func (s *Shell) Script(ctx context.Context, name string, script io.Reader) error {
 	err := s.script(ctx, name, script)
 	var exit *Exit
@@ -188,10 +192,11 @@ func (s *Shell) Script(ctx context.Context, name string, script io.Reader) error
 func (s *Shell) script(ctx context.Context, name string, script io.Reader) (err error) {
 	defer func(keep bool) { s.keep = keep }(s.keep)
 	s.keep = s.KeepGoing
-	next, stop := s.lines(script)
+	text := userfile.NewText(script)
+	next, stop := s.lines(text)
 	defer stop()
 	outer := s.reading
-	s.reading = newReading(name, script)
+	s.reading = &reading{name: name, text: text}
 	defer func() {
 		err = errors.Join(err, s.reading.close())
 		s.reading = outer
@@ -203,10 +208,10 @@ func (s *Shell) script(ctx context.Context, name string, script io.Reader) (err 
 			return end
 		}
 		if end != nil && end != io.EOF {
-			return s.fail(Statement{}, name, fmt.Errorf("reading %s: %w", name, end))
+			return s.failLoad(Statement{}, fmt.Errorf("reading %s: %w", cmp.Or(name, "the text"), end))
 		}
-		if before, found := strings.CutSuffix(line, "\r\n"); found && name != "" {
-			line = before + "\n" // as in sqlite3, the line ends of a file are not part of its texts
+		if name != "" {
+			line = withLineFeed(line)
 		}
 		if err := s.feed(ctx, name, splitter, line); err != nil {
 			return err
@@ -303,4 +308,39 @@ func readLine(r *bufio.Reader) (string, error) {
 			return "", fmt.Errorf("a line is longer than %d MiB", maxDumpStatement>>20)
 		}
 	}
+}
+
+// statementsOf yields the statements of a dump. An error is the last element.
+func statementsOf(dump io.Reader) iter.Seq2[Statement, error] {
+	return func(yield func(Statement, error) bool) {
+		reader, splitter := bufio.NewReaderSize(dump, 64<<10), NewSplitter()
+		splitter.limit = maxDumpStatement
+		for end := error(nil); end == nil; {
+			var line string
+			line, end = readLine(reader)
+			if end == nil || end == io.EOF {
+				end = cmp.Or(splitter.Feed(withLineFeed(line)), end)
+			}
+			if end != nil && end != io.EOF {
+				yield(Statement{}, end)
+				return
+			}
+			for statement, ok := splitter.Next(); ok; statement, ok = splitter.Next() {
+				if !yield(statement, nil) {
+					return
+				}
+			}
+		}
+		if statement, ok := splitter.Rest(); ok {
+			yield(statement, nil)
+		}
+	}
+}
+
+// withLineFeed replaces CR LF at the end of a line by LF. As in sqlite3, the line ends of a file are not part of its texts.
+func withLineFeed(line string) string {
+	if before, found := strings.CutSuffix(line, "\r\n"); found {
+		return before + "\n"
+	}
+	return line
 }

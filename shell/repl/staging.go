@@ -7,9 +7,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/dump"
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // staging is a dump in a temporary database.
@@ -26,6 +29,8 @@ type staging struct {
 	newest   int64 // highest rowid in sqlite_schema
 	staged   int64 // bytes of the executed statements
 	progress *progress
+	// stopProgress must be called before anything else is printed.
+	stopProgress func()
 	// ended reports whether the running statement must end.
 	ended func() bool
 }
@@ -40,19 +45,45 @@ func newStaging(s *Shell, r *reading) (*staging, error) {
 		return nil, fmt.Errorf("creating a temporary database for the dump: %w", err)
 	}
 	l := &staging{shell: s, name: cmp.Or(r.name, "the dump"), dir: dir, lines: make(map[string]int), footprint: newFootprint()}
-	l.progress = newProgress(s.Stderr, s.Live, s.Now, "reading "+l.name, r.total)
-	l.conn, err = sqlite.Open(filepath.Join(dir, "dump.sqlite"), stagingOptions())
+	l.progress = newProgress(s.Stderr, s.Live, s.Now, "reading "+l.name, r.text.Size())
+	l.stopProgress = l.progress.keepShowing()
+	l.conn, err = openStaged(filepath.Join(dir, "dump.sqlite"))
 	if err == nil {
 		l.conn.SetProgress(stepsPerLook, func() bool { return l.ended != nil && l.ended() })
-		err = l.conn.Exec("BEGIN")
-	}
-	if err == nil {
 		l.spool, err = newSpool(filepath.Join(dir, "statements"))
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("creating a temporary database for the dump: %w", err), l.close())
 	}
 	return l, nil
+}
+
+// openStaged creates a database for the statements of a dump, and begins its transaction.
+func openStaged(path string) (*sqlite.Conn, error) {
+	conn, err := sqlite.Open(path, stagingOptions())
+	if err != nil {
+		return nil, err
+	}
+	if err := conn.Exec("BEGIN"); err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	return conn, nil
+}
+
+// explainDumped adds the remedy to the error of a statement in a dump that needs a collation or a module of another program.
+func explainDumped(statement Statement, err error) error {
+	if err == nil {
+		return nil
+	}
+	form := parseDumpForm(statement.Text)
+	if clauses := dump.UnknownCollations(statement.Text); form.verb == dumpedCreate && len(clauses) > 0 {
+		return fmt.Errorf("%w; to keep the rows of table %s and compare their texts by bytes, replace %s by COLLATE BINARY in the dump",
+			err, cmp.Or(form.other, form.name), strings.Join(clauses, " and "))
+	}
+	if module, _ := sqltext.Module(statement.Text); module == "fts3" || module == "fts4" {
+		return fmt.Errorf("%w: table %s %s", err, form.name, dump.ModuleAdvice(form.name, statement.Text))
+	}
+	return err
 }
 
 // stagingOptions returns the options of a database that is deleted after any error and needs no durability. Like
@@ -71,7 +102,7 @@ func stagingOptions() sqlite.Options {
 }
 
 func (l *staging) close() error {
-	l.progress.clear()
+	l.stopProgress()
 	var err error
 	if l.conn != nil {
 		err = l.conn.Close()
@@ -91,7 +122,7 @@ func (l *staging) stage(ctx context.Context, statement Statement) error {
 			return errInterrupted
 		}
 		return &driver.Error{Class: driver.ClassSQL, Code: failed.Code, ExtendedCode: failed.Extended, Offset: failed.Offset,
-			Message: failed.Message + " (the script begins like a dump of sqlite3 and is loaded as one)"}
+			Message: explainDumped(statement, errors.New(failed.Message+" (the script begins like a dump of sqlite3 and is loaded as one)")).Error()}
 	}
 	if err == nil && changesSchema(statement.Text) {
 		err = l.created(statement.Line)

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/rsqld/rsqld/db/dump"
 )
 
 // plainText returns a value in the form of the modes csv, tabs and list, with unchanged bytes.
@@ -70,7 +72,7 @@ func steers(r rune) bool {
 func sqlLiteral(v any) string {
 	switch v := v.(type) {
 	case string:
-		return "'" + strings.ReplaceAll(v, "'", "''") + "'"
+		return dump.QuoteText(v)
 	case []byte:
 		return blobLiteral(v)
 	case float64:

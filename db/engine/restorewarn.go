@@ -1,0 +1,119 @@
+package engine
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/sqltext"
+)
+
+func (r *Restorable) warn(format string, args ...any) {
+	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+}
+
+// addWarnings names the content that can be restored, but with which statements fail afterwards.
+func (r *Restorable) addWarnings(conn *sqlite.Conn, o RestoreOptions) error {
+	objects, err := readObjects(conn)
+	if err == nil && o.MaxValue == 0 {
+		o.MaxValue, err = strconv.ParseInt(settingDefaults[SettingMaxValue], 10, 64)
+	}
+	if err != nil {
+		return err
+	}
+	size, err := databaseSize(conn)
+	for i := 0; i < len(objects) && err == nil; i++ {
+		if object := objects[i]; object.kind != "table" {
+			err = r.warnUnusable(conn, object)
+		} else if object.module() == "" && size > o.MaxValue {
+			err = r.warnLarge(conn, object, o.MaxValue)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return r.warnForeignKeys(conn)
+}
+
+func (r *Restorable) warnForeignKeys(conn *sqlite.Conn) error {
+	violated, err := queryInt(conn, "SELECT count(*) FROM pragma_foreign_key_check")
+	switch {
+	case deterministic(err):
+		r.warn("foreign keys cannot be checked: %v", err)
+		return nil
+	case err == nil && violated > 0:
+		r.warn("%d rows violate foreign keys: PRAGMA foreign_key_check lists them", violated)
+	}
+	return err
+}
+
+// warnLarge looks for rows above a limit. octet_length does not read the values.
+func (r *Restorable) warnLarge(conn *sqlite.Conn, table schemaRow, limit int64) error {
+	columns, err := storedColumns(conn, table.name)
+	if err != nil {
+		return err
+	}
+	lengths := "coalesce(octet_length(" + strings.Join(columns, "), 0), coalesce(octet_length(") + "), 0)"
+	var largest int64
+	err = queryInternal(conn, "SELECT "+lengths+" FROM "+table.quoted(), func(row *sqlite.Stmt) error {
+		size := int64(9 * (len(columns) + 1)) // bounds the header of the record
+		for i := range columns {
+			size += row.ColumnInt64(i)
+		}
+		largest = max(largest, size)
+		return nil
+	})
+	if largest > limit {
+		r.warn("table %q has a row of about %d bytes, which the cluster cannot read or change with %s=%d: run `rsqld set %[3]s=%[5]d`",
+			table.name, largest, SettingMaxValue, limit, min(largest, largestValue))
+	}
+	return err
+}
+
+// storedColumns returns the quoted names of the columns that are not generated.
+func storedColumns(conn *sqlite.Conn, table string) ([]string, error) {
+	list := "PRAGMA table_info(" + schemaRow{name: table}.quoted() + ")"
+	return queryAll(conn, list, func(row *sqlite.Stmt) string { return schemaRow{name: row.ColumnText(1)}.quoted() })
+}
+
+// warnUnusable compiles a statement that uses a view or a trigger. As in a cluster, the schema is not trusted.
+func (r *Restorable) warnUnusable(conn *sqlite.Conn, o schemaRow) (err error) {
+	use := "SELECT * FROM " + o.quoted()
+	if o.kind == "trigger" {
+		use, err = firingStatement(conn, o)
+	} else if o.kind != "view" {
+		return nil
+	}
+	if err == nil {
+		var stmt *sqlite.Stmt
+		if stmt, err = conn.Internal(use); err == nil {
+			stmt.Release()
+		}
+	}
+	if deterministic(err) {
+		r.warn("statements that use the %s %q will fail: %v", o.kind, o.name, err)
+		return nil
+	}
+	return err
+}
+
+// firingStatement returns a statement that fires a trigger.
+func firingStatement(conn *sqlite.Conn, trigger schemaRow) (string, error) {
+	table := schemaRow{name: trigger.table}.quoted()
+	s := sqltext.NewScanner(trigger.sql)
+	event := s.Next()
+	for event.Kind != sqltext.End && !event.Is("insert", "update", "delete") {
+		event = s.Next()
+	}
+	switch {
+	case event.Is("insert"):
+		return "INSERT INTO " + table + " DEFAULT VALUES", nil
+	case event.Is("delete"):
+		return "DELETE FROM " + table, nil
+	case s.Take("of"):
+		return "UPDATE " + table + " SET " + s.Next().Text + " = NULL", nil
+	}
+	columns, err := storedColumns(conn, trigger.table)
+	return "UPDATE " + table + " SET " + strings.Join(columns, " = NULL, ") + " = NULL", err
+}

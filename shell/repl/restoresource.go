@@ -1,0 +1,130 @@
+package repl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/sqltext"
+	"github.com/rsqld/rsqld/shell/internal/userfile"
+)
+
+// database returns the path of a SQLite file with the content of the source, which may be compressed, a pipe or a dump. It
+// creates the file in r.dir, unless the source is one.
+func (r *restore) database(ctx context.Context) (path string, err error) {
+	file, err := userfile.Open(r.source, r.shell.Stdin)
+	if err != nil {
+		return "", err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	content := userfile.NewReader(readerUntil{ctx, file}.orFile())
+	kind, err := content.Kind()
+	switch path = filepath.Join(r.dir, "source.sqlite"); {
+	case err != nil:
+	case kind == userfile.SQLite && content.Size() > 0:
+		return r.source, nil // its -wal file belongs to it
+	case kind == userfile.SQLite:
+		err = unpack(ctx, content, path)
+	case kind == userfile.Plain:
+		err = r.executeDump(ctx, content, path)
+	default:
+		err = fmt.Errorf("%w: %w", engine.ErrNotRestorable, kind.Refusal())
+	}
+	if err != nil {
+		return "", fmt.Errorf("reading %s: %w", r.name(), err)
+	}
+	return path, nil
+}
+
+// readerUntil is a reader that ends with a context, also while it waits for a pipe.
+type readerUntil struct {
+	ctx    context.Context
+	source io.Reader
+}
+
+// orFile returns the source itself if it is a regular file, which never makes its reader wait.
+func (r readerUntil) orFile() io.Reader {
+	if file, ok := r.source.(*os.File); ok {
+		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
+			return file
+		}
+	}
+	return r
+}
+
+func (r readerUntil) Read(p []byte) (int, error) {
+	var n int
+	own, done := make([]byte, len(p)), make(chan error, 1) // an abandoned read must not write to p
+	go func() {
+		var err error
+		n, err = r.source.Read(own)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return copy(p, own[:n]), err
+	case <-r.ctx.Done():
+		return 0, context.Cause(r.ctx)
+	}
+}
+
+// unpack writes content to a new file.
+func unpack(ctx context.Context, content io.Reader, path string) error {
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	for err == nil {
+		if _, err = io.CopyN(file, content, 16<<20); err == nil {
+			err = context.Cause(ctx)
+		}
+	}
+	if err == io.EOF {
+		err = nil
+	}
+	return errors.Join(err, file.Close())
+}
+
+// executeDump creates a database from a dump.
+func (r *restore) executeDump(ctx context.Context, content io.Reader, path string) (err error) {
+	conn, err := openStaged(path)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, conn.Close()) }()
+	defer context.AfterFunc(ctx, conn.Interrupt)()
+	count, committed := 0, false
+	for statement, err := range statementsOf(content) {
+		if err != nil {
+			return err
+		}
+		control := sqltext.ParseControl(statement.Text)
+		switch count++; {
+		case count == 1 && !isStatement(statement.Text, "pragma", "foreign_keys", "=", "off"), count == 2 && !control.Begins():
+			return fmt.Errorf("%w: it is no SQLite database and no dump: line %d is %.40q; run other scripts with `rsqld sql -f FILE`",
+				engine.ErrNotRestorable, statement.Line, statement.Text)
+		case count <= 2:
+		case control == sqltext.Rollback:
+			err = errDumpRolledBack
+		case committed:
+			err = errors.New("the dump has a statement after its COMMIT")
+		default:
+			committed = control == sqltext.Commit
+			err = explainDumped(statement, conn.Exec(statement.Text))
+		}
+		if err != nil {
+			return fmt.Errorf("line %d: %w", statement.Line, err)
+		}
+	}
+	switch {
+	case count == 0:
+		return fmt.Errorf("%w: it is no SQLite database and no dump: it is empty", engine.ErrNotRestorable)
+	case !committed:
+		return errIncompleteDump
+	}
+	return nil
+}
