@@ -1,21 +1,17 @@
 package s3
 
 import (
-	"bytes"
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"net/http"
 	"net/url"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/rsqld/rsqld/db/archive"
 )
@@ -23,105 +19,88 @@ import (
 // Options configure the access to a bucket. The zero Options use the environment variables and files of the AWS tools, and the
 // role of the machine.
 type Options struct {
-	// CredentialsFile has the format of ~/.aws/credentials. If it is set, no other credentials are used.
+	// CredentialsFile has the format of ~/.aws/credentials. If it is set, no other credentials and no other files are used.
 	CredentialsFile string
+	// Unsigned sends requests without credentials.
+	Unsigned bool
+	// Addressing is "path" for HOST/BUCKET, "virtual" for BUCKET.HOST, or "auto". Default: addressing_style of the profile, or
+	// auto, which is virtual for Amazon, Google and Aliyun.
+	Addressing string
 	// Encryption requests encryption by the service: "aes256" for its own keys, or "kms:KEY" for a key of its key management.
 	Encryption string
 }
 
 const defaultEndpoint = "https://s3.amazonaws.com"
 
-// bucket implements archive.Store.
-type bucket struct {
-	client     *minio.Client
-	name       string
-	prefix     string // empty, or with a slash at its end
-	encryption encrypt.ServerSide
+var addressings = map[string]minio.BucketLookupType{
+	"auto": minio.BucketLookupAuto, "path": minio.BucketLookupPath, "virtual": minio.BucketLookupDNS,
 }
 
 // Open returns the Store in a bucket. It does not connect. AWS_ENDPOINT_URL selects another service than Amazon's.
-func Open(name, prefix string, o Options) (archive.Store, error) {
-	text := cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), defaultEndpoint)
-	endpoint, err := url.Parse(text)
-	if err != nil || endpoint.Host == "" {
-		return nil, fmt.Errorf("the endpoint %q of the object store is not like %s", text, defaultEndpoint)
-	}
-	b := &bucket{name: name, prefix: strings.Trim(prefix, "/")}
-	if b.prefix != "" {
-		b.prefix += "/"
-	}
-	switch kind, key, _ := strings.Cut(o.Encryption, ":"); {
-	case o.Encryption == "":
-	case kind == "aes256" && key == "":
-		b.encryption = encrypt.NewSSE()
-	case kind == "kms" && key != "":
-		if b.encryption, err = encrypt.NewSSEKMS(key, nil); err != nil {
-			return nil, err
-		}
-	default:
-		return nil, fmt.Errorf("the encryption %q is neither aes256 nor kms:KEY", o.Encryption)
-	}
-	keys := credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, new(credentials.FileAWSCredentials), new(credentials.IAM)})
-	if o.CredentialsFile != "" {
-		if keys, err = readCredentials(o.CredentialsFile); err != nil {
-			return nil, err
-		}
-	}
-	b.client, err = minio.New(endpoint.Host, &minio.Options{
-		Secure: endpoint.Scheme == "https", Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")), Creds: keys,
-	})
-	return b, err
-}
+func Open(name, prefix string, o Options) (archive.Store, error) { return open(name, prefix, o, nil) }
 
-// readCredentials returns the credentials in a file. They are in the section that AWS_PROFILE names, or in [default].
-func readCredentials(path string) (*credentials.Credentials, error) {
-	keys := credentials.NewFileAWSCredentials(path, "")
-	value, err := keys.GetWithContext(nil)
-	if err == nil && value.AccessKeyID == "" {
-		err = errors.New("aws_access_key_id and aws_secret_access_key are missing")
+// open is Open with the transport for all requests, also those for credentials. nil selects the usual one.
+func open(name, prefix string, o Options, transport http.RoundTripper) (archive.Store, error) {
+	if err := s3utils.CheckValidBucketName(name); err != nil {
+		return nil, fmt.Errorf("the bucket %q: %w", name, err)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("reading the credentials for the archive from %s, section [%s]: %w", path, cmp.Or(os.Getenv("AWS_PROFILE"), "default"), err)
-	}
-	return keys, nil
-}
-
-// Put implements archive.Store.
-func (b *bucket) Put(ctx context.Context, name string, content []byte) error {
-	options := minio.PutObjectOptions{ContentType: "application/octet-stream", ServerSideEncryption: b.encryption}
-	options.SetMatchETagExcept("*") // If-None-Match
-	_, err := b.client.PutObject(ctx, b.name, b.prefix+name, bytes.NewReader(content), int64(len(content)), options)
-	if minio.ToErrorResponse(err).StatusCode == http.StatusPreconditionFailed {
-		return nil // it exists
-	}
-	return err
-}
-
-// Get implements archive.Store.
-func (b *bucket) Get(ctx context.Context, name string) ([]byte, error) {
-	object, err := b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
+	p, err := readProfile(o.CredentialsFile)
 	if err != nil {
 		return nil, err
 	}
-	content, err := io.ReadAll(object)
-	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
-		err = fmt.Errorf("%w: %w", fs.ErrNotExist, err)
+	endpoint, err := parseEndpoint(cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), p.settings["endpoint_url"], defaultEndpoint), name)
+	if err != nil {
+		return nil, err
 	}
-	return content, errors.Join(err, object.Close())
+	addressing := cmp.Or(o.Addressing, p.settings["addressing_style"], "auto")
+	lookup, known := addressings[addressing]
+	if !known {
+		return nil, fmt.Errorf("the addressing %q is neither path, virtual nor auto", addressing)
+	}
+	keys, err := newCredentials(o)
+	if err != nil {
+		return nil, err
+	}
+	b := &bucket{name: name, prefix: strings.Trim(prefix, "/"), patience: 30 * time.Second}
+	if b.prefix != "" {
+		b.prefix += "/"
+	}
+	if b.encryption, err = parseEncryption(o.Encryption); err != nil {
+		return nil, err
+	}
+	b.client, err = minio.New(endpoint.Host, &minio.Options{
+		Secure: endpoint.Scheme == "https", Creds: keys, BucketLookup: lookup, Transport: transport,
+		Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), p.settings["region"]),
+	})
+	if err != nil {
+		return nil, fmt.Errorf("the endpoint %q of the object store: %w", endpoint, err)
+	}
+	return b, nil
 }
 
-// List implements archive.Store.
-func (b *bucket) List(ctx context.Context, prefix string) (found []archive.Object, err error) {
-	for o := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true}) {
-		if o.Err != nil {
-			return nil, o.Err
-		}
-		found = append(found, archive.Object{Name: strings.TrimPrefix(o.Key, b.prefix), Size: o.Size})
+// parseEndpoint refuses what the client would ignore. The path may repeat the bucket, as the consoles of some services show it.
+func parseEndpoint(text, bucket string) (*url.URL, error) {
+	if strings.Contains(text, "@") { // not quoted, because it contains a secret
+		return nil, fmt.Errorf("the endpoint of the object store contains credentials: set %s", keyVariables)
 	}
-	return found, ctx.Err()
+	u, err := url.Parse(text)
+	if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || u.RawQuery != "" {
+		return nil, fmt.Errorf("the endpoint %q of the object store is not like %s", text, defaultEndpoint)
+	}
+	if path := strings.Trim(u.Path, "/"); path != "" && path != bucket {
+		return nil, fmt.Errorf("the endpoint %q of the object store has a path, which is not supported: use an endpoint like %s://%s", text, u.Scheme, u.Host)
+	}
+	return u, nil
 }
 
-// Delete implements archive.Store.
-func (b *bucket) Delete(ctx context.Context, name string) error {
-	return b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})
+func parseEncryption(text string) (encrypt.ServerSide, error) {
+	switch kind, key, _ := strings.Cut(text, ":"); {
+	case text == "":
+		return nil, nil
+	case kind == "aes256" && key == "":
+		return encrypt.NewSSE(), nil
+	case kind == "kms" && key != "":
+		return encrypt.NewSSEKMS(key, nil)
+	}
+	return nil, fmt.Errorf("the encryption %q is neither aes256 nor kms:KEY", text)
 }

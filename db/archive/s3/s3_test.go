@@ -52,7 +52,7 @@ func TestRequests(t *testing.T) {
 			t.Errorf("the requests are\n%s\nwithout %s", got, want)
 		}
 	}
-	for _, o := range []Options{{Encryption: "rot13"}, {Encryption: "kms:"}, {Encryption: "aes256:key"}} {
+	for _, o := range []Options{{Encryption: "rot13"}, {Encryption: "kms:"}, {Encryption: "aes256:key"}, {Addressing: "dns"}, {Unsigned: true, CredentialsFile: "keys"}} {
 		if _, err := Open("bucket", "", o); err == nil {
 			t.Errorf("%+v is accepted", o)
 		}

@@ -1,0 +1,144 @@
+package s3
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
+
+	"github.com/rsqld/rsqld/db/archive"
+)
+
+// bucket implements archive.Store.
+type bucket struct {
+	client     *minio.Client
+	name       string
+	prefix     string // empty, or with a slash at its end
+	encryption encrypt.ServerSide
+	patience   time.Duration // see call
+	// unconditional is set when the service has refused If-None-Match and accepted a request without it.
+	unconditional atomic.Bool
+}
+
+// Put implements archive.Store. On a service without conditional writes, two callers that store the same name at the same time
+// both write.
+func (b *bucket) Put(ctx context.Context, name string, content []byte) error {
+	c := begin(ctx, b.patience)
+	defer c.end()
+	if !b.unconditional.Load() {
+		err := b.put(c, name, content, true)
+		switch answer := minio.ToErrorResponse(err); {
+		case answer.StatusCode == http.StatusPreconditionFailed:
+			return nil // it exists
+		case answer.StatusCode == http.StatusNotImplemented, answer.Code == minio.NotImplemented: // Backblaze B2
+		case answer.Code == minio.NoSuchKey: // some releases of MinIO
+		default:
+			return c.explain(err, "s3:PutObject")
+		}
+	}
+	body, err := b.get(c, name)
+	if err == nil {
+		return body.Close() // it exists
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := b.put(c, name, content, false); err != nil {
+		return c.explain(err, "s3:PutObject")
+	}
+	b.unconditional.Store(true)
+	return nil
+}
+
+func (b *bucket) put(c *call, name string, content []byte, conditional bool) error {
+	options := minio.PutObjectOptions{
+		ContentType: "application/octet-stream", ServerSideEncryption: b.encryption, Progress: c,
+		SendContentMd5:   true, // Object Lock requires a checksum
+		DisableMultipart: true, // the client sends the condition with the wrong request of a multipart upload
+	}
+	if conditional {
+		options.SetMatchETagExcept("*") // If-None-Match
+	}
+	_, err := b.client.PutObject(c.ctx, b.name, b.prefix+name, bytes.NewReader(content), int64(len(content)), options)
+	return err
+}
+
+// Get implements archive.Store.
+func (b *bucket) Get(ctx context.Context, name string) ([]byte, error) {
+	c := begin(ctx, b.patience)
+	defer c.end()
+	body, err := b.get(c, name)
+	if err != nil {
+		return nil, err
+	}
+	content, err := io.ReadAll(io.TeeReader(body, c))
+	if err = errors.Join(err, body.Close()); err != nil {
+		return nil, c.explain(err, "s3:GetObject")
+	}
+	return content, nil
+}
+
+func (b *bucket) get(c *call, name string) (io.ReadCloser, error) {
+	body, _, _, err := minio.Core{Client: b.client}.GetObject(c.ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+		return nil, fmt.Errorf("%w: %w", fs.ErrNotExist, err)
+	}
+	return body, c.explain(err, "s3:GetObject, and s3:ListBucket for a missing object")
+}
+
+// List implements archive.Store.
+func (b *bucket) List(ctx context.Context, prefix string) ([]archive.Object, error) {
+	return b.ListAfter(ctx, prefix, "")
+}
+
+// ListAfter is List for the names that sort after a name.
+func (b *bucket) ListAfter(ctx context.Context, prefix, after string) (found []archive.Object, err error) {
+	c := begin(ctx, b.patience)
+	defer c.end()
+	options := minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true}
+	if after != "" {
+		options.StartAfter = b.prefix + after
+	}
+	seen := make(map[string]bool)
+	for o := range b.client.ListObjectsIter(c.ctx, b.name, options) {
+		if o.Err != nil {
+			return nil, c.explain(o.Err, "s3:ListBucket")
+		}
+		if seen[o.Key] { // such a listing may never end
+			return nil, fmt.Errorf("the object store lists %q twice: it must support the pages of ListObjectsV2", o.Key)
+		}
+		seen[o.Key] = true
+		c.extend()
+		// Consoles store an empty object with a slash at its end for each folder.
+		if name := strings.TrimPrefix(o.Key, b.prefix); name > after && !strings.HasSuffix(name, "/") {
+			found = append(found, archive.Object{Name: name, Size: o.Size})
+		}
+	}
+	if err := c.ctx.Err(); err != nil { // the iterator ends without an error
+		return nil, c.explain(err, "s3:ListBucket")
+	}
+	slices.SortFunc(found, func(a, b archive.Object) int { return cmp.Compare(a.Name, b.Name) })
+	return found, nil
+}
+
+// Delete implements archive.Store.
+func (b *bucket) Delete(ctx context.Context, name string) error {
+	c := begin(ctx, b.patience)
+	defer c.end()
+	err := b.client.RemoveObject(c.ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey { // Amazon reports success, but not every service does
+		return nil
+	}
+	return c.explain(err, "s3:DeleteObject")
+}

@@ -1,0 +1,146 @@
+package s3
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"gopkg.in/ini.v1"
+)
+
+const (
+	keyVariables = "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
+	// lookupTime limits a search for credentials. Outside of a cloud, the address for the role of the machine may never answer.
+	lookupTime = 15 * time.Second
+)
+
+// newCredentials returns the credentials that the options select. A file is checked at once.
+func newCredentials(o Options) (*credentials.Credentials, error) {
+	switch {
+	case o.Unsigned && o.CredentialsFile != "":
+		return nil, errors.New("unsigned requests and a file with credentials exclude each other")
+	case o.Unsigned:
+		return credentials.NewStatic("", "", "", credentials.SignatureAnonymous), nil
+	}
+	keys := credentials.New(&chain{file: o.CredentialsFile})
+	if o.CredentialsFile != "" {
+		if _, err := keys.GetWithContext(nil); err != nil {
+			return nil, err
+		}
+	}
+	return keys, nil
+}
+
+// chain is a credentials.Provider that uses the first source which is configured. The client's own chain drops all errors, and
+// then continues as another identity or as none. The client serializes the calls of the methods.
+type chain struct {
+	file    string               // the only source, if it is set
+	current credentials.Provider // nil if the last search has failed
+	pending chan found           // of a search that has outlasted its caller
+}
+
+// found is the result of a search for credentials.
+type found struct {
+	source credentials.Provider
+	value  credentials.Value
+	err    error
+}
+
+func (c *chain) IsExpired() bool { return c.current == nil || c.current.IsExpired() }
+
+func (c *chain) Retrieve() (credentials.Value, error) { return c.RetrieveWithCredContext(nil) }
+
+// RetrieveWithCredContext searches in a goroutine, because nothing can cancel a credential_process. At most one search runs.
+func (c *chain) RetrieveWithCredContext(caller *credentials.CredContext) (credentials.Value, error) {
+	cc := *cmp.Or(caller, new(credentials.CredContext))
+	ctx := cmp.Or(cc.Context, context.Background())
+	c.current = nil
+	if c.pending == nil {
+		result := make(chan found, 1)
+		c.pending = result
+		go func() {
+			var cancel context.CancelFunc
+			cc.Context, cancel = context.WithTimeout(context.WithoutCancel(ctx), lookupTime)
+			defer cancel()
+			result <- search(&cc, c.file)
+		}()
+	}
+	select {
+	case f := <-c.pending:
+		if c.pending = nil; f.err != nil {
+			return credentials.Value{}, fmt.Errorf("no credentials for the object store: %w", f.err)
+		}
+		c.current = f.source
+		return f.value, nil
+	case <-ctx.Done():
+		return credentials.Value{}, ctx.Err()
+	case <-time.After(lookupTime + time.Second):
+		return credentials.Value{}, fmt.Errorf("no credentials for the object store: the credential_process does not end: %w", context.DeadlineExceeded)
+	}
+}
+
+// search tries the environment, the profile and the role of the machine.
+func search(cc *credentials.CredContext, file string) found {
+	if file == "" && anySet("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_ACCESS_KEY", "AWS_SECRET_KEY") {
+		return retrieve(cc, new(credentials.EnvAWS), "the environment", keyVariables+" must both be set")
+	}
+	p, err := readProfile(file)
+	if err != nil {
+		return found{err: err}
+	}
+	where := fmt.Sprintf("section [%s] of %s", p.name, cmp.Or(file, "~/.aws/credentials and ~/.aws/config"))
+	switch {
+	case p.settings["role_arn"] != "":
+		return found{err: fmt.Errorf("%s: role_arn is not supported; use a profile with credential_process, or AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE", where)}
+	case file != "" || p.hasCredentials():
+		return retrieve(cc, &credentials.FileAWSCredentials{Filename: file}, where, "aws_access_key_id and aws_secret_access_key are missing")
+	case !p.exists && p.name != "default":
+		return found{err: errors.Join(fmt.Errorf("AWS_PROFILE names the %s, which does not exist", where), p.unreadable)}
+	}
+	f := fromMachine(cc)
+	if f.err != nil {
+		f.err = errors.Join(fmt.Errorf("%s are not set, the %s has no keys, and %w", keyVariables, where, f.err), p.unreadable)
+	}
+	return f
+}
+
+// fromMachine returns the credentials of the pod, the container or the virtual machine.
+func fromMachine(cc *credentials.CredContext) found {
+	role := new(credentials.IAM)
+	if !anySet("AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI") {
+		if strings.EqualFold(os.Getenv("AWS_EC2_METADATA_DISABLED"), "true") {
+			return found{err: errors.New("AWS_EC2_METADATA_DISABLED excludes the role of the machine")}
+		}
+		role.Endpoint = strings.TrimSuffix(os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), "/")
+	}
+	return retrieve(cc, role, "the role of the machine is not available", "it has no keys")
+}
+
+// retrieve reads a source. incomplete is the error for a result that lacks a key.
+func retrieve(cc *credentials.CredContext, source credentials.Provider, where, incomplete string) found {
+	value, err := source.RetrieveWithCredContext(cc)
+	switch {
+	case ini.IsErrDelimiterNotFound(err): // it quotes the line, which may be a secret
+		err = errors.New("a line is not of the form key = value")
+	case err == nil && (value.AccessKeyID == "" || value.SecretAccessKey == ""):
+		err = errors.New(incomplete)
+	}
+	if err != nil {
+		return found{err: fmt.Errorf("%s: %w", where, err)}
+	}
+	return found{source: source, value: value}
+}
+
+func anySet(variables ...string) bool {
+	for _, name := range variables {
+		if os.Getenv(name) != "" {
+			return true
+		}
+	}
+	return false
+}

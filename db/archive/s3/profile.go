@@ -1,0 +1,84 @@
+package s3
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"gopkg.in/ini.v1"
+)
+
+// profile is the section that AWS_PROFILE selects in the files of the AWS tools. The client reads only its credentials.
+type profile struct {
+	name     string
+	exists   bool
+	settings map[string]string
+	// unreadable contains the errors of default files that this user may not read. A service often has no access to its HOME.
+	unreadable error
+}
+
+// readProfile reads the profile from a file, or from ~/.aws/config and ~/.aws/credentials if file is empty.
+func readProfile(file string) (*profile, error) {
+	p := &profile{name: cmp.Or(os.Getenv("AWS_PROFILE"), "default"), settings: make(map[string]string)}
+	paths := []string{file}
+	if file == "" {
+		paths = []string{awsFile("AWS_CONFIG_FILE", "config"), awsFile("AWS_SHARED_CREDENTIALS_FILE", "credentials")}
+	}
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		switch {
+		case file == "" && errors.Is(err, fs.ErrNotExist):
+		case file == "" && err != nil:
+			p.unreadable = errors.Join(p.unreadable, err)
+		case err != nil:
+			return nil, fmt.Errorf("reading the credentials for the archive: %w", err)
+		default:
+			content, err := ini.LoadSources(ini.LoadOptions{AllowNestedValues: true, SkipUnrecognizableLines: true}, text)
+			if err != nil {
+				return nil, fmt.Errorf("reading %s: %w", path, err)
+			}
+			p.add(content)
+		}
+	}
+	return p, nil
+}
+
+// awsFile returns the path of a file of the AWS tools. It is empty if there is no home directory.
+func awsFile(variable, name string) string {
+	if home, err := os.UserHomeDir(); err == nil {
+		return cmp.Or(os.Getenv(variable), filepath.Join(home, ".aws", name))
+	}
+	return os.Getenv(variable)
+}
+
+// add adds the settings in a file. Those for S3 alone have precedence.
+func (p *profile) add(content *ini.File) {
+	for _, name := range []string{p.name, "profile " + p.name} {
+		section, err := content.GetSection(name)
+		if err != nil {
+			continue // it has none
+		}
+		p.exists = true
+		maps.Copy(p.settings, section.KeysHash())
+		services := content.Section("services " + p.settings["services"])
+		for _, line := range append(section.Key("s3").NestedValues(), services.Key("s3").NestedValues()...) {
+			key, value, _ := strings.Cut(line, "=")
+			p.settings[strings.TrimSpace(key)] = strings.TrimSpace(value)
+		}
+	}
+}
+
+// hasCredentials reports whether the profile is meant to provide credentials.
+func (p *profile) hasCredentials() bool {
+	for key := range p.settings {
+		if key == "aws_access_key_id" || key == "aws_secret_access_key" || key == "credential_process" || key == "role_arn" || strings.HasPrefix(key, "sso_") {
+			return true
+		}
+	}
+	return false
+}
