@@ -3,7 +3,8 @@ package cli
 import (
 	"math"
 	"net/url"
-	"path/filepath"
+	"runtime"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -14,24 +15,72 @@ import (
 )
 
 // archiveStore contains the flags for the object store of an archive.
-type archiveStore struct{ s3.Options }
+type archiveStore struct {
+	s3.Options
+	key keyFlag
+	use *archive.KeyUse // of the store that open has returned
+}
 
 func (o *archiveStore) flags(flags *pflag.FlagSet) {
-	flags.StringVar(&o.CredentialsFile, "archive-credentials", "", "`FILE` with the credentials for S3 (default: the environment and ~/.aws/credentials)")
+	flags.Var(&o.key, "archive-key", "`@FILE` with the keys of an encrypted archive (rsqld archive key): the first encrypts, all decrypt")
+	flags.StringVar(&o.CredentialsFile, "archive-credentials", "", "`FILE` with the credentials for S3, or none (default: the environment, ~/.aws and the role of the machine)")
+	flags.StringVar(&o.Addressing, "archive-addressing", "", "`STYLE` of the URLs for S3: path (HOST/BUCKET), virtual (BUCKET.HOST) or auto")
 	flags.StringVar(&o.Encryption, "archive-encryption", "", "encryption by the object store: aes256, or kms:`KEY`")
 }
 
-// open returns the store at an address.
+// open returns the store at an address for a command.
 func (o *archiveStore) open(address string) (archive.Store, error) {
+	store, err := o.locate(address)
+	if err != nil || !o.key.given {
+		return store, err
+	}
+	o.use = &archive.KeyUse{Store: store}
+	return o.encrypt(o.use)
+}
+
+// encrypt applies --archive-key.
+func (o *archiveStore) encrypt(store archive.Store) (archive.Store, error) {
+	if !o.key.given {
+		return store, nil
+	}
+	keys, err := o.key.keys()
+	if err != nil {
+		return nil, err
+	}
+	return archive.Encrypted(store, keys), nil
+}
+
+// locate returns the store at an address, without encryption.
+func (o *archiveStore) locate(address string) (archive.Store, error) {
 	u, err := url.Parse(address)
 	switch {
 	case err != nil:
+	case u.User != nil || u.RawQuery != "" || u.Fragment != "": // not quoted, because they may contain secrets
+		return nil, usageError("the address of the archive takes no credentials and no options: use the AWS_ variables, and write ? in a name as %%3F and # as %%23")
 	case u.Scheme == "file" && u.Host == "" && len(u.Path) > 1:
-		return archive.Directory(filepath.FromSlash(u.Path)), nil
+		return archive.Directory(localPath(u.Path, runtime.GOOS)), nil
 	case u.Scheme == "s3" && u.Host != "":
-		return s3.Open(u.Host, u.Path, o.Options)
+		options := o.Options
+		if options.CredentialsFile == "none" {
+			options.CredentialsFile, options.Unsigned = "", true
+		}
+		return s3.Open(u.Host, u.Path, options)
+	}
+	if strings.Contains(address, "@") {
+		address = "…" + address[strings.LastIndex(address, "@"):]
 	}
 	return nil, usageError("the address %q of the archive is neither s3://BUCKET/PREFIX nor file:///DIRECTORY", address)
+}
+
+// localPath returns the file name for the path of a file URL. On Windows, /C:/backup is C:\backup.
+func localPath(path, system string) string {
+	if system != "windows" {
+		return path
+	}
+	if len(path) > 2 && path[2] == ':' {
+		path = path[1:]
+	}
+	return strings.ReplaceAll(path, "/", `\`)
 }
 
 // archiveOptions are the flags of start for the archive.
@@ -49,6 +98,9 @@ func (o *archiveOptions) flags(flags *pflag.FlagSet) {
 // configure sets the archive of a node.
 func (o *archiveOptions) configure(config *db.Config) error {
 	if o.address == "" {
+		if o.store.key.given {
+			return usageError("--archive-key encrypts only an archive: add --archive ADDRESS")
+		}
 		return nil
 	}
 	keep, err := parseTTL("archive-keep", o.keep)
@@ -58,6 +110,10 @@ func (o *archiveOptions) configure(config *db.Config) error {
 	if config.ArchiveKeep, err = time.ParseDuration(keep); err != nil { // never
 		config.ArchiveKeep = math.MaxInt64
 	}
-	config.Archive, err = o.store.open(o.address)
+	store, err := o.store.locate(o.address)
+	if err != nil {
+		return err
+	}
+	config.Archive, err = o.store.encrypt(store)
 	return err
 }

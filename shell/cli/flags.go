@@ -71,7 +71,7 @@ func flagNames(flags *pflag.FlagSet) (names []string) {
 
 // visibleSecrets returns the flags that contain a secret on the command line, which lists of processes show.
 func visibleSecrets(flags *pflag.FlagSet) (names []string) {
-	for _, name := range []string{"token", "join-secret"} { // token may be another name of join-token
+	for _, name := range []string{"token", "join-secret", "archive-key"} { // token may be another name of join-token
 		if flag := flags.Lookup(name); flag != nil && flag.Changed && !strings.HasPrefix(flag.Value.String(), "@") {
 			names = append(names, flag.Name)
 		}

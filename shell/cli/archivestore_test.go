@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+
+	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/archive"
+)
+
+func TestLocalPath(t *testing.T) {
+	for _, test := range []struct{ path, system, want string }{
+		{"/C:/backup/shop", "windows", `C:\backup\shop`}, {"//server/share", "windows", `\\server\share`}, {"/b", "windows", `\b`},
+		{"/C:/backup", "linux", "/C:/backup"},
+	} {
+		if got := localPath(test.path, test.system); got != test.want {
+			t.Errorf("%+v: %s", test, got)
+		}
+	}
+}
+
+// TestArchiveFlags proves that --archive-key either encrypts or is an error, and that no error shows a secret.
+func TestArchiveFlags(t *testing.T) {
+	key, err := archive.NewKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	file, address := filepath.Join(dir, "keys"), "--archive=file://"+filepath.ToSlash(dir)
+	if err := os.WriteFile(file, []byte(key+"\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	secret := key[len(key)-20 : len(key)-2]
+	for _, test := range []struct {
+		args []string
+		want string
+	}{
+		{[]string{address, "--archive-key=@" + file}, "*archive.encrypted <nil>"},
+		{[]string{address, "--archive-key=" + key}, "*archive.encrypted <nil>"},
+		{[]string{address, "--archive-key="}, "there is no key"},
+		{[]string{address, "--archive-key=" + file}, "neither @FILE nor a key"},
+		{[]string{address, "--archive-key=" + key[:len(key)-1]}, "incomplete"},
+		{[]string{address, "--archive-key=@" + file + ".missing"}, "keys.missing"},
+		{[]string{address, "--archive-key=@" + dir}, "reading the keys"},
+		{[]string{"--archive-key=@" + file}, "add --archive"},
+		{[]string{address + "?key=" + secret}, "no options"},
+		{[]string{"--archive=file://id:" + secret + "@/x"}, "no credentials"},
+		{[]string{"--archive=file://id:" + secret + "/@/x"}, "is neither"},
+	} {
+		var o archiveOptions
+		var config db.Config
+		flags := pflag.NewFlagSet("start", pflag.ContinueOnError)
+		o.flags(flags)
+		if err := flags.Parse(test.args); err != nil {
+			t.Fatal(err)
+		}
+		err := o.configure(&config)
+		if got := fmt.Sprintf("%T %v", config.Archive, err); !strings.Contains(got, test.want) || strings.Contains(got, secret) {
+			t.Errorf("%v: %s", test.args, got)
+		}
+	}
+}
