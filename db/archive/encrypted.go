@@ -168,10 +168,14 @@ func readOwner(ctx context.Context, store Store) ([]byte, error) {
 	if !marked && !errors.Is(err, fs.ErrNotExist) {
 		return owner, err
 	}
-	switch current, err := currentKey(ctx, store); {
-	case err != nil:
-		return nil, err
-	case current.number > 0:
+	current, failed := currentKey(ctx, store)
+	if failed == nil && current.number == 0 {
+		current.id, failed = keyOfObjects(ctx, store, KeyID{})
+	}
+	switch {
+	case failed != nil && !errors.Is(failed, errNotEncrypted):
+		return nil, failed
+	case current.id != KeyID{}:
 		return nil, unknownKey(current.id)
 	case marked:
 		return nil, fmt.Errorf("%w: the archive is encrypted; start the node with --archive-key", ErrKey)

@@ -62,7 +62,7 @@ func keyOfObjects(ctx context.Context, store Store, initial KeyID) (KeyID, error
 				continue
 			}
 			object, err := store.Get(ctx, o.Name)
-			if err != nil && !errors.Is(err, fs.ErrNotExist) { // the leader may have merged it
+			if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, ErrDamaged) { // else an older one decides
 				return KeyID{}, fmt.Errorf("reading %s from the archive: %w", o.Name, err)
 			}
 			if _, id, sealed := parseHeader(object); sealed {

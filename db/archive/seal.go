@@ -27,7 +27,7 @@ const (
 var ErrKey = errors.New("wrong or missing key")
 
 func unknownKey(id KeyID) error {
-	return fmt.Errorf("%w: the archive needs the key %s; add it to the file of --archive-key", ErrKey, id)
+	return fmt.Errorf("%w: the archive needs the key %s; add it to the file of --archive-key @FILE", ErrKey, id)
 }
 
 func appendHeader(b []byte, format byte, id KeyID) []byte {
