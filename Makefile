@@ -69,8 +69,8 @@ sim: ## Simulate SEEDS (300) clusters of cores, and a tenth of it of whole nodes
 oracle: ## Compare three nodes with plain SQLite on SEEDS (300) random scripts, through the driver and HTTP
 	@$(GO) test -timeout 0 -count=1 -v -parallel 4 -run '^TestSameAsSQLite$$' ./testcluster/internal/oracle -seeds=$(SEEDS) -clusters=4
 
-monitoring: ## Run the queries of deploy/monitoring on a real Prometheus and three nodes (needs prometheus and promtool)
-	@$(GO) test -tags monitoring -timeout 300s -count=1 -run '^TestMonitoring$$' ./testcluster
+monitoring: ## Test the alerts, and run the queries of deploy/monitoring on a real Prometheus and three nodes (needs prometheus and promtool)
+	@$(GO) test -tags monitoring -timeout 300s -count=1 -run '^TestMonitoring' ./testcluster
 
 terminal: ## Compare what the shell shows in tmux with testcluster/testdata/terminal (needs tmux)
 	@$(GO) test -timeout 300s -count=1 -run '^TestTerminal$$' ./testcluster -tmux
@@ -81,8 +81,8 @@ mutants: ## Prove that the simulator finds faults: each mutant of the source mus
 compare: ## Measure proposals a second beside etcd's core, in turns (a module of its own: downloads etcd's)
 	@cd testcluster/etcdbench && $(GO) vet . && $(GO) test . && $(GO) run .
 
-archive: ## Restore 20 random moments of a cluster whose leaders and object store fail for TIME (10m) (a module of its own: builds versitygw)
-	@cd testcluster/s3 && $(GO) vet . && $(GO) test -count=1 -timeout 0 -v . -lasting $(or $(TIME),10m) | $(call show,^ *(archive: |--- |FAIL|ok|panic|[a-z_]*_test.go))
+archive: ## Restore 20 random moments of a cluster whose leaders and object store fail for TIME (10m), encrypted with KEY=1 (a module of its own: builds versitygw)
+	@cd testcluster/s3 && $(GO) vet . && $(GO) test -count=1 -timeout 0 -v . -lasting $(or $(TIME),10m) $(if $(filter-out 0 no off false,$(KEY)),-key) | $(call show,^ *(archive: |--- |FAIL|ok|panic|[a-z_]*_test.go))
 
 program: ## Build bin/rsqld as it is released, with the previous version of SQLite (a module of its own)
 	@cd deploy/program && $(GO) vet ./... && $(GO) test ./... && $(GO) build -trimpath -o ../../$(BINARY) .

@@ -9,13 +9,19 @@ import (
 	"flag"
 	"fmt"
 	"hash"
+	"io/fs"
 	"log/slog"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/klauspost/compress/zstd"
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/archive"
@@ -27,7 +33,10 @@ import (
 	"github.com/rsqld/rsqld/transport/wire"
 )
 
-var lasting = flag.Duration("lasting", 20*time.Second, "duration of the load in TestDrill")
+var (
+	lasting   = flag.Duration("lasting", 20*time.Second, "duration of the load in TestDrill")
+	encrypted = flag.Bool("key", false, "encrypt the archive in TestDrill")
+)
 
 const (
 	restores = 20
@@ -40,6 +49,7 @@ const (
 type drill struct {
 	*gateway
 	store   archive.Store
+	flags   []string // of the commands for the archive
 	cluster *testcluster.Cluster
 	// clients have seen all acknowledged writes.
 	clients *driver.Connector
@@ -74,8 +84,9 @@ func TestDrill(t *testing.T) {
 	group.Wait()
 	equal := d.compare(d.complete())
 	d.verify()
-	fmt.Printf("archive: time=%v writes=%d leaders killed=%d outages of S3=%d writes in outages=%d longest gap=%.1fs equal restores=%d of %d\n",
-		*lasting, d.writes.Load(), kills, outages, during, d.gap.Seconds(), equal, restores)
+	d.inspect()
+	fmt.Printf("archive: key=%v time=%v writes=%d leaders killed=%d outages of S3=%d writes in outages=%d longest gap=%.1fs equal restores=%d of %d\n",
+		*encrypted, *lasting, d.writes.Load(), kills, outages, during, d.gap.Seconds(), equal, restores)
 	if d.gap > longestGap || equal < restores || during == 0 {
 		t.Errorf("the gap may be %v, all restores must be equal, and an outage must not stop writers", longestGap)
 	}
@@ -84,6 +95,9 @@ func TestDrill(t *testing.T) {
 func newDrill(t *testing.T) *drill {
 	d := &drill{gateway: startGateway(t)}
 	d.store = d.gateway.store()
+	if *encrypted {
+		d.encrypt()
+	}
 	d.started()
 	dir := t.TempDir()
 	var err error
@@ -108,6 +122,17 @@ func newDrill(t *testing.T) *drill {
 		t.Fatal(err)
 	}
 	return d
+}
+
+// encrypt gives the nodes and the commands a key.
+func (d *drill) encrypt() {
+	key, err := archive.NewKey()
+	keys, failed := archive.ParseKeys([]byte(key))
+	file := filepath.Join(d.TempDir(), "archive.key")
+	if err := errors.Join(err, failed, os.WriteFile(file, []byte(key), 0o600)); err != nil {
+		d.Fatal(err)
+	}
+	d.store, d.flags = archive.Encrypted(d.store, keys), []string{"--archive-key", "@" + file}
 }
 
 func (d *drill) started() {
@@ -288,9 +313,36 @@ func (d *drill) compare(h *archive.History) (equal int) {
 func (d *drill) verify() {
 	d.Helper()
 	e, out := cli.OS(), new(bytes.Buffer)
-	e.Args, e.Stdout, e.Stderr = []string{"archive", "verify", "s3://bucket/some/prefix"}, out, out
+	e.Args, e.Stdout, e.Stderr = append([]string{"archive", "verify", "s3://bucket/some/prefix"}, d.flags...), out, out
 	if code := cli.Main(e); code != 0 || !strings.Contains(out.String(), "can be restored up to entry") {
 		d.Errorf("archive verify exits with %d: %s", code, out)
+	}
+}
+
+// inspect checks that zstd unpacks the objects with data in the bucket, or none if there is a key.
+func (d *drill) inspect() {
+	bucket := d.gateway.store()
+	objects, err := bucket.List(d.Context(), "")
+	decoder, failed := zstd.NewReader(nil)
+	if err := errors.Join(err, failed); err != nil {
+		d.Fatal(err)
+	}
+	defer decoder.Close()
+	objects = slices.DeleteFunc(objects, func(o archive.Object) bool {
+		return !strings.Contains(o.Name, "/log/") && !strings.Contains(o.Name, "/snapshot/")
+	})
+	unpacked := 0
+	for _, o := range objects {
+		content, err := bucket.Get(d.Context(), o.Name)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // the leader may have merged it
+			d.Fatal(err)
+		}
+		if raw, _ := decoder.DecodeAll(content, nil); len(raw) > 0 { // the hash at the end is an error for zstd
+			unpacked++
+		}
+	}
+	if len(objects) == 0 || (unpacked == 0) != *encrypted {
+		d.Errorf("zstd unpacks %d of %d objects", unpacked, len(objects))
 	}
 }
 

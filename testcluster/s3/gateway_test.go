@@ -45,7 +45,11 @@ func startGateway(t *testing.T) *gateway {
 	if err := errors.Join(socket.Close(), os.Mkdir(filepath.Join(g.objects, "bucket"), 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("AWS_ENDPOINT_URL", "http://"+g.address)
+	t.Setenv("AWS_ENDPOINT_URL_S3", "http://"+g.address) // no other setting of the machine has precedence
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	t.Setenv("AWS_CONFIG_FILE", os.DevNull)
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)
+	t.Setenv("AWS_SESSION_TOKEN", "")
 	t.Setenv("AWS_ACCESS_KEY_ID", "tester")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "not-a-secret")
 	t.Setenv("AWS_REGION", "us-east-1")
