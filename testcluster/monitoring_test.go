@@ -136,11 +136,12 @@ func tool(t *testing.T, input string, args ...string) {
 	}
 }
 
-// Every query of the dashboard returns data from a real cluster. No alert has a reason to fire while the cluster is healthy, and
-// two have one after two of three nodes have stopped. promtool accepts the names of all metrics.
+// Every query of the dashboard returns data from a real cluster. The metrics of the alerts exist. Only the alert about
+// the verification has a reason to fire while the cluster is healthy, and others have one as the nodes stop. promtool accepts the
+// names of all metrics.
 func TestMonitoring(t *testing.T) {
 	defer http.DefaultClient.CloseIdleConnections()
-	nodes := trio(t, "--http", "127.0.0.1:0", "--disk-reserve", "64MB")
+	nodes := trio(t, "--http", "127.0.0.1:0", "--disk-reserve", "64MB", "--archive", "file://"+filepath.ToSlash(t.TempDir()))
 	n1 := nodes[0]
 	token := n1.newUser("prometheus", "read")
 	n1.exec("create table t(a)", "insert into t values(1)")
@@ -167,17 +168,27 @@ func TestMonitoring(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	alerts := regexp.MustCompile(`(?m)^ +expr: (.*)$`).FindAllStringSubmatch(string(rules), -1)
-	if len(alerts) != 8 {
-		t.Fatalf("%d alerts", len(alerts))
+	alerts := make(map[string]string)
+	for _, alert := range regexp.MustCompile(`(?m)alert: Rsqld(.*)\n +expr: (.*)$`).FindAllStringSubmatch(string(rules), -1) {
+		alerts[alert[1]] = alert[2]
+		p.expect(alert[2], alert[1] == "ArchiveNeverVerified")
 	}
-	for _, alert := range alerts {
-		p.expect(alert[1], false)
+	if len(alerts) != strings.Count(string(rules), "- alert:") {
+		t.Fatalf("only %d alerts were found", len(alerts))
+	}
+	for _, name := range regexp.MustCompile(`rsqld_\w+`).FindAllString(string(rules), -1) {
+		p.expect(name, name != "rsqld_archive_verified_timestamp_seconds")
 	}
 	leader := leaderOf(t, nodes...)
 	others := except(nodes, leader)
 	others[0].kill()
-	p.expect(alerts[1][1], true)
+	p.expect(alerts["VoterUnreachable"], true)
+	p.expect(alerts["NodeDown"], true)
 	others[1].kill()
-	p.expect(alerts[0][1], true)
+	p.expect(alerts["NoLeader"], true)
+	leader.kill()
+	p.expect(alerts["NoNodeUp"], true)
 }
+
+// TestMonitoringRules evaluates the alerts on the time series in alerts_test.yml.
+func TestMonitoringRules(t *testing.T) { tool(t, "", "test", "rules", monitoring+"alerts_test.yml") }

@@ -1,7 +1,21 @@
-# Alerts for rsqld. Each names what to do first.
+# Alerts for rsqld. Each names what to do first. They expect one job per cluster, whose name begins with rsqld.
 groups:
   - name: rsqld
     rules:
+      - alert: RsqldNoNodeUp
+        expr: max by (job) (up{job=~"rsqld.*"}) == 0 or absent(up{job=~"rsqld.*"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node answers Prometheus, so no other alert can fire"
+          action: "Start the nodes. If they run, the page Targets of Prometheus shows the error, such as an expired token."
+      - alert: RsqldNodeDown
+        expr: up{job=~"rsqld.*"} == 0 and on (job) max by (job) (up) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer Prometheus"
+          action: "Start the node. If it was removed from the cluster, remove it from the targets."
       - alert: RsqldNoLeader
         expr: rsqld_leader_known == 0
         for: 30s
@@ -44,14 +58,41 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write the newest changes to the archive"
           action: "Its log names the error of the object store. Changes stay in the log up to --log-max-bytes; then the archive has a gap."
+      - alert: RsqldArchiveStalled
+        expr: rsqld_archive_waiting_seconds > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} waits for an answer of the archive's store"
+          action: "Check the network to the object store, or the mount of the directory. Snapshots and expiry wait too."
+      - alert: RsqldLeaderWithoutArchive
+        expr: (rsqld_role{role="leader"} == 1 unless on (job, instance) rsqld_archive_failing) and on (job) max_over_time(rsqld_archive_failing[1d])
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} leads without an archive: no change is archived"
+          action: "Start all nodes with the same --archive. If the archive was turned off on purpose, this alert ends after a day."
+      - alert: RsqldArchiveIncomplete
+        expr: rsqld_archive_missing_entries > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} entries cannot be restored from the archive"
+          action: "`rsqld archive verify ADDRESS` names them. Look for a lifecycle rule or a program that deletes objects."
       - alert: RsqldArchiveGap
         expr: increase(rsqld_archive_gaps_total[1d]) > 0
         labels: {severity: warning}
         annotations:
           summary: "Changes have left the log before they were archived"
           action: "The moments in the gap cannot be restored. `rsqld archive list ADDRESS` shows it. A larger --log-max-bytes allows longer outages."
+      - alert: RsqldArchiveNeverVerified
+        expr: count by (job) (rsqld_archive_failing) unless on (job) rsqld_archive_verified_timestamp_seconds
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "The archive was never verified"
+          action: "Run `rsqld archive verify ADDRESS` every day, with credentials that may write its result."
       - alert: RsqldArchiveNotVerified
-        expr: time() - rsqld_archive_verified_timestamp_seconds > 7 * 86400
+        expr: time() - max by (job) (rsqld_archive_verified_timestamp_seconds) > 7 * 86400
         for: 1h
         labels: {severity: warning}
         annotations:
