@@ -98,6 +98,8 @@ func TestRequests(t *testing.T) {
 			{"GET", "/db/backup?fmt=tar", "", 400, `fmt "tar" is unknown`},
 			{"GET", "/db/backup?tables=a", "", 400, "tables requires fmt=sql"},
 			{"POST", "/db/load", "", 400, "no statements"},
+			{"POST", "/db/load", "\x1f\x8b", 400, "decompressing the body"},
+			{"POST", "/db/load", "\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03", 400, "decompressing the body"},
 			{"POST", "/db/load", "SQLite format 3\x00 and nothing else", 400, "the file cannot be restored"},
 			{"PUT", "/db/execute", "", 405, ""},
 		},
@@ -143,7 +145,11 @@ func TestBackup(t *testing.T) {
 	if err != nil || len(unpacked) != len(file) {
 		t.Errorf("the compressed backup has %d bytes, the other one %d: %v", len(unpacked), len(file), err)
 	}
-	for name, content := range map[string]string{"dump": dump, "file": file} {
+	for name, content := range map[string]string{
+		"dump": dump, "file": file,
+		"compressed dump": send(t, ctx, address, "GET", "/db/backup?fmt=sql&compress", "").body,
+		"compressed file": send(t, ctx, address, "GET", "/db/backup?compress&quick", "").body,
+	} {
 		run(t, ctx, address, []step{
 			{"POST", "/db/execute", `["DROP TABLE k", "DROP TABLE p"]`, 200, `{"results":[{},{}]}`},
 			{"POST", "/db/load", content, 200, `{"results":[`},

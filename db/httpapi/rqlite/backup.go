@@ -26,6 +26,9 @@ func (c *call) backup() error {
 	if c.values.Has("noleader") {
 		args[0] = "local"
 	}
+	if verb == "backup" && c.values.Has("quick") {
+		args = append(args, "quick")
+	}
 	escape := strings.NewReplacer(`\`, `\\`, "%", `\%`, "_", `\_`) // the command takes patterns
 	for _, table := range c.list("tables") {
 		args = append(args, escape.Replace(table))

@@ -2,6 +2,7 @@ package rqlite
 
 import (
 	"bufio"
+	"compress/gzip"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -20,12 +21,18 @@ import (
 // fileMagic is the beginning of every SQLite file.
 const fileMagic = "SQLite format 3\x00"
 
+// gzipMagic is the beginning of every gzip file.
+const gzipMagic = "\x1f\x8b"
+
 // MaxFile is the maximum size in bytes of a SQLite file for /db/load.
 const MaxFile = 1 << 30
 
-// load restores a SQLite file, which replaces the whole database, or executes SQL text.
+// load restores a SQLite file, which replaces the whole database, or executes SQL text. Both may be compressed.
 func (c *call) load() error {
-	body := bufio.NewReader(c.request.Body)
+	body, err := unpacked(c.request.Body)
+	if err != nil {
+		return err
+	}
 	magic, err := body.Peek(len(fileMagic))
 	if err != nil && err != io.EOF {
 		return err
@@ -49,6 +56,33 @@ func (c *call) load() error {
 		x.alone(x.statements[0])
 	}
 	return x.end()
+}
+
+// unpacked decompresses a body that begins like gzip, as the answer of /db/backup?compress does.
+func unpacked(body io.Reader) (*bufio.Reader, error) {
+	buffered := bufio.NewReader(body)
+	if magic, err := buffered.Peek(len(gzipMagic)); string(magic) != gzipMagic {
+		if err == io.EOF {
+			err = nil
+		}
+		return buffered, err
+	}
+	content, err := gzip.NewReader(buffered)
+	if err != nil {
+		return nil, badRequest(fmt.Errorf("decompressing the body: %w", err))
+	}
+	return bufio.NewReader(compressedBody{content}), nil
+}
+
+// compressedBody reports damaged content as a mistake of the client.
+type compressedBody struct{ content io.Reader }
+
+func (b compressedBody) Read(p []byte) (int, error) {
+	n, err := b.content.Read(p)
+	if err != nil && err != io.EOF {
+		err = badRequest(fmt.Errorf("decompressing the body: %w", err))
+	}
+	return n, err
 }
 
 // restore replaces the database of the cluster by the file that a body contains.
