@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -41,6 +42,8 @@ type definitions struct {
 	stamp sqlite.SchemaStamp
 	// expands reports whether the schema contains views or generated columns.
 	expands bool
+	// newest is the largest rowid of sqlite_schema in the main database.
+	newest int64
 	// byName contains tables and views by their names in lower case. It is nil until it is needed. generated contains the
 	// sizes of generated columns. longest is the length of the longest name.
 	byName    map[string]*definition
@@ -144,19 +147,37 @@ func (d *definitions) invalidate() error {
 	if d.stamp == d.conn.SchemaStamp() {
 		return nil
 	}
-	d.expands, d.byName, d.generated, d.longest = false, nil, nil, 0
+	// A script that creates many tables would take quadratic time if each statement read all definitions.
+	known := d.newest
+	if d.expands || d.conn.HasTemporary() || !d.conn.SchemaStamp().Follows(d.stamp) {
+		known = 0
+	}
+	d.expands, d.newest, d.byName, d.generated, d.longest = false, 0, nil, nil, 0
 	for _, database := range schemas(d.conn) {
-		const expanding = ".sqlite_schema WHERE type = 'view' OR type = 'table' AND sql LIKE '%(%as%(%)%)%'"
-		err := d.query("SELECT type = 'view', sql FROM "+database+expanding, func(stmt *sqlite.Stmt) error {
-			d.expands = d.expands || stmt.ColumnInt64(0) != 0 || len(virtualColumns(stmt.ColumnText(1))) > 0
-			return nil
-		})
-		if err != nil {
+		if err := d.findExpanding(database, known); err != nil {
+			d.newest = 0
 			return fmt.Errorf("looking for views and generated columns: %w", err)
 		}
 	}
 	d.stamp = d.conn.SchemaStamp() // after the query, which may have loaded the schema
 	return nil
+}
+
+// findExpanding sets d.expands and d.newest from the rows of sqlite_schema from a rowid on, or from all rows if it is 0.
+func (d *definitions) findExpanding(database string, first int64) error {
+	const expanding = "(type = 'view' OR type = 'table' AND sql LIKE '%(%as%(%)%)%')"
+	sql := "SELECT rowid, " + expanding + ", type = 'view', sql FROM " + database + ".sqlite_schema WHERE rowid >= ? AND (" +
+		expanding + " OR rowid = (SELECT max(rowid) FROM " + database + ".sqlite_schema))"
+	if first == 0 {
+		first = math.MinInt64
+	}
+	return d.query(sql, func(stmt *sqlite.Stmt) error {
+		if database == mainSchema {
+			d.newest = max(d.newest, stmt.ColumnInt64(0))
+		}
+		d.expands = d.expands || stmt.ColumnInt64(1) != 0 && (stmt.ColumnInt64(2) != 0 || len(virtualColumns(stmt.ColumnText(3))) > 0)
+		return nil
+	}, first)
 }
 
 // load reads and measures the definitions in the order of their names. The order affects the result if views use each
@@ -212,10 +233,10 @@ func (d *definitions) read(database string, named map[string]*definition) error 
 }
 
 // query reads definitions. The setting sql.max_value_bytes may be smaller than an existing one.
-func (d *definitions) query(sql string, row func(*sqlite.Stmt) error) error {
+func (d *definitions) query(sql string, row func(*sqlite.Stmt) error, args ...any) error {
 	length := d.conn.Limit(sqlite.LimitLength, largestValue)
 	defer d.conn.Limit(sqlite.LimitLength, length)
-	return queryInternal(d.conn, sql, row)
+	return queryInternal(d.conn, sql, row, args...)
 }
 
 // define measures a table or a view.

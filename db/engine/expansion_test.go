@@ -3,8 +3,12 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // doubling creates views of which each uses the one before it twice.
@@ -115,5 +119,36 @@ func TestExpensive(t *testing.T) {
 		if got := Expensive(text); got != want {
 			t.Errorf("%.40q: got %t, want %t", text, got, want)
 		}
+	}
+}
+
+// Definitions that have seen earlier schemas find the same as new ones. Otherwise a node that was restarted would refuse other
+// entries.
+func TestExpandsAfterChanges(t *testing.T) {
+	conn, err := sqlite.Open(filepath.Join(t.TempDir(), "plain"), sqlite.Options{Create: true, Pragmas: []sqlite.Pragma{{Name: "synchronous", Value: "off"}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	statements := strings.Split("create table a(x unique);create table b(x);create index i on a(x);drop table a;drop table b;drop index i;"+
+		"create view v as select 1;drop view v;drop view v;create table g(x, y as (x));drop table g;drop table g;alter table b add y as (x);"+
+		"savepoint s;rollback to s;release s;create virtual table f using fts5(x);drop table f", ";")
+	random, used, found := rand.New(rand.NewPCG(1, 2)), definitions{conn: conn}, map[bool]int{}
+	for range 3000 {
+		sql := statements[random.IntN(len(statements))]
+		if err := conn.Exec(sql); err != nil && !deterministic(err) {
+			t.Fatal(err)
+		}
+		if random.IntN(3) == 0 { // not every statement is checked
+			continue
+		}
+		fresh := definitions{conn: conn}
+		if err := errors.Join(used.invalidate(), fresh.invalidate()); err != nil || used.expands != fresh.expands {
+			t.Fatalf("after %s: %t, want %t: %v", sql, used.expands, fresh.expands, err)
+		}
+		found[used.expands]++
+	}
+	if found[true] < 100 || found[false] < 100 {
+		t.Errorf("the schemas are too similar: %v", found)
 	}
 }

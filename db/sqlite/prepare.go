@@ -156,6 +156,13 @@ func (c *Conn) lend(s string) (address uintptr, done func()) {
 // main database with the same name.
 type SchemaStamp struct{ cookie, generation, temporaryCookie, temporaryGeneration int32 }
 
+// Follows reports whether exactly one statement of this connection has changed the main database since an earlier stamp. This
+// statement has created or dropped objects: SQLite reads the schema again after other changes and after a rollback.
+func (s SchemaStamp) Follows(earlier SchemaStamp) bool {
+	earlier.cookie++
+	return s == earlier
+}
+
 // SchemaStamp returns the stamp of the current schema.
 func (c *Conn) SchemaStamp() SchemaStamp {
 	if c.db == 0 {
