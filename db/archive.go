@@ -1,6 +1,7 @@
 package db
 
 import (
+	"context"
 	"time"
 
 	"github.com/rsqld/rsqld/db/archive"
@@ -29,6 +30,15 @@ func (a archived) Execution() uint32 { return a.engine.Execution() }
 
 func (a archived) Executed() time.Duration { return a.measured.applies.Time() }
 
+// now is archive.Config.Now. An entry that is not applied yet may have an earlier time than the clock.
+func (a archived) now() time.Time {
+	now := a.config.Clock()
+	if s := a.replica.Status(); s.Role != raft.Leader || s.Last.Index > a.engine.Chain().Index {
+		return time.Time{}
+	}
+	return now.UTC()
+}
+
 // ArchiveProgram describes a program with the execution versions of Config.Versions for an archive.
 func ArchiveProgram(versions []engine.Version) archive.Program {
 	return archive.Program{Version: Version, Executions: versions}
@@ -40,9 +50,23 @@ func (n *Node) startArchive() {
 		return
 	}
 	u := archive.NewUploader(archive.Config{Store: n.config.Archive, Source: archived{n}, Cluster: n.self.Cluster,
-		Epoch: n.self.Epoch.String(), Program: ArchiveProgram(n.config.Versions), Keep: n.config.ArchiveKeep, Logger: n.log})
+		Epoch: n.self.Epoch.String(), Program: ArchiveProgram(n.config.Versions), Keep: n.config.ArchiveKeep,
+		Now: archived{n}.now, Logger: n.log})
 	n.archive.Store(u)
 	n.group.Go(func() { u.Run(n.ctx) })
+}
+
+// flushArchive uploads the last entries before the node stops. The wait is limited, because the log keeps them.
+func (n *Node) flushArchive(ctx context.Context) {
+	u := n.archive.Load()
+	if u == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, closeWait)
+	defer cancel()
+	if err := u.Flush(ctx); err != nil {
+		n.log.Warn("the newest entries are not archived until a leader runs again", "err", err)
+	}
 }
 
 // archivedIndex is replica.Config.Archived.
@@ -53,17 +77,17 @@ func (n *Node) archivedIndex() raft.Index {
 	return 0 // not known yet
 }
 
-// archiveMetrics returns the metrics of the archive, if there is one.
+// archiveMetrics returns the metrics of the archive.
 func (n *Node) archiveMetrics() []metric.Family {
 	u := n.archive.Load()
+	enabled := gauge("rsqld_archive_enabled", "1 if this node runs with `--archive`. Only then does it report the other metrics of the archive.", boolean(u != nil))
 	if u == nil {
-		return nil
+		return []metric.Family{enabled}
 	}
 	s := u.Status()
-	age := gauge("rsqld_archive_age_seconds", "Time since all entries were archived. Only the leader reports it.", time.Since(s.Current).Seconds())
-	behind := gauge("rsqld_archive_behind_bytes", "Size of the log files with entries that are not archived yet.", float64(n.wal.After(s.Archived)))
-	if !(archived{n}).Leading() || s.Current.IsZero() {
-		age.Values = nil
+	missing := gauge("rsqld_archive_missing_entries", "Entries that have not expired and cannot be restored. The leader checks this every hour.", float64(s.Missing))
+	if !(archived{n}).Leading() {
+		missing.Values = nil
 	}
 	verified := gauge("rsqld_archive_verified_timestamp_seconds", "Unix time of the last successful `rsqld archive verify`, if there was one.",
 		float64(s.Verified.Unix()))
@@ -71,9 +95,13 @@ func (n *Node) archiveMetrics() []metric.Family {
 		verified.Values = nil
 	}
 	return []metric.Family{
-		age, behind, verified,
+		enabled, missing, verified,
+		gauge("rsqld_archive_age_seconds", "Time since all applied entries were archived, at most since the start. A follower looks once a minute.",
+			time.Since(s.Current).Seconds()),
+		gauge("rsqld_archive_behind_bytes", "Size of the log files with entries that are not archived yet.", float64(n.wal.After(s.Archived))),
+		gauge("rsqld_archive_waiting_seconds", "Time for which the oldest running call to the object store has had no answer.", s.Waiting.Seconds()),
 		gauge("rsqld_archive_failing", "1 if the last attempt to write to the archive failed.", boolean(s.Err != nil)),
 		counter("rsqld_archive_uploaded_bytes_total", "Data that this node has written to the archive.", float64(s.Uploaded)),
-		counter("rsqld_archive_gaps_total", "Times at which entries had left the log before they were archived.", float64(s.Gaps)),
+		counter("rsqld_archive_gaps_total", "Times at which entries had left the log before they were archived, or the archive was emptied.", float64(s.Gaps)),
 	}
 }

@@ -19,6 +19,7 @@ func (n *Node) Close(ctx context.Context) error {
 	return n.close(func() {
 		n.transferLeadership(ctx)
 		n.drain(ctx)
+		n.flushArchive(ctx)
 	})
 }
 

@@ -81,7 +81,7 @@ func (m memory) Delete(_ context.Context, name string) error {
 
 func historyOf(t *testing.T, u *Uploader) *History {
 	t.Helper()
-	h, err := u.history(t.Context())
+	h, err := readEpoch(t.Context(), u.config.Store, u.config.Cluster, u.config.Epoch)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func TestGap(t *testing.T) {
 	upload := func() {
 		t.Helper()
 		l.now = l.now.Add(time.Minute)
-		if _, err := u.uploadLog(t.Context()); err != nil {
+		if err := u.shipper.step(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -110,12 +110,12 @@ func TestGap(t *testing.T) {
 	for _, s := range historyOf(t, u).Log {
 		got = append(got, fmt.Sprintf("%d-%d", s.First, s.Last))
 	}
-	if s := u.Status(); strings.Join(got, " ") != "6-8 13-15" || s.Gaps != 1 || s.First != 13 || s.Archived != 15 {
+	if s := u.Status(); strings.Join(got, " ") != "6-8 11-12 13-15" || s.Gaps != 1 || s.First != 11 || s.Archived != 15 {
 		t.Errorf("the archive has %v, and the status is %+v", got, s)
 	}
 	// Another leader continues there.
 	other := NewUploader(u.config)
-	if _, err := other.uploadLog(t.Context()); err != nil || other.Status().Archived != 15 || other.Status().First != 13 {
+	if err := other.shipper.step(t.Context()); err != nil || other.Status().Archived != 15 || other.Status().First != 11 {
 		t.Errorf("another leader has the status %+v, %v", other.Status(), err)
 	}
 }
@@ -125,7 +125,7 @@ func TestOtherCluster(t *testing.T) {
 	u := newTestUploader(&leader{first: 1, last: 5, now: epoch0})
 	for _, by := range []struct{ cluster, epoch, want string }{{"c", "0", ""}, {"other", "0", "belongs to cluster c"}, {"c", "1", ""}} {
 		u.config.Cluster, u.config.Epoch = by.cluster, by.epoch
-		_, err := NewUploader(u.config).uploadLog(t.Context())
+		err := NewUploader(u.config).shipper.step(t.Context())
 		if err == nil != (by.want == "") || err != nil && !strings.Contains(err.Error(), by.want) {
 			t.Errorf("cluster %s, epoch %s: %v", by.cluster, by.epoch, err)
 		}
@@ -135,65 +135,19 @@ func TestOtherCluster(t *testing.T) {
 	}
 }
 
-// TestFind proves that a moment before a recovery is found too, and that the newest history is preferred.
-func TestFind(t *testing.T) {
-	histories := []History{
-		{Epoch: "0", Snapshots: []Snapshot{{Index: 10, Time: epoch0}}, Log: []Span{{First: 11, Last: 50, Time: epoch0.Add(time.Hour)}}},
-		{Epoch: "1", Snapshots: []Snapshot{{Index: 40, Time: epoch0.Add(day)}}},
-	}
-	for _, test := range []struct {
-		Target
-		epoch string
-	}{
-		{Target{Index: 20}, "0"}, {Target{Index: 40}, "1"}, {Target{Time: epoch0.Add(2 * time.Hour)}, "0"}, {Target{Time: epoch0.Add(2 * day)}, "1"}, {Target{}, "1"},
-	} {
-		if h, err := Find(histories, test.Target); err != nil || h.Epoch != test.epoch {
-			t.Errorf("%+v: %+v, %v; want epoch %s", test.Target, h, err, test.epoch)
-		}
-	}
-	if _, err := Find(histories, Target{Index: 60}); !errors.Is(err, ErrNoSuchMoment) || !strings.Contains(err.Error(), "entries 40 to 40") {
-		t.Errorf("a missing moment: %v", err)
-	}
-}
-
-// TestCheck proves that each damaged object is found.
-func TestCheck(t *testing.T) {
-	store := memory{"cluster": []byte("c"), "lost+found": nil, "c/0/verified/x": []byte("ok")}
-	names := []string{"c/0/log/a", "c/0/log/b", "c/0/snapshot/s/manifest", "c/0/snapshot/s/part-0"}
-	for _, name := range names {
-		if _, err := put(t.Context(), store, name, &archivepb.Log{First: 1}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	r := Restorer{Store: store, Dir: t.TempDir()}
-	if err := r.Check(t.Context()); err != nil {
-		t.Error(err)
-	}
-	for _, name := range names[1:3] {
-		store[name][3] ^= 1
-	}
-	err := r.Check(t.Context())
-	for i, name := range names {
-		if !errors.Is(err, ErrDamaged) || strings.Contains(err.Error(), name) != (i == 1 || i == 2) {
-			t.Errorf("after two objects were damaged: %v", err)
-		}
-	}
-}
-
 // TestMerge proves that merged objects contain the same entries, and that young objects remain.
 func TestMerge(t *testing.T) {
 	l := &leader{first: 1, now: epoch0}
 	u := newTestUploader(l)
-	u.update(func(s *Status) { s.First, s.Archived = 1, 0 })
 	for i := range raft.Index(50) {
 		l.last, l.now = 3*(i+1), l.now.Add(time.Minute)
 		entries, _ := l.Entries(3*i+1, l.last, 0)
 		chain, at := l.Applied()
-		if err := u.put(t.Context(), entries, chain, at); err != nil {
+		if err := u.shipper.put(t.Context(), entries, chain, at); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := u.tidy(t.Context()); err != nil {
+	if err := u.keeper.tidy(t.Context(), historyOf(t, u), nil); err != nil {
 		t.Fatal(err)
 	}
 	h := historyOf(t, u)
@@ -224,21 +178,31 @@ func TestMerge(t *testing.T) {
 // TestExpiry simulates 60 days of hourly snapshots. Every moment of the last 30 days must remain, with few snapshots.
 func TestExpiry(t *testing.T) {
 	const keep = 30 * day
+	store := memory{}
+	snapshot, err := encode(new(archivepb.Snapshot))
+	if err != nil {
+		t.Fatal(err)
+	}
 	h := &History{Cluster: "c", Epoch: "0"}
 	for hour := range 60 * 24 {
 		now := epoch0.Add(time.Duration(hour) * time.Hour)
 		index := raft.Index(hour+1) * 10
 		h.Log = append(h.Log, Span{First: index - 9, Last: index, Time: now, name: fmt.Sprint("log ", index)})
-		parent := h.parentOf(index, now)
-		h.Snapshots = append(h.Snapshots, Snapshot{Index: index, Parent: parent.Index, Time: now, name: fmt.Sprint("snapshot ", index)})
-		expired := h.expired(now, keep)
-		h.Snapshots = slices.DeleteFunc(h.Snapshots, func(s Snapshot) bool { return slices.Contains(expired, s.name) })
-		h.Log = slices.DeleteFunc(h.Log, func(s Span) bool { return slices.Contains(expired, s.name) })
+		s := Snapshot{Index: index, Parent: h.parentOf(index, now).Index, Time: now, name: fmt.Sprint("snapshot ", index, "/")}
+		h.Snapshots, store[s.name+manifest] = append(h.Snapshots, s), snapshot
+		r := retention{store: store, checker: newChecker(store, new(Program)), now: now, horizon: horizon([]*History{h}, now, keep)}
+		r.checker.skip = func(string) bool { return true } // the spans have no content
+		if err := r.apply(t.Context(), h, nil); err != nil || h.Gaps() != nil {
+			t.Fatalf("after %d hours: %v, gaps %v", hour, err, h.Gaps())
+		}
 		if hour%53 != 0 {
 			continue
 		}
 		for back := time.Duration(0); back < min(keep, now.Sub(epoch0)); back += 5 * time.Hour {
 			p, err := h.plan(Target{Time: now.Add(-back)})
+			if err == nil {
+				p = p.upTo(index - raft.Index(back/time.Hour)*10)
+			}
 			if err != nil || len(p.log) > 26 || len(p.snapshots) > 33 {
 				t.Fatalf("after %d hours, %v ago: %d objects and %d snapshots are needed: %v", hour, back, len(p.log), len(p.snapshots), err)
 			}
@@ -250,10 +214,8 @@ func TestExpiry(t *testing.T) {
 	}
 	// A clock that is suddenly ten years ahead lets expire no more than another day.
 	now := h.newest()
-	want := h.expired(now.Add(day), keep)
-	h.skipPauses(now.Add(3650 * day))
-	if got := h.expired(now.Add(3650*day), keep); !slices.Equal(got, want) || len(want) == 0 {
-		t.Errorf("%d objects expire at once, want %d", len(got), len(want))
+	if got, want := horizon([]*History{h}, now.Add(3650*day), keep), now.Add(day-keep); !got.Equal(want) {
+		t.Errorf("the moments before %v expire, want %v", got, want)
 	}
 }
 
@@ -276,7 +238,7 @@ func TestPlan(t *testing.T) {
 		{Target{Index: 30}, "[10] [20 30]"},
 		{Target{Index: 31}, "not"},
 		{Target{Index: 45}, "[10 40] [50]"},
-		{Target{}, "[10 40] [50]"},
+		{Target{}, "not"}, // the newest snapshot has no parent
 		{Target{Time: at(25)}, "[10] [20 30]"},
 		{Target{Time: at(5)}, "not"},
 		{Target{Time: at(1000)}, "not"}, // the entries from 51 to 70 are missing

@@ -38,8 +38,8 @@ type node struct {
 	now       time.Time
 }
 
-// newNode returns a node with the empty table t.
-func newNode(t testing.TB, versions ...engine.Version) *node {
+// emptyNode returns a node without entries.
+func emptyNode(t testing.TB, now time.Time, versions ...engine.Version) *node {
 	t.Helper()
 	e, err := engine.Open(engine.Config{Dir: filepath.Join(t.TempDir(), "db"), Versions: versions, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -50,7 +50,18 @@ func newNode(t testing.TB, versions ...engine.Version) *node {
 			t.Error(err)
 		}
 	})
-	n := &node{TB: t, Engine: e, now: epoch0}
+	return &node{TB: t, Engine: e, now: now}
+}
+
+// newNode returns a node with the empty table t.
+func newNode(t testing.TB, versions ...engine.Version) *node {
+	t.Helper()
+	return emptyNode(t, epoch0, versions...).found(versions...)
+}
+
+// found founds a cluster with the empty table t.
+func (n *node) found(versions ...engine.Version) *node {
+	n.Helper()
 	version := engine.Newest()
 	if len(versions) > 0 {
 		version = versions[0]
@@ -109,15 +120,15 @@ func (n *node) Executed() time.Duration { return n.executed }
 // archive uploads what the node has executed, and then does what is due every hour.
 func (n *node) archive(u *Uploader) {
 	n.Helper()
-	u.due = time.Time{}
-	n.do(u.uploadLog, u.maintain)
+	u.keeper.due = time.Time{}
+	n.do(u.shipper.step, u.keeper.step)
 }
 
 // do executes steps of an Uploader once.
-func (n *node) do(steps ...func(context.Context) (time.Duration, error)) {
+func (n *node) do(steps ...func(context.Context) error) {
 	n.Helper()
 	for _, step := range steps {
-		if _, err := step(n.Context()); err != nil {
+		if err := step(n.Context()); err != nil {
 			n.Fatal(err)
 		}
 	}
@@ -141,8 +152,13 @@ func (s *sink) Row(packed []byte) error {
 // content returns a value that depends on all rows of t.
 func content(t *testing.T, e *engine.Engine) any {
 	t.Helper()
+	return value(t, e, "select count(*) || ' ' || coalesce(sum(a * length(b) + unicode(b)), 0) from t")
+}
+
+func value(t *testing.T, e *engine.Engine, query string) any {
+	t.Helper()
 	var s sink
-	if _, err := e.Query(t.Context(), engine.SessionValues{}, "select count(*) || ' ' || coalesce(sum(a * length(b) + unicode(b)), 0) from t", nil, &s); err != nil {
+	if _, err := e.Query(t.Context(), engine.SessionValues{}, query, nil, &s); err != nil {
 		t.Fatal(err)
 	}
 	return s.value
@@ -215,7 +231,7 @@ func TestSwitch(t *testing.T) {
 	before, old := n.Engine.Applied(), content(t, n.Engine)
 	n.apply(&commandpb.Command{Body: &commandpb.Command_SetExecution{SetExecution: &commandpb.SetExecution{Execution: next.Execution()}}})
 	n.run("insert into t values (2, 'y')")
-	n.do(u.maintain) // is not due otherwise
+	n.do(u.keeper.step) // is not due otherwise
 	n.run("insert into t values (3, 'z')")
 	n.archive(u)
 	if got, err := restore(t, u, historyOf(t, u), Target{Index: before}, t.TempDir()); got != old {
@@ -239,7 +255,7 @@ func TestInterrupted(t *testing.T) {
 	n.archive(u)
 	for range 5 {
 		n.run("insert into t(b) values (random())")
-		n.do(u.uploadLog)
+		n.do(u.shipper.step)
 	}
 	h, dir, store := historyOf(t, u), t.TempDir(), u.config.Store.(memory)
 	n.now = n.now.Add(time.Hour)
@@ -301,7 +317,7 @@ func TestAfterGap(t *testing.T) {
 	n.now = n.now.Add(10 * time.Hour) // the clock is wrong
 	n.run("insert into t values (1, 'lost')")
 	n.compacted = n.Engine.Applied()
-	n.do(u.uploadLog, u.maintain)
+	n.do(u.shipper.step, u.keeper.step)
 	n.run("insert into t values (2, 'x')")
 	n.now = n.now.Add(-9 * time.Hour)
 	n.apply(&commandpb.Command{Body: &commandpb.Command_SetTime{SetTime: new(commandpb.SetTime)}})
@@ -346,7 +362,7 @@ func TestVolume(t *testing.T) {
 		random.Read(value)
 		n.run("update t set b = ? where a = ?", value, int64(random.Uint64()%uint64(rows)))
 		if i%max(1, writes/1800) == 0 { // every two seconds
-			n.do(u.uploadLog)
+			n.do(u.shipper.step)
 		}
 		if (i+1)%writes == 0 {
 			n.archive(u)

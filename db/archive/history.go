@@ -3,9 +3,9 @@ package archive
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -17,14 +17,19 @@ import (
 //	cluster, whose content is CLUSTER
 //	CLUSTER/EPOCH/log/FIRST-LAST-TIME
 //	CLUSTER/EPOCH/snapshot/INDEX-PARENT-TIME/manifest, outline-N and part-N
-//	CLUSTER/EPOCH/verified/INDEX-0-TIME
+//	CLUSTER/EPOCH/begin/INDEX-0-TIME       the first: where the history began; the last: earlier moments have expired
+//	CLUSTER/EPOCH/current/INDEX-0-TIME     INDEX was the newest entry at TIME
+//	CLUSTER/EPOCH/verified/INDEX-0-TIME    a restore up to INDEX succeeded at TIME
 //
 // The numbers have 16 hexadecimal digits. TIME is a cluster time in milliseconds that is not before any entry up to LAST
 // or INDEX. Only applied entries are stored. Objects of several leaders may overlap, but never contradict each other.
+// The last three kinds are markers: only their names count, and an archive need not have any. Readers ignore unknown kinds.
 
 const (
 	logDir      = "/log/"
 	snapshotDir = "/snapshot/"
+	beginDir    = "/begin/"
+	currentDir  = "/current/"
 	verifiedDir = "/verified/"
 	manifest    = "manifest"
 	ownerName   = "cluster"
@@ -45,7 +50,16 @@ type Snapshot struct {
 	Parent raft.Index
 	Time   time.Time
 	name   string // with a slash at its end
-	size   int64
+	size   int64  // of the manifest
+	// execution is the execution version in use. It is known after History.Inspect.
+	execution uint32
+}
+
+// marker is an object whose name states a fact.
+type marker struct {
+	index raft.Index
+	time  time.Time
+	name  string
 }
 
 // History is what an archive contains of one epoch of a cluster. An epoch begins with the cluster or with a recovery.
@@ -57,20 +71,57 @@ type History struct {
 	Bytes     int64 // total size of the objects
 	// Verified is the last time at which a complete restore has succeeded, or zero.
 	Verified time.Time
+
+	// The markers are sorted by index and time.
+	begins, currents, verifications []marker
 	// incomplete contains the names of snapshots without a manifest, and their times. Their upload was interrupted, or is not
 	// finished.
 	incomplete map[string]time.Time
+	// files contains the names of the parts and outlines of snapshots.
+	files map[string]bool
+	// unusable contains the names of the spans and snapshots that were found damaged or missing, and the errors.
+	unusable map[string]error
+	// known is the newest entry of an earlier listing. It still counts if its object is gone.
+	known raft.Index
 }
 
-// Read returns the histories in a store, the one with the newest entry last.
+// Read returns the histories in a store, the one of the newest epoch last.
 func Read(ctx context.Context, store Store) ([]History, error) { return read(ctx, store, "") }
 
+// read returns the histories below a prefix. A listing is not atomic, so during a merge it can miss both the new object and the
+// old ones. A gap is therefore confirmed by another listing.
 func read(ctx context.Context, store Store, prefix string) ([]History, error) {
-	objects, err := store.List(ctx, prefix)
-	if err != nil {
-		return nil, fmt.Errorf("listing the archive: %w", err)
+	const mostListings = 5
+	var before []string
+	for listings := 1; ; listings++ {
+		objects, err := store.List(ctx, prefix)
+		if err != nil {
+			return nil, fmt.Errorf("listing the archive: %w", err)
+		}
+		histories := historiesOf(objects)
+		var gaps []string
+		for i := range histories {
+			for _, g := range histories[i].Gaps() {
+				gaps = append(gaps, fmt.Sprint(histories[i].Epoch, " ", g.First))
+			}
+		}
+		if len(gaps) == 0 || slices.Equal(gaps, before) || listings == mostListings {
+			return histories, nil
+		}
+		before = gaps
 	}
-	var histories []History
+}
+
+// readEpoch returns one history, which is empty if the store has no object of it.
+func readEpoch(ctx context.Context, store Store, cluster, epoch string) (*History, error) {
+	histories, err := read(ctx, store, cluster+"/"+epoch+"/")
+	if err != nil || len(histories) == 0 {
+		return &History{Cluster: cluster, Epoch: epoch}, err
+	}
+	return &histories[0], nil
+}
+
+func historiesOf(objects []Object) (histories []History) {
 	for _, o := range objects {
 		parts := strings.SplitN(o.Name, "/", 4)
 		if len(parts) < 4 {
@@ -79,15 +130,26 @@ func read(ctx context.Context, store Store, prefix string) ([]History, error) {
 		i := slices.IndexFunc(histories, func(h History) bool { return h.Cluster == parts[0] && h.Epoch == parts[1] })
 		if i < 0 {
 			i = len(histories)
-			histories = append(histories, History{Cluster: parts[0], Epoch: parts[1], incomplete: make(map[string]time.Time)})
+			histories = append(histories, History{Cluster: parts[0], Epoch: parts[1], incomplete: make(map[string]time.Time), files: make(map[string]bool)})
 		}
 		histories[i].add(o, parts[2], parts[3])
 	}
 	for i := range histories {
 		histories[i].sort()
 	}
-	slices.SortStableFunc(histories, func(a, b History) int { return a.newest().Compare(b.newest()) })
-	return histories, nil
+	slices.SortStableFunc(histories, func(a, b History) int {
+		return cmp.Or(cmp.Compare(a.recoveries(), b.recoveries()), a.newest().Compare(b.newest()))
+	})
+	return histories
+}
+
+func (h *History) prefix() string { return h.Cluster + "/" + h.Epoch }
+
+// recoveries returns the number of the epoch.
+func (h *History) recoveries() uint64 {
+	digits, _, _ := strings.Cut(h.Epoch, "-")
+	n, _ := strconv.ParseUint(digits, 10, 64) // a directory with another name is sorted first
+	return n
 }
 
 // kindOf returns which kind of object has a name, or an empty string for another file.
@@ -111,17 +173,27 @@ func (h *History) add(o Object, kind, rest string) {
 	switch {
 	case kind == "log" && file == "":
 		h.Log = append(h.Log, Span{a, b, at, o.Name, o.Size})
+	case kind == "begin":
+		h.begins = append(h.begins, marker{a, at, o.Name})
+	case kind == "current":
+		h.currents = append(h.currents, marker{a, at, o.Name})
 	case kind == "verified":
+		h.verifications = append(h.verifications, marker{a, at, o.Name})
 		h.Verified = later(h.Verified, at)
 	case kind == "snapshot" && file == manifest:
-		h.Snapshots = append(h.Snapshots, Snapshot{a, b, at, strings.TrimSuffix(o.Name, manifest), o.Size})
+		h.Snapshots = append(h.Snapshots, Snapshot{Index: a, Parent: b, Time: at, name: strings.TrimSuffix(o.Name, manifest), size: o.Size})
 	case kind == "snapshot":
-		h.incomplete[strings.TrimSuffix(o.Name, file)] = at
+		h.incomplete[strings.TrimSuffix(o.Name, file)], h.files[o.Name] = at, true
 	}
 }
 
 func (h *History) sort() {
-	slices.SortFunc(h.Log, func(a, b Span) int { return cmp.Or(cmp.Compare(a.First, b.First), cmp.Compare(b.Last, a.Last)) })
+	slices.SortFunc(h.Log, func(a, b Span) int {
+		return cmp.Or(cmp.Compare(a.First, b.First), cmp.Compare(b.Last, a.Last), cmp.Compare(a.name, b.name))
+	})
+	for _, markers := range [][]marker{h.begins, h.currents, h.verifications} {
+		slices.SortFunc(markers, func(a, b marker) int { return cmp.Or(cmp.Compare(a.index, b.index), a.time.Compare(b.time)) })
+	}
 	slices.SortFunc(h.Snapshots, func(a, b Snapshot) int { return cmp.Or(cmp.Compare(a.Index, b.Index), a.Time.Compare(b.Time)) })
 	for _, s := range h.Snapshots {
 		delete(h.incomplete, s.name)
@@ -154,12 +226,15 @@ func (h *History) stamps() (stamps []stamp) {
 	for i := range h.Log {
 		stamps = append(stamps, stamp{h.Log[i].Last, &h.Log[i].Time})
 	}
-	slices.SortFunc(stamps, func(a, b stamp) int { return cmp.Compare(b.index, a.index) })
+	slices.SortFunc(stamps, func(a, b stamp) int { return cmp.Or(cmp.Compare(b.index, a.index), b.time.Compare(*a.time)) })
 	return stamps
 }
 
 // newest returns the time of the newest object.
 func (h *History) newest() (t time.Time) {
+	if n := len(h.currents); n > 0 {
+		t = h.currents[n-1].time
+	}
 	for _, s := range h.stamps() {
 		t = later(t, *s.time)
 	}
@@ -173,142 +248,18 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// Range is a part of the history in which every entry can be restored.
-type Range struct {
-	First, Last raft.Index
-	From, To    time.Time
-}
-
-// Ranges returns the parts of the history that can be restored. There is more than one if entries could not be archived.
-func (h *History) Ranges() (ranges []Range) {
-	for _, s := range h.Snapshots {
-		if n := len(ranges); n > 0 && s.Index <= ranges[n-1].Last {
-			continue
-		}
-		r := Range{s.Index, s.Index, s.Time, s.Time}
-		for _, span := range h.after(s.Index) {
-			r.Last, r.To = span.Last, later(r.To, span.Time)
-		}
-		ranges = append(ranges, r)
-	}
-	return ranges
-}
-
-// after returns objects with all consecutive entries after an index, up to the first gap.
-func (h *History) after(index raft.Index) (spans []Span) {
-	for i := 0; i < len(h.Log); {
-		best := -1
-		for ; i < len(h.Log) && h.Log[i].First <= index+1; i++ {
-			if h.Log[i].Last > index && (best < 0 || h.Log[i].Last > h.Log[best].Last) {
-				best = i
-			}
-		}
-		if best < 0 {
-			return spans
-		}
-		spans = append(spans, h.Log[best])
-		index = h.Log[best].Last
-	}
-	return spans
-}
-
-// Target is the moment to restore: an index, a time, or the newest entry if both are zero.
-type Target struct {
-	Index raft.Index
-	Time  time.Time
-}
-
-// ErrNoSuchMoment is wrapped by the error for a Target that an archive does not contain.
-var ErrNoSuchMoment = errors.New("the archive does not contain this moment")
-
-// Find returns the newest history that contains a target. After a recovery, two histories can contain the same index.
-func Find(histories []History, t Target) (*History, error) {
-	var newest error
-	for i := range slices.Backward(histories) {
-		_, err := histories[i].plan(t)
-		if err == nil {
-			return &histories[i], nil
-		}
-		newest = cmp.Or(newest, err)
-	}
-	return nil, newest
-}
-
-// plan contains the objects that are needed for a restore.
-type plan struct {
-	snapshots []Snapshot // the complete one first
-	log       []Span
-}
-
-// plan selects the objects for a target.
-func (h *History) plan(t Target) (p plan, err error) {
-	for _, s := range slices.Backward(h.Snapshots) {
-		if t.Index != 0 && s.Index > t.Index || !t.Time.IsZero() && s.Time.After(t.Time) {
-			continue
-		}
-		if p.snapshots = h.lineage(s); p.snapshots == nil {
-			continue // its parent is missing
-		}
-		if s.Index == t.Index {
-			return p, nil
-		}
-		p.log = h.after(s.Index)
-		end := slices.IndexFunc(p.log, func(s Span) bool {
-			return t.Index != 0 && s.Last >= t.Index || !t.Time.IsZero() && s.Time.After(t.Time)
-		})
-		if end >= 0 {
-			for t.Index == 0 && end+1 < len(p.log) && p.log[end+1].Time.Equal(p.log[end].Time) { // see order
-				end++
-			}
-			p.log = p.log[:end+1]
-		}
-		if end < 0 && (t.Index != 0 || !t.Time.IsZero() && h.continues(p)) {
-			break
-		}
-		return p, nil
-	}
-	return plan{}, fmt.Errorf("%w: %s", ErrNoSuchMoment, h.describe())
-}
-
-// continues reports whether the archive has later entries than those of a plan, after a gap.
-func (h *History) continues(p plan) bool {
-	last := p.snapshots[len(p.snapshots)-1].Index
-	if n := len(p.log); n > 0 {
-		last = p.log[n-1].Last
-	}
-	return slices.ContainsFunc(h.stamps(), func(s stamp) bool { return s.index > last })
-}
-
-// lineage returns the snapshots from the complete one to s, or nil if one is missing.
-func (h *History) lineage(s Snapshot) []Snapshot {
-	all := []Snapshot{s}
-	for s.Parent != 0 {
-		i := slices.IndexFunc(h.Snapshots, func(p Snapshot) bool { return p.Index == s.Parent })
-		if i < 0 || h.Snapshots[i].Index >= s.Index {
-			return nil
-		}
-		s = h.Snapshots[i]
-		all = append(all, s)
-	}
-	slices.Reverse(all)
-	return all
-}
-
-// describe returns which moments the history contains.
-func (h *History) describe() string {
-	var parts []string
-	for _, r := range h.Ranges() {
-		parts = append(parts, fmt.Sprintf("entries %d to %d (%s to %s)", r.First, r.Last, r.From.Format(time.RFC3339), r.To.Format(time.RFC3339)))
-	}
-	if parts == nil {
-		return "it has no snapshot yet"
-	}
-	return "it contains " + strings.Join(parts, ", and ")
-}
-
-// RecordVerification stores that a restore up to an index has succeeded. The metrics of the leader contain the time.
+// RecordVerification stores that a restore up to an index has succeeded. The metrics of the nodes contain the time.
 func RecordVerification(ctx context.Context, store Store, h *History, index raft.Index) error {
-	return store.Put(ctx, objectName(h.Cluster+"/"+h.Epoch, verifiedDir, index, 0, time.Now()), []byte("ok\n"))
+	_, err := putMarker(ctx, store, h.prefix(), verifiedDir, index, time.Now())
+	return err
+}
+
+func putMarker(ctx context.Context, store Store, prefix, dir string, index raft.Index, at time.Time) (marker, error) {
+	m := marker{index, at, objectName(prefix, dir, index, 0, at)}
+	if err := store.Put(ctx, m.name, []byte("ok\n")); err != nil {
+		return m, fmt.Errorf("storing %s: %w", m.name, err)
+	}
+	return m, nil
 }
 
 // objectName returns the name of an object of the kind dir, with two indexes and a time.

@@ -1,10 +1,12 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io/fs"
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
@@ -19,7 +21,8 @@ const (
 	formatVersion = 1
 	// partBytes is the approximate size of the content of an object.
 	partBytes = 8 << 20
-	// maxObject is the maximum size of an object without compression. An entry can have 64 MiB.
+	// maxObject is the maximum size of an object without compression. An entry can have 64 MiB. Only readLog accepts larger
+	// objects.
 	maxObject = 256 << 20
 )
 
@@ -35,7 +38,7 @@ var (
 	})
 )
 
-// encode returns the content of an object.
+// encode returns the content of an object. It refuses what decode would refuse.
 func encode(m proto.Message) ([]byte, error) {
 	encoder, err := newEncoder()
 	if err != nil {
@@ -44,6 +47,9 @@ func encode(m proto.Message) ([]byte, error) {
 	raw, err := proto.Marshal(m)
 	if err != nil {
 		return nil, fmt.Errorf("encoding an object of the archive: %w", err)
+	}
+	if len(raw) > maxObject {
+		return nil, fmt.Errorf("an object of %d bytes exceeds the %d that a restore accepts", len(raw), maxObject)
 	}
 	content := encoder.EncodeAll(raw, nil)
 	sum := sha256.Sum256(content)
@@ -74,7 +80,7 @@ func decode(content []byte, m proto.Message) error {
 func checkHash(content []byte) (compressed []byte, err error) {
 	end := len(content) - sha256.Size
 	if end < 0 || sha256.Sum256(content[:end]) != [sha256.Size]byte(content[end:]) {
-		return nil, fmt.Errorf("%w: its hash is wrong", ErrDamaged)
+		return nil, cmp.Or(needsKey(content), fmt.Errorf("%w: its hash is wrong", ErrDamaged))
 	}
 	return content[:end], nil
 }
@@ -95,10 +101,29 @@ func get(ctx context.Context, store Store, name string, m proto.Message) error {
 	if err == nil {
 		err = decode(content, m)
 	}
-	if err != nil {
-		return fmt.Errorf("reading %s from the archive: %w", name, err)
+	return readError(name, err)
+}
+
+// unusableError reports that an object is damaged or missing. No other error of a store says anything about an object.
+type unusableError struct {
+	name string
+	err  error
+}
+
+func (e *unusableError) Error() string {
+	return fmt.Sprintf("reading %s from the archive: %v", e.name, e.err)
+}
+func (e *unusableError) Unwrap() error { return e.err }
+
+// readError returns the error for reading an object, or nil.
+func readError(name string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, ErrDamaged), errors.Is(err, fs.ErrNotExist):
+		return &unusableError{name, err}
 	}
-	return nil
+	return fmt.Errorf("reading %s from the archive: %w", name, err)
 }
 
 // Program describes the program that writes or reads an archive.

@@ -2,200 +2,229 @@ package archive
 
 import (
 	"context"
-	"errors"
-	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/rsqld/rsqld/db/archive/archivepb"
 	"github.com/rsqld/rsqld/raft"
 )
 
-// A snapshot contains only what has changed since its parent. There are three kinds:
-//
-//   - a complete one every fullInterval,
-//   - a daily one, whose parent is the last complete or daily one,
-//   - further ones, each with the last one of any kind as its parent.
-//
-// The further ones are deleted after shortKeep. Then a restore executes the entries of up to a day.
-const (
-	fullInterval = 7 * 24 * time.Hour
-	day          = 24 * time.Hour
-	shortKeep    = 2 * day
-)
-
-// daily reports whether a snapshot is complete, or has a complete or daily parent of an earlier day.
-func (h *History) daily(s Snapshot) bool {
-	if s.Parent == 0 {
-		return true
-	}
-	i := slices.IndexFunc(h.Snapshots, func(p Snapshot) bool { return p.Index == s.Parent })
-	return i >= 0 && s.Time.Sub(h.Snapshots[i].Time) >= day && h.daily(h.Snapshots[i])
-}
-
-// parentOf returns the parent of a new snapshot, which is zero for a complete one.
-func (h *History) parentOf(index raft.Index, now time.Time) Snapshot {
-	var newest, lastDaily, lastFull Snapshot
-	for _, s := range h.Snapshots {
-		if s.Index >= index || h.lineage(s) == nil {
-			continue
-		}
-		newest = s
-		if s.Parent == 0 {
-			lastFull = s
-		}
-		if h.daily(s) {
-			lastDaily = s
-		}
-	}
-	switch {
-	case lastFull.Index == 0 || now.Sub(lastFull.Time) >= fullInterval:
-		return Snapshot{}
-	case now.Sub(lastDaily.Time) >= day:
-		return lastDaily
-	}
-	return newest
-}
-
-// tidy merges small objects and deletes what is no longer needed.
-func (u *Uploader) tidy(ctx context.Context) error {
-	h, err := u.history(ctx)
-	if err != nil {
-		return err
-	}
-	_, now := u.config.Source.Applied()
-	mergeErr := u.merge(ctx, h, now)
-	if mergeErr != nil {
-		mergeErr = fmt.Errorf("merging objects of the archive: %w", mergeErr)
-	}
-	h.skipPauses(now)
-	for _, name := range h.expired(now, u.config.Keep) {
-		objects, err := []Object{{Name: name}}, error(nil)
-		if strings.HasSuffix(name, "/") {
-			objects, err = u.config.Store.List(ctx, name)
-		}
-		// The manifest is the first object in the order of names, so a snapshot is incomplete before its parts are missing.
-		for _, o := range objects {
-			err = errors.Join(err, u.config.Store.Delete(ctx, o.Name))
-		}
-		if err != nil {
-			return errors.Join(mergeErr, fmt.Errorf("deleting old objects of the archive: %w", err))
-		}
-	}
-	return mergeErr
-}
-
-// skipPauses shifts the times of old objects, so that a day or more without objects counts as one day. If the clock of the
-// cluster is suddenly years ahead, no object expires because of that.
-func (h *History) skipPauses(now time.Time) {
-	shift := time.Duration(0)
-	next := now
-	for _, s := range h.stamps() {
-		at := *s.time
-		shift += max(next.Sub(at)-day, 0)
-		next, *s.time = at, at.Add(shift)
-	}
-}
-
-// expired returns the names of objects that are not needed to restore a moment after now-keep. Those of snapshots end with
-// a slash.
-func (h *History) expired(now time.Time, keep time.Duration) (names []string) {
-	oldest := slices.IndexFunc(h.Snapshots, func(s Snapshot) bool { return !s.Time.Before(now.Add(-keep)) })
-	if oldest < 0 {
-		oldest = len(h.Snapshots)
-	}
-	oldest = max(oldest-1, 0) // the moments before the first snapshot within keep need the one before it
-	for oldest > 0 && !h.daily(h.Snapshots[oldest]) && now.Sub(h.Snapshots[oldest].Time) >= shortKeep {
-		oldest--
-	}
-	needed := make(map[raft.Index]bool)
-	for i, s := range h.Snapshots {
-		if i >= oldest && (h.daily(s) || now.Sub(s.Time) < shortKeep) {
-			for _, p := range h.lineage(s) {
-				needed[p.Index] = true
+// horizon returns the oldest time that has not expired. A day or more without objects counts as one day, so that no object expires
+// because the clock of the cluster is suddenly years ahead. The histories are sorted by their epochs.
+func horizon(histories []*History, now time.Time, keep time.Duration) time.Time {
+	for _, h := range slices.Backward(histories) {
+		for _, s := range h.stamps() {
+			pause := min(now.Sub(*s.time), day)
+			if pause >= keep {
+				return now.Add(-keep)
+			}
+			if pause > 0 {
+				now, keep = *s.time, keep-pause
 			}
 		}
 	}
-	for _, s := range h.Snapshots {
-		if !needed[s.Index] {
-			names = append(names, s.name)
+	return now.Add(-keep)
+}
+
+// retention deletes the objects that no moment after the horizon needs. If other objects take their place in a restore, it reads
+// these first. It marks moments as expired before it deletes them, so that an interruption leaves no Gap.
+type retention struct {
+	store        Store
+	checker      *checker
+	now, horizon time.Time
+}
+
+// apply applies the retention to the history of the leader and to those of earlier epochs.
+func (r *retention) apply(ctx context.Context, h *History, earlier []*History) error {
+	if err := r.trim(ctx, h); err != nil {
+		return err
+	}
+	for _, old := range earlier {
+		var err error
+		if old.floor() > old.end() || old.newest().Before(r.horizon) {
+			err = r.drop(ctx, old, h)
+		} else {
+			err = r.trim(ctx, old)
+		}
+		if err != nil {
+			return err
 		}
 	}
-	for _, s := range h.Log {
-		if oldest < len(h.Snapshots) && s.Last <= h.Snapshots[oldest].Index {
-			names = append(names, s.name)
+	return nil
+}
+
+// trim deletes the old objects of a history.
+func (r *retention) trim(ctx context.Context, h *History) error {
+	if i := slices.IndexFunc(h.Snapshots, func(s Snapshot) bool { return s.Index == h.floor() }); i >= 0 && len(h.begins) == 0 {
+		if err := r.begin(ctx, h, h.Snapshots[i].Index, h.Snapshots[i].Time); err != nil {
+			return err
 		}
 	}
-	for name, at := range h.incomplete {
-		if now.Sub(at) >= shortKeep {
+	for _, step := range []func(context.Context, *History) error{r.sweep, r.advance, r.sweep, r.thin} {
+		err := step(ctx, h)
+		for h.exclude(err) { // the step decides again without this object
+			err = step(ctx, h)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// begin marks the moments before an index as expired.
+func (r *retention) begin(ctx context.Context, h *History, index raft.Index, at time.Time) error {
+	m, err := putMarker(ctx, r.store, h.prefix(), beginDir, index, at)
+	if err == nil {
+		h.begins = append(h.begins, m)
+	}
+	return err
+}
+
+// advance lets the moments before the last snapshot before the horizon expire.
+func (r *retention) advance(ctx context.Context, h *History) error {
+	floor := h.floor()
+	for _, s := range slices.Backward(h.usable()) {
+		if s.Index <= floor || s.Time.After(r.horizon) {
+			continue
+		}
+		before, _ := h.plan(Target{Index: floor}) // without a plan, the whole lineage is read
+		if err := r.checker.plan(ctx, plan{snapshots: without(h.lineage(s), before.snapshots)}); err != nil {
+			return err
+		}
+		return r.begin(ctx, h, s.Index, s.Time)
+	}
+	return nil
+}
+
+func without(snapshots, others []Snapshot) []Snapshot {
+	return slices.DeleteFunc(slices.Clone(snapshots), func(s Snapshot) bool { return slices.Contains(others, s) })
+}
+
+// sweep deletes what no restore uses: objects of expired moments, abandoned uploads, and markers that others supersede.
+func (r *retention) sweep(ctx context.Context, h *History) error {
+	var names []string
+	for _, markers := range [][]marker{h.currents, h.verifications, h.begins[min(1, len(h.begins)):]} {
+		for _, m := range markers[:max(len(markers)-1, 0)] {
+			names = append(names, m.name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(h.incomplete)) {
+		if r.now.Sub(h.incomplete[name]) >= shortKeep {
 			names = append(names, name)
 		}
+	}
+	if floor := h.floor(); slices.ContainsFunc(h.usable(), func(s Snapshot) bool { return s.Index == floor }) {
+		names = append(names, namesOf(h.unneeded(func(s Snapshot) bool { return s.Index >= floor }))...)
+		for _, s := range h.Log {
+			if s.Last < floor {
+				names = append(names, s.name)
+			}
+		}
+	}
+	return h.remove(ctx, r.store, names)
+}
+
+// unneeded returns the snapshots that are neither kept nor ancestors of a kept one, the newest first.
+func (h *History) unneeded(kept func(Snapshot) bool) (snapshots []Snapshot) {
+	parents := make(map[raft.Index]bool)
+	for _, s := range slices.Backward(h.Snapshots) {
+		if kept(s) || parents[s.Index] {
+			parents[s.Parent] = true
+		} else {
+			snapshots = append(snapshots, s)
+		}
+	}
+	return snapshots
+}
+
+func namesOf(snapshots []Snapshot) (names []string) {
+	for _, s := range snapshots {
+		names = append(names, s.name)
 	}
 	return names
 }
 
-// mergeAge is the minimum age of entries that are merged. Younger ones may still be written by two leaders.
-const mergeAge = 10 * time.Minute
-
-// merge replaces consecutive small objects of a day by larger ones, because a store lists objects one by one and charges for each. Objects of
-// several days would expire late.
-func (u *Uploader) merge(ctx context.Context, h *History, now time.Time) error {
-	var group []Span
-	size := int64(0)
-	for _, s := range h.Log {
-		keep := s.size >= partBytes/4 || now.Sub(s.Time) < mergeAge
-		if keep || len(group) > 0 && (s.First != group[len(group)-1].Last+1 || !s.Time.Truncate(day).Equal(group[0].Time.Truncate(day))) {
-			if err := u.replace(ctx, group); err != nil {
-				return err
-			}
-			group, size = nil, 0
-			if keep {
-				continue
-			}
+// thin deletes the snapshots after shortKeep that only save time. The first one after a gap or with another execution version
+// remains, and so does the newest.
+func (r *retention) thin(ctx context.Context, h *History) error {
+	usable, floor := h.usable(), h.floor()
+	replacements := make(map[string]plan)
+	var kept plan
+	for i, s := range usable {
+		if s.Index <= floor || s.Index > kept.last || i == len(usable)-1 || s.execution != kept.base().execution ||
+			r.now.Sub(s.Time) < shortKeep || h.daily(s) {
+			kept = h.reach(s)
+			continue
 		}
-		group = append(group, s)
-		if size += s.size; size >= partBytes/2 {
-			if err := u.replace(ctx, group); err != nil {
-				return err
-			}
-			group, size = nil, 0
-		}
+		p := kept.upTo(s.Index)
+		p.snapshots = without(p.snapshots, h.lineage(s))
+		replacements[s.name] = p
 	}
-	return u.replace(ctx, group)
-}
-
-// replace stores the entries of several objects in one, and deletes them. It leaves out objects at the beginning that are
-// larger than all following ones together. Otherwise a growing object would be stored again every hour.
-func (u *Uploader) replace(ctx context.Context, spans []Span) error {
-	size := int64(0)
-	for _, s := range spans {
-		size += s.size
-	}
-	for len(spans) > 0 && spans[0].size > size-spans[0].size {
-		size -= spans[0].size
-		spans = spans[1:]
-	}
-	if len(spans) < 2 {
-		return nil
-	}
-	var all archivepb.Log
-	at := time.Time{}
-	for _, s := range spans {
-		var m archivepb.Log
-		if err := get(ctx, u.config.Store, s.name, &m); err != nil {
+	doomed := h.unneeded(func(s Snapshot) bool { return replacements[s.name].last == 0 })
+	for _, s := range doomed {
+		if err := r.checker.plan(ctx, replacements[s.name]); err != nil {
 			return err
 		}
-		at = later(at, s.Time)
-		all.Origin, all.Chain, all.Entries = m.Origin, m.Chain, append(all.Entries, m.Entries...)
 	}
-	all.First = uint64(spans[0].First)
-	n, err := put(ctx, u.config.Store, objectName(u.prefix(), logDir, spans[0].First, spans[len(spans)-1].Last, at), &all)
-	u.update(func(s *Status) { s.Uploaded += int64(n) })
-	for _, s := range spans {
-		if err == nil {
-			err = u.config.Store.Delete(ctx, s.name)
+	return h.remove(ctx, r.store, namesOf(doomed))
+}
+
+// drop deletes the history of an earlier epoch, if that of the leader has a readable snapshot.
+func (r *retention) drop(ctx context.Context, old, h *History) error {
+	if old.floor() <= old.end() {
+		p, err := h.plan(Target{})
+		if err != nil {
+			return nil // the keeper adds a snapshot first
+		}
+		if err := r.checker.plan(ctx, plan{snapshots: p.snapshots}); h.exclude(err) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if err := r.begin(ctx, old, old.end()+1, old.newest()); err != nil {
+			return err
 		}
 	}
-	return err
+	var names []string
+	for _, dir := range []string{snapshotDir, logDir, currentDir, verifiedDir, beginDir} {
+		names = append(names, old.prefix()+dir)
+	}
+	return old.remove(ctx, r.store, names)
+}
+
+// remove deletes objects from the store and from the history. A name with a slash at its end means all objects below it.
+func (h *History) remove(ctx context.Context, store Store, names []string) error {
+	if err := deleteAll(ctx, store, names); err != nil {
+		return err
+	}
+	gone := make(map[string]bool)
+	for _, name := range names {
+		gone[name] = true
+		delete(h.incomplete, name)
+	}
+	h.Snapshots = slices.DeleteFunc(h.Snapshots, func(s Snapshot) bool { return gone[s.name] })
+	h.Log = slices.DeleteFunc(h.Log, func(s Span) bool { return gone[s.name] })
+	for _, markers := range []*[]marker{&h.begins, &h.currents, &h.verifications} {
+		*markers = slices.DeleteFunc(*markers, func(m marker) bool { return gone[m.name] })
+	}
+	return nil
+}
+
+func deleteAll(ctx context.Context, store Store, names []string) (err error) {
+	for _, name := range names {
+		objects := []Object{{Name: name}}
+		if strings.HasSuffix(name, "/") {
+			objects, err = store.List(ctx, name)
+		}
+		// The manifest is the first object in the order of names, so a snapshot is incomplete before its parts are missing.
+		for i := 0; i < len(objects) && err == nil; i++ {
+			err = store.Delete(ctx, objects[i].Name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

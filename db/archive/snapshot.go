@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 
 	"google.golang.org/protobuf/proto"
 
@@ -124,7 +123,8 @@ func (w *snapshotWriter) readKnown(ctx context.Context, i int) error {
 		return nil
 	}
 	err := get(ctx, w.store, outlineName(w.parent, i), &w.known)
-	if errors.Is(err, fs.ErrNotExist) {
+	if _, unusable := errors.AsType[*unusableError](err); unusable {
+		w.known.Reset() // all blocks are stored
 		return nil
 	}
 	return err

@@ -10,11 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rsqld/rsqld/db/archive/archivepb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
-	"github.com/rsqld/rsqld/raft/wal"
-	"github.com/rsqld/rsqld/snapshot"
 )
 
 // Source is the node whose history is archived. Its methods may be called concurrently.
@@ -43,7 +40,10 @@ type Config struct {
 	// regular snapshots.
 	Interval, SnapshotInterval time.Duration
 	// Keep (30 days) is how long every moment can be restored.
-	Keep   time.Duration
+	Keep time.Duration
+	// Now, if not nil, returns the time if this node is the leader and has applied its whole log, and zero otherwise. With it,
+	// the archive records until when it is complete, so that times after the newest entry can be restored.
+	Now    func() time.Time
 	Logger *slog.Logger
 }
 
@@ -52,32 +52,15 @@ const (
 	defaultSnapshotInterval = time.Hour
 	// DefaultKeep is the default of Config.Keep.
 	DefaultKeep = 30 * 24 * time.Hour
-	// followInterval is the interval at which a follower reads the archive. It must keep the entries that are not
-	// archived, because it may become the leader.
-	followInterval = time.Minute
-	// longestReplay is how long a restore may execute entries. Then a snapshot is due. It costs the changed pages, which can be
-	// many times the size of the entries.
-	longestReplay = 5 * time.Minute
+	// slowIntervals is the number of intervals between the requests of a follower, and between those of an idle leader.
+	slowIntervals = 30
 )
 
 // Uploader archives the history of a cluster while its node is the leader. Another leader continues where it stopped.
 type Uploader struct {
-	config Config
-	// looked is the last time at which this node has read the archive as a follower.
-	looked time.Time
-	// due is the time at which maintain has to read the archive again. A new execution version or a gap in the log are
-	// reasons to do so immediately. Only the goroutine of maintain uses these fields.
-	due       time.Time
-	execution uint32
-	gaps      int
-
-	mu     sync.Mutex // guards the fields below
-	status Status
-	// snapshot is the index of the newest snapshot, and executed the value of Source.Executed when this node first saw it.
-	snapshot raft.Index
-	executed time.Duration
-	// logErr and snapshotErr are the errors of the newest attempts to store entries and to maintain snapshots.
-	logErr, snapshotErr error
+	*shared
+	shipper *shipper
+	keeper  *keeper
 }
 
 // Status is the state of an Uploader.
@@ -86,16 +69,27 @@ type Status struct {
 	Archived raft.Index
 	// First is the index from which all entries up to Archived are archived.
 	First raft.Index
-	// Current is the last time at which all applied entries were archived.
+	// Current is the time up to which all applied entries are archived. On the leader, they can also be restored. It begins
+	// as the time at which the Uploader was created.
 	Current time.Time
-	// Gaps counts the times at which entries had left the log before they were archived.
+	// Gaps counts the times at which entries had left the log before they were archived, or the archive was found empty.
 	Gaps int
+	// Missing is the number of entries in the Gaps of the history, as of the last check by this node as the leader.
+	Missing uint64
+	// Waiting is for how long the oldest running call to the store has had no answer.
+	Waiting time.Duration
 	// Uploaded is the number of bytes that this process has uploaded.
 	Uploaded int64
 	// Verified is the last time at which a complete restore has succeeded, or zero.
 	Verified time.Time
 	// Err contains the errors of the newest attempts, or is nil.
 	Err error
+
+	// restorable reports whether the keeper has found that the entry Archived can be restored, and recheck that it has to look
+	// at the archive before its time.
+	restorable, recheck bool
+	// logErr and snapshotErr are the parts of Err.
+	logErr, snapshotErr error
 }
 
 // NewUploader returns an Uploader. It does nothing until Run is called.
@@ -106,248 +100,105 @@ func NewUploader(c Config) *Uploader {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Uploader{config: c}
+	s := &shared{config: c, store: watch(c.Store), spanBytes: partBytes, status: Status{Current: time.Now()}}
+	shipper := newShipper(s)
+	return &Uploader{s, shipper, newKeeper(s, shipper)}
 }
 
 // Status returns the current state.
 func (u *Uploader) Status() Status {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return u.status
-}
-
-func (u *Uploader) update(change func(*Status)) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	change(&u.status)
+	s := u.current()
+	s.Err, s.Waiting = errors.Join(s.logErr, s.snapshotErr), u.store.waiting()
+	return s
 }
 
 // Run archives until ctx ends. Errors of the store are logged and the upload is repeated. They never affect writers.
 func (u *Uploader) Run(ctx context.Context) {
 	var group sync.WaitGroup
-	group.Go(func() { u.repeat(ctx, "entries", u.uploadLog, &u.logErr) })
-	group.Go(func() { u.repeat(ctx, "a snapshot", u.maintain, &u.snapshotErr) })
+	group.Go(func() { u.repeat(ctx, "entries", u.shipper.step, func(s *Status, err error) { s.logErr = err }) })
+	group.Go(func() {
+		u.repeat(ctx, "snapshots and expiry", u.keeper.step, func(s *Status, err error) { s.snapshotErr = err })
+	})
 	group.Wait()
 }
 
-// repeat calls f until ctx ends and stores its error. f returns the time until the next call.
-func (u *Uploader) repeat(ctx context.Context, what string, f func(context.Context) (time.Duration, error), last *error) {
-	failures := 0
-	for ctx.Err() == nil {
-		wait, err := f(ctx)
-		u.update(func(s *Status) {
-			*last = err
-			s.Err = errors.Join(u.logErr, u.snapshotErr)
-		})
-		switch {
-		case ctx.Err() != nil:
-			return
-		case err != nil:
-			if failures == 0 {
-				u.config.Logger.Warn("the archive cannot be written; the log keeps the entries up to its limit", "what", what, "err", err)
-			}
-			failures++
-			wait = u.config.Interval
-		case failures > 0:
-			u.config.Logger.Info("the archive is written again", "what", what, "failures", failures)
-			failures = 0
-		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-		}
-	}
-}
+// Flush uploads the remaining entries if this node is the leader or has just been. A node calls it before it stops.
+func (u *Uploader) Flush(ctx context.Context) error { return u.shipper.flush(ctx) }
 
-// uploadLog uploads the entries that were applied since the last call. On a follower it reads which entries are archived.
-func (u *Uploader) uploadLog(ctx context.Context) (next time.Duration, err error) {
-	leading := u.config.Source.Leading()
-	if leading && u.Status().Archived == 0 || !leading && time.Since(u.looked) >= followInterval {
-		if err := u.look(ctx); err != nil {
-			return 0, err
-		}
-		u.looked = time.Now()
-	}
-	if !leading {
-		return u.config.Interval, nil
-	}
+// repeat calls step at each interval until ctx ends, and reports its error.
+func (u *Uploader) repeat(ctx context.Context, what string, step func(context.Context) error, report func(*Status, error)) {
+	failing := false
 	for {
-		chain, at := u.config.Source.Applied()
-		from := u.Status().Archived
-		if from >= chain.Index {
-			u.update(func(s *Status) { s.Current = time.Now() })
-			return u.config.Interval, nil
+		err := step(ctx)
+		if ctx.Err() != nil {
+			return
 		}
-		entries, err := u.config.Source.Entries(from+1, chain.Index, partBytes)
-		if errors.Is(err, wal.ErrCompacted) {
-			u.config.Logger.Error("entries have left the log before they were archived: the moments between two snapshots cannot be restored",
-				"first", uint64(from+1), "last", uint64(chain.Index))
-			u.update(func(s *Status) { s.First, s.Archived, s.Gaps = chain.Index+1, chain.Index, s.Gaps+1 })
-			continue
+		u.update(func(s *Status) { report(s, err) })
+		switch {
+		case err != nil && !failing:
+			u.config.Logger.Warn("the archive cannot be written; the log keeps the entries up to its limit", "what", what, "err", err)
+		case err == nil && failing:
+			u.config.Logger.Info("the archive is written again", "what", what)
 		}
-		if err == nil {
-			err = u.put(ctx, entries, chain, at)
-		}
-		if err != nil {
-			return 0, err
+		failing = err != nil
+		select {
+		case <-time.After(u.config.Interval):
+		case <-ctx.Done():
+			return
 		}
 	}
 }
 
-// look reads from the archive up to which entry it is complete. An empty archive begins with the next entry.
-func (u *Uploader) look(ctx context.Context) error {
-	h, err := u.history(ctx)
-	if err != nil {
-		return err
-	}
-	first, last := h.run()
-	if n := len(h.Snapshots); n > 0 && h.Snapshots[n-1].Index > last {
-		first, last = h.Snapshots[n-1].Index+1, h.Snapshots[n-1].Index
-	}
-	if last == 0 && u.config.Source.Leading() {
-		chain, _ := u.config.Source.Applied()
-		first, last = chain.Index+1, chain.Index
-	}
-	u.update(func(s *Status) { s.First, s.Archived = first, last })
-	return nil
+// shared is what the shipper and the keeper of an Uploader have in common.
+type shared struct {
+	config Config
+	store  *watched
+	// spanBytes is the size of the entries of a span, which only a single entry exceeds.
+	spanBytes int
+
+	mu     sync.Mutex // guards status
+	status Status
 }
 
-// run returns the last range of entries without a gap.
-func (h *History) run() (first, last raft.Index) {
-	for _, s := range h.Log {
-		if last == 0 || s.First > last+1 {
-			first = s.First
-		}
-		last = max(last, s.Last)
-	}
-	return first, last
+func (s *shared) current() Status {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.status
 }
 
-func (u *Uploader) prefix() string { return u.config.Cluster + "/" + u.config.Epoch }
-
-func (u *Uploader) history(ctx context.Context) (*History, error) {
-	if err := u.claim(ctx); err != nil {
-		return nil, err
-	}
-	histories, err := read(ctx, u.config.Store, u.prefix()+"/")
-	if err != nil || len(histories) == 0 {
-		return new(History), err
-	}
-	h := &histories[0]
-	u.update(func(s *Status) {
-		s.Verified = h.Verified
-		if n := len(h.Snapshots); n > 0 && h.Snapshots[n-1].Index != u.snapshot {
-			u.snapshot, u.executed = h.Snapshots[n-1].Index, u.config.Source.Executed()
-		}
-	})
-	return h, nil
+func (s *shared) update(change func(*Status)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change(&s.status)
 }
 
-// claim makes the archive that of this cluster. It returns an error if it belongs to another one.
-func (u *Uploader) claim(ctx context.Context) error {
-	owner, err := u.config.Store.Get(ctx, ownerName)
+func (s *shared) prefix() string { return s.config.Cluster + "/" + s.config.Epoch }
+
+// applied returns the result chain after the newest applied entry, and the latest known time at which it was the newest one.
+func (s *shared) applied() (engine.Chain, time.Time) {
+	var now time.Time
+	if s.config.Now != nil {
+		now = s.config.Now() // before Applied, so that no entry up to this time is left out
+	}
+	chain, at := s.config.Source.Applied()
+	return chain, later(at, now)
+}
+
+// claim returns an error if the archive belongs to another cluster. A leader makes an archive without an owner that of its
+// cluster, and has it checked.
+func (s *shared) claim(ctx context.Context) error {
+	owner, err := readOwner(ctx, s.store)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err = u.config.Store.Put(ctx, ownerName, []byte(u.config.Cluster)); err == nil {
-			owner, err = u.config.Store.Get(ctx, ownerName) // another cluster may have been faster
+		if !s.config.Source.Leading() {
+			return nil
+		}
+		s.update(func(s *Status) { s.restorable, s.recheck = false, true })
+		if err = s.store.Put(ctx, ownerName, []byte(s.config.Cluster)); err == nil {
+			owner, err = readOwner(ctx, s.store) // another cluster may have been faster
 		}
 	}
-	if err == nil && string(owner) != u.config.Cluster {
-		err = fmt.Errorf("the archive belongs to cluster %.64s: start the nodes of cluster %s with another address for --archive", owner, u.config.Cluster)
+	if err == nil && string(owner) != s.config.Cluster {
+		err = fmt.Errorf("the archive belongs to cluster %.64s: start the nodes of cluster %s with another address for --archive", owner, s.config.Cluster)
 	}
 	return err
-}
-
-// put stores entries. chain and at describe the newest applied entry, which may be a later one.
-func (u *Uploader) put(ctx context.Context, entries []raft.Entry, chain engine.Chain, at time.Time) error {
-	m := &archivepb.Log{Origin: u.config.Program.origin(), First: uint64(entries[0].ID.Index)}
-	for _, e := range entries {
-		m.Entries = append(m.Entries, &archivepb.Entry{Term: uint64(e.ID.Term), Kind: uint32(e.Kind), Data: e.Data})
-	}
-	last := entries[len(entries)-1].ID.Index
-	if last == chain.Index {
-		m.Chain = chain.Hash
-	}
-	n, err := put(ctx, u.config.Store, objectName(u.prefix(), logDir, entries[0].ID.Index, last, at), m)
-	if err == nil {
-		u.update(func(s *Status) { s.Archived, s.Uploaded = last, s.Uploaded+int64(n) })
-	}
-	return err
-}
-
-// maintain takes a snapshot if one is due, and then merges and deletes objects.
-func (u *Uploader) maintain(ctx context.Context) (next time.Duration, err error) {
-	status, execution := u.Status(), u.config.Source.Execution()
-	if !u.config.Source.Leading() || status.Archived == 0 {
-		u.due = time.Time{} // another leader may have stopped before a snapshot that was due
-		return u.config.Interval, nil
-	}
-	if time.Now().Before(u.due) && execution == u.execution && status.Gaps == u.gaps {
-		return u.config.Interval, nil
-	}
-	h, err := u.history(ctx)
-	if err != nil {
-		return 0, err
-	}
-	due, err := u.needsSnapshot(ctx, h, status.First, execution)
-	if err == nil && due {
-		err = u.uploadSnapshot(ctx, h, execution)
-	}
-	if err == nil {
-		err = u.tidy(ctx)
-	}
-	if err == nil {
-		u.due, u.execution, u.gaps = time.Now().Add(u.config.SnapshotInterval), execution, status.Gaps
-	}
-	return u.config.Interval, err
-}
-
-// needsSnapshot reports whether a snapshot is due: because there is none before the first archived entry, so that a restore
-// needs no program with an older execution version, or because a restore would take too long.
-func (u *Uploader) needsSnapshot(ctx context.Context, h *History, first raft.Index, execution uint32) (bool, error) {
-	var newest Snapshot
-	for _, s := range h.Snapshots {
-		if h.lineage(s) != nil {
-			newest = s
-		}
-	}
-	stored, _ := h.run() // objects may be missing that this node has stored
-	if newest.Index == 0 || newest.Index+1 < max(first, stored) {
-		return true, nil
-	}
-	chain, now := u.config.Source.Applied()
-	if newest.Index >= chain.Index {
-		return false, nil
-	}
-	var m archivepb.Snapshot
-	if err := get(ctx, u.config.Store, newest.name+manifest, &m); err != nil || m.Execution != execution {
-		return true, err
-	}
-	u.mu.Lock()
-	replay := u.config.Source.Executed() - u.executed
-	u.mu.Unlock()
-	age := now.Sub(newest.Time)
-	return age >= min(fullInterval, u.config.Keep) || age >= u.config.SnapshotInterval && replay >= longestReplay, nil
-}
-
-func (u *Uploader) uploadSnapshot(ctx context.Context, h *History, execution uint32) error {
-	began := time.Now()
-	reader, err := u.config.Source.Snapshot()
-	if err != nil {
-		return err
-	}
-	defer reader.Close()
-	image, is := reader.(*snapshot.Image)
-	if !is {
-		return fmt.Errorf("archiving a snapshot: unexpected type %T", reader)
-	}
-	_, at := u.config.Source.Applied()
-	parent := h.parentOf(image.Meta().Applied.Index, at)
-	w := snapshotWriter{store: u.config.Store, parent: parent.name, name: objectName(u.prefix(), snapshotDir, image.Meta().Applied.Index, parent.Index, at) + "/"}
-	err = w.write(ctx, image, &u.config.Program, execution)
-	u.update(func(s *Status) { s.Uploaded += w.bytes })
-	if err != nil {
-		return fmt.Errorf("archiving a snapshot: %w", err)
-	}
-	u.config.Logger.Info("archived a snapshot", "index", uint64(image.Meta().Applied.Index), "bytes", image.Meta().Size, "uploaded", w.bytes, "dur", time.Since(began))
-	return nil
 }

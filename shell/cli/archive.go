@@ -1,12 +1,10 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -24,13 +22,14 @@ import (
 )
 
 // archiveActions are the values of the argument ACTION.
-var archiveActions = []string{"list", "verify", "restore"}
+var archiveActions = []string{"list", "verify", "restore", "key"}
 
 // restoreOptions are the flags of archive restore.
 type restoreOptions struct {
 	store        archiveStore
 	time, work   string
-	index        uint64
+	epoch        string
+	index, from  uint64
 	output, data string
 	yes          bool
 }
@@ -38,12 +37,14 @@ type restoreOptions struct {
 func archiveCommand() command {
 	return command{
 		name: "archive", args: "ACTION ADDRESS", most: 2,
-		summary: "list or verify an archive (start --archive), or restore the database as of any moment from it",
+		summary: "list or verify an archive (start --archive), or restore the database as of any moment from it, or print a new key for it",
 		define: func(flags *pflag.FlagSet) action {
 			t := target{leader: true}
 			var o restoreOptions
 			flags.StringVar(&o.time, "time", "", "restore the state at `TIME`, such as 2026-12-17T14:02:00Z (default: the newest)")
 			flags.Uint64Var(&o.index, "index", 0, "restore the state after the log entry with this `INDEX`")
+			flags.StringVar(&o.epoch, "epoch", "", "use the history of this `EPOCH`, as archive list shows it (default: the one that contains the moment)")
+			flags.Uint64Var(&o.from, "accept-gaps-before", 0, "verify accepts known gaps before the entry with this `INDEX`")
 			flags.StringVarP(&o.output, "output", "o", "", "write a plain SQLite file to `FILE`")
 			flags.StringVar(&o.data, "data", "", "create the data directory `DIR` of a new cluster. Without --data and -o, the running cluster at --addr is restored")
 			flags.StringVar(&o.work, "work", "", "`DIR` for temporary files; an interrupted restore with the same one continues (default: in the system's temporary directory)")
@@ -56,6 +57,9 @@ func archiveCommand() command {
 }
 
 func (e *Environment) archive(ctx context.Context, t target, o *restoreOptions, args []string) error {
+	if len(args) > 0 && args[0] == "key" {
+		return e.archiveKey(args[1:])
+	}
 	if len(args) < 2 || !slices.Contains(archiveActions, args[0]) {
 		return usageError("usage: rsqld archive ACTION ADDRESS; the actions are %s", strings.Join(archiveActions, ", "))
 	}
@@ -69,21 +73,71 @@ func (e *Environment) archive(ctx context.Context, t target, o *restoreOptions, 
 	}
 	ctx, stop := e.untilSignal(ctx, &exit{exitInterrupted, errors.New("interrupted")}, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	histories, err := archive.Read(ctx, store)
-	if err != nil {
+	progress := startArchiveProgress(e.Stderr)
+	defer progress.stop()
+	histories, err := o.read(ctx, store)
+	switch {
+	case err != nil:
 		return err
-	}
-	if len(histories) == 0 {
+	case len(histories) == 0:
 		return fmt.Errorf("%s contains no archive", args[1])
+	case args[0] == "list":
+		return e.listArchive(ctx, store, histories, progress)
 	}
-	if args[0] == "list" {
-		return printHistories(e.Stdout, histories)
-	}
-	history, err := archive.Find(histories, moment)
-	if err != nil {
+	history, err := o.find(ctx, store, histories, moment, progress)
+	if errors.Is(err, archive.ErrNoSuchMoment) && args[0] == "verify" {
+		return fmt.Errorf("the newest state cannot be restored: %w", err)
+	} else if err != nil {
 		return err
 	}
-	dir, err := o.directory(history)
+	return e.useArchive(ctx, args[0], &archiveJob{options: o, cluster: t, history: history, moment: moment, progress: progress}, store)
+}
+
+// read returns the histories of an archive, or the one that --epoch selects.
+func (o *restoreOptions) read(ctx context.Context, store archive.Store) ([]archive.History, error) {
+	histories, err := archive.Read(ctx, store)
+	if err != nil || o.epoch == "" || len(histories) == 0 {
+		return histories, err
+	}
+	if histories = slices.DeleteFunc(histories, func(h archive.History) bool { return h.Epoch != o.epoch }); len(histories) == 0 {
+		return nil, fmt.Errorf("the archive has no epoch %q: `rsqld archive list` shows the epochs", o.epoch)
+	}
+	return histories, nil
+}
+
+// find returns the history with a moment. For a time of the last seconds, it waits until a running leader has archived it.
+func (o *restoreOptions) find(ctx context.Context, store archive.Store, histories []archive.History, moment archive.Target, progress *archiveProgress) (*archive.History, error) {
+	const pause, longest = 2 * time.Second, 70 * time.Second
+	for began := time.Now(); ; {
+		history, err := archive.Find(histories, moment)
+		if err == nil || len(histories) == 0 || time.Since(began) > longest || time.Now().After(histories[len(histories)-1].Expected(moment)) {
+			return history, err
+		}
+		progress.set("waiting until the leader has archived this time")
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+		if histories, err = o.read(ctx, store); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// archiveJob is a restore or a verification.
+type archiveJob struct {
+	options  *restoreOptions
+	cluster  target
+	history  *archive.History
+	moment   archive.Target
+	restorer *archive.Restorer
+	progress *archiveProgress
+}
+
+// useArchive executes verify or restore in a directory for temporary files.
+func (e *Environment) useArchive(ctx context.Context, action string, j *archiveJob, store archive.Store) error {
+	dir, err := j.options.directory(j.history)
 	if err != nil {
 		return err
 	}
@@ -91,14 +145,14 @@ func (e *Environment) archive(ctx context.Context, t target, o *restoreOptions, 
 	if e.Configure != nil {
 		e.Configure(&config)
 	}
-	restorer := &archive.Restorer{Store: store, Program: db.ArchiveProgram(config.Versions), Dir: dir, Progress: e.archiveProgress(),
+	j.restorer = &archive.Restorer{Store: store, Program: db.ArchiveProgram(config.Versions), Dir: dir, Progress: j.progress.objects,
 		Logger: newLogger(e.Stderr, "warn", "text")}
-	if args[0] == "verify" {
-		err = e.verifyArchive(ctx, restorer, history)
+	if action == "verify" {
+		err = e.verifyArchive(ctx, j)
 	} else {
-		err = e.restoreArchive(ctx, t, o, restorer, history, moment)
+		err = e.restoreArchive(ctx, j)
 	}
-	if err != nil && o.work != "" {
+	if err != nil && j.options.work != "" {
 		return fmt.Errorf("%w; the same command continues with the files in %s", err, dir)
 	}
 	return errors.Join(err, os.RemoveAll(dir))
@@ -135,6 +189,25 @@ func (o *restoreOptions) target() (t archive.Target, err error) {
 	return t, usageError("--time %q is not a time such as 2026-12-17T14:02:00Z or \"2026-12-17 14:02\" (UTC)", o.time)
 }
 
+// listArchive prints what can be restored, and the gaps as warnings.
+func (e *Environment) listArchive(ctx context.Context, store archive.Store, histories []archive.History, progress *archiveProgress) error {
+	for i := range histories {
+		if err := histories[i].Inspect(ctx, store); err != nil {
+			return err
+		}
+	}
+	progress.stop()
+	if err := printHistories(e.Stdout, histories); err != nil {
+		return err
+	}
+	for i := range histories {
+		for _, gap := range histories[i].Gaps() {
+			fmt.Fprintf(e.Stderr, "warning: in epoch %s, %v\n", histories[i].Epoch, gap)
+		}
+	}
+	return nil
+}
+
 func printHistories(w io.Writer, histories []archive.History) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "cluster\tepoch\tfrom\tto\tentries\tsnapshots\tsize")
@@ -157,115 +230,32 @@ func printHistories(w io.Writer, histories []archive.History) error {
 	return table.Flush()
 }
 
-// archiveProgress returns a function that reports the progress of a restore to the user.
-func (e *Environment) archiveProgress() func(archive.Progress) {
-	shown := time.Now()
-	return func(p archive.Progress) {
-		if time.Since(shown) < time.Second {
-			return
-		}
-		shown = time.Now()
-		stage := ""
-		if p.Index > 0 {
-			stage = fmt.Sprintf(", at entry %d", p.Index)
-		}
-		fmt.Fprintf(e.Stderr, "%d of %d objects were read%s\n", p.Objects, p.Total, stage)
-	}
-}
-
 // verifyArchive restores the newest state, checks the objects for all other moments, and records that in the archive.
-func (e *Environment) verifyArchive(ctx context.Context, r *archive.Restorer, h *archive.History) error {
-	restored, err := r.Restore(ctx, h, archive.Target{})
+func (e *Environment) verifyArchive(ctx context.Context, j *archiveJob) error {
+	j.progress.set("reading the snapshot")
+	restored, err := j.restorer.Restore(ctx, j.history, archive.Target{})
 	if err == nil {
 		var backup *engine.Backup
-		backup, err = restored.Backup(ctx, func(engine.BackupState) {}) // checks the database
+		backup, err = restored.Backup(ctx, j.progress.backup) // checks the database
 		if err == nil {
 			err = backup.Close()
 		}
 		err = errors.Join(err, restored.Close())
 	}
 	if err == nil || errors.Is(err, archive.ErrDamaged) {
-		if damaged := r.Check(ctx); damaged != nil {
-			err = damaged
+		if found := j.restorer.CheckFrom(ctx, raft.Index(j.options.from)); found != nil {
+			err = found
 		}
 	}
 	if err != nil {
 		return err
 	}
 	index := restored.Applied()
-	if err := archive.RecordVerification(ctx, r.Store, h, index); err != nil {
-		return err
-	}
-	fmt.Fprintf(e.Stdout, "the archive can be restored up to entry %d (%s)\n", index, h.Ranges()[len(h.Ranges())-1].To.Format(time.DateTime))
-	return nil
-}
-
-func (e *Environment) restoreArchive(ctx context.Context, t target, o *restoreOptions, r *archive.Restorer, h *archive.History, moment archive.Target) error {
-	for _, path := range []string{o.output, o.data} {
-		if _, err := os.Stat(path); path != "" && !errors.Is(err, fs.ErrNotExist) {
-			return usageError("%s exists already: choose another path", path)
-		}
-	}
-	if o.output == "" && o.data == "" && !o.yes && !(e.StdinTerminal && e.StderrTerminal) {
-		return usageError("this replaces the whole database of the cluster at %s: confirm it with --yes, or use -o FILE or --data DIR", t.address)
-	}
-	restored, err := r.Restore(ctx, h, moment)
+	err = archive.RecordVerification(ctx, j.restorer.Store, j.history, index)
+	j.progress.stop()
+	fmt.Fprintf(e.Stdout, "the archive can be restored up to entry %d (%s)\n", index, time.Unix(0, restored.LastTime()).UTC().Format(time.DateTime))
 	if err != nil {
-		return err
+		fmt.Fprintf(e.Stderr, "warning: this result is not recorded, so the metrics of the nodes do not show it: %v\n", err)
 	}
-	index, at := restored.Applied(), time.Unix(0, restored.LastTime()).UTC()
-	file := cmp.Or(o.output, filepath.Join(r.Dir, "restored.sqlite"))
-	if err := errors.Join(saveBackup(ctx, restored, file), restored.Close()); err != nil {
-		return err
-	}
-	fmt.Fprintf(e.Stdout, "restored the state after entry %d, of %s\n", index, at.Format(time.RFC3339Nano))
-	switch {
-	case o.output != "":
-		return nil
-	case o.data != "":
-		return e.foundFrom(ctx, o.data, file)
-	}
-	return e.restore(ctx, t, file, o.yes)
-}
-
-// saveBackup writes a plain SQLite file with the content of a database.
-func saveBackup(ctx context.Context, restored *engine.Engine, path string) error {
-	backup, err := restored.Backup(ctx, func(engine.BackupState) {})
-	if err != nil {
-		return err
-	}
-	part, err := os.Create(path + ".part")
-	if err == nil {
-		_, err = io.Copy(part, io.NewSectionReader(backup, 0, backup.Bytes))
-		if err == nil {
-			err = part.Sync()
-		}
-		err = errors.Join(err, part.Close())
-	}
-	if err == nil {
-		err = os.Rename(part.Name(), path)
-	}
-	return errors.Join(err, backup.Close())
-}
-
-// foundFrom founds a new cluster in a data directory with the content of a file. The directory appears when it is complete.
-func (e *Environment) foundFrom(ctx context.Context, dir, file string) error {
-	outer := filepath.Clean(dir) + ".part"
-	if err := os.RemoveAll(outer); err != nil { // of an interrupted restore
-		return err
-	}
-	part := filepath.Join(outer, filepath.Base(dir)) // the last element is the name of the node
-	n, err := e.open(ctx, db.Config{Data: part, Listen: "127.0.0.1:0"})
-	if err != nil {
-		return err
-	}
-	t := target{address: n.Address(), credential: filepath.Join(part, "admin.pem"), leader: true}
-	err = e.restore(ctx, t, file, true)
-	if err = errors.Join(err, n.Close(ctx)); err == nil {
-		err = errors.Join(os.Rename(part, dir), os.Remove(outer))
-	}
-	if err == nil {
-		fmt.Fprintf(e.Stdout, "start the new cluster: rsqld --data %s --listen HOST:PORT\n", dir)
-	}
-	return err
+	return j.options.store.printKeys(ctx, e.Stdout)
 }

@@ -1,0 +1,117 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/rsqld/rsqld/db/archive/archivepb"
+	"github.com/rsqld/rsqld/db/command"
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/raft"
+)
+
+var errDiverged = errors.New("the results differ from those of the cluster: the archive or this program is damaged")
+
+// replay executes the entries of a plan and compares the results with those of the cluster.
+func (r *Restorer) replay(ctx context.Context, e *engine.Engine, p plan, done *Progress) error {
+	for _, span := range p.log {
+		if min(span.Last, p.last) > e.Applied() {
+			err := r.readLog(ctx, span, func(piece *archivepb.Log) error { return execute(ctx, e, piece, p.last) })
+			if err != nil {
+				return fmt.Errorf("executing entries %d to %d again: %w", span.First, span.Last, err)
+			}
+		}
+		r.advance(done, e.Applied())
+	}
+	if e.Applied() != p.last {
+		return fmt.Errorf("the restore ended at entry %d instead of %d", e.Applied(), p.last)
+	}
+	return nil
+}
+
+func (r *Restorer) readLog(ctx context.Context, span Span, f func(*archivepb.Log) error) error {
+	return r.use(ctx, span.name, func(content []byte) error { return readLog(content, span, &r.Program, f) })
+}
+
+// execute executes the entries of a piece that the engine lacks, up to the index last.
+func execute(ctx context.Context, e *engine.Engine, piece *archivepb.Log, last raft.Index) error {
+	applied := e.Applied()
+	entries := slices.DeleteFunc(entriesOf(piece), func(entry raft.Entry) bool { return entry.ID.Index <= applied || entry.ID.Index > last })
+	for len(entries) > 0 {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		const batch = 1000
+		results, err := e.Apply(entries[:min(len(entries), batch)])
+		if err != nil {
+			return older(err, piece.Origin)
+		}
+		entries = entries[len(results):]
+	}
+	if chain := e.Chain(); uint64(chain.Index)+1 == piece.First+uint64(len(piece.Entries)) && piece.Chain != 0 && chain.Hash != piece.Chain {
+		return errDiverged
+	}
+	return nil
+}
+
+// lastEntry returns the index of the last entry of a plan that is not after a time. The time of a span is only an upper bound,
+// so the search continues until it sees a later entry. It also continues through spans of equal time, because the time of the
+// cluster may have been set back within them (see History.order).
+func (r *Restorer) lastEntry(ctx context.Context, p plan, t time.Time) (raft.Index, error) {
+	search := timeSearch{target: t.UnixNano(), last: p.base().Index}
+	var complete time.Time // when the last entry so far was the newest one
+	for i, span := range p.log {
+		if span.Time.Before(t) {
+			search.last = span.Last
+			continue
+		}
+		search.seen = max(search.seen, search.last)
+		err := r.readLog(ctx, span, func(piece *archivepb.Log) error {
+			if complete = (time.Time{}); piece.Chain != 0 {
+				complete = span.Time
+			}
+			return search.scan(entriesOf(piece))
+		})
+		if err != nil {
+			return 0, err
+		}
+		if search.now > search.target && (i+1 == len(p.log) || !p.log[i+1].Time.Equal(span.Time)) {
+			return search.last, nil
+		}
+	}
+	if complete = later(later(complete, p.current), p.base().Time); complete.Before(t) {
+		return 0, unknownAfter(p.last, later(complete, time.Unix(0, search.now)))
+	}
+	return search.last, nil
+}
+
+// timeSearch follows the time of the cluster through entries.
+type timeSearch struct {
+	target, now int64 // in Unix nanoseconds
+	// seen is the last entry that was scanned, and last the last one that is not after target.
+	seen, last raft.Index
+}
+
+func (s *timeSearch) scan(entries []raft.Entry) error {
+	for _, entry := range entries {
+		if entry.ID.Index <= s.seen {
+			continue
+		}
+		if entry.Kind == raft.EntryCommand {
+			c, err := command.Decode(entry.Data)
+			if err != nil {
+				return err
+			}
+			if s.now = max(s.now, c.Time); c.GetSetTime() != nil {
+				s.now = c.Time
+			}
+		}
+		if s.seen = entry.ID.Index; s.now <= s.target {
+			s.last = s.seen
+		}
+	}
+	return nil
+}

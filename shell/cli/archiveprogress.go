@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rsqld/rsqld/db/archive"
+	"github.com/rsqld/rsqld/db/engine"
+)
+
+// archiveProgressInterval is the time between two lines of progress.
+const archiveProgressInterval = 2 * time.Second
+
+// archiveProgress prints what an archive command is doing. It has a clock of its own, because a single step can take minutes.
+type archiveProgress struct {
+	stage atomic.Pointer[string]
+	// stop returns after the last line. It may be called repeatedly.
+	stop func()
+}
+
+func startArchiveProgress(w io.Writer) *archiveProgress {
+	p := new(archiveProgress)
+	p.set("listing the archive")
+	quit := make(chan struct{})
+	var printing sync.WaitGroup
+	printing.Go(func() {
+		for began := time.Now(); ; {
+			select {
+			case <-time.After(archiveProgressInterval):
+				fmt.Fprintf(w, "%s (%v)\n", *p.stage.Load(), time.Since(began).Round(time.Second))
+			case <-quit:
+				return
+			}
+		}
+	})
+	p.stop = sync.OnceFunc(func() {
+		close(quit)
+		printing.Wait()
+	})
+	return p
+}
+
+func (p *archiveProgress) set(stage string) { p.stage.Store(&stage) }
+
+func (p *archiveProgress) objects(done archive.Progress) {
+	stage := fmt.Sprintf("%d of %d objects were read", done.Objects, done.Total)
+	if done.Index > 0 {
+		stage += fmt.Sprintf(", at entry %d", done.Index)
+	}
+	p.set(stage)
+}
+
+func (p *archiveProgress) backup(s engine.BackupState) {
+	if s.Stage == engine.BackupReady {
+		p.set("the database is checked")
+	} else {
+		p.set(string(s.Stage) + " the database")
+	}
+}
