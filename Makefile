@@ -61,9 +61,11 @@ bench: ## Measure all workloads on three processes, and reads in one (RSQLD_FLOO
 	@$(GO) test -tags figures -timeout 1800s -count=1 -v -run TestFigureBench ./testcluster | $(call show,^(figure|FAIL|ok|panic|.*_test.go))
 
 SEEDS ?= 300
-sim: ## Simulate SEEDS (300) clusters of cores, and a tenth of it of whole nodes, a minute of faults each
+ARCHIVE_SEEDS ?= 1000
+sim: ## Simulate SEEDS (300) clusters of cores and a tenth of it of whole nodes, a minute of faults each, and ARCHIVE_SEEDS (1,000) archives
 	@mkdir -p bin; $(GO) test -timeout 0 -count=1 -v -run '^TestSim$$' ./testcluster/sim -seeds=$(SEEDS) -seconds=60 >bin/sim.out 2>&1; \
 	status=$$?; $(GO) test -timeout 0 -count=1 -v -run '^TestWhole$$' ./testcluster/whole -seeds=$$(($(SEEDS) / 10)) -seconds=60 >bin/whole.out 2>&1 || status=1; \
+	$(GO) test -timeout 0 -count=1 -run '^TestSim$$' ./db/archive -seeds=$(ARCHIVE_SEEDS) || status=1; \
 	grep -hE '^(violation|panic|seeds=|whole nodes:|FAIL|#|.*\.go:[0-9]+:)' bin/sim.out bin/whole.out; exit $$status
 
 oracle: ## Compare three nodes with plain SQLite on SEEDS (300) random scripts, through the driver and HTTP

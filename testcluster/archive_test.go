@@ -3,7 +3,9 @@ package testcluster_test
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,8 +15,14 @@ import (
 // cluster and to the running one. The leader is killed in between.
 func TestArchiveCommands(t *testing.T) {
 	t.Parallel()
-	store := "file://" + filepath.ToSlash(t.TempDir())
+	root := t.TempDir()
+	store := "file://" + filepath.ToSlash(root)
 	nodes := trio(t, "--archive", store)
+	for _, args := range [][]string{{"set", "sql.foreign_keys=off"}, {"user", "add", "shop", "--role", "write"}} {
+		if out, code := rsqld(t, "", append(args, "--addr", nodes[0].address, "--cred", adminOf(nodes[0]))...); code != 0 {
+			t.Fatalf("%v exits with %d: %s", args, code, out)
+		}
+	}
 	nodes[0].exec("create table t(a integer primary key, b)",
 		"with recursive n(i) as (select 1 union all select i + 1 from n where i < 100) insert into t(b) select random() from n")
 	const query = "select count(*) || ' ' || total(b) from t"
@@ -38,12 +46,18 @@ func TestArchiveCommands(t *testing.T) {
 	run(1, "does not contain this moment", "restore", store, "--index", "99999999", "-o", filepath.Join(dir, "x"))
 	file := filepath.Join(dir, "old.sqlite")
 	run(0, "after entry "+index, "restore", store, "--index", index, "-o", file)
+	if info, err := os.Stat(file); err != nil || runtime.GOOS != "windows" && info.Mode().Perm() != 0o600 {
+		t.Errorf("the restored file: %v, %v", info, err)
+	}
 	run(2, "exists already", "restore", store, "-o", file)
 
 	fresh := newProcess(t, "fresh")
-	run(0, "start the new cluster", "restore", store, "--index", index, "--data", fresh.data)
+	run(0, "rsqld user add shop --role write", "restore", store, "--index", index, "--data", fresh.data)
 	if got := fresh.start().value(query); got != want {
 		t.Errorf("the new cluster has %v, want %v", got, want)
+	}
+	if got := fmt.Sprint(fresh.value("pragma foreign_keys")); got != "0" {
+		t.Errorf("in the new cluster, foreign_keys is %s", got)
 	}
 	run(0, "after entry "+index, "restore", store, "--index", index, "--yes", "--addr", survivor.address, "--cred", adminOf(survivor))
 	if got := survivor.value(query); got != want {
@@ -51,6 +65,21 @@ func TestArchiveCommands(t *testing.T) {
 	}
 	archivedBy(t, survivor, store)
 	run(0, "can be restored", "verify", store) // executes the restore again
+
+	for _, p := range nodes {
+		if p != leader {
+			p.kill()
+		}
+	}
+	spans, _ := filepath.Glob(filepath.Join(root, "*", "*", "log", "*")) // the pattern is valid
+	for _, path := range spans[:len(spans)-1] {
+		if err := os.Remove(path); err != nil {
+			t.Fatal(err)
+		}
+	}
+	run(0, "the log is missing entr", "list", store)
+	run(1, "the log is missing entr", "verify", store)
+	run(1, "the log is missing entr", "restore", store, "-o", filepath.Join(dir, "x"))
 }
 
 // archivedBy waits until an archive contains all entries that a node has applied, and returns the index of the last one.

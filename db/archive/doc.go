@@ -8,8 +8,9 @@
 //	leader ── applied entries, every 2 s ──> log/…            snapshot/… <── at most every hour, changed blocks of 4 KiB ── leader
 //	                                             └──────── Restorer: assemble, execute again ────────┘
 //
-// The leader uploads (Uploader). A new leader reads from the object store where the former one stopped. There is no other
-// state: the names of the objects contain everything that is needed to plan a restore (History).
+// The leader uploads (Uploader): its shipper stores the entries, and its keeper adds snapshots, merges and deletes. A new leader
+// reads from the object store where the former one stopped. There is no other state: the names of the objects contain
+// everything that is needed to plan a restore (History). moments.go defines which moments can be restored.
 //
 // # Contract
 //
@@ -18,7 +19,9 @@
 //     that the cluster computed.
 //   - An error of the object store affects no request. The log keeps the entries that are not archived up to its limit. Beyond
 //     it, the archive has a gap: it continues with a new snapshot, and Status.Gaps counts it.
-//   - Old moments expire after Config.Keep. Younger than that, every entry can be restored.
+//   - Old moments expire after Config.Keep, in all epochs. A younger one that cannot be restored is a Gap.
+//   - A restore returns the state that was asked for, or fails.
+//   - An object is deleted only after the objects that replace it were read back.
 //
 // # Limits
 //

@@ -250,18 +250,10 @@ func TestSwitch(t *testing.T) {
 // continues after its repair.
 func TestInterrupted(t *testing.T) {
 	t.Parallel()
-	n := newNode(t)
-	u := newTestUploader(n)
-	n.archive(u)
-	for range 5 {
-		n.run("insert into t(b) values (random())")
-		n.do(u.shipper.step)
-	}
-	h, dir, store := historyOf(t, u), t.TempDir(), u.config.Store.(memory)
-	n.now = n.now.Add(time.Hour)
-	n.run("delete from t where a = 2")
+	n, u, store := withSpans(t)
+	h, dir := historyOf(t, u), t.TempDir()
 	n.archive(u) // merges
-	if now := historyOf(t, u); len(h.Log) != 5 || len(now.Log) != 2 {
+	if now := historyOf(t, u); len(h.Log) != 6 || len(now.Log) != 2 {
 		t.Fatalf("%d objects became %d", len(h.Log), len(now.Log))
 	}
 	last := historyOf(t, u).Log[1].name

@@ -44,12 +44,12 @@ func encode(m proto.Message) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if size := proto.Size(m); size > maxObject {
+		return nil, fmt.Errorf("an object of %d bytes exceeds the %d that a restore accepts", size, maxObject)
+	}
 	raw, err := proto.Marshal(m)
 	if err != nil {
 		return nil, fmt.Errorf("encoding an object of the archive: %w", err)
-	}
-	if len(raw) > maxObject {
-		return nil, fmt.Errorf("an object of %d bytes exceeds the %d that a restore accepts", len(raw), maxObject)
 	}
 	content := encoder.EncodeAll(raw, nil)
 	sum := sha256.Sum256(content)
