@@ -14,6 +14,7 @@ const (
 	atomicRequest exception = "an atomic request fails"
 	pragmaInText  exception = "`PRAGMA foreign_keys` in an atomic request"
 	rqliteFormat  exception = "a result in the format of rqlite"
+	textInJSON    exception = "a text that is not UTF-8, over HTTP"
 
 	// The model adopts the values of the cluster, or they are not compared.
 	countersAfterFailure exception = "counters after a failed request"
@@ -27,7 +28,7 @@ const (
 )
 
 var exceptions = []exception{
-	foreignKeysOn, atomicRequest, pragmaInText, rqliteFormat, countersAfterFailure, countersWithVirtual, laterError,
+	foreignKeysOn, atomicRequest, pragmaInText, rqliteFormat, textInJSON, countersAfterFailure, countersWithVirtual, laterError,
 	cancelled, virtualFails, undoneAfterVirtual,
 }
 
@@ -42,6 +43,10 @@ func (c *comparison) expect(r request, got, want answer) (answer, error) {
 	if r.isAtomic() && want.failure() != nil {
 		c.accept(atomicRequest)
 	}
+	if c.route != viaDriver {
+		c.accept(textInJSON)
+		replaceInvalidBytes(want)
+	}
 	switch f := got.failure(); {
 	case c.route.isRqlite():
 		c.accept(rqliteFormat)
@@ -55,6 +60,19 @@ func (c *comparison) expect(r request, got, want answer) (answer, error) {
 		return got, nil
 	}
 	return want, nil
+}
+
+// replaceInvalidBytes replaces each byte of a text that is not UTF-8 by U+FFFD.
+func replaceInvalidBytes(a answer) {
+	for _, r := range a {
+		for _, row := range r.rows {
+			for i, v := range row {
+				if text, is := v.(string); is {
+					row[i] = string([]rune(text))
+				}
+			}
+		}
+	}
 }
 
 // hasInvalidStatement reports whether a statement after the first one of a request does not compile.

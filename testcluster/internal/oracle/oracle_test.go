@@ -43,13 +43,21 @@ func start(t *testing.T) *cluster {
 func TestSameAsSQLite(t *testing.T) {
 	t.Parallel()
 	tallies := make([]*tally, *clusters)
+	queue := make(chan uint64, *seeds)
+	for i := range *seeds {
+		queue <- *firstSeed + i
+	}
+	close(queue)
 	t.Run("cluster", func(t *testing.T) {
 		for i := range *clusters {
 			tallies[i] = newTally()
 			t.Run(fmt.Sprint(i+1), func(t *testing.T) {
 				t.Parallel()
 				c := start(t)
-				for seed := *firstSeed + i; seed < *firstSeed+*seeds && (*keepGoing || !t.Failed()); seed += *clusters {
+				for seed := range queue {
+					if t.Failed() && !*keepGoing {
+						return
+					}
 					if err := c.compare(t.Context(), generate(seed), tallies[i]); err != nil {
 						report(t, c, seed, err)
 					}
