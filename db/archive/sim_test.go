@@ -248,6 +248,7 @@ func (w *world) replace() {
 	w.sleep(3 * simInterval)
 	w.write()
 	w.lead(w.members[i])
+	_ = w.restore(w.bucket, nil, Target{Time: time.Now()}) // the last write is not archived yet, so no older state may be returned
 }
 
 // restart kills a node, in whatever call it is, and starts it again.
