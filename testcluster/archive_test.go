@@ -83,11 +83,11 @@ func TestArchiveCommands(t *testing.T) {
 }
 
 // archivedBy waits until an archive contains all entries that a node has applied, and returns the index of the last one.
-func archivedBy(t *testing.T, p *process, store string) (index string) {
+func archivedBy(t *testing.T, p *process, store string, flags ...string) (index string) {
 	t.Helper()
 	p.eventually("to find its entries in the archive", func(ctx context.Context) error {
 		index = strconv.FormatInt(p.applied(ctx), 10)
-		if out, code := rsqld(t, "", "archive", "list", store); code != 0 || !strings.Contains(out, " to "+index+" ") {
+		if out, code := rsqld(t, "", append([]string{"archive", "list", store}, flags...)...); code != 0 || !strings.Contains(out, " to "+index+" ") {
 			return fmt.Errorf("entry %s is missing in %s", index, out)
 		}
 		return nil
