@@ -23,6 +23,7 @@ var floors = map[string]int{
 	"/testcluster":             80,
 	"/testcluster/sim":         79,
 	"/testcluster/terminal":    5,
+	"/testcluster/machine":     5,
 	"/testcluster/history":     78,
 	"/testcluster/whole":       79,
 	"/db/rsqldtest":            71,
@@ -67,11 +68,12 @@ var floors = map[string]int{
 	"/testcluster/clients/rqlite":  81,
 
 	"/db/httpapi/internal/stateless": 61,
+	"/db/sqlite/internal/hook":       5,
 }
 
 // doors lists external packages that only some packages may import.
 var doors = map[string][]string{
-	"modernc.org/":                 {"/db/sqlite", "/testcluster/conformance", "/testcluster/internal/oracle"},
+	"modernc.org/":                 {"/db/sqlite", "/db/sqlite/internal/hook", "/testcluster/conformance", "/testcluster/internal/oracle"},
 	"github.com/quic-go/quic-go":   {"/transport", "/testcluster/whole"},
 	"github.com/spf13/pflag":       {"/shell/cli"},
 	"github.com/peterh/liner":      {"/shell/repl", "/shell/cli"},

@@ -13,15 +13,12 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 )
 
-// smallTrio is trio on disks of a limited size. It returns nil if this machine does not support that.
-func smallTrio(t *testing.T, mebibytes int) []*process {
+// smallTrio is trio on disks of a limited size. The last size is that of the remaining nodes.
+func smallTrio(t *testing.T, mebibytes ...int) []*process {
 	t.Helper()
 	nodes := []*process{newProcess(t, "n1"), newProcess(t, "n2"), newProcess(t, "n3")}
-	for _, p := range nodes {
-		if !p.onSmallDisk(mebibytes) {
-			t.Log("not run: this machine does not permit mounts in a user namespace")
-			return nil
-		}
+	for i, p := range nodes {
+		p.onSmallDisk(mebibytes[min(i, len(mebibytes)-1)])
 	}
 	nodes[0].launch()
 	for _, name := range []string{"admin.pem", "join-token"} { // the clients and the other nodes do not see the small disk
@@ -71,9 +68,6 @@ func TestFullDisks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			nodes := smallTrio(t, 160)
-			if nodes == nil {
-				return
-			}
 			ctx := timeout(t, 4*patience)
 			written := writeUntilFull(ctx, t, nodes[1], test.row)
 			// The nodes may meanwhile have removed old entries from their logs, so that there is space for a small row.
@@ -134,9 +128,6 @@ func (p *process) namesDisk() {
 func TestFullDisksOfOthers(t *testing.T) {
 	t.Parallel()
 	nodes := smallTrio(t, 200)
-	if nodes == nil {
-		return
-	}
 	ctx := timeout(t, 8*patience)
 	const row = "insert into t(b) values(zeroblob(100000))"
 	for full := 1; full <= 3; full++ {
@@ -178,4 +169,34 @@ func TestFullDisksOfOthers(t *testing.T) {
 		}
 		equalContent(ctx, t, nodes)
 	}
+}
+
+// TestSmallerDisk proves that a follower whose disk is too small for the database keeps its rows as long as no snapshot fits, and
+// continues after a deletion. The snapshot fits only instead of its database. It is killed after it has dropped its rows.
+func TestSmallerDisk(t *testing.T) {
+	t.Parallel()
+	nodes := smallTrio(t, 600, 600, 64)
+	small, ctx := nodes[2], timeout(t, 4*patience)
+	for range 70 {
+		nodes[0].exec("insert into t(b) values(zeroblob(1000000))")
+	}
+	small.eventually("to stop applying", func(context.Context) error {
+		if said, _ := small.ready(); !strings.Contains(said, "applies no entries") {
+			return fmt.Errorf("it says %q", said)
+		}
+		return nil
+	})
+	small.eventuallyValue(int64(1), "select min(id) from t")
+
+	nodes[0].exec("delete from t where id > 25", "insert into t(b) values('acknowledged')")
+	small.eventually("to drop its rows", func(context.Context) error {
+		if !strings.Contains(small.logs.String(), "has dropped its rows") {
+			return errors.New("it has not logged that")
+		}
+		return nil
+	})
+	small.kill()
+	small.start()
+	equalContent(ctx, t, nodes)
+	small.eventuallyValue(int64(26), "select count(*) from t")
 }

@@ -15,10 +15,7 @@ func TestRestoreWithoutRoom(t *testing.T) {
 	t.Parallel()
 	n1 := newProcess(t, "n1").start()
 	small := newProcess(t, "n2").joins(n1, n1)
-	if !small.onSmallDisk(200) {
-		t.Log("not run: this machine does not permit mounts in a user namespace")
-		return
-	}
+	small.onSmallDisk(200)
 	small.start()
 	awaitVoters(t, 2, n1, small)
 	filler := small.inside(filepath.Join(small.data, "filler"))

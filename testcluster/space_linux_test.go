@@ -18,6 +18,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/raft/wal"
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 // limitFiles limits the size of files that the running process may write (setrlimit(2), RLIMIT_FSIZE).
@@ -96,15 +97,15 @@ func TestFollowerWithoutSpace(t *testing.T) {
 }
 
 // onSmallDisk makes the process run with its data directory on a temporary file system of a limited size, which exists
-// until the end of the test. It reports whether this machine supports that.
-func (p *process) onSmallDisk(mebibytes int) bool {
+// until the end of the test. The test cannot run on a machine that does not support that.
+func (p *process) onSmallDisk(mebibytes int) {
 	p.t.Helper()
 	holder := exec.Command("unshare", "-Urm", "sh", "-c",
 		fmt.Sprintf(`mkdir -p "%[1]s" && mount -t tmpfs -o size=%[2]dm tmpfs "%[1]s" && echo mounted && exec cat`, p.data, mebibytes))
 	stdin, inErr := holder.StdinPipe()
 	stdout, outErr := holder.StdoutPipe()
 	if err := errors.Join(inErr, outErr, holder.Start()); err != nil {
-		return false
+		machine.Lacks(p.t, "the program unshare: %v", err)
 	}
 	p.t.Cleanup(func() {
 		stdin.Close()
@@ -113,7 +114,9 @@ func (p *process) onSmallDisk(mebibytes int) bool {
 	line, err := bufio.NewReader(stdout).ReadString('\n')
 	p.disk = strconv.Itoa(holder.Process.Pid)
 	p.wrapper = []string{"nsenter", "--preserve-credentials", "-U", "-m", "-t", p.disk}
-	return err == nil && line == "mounted\n"
+	if err != nil || line != "mounted\n" {
+		machine.Lacks(p.t, "the permission to mount in a user namespace")
+	}
 }
 
 // inside returns the path of a file on the small disk of the process.
@@ -146,10 +149,7 @@ func TestFollowerOnFullDisk(t *testing.T) {
 	n1 := newProcess(t, "n1").start()
 	n2 := newProcess(t, "n2").joins(n1, n1).start()
 	small := newProcess(t, "n3").joins(n1, n1)
-	if !small.onSmallDisk(128) {
-		t.Log("not run: this machine does not permit mounts in a user namespace; TestFollowerWithoutSpace ran")
-		return
-	}
+	small.onSmallDisk(128)
 	small.start()
 	nodes := []*process{n1, n2, small}
 	awaitVoters(t, 3, nodes...)

@@ -5,6 +5,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 // A socket for all addresses of the machine exchanges packets with IPv4 and IPv6 addresses. Reading waits for a packet,
@@ -28,7 +30,7 @@ func TestUDPSocket(t *testing.T) {
 	for _, ip := range []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback} {
 		peer := open(ip)
 		if peer == nil {
-			t.Logf("this machine has no address %v", ip)
+			t.Run(ip.String(), func(t *testing.T) { machine.Lacks(t, "the address %v", ip) })
 			continue
 		}
 		defer peer.Close()

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 // database creates a database with the default settings of SQLite and executes statements.
@@ -154,8 +155,7 @@ func TestWrite(t *testing.T) {
 func TestWriteForShell(t *testing.T) {
 	shell, err := exec.LookPath("sqlite3")
 	if err != nil {
-		t.Log("this machine has no sqlite3")
-		return
+		machine.Lacks(t, "the program sqlite3")
 	}
 	from := database(t, slices.DeleteFunc(slices.Clone(hard), func(sql string) bool { return strings.Contains(sql, "geopoly") })...)
 	path := filepath.Join(t.TempDir(), "loaded.sqlite")

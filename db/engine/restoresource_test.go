@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 // restored returns an engine that has restored a file, and the warnings.
@@ -89,7 +90,7 @@ func TestRestoreWarnings(t *testing.T) {
 func TestRestoreAdvice(t *testing.T) {
 	shell, err := exec.LookPath("sqlite3")
 	if err != nil {
-		t.Skip("this machine has no sqlite3")
+		machine.Lacks(t, "the program sqlite3")
 	}
 	const search = "select rowid from docs('green')"
 	for script, query := range map[string]string{

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 // randomDatabase is a script that creates a database, and queries that show its content.
@@ -182,7 +183,7 @@ func TestRoundTrip(t *testing.T) {
 func TestLoadIndexOfSqlite3(t *testing.T) {
 	shell, err := exec.LookPath("sqlite3")
 	if err != nil {
-		t.Skip("this machine has no sqlite3")
+		machine.Lacks(t, "the program sqlite3")
 	}
 	const statements = `CREATE TABLE post(body); INSERT INTO post VALUES('green tea'), ('green draft');
 		CREATE VIRTUAL TABLE some USING fts5(body, content=post); INSERT INTO some(rowid, body) VALUES(1, 'green coffee');
