@@ -124,6 +124,11 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 }
 
 func (n *Node) open(ctx context.Context) error {
+	for _, v := range n.config.Versions { // a new node needs their fingerprints before it opens its database
+		if err := v.Library.SelfTest(); err != nil {
+			return errors.Join(fmt.Errorf("testing SQLite %s: %w", v.Library.Version, err), n.config.closeSockets())
+		}
+	}
 	conn, err := n.listen()
 	if err != nil {
 		return err

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"os"
 	"strconv"
 	"sync/atomic"
 
@@ -17,13 +16,6 @@ import (
 // receiveBuffer is the size of the kernel's receive buffer that QUIC requests, so that packets are not lost while the
 // process is not scheduled.
 const receiveBuffer = 7 << 20
-
-func init() {
-	// checkBuffer logs the same warning in the node's log. Setenv fails only for invalid names.
-	if err := os.Setenv("QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING", "true"); err != nil {
-		panic(err)
-	}
-}
 
 // listenUDP opens the socket of a node.
 func listenUDP(address string) (net.PacketConn, error) {

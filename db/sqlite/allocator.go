@@ -2,13 +2,11 @@ package sqlite
 
 import (
 	"errors"
-	"fmt"
 	"math/bits"
 	"sync"
 	"sync/atomic"
 
 	"modernc.org/libc"
-	lib "modernc.org/sqlite/lib"
 
 	"github.com/rsqld/rsqld/db/memory"
 )
@@ -27,30 +25,20 @@ import (
 // largeBlock is the size from which blocks are mapped individually, and unmapped when they are freed.
 const largeBlock = 1 << 20
 
-// installAllocator replaces the allocator of a library before it is initialized. All libraries use the same functions.
-func (l *Library) installAllocator(tls *libc.TLS) error {
-	block := libc.Xcalloc(tls, 1, blockSize)
-	if block == 0 {
-		return errNoMemory
-	}
-	defer libc.Xfree(tls, block)
-	args, methods := block, block+scratch
-	if rc := l.Config(tls, lib.SQLITE_CONFIG_GETMALLOC, libc.VaList(args, methods)); rc != lib.SQLITE_OK {
-		return fmt.Errorf("reading sqlite's allocator: result code %d", rc)
-	}
-	m := at[lib.Tsqlite3_mem_methods](methods)
-	const size = 12345
-	p := mallocBlock(tls, size)
+// mappedBit marks the header of a mapped block. The size does not tell, because the application's own databases may have
+// large blocks from SQLite's default allocator, from the time before the first connection of this package.
+const mappedBit = 1 << 63
+
+// checkAllocator returns an error unless an initialized library uses this allocator.
+func (l *Library) checkAllocator(tls *libc.TLS) error {
+	p := l.Malloc64(tls, largeBlock)
 	if p == 0 {
 		return errNoMemory
 	}
-	defer freeBlock(tls, p)
-	if function[func(*libc.TLS, uintptr) int32](m.FxSize)(tls, p) != size {
-		return errors.New("sqlite's allocator does not keep the size of a block before it")
-	}
-	m.FxMalloc, m.FxFree, m.FxRealloc = pointer(mallocBlock), pointer(freeBlock), pointer(reallocBlock)
-	if rc := l.Config(tls, lib.SQLITE_CONFIG_MALLOC, libc.VaList(args, methods)); rc != lib.SQLITE_OK {
-		return fmt.Errorf("replacing sqlite's allocator: result code %d", rc)
+	defer l.Free(tls, p)
+	if *headerOf(p) != mappedBit|largeBlock {
+		return errors.New("the program has replaced the allocator of modernc.org/sqlite, which a node needs to limit its memory: " +
+			"remove the call of sqlite3_config with SQLITE_CONFIG_MALLOC")
 	}
 	return nil
 }
@@ -166,7 +154,8 @@ func (t *thread) charge(tls *libc.TLS, bytes int64) bool {
 	return true
 }
 
-// headerOf returns the header of a block: the size in the lower half, the number of the account in the upper one.
+// headerOf returns the header of a block: the size in the lower half, where SQLite reads it, and the number of the account
+// and mappedBit in the upper one.
 func headerOf(p uintptr) *uint64 { return at[uint64](p - smallHeader) }
 
 // occupied returns the memory used by a block of n bytes and its header. The default allocator rounds small blocks up
@@ -213,7 +202,7 @@ func newBlock(tls *libc.TLS, n int32) uintptr {
 		return 0
 	}
 	p := base + largeHeader
-	*headerOf(p) = uint64(n)
+	*headerOf(p) = mappedBit | uint64(n)
 	return p
 }
 
@@ -230,10 +219,10 @@ func largeSize(n int32) uintptr { return (uintptr(n) + largeHeader + pageMask) &
 func freeBlock(tls *libc.TLS, p uintptr) {
 	header := *headerOf(p)
 	n := int32(uint32(header))
-	if number := header >> 32; number != 0 {
+	if number := (header &^ mappedBit) >> 32; number != 0 {
 		(*accounts.list.Load())[number].Free(occupied(n))
 	}
-	if n < largeBlock {
+	if header&mappedBit == 0 {
 		libc.Xfree(tls, p-smallHeader)
 		return
 	}

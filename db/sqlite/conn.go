@@ -70,7 +70,7 @@ const (
 
 // openConns contains all open connections. SQLite has the addresses of their closures, which must therefore remain
 // reachable for Go until Close.
-var openConns sync.Map // *Conn → struct{}
+var openConns sync.Map // *libc.TLS → *Conn
 
 // Open opens the database file at path, or a private in-memory database for ":memory:". path is a file name, not a URI.
 // The caller must close the connection.
@@ -85,7 +85,7 @@ func Open(path string, o Options) (*Conn, error) {
 		size = DefaultCachedStatements
 	}
 	c.cache = newCache(size)
-	openConns.Store(c, struct{}{})
+	openConns.Store(c.tls, c)
 	if err := c.open(path, o); err != nil {
 		return nil, errors.Join(fmt.Errorf("opening database %q: %w", path, err), c.Close())
 	}
@@ -276,7 +276,7 @@ func (c *Conn) Close() error {
 	c.mem = 0
 	c.tls.Close()
 	endThread(c.thread)
-	openConns.Delete(c)
+	openConns.Delete(c.tls)
 	return err
 }
 

@@ -20,7 +20,7 @@
 //   - random numbers: random() and randomblob() use a generator that [Conn.SeedRandom] initializes;
 //   - state of earlier statements: [Conn.SetCounters] sets last_insert_rowid(), changes() and total_changes(), and
 //     full-text tables keep nothing in memory that a new connection would not read, see virtual.go;
-//   - time zone: 'localtime' and 'utc' are UTC in the whole process and do not depend on TZ;
+//   - time zone: 'localtime' and 'utc' are UTC and do not depend on TZ;
 //   - schema: [Conn.PrepareVisible] compiles statements that do not see the program's own tables, see visible.go;
 //   - permissions: [Conn.SetAuthorizer] checks every action of a statement when it is compiled;
 //   - work: [Conn.SetProgress] counts steps, [Conn.TopLevel] reports which of them are counted equally on all replicas,
@@ -34,6 +34,12 @@
 // A program can contain several versions of SQLite. A [Library] is one of them, and Options.Library selects the one of a
 // connection. The package calls SQLite only through the [Table] of the library. Connections of two libraries must never
 // have the same file open.
+//
+// # Other users of the library
+//
+// The program may open its own databases with modernc.org/sqlite at any time. They keep their time zone, functions, VFS and
+// limits, and their memory is charged to no account. Only the allocator and the local time exist once for the whole process.
+// This package replaces both by functions that recognize its own connections, see package internal/hook.
 //
 // # Files
 //

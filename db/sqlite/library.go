@@ -9,6 +9,8 @@ import (
 
 	"modernc.org/libc"
 	lib "modernc.org/sqlite/lib"
+
+	"github.com/rsqld/rsqld/db/sqlite/internal/hook"
 )
 
 // A Library is one of the versions of SQLite that the program contains. Options.Library selects the one of a connection.
@@ -34,24 +36,30 @@ type Library struct {
 	polygons           polygons
 	patch              jsonPatch
 	snippet            snippet
-	// localtimeCalls counts the calls of utcLocaltime. SelfTest uses it to check that SQLite calls this function and not
+	// localtimeCalls counts the UTC results of localtime. SelfTest uses it to check that SQLite calls this function and not
 	// the operating system. Comparing results would not be sufficient on a machine whose time zone is UTC.
 	localtimeCalls atomic.Int64
-	localtime      func(tls *libc.TLS, seconds, tm uintptr) int32 // utcLocaltime, whose address SQLite has
+	// hooks are those of the library after start. SQLite has their addresses.
+	hooks *hook.Hooks
 }
 
 // Newest is the library that connections use by default.
 var Newest *Library
 
-func init() { Newest = newLibrary(newest) }
+func init() { Newest = newLibrary(newest, hook.Newest) }
 
-func newLibrary(t Table) *Library {
+func newLibrary(t Table, hooks func() (*hook.Hooks, error)) *Library {
 	l := &Library{Table: t, destructor: pointer(t.Free)}
-	l.start = sync.OnceValue(l.initialize)
+	l.start = sync.OnceValue(func() (err error) {
+		if l.hooks, err = hooks(); err != nil {
+			return err
+		}
+		return l.initialize()
+	})
 	l.fingerprint = sync.OnceValues(l.computeFingerprint)
 	l.selfTest = sync.OnceValue(l.runSelfTest)
 	l.visible = sync.OnceValues(l.compileVisible)
-	l.localtime, l.random, l.randomblob = l.utcLocaltime, l.randomFunction, l.randomblobFunction
+	l.random, l.randomblob = l.randomFunction, l.randomblobFunction
 	l.texts = l.replacements()
 	return l
 }
@@ -62,33 +70,26 @@ func NewLibrary(t Table) (*Library, error) {
 	if !slices.Equal(t.Structures, Newest.Structures) || !slices.Equal(t.Constants, Newest.Constants) {
 		return nil, fmt.Errorf("the internal structures or constants of sqlite %s differ from those of sqlite %s", t.Version, Newest.Version)
 	}
-	return newLibrary(t), nil
+	return newLibrary(t, func() (*hook.Hooks, error) { return hook.Install(t.Config, t.TestControl) }), nil
 }
 
 func (l *Library) initialize() error {
 	tls := libc.NewTLS()
 	defer tls.Close()
-	if err := l.installAllocator(tls); err != nil {
-		return err
-	}
+	l.hooks.Set(hook.Functions{Malloc: mallocBlock, Free: freeBlock, Realloc: reallocBlock, Localtime: l.localtime})
 	if rc := l.Initialize(tls); rc != lib.SQLITE_OK {
 		return fmt.Errorf("initializing sqlite: result code %d", rc)
 	}
-	args := alloc(tls, 16)
-	if args == 0 {
-		return fmt.Errorf("initializing sqlite: %w", errNoMemory)
-	}
-	defer release(tls, args)
-	rc := l.TestControl(tls, lib.SQLITE_TESTCTRL_LOCALTIME_FAULT, libc.VaList(args, int32(2), pointer(l.localtime)))
-	if rc != lib.SQLITE_OK {
-		return fmt.Errorf("setting sqlite's local time to utc: result code %d", rc)
-	}
-	return nil
+	return l.checkAllocator(tls)
 }
 
-// utcLocaltime replaces localtime_r, so that the modifiers 'localtime' and 'utc' do not depend on TZ. It reads a time_t
-// and writes the first nine fields of a struct tm, which have the same order in every C library.
-func (l *Library) utcLocaltime(_ *libc.TLS, seconds, tm uintptr) int32 {
+// localtime replaces localtime_r. For the connections of this package it returns UTC, so that the modifiers 'localtime' and
+// 'utc' do not depend on TZ. It reads a time_t and writes the first nine fields of a struct tm, which have the same order in
+// every C library.
+func (l *Library) localtime(tls *libc.TLS, seconds, tm uintptr) int32 {
+	if _, ours := openConns.Load(tls); !ours {
+		return hook.SystemLocaltime(tls, seconds, tm)
+	}
 	l.localtimeCalls.Add(1)
 	t := time.Unix(*at[int64](seconds), 0).UTC()
 	*at[[9]int32](tm) = [9]int32{

@@ -26,6 +26,10 @@ func runChild(task string) {
 	switch name {
 	case "selftest":
 		fmt.Printf("%v %x", Newest.SelfTest(), Newest.Fingerprint())
+	case "application":
+		if err := runApplication(strings.Fields(argument)); err != nil {
+			fmt.Print(err)
+		}
 	case "open":
 		c, err := Open(argument, Options{})
 		if err == nil {

@@ -130,6 +130,13 @@ const (
 	tempStore         = "FILE"        // data that exceeds a cache is written to a file
 )
 
+// On macOS, fsync leaves the data in the cache of the drive. These pragmas make SQLite use F_FULLFSYNC. They have no effect on
+// other systems.
+var (
+	fullSync           = Pragma{Name: "fullfsync", Value: "1", Want: "1"}
+	fullCheckpointSync = Pragma{Name: "checkpoint_fullfsync", Value: "1", Want: "1"}
+)
+
 // guards returns the options and limits of every connection. They forbid writes to shadow tables and to the schema
 // table, functions in the schema that are not marked as innocuous, extensions and attached databases.
 func guards() ([]ConfigValue, []LimitValue) {
@@ -164,6 +171,7 @@ func WriterOptions(clock *Clock) Options {
 			{Name: "auto_vacuum", Value: autoVacuum, Creation: true},
 			{Name: "journal_mode", Value: walMode, Want: walMode},
 			{Name: "synchronous", Value: writerSync, Want: "1"},
+			fullSync, fullCheckpointSync,
 			{Name: "temp_store", Value: tempStore, Want: "1"},
 			{Name: "mmap_size", Value: "0"},
 			{Name: "wal_autocheckpoint", Value: "0", Want: "0"},
@@ -222,6 +230,7 @@ func CheckpointOptions() Options {
 		Limits:     limits,
 		Pragmas: []Pragma{
 			{Name: "synchronous", Value: writerSync, Want: "1"},
+			fullSync, fullCheckpointSync,
 			{Name: "temp_store", Value: tempStore, Want: "1"},
 			{Name: "mmap_size", Value: "0"},
 			{Name: "wal_autocheckpoint", Value: "0", Want: "0"},

@@ -77,6 +77,7 @@ func commands() []command {
 
 // Main runs the command in e.Args and returns the exit code.
 func Main(e Environment) int {
+	quietQUIC()
 	name, args := "start", e.Args
 	if len(args) > 0 {
 		switch first := args[0]; {

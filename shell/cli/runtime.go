@@ -18,9 +18,24 @@ const leastProcessors = 4
 
 // tuneScheduler adapts Go's scheduler to a machine with fewer than leastProcessors cores, unless the user has set GOMAXPROCS.
 func tuneScheduler() {
-	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < leastProcessors {
+	if os.Getenv("GOMAXPROCS") == "" && needsProcessors(runtime.GOMAXPROCS(0), runtime.NumCPU()) {
 		runtime.GOMAXPROCS(leastProcessors)
 		raiseTimerSlack()
+	}
+}
+
+// needsProcessors reports whether to raise the runtime's default of GOMAXPROCS. A default below the number of cores is the CPU
+// quota of a cgroup. More threads would use that up early, and the kernel would then stop them all.
+func needsProcessors(processors, cores int) bool {
+	return processors < leastProcessors && processors == cores
+}
+
+// quietQUIC keeps quic-go from printing that the buffers of a socket are small, unless the user has decided otherwise. A node
+// says so in its own log. quic-go has no option for it, and only a program may change its environment.
+func quietQUIC() {
+	const name = "QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING"
+	if _, set := os.LookupEnv(name); !set {
+		_ = os.Setenv(name, "true") // it fails only for an invalid name
 	}
 }
 

@@ -51,3 +51,14 @@ func TestCollector(t *testing.T) {
 		}
 	})
 }
+
+func TestNeedsProcessors(t *testing.T) {
+	for _, test := range []struct {
+		processors, cores int
+		want              bool
+	}{{1, 1, true}, {2, 2, true}, {4, 4, false}, {2, 3, false}, {2, 64, false}} {
+		if got := needsProcessors(test.processors, test.cores); got != test.want {
+			t.Errorf("%d processors on %d cores: %t, want %t", test.processors, test.cores, got, test.want)
+		}
+	}
+}
