@@ -8,12 +8,12 @@
 # Nodes on three machines are more reliable: see docs/install.md.
 x-node: &node
   image: rsqld:latest
-  restart: on-failure
+  restart: unless-stopped
   stop_grace_period: 30s
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  tmpfs: [/tmp]
+  tmpfs: ["/tmp:mode=1777"] # it belongs to root, and the node does not run as root
 
 x-environment: &environment
   RSQLD_JOIN: db1:4001,db2:4001,db3:4001

@@ -5,8 +5,8 @@
 #   kubectl exec rsqld-0 -- rsqld init rsqld-0.rsqld:4001
 #   kubectl exec rsqld-0 -- rsqld user add shop --role write
 #
-# Programs in the cluster connect to rsqld-0.rsqld:4001,rsqld-1.rsqld:4001,rsqld-2.rsqld:4001, or with HTTPS to
-# rsqld-http:4001.
+# Programs in this namespace connect to rsqld-0.rsqld:4001,rsqld-1.rsqld:4001,rsqld-2.rsqld:4001, or with HTTPS to
+# rsqld-http:4001. Programs in other namespaces add the namespace to each name: rsqld-0.rsqld.NAMESPACE:4001.
 apiVersion: v1
 kind: Service
 metadata:
@@ -74,14 +74,18 @@ spec:
           env:
             - name: RSQLD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            - name: RSQLD_ADVERTISE
-              value: $(RSQLD_NAME).rsqld:4001
+            - name: POD_NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: RSQLD_ADVERTISE # clients of all namespaces receive this name
+              value: $(RSQLD_NAME).rsqld.$(POD_NAMESPACE).svc:4001
             - name: RSQLD_JOIN
               value: rsqld-0.rsqld:4001,rsqld-1.rsqld:4001,rsqld-2.rsqld:4001
             - name: RSQLD_JOIN_SECRET
               valueFrom: {secretKeyRef: {name: rsqld, key: join-secret}}
-            - name: RSQLD_HTTP_HOST
-              value: rsqld-http
+            - name: RSQLD_HTTP_HOST # replace cluster.local if your cluster has another domain
+              value: "rsqld-http,rsqld-http.$(POD_NAMESPACE),rsqld-http.$(POD_NAMESPACE).svc,\
+                rsqld-http.$(POD_NAMESPACE).svc.cluster.local,\
+                $(RSQLD_NAME).rsqld,$(RSQLD_NAME).rsqld.$(POD_NAMESPACE),$(RSQLD_NAME).rsqld.$(POD_NAMESPACE).svc.cluster.local"
             - name: RSQLD_MEMORY
               value: 768MB
             - name: RSQLD_LOG_FORMAT

@@ -152,7 +152,7 @@ func startCluster(t *testing.T, file string, printed *regexp.Regexp, names []str
 	t.Helper()
 	var hosts strings.Builder
 	for i, name := range names {
-		fmt.Fprintf(&hosts, "127.0.77.%d %s\n", i+1, name)
+		fmt.Fprintf(&hosts, "127.0.77.%d %s\n", i+1, strings.Join(dnsNames(name), " "))
 	}
 	containers := make(map[string]*container)
 	for i, name := range names {

@@ -26,9 +26,12 @@ func decode(t *testing.T, document string, object any) {
 	}
 }
 
-// TestKubernetes proves that the manifest contains only fields that Kubernetes has, that its objects refer to each other, and
-// that its settings and the commands in its comment result in a cluster.
-func TestKubernetes(t *testing.T) {
+// namespace is the namespace of the pods.
+const namespace = "data"
+
+// manifest returns the objects of the Kubernetes manifest.
+func manifest(t *testing.T) (headless, http corev1.Service, budget policyv1.PodDisruptionBudget, set appsv1.StatefulSet) {
+	t.Helper()
 	text, err := os.ReadFile("../kubernetes.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -37,12 +40,41 @@ func TestKubernetes(t *testing.T) {
 	if len(documents) != 4 {
 		t.Fatalf("the manifest has %d documents, want 4", len(documents))
 	}
-	var headless, http corev1.Service
-	var budget policyv1.PodDisruptionBudget
-	var set appsv1.StatefulSet
 	for i, object := range []any{&headless, &http, &budget, &set} {
 		decode(t, documents[i], object)
 	}
+	return headless, http, budget, set
+}
+
+// dnsNames returns the names by which pods reach a service, or a pod of one. Only the first is limited to the own namespace
+// (kubernetes.io/docs/concepts/services-networking/dns-pod-service).
+func dnsNames(short string) []string {
+	return []string{short, short + "." + namespace, short + "." + namespace + ".svc", short + "." + namespace + ".svc.cluster.local"}
+}
+
+// TestKubernetesNames proves that a node advertises a name that all namespaces resolve, and accepts each of its names in HTTP.
+func TestKubernetesNames(t *testing.T) {
+	headless, http, _, set := manifest(t)
+	env := make(map[string]string)
+	for _, variable := range podEnv(t, set.Spec.Template.Spec.Containers[0].Env, "rsqld-1") {
+		name, value, _ := strings.Cut(variable, "=")
+		env[name] = value
+	}
+	own, advertised := dnsNames("rsqld-1."+headless.Name), strings.TrimSuffix(env["RSQLD_ADVERTISE"], ":4001")
+	if !slices.Contains(own[1:], advertised) {
+		t.Errorf("other namespaces do not resolve %q", advertised)
+	}
+	for _, name := range append(own, dnsNames(http.Name)...) {
+		if name != advertised && !slices.Contains(strings.Split(env["RSQLD_HTTP_HOST"], ","), name) {
+			t.Errorf("%s is missing in RSQLD_HTTP_HOST=%s", name, env["RSQLD_HTTP_HOST"])
+		}
+	}
+}
+
+// TestKubernetes proves that the manifest contains only fields that Kubernetes has, that its objects refer to each other, and
+// that its settings and the commands in its comment result in a cluster.
+func TestKubernetes(t *testing.T) {
+	headless, http, budget, set := manifest(t)
 	pod := set.Spec.Template
 	for _, selector := range []map[string]string{headless.Spec.Selector, http.Spec.Selector, budget.Spec.Selector.MatchLabels, set.Spec.Selector.MatchLabels} {
 		if len(selector) != 1 || selector["app"] != pod.Labels["app"] {
@@ -64,32 +96,54 @@ func TestKubernetes(t *testing.T) {
 // podEnv returns the environment of a pod.
 func podEnv(t *testing.T, variables []corev1.EnvVar, name string) (env []string) {
 	t.Helper()
+	var earlier []string // Kubernetes replaces only references to earlier variables
 	for _, v := range variables {
-		value := strings.ReplaceAll(v.Value, "$(RSQLD_NAME)", name)
+		value := strings.NewReplacer(earlier...).Replace(v.Value)
 		if from := v.ValueFrom; from != nil {
 			switch {
 			case from.FieldRef != nil && from.FieldRef.FieldPath == "metadata.name":
 				value = name
+			case from.FieldRef != nil && from.FieldRef.FieldPath == "metadata.namespace":
+				value = namespace
 			case from.SecretKeyRef != nil && from.SecretKeyRef.Key == "join-secret":
 				value = secret
 			default:
 				t.Fatalf("the variable %s has an unknown source", v.Name)
 			}
 		}
-		env = append(env, v.Name+"="+value)
+		env, earlier = append(env, v.Name+"="+value), append(earlier, "$("+v.Name+")", value)
 	}
 	return env
 }
 
-// TestCompose proves that the compose file contains only valid fields, and that its settings and the commands in its comment
-// result in a cluster.
-func TestCompose(t *testing.T) {
+// compose returns the project of the compose file.
+func compose(t *testing.T) *types.Project {
+	t.Helper()
 	project, err := loader.LoadWithContext(t.Context(), types.ConfigDetails{
 		ConfigFiles: []types.ConfigFile{{Filename: "../compose.yaml"}}, Environment: types.Mapping{"RSQLD_JOIN_SECRET": secret},
 	}, func(o *loader.Options) { o.SetProjectName("rsqld", true) })
 	if err != nil {
 		t.Fatal(err)
 	}
+	return project
+}
+
+// TestComposeOptions proves that the nodes start again after a restart of Docker, and can write to /tmp.
+func TestComposeOptions(t *testing.T) {
+	for name, service := range compose(t).Services {
+		if service.Restart != types.RestartPolicyUnlessStopped {
+			t.Errorf("%s has the restart policy %q", name, service.Restart)
+		}
+		if !slices.Contains(service.Tmpfs, "/tmp:mode=1777") {
+			t.Errorf("%s has the temporary file systems %q", name, service.Tmpfs)
+		}
+	}
+}
+
+// TestCompose proves that the compose file contains only valid fields, and that its settings and the commands in its comment
+// result in a cluster.
+func TestCompose(t *testing.T) {
+	project := compose(t)
 	names := project.ServiceNames()
 	slices.Sort(names)
 	startCluster(t, "../compose.yaml", regexp.MustCompile(`(?m)^# +docker compose exec (\S+) (.+)`), names, func(name string) (env []string) {
