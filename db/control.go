@@ -73,6 +73,7 @@ var verbs = map[string]verb{
 	"top_here":      {role: identity.RoleAdmin, peers: true, run: (*session).statementsHere},
 	"cancel_here":   {role: identity.RoleAdmin, peers: true, minimum: 1, maximum: 1, run: (*session).cancelHere},
 	"snapshot":      {role: identity.RoleAdmin, peers: true, learner: true, minimum: 1, maximum: 1, run: (*session).snapshot},
+	"extent":        {role: identity.RoleAdmin, peers: true, learner: true, run: (*session).extent},
 	"backup":        {audited: true, role: identity.RoleAdmin, maximum: 2, stream: (*session).backup},
 	"prepare":       {role: identity.RoleRead, minimum: 1, maximum: 1, stream: (*session).prepare},
 	"dump":          {audited: true, role: identity.RoleRead, maximum: 1 + maxDumpPatterns, stream: (*session).dump},

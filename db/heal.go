@@ -24,9 +24,10 @@ const (
 	// healInterval is the interval at which a node checks whether it can apply entries.
 	healInterval = time.Second
 	// healDelay is how long applying must fail before the node requests a snapshot. If the content of the database is
-	// damaged, or if this program does not contain the version of old entries, there is no delay. If the disk is full,
-	// the node requests none, because the copy would need more space.
+	// damaged, or if this program does not contain the version of old entries, there is no delay.
 	healDelay = 30 * time.Second
+	// fullDelay is the same if the disk is full. The node then requests only a snapshot that fits, see snapshotroom.go.
+	fullDelay = 3 * time.Second
 	// minHealRetry is the delay after the first request. Each further delay is twice as long, up to maxHealRetry.
 	minHealRetry = 5 * time.Second
 	maxHealRetry = 10 * time.Minute
@@ -84,13 +85,27 @@ func (n *Node) healOnce(ctx context.Context, now time.Time) {
 	if h.failingSince.IsZero() {
 		h.failingSince, h.nextRequest, h.retryDelay = now, now, minHealRetry
 	}
-	patient := quarantined == nil && !engine.Damaged(failed) && !errors.Is(failed, engine.ErrVersion) && now.Sub(h.failingSince) < healDelay
-	if n.lacksSpace(failed) || patient || now.Before(h.nextRequest) {
-		return
+	full, delay := n.lacksSpace(failed), healDelay
+	switch {
+	case quarantined != nil, engine.Damaged(failed), errors.Is(failed, engine.ErrVersion):
+		delay = 0
+	case full:
+		delay = fullDelay
 	}
+	if now.Sub(h.failingSince) >= delay && !now.Before(h.nextRequest) {
+		n.requestSnapshot(ctx, now, failed, full || n.hasDroppedRows())
+	}
+}
+
+// requestSnapshot asks the donors for a snapshot until one agrees. tight reports whether the disk may be too small for it.
+func (n *Node) requestSnapshot(ctx context.Context, now time.Time, failed error, tight bool) {
+	h := &n.healer
 	h.needs.Store(true)
 	n.replica.NeedSnapshot(true)
 	donors := n.donors()
+	if tight {
+		donors = n.fittingDonors(ctx, donors)
+	}
 	if len(donors) == 0 {
 		return // the next check may find one
 	}

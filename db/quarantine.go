@@ -1,6 +1,7 @@
 package db
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/raft"
 )
 
 // quarantineNote keeps the quarantine file consistent with the state of the engine. Both change under one lock, so that
@@ -67,16 +69,54 @@ func (n *Node) noteQuarantine(found engine.Chain, q datadir.Quarantine) bool {
 	}
 	n.log.Error("this node has diverged: it serves no requests until a snapshot has replaced its database",
 		"node", n.self.Node, "err", q)
-	text, err := json.Marshal(q)
-	if err == nil {
-		n.noted.written = true
-		err = n.dir.Replace(datadir.QuarantineFile, append(text, '\n'))
-	}
-	if err != nil {
+	if err := n.writeQuarantineFile(q); err != nil {
 		n.log.Error("cannot write the quarantine file: after a restart the node must detect the divergence again",
 			"node", n.self.Node, "err", err)
 	}
 	return true
+}
+
+// writeQuarantineFile writes the quarantine file durably. The caller holds n.noted.mu.
+func (n *Node) writeQuarantineFile(q datadir.Quarantine) error {
+	text, err := json.Marshal(q)
+	if err != nil {
+		return err
+	}
+	n.noted.written = true
+	return n.dir.Replace(datadir.QuarantineFile, append(text, '\n'))
+}
+
+// dropRows makes room for a snapshot and quarantines the database, unless it has applied an entry after through.
+func (n *Node) dropRows(through raft.Index) error {
+	n.noted.mu.Lock()
+	defer n.noted.mu.Unlock()
+	var q datadir.Quarantine
+	earlier := errors.As(n.engine.Quarantined(), &q)
+	chain := hexChain(n.engine.Chain().Hash)
+	q.Index, q.Mine, q.Others = cmp.Or(q.Index, through), cmp.Or(q.Mine, chain), cmp.Or(q.Others, chain)
+	q.Dropped, q.Generation, q.Unread = true, "", nil
+	if err := n.dropBallast(); err != nil {
+		return err
+	}
+	bytes := n.engine.Size()
+	err := n.engine.DropRows(through, q, func(generation string) error {
+		if !earlier { // an earlier quarantine must also cover the old generation
+			q.Generation = generation
+		}
+		return n.writeQuarantineFile(q)
+	})
+	if err != nil {
+		return fmt.Errorf("dropping the rows of node %d to make room for a snapshot: %w", n.self.Node, err)
+	}
+	n.log.Warn("this node has dropped its rows to make room for a snapshot: it serves no requests until that is installed",
+		"node", n.self.Node, "index", through, "bytes", bytes)
+	return nil
+}
+
+// hasDroppedRows reports whether this node waits for a snapshot after dropRows.
+func (n *Node) hasDroppedRows() bool {
+	q, _ := errors.AsType[datadir.Quarantine](n.engine.Quarantined())
+	return q.Dropped
 }
 
 // released removes the quarantine file after a snapshot has ended the quarantine.

@@ -205,6 +205,9 @@ func (n *Node) watchSpace(ctx context.Context) {
 		rest := transport.UntilNext(spaceInterval)
 		now := n.checkDisk()
 		n.updateFitness()
+		if err := n.keepBallast(now.Free); err != nil {
+			n.log.Debug("cannot create the ballast", "node", n.self.Node, "err", err)
+		}
 		if short(now) {
 			if err := n.engine.Shrink(); err != nil && ctx.Err() == nil {
 				n.log.Debug("SQLite's write-ahead log cannot be moved into the database", "node", n.self.Node, "err", err)

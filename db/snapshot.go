@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/snapshot"
 	"github.com/rsqld/rsqld/transport"
@@ -86,13 +87,21 @@ type sink struct {
 	*snapshot.Incoming
 	node *Node
 	from raft.ID
+	// resume lets the engine apply entries again. It is nil if the sink has not suspended that.
+	resume func()
 }
 
-// Prepare implements transport.SnapshotSink. It collects the chunks that exist on this node, from an earlier transfer
-// and from its database. If the database cannot be read, which may be the reason for the snapshot, the peer sends all
-// chunks.
+// Prepare implements transport.SnapshotSink. It makes room on the disk, and collects the chunks that exist on this node,
+// from an earlier transfer and from its database. If the database cannot be read, which may be the reason for the snapshot,
+// the peer sends all chunks.
 func (s *sink) Prepare(ctx context.Context) error {
+	if failed := s.node.replica.ApplyErr(); engine.Full(failed) {
+		s.resume = s.node.engine.Suspend(errAwaitsSnapshot)
+	}
 	if err := s.Recall(ctx); err != nil {
+		return err
+	}
+	if err := s.node.makeRoom(ctx, s.Unwritten()); err != nil {
 		return err
 	}
 	err := s.node.engine.Gather(ctx, s.Incoming)
@@ -101,6 +110,18 @@ func (s *sink) Prepare(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// errAwaitsSnapshot is the reason why a node with a full disk applies no entries while it receives a snapshot.
+var errAwaitsSnapshot = fmt.Errorf("this node is receiving a snapshot: %w", &sqlite.Error{Code: sqlite.CodeFull, Extended: sqlite.CodeFull,
+	Offset: -1, Message: "database or disk is full"})
+
+// Close implements transport.SnapshotSink.
+func (s *sink) Close() error {
+	if s.resume != nil {
+		s.resume()
+	}
+	return s.Incoming.Close()
 }
 
 // Install implements transport.SnapshotSink.

@@ -173,6 +173,13 @@ func (r *remnant) resize(m *Manifest) {
 	r.size, r.hashes = m.Size, hashes
 }
 
+// Held returns the size of the file of an interrupted transfer, which the next one reuses. Parts of it may be empty.
+func (a *Arrivals) Held() int64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.held.size
+}
+
 // Discard removes the file of an interrupted transfer if its index is lower than below.
 func (a *Arrivals) Discard(below raft.Index) error {
 	a.mu.Lock()

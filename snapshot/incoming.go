@@ -202,6 +202,16 @@ func (in *Incoming) Lacks() []int {
 	return lacks
 }
 
+// Unwritten returns by how many bytes the file still grows on the disk. Call Recall first.
+func (in *Incoming) Unwritten() (bytes int64) {
+	for at, hash := range in.hashes {
+		if _, length := in.manifest.Extent(at); hash == (Hash{}) {
+			bytes += int64(length)
+		}
+	}
+	return bytes
+}
+
 // Outline appends the outline of the content at the position of a chunk. It appends nothing if there is no content.
 func (in *Incoming) Outline(chunk int, outline []byte) ([]byte, error) {
 	if chunk < 0 || chunk >= len(in.hashes) || in.hashes[chunk] == (Hash{}) {

@@ -14,7 +14,8 @@ import (
 // QuarantineFile is the name of the file that contains a Quarantine.
 const QuarantineFile = "quarantine"
 
-// Quarantine describes why a node's database must not be used: its result chain differs from that of the majority.
+// Quarantine describes why a node's database must not be used: its result chain differs from that of the majority,
+// or the node has dropped its rows.
 type Quarantine struct {
 	Index raft.Index `json:"index"`
 	// Mine is the result chain of this node at Index. Others is that of the majority; it is empty if no majority
@@ -25,6 +26,9 @@ type Quarantine struct {
 	Sound []raft.ID `json:"sound,omitempty"`
 	// Generation is the generation of the quarantined database. Empty means any generation.
 	Generation string `json:"generation,omitempty"`
+	// Dropped reports that the node has dropped its rows to make room for a snapshot. Others is then not empty, so that
+	// programs that do not know this field request a snapshot too.
+	Dropped bool `json:"dropped,omitempty"`
 	// Unread is the error that occurred while the file was read. If it is set, the other fields are empty.
 	Unread error `json:"-"`
 }
@@ -43,6 +47,9 @@ func ParseQuarantine(text []byte) (q Quarantine, err error) {
 func (q Quarantine) Error() string {
 	if q.Unread != nil {
 		return fmt.Sprintf("the file %q, which contains the reason, cannot be read: %v", QuarantineFile, q.Unread)
+	}
+	if q.Dropped {
+		return fmt.Sprintf("its disk was full, and at index %d it has dropped its rows to make room for a snapshot", q.Index)
 	}
 	if q.Others == "" {
 		return fmt.Sprintf("at index %d its result chain is %s, and no majority of the voters has equal chains: "+

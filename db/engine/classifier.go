@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"sync"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
@@ -59,8 +58,7 @@ const (
 )
 
 func newClassifier(e *Engine) *classifier {
-	cores := runtime.GOMAXPROCS(0)
-	return &classifier{engine: e, short: make(chan struct{}, 2*cores), long: make(chan struct{}, max(1, cores-1)), busy: make(map[*compiler]bool)}
+	return &classifier{engine: e, short: make(chan struct{}, 2*cores()), long: make(chan struct{}, max(1, cores()-1)), busy: make(map[*compiler]bool)}
 }
 
 // Expensive reports whether SQLite may need more than 0.1 s to compile a statement of a text: it is long, or it is an

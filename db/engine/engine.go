@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -134,6 +133,7 @@ type Engine struct {
 	// snapshot or backup is created.
 	connecting sync.RWMutex
 	temp       tempSpace
+	guard      spaceGuard
 	// freeSpace returns the free disk space. Tests replace it.
 	freeSpace func(dir string) (int64, error)
 	// written is the number of bytes of pages that were committed since the start.
@@ -240,11 +240,12 @@ func (e *Engine) Apply(entries []raft.Entry) (results []raft.Result, err error) 
 		if value := recover(); value != nil {
 			err = e.panicked(value)
 		}
+		e.guard.starved = err != nil && Full(err)
 	}()
 	results = make([]raft.Result, 0, len(entries))
 	began := time.Now()
 	expired := func() bool { return e.config.BatchTime > 0 && time.Since(began) > e.config.BatchTime }
-	if err := errors.Join(e.Quarantined(), e.reopen()); err != nil {
+	if err := errors.Join(e.Quarantined(), e.guard.suspension(), e.reopen()); err != nil {
 		return results, err
 	}
 	decoded, stop := e.decodeEntries(e.committed.Load().base.Applied.Index, entries)
@@ -266,6 +267,7 @@ func (e *Engine) Apply(entries []raft.Entry) (results []raft.Result, err error) 
 			continue
 		}
 		e.checkpointer.beforeBatch(e.writer)
+		e.guardSpace()
 		b, err := e.writer.applyBatch(e.executable(decoded[len(results):]), expired)
 		if err != nil {
 			e.abandon()
@@ -466,4 +468,4 @@ func (e *Engine) Size() int64 {
 }
 
 // Generation returns the name of the current generation. A snapshot or a restore replaces it.
-func (e *Engine) Generation() string { return strconv.Itoa(e.generation.Load().number) }
+func (e *Engine) Generation() string { return e.generation.Load().name() }

@@ -44,7 +44,8 @@ func (g generation) open(o sqlite.Options) (*sqlite.Conn, error) {
 	return sqlite.Open(g.file(), o)
 }
 
-func (g generation) path() string { return filepath.Join(g.dir, strconv.Itoa(g.number)) }
+func (g generation) name() string { return strconv.Itoa(g.number) }
+func (g generation) path() string { return filepath.Join(g.dir, g.name()) }
 func (g generation) file() string { return filepath.Join(g.path(), fileName) }
 
 // findGeneration returns the current generation. If there is no pointer, isNew is true and g is the first generation,
@@ -240,7 +241,7 @@ func writeSynced(files wal.Files, path string, flag int, content []byte, offset 
 }
 
 // A lifetime is the time in which connections to the database may be open. It ends with ErrClosed when the engine is
-// closed, and with ErrSwitched when the execution version changes. Then another one begins.
+// closed, and with the cause that Engine.alone receives. Then another one begins.
 type lifetime struct {
 	context.Context
 	end context.CancelCauseFunc
@@ -260,4 +261,23 @@ func (e *Engine) within(ctx context.Context) (context.Context, context.CancelFun
 	both, end := context.WithCancelCause(e.lifetime.Load())
 	stop := context.AfterFunc(ctx, func() { end(context.Cause(ctx)) })
 	return both, func() { stop(); end(nil) }
+}
+
+// alone ends everything that uses the database, closes all connections but the writer, and calls f. New reads wait meanwhile.
+// cause must match ErrSwitched. The caller must hold e.applying.
+func (e *Engine) alone(cause error, f func() error) error {
+	e.lifetime.Load().end(cause)
+	e.connecting.Lock() // waits for snapshots and backups
+	defer e.connecting.Unlock()
+	e.checkpointer.interrupt()
+	errs := []error{e.checkpointer.disconnect()}
+	resumeReaders, err := e.readers.disconnect()
+	defer resumeReaders()
+	errs = append(errs, err)
+	resumeClassifier, err := e.classifier.disconnect()
+	defer resumeClassifier()
+	errs = append(errs, err)
+	e.verifications.working.Wait()
+	e.begin()
+	return errors.Join(append(errs, f())...)
 }

@@ -57,17 +57,24 @@ type reader struct {
 	began uint64
 }
 
+// cores returns the number of goroutines that can run at the same time. A program may set GOMAXPROCS above the cores of the
+// machine, for goroutines that wait for the disk.
+func cores() int { return min(runtime.GOMAXPROCS(0), runtime.NumCPU()) }
+
 func newReaders(e *Engine) *readers {
 	return &readers{
 		engine: e,
 		slots:  make(chan struct{}, e.config.MaxReaders),
-		turns:  make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
+		turns:  make(chan struct{}, max(1, cores()-1)),
 		busy:   make(map[*reader]bool),
 	}
 }
 
 // openReader opens a read-only connection.
 func openReader(e *Engine) (*sqlite.Conn, error) {
+	if err := e.Quarantined(); err != nil { // the read may have waited for DropRows
+		return nil, err
+	}
 	conn, err := e.generation.Load().open(e.limited(sqlite.ReaderOptions()))
 	if err != nil {
 		return nil, fmt.Errorf("opening a reader: %w", err)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/changes"
@@ -72,12 +73,15 @@ func beginLog(path string) error {
 	return errors.Join(err, file.Close())
 }
 
-// inherit copies the internal tables and the state of another database, and records the entry as applied.
-func (w *writer) inherit(from *writer, entry decodedEntry, r *Result) error {
+// clusterTables are the internal tables that describe the cluster, without their prefix.
+var clusterTables = []string{"settings", "members", "authorities", "tokens", "users", "user_tokens"}
+
+// beginAs begins a transaction that copies internal tables and the state of another database, except its upload.
+func (w *writer) beginAs(from *writer, tables []string) error {
 	if err := w.begin(); err != nil {
 		return err
 	}
-	for _, table := range []string{"settings", "members", "authorities", "tokens", "users", "user_tokens", "sessions", "results"} {
+	for _, table := range tables {
 		if err := copyRows(w.conn, from.conn, internalPrefix+"_"+table); err != nil {
 			return fmt.Errorf("copying table %s_%s: %w", internalPrefix, table, err)
 		}
@@ -85,12 +89,20 @@ func (w *writer) inherit(from *writer, entry decodedEntry, r *Result) error {
 	if err := w.storeExecution(from.state.execution); err != nil {
 		return err
 	}
-	s := from.state
-	s.upload = Upload{}
+	w.state = from.state
+	w.state.upload = Upload{}
+	return nil
+}
+
+// inherit copies the internal tables and the state of another database, and records the entry as applied.
+func (w *writer) inherit(from *writer, entry decodedEntry, r *Result) error {
+	if err := w.beginAs(from, slices.Concat(clusterTables, []string{"sessions", "results"})); err != nil {
+		return err
+	}
+	s := &w.state
 	s.pass(entry.command.Time)
 	s.base.Applied = entry.ID
 	s.chain = s.chain.next(entry.ID.Index, r)
-	w.state = s
 	if w.changes.on = from.changes.on; w.changes.on {
 		w.changes.begin(entry.ID.Index)
 		w.changes.addStatement(changes.Restore, "")

@@ -154,9 +154,16 @@ func (e *Engine) validate(g generation, meta raft.SnapshotMeta) (*state, error) 
 	return &s, nil
 }
 
-// use switches to a generation that is already the current one for the next Open. It cannot fail. The next Apply opens
-// the writer.
+// use switches to a complete generation, which ends a quarantine and a suspension.
 func (e *Engine) use(next generation, installed *state) {
+	e.switchTo(next, installed)
+	e.guard.suspended.Store(nil)
+	e.quarantined.Store(nil)
+}
+
+// switchTo switches to a generation that is already the current one for the next Open. It cannot fail. The next Apply opens
+// the writer.
+func (e *Engine) switchTo(next generation, installed *state) {
 	// Reads of the old file may continue with another version.
 	next.version, _ = e.config.version(installed.execution) // validate has returned the error
 	old := e.generation.Swap(&next)
@@ -167,7 +174,6 @@ func (e *Engine) use(next generation, installed *state) {
 	e.history = chainHistory{}
 	e.chains.Unlock()
 	e.publish(installed, nil)
-	e.quarantined.Store(nil)
 	e.readers.renew()
 	removeOthers := func() error { return next.removeOthers(installed.upload) }
 	for _, leave := range []func() error{e.checkpointer.disconnect, e.classifier.abandon, removeOthers} {

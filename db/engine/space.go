@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"errors"
-	"fmt"
 	"os"
 
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -84,14 +82,10 @@ func (w *writer) truncateLog(file string) error {
 	if err != nil || moved < frames {
 		return err
 	}
-	if err := w.conn.Exec("PRAGMA busy_timeout=0"); err != nil { // do not wait for reads
+	if err := w.emptyLog(0); sqliteCode(err) != sqlite.CodeBusy {
 		return err
 	}
-	_, _, err = w.conn.WALCheckpoint(sqlite.CheckpointTruncate)
-	if sqliteCode(err) == sqlite.CodeBusy {
-		err = nil
-	}
-	return errors.Join(err, w.conn.TakeRefusal(), w.conn.Exec(fmt.Sprintf("PRAGMA busy_timeout=%d", sqlite.BusyMillis)))
+	return nil
 }
 
 // Trim is Shrink if the file is larger than its pages require. It does nothing while entries are applied or a transaction

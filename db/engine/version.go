@@ -78,7 +78,8 @@ var (
 	ErrVersion = errors.New("this program cannot execute the entries of the cluster")
 	// ErrUpgrade is also wrapped by the error if the version is newer than the program.
 	ErrUpgrade = errors.New("upgrade this node")
-	// ErrSwitched ends reads and copies when the execution version changes. They can be repeated.
+	// ErrSwitched ends reads and copies when the execution version changes. They can be repeated. The errors of
+	// reads that the engine ends for the space on its disk match it too.
 	ErrSwitched = errors.New("the cluster has changed its execution version")
 )
 
@@ -205,32 +206,20 @@ func (e *Engine) followVersion() error {
 	return nil
 }
 
-// useVersion ends everything that uses the database, closes all connections, and opens the database with another version.
-// Two libraries must never have the same file open, because each keeps the locks in its own memory. New reads wait
-// meanwhile. The caller must hold e.applying.
+// useVersion closes all connections, and opens the database with another version. Two libraries must never have the same file
+// open, because each keeps the locks in its own memory. The caller must hold e.applying.
 func (e *Engine) useVersion(version Version) error {
-	e.lifetime.Load().end(ErrSwitched)
-	e.connecting.Lock() // waits for snapshots and backups
-	defer e.connecting.Unlock()
-	e.checkpointer.interrupt()
-	errs := []error{e.checkpointer.disconnect()}
-	resumeReaders, err := e.readers.disconnect()
-	defer resumeReaders()
-	errs = append(errs, err)
-	resumeClassifier, err := e.classifier.disconnect()
-	defer resumeClassifier()
-	errs = append(errs, err)
-	e.verifications.working.Wait()
-	if e.writer != nil {
-		// The next writer continues the write-ahead log. To move it to the database would take too long.
-		errs = append(errs, e.writer.conn.Config(sqlite.ConfigNoCheckpointOnClose, true), e.writer.close())
-		e.writer = nil
-	}
-	next := *e.generation.Load()
-	next.version = version
-	e.generation.Store(&next)
-	e.begin()
-	return errors.Join(append(errs, e.reopen())...)
+	return e.alone(ErrSwitched, func() (err error) {
+		if e.writer != nil {
+			// The next writer continues the write-ahead log. To move it to the database would take too long.
+			err = errors.Join(e.writer.conn.Config(sqlite.ConfigNoCheckpointOnClose, true), e.writer.close())
+			e.writer = nil
+		}
+		next := *e.generation.Load()
+		next.version = version
+		e.generation.Store(&next)
+		return errors.Join(err, e.reopen())
+	})
 }
 
 // storedExecution returns the execution version of a database that no connection has open. Every SQLite can read

@@ -89,7 +89,9 @@ func survey(d *datadir.Dir, self datadir.Node, files wal.Files) (c Copy, err err
 	c.HasKey = c.authority != nil
 	c.BadRows = c.readDatabase(d)
 	if q, found := d.Quarantine(); found && q.About(c.generation) {
-		c.Quarantined = q
+		if c.Quarantined = q; q.Dropped {
+			c.BadRows = q // no recovery may continue with this database
+		}
 	}
 	c.Applied = c.base.Applied
 	c.Configuration = raft.ConfigurationAt{Index: c.base.ConfigurationIndex, Configuration: c.base.Configuration}

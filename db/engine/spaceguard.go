@@ -1,0 +1,112 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+// A new page is on the disk twice until SQLite's write-ahead log is truncated, and a read keeps the log from being truncated.
+// If the log grew until the disk is full, the checkpoint could never finish and the node could apply no further entry, not
+// even a deletion. The applier therefore empties the log while that is still possible, and ends the reads that prevent it.
+
+const (
+	// guardStep is the number of written bytes between two checks of the disk.
+	guardStep = 1 << 20
+	// guardShare is the part of the reserve that the write-ahead log may always use, so that reads continue on a full disk.
+	guardShare = 4
+	// guardGraceMillis is the time that reads have to end by themselves. No entries are applied meanwhile.
+	guardGraceMillis = 250
+)
+
+// spaceGuard is the state of guardSpace and Suspend.
+type spaceGuard struct {
+	// checked is the value of Engine.Written at the last check, and starved reports whether a batch has failed since then
+	// because the disk was full. Both are guarded by Engine.applying.
+	checked int64
+	starved bool
+	// suspended is the error of Apply while it is suspended.
+	suspended atomic.Pointer[error]
+}
+
+// interruption is the cause with which the engine closes all connections and opens them again. What it has ended can be
+// repeated, as after ErrSwitched.
+type interruption string
+
+func (i interruption) Error() string        { return string(i) }
+func (i interruption) Is(target error) bool { return target == ErrSwitched }
+
+const errCrowded interruption = "the disk of this node has no space for the writes that followed the start of the read " +
+	"(limit disk.reserve): repeat the read, or free space on the disk"
+
+// guardSpace empties the write-ahead log if the disk is getting too small for it. A failure loses no data and is only
+// logged. The caller must hold e.applying, and no transaction may be open.
+func (e *Engine) guardSpace() {
+	g := &e.guard
+	if !g.starved && e.Written()-g.checked < guardStep {
+		return
+	}
+	needed := g.starved || e.logCrowds()
+	g.checked, g.starved = e.Written(), false
+	if !needed {
+		return
+	}
+	e.checkpointer.interrupt()
+	err := errors.Join(e.checkpointer.disconnect(), e.writer.emptyLog(guardGraceMillis))
+	if sqliteCode(err) == sqlite.CodeBusy {
+		e.log.Warn("ending the reads of this node: they keep the write-ahead log of SQLite, for which the disk has no more space")
+		err = e.alone(errCrowded, func() error { return e.writer.emptyLog(guardGraceMillis) })
+	}
+	e.checkpointer.report(err)
+}
+
+// logCrowds reports whether the write-ahead log is larger than the space that a checkpoint would leave besides the reserve.
+// Then there is still room for a batch that is as large as the log.
+func (e *Engine) logCrowds() bool {
+	logBytes := int64(e.writer.frames) * frameBytes
+	if logBytes < e.config.Reserve/guardShare {
+		return false
+	}
+	free, err := e.freeSpace(e.config.Dir)
+	pages, fileBytes, ok := e.extent()
+	if err != nil || !ok { // the node logs that it does not know its space, and the batch returns an error of the writer
+		return false
+	}
+	growth := max(0, pages.all*sqlite.PageSize-fileBytes)
+	return logBytes > free-growth-e.config.Reserve
+}
+
+// emptyLog moves the write-ahead log to the database and truncates it. It fails with sqlite.CodeBusy if reads still use the
+// log after waitMillis.
+func (w *writer) emptyLog(waitMillis int) error {
+	if err := w.conn.Exec(fmt.Sprintf("PRAGMA busy_timeout=%d", waitMillis)); err != nil {
+		return err
+	}
+	_, _, err := w.conn.WALCheckpoint(sqlite.CheckpointTruncate)
+	if err == nil {
+		w.frames = 0
+	}
+	return errors.Join(err, w.conn.TakeRefusal(), w.conn.Exec(fmt.Sprintf("PRAGMA busy_timeout=%d", sqlite.BusyMillis)))
+}
+
+// Suspend makes Apply return why, until resume is called or a snapshot is installed. A node whose next entry fills the disk
+// calls it, so that further attempts do not take the space of a snapshot. Suspend frees what the last attempt has written.
+func (e *Engine) Suspend(why error) (resume func()) {
+	e.evict()
+	defer e.applying.Unlock()
+	e.guard.suspended.Store(&why)
+	if e.reopen() == nil { // otherwise the next Apply returns the error
+		e.guardSpace()
+	}
+	return func() { e.guard.suspended.CompareAndSwap(&why, nil) }
+}
+
+// suspension returns the argument of Suspend, or nil.
+func (g *spaceGuard) suspension() error {
+	if why := g.suspended.Load(); why != nil {
+		return *why
+	}
+	return nil
+}

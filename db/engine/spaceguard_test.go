@@ -1,0 +1,76 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/rsqld/rsqld/raft"
+)
+
+// A read that keeps the write-ahead log is ended before the files outgrow a small disk, and is not ended on a large one.
+func TestReadsEndBeforeTheDiskIsFull(t *testing.T) {
+	const reserve, inserts = 2 << 20, 18
+	for _, disk := range []int64{16 << 20, 1 << 30} {
+		t.Run(fmt.Sprint(disk>>20, " MiB"), func(t *testing.T) {
+			e := openEngine(t, Config{Reserve: reserve})
+			e.freeSpace = func(string) (int64, error) { return disk - e.Size(), nil }
+			l := newLog(t)
+			l.must(e, "create table t(a)")
+			pin, err := e.Pin(t.Context(), e.NewSessionValues())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer pin.Close()
+			for i := range int64(inserts) {
+				l.must(e, "insert into t values(zeroblob(512 * 1024))")
+				log, err := os.Stat(e.file() + "-wal")
+				if err != nil {
+					t.Fatal(err)
+				}
+				if needed := (i+1)*512<<10 + log.Size(); needed > disk-reserve {
+					t.Fatalf("after row %d a checkpoint needs %d bytes of a disk of %d", i, needed, disk)
+				}
+			}
+			_, err = pin.Query(t.Context(), "select count(*) from t", nil, &rows{})
+			if small := disk < 1<<30; small != (errors.Is(err, ErrSwitched) && strings.Contains(err.Error(), "disk.reserve")) || !small && err != nil {
+				t.Errorf("the old read returns %v", err)
+			}
+			if got := rowsOf(t, e, "select count(*) from t"); got != fmt.Sprint(inserts) {
+				t.Errorf("a new read counts %s rows, want %d", got, inserts)
+			}
+		})
+	}
+}
+
+// Written counts a commit fully after the write-ahead log was truncated.
+func TestWrittenAfterTruncation(t *testing.T) {
+	e := openEngine(t, Config{})
+	l := newLog(t)
+	l.must(e, "create table t(a); insert into t values(zeroblob(1000000))")
+	if err := e.writer.emptyLog(0); err != nil {
+		t.Fatal(err)
+	}
+	before := e.Written()
+	l.must(e, "insert into t values(zeroblob(2000000))")
+	if written := e.Written() - before; written < 2000000 {
+		t.Errorf("a row of 2,000,000 bytes counts as %d", written)
+	}
+}
+
+func TestSuspend(t *testing.T) {
+	e := openEngine(t, Config{})
+	l := newLog(t)
+	l.must(e, "create table t(a)")
+	why := errors.New("a snapshot is arriving")
+	resume := e.Suspend(why)
+	if results, err := e.Apply([]raft.Entry{l.script("insert into t values(1)")}); len(results) != 0 || !errors.Is(err, why) {
+		t.Errorf("Apply returns %d results and %v", len(results), err)
+	}
+	resume()
+	if l.apply(e); rowsOf(t, e, "select a from t") != "1" {
+		t.Error("the entry was not applied afterwards")
+	}
+}
