@@ -244,10 +244,13 @@ func (e *Engine) Apply(entries []raft.Entry) (results []raft.Result, err error) 
 	}()
 	results = make([]raft.Result, 0, len(entries))
 	began := time.Now()
-	expired := func() bool { return e.config.BatchTime > 0 && time.Since(began) > e.config.BatchTime }
+	expired := func() bool {
+		return e.writer.returned > maxReturned || e.config.BatchTime > 0 && time.Since(began) > e.config.BatchTime
+	}
 	if err := errors.Join(e.Quarantined(), e.guard.suspension(), e.reopen()); err != nil {
 		return results, err
 	}
+	e.writer.returned = 0
 	decoded, stop := e.decodeEntries(e.committed.Load().base.Applied.Index, entries)
 	defer e.releaseEntries()
 	for len(results) < len(decoded) {

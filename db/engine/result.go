@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"math"
+
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -85,7 +87,13 @@ type Column struct {
 
 // appendRow appends the current row of stmt in packed format.
 func appendRow(dst []byte, stmt *sqlite.Stmt, columns int) []byte {
-	for i := range columns {
+	return appendRowUpTo(dst, stmt, columns, math.MaxInt)
+}
+
+// appendRowUpTo is appendRow, but ends after the value with which dst exceeds a size in bytes. A row of zeroblobs needs no memory
+// before it is read.
+func appendRowUpTo(dst []byte, stmt *sqlite.Stmt, columns, size int) []byte {
+	for i := 0; i < columns && len(dst) <= size; i++ {
 		switch stmt.ColumnType(i) {
 		case sqlite.Integer:
 			dst = wire.AppendInteger(dst, stmt.ColumnInt64(i))

@@ -25,7 +25,8 @@ var (
 
 // Trial is the outcome of a script that was executed on a private view.
 type Trial struct {
-	// Result is the result that an entry with the script would have had when the trial began.
+	// Result is the result that an entry with the script would have had when the trial began. It contains rows only if
+	// it is Repeated.
 	Result *Result
 	// Budget is the budget for that entry: twice the amounts of the trial, and at least the settings sql.light_*.
 	Budget *commandpb.Budget
@@ -97,7 +98,7 @@ func (e *Engine) tryOn(ctx context.Context, snapshot *sqlite.Conn, c *commandpb.
 		return nil, fmt.Errorf("taking a snapshot: %w", err)
 	}
 	defer view.Close()
-	w := &writer{clock: sqlite.NewClock(), written: new(atomic.Int64)}
+	w := &writer{clock: sqlite.NewClock(), written: new(atomic.Int64), countsRows: true}
 	if err := w.open(file.Name(), e.limited(sqlite.ViewOptions(w.clock, view))); err != nil {
 		return nil, err
 	}

@@ -17,6 +17,10 @@ type writer struct {
 	meter meter
 	users *preparer
 	own   ownStatements
+	// returned is the size in bytes of the results of statements in the current call of Apply.
+	returned int
+	// countsRows is set in a trial, which needs only the size of the rows that statements return.
+	countsRows bool
 	// state is the state of the open transaction, or the last committed state if there is none.
 	state state
 	// changed reports whether the open transaction has written internal tables other than _rsqld_meta.
