@@ -3,8 +3,9 @@
 //
 // A [Scanner] returns one [Token] after the other, by the rules of SQLite's tokenizer. A [Boundary] finds the end of a
 // statement; a trigger contains semicolons that do not end it. [Split], [Skip] and [First] are the common uses of the
-// two. [ParseControl] and [ParseSavepoint] recognize the statements of transactions.
-// Only [Token.Name], [FoldName] and [Module] allocate memory.
+// two. [ParseControl] and [ParseSavepoint] recognize the statements of transactions, and a [Nesting] follows them.
+// [Statements] yields the statements of a text, [Parameters] names the parameters of one, and [PragmaWithValue] names the
+// pragma that it sets. Only [Token.Name], [FoldName], [Module], [Parameters], [PragmaWithValue] and [Nesting] allocate memory.
 //
 // The package does not parse: only SQLite can decide whether tokens form a statement. For each statement that SQLite
 // accepts, the tokens and the end of the statement are the same as SQLite's; the tests compare them.

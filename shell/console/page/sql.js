@@ -58,7 +58,8 @@ export async function run(sql = chosen(), explain = false) {
     }
   } catch (error) {
     failed = error;
-    session.baton = null; // a transaction ends with its connection
+    // A transaction outlives a SELECT that is stopped. If the node cannot close its stream, the stream is gone or expires.
+    session.close().catch(() => {});
     const stopped = running.signal.aborted;
     const refused = !stopped && error instanceof Refused;
     const reason = refused ? error.message : stopped ? "The statement was stopped." : `The node does not answer: ${error.message}.`;

@@ -42,12 +42,12 @@ export class Session {
         break;
       }
     }
-    if (!result.error && /^(commit|end|rollback)\b(?!.*\bto\b)/i.test(sql)) await this.#close();
+    if (!result.error && /^(commit|end|rollback)\b(?!.*\bto\b)/i.test(sql)) await this.close();
     return result;
   }
 
-  /** #close ends the stream of a transaction that is over. */
-  async #close() {
+  /** close ends the stream, and rolls back its transaction if it is open. */
+  async close() {
     const baton = this.baton;
     this.baton = null;
     if (baton) await request("/v3/pipeline", { body: { baton, requests: [{ type: "close" }] } });
