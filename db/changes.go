@@ -17,6 +17,9 @@ import (
 // changesInterval is the time after which a client without changes receives the index that the node has applied.
 const changesInterval = 5 * time.Second
 
+// eventCopies is the number of copies of a large event in memory: read from its file, in a frame, and decoded by the HTTP API.
+const eventCopies = 3
+
 // changesColumns are the columns of the verb "changes". The first ones are those of an event, see package changes. last is 1
 // for the last event of a log entry.
 var changesColumns = []string{"index", "operation", "table", "columns", "key", "before", "after", "sql", "last"}
@@ -38,11 +41,16 @@ func (s *session) changes(ctx context.Context, id uint64, args []string) *sqlpb.
 	if failed != nil {
 		return failure(id, failed)
 	}
-	reader, err := s.node.engine.Changes().Read(from)
+	reader, err := s.node.engine.Changes().ReadInParts(from)
 	if err != nil {
 		return failure(id, changesError(err))
 	}
-	f := &feed{out: output{session: s, request: id, bounded: true}, from: from, tables: selectTables(args[min(len(args), 1):])}
+	if from > uint64(s.node.engine.Applied()) {
+		if stale := s.node.checkFeed(ctx); stale != nil {
+			return failure(id, stale)
+		}
+	}
+	f := &feed{node: s.node, out: output{session: s, request: id, bounded: true}, from: from, tables: selectTables(args[min(len(args), 1):])}
 	err = f.run(ctx, reader)
 	switch {
 	case f.out.failed != nil:
@@ -78,10 +86,25 @@ func (s *session) firstChange(ctx context.Context, args []string) (uint64, *Erro
 	return from, nil
 }
 
+// checkFeed returns an error if a client must not wait for changes at this node, because others may have newer ones.
+func (n *Node) checkFeed(ctx context.Context) *Error {
+	err := n.checkAge(ctx, readyAge, proofInterval)
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return ended(ctx)
+	}
+	return staleError("%v: continue at another node", err)
+}
+
 // changesError returns the error for a client that must use another node.
 func changesError(err error) *Error {
 	var gone *changes.GoneError
+	var own *Error
 	switch {
+	case errors.As(err, &own):
+		return own
 	case errors.As(err, &gone):
 		return &Error{Class: sqlpb.Class_CLASS_GONE, Message: err.Error(), index: raft.Index(gone.First - 1)}
 	case errors.Is(err, changes.ErrOff):
@@ -92,6 +115,7 @@ func changesError(err error) *Error {
 
 // feed sends changes to a client.
 type feed struct {
+	node   *Node
 	out    output
 	from   uint64 // the first index
 	tables tableSelection
@@ -115,10 +139,13 @@ func (f *feed) run(ctx context.Context, reader *changes.Reader) error {
 	for {
 		frame, err := f.next(ctx, reader)
 		if errors.Is(err, errNoChanges) {
+			if stale := f.node.checkFeed(ctx); stale != nil {
+				return stale
+			}
 			err = f.sendPosition(position)
 		}
 		if err == nil {
-			err = f.send(frame)
+			err = f.send(ctx, frame)
 		}
 		if err != nil {
 			return err
@@ -141,51 +168,88 @@ func (f *feed) next(ctx context.Context, reader *changes.Reader) (changes.Frame,
 }
 
 // send sends the events of a frame.
-func (f *feed) send(frame changes.Frame) error {
-	for rest := frame.Events; len(rest) > 0; {
-		var event changes.Event
-		var err error
-		if event, rest, err = changes.CutEvent(rest); err != nil {
+func (f *feed) send(ctx context.Context, frame changes.Frame) error {
+	for event, err := range frame.All() {
+		if err != nil {
 			return err
 		}
 		if event.Index < f.from || event.Table != "" && !f.tables.contains(event.Table) {
 			continue
 		}
-		if err := f.add(event); err != nil {
+		if err := f.add(ctx, event); err != nil {
 			return err
 		}
-		if table, ok := f.tables.renamedInto(event.SQL()); ok {
-			row := []any{int64(event.Index), changes.Restore, table, nil, nil, nil, nil, nil}
-			if err := f.add(changes.Event{Index: event.Index, Packed: wire.AppendRow(nil, row)}); err != nil {
-				return err
-			}
+		if err := f.addRestore(ctx, event); err != nil {
+			return err
 		}
 	}
 	if frame.Last == 0 {
 		return nil
 	}
-	return f.sendPending(true)
+	return f.sendPending(ctx, true)
+}
+
+// addRestore adds the event that follows one which renames a table into the selection.
+func (f *feed) addRestore(ctx context.Context, event changes.Event) error {
+	if event.Operation != changes.Schema || len(f.tables) == 0 {
+		return nil
+	}
+	var restore []byte
+	err := f.load(ctx, event, func(packed []byte) error {
+		if table, ok := f.tables.renamedInto(changes.Event{Operation: changes.Schema, Packed: packed}.SQL()); ok {
+			restore = wire.AppendRow(nil, []any{int64(event.Index), changes.Restore, table, nil, nil, nil, nil, nil})
+		}
+		return nil
+	})
+	if restore == nil {
+		return err
+	}
+	return f.add(ctx, changes.Event{Index: event.Index, Packed: restore})
 }
 
 // add makes an event the pending one, and sends the previous one.
-func (f *feed) add(event changes.Event) error {
-	err := f.sendPending(event.Index != f.pending.Index)
+func (f *feed) add(ctx context.Context, event changes.Event) error {
+	err := f.sendPending(ctx, event.Index != f.pending.Index)
 	f.pending = event
 	return err
 }
 
 // sendPending sends the pending event, if there is one.
-func (f *feed) sendPending(last bool) error {
-	if f.pending.Packed == nil {
+func (f *feed) sendPending(ctx context.Context, last bool) error {
+	event := f.pending
+	if event.Size() == 0 {
 		return nil
 	}
+	f.pending = changes.Event{}
 	isLast := int64(0)
 	if last {
 		isLast = 1
 	}
-	f.row = wire.AppendInteger(append(f.row[:0], f.pending.Packed...), isLast)
-	f.pending = changes.Event{}
-	return f.out.Row(f.row)
+	return f.load(ctx, event, func(packed []byte) error { return f.out.add(wire.AppendInteger(packed, isLast)) })
+}
+
+// load calls use with a packed event, after which there is room for an integer. For a large event it first waits for memory.
+func (f *feed) load(ctx context.Context, event changes.Event, use func(packed []byte) error) error {
+	row, size := f.row[:0], event.Size()+len(wire.AppendInteger(f.row[:0], 1))
+	if size > largeRowBytes {
+		if err := f.out.flush(true); err != nil {
+			return err
+		}
+		free, err := f.node.memory.Changes.Wait(ctx, eventCopies*int64(size))
+		if err != nil {
+			return err
+		}
+		defer free()
+		row = make([]byte, 0, size)
+	} else if size > cap(row) {
+		f.row = make([]byte, 0, size)
+		row = f.row
+	}
+	packed, err := event.Append(row)
+	if err != nil {
+		return err
+	}
+	return use(packed)
 }
 
 func (f *feed) sendPosition(index uint64) error {

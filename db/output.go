@@ -43,6 +43,8 @@ type output struct {
 	failed  *Error // the error of sending a frame
 	// bounded makes receiveTimeout apply.
 	bounded bool
+	// extraTime extends receiveTimeout while a large row is sent.
+	extraTime time.Duration
 	// reading is the context of the current read. The read ends at the latest at deadline.
 	reading  context.Context
 	deadline time.Time
@@ -54,28 +56,48 @@ type output struct {
 
 // Columns implements engine.Sink.
 func (o *output) Columns(columns []engine.Column) error {
+	size := 0
 	for _, c := range columns {
-		o.gathered += len(c.Name) + len(c.DeclaredType) + columnOverhead
+		size += len(c.Name) + len(c.DeclaredType) + columnOverhead
 	}
+	if size > maxRowBytes {
+		o.failed = tooLarge("the names of the columns have %d bytes and may have %d (limit max_row): shorten them with AS", size, maxRowBytes)
+		return o.failed
+	}
+	if err := o.hold(size); err != nil {
+		return err
+	}
+	o.gathered += size
 	return o.send(&sqlpb.ServerFrame{Frame: new(columnsMessage).set(o.request, columns)}, false)
 }
 
 // Row implements engine.Sink. row is packed and valid until Row returns.
 func (o *output) Row(row []byte) error {
 	if len(row) > maxRowBytes {
-		o.failed = tooLarge("a row of %d bytes exceeds the maximum of %d: select its values in parts with substr()", len(row), maxRowBytes)
+		o.failed = tooLarge("a row of %d bytes exceeds the maximum of %d (limit max_row): select its values in parts with substr()", len(row), maxRowBytes)
 		return o.failed
 	}
-	if len(row) > transport.SmallFrame {
+	if err := o.hold(len(row)); err != nil {
+		return err
+	}
+	return o.add(row)
+}
+
+// hold takes memory for a frame of a size in bytes until the request ends.
+func (o *output) hold(size int) error {
+	if size > transport.SmallFrame {
 		o.watch() // the client may have to read other answers first
-		if o.failed = o.session.holdMemory(o.context(), len(row)); o.failed != nil {
+		if o.failed = o.session.holdMemory(o.context(), size); o.failed != nil {
 			return o.failed
 		}
 	}
-	if len(o.rows.Packed)+len(row) > maxRowBytes {
-		if err := o.flush(true); err != nil {
-			return err
-		}
+	return nil
+}
+
+// add sends or buffers a row whose memory is counted.
+func (o *output) add(row []byte) error {
+	if len(row) > largeRowBytes {
+		return o.sendLarge(row)
 	}
 	o.rows.Packed = append(o.rows.Packed, row...)
 	o.rows.Count++
@@ -116,9 +138,7 @@ func (o *output) flush(now bool) error {
 	if o.rows.Count == 0 {
 		return nil
 	}
-	frame := &sqlpb.Rows{Id: o.request, Count: o.rows.Count, Packed: o.rows.Packed}
-	o.gathered += len(o.rows.Packed)
-	err := o.send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Rows{Rows: frame}}, now)
+	err := o.sendPacked(o.rows.Packed, o.rows.Count, now)
 	o.rows.Packed, o.rows.Count = o.rows.Packed[:0], 0
 	return err
 }
@@ -130,7 +150,7 @@ func (o *output) send(frame *sqlpb.ServerFrame, now bool) error {
 	}
 	s := o.session
 	if o.bounded {
-		defer time.AfterFunc(receiveTimeout, func() { s.stream.Cancel(stalledCode) }).Stop()
+		defer time.AfterFunc(receiveTimeout+o.extraTime, func() { s.stream.Cancel(stalledCode) }).Stop()
 	}
 	s.out.Lock()
 	defer s.out.Unlock()
@@ -287,6 +307,11 @@ func (e *execution) write(ctx context.Context, term raft.Term, values *engine.Se
 	if e.request.Seq != 0 {
 		command.Session, command.Seq, command.Part, command.Digest = e.owner[:], e.request.Seq, uint32(e.wrote), e.digest()
 	}
+	free, failed := e.node.reserveResults(ctx, script)
+	if failed != nil {
+		return failed
+	}
+	defer free()
 	result, failed := e.proposeScript(ctx, term, command)
 	if failed != nil {
 		return failed
@@ -321,6 +346,11 @@ func (e *execution) answer(result *engine.Result) *Error {
 	if result.Err != nil {
 		return entryError(result)
 	}
+	free, failed := e.node.takeMemory(returnedBytes(result)) // a wait would keep the rows of any number of writes
+	if failed != nil {
+		return executed(result.Index, failed)
+	}
+	defer free()
 	for _, statement := range result.Statements {
 		if err := e.sendStatementResult(result.Index, statement); err != nil {
 			return executed(result.Index, err)
@@ -368,17 +398,14 @@ func (e *execution) sendRows(r engine.StatementResult) *Error {
 
 // sendRowFrames sends rows in frames of the usual size.
 func (e *execution) sendRowFrames(r engine.StatementResult) *Error {
-	decoder := wire.NewRowDecoder(r.Rows, len(r.Columns), r.RowCount)
-	row := make([]any, len(r.Columns))
-	var packed []byte
-	for decoder.Next(row) {
-		packed = wire.AppendRow(packed[:0], row)
-		if e.out.Row(packed) != nil {
+	for rest := r.Rows; len(rest) > 0; {
+		row, after, ok := wire.CutRow(rest, len(r.Columns))
+		if !ok {
+			return protocolError("the rows that the write returned are malformed")
+		}
+		if rest = after; e.out.Row(row) != nil {
 			return e.out.failed
 		}
-	}
-	if err := decoder.Err(); err != nil {
-		return protocolError("reading the rows that the write returned: %v", err)
 	}
 	return nil
 }

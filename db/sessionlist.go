@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -164,6 +165,9 @@ func (s *session) activity() (state, statement string) {
 
 // setStatement stores the first statement of the current request, for the list of sessions.
 func (s *session) setStatement(statement string) {
+	if len(statement) > transport.SmallFrame { // an idle session must not keep memory that is not counted
+		statement = strings.Clone(statement[:transport.SmallFrame])
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.statement = statement

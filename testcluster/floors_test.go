@@ -69,6 +69,8 @@ var floors = map[string]int{
 
 	"/db/httpapi/internal/stateless": 61,
 	"/db/sqlite/internal/hook":       5,
+	"/db/httpapi/internal/pieces":    61,
+	"/db/httpapi/internal/shape":     61,
 }
 
 // doors lists external packages that only some packages may import.

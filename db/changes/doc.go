@@ -20,6 +20,9 @@
 // again after entries that were not recorded here, because they arrived in a snapshot or the files were lost. [Reader.Next]
 // then returns a [GoneError].
 //
+// A reader of [Log.ReadInParts] verifies a large frame without keeping it, and reads its events when they are needed. Its
+// memory does not depend on their size.
+//
 // Only Publish removes old files. Events that are undone therefore have no effect on the range, however large they are.
 //
 // The files are not synced. After a power failure, a node may therefore begin again too.

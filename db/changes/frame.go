@@ -32,6 +32,9 @@ const (
 //	sql        TEXT     the statement that has changed the schema, or NULL
 const Fields = 8
 
+// headFields is the number of values that an [Event] contains in decoded form.
+const headFields = 3
+
 // Operations of events.
 const (
 	Insert  = "insert"
@@ -47,6 +50,8 @@ type Frame struct {
 	Last uint64
 	// Events contains packed events.
 	Events []byte
+	// stored replaces Events in a large frame of [Log.ReadInParts].
+	stored span
 }
 
 var (
@@ -94,7 +99,7 @@ func readFrame(r *bufio.Reader) (f Frame, size int64, err error) {
 	if n <= 0 {
 		return f, 0, fmt.Errorf("%w: it has no index", errFrame)
 	}
-	return Frame{last, body[n:]}, headerBytes + int64(length), nil
+	return Frame{Last: last, Events: body[n:]}, headerBytes + int64(length), nil
 }
 
 // Event is a decoded event.
@@ -104,9 +109,11 @@ type Event struct {
 	Table     string
 	// Packed is the whole event.
 	Packed []byte
+	// stored replaces Packed in a large event of [Log.ReadInParts].
+	stored span
 }
 
-// SQL returns the statement of an event of the operation Schema, and otherwise an empty text.
+// SQL returns the statement of an event of the operation Schema, and otherwise an empty text. It needs Packed.
 func (e Event) SQL() string {
 	if e.Operation != Schema {
 		return ""
@@ -122,7 +129,7 @@ func CutEvent(events []byte) (e Event, rest []byte, err error) {
 	if !ok {
 		return e, nil, fmt.Errorf("%w: an event is incomplete", errFrame)
 	}
-	var values [3]wire.Value
+	var values [headFields]wire.Value
 	left := packed
 	for i := range values {
 		values[i], left, _ = wire.CutValue(left) // CutRow has decoded it
@@ -130,5 +137,5 @@ func CutEvent(events []byte) (e Event, rest []byte, err error) {
 	if values[0].Class != wire.Integer || values[1].Class != wire.Text {
 		return e, nil, fmt.Errorf("%w: an event has no index or no operation", errFrame)
 	}
-	return Event{uint64(values[0].Integer), string(values[1].Bytes), string(values[2].Bytes), packed}, rest, nil
+	return Event{Index: uint64(values[0].Integer), Operation: string(values[1].Bytes), Table: string(values[2].Bytes), Packed: packed}, rest, nil
 }

@@ -201,7 +201,7 @@ func (l *Log) write(last uint64) {
 		l.Fail(errors.New("there is no file for the changes"))
 		return
 	}
-	l.frame = Frame{last, l.batch}.append(l.frame[:0])
+	l.frame = Frame{Last: last, Events: l.batch}.append(l.frame[:0])
 	end := l.end + int64(len(l.frame))
 	if end > l.config.MaxBytes {
 		l.Fail(errBatch)

@@ -267,8 +267,8 @@ func TestNext(t *testing.T) {
 
 // Any bytes are frames or an error, and what was read is encoded in the same way.
 func FuzzFrame(f *testing.F) {
-	f.Add(Frame{7, event(7, "a")}.append(nil))
-	f.Add(Frame{0, bytes.Repeat(event(7, "a"), 3)}.append(nil))
+	f.Add(Frame{Last: 7, Events: event(7, "a")}.append(nil))
+	f.Add(Frame{Last: 0, Events: bytes.Repeat(event(7, "a"), 3)}.append(nil))
 	f.Add([]byte{0, 0, 0, 1, 0, 0, 0, 0})
 	f.Fuzz(func(t *testing.T, data []byte) {
 		frame, size, err := readFrame(bufio.NewReader(bytes.NewReader(data)))

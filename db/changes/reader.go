@@ -28,12 +28,13 @@ func (e *GoneError) Error() string {
 
 // Reader reads frames. Its methods must be called by one goroutine at a time.
 type Reader struct {
-	log    *Log
-	next   uint64 // the first index that was not read completely
-	file   *file
-	offset int64 // of the next frame
-	era    int
-	frames *bufio.Reader // from offset on
+	log     *Log
+	next    uint64 // the first index that was not read completely
+	file    *file
+	offset  int64 // of the next frame
+	era     int
+	frames  *bufio.Reader // from offset on
+	inParts bool          // large frames stay in their file
 }
 
 // Read returns a reader for the changes from an index on. Its first frames may contain earlier ones. If the database has not
@@ -52,6 +53,15 @@ func (l *Log) Read(from uint64) (*Reader, error) {
 	}
 	r.frames.Reset(io.NewSectionReader(r.file, 0, 0))
 	return r, nil
+}
+
+// ReadInParts is Read with little memory for frames of any size. The caller uses [Frame.All] instead of Frame.Events.
+func (l *Log) ReadInParts(from uint64) (*Reader, error) {
+	r, err := l.Read(from)
+	if err == nil {
+		r.inParts = true
+	}
+	return r, err
 }
 
 // check returns an error if the next index is not available. The caller holds the lock of the Log.
@@ -89,7 +99,7 @@ func (r *Reader) TryNext() (f Frame, ok bool, err error) {
 // read returns the next frame, or a channel that is closed when there may be one.
 func (r *Reader) read() (f Frame, more <-chan struct{}, err error) {
 	for more == nil {
-		f, size, err := readFrame(r.frames)
+		f, size, err := r.frame()
 		if err != nil {
 			if more, err = r.load(err); err != nil {
 				return f, nil, err
@@ -106,6 +116,16 @@ func (r *Reader) read() (f Frame, more <-chan struct{}, err error) {
 		}
 	}
 	return f, more, nil
+}
+
+// frame reads the frame at the offset, and returns its size in the file.
+func (r *Reader) frame() (Frame, int64, error) {
+	if r.inParts {
+		if f, size, err := r.skipFrame(); size > 0 || err != nil {
+			return f, size, err
+		}
+	}
+	return readFrame(r.frames)
 }
 
 // load continues after the error of the previous frame, usually io.EOF. It returns a channel if there is nothing to read

@@ -53,7 +53,7 @@ const ChangesPause = 200 * time.Millisecond
 // the index 0 it begins with the next write. Without tables it returns the changes of all tables. The iterator waits for new
 // changes until the loop or ctx ends.
 //
-// If the node is lost or lacks changes, the iterator continues at another node. It ends with an error of [ErrGone] if no node
+// If the node is lost, stale or lacks changes, the iterator continues at another node. It ends with an error of [ErrGone] if no node
 // has the changes, and with the first other error that a repetition does not solve. A program that stores the index of the last
 // change with Last set can continue after it with the next index.
 func (c *Connector) Changes(ctx context.Context, from uint64, tables ...string) iter.Seq2[Change, error] {
@@ -151,6 +151,7 @@ func (c *Conn) Changes(ctx context.Context, from uint64, tables ...string) iter.
 		if results.NextResult() {
 			for results.Next() {
 				change, err := decodeChange(results.Row())
+				clear(results.Row()) // it would keep a large change in memory until the next one arrives
 				if !yield(change, err) || err != nil {
 					return
 				}
@@ -191,13 +192,16 @@ func decodeChange(row []any) (c Change, err error) {
 	return c, nil
 }
 
-// unpack decodes a packed row. The values do not refer to it.
+// unpack decodes a packed row. Its blobs refer to it only if it fills most of its frame, which is not used again.
 func unpack(packed []byte) ([]any, error) {
 	count, err := wire.CountValues(packed)
 	if err != nil || count == 0 {
 		return nil, err
 	}
-	rows, err := wire.DecodeRows(slices.Clone(packed), count, 1)
+	if len(packed) < fullFrame {
+		packed = slices.Clone(packed)
+	}
+	rows, err := wire.DecodeRows(packed, count, 1)
 	if err != nil {
 		return nil, err
 	}

@@ -101,6 +101,7 @@ func (a *API) watch(w http.ResponseWriter, r *http.Request) {
 	defer release(true)
 	ctx, end := untilClosing(r)
 	defer end()
+	beginEvents(w.Header())
 	a.node.Watch().Stream(ctx, w, conn.Connected)
 }
 

@@ -128,7 +128,11 @@ func (a *API) libsqlRoutes() {
 
 // rqliteRoutes registers the API of rqlite.
 func (a *API) rqliteRoutes() {
-	protocol := rqlite.New(rqlite.Options{Session: a.session, HTTPAddress: a.httpAddress, Logger: a.log})
+	options := rqlite.Options{Session: a.session, HTTPAddress: a.httpAddress, Hold: holdAnswer, Logger: a.log}
+	if node, limits := a.node.(interface{ MaxStatements() int }); limits {
+		options.MaxStatements = node.MaxStatements()
+	}
+	protocol := rqlite.New(options)
 	for _, path := range []string{"/db/", "/status", "/nodes", "/leader"} {
 		a.mux.Handle(path, a.requireUser(protocol, jsonBody))
 	}
@@ -174,10 +178,16 @@ func loginError(err error) error {
 	return refuse(http.StatusServiceUnavailable, "UNAVAILABLE", "%s", failed.Message)
 }
 
-// writeError sends an error as JSON. Clients of libSQL read message and code, those of rqlite read error.
-func writeError(w http.ResponseWriter, err error) {
+// statusOf returns an error with its status.
+func statusOf(err error) *statusError {
 	answer := &statusError{status: http.StatusInternalServerError, code: "INTERNAL", text: err.Error()}
 	errors.As(err, &answer)
+	return answer
+}
+
+// writeError sends an error as JSON. Clients of libSQL read message and code, those of rqlite read error.
+func writeError(w http.ResponseWriter, err error) {
+	answer := statusOf(err)
 	if answer.status == http.StatusUnauthorized {
 		// A challenge for Basic would make browsers ask for a password, store it, and send it with requests of other pages.
 		w.Header().Set("WWW-Authenticate", `Bearer realm="rsqld"`)

@@ -1,15 +1,11 @@
 package httpapi
 
 import (
-	"encoding/base64"
-	"encoding/json"
 	"errors"
-	"math"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/rsqld/rsqld/db/driver"
 )
@@ -31,27 +27,30 @@ func (a *API) changes(w http.ResponseWriter, r *http.Request) {
 	ctx, end := untilClosing(r)
 	defer end()
 	out, begun := http.NewResponseController(w), false
-	var event []byte
+	events := eventWriter{out: w}
 	for change, err := range conn.Changes(ctx, from, tables...) {
-		if err != nil && !begun {
-			writeError(w, changesError(err))
-		}
 		if err != nil {
+			if !begun {
+				writeError(w, changesError(err))
+			} else if ctx.Err() == nil {
+				events.failure(statusOf(changesError(err)))
+			}
 			return // the client connects again
 		}
 		if !begun {
-			w.Header().Set("Content-Type", "text/event-stream")
+			beginEvents(w.Header())
 			begun = true
 		}
-		event = appendChange(event[:0], change)
-		_, err := w.Write(event)
-		if err == nil && change.Last {
-			err = out.Flush()
-		}
-		if err != nil {
+		if events.change(change) != nil || change.Last && out.Flush() != nil {
 			return // the client has disconnected
 		}
 	}
+}
+
+// beginEvents sets the headers of a stream of events. Without the second one, nginx delays events until its buffer is full.
+func beginEvents(header http.Header) {
+	header.Set("Content-Type", "text/event-stream")
+	header.Set("X-Accel-Buffering", "no")
 }
 
 // selectedChanges returns the first index and the tables that a client wants.
@@ -91,109 +90,16 @@ func firstChange(r *http.Request) (uint64, error) {
 	return index, nil
 }
 
-// changesError returns the response for an error before the first event.
+// changesError returns the response for an error of the feed.
 func changesError(err error) error {
 	if failed, is := errors.AsType[*driver.Error](err); is && errors.Is(err, driver.ErrGone) {
 		return &statusError{http.StatusGone, "GONE", failed.Message, failed.Index()}
 	}
+	if errors.Is(err, driver.ErrStale) {
+		return refuse(http.StatusServiceUnavailable, "STALE", "%v", err)
+	}
+	if failed, is := errors.AsType[*driver.Error](err); is && failed.Class == driver.ClassProtocol {
+		return refuse(http.StatusBadRequest, "BAD_REQUEST", "%s", failed.Message)
+	}
 	return loginError(err)
-}
-
-// appendChange appends an event. A position is an event without data, from which browsers take only the id.
-func appendChange(b []byte, c driver.Change) []byte {
-	if c.Last {
-		b = append(strconv.AppendUint(append(b, "id: "...), c.Index, 10), '\n')
-	}
-	if c.Operation == driver.OperationPosition {
-		return append(b, '\n')
-	}
-	b = strconv.AppendUint(append(b, `data: {"index":`...), c.Index, 10)
-	b = append(append(append(b, `,"operation":"`...), c.Operation...), '"')
-	if c.SQL != "" {
-		b = appendText(append(b, `,"sql":`...), c.SQL)
-	}
-	if c.Table != "" {
-		b = appendText(append(b, `,"table":`...), c.Table)
-	}
-	if c.Columns != nil {
-		row := c.Before
-		if row == nil {
-			row = c.After
-		}
-		b = appendObject(append(b, `,"key":`...), c.Columns, row, c.Key)
-		b = appendObject(append(b, `,"before":`...), c.Columns, c.Before, nil)
-		b = appendObject(append(b, `,"after":`...), c.Columns, c.After, nil)
-	}
-	b = strconv.AppendBool(append(b, `,"last":`...), c.Last)
-	return append(b, "}\n\n"...)
-}
-
-// appendObject appends a row as an object, or null if it is missing. Unless only is nil, the object has only these columns.
-func appendObject(b []byte, columns []string, row []any, only []string) []byte {
-	if row == nil {
-		return append(b, "null"...)
-	}
-	separator := byte('{')
-	for i, column := range columns {
-		if only == nil || slices.Contains(only, column) {
-			b = appendName(append(b, separator), column)
-			b = appendValue(append(b, ':'), row[i])
-			separator = ','
-		}
-	}
-	return append(b, '}')
-}
-
-// maxExactInteger is the largest integer that programs can read from JSON as a floating-point number without a loss.
-const maxExactInteger = 1<<53 - 1
-
-// appendValue appends a value. JSON has no blobs, and many programs cannot read its large integers: they are objects.
-func appendValue(b []byte, value any) []byte {
-	switch v := value.(type) {
-	case int64:
-		if v > maxExactInteger || v < -maxExactInteger {
-			return append(strconv.AppendInt(append(b, `{"integer":"`...), v, 10), `"}`...)
-		}
-		return strconv.AppendInt(b, v, 10)
-	case float64:
-		if math.IsInf(v, 0) {
-			return append(strconv.AppendFloat(append(b, `{"real":"`...), v, 'g', -1, 64), `"}`...)
-		}
-		start := len(b)
-		if b = strconv.AppendFloat(b, v, 'g', -1, 64); !strings.ContainsAny(string(b[start:]), ".e") {
-			b = append(b, ".0"...) // a real number remains one
-		}
-		return b
-	case string:
-		return appendText(b, v)
-	case []byte:
-		text, _ := json.Marshal(v) // cannot fail
-		return append(append(append(b, `{"base64":`...), text...), '}')
-	}
-	return append(b, "null"...)
-}
-
-// taggedText is the beginning of the object for a text that is not UTF-8.
-const taggedText = `{"text_base64":`
-
-// appendText appends a string, or an object if the text is not UTF-8, which JSON requires.
-func appendText(b []byte, text string) []byte {
-	if !utf8.ValidString(text) {
-		return appendTaggedText(b, text)
-	}
-	encoded, _ := json.Marshal(text) // cannot fail
-	return append(b, encoded...)
-}
-
-func appendTaggedText(b []byte, text string) []byte {
-	return append(base64.StdEncoding.AppendEncode(append(b, taggedText+`"`...), []byte(text)), `"}`...)
-}
-
-// appendName appends the name of a column as that of a member, which must be a string. For a name that is not UTF-8, the
-// string contains the JSON of its object. So does that of a name that looks like such an object, so that all names differ.
-func appendName(b []byte, name string) []byte {
-	if !utf8.ValidString(name) || strings.HasPrefix(name, taggedText) {
-		name = string(appendTaggedText(nil, name))
-	}
-	return appendText(b, name)
 }

@@ -61,7 +61,11 @@ func TestChanges(t *testing.T) {
 	if !stream.next(&event) || event.After["a"] != 2 {
 		t.Errorf("the first event is %+v", event)
 	}
-	if text := s.control("user", "remove", "reader"); strings.Contains(text, "error") || stream.next(&event) {
-		t.Errorf("the stream continues with %+v (%s)", event, text)
+	if got := stream.response.Header.Get("X-Accel-Buffering"); got != "no" {
+		t.Errorf("X-Accel-Buffering is %q", got)
+	}
+	var end struct{ Error string }
+	if text := s.control("user", "remove", "reader"); strings.Contains(text, "error") || !stream.next(&end) || end.Error == "" || stream.next(&event) {
+		t.Errorf("the stream ends with %+v, and continues with %+v (%s)", end, event, text)
 	}
 }

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -17,8 +18,9 @@ func TestChangeEncoding(t *testing.T) {
 		`"restore","table":"t"`:                 {Operation: driver.OperationRestore, Table: "t"},
 	} {
 		want = `data: {"index":0,"operation":` + want + `,"last":false}` + "\n\n"
-		if got := string(appendChange(nil, change)); got != want {
-			t.Errorf("got  %swant %s", got, want)
+		var got strings.Builder
+		if err := (&eventWriter{out: &got}).change(change); err != nil || got.String() != want {
+			t.Errorf("%v\ngot  %swant %s", err, &got, want)
 		}
 	}
 }

@@ -2,8 +2,11 @@ package httpapi
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
+	"sync/atomic"
+	"time"
 )
 
 const (
@@ -12,13 +15,18 @@ const (
 	smallText = 64 << 10
 	// memoryStep is the minimum number of bytes that a growing text takes at once.
 	memoryStep = 1 << 20
+	// A request that has memory waits for more at most memoryWaits times for memoryWait.
+	memoryWait  = 300 * time.Millisecond
+	memoryWaits = 33
 )
 
 // memory is the memory of a request for its body and for an answer that is complete before it is sent.
 type memory struct {
 	node         Node
 	client       string
-	body, answer int // bytes that are taken
+	body, answer int           // bytes that are taken
+	working      *atomic.Int64 // see sessions
+	exhausted    bool          // the request does not wait again
 }
 
 // cover takes memory for a text of a size in bytes. taken is a field of m.
@@ -27,7 +35,7 @@ func (m *memory) cover(ctx context.Context, taken *int, size int) error {
 		return nil
 	}
 	more := max(size-*taken, memoryStep)
-	if m.node.HoldMemory(ctx, m.client, more) != nil {
+	if m.exhausted = m.exhausted || m.hold(ctx, more) != nil; m.exhausted {
 		return refuse(http.StatusTooManyRequests, "TOO_MANY_REQUESTS",
 			"the requests and answers of this user, or of all users, need too much memory (limits user_bytes and --memory): send fewer large ones at a time")
 	}
@@ -35,10 +43,33 @@ func (m *memory) cover(ctx context.Context, taken *int, size int) error {
 	return nil
 }
 
+// hold takes more memory. A request that has some waits only while another one may release its own: otherwise it would wait for
+// itself, or for requests that wait for it.
+func (m *memory) hold(ctx context.Context, bytes int) (err error) {
+	if m.body+m.answer == 0 {
+		if err = m.node.HoldMemory(ctx, m.client, bytes); err == nil {
+			m.working.Add(1)
+		}
+		return err
+	}
+	m.working.Add(-1)
+	defer m.working.Add(1)
+	for range memoryWaits {
+		bounded, cancel := context.WithTimeout(ctx, memoryWait)
+		err = m.node.HoldMemory(bounded, m.client, bytes)
+		cancel()
+		if !errors.Is(err, context.DeadlineExceeded) || m.working.Load() == 0 {
+			break
+		}
+	}
+	return err
+}
+
 // free releases the memory at the end of the request.
 func (m *memory) free() {
 	if taken := m.body + m.answer; taken > 0 {
 		m.node.FreeMemory(m.client, taken)
+		m.working.Add(-1)
 	}
 }
 

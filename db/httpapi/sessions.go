@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -29,6 +30,8 @@ var errClosed = refuse(http.StatusServiceUnavailable, "UNAVAILABLE", "this node 
 // ends a session when its user loses a right, and checks the rights again for each statement.
 type sessions struct {
 	node Node
+	// working is the number of requests that have memory and do not wait for more.
+	working atomic.Int64
 
 	mu      sync.Mutex // guards the fields below
 	closed  bool
@@ -134,8 +137,8 @@ func userOf(r *http.Request) string {
 	return r.Context().Value(sessionKey{}).(*openedSession).memory.client
 }
 
-// holdAnswer takes memory for an answer of a size in bytes that is complete before it is sent. The end of the request releases
-// it. requireUser must have accepted the request.
+// holdAnswer takes memory for a size in bytes: that of a decoded body, and of an answer that is complete before it is sent. The
+// end of the request releases it. requireUser must have accepted the request.
 func holdAnswer(r *http.Request, size int) error {
 	opened := r.Context().Value(sessionKey{}).(*openedSession)
 	return opened.memory.cover(r.Context(), &opened.memory.answer, size)
@@ -156,7 +159,7 @@ func (s *sessions) open(r *http.Request) (*openedSession, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &openedSession{conn: conn, release: release, memory: memory{node: s.node, client: hex.EncodeToString(key.token[:])}}, nil
+	return &openedSession{conn: conn, release: release, memory: memory{node: s.node, working: &s.working, client: hex.EncodeToString(key.token[:])}}, nil
 }
 
 func (s *sessions) acquire(ctx context.Context, key clientKey, token identity.UserToken, remote netip.AddrPort) (*driver.Conn, func(bool), error) {

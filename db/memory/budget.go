@@ -28,6 +28,8 @@ type Budget struct {
 
 	Writer   Account
 	Requests Account
+	// Changes is the half of Requests that large events of the change feed may use.
+	Changes *Share
 }
 
 // New returns the budget of a node whose process may use limit bytes. A limit below Least is replaced by Least.
@@ -35,6 +37,7 @@ func New(limit int64) *Budget {
 	limit = max(limit, Least)
 	b := &Budget{limit: limit, reserve: min((limit-programReserve)/writerShare, maxWriterReserve)}
 	b.Writer.budget, b.Requests.budget = b, b
+	b.Changes = newShare(&b.Requests, (limit-programReserve-b.reserve)/2)
 	return b
 }
 

@@ -11,7 +11,7 @@ import (
 type collector struct {
 	conn     *driver.Conn
 	response *[]byte
-	hold     func(size int) error // takes memory for the response
+	pipeline *pipeline
 	failures map[int]*failure
 	// next is the step of the next element in the list.
 	next int
@@ -22,7 +22,7 @@ type collector struct {
 }
 
 func (p *pipeline) newCollector() *collector {
-	return &collector{conn: p.stream.conn, response: &p.response, hold: p.hold, failures: make(map[int]*failure), began: time.Now()}
+	return &collector{conn: p.stream.conn, response: &p.response, pipeline: p, failures: make(map[int]*failure), began: time.Now()}
 }
 
 // skipTo appends null for each step before i that has no result.
@@ -43,9 +43,10 @@ func (c *collector) begin(step int, columns []driver.Column) error {
 	c.skipTo(step)
 	c.start, c.rows = len(*c.response), false
 	c.separate()
-	*c.response = appendColumns(append(*c.response, `{"cols":`...), columns)
+	e := c.pipeline.newEncoder()
+	*c.response = e.appendColumns(append(*c.response, `{"cols":`...), columns)
 	*c.response = append(*c.response, `,"rows":[`...)
-	return nil
+	return executed(e.err)
 }
 
 func (c *collector) row(values []any) error {
@@ -53,14 +54,17 @@ func (c *collector) row(values []any) error {
 		*c.response = append(*c.response, ',')
 	}
 	c.rows = true
-	if *c.response = appendRow(*c.response, values); len(*c.response) > MaxResponse {
-		return &failure{Code: codeResponseLarge, Message: fmt.Sprintf(
-			"the statement was executed, but the response would exceed %d bytes: use a cursor, or request fewer rows", MaxResponse)}
+	e := c.pipeline.newEncoder()
+	*c.response = e.endPiece(e.appendRow(*c.response, values))
+	return executed(e.err)
+}
+
+// executed returns the failure of a statement whose result has no room, or nil.
+func executed(full error) error {
+	if full == nil {
+		return nil
 	}
-	if err := c.hold(len(*c.response)); err != nil {
-		return &failure{Code: codeResponseLarge, Message: fmt.Sprintf("the statement was executed, but its rows have no room: %v", err)}
-	}
-	return nil
+	return &failure{Code: codeResponseLarge, Message: fmt.Sprintf("the statement was executed, but %v", full)}
 }
 
 func (c *collector) end(_ int, done driver.Done) error {
@@ -74,7 +78,7 @@ func (c *collector) fail(step int, f *failure) error {
 	if c.start > 0 {
 		*c.response, c.start = (*c.response)[:c.start], 0
 	}
-	c.failures[step], c.began = f, time.Now()
+	c.failures[step], c.began = c.pipeline.fit(f), time.Now()
 	return nil
 }
 

@@ -32,8 +32,8 @@ func (h *handler) serveCursor(w http.ResponseWriter, r *http.Request) {
 	}()
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	steps := s.steps(body.Batch)
-	c := &cursor{streams: h.streams, stream: s, out: w, request: r.Context(), step: -1, readsFrom: readsFrom(steps),
-		hold: func(size int) error { return h.Hold(r, size) }}
+	c := &cursor{streams: h.streams, stream: s, out: w, request: r.Context(), step: -1, readsFrom: readsFrom(steps)}
+	c.relieve = c.sendFull
 	err := c.execute(&run{stream: s, out: c, key: r.Header.Get(keyHeader), steps: steps})
 	received := c.head != nil // the client may have the stream token
 	if err == nil {
@@ -69,12 +69,12 @@ func readsFrom(steps []runStep) int {
 // cursor is the output of a batch whose results are sent as lines of JSON. The first line contains the stream token, which
 // depends on the state that the batch leaves. The cursor therefore sends nothing until this state is settled, if it has room.
 type cursor struct {
+	encoder
 	streams *streams
 	stream  *stream
 	out     http.ResponseWriter
-	request context.Context      // ends when the client leaves
-	hold    func(size int) error // takes memory for lines
-	lines   []byte               // not sent yet
+	request context.Context // ends when the client leaves
+	lines   []byte          // not sent yet
 	// step is the step of the last line, or -1. The steps from readsFrom on do not change the session.
 	step, readsFrom int
 	// head is the first line, or nil until it is known. keeps reports that its token belongs to an open stream.
@@ -142,21 +142,28 @@ func (c *cursor) endLine(lines []byte) error {
 	if err := c.request.Err(); err != nil {
 		return err
 	}
-	c.lines = append(lines, '}', '\n')
-	if size := len(c.lines); size < cursorBuffer || !c.sent && !c.settled() && size < maxDelayed && c.hold(size) == nil {
-		return nil
+	c.lines = c.endPiece(append(lines, '}', '\n'))
+	return c.err
+}
+
+// sendFull sends lines, the last of which may be incomplete, if they fill the buffer. It returns what it has not sent.
+func (c *cursor) sendFull(lines []byte) ([]byte, error) {
+	if size := len(lines); size < cursorBuffer || !c.sent && !c.settled() && size < maxDelayed && c.stream.expanded.hold(size) == nil {
+		return lines, nil
 	}
-	return c.flush()
+	c.lines = lines
+	err := c.flush()
+	return c.lines, err
 }
 
 func (c *cursor) begin(step int, columns []driver.Column) error {
 	c.step = step
 	c.delivering.Store(c.stream.conn.Transaction() != driver.TxNone)
-	return c.endLine(appendColumns(fmt.Appendf(c.lines, `{"type":"step_begin","step":%d,"cols":`, step), columns))
+	return c.endLine(c.appendColumns(fmt.Appendf(c.lines, `{"type":"step_begin","step":%d,"cols":`, step), columns))
 }
 
 func (c *cursor) row(values []any) error {
-	return c.endLine(appendRow(append(c.lines, `{"type":"row","row":`...), values))
+	return c.endLine(c.appendRow(append(c.lines, `{"type":"row","row":`...), values))
 }
 
 func (c *cursor) end(_ int, done driver.Done) error {

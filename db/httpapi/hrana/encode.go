@@ -7,25 +7,40 @@ import (
 	"unicode/utf8"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/httpapi/internal/pieces"
 )
 
 // The functions in this file append JSON to a buffer. Rows are too many for encoding/json, which allocates for each
 // value.
 
+// encoder appends values of any size. After each piece of one it calls relieve, which sends the buffer or takes memory for it.
+type encoder struct {
+	relieve func(b []byte) ([]byte, error)
+	// err is the first error of relieve. The JSON after it is incomplete.
+	err error
+}
+
+func (e *encoder) endPiece(b []byte) []byte {
+	if e.err == nil {
+		b, e.err = e.relieve(b)
+	}
+	return b
+}
+
 // appendRow appends the values of a row.
-func appendRow(b []byte, row []any) []byte {
+func (e *encoder) appendRow(b []byte, row []any) []byte {
 	b = append(b, '[')
 	for i, v := range row {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		b = appendValue(b, v)
+		b = e.appendValue(b, v)
 	}
 	return append(b, ']')
 }
 
 // appendValue appends a value that the driver has returned.
-func appendValue(b []byte, v any) []byte {
+func (e *encoder) appendValue(b []byte, v any) []byte {
 	switch v := v.(type) {
 	case int64:
 		b = append(b, `{"type":"integer","value":"`...)
@@ -44,10 +59,14 @@ func appendValue(b []byte, v any) []byte {
 		return append(b, '}')
 	case string:
 		b = append(b, `{"type":"text","value":`...)
-		return append(appendString(b, v), '}')
+		return append(e.appendString(b, v), '}')
 	case []byte:
 		b = append(b, `{"type":"blob","base64":"`...)
-		b = base64.RawStdEncoding.AppendEncode(b, v)
+		for len(v) > 0 && e.err == nil {
+			var piece []byte
+			piece, v = pieces.CutBytes(v)
+			b = e.endPiece(base64.RawStdEncoding.AppendEncode(b, piece))
+		}
 		return append(b, `"}`...)
 	}
 	return append(b, `{"type":"null"}`...)
@@ -56,8 +75,17 @@ func appendValue(b []byte, v any) []byte {
 const hexDigits = "0123456789abcdef"
 
 // appendString appends a JSON string. It replaces each invalid byte by U+FFFD.
-func appendString(b []byte, s string) []byte {
+func (e *encoder) appendString(b []byte, s string) []byte {
 	b = append(b, '"')
+	for s != "" && e.err == nil {
+		var piece string
+		piece, s = pieces.CutText(s)
+		b = e.endPiece(appendEscaped(b, piece))
+	}
+	return append(b, '"')
+}
+
+func appendEscaped(b []byte, s string) []byte {
 	for _, r := range s {
 		switch {
 		case r == '"' || r == '\\':
@@ -68,23 +96,23 @@ func appendString(b []byte, s string) []byte {
 			b = utf8.AppendRune(b, r)
 		}
 	}
-	return append(b, '"')
+	return b
 }
 
 // appendColumns appends the columns of a result.
-func appendColumns(b []byte, columns []driver.Column) []byte {
+func (e *encoder) appendColumns(b []byte, columns []driver.Column) []byte {
 	b = append(b, '[')
 	for i, c := range columns {
 		if i > 0 {
 			b = append(b, ',')
 		}
 		b = append(b, `{"name":`...)
-		b = appendString(b, c.Name)
+		b = e.appendString(b, c.Name)
 		b = append(b, `,"decltype":`...)
 		if c.DeclaredType == "" {
 			b = append(b, "null"...)
 		} else {
-			b = appendString(b, c.DeclaredType)
+			b = e.appendString(b, c.DeclaredType)
 		}
 		b = append(b, '}')
 	}

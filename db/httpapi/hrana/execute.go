@@ -166,19 +166,17 @@ func (r *run) keyOf(step int) string {
 // result sends the next one of the results as that of a step.
 func (r *run) result(i int, results *driver.Results) error {
 	if results.NextResult() {
-		if err := r.out.begin(i, results.Columns()); err != nil {
-			return err
+		err := r.out.begin(i, results.Columns())
+		for err == nil && results.Next() {
+			if r.steps[i].rows {
+				err = r.out.row(results.Row())
+			}
 		}
-		for results.Next() {
-			if !r.steps[i].rows {
-				continue
-			}
-			if err := r.out.row(results.Row()); err != nil {
-				if large, is := errors.AsType[*failure](err); is {
-					return r.fail(i, large)
-				}
-				return err
-			}
+		if large, is := errors.AsType[*failure](err); is {
+			return r.fail(i, large)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	if err := results.Err(); err != nil {

@@ -3,6 +3,7 @@ package hrana
 import (
 	"errors"
 	"net/http"
+	"strings"
 
 	"github.com/rsqld/rsqld/db/driver"
 )
@@ -17,6 +18,21 @@ type failure struct {
 }
 
 func (f *failure) Error() string { return f.Message }
+
+// A message of SQLite may quote a value of any size. It is cut after maxMessage bytes, and after shortMessage if the response
+// has no room.
+const (
+	maxMessage   = 64 << 10
+	shortMessage = 200
+)
+
+// shorten returns a message of about a size in bytes or less, which does not keep a longer one in memory.
+func shorten(message string, size int) string {
+	if len(message) <= size {
+		return message
+	}
+	return strings.ToValidUTF8(message[:size], "") + "…"
+}
 
 // refusal returns the failure as that of a whole request. Status 400 would say that nothing was executed.
 func (f *failure) refusal() *refusal {
@@ -33,6 +49,7 @@ const (
 	codeManyStatements = "SQL_MANY_STATEMENTS"
 	codeInput          = "SQL_INPUT_ERROR"
 	codeRange          = "SQLITE_RANGE"
+	codeTooLarge       = "SQLITE_TOOBIG"
 	// codeResponseLarge means that the statement was executed, and codeUnknown that it may have been. After any other code
 	// the statement has changed nothing.
 	codeResponseLarge = "RESPONSE_TOO_LARGE"
@@ -42,7 +59,7 @@ const (
 // classCodes contains the codes for classes of errors that have no result code of SQLite.
 var classCodes = map[driver.Class]string{
 	driver.ClassSQL: "SQLITE_ERROR", driver.ClassBusy: "SQLITE_BUSY", driver.ClassNoQuorum: "NO_QUORUM",
-	driver.ClassStale: "STALE", driver.ClassTooLarge: "SQLITE_TOOBIG",
+	driver.ClassStale: "STALE", driver.ClassTooLarge: codeTooLarge,
 	driver.ClassDenied: "SQLITE_AUTH", driver.ClassDiskFull: "SQLITE_FULL", driver.ClassCancelled: "SQLITE_INTERRUPT",
 	driver.ClassShuttingDown: "SHUTTING_DOWN", driver.ClassProtocol: codeInput, driver.ClassSession: "SQLITE_BUSY",
 }
@@ -63,7 +80,7 @@ func failureOf(err error) *failure {
 	case failed.Class == driver.ClassOutcomeUnknown: // whatever SQLite's code is
 		return &failure{Message: failed.Message, Code: codeUnknown}
 	}
-	f := &failure{Message: failed.Message, Code: classCodes[failed.Class]}
+	f := &failure{Message: shorten(failed.Message, maxMessage), Code: classCodes[failed.Class]}
 	if name, known := resultCodes[failed.Code]; known {
 		f.Code = name
 	}

@@ -36,8 +36,8 @@ type Options struct {
 	Session func(r *http.Request) (conn *driver.Conn, release func(reuse bool), err error)
 	// User returns the name of the authenticated user of a request. A stream belongs to the user who has opened it.
 	User func(r *http.Request) string
-	// Hold takes memory for the response to a request that has grown to a size in bytes, until the request ends. The default
-	// takes none.
+	// Hold takes memory for the decoded body and the response of a request, which have grown to a size in bytes, until the
+	// request ends. The default takes none.
 	Hold func(r *http.Request, size int) error
 	// Node is the id of this node.
 	Node uint64
@@ -53,6 +53,7 @@ type Options struct {
 type handler struct {
 	Options
 	streams *streams
+	stored  storedSizes
 }
 
 // New returns a handler for the paths of the protocol. It answers 404 to all other paths. The server must authenticate
@@ -62,7 +63,7 @@ func New(o Options) http.Handler {
 	if o.Hold == nil {
 		o.Hold = func(*http.Request, int) error { return nil }
 	}
-	h := &handler{Options: o, streams: newStreams(o.Node, o.StreamIdle)}
+	h := &handler{Options: o, streams: newStreams(o.Node, o.StreamIdle), stored: storedSizes{bytes: make(map[string]int)}}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /v1/execute", h.serveSingle)
 	mux.HandleFunc("POST /v1/batch", h.serveSingle)
@@ -102,12 +103,10 @@ func (h *handler) begin(w http.ResponseWriter, r *http.Request, body content, to
 // streamOf decodes the body of a request and returns its stream: that of the token in the body, or a new
 // one. If the stream is on another node, streamOf forwards the request and returns nil.
 func (h *handler) streamOf(w http.ResponseWriter, r *http.Request, body content, token *string) (*stream, *refusal) {
-	encoded, failed := readBody(r)
+	expanded := &expansion{take: func(size int) error { return h.Hold(r, size) }}
+	encoded, failed := receive(r, body, expanded)
 	if failed != nil {
 		return nil, failed
-	}
-	if err := decode(encoded, body); err != nil {
-		return nil, invalid(err)
 	}
 	level, index, failed := readHeaders(r.Header)
 	if failed != nil {
@@ -125,7 +124,7 @@ func (h *handler) streamOf(w http.ResponseWriter, r *http.Request, body content,
 	if s == nil {
 		return nil, failed
 	}
-	if hasState {
+	if s.expanded = expanded; hasState {
 		if failed = restore(s.conn, state); failed != nil {
 			h.streams.end(s)
 			return nil, failed
@@ -151,7 +150,7 @@ func (h *handler) open(r *http.Request) (*stream, *refusal) {
 	if err != nil {
 		return nil, &refusal{status: http.StatusServiceUnavailable, code: failureOf(err).Code, message: err.Error()}
 	}
-	return &stream{user: h.User(r), conn: conn, release: release}, nil
+	return &stream{user: h.User(r), conn: conn, release: release, all: &h.stored}, nil
 }
 
 // resume returns the stream of a token, or nil after it has forwarded the request.
@@ -187,11 +186,25 @@ func (h *handler) resume(w http.ResponseWriter, r *http.Request, text string, bo
 	return nil, failed
 }
 
+// receive reads the body of a request and decodes it within the limits.
+func receive(r *http.Request, body content, expanded *expansion) (encoded []byte, failed *refusal) {
+	if encoded, failed = readBody(r); failed == nil {
+		failed = expanded.admitBody(encoded)
+	}
+	if failed != nil {
+		return nil, failed
+	}
+	if err := decode(encoded, body); err != nil {
+		return nil, invalid(err)
+	}
+	return encoded, expanded.admitRequests(body.outline())
+}
+
 // readBody reads the body of a request.
 func readBody(r *http.Request) ([]byte, *refusal) {
 	body, err := io.ReadAll(r.Body)
 	if large, is := errors.AsType[*http.MaxBytesError](err); is {
-		return nil, &refusal{status: http.StatusRequestEntityTooLarge, code: "REQUEST_TOO_LARGE", message: fmt.Sprintf("the body may have %d bytes", large.Limit)}
+		return nil, tooLarge(fmt.Errorf("the body may have %d bytes (limit http_body): send several requests", large.Limit))
 	}
 	if err != nil {
 		return nil, invalid(fmt.Errorf("reading the body: %w", err))

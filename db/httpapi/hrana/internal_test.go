@@ -36,12 +36,33 @@ func TestPaths(t *testing.T) {
 
 // TestManyValues proves that a body with many small values is refused before it is decoded. Commas in texts do not count.
 func TestManyValues(t *testing.T) {
-	commas := strings.Repeat(",", maxCommas+1)
-	if err := decode([]byte(`{"requests":[0`+strings.ReplaceAll(commas, ",", ",0")+`]}`), new(pipelineBody)); err == nil || !strings.Contains(err.Error(), "too many values") {
-		t.Error(err)
+	commas, e := strings.Repeat(",", maxValues+1), unlimited()
+	if failed := e.admitBody([]byte(`{"requests":[0` + strings.ReplaceAll(commas, ",", ",0") + `]}`)); failed == nil || !strings.Contains(failed.message, "http_values") {
+		t.Error(failed)
 	}
-	if err := decode([]byte(`{"requests":[{"type":"describe","sql":"\"`+commas+`"}]}`), new(pipelineBody)); err != nil {
-		t.Error(err)
+	if failed := e.admitBody([]byte(`{"requests":[{"type":"describe","sql":"\"` + commas + `"}]}`)); failed != nil {
+		t.Error(failed)
+	}
+}
+
+func unlimited() *expansion { return &expansion{take: func(int) error { return nil }} }
+
+// TestStoredByUser proves that the streams of a user share a limit, and that a removed text makes room.
+func TestStoredByUser(t *testing.T) {
+	all, text := &storedSizes{bytes: make(map[string]int)}, strings.Repeat(" ", MaxStored-storedOverhead)
+	var last *stream
+	for range maxStoredByUser / MaxStored {
+		last = &stream{user: "a", all: all}
+		if failed := last.store(1, text); failed != nil {
+			t.Fatal(failed)
+		}
+	}
+	next, other := &stream{user: "a", all: all}, &stream{user: "b", all: all}
+	if next.store(1, "") == nil || other.store(1, text) != nil {
+		t.Error("the limit is not that of a user")
+	}
+	if last.forget(1); next.store(1, text) != nil {
+		t.Error("a removed text counts")
 	}
 }
 
@@ -80,7 +101,7 @@ func FuzzDecode(f *testing.F) {
 
 // checkBatch uses each part of a batch as its execution does.
 func checkBatch(b *batch) {
-	s := new(stream)
+	s := &stream{expanded: unlimited()}
 	r := &run{steps: s.steps(b), outcomes: make([]outcome, len(b.Steps))}
 	for i, step := range r.steps {
 		if step.condition != nil {
@@ -96,7 +117,8 @@ func FuzzAppendString(f *testing.F) {
 	f.Add("a\"\\\x00\x1f\x7f<é\u2028\U0001F600\xff")
 	f.Fuzz(func(t *testing.T, text string) {
 		var got string
-		if err := json.Unmarshal(appendString(nil, text), &got); err != nil {
+		e := encoder{relieve: func(b []byte) ([]byte, error) { return b, nil }}
+		if err := json.Unmarshal(e.appendString(nil, text), &got); err != nil {
 			t.Fatal(err)
 		}
 		if want := string([]rune(text)); got != want { // the conversion replaces invalid bytes in the same way

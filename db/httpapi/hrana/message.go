@@ -11,13 +11,8 @@ import (
 	"unicode/utf8"
 )
 
-const (
-	// maxConditionDepth is the maximum depth of nested conditions.
-	maxConditionDepth = 32
-	// maxCommas is the maximum number of commas outside of the texts in a body. The decoder needs up to 100 bytes for the value
-	// after each of them, even if it is invalid.
-	maxCommas = 2 << 20
-)
+// maxConditionDepth is the maximum depth of nested conditions.
+const maxConditionDepth = 32
 
 // pipelineBody is the body of a request to /v2/pipeline or /v3/pipeline.
 type pipelineBody struct {
@@ -104,9 +99,6 @@ func decode(body []byte, into content) error {
 	if !utf8.Valid(body) { // the decoder would replace the invalid bytes
 		return errors.New("the body is not valid UTF-8")
 	}
-	if len(body) > maxCommas && countCommas(body) > maxCommas {
-		return errors.New("the body has too many values: send several requests")
-	}
 	err := json.Unmarshal(body, into)
 	var syntax *json.SyntaxError
 	var mismatch *json.UnmarshalTypeError
@@ -120,22 +112,6 @@ func decode(body []byte, into content) error {
 		return err
 	}
 	return into.check()
-}
-
-// countCommas returns the number of commas outside of texts.
-func countCommas(body []byte) (count int) {
-	quoted := false
-	for i := 0; i < len(body); i++ {
-		switch c := body[i]; {
-		case c == '\\': // only in a text
-			i++
-		case c == '"':
-			quoted = !quoted
-		case c == ',' && !quoted:
-			count++
-		}
-	}
-	return count
 }
 
 func (b *pipelineBody) check() error {

@@ -13,35 +13,53 @@ type outline []request
 // unknownText replaces a text that an earlier HTTP request has stored.
 const unknownText = ""
 
+// sql returns the texts that the requests may execute or describe, in their order.
+func (o outline) sql() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		o.resolve(func(_ *request, sql string, _ bool) bool { return yield(sql) })
+	}
+}
+
 // statements returns the statements that the requests may execute, in their order.
 func (o outline) statements() iter.Seq[string] {
 	return func(yield func(string) bool) {
-		stored := make(map[int32]string)
-		for _, q := range o {
-			if q.Type == "store_sql" {
-				stored[*q.SQLID] = *q.SQL
+		o.resolve(func(q *request, sql string, known bool) bool {
+			if q.Type == "describe" {
+				return true
 			}
-			for t := range q.texts {
-				sql, known := t.resolve(stored)
-				if !known && !yield(unknownText) {
-					return
+			for statement := range sqltext.Statements(sql) {
+				if !yield(statement) {
+					return false
 				}
-				for statement := range sqltext.Statements(sql) {
-					if !yield(statement) {
-						return
-					}
-				}
+			}
+			return known || yield(unknownText)
+		})
+	}
+}
+
+// resolve calls visit for each text of the requests until it returns false. known is false if an earlier HTTP request has
+// stored the text.
+func (o outline) resolve(visit func(q *request, sql string, known bool) bool) {
+	stored := make(map[int32]string)
+	for i := range o {
+		q := &o[i]
+		if q.Type == "store_sql" {
+			stored[*q.SQLID] = *q.SQL
+		}
+		for t := range q.texts {
+			if sql, known := t.resolve(stored); !visit(q, sql, known) {
+				return
 			}
 		}
 	}
 }
 
-// texts yields the texts that a request executes.
+// texts yields the texts that a request executes or describes.
 func (q *request) texts(yield func(text) bool) {
 	switch q.Type {
 	case "execute":
 		yield(q.Stmt.text)
-	case "sequence":
+	case "sequence", "describe":
 		yield(q.text)
 	case "batch":
 		for i := 0; i < len(q.Batch.Steps) && yield(q.Batch.Steps[i].Stmt.text); i++ {

@@ -20,7 +20,8 @@ type pipeline struct {
 	key    string // idempotency key, or empty
 	// response is the part of the response that contains the results.
 	response []byte
-	hold     func(size int) error // takes memory for the response
+	// messages is the size in bytes that long messages of errors may have in the response.
+	messages int
 }
 
 // servePipeline serves POST /v2/pipeline and /v3/pipeline.
@@ -67,7 +68,37 @@ func (h *handler) servePipeline(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *handler) newPipeline(r *http.Request, s *stream) *pipeline {
-	return &pipeline{stream: s, key: r.Header.Get(keyHeader), hold: func(size int) error { return h.Hold(r, size) }}
+	return &pipeline{stream: s, key: r.Header.Get(keyHeader)}
+}
+
+// makeRoom takes memory for a response of a size in bytes.
+func (p *pipeline) makeRoom(size int) error {
+	if size > MaxResponse {
+		return fmt.Errorf("the response would exceed %d bytes (limit http_response): use a cursor, or request fewer rows", MaxResponse)
+	}
+	if err := p.stream.expanded.hold(size); err != nil {
+		return fmt.Errorf("its rows have no room: %w", err)
+	}
+	return nil
+}
+
+// newEncoder returns an encoder that stops when the response has no room.
+func (p *pipeline) newEncoder() *encoder {
+	return &encoder{relieve: func(b []byte) ([]byte, error) { return b, p.makeRoom(len(b) + p.messages) }}
+}
+
+// fit returns a failure for which the response has room.
+func (p *pipeline) fit(f *failure) *failure {
+	if len(f.Message) <= 2*shortMessage {
+		return f
+	}
+	if size := len(appendJSON(nil, f.Message)); p.makeRoom(len(p.response)+p.messages+size) == nil {
+		p.messages += size
+		return f
+	}
+	short := *f
+	short.Message = shorten(f.Message, shortMessage)
+	return &short
 }
 
 // send sends a response that consists of parts.
@@ -112,7 +143,7 @@ func (p *pipeline) serve(ctx context.Context, i int, q *request) (err error) {
 	p.response = append(p.response, "}}"...)
 	if failed != nil {
 		p.response = append(p.response[:start], `{"type":"error","error":`...)
-		p.response = append(appendJSON(p.response, failed), '}')
+		p.response = append(appendJSON(p.response, p.fit(failed)), '}')
 	}
 	return err
 }
@@ -183,19 +214,21 @@ func (p *pipeline) describe(ctx context.Context, t text) *failure {
 	if err != nil {
 		return failureOf(err)
 	}
-	type parameter struct {
-		Name *string `json:"name"`
-	}
-	names := sqltext.Parameters(sql) // those of the driver have no prefix
-	parameters := make([]parameter, len(names))
-	for i := range names {
-		if names[i] != "" {
-			parameters[i].Name = &names[i]
+	e := p.newEncoder()
+	p.response = append(p.response, `,"result":{"params":[`...)
+	for i, name := range p.stream.expanded.parameters(sql) { // those of the driver have no prefix
+		if i > 0 {
+			p.response = append(p.response, ',')
+		}
+		if name == "" {
+			p.response = append(p.response, `{"name":null}`...)
+		} else {
+			p.response = append(e.appendString(append(p.response, `{"name":`...), name), '}')
 		}
 	}
-	p.response = append(p.response, `,"result":{"params":`...)
-	p.response = append(appendJSON(p.response, parameters), `,"cols":`...)
-	p.response = appendColumns(p.response, d.Columns)
+	if p.response = e.endPiece(e.appendColumns(append(p.response, `],"cols":`...), d.Columns)); e.err != nil {
+		return &failure{Code: codeTooLarge, Message: fmt.Sprintf("the statement cannot be described, because %v", e.err)}
+	}
 	p.response = fmt.Appendf(p.response, `,"is_explain":%t,"is_readonly":%t}`, d.Explain, d.ReadOnly)
 	return nil
 }
@@ -220,7 +253,7 @@ func (s *stream) steps(b *batch) []runStep {
 		sql, failed := s.resolve(from.Stmt.text)
 		var args []any
 		if failed == nil {
-			args, failed = from.Stmt.arguments(sql)
+			args, failed = from.Stmt.arguments(sql, s.expanded)
 		}
 		steps[i] = runStep{condition: from.Condition, sql: sql, args: args, rows: from.Stmt.wantsRows(), failure: failed}
 	}

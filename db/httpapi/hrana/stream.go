@@ -34,6 +34,9 @@ type stream struct {
 	// sql contains the texts of store_sql, and stored is their size.
 	sql    map[int32]string
 	stored int
+	all    *storedSizes // of all streams
+	// expanded belongs to the current HTTP request.
+	expanded *expansion
 	// changed is set after the client has changed PRAGMA foreign_keys, which following requests depend on.
 	changed bool
 	// resumed is set if the request contained a stream token.
@@ -70,6 +73,9 @@ func (s *stream) hasState() bool {
 // close rolls back the transaction and returns the session. A session that had a token is not used again, because the
 // cluster keeps only the result of its last write, which may be a commit.
 func (s *stream) close() {
+	for id := range s.sql {
+		s.forget(id)
+	}
 	// Reset does not need the context of a request: it bounds its duration itself.
 	err := s.conn.Reset(context.Background())
 	s.release(err == nil && s.conn.Connected() && s.id == 0 && s.lost == nil)
@@ -96,7 +102,11 @@ func (s *stream) store(id int32, sql string) *failure {
 	s.forget(id)
 	size := len(sql) + storedOverhead
 	if s.stored+size > MaxStored {
-		return &failure{Message: fmt.Sprintf("the stored texts of this stream exceed %d bytes: remove some with close_sql", MaxStored), Code: codeInput}
+		return &failure{Message: fmt.Sprintf("the stored texts of this stream exceed %d bytes (limit stored_sql): remove some with close_sql", MaxStored), Code: codeInput}
+	}
+	if !s.all.add(s.user, size) {
+		return &failure{Code: codeInput, Message: fmt.Sprintf(
+			"the stored texts of all streams of this user exceed %d bytes (limit stored_sql): remove some with close_sql", maxStoredByUser)}
 	}
 	if s.sql == nil {
 		s.sql = make(map[int32]string)
@@ -109,6 +119,7 @@ func (s *stream) store(id int32, sql string) *failure {
 func (s *stream) forget(id int32) {
 	if sql, known := s.sql[id]; known {
 		s.stored -= len(sql) + storedOverhead
+		s.all.add(s.user, -len(sql)-storedOverhead)
 		delete(s.sql, id)
 	}
 }
@@ -118,6 +129,9 @@ func (s *stream) resolve(t text) (string, *failure) {
 	sql, known := t.resolve(s.sql)
 	if !known {
 		return "", &failure{Message: fmt.Sprintf("no text is stored under sql_id %d", *t.SQLID), Code: codeInput}
+	}
+	if failed := s.expanded.use(sql); failed != nil {
+		return "", failed
 	}
 	return sql, nil
 }

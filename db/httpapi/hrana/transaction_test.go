@@ -38,7 +38,7 @@ func TestTransactionAt(t *testing.T) {
 		if err := decode([]byte(`{"batch":{"steps":[`+strings.Join(steps, ",")+`]}}`), &body); err != nil {
 			t.Fatal(err)
 		}
-		r := &run{steps: new(stream).steps(body.Batch)}
+		r := &run{steps: (&stream{expanded: unlimited()}).steps(body.Batch)}
 		if commit, got := r.transactionAt(0); got != test.want || got && commit != len(steps)-1 {
 			t.Errorf("%s if %s: %d, %t", test.statements, test.condition, commit, got)
 		}

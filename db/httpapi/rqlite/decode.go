@@ -19,9 +19,10 @@ const maxArguments = 32766
 
 // The errors of request bodies begin with the texts of rqlite.
 var (
-	errNoStatements = errors.New("no statements")
-	errInvalidJSON  = errors.New("invalid JSON body")
-	errInvalid      = errors.New("invalid request")
+	errNoStatements  = errors.New("no statements")
+	errInvalidJSON   = errors.New("invalid JSON body")
+	errInvalid       = errors.New("invalid request")
+	errManyArguments = fmt.Errorf("%w: a statement may have %d arguments (limit sql.max_parameters)", errInvalid, maxArguments)
 )
 
 // decodeStatements decodes the body of a request: a JSON array whose elements are texts, or arrays of a text and its
@@ -40,7 +41,7 @@ func decodeStatements(body []byte) ([]driver.Statement, error) {
 		if err != nil {
 			return nil, err
 		}
-		if countStatements(s.SQL) > 0 {
+		if hasStatement(s.SQL) {
 			statements = append(statements, s)
 		}
 	}
@@ -54,6 +55,14 @@ func decodeStatements(body []byte) ([]driver.Statement, error) {
 		return nil, errNoStatements
 	}
 	return statements, nil
+}
+
+// hasStatement reports whether a text contains a statement.
+func hasStatement(text string) bool {
+	for range sqltext.Statements(text) {
+		return true
+	}
+	return false
 }
 
 // countStatements returns the number of statements in a text.
@@ -112,7 +121,7 @@ func (d decoder) statement() (s driver.Statement, err error) {
 			return s, err
 		}
 		if len(s.Args) > maxArguments {
-			return s, fmt.Errorf("%w: a statement may have %d arguments", errInvalid, maxArguments)
+			return s, errManyArguments
 		}
 	}
 	_, err = d.token()
@@ -142,7 +151,9 @@ func (d decoder) arguments(s *driver.Statement) error {
 		if err != nil {
 			return err
 		}
-		s.Args = append(s.Args, sql.NamedArg{Name: key.(string), Value: value})
+		if s.Args = append(s.Args, sql.NamedArg{Name: key.(string), Value: value}); len(s.Args) > maxArguments {
+			return errManyArguments
+		}
 	}
 	_, err = d.token()
 	return err

@@ -7,6 +7,8 @@ import (
 	"io"
 	"math"
 	"strconv"
+
+	"github.com/rsqld/rsqld/db/httpapi/internal/pieces"
 )
 
 // encodedBytes is the size at which the encoder writes its buffer.
@@ -37,9 +39,7 @@ func (e *encoder) element() {
 	if e.depth > 0 {
 		e.indent()
 	}
-	if len(e.buffer) >= encodedBytes {
-		e.flush()
-	}
+	e.flushFull()
 }
 
 func (e *encoder) indent() {
@@ -111,7 +111,12 @@ func (e *encoder) value(v any) {
 		e.text(v)
 	case []byte:
 		e.buffer = append(e.buffer, '"')
-		e.buffer = base64.StdEncoding.AppendEncode(e.buffer, v)
+		for len(v) > 0 && e.err == nil {
+			var piece []byte
+			piece, v = pieces.CutBytes(v)
+			e.buffer = base64.StdEncoding.AppendEncode(e.buffer, piece)
+			e.flushFull()
+		}
 		e.buffer = append(e.buffer, '"')
 	}
 }
@@ -134,15 +139,25 @@ func (e *encoder) float(f float64) {
 
 // text writes a string without escaping HTML.
 func (e *encoder) text(s string) {
+	e.buffer = append(e.buffer, '"')
+	for s != "" && e.err == nil {
+		var piece string
+		piece, s = pieces.CutText(s)
+		e.characters(piece)
+		e.flushFull()
+	}
+	e.buffer = append(e.buffer, '"')
+}
+
+// characters writes a part of a string.
+func (e *encoder) characters(s string) {
 	for i := 0; i < len(s); i++ {
 		if c := s[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
 			e.escaped(s)
 			return
 		}
 	}
-	e.buffer = append(e.buffer, '"')
 	e.buffer = append(e.buffer, s...)
-	e.buffer = append(e.buffer, '"')
 }
 
 func (e *encoder) escaped(s string) {
@@ -152,7 +167,14 @@ func (e *encoder) escaped(s string) {
 	if err := encoder.Encode(s); err != nil {
 		panic(err) // a string can always be encoded
 	}
-	e.buffer = append(e.buffer, bytes.TrimSuffix(b.Bytes(), []byte("\n"))...)
+	e.buffer = append(e.buffer, b.Bytes()[1:b.Len()-len("\"\n")]...)
+}
+
+// flushFull writes the buffer if it is full.
+func (e *encoder) flushFull() {
+	if len(e.buffer) >= encodedBytes {
+		e.flush()
+	}
 }
 
 // flush writes the buffer.

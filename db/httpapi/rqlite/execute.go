@@ -25,7 +25,15 @@ const (
 // run executes the statements of the request. An error means that nothing was written to the client.
 func (c *call) run(k kind) error {
 	statements, err := c.statements(k)
-	if err != nil {
+	if err == nil && k != kindQuery {
+		err = c.admitWrites(statements)
+	}
+	switch {
+	case errors.Is(err, errManyStatements) && c.queue:
+		return badRequest(err)
+	case errors.Is(err, errManyStatements):
+		return (&execution{call: c, out: newResponse(c), failed: err}).end()
+	case err != nil:
 		return err
 	}
 	if c.level == "" {
@@ -65,10 +73,14 @@ func (c *call) statements(k kind) ([]driver.Statement, error) {
 	}
 	media, _, _ := mime.ParseMediaType(c.request.Header.Get("Content-Type"))
 	if media == "text/plain" && k != kindRequest {
-		if countStatements(string(text)) == 0 {
+		sql := string(text)
+		if !hasStatement(sql) {
 			return nil, badRequest(errNoStatements)
 		}
-		return []driver.Statement{{SQL: string(text)}}, nil
+		return []driver.Statement{{SQL: sql}}, nil
+	}
+	if err := c.admit(text); err != nil {
+		return nil, err
 	}
 	statements, err := decodeStatements(text)
 	if err != nil {

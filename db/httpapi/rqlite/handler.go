@@ -1,6 +1,7 @@
 package rqlite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/driver"
 )
 
@@ -29,13 +31,21 @@ type Options struct {
 	// HTTPAddress returns the base URL of the HTTP server of another member. If it is nil, each node is taken to serve HTTP at the
 	// port of its address.
 	HTTPAddress func(ctx context.Context, node uint64) (string, error)
-	Logger      *slog.Logger
+	// Hold takes memory for a decoded body as for a text of a size in bytes, until the request ends. The default takes none.
+	Hold func(r *http.Request, size int) error
+	// MaxStatements is the maximum number of elements in the array of a body. The default is the highest that a node permits.
+	MaxStatements int
+	Logger        *slog.Logger
 	// TempDir is the directory for a file that is being restored. The default is that of the system.
 	TempDir string
 }
 
 // New returns the handler of the rqlite API.
 func New(o Options) http.Handler {
+	o.MaxStatements = cmp.Or(o.MaxStatements, command.MaxStatements)
+	if o.Hold == nil {
+		o.Hold = func(*http.Request, int) error { return nil }
+	}
 	return &handler{Options: o, started: time.Now()}
 }
 
@@ -70,6 +80,7 @@ type call struct {
 	ctx     context.Context
 	conn    *driver.Conn
 	begun   time.Time
+	held    int // the size for Hold
 }
 
 // httpError is an error with its HTTP status.
@@ -140,7 +151,7 @@ func (h *handler) refuse(w http.ResponseWriter, err error) {
 		status = own.status
 	case errors.As(err, &tooLarge):
 		status, text = http.StatusRequestEntityTooLarge, fmt.Sprintf(
-			"the body is larger than %d MiB: send several requests, or use `rsqld restore` or `rsqld sql -f FILE`, which have no limit", tooLarge.Limit>>20)
+			"the body is larger than %d MiB (limit http_body): send several requests, or use `rsqld restore` or `rsqld sql -f FILE`, which have no limit", tooLarge.Limit>>20)
 	case isUnavailable(err):
 		status = http.StatusServiceUnavailable
 		if errors.Is(err, driver.ErrNoQuorum) || errors.Is(err, driver.ErrUnreachable) {

@@ -48,10 +48,12 @@ func (c *call) load() error {
 	if err != nil {
 		return err
 	}
-	if countStatements(string(text)) == 0 {
+	if x.statements = []driver.Statement{{SQL: string(text)}}; !hasStatement(x.statements[0].SQL) {
 		return badRequest(errNoStatements)
 	}
-	x.statements = []driver.Statement{{SQL: string(text)}}
+	if err := c.admitWrites(x.statements); err != nil {
+		return err
+	}
 	if x.failed = x.checkPragmas(); x.failed == nil {
 		x.alone(x.statements[0])
 	}
