@@ -24,6 +24,8 @@ const (
 	frameCopies = 4
 	// memoryRetry is the interval between attempts to take memory from an exhausted budget.
 	memoryRetry = 50 * time.Millisecond
+	// aloneWait is how long a request waits for the budget while no other one has memory here that it could release.
+	aloneWait = 300 * time.Millisecond
 )
 
 // buffers limits the memory for the large requests and answers of each user, and takes this memory from the budget of
@@ -41,6 +43,11 @@ type buffers struct {
 // acquire takes bytes for a user. If the user has reached the limit, it waits until other requests of the user end. The
 // first request of a user may exceed the limit. Errors wrap ErrBuffers or are those of the context.
 func (b *buffers) acquire(ctx context.Context, user string, bytes int) error {
+	return b.acquireMore(ctx, user, 0, bytes)
+}
+
+// acquireMore is acquire for a request that has own bytes already. It does not wait for itself.
+func (b *buffers) acquireMore(ctx context.Context, user string, own, bytes int) error {
 	free, refused := b.try(user, bytes)
 	if refused == nil {
 		return nil
@@ -48,7 +55,12 @@ func (b *buffers) acquire(ctx context.Context, user string, bytes int) error {
 	late, look := time.NewTimer(b.wait), time.NewTicker(memoryRetry)
 	defer late.Stop()
 	defer look.Stop()
-	for refused != nil {
+	for shared := time.Now(); refused != nil; {
+		if b.used() > own {
+			shared = time.Now()
+		} else if time.Since(shared) >= aloneWait {
+			return refused
+		}
 		select {
 		case <-free:
 		case <-look.C:
@@ -60,6 +72,16 @@ func (b *buffers) acquire(ctx context.Context, user string, bytes int) error {
 		free, refused = b.try(user, bytes)
 	}
 	return nil
+}
+
+// used returns the bytes of all users.
+func (b *buffers) used() (bytes int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, used := range b.by {
+		bytes += used
+	}
+	return bytes
 }
 
 // try takes the bytes, or returns an error and a channel that is closed when bytes are released.

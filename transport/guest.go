@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"time"
 )
 
@@ -11,10 +12,11 @@ import (
 // the HTTP server.
 type Guest struct {
 	endpoint *Endpoint
-	remote   net.Addr // nil for a session that a peer relays, to which the limits do not apply
-	admitted func()   // called after Admit has succeeded; may be nil
-	user     string   // empty until Admit has succeeded
-	frame    int      // size of the last frame if FrameBytes has not returned it; owned by the receiver
+	remote   net.Addr     // nil for a session that a peer relays, to which the limits do not apply
+	admitted func()       // called after Admit has succeeded; may be nil
+	user     string       // empty until Admit has succeeded
+	frame    int          // size of the last frame if FrameBytes has not returned it; owned by the receiver
+	held     atomic.Int64 // bytes that Free has not released
 }
 
 // Guest returns the limits for a new session. remote is the address of its client. The caller calls Leave when the
@@ -83,12 +85,17 @@ func (g *Guest) FrameBytes() int {
 // Hold takes memory from the user's limit (Limits.UserBytes) for an answer, until Free. It waits while other requests of
 // the user use too much. The error wraps ErrBuffers or is that of the context.
 func (g *Guest) Hold(ctx context.Context, bytes int) error {
-	return g.endpoint.buffers.acquire(ctx, g.user, bytes)
+	err := g.endpoint.buffers.acquireMore(ctx, g.user, int(g.held.Load()), bytes)
+	if err == nil {
+		g.held.Add(int64(bytes))
+	}
+	return err
 }
 
 // Free releases memory that Hold or HoldFrame has taken.
 func (g *Guest) Free(bytes int) {
 	if bytes > 0 {
+		g.held.Add(-int64(bytes))
 		g.endpoint.buffers.release(g.user, bytes)
 	}
 }

@@ -21,10 +21,13 @@ import (
 const maxListed = 1 << 15
 
 // Unmarshal decodes the message of a frame into m and replaces its old content. m shares no memory with data. Errors
-// are those of package proto.
+// are those of package proto, or wrap [ErrFrameTooLarge].
 func Unmarshal(data []byte, m proto.Message) error {
 	switch m := m.(type) {
 	case *sqlpb.ClientFrame:
+		if err := checkElements(data); err != nil {
+			return err
+		}
 		if readClientFrame(data, m) {
 			return nil
 		}
