@@ -69,7 +69,7 @@ func (g *Gateway) receive() {
 		if err != nil {
 			return
 		}
-		for _, delay := range g.network.arrival(from, g.conn.LocalAddr()) {
+		for _, delay := range g.network.arrival(from, g.conn.LocalAddr(), size) {
 			if delay == 0 {
 				_, _ = path.Write(buffer[:size]) // the write fails if the process does not run; then the packet is lost
 				continue
@@ -104,14 +104,14 @@ func (g *Gateway) accept() {
 
 // arrival applies the rules to a packet from outside the Network to a node. It returns a delay for each copy to
 // deliver.
-func (n *Network) arrival(from, to net.Addr) []time.Duration {
+func (n *Network) arrival(from, to net.Addr, size int) []time.Duration {
 	n.mu.Lock()
 	sender, isNode := n.nodeAt(from)
 	n.mu.Unlock()
 	if !isNode {
 		return []time.Duration{0}
 	}
-	return n.fate(sender, to)
+	return n.fate(sender, to, size)
 }
 
 // path returns the socket for a sender.

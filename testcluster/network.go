@@ -15,7 +15,8 @@ import (
 )
 
 // Network connects nodes through UDP sockets on loopback and injects faults. Each ordered pair of nodes has a rule that
-// blocks packets, drops or duplicates them randomly, or delays them. A changed rule applies to packets sent afterwards.
+// blocks all packets or large ones, drops or duplicates them randomly, or delays them. A changed rule applies to packets
+// sent afterwards.
 //
 // Rules identify nodes by their addresses. They do not affect the packets of clients, unless the node is silenced. All
 // methods may be called concurrently.
@@ -47,6 +48,7 @@ type rule struct {
 	cut             bool
 	drop, duplicate float64 // probabilities
 	delay, jitter   time.Duration
+	largest         int // size in bytes above which packets are dropped, or 0
 }
 
 // NewNetwork returns a network without faults. seed seeds the random faults.
@@ -198,6 +200,11 @@ func (n *Network) Drop(from, to int, probability float64) {
 	n.set(from, to, func(r *rule) { r.drop = probability })
 }
 
+// Narrow drops the packets of one direction that have more than largest bytes. 0 ends that.
+func (n *Network) Narrow(from, to, largest int) {
+	n.set(from, to, func(r *rule) { r.largest = largest })
+}
+
 // Duplicate duplicates packets of one direction with a probability.
 func (n *Network) Duplicate(from, to int, probability float64) {
 	n.set(from, to, func(r *rule) { r.duplicate = probability })
@@ -256,8 +263,8 @@ func (n *Network) Close() error {
 	return errors.Join(errs...)
 }
 
-// fate applies the rules to one packet. It returns a delay for each copy to deliver.
-func (n *Network) fate(from int, to net.Addr) []time.Duration {
+// fate applies the rules to one packet with size bytes. It returns a delay for each copy to deliver.
+func (n *Network) fate(from int, to net.Addr, size int) []time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.silenced[from] || n.closed {
@@ -268,7 +275,7 @@ func (n *Network) fate(from int, to net.Addr) []time.Duration {
 		return []time.Duration{0}
 	}
 	r := n.rules[direction{from, node}]
-	if r.cut || n.silenced[node] || r.drop > 0 && n.random.Float64() < r.drop {
+	if r.cut || n.silenced[node] || r.largest > 0 && size > r.largest || r.drop > 0 && n.random.Float64() < r.drop {
 		return nil
 	}
 	copies := []time.Duration{n.draw(r)}
@@ -347,7 +354,7 @@ type packetConn struct {
 
 // WriteTo implements net.PacketConn. It reports no error for packets that the rules drop.
 func (c *packetConn) WriteTo(p []byte, to net.Addr) (int, error) {
-	for _, delay := range c.network.fate(c.node, to) {
+	for _, delay := range c.network.fate(c.node, to, len(p)) {
 		if delay == 0 {
 			if _, err := c.socket.WriteTo(p, to); err != nil {
 				return 0, err

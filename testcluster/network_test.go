@@ -100,6 +100,16 @@ func TestCut(t *testing.T) {
 	passes(t, c[1], c[2])
 }
 
+// Narrow drops the packets of one direction that exceed a size.
+func TestNarrow(t *testing.T) {
+	n, c, _ := openNetwork(t, 2)
+	n.Narrow(1, 2, 7) // the packets of the test have 8 bytes
+	vanishes(t, c[1], c[2])
+	passes(t, c[2], c[1])
+	n.Narrow(1, 2, 8)
+	passes(t, c[1], c[2])
+}
+
 // Partition drops all packets between its groups. Packets within a group and those of clients are not affected. Heal
 // ends it.
 func TestPartition(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 )
 
 // plain selects the socket that is used outside of tests, with which QUIC is faster.
-func plain(b *testing.B) func(*Config) {
+func plain(b testing.TB) func(*Config) {
 	b.Helper()
 	conn, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"net"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,10 +19,28 @@ import (
 type network struct {
 	simnet.PerfectRouter
 	sockets int
+	// largest is the size above which packets are lost, and pace the time that each byte occupies the network. Zero
+	// means no limit.
+	largest, pace atomic.Int64
+
+	mu   sync.Mutex           // guards free
+	free map[string]time.Time // by sender: when its previous packets have left
 }
 
 func (n *network) SendPacket(p simnet.Packet) error {
-	time.AfterFunc(time.Millisecond, func() { _ = n.PerfectRouter.SendPacket(p) })
+	size := int64(len(p.Data))
+	if largest := n.largest.Load(); largest != 0 && size > largest {
+		return nil
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	const longestQueue = 100 * time.Millisecond
+	wait := max(0, time.Until(n.free[p.From.String()])) + time.Duration(size*n.pace.Load())
+	if wait > longestQueue {
+		return nil
+	}
+	n.free[p.From.String()] = time.Now().Add(wait)
+	time.AfterFunc(wait+time.Millisecond, func() { _ = n.PerfectRouter.SendPacket(p) })
 	return nil
 }
 
@@ -44,14 +64,20 @@ const unusedAddress = "127.0.0.1:9"
 // simulate runs a test in virtual time, so that a delay of the machine is not mistaken for the end of a process.
 func simulate(t *testing.T, test func(*testing.T, *realm)) {
 	t.Helper()
+	simulateNetwork(t, func(t *testing.T, r *realm, _ *network) { test(t, r) })
+}
+
+// simulateNetwork is simulate for a test that changes the network.
+func simulateNetwork(t *testing.T, test func(*testing.T, *realm, *network)) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		r := newRealm(t)
-		sockets := new(network)
+		sockets := &network{free: make(map[string]time.Time)}
 		r.listen = func(address string) (net.PacketConn, net.Listener, error) {
 			socket, err := sockets.listen(address)
 			return socket, nil, err
 		}
-		test(t, r)
+		test(t, r, sockets)
 	})
 }
 

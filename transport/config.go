@@ -143,6 +143,10 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
+// largestPacket is the maximum UDP payload of a packet in bytes. Every path that QUIC can use supports it (RFC 9000 §14).
+// QUIC could discover a larger size, but it never lowers the size again, and a path can change at any time.
+const largestPacket = 1200
+
 // acceptedIdle is the idle timeout of accepted connections. The dialling side may set a shorter one.
 const acceptedIdle = 30 * time.Second
 
@@ -155,6 +159,9 @@ func (l Limits) acceptConfig() *quic.Config {
 		MaxIncomingStreams:    l.incomingStreams(),
 		MaxIncomingUniStreams: peerUniStreams,
 		EnableDatagrams:       true,
+
+		InitialPacketSize:       largestPacket,
+		DisablePathMTUDiscovery: true,
 	}
 }
 
@@ -182,5 +189,8 @@ func clientConfig(idle time.Duration) *quic.Config {
 		KeepAlivePeriod:       idle / 3,
 		MaxIncomingStreams:    -1,
 		MaxIncomingUniStreams: -1,
+
+		InitialPacketSize:       largestPacket,
+		DisablePathMTUDiscovery: true,
 	}
 }

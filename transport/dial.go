@@ -107,7 +107,7 @@ func (e *Endpoint) dialPeer(ctx context.Context, p *peer, attempt int) (up bool,
 }
 
 // attempt tries once to connect with a member. It returns errDuplicate if the peer has connected first.
-func (e *Endpoint) attempt(ctx context.Context, p *peer, attempt int) (*quic.Conn, net.Addr, error) {
+func (e *Endpoint) attempt(ctx context.Context, p *peer, attempt int) (conn *quic.Conn, remote net.Addr, err error) {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	e.mu.Lock()
@@ -117,10 +117,21 @@ func (e *Endpoint) attempt(ctx context.Context, p *peer, attempt int) (*quic.Con
 	e.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	conn, remote, err := e.dialMember(ctx, p, address)
+	dial := func() error {
+		conn, remote, err = e.dialMember(ctx, p, address)
+		return err
+	}
+	explained := e.system && timeout >= tcpCheckDelay+tcpCheckTime
+	if explained {
+		err = explainSilence(ctx, address, dial)
+	} else {
+		err = dial()
+	}
 	e.mu.Lock()
-	p.abort = nil
-	e.mu.Unlock()
+	defer e.mu.Unlock()
+	if p.abort = nil; explained && p.link == nil {
+		p.blocked, _ = errors.AsType[*blockedError](err)
+	}
 	return conn, remote, err
 }
 

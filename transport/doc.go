@@ -17,6 +17,10 @@
 // the start of a connection, both sides send a hello with cluster, nodes, incarnation, version and execution
 // versions. A peer that computes the execution version in use differently is refused.
 //
+// Packets have at most 1,200 bytes, so connections do not depend on the MTU of the path. A connection whose data are
+// not acknowledged is replaced even if its small packets arrive (probe.go). If a node does not answer, the error says
+// whether it answers on TCP (blocked.go).
+//
 // # Two processes of one node
 //
 // If two processes run with copies of one data directory, one ID could vote twice and acknowledge entries with two

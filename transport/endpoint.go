@@ -30,6 +30,7 @@ type Endpoint struct {
 	cluster identity.Cluster
 
 	conn      net.PacketConn
+	system    bool // conn is a socket of the operating system, and not one of a simulated network
 	transport *quic.Transport
 	listener  *quic.Listener
 	refusals  *refusalLog
@@ -55,6 +56,8 @@ type Endpoint struct {
 
 	// links contains the connection with each connected peer. The map is never modified. It is replaced under mu.
 	links atomic.Pointer[map[raft.ID]*link]
+	// arriving is the progress of the snapshot that this node receives, or nil.
+	arriving atomic.Pointer[snapshotProgress]
 	// stage is one of starting, active and cloned.
 	stage atomic.Int32
 	// loggedClone is the incarnation of the last process that logClone has logged.
@@ -101,6 +104,7 @@ func Listen(config Config) (*Endpoint, error) {
 		refusals: newRefusalLog(config.Logger), peers: make(map[raft.ID]*peer), conns: make(map[*quic.Conn]struct{}), clients: make(map[*Conn]struct{}),
 		failures: make(map[raft.ID][]string), present: make(map[raft.ID][]*link), changes: make(chan struct{}, 1),
 	}
+	_, e.system = conn.(*net.UDPConn)
 	e.ctx, e.cancel = context.WithCancelCause(context.Background())
 	limits := config.Limits
 	e.admission, e.strangers.limit, e.logins.limit = newAdmission(limits, e.refuse), limits.Strangers, limits.FailedLogins

@@ -63,6 +63,8 @@ func (e *Endpoint) logPeerFailure(id raft.ID, address net.Addr, err error) {
 	switch {
 	case errors.As(err, new(*conflict)):
 		kind, level = "cloned", slog.LevelError
+	case errors.As(err, new(*blockedError)):
+		kind = "blocked"
 	case errors.Is(err, ErrUnreachable):
 		kind, level = "unreachable", slog.LevelInfo // the peer may not have been started yet
 	case errors.As(err, new(*mismatch)), errors.Is(err, ErrRefused):

@@ -55,7 +55,7 @@ func (g *Guest) LoginFails() error {
 	return g.endpoint.logins.fail(g.remote, time.Now())
 }
 
-// LoginSucceeds undoes LoginFails, because the leader knew the credential.
+// LoginSucceeds undoes LoginFails, because the leader knew the credential or this node could not check it.
 func (g *Guest) LoginSucceeds() {
 	if g.remote != nil {
 		g.endpoint.logins.forgive(g.remote)

@@ -62,7 +62,8 @@ type Limits struct {
 	SnapshotStall   time.Duration
 	SnapshotInstall time.Duration
 	// PeerSilence is the time without messages after which the connection with a peer counts as lost. Idle peers send
-	// two messages in this time. It should be much longer than the election timeout. Default: 2 s.
+	// two messages in this time. A connection that delivers no data for twice this time is replaced. PeerSilence should be
+	// much longer than the election timeout. Default: 2 s.
 	PeerSilence time.Duration
 	// StartWait is how long a starting node waits for unreachable members before it becomes active (Endpoint.Active).
 	// Default: 500 ms.
@@ -83,8 +84,7 @@ const (
 	minIncomingStreams = 10_000
 	// peerUniStreams are the streams for the hello and the appends of a peer, and one more to detect an excess stream.
 	peerUniStreams = 3
-	// largestDatagram is the maximum size of a message that is sent as a datagram. QUIC may allow less on some paths,
-	// although every path must support packets of 1,200 bytes (RFC 9000 §14).
+	// largestDatagram is the maximum size of a message that is sent as a datagram. It fits into a packet (largestPacket).
 	largestDatagram = 1100
 	// datagramQueue is the maximum number of small messages that wait for the connection with one peer. These are
 	// heartbeats and votes, which are useless when they are late.

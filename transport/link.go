@@ -37,7 +37,9 @@ type link struct {
 
 	outbox    *outbox
 	appends   *bufio.Reader // of the peer
-	flusher   flusher       // of relays and keys
+	meter     appendMeter   // the source of appends
+	prober    prober
+	flusher   flusher // of relays and keys
 	datagrams chan raft.Message
 	group     sync.WaitGroup // all goroutines of the link
 	// done is closed after the end of the link and all its goroutines.
@@ -168,10 +170,6 @@ func (l *link) sendHello(ctx context.Context) error {
 	}
 	return nil
 }
-
-// appendUrgency gives appends and their acknowledgements priority over all other streams (RFC 9218 §4.1; the default of
-// QUIC is 3).
-const appendUrgency = 0
 
 // open opens a unidirectional stream and sends its header.
 func (l *link) open(ctx context.Context, header *peerpb.StreamHeader) (*quic.SendStream, error) {
@@ -374,7 +372,8 @@ func (l *link) acceptAppends(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("waiting for the peer to accept this node: %w", explain(err))
 	}
-	l.appends = bufio.NewReaderSize(str, flushBytes)
+	l.meter.stream = str
+	l.appends = bufio.NewReaderSize(&l.meter, flushBytes)
 	_, err = l.readHeader(l.appends, str, peerpb.StreamHeader_KIND_APPEND)
 	return err
 }
@@ -384,7 +383,7 @@ func (l *link) readAppends() error {
 	defer l.endpoint.protect(l.conn)
 	var buffer []byte
 	for {
-		frame, err := wire.ReadFrameBytes(l.appends, wire.MaxPeerFrame, buffer)
+		frame, err := l.readAppend(buffer)
 		if err == io.EOF {
 			return errStreamEnded
 		}
@@ -398,6 +397,16 @@ func (l *link) readAppends() error {
 			buffer = nil
 		}
 	}
+}
+
+// readAppend returns the next frame of the stream for appends. It may use the memory of buffer.
+func (l *link) readAppend(buffer []byte) ([]byte, error) {
+	if _, err := l.appends.Peek(1); err != nil {
+		return nil, err
+	}
+	l.meter.inFrame.Store(true)
+	defer l.meter.inFrame.Store(false)
+	return wire.ReadFrameBytes(l.appends, wire.MaxPeerFrame, buffer)
 }
 
 // sendClock sends the peer the clock of this node, the age of the cluster and the free disk space.

@@ -100,6 +100,13 @@ func (o *outbox) direct(m raft.Message) (sent bool, err error) {
 	}
 }
 
+// writing reports whether run waits for the stream to take messages.
+func (o *outbox) writing() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.busy
+}
+
 func (o *outbox) signal() {
 	select {
 	case o.wake <- struct{}{}:

@@ -30,6 +30,8 @@ type peer struct {
 	linked chan struct{}
 	// rtt is the round trip time of the last connection, or 0.
 	rtt time.Duration
+	// blocked is set while the member has no connection and answers only on TCP.
+	blocked *blockedError
 }
 
 // SetPeers sets the members and their addresses (host:port). The Endpoint connects with new members and disconnects
@@ -112,6 +114,7 @@ func (e *Endpoint) install(l *link) bool {
 	}
 	e.notify()
 	delete(e.failures, l.peer)
+	p.blocked = nil
 	if !l.dialled && p.abort != nil {
 		p.abort(errDuplicate)
 	}
@@ -216,8 +219,8 @@ func UntilNext(interval time.Duration) time.Duration {
 	return interval - time.Duration(time.Now().UnixNano())%interval
 }
 
-// watchSilence closes the connections of silent peers and sends messages on idle connections. The idle timeout of QUIC
-// is much longer.
+// watchSilence closes the connections of silent peers and those that deliver no data, and sends messages on idle
+// connections. The idle timeout of QUIC is much longer.
 func (e *Endpoint) watchSilence() {
 	silence := e.config.Limits.PeerSilence
 	interval := silence / 2
@@ -229,6 +232,7 @@ func (e *Endpoint) watchSilence() {
 			timer.Reset(UntilNext(interval))
 			for _, l := range *e.links.Load() {
 				l.sendClock()
+				l.checkDelivery(interval)
 				if packets := l.conn.ConnectionStats().PacketsReceived + l.direct.received.Load(); packets != l.packets {
 					l.packets, l.lastReceived = packets, now
 				} else if now.Sub(l.lastReceived) > silence-interval/10 { // timers are not exact

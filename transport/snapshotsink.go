@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/transport/wire"
@@ -29,6 +30,8 @@ func (l *link) serveSnapshot(s *Stream) {
 	}
 	receipt := new(peerpb.SnapshotReceipt)
 	receiver.sink = sink
+	l.endpoint.arriving.Store(&receiver.progress)
+	defer l.endpoint.arriving.CompareAndSwap(&receiver.progress, nil)
 	err := receiver.receive()
 	l.closeIfMalformed(err)
 	if err := errors.Join(err, sink.Close()); err != nil {
@@ -63,8 +66,22 @@ type snapshotReceiver struct {
 	stream   snapshotStream
 	sink     SnapshotSink
 	outlines [snapshotBatch][]byte
+	progress snapshotProgress
 	// reading is the receiving goroutine, which ends no later than the stream.
 	reading sync.WaitGroup
+}
+
+// snapshotProgress counts the chunks of a transfer. wanted is 0 until the missing ones are known.
+type snapshotProgress struct{ wanted, stored atomic.Int64 }
+
+// ReceivingSnapshot reports whether this node receives or installs a snapshot, and which percentage of the missing
+// chunks it has stored.
+func (e *Endpoint) ReceivingSnapshot() (percent int, receiving bool) {
+	p := e.arriving.Load()
+	if p == nil {
+		return 0, false
+	}
+	return int(100 * p.stored.Load() / max(1, p.wanted.Load())), true
 }
 
 // arrivedChunk is a received chunk or an error.
@@ -80,6 +97,7 @@ func (r *snapshotReceiver) receive() (err error) {
 		return err
 	}
 	lacks := r.sink.Lacks()
+	r.progress.wanted.Store(int64(len(lacks)))
 	batches := slices.Collect(slices.Chunk(lacks, snapshotBatch))
 	if len(batches) == 0 {
 		batches = [][]int{nil} // the sender waits for a last request
@@ -102,6 +120,7 @@ func (r *snapshotReceiver) receive() (err error) {
 			if chunk.err != nil {
 				return chunk.err
 			}
+			r.progress.stored.Add(1)
 		}
 	}
 	return r.sink.Install()

@@ -6,8 +6,8 @@
 //
 // [Run] starts a [Cluster] and runs a test on it. A [Node] can be killed, between or within operations on its files,
 // lose its power (unsynced writes are undone, in the log and in SQLite), get an older disk, run twice, and have a wrong
-// clock. The [Network] drops the packets of any [Way]. A [Tap] interrupts a client's stream after any frame.
-// [Cluster.Harm] injects these faults at random, and [Cluster.Load] runs clients meanwhile.
+// clock. The [Network] drops the packets of any [Way], or those above a size. A [Tap] interrupts a client's stream
+// after any frame. [Cluster.Harm] injects these faults at random, and [Cluster.Load] runs clients meanwhile.
 //
 // # Checks
 //

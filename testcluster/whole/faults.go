@@ -33,6 +33,7 @@ var faults = []fault{
 		c.interrupt(Between(from.number, c.otherNode(from).number), c.random.IntN(20))
 	}},
 	{"packets are lost", 2, (*Cluster).lossy},
+	{"packets above a size are lost", 1, (*Cluster).narrow},
 	{"a clock is wrong", 1, func(c *Cluster) { c.misset(c.anyNode()) }},
 	{"all clocks jump", 1, func(c *Cluster) { c.misset(c.running()...) }},
 	{"a node gets an older disk", 1, (*Cluster).revert},
@@ -202,8 +203,16 @@ func (c *Cluster) replace() {
 	old.Retire()
 }
 
+// narrow drops the large packets between a node and the others for some time. About half of the sizes are too small
+// for QUIC.
+func (c *Cluster) narrow() {
+	c.Network.Narrow(Apart(c.anyNode().number), 900+c.random.IntN(600))
+	c.pause(8 * time.Second)
+	c.Network.Heal()
+}
+
 func (c *Cluster) lossy() {
-	c.Network.Lose(func(int, int) bool { return true }, 0.05+c.random.Float64()/4)
+	c.Network.Lose(Everywhere, 0.05+c.random.Float64()/4)
 	c.pause(5 * time.Second)
 	c.Network.Heal()
 }

@@ -33,6 +33,8 @@ type Way func(from, to int) bool
 
 // Frequently used ways.
 var (
+	// Everywhere selects all packets.
+	Everywhere Way = func(int, int) bool { return true }
 	// ToClients selects all answers, and FromClients all requests.
 	ToClients   Way = func(_, to int) bool { return to == 0 }
 	FromClients Way = func(from, _ int) bool { return from == 0 }
@@ -70,6 +72,12 @@ type Network struct {
 	share  float64
 	// delay is added to the latency of the selected packets.
 	delay time.Duration
+	// largest is the size in bytes above which the selected UDP packets are lost, or 0.
+	largest int
+	// rate is the speed of the selected UDP packets in bytes per second, or 0. free is the time at which the queue of
+	// each pair of ports is empty.
+	rate int
+	free map[[2]int]time.Time
 	// packets is the number of sent packets, and lost the number of those that did not arrive.
 	packets, lost int
 }
@@ -87,13 +95,30 @@ func (n *Network) Lose(way Way, share float64) { n.fault(way, 0, share, 0) }
 // Slow delays the packets of a way until Heal.
 func (n *Network) Slow(way Way, delay time.Duration) { n.fault(way, 0, 0, delay) }
 
-// Heal ends the effect of Cut, Lose and Slow.
+// Narrow drops the UDP packets of a way that have more than largest bytes, until Heal. Streams of clients are not
+// affected, because TCP adapts to the path.
+func (n *Network) Narrow(way Way, largest int) {
+	n.fault(way, 0, 0, 0)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.largest = largest
+}
+
+// Throttle limits the UDP packets of a way to a rate in bytes per second for each pair of nodes, until Heal.
+func (n *Network) Throttle(way Way, rate int) {
+	n.fault(way, 0, 0, 0)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.rate, n.free = rate, make(map[[2]int]time.Time)
+}
+
+// Heal ends the effect of Cut, Lose, Slow, Narrow and Throttle.
 func (n *Network) Heal() { n.fault(nil, 0, 0, 0) }
 
 func (n *Network) fault(way Way, spared int, share float64, delay time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.way, n.spared, n.share, n.delay = way, spared, share, delay
+	n.way, n.spared, n.share, n.delay, n.largest, n.rate = way, spared, share, delay, 0, 0
 }
 
 // open opens the socket of a node, or of a client if node is 0.
@@ -132,16 +157,32 @@ func (n *Network) SendPacket(p simnet.Packet) error {
 	from, to := p.From.(*net.UDPAddr).Port, p.To.(*net.UDPAddr).Port
 	n.packets++
 	target := n.sockets[to]
-	if n.sockets[from] == nil || target == nil || n.loses(numberOf(from), numberOf(to)) {
+	delay, fits := n.admit(from, to, len(p.Data))
+	if n.sockets[from] == nil || target == nil || !fits || n.loses(numberOf(from), numberOf(to)) {
 		n.lost++
 		return nil
 	}
-	latency := leastLatency + time.Duration(n.random.Int64N(int64(latencyRange)))
-	if n.way != nil && n.way(numberOf(from), numberOf(to)) {
-		latency += n.delay
-	}
+	latency := delay + leastLatency + time.Duration(n.random.Int64N(int64(latencyRange)))
 	time.AfterFunc(latency, func() { target.RecvPacket(p) })
 	return nil
+}
+
+// admit returns the additional delay of a UDP packet between two ports, and whether the path has room for it. The caller
+// holds mu.
+func (n *Network) admit(from, to, size int) (delay time.Duration, fits bool) {
+	const longestQueue, smallPacket = 30 * time.Millisecond, 300 // a full queue still has room for small packets
+	switch {
+	case n.way == nil || !n.way(numberOf(from), numberOf(to)):
+		return 0, true
+	case n.rate == 0:
+		return n.delay, n.largest == 0 || size <= n.largest
+	}
+	pair := [2]int{from, to}
+	delay = max(0, time.Until(n.free[pair])) + time.Duration(size)*time.Second/time.Duration(n.rate)
+	if fits = delay <= longestQueue || size <= smallPacket; fits {
+		n.free[pair] = time.Now().Add(delay)
+	}
+	return delay, fits
 }
 
 // loses reports whether a packet is lost. The caller holds mu.
