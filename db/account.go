@@ -43,18 +43,32 @@ var (
 	errRightLost    = errors.New("the user's rights have changed")
 )
 
+// errCatchingUp means that this node cannot decide yet whether a credential is valid.
+var errCatchingUp = errors.New("this node is catching up")
+
 // roleOf returns the current role of an account. The error is the reason why it has none.
 func (n *Node) roleOf(a *account) (identity.Role, error) {
 	role, err := n.userRole(a)
-	if err == nil && a.member != 0 {
-		var most identity.Role
-		most, err = n.peerRole(a.member)
-		role = min(role, most)
+	if err != nil {
+		return 0, err
 	}
-	return role, err
+	if a.member == 0 {
+		return min(role, n.localRole()), nil
+	}
+	most, err := n.peerRole(a.member)
+	return min(role, most), err
 }
 
-// userRole is roleOf without the limit for the member that relays the session.
+// localRole returns the maximum role of the clients that are connected to this node. The default of
+// cluster.learner_role limits only the requests that a learner relays, so that administrators can take backups there.
+func (n *Node) localRole() identity.Role {
+	if n.engine.LearnerRoleIsSet() && !n.replica.Status().Configuration.Voter(n.self.Node) {
+		return identity.Role(n.engine.LearnerRole())
+	}
+	return identity.RoleAdmin
+}
+
+// userRole is roleOf without the limit for the member to which the client is connected.
 func (n *Node) userRole(a *account) (identity.Role, error) {
 	if a.fixed != 0 {
 		return a.fixed, nil
@@ -90,7 +104,7 @@ func (s *session) role() identity.Role {
 }
 
 // authenticate determines the account of the session. A node whose log is behind may not contain a new user or token
-// yet. Therefore it catches up with the leader before it refuses a login.
+// yet. Therefore it catches up with the leader before it refuses a login. If that takes long, it says so.
 func (s *session) authenticate(ctx context.Context, hello *sqlpb.Hello) *Error {
 	switch behalf := hello.OnBehalf; {
 	case behalf != nil:
@@ -109,6 +123,9 @@ func (s *session) authenticate(ctx context.Context, hello *sqlpb.Hello) *Error {
 	if err != nil {
 		err = s.resolveAfterCatchUp(ctx, err)
 	}
+	if err == errCatchingUp {
+		return s.node.catchingUp()
+	}
 	if err != nil {
 		s.auditLogin(err)
 		return denied("access denied for %s: %v", s.account.shown(), err)
@@ -120,15 +137,27 @@ func (s *session) authenticate(ctx context.Context, hello *sqlpb.Hello) *Error {
 }
 
 // resolveAfterCatchUp calls resolve again after the node has caught up with the leader. err is the result of the first
-// call. It is final if too many logins from the client's address have failed.
+// call. It is final if too many logins from the client's address have failed. The result is errCatchingUp if the
+// node lacks entries that may contain the credential. That is not a failed login.
 func (s *session) resolveAfterCatchUp(ctx context.Context, err error) error {
+	n, catchUp := s.node, s.node.catchUpBriefly
+	if s.relayed { // the client cannot choose another leader
+		catchUp = n.catchUp
+	} else if n.isCatchingUp() {
+		return errCatchingUp
+	}
 	if limit := s.limits.LoginFails(); limit != nil {
+		if n.lacksEntries() { // the limit includes the logins that are waiting
+			return errCatchingUp
+		}
 		return fmt.Errorf("%w (%w)", err, limit)
 	}
-	if s.node.hold(ctx, func(raft.ID, raft.Term) *Error { return s.node.catchUp(ctx) }) == nil {
+	if n.hold(ctx, func(raft.ID, raft.Term) *Error { return catchUp(ctx) }) == nil {
 		err = s.resolve()
+	} else if n.lacksEntries() {
+		err = errCatchingUp
 	}
-	if err == nil {
+	if err == nil || err == errCatchingUp {
 		s.limits.LoginSucceeds()
 	}
 	return err

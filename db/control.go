@@ -1,6 +1,7 @@
 package db
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -95,7 +96,7 @@ func (s *session) control(ctx context.Context, c *sqlpb.Control) *sqlpb.ServerFr
 	case !known || v.peers && !s.relayed:
 		return failure(c.Id, protocolError("%.64q is not a command of this node", c.Verb))
 	case s.role() < v.role && !(v.learner && s.account.own && s.role() > 0):
-		return failure(c.Id, s.roleError(c.Verb, v.role))
+		return failure(c.Id, s.roleError(c.Verb, v))
 	case len(args) < v.minimum || len(args) > v.maximum:
 		return failure(c.Id, protocolError("%s takes %d to %d arguments, not %d", c.Verb, v.minimum, v.maximum, len(args)))
 	case !v.bytes && slices.ContainsFunc(args, func(arg string) bool { return !utf8.ValidString(arg) }):
@@ -127,16 +128,19 @@ func (s *session) control(ctx context.Context, c *sqlpb.Control) *sqlpb.ServerFr
 }
 
 // roleError returns the error for a role that does not suffice. If the user's role would suffice, and only the learner
-// that relays the session limits it, the error permits a retry on another node.
-func (s *session) roleError(verb string, needed identity.Role) *Error {
-	role := s.role()
+// to which the client is connected limits it, the error permits a retry on another node, unless the verb concerns the
+// learner itself.
+func (s *session) roleError(name string, v verb) *Error {
+	role, needed := s.role(), v.role
 	if user, err := s.node.userRole(&s.account); err == nil && user >= needed {
 		refused := denied("%s needs role %s, but node %d is a learner, through which clients have at most role %s (cluster.learner_role): connect to a voter",
-			verb, needed, s.peer, role)
-		refused.Retry = sqlpb.Retry_RETRY_SAME
+			name, needed, cmp.Or(s.account.member, s.node.self.Node), role)
+		if v.leader || s.relayed {
+			refused.Retry = sqlpb.Retry_RETRY_SAME
+		}
 		return refused
 	}
-	return denied("%s needs role %s, but %s has role %s", verb, needed, s.account.name, role)
+	return denied("%s needs role %s, but %s has role %s", name, needed, s.account.name, role)
 }
 
 // runOnLeader executes a verb on the leader, which may be this node, and returns its last frame.

@@ -35,6 +35,8 @@ type freshness struct {
 	// proofs are ordered by time and index. Only the first one may be at or below the applied index of the last call of
 	// age.
 	proofs []proof
+	// complete is the applied index when the newest proof was added that found no older one waiting.
+	complete raft.Index
 }
 
 // proof states that the log up to index contains all entries that were committed at the time at.
@@ -68,6 +70,38 @@ func (f *freshness) age(applied raft.Index, now time.Time) (age time.Duration, k
 	return max(now.Sub(at), now.Round(0).Sub(at.Round(0))), true
 }
 
+// start records the applied index from which the node catches up with the next proof, unless it is already behind.
+func (f *freshness) start(applied raft.Index) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if n := len(f.proofs); n == 0 || f.proofs[n-1].index <= applied {
+		f.complete = applied
+	}
+}
+
+// behindSince returns the time of the oldest proof whose entries are not applied. behind is false if there is none.
+func (f *freshness) behindSince(applied raft.Index) (since time.Time, behind bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, p := range f.proofs {
+		if p.index > applied {
+			return p.at, true
+		}
+	}
+	return since, false
+}
+
+// percent returns which part of the entries that the node has lacked since it fell behind is applied.
+func (f *freshness) percent(applied raft.Index) int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.proofs) == 0 || applied <= f.complete {
+		return 0
+	}
+	target := max(f.proofs[len(f.proofs)-1].index, applied)
+	return int(100 * (applied - f.complete) / (target - f.complete))
+}
+
 // prove requests the commit index from the leader and adds the proof.
 func (n *Node) prove(ctx context.Context) (proof, error) {
 	p := proof{at: time.Now()}
@@ -75,16 +109,20 @@ func (n *Node) prove(ctx context.Context) (proof, error) {
 	if p.index, err = n.replica.ReadIndex(ctx); err != nil {
 		return p, err
 	}
+	applied := n.replica.Applied()
+	n.freshness.age(applied, p.at) // drops the proofs that are not needed anymore
+	n.freshness.start(applied)
 	n.freshness.add(p)
 	return p, nil
 }
 
-// watchAge requests proofs periodically until the node closes.
+// watchAge requests proofs and observes the replication periodically until the node closes.
 func (n *Node) watchAge(ctx context.Context) {
 	for {
 		bounded, cancel := context.WithTimeout(ctx, n.answerTimeout(proofInterval))
 		_, _ = n.prove(bounded) // without a leader the data become older
 		cancel()
+		_ = n.checkReplication() // checkReady reports it
 		if !sleep(ctx, transport.UntilNext(proofInterval)) {
 			return
 		}
@@ -118,7 +156,7 @@ func (n *Node) checkAge(ctx context.Context, bound, wait time.Duration) error {
 		if err = n.replica.WaitApplied(ctx, p.index); err == nil {
 			return nil
 		}
-		err = fmt.Errorf("it has applied the log up to index %d, but index %d is committed", n.replica.Applied(), p.index)
+		err = fmt.Errorf("it is %s: it has applied the log up to index %d, but index %d is committed", n.catchUpText(), n.replica.Applied(), p.index)
 	} else {
 		err = errors.New("no leader confirms the committed index")
 	}
@@ -181,6 +219,9 @@ func (e *execution) checkStaleness(ctx context.Context) *Error {
 func (e *execution) waitApplied(ctx context.Context, index raft.Index) *Error {
 	if e.node.replica.Applied() >= index {
 		return nil
+	}
+	if _, receiving := e.node.endpoint.ReceivingSnapshot(); receiving && e.node.isCatchingUp() {
+		return e.node.catchingUp()
 	}
 	bounded, cancel := e.node.bounded(ctx)
 	defer cancel()

@@ -52,3 +52,23 @@ func TestAge(t *testing.T) {
 		t.Errorf("the data are %v old, but the entry of 10 s was applied", age)
 	}
 }
+
+// The percentage of a node that catches up counts from the index at which it fell behind.
+func TestCatchUpPercent(t *testing.T) {
+	var f freshness
+	begun := time.Now()
+	f.start(1000)
+	f.add(proof{begun, 1100})
+	f.start(1020)
+	f.add(proof{begun.Add(time.Second), 1200})
+	for _, test := range []struct {
+		applied raft.Index
+		percent int
+		since   time.Time
+	}{{1000, 0, begun}, {1050, 25, begun}, {1100, 50, begun.Add(time.Second)}, {1200, 100, time.Time{}}, {1300, 100, time.Time{}}} {
+		since, behind := f.behindSince(test.applied)
+		if percent := f.percent(test.applied); percent != test.percent || since != test.since || behind == since.IsZero() {
+			t.Errorf("at index %d: %d %%, behind %v since %v", test.applied, percent, behind, since)
+		}
+	}
+}

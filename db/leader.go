@@ -1,9 +1,11 @@
 package db
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -159,6 +161,7 @@ func (n *Node) watchLeader(ctx context.Context) {
 				n.measured.leaderChanges.Add(1)
 			}
 			former = leader
+			n.lastLeader.Store(uint64(leader))
 		} else {
 			wait = max(0, n.noLeaderWait()-n.sinceQuorum())
 		}
@@ -236,10 +239,45 @@ func (n *Node) noQuorum() *Error {
 	if n.starved() {
 		return n.diskFull("no node can lead")
 	}
+	why := fmt.Sprintf("this node can reach %d of %d voters", reached, voters)
 	if reached > voters/2 {
-		return noLeader(fmt.Sprintf("no quorum: no leader is elected, though this node can reach %d of %d voters; reads at level local still work", reached, voters))
+		why = n.leaderlessText() + ", though " + why
 	}
-	return noLeader(fmt.Sprintf("no quorum: this node can reach %d of %d voters; reads at level local still work", reached, voters))
+	return noLeader(fmt.Sprintf("no quorum: %s%s; reads at level local still work", why, n.blockedText()))
+}
+
+// leaderlessText returns why a node that reaches a majority of the voters knows no leader.
+func (n *Node) leaderlessText() string {
+	var unreachable []string
+	for _, id := range n.replica.Status().Configuration.Voters {
+		switch {
+		case id == n.self.Node || n.endpoint.Connected(id):
+		case id == raft.ID(n.lastLeader.Load()):
+			return "cannot reach the leader " + n.shownMember(id)
+		default:
+			unreachable = append(unreachable, n.shownMember(id))
+		}
+	}
+	if len(unreachable) > 0 {
+		return "no leader is elected, or it is unreachable (" + strings.Join(unreachable, ", ") + ")"
+	}
+	return "no leader is elected"
+}
+
+// blockedText returns a clause for each member that answers only on TCP.
+func (n *Node) blockedText() (text string) {
+	for _, m := range n.Members() {
+		if err := n.endpoint.Blocked(m.ID); err != nil {
+			text += fmt.Sprintf("; %s at %v", n.shownMember(m.ID), err)
+		}
+	}
+	return text
+}
+
+// shownMember returns the name of a member for messages.
+func (n *Node) shownMember(id raft.ID) string {
+	m, _ := n.member(id)
+	return cmp.Or(m.Name, fmt.Sprintf("node %d", id))
 }
 
 func noLeader(message string) *Error {

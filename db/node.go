@@ -51,6 +51,7 @@ type Node struct {
 	memory    *memory.Budget
 	clocks    clocks
 	freshness freshness
+	stall     stall
 	age       atomic.Int64 // maximum of the cluster's age that voters have reported
 	sessions  sessions
 	snapshots snapshots
@@ -75,6 +76,8 @@ type Node struct {
 	hub     *watch.Hub
 
 	hints addressHints
+	// lastLeader is the newest leader that this node has known, or 0.
+	lastLeader atomic.Uint64
 
 	// opened is closed when all parts of the node are ready. Earlier messages and requests wait or are dropped.
 	opened chan struct{}

@@ -128,7 +128,7 @@ func (s *session) health(ctx context.Context, _ raft.Term, _ []string) (*table, 
 }
 
 // Ready returns nil if the node can serve clients: it knows a leader, its disk has space, its data are at most as old as lag,
-// and its clock is right. Otherwise the error is the reason. Ready returns within a second.
+// its replication is not stuck, and its clock is right. Otherwise the error is the reason. Ready returns within a second.
 func (n *Node) Ready(ctx context.Context, lag time.Duration) error {
 	if failed := n.checkReady(ctx, lag, readyWait/2); failed != nil {
 		return failed
@@ -137,7 +137,8 @@ func (n *Node) Ready(ctx context.Context, lag time.Duration) error {
 }
 
 // checkReady returns an error unless this node has applied the recently committed entries, its log and its disk have space, its
-// clock is right, and it knows a leader. If its data are older than lag, it tries to catch up, at most for wait.
+// clock is right, it knows a leader, and its replication is not stuck. If its data are older than lag, it tries to catch up, at
+// most for wait.
 func (n *Node) checkReady(ctx context.Context, lag, wait time.Duration) *Error {
 	notReady := func(format string, args ...any) *Error {
 		return &Error{Class: sqlpb.Class_CLASS_STALE, Message: "not ready: " + fmt.Sprintf(format, args...)}
@@ -163,6 +164,9 @@ func (n *Node) checkReady(ctx context.Context, lag, wait time.Duration) *Error {
 	}
 	if leader, _, _ := n.replica.Leader(); leader == 0 {
 		return n.noQuorum()
+	}
+	if err := n.checkReplication(); err != nil {
+		return notReady("%v", err)
 	}
 	if err := n.checkAge(ctx, lag, wait); err != nil {
 		return notReady("%v", err)

@@ -449,6 +449,9 @@ func (e *Engine) LightBytes() uint64 {
 // LearnerRole returns the setting cluster.learner_role, the highest role of clients that are connected to a learner.
 func (e *Engine) LearnerRole() uint8 { return e.committed.Load().limits.learnerRole }
 
+// LearnerRoleIsSet reports whether cluster.learner_role was set explicitly, also to the value of its default.
+func (e *Engine) LearnerRoleIsSet() bool { return e.committed.Load().limits.learnerRoleSet }
+
 // ManualUpgrade reports whether the setting cluster.upgrade is manual.
 func (e *Engine) ManualUpgrade() bool { return e.committed.Load().limits.manualUpgrade }
 

@@ -53,7 +53,8 @@ const (
 	// unreachable voters. The default 0 promotes every learner that did not join with --learner, and replaces no voter.
 	SettingTargetVoters = "cluster.target_voters"
 	// SettingLearnerRole is the highest role of clients that are connected to a learner, regardless of their own role:
-	// read, write (default) or admin. A learner may be in a less trusted place than the voters.
+	// read, write (default) or admin. A learner may be in a less trusted place than the voters. The default limits
+	// only the requests that the learner relays.
 	SettingLearnerRole = "cluster.learner_role"
 	// SettingReplaceAfter is the time after which an unreachable voter is replaced. It has no effect without a target.
 	// The default is 10m.
@@ -87,6 +88,7 @@ type settings struct {
 	targetVoters      int64
 	replaceAfter      time.Duration
 	learnerRole       uint8
+	learnerRoleSet    bool
 	manualUpgrade     bool
 	// keepChanges is 0 if no changes are recorded.
 	keepChanges time.Duration
@@ -137,7 +139,7 @@ func CheckSettings(values map[string]string) error {
 // parseSettings parses settings. Missing and empty ones have their defaults. The names are checked in alphabetical
 // order, so that the first error is the same on every replica.
 func parseSettings(values map[string]string) (settings, error) {
-	var s settings
+	s := settings{learnerRoleSet: values[SettingLearnerRole] != ""}
 	all := withDefaults(values)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if err := s.parse(name, all[name]); err != nil {

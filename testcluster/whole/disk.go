@@ -31,6 +31,8 @@ type disk struct {
 	left  int
 	// full reports that files cannot grow, and broken that the log cannot be synced.
 	full, broken bool
+	// hung is nil, or a channel on which the syncs of the log wait.
+	hung chan struct{}
 }
 
 // replaced is the content that a write has replaced.
@@ -60,6 +62,15 @@ func (d *disk) set(full, broken bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.full, d.broken = full, broken
+}
+
+// hang makes the syncs of the log wait until the result is called.
+func (d *disk) hang() (release func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	hung := make(chan struct{})
+	d.hung = hung
+	return sync.OnceFunc(func() { close(hung) })
 }
 
 // space returns the free space and the size of the disk.
@@ -229,6 +240,12 @@ func (f *diskFile) Truncate(size int64) error {
 func (f *diskFile) Sync() error {
 	if _, broken := f.disk.begin(); broken {
 		return syscall.EIO
+	}
+	f.disk.mu.Lock()
+	hung := f.disk.hung
+	f.disk.mu.Unlock()
+	if hung != nil {
+		<-hung
 	}
 	if err := f.File.Sync(); err != nil {
 		return err

@@ -69,3 +69,75 @@ func TestNotReady(t *testing.T) {
 		}
 	})
 }
+
+// TestStuckReplication proves that nodes are not ready while heartbeats work but no entry is stored.
+func TestStuckReplication(t *testing.T) {
+	Run(t, Options{}, func(c *Cluster) {
+		leader := c.Leader()
+		client := c.Client(leader.number)
+		var releases []func()
+		for _, n := range c.running() {
+			if n != leader {
+				release := n.disk.hang()
+				defer release()
+				releases = append(releases, release)
+			}
+		}
+		if client.Do(Single, 8*time.Second) == nil {
+			c.Error("a write was committed without the followers")
+		}
+		for _, n := range c.running() {
+			if err := n.db.Ready(c.Context(), time.Minute); err == nil || !strings.Contains(err.Error(), "replication is stuck") {
+				c.Errorf("%v: %v", n, err)
+			}
+		}
+		for _, release := range releases {
+			release()
+		}
+		time.Sleep(time.Second)
+		c.allReady("after the disks have returned")
+	})
+}
+
+// allReady fails the test unless all nodes are ready, whatever the age of their data.
+func (c *Cluster) allReady(when string) {
+	c.Helper()
+	for _, n := range c.running() {
+		if err := n.db.Ready(c.Context(), time.Minute); err != nil {
+			c.Fatalf("%v %s: %v", n, when, err)
+		}
+	}
+}
+
+// TestWaitingIsNotStuck proves that nodes stay ready while a transaction holds the write lock and another write waits,
+// and while an entry needs a long time to reach the followers.
+func TestWaitingIsNotStuck(t *testing.T) {
+	Run(t, Options{}, func(c *Cluster) {
+		holder, writer := c.Client(c.Leader().number), c.Client(c.Leader().number)
+		c.must(holder.Exec("create table large(a)"))
+		done := make(chan error, 1)
+		write := func(size int) { done <- writer.Exec("insert into large values('" + strings.Repeat("x", size) + "')") }
+
+		c.must(holder.Exec("begin immediate"))
+		go write(1)
+		for range 8 {
+			time.Sleep(time.Second)
+			c.must(holder.Exec("select 1"))
+			c.allReady("while the lock is held")
+		}
+		c.must(holder.Exec("rollback"))
+		c.must(<-done)
+
+		c.Network.Throttle(Apart(c.Leader().number), 120_000)
+		begun := time.Now()
+		go write(1 << 20)
+		for len(done) == 0 {
+			time.Sleep(100 * time.Millisecond)
+			c.allReady("during a long entry")
+		}
+		c.must(<-done)
+		if took := time.Since(begun); took < 7*time.Second {
+			c.Errorf("the entry is too short for this test: %v", took)
+		}
+	})
+}

@@ -1,0 +1,63 @@
+package db
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/rsqld/rsqld/raft"
+)
+
+// Heartbeats keep a leader in office and the data of all nodes fresh even if no entry can be committed, for example
+// because the disks of the followers do not return from a sync. Such a node is not ready. Only the log is observed, so
+// neither the execution of an entry nor a transaction that holds the write lock counts.
+
+// stallTime is the time without progress after which replication is stuck.
+const stallTime = 5 * time.Second
+
+// stall measures for how long the entries of a node have waited at one position.
+type stall struct {
+	mu    sync.Mutex  // guards the fields below
+	at    logPosition // of the last call of observe
+	since time.Time   // the first observation of at with waiting entries; zero if none wait
+}
+
+// logPosition is the index up to which a node has done its part of the replication in a term.
+type logPosition struct {
+	term  raft.Term
+	index raft.Index
+}
+
+// observe records a position, and whether entries wait behind it. It returns the time for which they have waited.
+func (s *stall) observe(at logPosition, waiting bool, now time.Time) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !waiting {
+		s.since = time.Time{}
+		return 0
+	}
+	if at != s.at || s.since.IsZero() {
+		s.at, s.since = at, now
+	}
+	return now.Sub(s.since)
+}
+
+// checkReplication returns an error if this node leads and commits none of its entries, or follows and stores none of
+// them. A leader makes progress while it sends a long entry to a voter. The function must be called periodically.
+func (n *Node) checkReplication() error {
+	status := n.replica.Status()
+	done, step := status.Stable, "written to this node's disk"
+	if status.Role == raft.Leader {
+		done, step = status.Commit, "stored by a majority of the voters"
+	}
+	waiting := done < status.Last.Index
+	if waiting && status.Role == raft.Leader {
+		waiting = !slices.ContainsFunc(status.Configuration.Voters, n.endpoint.Sending)
+	}
+	waited := n.stall.observe(logPosition{status.Term, done}, waiting, time.Now())
+	if waited < n.answerTimeout(stallTime) {
+		return nil
+	}
+	return fmt.Errorf("replication is stuck: entry %d has waited for %v to be %s; check the disks and the network", done+1, waited.Round(time.Second), step)
+}

@@ -1,0 +1,75 @@
+package whole
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/httpapi"
+)
+
+// TestCatchingUp proves that a node that receives its first snapshot tells users its progress at once, and counts no
+// failed login.
+func TestCatchingUp(t *testing.T) {
+	shortLog := func(node int, config *db.Config) {
+		config.LogSegmentBytes, config.LogKeepBytes, config.Learner = 16<<10, 16<<10, node > 1
+	}
+	Run(t, Options{Nodes: 1, Configure: shortLog}, func(c *Cluster) {
+		admin := c.Admin()
+		added, err := collect(admin.conn.Control(c.Context(), "user", "add", "shop", "role=read"))
+		c.must(err)
+		token := fmt.Sprint(added[0].rows[0][0])
+		c.must(admin.Exec("create table large as select randomblob(4000000)"))
+		for range 20 {
+			c.must(admin.Exec(largeWrite))
+		}
+		time.Sleep(time.Minute) // the log is compacted
+
+		c.Network.Throttle(Between(1, 2), 500_000)
+		fresh := c.AddNode()
+		fresh.Start()
+		api, err := httpapi.New(fresh.db, httpapi.Options{})
+		c.must(err)
+		defer api.Close()
+		get := func(path, token string) *httptest.ResponseRecorder {
+			r, w := httptest.NewRequest(http.MethodGet, "http://localhost"+path, nil), httptest.NewRecorder()
+			r.Header.Set("Authorization", "Bearer "+token)
+			api.ServeHTTP(w, r)
+			return w
+		}
+
+		progress := regexp.MustCompile(`catching up, (\d+) %`)
+		percentages, immediate := make(map[string]bool), 0
+		c.Eventually("answer", func() bool {
+			begun := time.Now()
+			w := get("/db/query?level=none&q=select+1", token)
+			if w.Code == http.StatusOK {
+				return true
+			}
+			found := progress.FindStringSubmatch(w.Body.String())
+			if w.Code != http.StatusServiceUnavailable || found == nil {
+				c.Fatalf("a valid token: %d %s", w.Code, w.Body)
+			}
+			percentages[found[1]] = true
+			if time.Since(begun) == 0 {
+				immediate++
+			}
+			return false
+		})
+		if immediate < 20 || len(percentages) < 3 {
+			c.Errorf("%d answers were immediate, with the percentages %v", immediate, percentages)
+		}
+
+		c.Network.Heal()
+		c.must(admin.Control("user", "remove", "shop"))
+		c.catchUp(fresh)
+		time.Sleep(3 * time.Second)
+		if w := get("/db/query?q=select+1", token); w.Code != http.StatusUnauthorized || regexp.MustCompile("failed logins").Match(w.Body.Bytes()) {
+			c.Errorf("the first failed login: %d %s", w.Code, w.Body)
+		}
+	})
+}
