@@ -8,13 +8,21 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// catchUpWait is the time for which a node may lack committed entries before it tells clients that it is catching up.
-const catchUpWait = time.Second
+// A node tells clients that it is catching up when it has lacked committed entries for logPatience, or for
+// snapshotPatience if it receives a snapshot. Until then they wait, so that a short lag causes no errors.
+const (
+	logPatience      = 3 * time.Second
+	snapshotPatience = time.Second
+)
 
-// isCatchingUp reports whether this node has known for catchUpWait of committed entries that it has not applied.
+// isCatchingUp reports whether this node has lacked committed entries for longer than clients wait.
 func (n *Node) isCatchingUp() bool {
 	since, behind := n.freshness.behindSince(n.replica.Applied())
-	return behind && time.Since(since) >= catchUpWait
+	patience := logPatience
+	if _, receiving := n.endpoint.ReceivingSnapshot(); receiving {
+		patience = snapshotPatience
+	}
+	return behind && time.Since(since) >= patience
 }
 
 // lacksEntries reports whether this node knows that it lacks committed entries, for however short a time.
@@ -40,7 +48,7 @@ func (n *Node) catchingUp() *Error {
 		Message: fmt.Sprintf("node %d is %s: use another node, or try again later", n.self.Node, n.catchUpText())}
 }
 
-// catchUpBriefly is catchUp on any node, but waits at most catchUpWait for the entries.
+// catchUpBriefly is catchUp on any node, but waits for the entries only until isCatchingUp.
 func (n *Node) catchUpBriefly(ctx context.Context) *Error {
 	bounded, cancel := n.bounded(ctx)
 	defer cancel()
@@ -51,10 +59,10 @@ func (n *Node) catchUpBriefly(ctx context.Context) *Error {
 		}
 		return n.noQuorum()
 	}
-	brief, stop := context.WithTimeout(ctx, n.answerTimeout(catchUpWait))
-	defer stop()
-	if n.replica.WaitApplied(brief, p.index) != nil {
-		return n.catchingUp()
+	for n.replica.Applied() < p.index {
+		if n.isCatchingUp() || !sleep(bounded, holdRetry) {
+			return n.catchingUp()
+		}
 	}
 	return nil
 }
