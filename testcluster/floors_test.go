@@ -63,9 +63,10 @@ var floors = map[string]int{
 	"/transport/wire/peerpb":   6,
 	"/transport/wire/joinpb":   6,
 
-	"/testcluster/conformance":     81,
-	"/testcluster/internal/oracle": 81,
-	"/testcluster/clients/rqlite":  81,
+	"/testcluster/conformance":      81,
+	"/testcluster/internal/oracle":  81,
+	"/testcluster/internal/release": 5,
+	"/testcluster/clients/rqlite":   81,
 
 	"/db/httpapi/internal/stateless": 61,
 	"/db/sqlite/internal/hook":       5,

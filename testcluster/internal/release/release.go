@@ -1,0 +1,115 @@
+package release
+
+import (
+	"archive/zip"
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+// Release is a commit whose promises later commits keep.
+type Release struct {
+	// Commit is the full hash.
+	Commit string
+	// StoresOnly marks a release of which only the stored data must open. Its API, its clients and its peers need not work.
+	StoresOnly bool
+}
+
+// All lists the releases, oldest first.
+var All = []Release{
+	{Commit: "72cd5932f63a950e261e11e29acda062d4fef879", StoresOnly: true},
+	{Commit: "d47e74e1b1482b0962bb5c0e91ee5fa7da9c4eef"},
+}
+
+// String returns the abbreviated hash.
+func (r Release) String() string { return r.Commit[:7] }
+
+// Source returns a directory with the files of the release.
+func (r Release) Source() (string, error) {
+	return r.cached("source", func(path string) error {
+		root, err := Checkout()
+		if err != nil {
+			return err
+		}
+		packed, err := Run(root, "git", "archive", "--format=zip", r.Commit)
+		if err != nil {
+			return fmt.Errorf("release %s needs a clone with the full history (git fetch --unshallow): %w", r, err)
+		}
+		files, err := zip.NewReader(strings.NewReader(packed), int64(len(packed)))
+		if err != nil {
+			return err
+		}
+		return os.CopyFS(path, files)
+	})
+}
+
+// Program returns the path of the release's rsqld.
+func (r Release) Program() (string, error) {
+	return r.cached("rsqld", func(path string) error {
+		source, err := r.Source()
+		if err != nil {
+			return err
+		}
+		return Build(source, ".", path)
+	})
+}
+
+// cached returns the path of a file or directory of the release. If it is missing, create writes it under a temporary name.
+func (r Release) cached(name string, create func(path string) error) (string, error) {
+	root, err := Checkout()
+	if err != nil {
+		return "", err
+	}
+	// The go command ignores directories that begin with an underscore.
+	dir := filepath.Join(root, "bin", "verify", "_"+r.String())
+	path := filepath.Join(dir, name)
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		return path, err
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return "", err
+	}
+	temporary, err := os.MkdirTemp(dir, "incomplete-")
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(temporary)
+	if err := create(filepath.Join(temporary, name)); err != nil {
+		return "", fmt.Errorf("creating %s of %s: %w", name, r, err)
+	}
+	// The name exists if another process was faster.
+	if err := os.Rename(filepath.Join(temporary, name), path); err != nil && !errors.Is(err, fs.ErrExist) {
+		return "", err
+	}
+	return path, nil
+}
+
+// Checkout returns the root of the checkout that contains the working directory.
+func Checkout() (string, error) {
+	root, err := Run(".", "git", "rev-parse", "--show-toplevel")
+	return strings.TrimSpace(root), err
+}
+
+// Build compiles target, a main package or the path of a Go file, with the module in dir. It uses the options of `make build`,
+// so that all programs share the compiled dependencies.
+func Build(dir, target, output string) error {
+	_, err := Run(dir, "go", "build", "-trimpath", "-buildvcs=false", "-o", output, target)
+	return err
+}
+
+// Run runs a tool in dir and returns its standard output. An error contains all output.
+func Run(dir, tool string, args ...string) (string, error) {
+	var stdout, stderr bytes.Buffer
+	command := exec.Command(tool, args...)
+	command.Dir, command.Stdout, command.Stderr = dir, &stdout, &stderr
+	command.Env = append(command.Environ(), "CGO_ENABLED=0", "GOWORK=off")
+	if err := command.Run(); err != nil {
+		return stdout.String(), fmt.Errorf("%s %s: %w\n%s%s", filepath.Base(tool), strings.Join(args, " "), err, &stdout, &stderr)
+	}
+	return stdout.String(), nil
+}
