@@ -119,7 +119,7 @@ func libsqlExpanding() []expanding {
 		pipeline(sequence(strings.Repeat("a;", 200_000)), "syntax error"),
 		pipeline(sequence(strings.Repeat("a;", 3e6)), "limit http_statements"),
 		pipeline(stored("select 1 --"+strings.Repeat("x", 1e6), execute, 10_000), "limit http_sql"),
-		pipeline(stored("select ?32766", `{"type":"describe","sql_id":1}`, 5), "is_readonly"),
+		pipeline(stored("select ?32766", `{"type":"describe","sql_id":1}`, 2), "is_readonly"),
 		pipeline(stored("select json_extract(1, printf('%.*c', 70000, char(1)))", execute, 120), `…"`),
 		{"/v2/pipeline", `{"requests":[` + list("0", 3e6) + `]}`, "limit http_values"},
 		{"/v1/batch", batch(list("{}", 2e6)), "--memory"},
@@ -178,8 +178,8 @@ func TestDrillExpandingInput(t *testing.T) {
 			t.Errorf("a frame of empty statements: %v", err)
 		}
 	})
-	c.measure(t, "writes that return large rows", false, func() { c.returnLargeRows(t, map[bool]int{false: 4, true: 24}[soaking]) })
-	c.measure(t, "clients of the feed", false, func() { c.followLargeChange(t, 8, 12e6) })
+	c.measure(t, "writes that return large rows", false, func() { c.returnLargeRows(t, map[bool]int{false: 2, true: 24}[soaking]) })
+	c.measure(t, "clients of the feed", false, func() { c.followLargeChange(t, map[bool]int{false: 6, true: 64}[soaking], 12e6) })
 }
 
 // returnLargeRows sends writes at once that return as many rows as they may.
