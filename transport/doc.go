@@ -45,10 +45,10 @@
 // # Messages
 //
 // [Endpoint.Send] never blocks and may drop messages, as consensus allows. Heartbeats, votes and similar messages are
-// direct packets, or datagrams if the network drops those (direct.go). Appends and their acknowledgements use one
-// ordered stream per direction. The sending goroutine passes a small message directly to QUIC, and the reading
-// goroutine delivers it, so a write of the cluster needs no goroutine switch here. Messages that QUIC cannot take
-// immediately wait in a queue with limits for messages and bytes. OnUnreachable reports lost messages.
+// datagrams. Appends and their acknowledgements use one ordered stream per direction. The sending goroutine passes a
+// small message directly to QUIC, and the reading goroutine delivers it, so a write of the cluster needs no goroutine
+// switch here. Messages that QUIC cannot take immediately wait in a queue with limits for messages and bytes.
+// OnUnreachable reports lost messages.
 //
 // A message is delivered only if its cluster, sender, receiver and incarnation match its connection.
 //

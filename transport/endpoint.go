@@ -133,7 +133,6 @@ func Listen(config Config) (*Endpoint, error) {
 	}
 	e.group.Go(e.activate)
 	e.group.Go(e.watchSilence)
-	e.group.Go(e.readDirect)
 	e.group.Go(e.reportLosses)
 	return e, nil
 }
@@ -144,7 +143,7 @@ func (e *Endpoint) listen() error {
 		return err
 	}
 	if udp, ok := e.conn.(*net.UDPConn); ok && !e.config.KeepConn {
-		if e.conn, err = newUDPSocket(udp, e.deliverDirect); err != nil {
+		if e.conn, err = newUDPSocket(udp, nil); err != nil {
 			return err
 		}
 	}

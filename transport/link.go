@@ -21,8 +21,8 @@ import (
 )
 
 // link is a connection with a peer. Each side opens two unidirectional streams: one that contains only a header, the
-// hello, and then one for appends and their acknowledgements. Smaller messages are direct packets or datagrams. Relays,
-// keys, snapshots and inquiries have their own streams.
+// hello, and then one for appends and their acknowledgements. Smaller messages are datagrams. Relays, keys,
+// snapshots and inquiries have their own streams.
 type link struct {
 	endpoint    *Endpoint
 	peer        raft.ID
@@ -45,7 +45,6 @@ type link struct {
 	// done is closed after the end of the link and all its goroutines.
 	done chan struct{}
 
-	direct *direct
 	// roundTrip is measured when a small message arrives.
 	roundTrip roundTrip
 
@@ -86,10 +85,6 @@ func (e *Endpoint) serveLink(conn *quic.Conn, peer raft.ID, dialled bool) (up bo
 		datagrams: make(chan raft.Message, datagramQueue), done: make(chan struct{}),
 	}
 	defer e.unregister(l)
-	session := conn.ConnectionState().TLS
-	if l.direct, err = newDirect(session.ExportKeyingMaterial, dialled, e.conn.WriteTo); err != nil {
-		return false, l.reject(err)
-	}
 	if err := l.exchangeHellos(); err != nil {
 		err = l.reject(err)
 		e.handleRefusal(l)
@@ -248,17 +243,12 @@ func (l *link) closeIfInvalid(err error) {
 // errStreamEnded is returned if the peer ends its stream for appends before the connection.
 var errStreamEnded = errors.New("the peer ended its stream for appends")
 
-// send sends a message on the ordered stream, as a direct packet or as a datagram, depending on its type. It does not
-// block.
+// send sends a message on the ordered stream or as a datagram, depending on its type. It does not block.
 func (l *link) send(m raft.Message) {
 	switch m.(type) {
 	case raft.Append, raft.AppendAck:
 		l.post(m)
 		return
-	case raft.Heartbeat, raft.HeartbeatAck:
-		if l.sendNow(m) {
-			return
-		}
 	}
 	select {
 	case l.datagrams <- m:
@@ -304,7 +294,7 @@ func (l *link) sendDatagrams() {
 			}
 			buffer = encoded
 			_, clock := m.(wire.Clock)
-			switch err := l.sendDatagram(encoded, clock); {
+			switch err := l.sendDatagram(encoded); {
 			case err == nil:
 				if !clock {
 					e.counters.sent.Add(1)
@@ -322,35 +312,11 @@ func (l *link) sendDatagrams() {
 	}
 }
 
-// sendNow sends a message as a direct packet without another goroutine, which would double the processor time of a
-// heartbeat on an idle node. It returns false if that is not possible.
-func (l *link) sendNow(m raft.Message) bool {
-	e := l.endpoint
-	if !l.direct.works(e.config.Limits.PeerSilence) {
-		return false
-	}
-	var memory [192]byte
-	encoded, err := wire.EncodePeer(memory[:0], e.cluster, e.config.Incarnation, e.config.Now().UnixNano(), m)
-	if err != nil || l.direct.send(encoded, l.conn.RemoteAddr()) != nil {
-		return false // the goroutine for datagrams handles the error
-	}
-	e.counters.sent.Add(1)
-	e.counters.datagrams.Add(1)
-	return true
-}
-
-// sendDatagram sends a direct packet if such packets reach the peer, and a datagram otherwise. With probe, it sends a
-// direct packet in any case. If that fails, QUIC reports the error of the socket.
-func (l *link) sendDatagram(p []byte, probe bool) error {
+func (l *link) sendDatagram(p []byte) error {
 	if limit := l.endpoint.config.maxDatagram; len(p) > limit {
 		return &quic.DatagramTooLargeError{MaxDatagramPayloadSize: int64(limit)}
 	}
-	works := l.direct.works(l.endpoint.config.Limits.PeerSilence)
-	if works || probe {
-		if err := l.direct.send(p, l.conn.RemoteAddr()); err == nil && works {
-			return nil
-		}
-	}
+	l.prober.datagramBytes.Add(int64(len(p)))
 	return l.conn.SendDatagram(p)
 }
 

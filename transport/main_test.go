@@ -252,17 +252,11 @@ func timeout(t testing.TB) context.Context {
 type faultyConn struct {
 	net.PacketConn
 	cut atomic.Bool // drops all packets in both directions
-	// onlyQUIC drops direct packets. direct counts those that were sent.
-	onlyQUIC atomic.Bool
-	direct   atomic.Int64
 }
 
 func (c *faultyConn) WriteTo(p []byte, to net.Addr) (int, error) {
-	if c.cut.Load() || p[0] == 0 && c.onlyQUIC.Load() {
+	if c.cut.Load() {
 		return len(p), nil
-	}
-	if p[0] == 0 {
-		c.direct.Add(1)
 	}
 	return c.PacketConn.WriteTo(p, to)
 }

@@ -233,7 +233,7 @@ func (e *Endpoint) watchSilence() {
 			for _, l := range *e.links.Load() {
 				l.sendClock()
 				l.checkDelivery(interval)
-				if packets := l.conn.ConnectionStats().PacketsReceived + l.direct.received.Load(); packets != l.packets {
+				if packets := l.conn.ConnectionStats().PacketsReceived; packets != l.packets {
 					l.packets, l.lastReceived = packets, now
 				} else if now.Sub(l.lastReceived) > silence-interval/10 { // timers are not exact
 					shut(l.conn, codeSilence, fmt.Sprintf("no packets were received for %v", silence))

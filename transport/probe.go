@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quic-go/quic-go"
+
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/peerpb"
 )
@@ -31,12 +33,32 @@ var probePadding = strings.Repeat(" ", largestPacket)
 type prober struct {
 	// running reports that a probe is in progress. unanswered reports that it has a stream and no answer yet.
 	running, unanswered atomic.Bool
-	// confirmed is the number of bytes that the connection had sent at the last answer.
-	confirmed atomic.Uint64
+	// answers counts the answered probes.
+	answers atomic.Uint64
+	// datagramBytes is the size of all datagrams that the link has sent.
+	datagramBytes atomic.Int64
+	// confirmed is the lowest result of streamBytes since the last answer.
+	confirmed atomic.Int64
 	// waited is the time in nanoseconds for which the current probe has been without an answer.
 	waited atomic.Int64
 	// received is the value of appendMeter.bytes at the last check. It belongs to watchSilence.
 	received uint64
+}
+
+// packetOverhead is slightly more than the bytes that QUIC adds to a small packet: header, acknowledgement and tag.
+const packetOverhead = 40
+
+// streamBytes estimates the bytes that the connection has sent on streams, repetitions included. QUIC does not report
+// them. The estimate decreases slowly while the connection sends only datagrams and acknowledgements.
+func (p *prober) streamBytes(stats quic.ConnectionStats) int64 {
+	return int64(stats.BytesSent) - int64(stats.PacketsSent)*packetOverhead - p.datagramBytes.Load()
+}
+
+// due reports whether a probe is needed after a result of streamBytes. The first probe is always needed. The others
+// begin at a quarter of a packet, because the estimate is too low.
+func (p *prober) due(sent int64) bool {
+	p.confirmed.Store(min(sent, p.confirmed.Load()))
+	return p.answers.Load() == 0 || sent >= p.confirmed.Load()+largestPacket/4
 }
 
 // appendMeter observes the peer's stream for appends.
@@ -63,7 +85,8 @@ func (l *link) checkDelivery(interval time.Duration) {
 	p.received = received
 	switch {
 	case !p.unanswered.Load():
-		if stats.BytesSent >= p.confirmed.Load()+largestPacket && !p.running.Swap(true) {
+		if !p.running.Load() && p.due(p.streamBytes(stats)) {
+			p.running.Store(true)
 			p.waited.Store(0)
 			l.endpoint.group.Go(l.probe)
 		}
@@ -93,7 +116,8 @@ func (l *link) probe() {
 	if s.ask(inquiry, new(peerpb.Presence), maxInquiry) != nil {
 		return // the probe remains unanswered
 	}
-	p.confirmed.Store(l.conn.ConnectionStats().BytesSent)
+	p.confirmed.Store(p.streamBytes(l.conn.ConnectionStats()))
+	p.answers.Add(1)
 	p.unanswered.Store(false)
 	p.running.Store(false)
 }
@@ -105,5 +129,5 @@ func (e *Endpoint) Sending(peer raft.ID) bool {
 	if l == nil || !l.outbox.writing() {
 		return false
 	}
-	return l.prober.confirmed.Load() > 0 && time.Duration(l.prober.waited.Load()) < e.config.Limits.PeerSilence
+	return l.prober.answers.Load() > 0 && time.Duration(l.prober.waited.Load()) < e.config.Limits.PeerSilence
 }

@@ -76,17 +76,36 @@ func TestLongEntryKeepsConnection(t *testing.T) {
 	})
 }
 
-// An idle connection needs no probes.
+// heartbeats sends a heartbeat and its answer 20 times a second.
+func heartbeats(from, to *node, lasting time.Duration) {
+	for range lasting / (50 * time.Millisecond) {
+		from.Send(raft.Heartbeat{Envelope: raft.Envelope{From: from.self, To: to.self, Term: 1}})
+		to.receive()
+		to.Send(raft.HeartbeatAck{Envelope: raft.Envelope{From: to.self, To: from.self, Term: 1}})
+		from.receive()
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+// A connection that carries only heartbeats needs no probes. One packet of data among them causes a probe.
 func TestIdleConnectionIsNotProbed(t *testing.T) {
 	simulate(t, func(t *testing.T, r *realm) {
 		one, two := r.start(1), r.start(2)
 		meet(t, one, two)
-		time.Sleep(3 * time.Second)
-		p := &one.linkTo(2).prober
-		before := p.confirmed.Load()
-		time.Sleep(10 * time.Second)
-		if after := p.confirmed.Load(); before == 0 || after != before {
-			t.Errorf("the probes have confirmed %d bytes, and later %d", before, after)
+		answers := func() [2]uint64 {
+			return [2]uint64{one.linkTo(2).prober.answers.Load(), two.linkTo(1).prober.answers.Load()}
+		}
+		heartbeats(one, two, 3*time.Second)
+		before := answers()
+		heartbeats(one, two, 20*time.Second)
+		if after := answers(); before[0] == 0 || before[1] == 0 || after != before {
+			t.Errorf("%d probes were answered, and later %d", before, after)
+		}
+		one.Send(entryOf(1, 2, 1000))
+		two.receive()
+		heartbeats(one, two, 3*time.Second)
+		if after := answers(); after[0] != before[0]+1 {
+			t.Errorf("%d probes were answered, and after an entry %d", before, after)
 		}
 	})
 }
