@@ -117,11 +117,8 @@ func Listen(config Config) (*Endpoint, error) {
 	e.SetIdentity(config.Identity)
 	if err := e.listen(); err != nil {
 		err = fmt.Errorf("listening for QUIC: %w", err)
-		if config.Conn == nil || e.conn != conn { // listen may have replaced it
-			err = errors.Join(err, e.conn.Close())
-		}
 		if config.Conn == nil {
-			err = errors.Join(err, closeListeners(config.Listeners))
+			err = errors.Join(err, conn.Close(), closeListeners(config.Listeners))
 		}
 		return nil, err
 	}
@@ -141,11 +138,6 @@ func (e *Endpoint) listen() error {
 	reset, err := resetKey(e.config.Identity)
 	if err != nil {
 		return err
-	}
-	if udp, ok := e.conn.(*net.UDPConn); ok && !e.config.KeepConn {
-		if e.conn, err = newUDPSocket(udp, nil); err != nil {
-			return err
-		}
 	}
 	e.transport = &quic.Transport{
 		Conn: e.conn, StatelessResetKey: reset, DisableVersionNegotiationPackets: true,
