@@ -359,8 +359,7 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 		Snapshots:       &n.snapshots,
 		OnApplied:       n.noteApplied,
 		ElectionTimeout: n.config.ElectionTimeout, RoundTrip: n.endpoint.RoundTrip, Logger: n.log,
-		KernelTimer: n.config.PacketConn == nil,
-		Limits:      replica.Limits{KeepLogBytes: n.config.LogKeepBytes, MaxLogBytes: n.config.LogMaxBytes, KeepLogTime: n.config.LogKeepTime},
+		Limits: replica.Limits{KeepLogBytes: n.config.LogKeepBytes, MaxLogBytes: n.config.LogMaxBytes, KeepLogTime: n.config.LogKeepTime},
 	})
 	if err != nil {
 		return errors.Join(fmt.Errorf("starting the replica: %w", err), log.Close())

@@ -70,8 +70,9 @@ type Config struct {
 	// RoundTrip returns the minimum of the recent round trip times to a node, or 0 if there is no connection with it.
 	// It must not block. Nil means that all nodes are near.
 	RoundTrip func(raft.ID) time.Duration
-	// KernelTimer reduces the processor time of an idle replica on Linux. The ticks then do not follow the virtual time
-	// of testing/synctest.
+	// KernelTimer has no effect.
+	//
+	// Deprecated: the ticks always use a timer of the Go runtime.
 	KernelTimer bool
 	// Logger receives state changes with the keys node, term, index, peer and err. Nil discards them.
 	Logger *slog.Logger

@@ -324,7 +324,7 @@ func TestInboxIsDrainedBeforeTheTick(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := build(config, node, 0, newRuntimeAlarm())
+	r := build(config, node, 0)
 	heartbeat := raft.Heartbeat{Envelope: raft.Envelope{From: 2, To: 1, Term: 1}}
 	// The second heartbeat comes with the first tick at which the node could campaign. Timeouts are drawn from 15
 	// values: among 200 there are some of the shortest.

@@ -6,14 +6,14 @@ import "time"
 // timer of an idle replica fires only for ticks that have an effect, such as heartbeats. The handler receives the
 // skipped ticks immediately before the next event, so its time is always current.
 type pulse struct {
-	// alarm ends when due ticks have passed since last, the time of the last tick that the handler has received.
-	alarm alarm
+	// timer fires when due ticks have passed since last, the time of the last tick that the handler has received.
+	timer *time.Timer
 	last  time.Time
 	due   int
 }
 
-// newPulse returns the pulse of an alarm that ends after one tick.
-func newPulse(a alarm) pulse { return pulse{alarm: a, last: time.Now(), due: 1} }
+// newPulse returns a pulse whose timer fires after one tick.
+func newPulse() pulse { return pulse{timer: time.NewTimer(Tick), last: time.Now(), due: 1} }
 
 // passed returns the number of skipped ticks since the last call. The caller adds the one for which the timer has
 // fired. A pause of the process does not increase the result.
@@ -39,35 +39,6 @@ func (p *pulse) passed(fired bool) int {
 func (p *pulse) plan(fired bool, idle int) {
 	if fired || idle < p.due || idle > p.due && p.due > 1 {
 		p.due = idle
-		p.alarm.set(time.Until(p.last.Add(time.Duration(idle) * Tick)))
+		p.timer.Reset(time.Until(p.last.Add(time.Duration(idle) * Tick)))
 	}
 }
-
-// alarm is a timer that one goroutine waits for. The other methods may be called concurrently.
-type alarm interface {
-	// set replaces the time after which wait returns.
-	set(after time.Duration)
-	// wait waits for that time or for close.
-	wait()
-	// close is called once.
-	close()
-}
-
-// runtimeAlarm is an alarm of the Go runtime. It follows the virtual time of testing/synctest.
-type runtimeAlarm struct {
-	timer  *time.Timer
-	closed chan struct{}
-}
-
-func newRuntimeAlarm() *runtimeAlarm { return &runtimeAlarm{time.NewTimer(Tick), make(chan struct{})} }
-
-func (a *runtimeAlarm) set(after time.Duration) { a.timer.Reset(after) }
-
-func (a *runtimeAlarm) wait() {
-	select {
-	case <-a.timer.C:
-	case <-a.closed:
-	}
-}
-
-func (a *runtimeAlarm) close() { close(a.closed) }

@@ -9,12 +9,11 @@ import (
 // The timer fires for ticks that have an effect. Each of the others is counted once, before an event or with the timer.
 func TestPulse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPulse(newRuntimeAlarm())
-		defer p.alarm.close()
+		p := newPulse()
 		passed := func(fired bool, want int) {
 			t.Helper()
 			if fired {
-				p.alarm.wait()
+				<-p.timer.C
 			}
 			if got := p.passed(fired); got != want {
 				t.Errorf("%d ticks passed, want %d", got, want)
@@ -58,34 +57,4 @@ func TestPulse(t *testing.T) {
 		passed(true, 0)
 		fires(16*Tick + time.Second + Tick)
 	})
-}
-
-// An alarm ends after the last time that was set, and immediately after close.
-func TestAlarm(t *testing.T) {
-	kernel, err := newKernelAlarm()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, a := range map[string]alarm{"runtime": newRuntimeAlarm(), "kernel": kernel} {
-		const after = 3 * Tick
-		begun := time.Now()
-		a.set(time.Hour)
-		a.set(after)
-		a.wait()
-		if passed := time.Since(begun); passed < after {
-			t.Errorf("%s: the alarm ends after %v, want %v", name, passed, after)
-		}
-		a.set(-time.Second)
-		a.wait()
-
-		a.set(time.Hour)
-		ended := make(chan struct{})
-		go func() {
-			a.wait()
-			close(ended)
-		}()
-		a.close()
-		<-ended
-		a.set(Tick)
-	}
 }

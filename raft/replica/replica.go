@@ -78,13 +78,7 @@ func Open(cfg Config) (*Replica, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening replica %d: %w", cfg.ID, err)
 	}
-	var ticks alarm = newRuntimeAlarm()
-	if cfg.KernelTimer {
-		if ticks, err = newKernelAlarm(); err != nil {
-			return nil, fmt.Errorf("opening replica %d: %w", cfg.ID, err)
-		}
-	}
-	r := build(cfg, node, base.Applied.Index, ticks)
+	r := build(cfg, node, base.Applied.Index)
 	r.start()
 	return r, nil
 }
@@ -119,7 +113,7 @@ func rebase(cfg *Config, base raft.Base) error {
 	return nil
 }
 
-func build(cfg Config, node *raft.Node, applied raft.Index, ticks alarm) *Replica {
+func build(cfg Config, node *raft.Node, applied raft.Index) *Replica {
 	r := &Replica{
 		cfg:      cfg,
 		inbox:    newInbox(cfg.Limits),
@@ -127,7 +121,7 @@ func build(cfg Config, node *raft.Node, applied raft.Index, ticks alarm) *Replic
 		waiters:  &Waiters{},
 		stopping: make(chan struct{}),
 		cut:      make(chan struct{}, 1),
-		pulse:    newPulse(ticks),
+		pulse:    newPulse(),
 	}
 	r.retention = NewRetention(cfg.WAL, cfg.Limits)
 	r.retention.archived = cfg.Archived
@@ -204,7 +198,10 @@ func (r *Replica) loop() {
 func (r *Replica) tick() {
 	defer r.loops.Done()
 	for {
-		r.pulse.alarm.wait()
+		select {
+		case <-r.pulse.timer.C:
+		case <-r.stopping:
+		}
 		if r.stopped() {
 			return
 		}
@@ -369,7 +366,6 @@ func (r *Replica) stop(why error) {
 	r.stopOnce.Do(func() {
 		r.err.Store(&why)
 		close(r.stopping)
-		r.pulse.alarm.close()
 		unknown := why
 		if errors.Is(why, ErrClosed) {
 			unknown = errStopped

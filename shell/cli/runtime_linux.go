@@ -19,8 +19,7 @@ const (
 //
 // While a goroutine is in fdatasync, the monitor of Go's scheduler wakes up every 20 µs, and threads that look for work
 // sleep for 3 µs. With few cores, each of these wake-ups interrupts a thread that works. A larger slack makes the writes of
-// one client 1.3 times as fast. In return, timers of the runtime may be 1 ms late. The ticks of Raft use a timer of the
-// kernel, which has no slack.
+// one client 1.3 times as fast. In return, timers may be 1 ms late.
 func raiseTimerSlack() {
 	if slack, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0); err == nil && time.Duration(slack) == defaultSlack {
 		// A sandbox may refuse the call. The node is then only slower.

@@ -1,5 +1,0 @@
-//go:build !linux
-
-package replica
-
-func newKernelAlarm() (alarm, error) { return newRuntimeAlarm(), nil }
