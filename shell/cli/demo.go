@@ -46,8 +46,8 @@ type demoCluster interface {
 
 func startDemo(ctx context.Context, nodes, learners int, dir string, logger *slog.Logger) (demoCluster, error) {
 	tuneScheduler()
+	tuneCollector()
 	c, err := testcluster.Start(ctx, testcluster.Config{Nodes: nodes, Learners: learners, Dir: dir, Logger: logger})
-	adaptCollector()
 	if err != nil {
 		return nil, err
 	}

@@ -53,9 +53,8 @@ type node interface {
 func openNode(ctx context.Context, config db.Config) (node, error) {
 	tuneScheduler()
 	config.Memory = limitMemory(config.Memory)
-	n, err := db.Open(ctx, config)
-	adaptCollector()
-	return n, err
+	tuneCollector()
+	return db.Open(ctx, config)
 }
 
 func startCommand() command {
