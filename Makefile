@@ -3,6 +3,8 @@ GO       ?= go
 BINARY   := bin/rsqld
 MODULE   := github.com/rsqld/rsqld
 PACKAGES := ./...
+PROCESS  := ./testcluster/internal/process
+FIGURES  := ./testcluster/internal/figures
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 PLATFORMS := linux/amd64 linux/arm64 darwin/arm64 windows/amd64
 export CGO_ENABLED = 0
@@ -12,7 +14,7 @@ export CGO_ENABLED = 0
 show = awk '/$(1)/; /^ok/ {passed=1} /^ *(--- )?FAIL/ {failed=1} END {exit failed || !passed}'
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test fmt vet lint unit cross race figures bench compare archive changes soak suites clients pocketbase conformance monitoring terminal mutants sim oracle crash equal garbage fuzz proto test-page pictures release packages program upgrade clean
+.PHONY: help build run test quick fmt vet lint unit cross race figures bench compare archive changes soak suites clients pocketbase conformance monitoring terminal mutants sim oracle crash equal garbage fuzz proto test-page pictures release packages program upgrade clean
 
 help: ## List the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -25,6 +27,11 @@ run: build ## Build, then run a cluster of three nodes with a shell in front of 
 	@$(BINARY) demo 3
 
 test: lint unit ## Run the static checks, and all unit and end-to-end tests
+
+# The tests of whole nodes and the simulators are left to `make test`.
+quick: lint ## Run the static checks and the short tests, in less than a minute
+	@$(GO) test -short -p 4 -timeout 600s $$($(GO) list $(PACKAGES) | grep -vE '/db$$|/testcluster(/|$$)')
+	@$(GO) test -run '^TestFloors$$' ./testcluster
 
 lint: fmt vet ## Check the format, and run vet and staticcheck
 	@$(GO) run $(STATICCHECK) $(PACKAGES)
@@ -39,11 +46,12 @@ vet:
 	@$(GO) vet -unsafeptr=false ./db/sqlite
 	@$(GO) build ./docs/examples/...
 
-# Many tests wait for timeouts, so more of them run than there are processors. The tests of whole clusters come alone: other
-# work on the machine would cause elections.
+# Many tests wait for timeouts, so more of them run than there are processors. The longest packages begin first, so that none
+# runs alone at the end. The tests of whole clusters come last: other work on the machine would cause elections.
+LONGEST := ./db ./db/engine ./testcluster/whole ./testcluster/sim ./testcluster/internal/oracle ./transport
 unit:
-	@$(GO) test -p 3 -timeout 300s $$($(GO) list $(PACKAGES) | grep -v '/testcluster$$')
-	@$(GO) test -parallel 4 -timeout 300s ./testcluster
+	@$(GO) test -p 4 -timeout 1200s $$($(GO) list $(LONGEST) $(PACKAGES) | grep -vE '/testcluster(/internal/process)?$$')
+	@$(GO) test -p 2 -parallel 4 -timeout 1200s $(PROCESS) ./testcluster
 
 cross: ## Build for every supported platform, and vet the tests of every system
 	@for platform in $(PLATFORMS); do \
@@ -55,10 +63,10 @@ race: ## Run the tests under the race detector (needs a C compiler)
 	@CGO_ENABLED=1 $(GO) test -race -timeout 1200s $(PACKAGES)
 
 figures: ## Measure start, failover, distances, imports, long readers, snapshots, restores and the web console on real processes
-	@$(GO) test -tags figures -timeout 3600s -count=1 -v -run 'TestFigure([^B]|B[^e])' ./testcluster ./db ./db/rsqldtest | $(call show,^(figure|FAIL|ok|panic))
+	@$(GO) test -tags figures -timeout 3600s -count=1 -v -run 'TestFigure([^B]|B[^e])' $(FIGURES) ./db ./db/rsqldtest | $(call show,^(figure|FAIL|ok|panic))
 
 bench: ## Measure all workloads on three processes, and reads in one (RSQLD_FLOOR names a program to write beside)
-	@$(GO) test -tags figures -timeout 1800s -count=1 -v -run TestFigureBench ./testcluster | $(call show,^(figure|FAIL|ok|panic|.*_test.go))
+	@$(GO) test -tags figures -timeout 1800s -count=1 -v -run TestFigureBench $(FIGURES) | $(call show,^(figure|FAIL|ok|panic|.*_test.go))
 
 SEEDS ?= 300
 ARCHIVE_SEEDS ?= 1000
@@ -72,10 +80,10 @@ oracle: ## Compare three nodes with plain SQLite on SEEDS (300) random scripts, 
 	@$(GO) test -timeout 0 -count=1 -v -parallel 4 -run '^TestSameAsSQLite$$' ./testcluster/internal/oracle -seeds=$(SEEDS) -clusters=4
 
 monitoring: ## Test the alerts, and run the queries of deploy/monitoring on a real Prometheus and three nodes (needs prometheus and promtool)
-	@$(GO) test -tags monitoring -timeout 300s -count=1 -run '^TestMonitoring' ./testcluster
+	@$(GO) test -tags monitoring -timeout 300s -count=1 -run '^TestMonitoring' $(PROCESS)
 
-terminal: ## Compare what the shell shows in tmux with testcluster/testdata/terminal (needs tmux)
-	@$(GO) test -timeout 300s -count=1 -run '^TestTerminal$$' ./testcluster -tmux
+terminal: ## Compare what the shell shows in tmux with testdata/terminal of the process tests (needs tmux)
+	@$(GO) test -timeout 300s -count=1 -run '^TestTerminal$$' $(PROCESS) -tmux
 
 mutants: ## Prove that the simulator finds faults: each mutant of the source must be caught
 	@$(GO) run -tags mutants ./testcluster/sim/mutants
@@ -90,18 +98,18 @@ program: ## Build bin/rsqld as it is released, with the previous version of SQLi
 	@cd deploy/program && $(GO) vet ./... && $(GO) test ./... && $(GO) build -trimpath -o ../../$(BINARY) .
 
 upgrade: ## Upgrade three nodes under load, forward and back, while random ones are killed
-	@$(GO) test -tags upgrade -timeout 600s -count=1 -v -run '^TestUpgrade$$' ./testcluster | $(call show,^ *(upgrade:|--- FAIL|FAIL|ok|panic)|upgrade_test.go)
+	@$(GO) test -tags upgrade -timeout 600s -count=1 -v -run '^TestUpgrade$$' $(PROCESS) | $(call show,^ *(upgrade:|--- FAIL|FAIL|ok|panic)|upgrade_test.go)
 
 soak: ## Drills on whole clusters: transactions, fire, pauses, stalled, full and broken disks, load, replacement (an hour)
-	@mkdir -p bin; $(GO) test -tags soak -timeout 5400s -count=1 -v -run 'TestDrill|TestTransfersUnderFire' ./testcluster | tee bin/soak.out | \
+	@mkdir -p bin; $(GO) test -tags soak -timeout 5400s -count=1 -v -run 'TestDrill|TestTransfersUnderFire' $(PROCESS) | tee bin/soak.out | \
 		$(call show,^ *(drill=|--- FAIL|FAIL|ok|panic)|_test.go:.*(became|later|after)|^        time=.*role changed)
 
 changes: ## Follow 100,000 random changes while leaders are killed and the reader moves to other nodes
-	@$(GO) test -tags soak -timeout 900s -count=1 -v -run '^TestDrillChanges$$' ./testcluster | \
+	@$(GO) test -tags soak -timeout 900s -count=1 -v -run '^TestDrillChanges$$' $(PROCESS) | \
 		$(call show,^ *(drill=|--- FAIL|FAIL|ok|panic)|changes_test.go)
 
 crash: ## Kill all processes of a cluster N (50) times under load, and look for what was acknowledged
-	@mkdir -p bin; $(GO) test -tags crash -timeout 3600s -count=1 -v -run '^TestCrash$$' ./testcluster -crash.kills=$(or $(N),50) >bin/crash.out 2>&1; \
+	@mkdir -p bin; $(GO) test -tags crash -timeout 3600s -count=1 -v -run '^TestCrash$$' $(PROCESS) -crash.kills=$(or $(N),50) >bin/crash.out 2>&1; \
 	status=$$?; grep -E '^(kills=|panic|FAIL|#)|crash_test.go' bin/crash.out; exit $$status
 
 suites: ## Run the tests of well-known tools against a cluster whose leader moves (downloads them)
@@ -111,7 +119,7 @@ clients: ## Run clients of libSQL and rqlite, and the examples of their pages in
 	@cd testcluster/clients/node && npm ci --silent
 	@mkdir -p bin; $(GO) test -tags clients -timeout 600s -count=1 -v -run '^TestClients$$' ./db/httpapi/hrana >bin/clients.out 2>&1; \
 	status=$$?; grep -E '^ *(--- |✔|✖|written:|FAIL|ok|panic)' bin/clients.out; exit $$status
-	@$(GO) test -tags clients -timeout 300s -count=1 -run '^TestExamples$$' -v ./testcluster | $(call show,^ *(examples=|--- |FAIL|ok|panic|[a-z_]*_test.go))
+	@$(GO) test -tags clients -timeout 300s -count=1 -run '^TestExamples$$' -v $(PROCESS) | $(call show,^ *(examples=|--- |FAIL|ok|panic|[a-z_]*_test.go))
 	@$(GO) run ./testcluster/clients/rqlite
 
 test-page: build ## Test the web console in a real browser (needs Chromium and npm)
@@ -127,7 +135,7 @@ conformance: ## Run the public SQL tests below DIR beside plain SQLite, and comp
 	@$(GO) run ./testcluster/conformance -dir "$(DIR)"
 
 garbage: ## Throw a minute of garbage at a cluster
-	@RSQLD_GARBAGE=60s $(GO) test -timeout 300s -count=1 -v -run TestGarbage ./testcluster | $(call show,garbage:|^(---|FAIL|ok))
+	@RSQLD_GARBAGE=60s $(GO) test -timeout 300s -count=1 -v -run TestGarbage $(PROCESS) | $(call show,garbage:|^(---|FAIL|ok))
 
 # Each process applies a log of at most 5,000 entries with a seed of its own. It waits for the disk half of the time.
 equal: ENTRIES ?= 100000

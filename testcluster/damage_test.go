@@ -10,12 +10,13 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/testcluster"
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
 // rot flips a bit of a stopped node's log in the record that contains text.
 func rot(t *testing.T, c *testcluster.Cluster, node int, text string) {
 	t.Helper()
-	segments, err := filepath.Glob(filepath.Join(dataDir(c, node), "wal", "*.wal"))
+	segments, err := filepath.Glob(filepath.Join(harness.DataDir(c, node), "wal", "*.wal"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +27,7 @@ func rot(t *testing.T, c *testcluster.Cluster, node int, text string) {
 		}
 		if at := bytes.Index(content, []byte(text)); at >= 0 {
 			content[at] ^= 1
-			must(t, os.WriteFile(name, content, 0o600))
+			harness.Must(t, os.WriteFile(name, content, 0o600))
 			return
 		}
 	}
@@ -43,45 +44,45 @@ func TestDamagedLog(t *testing.T) {
 }
 
 func testDamagedLog(t *testing.T, behind bool) {
-	c := startCluster(t, 3)
-	ctx := timeout(t, 3*patience)
-	leader := awaitLeader(t, ctx, c)
+	c := harness.StartCluster(t, 3)
+	ctx := harness.Timeout(t, 3*harness.Patience)
+	leader := harness.AwaitLeader(t, ctx, c)
 	node := leader%3 + 1
 	other := 6 - leader - node
-	mustAsk(t, ctx, c, leader, "create table t(x integer primary key, y text)")
+	harness.MustAsk(t, ctx, c, leader, "create table t(x integer primary key, y text)")
 	insert := func(first, last int) {
 		for i := first; i <= last; i++ {
-			mustAsk(t, ctx, c, leader, fmt.Sprintf("insert into t values(%d, 'row %d')", i, i))
+			harness.MustAsk(t, ctx, c, leader, fmt.Sprintf("insert into t values(%d, 'row %d')", i, i))
 		}
 	}
 	has := func(node int, rows string) {
-		eventually(t, fmt.Sprintf("node %d to have all rows", node), func(ctx context.Context) error {
-			return want(ctx, c, node, "select count(*) from t", rows)
+		harness.Eventually(t, fmt.Sprintf("node %d to have all rows", node), func(ctx context.Context) error {
+			return harness.Want(ctx, c, node, "select count(*) from t", rows)
 		})
 	}
 	insert(100, 110)
 	has(node, "11")
-	must(t, c.Stop(ctx, node))
-	db, saved := filepath.Join(dataDir(c, node), "db"), filepath.Join(t.TempDir(), "db")
-	must(t, os.CopyFS(saved, os.DirFS(db)))
-	must(t, c.Restart(ctx, node))
+	harness.Must(t, c.Stop(ctx, node))
+	db, saved := filepath.Join(harness.DataDir(c, node), "db"), filepath.Join(t.TempDir(), "db")
+	harness.Must(t, os.CopyFS(saved, os.DirFS(db)))
+	harness.Must(t, c.Restart(ctx, node))
 	insert(111, 140)
 	has(node, "41")
-	must(t, c.Stop(ctx, node))
+	harness.Must(t, c.Stop(ctx, node))
 	if behind {
-		must(t, os.RemoveAll(db))
-		must(t, os.CopyFS(db, os.DirFS(saved)))
+		harness.Must(t, os.RemoveAll(db))
+		harness.Must(t, os.CopyFS(db, os.DirFS(saved)))
 	}
 	rot(t, c, node, "row 125")
-	must(t, c.Restart(ctx, node))
+	harness.Must(t, c.Restart(ctx, node))
 	has(node, "41")
 	if first := c.Node(node).Status().Raft.First; first == 1 {
 		t.Error("the log begins at index 1: it was not repaired")
 	}
 	// The node has all entries durably again, so that it can form a majority while another node is stopped.
-	must(t, c.Stop(ctx, other))
-	eventually(t, "a write with the repaired node", func(ctx context.Context) error {
-		_, err := ask(ctx, c, node, driver.LevelSession, "insert or replace into t values(141, 'row 141')")
+	harness.Must(t, c.Stop(ctx, other))
+	harness.Eventually(t, "a write with the repaired node", func(ctx context.Context) error {
+		_, err := harness.Ask(ctx, c, node, driver.LevelSession, "insert or replace into t values(141, 'row 141')")
 		return err
 	})
 	has(node, "42")

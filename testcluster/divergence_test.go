@@ -13,25 +13,9 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/testcluster"
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
-
-// tamper changes rows in the database file in the data directory of a stopped node.
-func tamper(t *testing.T, data, sql string) {
-	t.Helper()
-	databases, err := filepath.Glob(filepath.Join(data, "db", "*", "main.sqlite"))
-	if err != nil || len(databases) != 1 {
-		t.Fatalf("%v, %v", databases, err)
-	}
-	conn, err := sqlite.Open(databases[0], sqlite.CheckpointOptions())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(conn.Exec(sql), conn.Close()); err != nil {
-		t.Fatal(err)
-	}
-}
 
 // journal collects the log lines of all nodes.
 type journal struct {
@@ -72,24 +56,24 @@ func (j *journal) diverged() (nodes []string) {
 // if there is one, or else a voter that is not the leader.
 func diverge(t *testing.T, nodes, learners int) (c *testcluster.Cluster, logged *journal, leader, other int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*harness.Patience)
 	defer cancel()
 	logged = &journal{t: t}
-	c = startWith(t, 2*patience, testcluster.Config{Nodes: nodes, Learners: learners}, logged)
-	leader = awaitLeader(t, ctx, c)
-	mustAsk(t, ctx, c, leader, "create table t(id integer primary key, b)")
-	mustAsk(t, ctx, c, leader, "insert into t(b) values('a'), ('b'), ('c')")
+	c = harness.StartWith(t, 2*harness.Patience, testcluster.Config{Nodes: nodes, Learners: learners}, logged)
+	leader = harness.AwaitLeader(t, ctx, c)
+	harness.MustAsk(t, ctx, c, leader, "create table t(id integer primary key, b)")
+	harness.MustAsk(t, ctx, c, leader, "insert into t(b) values('a'), ('b'), ('c')")
 	if other = leader%nodes + 1; learners > 0 {
 		other = nodes + learners
 	}
-	eventually(t, "the node to have the rows", func(ctx context.Context) error {
-		return want(ctx, c, other, "select count(*) from t", "3")
+	harness.Eventually(t, "the node to have the rows", func(ctx context.Context) error {
+		return harness.Want(ctx, c, other, "select count(*) from t", "3")
 	})
-	must(t, c.Stop(ctx, other))
-	tamper(t, dataDir(c, other), "delete from t where b = 'b'")
-	must(t, c.Restart(ctx, other))
-	eventually(t, "the node to follow", func(ctx context.Context) error {
-		return want(ctx, c, other, "select count(*) from t", "2")
+	harness.Must(t, c.Stop(ctx, other))
+	harness.Tamper(t, harness.DataDir(c, other), "delete from t where b = 'b'")
+	harness.Must(t, c.Restart(ctx, other))
+	harness.Eventually(t, "the node to follow", func(ctx context.Context) error {
+		return harness.Want(ctx, c, other, "select count(*) from t", "2")
 	})
 	return c, logged, leader, other
 }
@@ -98,8 +82,8 @@ func diverge(t *testing.T, nodes, learners int) (c *testcluster.Cluster, logged 
 func quarantined(t *testing.T, c *testcluster.Cluster, i int) (why string) {
 	t.Helper()
 	began := time.Now()
-	eventually(t, "the node to stop", func(context.Context) error {
-		_, err := os.Stat(filepath.Join(dataDir(c, i), "quarantine"))
+	harness.Eventually(t, "the node to stop", func(context.Context) error {
+		_, err := os.Stat(filepath.Join(harness.DataDir(c, i), "quarantine"))
 		return err
 	})
 	if took := time.Since(began); took > 2*time.Second {
@@ -120,24 +104,24 @@ func TestDivergedFollowerHeals(t *testing.T) {
 			c, logged, leader, other := diverge(t, 3, learners)
 			stop := make(chan struct{})
 			written := writeBeside(c, leader, stop)
-			eventually(t, "the node to detect its divergence", func(context.Context) error {
+			harness.Eventually(t, "the node to detect its divergence", func(context.Context) error {
 				if len(logged.diverged()) == 0 {
 					return errors.New("no node has diverged")
 				}
 				return nil
 			})
-			eventually(t, "the node to have the content of the others", func(ctx context.Context) error {
-				return want(ctx, c, other, "select count(*) from t", "3")
+			harness.Eventually(t, "the node to have the content of the others", func(ctx context.Context) error {
+				return harness.Want(ctx, c, other, "select count(*) from t", "3")
 			})
 			close(stop)
 			if err := <-written; err != nil {
 				t.Errorf("a write on another node failed: %v", err)
 			}
 			for i := 1; i <= c.Size(); i++ {
-				sameContent(t, c, leader, i)
+				harness.SameContent(t, c, leader, i)
 			}
-			eventually(t, "the node to be ready", func(context.Context) error {
-				if _, err := os.Stat(filepath.Join(dataDir(c, other), "quarantine")); err == nil {
+			harness.Eventually(t, "the node to be ready", func(context.Context) error {
+				if _, err := os.Stat(filepath.Join(harness.DataDir(c, other), "quarantine")); err == nil {
 					return errors.New("the quarantine file exists")
 				}
 				return c.Node(other).Status().Unfit
@@ -154,10 +138,10 @@ func TestDivergedFollowerHeals(t *testing.T) {
 func writeBeside(c *testcluster.Cluster, node int, stop <-chan struct{}) <-chan error {
 	done := make(chan error, 1)
 	go func() {
-		done <- withConn(context.Background(), nodeConfig(c, node), func(conn *driver.Conn) error {
-			for i := 0; !isClosed(stop); i++ {
-				ctx, cancel := context.WithTimeout(context.Background(), patience)
-				_, err := query(ctx, conn, driver.LevelSession, "update t set b = ?", i)
+		done <- harness.WithConn(context.Background(), harness.NodeConfig(c, node), func(conn *driver.Conn) error {
+			for i := 0; !harness.IsClosed(stop); i++ {
+				ctx, cancel := context.WithTimeout(context.Background(), harness.Patience)
+				_, err := harness.Query(ctx, conn, driver.LevelSession, "update t set b = ?", i)
 				cancel()
 				if err != nil {
 					return err
@@ -172,28 +156,28 @@ func writeBeside(c *testcluster.Cluster, node int, stop <-chan struct{}) <-chan 
 // A leader that differs from the majority is quarantined too, and another node becomes the leader.
 func TestDivergedLeaderStops(t *testing.T) {
 	c, logged, leader, other := diverge(t, 3, 0)
-	ctx := timeout(t, 2*patience)
+	ctx := harness.Timeout(t, 2*harness.Patience)
 	third := 6 - leader - other
-	eventually(t, "the other node to be the leader", func(ctx context.Context) error {
+	harness.Eventually(t, "the other node to be the leader", func(ctx context.Context) error {
 		if now, err := c.Leader(ctx); err != nil || now == other {
 			return err
 		}
-		_, err := controlAt(ctx, nodeConfig(c, leader), "transfer", fmt.Sprint(c.Node(other).ID()))
+		_, err := harness.ControlAt(ctx, harness.NodeConfig(c, leader), "transfer", fmt.Sprint(c.Node(other).ID()))
 		return errors.Join(err, errors.New("it is not the leader yet"))
 	})
-	mustAsk(t, ctx, c, third, "update t set b = 'x'")
-	eventually(t, "another leader, and the rows of the majority on all nodes", func(ctx context.Context) error {
-		if _, err := ask(ctx, c, third, driver.LevelSession, "update t set b = 'again'"); err != nil {
+	harness.MustAsk(t, ctx, c, third, "update t set b = 'x'")
+	harness.Eventually(t, "another leader, and the rows of the majority on all nodes", func(ctx context.Context) error {
+		if _, err := harness.Ask(ctx, c, third, driver.LevelSession, "update t set b = 'again'"); err != nil {
 			return err
 		}
 		for i := 1; i <= 3; i++ {
-			if err := want(ctx, c, i, "select count(*) from t", "3"); err != nil {
+			if err := harness.Want(ctx, c, i, "select count(*) from t", "3"); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
-	sameContent(t, c, third, 1, 2, 3)
+	harness.SameContent(t, c, third, 1, 2, 3)
 	if stopped := logged.diverged(); len(stopped) != 1 || stopped[0] != fmt.Sprintf("n%d", other) {
 		t.Errorf("%v were quarantined, but node %d has diverged", stopped, other)
 	}
@@ -203,19 +187,19 @@ func TestDivergedLeaderStops(t *testing.T) {
 // restart.
 func TestTwoThatDifferStop(t *testing.T) {
 	c, _, leader, other := diverge(t, 2, 0)
-	ctx := timeout(t, 2*patience)
-	mustAsk(t, ctx, c, leader, "update t set b = 'x'")
+	ctx := harness.Timeout(t, 2*harness.Patience)
+	harness.MustAsk(t, ctx, c, leader, "update t set b = 'x'")
 	for _, i := range []int{leader, other} {
 		quarantined(t, c, i)
-		eventually(t, "the node to return the reason", func(ctx context.Context) error {
-			_, err := ask(ctx, c, i, driver.LevelLocal, "select count(*) from t")
+		harness.Eventually(t, "the node to return the reason", func(ctx context.Context) error {
+			_, err := harness.Ask(ctx, c, i, driver.LevelLocal, "select count(*) from t")
 			if err == nil || !strings.Contains(err.Error(), "it is unknown which node is right") {
 				return fmt.Errorf("the error is %w", err)
 			}
 			return nil
 		})
 	}
-	must(t, errors.Join(c.Kill(other), c.Restart(ctx, other)))
+	harness.Must(t, errors.Join(c.Kill(other), c.Restart(ctx, other)))
 	if unfit := c.Node(other).Status().Unfit; unfit == nil || !strings.Contains(unfit.Error(), "quarantined") {
 		t.Errorf("after a restart: %v", unfit)
 	}
@@ -226,20 +210,20 @@ func TestTwoThatDifferStop(t *testing.T) {
 func TestUnreadableQuarantineHeals(t *testing.T) {
 	t.Parallel()
 	c, logged, leader, other := diverge(t, 3, 0)
-	ctx := timeout(t, 2*patience)
-	must(t, c.Kill(other))
-	note := filepath.Join(dataDir(c, other), "quarantine")
-	must(t, os.WriteFile(note, []byte(`{"index":`), 0o600))
+	ctx := harness.Timeout(t, 2*harness.Patience)
+	harness.Must(t, c.Kill(other))
+	note := filepath.Join(harness.DataDir(c, other), "quarantine")
+	harness.Must(t, os.WriteFile(note, []byte(`{"index":`), 0o600))
 	if err := c.Restart(ctx, other); err != nil {
 		t.Fatalf("the node does not start: %v", err)
 	}
-	eventually(t, "the node to have the content of the others", func(ctx context.Context) error {
+	harness.Eventually(t, "the node to have the content of the others", func(ctx context.Context) error {
 		if _, err := os.Stat(note); err == nil {
 			return errors.New("the quarantine file exists")
 		}
-		return errors.Join(c.Node(other).Status().Unfit, want(ctx, c, other, "select count(*) from t", "3"))
+		return errors.Join(c.Node(other).Status().Unfit, harness.Want(ctx, c, other, "select count(*) from t", "3"))
 	})
-	sameContent(t, c, leader, 1, 2, 3)
+	harness.SameContent(t, c, leader, 1, 2, 3)
 	if !logged.says("cannot be read") || len(logged.diverged()) > 0 {
 		t.Errorf("the unreadable file is not the only cause of a quarantine; diverged nodes: %v", logged.diverged())
 	}
@@ -249,18 +233,18 @@ func TestUnreadableQuarantineHeals(t *testing.T) {
 // missing hash.
 func TestVerifySaysWhoHasNoHash(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 5)
-	ctx := timeout(t, 2*patience)
-	leader := awaitLeader(t, ctx, c)
-	mustAsk(t, ctx, c, leader, "create table t(a)")
+	c := harness.StartCluster(t, 5)
+	ctx := harness.Timeout(t, 2*harness.Patience)
+	leader := harness.AwaitLeader(t, ctx, c)
+	harness.MustAsk(t, ctx, c, leader, "create table t(a)")
 	apart, away := leader%5+1, (leader+1)%5+1
-	must(t, c.Kill(apart))
+	harness.Must(t, c.Kill(apart))
 	// Without the chain of a majority, no other node may send a snapshot.
-	must(t, os.WriteFile(filepath.Join(dataDir(c, apart), "quarantine"), []byte(`{"index":1,"mine":"0a"}`), 0o600))
-	must(t, c.Restart(ctx, apart))
-	must(t, c.Partition([]int{away}, without(c, away)))
-	eventually(t, "a verification with both reasons", func(ctx context.Context) error {
-		rows, err := controlAt(ctx, nodeConfig(c, leader), "verify")
+	harness.Must(t, os.WriteFile(filepath.Join(harness.DataDir(c, apart), "quarantine"), []byte(`{"index":1,"mine":"0a"}`), 0o600))
+	harness.Must(t, c.Restart(ctx, apart))
+	harness.Must(t, c.Partition([]int{away}, harness.Without(c, away)))
+	harness.Eventually(t, "a verification with both reasons", func(ctx context.Context) error {
+		rows, err := harness.ControlAt(ctx, harness.NodeConfig(c, leader), "verify")
 		if err != nil {
 			return err
 		}

@@ -11,6 +11,6 @@
 //
 // # Limits
 //
-// A killed node loses nothing that it wrote to a file, synced or not. Tests with real processes cover kill -9, and the
-// tests of the log with simulated files cover power failures.
+// A killed node loses nothing that it wrote to a file, synced or not. The tests in internal/process cover kill -9, and
+// the tests of the log with simulated files cover power failures.
 package testcluster

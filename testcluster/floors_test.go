@@ -66,6 +66,9 @@ var floors = map[string]int{
 	"/testcluster/conformance":      81,
 	"/testcluster/internal/oracle":  81,
 	"/testcluster/internal/release": 5,
+	"/testcluster/internal/harness": 81,
+	"/testcluster/internal/process": 82,
+	"/testcluster/internal/figures": 83,
 	"/testcluster/clients/rqlite":   81,
 
 	"/db/httpapi/internal/stateless": 61,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/testcluster"
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
 // inserter inserts keys into a table without a unique key, which shows repeated writes.
@@ -25,7 +26,7 @@ type inserter struct {
 }
 
 func startInserters(t *testing.T, c *testcluster.Cluster, count int) *inserter {
-	i := &inserter{t: t, stop: make(chan struct{}), config: configOf(c)}
+	i := &inserter{t: t, stop: make(chan struct{}), config: harness.ConfigOf(c)}
 	for range count {
 		i.group.Go(i.run)
 	}
@@ -47,7 +48,7 @@ func (i *inserter) run() {
 			return
 		}
 		for err == nil {
-			if isClosed(i.stop) {
+			if harness.IsClosed(i.stop) {
 				conn.Close()
 				return
 			}
@@ -58,10 +59,10 @@ func (i *inserter) run() {
 }
 
 func (i *inserter) insert(conn *driver.Conn) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), harness.Patience)
 	defer cancel()
 	key := i.next.Add(1)
-	rows, err := query(ctx, conn, driver.LevelSession, "insert into once(k) values(?) returning k", key)
+	rows, err := harness.Query(ctx, conn, driver.LevelSession, "insert into once(k) values(?) returning k", key)
 	switch {
 	case err == nil && fmt.Sprint(rows) == fmt.Sprintf("[[%d]]", key):
 		i.acked.Store(key, true)
@@ -79,35 +80,35 @@ func (i *inserter) insert(conn *driver.Conn) error {
 // await waits for more inserts.
 func (i *inserter) await(more int64) {
 	i.t.Helper()
-	awaitMore(i.t, more, "keys", i.next.Load)
+	harness.AwaitMore(i.t, more, "keys", i.next.Load)
 }
 
 // An application that only inserts is not affected by killed, replaced and disconnected leaders: each insert returns
 // its own row and is executed exactly once, because the driver and the nodes repeat it with the same number.
 func TestWritesHappenOnce(t *testing.T) {
-	c := startCluster(t, 3)
-	ctx := timeout(t, 3*patience)
-	leader := awaitLeader(t, ctx, c)
-	mustAsk(t, ctx, c, leader, "create table once(k integer)")
+	c := harness.StartCluster(t, 3)
+	ctx := harness.Timeout(t, 3*harness.Patience)
+	leader := harness.AwaitLeader(t, ctx, c)
+	harness.MustAsk(t, ctx, c, leader, "create table once(k integer)")
 	i := startInserters(t, c, 8)
 	for round := range 6 {
 		i.await(100)
-		leader = awaitLeader(t, ctx, c)
+		leader = harness.AwaitLeader(t, ctx, c)
 		others := []int{leader%3 + 1, (leader+1)%3 + 1}
 		switch round % 3 {
 		case 0:
-			must(t, c.Kill(leader))
-			awaitLeader(t, ctx, c, others...)
+			harness.Must(t, c.Kill(leader))
+			harness.AwaitLeader(t, ctx, c, others...)
 			i.await(50)
-			must(t, c.Restart(ctx, leader))
+			harness.Must(t, c.Restart(ctx, leader))
 		case 1:
-			must(t, c.Partition([]int{leader}, others))
-			awaitLeader(t, ctx, c, others...)
+			harness.Must(t, c.Partition([]int{leader}, others))
+			harness.AwaitLeader(t, ctx, c, others...)
 			i.await(50)
 			c.Heal()
 		case 2:
 			// A transfer may fail without an effect during an election.
-			_, _ = controlAt(ctx, nodeConfig(c, leader), "transfer")
+			_, _ = harness.ControlAt(ctx, harness.NodeConfig(c, leader), "transfer")
 		}
 	}
 	i.await(100)
@@ -115,7 +116,7 @@ func TestWritesHappenOnce(t *testing.T) {
 	i.group.Wait()
 
 	found := make(map[int64]int)
-	rows, err := ask(ctx, c, leader, driver.LevelStrong, "select k from once")
+	rows, err := harness.Ask(ctx, c, leader, driver.LevelStrong, "select k from once")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,69 +14,32 @@ import (
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/sqlite"
-	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/testcluster"
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
-
-// shortLog returns the configuration of a cluster whose nodes keep short logs.
-func shortLog(nodes int) testcluster.Config {
-	return testcluster.Config{Nodes: nodes, LogSegmentBytes: 256 << 10, LogKeepBytes: 256 << 10, LogMaxBytes: 4 << 20}
-}
-
-// largeRow is a write that fills the log quickly.
-var largeRow = "insert into t(b) values('" + strings.Repeat("text ", 8<<10) + "')"
-
-// fill repeats a write until the logs of all running nodes begin after an index.
-func fill(t *testing.T, ctx context.Context, c *testcluster.Cluster, by int, upTo raft.Index, sql string) {
-	t.Helper()
-	for short := false; !short; {
-		mustAsk(t, ctx, c, by, sql)
-		short = true
-		for i := 1; i <= c.Size(); i++ {
-			if node := c.Node(i); node != nil {
-				short = short && node.Status().Raft.First > upTo
-			}
-		}
-	}
-}
-
-// sameContent waits until all nodes have the same rows.
-func sameContent(t *testing.T, c *testcluster.Cluster, leader int, nodes ...int) {
-	t.Helper()
-	const sql = "select count(*) || ' ' || sum(length(b)) || ' ' || max(id) from t"
-	rows, err := ask(t.Context(), c, leader, "strong", sql)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, i := range nodes {
-		eventually(t, fmt.Sprintf("node %d to have all rows", i), func(ctx context.Context) error {
-			return want(ctx, c, i, sql, fmt.Sprint(rows[0][0]))
-		})
-	}
-}
 
 // A node that was stopped until the logs no longer contain its next entry gets a snapshot and then follows the log,
 // also after another restart. A new node gets one too and becomes a voter. The logs of all nodes remain short.
 func TestSnapshotHealsAnAbsence(t *testing.T) {
 	t.Parallel()
-	c := startWith(t, patience, shortLog(3), t.Output())
-	ctx := timeout(t, 2*patience)
-	leader := awaitLeader(t, ctx, c)
+	c := harness.StartWith(t, harness.Patience, harness.ShortLog(3), t.Output())
+	ctx := harness.Timeout(t, 2*harness.Patience)
+	leader := harness.AwaitLeader(t, ctx, c)
 	away := leader%3 + 1
-	mustAsk(t, ctx, c, leader, "create table t(id integer primary key, b)")
-	sameContent(t, c, leader, 1, 2, 3)
+	harness.MustAsk(t, ctx, c, leader, "create table t(id integer primary key, b)")
+	harness.SameContent(t, c, leader, 1, 2, 3)
 	before := c.Node(away).Status().Raft.Last.Index
-	must(t, c.Kill(away))
-	fill(t, ctx, c, leader, before+1, largeRow)
-	must(t, c.Restart(ctx, away))
-	sameContent(t, c, leader, 1, 2, 3)
+	harness.Must(t, c.Kill(away))
+	harness.Fill(t, ctx, c, leader, before+1, harness.LargeRow)
+	harness.Must(t, c.Restart(ctx, away))
+	harness.SameContent(t, c, leader, 1, 2, 3)
 	if first := c.Node(away).Status().Raft.First; first <= before+1 {
 		t.Errorf("the log of the stopped node begins at %d: it got no snapshot", first)
 	}
-	mustAsk(t, ctx, c, away, "insert into t(b) values('after')")
-	sameContent(t, c, leader, 1, 2, 3)
-	must(t, errors.Join(c.Kill(away), c.Restart(ctx, away)))
-	sameContent(t, c, leader, 1, 2, 3)
+	harness.MustAsk(t, ctx, c, away, "insert into t(b) values('after')")
+	harness.SameContent(t, c, leader, 1, 2, 3)
+	harness.Must(t, errors.Join(c.Kill(away), c.Restart(ctx, away)))
+	harness.SameContent(t, c, leader, 1, 2, 3)
 
 	conn, err := testcluster.NewNetwork(7).PacketConn(1)
 	if err != nil {
@@ -89,7 +52,7 @@ func TestSnapshotHealsAnAbsence(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer late.Close(ctx)
-	eventually(t, "the new node to be a voter and to have all entries", func(context.Context) error {
+	harness.Eventually(t, "the new node to be a voter and to have all entries", func(context.Context) error {
 		status := c.Node(leader).Status().Raft
 		own := late.Status().Raft
 		if !status.Configuration.Voter(late.ID()) || own.Applied < status.Commit {
@@ -109,7 +72,7 @@ func TestSnapshotHealsAnAbsence(t *testing.T) {
 
 func logBytes(t *testing.T, c *testcluster.Cluster, i int) (size int64) {
 	t.Helper()
-	dir := filepath.Join(dataDir(c, i), "wal")
+	dir := filepath.Join(harness.DataDir(c, i), "wal")
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -127,7 +90,7 @@ func logBytes(t *testing.T, c *testcluster.Cluster, i int) (size int64) {
 // spoil overwrites the root page of a table in the database of a stopped node.
 func spoil(t *testing.T, c *testcluster.Cluster, i int, table string) {
 	t.Helper()
-	path := filepath.Join(dataDir(c, i), "db", "1", "main.sqlite")
+	path := filepath.Join(harness.DataDir(c, i), "db", "1", "main.sqlite")
 	conn, err := sqlite.Open(path, sqlite.CheckpointOptions())
 	if err != nil {
 		t.Fatal(err)
@@ -157,43 +120,43 @@ func spoil(t *testing.T, c *testcluster.Cluster, i int, table string) {
 // startDamaged starts a cluster in which the table t of a follower is damaged.
 func startDamaged(t *testing.T, ctx context.Context) (c *testcluster.Cluster, leader, sick int) {
 	t.Helper()
-	c = startWith(t, patience, shortLog(3), t.Output())
-	leader = awaitLeader(t, ctx, c)
+	c = harness.StartWith(t, harness.Patience, harness.ShortLog(3), t.Output())
+	leader = harness.AwaitLeader(t, ctx, c)
 	sick = leader%3 + 1
-	mustAsk(t, ctx, c, leader, "create table t(id integer primary key, b)")
-	mustAsk(t, ctx, c, leader, "insert into t(b) values('before')")
-	sameContent(t, c, leader, 1, 2, 3)
-	must(t, c.Stop(ctx, sick))
+	harness.MustAsk(t, ctx, c, leader, "create table t(id integer primary key, b)")
+	harness.MustAsk(t, ctx, c, leader, "insert into t(b) values('before')")
+	harness.SameContent(t, c, leader, 1, 2, 3)
+	harness.Must(t, c.Stop(ctx, sick))
 	spoil(t, c, sick, "t")
-	must(t, c.Restart(ctx, sick))
+	harness.Must(t, c.Restart(ctx, sick))
 	return c, leader, sick
 }
 
 // A node with a damaged database stops applying entries, gets a snapshot from another member, and continues. Writes are
 // not affected, whether or not its log contains the damaged rows.
 func TestDamagedDatabaseIsReplaced(t *testing.T) {
-	ctx := timeout(t, 2*patience)
+	ctx := harness.Timeout(t, 2*harness.Patience)
 	c, leader, sick := startDamaged(t, ctx)
 	for i := range 20 {
-		mustAsk(t, ctx, c, leader, fmt.Sprintf("insert into t(b) values('row %d')", i))
+		harness.MustAsk(t, ctx, c, leader, fmt.Sprintf("insert into t(b) values('row %d')", i))
 	}
-	sameContent(t, c, leader, 1, 2, 3)
-	if found, err := ask(ctx, c, sick, driver.LevelLocal, "pragma integrity_check"); err != nil || fmt.Sprint(found) != "[[ok]]" {
+	harness.SameContent(t, c, leader, 1, 2, 3)
+	if found, err := harness.Ask(ctx, c, sick, driver.LevelLocal, "pragma integrity_check"); err != nil || fmt.Sprint(found) != "[[ok]]" {
 		t.Errorf("integrity check: %v, %v", found, err)
 	}
-	eventually(t, "the node to be ready", func(context.Context) error { return c.Node(sick).Status().Unfit })
+	harness.Eventually(t, "the node to be ready", func(context.Context) error { return c.Node(sick).Status().Unfit })
 }
 
 // A node that detects damage during a read is not ready, and gets a snapshot.
 func TestDamageFoundByAReadIsReplaced(t *testing.T) {
-	ctx := timeout(t, 2*patience)
+	ctx := harness.Timeout(t, 2*harness.Patience)
 	c, leader, sick := startDamaged(t, ctx)
-	if rows, err := ask(ctx, c, sick, driver.LevelLocal, "select b from t"); err == nil {
+	if rows, err := harness.Ask(ctx, c, sick, driver.LevelLocal, "select b from t"); err == nil {
 		t.Fatalf("reading a damaged table returns %v", rows)
 	}
 	if err := c.Node(sick).Status().Unfit; err == nil || !strings.Contains(err.Error(), "damaged") {
 		t.Errorf("the status of the damaged node is %v", err)
 	}
-	eventually(t, "the node to have a new database", func(context.Context) error { return c.Node(sick).Status().Unfit })
-	sameContent(t, c, leader, 1, 2, 3)
+	harness.Eventually(t, "the node to have a new database", func(context.Context) error { return c.Node(sick).Status().Unfit })
+	harness.SameContent(t, c, leader, 1, 2, 3)
 }

@@ -10,12 +10,13 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/testcluster"
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
 // pool opens a pool whose sessions begin on a node.
 func pool(t *testing.T, c *testcluster.Cluster, node int) *sql.DB {
 	t.Helper()
-	connector, err := driver.NewConnector(nodeConfig(c, node))
+	connector, err := driver.NewConnector(harness.NodeConfig(c, node))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,9 +40,9 @@ func one(t *testing.T, ctx context.Context, q interface {
 // Transactions of database/sql work on every node, with BeginTx and with SQL statements. A transaction that remains
 // open when a connection returns to its pool is rolled back.
 func TestTransactionsOfDatabaseSQL(t *testing.T) {
-	c := startCluster(t, 3)
-	ctx := timeout(t, 2*patience)
-	mustAsk(t, ctx, c, 1, "create table t(id integer primary key, a unique)")
+	c := harness.StartCluster(t, 3)
+	ctx := harness.Timeout(t, 2*harness.Patience)
+	harness.MustAsk(t, ctx, c, 1, "create table t(id integer primary key, a unique)")
 	for node := 1; node <= 3; node++ {
 		db := pool(t, c, node)
 		db.SetMaxOpenConns(1)
@@ -115,14 +116,14 @@ func TestTransactionsOfDatabaseSQL(t *testing.T) {
 // A transaction ends when its node fails. Its later statements fail, and RunTx repeats it on another node.
 func TestTransactionLosesItsNode(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3)
-	ctx := timeout(t, 4*patience)
-	mustAsk(t, ctx, c, 1, "create table t(a)")
+	c := harness.StartCluster(t, 3)
+	ctx := harness.Timeout(t, 4*harness.Patience)
+	harness.MustAsk(t, ctx, c, 1, "create table t(a)")
 	for round, which := range []struct {
 		connected  int  // number of nodes after the leader
 		killLeader bool // and not the node to which the client is connected
 	}{{0, false}, {1, false}, {1, true}} {
-		leader := awaitLeader(t, ctx, c)
+		leader := harness.AwaitLeader(t, ctx, c)
 		victim := (leader+which.connected-1)%3 + 1
 		db := pool(t, c, victim)
 		runs := 0
@@ -135,9 +136,9 @@ func TestTransactionLosesItsNode(t *testing.T) {
 				return err
 			}
 			if which.killLeader {
-				victim = awaitLeader(t, ctx, c) // there may be another one by now
+				victim = harness.AwaitLeader(t, ctx, c) // there may be another one by now
 			}
-			must(t, c.Kill(victim))
+			harness.Must(t, c.Kill(victim))
 			_, err := tx.ExecContext(ctx, "insert into t values('lost too')")
 			var failed *driver.Error
 			if !errors.As(err, &failed) || failed.Retry != driver.RetryTransaction {
@@ -151,7 +152,7 @@ func TestTransactionLosesItsNode(t *testing.T) {
 		if err != nil || runs < 2 {
 			t.Errorf("after %d runs: %v", runs, err)
 		}
-		must(t, c.Restart(ctx, victim))
+		harness.Must(t, c.Restart(ctx, victim))
 	}
 	if got := one(t, driver.WithLevel(ctx, driver.LevelLinearizable), pool(t, c, 1), "select group_concat(a) from t"); got != "0,1,2" {
 		t.Errorf("the table contains %s", got)
@@ -160,15 +161,15 @@ func TestTransactionLosesItsNode(t *testing.T) {
 
 // The result of a commit during which the leader fails is correct.
 func TestCommitTellsTheTruth(t *testing.T) {
-	c := startCluster(t, 3)
-	ctx := timeout(t, 4*patience)
-	mustAsk(t, ctx, c, 1, "create table t(id integer primary key, b)")
+	c := harness.StartCluster(t, 3)
+	ctx := harness.Timeout(t, 4*harness.Patience)
+	harness.MustAsk(t, ctx, c, 1, "create table t(id integer primary key, b)")
 	done, undone := 0, 0
 	for round := range 4 {
 		// The restarted node must follow again: the leader needs it for a majority without the client's node.
-		mustAsk(t, ctx, c, 1, "insert into t(b) values('before')")
-		sameContent(t, c, awaitLeader(t, ctx, c), 1, 2, 3)
-		leader := awaitLeader(t, ctx, c)
+		harness.MustAsk(t, ctx, c, 1, "insert into t(b) values('before')")
+		harness.SameContent(t, c, harness.AwaitLeader(t, ctx, c), 1, 2, 3)
+		leader := harness.AwaitLeader(t, ctx, c)
 		db, count := pool(t, c, leader%3+1), fmt.Sprintf("select count(*) from t where b = %d", round)
 		tx, err := db.BeginTx(ctx, nil)
 		if err != nil {
@@ -180,13 +181,13 @@ func TestCommitTellsTheTruth(t *testing.T) {
 		ended := make(chan error, 1)
 		if answerLost := round%2 == 1; answerLost {
 			// The leader receives the commit, but its answer does not reach the client's node.
-			must(t, c.Cut(leader, leader%3+1, true))
+			harness.Must(t, c.Cut(leader, leader%3+1, true))
 			go func() { ended <- tx.Commit() }()
-			eventually(t, "the leader to apply the commit", func(ctx context.Context) error { return want(ctx, c, leader, count, "1") })
+			harness.Eventually(t, "the leader to apply the commit", func(ctx context.Context) error { return harness.Want(ctx, c, leader, count, "1") })
 		} else {
 			go func() { ended <- tx.Commit() }()
 		}
-		must(t, c.Kill(leader))
+		harness.Must(t, c.Kill(leader))
 		c.Heal()
 		committed := <-ended
 		if committed != nil && round%2 == 1 {
@@ -206,7 +207,7 @@ func TestCommitTellsTheTruth(t *testing.T) {
 		if got := one(t, driver.WithLevel(ctx, driver.LevelLinearizable), db, count); got != rows {
 			t.Errorf("the commit returns %v, but %s rows exist", committed, got)
 		}
-		must(t, c.Restart(ctx, leader))
+		harness.Must(t, c.Restart(ctx, leader))
 	}
 	t.Logf("%d committed, %d not committed", done, undone)
 	if done < 2 {

@@ -15,6 +15,7 @@ import (
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/testcluster"
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
 // transferCluster is a cluster with a database of several MiB, and the logs of its nodes.
@@ -22,23 +23,23 @@ type transferCluster struct {
 	*testcluster.Cluster
 	t    *testing.T
 	ctx  context.Context
-	logs syncBuffer
+	logs harness.SyncBuffer
 	size int64
 }
 
 func startTransfers(t *testing.T, nodes int) *transferCluster {
 	t.Helper()
-	ctx := timeout(t, 2*patience)
+	ctx := harness.Timeout(t, 2*harness.Patience)
 	c := &transferCluster{t: t, ctx: ctx}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Log(tail(c.logs.String(), 60))
+			t.Log(harness.Tail(c.logs.String(), 60))
 		}
 	})
-	c.Cluster = startWith(t, 2*patience, shortLog(nodes), &c.logs)
+	c.Cluster = harness.StartWith(t, 2*harness.Patience, harness.ShortLog(nodes), &c.logs)
 	leader := c.leader()
-	mustAsk(t, ctx, c.Cluster, leader, "create table t(id integer primary key, b)")
-	mustAsk(t, ctx, c.Cluster, leader,
+	harness.MustAsk(t, ctx, c.Cluster, leader, "create table t(id integer primary key, b)")
+	harness.MustAsk(t, ctx, c.Cluster, leader,
 		"insert into t with recursive n(i) as (select 1 union all select i + 1 from n where i < 3000) select i, randomblob(4000) from n")
 	c.size = c.Node(leader).Status().DBBytes
 	return c
@@ -46,14 +47,14 @@ func startTransfers(t *testing.T, nodes int) *transferCluster {
 
 func (c *transferCluster) leader(among ...int) int {
 	c.t.Helper()
-	return awaitLeader(c.t, c.ctx, c.Cluster, among...)
+	return harness.AwaitLeader(c.t, c.ctx, c.Cluster, among...)
 }
 
 // outgrow executes writes without an effect until the logs of all running nodes begin after an index.
 func (c *transferCluster) outgrow(by int, upTo raft.Index) {
 	c.t.Helper()
 	text := strings.Repeat("text ", 16<<10)
-	fill(c.t, c.ctx, c.Cluster, by, upTo, "insert into t(b) select 1 where length('"+text+"') < 0")
+	harness.Fill(c.t, c.ctx, c.Cluster, by, upTo, "insert into t(b) select 1 where length('"+text+"') < 0")
 }
 
 // sent returns the number of bytes of snapshots that all running nodes have sent.
@@ -70,7 +71,7 @@ func (c *transferCluster) sent() (bytes int64) {
 // of the other one. The sender is the leader, which may change.
 func (c *transferCluster) awaitSender(bytes int64, a, b int) (sender, other int) {
 	c.t.Helper()
-	eventually(c.t, fmt.Sprintf("node %d or %d to send %d bytes", a, b, bytes), func(context.Context) error {
+	harness.Eventually(c.t, fmt.Sprintf("node %d or %d to send %d bytes", a, b, bytes), func(context.Context) error {
 		if c.Node(a).Status().Snapshots.Content < c.Node(b).Status().Snapshots.Content {
 			a, b = b, a
 		}
@@ -87,13 +88,13 @@ func (c *transferCluster) awaitSender(bytes int64, a, b int) (sender, other int)
 func (c *transferCluster) awaitInstalled(i, leader int) {
 	c.t.Helper()
 	commit := c.Node(leader).Status().Raft.Commit
-	eventually(c.t, "the stopped node to catch up", func(context.Context) error {
+	harness.Eventually(c.t, "the stopped node to catch up", func(context.Context) error {
 		if own := c.Node(i).Status().Raft; own.Applied < commit {
 			return fmt.Errorf("the node has applied %d of %d", own.Applied, commit)
 		}
 		return nil
 	})
-	sameContent(c.t, c.Cluster, leader, i)
+	harness.SameContent(c.t, c.Cluster, leader, i)
 	if c.logged("a snapshot has arrived", "index") < 0 {
 		c.t.Error("no snapshot has arrived")
 	}
@@ -126,12 +127,12 @@ func TestSnapshotBringsWhatDiffers(t *testing.T) {
 	c := startTransfers(t, 3)
 	leader := c.leader()
 	away := leader%3 + 1
-	sameContent(t, c.Cluster, leader, 1, 2, 3)
+	harness.SameContent(t, c.Cluster, leader, 1, 2, 3)
 	before := c.Node(away).Status().Raft.Last.Index
-	must(t, c.Kill(away))
-	mustAsk(t, c.ctx, c.Cluster, leader, "update t set b = randomblob(4000) where id = 1500")
+	harness.Must(t, c.Kill(away))
+	harness.MustAsk(t, c.ctx, c.Cluster, leader, "update t set b = randomblob(4000) where id = 1500")
 	c.outgrow(leader, before+1)
-	must(t, c.Restart(c.ctx, away))
+	harness.Must(t, c.Restart(c.ctx, away))
 	c.awaitInstalled(away, leader)
 	if sent := c.sent(); sent == 0 || sent > c.size/20 {
 		t.Errorf("%d of %d bytes were sent", sent, c.size)
@@ -139,7 +140,7 @@ func TestSnapshotBringsWhatDiffers(t *testing.T) {
 	if own := c.logged("a snapshot has arrived", "own"); own < c.size/2 {
 		t.Errorf("%d of %d bytes came from the node's own database", own, c.size)
 	}
-	c.noPart(dataDir(c.Cluster, away))
+	c.noPart(harness.DataDir(c.Cluster, away))
 }
 
 // The received parts of a snapshot remain if the receiver or the sender is killed. The receiver uses them after a
@@ -150,22 +151,22 @@ func TestSnapshotSurvivesDeaths(t *testing.T) {
 	leader := c.leader()
 	away := leader%3 + 1
 	other := 6 - leader - away
-	must(t, c.Kill(away))
-	mustAsk(t, c.ctx, c.Cluster, leader, "update t set b = randomblob(4000)") // so that all rows differ
+	harness.Must(t, c.Kill(away))
+	harness.MustAsk(t, c.ctx, c.Cluster, leader, "update t set b = randomblob(4000)") // so that all rows differ
 	c.outgrow(leader, c.Node(leader).Status().Raft.Last.Index)
-	must(t, errors.Join(c.Slow(leader, 40*time.Millisecond), c.Slow(other, 40*time.Millisecond)))
-	must(t, c.Restart(c.ctx, away))
+	harness.Must(t, errors.Join(c.Slow(leader, 40*time.Millisecond), c.Slow(other, 40*time.Millisecond)))
+	harness.Must(t, c.Restart(c.ctx, away))
 	c.awaitSender(c.size/4, leader, other)
-	must(t, errors.Join(c.Kill(away), c.Restart(c.ctx, away))) // the receiver
+	harness.Must(t, errors.Join(c.Kill(away), c.Restart(c.ctx, away))) // the receiver
 	leader, other = c.awaitSender(c.size/2, leader, other)
-	must(t, c.Kill(leader)) // the sender
+	harness.Must(t, c.Kill(leader)) // the sender
 	next := c.leader(away, other)
-	must(t, errors.Join(c.Slow(leader, 0), c.Slow(other, 0), c.Restart(c.ctx, leader)))
+	harness.Must(t, errors.Join(c.Slow(leader, 0), c.Slow(other, 0), c.Restart(c.ctx, leader)))
 	c.awaitInstalled(away, next)
 	if kept := c.logged("a snapshot has arrived", "kept"); kept < c.size/8 {
 		t.Errorf("%d of %d bytes were kept", kept, c.size)
 	}
-	c.noPart(dataDir(c.Cluster, away))
+	c.noPart(harness.DataDir(c.Cluster, away))
 }
 
 // Two nodes that join at the same time share one copy of the database and become voters.
@@ -188,7 +189,7 @@ func TestTwoJoinersShareASnapshot(t *testing.T) {
 		defer late[i].Close(c.ctx)
 	}
 	for _, node := range late {
-		eventually(t, "a new node to be a voter and to have all entries", func(context.Context) error {
+		harness.Eventually(t, "a new node to be a voter and to have all entries", func(context.Context) error {
 			status, own := c.Node(1).Status().Raft, node.Status().Raft
 			if !status.Configuration.Voter(node.ID()) || own.Applied < status.Commit {
 				return fmt.Errorf("the node has applied %d of %d, the configuration is %v", own.Applied, status.Commit, status.Configuration)
@@ -196,7 +197,7 @@ func TestTwoJoinersShareASnapshot(t *testing.T) {
 			return nil
 		})
 	}
-	if copies, _ := filepath.Glob(filepath.Join(dataDir(c.Cluster, 1), "snapshots", "outgoing-*")); len(copies) != 0 {
+	if copies, _ := filepath.Glob(filepath.Join(harness.DataDir(c.Cluster, 1), "snapshots", "outgoing-*")); len(copies) != 0 {
 		t.Errorf("copies remain: %v", copies)
 	}
 	if n := strings.Count(c.logs.String(), `msg="a snapshot has arrived"`); n != 2 {

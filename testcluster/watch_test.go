@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/watch"
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
 // picture is the state of a cluster as a page sees it.
@@ -56,18 +57,18 @@ func (p *picture) until(t *testing.T, within time.Duration, what string, there f
 
 // A page on a follower sees all nodes, the way of a write through them, the death of the leader, the election, and the return.
 func TestWatch(t *testing.T) {
-	c := startCluster(t, 3)
-	leader := awaitLeader(t, t.Context(), c)
+	c := harness.StartCluster(t, 3)
+	leader := harness.AwaitLeader(t, t.Context(), c)
 	at := leader%3 + 1
 	p := openPage(t, c.Node(at))
-	p.until(t, patience, "the first picture", func() bool { return len(p.nodes) == 3 })
+	p.until(t, harness.Patience, "the first picture", func() bool { return len(p.nodes) == 3 })
 	old := uint64(c.Node(leader).ID())
 	if r := p.nodes[old]; r.Role != "leader" || len(r.Links) != 2 || len(r.Followers) != 2 {
 		t.Errorf("the leader reports %+v", r)
 	}
 	checkPath(t, c.Node(at), old)
-	must(t, c.Kill(leader))
-	p.until(t, patience, "the death of the leader", func() bool {
+	harness.Must(t, c.Kill(leader))
+	p.until(t, harness.Patience, "the death of the leader", func() bool {
 		return p.lost[old] != "" && slices.ContainsFunc([]int{1, 2, 3}, func(i int) bool {
 			return i != leader && p.nodes[uint64(c.Node(i).ID())].Role == "leader"
 		})
@@ -75,8 +76,8 @@ func TestWatch(t *testing.T) {
 	if !strings.Contains(p.text, "has the votes of a majority and is the leader of term") || !strings.Contains(p.text, "does not answer") {
 		t.Errorf("the events are:\n%s", p.text)
 	}
-	must(t, c.Restart(t.Context(), leader))
-	p.until(t, patience, "the return", func() bool { return p.lost[old] == "" && p.nodes[old].Role == "follower" })
+	harness.Must(t, c.Restart(t.Context(), leader))
+	p.until(t, harness.Patience, "the return", func() bool { return p.lost[old] == "" && p.nodes[old].Role == "follower" })
 }
 
 // checkPath proves that the way of a write through a follower contains the steps of all nodes, in the order of cause and effect.

@@ -1,0 +1,139 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
+)
+
+// These tests cover causes of divergence that were observed in rqlite v10. Each uses three processes.
+
+// send executes an atomic request on a node.
+func send(ctx context.Context, p *Process, request driver.Request) error {
+	request.Atomic = true
+	return harness.WithConn(ctx, p.Config(), func(conn *driver.Conn) error {
+		results, err := conn.Execute(ctx, request)
+		if err != nil {
+			return err
+		}
+		_, err = harness.Collect(results)
+		return errors.Join(err, results.Close())
+	})
+}
+
+// equalContent waits until all nodes have the same content.
+func equalContent(ctx context.Context, t *testing.T, nodes []*Process) {
+	t.Helper()
+	want := content(ctx, t, nodes[0], driver.LevelStrong)
+	for _, p := range nodes {
+		p.eventually("to have the content of the others", func(ctx context.Context) error {
+			got, err := dump(ctx, p, driver.LevelLocal)
+			if err == nil && got != want {
+				err = fmt.Errorf("the content differs:\n%s", difference(got, want))
+			}
+			return err
+		})
+	}
+}
+
+// TestNoDifferences proves that statements which cause divergence in other databases are executed with the same result
+// on all nodes, or are refused with an error. The nodes are restarted in turn between the statements.
+func TestNoDifferences(t *testing.T) {
+	nodes := Trio(t)
+	ctx := harness.Timeout(t, 4*harness.Patience)
+	nodes[0].Exec("create table t(id integer primary key, a, b default (random()), at default current_timestamp)",
+		"create table parent(id integer primary key)", "create table child(id integer primary key, p references parent(id))")
+	one := func(sql string, args ...any) []driver.Request { return []driver.Request{{SQL: sql, Args: args}} }
+	for i, test := range []struct {
+		name    string
+		sends   []driver.Request
+		refused bool
+	}{
+		{"CURRENT_TIMESTAMP", one("insert into t(a) values(current_timestamp), (current_time)"), false},
+		{"strftime('%f')", one("insert into t(a) select strftime('%Y-%m-%d %H:%M:%f', 'now') from (values(1), (2))"), false},
+		{"julianday()", one("insert into t(a) values(julianday()), (julianday('now')), (unixepoch('now', 'subsec'))"), false},
+		{"randomblob(?)", one("insert into t(a) values(randomblob(?)), (hex(randomblob(?)))", int64(16), int64(4)), false},
+		{"the second statement of a script", one("insert into t(a) values('first'); insert into t(a) values(random()), (strftime('%f', 'now'))"), false},
+		{"ORDER BY random()", one("insert into t(a) select id from t order by random() limit 5"), false},
+		{"DEFAULT (random())", one("insert into t(a) values('default')"), false},
+		{"last_insert_rowid() and total_changes()", []driver.Request{{SQL: "insert into t(a) values(last_insert_rowid()), (total_changes()), (changes())"},
+			{SQL: "insert into t(a) values('x'); insert into t(a) values(last_insert_rowid()), (total_changes())"}}, false},
+		{"a temporary table", one("create temp table s(a default (random())); insert into s default values; insert into t(a) select a from s"), false},
+		{"TEMP", one("create temp table s(a)"), true},
+		{"PRAGMA foreign_keys", one("pragma foreign_keys = off; insert into child(p) values(98); pragma foreign_keys = on"), false},
+		{"a child without a parent", one("insert into child(p) values(99)"), true},
+		{"a statement without an end", one("insert into t(a) with recursive n(i) as (select 1 union all select i + 1 from n) select count(*) from n"), true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			// A restarted node has lost the state of its SQLite connections. The request is sent to another node.
+			again, through := nodes[i%3], nodes[(i+1)%3]
+			again.Kill()
+			again.Start()
+			for _, request := range test.sends {
+				began := time.Now()
+				err := send(ctx, through, request)
+				var refused *driver.Error
+				switch {
+				case !test.refused && err != nil:
+					t.Errorf("%s: %v", request.SQL, err)
+				case test.refused && (!errors.As(err, &refused) || refused.Class != driver.ClassSQL && refused.Class != driver.ClassDenied && refused.Class != driver.ClassTooLarge):
+					t.Errorf("%s: %v", request.SQL, err)
+				case time.Since(began) > endlessPatience:
+					t.Errorf("%s took %v", request.SQL, time.Since(began))
+				}
+			}
+			equalContent(ctx, t, nodes)
+		})
+	}
+}
+
+// endlessPatience limits an endless write. Three nodes need 4 s on an idle machine with two processors. The limits of
+// the database count steps and not seconds, so that load on the machine extends this time.
+const endlessPatience = 25 * time.Second
+
+// TestEndlessWrite proves that an endless write ends at a limit with the same result on every node, with and without
+// rows, and also on a node that is killed during it. The next write is executed.
+func TestEndlessWrite(t *testing.T) {
+	for _, test := range []struct{ name, column, limit string }{
+		{"without rows", "count(*)", "sql.max_steps"},
+		{"of rows", "i", "sql.max_rows"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			nodes := trioWith(t, "--set", "sql.max_rows=500000", "--set", "sql.max_steps=20000000")
+			ctx := harness.Timeout(t, 4*harness.Patience)
+			nodes[0].Exec("create table t(a)")
+			followers := Except(nodes, LeaderOf(t, nodes...))
+			ended := make(chan error, 1)
+			began := time.Now()
+			go func() {
+				ended <- send(ctx, followers[0], driver.Request{SQL: "insert into t with recursive n(i) as (select 1 union all select i + 1 from n) select " + test.column + " from n"})
+			}()
+			// The other follower is killed before or while it applies the entry. It receives the entry again after the
+			// restart.
+			<-time.After(300 * time.Millisecond) // some moment while the statement runs
+			followers[1].Kill()
+			var refused *driver.Error
+			err := <-ended
+			took := time.Since(began)
+			t.Logf("the write ended after %v", took)
+			if !errors.As(err, &refused) || refused.Class != driver.ClassTooLarge || !strings.Contains(refused.Message, test.limit) || took > endlessPatience {
+				t.Errorf("the write returns %v after %v", err, took)
+			}
+			followers[1].Start()
+			if err := send(ctx, followers[0], driver.Request{SQL: "insert into t values('next')"}); err != nil {
+				t.Error(err)
+			}
+			equalContent(ctx, t, nodes)
+			for _, p := range nodes { // a node with another result chain detects this and is not healthy
+				p.Await()
+				p.EventuallyValue("next", "select group_concat(a) from t")
+			}
+		})
+	}
+}

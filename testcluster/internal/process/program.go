@@ -1,0 +1,30 @@
+package process
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// Binary is the path of the program under test, which RunTests builds once.
+var Binary string
+
+// RunTests builds the program, runs the tests of a package and returns their exit code.
+func RunTests(m *testing.M) int {
+	dir, err := os.MkdirTemp("", "rsqld-test-")
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	defer os.RemoveAll(dir)
+	Binary = filepath.Join(dir, "rsqld")
+	build := exec.Command("go", "build", "-o", Binary, "github.com/rsqld/rsqld")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		fmt.Fprintf(os.Stderr, "building the program: %v\n%s", err, out)
+		return 1
+	}
+	return m.Run()
+}
