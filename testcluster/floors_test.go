@@ -65,6 +65,7 @@ var floors = map[string]int{
 
 	"/testcluster/conformance":      81,
 	"/testcluster/internal/oracle":  81,
+	"/testcluster/internal/formats": 5,
 	"/testcluster/internal/release": 5,
 	"/testcluster/internal/harness": 81,
 	"/testcluster/internal/process": 82,

@@ -35,7 +35,7 @@ func TestModules(t *testing.T) {
 			return err
 		}
 		hidden := len(entry.Name()) > 2 && entry.Name()[0] == '.'
-		if entry.IsDir() && (hidden || path == filepath.Join("..", "testcluster", "suites")) {
+		if entry.IsDir() && (hidden || path == filepath.Join("..", "bin") || path == filepath.Join("..", "testcluster", "suites")) {
 			return filepath.SkipDir
 		}
 		if entry.Name() != "go.mod" {

@@ -3,6 +3,7 @@
 // A [Log] consists of files in one directory, which have at most Config.MaxBytes between two batches:
 //
 //	<index>.changes   the changes from this log index on, up to the first index of the next file
+//	format            the number of the format of these files, in decimal: 1, also if this file is missing
 //
 // A file contains frames. A batch of entries has one frame, or several if it has many changes:
 //
@@ -25,7 +26,7 @@
 //
 // Only Publish removes old files. Events that are undone therefore have no effect on the range, however large they are.
 //
-// The files are not synced. After a power failure, a node may therefore begin again too.
+// The files of changes are not synced. After a power failure, a node may therefore begin again too.
 //
 // An error of the disk never prevents that entries are applied. It ends the range in the same way, unless the
 // affected events are undone.

@@ -80,10 +80,14 @@ type file struct {
 // position is the place of a frame of the current batch: the size of the events before it, and its offset in the file.
 type position struct{ base, offset int64 }
 
-// Open returns the Log of a directory. It reads nothing before Publish. The caller must close it.
+// Open returns the Log of a directory. It refuses files of another format, and reads no changes before Publish. The caller must
+// close it.
 func Open(config Config) (*Log, error) {
 	if config.MaxBytes == 0 {
 		config.MaxBytes = DefaultMaxBytes
+	}
+	if err := CheckFormat(config.Dir); err != nil {
+		return nil, err
 	}
 	l := &Log{config: config, changed: make(chan struct{})}
 	entries, err := os.ReadDir(config.Dir)
@@ -230,7 +234,7 @@ func (l *Log) Fail(err error) {
 func (l *Log) Publish(applied uint64, keep time.Duration) {
 	defer func() { l.batch, l.base, l.spilled, l.failed, l.written = l.batch[:0], 0, l.spilled[:0], nil, 0 }()
 	if keep == 0 {
-		l.removeFirst(len(l.files))
+		l.removeAll()
 		return
 	}
 	if l.end = l.done; l.last != applied || l.newest() == nil {
@@ -270,7 +274,7 @@ func (l *Log) rotate(newest *file, keep time.Duration) {
 // begin creates a file for the changes after the last entry. A crash may have left bytes at the end of the previous
 // file.
 func (l *Log) begin() {
-	err := os.MkdirAll(l.config.Dir, 0o700)
+	err := createDirectory(l.config.Dir)
 	if newest := l.newest(); newest != nil && err == nil {
 		err = newest.Truncate(l.end)
 	}
@@ -340,6 +344,17 @@ func (f *file) find(index uint64) (end int64, found bool) {
 func (l *Log) removeFirst(count int) {
 	if count > 0 {
 		l.remove(l.files[:count], l.files[count:])
+	}
+}
+
+// removeAll removes the files, and then the name of their format.
+func (l *Log) removeAll() {
+	if len(l.files) == 0 {
+		return
+	}
+	l.removeFirst(len(l.files))
+	if err := removeFormat(l.config.Dir); err != nil {
+		l.config.Logger.Warn("removing old changes", "err", err)
 	}
 }
 

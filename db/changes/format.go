@@ -1,0 +1,61 @@
+package changes
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+const (
+	// format identifies the encoding of frames and events.
+	format = "1"
+	// formatFile contains the format. It is a file of its own, because programs that do not know it ignore such a file, and
+	// would take a header for a damaged frame.
+	formatFile = "format"
+)
+
+// CheckFormat returns an error if the files in a directory have another format.
+func CheckFormat(dir string) error {
+	content, err := os.ReadFile(filepath.Join(dir, formatFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("reading the format of the recorded changes: %w", err)
+	}
+	if found := strings.TrimSpace(string(content)); found != format {
+		return fmt.Errorf("the recorded changes have format %.20q, but this rsqld supports format %s: use the version that wrote them, "+
+			"or delete %s, after which clients read earlier changes from other nodes", found, format, dir)
+	}
+	return nil
+}
+
+// createDirectory creates a directory with its format, unless both exist. A crash leaves no incomplete format.
+func createDirectory(dir string) error {
+	path := filepath.Join(dir, formatFile)
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	file, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = file.WriteString(format + "\n")
+	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
+		return err
+	}
+	return os.Rename(file.Name(), path)
+}
+
+func removeFormat(dir string) error {
+	if err := os.Remove(filepath.Join(dir, formatFile)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
