@@ -41,6 +41,8 @@ type Error struct {
 	// repeatable reports that the outcome is unknown and that the same write, with the same session and number, may be
 	// sent again. It is executed once.
 	repeatable bool
+	// abandoned reports that the write was not executed and never will be.
+	abandoned bool
 }
 
 func (e *Error) Error() string {
@@ -236,7 +238,7 @@ var sessionRefusals = []error{engine.ErrSessionExpired, engine.ErrSessionAhead, 
 // sqlError converts an error of the engine. These errors are deterministic: errors of SQLite with code and position,
 // policy errors, and limits that an entry exceeded.
 func sqlError(err error) *Error {
-	e := &Error{Class: sqlpb.Class_CLASS_SQL, Code: codeError, Extended: codeError, Message: err.Error(), Offset: -1}
+	e := &Error{Class: sqlpb.Class_CLASS_SQL, Code: codeError, Extended: codeError, Message: err.Error(), Offset: -1, abandoned: engine.Abandoned(err)}
 	var (
 		fromSQLite *sqlite.Error
 		policy     *engine.PolicyError
@@ -263,7 +265,7 @@ func sqlError(err error) *Error {
 	case errors.As(err, &policy):
 		e.Class, e.Code, e.Extended = sqlpb.Class_CLASS_DENIED, codeAuth, codeAuth
 	case errors.As(err, &limit):
-		e.Class, e.Code, e.Extended, e.Message = sqlpb.Class_CLASS_TOO_LARGE, codeTooBig, codeTooBig, limitText(e.Message)
+		e.Class, e.Code, e.Extended, e.Message = sqlpb.Class_CLASS_TOO_LARGE, codeTooBig, codeTooBig, limitText(err)
 	case errors.Is(err, engine.ErrReaderTimeout), errors.Is(err, engine.ErrTrialTimeout):
 		return interrupted(err.Error())
 	case errors.As(err, &argument):
@@ -280,24 +282,25 @@ func sqlError(err error) *Error {
 
 // recalledError returns the stored error of a repeated write.
 func recalledError(r *engine.RecalledError) *Error {
-	e := &Error{Class: sqlpb.Class_CLASS_SQL, Message: r.Message, Offset: -1} // entryError sets the codes
+	e := &Error{Class: sqlpb.Class_CLASS_SQL, Message: r.Message, Offset: -1, abandoned: engine.Abandoned(r)} // entryError sets the codes
 	switch r.Kind {
 	case commandpb.StoredError_KIND_POLICY:
 		e.Class = sqlpb.Class_CLASS_DENIED
 	case commandpb.StoredError_KIND_LIMIT:
-		e.Class, e.Message = sqlpb.Class_CLASS_TOO_LARGE, limitText(e.Message)
+		e.Class, e.Message = sqlpb.Class_CLASS_TOO_LARGE, limitText(r)
 	}
 	return e
 }
 
+// sqliteLimits contains the messages of SQLite for the limits that it has too.
+var sqliteLimits = map[string]string{"sql.max_value_bytes": "string or blob too big", "sql.max_statement_bytes": "statement too long"}
+
 // limitText returns the message of an engine.LimitError. It begins with SQLite's text if SQLite has the same limit.
-func limitText(message string) string {
-	for setting, text := range map[string]string{"sql.max_value_bytes": "string or blob too big", "sql.max_statement_bytes": "statement too long"} {
-		if strings.Contains(message, setting) {
-			return text + strings.TrimPrefix(message, "too_large")
-		}
+func limitText(err error) string {
+	if text, has := sqliteLimits[engine.ExceededLimit(err)]; has {
+		return text + strings.TrimPrefix(err.Error(), "too_large")
 	}
-	return message
+	return err.Error()
 }
 
 // Result codes of SQLite for errors that rsqld itself detects (sqlite.org/rescode.html).

@@ -192,7 +192,7 @@ func (e *execution) runAsLeader(ctx context.Context, term raft.Term, write bool,
 		switch {
 		case err != nil:
 			return sqlError(err)
-		case result != nil && !(e.hasKey() && abandoned(result)): // then the error is again that of preparing the text
+		case result != nil && !(e.hasKey() && engine.Abandoned(result.Err)): // then the error is again that of preparing the text
 			e.values = nil
 			return e.answer(result)
 		}
@@ -230,7 +230,7 @@ func (e *execution) resolveRepeated(ctx context.Context, term raft.Term, failed 
 	switch {
 	case refused != nil:
 		return nil, refused
-	case abandoned(result):
+	case engine.Abandoned(result.Err):
 		failed.index = result.Index
 		return nil, failed
 	}
@@ -310,7 +310,7 @@ func keyError(failed *Error) *Error {
 	switch {
 	case failed.Class == sqlpb.Class_CLASS_SESSION:
 		return protocolError("the idempotency key was used for another request: use a new key")
-	case failed.Message == engine.ErrAbandoned.Error():
+	case failed.abandoned:
 		return protocolError("an earlier request with this idempotency key has failed: use a new key")
 	}
 	return failed

@@ -210,11 +210,6 @@ func (n *Node) abandon(ctx context.Context, term raft.Term, session [16]byte, se
 	})
 }
 
-// abandoned reports whether a request was not executed and never will be.
-func abandoned(r *engine.Result) bool {
-	return r.Err != nil && r.Err.Error() == engine.ErrAbandoned.Error() // a stored error consists only of its text
-}
-
 // recallCommit returns the result of a commit whose answer was lost. It proposes an entry that either returns the stored
 // result or prevents the commit.
 func (n *Node) recallCommit(ctx context.Context, term raft.Term, session [16]byte, seq uint64) (raft.Index, *Error) {
@@ -224,7 +219,7 @@ func (n *Node) recallCommit(ctx context.Context, term raft.Term, session [16]byt
 		return 0, failed
 	case result.Err == nil:
 		return result.Index, nil
-	case abandoned(result):
+	case engine.Abandoned(result.Err):
 		return 0, &Error{Class: sqlpb.Class_CLASS_NO_QUORUM, Retry: sqlpb.Retry_RETRY_TRANSACTION, Offset: -1,
 			Message: engine.ErrAbandoned.Error() + ", because its leader has failed: repeat the transaction"}
 	}

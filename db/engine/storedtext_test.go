@@ -1,0 +1,35 @@
+package engine
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+)
+
+// The texts are those that earlier programs have stored. This program must store the same ones and recognize them.
+func TestStoredTexts(t *testing.T) {
+	for _, test := range []struct {
+		err       error
+		kind      commandpb.StoredError_Kind
+		text      string
+		abandoned bool
+		limit     string
+	}{
+		{ErrAbandoned, 0, "the transaction was not committed", true, ""},
+		{&LimitError{Setting: "sql.max_value_bytes", Limit: 7, Unit: "bytes"}, commandpb.StoredError_KIND_LIMIT,
+			"too_large: more than 7 bytes, the limit of the setting sql.max_value_bytes: do it in smaller parts", false, "sql.max_value_bytes"},
+		{&LimitError{Setting: "max_row", Limit: 7, Unit: "bytes"}, commandpb.StoredError_KIND_LIMIT,
+			"too_large: more than 7 bytes, the limit max_row: do it in smaller parts", false, "max_row"},
+		{errors.New("the limit max_row: do it in smaller parts"), 0, "the limit max_row: do it in smaller parts", false, ""},
+	} {
+		if test.err.Error() != test.text {
+			t.Errorf("the text is %q, want %q", test.err, test.text)
+		}
+		for _, err := range []error{test.err, &RecalledError{Kind: test.kind, Message: test.text}} {
+			if Abandoned(err) != test.abandoned || ExceededLimit(err) != test.limit {
+				t.Errorf("%T %q: abandoned %v, limit %q", err, err, Abandoned(err), ExceededLimit(err))
+			}
+		}
+	}
+}
