@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -105,7 +106,7 @@ func (s *session) role() identity.Role {
 
 // authenticate determines the account of the session. A node whose log is behind may not contain a new user or token
 // yet. Therefore it catches up with the leader before it refuses a login. If that takes long, it says so.
-func (s *session) authenticate(ctx context.Context, hello *sqlpb.Hello) *Error {
+func (s *session) authenticate(ctx context.Context, hello *sqlpb.Hello) *fault.Error {
 	switch behalf := hello.OnBehalf; {
 	case behalf != nil:
 		s.account = accountOf(behalf)
@@ -115,7 +116,7 @@ func (s *session) authenticate(ctx context.Context, hello *sqlpb.Hello) *Error {
 	case len(hello.Token) > 0:
 		s.account = account{token: identity.UserTokenHash(hello.Token)}
 	case s.principal.Name == "":
-		return denied("%v", errNoCredential)
+		return fault.Denied("%v", errNoCredential)
 	default:
 		s.account = account{name: s.principal.Name, fixed: s.principal.Role, issued: s.principal.Issued}
 	}
@@ -128,10 +129,10 @@ func (s *session) authenticate(ctx context.Context, hello *sqlpb.Hello) *Error {
 	}
 	if err != nil {
 		s.auditLogin(err)
-		return denied("access denied for %s: %v", s.account.shown(), err)
+		return fault.Denied("access denied for %s: %v", s.account.shown(), err)
 	}
 	if err := s.limits.Admit(s.account.name, s.role() == identity.RoleAdmin); err != nil {
-		return busy(err.Error())
+		return fault.Busy(err.Error())
 	}
 	return nil
 }
@@ -152,7 +153,7 @@ func (s *session) resolveAfterCatchUp(ctx context.Context, err error) error {
 		}
 		return fmt.Errorf("%w (%w)", err, limit)
 	}
-	if n.hold(ctx, func(raft.ID, raft.Term) *Error { return catchUp(ctx) }) == nil {
+	if n.hold(ctx, func(raft.ID, raft.Term) *fault.Error { return catchUp(ctx) }) == nil {
 		err = s.resolve()
 	} else if n.lacksEntries() {
 		err = errCatchingUp
@@ -301,13 +302,13 @@ func (n *Node) peerRole(id raft.ID) (identity.Role, error) {
 
 // mayRead returns an error if the session has no right to read. If the user has the right, the node that relays the
 // session was removed from the cluster. The error then tells the client to retry on another node.
-func (s *session) mayRead() *Error {
+func (s *session) mayRead() *fault.Error {
 	if s.role() >= identity.RoleRead {
 		return nil
 	}
 	if role, _ := s.node.userRole(&s.account); role >= identity.RoleRead {
-		return &Error{Class: sqlpb.Class_CLASS_SHUTTING_DOWN, Retry: sqlpb.Retry_RETRY_SAME,
+		return &fault.Error{Class: sqlpb.Class_CLASS_SHUTTING_DOWN, Retry: sqlpb.Retry_RETRY_SAME,
 			Message: fmt.Sprintf("node %d is not a member of the cluster; connect to another node", s.account.member)}
 	}
-	return denied("%s may not read", s.account.name)
+	return fault.Denied("%s may not read", s.account.name)
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 )
@@ -162,10 +163,10 @@ func (n *Node) receiveHint(row []any) {
 
 // addressHints implements the verb by which a member reports its address. The result contains the addresses of this
 // node and of the members to which it is connected.
-func (s *session) addressHints(_ context.Context, _ raft.Term, args []string) (*table, *Error) {
+func (s *session) addressHints(_ context.Context, _ raft.Term, args []string) (*table, *fault.Error) {
 	n := s.node
 	if err := checkAddress("the address", args[0]); err != nil {
-		return nil, protocolError("%v", err)
+		return nil, fault.Protocol("%v", err)
 	}
 	n.receiveHint([]any{int64(s.peer), args[0]})
 	t := &table{columns: []string{"id", "address"}, rows: [][]any{{int64(n.self.Node), n.address}}}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
@@ -20,7 +21,7 @@ import (
 func (s *session) audit(action, subject string, index raft.Index, why error) {
 	attributes := []any{"audit", action, "user", s.account.shown(), "credential", s.account.credential(), "address", s.remote, "node", s.node.self.Node}
 	if subject != "" {
-		attributes = append(attributes, "subject", wireText(subject, maxLogged))
+		attributes = append(attributes, "subject", fault.ValidText(subject, fault.MaxLogged))
 	}
 	if index != 0 {
 		attributes = append(attributes, "index", index)

@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 )
@@ -120,22 +121,22 @@ func (n *Node) storeKey(from raft.ID, der []byte) error {
 }
 
 // sendKey sends the key of the newest authority to a node.
-func (n *Node) sendKey(ctx context.Context, id raft.ID) *Error {
+func (n *Node) sendKey(ctx context.Context, id raft.ID) *fault.Error {
 	authority, err := n.newestSigner()
 	if err != nil {
-		return protocolError("%v", err)
+		return fault.Protocol("%v", err)
 	}
 	if err := n.endpoint.OfferKey(ctx, id, authority.KeyDER()); err != nil {
-		return busy(fmt.Sprintf("sending the authority's key to node %d: %v", id, err))
+		return fault.Busy(fmt.Sprintf("sending the authority's key to node %d: %v", id, err))
 	}
 	return nil
 }
 
 // authorityKey implements the verb by which a voter requests the key of the newest authority after it missed a
 // rotation. The key is sent as an offer and not in the result.
-func (s *session) authorityKey(ctx context.Context, _ raft.Term, _ []string) (*table, *Error) {
+func (s *session) authorityKey(ctx context.Context, _ raft.Term, _ []string) (*table, *fault.Error) {
 	if !s.account.own || !s.node.replica.Status().Configuration.Voter(s.peer) {
-		return nil, denied("only voters receive the authority's key, and node %d is not a voter", s.peer)
+		return nil, fault.Denied("only voters receive the authority's key, and node %d is not a voter", s.peer)
 	}
 	return &table{}, s.node.sendKey(ctx, s.peer)
 }
@@ -165,15 +166,15 @@ func (n *Node) fetchMissingKey(ctx context.Context) error {
 // rotate implements the verb that replaces the cluster's authority. Its arguments are "begin REQUEST" or "finish
 // [force]". REQUEST identifies the rotation by 16 bytes in hexadecimal digits. A repeated request only waits for the
 // members.
-func (s *session) rotate(ctx context.Context, term raft.Term, args []string) (*table, *Error) {
-	var failed *Error
+func (s *session) rotate(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
+	var failed *fault.Error
 	switch request, err := hex.DecodeString(args[len(args)-1]); {
 	case args[0] == "begin" && err == nil && len(request) == command.RequestBytes:
 		failed = s.node.beginRotation(ctx, term, request)
 	case args[0] == "finish" && (len(args) == 1 || args[1] == "force"):
 		failed = s.node.finishRotation(ctx, term, len(args) == 2)
 	default:
-		failed = protocolError("the arguments of rotate are begin and %d hexadecimal digits, or finish, or finish force", 2*command.RequestBytes)
+		failed = fault.Protocol("the arguments of rotate are begin and %d hexadecimal digits, or finish, or finish force", 2*command.RequestBytes)
 	}
 	if failed != nil {
 		return nil, failed
@@ -182,26 +183,26 @@ func (s *session) rotate(ctx context.Context, term raft.Term, args []string) (*t
 }
 
 // beginRotation creates the successor of the cluster's authority.
-func (n *Node) beginRotation(ctx context.Context, term raft.Term, request []byte) *Error {
+func (n *Node) beginRotation(ctx context.Context, term raft.Term, request []byte) *fault.Error {
 	list := n.engine.Authorities()
 	switch {
 	case len(list) == 0:
-		return busy("the cluster has no authority yet: retry in a moment")
+		return fault.Busy("the cluster has no authority yet: retry in a moment")
 	case string(list[0].Request) == string(request):
 		return nil
 	case len(list) > 1:
-		return protocolError("%v", engine.ErrRotating)
+		return fault.Protocol("%v", engine.ErrRotating)
 	}
 	authority, err := n.newestSigner()
 	if err != nil {
-		return busy(err.Error())
+		return fault.Busy(err.Error())
 	}
 	next, trusted, err := authority.Successor()
 	if err != nil {
-		return protocolError("creating the new authority: %v", err)
+		return fault.Protocol("creating the new authority: %v", err)
 	}
 	if err := n.updateKeys(func(keys identity.Keys) (identity.Keys, error) { return keys.With(next.KeyDER()) }); err != nil {
-		return busy(err.Error())
+		return fault.Busy(err.Error())
 	}
 	if failed := n.offerKey(ctx, next); failed != nil {
 		return failed
@@ -213,12 +214,12 @@ func (n *Node) beginRotation(ctx context.Context, term raft.Term, request []byte
 
 // offerKey sends the key of an authority that is not in use yet to the other voters. It fails unless a majority of the
 // voters has stored the key, so that every quorum contains a voter that can send it to others.
-func (n *Node) offerKey(ctx context.Context, authority *identity.Authority) *Error {
+func (n *Node) offerKey(ctx context.Context, authority *identity.Authority) *fault.Error {
 	ctx, cancel := context.WithTimeout(ctx, n.answerTimeout(keyOfferTimeout))
 	defer cancel()
 	configuration := n.replica.Status().Configuration
 	if configuration.Joint() {
-		return busy("the voters are being changed")
+		return fault.Busy("the voters are being changed")
 	}
 	errs := inParallel(configuration.Voters, func(id raft.ID) error {
 		if id == n.self.Node {
@@ -233,13 +234,13 @@ func (n *Node) offerKey(ctx context.Context, authority *identity.Authority) *Err
 		}
 	}
 	if stored <= len(errs)/2 {
-		return busy(fmt.Sprintf("%d of %d voters have stored the key of the new authority: %v", stored, len(errs), errors.Join(errs...)))
+		return fault.Busy(fmt.Sprintf("%d of %d voters have stored the key of the new authority: %v", stored, len(errs), errors.Join(errs...)))
 	}
 	return nil
 }
 
 // finishRotation proposes the entry that ends the trust in the old authority.
-func (n *Node) finishRotation(ctx context.Context, term raft.Term, force bool) *Error {
+func (n *Node) finishRotation(ctx context.Context, term raft.Term, force bool) *fault.Error {
 	list := n.engine.Authorities()
 	if len(list) < 2 {
 		return nil // finished, possibly by an earlier attempt of the same request
@@ -295,7 +296,7 @@ func (n *Node) authoritiesOf(ctx context.Context, id raft.ID) string {
 }
 
 // authority implements the verb by which a member queries the authorities that this node uses.
-func (s *session) authority(context.Context, raft.Term, []string) (*table, *Error) {
+func (s *session) authority(context.Context, raft.Term, []string) (*table, *fault.Error) {
 	return &table{columns: []string{"authorities"}, rows: [][]any{{*s.node.followed.Load()}}}, nil
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/dump"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -63,7 +64,7 @@ func (s *session) backup(ctx context.Context, id uint64, args []string) *sqlpb.S
 	take := s.node.engine.Backup
 	if len(args) > 1 {
 		if args[1] != checkQuick {
-			return failure(id, protocolError("the check must be %q, not %.64q", checkQuick, args[1]))
+			return fault.Frame(id, fault.Protocol("the check must be %q, not %.64q", checkQuick, args[1]))
 		}
 		take = s.node.engine.QuickBackup
 	}
@@ -81,23 +82,23 @@ func (s *session) export(
 ) *sqlpb.ServerFrame {
 	x := &export{session: s, id: id, out: output{session: s, request: id, bounded: true}}
 	if failed := x.fresh(ctx, args[:min(len(args), 1)]); failed != nil {
-		return failure(id, failed)
+		return fault.Frame(id, failed)
 	}
 	slot := s.node.exporting.of(s.role())
 	if !slot.TryLock() {
-		return failure(id, busy("this node is making a backup or a dump for another client: retry later"))
+		return fault.Frame(id, fault.Busy("this node is making a backup or a dump for another client: retry later"))
 	}
 	defer slot.Unlock()
 	began := time.Now()
 	if err := x.prepare(ctx, take); err != nil {
-		return failure(id, x.clientError(ctx, what, err))
+		return fault.Frame(id, x.clientError(ctx, what, err))
 	}
 	err := send(x)
 	if err == nil {
 		err = x.out.flush(false)
 	}
 	if err := errors.Join(err, x.copied.Close()); err != nil {
-		return failure(id, x.clientError(ctx, what, err))
+		return fault.Frame(id, x.clientError(ctx, what, err))
 	}
 	s.node.log.Info("the database was copied for a client", "node", s.node.self.Node, "as", what,
 		"client", s.account.name, "index", x.copied.Index, "bytes", x.copied.Bytes, "dur", time.Since(began).Round(time.Millisecond))
@@ -105,20 +106,20 @@ func (s *session) export(
 }
 
 // fresh waits until this node has applied the entries that the client's level requires.
-func (x *export) fresh(ctx context.Context, level []string) *Error {
+func (x *export) fresh(ctx context.Context, level []string) *fault.Error {
 	if len(level) > 0 && level[0] == levelLocal {
 		return nil
 	}
 	if len(level) > 0 && level[0] != "" {
-		return protocolError("the level must be %q or empty, not %.64q", levelLocal, level[0])
+		return fault.Protocol("the level must be %q or empty, not %.64q", levelLocal, level[0])
 	}
 	return x.waitNewest(ctx)
 }
 
 // waitNewest waits until this node has applied all entries that are committed now.
-func (s *session) waitNewest(ctx context.Context) *Error {
+func (s *session) waitNewest(ctx context.Context) *fault.Error {
 	e := &execution{session: s, request: new(sqlpb.Execute), level: sqlpb.Level_LEVEL_LINEARIZABLE}
-	return s.node.hold(ctx, func(raft.ID, raft.Term) *Error { return e.waitFresh(ctx) })
+	return s.node.hold(ctx, func(raft.ID, raft.Term) *fault.Error { return e.waitFresh(ctx) })
 }
 
 // prepare makes the copy and sends its progress as the first result. The error may concern the copy or the session.
@@ -213,21 +214,21 @@ func (x *export) sendPieces(ctx context.Context, content io.Reader) error {
 }
 
 // clientError converts err to an error for the client.
-func (x *export) clientError(ctx context.Context, what string, err error) *Error {
+func (x *export) clientError(ctx context.Context, what string, err error) *fault.Error {
 	switch {
 	case x.out.failed != nil:
 		return x.out.failed
 	case ctx.Err() != nil:
-		return ended(ctx)
+		return fault.Ended(ctx)
 	case errors.Is(err, engine.ErrSwitched):
-		return busy(err.Error())
+		return fault.Busy(err.Error())
 	case errors.Is(err, engine.ErrClosed):
-		return shuttingDown()
+		return fault.ShuttingDown()
 	case errors.Is(err, engine.ErrQuarantined):
-		return quarantinedError(err)
+		return fault.Quarantined(err)
 	}
 	x.node.log.Warn("copying the database for a client", "node", x.node.self.Node, "as", what, "err", err)
-	return protocolError("%s: %v; another node may be able to", what, err)
+	return fault.Protocol("%s: %v; another node may be able to", what, err)
 }
 
 // maxDumpPatterns limits the number of table patterns in the arguments of a dump.

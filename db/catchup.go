@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -43,19 +44,19 @@ func (n *Node) catchUpText() string {
 }
 
 // catchingUp returns the error of a request that this node cannot answer until it has caught up.
-func (n *Node) catchingUp() *Error {
-	return &Error{Class: sqlpb.Class_CLASS_STALE, Retry: sqlpb.Retry_RETRY_SAME,
+func (n *Node) catchingUp() *fault.Error {
+	return &fault.Error{Class: sqlpb.Class_CLASS_STALE, Retry: sqlpb.Retry_RETRY_SAME,
 		Message: fmt.Sprintf("node %d is %s: use another node, or try again later", n.self.Node, n.catchUpText())}
 }
 
 // catchUpBriefly is catchUp on any node, but waits for the entries only until isCatchingUp.
-func (n *Node) catchUpBriefly(ctx context.Context) *Error {
+func (n *Node) catchUpBriefly(ctx context.Context) *fault.Error {
 	bounded, cancel := n.bounded(ctx)
 	defer cancel()
 	p, err := n.prove(bounded)
 	if err != nil {
 		if bounded.Err() != nil {
-			return ended(bounded)
+			return fault.Ended(bounded)
 		}
 		return n.noQuorum()
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/changes"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -34,41 +35,41 @@ var changesColumns = []string{"index", "operation", "table", "columns", "key", "
 func (s *session) changes(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
 	if s.node.feeds.Add(1) > int64(s.node.config.ChangesClients) {
 		s.node.feeds.Add(-1)
-		return failure(id, busy(fmt.Sprintf("%d clients receive changes from this node: use another one (--changes-clients)", s.node.config.ChangesClients)))
+		return fault.Frame(id, fault.Busy(fmt.Sprintf("%d clients receive changes from this node: use another one (--changes-clients)", s.node.config.ChangesClients)))
 	}
 	defer s.node.feeds.Add(-1)
 	from, failed := s.firstChange(ctx, args)
 	if failed != nil {
-		return failure(id, failed)
+		return fault.Frame(id, failed)
 	}
 	reader, err := s.node.engine.Changes().ReadInParts(from)
 	if err != nil {
-		return failure(id, changesError(err))
+		return fault.Frame(id, changesError(err))
 	}
 	if from > uint64(s.node.engine.Applied()) {
 		if stale := s.node.checkFeed(ctx); stale != nil {
-			return failure(id, stale)
+			return fault.Frame(id, stale)
 		}
 	}
 	f := &feed{node: s.node, out: output{session: s, request: id, bounded: true}, from: from, tables: selectTables(args[min(len(args), 1):])}
 	err = f.run(ctx, reader)
 	switch {
 	case f.out.failed != nil:
-		return failure(id, f.out.failed)
+		return fault.Frame(id, f.out.failed)
 	case ctx.Err() != nil:
-		return failure(id, ended(ctx))
+		return fault.Frame(id, fault.Ended(ctx))
 	}
-	return failure(id, changesError(err))
+	return fault.Frame(id, changesError(err))
 }
 
 // firstChange returns the index from which the client wants changes. The node may be behind, but an index after the newest entry
 // of the cluster is one of another history.
-func (s *session) firstChange(ctx context.Context, args []string) (uint64, *Error) {
+func (s *session) firstChange(ctx context.Context, args []string) (uint64, *fault.Error) {
 	next, from := uint64(s.node.engine.Applied())+1, uint64(0)
 	if len(args) > 0 {
 		var err error
 		if from, err = strconv.ParseUint(args[0], 10, 63); err != nil {
-			return 0, protocolError("%.64q is not a log index", args[0])
+			return 0, fault.Protocol("%.64q is not a log index", args[0])
 		}
 	}
 	if from == 0 {
@@ -79,7 +80,7 @@ func (s *session) firstChange(ctx context.Context, args []string) (uint64, *Erro
 			return 0, failed
 		}
 		if last := s.node.engine.Applied(); from > uint64(last)+1 {
-			return 0, &Error{Class: sqlpb.Class_CLASS_GONE, index: last, Message: fmt.Sprintf("the newest log entry is %d: index %d belongs to another "+
+			return 0, &fault.Error{Class: sqlpb.Class_CLASS_GONE, Index: last, Message: fmt.Sprintf("the newest log entry is %d: index %d belongs to another "+
 				"cluster, or was lost in a recovery; copy the tables as of index %[1]d or later and continue after that index", last, from)}
 		}
 	}
@@ -87,30 +88,30 @@ func (s *session) firstChange(ctx context.Context, args []string) (uint64, *Erro
 }
 
 // checkFeed returns an error if a client must not wait for changes at this node, because others may have newer ones.
-func (n *Node) checkFeed(ctx context.Context) *Error {
+func (n *Node) checkFeed(ctx context.Context) *fault.Error {
 	err := n.checkAge(ctx, readyAge, proofInterval)
 	switch {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		return ended(ctx)
+		return fault.Ended(ctx)
 	}
-	return staleError("%v: continue at another node", err)
+	return fault.Stale("%v: continue at another node", err)
 }
 
 // changesError returns the error for a client that must use another node.
-func changesError(err error) *Error {
+func changesError(err error) *fault.Error {
 	var gone *changes.GoneError
-	var own *Error
+	var own *fault.Error
 	switch {
 	case errors.As(err, &own):
 		return own
 	case errors.As(err, &gone):
-		return &Error{Class: sqlpb.Class_CLASS_GONE, Message: err.Error(), index: raft.Index(gone.First - 1)}
+		return &fault.Error{Class: sqlpb.Class_CLASS_GONE, Message: err.Error(), Index: raft.Index(gone.First - 1)}
 	case errors.Is(err, changes.ErrOff):
-		return &Error{Class: sqlpb.Class_CLASS_GONE, Message: err.Error()} // another node may have applied the setting
+		return &fault.Error{Class: sqlpb.Class_CLASS_GONE, Message: err.Error()} // another node may have applied the setting
 	}
-	return &Error{Class: sqlpb.Class_CLASS_SHUTTING_DOWN, Retry: sqlpb.Retry_RETRY_SAME, Message: err.Error()}
+	return &fault.Error{Class: sqlpb.Class_CLASS_SHUTTING_DOWN, Retry: sqlpb.Retry_RETRY_SAME, Message: err.Error()}
 }
 
 // feed sends changes to a client.

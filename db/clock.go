@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -145,10 +146,10 @@ func (n *Node) watchClock(ctx context.Context) {
 
 // stamp returns the time for an entry, or an error if the clock is wrong. It checks the same reading that it returns,
 // because a clock may jump between two readings.
-func (n *Node) stamp() (int64, *Error) {
+func (n *Node) stamp() (int64, *fault.Error) {
 	wall := n.clocks.now().UnixNano()
 	if wrong, lead := n.judgeClock(wall); wrong {
-		return 0, noLeader(n.clockText(lead))
+		return 0, fault.NoLeader(n.clockText(lead))
 	}
 	return wall, nil
 }
@@ -161,10 +162,10 @@ func (n *Node) clockText(lead time.Duration) string {
 }
 
 // clockError returns the reason why a node with a wrong clock is not ready, or nil.
-func (n *Node) clockError() *Error {
+func (n *Node) clockError() *fault.Error {
 	wrong, lead := n.clocks.state()
 	if !wrong {
 		return nil
 	}
-	return &Error{Class: sqlpb.Class_CLASS_STALE, Message: "not ready: " + n.clockText(lead)}
+	return &fault.Error{Class: sqlpb.Class_CLASS_STALE, Message: "not ready: " + n.clockText(lead)}
 }

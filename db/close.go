@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -33,7 +34,7 @@ func (n *Node) Abort(context.Context) error {
 func (n *Node) close(before func()) error {
 	n.closing.Do(func() {
 		before()
-		n.cancel(errClosing)
+		n.cancel(fault.ErrClosing)
 		n.closeErr = n.closeParts()
 		n.log.Info("node is down", "node", n.self.Node)
 	})

@@ -8,6 +8,7 @@ import (
 	"net"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 )
@@ -96,7 +97,7 @@ func (n *Node) HTTPAddress(ctx context.Context, id raft.ID) (string, error) {
 }
 
 // http implements the verb by which a member asks for the HTTP address of this node.
-func (s *session) http(context.Context, raft.Term, []string) (*table, *Error) {
+func (s *session) http(context.Context, raft.Term, []string) (*table, *fault.Error) {
 	url := ""
 	if set := s.node.httpAddress.Load(); set != nil {
 		url = *set

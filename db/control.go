@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/command"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -37,7 +38,7 @@ type verb struct {
 	repeats bool          // may be sent to the leader again after an unknown outcome
 	minimum int           // number of arguments
 	maximum int
-	run     func(s *session, ctx context.Context, term raft.Term, args []string) (*table, *Error)
+	run     func(s *session, ctx context.Context, term raft.Term, args []string) (*table, *fault.Error)
 	// stream sends the result itself and returns its last frame. It is used if run is nil.
 	stream func(s *session, ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame
 }
@@ -94,16 +95,16 @@ func (s *session) control(ctx context.Context, c *sqlpb.Control) *sqlpb.ServerFr
 	args := wire.ControlArgs(c)
 	switch {
 	case !known || v.peers && !s.relayed:
-		return failure(c.Id, protocolError("%.64q is not a command of this node", c.Verb))
+		return fault.Frame(c.Id, fault.Protocol("%.64q is not a command of this node", c.Verb))
 	case s.role() < v.role && !(v.learner && s.account.own && s.role() > 0):
-		return failure(c.Id, s.roleError(c.Verb, v))
+		return fault.Frame(c.Id, s.roleError(c.Verb, v))
 	case len(args) < v.minimum || len(args) > v.maximum:
-		return failure(c.Id, protocolError("%s takes %d to %d arguments, not %d", c.Verb, v.minimum, v.maximum, len(args)))
+		return fault.Frame(c.Id, fault.Protocol("%s takes %d to %d arguments, not %d", c.Verb, v.minimum, v.maximum, len(args)))
 	case !v.bytes && slices.ContainsFunc(args, func(arg string) bool { return !utf8.ValidString(arg) }):
-		return failure(c.Id, protocolError("the arguments of %s must be valid UTF-8", c.Verb))
+		return fault.Frame(c.Id, fault.Protocol("the arguments of %s must be valid UTF-8", c.Verb))
 	}
 	if v.leader && s.opened != nil {
-		return s.failed(c.Id, protocolError("%s cannot run inside a transaction: commit it or roll it back first", c.Verb))
+		return s.failed(c.Id, fault.Protocol("%s cannot run inside a transaction: commit it or roll it back first", c.Verb))
 	}
 	s.setStatement("." + c.Verb)
 	if v.stream != nil {
@@ -117,12 +118,12 @@ func (s *session) control(ctx context.Context, c *sqlpb.Control) *sqlpb.ServerFr
 		return s.answer(c.Id)(v.run(s, ctx, 0, args))
 	}
 	var last *sqlpb.ServerFrame
-	failed := s.hold(ctx, func(leader raft.ID, term raft.Term) (failed *Error) {
+	failed := s.hold(ctx, func(leader raft.ID, term raft.Term) (failed *fault.Error) {
 		last, failed = s.runOnLeader(ctx, v, c, leader, term)
 		return failed
 	})
 	if failed != nil {
-		return failure(c.Id, failed)
+		return fault.Frame(c.Id, failed)
 	}
 	return last
 }
@@ -130,21 +131,21 @@ func (s *session) control(ctx context.Context, c *sqlpb.Control) *sqlpb.ServerFr
 // roleError returns the error for a role that does not suffice. If the user's role would suffice, and only the learner
 // to which the client is connected limits it, the error permits a retry on another node, unless the verb concerns the
 // learner itself.
-func (s *session) roleError(name string, v verb) *Error {
+func (s *session) roleError(name string, v verb) *fault.Error {
 	role, needed := s.role(), v.role
 	if user, err := s.node.userRole(&s.account); err == nil && user >= needed {
-		refused := denied("%s needs role %s, but node %d is a learner, through which clients have at most role %s (cluster.learner_role): connect to a voter",
+		refused := fault.Denied("%s needs role %s, but node %d is a learner, through which clients have at most role %s (cluster.learner_role): connect to a voter",
 			name, needed, cmp.Or(s.account.member, s.node.self.Node), role)
 		if v.leader || s.relayed {
 			refused.Retry = sqlpb.Retry_RETRY_SAME
 		}
 		return refused
 	}
-	return denied("%s needs role %s, but %s has role %s", name, needed, s.account.name, role)
+	return fault.Denied("%s needs role %s, but %s has role %s", name, needed, s.account.name, role)
 }
 
 // runOnLeader executes a verb on the leader, which may be this node, and returns its last frame.
-func (s *session) runOnLeader(ctx context.Context, v verb, c *sqlpb.Control, leader raft.ID, term raft.Term) (*sqlpb.ServerFrame, *Error) {
+func (s *session) runOnLeader(ctx context.Context, v verb, c *sqlpb.Control, leader raft.ID, term raft.Term) (*sqlpb.ServerFrame, *fault.Error) {
 	if leader != s.node.self.Node {
 		call := relayCall{session: s, id: c.Id, changes: !v.repeats, frame: &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: c}}}
 		failed := call.run(ctx, leader)
@@ -168,10 +169,10 @@ func (s *session) runOnLeader(ctx context.Context, v verb, c *sqlpb.Control, lea
 }
 
 // answer returns a function that sends a table and returns the last frame: Done or the error.
-func (s *session) answer(id uint64) func(*table, *Error) *sqlpb.ServerFrame {
-	return func(t *table, failed *Error) *sqlpb.ServerFrame {
+func (s *session) answer(id uint64) func(*table, *fault.Error) *sqlpb.ServerFrame {
+	return func(t *table, failed *fault.Error) *sqlpb.ServerFrame {
 		if failed != nil {
-			return failure(id, failed)
+			return fault.Frame(id, failed)
 		}
 		out := &output{session: s, request: id}
 		var err error
@@ -187,7 +188,7 @@ func (s *session) answer(id uint64) func(*table, *Error) *sqlpb.ServerFrame {
 			err = out.flush(false)
 		}
 		if err != nil {
-			return failure(id, out.failed)
+			return fault.Frame(id, out.failed)
 		}
 		return &sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Done{Done: &sqlpb.Done{Id: id, Index: uint64(s.node.replica.Applied())}}}
 	}
@@ -199,7 +200,7 @@ func controlFrame(id uint64, name string, args ...string) *sqlpb.ClientFrame {
 }
 
 // ask sends a control verb to a peer in a new session and returns the rows of the result.
-func (n *Node) ask(ctx context.Context, peer raft.ID, name string, args ...string) (rows [][]any, failed *Error) {
+func (n *Node) ask(ctx context.Context, peer raft.ID, name string, args ...string) (rows [][]any, failed *fault.Error) {
 	if failed = n.follow(ctx, peer, func(row []any) { rows = append(rows, row) }, name, args...); failed != nil {
 		return nil, failed
 	}
@@ -216,12 +217,12 @@ func onlyValue[T any](rows [][]any) (value T, ok bool) {
 }
 
 // follow sends a control verb to a peer in a new session, and calls visit with each row as it arrives.
-func (n *Node) follow(ctx context.Context, peer raft.ID, visit func(row []any), name string, args ...string) *Error {
+func (n *Node) follow(ctx context.Context, peer raft.ID, visit func(row []any), name string, args ...string) *fault.Error {
 	stream, err := n.openRelay(ctx, peer, &sqlpb.Hello{
 		Version: protocolVersion, Client: n.self.Name})
 	if err != nil {
 		if ctx.Err() != nil {
-			return ended(ctx)
+			return fault.Ended(ctx)
 		}
 		return n.leaderLost(peer, err)
 	}
@@ -247,15 +248,15 @@ func (n *Node) follow(ctx context.Context, peer raft.ID, visit func(row []any), 
 			return nil
 		case *sqlpb.ServerFrame_Error:
 			e := f.Error
-			return &Error{Class: e.Class, Retry: e.Retry, Message: e.Message}
+			return &fault.Error{Class: e.Class, Retry: e.Retry, Message: e.Message}
 		}
 	}
-	return outcomeUnknown(fmt.Errorf("lost the connection to node %d before its answer: %w", peer, err))
+	return fault.OutcomeUnknown(fmt.Errorf("lost the connection to node %d before its answer: %w", peer, err))
 }
 
 // transfer implements the verb that transfers the leadership. A transfer to the leader succeeds without an effect: the
 // target may have been elected after the client chose it, or the client may repeat a request whose answer was lost.
-func (s *session) transfer(ctx context.Context, _ raft.Term, args []string) (*table, *Error) {
+func (s *session) transfer(ctx context.Context, _ raft.Term, args []string) (*table, *fault.Error) {
 	var target raft.ID
 	if len(args) == 1 {
 		id, failed := s.node.parseMember(args[0])
@@ -282,20 +283,20 @@ func (s *session) transfer(ctx context.Context, _ raft.Term, args []string) (*ta
 }
 
 // nextLeader returns the leader after a transfer.
-func (s *session) nextLeader(ctx context.Context) (t *table, failed *Error) {
-	failed = s.node.hold(ctx, func(raft.ID, raft.Term) (failed *Error) {
+func (s *session) nextLeader(ctx context.Context) (t *table, failed *fault.Error) {
+	failed = s.node.hold(ctx, func(raft.ID, raft.Term) (failed *fault.Error) {
 		t, failed = s.leader(ctx, 0, nil)
 		return failed
 	})
 	if failed != nil {
 		// The client must not repeat this request: the next leader would transfer its leadership too.
-		return nil, outcomeUnknown(fmt.Errorf("leadership was transferred, and the new leader is not known yet: %v", failed))
+		return nil, fault.OutcomeUnknown(fmt.Errorf("leadership was transferred, and the new leader is not known yet: %v", failed))
 	}
 	return t, nil
 }
 
 // transferred returns the answer to a transfer whose leader was replaced before it answered.
-func (s *session) transferred(ctx context.Context, c *sqlpb.Control) (*sqlpb.ServerFrame, *Error) {
+func (s *session) transferred(ctx context.Context, c *sqlpb.Control) (*sqlpb.ServerFrame, *fault.Error) {
 	t, failed := s.nextLeader(ctx)
 	if failed != nil {
 		return nil, failed
@@ -304,28 +305,28 @@ func (s *session) transferred(ctx context.Context, c *sqlpb.Control) (*sqlpb.Ser
 		if target, failed := s.node.parseMember(args[0]); failed != nil {
 			return nil, failed
 		} else if leader := t.rows[0][0]; leader != int64(target) {
-			return nil, busy(fmt.Sprintf("node %d became the leader before the transfer to node %d", leader, target))
+			return nil, fault.Busy(fmt.Sprintf("node %d became the leader before the transfer to node %d", leader, target))
 		}
 	}
 	return s.answer(c.Id)(t, nil), nil
 }
 
 // transferError converts the error of a transfer of leadership.
-func (n *Node) transferError(ctx context.Context, err error) *Error {
+func (n *Node) transferError(ctx context.Context, err error) *fault.Error {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader):
 		return n.noQuorum()
 	case errors.Is(err, raft.ErrTransferring), errors.Is(err, replica.ErrTransferFailed):
-		return busy(err.Error())
+		return fault.Busy(err.Error())
 	case errors.Is(err, replica.ErrClosed):
-		return shuttingDown()
+		return fault.ShuttingDown()
 	case ctx.Err() != nil: // the transfer continues
-		return outcomeUnknown(fmt.Errorf("transferring leadership: %w", err))
+		return fault.OutcomeUnknown(fmt.Errorf("transferring leadership: %w", err))
 	}
-	return protocolError("transferring leadership: %v", err)
+	return fault.Protocol("transferring leadership: %v", err)
 }
 
-func (s *session) promote(ctx context.Context, term raft.Term, args []string) (*table, *Error) {
+func (s *session) promote(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
 	id, failed := s.node.parseMember(args[0])
 	if failed == nil {
 		failed = s.node.promoteMember(ctx, term, id)
@@ -333,7 +334,7 @@ func (s *session) promote(ctx context.Context, term raft.Term, args []string) (*
 	return &table{}, failed
 }
 
-func (s *session) demote(ctx context.Context, term raft.Term, args []string) (*table, *Error) {
+func (s *session) demote(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
 	id, failed := s.node.parseMember(args[0])
 	if failed == nil {
 		failed = s.node.demoteMember(ctx, term, id)
@@ -341,7 +342,7 @@ func (s *session) demote(ctx context.Context, term raft.Term, args []string) (*t
 	return &table{}, failed
 }
 
-func (s *session) replace(ctx context.Context, term raft.Term, args []string) (*table, *Error) {
+func (s *session) replace(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
 	old, failed := s.node.parseMember(args[0])
 	if failed != nil {
 		return nil, failed
@@ -354,7 +355,7 @@ func (s *session) replace(ctx context.Context, term raft.Term, args []string) (*
 	return advice, s.node.replaceMember(ctx, term, old, fresh)
 }
 
-func (s *session) remove(ctx context.Context, term raft.Term, args []string) (*table, *Error) {
+func (s *session) remove(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
 	id, failed := s.node.parseMember(args[0])
 	if failed != nil {
 		return nil, failed
@@ -364,20 +365,20 @@ func (s *session) remove(ctx context.Context, term raft.Term, args []string) (*t
 }
 
 // parseMember returns the ID of the member with the ID or the name text.
-func (n *Node) parseMember(text string) (raft.ID, *Error) {
+func (n *Node) parseMember(text string) (raft.ID, *fault.Error) {
 	for _, m := range n.Members() {
 		if m.Name == text || strconv.FormatUint(uint64(m.ID), 10) == text {
 			return m.ID, nil
 		}
 	}
-	return 0, protocolError("there is no node %.64q: .nodes lists the members", text)
+	return 0, fault.Protocol("there is no node %.64q: .nodes lists the members", text)
 }
 
 // admit implements the verb by which a member relays a join request.
-func (s *session) admit(ctx context.Context, term raft.Term, args []string) (*table, *Error) {
+func (s *session) admit(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
 	var request joinpb.JoinRequest
 	if err := proto.Unmarshal([]byte(args[0]), &request); err != nil {
-		return nil, protocolError("decoding the join request: %v", err)
+		return nil, fault.Protocol("decoding the join request: %v", err)
 	}
 	answer, failed := s.node.admit(ctx, term, &request, []byte(args[1]))
 	if failed != nil {
@@ -385,22 +386,22 @@ func (s *session) admit(ctx context.Context, term raft.Term, args []string) (*ta
 	}
 	packed, err := proto.Marshal(answer)
 	if err != nil {
-		return nil, protocolError("encoding the answer: %v", err)
+		return nil, fault.Protocol("encoding the answer: %v", err)
 	}
 	return &table{columns: []string{"answer"}, rows: [][]any{{packed}}}, nil
 }
 
 // announce implements the verb by which a member publishes its new address.
-func (s *session) announce(ctx context.Context, term raft.Term, args []string) (*table, *Error) {
+func (s *session) announce(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
 	id, failed := s.node.parseMember(args[0])
 	if failed != nil {
 		return nil, failed
 	}
 	if err := checkAddress("the address", args[1]); err != nil {
-		return nil, protocolError("%v", err)
+		return nil, fault.Protocol("%v", err)
 	}
 	if id != s.peer {
-		return nil, denied("node %d may not change the address of node %d", s.peer, id)
+		return nil, fault.Denied("node %d may not change the address of node %d", s.peer, id)
 	}
 	return &table{}, s.node.setAddress(ctx, term, id, args[1])
 }

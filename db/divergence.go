@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 )
@@ -132,10 +133,10 @@ func (n *Node) askChains(ctx context.Context, voters []raft.ID, at raft.Index) m
 
 // chain implements the verb by which a peer requests this node's chain at an index. The result is empty if the chain is
 // unknown.
-func (s *session) chain(_ context.Context, _ raft.Term, args []string) (*table, *Error) {
+func (s *session) chain(_ context.Context, _ raft.Term, args []string) (*table, *fault.Error) {
 	at, err := strconv.ParseUint(args[0], 10, 63)
 	if err != nil {
-		return nil, protocolError("%q is not an index", args[0])
+		return nil, fault.Protocol("%q is not an index", args[0])
 	}
 	t := &table{columns: []string{"chain"}}
 	if chain, kept := s.node.engine.ChainAt(raft.Index(at)); kept {

@@ -8,9 +8,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
-	"unicode/utf8"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
@@ -27,7 +27,7 @@ func TestProposalErrors(t *testing.T) {
 	late, stop := context.WithDeadline(live, time.Now())
 	defer stop()
 	closing, over := context.WithCancelCause(live)
-	over(errClosing)
+	over(fault.ErrClosing)
 	faster, lost := context.WithCancelCause(live)
 	lost(transport.ErrClosed)
 	unknown := fmt.Errorf("%w: %w", replica.ErrOutcomeUnknown, context.Canceled)
@@ -65,87 +65,29 @@ func TestProposalErrors(t *testing.T) {
 	}
 }
 
-// An error after an executed statement does not permit a repetition of the request, and contains what was executed.
-func TestErrorAfterStatements(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	for _, test := range []struct {
-		err                *Error
-		statements, writes int
-		want               string
-	}{
-		{busy("x"), 0, 0, "database is locked: x; nothing was changed"},
-		{busy("x"), 1, 1, "database is locked: x (the statement before it was executed; it and the following ones were not)"},
-		{ended(ctx), 3, 1, "interrupted: cancelled by the client (each of the 3 statements before it was executed; it and the following ones were not)"},
-		{ended(ctx), 3, 0, "interrupted: cancelled by the client; nothing was changed"},
-		{outcomeUnknown(errors.New("x")), 1, 1, "the outcome of the write is unknown: x; read before writing it again (the statement before it was executed)"},
-		{&Error{Class: sqlpb.Class_CLASS_SQL, Message: "near x"}, 2, 2, "near x"},
-		{shuttingDown(), 1, 0, "this node is shutting down; connect to another"},
-		{&Error{Class: sqlpb.Class_CLASS_TOO_LARGE, Message: "applied", applied: true}, 1, 1, "applied (the statement before it was executed)"},
-	} {
-		before := test.err.Retry
-		got := test.err.after(test.statements, test.writes)
-		if got.Error() != test.want || test.statements > 0 && got.Retry != sqlpb.Retry_RETRY_NEVER || test.statements == 0 && got.Retry != before {
-			t.Errorf("after %d statements: %q, %v; want %q", test.statements, got.Error(), got.Retry, test.want)
-		}
-	}
-}
-
-// Errors of SQLite keep their result codes. Other errors of the engine get the corresponding code.
-func TestSQLErrors(t *testing.T) {
-	for _, test := range []struct {
-		err    error
-		class  sqlpb.Class
-		code   int32
-		offset int32
-	}{
-		{fmt.Errorf("x: %w", &sqlite.Error{Code: 19, Extended: 2067, Message: "m", Offset: 4}), sqlpb.Class_CLASS_SQL, 2067, 4},
-		{&engine.PolicyError{Feature: "attach"}, sqlpb.Class_CLASS_DENIED, codeAuth, -1},
-		{&engine.LimitError{}, sqlpb.Class_CLASS_TOO_LARGE, codeTooBig, -1},
-		{&engine.ArgumentError{Reason: "x"}, sqlpb.Class_CLASS_SQL, codeRange, -1},
-		{fmt.Errorf("x: %w", engine.ErrReaderTimeout), sqlpb.Class_CLASS_CANCELLED, codeInterrupt, -1},
-		{engine.ErrClosed, sqlpb.Class_CLASS_SHUTTING_DOWN, 0, -1},
-		{engine.ErrNotRead, sqlpb.Class_CLASS_SQL, codeError, -1},
-	} {
-		e := failure(7, sqlError(test.err)).GetError()
-		if e.Class != test.class || e.ExtendedCode != test.code || e.Offset != test.offset || e.Id != 7 {
-			t.Errorf("%v becomes %v", test.err, e)
-		}
-	}
-}
-
 // The message of an error that SQLite has too begins with the text of SQLite.
 func TestErrorTexts(t *testing.T) {
 	late, cancel := context.WithDeadline(t.Context(), time.Now())
 	defer cancel()
 	for _, test := range []struct {
-		err  *Error
+		err  *fault.Error
 		code int32
 		text string
 	}{
-		{busy("x"), 5, "database is locked: x"},
+		{fault.Busy("x"), 5, "database is locked: x"},
 		{rolledBackError(fmt.Errorf("%w: %w", engine.ErrTransactionOver, errIdle)), 517, "database is locked: the transaction was undone: it was idle"},
-		{readOnly("x"), 8, "attempt to write a readonly database: x"},
-		{ended(late), 9, "interrupted: the deadline passed"},
-		{sqlError(engine.ErrReaderTimeout), 9, "interrupted: the read ran longer"},
-		{sqlError(&sqlite.Error{Code: 13, Extended: 13, Message: "a table is full", TableFull: true}), 13, "database or disk is full: a table is full"},
-		{sqlError(syscall.ENOSPC), 13, "database or disk is full: no space left"},
-		{sqlError(&engine.LimitError{Setting: "sql.max_value_bytes", Limit: 7, Unit: "bytes"}), 18, "string or blob too big: more than 7 bytes"},
-		{sqlError(&engine.LimitError{Setting: "sql.max_statement_bytes", Limit: 7, Unit: "bytes"}), 18, "statement too long: more than 7 bytes"},
-		{sqlError(&engine.LimitError{Setting: "sql.max_rows", Limit: 7, Unit: "rows"}), 18, "too_large: more than 7 rows"},
+		{fault.ReadOnly("x"), 8, "attempt to write a readonly database: x"},
+		{fault.Ended(late), 9, "interrupted: the deadline passed"},
+		{fault.FromEngine(engine.ErrReaderTimeout), 9, "interrupted: the read ran longer"},
+		{fault.FromEngine(&sqlite.Error{Code: 13, Extended: 13, Message: "a table is full", TableFull: true}), 13, "database or disk is full: a table is full"},
+		{fault.FromEngine(syscall.ENOSPC), 13, "database or disk is full: no space left"},
+		{fault.FromEngine(&engine.LimitError{Setting: "sql.max_value_bytes", Limit: 7, Unit: "bytes"}), 18, "string or blob too big: more than 7 bytes"},
+		{fault.FromEngine(&engine.LimitError{Setting: "sql.max_statement_bytes", Limit: 7, Unit: "bytes"}), 18, "statement too long: more than 7 bytes"},
+		{fault.FromEngine(&engine.LimitError{Setting: "sql.max_rows", Limit: 7, Unit: "rows"}), 18, "too_large: more than 7 rows"},
 	} {
 		if test.err.Extended != test.code || test.err.Code != test.code&0xff || !strings.HasPrefix(test.err.Error(), test.text) {
 			t.Errorf("code %d, %q; want %d, %q", test.err.Extended, test.err, test.code, test.text)
 		}
-	}
-}
-
-// The texts of an error are valid UTF-8 and short enough for a frame.
-func TestErrorFits(t *testing.T) {
-	long := strings.Repeat("ä", 20<<20)
-	e := failure(1, &Error{Message: "\xff" + long, SQL: "x" + long}).GetError()
-	if len(e.Message) > maxErrorMessage || len(e.Sql) > maxErrorSQL || !utf8.ValidString(e.Message) || !utf8.ValidString(e.Sql) || e.Message == "" || e.Sql == "" {
-		t.Errorf("the message has %d bytes, the statement %d", len(e.Message), len(e.Sql))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -79,7 +80,7 @@ type execution struct {
 	last *sqlpb.ServerFrame
 }
 
-func (e *execution) run(ctx context.Context) *Error {
+func (e *execution) run(ctx context.Context) *fault.Error {
 	if err := e.check(); err != nil {
 		return err
 	}
@@ -117,7 +118,7 @@ func (e *execution) run(ctx context.Context) *Error {
 		return e.readLocally(ctx)
 	}
 	err := e.runAtLeader(ctx, write, failed)
-	if err != nil && err.notExecuted() && failed != nil && e.level == sqlpb.Level_LEVEL_LOCAL {
+	if err != nil && err.NotExecuted() && failed != nil && e.level == sqlpb.Level_LEVEL_LOCAL {
 		return failed // level local requires only the data of this node
 	}
 	return err
@@ -125,9 +126,9 @@ func (e *execution) run(ctx context.Context) *Error {
 
 // runAtLeader executes the request on the leader, which may be this node. failed is the error of preparing its text on
 // this node, or nil.
-func (e *execution) runAtLeader(ctx context.Context, write bool, failed *Error) *Error {
-	return e.hold(ctx, func(leader raft.ID, term raft.Term) *Error {
-		var refused *Error
+func (e *execution) runAtLeader(ctx context.Context, write bool, failed *fault.Error) *fault.Error {
+	return e.hold(ctx, func(leader raft.ID, term raft.Term) *fault.Error {
+		var refused *fault.Error
 		if e.elsewhere = leader != e.node.self.Node; !e.elsewhere {
 			refused = e.runAsLeader(ctx, term, write, failed)
 		} else {
@@ -139,18 +140,18 @@ func (e *execution) runAtLeader(ctx context.Context, write bool, failed *Error) 
 
 // attemptError returns the error of an attempt at the leader, and whether the request may be repeated: by hold, or by the
 // client at another node if this node closes.
-func (e *execution) attemptError(ctx context.Context, refused *Error) *Error {
-	closing := errors.Is(context.Cause(ctx), errClosing)
+func (e *execution) attemptError(ctx context.Context, refused *fault.Error) *fault.Error {
+	closing := errors.Is(context.Cause(ctx), fault.ErrClosing)
 	switch {
 	case refused == nil:
 	case refused.Class == sqlpb.Class_CLASS_OUTCOME_UNKNOWN:
 		e.request.Repeated = true
-		refused.repeatable = e.repeatable() && ctx.Err() == nil
-		if refused.repeatable || closing && e.repeatable() {
+		refused.Repeatable = e.repeatable() && ctx.Err() == nil
+		if refused.Repeatable || closing && e.repeatable() {
 			refused.Retry = sqlpb.Retry_RETRY_SAME
 		}
 	case refused.Class == sqlpb.Class_CLASS_CANCELLED && closing && e.repeatable():
-		return shuttingDown() // the leader does not know why this node has cancelled the request
+		return fault.ShuttingDown() // the leader does not know why this node has cancelled the request
 	}
 	return refused
 }
@@ -162,14 +163,14 @@ func (e *execution) repeatable() bool {
 }
 
 // relayRequest executes the request on another node, which is the leader.
-func (e *execution) relayRequest(ctx context.Context, leader raft.ID, mayWrite bool) *Error {
+func (e *execution) relayRequest(ctx context.Context, leader raft.ID, mayWrite bool) *fault.Error {
 	call := relayCall{
 		session: e.session, id: e.request.Id, changes: mayWrite && !e.request.ReadOnly && e.role() >= identity.RoleWrite,
 		frame: &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Execute{Execute: e.request}},
 	}
 	failed := call.run(ctx, leader)
 	e.last, e.forwarded = call.last, e.forwarded || call.forwarded
-	if changed := call.leaderErr.GetSessionValues(); changed != nil || call.leaderErr != nil && !failed.notExecuted() {
+	if changed := call.leaderErr.GetSessionValues(); changed != nil || call.leaderErr != nil && !failed.NotExecuted() {
 		e.setValues(changed)
 	}
 	return failed
@@ -178,7 +179,7 @@ func (e *execution) relayRequest(ctx context.Context, leader raft.ID, mayWrite b
 // runAsLeader executes the request on this node, which is the leader. failed is the error of preparing its text, or
 // nil. Such an error is final only after this node has applied its whole log: a new leader may not have applied all
 // committed entries yet. They may contain a table that the text needs, or the request itself if it was sent before.
-func (e *execution) runAsLeader(ctx context.Context, term raft.Term, write bool, failed *Error) *Error {
+func (e *execution) runAsLeader(ctx context.Context, term raft.Term, write bool, failed *fault.Error) *fault.Error {
 	if failed == nil {
 		if failed = e.runLocally(ctx, term, write); !e.failedToPrepare(failed) {
 			return failed
@@ -191,7 +192,7 @@ func (e *execution) runAsLeader(ctx context.Context, term raft.Term, write bool,
 		result, err := e.node.engine.Recall(e.owner, e.request.Seq, e.digest())
 		switch {
 		case err != nil:
-			return sqlError(err)
+			return fault.FromEngine(err)
 		case result != nil && !(e.hasKey() && engine.Abandoned(result.Err)): // then the error is again that of preparing the text
 			e.values = nil
 			return e.answer(result)
@@ -207,13 +208,13 @@ func (e *execution) runAsLeader(ctx context.Context, term raft.Term, write bool,
 }
 
 // failedToPrepare reports whether SQLite could not prepare the first statement of the request.
-func (e *execution) failedToPrepare(failed *Error) bool {
-	return failed != nil && failed.unprepared && e.done == 0
+func (e *execution) failedToPrepare(failed *fault.Error) bool {
+	return failed != nil && failed.Unprepared && e.done == 0
 }
 
 // answerRepeated ends a repeated request whose text cannot be prepared. If an earlier attempt was executed, it sends
 // the result of that attempt.
-func (e *execution) answerRepeated(ctx context.Context, term raft.Term, failed *Error) *Error {
+func (e *execution) answerRepeated(ctx context.Context, term raft.Term, failed *fault.Error) *fault.Error {
 	result, failed := e.resolveRepeated(ctx, term, failed)
 	if failed != nil {
 		return failed
@@ -225,32 +226,32 @@ func (e *execution) answerRepeated(ctx context.Context, term raft.Term, failed *
 // resolveRepeated returns the result of an earlier attempt of a repeated request that was not proposed now, or failed
 // if no attempt was executed. An earlier attempt may still reach the log. Therefore resolveRepeated first proposes an
 // entry that prevents its execution.
-func (e *execution) resolveRepeated(ctx context.Context, term raft.Term, failed *Error) (*engine.Result, *Error) {
+func (e *execution) resolveRepeated(ctx context.Context, term raft.Term, failed *fault.Error) (*engine.Result, *fault.Error) {
 	result, refused := e.node.abandon(ctx, term, e.owner, e.request.Seq)
 	switch {
 	case refused != nil:
 		return nil, refused
 	case engine.Abandoned(result.Err):
-		failed.index = result.Index
+		failed.Index = result.Index
 		return nil, failed
 	}
 	return result, nil
 }
 
-func (e *execution) check() *Error {
+func (e *execution) check() *fault.Error {
 	x := e.request
 	switch {
 	case len(x.Statements) == 0:
-		return protocolError("a request needs a statement")
+		return fault.Protocol("a request needs a statement")
 	case len(x.Key) > driver.MaxKey:
-		return protocolError("the idempotency key has %d bytes and may have %d", len(x.Key), driver.MaxKey)
+		return fault.Protocol("the idempotency key has %d bytes and may have %d", len(x.Key), driver.MaxKey)
 	case len(x.Statements) > e.node.config.MaxStatements:
-		return tooLarge("a request holds %d statements and may hold %d (limit max_statements): send several", len(x.Statements), e.node.config.MaxStatements)
+		return fault.TooLarge("a request holds %d statements and may hold %d (limit max_statements): send several", len(x.Statements), e.node.config.MaxStatements)
 	}
 	for i, statement := range x.Statements {
 		// The arguments of an atomic request are not checked again before they are in the log.
 		if err := wire.CheckArguments(statement); err != nil {
-			return atStatement(i, statement.GetSql(), protocolError("%v", err))
+			return fault.AtStatement(i, statement.GetSql(), fault.Protocol("%v", err))
 		}
 	}
 	if refused := e.mayRead(); refused != nil {
@@ -259,12 +260,12 @@ func (e *execution) check() *Error {
 	return checkLevel(x.Level)
 }
 
-func (e *execution) mayWrite() *Error {
+func (e *execution) mayWrite() *fault.Error {
 	if e.role() < identity.RoleWrite {
-		return readOnly("role %s of %s may not write", e.role(), e.account.name)
+		return fault.ReadOnly("role %s of %s may not write", e.role(), e.account.name)
 	}
 	if e.request.ReadOnly {
-		return readOnly("the request was sent as read-only")
+		return fault.ReadOnly("the request was sent as read-only")
 	}
 	return nil
 }
@@ -275,12 +276,12 @@ func (e *execution) mayWrite() *Error {
 // It updates the session values as if the statements before the write had been executed, because SQLite applies their
 // effect when it prepares them. If a request that begins with PRAGMA foreign_keys=off fails and the client ignores the
 // error, the client's next statements must not run with foreign keys enabled.
-func (e *execution) classify(ctx context.Context) (write bool, failed *Error) {
+func (e *execution) classify(ctx context.Context) (write bool, failed *fault.Error) {
 	e.values, e.reads = nil, false
 	for i, statement := range e.request.Statements {
 		for text := statement.Sql; text != ""; {
 			if ctx.Err() != nil {
-				return false, ended(ctx)
+				return false, fault.Ended(ctx)
 			}
 			piece, rest, err := e.node.engine.Next(ctx, text)
 			if err != nil {
@@ -306,12 +307,12 @@ var prepareErrorClasses = []sqlpb.Class{sqlpb.Class_CLASS_SQL, sqlpb.Class_CLASS
 func (e *execution) hasKey() bool { return e.request.Key != "" && e.request.Seq != 0 }
 
 // keyError returns the error of a write with a key, which cannot be repeated in another session.
-func keyError(failed *Error) *Error {
+func keyError(failed *fault.Error) *fault.Error {
 	switch {
 	case failed.Class == sqlpb.Class_CLASS_SESSION:
-		return protocolError("the idempotency key was used for another request: use a new key")
-	case failed.abandoned:
-		return protocolError("an earlier request with this idempotency key has failed: use a new key")
+		return fault.Protocol("the idempotency key was used for another request: use a new key")
+	case failed.Abandoned:
+		return fault.Protocol("an earlier request with this idempotency key has failed: use a new key")
 	}
 	return failed
 }
@@ -319,7 +320,7 @@ func keyError(failed *Error) *Error {
 // mayPrepareAtLeader reports whether a request whose text cannot be prepared on this node is sent to the leader, which
 // may have applied more entries. The leader returns the final error after it has applied its whole log. A read at level
 // local depends only on the data of this node.
-func (e *execution) mayPrepareAtLeader(failed *Error) bool {
+func (e *execution) mayPrepareAtLeader(failed *fault.Error) bool {
 	switch {
 	case !slices.Contains(prepareErrorClasses, failed.Class):
 		return false
@@ -330,29 +331,20 @@ func (e *execution) mayPrepareAtLeader(failed *Error) bool {
 }
 
 // prepareError returns the error of a statement that was not prepared, because of its text or because ctx has ended.
-func prepareError(ctx context.Context, statement int, text string, err error) *Error {
+func prepareError(ctx context.Context, statement int, text string, err error) *fault.Error {
 	if ctx.Err() != nil {
-		return atStatement(statement, text, ended(ctx))
+		return fault.AtStatement(statement, text, fault.Ended(ctx))
 	}
-	failed := atStatement(statement, text, sqlError(err))
-	failed.unprepared = slices.Contains(prepareErrorClasses, failed.Class)
+	failed := fault.AtStatement(statement, text, fault.FromEngine(err))
+	failed.Unprepared = slices.Contains(prepareErrorClasses, failed.Class)
 	return failed
 }
 
-// atStatement adds the statement that caused an error to the error.
-func atStatement(statement int, sql string, err *Error) *Error {
-	err.statement = uint32(statement)
-	if err.SQL == "" {
-		err.SQL = sql
-	}
-	return err
-}
-
 // readLocally executes a request that only reads on this node, which may be a follower.
-func (e *execution) readLocally(ctx context.Context) *Error {
+func (e *execution) readLocally(ctx context.Context) *fault.Error {
 	if e.level == sqlpb.Level_LEVEL_LINEARIZABLE {
 		// The read index requires a leader. hold waits for an election.
-		err := e.node.hold(ctx, func(raft.ID, raft.Term) *Error { return e.waitFresh(ctx) })
+		err := e.node.hold(ctx, func(raft.ID, raft.Term) *fault.Error { return e.waitFresh(ctx) })
 		if err != nil {
 			return err
 		}
@@ -363,7 +355,7 @@ func (e *execution) readLocally(ctx context.Context) *Error {
 // runLocally executes the request on this node. If the request contains a write, this node is the leader of term. An
 // atomic request is one log entry if it contains a write, and otherwise reads one snapshot. In any other request, each
 // statement is a separate read or log entry.
-func (e *execution) runLocally(ctx context.Context, term raft.Term, write bool) *Error {
+func (e *execution) runLocally(ctx context.Context, term raft.Term, write bool) *fault.Error {
 	if write && e.request.Atomic && !e.isVacuum() {
 		if err := e.mayWrite(); err != nil {
 			return err
@@ -381,7 +373,7 @@ func (e *execution) runLocally(ctx context.Context, term raft.Term, write bool) 
 	for i, statement := range e.request.Statements {
 		if err := e.runStatements(ctx, term, statement); err != nil {
 			e.release() // the results of earlier statements remain valid
-			return atStatement(i, statement.Sql, err).after(e.done, e.wrote)
+			return fault.AtStatement(i, statement.Sql, err).After(e.done, e.wrote)
 		}
 	}
 	if e.last == nil { // only comments
@@ -395,7 +387,7 @@ func (e *execution) runLocally(ctx context.Context, term raft.Term, write bool) 
 // when the entry is applied.
 //
 // After an error, the session values are those before the failed statement, as after an error of the entry.
-func (e *execution) compile(ctx context.Context) *Error {
+func (e *execution) compile(ctx context.Context) *fault.Error {
 	before := e.values
 	e.values = nil
 	for i, statement := range e.request.Statements {
@@ -420,11 +412,11 @@ func (e *execution) compile(ctx context.Context) *Error {
 }
 
 // runStatements executes the statements of one text in order.
-func (e *execution) runStatements(ctx context.Context, term raft.Term, statement *sqlpb.Statement) *Error {
+func (e *execution) runStatements(ctx context.Context, term raft.Term, statement *sqlpb.Statement) *fault.Error {
 	text, args := statement.Sql, engine.NewArguments(statement)
 	for text != "" {
 		if ctx.Err() != nil {
-			return ended(ctx)
+			return fault.Ended(ctx)
 		}
 		piece, rest, err := e.node.engine.Next(ctx, text)
 		if err != nil {
@@ -439,7 +431,7 @@ func (e *execution) runStatements(ctx context.Context, term raft.Term, statement
 		if err != nil {
 			return prepareError(ctx, 0, piece.SQL, err)
 		}
-		var failed *Error
+		var failed *fault.Error
 		if piece.Class == engine.Read {
 			failed = e.read(ctx, piece.SQL, row)
 		} else if failed = e.mayWrite(); failed == nil && piece.Vacuum {
@@ -448,7 +440,7 @@ func (e *execution) runStatements(ctx context.Context, term raft.Term, statement
 			failed = e.write(ctx, term, e.values, &commandpb.Script{Statements: []*sqlpb.Statement{{Sql: piece.SQL, Args: row}}})
 		}
 		if failed != nil {
-			return atStatement(0, piece.SQL, failed)
+			return fault.AtStatement(0, piece.SQL, failed)
 		}
 	}
 	return nil

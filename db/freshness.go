@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -167,11 +168,11 @@ func (n *Node) checkAge(ctx context.Context, bound, wait time.Duration) error {
 }
 
 // waitFresh waits until this node has the data that the level requires. It waits only once for all reads of a request.
-func (e *execution) waitFresh(ctx context.Context) *Error {
+func (e *execution) waitFresh(ctx context.Context) *fault.Error {
 	if e.isFresh {
 		return nil
 	}
-	var failed *Error
+	var failed *fault.Error
 	switch e.level {
 	case sqlpb.Level_LEVEL_LOCAL:
 		failed = e.checkStaleness(ctx)
@@ -185,7 +186,7 @@ func (e *execution) waitFresh(ctx context.Context) *Error {
 }
 
 // readIndex requests a read index from the leader and waits until this node has applied it.
-func (e *execution) readIndex(ctx context.Context) *Error {
+func (e *execution) readIndex(ctx context.Context) *fault.Error {
 	bounded, cancel := e.node.bounded(ctx)
 	defer cancel()
 	index, err := e.node.replica.ReadIndex(bounded)
@@ -193,30 +194,30 @@ func (e *execution) readIndex(ctx context.Context) *Error {
 	case err == nil:
 		return e.waitApplied(ctx, index)
 	case ctx.Err() != nil:
-		return ended(ctx)
+		return fault.Ended(ctx)
 	case errors.Is(err, raft.ErrBusy):
-		return busy("too many reads wait for a quorum")
+		return fault.Busy("too many reads wait for a quorum")
 	}
 	return e.node.noQuorum()
 }
 
 // checkStaleness returns an error if the data of this node are older than the client's max_staleness permits.
-func (e *execution) checkStaleness(ctx context.Context) *Error {
+func (e *execution) checkStaleness(ctx context.Context) *fault.Error {
 	bound := time.Duration(e.request.MaxStalenessMs) * time.Millisecond
 	if bound == 0 {
 		return nil
 	}
 	if err := e.node.checkAge(ctx, bound, e.node.config.Timeout); err != nil {
 		if ctx.Err() != nil {
-			return ended(ctx)
+			return fault.Ended(ctx)
 		}
-		return staleError("%v; max_staleness is %v", err, bound)
+		return fault.Stale("%v; max_staleness is %v", err, bound)
 	}
 	return nil
 }
 
 // waitApplied waits until this node has applied the log up to index.
-func (e *execution) waitApplied(ctx context.Context, index raft.Index) *Error {
+func (e *execution) waitApplied(ctx context.Context, index raft.Index) *fault.Error {
 	if e.node.replica.Applied() >= index {
 		return nil
 	}
@@ -231,14 +232,9 @@ func (e *execution) waitApplied(ctx context.Context, index raft.Index) *Error {
 	case err == nil:
 		return nil
 	case errors.Is(context.Cause(bounded), context.DeadlineExceeded):
-		return staleError("this node has applied up to index %d and the session has seen %d", e.node.replica.Applied(), index)
+		return fault.Stale("this node has applied up to index %d and the session has seen %d", e.node.replica.Applied(), index)
 	case ctx.Err() != nil:
-		return ended(ctx)
+		return fault.Ended(ctx)
 	}
-	return shuttingDown() // the replica has stopped
-}
-
-// staleError returns the error of a read for which this node has not applied enough entries.
-func staleError(format string, args ...any) *Error {
-	return &Error{Class: sqlpb.Class_CLASS_STALE, Retry: sqlpb.Retry_RETRY_SAME, Message: "stale: " + fmt.Sprintf(format, args...)}
+	return fault.ShuttingDown() // the replica has stopped
 }

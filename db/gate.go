@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -58,10 +59,10 @@ func (g *gate) tryEnter() bool {
 }
 
 // enter acquires the gate for a single write, which calls leave when it has its result.
-func (g *gate) enter(ctx context.Context) *Error { return g.acquire(ctx, nil) }
+func (g *gate) enter(ctx context.Context) *fault.Error { return g.acquire(ctx, nil) }
 
 // enterFirst is enter for a write that precedes all waiting ones and ends the open transaction.
-func (g *gate) enterFirst(ctx context.Context) *Error {
+func (g *gate) enterFirst(ctx context.Context) *fault.Error {
 	g.mu.Lock()
 	w := &gateWaiter{urgent: true, since: time.Now(), ready: make(chan struct{})}
 	g.queue = slices.Insert(g.queue, 0, w)
@@ -79,7 +80,7 @@ func (g *gate) leave() {
 }
 
 // acquire acquires the gate for a transaction, which calls release when it has ended, or for a single write if t is nil.
-func (g *gate) acquire(ctx context.Context, t *writeTx) *Error {
+func (g *gate) acquire(ctx context.Context, t *writeTx) *fault.Error {
 	g.mu.Lock()
 	w := &gateWaiter{wants: t, since: time.Now(), ready: make(chan struct{})}
 	g.queue = append(g.queue, w)
@@ -115,7 +116,7 @@ func (g *gate) admit() {
 }
 
 // wait waits until the gate is granted. It ends a transaction that is idle in the meantime, or any if w is urgent.
-func (g *gate) wait(ctx context.Context, w *gateWaiter) *Error {
+func (g *gate) wait(ctx context.Context, w *gateWaiter) *fault.Error {
 	first := g.idle
 	if w.urgent {
 		first = 0
@@ -162,7 +163,7 @@ func (g *gate) endIdleHolder(w *gateWaiter) time.Duration {
 }
 
 // cancelWait removes a waiter whose context has ended.
-func (g *gate) cancelWait(ctx context.Context, w *gateWaiter) *Error {
+func (g *gate) cancelWait(ctx context.Context, w *gateWaiter) *fault.Error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if i := slices.Index(g.queue, w); i >= 0 {
@@ -175,17 +176,17 @@ func (g *gate) cancelWait(ctx context.Context, w *gateWaiter) *Error {
 	holder := g.holder
 	g.admit()
 	if !errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
-		return ended(ctx)
+		return fault.Ended(ctx)
 	}
 	if holder == nil {
-		return busy("other transactions are ahead in the queue")
+		return fault.Busy("other transactions are ahead in the queue")
 	}
-	return busy("the transaction of " + holder.describe() + " has not ended")
+	return fault.Busy("the transaction of " + holder.describe() + " has not ended")
 }
 
 // quiesce waits until no transaction is open, and prevents new ones until release is called, so that a planned change
 // of the leader rolls back no transaction. Writes wait and continue at the next leader.
-func (n *Node) quiesce(ctx context.Context) (release func(), failed *Error) {
+func (n *Node) quiesce(ctx context.Context) (release func(), failed *fault.Error) {
 	t := &writeTx{node: n, begun: time.Now()}
 	if failed := n.gate.acquire(ctx, t); failed != nil {
 		return nil, failed

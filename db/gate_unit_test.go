@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -97,10 +98,10 @@ func TestGateGivesUp(t *testing.T) {
 		}
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		gaveUp := make(chan *Error, 1)
+		gaveUp := make(chan *fault.Error, 1)
 		go func() { gaveUp <- g.acquire(short, waiting("impatient")) }()
 		synctest.Wait()
-		behind := make(chan *Error, 1)
+		behind := make(chan *fault.Error, 1)
 		go func() { behind <- g.enter(t.Context()) }()
 		synctest.Wait()
 		if failed := <-gaveUp; failed == nil || failed.Class != sqlpb.Class_CLASS_BUSY {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 )
@@ -139,17 +140,17 @@ func (n *Node) donors() []raft.ID {
 
 // snapshot implements the verb by which a peer requests a snapshot of an index or a later one. The answer confirms the
 // request and precedes the snapshot.
-func (s *session) snapshot(_ context.Context, _ raft.Term, args []string) (*table, *Error) {
+func (s *session) snapshot(_ context.Context, _ raft.Term, args []string) (*table, *fault.Error) {
 	index, err := strconv.ParseUint(args[0], 10, 63)
 	if err != nil {
-		return nil, protocolError("%q is not an index", args[0])
+		return nil, fault.Protocol("%q is not an index", args[0])
 	}
 	n := s.node
 	if err := cmp.Or(n.engine.Quarantined(), n.engine.Damage(), n.replica.ApplyErr()); err != nil {
-		return nil, busy(fmt.Sprintf("this node cannot send a snapshot: %v", err))
+		return nil, fault.Busy(fmt.Sprintf("this node cannot send a snapshot: %v", err))
 	}
 	if !n.healer.sending.TryLock() {
-		return nil, busy("this node is sending another snapshot")
+		return nil, fault.Busy("this node is sending another snapshot")
 	}
 	n.group.Go(func() {
 		defer n.healer.sending.Unlock()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -76,13 +77,13 @@ func (e *execution) probablyHeavy(script *commandpb.Script) bool {
 }
 
 // proposeScript executes a script as an entry of the log and returns its result.
-func (e *execution) proposeScript(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *Error) {
+func (e *execution) proposeScript(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *fault.Error) {
 	script := c.GetScript()
 	if !e.probablyHeavy(script) {
 		result, waited, failed := e.node.proposeChanges(ctx, term, c, e.node.engine.LightBytes())
 		e.waited += waited
 		switch {
-		case failed != nil && failed.noSpace: // for the largest ordinary script: the trial shows how much this one needs
+		case failed != nil && failed.NoSpace: // for the largest ordinary script: the trial shows how much this one needs
 		case failed != nil || !errors.Is(result.Err, engine.ErrHeavy):
 			return result, failed
 		default:
@@ -99,7 +100,7 @@ func (e *execution) proposeScript(ctx context.Context, term raft.Term, c *comman
 }
 
 // proposeTried tries a script and, if it succeeds, executes it as an entry with a budget of its own.
-func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *commandpb.Command, unlimited bool) (*engine.Result, *Error) {
+func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *commandpb.Command, unlimited bool) (*engine.Result, *fault.Error) {
 	began := time.Now()
 	if !e.request.Repeated { // the trial finds the result of an earlier attempt
 		if _, failed := e.node.checkSpace(c, 0); failed != nil {
@@ -114,7 +115,7 @@ func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *command
 		return tried.Result, nil
 	case tried.Result.Err != nil && !tried.Result.Partial:
 		tried.Result.Index = 0 // no entry has this error
-		return e.refuseScript(ctx, term, entryError(tried.Result))
+		return e.refuseScript(ctx, term, fault.FromEntry(tried.Result))
 	}
 	e.session.heavy = !tried.Light
 	if tried.Light {
@@ -135,7 +136,7 @@ func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *command
 	for since := time.Now(); ; {
 		result, waited, failed := e.node.proposeChanges(ctx, term, c, uint64(tried.Bytes))
 		e.waited += waited
-		if failed == nil || !failed.noSpace || time.Since(since) > e.node.noLeaderWait() {
+		if failed == nil || !failed.NoSpace || time.Since(since) > e.node.noLeaderWait() {
 			return result, failed
 		}
 		if !sleep(ctx, holdRetry) {
@@ -145,7 +146,7 @@ func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *command
 }
 
 // tryScript executes a script on a private view while this node is the leader.
-func (e *execution) tryScript(ctx context.Context, c *commandpb.Command) (*engine.Trial, *Error) {
+func (e *execution) tryScript(ctx context.Context, c *commandpb.Command) (*engine.Trial, *fault.Error) {
 	n := e.node
 	// The client receives the error of the trial, which must not be caused by missing entries.
 	if failed := n.catchUpAll(ctx); failed != nil {
@@ -163,17 +164,17 @@ func (e *execution) tryScript(ctx context.Context, c *commandpb.Command) (*engin
 	case err == nil:
 		return tried, nil
 	case ctx.Err() != nil:
-		return nil, ended(ctx)
+		return nil, fault.Ended(ctx)
 	case leading.Err() != nil:
 		return nil, n.notLeader()
 	}
-	return nil, sqlError(err)
+	return nil, fault.FromEngine(err)
 }
 
 // refuseScript returns the error of a script that was not proposed. If the request was sent before, an earlier attempt may
 // have been executed; its result is then the answer.
-func (e *execution) refuseScript(ctx context.Context, term raft.Term, failed *Error) (*engine.Result, *Error) {
-	if !e.request.Repeated || e.request.Seq == 0 || e.done > 0 || failed.notExecuted() || ctx.Err() != nil {
+func (e *execution) refuseScript(ctx context.Context, term raft.Term, failed *fault.Error) (*engine.Result, *fault.Error) {
+	if !e.request.Repeated || e.request.Seq == 0 || e.done > 0 || failed.NotExecuted() || ctx.Err() != nil {
 		return nil, failed
 	}
 	return e.resolveRepeated(ctx, term, failed)

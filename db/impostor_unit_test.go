@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -215,7 +216,7 @@ func pairOfNodes(t *testing.T, learner bool) (first *Node, second string) {
 	if !learner {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
-		failed := first.hold(ctx, func(_ raft.ID, term raft.Term) *Error { return first.removeMember(ctx, term, other.self.Node) })
+		failed := first.hold(ctx, func(_ raft.ID, term raft.Term) *fault.Error { return first.removeMember(ctx, term, other.self.Node) })
 		if failed != nil {
 			t.Fatal(failed)
 		}

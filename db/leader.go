@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
-	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // holdRetry is the delay before a held request is sent again to a leader that refused it or could not be reached.
@@ -22,13 +22,13 @@ const holdRetry = 10 * time.Millisecond
 // with a quorum, or after the first failure of a leader that does not answer, and in any case after Config.Timeout. It
 // also repeats a write with an unknown outcome if that is safe (Error.repeatable). The outcome then remains unknown until
 // another attempt returns it.
-func (n *Node) hold(ctx context.Context, attempt func(leader raft.ID, term raft.Term) *Error) *Error {
+func (n *Node) hold(ctx context.Context, attempt func(leader raft.ID, term raft.Term) *fault.Error) *fault.Error {
 	begun := time.Now()
 	since, tried := begun, raft.Term(0)
-	var unknown *Error
+	var unknown *fault.Error
 	for {
 		leader, term, changed := n.replica.Leader()
-		var failed *Error
+		var failed *fault.Error
 		left := n.noLeaderWait()
 		if leader == 0 {
 			failed = n.noQuorum()
@@ -41,10 +41,10 @@ func (n *Node) hold(ctx context.Context, attempt func(leader raft.ID, term raft.
 			switch {
 			case failed == nil:
 				return nil
-			case failed.repeatable:
+			case failed.Repeatable:
 				unknown = failed
-			case !failed.notExecuted():
-				return failed.finalError(unknown)
+			case !failed.NotExecuted():
+				return failed.Final(unknown)
 			}
 			left = min(left-time.Since(since), holdRetry)
 			if isClosed(changed) {
@@ -52,34 +52,17 @@ func (n *Node) hold(ctx context.Context, attempt func(leader raft.ID, term raft.
 			}
 		}
 		if left <= 0 || time.Since(begun) > n.config.Timeout {
-			return failed.finalError(unknown)
+			return failed.Final(unknown)
 		}
 		if _, err := pause(ctx, left, changed); err != nil {
-			return err.finalError(unknown)
+			return err.Final(unknown)
 		}
 	}
-}
-
-// finalError returns the error of a request with several attempts, of which e is the error of the last one. unknown is
-// the error of an attempt whose outcome is unknown, or nil. The result is e if e determines the outcome.
-func (e *Error) finalError(unknown *Error) *Error {
-	if unknown == nil {
-		return e
-	}
-	switch {
-	case e.Retry == sqlpb.Retry_RETRY_TRANSACTION: // it was not committed and never will be
-		return e
-	case e.index != 0: // the result of the log entry
-		return e
-	case e.Class == sqlpb.Class_CLASS_SESSION: // the stored result has expired
-		unknown.Retry = sqlpb.Retry_RETRY_NEVER
-	}
-	return unknown
 }
 
 // hold is Node.hold for a request of the session. It returns an error immediately if the request was relayed and this
 // node is not the leader. The relaying node then holds the request, and may learn of the new leader earlier.
-func (s *session) hold(ctx context.Context, attempt func(leader raft.ID, term raft.Term) *Error) *Error {
+func (s *session) hold(ctx context.Context, attempt func(leader raft.ID, term raft.Term) *fault.Error) *fault.Error {
 	if !s.relayed {
 		return s.node.hold(ctx, attempt)
 	}
@@ -114,7 +97,7 @@ func (n *Node) sinceQuorum() time.Duration {
 
 // catchUpAll waits until this leader has applied its whole log, including entries that are not committed yet. They may
 // contain a write that was sent before and whose answer was lost.
-func (n *Node) catchUpAll(ctx context.Context) *Error {
+func (n *Node) catchUpAll(ctx context.Context) *fault.Error {
 	if failed := n.catchUp(ctx); failed != nil {
 		return failed
 	}
@@ -124,14 +107,14 @@ func (n *Node) catchUpAll(ctx context.Context) *Error {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		return ended(ctx)
+		return fault.Ended(ctx)
 	}
-	return shuttingDown()
+	return fault.ShuttingDown()
 }
 
 // catchUp waits until this leader has applied all entries that were committed when it was called, so that it uses the
 // current members and tokens.
-func (n *Node) catchUp(ctx context.Context) *Error {
+func (n *Node) catchUp(ctx context.Context) *fault.Error {
 	ctx, cancel := n.bounded(ctx)
 	defer cancel()
 	index, err := n.replica.ReadIndex(ctx)
@@ -142,7 +125,7 @@ func (n *Node) catchUp(ctx context.Context) *Error {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		return ended(ctx)
+		return fault.Ended(ctx)
 	}
 	return n.noQuorum()
 }
@@ -224,17 +207,17 @@ func (n *Node) cancelReason(leader raft.ID) error {
 
 // notLeader returns the error for a relayed request if this node is not the leader. The relaying node then holds the
 // request and tries the next leader.
-func (n *Node) notLeader() *Error {
-	return noLeader(fmt.Sprintf("no quorum: node %d does not lead", n.self.Node))
+func (n *Node) notLeader() *fault.Error {
+	return fault.NoLeader(fmt.Sprintf("no quorum: node %d does not lead", n.self.Node))
 }
 
 // leaderLost returns the error of a request that was not executed because the leader could not be reached.
-func (n *Node) leaderLost(leader raft.ID, why error) *Error {
-	return noLeader(fmt.Sprintf("no quorum: cannot ask the leader, node %d: %v; reads at level local still work", leader, why))
+func (n *Node) leaderLost(leader raft.ID, why error) *fault.Error {
+	return fault.NoLeader(fmt.Sprintf("no quorum: cannot ask the leader, node %d: %v; reads at level local still work", leader, why))
 }
 
 // noQuorum returns the error of a request that was not executed because there is no leader.
-func (n *Node) noQuorum() *Error {
+func (n *Node) noQuorum() *fault.Error {
 	reached, voters := n.reachableVoters()
 	if n.starved() {
 		return n.diskFull("no node can lead")
@@ -243,7 +226,7 @@ func (n *Node) noQuorum() *Error {
 	if reached > voters/2 {
 		why = n.leaderlessText() + ", though " + why
 	}
-	return noLeader(fmt.Sprintf("no quorum: %s%s; reads at level local still work", why, n.blockedText()))
+	return fault.NoLeader(fmt.Sprintf("no quorum: %s%s; reads at level local still work", why, n.blockedText()))
 }
 
 // leaderlessText returns why a node that reaches a majority of the voters knows no leader.
@@ -280,20 +263,16 @@ func (n *Node) shownMember(id raft.ID) string {
 	return cmp.Or(m.Name, fmt.Sprintf("node %d", id))
 }
 
-func noLeader(message string) *Error {
-	return &Error{Class: sqlpb.Class_CLASS_NO_QUORUM, Retry: sqlpb.Retry_RETRY_SAME, Message: message}
-}
-
 // pause waits until wake is closed or the time d has passed. woken reports whether wake was closed. It returns an error
 // if ctx ends first.
-func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) (woken bool, failed *Error) {
+func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) (woken bool, failed *fault.Error) {
 	select {
 	case <-wake:
 		return true, nil
 	case <-time.After(d):
 		return false, nil
 	case <-ctx.Done():
-		return false, ended(ctx)
+		return false, fault.Ended(ctx)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
@@ -148,7 +149,7 @@ var statementColumns = []string{"node", "seconds", "count", "longest", "waited",
 
 // listStatements implements the verb that lists the statements with the largest total duration since the start of each node.
 // A node lists the statements that it has executed: its reads, and all writes while it was the leader.
-func (s *session) listStatements(ctx context.Context, _ raft.Term, _ []string) (*table, *Error) {
+func (s *session) listStatements(ctx context.Context, _ raft.Term, _ []string) (*table, *fault.Error) {
 	t := &table{columns: statementColumns}
 	for id, rows := range s.queryAll(ctx, s.statementsHere, "top_here") {
 		for _, row := range rows {
@@ -165,7 +166,7 @@ func (s *session) listStatements(ctx context.Context, _ raft.Term, _ []string) (
 }
 
 // statementsHere implements the verb that lists the statements of this node.
-func (s *session) statementsHere(context.Context, raft.Term, []string) (*table, *Error) {
+func (s *session) statementsHere(context.Context, raft.Term, []string) (*table, *fault.Error) {
 	t := &table{columns: statementColumns[1:]}
 	seconds := func(d time.Duration) float64 { return d.Round(time.Microsecond).Seconds() }
 	for _, one := range s.node.measured.statements.Top(maxTopStatements) {
@@ -175,6 +176,6 @@ func (s *session) statementsHere(context.Context, raft.Term, []string) (*table, 
 }
 
 // whoami implements the verb that returns the user and the role of the session.
-func (s *session) whoami(context.Context, raft.Term, []string) (*table, *Error) {
+func (s *session) whoami(context.Context, raft.Term, []string) (*table, *fault.Error) {
 	return &table{columns: []string{"user", "role"}, rows: [][]any{{s.account.name, s.role().String()}}}, nil
 }

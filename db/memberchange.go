@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 )
 
 // addLearner adds a member to the configuration as a learner unless the configuration already contains it. It waits for
 // the end of another change.
-func (n *Node) addLearner(ctx context.Context, id raft.ID) *Error {
+func (n *Node) addLearner(ctx context.Context, id raft.ID) *fault.Error {
 	return n.change(ctx, func(c raft.Configuration) (raft.Membership, bool) {
 		return raft.Membership{AddLearners: []raft.ID{id}}, !c.Member(id)
 	})
@@ -23,7 +24,7 @@ func (n *Node) addLearner(ctx context.Context, id raft.ID) *Error {
 
 // change changes the configuration. wanted returns the change for the current configuration, and whether it is still
 // necessary. change enters the gate like a write, because the entry of a configuration would end an open transaction.
-func (n *Node) change(ctx context.Context, wanted func(raft.Configuration) (raft.Membership, bool)) *Error {
+func (n *Node) change(ctx context.Context, wanted func(raft.Configuration) (raft.Membership, bool)) *fault.Error {
 	ctx, cancel := n.bounded(ctx)
 	defer cancel()
 	if failed := n.gate.enter(ctx); failed != nil {
@@ -41,7 +42,7 @@ func (n *Node) change(ctx context.Context, wanted func(raft.Configuration) (raft
 			return nil
 		case errors.Is(err, raft.ErrChangePending):
 			if !sleep(ctx, holdRetry) {
-				return busy("another change of the members is in progress")
+				return fault.Busy("another change of the members is in progress")
 			}
 		default:
 			return n.proposalError(ctx, err)
@@ -51,13 +52,13 @@ func (n *Node) change(ctx context.Context, wanted func(raft.Configuration) (raft
 
 // promoteMember makes a learner a voter permanently, even if it joined as a permanent learner. It refuses a learner
 // that lags (§4.2.1 of the Raft dissertation).
-func (n *Node) promoteMember(ctx context.Context, term raft.Term, id raft.ID) *Error {
+func (n *Node) promoteMember(ctx context.Context, term raft.Term, id raft.ID) *fault.Error {
 	member, known := n.member(id)
 	switch c := n.replica.Status().Configuration; {
 	case c.Voter(id) && !(known && member.Learner): // otherwise an earlier attempt has been interrupted here
-		return protocolError("node %d is a voter already", id)
+		return fault.Protocol("node %d is a voter already", id)
 	case !c.Member(id):
-		return protocolError("node %d is not a learner yet: wait until it has joined (.nodes shows its role)", id)
+		return fault.Protocol("node %d is not a learner yet: wait until it has joined (.nodes shows its role)", id)
 	case c.Learner(id):
 		if failed := n.awaitCaughtUp(ctx, id); failed != nil {
 			return failed
@@ -71,13 +72,13 @@ func (n *Node) promoteMember(ctx context.Context, term raft.Term, id raft.ID) *E
 
 // demoteMember makes a voter a permanent learner. It stores that first, so that the leader does not promote the node
 // again immediately.
-func (n *Node) demoteMember(ctx context.Context, term raft.Term, id raft.ID) *Error {
+func (n *Node) demoteMember(ctx context.Context, term raft.Term, id raft.ID) *fault.Error {
 	member, known := n.member(id)
 	switch c := n.replica.Status().Configuration; {
 	case !c.Member(id):
-		return protocolError("node %d is not a voter: .nodes lists the members", id)
+		return fault.Protocol("node %d is not a voter: .nodes lists the members", id)
 	case !c.Voter(id) && known && member.Learner:
-		return protocolError("node %d is already a permanent learner", id)
+		return fault.Protocol("node %d is already a permanent learner", id)
 	case c.Voter(id):
 		if failed := n.checkMajority(ctx, id, 0); failed != nil {
 			return failed
@@ -92,10 +93,10 @@ func (n *Node) demoteMember(ctx context.Context, term raft.Term, id raft.ID) *Er
 }
 
 // removeMember removes a node from the configuration, and then from the table of members.
-func (n *Node) removeMember(ctx context.Context, term raft.Term, id raft.ID) *Error {
+func (n *Node) removeMember(ctx context.Context, term raft.Term, id raft.ID) *fault.Error {
 	_, known := n.member(id)
 	if !known && !n.replica.Status().Configuration.Member(id) {
-		return protocolError("there is no node %d: .nodes lists the members", id)
+		return fault.Protocol("there is no node %d: .nodes lists the members", id)
 	}
 	if failed := n.checkMajority(ctx, id, 0); failed != nil {
 		return failed
@@ -110,17 +111,17 @@ func (n *Node) removeMember(ctx context.Context, term raft.Term, id raft.ID) *Er
 }
 
 // replaceMember removes a voter and promotes a learner in one step, so that the number of voters does not change.
-func (n *Node) replaceMember(ctx context.Context, term raft.Term, old, fresh raft.ID) *Error {
+func (n *Node) replaceMember(ctx context.Context, term raft.Term, old, fresh raft.ID) *fault.Error {
 	switch c := n.replica.Status().Configuration; {
 	case old == fresh:
-		return protocolError("node %d cannot replace itself: add a new node with --learner and use it as the replacement", old)
+		return fault.Protocol("node %d cannot replace itself: add a new node with --learner and use it as the replacement", old)
 	case c.Voter(fresh) && !c.Member(old): // an earlier attempt has been interrupted here
 	case c.Voter(fresh):
-		return protocolError("node %d is a voter already: use remove for node %d", fresh, old)
+		return fault.Protocol("node %d is a voter already: use remove for node %d", fresh, old)
 	case !c.Learner(fresh):
-		return protocolError("node %d is not a learner: .nodes lists the members", fresh)
+		return fault.Protocol("node %d is not a learner: .nodes lists the members", fresh)
 	case !c.Voter(old):
-		return protocolError("node %d is not a voter: promote node %d and remove node %d instead", old, fresh, old)
+		return fault.Protocol("node %d is not a voter: promote node %d and remove node %d instead", old, fresh, old)
 	default:
 		failed := n.awaitCaughtUp(ctx, fresh)
 		if failed == nil {
@@ -138,7 +139,7 @@ func (n *Node) replaceMember(ctx context.Context, term raft.Term, old, fresh raf
 }
 
 // promote makes a learner a voter. If instead is not 0, it removes that node in the same step.
-func (n *Node) promote(ctx context.Context, id, instead raft.ID) *Error {
+func (n *Node) promote(ctx context.Context, id, instead raft.ID) *fault.Error {
 	ctx, cancel := n.bounded(ctx)
 	defer cancel()
 	if failed := n.prepareVoter(ctx, id); failed != nil {
@@ -155,9 +156,9 @@ func (n *Node) promote(ctx context.Context, id, instead raft.ID) *Error {
 
 // prepareVoter ensures that a learner has durably stored what a voter needs: the content of the database and the
 // authority's key.
-func (n *Node) prepareVoter(ctx context.Context, id raft.ID) *Error {
+func (n *Node) prepareVoter(ctx context.Context, id raft.ID) *fault.Error {
 	if len(n.lagging(ctx, []raft.ID{id})) > 0 {
-		return protocolError("node %d lags: it has all entries but has not applied them; promote it after it has caught up (.nodes shows its lag)", id)
+		return fault.Protocol("node %d lags: it has all entries but has not applied them; promote it after it has caught up (.nodes shows its lag)", id)
 	}
 	return n.sendKey(ctx, id)
 }
@@ -203,7 +204,7 @@ const progressTimeout = time.Second
 
 // awaitProgress repeats a check of the members' progress until it succeeds or progressTimeout has passed. It returns
 // the last result.
-func (n *Node) awaitProgress(ctx context.Context, check func(*raft.Status) *Error) *Error {
+func (n *Node) awaitProgress(ctx context.Context, check func(*raft.Status) *fault.Error) *fault.Error {
 	for begun := time.Now(); ; {
 		status := n.replica.Status()
 		if status.Role != raft.Leader {
@@ -244,31 +245,31 @@ func (n *Node) lagText(status *raft.Status, id raft.ID) string {
 }
 
 // awaitCaughtUp waits until a learner has caught up. Its error contains the lag.
-func (n *Node) awaitCaughtUp(ctx context.Context, id raft.ID) *Error {
-	return n.awaitProgress(ctx, func(status *raft.Status) *Error {
+func (n *Node) awaitCaughtUp(ctx context.Context, id raft.ID) *fault.Error {
+	return n.awaitProgress(ctx, func(status *raft.Status) *fault.Error {
 		if progressOf(status, id).CaughtUp {
 			return nil
 		}
-		return protocolError("%s", n.lagText(status, id))
+		return fault.Protocol("%s", n.lagText(status, id))
 	})
 }
 
 // checkMajority returns an error if the cluster might be unable to write after the voter leaves is removed and the node
 // comes becomes a voter. comes may be 0. A majority of the new voters must have the log and must have applied it. A
 // connection to a voter does not prove that.
-func (n *Node) checkMajority(ctx context.Context, leaves, comes raft.ID) *Error {
+func (n *Node) checkMajority(ctx context.Context, leaves, comes raft.ID) *fault.Error {
 	voters := n.replica.Status().Configuration.Voters
 	if !slices.Contains(voters, leaves) {
 		return nil
 	}
 	if len(voters) == 1 && comes == 0 {
-		return protocolError("node %d is the only voter: promote another node first", leaves)
+		return fault.Protocol("node %d is the only voter: promote another node first", leaves)
 	}
 	after := slices.DeleteFunc(append(slices.Clone(voters), comes), func(id raft.ID) bool { return id == 0 || id == leaves })
-	failed := n.awaitProgress(ctx, func(status *raft.Status) *Error {
+	failed := n.awaitProgress(ctx, func(status *raft.Status) *fault.Error {
 		behind := slices.DeleteFunc(slices.Clone(after), func(id raft.ID) bool { return id == n.self.Node || progressOf(status, id).CaughtUp })
 		if having := len(after) - len(behind); having <= len(after)/2 {
-			return protocolError("without node %d, %d of %d voters would have the log, which is not a majority: %s, or remove it first",
+			return fault.Protocol("without node %d, %d of %d voters would have the log, which is not a majority: %s, or remove it first",
 				leaves, having, len(after), n.lagText(status, behind[0]))
 		}
 		return nil
@@ -278,14 +279,14 @@ func (n *Node) checkMajority(ctx context.Context, leaves, comes raft.ID) *Error 
 	}
 	behind := n.lagging(ctx, after)
 	if having := len(after) - len(behind); having <= len(after)/2 {
-		return protocolError("without node %d, %d of %d voters would have applied the log, which is not a majority: wait until node %d has caught up (.nodes shows its lag)",
+		return fault.Protocol("without node %d, %d of %d voters would have applied the log, which is not a majority: wait until node %d has caught up (.nodes shows its lag)",
 			leaves, having, len(after), behind[0])
 	}
 	return nil
 }
 
 // setLearner stores whether a member is a permanent learner.
-func (n *Node) setLearner(ctx context.Context, term raft.Term, id raft.ID, learner bool) *Error {
+func (n *Node) setLearner(ctx context.Context, term raft.Term, id raft.ID, learner bool) *fault.Error {
 	member, known := n.member(id)
 	if !known || member.Learner == learner {
 		return nil
@@ -306,7 +307,7 @@ func (n *Node) finishRemoval(ctx context.Context, term raft.Term, id raft.ID) {
 }
 
 // deleteRemoved deletes the rows of nodes that are no longer in the configuration, if this node is the leader.
-func (n *Node) deleteRemoved(ctx context.Context) *Error {
+func (n *Node) deleteRemoved(ctx context.Context) *fault.Error {
 	status := n.replica.Status()
 	if status.Role != raft.Leader || status.ConfigurationIndex > status.Applied {
 		return nil
@@ -320,7 +321,7 @@ func (n *Node) deleteRemoved(ctx context.Context) *Error {
 }
 
 // deleteMember removes a node from the table of members if the table contains it.
-func (n *Node) deleteMember(ctx context.Context, term raft.Term, id raft.ID) *Error {
+func (n *Node) deleteMember(ctx context.Context, term raft.Term, id raft.ID) *fault.Error {
 	member, known := n.member(id)
 	if !known {
 		return nil
@@ -341,7 +342,7 @@ func (n *Node) announce(ctx context.Context) bool {
 	if !known || len(n.engine.Members()) == 0 || member.Address == n.address || !n.endpoint.Active() {
 		return false
 	}
-	failed := n.hold(ctx, func(leader raft.ID, term raft.Term) *Error {
+	failed := n.hold(ctx, func(leader raft.ID, term raft.Term) *fault.Error {
 		if leader == n.self.Node {
 			return n.setAddress(ctx, term, n.self.Node, n.address)
 		}
@@ -354,10 +355,10 @@ func (n *Node) announce(ctx context.Context) bool {
 	return failed == nil
 }
 
-func (n *Node) setAddress(ctx context.Context, term raft.Term, id raft.ID, address string) *Error {
+func (n *Node) setAddress(ctx context.Context, term raft.Term, id raft.ID, address string) *fault.Error {
 	member, known := n.member(id)
 	if !known {
-		return protocolError("there is no node %d", id)
+		return fault.Protocol("there is no node %d", id)
 	}
 	if member.Address == address {
 		return nil // a repeated request whose first answer was lost

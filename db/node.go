@@ -17,6 +17,7 @@ import (
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/offline"
 	"github.com/rsqld/rsqld/db/watch"
@@ -81,7 +82,7 @@ type Node struct {
 
 	// opened is closed when all parts of the node are ready. Earlier messages and requests wait or are dropped.
 	opened chan struct{}
-	ctx    context.Context // ends when the node closes, with errClosing
+	ctx    context.Context // ends when the node closes, with ErrClosing
 	cancel context.CancelCauseFunc
 	// entering serializes the start of sessions with Close. group counts all goroutines of the node.
 	entering sync.Mutex
@@ -91,9 +92,6 @@ type Node struct {
 	closing  sync.Once
 	closeErr error
 }
-
-// errClosing is the cause of all contexts that end because the node closes.
-var errClosing = errors.New("the node is closing")
 
 // Open starts the node in the data directory config.Data. If the directory contains no node, Open joins the cluster at
 // config.Join, or founds a new cluster if that is empty. Errors caused by an invalid Config wrap ErrUsage. If another
@@ -111,7 +109,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	n.followed.Store(new(string))
 	n.ctx, n.cancel = context.WithCancelCause(context.Background())
 	if n.dir, err = datadir.Open(full.Data); err != nil {
-		n.cancel(errClosing)
+		n.cancel(fault.ErrClosing)
 		return nil, errors.Join(err, config.closeSockets())
 	}
 	_, size, err := n.diskSpace()
@@ -120,7 +118,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 		err = n.open(ctx)
 	}
 	if err != nil {
-		n.cancel(errClosing)
+		n.cancel(fault.ErrClosing)
 		return nil, errors.Join(err, n.closeParts())
 	}
 	return n, nil
@@ -391,7 +389,7 @@ func (n *Node) enter(parent context.Context) (ctx context.Context, leave func(),
 	}
 	n.group.Add(1)
 	ctx, end := context.WithCancelCause(parent)
-	unhook := context.AfterFunc(n.ctx, func() { end(errClosing) })
+	unhook := context.AfterFunc(n.ctx, func() { end(fault.ErrClosing) })
 	return ctx, func() { unhook(); end(nil); n.group.Done() }, true
 }
 

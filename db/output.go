@@ -8,6 +8,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -39,8 +40,8 @@ type output struct {
 	session *session
 	request uint64
 	rows    sqlpb.Rows
-	sent    int64  // number of rows of the request
-	failed  *Error // the error of sending a frame
+	sent    int64        // number of rows of the request
+	failed  *fault.Error // the error of sending a frame
 	// bounded makes receiveTimeout apply.
 	bounded bool
 	// extraTime extends receiveTimeout while a large row is sent.
@@ -61,7 +62,7 @@ func (o *output) Columns(columns []engine.Column) error {
 		size += len(c.Name) + len(c.DeclaredType) + columnOverhead
 	}
 	if size > maxRowBytes {
-		o.failed = tooLarge("the names of the columns have %d bytes and may have %d (limit max_row): shorten them with AS", size, maxRowBytes)
+		o.failed = fault.TooLarge("the names of the columns have %d bytes and may have %d (limit max_row): shorten them with AS", size, maxRowBytes)
 		return o.failed
 	}
 	if err := o.hold(size); err != nil {
@@ -74,7 +75,7 @@ func (o *output) Columns(columns []engine.Column) error {
 // Row implements engine.Sink. row is packed and valid until Row returns.
 func (o *output) Row(row []byte) error {
 	if len(row) > maxRowBytes {
-		o.failed = tooLarge("a row of %d bytes exceeds the maximum of %d (limit max_row): select its values in parts with substr()", len(row), maxRowBytes)
+		o.failed = fault.TooLarge("a row of %d bytes exceeds the maximum of %d (limit max_row): select its values in parts with substr()", len(row), maxRowBytes)
 		return o.failed
 	}
 	if err := o.hold(len(row)); err != nil {
@@ -160,16 +161,16 @@ func (o *output) send(frame *sqlpb.ServerFrame, now bool) error {
 	}
 	switch {
 	case errors.Is(err, wire.ErrFrameTooLarge):
-		o.failed = tooLarge("%v", err)
+		o.failed = fault.TooLarge("%v", err)
 	case err != nil:
-		o.failed = protocolError("sending rows: %v", err)
+		o.failed = fault.Protocol("sending rows: %v", err)
 	}
 	return err
 }
 
 // finish ends the result of a statement. It keeps the statement's Done until it is known whether another statement
 // follows.
-func (e *execution) finish(done *sqlpb.Done) *Error {
+func (e *execution) finish(done *sqlpb.Done) *fault.Error {
 	if err := e.release(); err != nil {
 		return err
 	}
@@ -184,7 +185,7 @@ func (e *execution) finish(done *sqlpb.Done) *Error {
 }
 
 // release sends the Done that finish has kept, because another frame follows.
-func (e *execution) release() *Error {
+func (e *execution) release() *fault.Error {
 	if e.last == nil {
 		return nil
 	}
@@ -214,7 +215,7 @@ func (o *output) begin(ctx context.Context, within time.Duration) (ended func())
 }
 
 // read executes a read statement on this node.
-func (e *execution) read(ctx context.Context, sql string, args []byte) *Error {
+func (e *execution) read(ctx context.Context, sql string, args []byte) *fault.Error {
 	if err := e.release(); err != nil {
 		return err
 	}
@@ -223,7 +224,7 @@ func (e *execution) read(ctx context.Context, sql string, args []byte) *Error {
 	}
 	if e.request.Atomic && !isSingleStatement(e.request.Statements) {
 		if e.pin == nil {
-			var failed *Error
+			var failed *fault.Error
 			if e.pin, failed = e.takePin(ctx, e.sessionValues()); failed != nil {
 				return failed
 			}
@@ -243,7 +244,7 @@ func (e *execution) read(ctx context.Context, sql string, args []byte) *Error {
 }
 
 // readOn executes a read statement on a snapshot.
-func (e *execution) readOn(ctx context.Context, pin *engine.Pin, sql string, args []byte) *Error {
+func (e *execution) readOn(ctx context.Context, pin *engine.Pin, sql string, args []byte) *fault.Error {
 	if err := e.release(); err != nil {
 		return err
 	}
@@ -252,7 +253,7 @@ func (e *execution) readOn(ctx context.Context, pin *engine.Pin, sql string, arg
 }
 
 // runQuery executes a read and sends its result.
-func (e *execution) runQuery(ctx context.Context, query func() (engine.QueryDone, error)) *Error {
+func (e *execution) runQuery(ctx context.Context, query func() (engine.QueryDone, error)) *fault.Error {
 	done, err := query()
 	e.steps += done.Steps
 	if err != nil {
@@ -262,11 +263,11 @@ func (e *execution) runQuery(ctx context.Context, query func() (engine.QueryDone
 		case errors.Is(err, engine.ErrTransactionOver), errors.Is(err, engine.ErrPinTimeout):
 			return rolledBackError(err)
 		case errors.Is(err, engine.ErrReadersBusy) && (errors.Is(err, engine.ErrReaderTimeout) || errors.Is(err, context.DeadlineExceeded)):
-			return busy(fmt.Sprintf("all %d concurrent reads of this node are in use (sql.max_readers)", e.node.config.MaxReaders))
+			return fault.Busy(fmt.Sprintf("all %d concurrent reads of this node are in use (sql.max_readers)", e.node.config.MaxReaders))
 		case ctx.Err() != nil && !errors.Is(err, engine.ErrReaderTimeout):
-			return ended(ctx)
+			return fault.Ended(ctx)
 		}
-		return sqlError(err)
+		return fault.FromEngine(err)
 	}
 	if e.out.flush(false) != nil {
 		return e.out.failed
@@ -297,7 +298,7 @@ func (s *session) limitStall(ctx context.Context, deadline time.Time) (ended fun
 
 // write proposes script as one entry and sends the results of its statements. values are the session values before it,
 // or nil if they are those of the request.
-func (e *execution) write(ctx context.Context, term raft.Term, values *engine.SessionValues, script *commandpb.Script) *Error {
+func (e *execution) write(ctx context.Context, term raft.Term, values *engine.SessionValues, script *commandpb.Script) *fault.Error {
 	before := values
 	if before == nil {
 		given := e.node.engine.DecodeSessionValues(e.request.SessionValues)
@@ -339,21 +340,21 @@ func (e *execution) digest() uint64 {
 }
 
 // answer sends the result of an entry.
-func (e *execution) answer(result *engine.Result) *Error {
+func (e *execution) answer(result *engine.Result) *fault.Error {
 	if result.Session != nil {
 		e.values = result.Session
 	}
 	if result.Err != nil {
-		return entryError(result)
+		return fault.FromEntry(result)
 	}
 	free, failed := e.node.takeMemory(returnedBytes(result)) // a wait would keep the rows of any number of writes
 	if failed != nil {
-		return executed(result.Index, failed)
+		return fault.Executed(result.Index, failed)
 	}
 	defer free()
 	for _, statement := range result.Statements {
 		if err := e.sendStatementResult(result.Index, statement); err != nil {
-			return executed(result.Index, err)
+			return fault.Executed(result.Index, err)
 		}
 	}
 	if len(result.Statements) == 0 {
@@ -363,12 +364,12 @@ func (e *execution) answer(result *engine.Result) *Error {
 }
 
 // sendStatementResult sends the result of one statement of an entry.
-func (e *execution) sendStatementResult(index raft.Index, r engine.StatementResult) *Error {
+func (e *execution) sendStatementResult(index raft.Index, r engine.StatementResult) *fault.Error {
 	if err := e.release(); err != nil {
 		return err
 	}
 	if r.RowsDropped {
-		return tooLarge("rows of more than %d MiB are not kept", engine.MaxResultBytes>>20)
+		return fault.TooLarge("rows of more than %d MiB are not kept", engine.MaxResultBytes>>20)
 	}
 	if len(r.Columns) > 0 {
 		if err := e.sendRows(r); err != nil {
@@ -381,7 +382,7 @@ func (e *execution) sendStatementResult(index raft.Index, r engine.StatementResu
 }
 
 // sendRows sends the rows that a statement of an entry returned.
-func (e *execution) sendRows(r engine.StatementResult) *Error {
+func (e *execution) sendRows(r engine.StatementResult) *fault.Error {
 	if e.out.Columns(r.Columns) != nil {
 		return e.out.failed
 	}
@@ -397,11 +398,11 @@ func (e *execution) sendRows(r engine.StatementResult) *Error {
 }
 
 // sendRowFrames sends rows in frames of the usual size.
-func (e *execution) sendRowFrames(r engine.StatementResult) *Error {
+func (e *execution) sendRowFrames(r engine.StatementResult) *fault.Error {
 	for rest := r.Rows; len(rest) > 0; {
 		row, after, ok := wire.CutRow(rest, len(r.Columns))
 		if !ok {
-			return protocolError("the rows that the write returned are malformed")
+			return fault.Protocol("the rows that the write returned are malformed")
 		}
 		if rest = after; e.out.Row(row) != nil {
 			return e.out.failed

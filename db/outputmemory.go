@@ -6,6 +6,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -45,18 +46,18 @@ func (o *output) sendPacked(rows []byte, count uint32, now bool) error {
 }
 
 // takeMemory takes memory from the budget until the caller calls free. It does not wait, and does not count small sizes.
-func (n *Node) takeMemory(bytes int) (free func(), failed *Error) {
+func (n *Node) takeMemory(bytes int) (free func(), failed *fault.Error) {
 	if bytes <= transport.SmallFrame {
 		return func() {}, nil
 	}
 	if !n.memory.Requests.Take(int64(bytes)) {
-		return nil, busy(n.memory.Requests.Exhausted().Error())
+		return nil, fault.Busy(n.memory.Requests.Exhausted().Error())
 	}
 	return func() { n.memory.Requests.Free(int64(bytes)) }, nil
 }
 
 // reserveResults takes the memory for the results of a script before it is proposed, because applying it cannot be refused.
-func (n *Node) reserveResults(ctx context.Context, script *commandpb.Script) (free func(), failed *Error) {
+func (n *Node) reserveResults(ctx context.Context, script *commandpb.Script) (free func(), failed *fault.Error) {
 	statements := 0
 	for _, s := range script.Statements {
 		if len(s.Sql) <= shortTextBytes && len(script.Statements) == 1 {

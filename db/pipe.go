@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -200,7 +201,7 @@ func (n *nodeEnd) Recv(m proto.Message) error {
 		}
 		return nil
 	case <-n.closing:
-		return errClosing
+		return fault.ErrClosing
 	case <-n.ctx.Done():
 		if cause := context.Cause(n.ctx); !errors.Is(cause, transport.ErrClosed) {
 			return cause

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -12,7 +13,7 @@ import (
 // the statements up to the first write, because later ones may depend on it. In a transaction that has begun to write, the
 // leader checks the text, because only that node has the transaction's changes.
 func (s *session) prepare(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
-	answer := func(first *engine.Piece, failed *Error) *sqlpb.ServerFrame {
+	answer := func(first *engine.Piece, failed *fault.Error) *sqlpb.ServerFrame {
 		return s.answer(id)(description(first), failed)
 	}
 	call := relayCall{session: s, id: id, frame: controlFrame(id, "prepare", args...)}
@@ -38,7 +39,7 @@ func (s *session) prepare(ctx context.Context, id uint64, args []string) *sqlpb.
 	}
 	// This node may be behind, so the leader decides if there is one.
 	var last *sqlpb.ServerFrame
-	held := s.hold(ctx, func(leader raft.ID, _ raft.Term) *Error {
+	held := s.hold(ctx, func(leader raft.ID, _ raft.Term) *fault.Error {
 		if leader == s.node.self.Node {
 			if behind := s.node.catchUp(ctx); behind != nil {
 				return behind
@@ -53,17 +54,17 @@ func (s *session) prepare(ctx context.Context, id uint64, args []string) *sqlpb.
 	switch {
 	case held == nil:
 		return last
-	case held.notExecuted():
+	case held.NotExecuted():
 		return answer(nil, failed)
 	}
-	return failure(id, held)
+	return fault.Frame(id, held)
 }
 
 // checkText returns the first statement of a text, or nil if the text has none. It returns an error if a statement
 // cannot be prepared by in, which is the engine or a transaction. It does not check statements after the first write.
 func checkText(ctx context.Context, in interface {
 	Next(context.Context, string) (engine.Piece, string, error)
-}, text string) (first *engine.Piece, failed *Error) {
+}, text string) (first *engine.Piece, failed *fault.Error) {
 	for text != "" {
 		piece, rest, err := in.Next(ctx, text)
 		if err != nil {

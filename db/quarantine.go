@@ -11,6 +11,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -153,16 +154,10 @@ func (n *Node) deleteQuarantineFile() {
 
 // refuseQuarantined returns the error for all requests while this node's database is quarantined, or nil. The error
 // permits a retry on another node.
-func (n *Node) refuseQuarantined() *Error {
+func (n *Node) refuseQuarantined() *fault.Error {
 	why := n.engine.Quarantined()
 	if why == nil {
 		return nil
 	}
-	return quarantinedError(why)
-}
-
-func quarantinedError(why error) *Error {
-	e := shuttingDown()
-	e.Message = fmt.Sprintf("%v; connect to another node", why)
-	return e
+	return fault.Quarantined(why)
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -59,9 +60,9 @@ func (c *relayCall) limit(ctx context.Context) {
 
 // run sends the request to the leader and forwards the answer. An error before the request was sent permits a retry.
 // After that, the outcome of a write is the one that the leader returns, or unknown.
-func (c *relayCall) run(ctx context.Context, leader raft.ID) *Error {
+func (c *relayCall) run(ctx context.Context, leader raft.ID) *fault.Error {
 	if ctx.Err() != nil {
-		return ended(ctx)
+		return fault.Ended(ctx)
 	}
 	to, err := c.only, error(nil)
 	if to == nil {
@@ -71,7 +72,7 @@ func (c *relayCall) run(ctx context.Context, leader raft.ID) *Error {
 	}
 	if err != nil {
 		if ctx.Err() != nil {
-			return ended(ctx)
+			return fault.Ended(ctx)
 		}
 		return c.session.node.leaderLost(leader, err)
 	}
@@ -131,7 +132,7 @@ func (c *relayCall) end() {
 }
 
 // relayLost returns the error for a request whose relay ended without an answer.
-func (c *relayCall) relayLost(ctx context.Context, err error) *Error {
+func (c *relayCall) relayLost(ctx context.Context, err error) *fault.Error {
 	c.session.dropRelay()
 	if reason := c.relay.reason.Load(); reason != nil {
 		err = *reason
@@ -140,9 +141,9 @@ func (c *relayCall) relayLost(ctx context.Context, err error) *Error {
 	}
 	switch {
 	case c.changes:
-		return outcomeUnknown(fmt.Errorf("lost the leader, node %d, before its answer: %w", c.relay.leader, err))
+		return fault.OutcomeUnknown(fmt.Errorf("lost the leader, node %d, before its answer: %w", c.relay.leader, err))
 	case ctx.Err() != nil:
-		return ended(ctx)
+		return fault.Ended(ctx)
 	}
 	lost := c.session.node.leaderLost(c.relay.leader, err)
 	if c.forwarded {
@@ -163,7 +164,7 @@ func (c *relayCall) leaderReplaced() bool {
 
 // forward forwards one frame of the leader to the client. It delays the Done of a write until this node has applied the
 // write too, so that all later reads on this node include it.
-func (c *relayCall) forward(ctx context.Context, answer *sqlpb.ServerFrame) (final bool, failed *Error) {
+func (c *relayCall) forward(ctx context.Context, answer *sqlpb.ServerFrame) (final bool, failed *fault.Error) {
 	var id uint64
 	switch f := answer.Frame.(type) {
 	case *sqlpb.ServerFrame_Error:
@@ -200,7 +201,7 @@ func (c *relayCall) forward(ctx context.Context, answer *sqlpb.ServerFrame) (fin
 	if failed != nil {
 		c.session.dropRelay() // the rest of the answer is not needed
 		if c.changes {
-			failed = outcomeUnknown(fmt.Errorf("forwarding the answer of the leader: %s", failed.Message))
+			failed = fault.OutcomeUnknown(fmt.Errorf("forwarding the answer of the leader: %s", failed.Message))
 		}
 		return true, failed
 	}
@@ -225,19 +226,19 @@ func (c *relayCall) awaitWrite(ctx context.Context, index raft.Index) {
 }
 
 // leaderError converts the leader's error to an error of this node.
-func (c *relayCall) leaderError(ctx context.Context, e *sqlpb.Error) *Error {
+func (c *relayCall) leaderError(ctx context.Context, e *sqlpb.Error) *fault.Error {
 	c.leaderErr = e
 	switch {
 	case e.Class == sqlpb.Class_CLASS_SHUTTING_DOWN && e.Retry == sqlpb.Retry_RETRY_SAME && !c.forwarded:
 		// The leader is shutting down, not this node: the request is sent to the next leader.
 		return c.session.node.leaderLost(c.relay.leader, errors.New("it is shutting down"))
 	case e.Class == sqlpb.Class_CLASS_CANCELLED && ctx.Err() != nil && !c.changes:
-		return ended(ctx) // the leader does not know the reason of the cancellation
+		return fault.Ended(ctx) // the leader does not know the reason of the cancellation
 	}
 	retry := e.Retry
 	if c.forwarded && retry == sqlpb.Retry_RETRY_SAME {
 		retry = sqlpb.Retry_RETRY_NEVER // the client has received a part of the answer and must restart the request itself
 	}
-	return &Error{Class: e.Class, Retry: retry, Code: e.Code, Extended: e.ExtendedCode,
-		Message: e.Message, Offset: e.Offset, SQL: e.Sql, statement: e.Statement, index: raft.Index(e.Index), applied: e.Applied}
+	return &fault.Error{Class: e.Class, Retry: retry, Code: e.Code, Extended: e.ExtendedCode,
+		Message: e.Message, Offset: e.Offset, SQL: e.Sql, Statement: e.Statement, Index: raft.Index(e.Index), Applied: e.Applied}
 }

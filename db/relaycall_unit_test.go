@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -61,7 +62,7 @@ func TestRelayBroke(t *testing.T) {
 		{"a cancelled read", over, false, false, sqlpb.Class_CLASS_CANCELLED, false},
 	} {
 		c := relayCall{session: &session{node: n}, relay: &relay{leader: 2}, forwarded: test.passed, changes: test.changes}
-		if got := c.relayLost(test.ctx, errReplaced); got.Class != test.class || got.notExecuted() != test.again {
+		if got := c.relayLost(test.ctx, errReplaced); got.Class != test.class || got.NotExecuted() != test.again {
 			t.Errorf("%s: %v, %v, %v", test.name, got.Class, got.Retry, got)
 		}
 	}
@@ -70,7 +71,7 @@ func TestRelayBroke(t *testing.T) {
 // A client may repeat a write whose node closes while the write waits at the leader, if the write is one log entry.
 func TestAttemptErrors(t *testing.T) {
 	closing, end := context.WithCancelCause(t.Context())
-	end(errClosing)
+	end(fault.ErrClosing)
 	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
 	never, same := sqlpb.Retry_RETRY_NEVER, sqlpb.Retry_RETRY_SAME
@@ -90,7 +91,7 @@ func TestAttemptErrors(t *testing.T) {
 		{"the leader fails", t.Context(), true, sqlpb.Class_CLASS_OUTCOME_UNKNOWN, sqlpb.Class_CLASS_OUTCOME_UNKNOWN, same},
 	} {
 		e := &execution{request: &sqlpb.Execute{Seq: 1}, single: test.single}
-		if got := e.attemptError(test.ctx, &Error{Class: test.from}); got.Class != test.class || got.Retry != test.retry {
+		if got := e.attemptError(test.ctx, &fault.Error{Class: test.from}); got.Class != test.class || got.Retry != test.retry {
 			t.Errorf("%s: %v, %v; want %v, %v", test.name, got.Class, got.Retry, test.class, test.retry)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/quorum"
@@ -94,7 +95,7 @@ func (n *Node) haveSpace(d demand) bool {
 
 // enterWrite is gate.enter for a command. free is the disk space in bytes that enough voters have, or 0 if it must be
 // checked again: the command uses the reserve, or has waited for others.
-func (n *Node) enterWrite(ctx context.Context, c *commandpb.Command) (free uint64, leave func(), failed *Error) {
+func (n *Node) enterWrite(ctx context.Context, c *commandpb.Command) (free uint64, leave func(), failed *fault.Error) {
 	if n.removesRight(c.GetSetUser()) {
 		return 0, n.gate.leave, n.gate.enterFirst(ctx)
 	}
@@ -112,7 +113,7 @@ func (n *Node) enterWrite(ctx context.Context, c *commandpb.Command) (free uint6
 
 // checkSpace returns an error if too few voters have disk space for a command that writes about so many bytes. reserved
 // reports whether the command uses the reserve.
-func (n *Node) checkSpace(c *commandpb.Command, bytes uint64) (reserved bool, failed *Error) {
+func (n *Node) checkSpace(c *commandpb.Command, bytes uint64) (reserved bool, failed *fault.Error) {
 	d := demand{bytes: bytes}
 	if n.haveSpace(d) && n.replica.RoomErr() == nil {
 		return false, nil
@@ -124,7 +125,7 @@ func (n *Node) checkSpace(c *commandpb.Command, bytes uint64) (reserved bool, fa
 		return d.reserve, nil
 	}
 	failed = n.diskFullError("too few voters have space for a write" + full)
-	failed.noSpace = true
+	failed.NoSpace = true
 	return d.reserve, failed
 }
 
@@ -140,12 +141,12 @@ func (n *Node) fullVoters(d demand) string {
 }
 
 // checkMembersSpace returns an error if a member reports too little disk space for a new file of this size.
-func (n *Node) checkMembersSpace(size uint64) *Error {
+func (n *Node) checkMembersSpace(size uint64) *fault.Error {
 	n.checkDisk()
 	for _, m := range n.Members() {
 		if s := n.spaceOf(m.ID); s.Free > 0 && s.Free < size+s.Reserve {
-			return &Error{Class: sqlpb.Class_CLASS_DISK_FULL, Code: codeFull, Extended: codeFull, unchanged: true, Message: fmt.Sprintf(
-				fullText+"the file has %s, but node %d has %s free and reserves %s (limit disk.reserve); free space on its disk, or remove the node",
+			return &fault.Error{Class: sqlpb.Class_CLASS_DISK_FULL, Code: fault.CodeFull, Extended: fault.CodeFull, Unchanged: true, Message: fmt.Sprintf(
+				fault.FullText+"the file has %s, but node %d has %s free and reserves %s (limit disk.reserve); free space on its disk, or remove the node",
 				sizeText(size), m.ID, sizeText(s.Free), sizeText(s.Reserve))}
 		}
 	}
@@ -153,13 +154,15 @@ func (n *Node) checkMembersSpace(size uint64) *Error {
 }
 
 // diskFull returns the error of a request that failed because of full disks.
-func (n *Node) diskFull(why string) *Error { return n.diskFullError(why + n.fullVoters(demand{})) }
+func (n *Node) diskFull(why string) *fault.Error {
+	return n.diskFullError(why + n.fullVoters(demand{}))
+}
 
 // diskFullError returns the error of a request that was not executed because too few voters have disk space. The session
 // repeats the request for a moment, because another voter may become the leader, or deleted rows may leave some space.
-func (n *Node) diskFullError(why string) *Error {
-	return &Error{Class: sqlpb.Class_CLASS_DISK_FULL, Retry: sqlpb.Retry_RETRY_SAME, Code: codeFull, Extended: codeFull, unchanged: true,
-		Message: fullText + why + "; delete rows, drop tables, or free space on the disks"}
+func (n *Node) diskFullError(why string) *fault.Error {
+	return &fault.Error{Class: sqlpb.Class_CLASS_DISK_FULL, Retry: sqlpb.Retry_RETRY_SAME, Code: fault.CodeFull, Extended: fault.CodeFull, Unchanged: true,
+		Message: fault.FullText + why + "; delete rows, drop tables, or free space on the disks"}
 }
 
 // lacksSpace reports whether a full disk caused an error of this node. SQLite reports some of these errors differently, such

@@ -6,6 +6,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -36,14 +37,14 @@ const (
 // progress as a result with one row per second. The last Done contains the index of the entry.
 func (s *session) restore(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
 	if s.opened != nil {
-		return s.failed(id, protocolError("restore cannot run inside a transaction: commit it or roll it back first"))
+		return s.failed(id, fault.Protocol("restore cannot run inside a transaction: commit it or roll it back first"))
 	}
 	_, failed := parseRestoreFile(args[0], args[1])
 	if failed == nil && (len(args) == 3) != s.relayed {
-		failed = protocolError("the third argument of restore is reserved for members")
+		failed = fault.Protocol("the third argument of restore is reserved for members")
 	}
 	if failed != nil {
-		return failure(id, failed)
+		return fault.Frame(id, failed)
 	}
 	if s.relayed {
 		return s.restoreStep(ctx, id, args)
@@ -54,7 +55,7 @@ func (s *session) restore(ctx context.Context, id uint64, args []string) *sqlpb.
 	}
 	checked.GetDone().More = true
 	if failed := s.send(checked); failed != nil {
-		return failure(id, failed)
+		return fault.Frame(id, failed)
 	}
 	return s.restoreStep(ctx, id, append(args[:2:2], restoreEnter))
 }
@@ -62,7 +63,7 @@ func (s *session) restore(ctx context.Context, id uint64, args []string) *sqlpb.
 // restoreStep executes a step on the leader, which may be another node, and returns its last frame.
 func (s *session) restoreStep(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
 	var last *sqlpb.ServerFrame
-	failed := s.hold(ctx, func(leader raft.ID, term raft.Term) (failed *Error) {
+	failed := s.hold(ctx, func(leader raft.ID, term raft.Term) (failed *fault.Error) {
 		if leader == s.node.self.Node {
 			last, failed = s.leadRestore(ctx, id, term, args)
 			return failed
@@ -73,20 +74,20 @@ func (s *session) restoreStep(ctx context.Context, id uint64, args []string) *sq
 		return failed
 	})
 	if failed != nil {
-		return failure(id, failed)
+		return fault.Frame(id, failed)
 	}
 	return last
 }
 
 // leadRestore executes a step on this node, which is the leader.
-func (s *session) leadRestore(ctx context.Context, id uint64, term raft.Term, args []string) (*sqlpb.ServerFrame, *Error) {
+func (s *session) leadRestore(ctx context.Context, id uint64, term raft.Term, args []string) (*sqlpb.ServerFrame, *fault.Error) {
 	n := s.node
 	f, failed := parseRestoreFile(args[0], args[1])
 	if failed != nil {
 		return nil, failed
 	}
 	if !n.uploads.using.TryLock() {
-		return nil, busy(engine.ErrUploading.Error())
+		return nil, fault.Busy(engine.ErrUploading.Error())
 	}
 	defer n.uploads.using.Unlock()
 	if failed := n.catchUp(ctx); failed != nil {
@@ -94,13 +95,13 @@ func (s *session) leadRestore(ctx context.Context, id uint64, term raft.Term, ar
 	}
 	u := n.engine.Upload()
 	if !f.matches(u) || !u.Whole() {
-		failed := protocolError("%v", engine.ErrNoUpload)
-		failed.unchanged = true
+		failed := fault.Protocol("%v", engine.ErrNoUpload)
+		failed.Unchanged = true
 		return nil, failed
 	}
 	out, done := output{session: s, request: id}, &sqlpb.Done{Id: id}
 	if err := out.sendColumns("stage"); err != nil {
-		return nil, out.failed.afterRows("nothing was replaced")
+		return nil, out.failed.AfterRows("nothing was replaced")
 	}
 	checks := n.uploads.checked != u.First
 	panicErr, _ := s.withProgress(ctx, func(ctx context.Context) error { // a failed report only cancels the work
@@ -118,10 +119,10 @@ func (s *session) leadRestore(ctx context.Context, id uint64, term raft.Term, ar
 		return out.sendRow("the leader checks the file")
 	})
 	if panicErr != nil {
-		failed = panicked()
+		failed = fault.Panicked()
 	}
 	if failed != nil {
-		return nil, failed.afterRows("nothing was replaced")
+		return nil, failed.AfterRows("nothing was replaced")
 	}
 	if err := out.flush(false); err != nil {
 		return nil, out.failed
@@ -130,8 +131,8 @@ func (s *session) leadRestore(ctx context.Context, id uint64, term raft.Term, ar
 }
 
 // proposeRestore proposes the entry that installs an uploaded file, and stores its index in done.
-func (n *Node) proposeRestore(ctx context.Context, term raft.Term, u engine.Upload, done *sqlpb.Done) *Error {
-	result, failed := succeeded(n.propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_Restore{Restore: &commandpb.Restore{First: uint64(u.First)}}}))
+func (n *Node) proposeRestore(ctx context.Context, term raft.Term, u engine.Upload, done *sqlpb.Done) *fault.Error {
+	result, failed := fault.Succeeded(n.propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_Restore{Restore: &commandpb.Restore{First: uint64(u.First)}}}))
 	if failed == nil {
 		done.Index, done.Wrote = uint64(result.Index), true
 	}
@@ -140,29 +141,20 @@ func (n *Node) proposeRestore(ctx context.Context, term raft.Term, u engine.Uplo
 
 // checkUpload checks an uploaded file, because replicas could diverge after restoring a file that PrepareRestore did not
 // create. A file that cannot be restored is removed. The caller holds uploads.using.
-func (n *Node) checkUpload(ctx context.Context, term raft.Term, u engine.Upload) *Error {
+func (n *Node) checkUpload(ctx context.Context, term raft.Term, u engine.Upload) *fault.Error {
 	err := n.engine.CheckUpload(ctx, u)
 	switch {
 	case err == nil:
 		n.uploads.checked = u.First
 		return nil
 	case ctx.Err() != nil:
-		return ended(ctx)
+		return fault.Ended(ctx)
 	case errors.Is(err, engine.ErrNotRestorable):
 		if failed := n.proposeDrop(ctx, term, u); failed != nil {
 			return failed
 		}
 	}
-	failed := protocolError("%v", err)
-	failed.unchanged = true
+	failed := fault.Protocol("%v", err)
+	failed.Unchanged = true
 	return failed
-}
-
-// afterRows adapts the error of a request that has sent rows, because the driver must not repeat it.
-func (e *Error) afterRows(meaning string) *Error {
-	if e.Retry == sqlpb.Retry_RETRY_SAME {
-		e.Retry, e.unchanged = sqlpb.Retry_RETRY_NEVER, false
-		e.Message += ": " + meaning
-	}
-	return e
 }

@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -137,7 +138,7 @@ func (n *Node) serve(ctx context.Context, s *session) {
 	s.requests, s.leaderChanged = make(chan *sessionRequest, maxAccepted), make(chan struct{}, 1)
 	ctx, leave, ok := n.enter(ctx)
 	if !ok {
-		s.send(failure(0, shuttingDown()))
+		s.send(fault.Frame(0, fault.ShuttingDown()))
 		return
 	}
 	defer leave()
@@ -146,7 +147,7 @@ func (n *Node) serve(ctx context.Context, s *session) {
 		err = s.initialize(ctx, hello)
 	}
 	if err != nil {
-		s.send(failure(0, err))
+		s.send(fault.Frame(0, err))
 		return
 	}
 	ctx, s.stop = context.WithCancelCause(ctx)
@@ -168,38 +169,38 @@ func (n *Node) serve(ctx context.Context, s *session) {
 	}
 	if n.ctx.Err() != nil {
 		// All requests that were read have been answered. This error tells the client that later ones were not executed.
-		s.send(failure(0, shuttingDown()))
+		s.send(fault.Frame(0, fault.ShuttingDown()))
 	}
 }
 
 // readHello reads the first frame.
-func (s *session) readHello() (*sqlpb.Hello, *Error) {
+func (s *session) readHello() (*sqlpb.Hello, *fault.Error) {
 	var frame sqlpb.ClientFrame
 	if err := s.stream.Recv(&frame); err != nil {
 		if s.node.ctx.Err() != nil {
-			return nil, shuttingDown()
+			return nil, fault.ShuttingDown()
 		}
-		return nil, protocolError("reading the first frame: %v", err)
+		return nil, fault.Protocol("reading the first frame: %v", err)
 	}
 	hello := frame.GetHello()
 	switch {
 	case hello == nil:
-		return nil, protocolError("the first frame of a session must be hello")
+		return nil, fault.Protocol("the first frame of a session must be hello")
 	case hello.Version == 0:
-		return nil, protocolError("hello names no version of the session protocol; this node supports version %d", protocolVersion)
+		return nil, fault.Protocol("hello names no version of the session protocol; this node supports version %d", protocolVersion)
 	case hello.Version > protocolVersion:
-		return nil, protocolError("the client speaks version %d of the session protocol and this node version %d: use an older client or a newer node",
+		return nil, fault.Protocol("the client speaks version %d of the session protocol and this node version %d: use an older client or a newer node",
 			hello.Version, protocolVersion)
 	case len(hello.Client) > maxClientName:
-		return nil, protocolError("the client's name has %d bytes and may have %d", len(hello.Client), maxClientName)
+		return nil, fault.Protocol("the client's name has %d bytes and may have %d", len(hello.Client), maxClientName)
 	case hello.OnBehalf != nil && !s.relayed:
-		return nil, denied("only a member of the cluster may relay the requests of a client")
+		return nil, fault.Denied("only a member of the cluster may relay the requests of a client")
 	}
 	return hello, checkLevel(hello.Level)
 }
 
 // initialize authenticates the client and sets the properties of the session from hello.
-func (s *session) initialize(ctx context.Context, hello *sqlpb.Hello) *Error {
+func (s *session) initialize(ctx context.Context, hello *sqlpb.Hello) *fault.Error {
 	if refused := s.authenticate(ctx, hello); refused != nil {
 		return refused
 	}
@@ -210,19 +211,19 @@ func (s *session) initialize(ctx context.Context, hello *sqlpb.Hello) *Error {
 		s.id = s.node.newSessionID(s.account.name)
 	case len(s.id):
 		if s.id = [16]byte(hello.Session); s.id != withUserHash(s.account.name, s.id) {
-			return denied("the session is not one of %s: open a new one", s.account.name)
+			return fault.Denied("the session is not one of %s: open a new one", s.account.name)
 		}
 	default:
-		return protocolError("a session id has 16 bytes, not %d", len(hello.Session))
+		return fault.Protocol("a session id has 16 bytes, not %d", len(hello.Session))
 	}
 	s.level, s.client = cmp.Or(hello.Level, sqlpb.Level_LEVEL_SESSION), hello.Client
 	return nil
 }
 
 // checkLevel returns an error for an unknown level, because a newer version may define one with stronger guarantees.
-func checkLevel(level sqlpb.Level) *Error {
+func checkLevel(level sqlpb.Level) *fault.Error {
 	if _, known := sqlpb.Level_name[int32(level)]; !known {
-		return protocolError("this node does not know level %d", level)
+		return fault.Protocol("this node does not know level %d", level)
 	}
 	return nil
 }
@@ -256,17 +257,17 @@ func (s *session) serveFrame(ctx context.Context) error {
 			s.limits.Free(frameBytes)
 		}
 	}()
-	var failed *Error
+	var failed *fault.Error
 	switch {
 	case err == nil:
 		r, failed = s.accept(ctx, frame)
 	case errors.Is(err, transport.ErrBuffers):
-		failed = busy(err.Error())
+		failed = fault.Busy(err.Error())
 	case !errors.Is(err, io.EOF) && ctx.Err() == nil && s.stream.Context().Err() == nil:
-		failed = protocolError("reading a frame: %v", err)
+		failed = fault.Protocol("reading a frame: %v", err)
 	}
 	if failed != nil {
-		s.send(failure(0, failed))
+		s.send(fault.Frame(0, failed))
 		return failed
 	}
 	if r != nil {
@@ -295,7 +296,7 @@ func (s *session) panicked(value any) {
 	s.node.log.Error("a session panicked", "node", s.node.self.Node, "session", shownID(s.id), "client", s.caller(), "panic", value, "stack", string(debug.Stack()))
 	s.stop(errPanicked)
 	time.AfterFunc(panicGrace, func() { s.stream.Cancel(panickedCode) })
-	s.send(failure(0, panicked()))
+	s.send(fault.Frame(0, fault.Panicked()))
 }
 
 // sendLeader informs the client of the current leader.
@@ -308,7 +309,7 @@ func (s *session) sendLeader() {
 
 // send sends frames and flushes them. Callers may ignore its error, because the reader of the stream receives an error
 // too.
-func (s *session) send(frames ...*sqlpb.ServerFrame) *Error {
+func (s *session) send(frames ...*sqlpb.ServerFrame) *fault.Error {
 	s.out.Lock()
 	defer s.out.Unlock()
 	var err error
@@ -321,21 +322,21 @@ func (s *session) send(frames ...*sqlpb.ServerFrame) *Error {
 		err = s.stream.Flush()
 	}
 	if err != nil {
-		return protocolError("sending: %v", err)
+		return fault.Protocol("sending: %v", err)
 	}
 	return nil
 }
 
 // holdMemory reserves memory of the session's user for a part of the answer. The memory is released when the request
 // has ended.
-func (s *session) holdMemory(ctx context.Context, bytes int) *Error {
+func (s *session) holdMemory(ctx context.Context, bytes int) *fault.Error {
 	if bytes <= transport.SmallFrame || bytes <= s.heldBytes {
 		return nil
 	}
 	if err := s.limits.Hold(ctx, bytes-s.heldBytes); errors.Is(err, transport.ErrBuffers) {
-		return busy(err.Error())
+		return fault.Busy(err.Error())
 	} else if err != nil {
-		return ended(ctx)
+		return fault.Ended(ctx)
 	}
 	s.heldBytes = bytes
 	return nil

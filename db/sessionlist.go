@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -68,7 +69,7 @@ func (o *sessions) all() []*session {
 
 // listSessions implements the verb that lists the sessions of the cluster. A relayed session is listed once, with the
 // node to which its client is connected.
-func (s *session) listSessions(ctx context.Context, _ raft.Term, _ []string) (*table, *Error) {
+func (s *session) listSessions(ctx context.Context, _ raft.Term, _ []string) (*table, *fault.Error) {
 	var all [][]any
 	for id, rows := range s.queryAll(ctx, s.sessionsHere, "sessions_here") {
 		for _, row := range rows {
@@ -101,7 +102,7 @@ func (s *session) listSessions(ctx context.Context, _ raft.Term, _ []string) (*t
 
 // queryAll executes a verb on all members and returns the rows of those that answer in time. local executes it on this
 // node.
-func (s *session) queryAll(ctx context.Context, local func(context.Context, raft.Term, []string) (*table, *Error), verb string, args ...string) map[raft.ID][][]any {
+func (s *session) queryAll(ctx context.Context, local func(context.Context, raft.Term, []string) (*table, *fault.Error), verb string, args ...string) map[raft.ID][][]any {
 	ctx, cancel := context.WithTimeout(ctx, s.node.answerTimeout(queryTimeout))
 	defer cancel()
 	members := s.node.Members()
@@ -121,7 +122,7 @@ func (s *session) queryAll(ctx context.Context, local func(context.Context, raft
 }
 
 // sessionsHere implements the verb that lists the sessions of this node.
-func (s *session) sessionsHere(context.Context, raft.Term, []string) (*table, *Error) {
+func (s *session) sessionsHere(context.Context, raft.Term, []string) (*table, *fault.Error) {
 	t := &table{columns: append(slices.Clone(sessionColumns), "relayed")}
 	holder := s.node.gate.currentHolder()
 	for _, o := range s.node.sessions.all() {
@@ -189,9 +190,9 @@ func (g *gate) currentHolder() *writeTx {
 }
 
 // cancelSession implements the verb that cancels the running request or the open transaction of a session on any node.
-func (s *session) cancelSession(ctx context.Context, _ raft.Term, args []string) (*table, *Error) {
+func (s *session) cancelSession(ctx context.Context, _ raft.Term, args []string) (*table, *fault.Error) {
 	if prefix := strings.ToLower(args[0]); len(prefix) < minSessionPrefix || strings.Trim(prefix, "0123456789abcdef") != "" {
-		return nil, protocolError("%.64q is not a session: give at least %d digits of its ID, as shown by .sessions", args[0], minSessionPrefix)
+		return nil, fault.Protocol("%.64q is not a session: give at least %d digits of its ID, as shown by .sessions", args[0], minSessionPrefix)
 	}
 	found := make(map[string]bool)
 	for _, rows := range s.queryAll(ctx, s.sessionsHere, "sessions_here") {
@@ -203,10 +204,10 @@ func (s *session) cancelSession(ctx context.Context, _ raft.Term, args []string)
 	}
 	switch len(found) {
 	case 0:
-		return nil, protocolError("there is no session %.64q: .sessions lists them", args[0])
+		return nil, fault.Protocol("there is no session %.64q: .sessions lists them", args[0])
 	case 1:
 	default:
-		return nil, protocolError("%d sessions begin with %.64q: give more digits", len(found), args[0])
+		return nil, fault.Protocol("%d sessions begin with %.64q: give more digits", len(found), args[0])
 	}
 	t := &table{columns: []string{"cancelled"}}
 	for id := range found {
@@ -217,7 +218,7 @@ func (s *session) cancelSession(ctx context.Context, _ raft.Term, args []string)
 }
 
 // cancelHere implements the verb that cancels the request or the transaction of a session on this node.
-func (s *session) cancelHere(_ context.Context, _ raft.Term, args []string) (*table, *Error) {
+func (s *session) cancelHere(_ context.Context, _ raft.Term, args []string) (*table, *fault.Error) {
 	t := &table{columns: []string{"cancelled"}}
 	for _, o := range s.node.sessions.all() {
 		if shownID(o.id) != args[0] || o == s {

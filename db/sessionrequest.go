@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -30,7 +31,7 @@ type sessionRequest struct {
 
 // accept handles a frame. It processes a Ping, a Cancel and a short read immediately. It returns any other request, which the
 // caller must pass on for execution. An error ends the session.
-func (s *session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (*sessionRequest, *Error) {
+func (s *session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (*sessionRequest, *fault.Error) {
 	var r sessionRequest
 	switch f := frame.Frame.(type) {
 	case *sqlpb.ClientFrame_Ping:
@@ -57,27 +58,27 @@ func (s *session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (*sessio
 		r = sessionRequest{id: f.Rollback.Id, kind: transactionRequest, timeoutMs: f.Rollback.TimeoutMs}
 		r.serve = func(context.Context) *sqlpb.ServerFrame { return s.rollbackTransaction(f.Rollback) }
 	case *sqlpb.ClientFrame_Hello:
-		return nil, protocolError("a session has one hello")
+		return nil, fault.Protocol("a session has one hello")
 	default:
-		return nil, protocolError("a frame of a kind that this version does not know")
+		return nil, fault.Protocol("a frame of a kind that this version does not know")
 	}
 	return s.startRequest(ctx, r)
 }
 
 // startRequest adds a request to the accepted ones. From then on its timeout runs and it can be cancelled, also while it
 // waits for a Begin.
-func (s *session) startRequest(ctx context.Context, r sessionRequest) (*sessionRequest, *Error) {
+func (s *session) startRequest(ctx context.Context, r sessionRequest) (*sessionRequest, *fault.Error) {
 	if r.id == 0 {
-		return nil, protocolError("a request needs an id above zero")
+		return nil, fault.Protocol("a request needs an id above zero")
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	followsBegin := len(s.accepted) == 1 && s.accepted[0].mayBeFollowed
 	if s.left != nil && !s.transacting && !followsBegin {
-		return nil, shuttingDown()
+		return nil, fault.ShuttingDown()
 	}
 	if s.running() && !followsBegin {
-		return nil, protocolError("request %d arrived while request %d runs: a session runs one at a time", r.id, s.accepted[0].id)
+		return nil, fault.Protocol("request %d arrived while request %d runs: a session runs one at a time", r.id, s.accepted[0].id)
 	}
 	if r.arrived = time.Now(); r.timeoutMs == 0 {
 		r.ctx, r.cancel = context.WithCancel(ctx)

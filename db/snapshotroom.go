@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/quorum"
 )
@@ -34,15 +35,15 @@ func (x replicaExtent) ahead(node raft.ID, applied raft.Index) bool {
 }
 
 // extent implements the verb by which a peer requests this node's replicaExtent.
-func (s *session) extent(context.Context, raft.Term, []string) (*table, *Error) {
+func (s *session) extent(context.Context, raft.Term, []string) (*table, *fault.Error) {
 	n := s.node
 	applied := n.engine.Applied() // before the quarantine is read, which begins before the rows are dropped
 	if err := cmp.Or(n.engine.Quarantined(), n.engine.Damage()); err != nil {
-		return nil, busy(fmt.Sprintf("this node has no usable database: %v", err))
+		return nil, fault.Busy(fmt.Sprintf("this node has no usable database: %v", err))
 	}
 	bytes, fits, err := n.engine.SnapshotSize()
 	if err != nil {
-		return nil, sqlError(err)
+		return nil, fault.FromEngine(err)
 	}
 	var sends int64
 	if fits && n.replica.ApplyErr() == nil {

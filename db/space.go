@@ -31,7 +31,7 @@ const (
 	enoughSpace spaceLevel = iota
 	// littleSpace is less than twice the reserve. The node then returns unused pages to the file system.
 	littleSpace
-	// noSpace is nothing besides the reserve.
+	// NoSpace is nothing besides the reserve.
 	noSpace
 )
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -61,7 +62,7 @@ func (s Status) Role() string {
 	return "follower"
 }
 
-func (s *session) status(context.Context, raft.Term, []string) (*table, *Error) {
+func (s *session) status(context.Context, raft.Term, []string) (*table, *fault.Error) {
 	status := s.node.Status()
 	t := &table{columns: []string{"key", "value"}}
 	add := func(key string, value any) { t.rows = append(t.rows, []any{key, fmt.Sprint(value)}) }
@@ -101,7 +102,7 @@ func (s *session) status(context.Context, raft.Term, []string) (*table, *Error) 
 	return t, nil
 }
 
-func (s *session) leader(context.Context, raft.Term, []string) (*table, *Error) {
+func (s *session) leader(context.Context, raft.Term, []string) (*table, *fault.Error) {
 	t := &table{columns: []string{"id", "name", "address"}}
 	leader, _, _ := s.node.replica.Leader()
 	if leader == 0 {
@@ -114,7 +115,7 @@ func (s *session) leader(context.Context, raft.Term, []string) (*table, *Error) 
 
 // health implements the verb that reports whether this node is ready (see checkReady). The first row is "ok". Further rows
 // are warnings.
-func (s *session) health(ctx context.Context, _ raft.Term, _ []string) (*table, *Error) {
+func (s *session) health(ctx context.Context, _ raft.Term, _ []string) (*table, *fault.Error) {
 	if failed := s.node.checkReady(ctx, readyAge, s.node.answerTimeout(readyWait)); failed != nil {
 		return nil, failed
 	}
@@ -139,9 +140,9 @@ func (n *Node) Ready(ctx context.Context, lag time.Duration) error {
 // checkReady returns an error unless this node has applied the recently committed entries, its log and its disk have space, its
 // clock is right, it knows a leader, and its replication is not stuck. If its data are older than lag, it tries to catch up, at
 // most for wait.
-func (n *Node) checkReady(ctx context.Context, lag, wait time.Duration) *Error {
-	notReady := func(format string, args ...any) *Error {
-		return &Error{Class: sqlpb.Class_CLASS_STALE, Message: "not ready: " + fmt.Sprintf(format, args...)}
+func (n *Node) checkReady(ctx context.Context, lag, wait time.Duration) *fault.Error {
+	notReady := func(format string, args ...any) *fault.Error {
+		return &fault.Error{Class: sqlpb.Class_CLASS_STALE, Message: "not ready: " + fmt.Sprintf(format, args...)}
 	}
 	if err := cmp.Or(n.engine.Quarantined(), n.engine.Damage()); err != nil {
 		return notReady("%v", err)
@@ -175,13 +176,13 @@ func (n *Node) checkReady(ctx context.Context, lag, wait time.Duration) *Error {
 }
 
 // self implements the verb by which a peer queries the state of this node for its own list of nodes.
-func (s *session) self(ctx context.Context, _ raft.Term, _ []string) (*table, *Error) {
+func (s *session) self(ctx context.Context, _ raft.Term, _ []string) (*table, *fault.Error) {
 	return &table{columns: []string{"role", "term", "applied", "commit", "version"}, rows: [][]any{s.node.queryState(ctx, s.node.self.Node)}}, nil
 }
 
 // nodes implements the verb that lists the members. It queries all peers in parallel. A peer that does not answer in
 // time is unreachable. No quorum is required.
-func (s *session) nodes(ctx context.Context, _ raft.Term, _ []string) (*table, *Error) {
+func (s *session) nodes(ctx context.Context, _ raft.Term, _ []string) (*table, *fault.Error) {
 	ctx, cancel := context.WithTimeout(ctx, s.node.answerTimeout(queryTimeout))
 	defer cancel()
 	members := s.node.Members()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -29,7 +30,7 @@ func (n *Node) timeText() string {
 }
 
 // time implements the verb that returns the cluster's time and the clock of each member. It does not need a quorum.
-func (s *session) time(context.Context, raft.Term, []string) (*table, *Error) {
+func (s *session) time(context.Context, raft.Term, []string) (*table, *fault.Error) {
 	n := s.node
 	text := func(unixNano int64) any { return time.Unix(0, unixNano).UTC().Format(time.RFC3339) }
 	t := &table{columns: []string{"of", "time", "note"}, rows: [][]any{{"cluster", nil, ""}}}
@@ -59,7 +60,7 @@ func (n *Node) clockOf(id raft.ID) (unixNano int64, known bool) {
 
 // setTime implements the verb that sets the cluster's time to the leader's clock, which must be near the voters'
 // median. It first waits for the writes with earlier stamps.
-func (s *session) setTime(ctx context.Context, term raft.Term, _ []string) (*table, *Error) {
+func (s *session) setTime(ctx context.Context, term raft.Term, _ []string) (*table, *fault.Error) {
 	n := s.node
 	ctx, cancel := n.bounded(ctx)
 	defer cancel()
@@ -69,11 +70,11 @@ func (s *session) setTime(ctx context.Context, term raft.Term, _ []string) (*tab
 	}
 	defer release()
 	if _, lead := n.judgeClock(n.clocks.now().UnixNano()); lead < -n.config.MaxClockAhead {
-		return nil, protocolError("the clock of the leader, node %d, is %v behind the voters' median: correct it, or transfer the leadership (rsqld transfer)",
+		return nil, fault.Protocol("the clock of the leader, node %d, is %v behind the voters' median: correct it, or transfer the leadership (rsqld transfer)",
 			n.self.Node, -lead.Round(time.Millisecond))
 	}
 	before := n.engine.LastTime()
-	_, failed = succeeded(n.submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetTime{SetTime: &commandpb.SetTime{}}}, 0, 0))
+	_, failed = fault.Succeeded(n.submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetTime{SetTime: &commandpb.SetTime{}}}, 0, 0))
 	if failed != nil {
 		return nil, failed
 	}

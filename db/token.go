@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 )
@@ -55,7 +56,7 @@ func parseLifetime(text string) (time.Duration, error) {
 
 // token implements the verb that manages join tokens. Its arguments are "list", "revoke ID", or the options of a new
 // token, which it returns.
-func (s *session) token(ctx context.Context, term raft.Term, args []string) (*table, *Error) {
+func (s *session) token(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
 	switch {
 	case len(args) == 1 && args[0] == "list":
 		return s.listTokens(), nil
@@ -78,7 +79,7 @@ func (s *session) token(ctx context.Context, term raft.Term, args []string) (*ta
 			err = fmt.Errorf("the arguments of token are list, revoke ID, or the options learner, rotate and ttl=DURATION")
 		}
 		if err != nil {
-			return nil, protocolError("%v", err)
+			return nil, fault.Protocol("%v", err)
 		}
 	}
 	return s.mintToken(ctx, term, minted, lifetime)
@@ -86,7 +87,7 @@ func (s *session) token(ctx context.Context, term raft.Term, args []string) (*ta
 
 // mintToken creates a token with a lifetime, or the default if it is 0. The cluster does not store the token, so the
 // result is the only copy.
-func (s *session) mintToken(ctx context.Context, term raft.Term, minted *commandpb.MintToken, lifetime time.Duration) (*table, *Error) {
+func (s *session) mintToken(ctx context.Context, term raft.Term, minted *commandpb.MintToken, lifetime time.Duration) (*table, *fault.Error) {
 	switch {
 	case lifetime != 0:
 	case !minted.Standing:
@@ -99,7 +100,7 @@ func (s *session) mintToken(ctx context.Context, term raft.Term, minted *command
 	}
 	known, err := s.node.authorities()
 	if err != nil {
-		return nil, busy(err.Error())
+		return nil, fault.Busy(err.Error())
 	}
 	token := identity.NewToken(known.Trusted[0])
 	id, key := token.ID(), token.Key()
@@ -109,20 +110,20 @@ func (s *session) mintToken(ctx context.Context, term raft.Term, minted *command
 }
 
 // revokeToken revokes the token whose ID begins with prefix. The nodes that it has admitted remain members.
-func (s *session) revokeToken(ctx context.Context, term raft.Term, prefix string) (*table, *Error) {
+func (s *session) revokeToken(ctx context.Context, term raft.Term, prefix string) (*table, *fault.Error) {
 	prefix = strings.ToLower(prefix)
 	if len(prefix) < minTokenPrefix || strings.Trim(prefix, "0123456789abcdef") != "" { // it may be a secret, so the error does not contain it
-		return nil, protocolError("use at least the first %d digits of a join token's ID: `rsqld token list` shows the IDs", minTokenPrefix)
+		return nil, fault.Protocol("use at least the first %d digits of a join token's ID: `rsqld token list` shows the IDs", minTokenPrefix)
 	}
 	found := slices.DeleteFunc(s.node.engine.Tokens(), func(t engine.Token) bool { return !strings.HasPrefix(hex.EncodeToString(t.ID[:]), prefix) })
 	switch len(found) {
 	case 0:
-		return nil, protocolError("there is no join token %.64q: `rsqld token list` shows the tokens", prefix)
+		return nil, fault.Protocol("there is no join token %.64q: `rsqld token list` shows the tokens", prefix)
 	case 1:
 		return &table{}, s.node.proposeMember(ctx, term, &commandpb.Command{Body: &commandpb.Command_RevokeToken{
 			RevokeToken: &commandpb.RevokeToken{Id: found[0].ID[:]}}})
 	}
-	return nil, protocolError("%d join tokens begin with %.64q: use more digits", len(found), prefix)
+	return nil, fault.Protocol("%d join tokens begin with %.64q: use more digits", len(found), prefix)
 }
 
 // listTokens returns a row for each join token, including expired ones.

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
@@ -109,14 +110,14 @@ func (s *session) traceRequest(done *sqlpb.Done, took time.Duration) {
 }
 
 // trace implements the verb by which a peer asks when this node has handled an entry. It waits until the entry is applied.
-func (s *session) trace(ctx context.Context, _ raft.Term, args []string) (*table, *Error) {
+func (s *session) trace(ctx context.Context, _ raft.Term, args []string) (*table, *fault.Error) {
 	index, err := strconv.ParseUint(args[0], 10, 64)
 	if err != nil {
-		return nil, protocolError("%.64q is not a log index", args[0])
+		return nil, fault.Protocol("%.64q is not a log index", args[0])
 	}
 	text, err := json.Marshal(s.node.moments(ctx, index))
 	if err != nil {
-		return nil, protocolError("encoding the times of an entry: %v", err)
+		return nil, fault.Protocol("encoding the times of an entry: %v", err)
 	}
 	return &table{columns: []string{"moments"}, rows: [][]any{{string(text)}}}, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -22,7 +23,7 @@ var errDeposed = errors.New("this node is no longer the leader")
 
 // begin begins a read-write transaction on this node, which is the leader of term. It waits until it holds the gate and
 // all entries of the log are applied.
-func (n *Node) begin(ctx context.Context, term raft.Term, s *session, values engine.SessionValues) (*writeTx, *Error) {
+func (n *Node) begin(ctx context.Context, term raft.Term, s *session, values engine.SessionValues) (*writeTx, *fault.Error) {
 	ctx, cancel := n.bounded(ctx)
 	defer cancel()
 	t := &writeTx{node: n, session: s, values: values, term: term, begun: time.Now()}
@@ -40,7 +41,7 @@ func (n *Node) begin(ctx context.Context, term raft.Term, s *session, values eng
 }
 
 // enterTransaction begins t in the database. The caller holds the gate exclusively.
-func (n *Node) enterTransaction(ctx context.Context, t *writeTx) *Error {
+func (n *Node) enterTransaction(ctx context.Context, t *writeTx) *fault.Error {
 	// The log may contain writes of a former leader, and writes whose clients have stopped waiting.
 	if failed := n.catchUpAll(ctx); failed != nil {
 		return failed
@@ -67,7 +68,7 @@ func (n *Node) enterTransaction(ctx context.Context, t *writeTx) *Error {
 }
 
 // refuseExpired returns an error for a session that cannot commit a transaction.
-func (n *Node) refuseExpired(session [16]byte) *Error {
+func (n *Node) refuseExpired(session [16]byte) *fault.Error {
 	if n.engine.IsNew(session) {
 		return nil
 	}
@@ -76,24 +77,24 @@ func (n *Node) refuseExpired(session [16]byte) *Error {
 	case err != nil:
 		return n.beginError(err)
 	case refused != nil:
-		return sqlError(refused.Err)
+		return fault.FromEngine(refused.Err)
 	}
 	return nil
 }
 
 // beginError returns the error for a database that cannot begin a transaction.
-func (n *Node) beginError(err error) *Error {
+func (n *Node) beginError(err error) *fault.Error {
 	if errors.Is(err, engine.ErrClosed) || errors.Is(err, engine.ErrQuarantined) {
-		return sqlError(err)
+		return fault.FromEngine(err)
 	}
 	if n.lacksSpace(err) {
 		return n.diskFull(err.Error())
 	}
-	return noLeader(fmt.Sprintf("node %d accepts no writes: %v", n.self.Node, err))
+	return fault.NoLeader(fmt.Sprintf("node %d accepts no writes: %v", n.self.Node, err))
 }
 
 // stepOptions returns the time and the random seed for a statement of a transaction.
-func (n *Node) stepOptions() (engine.StepOptions, *Error) {
+func (n *Node) stepOptions() (engine.StepOptions, *fault.Error) {
 	unixNano, failed := n.stamp()
 	return engine.StepOptions{UnixNano: unixNano, Seed: rand.Uint64()}, failed
 }
@@ -123,14 +124,14 @@ func (t *writeTx) watch() {
 		case <-long.C:
 			t.kill(fmt.Errorf("%w: the limit is %v", errLong, n.config.TransactionTime))
 		case <-n.ctx.Done():
-			t.kill(errClosing)
+			t.kill(fault.ErrClosing)
 		}
 	}
 }
 
 // commit proposes the changes of the transaction as the session's write with the number seq. It returns the entry's
 // index after this node has applied it. The transaction has ended, unless a deferred foreign key is violated.
-func (t *writeTx) commit(ctx context.Context, seq uint64) (raft.Index, *Error) {
+func (t *writeTx) commit(ctx context.Context, seq uint64) (raft.Index, *fault.Error) {
 	n := t.node
 	ctx, cancel := n.bounded(ctx)
 	defer cancel()
@@ -144,16 +145,16 @@ func (t *writeTx) commit(ctx context.Context, seq uint64) (raft.Index, *Error) {
 	steps, err := t.body.Finish(ctx)
 	switch {
 	case err != nil && t.body.Err() == nil:
-		return 0, sqlError(err)
+		return 0, fault.FromEngine(err)
 	case errors.Is(err, engine.ErrTransactionOver):
-		return 0, afterRollbackError(err).wholeTransaction()
+		return 0, afterRollbackError(err).WholeTransaction()
 	case err != nil:
-		return 0, rolledBackError(err).wholeTransaction()
+		return 0, rolledBackError(err).WholeTransaction()
 	case steps == nil:
 		// A transaction without writes is valid if this node is still the leader, because no other leader can have
 		// changed what it has read.
 		if failed := n.catchUp(ctx); failed != nil {
-			return 0, failed.wholeTransaction()
+			return 0, failed.WholeTransaction()
 		}
 		return t.index, nil
 	}
@@ -163,7 +164,7 @@ func (t *writeTx) commit(ctx context.Context, seq uint64) (raft.Index, *Error) {
 	}, t.body.Changed(), 0)
 	switch {
 	case failed != nil:
-		return 0, failed.wholeTransaction()
+		return 0, failed.WholeTransaction()
 	case result.Err != nil:
 		return 0, commitError(result)
 	}
@@ -174,37 +175,18 @@ func (t *writeTx) commit(ctx context.Context, seq uint64) (raft.Index, *Error) {
 }
 
 // commitError returns the error of a transaction whose entry was rolled back.
-func commitError(r *engine.Result) *Error {
-	e := entryError(r)
+func commitError(r *engine.Result) *fault.Error {
+	e := fault.FromEntry(r)
 	if errors.Is(r.Err, engine.ErrStepDiffers) {
-		e = busyTransaction(e.Message)
-		e.index = r.Index
+		e = fault.BusyTransaction(e.Message)
+		e.Index = r.Index
 	}
-	return e.wholeTransaction()
-}
-
-// wholeTransaction converts an error of a commit to one of the whole transaction: the client must repeat all of it and
-// not only the commit.
-func (e *Error) wholeTransaction() *Error {
-	if e.Class == sqlpb.Class_CLASS_OUTCOME_UNKNOWN {
-		return e
-	}
-	e.unchanged = false
-	switch {
-	case e.Class == sqlpb.Class_CLASS_DISK_FULL:
-		e.Retry = sqlpb.Retry_RETRY_NEVER // until disk space is freed
-	case e.Retry == sqlpb.Retry_RETRY_SAME || e.Class == sqlpb.Class_CLASS_BUSY:
-		e.Retry = sqlpb.Retry_RETRY_TRANSACTION
-	}
-	if e.Class != sqlpb.Class_CLASS_SQL { // whose message is that of SQLite
-		e.Message += "; the transaction was not committed"
-	}
-	return e
+	return e.WholeTransaction()
 }
 
 // abandon proposes an entry that prevents a session's request from being executed later. If the request was executed
 // before, the result is the request's.
-func (n *Node) abandon(ctx context.Context, term raft.Term, session [16]byte, seq uint64) (*engine.Result, *Error) {
+func (n *Node) abandon(ctx context.Context, term raft.Term, session [16]byte, seq uint64) (*engine.Result, *fault.Error) {
 	return n.propose(ctx, term, &commandpb.Command{
 		Session: session[:], Seq: seq, Body: &commandpb.Command_Abandon{Abandon: &commandpb.Abandon{}},
 	})
@@ -212,7 +194,7 @@ func (n *Node) abandon(ctx context.Context, term raft.Term, session [16]byte, se
 
 // recallCommit returns the result of a commit whose answer was lost. It proposes an entry that either returns the stored
 // result or prevents the commit.
-func (n *Node) recallCommit(ctx context.Context, term raft.Term, session [16]byte, seq uint64) (raft.Index, *Error) {
+func (n *Node) recallCommit(ctx context.Context, term raft.Term, session [16]byte, seq uint64) (raft.Index, *fault.Error) {
 	result, failed := n.abandon(ctx, term, session, seq)
 	switch {
 	case failed != nil:
@@ -220,34 +202,34 @@ func (n *Node) recallCommit(ctx context.Context, term raft.Term, session [16]byt
 	case result.Err == nil:
 		return result.Index, nil
 	case engine.Abandoned(result.Err):
-		return 0, &Error{Class: sqlpb.Class_CLASS_NO_QUORUM, Retry: sqlpb.Retry_RETRY_TRANSACTION, Offset: -1,
+		return 0, &fault.Error{Class: sqlpb.Class_CLASS_NO_QUORUM, Retry: sqlpb.Retry_RETRY_TRANSACTION, Offset: -1,
 			Message: engine.ErrAbandoned.Error() + ", because its leader has failed: repeat the transaction"}
 	}
 	return 0, commitError(result)
 }
 
 // rolledBackError returns the error of a transaction that was rolled back.
-func rolledBackError(err error) *Error {
-	again := &Error{Retry: sqlpb.Retry_RETRY_TRANSACTION, Offset: -1, Message: err.Error()}
+func rolledBackError(err error) *fault.Error {
+	again := &fault.Error{Retry: sqlpb.Retry_RETRY_TRANSACTION, Offset: -1, Message: err.Error()}
 	switch {
 	case errors.Is(err, errDeposed), errors.Is(err, raft.ErrTermChanged):
 		again.Class = sqlpb.Class_CLASS_NO_QUORUM
-	case errors.Is(err, errClosing), errors.Is(err, engine.ErrClosed):
+	case errors.Is(err, fault.ErrClosing), errors.Is(err, engine.ErrClosed):
 		again.Class = sqlpb.Class_CLASS_SHUTTING_DOWN
 	case errors.Is(err, errIdle), errors.Is(err, errLong), errors.Is(err, errRevocation), errors.Is(err, engine.ErrPinTimeout),
 		errors.Is(err, engine.ErrOvertaken), errors.Is(err, engine.ErrSwitched):
-		return busyTransaction(err.Error())
+		return fault.BusyTransaction(err.Error())
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, errCancelled):
-		return interrupted(err.Error())
+		return fault.Interrupted(err.Error())
 	default: // an error of a statement, which would fail again
-		return sqlError(err)
+		return fault.FromEngine(err)
 	}
 	return again
 }
 
 // afterRollbackError returns the error of a request after the transaction was rolled back. The statement that caused the
 // rollback has returned the message of SQLite alone.
-func afterRollbackError(err error) *Error {
+func afterRollbackError(err error) *fault.Error {
 	e := rolledBackError(err)
 	if e.Class == sqlpb.Class_CLASS_SQL {
 		e.Message += "; " + engine.ErrTransactionOver.Error()

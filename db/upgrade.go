@@ -11,6 +11,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -115,12 +116,12 @@ func (n *Node) programVersion(id raft.ID, version any) any {
 }
 
 // upgrade implements the verb that changes to the next execution version, or with the argument "back" to the previous one.
-func (s *session) upgrade(ctx context.Context, term raft.Term, args []string) (*table, *Error) {
+func (s *session) upgrade(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
 	n := s.node
 	inUse := n.engine.Execution()
 	back := len(args) == 1 && args[0] == "back"
 	if len(args) == 1 && !back {
-		return nil, protocolError("%.64q is not an argument of upgrade: use back or none", args[0])
+		return nil, fault.Protocol("%.64q is not an argument of upgrade: use back or none", args[0])
 	}
 	target := inUse + 1
 	if back {
@@ -136,12 +137,12 @@ func (s *session) upgrade(ctx context.Context, term raft.Term, args []string) (*
 	switch {
 	case exists:
 	case back:
-		return nil, protocolError("this program does not contain execution version %d: only a released program contains versions with an earlier SQLite", target)
+		return nil, fault.Protocol("this program does not contain execution version %d: only a released program contains versions with an earlier SQLite", target)
 	case len(lacking) == len(n.Members()):
-		return nil, protocolError("execution version %d is in use, and this program contains no newer one: install a newer rsqld on all nodes", inUse)
+		return nil, fault.Protocol("execution version %d is in use, and this program contains no newer one: install a newer rsqld on all nodes", inUse)
 	}
 	if len(lacking) > 0 {
-		return nil, protocolError("not all nodes are connected and contain execution version %d: start the new program on %s", target, strings.Join(lacking, ", "))
+		return nil, fault.Protocol("not all nodes are connected and contain execution version %d: start the new program on %s", target, strings.Join(lacking, ", "))
 	}
 	if failed := n.setExecution(ctx, term, v); failed != nil {
 		return nil, failed
@@ -151,7 +152,7 @@ func (s *session) upgrade(ctx context.Context, term raft.Term, args []string) (*
 
 // setExecution proposes another execution version after the end of the open transaction. Before a change to an earlier
 // version it checks that this version can read the schema.
-func (n *Node) setExecution(ctx context.Context, term raft.Term, v engine.Version) *Error {
+func (n *Node) setExecution(ctx context.Context, term raft.Term, v engine.Version) *fault.Error {
 	ctx, cancel := n.bounded(ctx)
 	defer cancel()
 	release, failed := n.quiesce(ctx)
@@ -161,10 +162,10 @@ func (n *Node) setExecution(ctx context.Context, term raft.Term, v engine.Versio
 	defer release()
 	if v.Number < n.engine.Execution() {
 		if err := n.engine.CheckSchema(ctx, v); err != nil {
-			return protocolError("%v; change or drop it first", err)
+			return fault.Protocol("%v; change or drop it first", err)
 		}
 	}
-	_, failed = succeeded(n.submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetExecution{
+	_, failed = fault.Succeeded(n.submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetExecution{
 		SetExecution: &commandpb.SetExecution{Execution: v.Execution()}}}, 0, 0))
 	return failed
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/restore"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
@@ -67,16 +68,16 @@ func (n *Node) watchUploads(ctx context.Context) {
 }
 
 // dropUpload removes an upload from all nodes, unless a new piece is committed first. It refuses if the file is being restored.
-func (n *Node) dropUpload(ctx context.Context, term raft.Term, u engine.Upload) *Error {
+func (n *Node) dropUpload(ctx context.Context, term raft.Term, u engine.Upload) *fault.Error {
 	if !n.uploads.using.TryLock() {
-		return busy(engine.ErrUploading.Error())
+		return fault.Busy(engine.ErrUploading.Error())
 	}
 	defer n.uploads.using.Unlock()
 	return n.proposeDrop(ctx, term, u)
 }
 
 // proposeDrop is dropUpload for a caller that holds uploads.using.
-func (n *Node) proposeDrop(ctx context.Context, term raft.Term, u engine.Upload) *Error {
+func (n *Node) proposeDrop(ctx context.Context, term raft.Term, u engine.Upload) *fault.Error {
 	return n.proposeMember(ctx, term, &commandpb.Command{Body: &commandpb.Command_DropUpload{
 		DropUpload: &commandpb.DropUpload{First: uint64(u.First), Have: uint64(u.Have)}}})
 }
@@ -89,14 +90,14 @@ type restoreFile struct {
 
 // parseRestoreFile parses the two arguments that identify a file: its SHA-256 hash in hexadecimal digits, and its size
 // in bytes.
-func parseRestoreFile(sum, size string) (f restoreFile, failed *Error) {
+func parseRestoreFile(sum, size string) (f restoreFile, failed *fault.Error) {
 	b, err := hex.DecodeString(sum)
 	if err != nil || len(b) != len(f.sum) {
-		return f, protocolError("%.80q is not a SHA-256 hash in %d hexadecimal digits", sum, 2*len(f.sum))
+		return f, fault.Protocol("%.80q is not a SHA-256 hash in %d hexadecimal digits", sum, 2*len(f.sum))
 	}
 	f.sum = [sha256.Size]byte(b)
 	if f.size, err = strconv.ParseInt(size, 10, 64); err != nil || f.size <= 0 {
-		return f, protocolError("%.40q is not a size in bytes", size)
+		return f, fault.Protocol("%.40q is not a size in bytes", size)
 	}
 	return f, nil
 }
@@ -105,19 +106,19 @@ func parseRestoreFile(sum, size string) (f restoreFile, failed *Error) {
 func (f restoreFile) matches(u engine.Upload) bool { return u.SHA256 == f.sum && u.Size == f.size }
 
 // parsePiece parses the arguments of a piece: its offset and its bytes.
-func (f restoreFile) parsePiece(args []string) (offset int64, piece []byte, failed *Error) {
+func (f restoreFile) parsePiece(args []string) (offset int64, piece []byte, failed *fault.Error) {
 	if len(args) != 2 {
-		return 0, nil, protocolError("the arguments of upload contain both the offset and a piece, or neither")
+		return 0, nil, fault.Protocol("the arguments of upload contain both the offset and a piece, or neither")
 	}
 	offset, err := strconv.ParseInt(args[0], 10, 64)
 	if err != nil || offset < 0 || offset > f.size {
-		return 0, nil, protocolError("%.40q is not an offset in a file of %d bytes", args[0], f.size)
+		return 0, nil, fault.Protocol("%.40q is not an offset in a file of %d bytes", args[0], f.size)
 	}
 	if piece = []byte(args[1]); len(piece) == 0 || len(piece) > MaxUploadPiece {
-		return 0, nil, protocolError("a piece must have 1 to %d bytes, not %d", MaxUploadPiece, len(piece))
+		return 0, nil, fault.Protocol("a piece must have 1 to %d bytes, not %d", MaxUploadPiece, len(piece))
 	}
 	if int64(len(piece)) > f.size-offset {
-		return 0, nil, protocolError("a piece of %d bytes at %d exceeds the size of the file, which is %d", len(piece), offset, f.size)
+		return 0, nil, fault.Protocol("a piece of %d bytes at %d exceeds the size of the file, which is %d", len(piece), offset, f.size)
 	}
 	return offset, piece, nil
 }
@@ -126,7 +127,7 @@ func (f restoreFile) parsePiece(args []string) (offset int64, piece []byte, fail
 // file, and optionally the offset and the bytes of the piece. The result is the number of bytes that the cluster has,
 // which is the offset of the next piece. Therefore a client may send a piece twice, and can continue after a
 // disconnection.
-func (s *session) upload(ctx context.Context, term raft.Term, args []string) (*table, *Error) {
+func (s *session) upload(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
 	f, failed := parseRestoreFile(args[0], args[1])
 	if failed != nil {
 		return nil, failed
@@ -154,7 +155,7 @@ func (s *session) upload(ctx context.Context, term raft.Term, args []string) (*t
 
 // proposePart proposes a part. If the outcome is unknown, the error permits a retry, because a part takes effect only
 // once.
-func (n *Node) proposePart(ctx context.Context, term raft.Term, part *commandpb.UploadPart) *Error {
+func (n *Node) proposePart(ctx context.Context, term raft.Term, part *commandpb.UploadPart) *fault.Error {
 	result, failed := n.propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_UploadPart{UploadPart: part}})
 	switch {
 	case failed != nil && failed.Class == sqlpb.Class_CLASS_OUTCOME_UNKNOWN:
@@ -162,23 +163,23 @@ func (n *Node) proposePart(ctx context.Context, term raft.Term, part *commandpb.
 	case failed != nil:
 		return failed
 	case errors.Is(result.Err, engine.ErrUploading):
-		return busy(result.Err.Error())
+		return fault.Busy(result.Err.Error())
 	case result.Err != nil:
-		return entryError(result)
+		return fault.FromEntry(result)
 	}
 	return nil
 }
 
 // prepareUpload prepares the first piece of a file. It removes an idle upload of another file. It returns an error if a
 // member has too little disk space, because a replica that cannot write a part cannot apply later entries either.
-func (n *Node) prepareUpload(ctx context.Context, term raft.Term, f restoreFile) *Error {
+func (n *Node) prepareUpload(ctx context.Context, term raft.Term, f restoreFile) *fault.Error {
 	u := n.engine.Upload()
 	if f.matches(u) {
 		return nil
 	}
 	if u.First != 0 {
 		if n.uploads.idle(u, time.Now()) < uploadIdleTime {
-			return busy(engine.ErrUploading.Error())
+			return fault.Busy(engine.ErrUploading.Error())
 		}
 		if failed := n.dropUpload(ctx, term, u); failed != nil {
 			return failed

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 )
@@ -22,7 +23,7 @@ type userOptions struct {
 }
 
 // parseUserOptions parses arguments of the form key=value.
-func parseUserOptions(args []string) (o userOptions, failed *Error) {
+func parseUserOptions(args []string) (o userOptions, failed *fault.Error) {
 	for _, arg := range args {
 		key, value, _ := strings.Cut(arg, "=")
 		var err error
@@ -46,7 +47,7 @@ func parseUserOptions(args []string) (o userOptions, failed *Error) {
 			err = fmt.Errorf("there is no option %.64q of a user", key)
 		}
 		if err != nil {
-			return o, protocolError("%v", err)
+			return o, fault.Protocol("%v", err)
 		}
 	}
 	return o, nil
@@ -63,16 +64,16 @@ func (o userOptions) expires(made int64) int64 {
 
 // user implements the verb that manages users. Its arguments are an action (list, add, set, token, revoke or remove), a
 // name and options.
-func (s *session) user(ctx context.Context, term raft.Term, args []string) (*table, *Error) {
+func (s *session) user(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
 	if args[0] == "list" {
 		return s.listUsers(), nil
 	}
 	if len(args) < 2 {
-		return nil, protocolError("user %.64s requires the name of a user", args[0])
+		return nil, fault.Protocol("user %.64s requires the name of a user", args[0])
 	}
 	name := args[1]
 	if err := identity.CheckName(name); err != nil {
-		return nil, protocolError("%v", err)
+		return nil, fault.Protocol("%v", err)
 	}
 	o, failed := parseUserOptions(args[2:])
 	if failed != nil {
@@ -96,7 +97,7 @@ func (s *session) user(ctx context.Context, term raft.Term, args []string) (*tab
 	case "remove":
 		change.Action = commandpb.SetUser_ACTION_REMOVE
 	default:
-		return nil, protocolError("%.64q is not an action of user: use list, add, set, token, revoke or remove", args[0])
+		return nil, fault.Protocol("%.64q is not an action of user: use list, add, set, token, revoke or remove", args[0])
 	}
 	_, failed = s.proposeUser(ctx, term, change)
 	return &table{}, failed
@@ -115,20 +116,20 @@ func (n *Node) removesRight(change *commandpb.SetUser) bool {
 	return false
 }
 
-func (s *session) proposeUser(ctx context.Context, term raft.Term, change *commandpb.SetUser) (*engine.Result, *Error) {
-	return succeeded(s.node.propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: change}}))
+func (s *session) proposeUser(ctx context.Context, term raft.Term, change *commandpb.SetUser) (*engine.Result, *fault.Error) {
+	return fault.Succeeded(s.node.propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: change}}))
 }
 
 // issueCredential creates a credential for a user: a token or a certificate. The cluster does not store it, so the
 // result is the only copy.
-func (s *session) issueCredential(ctx context.Context, term raft.Term, change *commandpb.SetUser, o userOptions) (*table, *Error) {
+func (s *session) issueCredential(ctx context.Context, term raft.Term, change *commandpb.SetUser, o userOptions) (*table, *fault.Error) {
 	made, failed := s.node.stamp()
 	if failed != nil {
 		return nil, failed
 	}
 	if o.certificate {
 		if _, err := s.node.newestSigner(); err != nil {
-			return nil, busy(err.Error())
+			return nil, fault.Busy(err.Error())
 		}
 		change.User.Expires, change.Certificate = o.expires(made), true
 		result, failed := s.proposeUser(ctx, term, change)
@@ -137,22 +138,22 @@ func (s *session) issueCredential(ctx context.Context, term raft.Term, change *c
 		}
 		authority, err := s.node.newestSigner()
 		if err != nil {
-			return nil, outcomeUnknown(fmt.Errorf("the user exists, but the certificate cannot be signed: %w", err))
+			return nil, fault.OutcomeUnknown(fmt.Errorf("the user exists, but the certificate cannot be signed: %w", err))
 		}
 		credential, err := authority.NewUserCredential(change.User.Name, result.Index)
 		if err != nil {
-			return nil, outcomeUnknown(fmt.Errorf("the user exists, but signing the certificate failed: %w", err))
+			return nil, fault.OutcomeUnknown(fmt.Errorf("the user exists, but signing the certificate failed: %w", err))
 		}
 		s.node.settleAuthorities(ctx)
 		return &table{columns: []string{"certificate"}, rows: [][]any{{string(credential.PEM())}}}, nil
 	}
 	known, err := s.node.authorities()
 	if err != nil {
-		return nil, busy(err.Error())
+		return nil, fault.Busy(err.Error())
 	}
 	token, err := identity.NewUserToken(change.User.Name, known.Trusted[0])
 	if err != nil {
-		return nil, protocolError("%v", err)
+		return nil, fault.Protocol("%v", err)
 	}
 	hash := identity.UserTokenHash(token.Secret())
 	change.Token = &commandpb.UserToken{Hash: hash[:], Label: o.label, Expires: o.expires(made)}
@@ -165,7 +166,7 @@ func (s *session) issueCredential(ctx context.Context, term raft.Term, change *c
 	// The authority may have been replaced in the meantime. The token must contain the newest authority as of the
 	// token's entry.
 	if known, err = s.node.authorities(); err != nil {
-		return nil, outcomeUnknown(fmt.Errorf("the user exists, but the token cannot be created: %w", err))
+		return nil, fault.OutcomeUnknown(fmt.Errorf("the user exists, but the token cannot be created: %w", err))
 	}
 	token.Pin(known.Trusted[0])
 	s.node.settleAuthorities(ctx)
@@ -173,10 +174,10 @@ func (s *session) issueCredential(ctx context.Context, term raft.Term, change *c
 }
 
 // changeUser changes the properties that are specified in the options.
-func (s *session) changeUser(ctx context.Context, term raft.Term, change *commandpb.SetUser, o userOptions) (*table, *Error) {
+func (s *session) changeUser(ctx context.Context, term raft.Term, change *commandpb.SetUser, o userOptions) (*table, *fault.Error) {
 	user, known := s.node.engine.Users().Get(change.User.Name)
 	if !known {
-		return nil, protocolError("user %q: %v", change.User.Name, engine.ErrUserUnknown)
+		return nil, fault.Protocol("user %q: %v", change.User.Name, engine.ErrUserUnknown)
 	}
 	made, failed := s.node.stamp()
 	if failed != nil {

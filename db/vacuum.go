@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -35,18 +36,18 @@ type vacuumer struct {
 }
 
 // step proposes an entry. It returns the number of pages that remain unused.
-func (v *vacuumer) step(ctx context.Context, n *Node, term raft.Term) (unused int64, index raft.Index, failed *Error) {
+func (v *vacuumer) step(ctx context.Context, n *Node, term raft.Term) (unused int64, index raft.Index, failed *fault.Error) {
 	v.pages = max(v.pages, 1)
 	sql := fmt.Sprintf("PRAGMA incremental_vacuum(%d); PRAGMA freelist_count", v.pages)
 	began := time.Now()
-	result, failed := succeeded(n.propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_Script{
+	result, failed := fault.Succeeded(n.propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_Script{
 		Script: &commandpb.Script{Statements: []*sqlpb.Statement{{Sql: sql}}}}}))
 	if failed != nil {
 		return 0, 0, failed
 	}
 	count, err := wire.DecodeRows(result.Statements[len(result.Statements)-1].Rows, 1, 1)
 	if err != nil {
-		return 0, 0, sqlError(err)
+		return 0, 0, fault.FromEngine(err)
 	}
 	took := time.Since(began)
 	if v.fastest == 0 || took < v.fastest {
@@ -69,7 +70,7 @@ func (e *execution) isVacuum() bool {
 
 // vacuum executes a VACUUM. It returns as many pages as are unused when it begins, so that it ends although other clients
 // delete rows. If it fails, the pages that it has already returned stay with the file system.
-func (e *execution) vacuum(ctx context.Context, term raft.Term) *Error {
+func (e *execution) vacuum(ctx context.Context, term raft.Term) *fault.Error {
 	var v vacuumer
 	unused, index, failed := v.step(ctx, e.node, term)
 	for left := unused; left > 0 && unused > 0 && failed == nil; {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -35,7 +36,7 @@ const (
 
 // verify implements the verb by which every member hashes its content as of one entry. It runs on the leader and
 // returns the hashes.
-func (s *session) verify(ctx context.Context, term raft.Term, _ []string) (*table, *Error) {
+func (s *session) verify(ctx context.Context, term raft.Term, _ []string) (*table, *fault.Error) {
 	id := binary.BigEndian.AppendUint64(nil, rand.Uint64()|1)
 	hexID := hex.EncodeToString(id)
 	n := s.node
@@ -45,7 +46,7 @@ func (s *session) verify(ctx context.Context, term raft.Term, _ []string) (*tabl
 		return nil, failed
 	}
 	rows := inParallel(n.Members(), func(m Member) []any {
-		h := awaitHash(ctx, func(ctx context.Context) (hashing, *Error) { return n.askHash(ctx, m.ID, hexID, result.Index) })
+		h := awaitHash(ctx, func(ctx context.Context) (hashing, *fault.Error) { return n.askHash(ctx, m.ID, hexID, result.Index) })
 		if h.why != "" {
 			return []any{int64(m.ID), m.Name, int64(result.Index), nil, nil, nil, h.why}
 		}
@@ -107,7 +108,7 @@ func (h hashing) String() string {
 
 // awaitHash queries a member until it has a hash or reports that it will have none. It ends when the member has made no
 // progress for verifyPatience.
-func awaitHash(ctx context.Context, ask func(context.Context) (hashing, *Error)) hashing {
+func awaitHash(ctx context.Context, ask func(context.Context) (hashing, *fault.Error)) hashing {
 	last := hashing{rows: -1, applied: -1}
 	for since := time.Now(); ; {
 		asking, cancel := context.WithDeadline(ctx, since.Add(verifyPatience))
@@ -135,7 +136,7 @@ func awaitHash(ctx context.Context, ask func(context.Context) (hashing, *Error))
 func (h hashing) ended() bool { return h.hash != "" || h.why != "" }
 
 // askHash queries the progress of a member.
-func (n *Node) askHash(ctx context.Context, id raft.ID, hexID string, index raft.Index) (hashing, *Error) {
+func (n *Node) askHash(ctx context.Context, id raft.ID, hexID string, index raft.Index) (hashing, *fault.Error) {
 	if id == n.self.Node {
 		return n.hashing(ctx, hexID, index)
 	}
@@ -147,7 +148,7 @@ func (n *Node) askHash(ctx context.Context, id raft.ID, hexID string, index raft
 		n.log.Warn("cannot query the hash of a member", "node", n.self.Node, "peer", id, "err", failed)
 		switch failed.Class {
 		case sqlpb.Class_CLASS_NO_QUORUM, sqlpb.Class_CLASS_OUTCOME_UNKNOWN: // the same classes as for requests of clients
-			return hashing{}, &Error{Class: failed.Class, Message: "the connection to the node was lost"}
+			return hashing{}, &fault.Error{Class: failed.Class, Message: "the connection to the node was lost"}
 		}
 		return hashing{}, failed
 	}
@@ -156,7 +157,7 @@ func (n *Node) askHash(ctx context.Context, id raft.ID, hexID string, index raft
 			return h, nil
 		}
 	}
-	return hashing{}, protocolError("the node sent an invalid answer")
+	return hashing{}, fault.Protocol("the node sent an invalid answer")
 }
 
 // row returns h in the form that hashingOf reads.
@@ -176,10 +177,10 @@ func hashingOf(row []any) (h hashing, ok bool) {
 }
 
 // verified implements the verb by which the leader queries the progress of a member.
-func (s *session) verified(ctx context.Context, _ raft.Term, args []string) (*table, *Error) {
+func (s *session) verified(ctx context.Context, _ raft.Term, args []string) (*table, *fault.Error) {
 	index, err := strconv.ParseUint(args[1], 10, 63)
 	if err != nil {
-		return nil, protocolError("%q is not an index", args[1])
+		return nil, fault.Protocol("%q is not an index", args[1])
 	}
 	h, failed := s.node.hashing(ctx, args[0], raft.Index(index))
 	if failed != nil {
@@ -190,10 +191,10 @@ func (s *session) verified(ctx context.Context, _ raft.Term, args []string) (*ta
 
 // hashing returns the progress of this node in the verification that the entry at index started. It waits at most
 // verifyTurn for the hash.
-func (n *Node) hashing(ctx context.Context, hexID string, index raft.Index) (hashing, *Error) {
+func (n *Node) hashing(ctx context.Context, hexID string, index raft.Index) (hashing, *fault.Error) {
 	var id [8]byte
 	if b, err := hex.DecodeString(hexID); err != nil || copy(id[:], b) != len(id) {
-		return hashing{}, protocolError("%q is not the ID of a verification", hexID)
+		return hashing{}, fault.Protocol("%q is not the ID of a verification", hexID)
 	}
 	ctx, cancel := context.WithTimeout(ctx, verifyTurn)
 	defer cancel()
@@ -221,17 +222,17 @@ func (n *Node) hashing(ctx context.Context, hexID string, index raft.Index) (has
 
 // set implements the verb that changes cluster settings. It changes all given settings or none. An empty value selects
 // the default.
-func (s *session) set(ctx context.Context, term raft.Term, args []string) (*table, *Error) {
+func (s *session) set(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
 	settings := make(map[string]string)
 	for _, arg := range args {
 		name, value, ok := strings.Cut(arg, "=")
 		if !ok {
-			return nil, protocolError("%q is not NAME=VALUE; .status shows the settings", arg)
+			return nil, fault.Protocol("%q is not NAME=VALUE; .status shows the settings", arg)
 		}
 		settings[name] = value
 	}
 	if err := engine.CheckSettings(settings); err != nil {
-		return nil, protocolError("%v", err)
+		return nil, fault.Protocol("%v", err)
 	}
 	failed := s.node.proposeMember(ctx, term, &commandpb.Command{Body: &commandpb.Command_ChangeSettings{
 		ChangeSettings: &commandpb.ChangeSettings{Settings: settings}}})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -15,8 +16,8 @@ import (
 // progress, the result contains the reason. The answers of a member are returned unchanged.
 func TestAwaitHash(t *testing.T) {
 	const slow = verifyPatience - time.Second
-	answers := func(took time.Duration, list ...hashing) func(context.Context) (hashing, *Error) {
-		return func(ctx context.Context) (hashing, *Error) {
+	answers := func(took time.Duration, list ...hashing) func(context.Context) (hashing, *fault.Error) {
+		return func(ctx context.Context) (hashing, *fault.Error) {
 			if _, ended := pause(ctx, took, nil); ended != nil {
 				return hashing{}, ended
 			}
@@ -27,16 +28,18 @@ func TestAwaitHash(t *testing.T) {
 			return h, nil
 		}
 	}
-	never := func(ctx context.Context) (hashing, *Error) {
+	never := func(ctx context.Context) (hashing, *fault.Error) {
 		<-ctx.Done()
-		return hashing{}, ended(ctx)
+		return hashing{}, fault.Ended(ctx)
 	}
 	behind := func(applied int64) hashing { return hashing{rows: -1, applied: applied} }
 	hashed := func(rows int64) hashing { return hashing{rows: rows, applied: 9} }
-	lost := func(context.Context) (hashing, *Error) { return hashing{}, noLeader("the connection was lost") }
+	lost := func(context.Context) (hashing, *fault.Error) {
+		return hashing{}, fault.NoLeader("the connection was lost")
+	}
 	const stuck = "it has hashed 7 rows, and made no progress for 30s"
 	for name, test := range map[string]struct {
-		ask  func(context.Context) (hashing, *Error)
+		ask  func(context.Context) (hashing, *fault.Error)
 		want string
 		most time.Duration
 	}{
@@ -51,9 +54,9 @@ func TestAwaitHash(t *testing.T) {
 		"is stuck":              {answers(0, behind(1), hashed(7)), stuck, verifyPatience + time.Second},
 		"reports less progress": {answers(time.Second, hashed(7), hashed(6), behind(9)), stuck, verifyPatience + 3*time.Second},
 		"is silent":             {never, "no answer for 30s", verifyPatience},
-		"stops answering": {func() func(context.Context) (hashing, *Error) {
+		"stops answering": {func() func(context.Context) (hashing, *fault.Error) {
 			once := answers(0, hashed(7))
-			return func(ctx context.Context) (h hashing, failed *Error) {
+			return func(ctx context.Context) (h hashing, failed *fault.Error) {
 				h, failed = once(ctx)
 				once = never
 				return h, failed

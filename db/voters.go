@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 )
@@ -15,7 +16,7 @@ import (
 
 // adjustVoters makes at most one change of the voters if this node is the leader. It returns the node that the change
 // concerns, and the error if it failed.
-func (n *Node) adjustVoters(ctx context.Context) (peer raft.ID, failed *Error) {
+func (n *Node) adjustVoters(ctx context.Context) (peer raft.ID, failed *fault.Error) {
 	ctx, cancel := n.bounded(ctx) // long enough for the end of an open transaction
 	defer cancel()
 	status := n.replica.Status()
@@ -68,7 +69,7 @@ func (n *Node) missingVoter(status *raft.Status, after time.Duration) (away raft
 }
 
 // swapVoter promotes fresh and demotes away in one step.
-func (n *Node) swapVoter(ctx context.Context, fresh, away raft.ID) *Error {
+func (n *Node) swapVoter(ctx context.Context, fresh, away raft.ID) *fault.Error {
 	if failed := n.checkMajority(ctx, away, fresh); failed != nil {
 		return failed
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
@@ -72,14 +73,14 @@ func (s *session) watch(ctx context.Context, id uint64, _ []string) *sqlpb.Serve
 			return out.sendRow(string(text))
 		})
 	}
-	return failure(id, protocolError("the reports of this node have ended: %v", err))
+	return fault.Frame(id, fault.Protocol("the reports of this node have ended: %v", err))
 }
 
 // reportTo sends the reports of this node until ctx or the node ends, or send fails. Meanwhile the node traces log entries.
 func (n *Node) reportTo(ctx context.Context, send func(watch.Report) error) error {
 	ctx, leave, ok := n.enter(ctx)
 	if !ok {
-		return errClosing
+		return fault.ErrClosing
 	}
 	defer leave()
 	defer n.tracer.Watch()()

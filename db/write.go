@@ -13,20 +13,21 @@ import (
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
 )
 
 // propose adds the time and the seed to a command, proposes it in term, and returns its result after this node has
 // applied it. Errors are those of proposalError. The error of an applied command is in its result.
-func (n *Node) propose(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *Error) {
+func (n *Node) propose(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *fault.Error) {
 	result, _, failed := n.proposeChanges(ctx, term, c, 0)
 	return result, failed
 }
 
 // proposeChanges is propose for a command that changes pages with up to so many bytes. It also returns how long the command
 // waited for other writers.
-func (n *Node) proposeChanges(ctx context.Context, term raft.Term, c *commandpb.Command, changed uint64) (_ *engine.Result, waited time.Duration, _ *Error) {
+func (n *Node) proposeChanges(ctx context.Context, term raft.Term, c *commandpb.Command, changed uint64) (_ *engine.Result, waited time.Duration, _ *fault.Error) {
 	ctx, cancel := n.bounded(ctx)
 	defer cancel()
 	began := time.Now()
@@ -43,19 +44,19 @@ func (n *Node) proposeChanges(ctx context.Context, term raft.Term, c *commandpb.
 
 // submit is proposeChanges for a caller that has entered the gate. free is the disk space in bytes that enough voters are
 // known to have, or 0.
-func (n *Node) submit(ctx context.Context, term raft.Term, c *commandpb.Command, changed, free uint64) (*engine.Result, *Error) {
+func (n *Node) submit(ctx context.Context, term raft.Term, c *commandpb.Command, changed, free uint64) (*engine.Result, *fault.Error) {
 	stamp, failed := n.stamp()
 	if failed != nil {
 		return nil, failed
 	}
 	if err := n.engine.Admit(c); err != nil {
-		return nil, denied("%v", err)
+		return nil, fault.Denied("%v", err)
 	}
 	c.Version, c.Time = command.LeastVersion(c), stamp
 	c.Seed = rand.Uint64()
 	data, err := command.Encode(c)
 	if err != nil {
-		return nil, tooLarge("%v", err)
+		return nil, fault.TooLarge("%v", err)
 	}
 	reserved := false
 	if bytes := writeCopies*uint64(len(data)) + pageCopies*changed; bytes > free || n.replica.RoomErr() != nil {
@@ -75,7 +76,7 @@ func (n *Node) submit(ctx context.Context, term raft.Term, c *commandpb.Command,
 	n.measured.commits.Since(began)
 	result, ok := applied.Result.(*engine.Result)
 	if !ok {
-		return nil, outcomeUnknown(fmt.Errorf("entry %v was applied with a %T as its result", applied.ID, applied.Result))
+		return nil, fault.OutcomeUnknown(fmt.Errorf("entry %v was applied with a %T as its result", applied.ID, applied.Result))
 	}
 	return result, nil
 }
@@ -92,8 +93,8 @@ func digest(request proto.Message) uint64 {
 }
 
 // proposeMember is propose for a command about the cluster. It also returns the error of the applied command.
-func (n *Node) proposeMember(ctx context.Context, term raft.Term, c *commandpb.Command) *Error {
-	_, failed := succeeded(n.propose(ctx, term, c))
+func (n *Node) proposeMember(ctx context.Context, term raft.Term, c *commandpb.Command) *fault.Error {
+	_, failed := fault.Succeeded(n.propose(ctx, term, c))
 	return failed
 }
 

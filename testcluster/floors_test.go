@@ -76,6 +76,8 @@ var floors = map[string]int{
 	"/db/sqlite/internal/hook":       5,
 	"/db/httpapi/internal/pieces":    61,
 	"/db/httpapi/internal/shape":     61,
+
+	"/db/internal/fault": 61,
 }
 
 // doors lists external packages that only some packages may import.

@@ -1,0 +1,124 @@
+package fault
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// Result codes of SQLite for errors that rsqld itself detects (sqlite.org/rescode.html).
+const (
+	codeError        = 1
+	codeBusy         = 5
+	codeBusySnapshot = 517
+	codeReadOnly     = 8
+	codeInterrupt    = 9
+	CodeFull         = 13
+	codeTooBig       = 18
+	codeAuth         = 23
+	codeRange        = 25
+	CodeForeignKey   = 787
+)
+
+// FullText begins the message of an error with CodeFull.
+const FullText = "database or disk is full: "
+
+func Protocol(format string, args ...any) *Error {
+	return &Error{Class: sqlpb.Class_CLASS_PROTOCOL, Message: fmt.Sprintf(format, args...)}
+}
+
+// Panicked returns the error for a request that ended with a panic.
+func Panicked() *Error {
+	return Protocol("the node failed while it served the session, and its log contains the reason; whether the request was executed is unknown")
+}
+
+func Denied(format string, args ...any) *Error {
+	return &Error{Class: sqlpb.Class_CLASS_DENIED, Message: fmt.Sprintf(format, args...)}
+}
+
+func TooLarge(format string, args ...any) *Error {
+	return &Error{Class: sqlpb.Class_CLASS_TOO_LARGE, Message: fmt.Sprintf(format, args...)}
+}
+
+// ReadOnly returns the error of a write that the session, the request or the transaction does not permit.
+func ReadOnly(format string, args ...any) *Error {
+	e := Denied("attempt to write a readonly database: "+format, args...)
+	e.Code, e.Extended = codeReadOnly, codeReadOnly
+	return e
+}
+
+// Busy returns an error for a request that changed nothing because another operation blocks it.
+func Busy(why string) *Error {
+	return &Error{Class: sqlpb.Class_CLASS_BUSY, Retry: sqlpb.Retry_RETRY_SAME, Code: codeBusy, Extended: codeBusy,
+		Message: "database is locked: " + why, Unchanged: true}
+}
+
+// BusyTransaction returns an error for a transaction that was rolled back because of other sessions.
+func BusyTransaction(why string) *Error {
+	e := Busy(why)
+	e.Retry, e.Extended, e.Unchanged = sqlpb.Retry_RETRY_TRANSACTION, codeBusySnapshot, false
+	return e
+}
+
+func ShuttingDown() *Error {
+	return &Error{Class: sqlpb.Class_CLASS_SHUTTING_DOWN, Retry: sqlpb.Retry_RETRY_SAME,
+		Message: "this node is shutting down; connect to another"}
+}
+
+func Quarantined(why error) *Error {
+	e := ShuttingDown()
+	e.Message = fmt.Sprintf("%v; connect to another node", why)
+	return e
+}
+
+func NoLeader(message string) *Error {
+	return &Error{Class: sqlpb.Class_CLASS_NO_QUORUM, Retry: sqlpb.Retry_RETRY_SAME, Message: message}
+}
+
+// Stale returns the error of a read for which this node has not applied enough entries.
+func Stale(format string, args ...any) *Error {
+	return &Error{Class: sqlpb.Class_CLASS_STALE, Retry: sqlpb.Retry_RETRY_SAME, Message: "stale: " + fmt.Sprintf(format, args...)}
+}
+
+// TransactionState returns SQLite's error for a request that is invalid in the current state of the transaction.
+func TransactionState(message string) *Error {
+	return &Error{Class: sqlpb.Class_CLASS_SQL, Code: codeError, Extended: codeError, Offset: -1, Message: message}
+}
+
+func OutcomeUnknown(err error) *Error {
+	return &Error{Class: sqlpb.Class_CLASS_OUTCOME_UNKNOWN,
+		Message: fmt.Sprintf("the outcome of the write is unknown: %v; read before writing it again", err)}
+}
+
+// Executed returns the error for a write that is committed at index, and whose answer cannot be delivered because of why.
+func Executed(index raft.Index, why *Error) *Error {
+	return &Error{Class: sqlpb.Class_CLASS_TOO_LARGE, Applied: true, Index: index,
+		Message: fmt.Sprintf("the write was executed at index %d, but its rows cannot be delivered: %s; do not repeat it", index, why.Message)}
+}
+
+// Ended returns the error for a request that ctx ended before it changed anything.
+func Ended(ctx context.Context) *Error {
+	e := Interrupted("cancelled by the client")
+	e.Unchanged = true
+	switch cause := context.Cause(ctx); {
+	case errors.Is(cause, ErrClosing), errors.Is(cause, transport.ErrClosed): // the latter if the endpoint closed first
+		return ShuttingDown()
+	case errors.Is(cause, engine.ErrReaderTimeout):
+		e.Message = interruptedText + cause.Error()
+	case errors.Is(cause, context.DeadlineExceeded):
+		e.Message = interruptedText + "the deadline passed before the request was complete"
+	}
+	return e
+}
+
+const interruptedText = "interrupted: "
+
+// Interrupted returns the error of a request that was ended early.
+func Interrupted(why string) *Error {
+	return &Error{Class: sqlpb.Class_CLASS_CANCELLED, Code: codeInterrupt, Extended: codeInterrupt, Offset: -1, Message: interruptedText + why}
+}
