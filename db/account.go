@@ -12,6 +12,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -263,7 +264,7 @@ func keySessionID(user, key string) (id [16]byte) {
 // node that knows no voter yet has just joined. It is connected only to the members that admitted it, and accepts their
 // reports.
 func (n *Node) updateAge(peer raft.ID, age int64) {
-	if !isClosed(n.opened) {
+	if !task.IsClosed(n.opened) {
 		return
 	}
 	if c := n.replica.Status().Configuration; len(c.Voters) > 0 && !c.Voter(peer) {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -13,7 +14,7 @@ import (
 func TestMayRead(t *testing.T) {
 	n := openUnit(t)
 	for known := false; !known; _, known = n.member(n.self.Node) { // the log adds the node's own row
-		if _, ended := pause(t.Context(), time.Millisecond, nil); ended != nil {
+		if _, ended := task.Pause(t.Context(), time.Millisecond, nil); ended != nil {
 			t.Fatal(ended)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 )
@@ -86,7 +87,7 @@ func (n *Node) seekMembers(ctx context.Context) {
 		} else if leader != 0 {
 			rest = idleInterval
 		}
-		if !sleep(ctx, transport.UntilNext(rest)) {
+		if !task.Sleep(ctx, transport.UntilNext(rest)) {
 			return
 		}
 		rest = min(2*rest, maxSeekInterval)

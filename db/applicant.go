@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
@@ -152,7 +153,7 @@ func (a *applicant) query(ctx context.Context, address string) (*joinpb.JoinAnsw
 	for {
 		answer, err := transport.Ask(ctx, address, a.node.secret, &joinpb.JoinRequest{Version: joinVersion, Purpose: joinpb.JoinRequest_PURPOSE_QUERY},
 			transport.DialOptions{Socket: a.node.config.DialSocket})
-		if errors.Is(err, transport.ErrRefused) && sleep(ctx, joinRetry) {
+		if errors.Is(err, transport.ErrRefused) && task.Sleep(ctx, joinRetry) {
 			continue // a node refuses connections for a moment when it becomes a member
 		}
 		if err == nil && answer.Error != "" {
@@ -186,7 +187,7 @@ func Init(ctx context.Context, address, secret string) (cluster [16]byte, create
 		case answer.Founding:
 			created = true
 		}
-		if !sleep(ctx, joinRetry) {
+		if !task.Sleep(ctx, joinRetry) {
 			return cluster, created, errors.Join(fmt.Errorf("%s does not answer as a member yet: see its log", address), err)
 		}
 	}

@@ -53,7 +53,7 @@ func (n *Node) startArchive() {
 		Epoch: n.self.Epoch.String(), Program: ArchiveProgram(n.config.Versions), Keep: n.config.ArchiveKeep,
 		Now: archived{n}.now, Logger: n.log})
 	n.archive.Store(u)
-	n.group.Go(func() { u.Run(n.ctx) })
+	n.life.Go(func() { u.Run(n.life.Context()) })
 }
 
 // flushArchive uploads the last entries before the node stops. The wait is limited, because the log keeps them.

@@ -11,6 +11,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 )
@@ -109,7 +110,7 @@ func (n *Node) updateKeys(change func(identity.Keys) (identity.Keys, error)) err
 
 // storeKey is the OnKey callback of the transport. It returns after the key is durable.
 func (n *Node) storeKey(from raft.ID, der []byte) error {
-	if !isClosed(n.opened) {
+	if !task.IsClosed(n.opened) {
 		return errors.New("this node is starting")
 	}
 	if !n.replica.Status().Configuration.Voter(from) {
@@ -221,7 +222,7 @@ func (n *Node) offerKey(ctx context.Context, authority *identity.Authority) *fau
 	if configuration.Joint() {
 		return fault.Busy("the voters are being changed")
 	}
-	errs := inParallel(configuration.Voters, func(id raft.ID) error {
+	errs := task.InParallel(configuration.Voters, func(id raft.ID) error {
 		if id == n.self.Node {
 			return nil
 		}
@@ -254,7 +255,7 @@ func (n *Node) finishRotation(ctx context.Context, term raft.Term, force bool) *
 func (n *Node) awaitAuthorities(ctx context.Context) *table {
 	ctx, cancel := context.WithTimeout(ctx, rotationTimeout)
 	defer cancel()
-	rows := inParallel(n.Members(), func(m Member) []any { return []any{int64(m.ID), m.Name, n.awaitMember(ctx, m.ID)} })
+	rows := task.InParallel(n.Members(), func(m Member) []any { return []any{int64(m.ID), m.Name, n.awaitMember(ctx, m.ID)} })
 	return &table{columns: []string{"id", "name", "state"}, rows: rows}
 }
 
@@ -279,7 +280,7 @@ func (n *Node) awaitMember(ctx context.Context, id raft.ID) string {
 		if err == nil && n.authoritiesOf(ctx, id) == known.String() {
 			return "ready"
 		}
-		if !sleep(ctx, housekeepingInterval) {
+		if !task.Sleep(ctx, housekeepingInterval) {
 			return "not ready: see its log"
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -61,7 +62,7 @@ func (n *Node) catchUpBriefly(ctx context.Context) *fault.Error {
 		return n.noQuorum()
 	}
 	for n.replica.Applied() < p.index {
-		if n.isCatchingUp() || !sleep(bounded, holdRetry) {
+		if n.isCatchingUp() || !task.Sleep(bounded, holdRetry) {
 			return n.catchingUp()
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -42,7 +43,7 @@ func (n *Node) maintainCertificate(ctx context.Context) {
 			logged = text
 			n.log.Warn("the node's certificate could not be renewed yet", "node", n.self.Node, "expires", n.identity.Load().Certificate.Leaf.NotAfter, "err", err)
 		}
-		if _, ended := pause(ctx, rest, n.renewal); ended != nil {
+		if _, ended := task.Pause(ctx, rest, n.renewal); ended != nil {
 			return
 		}
 	}

@@ -34,7 +34,7 @@ func (s *session) watchClient() (stop func()) {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(stream.Context())
-	s.node.group.Go(func() {
+	s.node.life.Go(func() {
 		if s.awaitSilence(ctx, stream) {
 			s.node.log.Info("a client that holds the write lock does not answer", "node", s.node.self.Node, "session", shownID(s.id), "client", s.caller())
 			s.stop(errClientSilent)

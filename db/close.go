@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -34,7 +33,7 @@ func (n *Node) Abort(context.Context) error {
 func (n *Node) close(before func()) error {
 	n.closing.Do(func() {
 		before()
-		n.cancel(fault.ErrClosing)
+		n.life.End()
 		n.closeErr = n.closeParts()
 		n.log.Info("node is down", "node", n.self.Node)
 	})
@@ -47,13 +46,11 @@ func (n *Node) close(before func()) error {
 func (n *Node) drain(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, closeWait)
 	defer cancel()
-	n.entering.Lock()
-	n.closed = true
+	n.life.Drain()
 	var idle []<-chan struct{}
 	for _, s := range n.sessions.all() {
 		idle = append(idle, s.leave(ctx))
 	}
-	n.entering.Unlock()
 	for _, c := range idle {
 		<-c
 	}
@@ -101,7 +98,7 @@ func (n *Node) closeParts() error {
 	if n.endpoint != nil {
 		errs = append(errs, n.endpoint.Close())
 	}
-	n.group.Wait()
+	n.life.Wait()
 	if n.replica != nil {
 		errs = append(errs, n.replica.Close())
 	}

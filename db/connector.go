@@ -62,18 +62,16 @@ func (n *Node) FreeMemory(client string, bytes int) { n.endpoint.FreeText(client
 // openLocal opens a session for a client in this process. hold takes memory for a request of a number of bytes; it may
 // be nil. openLocal calls leave when the session has ended.
 func (n *Node) openLocal(s *session, hold func(context.Context, int) error, leave func()) (driver.Stream, error) {
-	n.entering.Lock()
-	defer n.entering.Unlock()
-	if n.closed {
-		return nil, errNodeClosed
-	}
-	client, node := newPipe(n.ctx.Done())
+	client, node := newPipe(n.life.Context().Done())
 	node.hold, s.stream = hold, node
-	n.group.Go(func() {
+	started := n.life.TryGo(func() {
 		defer leave()
 		defer node.finish()
 		n.serve(node.ctx, s)
 	})
+	if !started {
+		return nil, errNodeClosed
+	}
 	return client, nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 )
@@ -59,7 +60,7 @@ func judgeChains(mine uint64, voters []raft.ID, chains map[raft.ID]uint64) verdi
 // watchChains compares chains while entries are applied, until the node closes.
 func (n *Node) watchChains(ctx context.Context) {
 	judged, last := raft.Index(0), raft.Index(0)
-	for sleep(ctx, transport.UntilNext(chainInterval)) {
+	for task.Sleep(ctx, transport.UntilNext(chainInterval)) {
 		// The other nodes have applied this index by now, or will soon.
 		at := last
 		last = n.engine.Applied()
@@ -116,7 +117,7 @@ func (n *Node) updateFitness() {
 func (n *Node) askChains(ctx context.Context, voters []raft.ID, at raft.Index) map[raft.ID]uint64 {
 	ctx, cancel := context.WithTimeout(ctx, n.answerTimeout(chainTimeout))
 	defer cancel()
-	answers := inParallel(voters, func(id raft.ID) (rows [][]any) {
+	answers := task.InParallel(voters, func(id raft.ID) (rows [][]any) {
 		if id != n.self.Node {
 			rows, _ = n.ask(ctx, id, "chain", strconv.FormatUint(uint64(at), 10)) // there are no rows after an error
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -124,7 +125,7 @@ func (n *Node) watchAge(ctx context.Context) {
 		_, _ = n.prove(bounded) // without a leader the data become older
 		cancel()
 		_ = n.checkReplication() // checkReady reports it
-		if !sleep(ctx, transport.UntilNext(proofInterval)) {
+		if !task.Sleep(ctx, transport.UntilNext(proofInterval)) {
 			return
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 )
@@ -57,7 +58,7 @@ type healer struct {
 func (n *Node) heal(ctx context.Context) {
 	for {
 		n.healOnce(ctx, time.Now())
-		if !sleep(ctx, transport.UntilNext(healInterval)) {
+		if !task.Sleep(ctx, transport.UntilNext(healInterval)) {
 			return
 		}
 	}
@@ -152,7 +153,7 @@ func (s *session) snapshot(_ context.Context, _ raft.Term, args []string) (*tabl
 	if !n.healer.sending.TryLock() {
 		return nil, fault.Busy("this node is sending another snapshot")
 	}
-	n.group.Go(func() {
+	n.life.Go(func() {
 		defer n.healer.sending.Unlock()
 		if err := n.sendRequestedSnapshot(s.peer, raft.Index(index)); err != nil {
 			n.log.Warn("cannot send the snapshot that a peer requested", "node", n.self.Node, "peer", s.peer, "err", err)
@@ -163,7 +164,7 @@ func (s *session) snapshot(_ context.Context, _ raft.Term, args []string) (*tabl
 
 // sendRequestedSnapshot sends a snapshot of an index or a later one to a peer.
 func (n *Node) sendRequestedSnapshot(to raft.ID, index raft.Index) error {
-	ctx, cancel := context.WithTimeout(n.ctx, snapshotWait)
+	ctx, cancel := context.WithTimeout(n.life.Context(), snapshotWait)
 	defer cancel()
 	if err := n.replica.WaitApplied(ctx, index); err != nil {
 		return err
@@ -174,5 +175,5 @@ func (n *Node) sendRequestedSnapshot(to raft.ID, index raft.Index) error {
 	}
 	defer image.Close()
 	n.log.Info("sending the snapshot that a peer requested", "peer", to, "index", image.Meta().Applied.Index, "bytes", image.Meta().Size)
-	return n.snapshots.SendSnapshot(n.ctx, to, image)
+	return n.snapshots.SendSnapshot(n.life.Context(), to, image)
 }

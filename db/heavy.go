@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -139,7 +140,7 @@ func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *command
 		if failed == nil || !failed.NoSpace || time.Since(since) > e.node.noLeaderWait() {
 			return result, failed
 		}
-		if !sleep(ctx, holdRetry) {
+		if !task.Sleep(ctx, holdRetry) {
 			return nil, failed
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -52,7 +53,7 @@ func (i *impostor) await(what string, done func() bool) {
 	ctx, cancel := context.WithTimeout(i.Context(), 20*time.Second)
 	defer cancel()
 	for !done() {
-		if _, ended := pause(ctx, 5*time.Millisecond, nil); ended != nil {
+		if _, ended := task.Pause(ctx, 5*time.Millisecond, nil); ended != nil {
 			i.Fatalf("waiting for %s", what)
 		}
 	}

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 )
@@ -47,14 +47,14 @@ func (n *Node) hold(ctx context.Context, attempt func(leader raft.ID, term raft.
 				return failed.Final(unknown)
 			}
 			left = min(left-time.Since(since), holdRetry)
-			if isClosed(changed) {
+			if task.IsClosed(changed) {
 				left = holdRetry // the leader has changed: try the new one
 			}
 		}
 		if left <= 0 || time.Since(begun) > n.config.Timeout {
 			return failed.Final(unknown)
 		}
-		if _, err := pause(ctx, left, changed); err != nil {
+		if _, err := task.Pause(ctx, left, changed); err != nil {
 			return err.Final(unknown)
 		}
 	}
@@ -148,7 +148,7 @@ func (n *Node) watchLeader(ctx context.Context) {
 		} else {
 			wait = max(0, n.noLeaderWait()-n.sinceQuorum())
 		}
-		woken, failed := pause(ctx, wait, changed)
+		woken, failed := task.Pause(ctx, wait, changed)
 		if failed != nil {
 			return
 		}
@@ -261,43 +261,4 @@ func (n *Node) blockedText() (text string) {
 func (n *Node) shownMember(id raft.ID) string {
 	m, _ := n.member(id)
 	return cmp.Or(m.Name, fmt.Sprintf("node %d", id))
-}
-
-// pause waits until wake is closed or the time d has passed. woken reports whether wake was closed. It returns an error
-// if ctx ends first.
-func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) (woken bool, failed *fault.Error) {
-	select {
-	case <-wake:
-		return true, nil
-	case <-time.After(d):
-		return false, nil
-	case <-ctx.Done():
-		return false, fault.Ended(ctx)
-	}
-}
-
-// sleep waits until the time d has passed. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	_, failed := pause(ctx, d, nil)
-	return failed == nil
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
-
-// inParallel calls f for all items concurrently and returns the results in the order of the items.
-func inParallel[T, R any](items []T, f func(T) R) []R {
-	results := make([]R, len(items))
-	var group sync.WaitGroup
-	for i, item := range items {
-		group.Go(func() { results[i] = f(item) })
-	}
-	group.Wait()
-	return results
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 )
@@ -41,7 +42,7 @@ func (n *Node) change(ctx context.Context, wanted func(raft.Configuration) (raft
 		case err == nil:
 			return nil
 		case errors.Is(err, raft.ErrChangePending):
-			if !sleep(ctx, holdRetry) {
+			if !task.Sleep(ctx, holdRetry) {
 				return fault.Busy("another change of the members is in progress")
 			}
 		default:
@@ -169,7 +170,7 @@ func (n *Node) lagging(ctx context.Context, ids []raft.ID) (behind []raft.ID) {
 	ctx, cancel := context.WithTimeout(ctx, n.answerTimeout(progressTimeout))
 	defer cancel()
 	commit := n.replica.Status().Commit
-	reached := inParallel(ids, func(id raft.ID) bool { return n.awaitApplied(ctx, id, commit) })
+	reached := task.InParallel(ids, func(id raft.ID) bool { return n.awaitApplied(ctx, id, commit) })
 	for i, id := range ids {
 		if !reached[i] {
 			behind = append(behind, id)
@@ -184,7 +185,7 @@ func (n *Node) awaitApplied(ctx context.Context, id raft.ID, index raft.Index) b
 		if state := n.queryState(ctx, id); state != nil && state[2].(int64) >= int64(index) {
 			return true
 		}
-		if !sleep(ctx, housekeepingInterval) {
+		if !task.Sleep(ctx, housekeepingInterval) {
 			return false
 		}
 	}
@@ -214,7 +215,7 @@ func (n *Node) awaitProgress(ctx context.Context, check func(*raft.Status) *faul
 		if failed == nil || time.Since(begun) > n.answerTimeout(progressTimeout) {
 			return failed
 		}
-		if _, ended := pause(ctx, housekeepingInterval, nil); ended != nil {
+		if _, ended := task.Pause(ctx, housekeepingInterval, nil); ended != nil {
 			return ended
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -105,7 +106,7 @@ func (n *Node) poll(ctx context.Context, check func() bool) {
 			_ = n.replica.WaitApplied(idle, next) // without an entry, the check is due too
 			cancel()
 		}
-		if !sleep(ctx, housekeepingInterval-time.Since(begun)) {
+		if !task.Sleep(ctx, housekeepingInterval-time.Since(begun)) {
 			return
 		}
 	}
@@ -141,7 +142,7 @@ func (n *Node) housekeeping(ctx context.Context) {
 			}
 		}
 		if announced || failed != nil {
-			sleep(ctx, choreDelay) // poll returns if ctx has ended
+			task.Sleep(ctx, choreDelay) // poll returns if ctx has ended
 		}
 		return n.hasChores()
 	})

@@ -17,7 +17,7 @@ import (
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/offline"
 	"github.com/rsqld/rsqld/db/watch"
@@ -81,14 +81,8 @@ type Node struct {
 	lastLeader atomic.Uint64
 
 	// opened is closed when all parts of the node are ready. Earlier messages and requests wait or are dropped.
-	opened chan struct{}
-	ctx    context.Context // ends when the node closes, with ErrClosing
-	cancel context.CancelCauseFunc
-	// entering serializes the start of sessions with Close. group counts all goroutines of the node.
-	entering sync.Mutex
-	closed   bool
-	group    sync.WaitGroup
-
+	opened   chan struct{}
+	life     *task.Lifetime
 	closing  sync.Once
 	closeErr error
 }
@@ -107,9 +101,9 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	n.hub = watch.NewHub(members{n})
 	n.snapshots.node = n
 	n.followed.Store(new(string))
-	n.ctx, n.cancel = context.WithCancelCause(context.Background())
+	n.life = task.NewLifetime()
 	if n.dir, err = datadir.Open(full.Data); err != nil {
-		n.cancel(fault.ErrClosing)
+		n.life.End()
 		return nil, errors.Join(err, config.closeSockets())
 	}
 	_, size, err := n.diskSpace()
@@ -118,7 +112,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 		err = n.open(ctx)
 	}
 	if err != nil {
-		n.cancel(fault.ErrClosing)
+		n.life.End()
 		return nil, errors.Join(err, n.closeParts())
 	}
 	return n, nil
@@ -147,19 +141,19 @@ func (n *Node) open(ctx context.Context) error {
 	n.updateFitness()
 	close(n.opened)
 	n.updatePeers()
-	n.group.Go(func() { n.followMembers(n.ctx) })
-	n.group.Go(func() { n.housekeeping(n.ctx) })
-	n.group.Go(func() { n.seekMembers(n.ctx) })
-	n.group.Go(func() { n.watchLeader(n.ctx) })
-	n.group.Go(func() { n.watchClock(n.ctx) })
-	n.group.Go(func() { n.watchAge(n.ctx) })
-	n.group.Go(func() { n.watchSpace(n.ctx) })
-	n.group.Go(func() { n.maintainCertificate(n.ctx) })
-	n.group.Go(func() { n.watchUsers(n.ctx) })
-	n.group.Go(func() { n.heal(n.ctx) })
-	n.group.Go(func() { n.watchUploads(n.ctx) })
-	n.group.Go(func() { n.watchChains(n.ctx) })
-	n.group.Go(func() { n.watchUpgrade(n.ctx) })
+	n.life.Go(func() { n.followMembers(n.life.Context()) })
+	n.life.Go(func() { n.housekeeping(n.life.Context()) })
+	n.life.Go(func() { n.seekMembers(n.life.Context()) })
+	n.life.Go(func() { n.watchLeader(n.life.Context()) })
+	n.life.Go(func() { n.watchClock(n.life.Context()) })
+	n.life.Go(func() { n.watchAge(n.life.Context()) })
+	n.life.Go(func() { n.watchSpace(n.life.Context()) })
+	n.life.Go(func() { n.maintainCertificate(n.life.Context()) })
+	n.life.Go(func() { n.watchUsers(n.life.Context()) })
+	n.life.Go(func() { n.heal(n.life.Context()) })
+	n.life.Go(func() { n.watchUploads(n.life.Context()) })
+	n.life.Go(func() { n.watchChains(n.life.Context()) })
+	n.life.Go(func() { n.watchUpgrade(n.life.Context()) })
 	n.startArchive()
 	n.log.Info("node is up", "node", n.self.Node, "name", n.self.Name, "cluster", n.self.Cluster, "address", n.address)
 	return nil
@@ -371,26 +365,12 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 func (n *Node) stopClone(why error) {
 	select {
 	case <-n.opened:
-	case <-n.ctx.Done():
+	case <-n.life.Context().Done():
 		return
 	}
 	n.log.Error("the node stops because another process runs as the same node", "node", n.self.Node, "err", why)
 	n.replica.Fail(fmt.Errorf("%w; keep one of the two directories and delete the other: "+
 		"a new node joins the cluster with an empty one", why))
-}
-
-// enter registers a session. ok is false if the node is closing. The context ends with the node.
-// The caller must call leave when the session ends.
-func (n *Node) enter(parent context.Context) (ctx context.Context, leave func(), ok bool) {
-	n.entering.Lock()
-	defer n.entering.Unlock()
-	if n.closed {
-		return nil, nil, false
-	}
-	n.group.Add(1)
-	ctx, end := context.WithCancelCause(parent)
-	unhook := context.AfterFunc(n.ctx, func() { end(fault.ErrClosing) })
-	return ctx, func() { unhook(); end(nil); n.group.Done() }, true
 }
 
 // ID returns the node's ID.

@@ -89,7 +89,7 @@ func (n *Node) whileLeads(parent context.Context, leader raft.ID) (context.Conte
 		cancel()
 		return ctx, cancel
 	}
-	n.group.Go(func() {
+	n.life.Go(func() {
 		select {
 		case <-changed:
 			cancel()

@@ -8,6 +8,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/quorum"
@@ -221,7 +222,7 @@ func (n *Node) watchSpace(ctx context.Context) {
 		if n.vacuumShort(ctx, &v) {
 			rest = vacuumPause
 		}
-		if !sleep(ctx, rest) {
+		if !task.Sleep(ctx, rest) {
 			return
 		}
 	}

@@ -136,7 +136,7 @@ func (n *Node) serve(ctx context.Context, s *session) {
 	}
 	s.node, s.started = n, time.Now()
 	s.requests, s.leaderChanged = make(chan *sessionRequest, maxAccepted), make(chan struct{}, 1)
-	ctx, leave, ok := n.enter(ctx)
+	ctx, leave, ok := n.life.Enter(ctx)
 	if !ok {
 		s.send(fault.Frame(0, fault.ShuttingDown()))
 		return
@@ -167,7 +167,7 @@ func (n *Node) serve(ctx context.Context, s *session) {
 	for r := range s.requests { // waits for the reader; requests remain only after a panic
 		s.endRequest(r)
 	}
-	if n.ctx.Err() != nil {
+	if n.life.Context().Err() != nil {
 		// All requests that were read have been answered. This error tells the client that later ones were not executed.
 		s.send(fault.Frame(0, fault.ShuttingDown()))
 	}
@@ -177,7 +177,7 @@ func (n *Node) serve(ctx context.Context, s *session) {
 func (s *session) readHello() (*sqlpb.Hello, *fault.Error) {
 	var frame sqlpb.ClientFrame
 	if err := s.stream.Recv(&frame); err != nil {
-		if s.node.ctx.Err() != nil {
+		if s.node.life.Context().Err() != nil {
 			return nil, fault.ShuttingDown()
 		}
 		return nil, fault.Protocol("reading the first frame: %v", err)
@@ -243,7 +243,7 @@ func (s *session) readFrames(ctx context.Context) {
 	defer close(s.requests)
 	for s.recoverPanic(func() error { return s.serveFrame(ctx) }) == nil {
 	}
-	s.stop(context.Cause(s.node.ctx)) // the stream may end before ctx reports that the node closes
+	s.stop(context.Cause(s.node.life.Context())) // the stream may end before ctx reports that the node closes
 }
 
 // serveFrame reads a frame, and answers it or passes its request on. An error ends the session.

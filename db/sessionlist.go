@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -106,7 +107,7 @@ func (s *session) queryAll(ctx context.Context, local func(context.Context, raft
 	ctx, cancel := context.WithTimeout(ctx, s.node.answerTimeout(queryTimeout))
 	defer cancel()
 	members := s.node.Members()
-	results := inParallel(members, func(m Member) (rows [][]any) {
+	results := task.InParallel(members, func(m Member) (rows [][]any) {
 		if m.ID != s.node.self.Node {
 			rows, _ = s.node.ask(ctx, m.ID, verb, args...) // there are no rows after an error
 		} else if t, failed := local(ctx, 0, args); failed == nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/snapshot"
@@ -51,7 +52,7 @@ func (s *snapshots) tidy() {
 
 // receive is the OnSnapshot callback of the transport.
 func (s *snapshots) receive(from raft.ID, encoded *peerpb.SnapshotManifest) (transport.SnapshotSink, error) {
-	if !isClosed(s.node.opened) {
+	if !task.IsClosed(s.node.opened) {
 		return nil, errors.New("this node is starting")
 	}
 	if !s.expects(from) {

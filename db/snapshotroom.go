@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/quorum"
 )
@@ -59,7 +60,7 @@ func (n *Node) askExtents(ctx context.Context, c raft.Configuration) []replicaEx
 	peers := slices.DeleteFunc(c.Members(), func(id raft.ID) bool {
 		return id == n.self.Node || !c.Voter(id) || !n.endpoint.Connected(id)
 	})
-	extents := inParallel(peers, func(id raft.ID) replicaExtent {
+	extents := task.InParallel(peers, func(id raft.ID) replicaExtent {
 		rows, _ := n.ask(ctx, id, "extent") // there are no rows after an error
 		if len(rows) != 1 || len(rows[0]) < 3 {
 			return replicaExtent{}

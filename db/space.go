@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
 )
@@ -230,7 +231,7 @@ func (n *Node) checkDisk() wire.Space {
 		if s.level == enoughSpace {
 			severity = slog.LevelInfo
 		}
-		n.log.Log(n.ctx, severity, levelMessages[s.level], "node", n.self.Node, "free", now.Free, "reserve", now.Reserve)
+		n.log.Log(n.life.Context(), severity, levelMessages[s.level], "node", n.self.Node, "free", now.Free, "reserve", now.Reserve)
 		n.updateFitness()
 	}
 	return now
@@ -258,7 +259,7 @@ func (n *Node) spaceWith(free int64) wire.Space {
 // noteApplied checks the disk if the applied entries may have changed its free space. The applier calls it after each
 // batch.
 func (n *Node) noteApplied(index raft.Index) {
-	if !isClosed(n.opened) {
+	if !task.IsClosed(n.opened) {
 		return
 	}
 	s := &n.space

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -186,7 +187,7 @@ func (s *session) nodes(ctx context.Context, _ raft.Term, _ []string) (*table, *
 	ctx, cancel := context.WithTimeout(ctx, s.node.answerTimeout(queryTimeout))
 	defer cancel()
 	members := s.node.Members()
-	answers := inParallel(members, func(m Member) []any { return s.node.queryState(ctx, m.ID) })
+	answers := task.InParallel(members, func(m Member) []any { return s.node.queryState(ctx, m.ID) })
 	newest := int64(s.node.replica.Status().Commit)
 	for _, a := range answers {
 		if a != nil {

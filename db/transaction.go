@@ -36,7 +36,7 @@ func (n *Node) begin(ctx context.Context, term raft.Term, s *session, values eng
 		n.gate.release(t)
 		return nil, failed
 	}
-	n.group.Go(t.watch)
+	n.life.Go(t.watch)
 	return t, nil
 }
 
@@ -123,7 +123,7 @@ func (t *writeTx) watch() {
 		case <-changed:
 		case <-long.C:
 			t.kill(fmt.Errorf("%w: the limit is %v", errLong, n.config.TransactionTime))
-		case <-n.ctx.Done():
+		case <-n.life.Context().Done():
 			t.kill(fault.ErrClosing)
 		}
 	}

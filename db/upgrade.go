@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -27,7 +28,7 @@ const upgradeInterval = time.Second / 2
 // watchUpgrade changes the execution version when all members are ready, until the node closes.
 func (n *Node) watchUpgrade(ctx context.Context) {
 	logged := ""
-	for sleep(ctx, transport.UntilNext(upgradeInterval)) {
+	for task.Sleep(ctx, transport.UntilNext(upgradeInterval)) {
 		applied := n.replica.Applied()
 		next, exists := n.versionNumber(n.engine.Execution() + 1)
 		if !exists {

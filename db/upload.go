@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/restore"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
@@ -61,7 +62,7 @@ func (n *Node) watchUploads(ctx context.Context) {
 				n.log.Info("cannot remove the file of an unfinished restore yet", "node", n.self.Node, "err", failed)
 			}
 		}
-		if !sleep(ctx, transport.UntilNext(uploadInterval)) {
+		if !task.Sleep(ctx, transport.UntilNext(uploadInterval)) {
 			return
 		}
 	}

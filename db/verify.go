@@ -14,6 +14,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -45,7 +46,7 @@ func (s *session) verify(ctx context.Context, term raft.Term, _ []string) (*tabl
 	if failed != nil {
 		return nil, failed
 	}
-	rows := inParallel(n.Members(), func(m Member) []any {
+	rows := task.InParallel(n.Members(), func(m Member) []any {
 		h := awaitHash(ctx, func(ctx context.Context) (hashing, *fault.Error) { return n.askHash(ctx, m.ID, hexID, result.Index) })
 		if h.why != "" {
 			return []any{int64(m.ID), m.Name, int64(result.Index), nil, nil, nil, h.why}
@@ -127,7 +128,7 @@ func awaitHash(ctx context.Context, ask func(context.Context) (hashing, *fault.E
 		case h.ahead(last):
 			last, since = h, time.Now()
 		}
-		if _, ended := pause(ctx, verifyRetry, nil); ended != nil {
+		if _, ended := task.Pause(ctx, verifyRetry, nil); ended != nil {
 			return hashing{why: ended.Error()}
 		}
 	}

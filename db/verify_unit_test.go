@@ -9,6 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -18,7 +19,7 @@ func TestAwaitHash(t *testing.T) {
 	const slow = verifyPatience - time.Second
 	answers := func(took time.Duration, list ...hashing) func(context.Context) (hashing, *fault.Error) {
 		return func(ctx context.Context) (hashing, *fault.Error) {
-			if _, ended := pause(ctx, took, nil); ended != nil {
+			if _, ended := task.Pause(ctx, took, nil); ended != nil {
 				return hashing{}, ended
 			}
 			h := list[0]

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
@@ -78,7 +79,7 @@ func (s *session) watch(ctx context.Context, id uint64, _ []string) *sqlpb.Serve
 
 // reportTo sends the reports of this node until ctx or the node ends, or send fails. Meanwhile the node traces log entries.
 func (n *Node) reportTo(ctx context.Context, send func(watch.Report) error) error {
-	ctx, leave, ok := n.enter(ctx)
+	ctx, leave, ok := n.life.Enter(ctx)
 	if !ok {
 		return fault.ErrClosing
 	}
@@ -99,7 +100,7 @@ func (n *Node) reportTo(ctx context.Context, send func(watch.Report) error) erro
 			events = count
 		}
 		n.awaitChange(ctx, raft.Index(r.Applied), changed)
-		if !sleep(ctx, watch.Interval-time.Since(now)) {
+		if !task.Sleep(ctx, watch.Interval-time.Since(now)) {
 			return context.Cause(ctx)
 		}
 	}

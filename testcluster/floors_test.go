@@ -78,6 +78,7 @@ var floors = map[string]int{
 	"/db/httpapi/internal/shape":     61,
 
 	"/db/internal/fault": 61,
+	"/db/internal/task":  62,
 }
 
 // doors lists external packages that only some packages may import.
