@@ -6,6 +6,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -28,7 +29,7 @@ func (a archived) Snapshot() (raft.SnapshotReader, error) { return a.engine.Snap
 
 func (a archived) Execution() uint32 { return a.engine.Execution() }
 
-func (a archived) Executed() time.Duration { return a.measured.applies.Time() }
+func (a archived) Executed() time.Duration { return a.measured.Applies.Time() }
 
 // now is archive.Config.Now. An entry that is not applied yet may have an earlier time than the clock.
 func (a archived) now() time.Time {
@@ -80,28 +81,28 @@ func (n *Node) archivedIndex() raft.Index {
 // archiveMetrics returns the metrics of the archive.
 func (n *Node) archiveMetrics() []metric.Family {
 	u := n.archive.Load()
-	enabled := gauge("rsqld_archive_enabled", "1 if this node runs with `--archive`. Only then does it report the other metrics of the archive.", boolean(u != nil))
+	enabled := measure.Gauge("rsqld_archive_enabled", "1 if this node runs with `--archive`. Only then does it report the other metrics of the archive.", measure.Boolean(u != nil))
 	if u == nil {
 		return []metric.Family{enabled}
 	}
 	s := u.Status()
-	missing := gauge("rsqld_archive_missing_entries", "Entries that have not expired and cannot be restored. The leader checks this every hour.", float64(s.Missing))
+	missing := measure.Gauge("rsqld_archive_missing_entries", "Entries that have not expired and cannot be restored. The leader checks this every hour.", float64(s.Missing))
 	if !(archived{n}).Leading() {
 		missing.Values = nil
 	}
-	verified := gauge("rsqld_archive_verified_timestamp_seconds", "Unix time of the last successful `rsqld archive verify`, if there was one.",
+	verified := measure.Gauge("rsqld_archive_verified_timestamp_seconds", "Unix time of the last successful `rsqld archive verify`, if there was one.",
 		float64(s.Verified.Unix()))
 	if s.Verified.IsZero() {
 		verified.Values = nil
 	}
 	return []metric.Family{
 		enabled, missing, verified,
-		gauge("rsqld_archive_age_seconds", "Time since all applied entries were archived, at most since the start. A follower looks once a minute.",
+		measure.Gauge("rsqld_archive_age_seconds", "Time since all applied entries were archived, at most since the start. A follower looks once a minute.",
 			time.Since(s.Current).Seconds()),
-		gauge("rsqld_archive_behind_bytes", "Size of the log files with entries that are not archived yet.", float64(n.wal.After(s.Archived))),
-		gauge("rsqld_archive_waiting_seconds", "Time for which the oldest running call to the object store has had no answer.", s.Waiting.Seconds()),
-		gauge("rsqld_archive_failing", "1 if the last attempt to write to the archive failed.", boolean(s.Err != nil)),
-		counter("rsqld_archive_uploaded_bytes_total", "Data that this node has written to the archive.", float64(s.Uploaded)),
-		counter("rsqld_archive_gaps_total", "Times at which entries had left the log before they were archived, or the archive was emptied.", float64(s.Gaps)),
+		measure.Gauge("rsqld_archive_behind_bytes", "Size of the log files with entries that are not archived yet.", float64(n.wal.After(s.Archived))),
+		measure.Gauge("rsqld_archive_waiting_seconds", "Time for which the oldest running call to the object store has had no answer.", s.Waiting.Seconds()),
+		measure.Gauge("rsqld_archive_failing", "1 if the last attempt to write to the archive failed.", measure.Boolean(s.Err != nil)),
+		measure.Counter("rsqld_archive_uploaded_bytes_total", "Data that this node has written to the archive.", float64(s.Uploaded)),
+		measure.Counter("rsqld_archive_gaps_total", "Times at which entries had left the log before they were archived, or the archive was emptied.", float64(s.Gaps)),
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/changes"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -261,9 +262,9 @@ func (f *feed) sendPosition(index uint64) error {
 func (n *Node) changesMetrics() []metric.Family {
 	status := n.engine.Changes().Status()
 	return []metric.Family{
-		gauge("rsqld_changes_size_bytes", "Size of the recorded changes (--changes-max-bytes).", float64(status.Bytes)),
-		gauge("rsqld_changes_first_index", "First log index whose changes this node has, or 0 if it records none.", float64(status.First)),
-		counter("rsqld_changes_gaps_total", "Times that this node lost its recorded changes and began again.", float64(status.Gaps)),
-		gauge("rsqld_changes_clients", "Clients that receive changes from this node.", float64(n.feeds.Load())),
+		measure.Gauge("rsqld_changes_size_bytes", "Size of the recorded changes (--changes-max-bytes).", float64(status.Bytes)),
+		measure.Gauge("rsqld_changes_first_index", "First log index whose changes this node has, or 0 if it records none.", float64(status.First)),
+		measure.Counter("rsqld_changes_gaps_total", "Times that this node lost its recorded changes and began again.", float64(status.Gaps)),
+		measure.Gauge("rsqld_changes_clients", "Clients that receive changes from this node.", float64(n.feeds.Load())),
 	}
 }

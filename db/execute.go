@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -105,7 +106,7 @@ func (e *execution) run(ctx context.Context) *fault.Error {
 		}
 	}
 	if write {
-		e.kind = writeRequest
+		e.kind = measure.WriteRequest
 		if err := e.mayWrite(); err != nil {
 			return err
 		}

@@ -141,7 +141,7 @@ func (n *Node) watchLeader(ctx context.Context) {
 		if leader != 0 {
 			n.announceLeader()
 			if former != leader {
-				n.measured.leaderChanges.Add(1)
+				n.measured.LeaderChanges.Add(1)
 			}
 			former = leader
 			n.lastLeader.Store(uint64(leader))

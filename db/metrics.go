@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -16,40 +17,18 @@ func (n *Node) Metrics() []metric.Family {
 	return slices.Concat(n.workMetrics(), n.raftMetrics(), n.storageMetrics(), n.archiveMetrics(), n.changesMetrics())
 }
 
-// gauge returns a metric with one current value.
-func gauge(name, help string, value float64) metric.Family {
-	return metric.Family{Name: name, Help: help, Kind: metric.Gauge, Values: []metric.Value{{Number: value}}}
-}
-
-// counter returns a metric with one number that never decreases.
-func counter(name, help string, value float64) metric.Family {
-	return metric.Family{Name: name, Help: help, Kind: metric.Counter, Values: []metric.Value{{Number: value}}}
-}
-
-// histogram returns a metric with one distribution.
-func histogram(name, help string, d *metric.Distribution) metric.Family {
-	return metric.Family{Name: name, Help: help, Kind: metric.Distributed, Values: []metric.Value{{Distribution: d}}}
-}
-
-func boolean(b bool) float64 {
-	if b {
-		return 1
-	}
-	return 0
-}
-
 // workMetrics returns the metrics of requests and sessions.
 func (n *Node) workMetrics() []metric.Family {
-	m, counters := &n.measured, n.endpoint.Counters()
+	m, counters := n.measured, n.endpoint.Counters()
 	requests := metric.Family{Name: "rsqld_requests_total", Kind: metric.Counter, Labels: []string{"type", "level", "result"},
 		Help: "Requests of the clients of this node."}
 	durations := metric.Family{Name: "rsqld_request_duration_seconds", Kind: metric.Distributed, Labels: []string{"type"},
 		Help: "Duration of the requests of the clients of this node."}
-	for kind, name := range requestNames {
-		durations.Values = append(durations.Values, metric.Value{Labels: []string{name}, Distribution: m.durations[kind].Seconds()})
-		for level := range levelCount {
-			for result := range resultCount {
-				if count := m.results[kind][level][result].Load(); count > 0 {
+	for kind, name := range measure.RequestNames {
+		durations.Values = append(durations.Values, metric.Value{Labels: []string{name}, Distribution: m.Durations[kind].Seconds()})
+		for level := range measure.LevelCount {
+			for result := range measure.ResultCount {
+				if count := m.Results[kind][level][result].Load(); count > 0 {
 					labels := []string{name, levelLabel(sqlpb.Level(level)), resultLabel(sqlpb.Class(result))}
 					requests.Values = append(requests.Values, metric.Value{Labels: labels, Number: float64(count)})
 				}
@@ -58,10 +37,10 @@ func (n *Node) workMetrics() []metric.Family {
 	}
 	return []metric.Family{
 		requests, durations,
-		counter("rsqld_slow_statements_total", "Statements that took at least as long as --slow.", float64(m.slow.Load())),
-		histogram("rsqld_write_wait_seconds", "Time that writes waited for transactions and other writers on this node.", m.waits.Seconds()),
-		gauge("rsqld_sessions", "Open sessions, including those that other nodes relay.", float64(len(n.sessions.all()))),
-		counter("rsqld_refused_sessions_total", "Sessions, connections and join requests that exceeded a limit.", float64(counters.TurnedAway)),
+		measure.Counter("rsqld_slow_statements_total", "Statements that took at least as long as --slow.", float64(m.Slow.Load())),
+		measure.Histogram("rsqld_write_wait_seconds", "Time that writes waited for transactions and other writers on this node.", m.Waits.Seconds()),
+		measure.Gauge("rsqld_sessions", "Open sessions, including those that other nodes relay.", float64(len(n.sessions.all()))),
+		measure.Counter("rsqld_refused_sessions_total", "Sessions, connections and join requests that exceeded a limit.", float64(counters.TurnedAway)),
 	}
 }
 
@@ -83,10 +62,10 @@ func resultLabel(class sqlpb.Class) string {
 
 // raftMetrics returns the metrics of the log and its members.
 func (n *Node) raftMetrics() []metric.Family {
-	m, status := &n.measured, n.Status()
+	m, status := n.measured, n.Status()
 	role := metric.Family{Name: "rsqld_role", Kind: metric.Gauge, Labels: []string{"role"}, Help: "1 for the current role of this node, 0 for the others."}
 	for _, name := range []string{"leader", "follower", "candidate", "learner"} {
-		role.Values = append(role.Values, metric.Value{Labels: []string{name}, Number: boolean(name == status.Role())})
+		role.Values = append(role.Values, metric.Value{Labels: []string{name}, Number: measure.Boolean(name == status.Role())})
 	}
 	lag := metric.Family{Name: "rsqld_member_lag_entries", Kind: metric.Gauge, Labels: []string{"member"},
 		Help: "Committed log entries that another member has not stored yet. Only the leader reports it."}
@@ -96,18 +75,18 @@ func (n *Node) raftMetrics() []metric.Family {
 	}
 	reached, voters := n.reachableVoters()
 	return []metric.Family{
-		gauge("rsqld_term", "Current term of the consensus protocol.", float64(status.Raft.Term)), role,
-		gauge("rsqld_leader_known", "1 if this node knows a leader.", boolean(status.Raft.Leader != 0)),
-		counter("rsqld_leader_changes_total", "Changes of the leader that this node has noticed.", float64(m.leaderChanges.Load())),
-		gauge("rsqld_voters", "Voters of the cluster.", float64(voters)),
-		gauge("rsqld_reachable_voters", "Voters that this node can reach, including itself.", float64(reached)),
-		gauge("rsqld_committed_index", "Index of the newest log entry that this node knows to be committed.", float64(status.Raft.Commit)),
-		gauge("rsqld_applied_index", "Index of the newest log entry that this node has applied.", float64(status.Raft.Applied)),
+		measure.Gauge("rsqld_term", "Current term of the consensus protocol.", float64(status.Raft.Term)), role,
+		measure.Gauge("rsqld_leader_known", "1 if this node knows a leader.", measure.Boolean(status.Raft.Leader != 0)),
+		measure.Counter("rsqld_leader_changes_total", "Changes of the leader that this node has noticed.", float64(m.LeaderChanges.Load())),
+		measure.Gauge("rsqld_voters", "Voters of the cluster.", float64(voters)),
+		measure.Gauge("rsqld_reachable_voters", "Voters that this node can reach, including itself.", float64(reached)),
+		measure.Gauge("rsqld_committed_index", "Index of the newest log entry that this node knows to be committed.", float64(status.Raft.Commit)),
+		measure.Gauge("rsqld_applied_index", "Index of the newest log entry that this node has applied.", float64(status.Raft.Applied)),
 		lag,
-		histogram("rsqld_commit_duration_seconds", "Time from the proposal of a log entry until it is committed and applied on this node.", m.commits.Seconds()),
-		histogram("rsqld_apply_duration_seconds", "Time to apply a batch of log entries to the database.", m.applies.Seconds()),
-		histogram("rsqld_apply_batch_entries", "Log entries in a batch.", m.batches.Numbers()),
-		histogram("rsqld_log_sync_duration_seconds", "Time to make new log entries durable on the disk.", m.syncs.Seconds()),
+		measure.Histogram("rsqld_commit_duration_seconds", "Time from the proposal of a log entry until it is committed and applied on this node.", m.Commits.Seconds()),
+		measure.Histogram("rsqld_apply_duration_seconds", "Time to apply a batch of log entries to the database.", m.Applies.Seconds()),
+		measure.Histogram("rsqld_apply_batch_entries", "Log entries in a batch.", m.Batches.Numbers()),
+		measure.Histogram("rsqld_log_sync_duration_seconds", "Time to make new log entries durable on the disk.", m.Syncs.Seconds()),
 	}
 }
 
@@ -120,19 +99,19 @@ func (n *Node) memberName(id raft.ID) string {
 // storageMetrics returns the metrics of the disk, snapshots, the clock and certificates.
 func (n *Node) storageMetrics() []metric.Family {
 	status, space := n.Status(), n.checkDisk()
-	free := gauge("rsqld_disk_free_bytes", "Free space on the disk of the data directory, if it is known.", float64(space.Free))
+	free := measure.Gauge("rsqld_disk_free_bytes", "Free space on the disk of the data directory, if it is known.", float64(space.Free))
 	if space == unknownSpace {
 		free.Values = nil
 	}
 	return []metric.Family{
-		gauge("rsqld_database_size_bytes", "Size of the database.", float64(status.DBBytes)),
-		gauge("rsqld_log_size_bytes", "Size of the log.", float64(status.LogBytes)),
+		measure.Gauge("rsqld_database_size_bytes", "Size of the database.", float64(status.DBBytes)),
+		measure.Gauge("rsqld_log_size_bytes", "Size of the log.", float64(status.LogBytes)),
 		free,
-		gauge("rsqld_disk_reserve_bytes", "Free space that only deletions and administration may use (--disk-reserve).", float64(space.Reserve)),
-		counter("rsqld_snapshot_sent_bytes_total", "Content of the snapshots that this node has sent to other members.", float64(status.Snapshots.Content)),
-		counter("rsqld_snapshot_sent_chunks_total", "Parts of snapshots that this node has sent to other members.", float64(status.Snapshots.Chunks)),
-		gauge("rsqld_clock_ahead_seconds", "Difference between the clock of this node and the median of the voters' clocks.", status.ClockAhead.Seconds()),
-		gauge("rsqld_certificate_expiry_timestamp_seconds", "Unix time at which the certificate of this node expires. The node renews it before.",
+		measure.Gauge("rsqld_disk_reserve_bytes", "Free space that only deletions and administration may use (--disk-reserve).", float64(space.Reserve)),
+		measure.Counter("rsqld_snapshot_sent_bytes_total", "Content of the snapshots that this node has sent to other members.", float64(status.Snapshots.Content)),
+		measure.Counter("rsqld_snapshot_sent_chunks_total", "Parts of snapshots that this node has sent to other members.", float64(status.Snapshots.Chunks)),
+		measure.Gauge("rsqld_clock_ahead_seconds", "Difference between the clock of this node and the median of the voters' clocks.", status.ClockAhead.Seconds()),
+		measure.Gauge("rsqld_certificate_expiry_timestamp_seconds", "Unix time at which the certificate of this node expires. The node renews it before.",
 			float64(n.identity.Load().Certificate.Leaf.NotAfter.Unix())),
 		{Name: "rsqld_build_info", Help: "1, with the version of the program.", Kind: metric.Gauge, Labels: []string{"version"},
 			Values: []metric.Value{{Labels: []string{Version}, Number: 1}}},

@@ -17,6 +17,7 @@ import (
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/offline"
@@ -65,15 +66,15 @@ type Node struct {
 	gate      gate
 	heavy     heavyMemory
 	logins    logins
-	measured  measurements
+	measured  *measure.Counters
 	// httpAddress is the URL of the node's HTTP server, or nil.
 	httpAddress atomic.Pointer[string]
 	noted       quarantineNote
 	archive     atomic.Pointer[archive.Uploader] // nil without an archive
 	feeds       atomic.Int64                     // number of clients that receive changes
 
-	journal watch.Journal
-	tracer  watch.Tracer
+	journal *watch.Journal
+	tracer  *watch.Tracer
 	hub     *watch.Hub
 
 	hints addressHints
@@ -97,6 +98,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	}
 	n := &Node{config: full, memory: memory.New(full.Memory), opened: make(chan struct{}), renewal: make(chan struct{}, 1),
 		clocks: clocks{now: full.Clock, limit: full.MaxClockAhead}, gate: gate{idle: full.TransactionIdle}}
+	n.measured, n.tracer, n.journal = new(measure.Counters), new(watch.Tracer), new(watch.Journal)
 	n.log = slog.New(n.journal.Handler(full.Logger.Handler()))
 	n.hub = watch.NewHub(members{n})
 	n.snapshots.node = n
@@ -305,7 +307,7 @@ func (n *Node) loadIdentity() error {
 }
 
 func (n *Node) walOptions(cluster identity.Cluster) wal.Options {
-	return wal.Options{Files: measuredFiles{n.config.LogFiles, &n.measured.syncs}, Dir: n.dir.File("wal"), Cluster: cluster, Node: n.self.Node, Seed: rand.Uint64(),
+	return wal.Options{Files: n.measured.TimeSyncs(n.config.LogFiles), Dir: n.dir.File("wal"), Cluster: cluster, Node: n.self.Node, Seed: rand.Uint64(),
 		SegmentSize: n.config.LogSegmentBytes}
 }
 
@@ -317,7 +319,7 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 		Executions: n.executions(), Execution: n.engine.Execution, Logger: n.log,
 		Incarnation: transport.Incarnation(n.config.Clock()), Limits: n.config.Limits, Memory: &n.memory.Requests,
 		OnMessage: func(m raft.Message) {
-			n.traceReceived(m)
+			measure.TraceReceived(m, n.tracer)
 			if r := running.Load(); r != nil {
 				r.Step(m)
 			}
@@ -346,8 +348,8 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 	}
 	n.replica, err = replica.Open(replica.Config{
 		Archived: archivedIndex,
-		ID:       n.self.Node, Seed: rand.Uint64(), WAL: tracedLog{log, &n.tracer}, Recovered: recovered,
-		Machine: tracedMachine{measuredMachine{n.engine, &n.measured}, &n.tracer}, Transport: tracedTransport{n.endpoint, &n.tracer},
+		ID:       n.self.Node, Seed: rand.Uint64(), WAL: measure.TraceLog(log, n.tracer), Recovered: recovered,
+		Machine: n.measured.Machine(n.engine, n.tracer), Transport: measure.TraceTransport(n.endpoint, n.tracer),
 		Snapshots:       &n.snapshots,
 		OnApplied:       n.noteApplied,
 		ElectionTimeout: n.config.ElectionTimeout, RoundTrip: n.endpoint.RoundTrip, Logger: n.log,

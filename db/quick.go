@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -51,7 +52,7 @@ func (s *session) quick(x *sqlpb.Execute) []*sqlpb.ServerFrame {
 	}
 	took := time.Since(began)
 	s.measureStatement(x, metric.Use{Duration: took, Rows: int64(answer.rows.Count)})
-	s.node.measured.count(s, readRequest, level, 0, took)
+	s.node.measured.Count(s.relayed, measure.ReadRequest, level, 0, took)
 	return answer.end(done.Index)
 }
 

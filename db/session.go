@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -102,7 +103,7 @@ type session struct {
 	heavy bool
 	// kind and requestLevel describe the current request for the metrics. Only the goroutine that executes the requests uses
 	// them.
-	kind         requestKind
+	kind         measure.RequestKind
 	requestLevel sqlpb.Level
 
 	// requests passes accepted requests to the goroutine that executes them. It has room for all of them. The reader closes it.

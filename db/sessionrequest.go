@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -15,7 +16,7 @@ const maxAccepted = 2
 // sessionRequest is a request that a session has read and not yet answered.
 type sessionRequest struct {
 	id        uint64
-	kind      requestKind
+	kind      measure.RequestKind
 	timeoutMs uint32 // 0 sets no deadline
 	// mayBeFollowed is set if the client may send another request without waiting for the answer to this one.
 	mayBeFollowed bool
@@ -43,19 +44,19 @@ func (s *session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (*sessio
 		if frames := s.quick(f.Execute); frames != nil {
 			return nil, s.send(frames...)
 		}
-		r = sessionRequest{id: f.Execute.Id, kind: readRequest, timeoutMs: f.Execute.TimeoutMs}
+		r = sessionRequest{id: f.Execute.Id, kind: measure.ReadRequest, timeoutMs: f.Execute.TimeoutMs}
 		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.execute(ctx, f.Execute) }
 	case *sqlpb.ClientFrame_Control:
-		r = sessionRequest{id: f.Control.Id, kind: controlRequest, timeoutMs: f.Control.TimeoutMs}
+		r = sessionRequest{id: f.Control.Id, kind: measure.ControlRequest, timeoutMs: f.Control.TimeoutMs}
 		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.control(ctx, f.Control) }
 	case *sqlpb.ClientFrame_Begin:
-		r = sessionRequest{id: f.Begin.Id, kind: transactionRequest, timeoutMs: f.Begin.TimeoutMs, mayBeFollowed: true}
+		r = sessionRequest{id: f.Begin.Id, kind: measure.TransactionRequest, timeoutMs: f.Begin.TimeoutMs, mayBeFollowed: true}
 		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.beginTransaction(ctx, f.Begin) }
 	case *sqlpb.ClientFrame_Commit:
-		r = sessionRequest{id: f.Commit.Id, kind: transactionRequest, timeoutMs: f.Commit.TimeoutMs}
+		r = sessionRequest{id: f.Commit.Id, kind: measure.TransactionRequest, timeoutMs: f.Commit.TimeoutMs}
 		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.commitTransaction(ctx, f.Commit) }
 	case *sqlpb.ClientFrame_Rollback:
-		r = sessionRequest{id: f.Rollback.Id, kind: transactionRequest, timeoutMs: f.Rollback.TimeoutMs}
+		r = sessionRequest{id: f.Rollback.Id, kind: measure.TransactionRequest, timeoutMs: f.Rollback.TimeoutMs}
 		r.serve = func(context.Context) *sqlpb.ServerFrame { return s.rollbackTransaction(f.Rollback) }
 	case *sqlpb.ClientFrame_Hello:
 		return nil, fault.Protocol("a session has one hello")

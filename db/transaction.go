@@ -28,7 +28,7 @@ func (n *Node) begin(ctx context.Context, term raft.Term, s *session, values eng
 	defer cancel()
 	t := &writeTx{node: n, session: s, values: values, term: term, begun: time.Now()}
 	failed := n.gate.acquire(ctx, t)
-	n.measured.waits.Since(t.begun)
+	n.measured.Waits.Since(t.begun)
 	if failed != nil {
 		return nil, failed
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/db/watch"
@@ -87,7 +88,7 @@ func (n *Node) reportTo(ctx context.Context, send func(watch.Report) error) erro
 	defer n.tracer.Watch()()
 	var due watch.Repeater
 	events := uint64(0)
-	writes := pace{histogram: &n.measured.durations[writeRequest]}
+	writes := pace{histogram: &n.measured.Durations[measure.WriteRequest]}
 	for {
 		now := time.Now()
 		_, _, changed := n.replica.Leader()
@@ -122,7 +123,7 @@ func (n *Node) awaitChange(ctx context.Context, applied raft.Index, changed <-ch
 
 // report returns the state of this node, and the number of its events. It contains the events after the first known ones.
 func (n *Node) report(known uint64) (r watch.Report, events uint64) {
-	status, m := n.replica.Status(), &n.measured
+	status, m := n.replica.Status(), n.measured
 	r = watch.Report{
 		ID: uint64(n.self.Node), Name: n.self.Name, Address: n.address, Version: Version, Role: Status{Node: n.self.Node, Raft: status}.Role(),
 		Term: uint64(status.Term), Leader: uint64(status.Leader), Commit: uint64(status.Commit), Applied: uint64(status.Applied),
@@ -148,7 +149,7 @@ func (n *Node) report(known uint64) (r watch.Report, events uint64) {
 			r.Links = append(r.Links, watch.Link{To: uint64(id), RoundTrip: int(n.endpoint.RoundTrip(id).Microseconds())})
 		}
 	}
-	r.Writes, r.Requests = m.total(writeRequest), m.total(writeRequest)+m.total(readRequest)+m.total(transactionRequest)
+	r.Writes, r.Requests = m.Total(measure.WriteRequest), m.Total(measure.WriteRequest)+m.Total(measure.ReadRequest)+m.Total(measure.TransactionRequest)
 	r.Events, events = n.journal.Since(known, uint64(n.self.Node), n.nameOf)
 	return r, events
 }

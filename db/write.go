@@ -33,7 +33,7 @@ func (n *Node) proposeChanges(ctx context.Context, term raft.Term, c *commandpb.
 	began := time.Now()
 	free, leave, failed := n.enterWrite(ctx, c)
 	waited = time.Since(began)
-	n.measured.waits.AddTime(waited)
+	n.measured.Waits.AddTime(waited)
 	if failed != nil {
 		return nil, waited, failed
 	}
@@ -73,7 +73,7 @@ func (n *Node) submit(ctx context.Context, term raft.Term, c *commandpb.Command,
 	if err != nil {
 		return nil, n.proposalError(ctx, err)
 	}
-	n.measured.commits.Since(began)
+	n.measured.Commits.Since(began)
 	result, ok := applied.Result.(*engine.Result)
 	if !ok {
 		return nil, fault.OutcomeUnknown(fmt.Errorf("entry %v was applied with a %T as its result", applied.ID, applied.Result))

@@ -77,8 +77,9 @@ var floors = map[string]int{
 	"/db/httpapi/internal/pieces":    61,
 	"/db/httpapi/internal/shape":     61,
 
-	"/db/internal/fault": 61,
-	"/db/internal/task":  62,
+	"/db/internal/fault":   61,
+	"/db/internal/task":    62,
+	"/db/internal/measure": 62,
 }
 
 // doors lists external packages that only some packages may import.
