@@ -30,7 +30,7 @@ var (
 // omitted.
 func decodeStatements(body []byte) ([]driver.Statement, error) {
 	// The decoder reads spaces again with each part of its input. Here it receives few parts, and from a connection many.
-	d := decoder{json.NewDecoder(bytes.NewReader(body))}
+	d := decoder{json.NewDecoder(bytes.NewReader(body)), body}
 	d.UseNumber()
 	if err := d.expect('[', "a JSON array of statements"); err != nil {
 		return nil, err
@@ -74,17 +74,30 @@ func countStatements(text string) (n int) {
 }
 
 // decoder reads a body token by token, so that its memory is proportional to the size of the body.
-type decoder struct{ *json.Decoder }
+type decoder struct {
+	*json.Decoder
+	body []byte
+}
 
 func (d decoder) token() (json.Token, error) {
 	t, err := d.Token()
+	return t, invalidJSON(err)
+}
+
+// invalidJSON returns the error of a body for one of the JSON decoder, or nil.
+func invalidJSON(err error) error {
 	switch {
 	case err == io.EOF, err == io.ErrUnexpectedEOF:
-		return nil, fmt.Errorf("%w: it is incomplete", errInvalidJSON)
+		return fmt.Errorf("%w: it is incomplete", errInvalidJSON)
 	case err != nil:
-		return nil, fmt.Errorf("%w: %v", errInvalidJSON, err)
+		return fmt.Errorf("%w: %v", errInvalidJSON, err)
 	}
-	return t, nil
+	return nil
+}
+
+// isNext reports whether the next value begins with a delimiter.
+func (d decoder) isNext(delimiter string) bool {
+	return bytes.HasPrefix(bytes.TrimLeft(d.body[d.InputOffset():], " \t\r\n,:"), []byte(delimiter))
 }
 
 // expect reads a delimiter. what describes the value that begins with it.
@@ -130,13 +143,12 @@ func (d decoder) statement() (s driver.Statement, err error) {
 
 // arguments decodes a positional argument, or an object of named ones.
 func (d decoder) arguments(s *driver.Statement) error {
-	t, err := d.token()
-	if err != nil {
+	if !d.isNext("{") {
+		value, err := d.value()
+		s.Args = append(s.Args, value)
 		return err
 	}
-	if t != json.Delim('{') {
-		value, err := d.value(t)
-		s.Args = append(s.Args, value)
+	if _, err := d.token(); err != nil {
 		return err
 	}
 	for d.More() {
@@ -144,10 +156,7 @@ func (d decoder) arguments(s *driver.Statement) error {
 		if err != nil {
 			return err
 		}
-		if t, err = d.token(); err != nil {
-			return err
-		}
-		value, err := d.value(t)
+		value, err := d.value()
 		if err != nil {
 			return err
 		}
@@ -155,36 +164,48 @@ func (d decoder) arguments(s *driver.Statement) error {
 			return errManyArguments
 		}
 	}
-	_, err = d.token()
+	_, err := d.token()
 	return err
 }
 
-// value returns the argument that begins with a token.
-func (d decoder) value(t json.Token) (any, error) {
+// value decodes an argument.
+func (d decoder) value() (any, error) {
+	if d.isNext("[") {
+		return d.blob()
+	}
+	t, err := d.token()
+	if err != nil {
+		return nil, err
+	}
 	switch v := t.(type) {
 	case nil, bool, string:
 		return v, nil
 	case json.Number:
 		return number(v.String())
 	}
-	if t != json.Delim('[') {
-		return nil, fmt.Errorf("unsupported type: an argument cannot contain an object")
+	return nil, errors.New("unsupported type: an argument cannot contain an object")
+}
+
+// blob decodes an array of bytes. It reads the array as a whole, because a token for each byte is much slower.
+func (d decoder) blob() ([]byte, error) {
+	var array json.RawMessage
+	if err := d.Decode(&array); err != nil {
+		return nil, invalidJSON(err)
 	}
 	blob := []byte{}
-	for d.More() {
-		t, err := d.token()
+	elements := bytes.TrimSpace(array[1 : len(array)-1])
+	if len(elements) == 0 {
+		return blob, nil
+	}
+	for element := range bytes.SplitSeq(elements, []byte(",")) {
+		element = bytes.TrimSpace(element)
+		b, err := strconv.ParseUint(string(element), 10, 8)
 		if err != nil {
-			return nil, err
-		}
-		digits, _ := t.(json.Number)
-		b, err := strconv.ParseUint(digits.String(), 10, 8)
-		if err != nil {
-			return nil, fmt.Errorf("unsupported type: an array is a blob, and its elements must be integers from 0 to 255, not %.40q", fmt.Sprint(t))
+			return nil, fmt.Errorf("unsupported type: an array is a blob, and its elements must be integers from 0 to 255, not %.40q", element)
 		}
 		blob = append(blob, byte(b))
 	}
-	_, err := d.token()
-	return blob, err
+	return blob, nil
 }
 
 // number returns an integer or a float. An integer that does not fit is an error, because a float would change it.
