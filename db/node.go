@@ -18,6 +18,7 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/measure"
+	"github.com/rsqld/rsqld/db/internal/migrate"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/offline"
@@ -125,6 +126,9 @@ func (n *Node) open(ctx context.Context) error {
 		if err := v.Library.SelfTest(); err != nil {
 			return errors.Join(fmt.Errorf("testing SQLite %s: %w", v.Library.Version, err), n.config.closeSockets())
 		}
+	}
+	if err := migrate.Start(ctx, n.dir, n.log); err != nil {
+		return errors.Join(err, n.config.closeSockets())
 	}
 	conn, err := n.listen()
 	if err != nil {

@@ -73,6 +73,7 @@ var floors = map[string]int{
 	"/testcluster/clients/rqlite":   81,
 
 	"/db/httpapi/internal/stateless": 61,
+	"/db/internal/migrate":           62,
 	"/db/sqlite/internal/hook":       5,
 	"/db/httpapi/internal/pieces":    61,
 	"/db/httpapi/internal/shape":     61,

@@ -103,14 +103,19 @@ func Open(path string) (*Dir, error) {
 	return &Dir{path, lock}, nil
 }
 
+// Lock is like Open, but returns an error for a directory without a node.json.
+func Lock(path string) (*Dir, error) {
+	if _, err := os.Stat(filepath.Join(path, "node.json")); errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s is not the data directory of a node: it has no node.json", path)
+	} else if err != nil {
+		return nil, fmt.Errorf("looking for node.json: %w", err)
+	}
+	return Open(path)
+}
+
 // OpenExisting opens the directory of a node that is not running, and reads its node.json. It creates nothing.
 func OpenExisting(path string) (d *Dir, self Node, err error) {
-	if _, err := os.Stat(filepath.Join(path, "node.json")); errors.Is(err, fs.ErrNotExist) {
-		return nil, self, fmt.Errorf("%s is not the data directory of a node: it has no node.json", path)
-	} else if err != nil {
-		return nil, self, fmt.Errorf("looking for node.json: %w", err)
-	}
-	if d, err = Open(path); err != nil {
+	if d, err = Lock(path); err != nil {
 		return nil, self, err
 	}
 	if self, _, err = d.Load(); err != nil {

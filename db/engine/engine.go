@@ -153,37 +153,45 @@ func Open(config Config) (*Engine, error) {
 		}
 		e.config.executions = append(e.config.executions, executionOf(v.Execution()))
 	}
-	var err error
+	found, isNew, err := e.find()
+	if err != nil {
+		return nil, fmt.Errorf("opening the database in %s: %w", config.Dir, err)
+	}
 	e.changes, err = changes.Open(changes.Config{Dir: filepath.Join(config.Dir, "changes"), MaxBytes: config.MaxChangesBytes, Logger: config.Logger})
 	if err != nil {
 		return nil, err
 	}
-	if err := e.open(); err != nil {
+	if err := e.open(found, isNew); err != nil {
 		return nil, errors.Join(fmt.Errorf("opening the database in %s: %w", config.Dir, err), e.changes.Close())
 	}
 	return e, nil
 }
 
-func (e *Engine) open() error {
+// find returns the current generation with its execution version. It refuses an unknown format before any data is changed.
+func (e *Engine) find() (found generation, isNew bool, err error) {
 	if err := os.MkdirAll(e.config.Dir, directoryPerm); err != nil {
-		return err
+		return found, false, err
 	}
 	if err := e.emptyTempDir(); err != nil {
-		return err
+		return found, false, err
 	}
-	found, isNew, err := findGeneration(e.config.Dir)
+	found, isNew, err = findGeneration(e.config.Dir)
 	if err != nil {
-		return err
+		return found, false, err
 	}
 	var required execution
 	if !isNew {
 		if required, err = e.config.storedExecution(found.file()); err != nil {
-			return err
+			return found, false, err
 		}
 	}
 	if found.version, err = e.config.version(required); err != nil {
 		e.log.Error("this node applies no entries", "err", err)
 	}
+	return found, isNew, nil
+}
+
+func (e *Engine) open(found generation, isNew bool) (err error) {
 	e.generation.Store(&found)
 	if isNew {
 		if err := e.create(found); err != nil {

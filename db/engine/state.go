@@ -62,27 +62,42 @@ func loadState(conn *sqlite.Conn) (*state, error) {
 	return s, nil
 }
 
+// FormatError reports that the internal tables of a database have another format than FormatVersion.
+type FormatError struct{ Format int64 }
+
+func (e *FormatError) Error() string {
+	way := "start a newer rsqld"
+	if e.Format < FormatVersion {
+		way = "`rsqld migrate` converts that of the first release; for any other, run `rsqld backup` with the version that wrote it, " +
+			"and `rsqld restore` in a new cluster"
+	}
+	return fmt.Sprintf("the database has format %d, and this program reads format %d: %s", e.Format, FormatVersion, way)
+}
+
 func (s *state) loadMeta(conn *sqlite.Conn) error {
-	const sql = `SELECT format, cluster, applied_index, applied_term, entry_time, configuration_index, configuration, chain, clock, age, execution, fingerprint
+	// Other formats have other columns.
+	if format, err := queryInt(conn, "SELECT format FROM _rsqld_meta"); err != nil {
+		return err
+	} else if format != FormatVersion {
+		return &FormatError{format}
+	}
+	const sql = `SELECT cluster, applied_index, applied_term, entry_time, configuration_index, configuration, chain, clock, age, execution, fingerprint
 		FROM _rsqld_meta`
 	rows := 0
 	err := queryInternal(conn, sql, func(stmt *sqlite.Stmt) error {
 		rows++
-		if format := stmt.ColumnInt64(0); format != FormatVersion {
-			return fmt.Errorf("the database has format %d and this program reads format %d: start the version of rsqld that wrote it", format, FormatVersion)
-		}
-		copy(s.cluster[:], stmt.ColumnRaw(1))
-		s.base.Applied = raft.EntryID{Index: raft.Index(stmt.ColumnInt64(2)), Term: raft.Term(stmt.ColumnInt64(3))}
-		s.time, s.clock, s.age = stmt.ColumnInt64(4), stmt.ColumnInt64(8), stmt.ColumnInt64(9)
-		s.chain = Chain{s.base.Applied.Index, uint64(stmt.ColumnInt64(7))}
-		s.execution.version = uint32(stmt.ColumnInt64(10))
-		copy(s.execution.fingerprint[:], stmt.ColumnRaw(11))
-		s.base.ConfigurationIndex = raft.Index(stmt.ColumnInt64(5))
+		copy(s.cluster[:], stmt.ColumnRaw(0))
+		s.base.Applied = raft.EntryID{Index: raft.Index(stmt.ColumnInt64(1)), Term: raft.Term(stmt.ColumnInt64(2))}
+		s.time, s.clock, s.age = stmt.ColumnInt64(3), stmt.ColumnInt64(7), stmt.ColumnInt64(8)
+		s.chain = Chain{s.base.Applied.Index, uint64(stmt.ColumnInt64(6))}
+		s.execution.version = uint32(stmt.ColumnInt64(9))
+		copy(s.execution.fingerprint[:], stmt.ColumnRaw(10))
+		s.base.ConfigurationIndex = raft.Index(stmt.ColumnInt64(4))
 		if s.base.ConfigurationIndex == 0 {
 			return nil
 		}
 		var err error
-		s.base.Configuration, err = raft.DecodeConfiguration(stmt.ColumnBytes(6, nil))
+		s.base.Configuration, err = raft.DecodeConfiguration(stmt.ColumnBytes(5, nil))
 		return err
 	})
 	if err == nil && rows != 1 {

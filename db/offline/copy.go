@@ -88,6 +88,9 @@ func survey(d *datadir.Dir, self datadir.Node, files wal.Files) (c Copy, err err
 	}
 	c.HasKey = c.authority != nil
 	c.BadRows = c.readDatabase(d)
+	if _, unknown := errors.AsType[*engine.FormatError](c.BadRows); unknown { // it is not damaged, so no other may replace it
+		return c, c.BadRows
+	}
 	if q, found := d.Quarantine(); found && q.About(c.generation) {
 		if c.Quarantined = q; q.Dropped {
 			c.BadRows = q // no recovery may continue with this database

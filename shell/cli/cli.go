@@ -71,7 +71,7 @@ func commands() []command {
 		clusterCommand("cancel", "SESSION", 1, "end the statement or the transaction of a session"),
 		clusterCommand("verify", "", 0, "compare a hash of the database on all nodes at the same log index"),
 		clusterCommand("set", "NAME=VALUE …", 64, "change settings of the cluster"),
-		backupCommand(), restoreCommand(), archiveCommand(), dumpCommand(), tokenCommand(), userCommand(), caCommand(), healthCommand(), inspectCommand(), recoverCommand(), upgradeCommand(), versionCommand(), helpCommand(),
+		backupCommand(), restoreCommand(), archiveCommand(), dumpCommand(), tokenCommand(), userCommand(), caCommand(), healthCommand(), inspectCommand(), recoverCommand(), migrateCommand(), upgradeCommand(), versionCommand(), helpCommand(),
 	}
 }
 

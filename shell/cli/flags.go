@@ -107,7 +107,7 @@ func fillFlags(flags *pflag.FlagSet, lookup func(string) (string, bool), config 
 			return
 		}
 		value, ok := lookup(name)
-		if !ok || failed != nil || given[rivals[flag.Name]] {
+		if !ok || failed != nil || given[rivals[flag.Name]] || flag.Name == "token" && isJoinToken(value) {
 			return
 		}
 		values := []string{value}
@@ -124,6 +124,18 @@ func fillFlags(flags *pflag.FlagSet, lookup func(string) (string, bool), config 
 		return failed
 	}
 	return fillFromFile(flags)
+}
+
+// isJoinToken reports whether a token, or the content of @FILE, begins like a join token. Clients ignore such a value of
+// RSQLD_TOKEN, because it is meant for start.
+func isJoinToken(value string) bool {
+	if name, isFile := strings.CutPrefix(value, "@"); isFile {
+		if file, err := os.Stat(name); err != nil || !file.Mode().IsRegular() { // a pipe can be read only once
+			return false
+		}
+	}
+	text, err := readToken(value)
+	return err == nil && strings.HasPrefix(strings.ToLower(strings.TrimSpace(text)), "rsqld1-")
 }
 
 // fillFromFile sets what is still unset from the file of --config, if there is one.

@@ -81,12 +81,17 @@ func (e *Environment) recover(dirs []string, skip raft.Index, yes, look bool) er
 	}
 	fmt.Fprintf(e.Stdout, "\nrecovered: node %d is the only member of the cluster, in epoch %v, with all entries up to %d\n",
 		done.Node, done.Epoch, done.Kept)
+	e.printNextSteps(done, c.Dir, c.Address)
+	return nil
+}
+
+// printNextSteps tells how to continue with the only member of a cluster.
+func (e *Environment) printNextSteps(done offline.Recovered, dir, address string) {
 	if done.Credential != "" {
 		fmt.Fprintf(e.Stdout, "%s is a new administrator's credential\n", done.Credential)
 	}
-	fmt.Fprintf(e.Stdout, "start it:       rsqld --data %s --listen %s\n", c.Dir, c.Address)
-	fmt.Fprintf(e.Stdout, "then add nodes: rsqld token, and rsqld --join %s with empty data directories\n", c.Address)
-	return nil
+	fmt.Fprintf(e.Stdout, "start it:       rsqld --data %s --listen %s\n", dir, address)
+	fmt.Fprintf(e.Stdout, "then add nodes: rsqld token, and rsqld --join %s with empty data directories\n", address)
 }
 
 // aloneAlready reports whether the node of a copy is the only voter and can start without a recovery.
@@ -153,11 +158,16 @@ func recoveryAdvice(c *offline.Choice, copies []offline.Copy) string {
 	if lost := c.Lost(); lost != "" {
 		fmt.Fprintf(&b, "removed permanently: %s\n", lost)
 	}
-	fmt.Fprint(&b, rowsAdvice(c))
-	if !c.HasKey {
-		fmt.Fprintf(&b, "it has no tls/ca.key, which only voters have: to let other nodes join, copy that file from any voter's directory\n")
-	}
+	fmt.Fprint(&b, rowsAdvice(c), keyAdvice(c))
 	return b.String()
+}
+
+// keyAdvice tells what to do if the survivor lacks the key of the authority.
+func keyAdvice(c *offline.Choice) string {
+	if c.HasKey {
+		return ""
+	}
+	return "it has no tls/ca.key, which only voters have: to let other nodes join, copy that file from any voter's directory\n"
 }
 
 // rowsAdvice describes which database a recovery uses if the survivor's own is not reliable.

@@ -95,6 +95,9 @@ func startCommand() command {
 			flags.String("config", "", "`FILE` with lines of the form flag = value")
 			return func(ctx context.Context, e *Environment, _ []string) error {
 				config.Logger = newLogger(e.Stderr, *o.logLevel, *o.logFormat)
+				if len(config.Join) > 0 && config.Token == "" && config.JoinSecret == "" {
+					config.Token = e.env("RSQLD_TOKEN")
+				}
 				err := o.complete(&config, flags.Changed("data"))
 				if err == nil {
 					err = e.start(ctx, config, o)
@@ -125,7 +128,8 @@ func (o *startOptions) complete(config *db.Config, named bool) (err error) {
 	return o.archive.configure(config)
 }
 
-// joinTokenAlias makes --token another name of --join-token. $RSQLD_TOKEN, a user's token, sets neither.
+// joinTokenAlias makes --token another name of --join-token. $RSQLD_TOKEN may be a user's token, so it applies only to a node
+// that joins and has no other credential.
 func joinTokenAlias(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 	if name == "token" {
 		name = "join-token"

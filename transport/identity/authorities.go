@@ -146,7 +146,10 @@ func (t trust) verifyHolder(holder Principal, chain []*x509.Certificate, usage x
 	}
 	roots, between := x509.NewCertPool(), x509.NewCertPool()
 	for _, ca := range t.authorities {
-		roots.AddCert(ca)
+		// The authority of the first release limits the length of chains, which would exclude the bridge to its successor.
+		root := *ca
+		root.MaxPathLen, root.MaxPathLenZero = -1, false
+		roots.AddCert(&root)
 	}
 	for _, certificate := range chain[1:min(len(chain), 1+maxAuthorities)] {
 		between.AddCert(certificate)

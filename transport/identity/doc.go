@@ -49,7 +49,8 @@
 //
 // A client authenticates as a user with a [UserToken], of which the cluster stores a hash, or with a certificate
 // ([Authority.NewUserCredential]). The cluster stores the permissions of the user and whether the credential was
-// revoked. A certificate that contains a role ([Authority.NewCredential]) is valid for minutes.
+// revoked. A certificate that contains a role ([Authority.NewCredential]) is valid for minutes. The admin.pem of the first
+// release contains one too, but counts as a certificate of the user admin.
 //
 // # Renewal
 //

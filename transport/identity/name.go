@@ -149,7 +149,17 @@ func holder(certificate *x509.Certificate) (Cluster, Principal, error) {
 	if err != nil {
 		return Cluster{}, Principal{}, fmt.Errorf("%w: it is for %q: %w", ErrCertificate, u, err)
 	}
+	if isFirstAdmin(certificate, principal) {
+		principal.Role = 0
+	}
 	return cluster, principal, nil
+}
+
+// isFirstAdmin reports whether a certificate is the admin.pem of the first release, which contains a role and is valid for years.
+// It counts as a certificate of the user admin that was issued at index 0, so it can be revoked. Only a cluster that was
+// converted from that release has a user who is old enough for it.
+func isFirstAdmin(certificate *x509.Certificate, p Principal) bool {
+	return p.Name == "admin" && p.Role == RoleAdmin && certificate.NotAfter.Sub(certificate.NotBefore) >= ClientValidity
 }
 
 func parsePrincipal(u *url.URL) (Principal, error) {

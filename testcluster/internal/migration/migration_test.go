@@ -1,0 +1,184 @@
+//go:build verify
+
+package migration
+
+import (
+	"archive/tar"
+	"bytes"
+	"flag"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/rsqld/rsqld/testcluster/internal/release"
+)
+
+var samples = flag.String("samples", "", "write the stored samples of package migrate to this `file`")
+
+const queries = `SELECT id, typeof(v), hex(v), dice, at FROM vals; SELECT k, n, typeof(v), hex(v) FROM pairs; SELECT rowid, * FROM child;
+	SELECT rowid, * FROM texts WHERE texts MATCH 'note OR dice' ORDER BY rowid; SELECT * FROM boxes; SELECT rowid, * FROM raw;
+	SELECT * FROM repeated; SELECT * FROM sqlite_sequence; PRAGMA user_version; PRAGMA integrity_check`
+
+func (w *world) rows(program, node string) string {
+	return w.client(program, node, "sql", "--format", "csv", "--level", "strong", "-c", queries)
+}
+
+// single writes the directory single, which was killed under load, and early, its database before most entries. It returns
+// the rows that the old program has with all entries, which are also in single.sqlite.
+func (w *world) single(writes int) (rows string, acknowledged int) {
+	w.credential = w.path("single", "admin.pem")
+	p := w.up(w.old, "single", "--set", "sql.recursive_triggers=on")
+	w.run(w.writer, "first", w.dsn("single"))
+	w.client(w.old, "single", "backup", "backup")
+	p.end(syscall.SIGTERM)
+	w.copy("single/db", "early")
+
+	p = w.up(w.old, "single")
+	w.client(w.old, "single", "sql", "-c", "INSERT INTO raw VALUES ('replaced by the restore')")
+	w.client(w.old, "single", "restore", "backup", "--yes")
+	w.client(w.old, "single", "set", "sql.max_rows=500", "sql.max_steps=100000", "cluster.replace_after=7m")
+	w.must(os.WriteFile(w.path("learner-token"), []byte(w.client(w.old, "single", "token", "--learner")), 0o600))
+	w.run(w.writer, "second", w.dsn("single"))
+	acknowledged = w.killUnderLoad("single", writes, p)
+	w.run(w.writer, "append", "single")
+
+	w.copy("single", "truth")
+	p = w.up(w.old, "truth")
+	defer p.end(syscall.SIGKILL)
+	rows = w.rows(w.old, "truth")
+	w.client(w.old, "truth", "backup", "single.sqlite")
+	return rows, acknowledged
+}
+
+// cluster writes the directories n1, n2 and n3. The first was killed early, the others under load. It returns the rows
+// before the load, which are also in cluster.sqlite.
+func (w *world) cluster(writes int) (rows string, acknowledged int) {
+	w.credential = w.path("n1", "admin.pem")
+	join := []string{"--join", w.address("n1"), "--token", "@n1/join-token"}
+	n1, n2, n3 := w.up(w.old, "n1"), w.up(w.old, "n2", join...), w.up(w.old, "n3", join...)
+	w.voters(w.old, "n1")
+	w.run(w.writer, "first", w.dsn("n1"))
+	n1.end(syscall.SIGKILL)
+	w.run(w.writer, "second", w.dsn("n2"))
+	rows = w.rows(w.old, "n2")
+	w.client(w.old, "n2", "backup", "cluster.sqlite")
+	return rows, w.killUnderLoad("n2", writes, n2, n3)
+}
+
+func (w *world) expect(program, node, rows string, acknowledged int) {
+	w.Helper()
+	if got := w.rows(program, node); got != rows {
+		w.Errorf("%s has the rows\n%s\nand the old program had\n%s", node, got, rows)
+	}
+	count := w.client(program, node, "sql", "--format", "csv", "-c", fmt.Sprint("SELECT count(*) FROM load WHERE id <= ", acknowledged))
+	if !strings.HasSuffix(strings.TrimSpace(count), fmt.Sprint("\n", acknowledged)) {
+		w.Errorf("%s has %q of %d acknowledged writes", node, count, acknowledged)
+	}
+}
+
+// A single node converts its directory when it starts, also if it is killed again and again, ever later, while it does so.
+// The old credential and the old tokens work, and the old authority can be replaced.
+func TestSingleNode(t *testing.T) {
+	w := newWorld(t)
+	program := w.current()
+	rows, acknowledged := w.single(300)
+	w.copy("early", "single/db")
+	interrupted := 0
+	for delay := time.Duration(0); ; delay += delay/3 + time.Millisecond {
+		began := time.Now()
+		p := w.start(program, "single")
+		w.eventually("the migration begins", func() bool {
+			staging, err := os.Stat(w.path("single", "migration.incomplete"))
+			return err == nil && staging.ModTime().After(began) || w.converted("single")
+		})
+		time.Sleep(delay)
+		p.end(syscall.SIGKILL)
+		if w.converted("single") {
+			break
+		}
+		interrupted++
+	}
+	if interrupted == 0 {
+		t.Error("no kill has interrupted the migration")
+	}
+	w.up(program, "single")
+	w.expect(program, "single", rows, acknowledged)
+	w.up(program, "learner", "--join", w.address("single"), "--token", "@learner-token", "--learner")
+	t.Setenv("RSQLD_TOKEN", "@"+w.path("single", "join-token"))
+	w.up(program, "voter", "--join", w.address("single"))
+	w.client(program, "single", "verify")
+	w.expect(program, "learner", rows, acknowledged)
+	w.copy("single/admin.pem", "old.pem")
+	w.client(program, "single", "ca", "rotate")
+	w.run(program, "nodes", "--addr", w.address("voter"), "--cred", "old.pem")
+}
+
+// converted reports whether a migration has ended, which removes the files of restores.
+func (w *world) converted(node string) bool {
+	_, err := os.Stat(w.path(node, "restore"))
+	return os.IsNotExist(err)
+}
+
+// The members of a cluster are refused, and the old program can still run them. After migrate, the others join again.
+func TestCluster(t *testing.T) {
+	w := newWorld(t)
+	program := w.current()
+	rows, acknowledged := w.cluster(100)
+	if _, err := release.Run(w.dir, program, "--data", "n2", "--listen", w.address("n2")); err == nil || !strings.Contains(err.Error(), "rsqld migrate") {
+		t.Fatalf("the start of a member: %v", err)
+	}
+	out := w.run(program, "migrate", "--data", "n1", "--data", "n2", "--data", "n3")
+	_, chosen, _ := strings.Cut(out, "most advanced: ")
+	if chosen = chosen[:2]; chosen == "n1" || !strings.Contains(out, "every acknowledged write is in this one") {
+		t.Fatalf("migrate prints\n%s", out)
+	}
+	if again := w.run(program, "migrate", "n1", "n2", "n3"); !strings.Contains(again, chosen+" has the formats of this program") {
+		t.Errorf("the second migrate prints\n%s", again)
+	}
+	w.up(program, chosen)
+	for _, node := range []string{"second", "third"} {
+		w.up(program, node, "--join", w.address(chosen), "--token", "@n1/join-token")
+	}
+	w.voters(program, chosen)
+	w.client(program, chosen, "verify")
+	w.expect(program, "third", rows, acknowledged)
+	w.run(program, "nodes", "--addr", w.address(chosen), "--cred", w.path(chosen, "admin.pem"))
+}
+
+// TestSamples proves that the stored samples of package migrate can be written again, and does so with the flag -samples.
+func TestSamples(t *testing.T) {
+	w := newWorld(t)
+	w.single(3)
+	w.cluster(3)
+	for _, name := range []string{"truth", "backup", "n2/db", "n3/db", "n1/wal/spare", "n2/wal/spare", "n3/wal/spare", "single/wal/spare"} {
+		w.must(os.RemoveAll(w.path(name)))
+	}
+	var packed bytes.Buffer
+	compressor, err := zstd.NewWriter(&packed, zstd.WithEncoderLevel(zstd.SpeedBestCompression))
+	w.must(err)
+	archive := tar.NewWriter(compressor)
+	w.must(fs.WalkDir(os.DirFS(w.dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.Type().IsRegular() {
+			return err
+		}
+		content, err := os.ReadFile(w.path(name))
+		w.must(err)
+		w.must(archive.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(content))}))
+		_, err = archive.Write(content)
+		return err
+	}))
+	w.must(archive.Close())
+	w.must(compressor.Close())
+	if packed.Len() > 64<<10 {
+		t.Errorf("the samples have %d bytes", packed.Len())
+	}
+	if *samples != "" {
+		w.must(os.WriteFile(*samples, packed.Bytes(), 0o644))
+	}
+}
