@@ -74,6 +74,8 @@ var floors = map[string]int{
 
 	"/db/httpapi/internal/stateless": 61,
 	"/db/internal/migrate":           62,
+	"/db/sqltext/internal/compared":  5,
+	"/db/driver/internal/nodetest":   5,
 	"/db/sqlite/internal/hook":       5,
 	"/db/httpapi/internal/pieces":    61,
 	"/db/httpapi/internal/shape":     61,
@@ -131,5 +133,21 @@ func checkImport(t *testing.T, room string, floor int, imported string) {
 		if strings.HasPrefix(imported, prefix) && !slices.Contains(rooms, room) {
 			t.Errorf("%s imports %s, which only %v may import", room, imported, rooms)
 		}
+	}
+}
+
+// TestDriverNeedsNoSQLite proves that a program with only the driver downloads no SQLite. `go mod tidy` also follows the tests of
+// the packages that the driver imports.
+func TestDriverNeedsNoSQLite(t *testing.T) {
+	list := func(args ...string) []string {
+		out, err := exec.Command("go", append([]string{"list", "-deps"}, args...)...).Output()
+		if err != nil {
+			t.Fatalf("listing imports: %v", err)
+		}
+		return strings.Fields(string(out))
+	}
+	ours := slices.DeleteFunc(list(module+"/db/driver"), func(name string) bool { return !strings.HasPrefix(name, module) })
+	if slices.ContainsFunc(list(append([]string{"-test"}, ours...)...), func(name string) bool { return strings.HasPrefix(name, "modernc.org/") }) {
+		t.Errorf("one of these packages or its tests import SQLite: %v", ours)
 	}
 }

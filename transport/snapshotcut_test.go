@@ -5,10 +5,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"io"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -16,10 +13,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/rsqld/rsqld/db/sqlite"
-	"github.com/rsqld/rsqld/raft"
-	"github.com/rsqld/rsqld/raft/wal"
-	"github.com/rsqld/rsqld/snapshot"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/peerpb"
 )
@@ -115,19 +108,42 @@ func (s *cutStream) Context() context.Context { return s.ctx }
 func (s *cutStream) Flush() error             { return nil }
 func (s *cutStream) CloseWrite() error        { return nil }
 
-// arriving is the sink of a snapshot that is installed by a rename.
-type arriving struct {
-	*snapshot.Incoming
-	place string
+// image contains the chunks of a snapshot. It is a SnapshotSource.
+type image [][]byte
+
+func (i image) Chunk(number int, _ []byte) (blocks, content []byte, err error) {
+	return nil, i[number], nil
 }
 
-func (a arriving) Prepare(ctx context.Context) error { return a.Recall(ctx) }
-func (a arriving) Install() error                    { return errors.Join(a.Finish(), a.MoveTo(a.place)) }
+// arriving is a sink that keeps its chunks from one transfer to the next. TestArrivalsSurviveEveryCut in package snapshot proves
+// that the sink of a node does so too.
+type arriving struct {
+	have      image
+	installed bool
+}
 
-// bringOver sends an image to arrivals over a wire. It returns the sent amount and the errors of both ends.
-func bringOver(t *testing.T, w *wireOf, image *snapshot.Image, arrivals *snapshot.Arrivals, place string) (SnapshotTally, error, error) {
-	t.Helper()
-	sender := snapshotSender{limits: Limits{}.withDefaults(), timer: time.AfterFunc(patience, func() { w.cut(errStalled) }), source: image.Source(), sum: new(tallies)}
+func (a *arriving) Prepare(context.Context) error                 { return nil }
+func (a *arriving) Outline(_ int, outline []byte) ([]byte, error) { return outline, nil }
+func (a *arriving) Install() error                                { a.installed = true; return nil }
+func (a *arriving) Close() error                                  { return nil }
+
+func (a *arriving) Lacks() (numbers []int) {
+	for number, chunk := range a.have {
+		if chunk == nil {
+			numbers = append(numbers, number)
+		}
+	}
+	return numbers
+}
+
+func (a *arriving) Put(_ context.Context, number int, _, content []byte) error {
+	a.have[number] = slices.Clone(content)
+	return nil
+}
+
+// bringOver sends an image to a sink over a wire. It returns the sent amount and the errors of both ends.
+func bringOver(w *wireOf, source image, sink *arriving) (SnapshotTally, error, error) {
+	sender := snapshotSender{limits: Limits{}.withDefaults(), timer: time.AfterFunc(patience, func() { w.cut(errStalled) }), source: source, sum: new(tallies)}
 	defer sender.timer.Stop()
 	var received error
 	var group sync.WaitGroup
@@ -136,14 +152,8 @@ func bringOver(t *testing.T, w *wireOf, image *snapshot.Image, arrivals *snapsho
 		if received = s.recv(new(peerpb.SnapshotManifest), maxManifest); received != nil {
 			return
 		}
-		in, err := arrivals.Receive(*image.Manifest())
-		if err != nil {
-			received = err
-			return
-		}
-		receiver := snapshotReceiver{stall: patience, stream: s, sink: arriving{in, place}}
-		received = errors.Join(receiver.receive(), in.Close())
-		if received != nil {
+		receiver := snapshotReceiver{stall: patience, stream: s, sink: sink}
+		if received = receiver.receive(); received != nil {
 			w.cut(errCut)
 			return
 		}
@@ -160,49 +170,21 @@ func bringOver(t *testing.T, w *wireOf, image *snapshot.Image, arrivals *snapsho
 	return sender.tally, err, received
 }
 
-// twoImages takes two images of a database of slightly more than two chunks. One row was changed between them.
-func twoImages(t *testing.T) (images [2]*snapshot.Image) {
-	t.Helper()
-	conn, err := sqlite.Open(filepath.Join(t.TempDir(), "main.sqlite"), sqlite.WriterOptions(sqlite.NewClock()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i, sql := range []string{
-		"create table t(id integer primary key, b); insert into t with recursive n(i) as (select 1 union all select i + 1 from n where i < 800) select i, iif(i < 600, randomblob(3000), zeroblob(3000)) from n",
-		"update t set b = randomblob(3000) where id = 500",
-	} {
-		if err := conn.Exec(sql); err != nil {
-			t.Fatal(err)
-		}
-		images[i], err = snapshot.Take(t.Context(), conn, t.TempDir(), [16]byte{}, func() (raft.Base, error) {
-			return raft.Base{Applied: raft.EntryID{Term: 1, Index: raft.Index(10 + i)}}, nil
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	t.Cleanup(func() {
-		if err := errors.Join(images[0].Close(), images[1].Close(), conn.Close()); err != nil {
-			t.Error(err)
-		}
-	})
-	return images
-}
-
-// If a stream is cut at any position in either direction, the next transfer sends only the missing chunks. This also
-// holds for another sender with a newer image, and after a restart of the receiver. The installed snapshot is exact.
+// If a stream is cut at any position in either direction, the next transfer sends only the missing chunks. The installed snapshot
+// is exact.
 func TestSnapshotIsCutAnywhere(t *testing.T) {
-	images := twoImages(t)
+	chance := rand.New(rand.NewPCG(1, 2))
+	source := image{make([]byte, maxContent), make([]byte, maxContent), make([]byte, 8192)}
+	for _, chunk := range source {
+		_, _ = rand.NewChaCha8([32]byte{byte(chance.Uint32())}).Read(chunk) // it never fails
+	}
 	whole := newWire(t, 0, -1)
-	dir := t.TempDir()
-	arrivals := openArrivals(t, dir)
-	if _, err, received := bringOver(t, whole, images[0], arrivals, filepath.Join(dir, "installed")); err != nil || received != nil {
+	if _, err, received := bringOver(whole, source, &arriving{have: make(image, len(source))}); err != nil || received != nil {
 		t.Fatalf("without a cut: %v, %v", err, received)
 	}
-	if len(whole.frames[1]) != 5 || len(whole.frames[0]) != 2 {
+	if len(whole.frames[1]) != 4 || len(whole.frames[0]) != 2 {
 		t.Fatalf("frames end at %v", whole.frames)
 	}
-	chance := rand.New(rand.NewPCG(1, 2))
 	for direction, frames := range whole.frames {
 		var cuts []int
 		begin := 0
@@ -213,64 +195,28 @@ func TestSnapshotIsCutAnywhere(t *testing.T) {
 		for range 6 {
 			cuts = append(cuts, chance.IntN(begin))
 		}
-		for i, cut := range cuts {
-			cutOnce(t, images, direction, cut, i%2 == 0, i/2%2 == 0)
+		for _, cut := range cuts {
+			cutOnce(t, source, direction, cut)
 		}
 	}
 }
 
-func openArrivals(t *testing.T, dir string) *snapshot.Arrivals {
+func cutOnce(t *testing.T, source image, direction, cut int) {
 	t.Helper()
-	arrivals, err := snapshot.OpenArrivals(wal.OS(), dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return arrivals
-}
-
-func cutOnce(t *testing.T, images [2]*snapshot.Image, direction, cut int, restart, another bool) {
-	t.Helper()
-	dir := t.TempDir()
-	arrivals, place := openArrivals(t, dir), filepath.Join(dir, "installed")
-	w := newWire(t, direction, cut)
-	first, err, _ := bringOver(t, w, images[0], arrivals, place)
+	sink := &arriving{have: make(image, len(source))}
+	first, err, _ := bringOver(newWire(t, direction, cut), source, sink)
 	if err == nil {
 		t.Fatalf("direction %d, cut at %d: the sender did not notice", direction, cut)
 	}
-	image := images[0]
-	if _, err := os.Stat(place); err == nil { // only the receipt is missing
-		checkInstalled(t, image, place)
-		return
-	}
-	if restart {
-		arrivals = openArrivals(t, dir)
-	}
-	changed := int64(0)
-	if another {
-		image, changed = images[1], 3*4096
-	}
-	second, err, received := bringOver(t, newWire(t, 0, -1), image, arrivals, place)
+	second, err, received := bringOver(newWire(t, 0, -1), source, sink)
 	if err != nil || received != nil {
 		t.Fatalf("direction %d, cut at %d: %v, %v", direction, cut, err, received)
 	}
-	if sent := first.Content + second.Content; sent > image.Meta().Size+changed {
-		t.Errorf("direction %d, cut at %d: %d and %d bytes were sent of %d", direction, cut, first.Content, second.Content, image.Meta().Size)
+	if first.Chunks+second.Chunks != len(source) {
+		t.Errorf("direction %d, cut at %d: %d and %d chunks were sent of %d", direction, cut, first.Chunks, second.Chunks, len(source))
 	}
-	checkInstalled(t, image, place)
-}
-
-func checkInstalled(t *testing.T, image *snapshot.Image, place string) {
-	t.Helper()
-	got, err := os.ReadFile(place)
-	if err != nil {
-		t.Fatal(err)
-	}
-	want, err := io.ReadAll(io.NewSectionReader(image, 0, image.Meta().Size))
-	if err != nil || !bytes.Equal(got, want) {
-		t.Fatalf("%v: what is installed has %d bytes, the image %d", err, len(got), len(want))
-	}
-	if names, err := filepath.Glob(filepath.Join(filepath.Dir(place), "incoming-*")); err != nil || len(names) != 0 {
-		t.Errorf("%v: left behind %v", err, names)
+	if !sink.installed || !slices.EqualFunc(sink.have, source, bytes.Equal) {
+		t.Errorf("direction %d, cut at %d: the snapshot is not installed, or differs", direction, cut)
 	}
 }
 

@@ -1,4 +1,4 @@
-package sqltext_test
+package compared
 
 import (
 	"math/rand/v2"

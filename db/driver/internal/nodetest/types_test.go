@@ -1,4 +1,4 @@
-package driver_test
+package nodetest
 
 import (
 	"bytes"
@@ -14,12 +14,16 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/goleak"
+
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/transport/wire"
 )
 
-// testConnectors opens a node and runs a test twice: with a Connector within the process of the node, and with one that
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// ways opens a node and runs a test twice: with a Connector within the process of the node, and with one that
 // uses a socket. They convert values differently.
 func ways(t *testing.T, test func(*testing.T, *sql.DB)) {
 	dir := t.TempDir()
