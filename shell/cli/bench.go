@@ -43,7 +43,7 @@ type benchOptions struct {
 
 func benchCommand() command {
 	return command{
-		name: "bench", args: "[HOST:PORT|DSN]", most: 1, summary: "measure writes, reads or transactions in a temporary table",
+		name: "bench", args: addressUsage, most: 1, summary: "measure writes, reads or transactions in a temporary table",
 		define: func(flags *pflag.FlagSet) action {
 			var t target
 			var o benchOptions

@@ -127,15 +127,18 @@ func (e *Environment) run(c command, args []string) error {
 	if err != nil {
 		return flagError(flags, err)
 	}
+	if args, err = c.arguments(flags); err != nil {
+		return err
+	}
 	visible := visibleSecrets(flags)
 	if err := fillFlags(flags, e.LookupEnv, c.config); err != nil {
 		return err
 	}
 	e.warnVisible(flags, visible)
-	if rest := flags.Args(); len(rest) > c.most {
-		return usageError("unexpected argument %q; usage: %s", rest[c.most], usageLine(c))
+	if len(args) > c.most {
+		return usageError("unexpected argument %q; usage: %s", args[c.most], usageLine(c))
 	}
-	return act(context.Background(), e, flags.Args())
+	return act(context.Background(), e, args)
 }
 
 // report prints an error and returns the exit code.

@@ -72,6 +72,11 @@ func demoCommand() command {
 				if nodes < 1 || *learners < 0 || nodes+*learners > maxDemoNodes {
 					return usageError("a demo has 1 to %d nodes including learners, not %d and %d", maxDemoNodes, nodes, *learners)
 				}
+				if file != "" {
+					if err := checkDemoFile(file); err != nil {
+						return err
+					}
+				}
 				return e.demo(ctx, nodes, *learners, file)
 			}
 		},

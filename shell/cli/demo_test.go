@@ -76,7 +76,7 @@ func (f *fakeDemo) gone(t *testing.T) {
 // TestDemoScript proves that piped SQL runs as a script, and that stdout contains only its rows.
 func TestDemoScript(t *testing.T) {
 	w, f := newDemo("2", "--learners", "1")
-	w.Stdin = strings.NewReader("select 1;\n.demo kill 2\n.demo restart n2\n.demo partition 1 2,3\n.demo heal\n.demo slow 3 200ms\n.demo add\n.demo learner\nselect 2;")
+	w.Stdin = strings.NewReader("select 1;\n.demo kill 2\n.demo restart n2\n.demo partition 1 2,3\n.demo heal\n.demo slow 3 200ms\n.demo add\n.demo add learner\nselect 2;")
 	w.expect(t, 0, "x\nselect 1;\nx\nselect 2;\n", "")
 	if got, want := strings.Join(f.done, ", "), "kill 2, restart 2, partition [[1] [2 3]], heal, slow 3 200ms, add false, add true"; got != want {
 		t.Errorf("done is %s, want %s", got, want)

@@ -84,7 +84,10 @@ func parseDocumented(args []string) error {
 	if err := flags.Parse(normalize(flags, args)); err != nil {
 		return flagError(flags, err)
 	}
-	rest := slices.DeleteFunc(flags.Args(), func(arg string) bool { return arg == "…" })
+	if args, err = c.arguments(flags); err != nil {
+		return err
+	}
+	rest := slices.DeleteFunc(args, func(arg string) bool { return arg == "…" })
 	if len(rest) > c.most {
 		return usageError("it accepts %d arguments", c.most)
 	}

@@ -37,6 +37,9 @@ func usageLine(c command) string {
 	if flags.HasFlags() {
 		line += " [FLAGS]"
 	}
+	if c.sharesAddress(flags) {
+		line += " " + addressUsage
+	}
 	return strings.TrimSpace(line + " " + c.args)
 }
 

@@ -33,6 +33,9 @@ type narrator struct {
 // run executes a .demo command and describes the reaction of the cluster.
 func (n *narrator) run(ctx context.Context, args []string) error {
 	c := n.cluster
+	if len(args) == 2 && args[0] == "add" && args[1] == "learner" {
+		args = args[1:]
+	}
 	verbs := map[string]struct {
 		min, max int
 		run      func() error

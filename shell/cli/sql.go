@@ -44,7 +44,7 @@ const levelUsage = "consistency level of reads (default session, or that of the 
 
 func sqlCommand() command {
 	return command{
-		name: "sql", args: "[HOST:PORT|DSN]", most: 2, summary: "open a shell, or run SQL from -c, -f or stdin",
+		name: "sql", args: addressUsage, most: 2, summary: "open a shell, or run SQL from -c, -f or stdin",
 		define: func(flags *pflag.FlagSet) action {
 			var t target
 			var list []input

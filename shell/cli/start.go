@@ -24,6 +24,8 @@ const (
 	defaultSlow = 500 * time.Millisecond
 	// closeTimeout limits the time in which a stopping node transfers its leadership.
 	closeTimeout = 10 * time.Second
+	// tokenWait lets a node start before the first one has written its token file, and still ends a start with a wrong path.
+	tokenWait = 2 * time.Minute
 )
 
 // startOptions are the flags of start that are not fields of db.Config.
@@ -61,7 +63,7 @@ func startCommand() command {
 	return command{
 		name: "start", config: true, summary: "run a node: an existing one, the first one of a new cluster, or with --join a new member",
 		define: func(flags *pflag.FlagSet) action {
-			var config db.Config
+			config := db.Config{TokenWait: tokenWait}
 			var o startOptions
 			flags.StringVar(&config.Data, "data", defaultData, "data directory of the node, `DIR`")
 			flags.StringVar(&config.Listen, "listen", db.DefaultListen, "address to listen on, `HOST:PORT`")
