@@ -20,6 +20,7 @@ archives:
       - {goos: windows, formats: [zip]}
     files: [LICENSE, README.md, CHANGELOG.md, CONTRIBUTING.md, SECURITY.md, docs/*.md, docs/images/*]
 
+# deploy/packages/nfpm.yaml describes the same package for `make package`.
 nfpms:
   - formats: [deb, rpm]
     file_name_template: "rsqld_{{ .Version }}_{{ .Arch }}"
@@ -38,6 +39,9 @@ nfpms:
       - {src: deploy/packages/sysusers.conf, dst: /usr/lib/sysusers.d/rsqld.conf, file_info: {mode: 0644}}
       - {src: deploy/packages/rsqld.env, dst: /etc/rsqld/rsqld.env, type: config|noreplace, file_info: {mode: 0600}}
       - {src: LICENSE, dst: /usr/share/doc/rsqld/copyright, file_info: {mode: 0644}}
+      - {src: "./*.md", dst: /usr/share/doc/rsqld/, file_info: {mode: 0644}}
+      - {src: "docs/*.md", dst: /usr/share/doc/rsqld/docs/, file_info: {mode: 0644}}
+      - {src: "docs/images/*", dst: /usr/share/doc/rsqld/docs/images/, file_info: {mode: 0644}}
 
 checksum:
   disable: true # the Makefile also adds the image

@@ -6,6 +6,7 @@ PACKAGES := ./...
 PROCESS  := ./testcluster/internal/process
 FIGURES  := ./testcluster/internal/figures
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
+NFPM     := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 PLATFORMS := linux/amd64 linux/arm64 darwin/arm64 windows/amd64
 export CGO_ENABLED = 0
 
@@ -14,7 +15,7 @@ export CGO_ENABLED = 0
 show = awk '/$(1)/; /^ok/ {passed=1} /^ *(--- )?FAIL/ {failed=1} END {exit failed || !passed}'
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test quick fmt vet lint unit cross race figures bench compare archive changes soak suites clients pocketbase conformance monitoring terminal mutants sim oracle crash equal garbage fuzz proto test-page pictures release packages program upgrade clean
+.PHONY: help build install package run test verify quick fmt vet lint unit cross race figures bench compare archive changes soak suites clients pocketbase conformance monitoring terminal mutants sim oracle crash equal garbage fuzz proto test-page pictures release packages program upgrade clean
 
 help: ## List the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -22,6 +23,10 @@ help: ## List the targets
 build: ## Build bin/rsqld
 	@test -e $(BINARY) || echo "building $(BINARY): the first build takes a few minutes"
 	@$(GO) build -trimpath -o $(BINARY) .
+
+install: ## Install rsqld where `go install` does, or with PREFIX=/usr/local in /usr/local/bin
+	@$(if $(PREFIX),GOBIN="$(abspath $(DESTDIR)$(PREFIX))/bin") $(GO) install -trimpath .
+	@echo "installed $$($(if $(PREFIX),GOBIN="$(abspath $(DESTDIR)$(PREFIX))/bin") $(GO) list -f '{{.Target}}' .)"
 
 run: build ## Build, then run a cluster of three nodes with a shell in front of it
 	@$(BINARY) demo 3
@@ -32,6 +37,10 @@ test: lint unit ## Run the static checks, and all unit and end-to-end tests
 quick: lint ## Run the static checks and the short tests, in less than a minute
 	@$(GO) test -short -p 4 -timeout 600s $$($(GO) list $(PACKAGES) | grep -vE '/db$$|/testcluster(/|$$)')
 	@$(GO) test -run '^TestFloors$$' ./testcluster
+
+# One package at a time, because each one starts clusters or compilers.
+verify: ## Test the promises to earlier releases with their programs, and check all modules and build tags (needs the full git history)
+	@$(GO) test -tags verify -p 1 -timeout 60m -count=1 $$(git grep -l --untracked '^//go:build verify' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
 
 lint: fmt vet ## Check the format, and run vet and staticcheck
 	@$(GO) run $(STATICCHECK) $(PACKAGES)
@@ -180,6 +189,18 @@ release: ## Build programs, packages, the container image and an SBOM in bin/rel
 	@buildah manifest push --quiet --all rsqld:$(VERSION) oci-archive:$(RELEASE)/rsqld_$(VERSION)_image.tar
 	@cp deploy/compose.yaml deploy/kubernetes.yaml $(RELEASE)
 	@cd $(RELEASE) && sha256sum *.tar.gz *.zip *.deb *.rpm *.tar *.cdx.json compose.yaml kubernetes.yaml >rsqld_$(VERSION)_checksums.txt && cat rsqld_$(VERSION)_checksums.txt
+
+PACKAGE := bin/package
+package: SYSTEM = $(shell $(GO) env GOOS)
+package: ARCH = $(shell $(GO) env GOARCH)
+package: ## Build an archive for this platform in bin/package, and on Linux a Debian package
+	@rm -rf $(PACKAGE); mkdir -p $(PACKAGE)/files/docs
+	@$(GO) build -C $(PROGRAM) -trimpath -ldflags '-s -w' -o "$(CURDIR)/$(PACKAGE)/files/rsqld$$($(GO) env GOEXE)" .
+	@cp LICENSE *.md $(PACKAGE)/files; cp -R docs/*.md docs/images $(PACKAGE)/files/docs
+	@cd $(PACKAGE)/files && tar -czf ../rsqld_$(VERSION)_$(SYSTEM)_$(ARCH).tar.gz *
+	@test $(SYSTEM) != linux || VERSION=$(VERSION) ARCH=$(ARCH) GOOS= GOARCH= $(GO) run $(NFPM) package --config deploy/packages/nfpm.yaml \
+		--target $(PACKAGE)/rsqld_$(VERSION)_$(ARCH).deb >/dev/null
+	@rm -r $(PACKAGE)/files; ls $(PACKAGE)/*
 
 packages: ## Install and start what `make release` has built (needs Linux, root, and the programs that docs/testing.md names)
 	@cd deploy/check && $(GO) vet . && $(GO) test -count=1 -timeout 600s -v . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))

@@ -1,0 +1,43 @@
+//go:build verify
+
+package verify
+
+import (
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/rsqld/rsqld/testcluster/internal/release"
+)
+
+const apidiff = "golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f"
+
+// newVersion matches the change of a version number, which is meant to change.
+var newVersion = regexp.MustCompile(`^- \S+\.\w*Version: value changed`)
+
+// TestAPI proves that no exported name of a release has changed incompatibly.
+func TestAPI(t *testing.T) {
+	tool := install(t, apidiff)
+	export := func(t *testing.T, source string) string {
+		path := filepath.Join(t.TempDir(), "api")
+		_, err := release.Run(source, tool, "-m", "-w", path, module)
+		check(t, err)
+		return path
+	}
+	current := export(t, root)
+	for _, r := range release.All {
+		if !withClients(r) {
+			continue
+		}
+		source, err := r.Source()
+		check(t, err)
+		changes, err := release.Run(root, tool, "-m", "-incompatible", export(t, source), current)
+		check(t, err)
+		for line := range strings.Lines(changes) {
+			if strings.HasPrefix(line, "- ") && !newVersion.MatchString(line) {
+				t.Errorf("since %s: %s", r, strings.TrimSpace(line[2:]))
+			}
+		}
+	}
+}

@@ -1,0 +1,117 @@
+//go:build verify
+
+package verify
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// patientNodes keeps a busy machine from causing elections and from ending transactions. A release ignores the variables that it
+// does not know.
+var patientNodes = []string{"RSQLD_ELECTION_TIMEOUT=2s", "RSQLD_TRANSACTION_IDLE=1m", "RSQLD_TRANSACTION_TIME=2m"}
+
+// node is a data directory with an address. It is started and used with the program in rsqld.
+type node struct {
+	*process
+	rsqld, dir, address, credential string
+}
+
+// newNode returns the first node of a cluster, before its start.
+func newNode(t *testing.T, rsqld string) *node {
+	dir := filepath.Join(t.TempDir(), "n1")
+	return &node{rsqld: rsqld, dir: dir, address: freeAddress(t), credential: filepath.Join(dir, "admin.pem")}
+}
+
+// sibling returns another node of the same cluster, before its start.
+func (n *node) sibling(t *testing.T, name string) *node {
+	return &node{rsqld: n.rsqld, dir: n.beside(name), address: freeAddress(t), credential: n.credential}
+}
+
+// beside returns a path beside the data directory.
+func (n *node) beside(name string) string { return filepath.Join(filepath.Dir(n.dir), name) }
+
+// start returns when the node is ready.
+func (n *node) start(t *testing.T, flags ...string) *node {
+	t.Helper()
+	n.process = spawn(t, n.beside("."), patientNodes, n.rsqld, append([]string{"--data", n.dir, "--listen", n.address}, flags...)...)
+	n.awaitSuccess(t, "health", "--ready")
+	return n
+}
+
+// join starts the node as a new member.
+func (n *node) join(t *testing.T, member *node, tokenFile string, flags ...string) *node {
+	t.Helper()
+	return n.start(t, append(flags, "--join", member.address, "--token", "@"+tokenFile)...)
+}
+
+// try runs a client command as the administrator.
+func (n *node) try(args ...string) (string, error) {
+	return try(n.beside("."), n.rsqld, slices.Concat(args, []string{"--addr", n.address, "--cred", n.credential})...)
+}
+
+func (n *node) run(t *testing.T, args ...string) string {
+	t.Helper()
+	out, err := n.try(args...)
+	check(t, err)
+	return out
+}
+
+// awaitSuccess runs a command that needs a state which the cluster reaches by itself.
+func (n *node) awaitSuccess(t *testing.T, args ...string) {
+	t.Helper()
+	await(t, fmt.Sprint(args), func() error {
+		n.mustRun(t)
+		_, err := n.try(args...)
+		return err
+	})
+}
+
+// status returns a value of the dot command .status.
+func (n *node) status(t *testing.T, key string) string {
+	t.Helper()
+	_, rest, found := strings.Cut(n.run(t, "sql", "-c", ".status"), "\n"+key+",")
+	if !found {
+		t.Fatalf(".status has no key %s", key)
+	}
+	value, _, _ := strings.Cut(rest, "\n")
+	return value
+}
+
+// startCluster returns three voters.
+func startCluster(t *testing.T, rsqld string) []*node {
+	t.Helper()
+	first := newNode(t, rsqld).start(t)
+	token := filepath.Join(first.dir, "join-token")
+	nodes := []*node{first, first.sibling(t, "n2").join(t, first, token), first.sibling(t, "n3").join(t, first, token)}
+	for _, n := range nodes {
+		await(t, "three voters", func() error {
+			list, err := n.try("nodes")
+			if err == nil && strings.Count(list, ",leader,")+strings.Count(list, ",follower,") != len(nodes) {
+				err = fmt.Errorf("the members are\n%s", list)
+			}
+			return err
+		})
+	}
+	return nodes
+}
+
+// dsn returns the data source name of the administrator.
+func dsn(nodes ...*node) string {
+	var addresses []string
+	for _, n := range nodes {
+		addresses = append(addresses, n.address)
+	}
+	return "rsqld://" + strings.Join(addresses, ",") + "/?busy_timeout=1m&cred=" + nodes[0].credential
+}
+
+// use runs the command in ./user.
+func (p programs) use(t *testing.T, args ...string) string {
+	t.Helper()
+	out, err := try(scratch, p.user, args...)
+	check(t, err)
+	return out
+}
