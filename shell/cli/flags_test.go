@@ -56,7 +56,7 @@ func TestPrecedence(t *testing.T) {
 	w := newWorld("--config", path, "-data", "from-flag")
 	w.variables["RSQLD_DATA"], w.variables["RSQLD_LISTEN"] = "from-env", "127.0.0.1:6001"
 	config := startedWith(w)
-	want := db.Config{Data: "from-flag", Listen: "127.0.0.1:6001", Name: " n 9 ", Learner: true, Join: []string{"x:1", "y:2"},
+	want := db.Config{TokenWait: tokenWait, Data: "from-flag", Listen: "127.0.0.1:6001", Name: " n 9 ", Learner: true, Join: []string{"x:1", "y:2"},
 		Settings: map[string]string{"a": "1", "b": "2"}, SlowStatement: defaultSlow}
 	config.Logger = nil
 	if !reflect.DeepEqual(config, want) {
