@@ -35,7 +35,7 @@ func TestAPI(t *testing.T) {
 		changes, err := release.Run(root, tool, "-m", "-incompatible", export(t, source), current)
 		check(t, err)
 		for line := range strings.Lines(changes) {
-			if strings.HasPrefix(line, "- ") && !newVersion.MatchString(line) {
+			if strings.HasPrefix(line, "- ") && !newVersion.MatchString(line) && !checkMoved(t, source, line) {
 				t.Errorf("since %s: %s", r, strings.TrimSpace(line[2:]))
 			}
 		}
