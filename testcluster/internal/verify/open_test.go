@@ -11,7 +11,7 @@ import (
 
 // TestStores proves that everything that a release has stored opens whole. The release itself determines what each store contains.
 func TestStores(t *testing.T) {
-	forReleases(t, func(r release.Release) bool { return withClients(r) }, func(t *testing.T, old, current programs) {
+	forReleases(t, func(release.Release) bool { return true }, func(t *testing.T, old, current programs) {
 		s, want := writeStores(t, old), map[string]content{}
 		for _, state := range []string{stopped, killed, behind} {
 			n := s.open(t, old, state)
