@@ -83,6 +83,9 @@ var floors = map[string]int{
 	"/db/internal/fault":   61,
 	"/db/internal/task":    62,
 	"/db/internal/measure": 62,
+
+	"/transport/client":           50,
+	"/transport/internal/sqlconn": 45,
 }
 
 // doors lists external packages that only some packages may import.

@@ -57,7 +57,7 @@ func (e *Endpoint) review(id *identity.Identity) {
 		e.closeUntrusted(conn, id)
 	}
 	for _, c := range clients {
-		if err := id.Refuses(c.tls.ConnectionState()); err != nil {
+		if err := id.Refuses(c.TLS()); err != nil {
 			e.refuse(c.RemoteAddr(), err)
 			c.Close()
 		}

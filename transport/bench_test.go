@@ -51,7 +51,7 @@ func BenchmarkRows(b *testing.B) {
 		}
 	}))
 	s := r.client(n).open(b)
-	s.say(b, ping(1))
+	say(b, s, ping(1))
 	var answer sqlpb.ServerFrame
 	b.SetBytes(64 << 10)
 	for b.Loop() {

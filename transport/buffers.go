@@ -2,21 +2,21 @@ package transport
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
 
 	"github.com/rsqld/rsqld/db/memory"
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 )
 
 // ErrBuffers is returned if the requests and answers of one user, or of all users, exceed their memory limit.
-var ErrBuffers = errors.New("too much memory for requests and answers")
+var ErrBuffers = sqlconn.ErrBuffers
 
 // SmallFrame is the maximum size in bytes of a frame that Limits.UserBytes does not limit. The requests that end a
 // transaction are smaller, so they never wait for requests that wait for the transaction. The number of sessions limits
 // the memory for small frames.
-const SmallFrame = 64 << 10
+const SmallFrame = sqlconn.SmallFrame
 
 const (
 	// frameCopies is the number of copies of a large request in memory: received, decoded, as a log entry, and encoded

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -118,8 +119,8 @@ func TestNodeDies(t *testing.T) {
 	n := r.start(1, serving(echo))
 	c := r.client(n)
 	s := c.open(t)
-	s.say(t, ping(1))
-	s.hear(t)
+	say(t, s, ping(1))
+	hear(t, s)
 	if err := s.Err(); err != nil {
 		t.Errorf("the open connection has ended: %v", err)
 	}
@@ -143,9 +144,9 @@ func TestNodeIsSilent(t *testing.T) {
 			for frame := new(sqlpb.ClientFrame); s.Recv(frame) == nil; {
 				select {
 				case <-late:
-					s.say(t, pong(7))
+					say(t, s, pong(7))
 				default:
-					s.say(t, pong(0))
+					say(t, s, pong(0))
 				}
 			}
 		},
@@ -157,12 +158,12 @@ func TestNodeIsSilent(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer s.Close()
-			s.say(t, ping(1))
+			say(t, s, ping(1))
 			var frame sqlpb.ServerFrame
 			for err == nil && frame.GetPong().GetId() != 7 {
 				err = s.Recv(&frame)
 			}
-			if hangs := name == "hangs"; hangs != errors.Is(err, errSilent) || !hangs && err != nil {
+			if hangs := name == "hangs"; hangs != errors.Is(err, sqlconn.ErrSilent) || !hangs && err != nil {
 				t.Errorf("the client gets %v", err)
 			}
 		})
@@ -180,9 +181,9 @@ func TestResumedConnection(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer s.Close()
-		s.say(t, ping(1))
-		s.hear(t)
-		if got := s.tls.ConnectionState().DidResume; got != resumed {
+		say(t, s, ping(1))
+		hear(t, s)
+		if got := endOf(s).TLS().DidResume; got != resumed {
 			t.Errorf("the connection is resumed: %t, want %t", got, resumed)
 		}
 	}

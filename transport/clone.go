@@ -14,6 +14,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 	"github.com/rsqld/rsqld/transport/wire/peerpb"
 )
 
@@ -292,7 +293,7 @@ func (e *Endpoint) inquireAll(ctx context.Context, links []*link, inquiry *peerp
 
 // serveInquiry answers an inquiry of a peer for other processes of a node.
 func (l *link) serveInquiry(s *Stream) {
-	defer s.finish(finishTimeout)
+	defer s.finish(sqlconn.FinishTimeout)
 	e, inquiry := l.endpoint, new(peerpb.Inquiry)
 	if err := s.recvWithin(e.config.Limits.FirstFrame, inquiry, maxInquiry); err != nil {
 		l.closeIfInvalid(err)

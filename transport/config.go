@@ -14,6 +14,7 @@ import (
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
 	"github.com/rsqld/rsqld/transport/wire/peerpb"
@@ -179,7 +180,7 @@ func (l Limits) incomingStreams() int64 {
 }
 
 // ClientIdle is the time without an answer of the node, also to pings, after which a client closes a connection.
-const ClientIdle = 2 * time.Second
+const ClientIdle = sqlconn.ClientIdle
 
 // clientConfig returns the configuration for dialling a node as a joining node. Nodes open no streams to it.
 func clientConfig(idle time.Duration) *quic.Config {

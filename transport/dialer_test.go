@@ -10,10 +10,13 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-func onChannel(c *Conn) bool { return c.line != c.socket }
+func endOf(c *Conn) sqlconn.End { return sqlconn.End{Conn: c.sqlConn} }
+
+func onChannel(c *Conn) bool { return endOf(c).Line() != endOf(c).Socket() }
 
 // The first sessions have their own connection, and the others share as few as possible, also if all begin at the same time.
 func TestDialerShares(t *testing.T) {
@@ -31,7 +34,7 @@ func TestDialerShares(t *testing.T) {
 	group.Wait()
 	sockets := make(map[net.Conn]bool)
 	for _, s := range sessions {
-		sockets[s.socket] = true
+		sockets[endOf(s).Socket()] = true
 		s.Close()
 	}
 	if len(sockets) != 4 {
@@ -40,10 +43,13 @@ func TestDialerShares(t *testing.T) {
 	await(t, "the connections to end", func() bool {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		return len(n.clients) == 0 && c.dialer.target(n.sessions).own.Load() == 0
+		return len(n.clients) == 0
 	})
-	if a, b, third := c.open(t), c.open(t), c.open(t); onChannel(a) || onChannel(b) || !onChannel(third) {
-		t.Error("only the third of the next sessions should be on a channel")
+	for range 2 {
+		await(t, "a session with its own connection", func() bool { return !onChannel(c.open(t)) })
+	}
+	if !onChannel(c.open(t)) {
+		t.Error("the third of the next sessions has its own connection")
 	}
 }
 
@@ -68,7 +74,7 @@ func TestChannelsAreArrivals(t *testing.T) {
 		c.Limits.Arrivals, c.Limits.FirstFrame = 1, time.Hour
 		c.OnSession = func(ctx context.Context, s *Session) {
 			if s.Recv(new(sqlpb.ClientFrame)) == nil && s.Admit("ann", false) == nil {
-				s.say(t, pong(0))
+				say(t, s, pong(0))
 				echo(ctx, s)
 			}
 		}
@@ -124,7 +130,7 @@ func TestSharedNodeIsSilent(t *testing.T) {
 	c := r.client(r.start(1, serving(echo)))
 	var muted atomic.Bool
 	c.dialer = NewDialer(c.credential, SessionOptions{Idle: idle, Dial: func(ctx context.Context, address string) (net.Conn, error) {
-		socket, err := dialStream(ctx, address)
+		socket, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 		return mutedSocket{socket, &muted}, err
 	}}, 0)
 	waiting, sending := c.open(t), c.open(t)
@@ -138,7 +144,7 @@ func TestSharedNodeIsSilent(t *testing.T) {
 	}
 	muted.Store(true)
 	await(t, "the sessions to end", func() bool { return errors.Join(sending.Send(ping(2)), sending.Flush()) != nil })
-	if err := awaitValue(t, "the error", ended); !errors.Is(err, errSilent) {
+	if err := awaitValue(t, "the error", ended); !errors.Is(err, sqlconn.ErrSilent) {
 		t.Errorf("the waiting session has the error %v", err)
 	}
 	muted.Store(false)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 )
 
 // Endpoint is the network endpoint of a node. It listens and dials on one UDP socket, and serves the sessions of clients
@@ -79,8 +80,8 @@ type Endpoint struct {
 	// this node. replacedSince is the time of the first such refusal since this process last had a connection with a
 	// peer. Both are zero if there was none.
 	refusedAt, replacedSince time.Time
-	conns                    map[*quic.Conn]struct{} // all open connections, which Close closes
-	clients                  map[*Conn]struct{}      // those of clients
+	conns                    map[*quic.Conn]struct{}  // all open connections, which Close closes
+	clients                  map[sqlconn.End]struct{} // those of clients
 	// failures are the kinds of failures that were logged since the last connection with each node.
 	failures map[raft.ID][]string
 }
@@ -101,7 +102,7 @@ func Listen(config Config) (*Endpoint, error) {
 	}
 	e := &Endpoint{
 		config: config, log: config.Logger, self: config.Identity.Node, cluster: config.Identity.Cluster, conn: conn,
-		refusals: newRefusalLog(config.Logger), peers: make(map[raft.ID]*peer), conns: make(map[*quic.Conn]struct{}), clients: make(map[*Conn]struct{}),
+		refusals: newRefusalLog(config.Logger), peers: make(map[raft.ID]*peer), conns: make(map[*quic.Conn]struct{}), clients: make(map[sqlconn.End]struct{}),
 		failures: make(map[raft.ID][]string), present: make(map[raft.ID][]*link), changes: make(chan struct{}, 1),
 	}
 	_, e.system = conn.(*net.UDPConn)

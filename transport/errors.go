@@ -9,25 +9,27 @@ import (
 	"runtime/debug"
 
 	"github.com/quic-go/quic-go"
+
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 )
 
 // Causes of errors, wrapped by errors that describe the operation.
 var (
 	// ErrClosed means that the endpoint, connection or stream was closed at this end.
-	ErrClosed = errors.New("closed at this end")
+	ErrClosed = sqlconn.ErrClosed
 	// ErrUnreachable means that no node answers at an address. No request was sent.
-	ErrUnreachable = errors.New("no answer")
+	ErrUnreachable = sqlconn.ErrUnreachable
 	// ErrNotConnected means that there is currently no connection with a peer.
 	ErrNotConnected = errors.New("not connected")
 	// ErrLost means that an established connection was lost. The last requests may or may not have arrived.
-	ErrLost = errors.New("connection lost")
+	ErrLost = sqlconn.ErrLost
 	// ErrRefused means that the other end refused the connection, because of the certificate, the version or a limit.
 	// Its log contains the reason.
-	ErrRefused = errors.New("refused by the other end")
+	ErrRefused = sqlconn.ErrRefused
 	// ErrCancelled means that a stream was cancelled and its connection is still open.
 	ErrCancelled = errors.New("stream cancelled")
 	// ErrFirstFrame means that the first frame of a stream was not complete in time.
-	ErrFirstFrame = errors.New("the first frame of the stream did not arrive in time")
+	ErrFirstFrame = sqlconn.ErrFirstFrame
 	// ErrFingerprint means that the answering node belongs to another cluster than the join token. No request was sent
 	// to it.
 	ErrFingerprint = errors.New("the answering node belongs to another cluster than the token")
@@ -77,7 +79,7 @@ func explain(err error) error {
 			return ErrClosed
 		}
 		return fmt.Errorf("%w by the other end with code %d", ErrCancelled, stream.ErrorCode)
-	case isRefused(err):
+	case sqlconn.IsRefused(err):
 		return fmt.Errorf("%w: no process listens at its address anymore", ErrLost)
 	case errors.As(err, new(*quic.StatelessResetError)):
 		return fmt.Errorf("%w: the other end was restarted", ErrLost)
@@ -116,7 +118,7 @@ func explainTransport(err *quic.TransportError) error {
 	alert, isAlert := alertOf(err)
 	switch {
 	case isAlert && err.Remote:
-		return refusedBy(alert)
+		return sqlconn.RefusedBy(alert)
 	case isAlert:
 		return innermost(err)
 	case err.ErrorCode == quic.ConnectionRefused && err.Remote:
@@ -125,11 +127,6 @@ func explainTransport(err *quic.TransportError) error {
 		return ErrClosed
 	}
 	return fmt.Errorf("%w: %w", ErrLost, err)
-}
-
-// refusedBy returns the error for a TLS alert of the other end.
-func refusedBy(alert error) error {
-	return fmt.Errorf("%w: it does not accept the certificate or protocol of this end (%v): the certificate may have expired, or its authority may have been replaced; the log of the other end contains the reason", ErrRefused, alert)
 }
 
 // alertOf returns the TLS alert in an error of the handshake (RFC 9001 §4.8: codes 0x100 to 0x1ff).

@@ -17,17 +17,17 @@ func TestPanicEndsConnection(t *testing.T) {
 			panics = false
 			panic("a test")
 		}
-		s.say(t, pong(1))
+		say(t, s, pong(1))
 	}))
 	s := r.client(n).open(t)
-	s.say(t, ping(1))
+	say(t, s, ping(1))
 	if err := s.Recv(new(sqlpb.ServerFrame)); err == nil {
 		t.Error("the connection has not ended")
 	}
 	await(t, "the place of the session to be free", func() bool { return n.Counters().Sessions == 0 })
 	s = r.client(n).open(t)
-	s.say(t, ping(1))
-	s.hear(t)
+	say(t, s, ping(1))
+	hear(t, s)
 }
 
 // A message of a peer that makes the node panic ends their connection, and they connect again.

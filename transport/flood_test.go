@@ -69,8 +69,8 @@ func TestFlood(t *testing.T) {
 				t.Error("the flood has not got all the handshakes that it may: it proves nothing")
 			}
 			newcomer := r.client(a).open(t) // it must prove that it can receive at its address
-			newcomer.say(t, ping(1))
-			newcomer.hear(t)
+			say(t, newcomer, ping(1))
+			hear(t, newcomer)
 			newcomer.Close()
 			peak = max(peak, heapBytes())
 		}

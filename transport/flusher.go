@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 
 	"github.com/quic-go/quic-go"
+
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 )
 
 // flusher combines the frames of streams of one connection that flush at the same time.
@@ -62,7 +64,7 @@ func (f *flusher) add(l *lane, frames []byte) (write bool) {
 	defer f.mu.Unlock()
 	f.pieces = append(f.pieces, piece{l, len(frames)})
 	f.bytes = append(f.bytes, frames...)
-	return len(f.pieces) == 1 || len(f.bytes) >= flushBytes
+	return len(f.pieces) == 1 || len(f.bytes) >= sqlconn.FlushBytes
 }
 
 // write writes the added frames. When it returns, all frames that were added before the call are written, held or have
@@ -80,7 +82,7 @@ func (f *flusher) write() {
 		rest = rest[p.size:]
 	}
 	clear(pieces)
-	if cap(bytes) > keptBuffer {
+	if cap(bytes) > sqlconn.KeptBuffer {
 		pieces, bytes = nil, nil
 	}
 	f.wasPieces, f.wasGathered = pieces, bytes

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -82,7 +83,7 @@ func TestFlusherWritesForAll(t *testing.T) {
 	if got := b.drain(); got != "d" {
 		t.Errorf("a flush alone wrote %q, want its own frames", got)
 	}
-	if f.add(one, make([]byte, flushBytes-1)); !f.add(two, []byte("e")) {
+	if f.add(one, make([]byte, sqlconn.FlushBytes-1)); !f.add(two, []byte("e")) {
 		t.Error("only the first stream may write, regardless of the added amount")
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/peerpb"
 )
@@ -96,7 +97,7 @@ func FuzzHeader(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, stream []byte) {
 		l := strayLink(nil)
-		in := bufio.NewReaderSize(bytes.NewReader(stream), readBuffer)
+		in := bufio.NewReaderSize(bytes.NewReader(stream), sqlconn.ReadBuffer)
 		header, err := l.endpoint.readHeader(in, 2, 22, peerpb.StreamHeader_KIND_RELAY, peerpb.StreamHeader_KIND_KEY)
 		switch {
 		case err == nil && (header.From != 2 || header.To != 1 || header.Kind != peerpb.StreamHeader_KIND_RELAY && header.Kind != peerpb.StreamHeader_KIND_KEY):

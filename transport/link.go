@@ -15,6 +15,7 @@ import (
 
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/peerpb"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -131,7 +132,7 @@ func (l *link) exchangeHellos() error {
 	if err != nil {
 		return fmt.Errorf("waiting for the peer's hello: %w", explain(err))
 	}
-	header, err := l.readHeader(bufio.NewReaderSize(theirs, readBuffer), theirs, peerpb.StreamHeader_KIND_HELLO)
+	header, err := l.readHeader(bufio.NewReaderSize(theirs, sqlconn.ReadBuffer), theirs, peerpb.StreamHeader_KIND_HELLO)
 	if err != nil {
 		return err
 	}
@@ -182,11 +183,8 @@ func (l *link) open(ctx context.Context, header *peerpb.StreamHeader) (*quic.Sen
 	return str, nil
 }
 
-// deadliner is implemented by QUIC streams that can be read.
-type deadliner interface{ SetReadDeadline(time.Time) error }
-
 // readHeader reads and validates the header of a stream within Limits.FirstFrame.
-func (l *link) readHeader(in *bufio.Reader, str deadliner, kinds ...peerpb.StreamHeader_Kind) (*peerpb.StreamHeader, error) {
+func (l *link) readHeader(in *bufio.Reader, str sqlconn.Deadliner, kinds ...peerpb.StreamHeader_Kind) (*peerpb.StreamHeader, error) {
 	if err := str.SetReadDeadline(time.Now().Add(l.endpoint.config.Limits.FirstFrame)); err != nil {
 		return nil, err
 	}
@@ -339,7 +337,7 @@ func (l *link) acceptAppends(ctx context.Context) error {
 		return fmt.Errorf("waiting for the peer to accept this node: %w", explain(err))
 	}
 	l.meter.stream = str
-	l.appends = bufio.NewReaderSize(&l.meter, flushBytes)
+	l.appends = bufio.NewReaderSize(&l.meter, sqlconn.FlushBytes)
 	_, err = l.readHeader(l.appends, str, peerpb.StreamHeader_KIND_APPEND)
 	return err
 }
@@ -359,7 +357,7 @@ func (l *link) readAppends() error {
 		if err := l.deliver(frame); errors.Is(err, wire.ErrFrame) {
 			return err
 		}
-		if buffer = frame; cap(buffer) > keptBuffer {
+		if buffer = frame; cap(buffer) > sqlconn.KeptBuffer {
 			buffer = nil
 		}
 	}

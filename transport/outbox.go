@@ -7,6 +7,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 	"github.com/rsqld/rsqld/transport/wire"
 )
 
@@ -145,7 +146,7 @@ func (o *outbox) run() error {
 				return err
 			}
 		}
-		if cap(buffer) > keptBuffer {
+		if cap(buffer) > sqlconn.KeptBuffer {
 			buffer = nil
 		}
 	}
@@ -177,7 +178,7 @@ func (o *outbox) write(buffer []byte, batch []queued) ([]byte, error) {
 		}
 		buffer = frame
 		written++
-		if len(buffer) >= flushBytes {
+		if len(buffer) >= sqlconn.FlushBytes {
 			if err := flush(); err != nil {
 				return buffer, err
 			}

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 	"github.com/rsqld/rsqld/transport/wire/peerpb"
 )
 
@@ -95,7 +97,7 @@ func (l *link) acceptStreams(ctx context.Context) {
 func (l *link) serveStream(s *Stream) {
 	defer l.endpoint.protect(l.conn)
 	e := l.endpoint
-	header, err := l.readHeader(s.in, s.quic, peerpb.StreamHeader_KIND_RELAY, peerpb.StreamHeader_KIND_KEY,
+	header, err := l.readHeader(s.receiver.In, s.quic, peerpb.StreamHeader_KIND_RELAY, peerpb.StreamHeader_KIND_KEY,
 		peerpb.StreamHeader_KIND_SNAPSHOT, peerpb.StreamHeader_KIND_INQUIRY)
 	switch {
 	case err != nil:
@@ -117,18 +119,18 @@ func (l *link) serveStream(s *Stream) {
 		}
 		session := &Session{Frames: s, Guest: e.Guest(nil), Principal: principal, Peer: l.peer, Remote: l.conn.RemoteAddr()}
 		if !e.counters.relays.tryAcquire(e.config.Limits.Relays) {
-			e.serveSession(session, fmt.Errorf("this node serves %d sessions of other nodes, the most that it takes (limit relays): close some, or use another node",
+			e.serveSession(session, relayEnd{s}, fmt.Errorf("this node serves %d sessions of other nodes, the most that it takes (limit relays): close some, or use another node",
 				e.config.Limits.Relays))
 			return
 		}
 		defer e.counters.relays.release()
-		e.serveSession(session, nil)
+		e.serveSession(session, relayEnd{s}, nil)
 	}
 }
 
 // serveKey passes the authority's key to OnKey and sends the receipt.
 func (l *link) serveKey(s *Stream) {
-	defer s.finish(finishTimeout)
+	defer s.finish(sqlconn.FinishTimeout)
 	offer := new(peerpb.KeyOffer)
 	if err := s.recvWithin(l.endpoint.config.Limits.FirstFrame, offer, maxKey); err != nil {
 		l.closeIfInvalid(err)
@@ -145,3 +147,14 @@ func (l *link) serveKey(s *Stream) {
 	}
 	_ = s.Send(receipt) // without the receipt the peer repeats the offer
 }
+
+// relayEnd is the sessionEnd of a session that a peer relays.
+type relayEnd struct{ stream *Stream }
+
+func (r relayEnd) Expect(within time.Duration, limit int, large func(int) error) error {
+	return r.stream.receiver.Expect(within, limit, large)
+}
+
+func (r relayEnd) StopReceiving() { r.stream.quic.CancelRead(streamClosing) }
+
+func (r relayEnd) Finish(within time.Duration) error { return r.stream.finish(within) }

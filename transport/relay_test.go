@@ -51,8 +51,8 @@ func TestRelayLosesConnection(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.say(t, ping(1))
-	s.hear(t)
+	say(t, s, ping(1))
+	hear(t, s)
 	b.close()
 	if cause := awaitEnd(t, s.Context()); !errors.Is(cause, ErrLost) && !errors.Is(cause, ErrCancelled) {
 		t.Errorf("the cause is %v", cause)
@@ -75,8 +75,8 @@ func TestRelayLimit(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer s.Close()
-		s.say(t, ping(1))
-		if got := s.hear(t).GetError().GetMessage(); got != want {
+		say(t, s, ping(1))
+		if got := hear(t, s).GetError().GetMessage(); got != want {
 			t.Errorf("relay %d: got %q, want %q", i, got, want)
 		}
 	}

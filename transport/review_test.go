@@ -44,16 +44,16 @@ func TestRetiredAuthorityEndsConnections(t *testing.T) {
 	credential := newCredential(t, next, "ann", identity.RoleAdmin)
 	fresh := (&client{node: a, credential: credential}).open(t)
 	for _, s := range []*Conn{old, fresh} {
-		s.say(t, ping(1))
-		s.hear(t)
+		say(t, s, ping(1))
+		hear(t, s)
 	}
 
 	show(a, renewed.Trusting(identity.Authorities{Trusted: both.Trusted[:1], Bridge: both.Bridge}))
 	if err := old.Recv(new(sqlpb.ServerFrame)); err == nil {
 		t.Error("the old client's connection has not ended")
 	}
-	fresh.say(t, ping(2))
-	fresh.hear(t)
+	say(t, fresh, ping(2))
+	hear(t, fresh)
 	a.reach(b)
 	b.reach(a)
 	if a.linkTo(2) != link {

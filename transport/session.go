@@ -9,6 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -35,22 +36,25 @@ type Frames interface {
 	Recv(proto.Message) error
 	Cancel(code uint32)
 	Context() context.Context
+}
 
-	expect(within time.Duration, limit int, large func(int) error) error
-	stopReceiving()
-	finish(within time.Duration) error
+// sessionEnd is the node's end of the Frames of a session. [sqlconn.End] documents the methods.
+type sessionEnd interface {
+	Expect(within time.Duration, limit int, large func(int) error) error
+	StopReceiving()
+	Finish(within time.Duration) error
 }
 
 // serveClient serves a client's connection or channel. A certificate alone proves no rights, because the cluster
 // manages users and rights, and not the authority. Until Admit has succeeded, the connection keeps its place among the
 // arrivals.
-func (e *Endpoint) serveClient(c *Conn, made *shown) {
+func (e *Endpoint) serveClient(c sqlconn.End, made *shown) {
 	if !e.holdClient(c) {
 		c.Close()
 		return
 	}
 	defer e.releaseClient(c)
-	state := c.tls.ConnectionState()
+	state := c.TLS()
 	if now := e.shown.Load(); now != made && now.identity.Refuses(state) != nil {
 		c.Close()
 		return
@@ -65,33 +69,32 @@ func (e *Endpoint) serveClient(c *Conn, made *shown) {
 		}
 	}
 	late := time.AfterFunc(e.config.Limits.FirstFrame, func() {
-		if e.arrivals.remove(c.line) {
+		if e.arrivals.remove(c.Line()) {
 			c.Close()
 		}
 	})
 	defer late.Stop()
-	if c.isShared() {
+	if c.IsShared() {
 		e.serveShared(c)
 		return
 	}
 	guest := e.Guest(c.RemoteAddr())
 	defer guest.Leave()
-	guest.admitted = func() { e.arrivals.remove(c.line) }
-	e.serveSession(&Session{Frames: c, Guest: guest, Principal: who, Remote: c.RemoteAddr()}, nil)
+	guest.admitted = func() { e.arrivals.remove(c.Line()) }
+	e.serveSession(&Session{Frames: &Conn{c.Conn}, Guest: guest, Principal: who, Remote: c.RemoteAddr()}, c, nil)
 }
 
 // serveShared serves the channels of a shared connection. Each one is an arrival like a new connection. The shared connection
 // needs no place of its own after its first channel, because it ends with its last one.
-func (e *Endpoint) serveShared(c *Conn) {
-	violation := newShared(c, nodeWindow, func(line *channel) {
-		e.arrivals.remove(c.line)
-		session := newChannelConn(line)
-		if !e.arrivals.add(line, func() { session.Close() }) {
+func (e *Endpoint) serveShared(c sqlconn.End) {
+	violation := c.ServeShared(func(session sqlconn.End, accept func()) {
+		e.arrivals.remove(c.Line())
+		if !e.arrivals.add(session.Line(), func() { session.Close() }) {
 			session.Close()
 			return
 		}
-		e.group.Go(func() { e.serveChannel(session, line) })
-	}).run()
+		e.group.Go(func() { e.serveChannel(session, accept) })
+	})
 	if violation != nil {
 		e.refuse(c.RemoteAddr(), violation)
 	}
@@ -99,19 +102,20 @@ func (e *Endpoint) serveShared(c *Conn) {
 
 // serveChannel serves the session of a channel. The limits and checks of a handshake apply to it, because a connection may
 // outlive its certificate. If they refuse the channel, the client learns the reason from a new connection.
-func (e *Endpoint) serveChannel(c *Conn, line *channel) {
+func (e *Endpoint) serveChannel(c sqlconn.End, accept func()) {
+	line := c.Line()
 	defer e.protectSocket(line)
 	defer e.arrivals.remove(line)
 	defer c.Close()
 	shown := e.shown.Load()
-	if e.admission.await(c.ctx, line.RemoteAddr()) == nil && shown.sessions.VerifyConnection(c.tls.ConnectionState()) == nil {
-		line.accept()
+	if e.admission.await(c.Context(), line.RemoteAddr()) == nil && shown.sessions.VerifyConnection(c.TLS()) == nil {
+		accept()
 		e.serveClient(c, shown)
 	}
 }
 
 // holdClient registers a connection, so that Close closes it. It returns false if Close has begun.
-func (e *Endpoint) holdClient(c *Conn) bool {
+func (e *Endpoint) holdClient(c sqlconn.End) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if !e.closed {
@@ -120,18 +124,18 @@ func (e *Endpoint) holdClient(c *Conn) bool {
 	return !e.closed
 }
 
-func (e *Endpoint) releaseClient(c *Conn) {
+func (e *Endpoint) releaseClient(c sqlconn.End) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	delete(e.clients, c)
 }
 
 // serveSession serves a session until OnSession returns. If refused is not nil, it sends this error instead.
-func (e *Endpoint) serveSession(s *Session, refused error) {
+func (e *Endpoint) serveSession(s *Session, end sessionEnd, refused error) {
 	// When the Endpoint closes, Recv returns, and the session can still send its last frames.
-	unhook := context.AfterFunc(e.ctx, s.stopReceiving)
+	unhook := context.AfterFunc(e.ctx, end.StopReceiving)
 	defer unhook()
-	defer s.finish(finishTimeout)
+	defer end.Finish(sqlconn.FinishTimeout)
 	if refused != nil {
 		e.counters.turnedAway.Add(1)
 		const codeBusy = 5 // SQLITE_BUSY
@@ -146,14 +150,11 @@ func (e *Endpoint) serveSession(s *Session, refused error) {
 		return
 	}
 	hold := func(bytes int) error { return s.HoldFrame(s.Context(), bytes) }
-	if err := s.expect(e.config.Limits.FirstFrame, maxHello, hold); err != nil {
+	if err := end.Expect(e.config.Limits.FirstFrame, maxHello, hold); err != nil {
 		return // it was closed meanwhile
 	}
 	e.config.OnSession(s.Context(), s)
 }
-
-// finishTimeout is the maximum time that an ended session waits until its client has read the last frames.
-const finishTimeout = 250 * time.Millisecond
 
 // failure returns an error frame for a whole session.
 func failure(class sqlpb.Class, retry sqlpb.Retry, message string) *sqlpb.ServerFrame {

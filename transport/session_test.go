@@ -56,12 +56,7 @@ func say(t testing.TB, s Frames, m proto.Message) {
 	}
 }
 
-func (s *Stream) say(t testing.TB, m proto.Message)  { t.Helper(); say(t, s, m) }
-func (c *Conn) say(t testing.TB, m proto.Message)    { t.Helper(); say(t, c, m) }
 func (s *Session) say(t testing.TB, m proto.Message) { t.Helper(); say(t, s.Frames, m) }
-
-func (s *Stream) hear(t testing.TB) *sqlpb.ServerFrame { t.Helper(); return hear(t, s) }
-func (c *Conn) hear(t testing.TB) *sqlpb.ServerFrame   { t.Helper(); return hear(t, c) }
 
 func hear(t testing.TB, s Frames) *sqlpb.ServerFrame {
 	t.Helper()
@@ -76,7 +71,11 @@ func hear(t testing.TB, s Frames) *sqlpb.ServerFrame {
 func echoes(t testing.TB, s Frames, id uint64) {
 	t.Helper()
 	say(t, s, ping(id))
-	if got := hear(t, s).GetPong().GetId(); got != id {
+	got := hear(t, s).GetPong().GetId()
+	for got == 0 && id != 0 { // the answer to a ping of the connection itself
+		got = hear(t, s).GetPong().GetId()
+	}
+	if got != id {
 		t.Fatalf("got pong %d, want %d", got, id)
 	}
 }
@@ -100,8 +99,8 @@ func TestSession(t *testing.T) {
 	if want := (identity.Principal{Name: "ann", Role: identity.RoleWrite}); session.Principal != want || session.Peer != 0 {
 		t.Errorf("the session is of %+v, relayed by %d", session.Principal, session.Peer)
 	}
-	if session.Remote.String() != s.socket.LocalAddr().String() {
-		t.Errorf("the session comes from %v, want %v", session.Remote, s.socket.LocalAddr())
+	if session.Remote.String() != endOf(s).Socket().LocalAddr().String() {
+		t.Errorf("the session comes from %v, want %v", session.Remote, endOf(s).Socket().LocalAddr())
 	}
 	if counted := n.Counters(); counted.Sessions != 1 {
 		t.Errorf("counted %+v", counted)
@@ -119,8 +118,8 @@ func TestLastWordsArrive(t *testing.T) {
 		s.Send(failure(sqlpb.Class_CLASS_DENIED, sqlpb.Retry_RETRY_NEVER, text))
 	}))
 	s := r.client(n).open(t)
-	s.say(t, ping(1))
-	if got := s.hear(t).GetError().GetMessage(); got != text {
+	say(t, s, ping(1))
+	if got := hear(t, s).GetError().GetMessage(); got != text {
 		t.Errorf("got %d bytes of last words, want %d", len(got), len(text))
 	}
 	if err := s.Recv(new(sqlpb.ServerFrame)); err != io.EOF {
@@ -142,14 +141,14 @@ func TestSessionContextEnds(t *testing.T) {
 			causes := make(chan error, 1)
 			n := r.start(1, serving(func(ctx context.Context, s *Session) {
 				s.Recv(new(sqlpb.ClientFrame))
-				s.say(t, pong(1))
+				say(t, s, pong(1))
 				s.Recv(new(sqlpb.ClientFrame))
 				<-ctx.Done()
 				causes <- context.Cause(ctx)
 			}))
 			s := r.client(n).open(t)
-			s.say(t, ping(1))
-			s.hear(t)
+			say(t, s, ping(1))
+			hear(t, s)
 			test.end(n, s)
 			if cause := awaitValue(t, "the end of the context", causes); !errors.Is(cause, test.want) {
 				t.Errorf("the cause is %v, want %v", cause, test.want)
@@ -190,7 +189,7 @@ func TestHalfClose(t *testing.T) {
 	if err := s.CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
-	if got := s.hear(t).GetPong().GetId(); got != 9 {
+	if got := hear(t, s).GetPong().GetId(); got != 9 {
 		t.Errorf("got pong %d, want 9", got)
 	}
 	if err := s.Context().Err(); err != nil {
@@ -208,12 +207,12 @@ func TestAnswerBeforeEnd(t *testing.T) {
 		}
 	}))
 	s := r.relayed(n)
-	s.say(t, ping(1))
+	say(t, s, ping(1))
 	awaitEnd(t, s.Context()) // the session has closed both directions
 	if err := s.CloseWrite(); err != nil {
 		t.Errorf("CloseWrite: %v", err)
 	}
-	if got := s.hear(t).GetPong().GetId(); got != 1 {
+	if got := hear(t, s).GetPong().GetId(); got != 1 {
 		t.Errorf("got pong %d, want 1", got)
 	}
 }
@@ -223,18 +222,18 @@ func TestNodeClosesWithLastWords(t *testing.T) {
 	r := newRealm(t)
 	n := r.start(1, serving(func(ctx context.Context, s *Session) {
 		s.Recv(new(sqlpb.ClientFrame))
-		s.say(t, pong(1))
+		say(t, s, pong(1))
 		if err := s.Recv(new(sqlpb.ClientFrame)); !errors.Is(err, ErrClosed) || ctx.Err() == nil {
 			t.Errorf("Recv returned %v with the context at %v", err, ctx.Err())
 		}
 		s.Send(failure(sqlpb.Class_CLASS_SHUTTING_DOWN, sqlpb.Retry_RETRY_SAME, "bye"))
 	}))
 	s := r.client(n).open(t)
-	s.say(t, ping(1))
-	s.hear(t)
+	say(t, s, ping(1))
+	hear(t, s)
 	closed := make(chan struct{})
 	go func() { n.close(); close(closed) }()
-	if got := s.hear(t).GetError().GetMessage(); got != "bye" {
+	if got := hear(t, s).GetError().GetMessage(); got != "bye" {
 		t.Errorf("the last word is %q", got)
 	}
 	<-closed
@@ -251,17 +250,17 @@ func TestSessionLimit(t *testing.T) {
 	c := r.client(n)
 	first, second := c.open(t), c.open(t)
 	for _, s := range []*Conn{first, second} {
-		s.say(t, ping(1))
-		s.hear(t)
+		say(t, s, ping(1))
+		hear(t, s)
 	}
 	third := c.open(t)
-	third.say(t, ping(1))
-	refused := third.hear(t).GetError()
+	say(t, third, ping(1))
+	refused := hear(t, third).GetError()
 	if want := "ann has 2 sessions with this node, the most for one user (limit user_sessions): close some, or use another node"; refused.GetMessage() != want {
 		t.Errorf("got %v", refused)
 	}
-	first.say(t, ping(2))
-	first.hear(t)
+	say(t, first, ping(2))
+	hear(t, first)
 	second.Close()
 	await(t, "a place", func() bool { return n.Counters().Sessions == 1 })
 	fourth := c.open(t)
@@ -278,7 +277,7 @@ func TestFirstFrameTimeout(t *testing.T) {
 	n := r.start(1, serving(func(_ context.Context, s *Session) { errs <- s.Recv(new(sqlpb.ClientFrame)) }),
 		func(c *Config) { c.Limits.FirstFrame = 100 * time.Millisecond })
 	s := r.client(n).open(t)
-	if _, err := s.writer.Write([]byte{200}); err != nil {
+	if _, err := endOf(s).Writer().Write([]byte{200}); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-errs; !errors.Is(err, ErrFirstFrame) {
@@ -294,8 +293,8 @@ func TestLaterFramesHaveNoDeadline(t *testing.T) {
 	r := newRealm(t)
 	n := r.start(1, serving(echo), func(c *Config) { c.Limits.FirstFrame = within })
 	s := r.client(n).open(t)
-	s.say(t, ping(1))
-	s.hear(t)
+	say(t, s, ping(1))
+	hear(t, s)
 	<-time.After(2 * within)
 	echoes(t, s, 2)
 }
@@ -305,7 +304,7 @@ func TestHalfClosedStreamIsLost(t *testing.T) {
 	r := newRealm(t)
 	n := r.start(1, serving(func(ctx context.Context, _ *Session) { <-ctx.Done() }))
 	s := r.relayed(n)
-	s.say(t, ping(1))
+	say(t, s, ping(1))
 	if err := s.CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
@@ -330,7 +329,7 @@ func TestOversizedFrames(t *testing.T) {
 	if err := s.Send(huge); !errors.Is(err, wire.ErrFrameTooLarge) {
 		t.Errorf("sending: %v", err)
 	}
-	if _, err := s.writer.Write([]byte{0xff, 0xff, 0xff, 0xff, 0x7f}); err != nil {
+	if _, err := endOf(s).Writer().Write([]byte{0xff, 0xff, 0xff, 0xff, 0x7f}); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-errs; !errors.Is(err, wire.ErrFrameTooLarge) {
@@ -344,7 +343,7 @@ func TestGarbageFrame(t *testing.T) {
 	errs := make(chan error, 1)
 	n := r.start(1, serving(func(_ context.Context, s *Session) { errs <- s.Recv(new(sqlpb.ClientFrame)) }))
 	s := r.client(n).open(t)
-	if _, err := s.writer.Write([]byte{3, 0xff, 0xff, 0xff}); err != nil {
+	if _, err := endOf(s).Writer().Write([]byte{3, 0xff, 0xff, 0xff}); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-errs; !errors.Is(err, wire.ErrFrame) || !strings.Contains(err.Error(), "3 bytes are not a valid ClientFrame") {
@@ -359,7 +358,7 @@ func TestSlowReaderBlocksOnlyItself(t *testing.T) {
 	n := r.start(1, serving(func(ctx context.Context, s *Session) {
 		var frame sqlpb.ClientFrame
 		if s.Recv(&frame) != nil || frame.GetPing().GetId() != 0 {
-			s.say(t, pong(1))
+			say(t, s, pong(1))
 			echo(ctx, s)
 			return
 		}
@@ -372,10 +371,10 @@ func TestSlowReaderBlocksOnlyItself(t *testing.T) {
 	}))
 	c := r.client(n)
 	slow := c.open(t)
-	slow.say(t, ping(0))
+	say(t, slow, ping(0))
 	s := c.open(t)
-	s.say(t, ping(1))
-	s.hear(t)
+	say(t, s, ping(1))
+	hear(t, s)
 	slow.Close()
 	await(t, "the blocked session to end", func() bool { return n.Counters().Sessions == 1 })
 }
@@ -383,7 +382,15 @@ func TestSlowReaderBlocksOnlyItself(t *testing.T) {
 // Close ends a blocked Send and Recv of another goroutine.
 func TestCloseBreaksOff(t *testing.T) {
 	r := newRealm(t)
-	n := r.start(1, serving(func(ctx context.Context, s *Session) { <-ctx.Done() }))
+	arrives := make(chan struct{})
+	n := r.start(1, serving(func(ctx context.Context, s *Session) {
+		// The frame is too large for a first one, so Recv reads only its length.
+		if err := s.Recv(new(sqlpb.ClientFrame)); !errors.Is(err, wire.ErrFrameTooLarge) {
+			t.Errorf("the session's Recv: %v", err)
+		}
+		close(arrives)
+		<-ctx.Done()
+	}))
 	s := r.client(n).open(t)
 	frame := &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Execute{Execute: &sqlpb.Execute{
 		Statements: []*sqlpb.Statement{{Sql: strings.Repeat("x", 16<<20)}}}}}
@@ -398,13 +405,7 @@ func TestCloseBreaksOff(t *testing.T) {
 			t.Errorf("Recv: %v", err)
 		}
 	})
-	await(t, "Send to block", func() bool {
-		if s.sending.TryLock() {
-			s.sending.Unlock()
-			return false
-		}
-		return true
-	})
+	awaitValue(t, "the frame to begin to arrive", arrives)
 	s.Close()
 	group.Wait()
 	if cause := awaitEnd(t, s.Context()); !errors.Is(cause, ErrClosed) {
@@ -420,14 +421,14 @@ func TestArrivals(t *testing.T) {
 		c.OnSession = func(ctx context.Context, s *Session) {
 			var frame sqlpb.ClientFrame
 			if s.Recv(&frame) == nil && frame.GetPing().GetId() == 7 && s.Admit("ann", false) == nil {
-				s.say(t, pong(7))
+				say(t, s, pong(7))
 				<-ctx.Done()
 			}
 		}
 	})
 	c := r.client(n)
 	first := c.open(t)
-	if _, err := first.writer.Write([]byte{200}); err != nil { // an incomplete frame
+	if _, err := endOf(first).Writer().Write([]byte{200}); err != nil { // an incomplete frame
 		t.Fatal(err)
 	}
 	for range 5 { // they do not even begin a handshake
@@ -438,8 +439,8 @@ func TestArrivals(t *testing.T) {
 		defer silent.Close()
 	}
 	ann := c.open(t)
-	ann.say(t, ping(7))
-	if got := ann.hear(t); got.GetPong().GetId() != 7 {
+	say(t, ann, ping(7))
+	if got := hear(t, ann); got.GetPong().GetId() != 7 {
 		t.Errorf("beside silent connections the user hears %v", got)
 	}
 	if err := first.Recv(new(sqlpb.ServerFrame)); err == nil {
@@ -455,7 +456,7 @@ func TestFirstFrameIsSmall(t *testing.T) {
 		c.OnSession = func(_ context.Context, s *Session) { errs <- s.Recv(new(sqlpb.ClientFrame)) }
 	})
 	s := r.client(n).open(t)
-	s.say(t, &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Hello{Hello: &sqlpb.Hello{Client: strings.Repeat("x", maxHello)}}})
+	say(t, s, &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Hello{Hello: &sqlpb.Hello{Client: strings.Repeat("x", maxHello)}}})
 	if err := <-errs; !errors.Is(err, wire.ErrFrameTooLarge) {
 		t.Errorf("receiving: %v", err)
 	}
@@ -469,40 +470,40 @@ func TestLargeRequestsOfOneUser(t *testing.T) {
 		var frame sqlpb.ClientFrame
 		for held := 0; ; {
 			if err := s.Recv(&frame); errors.Is(err, ErrBuffers) {
-				s.say(t, failure(sqlpb.Class_CLASS_BUSY, sqlpb.Retry_RETRY_SAME, err.Error()))
+				say(t, s, failure(sqlpb.Class_CLASS_BUSY, sqlpb.Retry_RETRY_SAME, err.Error()))
 				return
 			} else if err != nil {
 				s.Free(held)
 				return
 			}
 			held += s.FrameBytes()
-			s.say(t, pong(uint64(held)))
+			say(t, s, pong(uint64(held)))
 		}
 	}))
 	large := &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Execute{Execute: &sqlpb.Execute{Statements: []*sqlpb.Statement{{Sql: strings.Repeat("x", 4<<20)}}}}}
 	c := r.client(n)
 	open := func() *Conn {
 		s := c.open(t)
-		s.say(t, ping(1))
-		s.hear(t)
+		say(t, s, ping(1))
+		hear(t, s)
 		return s
 	}
 	first, second := open(), open()
-	first.say(t, large)
-	if got := first.hear(t).GetPong().GetId(); got < 4<<20 {
+	say(t, first, large)
+	if got := hear(t, first).GetPong().GetId(); got < 4<<20 {
 		t.Errorf("a request of 4 MiB is counted as %d bytes", got)
 	}
-	second.say(t, ping(2))
-	second.hear(t)
-	second.say(t, large)
-	if got := second.hear(t).GetError().GetMessage(); !strings.Contains(got, "limit user_bytes") {
+	say(t, second, ping(2))
+	hear(t, second)
+	say(t, second, large)
+	if got := hear(t, second).GetError().GetMessage(); !strings.Contains(got, "limit user_bytes") {
 		t.Errorf("a second one is answered with %q", got)
 	}
 	first.Close()
 	await(t, "the first session to end", func() bool { return n.Counters().Sessions == 0 })
 	third := open()
-	third.say(t, large)
-	if got := third.hear(t).GetPong().GetId(); got < 4<<20 {
+	say(t, third, large)
+	if got := hear(t, third).GetPong().GetId(); got < 4<<20 {
 		t.Errorf("after the first has ended a third one is answered with %d", got)
 	}
 }

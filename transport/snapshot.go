@@ -142,7 +142,7 @@ func (e *Endpoint) sendSnapshot(ctx context.Context, to raft.ID, manifest *peerp
 		return err
 	}
 	defer s.Close()
-	s.kept = keptChunk
+	s.receiver.Kept = keptChunk
 	unhook := context.AfterFunc(ctx, func() { s.Close() })
 	defer unhook()
 	return sender.send(s, manifest)

@@ -8,16 +8,17 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/peerpb"
 )
 
 // serveSnapshot receives a snapshot from the peer.
 func (l *link) serveSnapshot(s *Stream) {
-	s.kept = keptChunk
+	s.receiver.Kept = keptChunk
 	receiver := snapshotReceiver{stall: l.endpoint.config.Limits.SnapshotStall, stream: s}
 	defer receiver.reading.Wait() // the read ends with the stream
-	defer s.finish(finishTimeout)
+	defer s.finish(sqlconn.FinishTimeout)
 	manifest := new(peerpb.SnapshotManifest)
 	if err := s.recvWithin(l.endpoint.config.Limits.SnapshotStall, manifest, maxManifest); err != nil {
 		l.closeIfMalformed(err)

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 
 	"github.com/quic-go/quic-go"
+
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 )
 
 // receiveBuffer is the size of the kernel's receive buffer that QUIC requests, so that packets are not lost while the
@@ -102,7 +104,7 @@ func (s *dialledSocket) WriteMsgUDP(p, oob []byte, _ *net.UDPAddr) (n, oobn int,
 }
 
 func (s *dialledSocket) note(err error) error {
-	if isRefused(err) {
+	if sqlconn.IsRefused(err) {
 		s.refused.Store(true)
 	}
 	return err

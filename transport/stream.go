@@ -11,17 +11,18 @@ import (
 	"github.com/quic-go/quic-go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 	"github.com/rsqld/rsqld/transport/wire"
 )
 
 // Stream is a bidirectional stream of frames. One goroutine may send while another one receives. Close and Cancel may
 // be called concurrently.
 type Stream struct {
-	receiver
-	quic   *quic.Stream
-	conn   *quic.Conn
-	ctx    context.Context
-	cancel context.CancelCauseFunc
+	receiver sqlconn.Receiver
+	quic     *quic.Stream
+	conn     *quic.Conn
+	ctx      context.Context
+	cancel   context.CancelCauseFunc
 
 	flusher *flusher // of the connection
 	lane    lane
@@ -33,24 +34,13 @@ type Stream struct {
 	unhook   func() bool
 }
 
-const (
-	// readBuffer is the size of the read buffer of a stream.
-	readBuffer = 4 << 10
-	// keptBuffer is the maximum size of a buffer that a stream keeps for the next frame.
-	keptBuffer = 128 << 10
-	// keptRequest is keptBuffer for received frames: most sessions are idle most of the time, and most requests are
-	// small.
-	keptRequest = 16 << 10
-	// flushBytes is the size of the buffer at which Send flushes.
-	flushBytes = 64 << 10
-	// directBytes is the maximum size of a write that QUIC copies without blocking, and of a flush that shares packets
-	// with other streams.
-	directBytes = 16 << 10
-)
+// directBytes is the maximum size of a write that QUIC copies without blocking, and of a flush that shares packets
+// with other streams.
+const directBytes = 16 << 10
 
 // newStream returns a stream whose context is a child of parent. All streams of conn share one flusher.
 func newStream(parent context.Context, conn *quic.Conn, str *quic.Stream, shared *flusher) *Stream {
-	s := &Stream{receiver: newReceiver(str, str), quic: str, conn: conn, flusher: shared}
+	s := &Stream{receiver: sqlconn.NewReceiver(str, str), quic: str, conn: conn, flusher: shared}
 	s.lane.to = str
 	s.lane.failed = func(err error) { s.end(err) }
 	s.ctx, s.cancel = context.WithCancelCause(parent)
@@ -64,7 +54,7 @@ func newStream(parent context.Context, conn *quic.Conn, str *quic.Stream, shared
 // context.
 func (s *Stream) Context() context.Context { return s.ctx }
 
-// Send adds a frame to the buffer that Flush sends. It flushes when the buffer exceeds flushBytes, and then blocks
+// Send adds a frame to the buffer that Flush sends. It flushes when the buffer exceeds 64 KiB, and then blocks
 // while the other end does not read. The caller may modify m afterwards. For a message above its limit, Send returns
 // wire.ErrFrameTooLarge, and the stream remains usable.
 func (s *Stream) Send(m proto.Message) error {
@@ -74,7 +64,7 @@ func (s *Stream) Send(m proto.Message) error {
 	if err != nil {
 		return err
 	}
-	if s.out = out; len(out) < flushBytes {
+	if s.out = out; len(out) < sqlconn.FlushBytes {
 		return nil
 	}
 	return s.flush()
@@ -101,7 +91,7 @@ func (s *Stream) flush() error {
 		return nil
 	}
 	err := write(s.quic, s.out)
-	if s.out = s.out[:0]; cap(s.out) > max(keptBuffer, s.kept) {
+	if s.out = s.out[:0]; cap(s.out) > max(sqlconn.KeptBuffer, s.receiver.Kept) {
 		s.out = nil
 	}
 	if err != nil {
@@ -136,7 +126,7 @@ func (s *Stream) Recv(m proto.Message) error { return s.recv(m, wire.Limit(m)) }
 
 // recvWithin is recv for a frame that must be complete within a time. Otherwise the error wraps ErrFirstFrame.
 func (s *Stream) recvWithin(within time.Duration, m proto.Message, limit int) error {
-	if err := s.awaitFirst(within); err != nil {
+	if err := s.receiver.AwaitFirst(within); err != nil {
 		return err
 	}
 	return s.recv(m, limit)
@@ -144,8 +134,8 @@ func (s *Stream) recvWithin(within time.Duration, m proto.Message, limit int) er
 
 // recv is Recv with a limit in bytes. It ends the context if the stream has ended in both directions.
 func (s *Stream) recv(m proto.Message, limit int) error {
-	err := s.receive(m, limit)
-	if err == nil || err == io.EOF || isFrameError(err) {
+	err := s.receiver.Receive(m, limit)
+	if err == nil || err == io.EOF || sqlconn.IsFrameError(err) {
 		return err
 	}
 	err = explain(err)
@@ -216,9 +206,6 @@ func (s *Stream) Cancel(code uint32) {
 	}
 	s.cancel(ErrClosed)
 }
-
-// stopReceiving ends Recv. Frames can still be sent.
-func (s *Stream) stopReceiving() { s.quic.CancelRead(streamClosing) }
 
 // finish flushes and closes the stream, and waits for at most within until the other end has read the last frames. It
 // discards incoming data meanwhile: if the stream refused them, the other end could receive the refusal before the last

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 )
 
 const (
@@ -60,14 +61,14 @@ func (e *Endpoint) serveSocket(socket net.Conn) {
 	case !unhook():
 	case err != nil:
 		if !errors.Is(err, io.EOF) {
-			e.refuse(socket.RemoteAddr(), fmt.Errorf("the handshake was not completed: %w", explainTCP(err)))
+			e.refuse(socket.RemoteAddr(), fmt.Errorf("the handshake was not completed: %w", sqlconn.Explain(err)))
 		}
 	case other != nil:
 		e.arrivals.remove(socket)
 		e.others.Load().pass(e.ctx, other)
 		return
 	default:
-		e.serveClient(newConn(e.ctx, secured, socket), shown)
+		e.serveClient(sqlconn.Accept(e.ctx, secured, socket), shown)
 	}
 	socket.Close()
 }

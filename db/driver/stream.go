@@ -2,7 +2,6 @@ package driver
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -12,12 +11,12 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/client"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// Stream connects a session with its node: a *transport.Conn, or a stream within this process (see
+// Stream connects a session with its node: a TLS connection, or a stream within this process (see
 // [NewLocalConnector]). It transfers frames of the session protocol in both directions, in order. One goroutine
 // receives. Several goroutines send, one at a time. After Close, also by another goroutine, Send, Flush and Recv fail.
 type Stream interface {
@@ -105,7 +104,7 @@ const SocketFile = "rsqld.sock"
 // dialWith returns a dialer that connects with a credential: through the Unix socket of the node in the directory data
 // if the address is that of the node, and otherwise over TLS on TCP. own is Config.OwnConnections.
 func dialWith(credential *identity.Credential, data string, own int) dialer {
-	d := transport.NewDialer(credential, transport.SessionOptions{Resumed: tls.NewLRUClientSessionCache(0)}, own)
+	d := client.NewDialer(credential, own)
 	return func(ctx context.Context, address string) (Stream, error) {
 		if data != "" && isNodeIn(data, address) {
 			if s, err := d.Dial(ctx, "unix://"+filepath.Join(data, SocketFile)); err == nil {

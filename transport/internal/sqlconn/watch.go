@@ -1,7 +1,6 @@
-package transport
+package sqlconn
 
 import (
-	"fmt"
 	"net"
 	"sync/atomic"
 	"time"
@@ -125,7 +124,7 @@ func (w *watch) check() {
 	if moved := w.moved.Load(); moved != w.seen {
 		w.seen, w.silent = moved, 0
 	} else if w.silent++; time.Duration(w.silent)*w.idle/watchSteps >= w.limit() {
-		w.conn.cancel(errSilent)
+		w.conn.cancel(ErrSilent)
 		w.conn.Close()
 		return
 	}
@@ -162,5 +161,3 @@ func (w *watch) ping() {
 	}
 	_, _ = c.tls.Write(ping) // Recv returns the error of the connection
 }
-
-var errSilent = fmt.Errorf("%w: the node has not answered for too long", ErrLost)

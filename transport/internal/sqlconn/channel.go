@@ -1,4 +1,4 @@
-package transport
+package sqlconn
 
 import (
 	"bytes"
@@ -89,7 +89,7 @@ func (c *channel) Read(p []byte) (int, error) {
 			return 0, err
 		case c.in.Len() > 0:
 			n, err := c.in.Read(p)
-			if c.in.Len() == 0 && c.in.Cap() > keptBuffer {
+			if c.in.Len() == 0 && c.in.Cap() > KeptBuffer {
 				c.in = bytes.Buffer{}
 			}
 			c.grant(c.shared.window)

@@ -1,4 +1,4 @@
-package transport
+package sqlconn
 
 import (
 	"errors"
@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// isRefused reports whether the kernel has received a message that no process uses the port. Windows returns
+// IsRefused reports whether the kernel has received a message that no process uses the port. Windows returns
 // WSAECONNRESET for it on a datagram socket.
-func isRefused(err error) bool {
+func IsRefused(err error) bool {
 	return errors.Is(err, syscall.WSAECONNRESET) || errors.Is(err, windows.WSAECONNREFUSED)
 }

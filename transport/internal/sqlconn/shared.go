@@ -1,4 +1,4 @@
-package transport
+package sqlconn
 
 import (
 	"errors"
@@ -76,7 +76,7 @@ func (s *shared) fail(err error) {
 	if err == io.EOF {
 		s.conn.cancel(errOtherEnd)
 	} else {
-		s.conn.cancel(explainTCP(err))
+		s.conn.cancel(Explain(err))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -121,16 +121,16 @@ func (s *shared) remove() {
 	}
 }
 
-// linger ends the connection after finishTimeout, unless the other end closes it before.
+// linger ends the connection after FinishTimeout, unless the other end closes it before.
 func (s *shared) linger() {
-	_ = s.conn.socket.SetDeadline(time.Now().Add(finishTimeout)) // it fails only for a closed socket
+	_ = s.conn.socket.SetDeadline(time.Now().Add(FinishTimeout)) // it fails only for a closed socket
 }
 
 // read delivers chunks until an error occurs.
 func (s *shared) read() error {
 	buffer := new([wire.MaxChunk]byte)
 	for {
-		chunk, err := wire.ReadChunk(s.conn.in, buffer)
+		chunk, err := wire.ReadChunk(s.conn.receiver.In, buffer)
 		if err != nil {
 			return err
 		}
@@ -201,7 +201,7 @@ func (s *shared) flush() error {
 		conn.out, s.pinged = wire.AppendChunk(conn.out, wire.Chunk{Kind: wire.ChunkPong}), false
 	}
 	taken := 0
-	for ; taken < len(s.queue) && len(conn.out) < flushBytes; taken++ {
+	for ; taken < len(s.queue) && len(conn.out) < FlushBytes; taken++ {
 		conn.out = s.queue[taken].appendChunks(conn.out)
 	}
 	s.queue = slices.Delete(s.queue, 0, taken)

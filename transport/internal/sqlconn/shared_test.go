@@ -1,4 +1,4 @@
-package transport
+package sqlconn
 
 import (
 	"bytes"
@@ -18,24 +18,10 @@ import (
 	"github.com/rsqld/rsqld/transport/wire"
 )
 
-// Sessions on channels behave like those with their own connection.
-func TestOnChannels(t *testing.T) {
-	for name, test := range map[string]func(*testing.T){
-		"Session": TestSession, "LastWordsArrive": TestLastWordsArrive, "SessionContextEnds": TestSessionContextEnds,
-		"NodeClosesWithLastWords": TestNodeClosesWithLastWords, "NodeDies": TestNodeDies, "SessionLimit": TestSessionLimit,
-		"FirstFrameTimeout": TestFirstFrameTimeout, "LaterFramesHaveNoDeadline": TestLaterFramesHaveNoDeadline,
-		"FirstFrameIsSmall": TestFirstFrameIsSmall, "OversizedFrames": TestOversizedFrames, "GarbageFrame": TestGarbageFrame,
-		"SlowReaderBlocksOnlyItself": TestSlowReaderBlocksOnlyItself, "CloseBreaksOff": TestCloseBreaksOff,
-		"LargeRequestsOfOneUser": TestLargeRequestsOfOneUser, "RetiredAuthorityEndsConnections": TestRetiredAuthorityEndsConnections,
-	} {
-		t.Run(name, test)
-	}
-}
-
 // plainConn returns a Conn without TLS.
 func plainConn(socket net.Conn) *Conn {
 	c := &Conn{socket: socket, line: socket, writer: socket}
-	c.receiver = newReceiver(socket, c)
+	c.receiver = NewReceiver(socket, c)
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	return c
 }
@@ -161,7 +147,7 @@ func TestSharedEnds(t *testing.T) {
 		}
 		closed := time.Now()
 		all[0].Close()
-		if <-s.conn.ctx.Done(); time.Since(closed) != finishTimeout {
+		if <-s.conn.ctx.Done(); time.Since(closed) != FinishTimeout {
 			t.Errorf("the connection ends %v after its last channel", time.Since(closed))
 		}
 	})

@@ -1,4 +1,4 @@
-package transport
+package sqlconn
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"sync"
 	"time"
 
@@ -21,9 +20,9 @@ import (
 // of such a connection. The session ends with it. One goroutine may send while another one receives. Close and Cancel may be
 // called concurrently.
 type Conn struct {
-	receiver
-	tls    *tls.Conn
-	socket net.Conn // below tls
+	receiver Receiver
+	tls      *tls.Conn
+	socket   net.Conn // below tls
 	// line has the deadlines of the session and ends with it, and writer receives its frames. They are socket and tls, or both
 	// a *channel.
 	line   net.Conn
@@ -37,13 +36,13 @@ type Conn struct {
 	out     []byte // sent frames that are not flushed
 
 	stopping sync.Mutex // guards stopped
-	stopped  bool       // stopReceiving was called
+	stopped  bool       // StopReceiving was called
 }
 
 // newConn returns a Conn for a connection whose TLS handshake is complete. Its context is a child of parent.
 func newConn(parent context.Context, secured *tls.Conn, socket net.Conn) *Conn {
 	c := &Conn{tls: secured, socket: socket, line: socket, writer: secured}
-	c.receiver = newReceiver(secured, c)
+	c.receiver = NewReceiver(secured, c)
 	c.ctx, c.cancel = context.WithCancelCause(parent)
 	return c
 }
@@ -52,7 +51,7 @@ func newConn(parent context.Context, secured *tls.Conn, socket net.Conn) *Conn {
 func newChannelConn(line *channel) *Conn {
 	whole := line.shared.conn
 	c := &Conn{tls: whole.tls, socket: whole.socket, line: line, writer: line, watch: whole.watch}
-	c.receiver = newReceiver(line, c)
+	c.receiver = NewReceiver(line, c)
 	c.ctx, c.cancel = context.WithCancelCause(whole.ctx)
 	return c
 }
@@ -82,8 +81,6 @@ func (c *Conn) isClosed() bool {
 	return !c.watch.hasJustRead() && isClosed(c.socket)
 }
 
-var errOtherEnd = fmt.Errorf("%w: the other end has closed it", ErrLost)
-
 // RemoteAddr returns the address of the other end. Clients on a Unix socket have none, and are called "local".
 func (c *Conn) RemoteAddr() net.Addr {
 	if _, local := c.socket.RemoteAddr().(*net.UnixAddr); local {
@@ -97,7 +94,7 @@ func (c *Conn) RemoteAddr() net.Addr {
 // systems that do not report it.
 func (c *Conn) Unconfirmed() (late time.Duration, idle, ok bool) { return unconfirmed(c.socket) }
 
-// Send adds a frame to the buffer that Flush sends. It flushes when the buffer exceeds flushBytes, and then blocks
+// Send adds a frame to the buffer that Flush sends. It flushes when the buffer exceeds FlushBytes, and then blocks
 // while the other end does not read. The caller may modify m afterwards. For a message above its limit, Send returns
 // wire.ErrFrameTooLarge, and the connection remains usable.
 func (c *Conn) Send(m proto.Message) error {
@@ -107,7 +104,7 @@ func (c *Conn) Send(m proto.Message) error {
 	if err != nil {
 		return err
 	}
-	if c.out = out; len(out) < flushBytes {
+	if c.out = out; len(out) < FlushBytes {
 		return nil
 	}
 	return c.flush()
@@ -128,7 +125,7 @@ func (c *Conn) flush() error {
 	c.watch.begin(len(c.out))
 	_, err := c.writer.Write(c.out)
 	c.watch.end()
-	if c.out = c.out[:0]; cap(c.out) > keptBuffer {
+	if c.out = c.out[:0]; cap(c.out) > KeptBuffer {
 		c.out = nil
 	}
 	if err != nil {
@@ -142,7 +139,7 @@ func (c *Conn) flush() error {
 // error, Recv must not be called again.
 func (c *Conn) Recv(m proto.Message) error {
 	c.watch.begin(0)
-	err := c.receive(m, wire.Limit(m))
+	err := c.receiver.Receive(m, wire.Limit(m))
 	c.watch.end()
 	switch {
 	case err == nil:
@@ -150,7 +147,7 @@ func (c *Conn) Recv(m proto.Message) error {
 	case err == io.EOF:
 		c.cancel(errOtherEnd)
 		return err
-	case isFrameError(err):
+	case IsFrameError(err):
 		return err
 	}
 	return fmt.Errorf("receiving: %w", c.fail(err))
@@ -159,28 +156,14 @@ func (c *Conn) Recv(m proto.Message) error {
 // fail ends the context after an error of the connection. It returns the reason for the end, which is an earlier error
 // if there is one.
 func (c *Conn) fail(err error) error {
-	if err = explainTCP(err); errors.Is(err, ErrFirstFrame) && c.ctx.Err() == nil {
+	if err = Explain(err); errors.Is(err, ErrFirstFrame) && c.ctx.Err() == nil {
 		return err // an error can still be sent
 	}
 	c.cancel(err)
 	return context.Cause(c.ctx)
 }
 
-// explainTCP converts an error of TLS or of a socket into an error of this package.
-func explainTCP(err error) error {
-	var operation *net.OpError
-	switch {
-	case errors.Is(err, os.ErrDeadlineExceeded):
-		return ErrFirstFrame
-	case errors.Is(err, net.ErrClosed):
-		return ErrClosed
-	case errors.As(err, &operation) && operation.Op == "remote error":
-		return refusedBy(operation.Err)
-	}
-	return fmt.Errorf("%w: %w", ErrLost, err)
-}
-
-// SetReadDeadline sets the deadline for the first frame. It has no effect after stopReceiving.
+// SetReadDeadline sets the deadline for the first frame. It has no effect after the node has stopped receiving.
 func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.stopping.Lock()
 	defer c.stopping.Unlock()
@@ -188,14 +171,6 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 		return nil
 	}
 	return c.line.SetReadDeadline(t)
-}
-
-// stopReceiving ends Recv. Frames can still be sent.
-func (c *Conn) stopReceiving() {
-	c.stopping.Lock()
-	defer c.stopping.Unlock()
-	c.stopped = true
-	_ = c.line.SetReadDeadline(time.Unix(1, 0)) // it fails only for a closed socket
 }
 
 // Close ends the connection without blocking. Flushed frames still arrive. A blocked Send or Recv returns.
@@ -213,18 +188,3 @@ func (c *Conn) Cancel(uint32) { c.Close() }
 
 // halfCloser is a connection that can still receive after it has ended its own direction.
 type halfCloser interface{ CloseWrite() error }
-
-// finish flushes and closes the connection, and waits for at most within until the other end has read the last frames.
-// It discards incoming data meanwhile: if the socket were closed with unread data, the other end could lose the last
-// frames.
-func (c *Conn) finish(within time.Duration) error {
-	limit := time.Now().Add(within)
-	if errors.Is(context.Cause(c.ctx), ErrLost) || c.line.SetDeadline(limit) != nil {
-		return c.Close()
-	}
-	err := c.Flush()
-	if half, is := c.line.(halfCloser); err == nil && is && half.CloseWrite() == nil {
-		_, _ = io.Copy(io.Discard, c.line) // it ends with the connection or at the deadline
-	}
-	return errors.Join(err, c.Close())
-}

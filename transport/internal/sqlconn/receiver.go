@@ -1,0 +1,88 @@
+package sqlconn
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/rsqld/rsqld/transport/wire"
+)
+
+// Deadliner is a stream whose reads can have a deadline.
+type Deadliner interface{ SetReadDeadline(time.Time) error }
+
+// Receiver is the receiving half of a stream of frames. It belongs to the receiving goroutine.
+type Receiver struct {
+	// In contains the bytes of the stream that were not received as frames.
+	In      *bufio.Reader
+	source  Deadliner // of In
+	frame   []byte    // buffer of the last frame
+	awaited bool      // the next frame has a deadline
+	first   int       // the limit of the first message if it is lower than that of its kind, or 0
+	// Kept is the capacity up to which buffers are reused if that is higher than usual, or 0. It is set before the stream is
+	// used concurrently.
+	Kept int
+	// large is called before a message above SmallFrame is read. If it fails, the message is dropped. It may be nil.
+	large func(bytes int) error
+}
+
+// NewReceiver returns the Receiver of a stream. source has the deadlines of in.
+func NewReceiver(in io.Reader, source Deadliner) Receiver {
+	return Receiver{In: bufio.NewReaderSize(in, ReadBuffer), source: source}
+}
+
+// AwaitFirst sets a deadline for the next frame.
+func (r *Receiver) AwaitFirst(within time.Duration) error {
+	r.awaited = true
+	return r.source.SetReadDeadline(time.Now().Add(within))
+}
+
+// Expect prepares for the first frame of a session, which has its own limit. large replaces Receiver.large.
+func (r *Receiver) Expect(within time.Duration, limit int, large func(int) error) error {
+	r.first, r.large = limit, large
+	return r.AwaitFirst(within)
+}
+
+// Receive waits for the next frame and decodes it into m.
+func (r *Receiver) Receive(m proto.Message, limit int) error {
+	if r.first > 0 {
+		limit, r.first = min(limit, r.first), 0
+	}
+	frame, err := r.readFrame(limit)
+	if err != nil {
+		return err
+	}
+	if r.frame = frame; cap(frame) > max(keptRequest, r.Kept) {
+		r.frame = nil
+	}
+	if err := wire.Unmarshal(frame, m); err != nil {
+		return fmt.Errorf("%w: %d bytes are not a valid %s: %w", wire.ErrFrame, len(frame), m.ProtoReflect().Descriptor().Name(), err)
+	}
+	if r.awaited {
+		r.awaited = false
+		return r.source.SetReadDeadline(time.Time{})
+	}
+	return nil
+}
+
+// readFrame returns the next message as it is encoded.
+func (r *Receiver) readFrame(limit int) ([]byte, error) {
+	length, err := wire.ReadLength(r.In, limit)
+	if err != nil {
+		return nil, err
+	}
+	if length > SmallFrame && r.large != nil {
+		if refused := r.large(length); refused != nil {
+			// The other end reads the error only after it has sent the frame.
+			_, err := io.CopyN(io.Discard, r.In, int64(length))
+			return nil, errors.Join(refused, err)
+		}
+		// The memory has been taken, so the buffer need not grow with the data.
+		return wire.ReadBody(r.In, length, make([]byte, 0, length))
+	}
+	return wire.ReadBody(r.In, length, r.frame)
+}

@@ -1,0 +1,124 @@
+package transport
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/quic-go/quic-go"
+
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
+)
+
+// DialOptions are the options of the connection of a joining node. The zero value selects the defaults.
+type DialOptions struct {
+	// Idle is the time without any packet, including answers to pings, after which the connection is lost. The default
+	// is ClientIdle.
+	Idle time.Duration
+	// Socket opens the socket, which the connection closes. The default is a UDP socket.
+	Socket func() (net.PacketConn, error)
+}
+
+// joinConn is the connection of a joining node. It has its own socket.
+type joinConn struct {
+	quic      *quic.Conn
+	transport *quic.Transport
+	socket    net.PacketConn
+}
+
+// dialNode tries the addresses of a name one after the other. Each one except the last may use half of the remaining
+// time.
+func dialNode(ctx context.Context, address string, config *tls.Config, options DialOptions) (*joinConn, error) {
+	if _, bounded := ctx.Deadline(); !bounded {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, DialTimeout)
+		defer cancel()
+	}
+	candidates, err := resolve(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	var failures []error
+	for i, candidate := range candidates {
+		attempt, cancel := ctx, context.CancelFunc(func() {})
+		if deadline, _ := ctx.Deadline(); i < len(candidates)-1 {
+			attempt, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		}
+		c, err := dialOne(attempt, candidate, config, options)
+		cancel()
+		if err == nil {
+			return c, nil
+		}
+		failures = append(failures, err)
+	}
+	return nil, errors.Join(failures...)
+}
+
+// dialOne connects with one address. It tries TCP to explain a failure, unless the network is simulated.
+func dialOne(ctx context.Context, address netip.AddrPort, config *tls.Config, options DialOptions) (c *joinConn, err error) {
+	if options.Socket != nil {
+		return dialQUIC(ctx, address, config, options)
+	}
+	err = explainSilence(ctx, address.String(), func() error {
+		c, err = dialQUIC(ctx, address, config, options)
+		return err
+	})
+	return c, err
+}
+
+func dialQUIC(ctx context.Context, address netip.AddrPort, config *tls.Config, options DialOptions) (*joinConn, error) {
+	socket, err := options.socket(address)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
+	}
+	c := &joinConn{socket: socket, transport: &quic.Transport{Conn: socket}}
+	c.quic, err = c.transport.Dial(ctx, net.UDPAddrFromAddrPort(address), config, clientConfig(cmp.Or(options.Idle, ClientIdle)))
+	if err == nil {
+		return c, nil
+	}
+	switch failed := dialError(ctx, err); {
+	case c.portUnused(err):
+		err = fmt.Errorf("%w: no process listens at %s", ErrUnreachable, address)
+	case failed == ErrUnreachable:
+		err = fmt.Errorf("%w at %s: is rsqld running there?", ErrUnreachable, address)
+	default:
+		err = failed
+	}
+	return nil, errors.Join(err, c.transport.Close(), socket.Close())
+}
+
+// socket opens the socket of a connection with address.
+func (o DialOptions) socket(address netip.AddrPort) (net.PacketConn, error) {
+	if o.Socket != nil {
+		return o.Socket()
+	}
+	return dialSocket(address)
+}
+
+// portUnused reports whether the kernel reported that no process uses the node's port.
+func (c *joinConn) portUnused(err error) bool {
+	socket, ok := c.socket.(*dialledSocket)
+	return ok && socket.refused.Load() || sqlconn.IsRefused(err)
+}
+
+// openStream opens the stream of the request.
+func (c *joinConn) openStream(ctx context.Context) (*Stream, error) {
+	str, err := c.quic.OpenStreamSync(ctx)
+	if err != nil {
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		return nil, explain(err)
+	}
+	return newStream(context.Background(), c.quic, str, new(flusher)), nil
+}
+
+func (c *joinConn) Close() error {
+	shut(c.quic, codeClosing, "the client is closing")
+	return errors.Join(c.transport.Close(), c.socket.Close())
+}
