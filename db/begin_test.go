@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -190,7 +189,8 @@ func TestLeaderChangesAfterBegin(t *testing.T) {
 // A transaction of a client that disconnects or dies does not delay other writers until the idle limit.
 func TestClientDisappears(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, time.Second)
+	c := &cluster{TB: t, root: t.TempDir(), election: time.Second, idle: time.Hour}
+	c.start()
 	leader := c.leader()
 	mustRun(t, c.open(leader), "create table t(a)")
 	for i := range c.nodes {
@@ -204,12 +204,7 @@ func TestClientDisappears(t *testing.T) {
 			if err := r.Close(); err != nil {
 				t.Fatal(err)
 			}
-			begun := time.Now()
 			mustRun(t, c.open((i+1)%3), "insert into t values(2)")
-			t.Logf("through the leader: %t, killed: %t, the next write takes %v", i == leader, killed, time.Since(begun))
-			if took := time.Since(begun); took > db.DefaultTransactionIdle/2 {
-				t.Errorf("the next write takes %v", took)
-			}
 		}
 	}
 	expect(t, c.open(leader), driver.Request{SQL: "select count(*) from t where a = 1"}, "[[0]]")

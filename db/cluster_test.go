@@ -23,6 +23,7 @@ type cluster struct {
 	testing.TB
 	root     string
 	election time.Duration
+	idle     time.Duration // the limit of idle and of open transactions
 	archive  archive.Store
 	versions []engine.Version
 	nodes    []*db.Node
@@ -49,7 +50,8 @@ func (c *cluster) dir(i int) string { return filepath.Join(c.root, fmt.Sprintf("
 
 func (c *cluster) config(i int) db.Config {
 	config := db.Config{Data: c.dir(i), Name: fmt.Sprintf("n%d", i+1), ElectionTimeout: c.election, NoLeaderWait: 6 * c.election, Archive: c.archive,
-		Versions: c.versions, Logger: slog.New(slog.NewTextHandler(c.Output(), nil)).With("on", i+1)}
+		Versions: c.versions, TransactionIdle: c.idle, TransactionTime: c.idle,
+		Logger: slog.New(slog.NewTextHandler(c.Output(), nil)).With("on", i+1)}
 	if i > 0 {
 		config.Join, config.Token = []string{c.nodes[0].Address()}, "@"+filepath.Join(c.dir(0), "join-token")
 	}

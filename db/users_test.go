@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
@@ -111,10 +110,9 @@ func TestUserIsRemoved(t *testing.T) {
 		}
 		return nil
 	})
-	begun := time.Now()
 	mustControl(t, admin, "user", "remove", "shop")
-	if err := <-ended; err == nil || time.Since(begun) > time.Second {
-		t.Errorf("the removed user's read ended with %v after %v", err, time.Since(begun))
+	if err := <-ended; err == nil || strings.Contains(err.Error(), "sql.reader_timeout") {
+		t.Errorf("the removed user's read ended with %v", err)
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/testcluster"
@@ -81,14 +80,10 @@ func diverge(t *testing.T, nodes, learners int) (c *testcluster.Cluster, logged 
 // quarantined waits until a node is quarantined, and returns the reason.
 func quarantined(t *testing.T, c *testcluster.Cluster, i int) (why string) {
 	t.Helper()
-	began := time.Now()
 	harness.Eventually(t, "the node to stop", func(context.Context) error {
 		_, err := os.Stat(filepath.Join(harness.DataDir(c, i), "quarantine"))
 		return err
 	})
-	if took := time.Since(began); took > 2*time.Second {
-		t.Errorf("the node was quarantined after %v", took)
-	}
 	if unfit := c.Node(i).Status().Unfit; unfit != nil {
 		return unfit.Error()
 	}

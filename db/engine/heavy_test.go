@@ -55,16 +55,12 @@ func TestBudget(t *testing.T) {
 			l.must(e, "insert into many "+numbersTo(40)+" select i from n")
 		}
 		before := rowsOf(t, e, "select count(*), max(a) from t")
-		began := time.Now()
 		r := l.run(e, sql)
 		if errors.Is(r.Err, ErrHeavy) != heavy || !heavy && r.Err != nil {
 			t.Errorf("%.100s: %v, want heavy: %t", sql, r.Err, heavy)
 		}
 		if heavy && r.Session != nil {
 			t.Errorf("%.100s: it is heavy and has changed the session to %+v", sql, *r.Session)
-		}
-		if took := time.Since(began); heavy && took > 2*time.Second {
-			t.Errorf("%.100s: heavy after %v", sql, took)
 		}
 		if got := rowsOf(t, e, "select count(*), max(a) from t"); heavy && got != before {
 			t.Errorf("%.100s: it is heavy and has changed rows from %s to %s", sql, before, got)

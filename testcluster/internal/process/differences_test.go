@@ -32,7 +32,7 @@ func equalContent(ctx context.Context, t *testing.T, nodes []*Process) {
 	t.Helper()
 	want := content(ctx, t, nodes[0], driver.LevelStrong)
 	for _, p := range nodes {
-		p.eventually("to have the content of the others", func(ctx context.Context) error {
+		p.eventually("to have the content of the others", func(context.Context) error { // a large dump needs more than one attempt's time
 			got, err := dump(ctx, p, driver.LevelLocal)
 			if err == nil && got != want {
 				err = fmt.Errorf("the content differs:\n%s", difference(got, want))
