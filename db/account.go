@@ -12,7 +12,6 @@ import (
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
-	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -264,9 +263,6 @@ func keySessionID(user, key string) (id [16]byte) {
 // node that knows no voter yet has just joined. It is connected only to the members that admitted it, and accepts their
 // reports.
 func (n *Node) updateAge(peer raft.ID, age int64) {
-	if !task.IsClosed(n.opened) {
-		return
-	}
 	if c := n.replica.Status().Configuration; len(c.Voters) > 0 && !c.Voter(peer) {
 		return
 	}

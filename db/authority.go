@@ -110,9 +110,6 @@ func (n *Node) updateKeys(change func(identity.Keys) (identity.Keys, error)) err
 
 // storeKey is the OnKey callback of the transport. It returns after the key is durable.
 func (n *Node) storeKey(from raft.ID, der []byte) error {
-	if !task.IsClosed(n.opened) {
-		return errors.New("this node is starting")
-	}
 	if !n.replica.Status().Configuration.Voter(from) {
 		return fmt.Errorf("node %d is not a voter according to node %d", from, n.self.Node)
 	}

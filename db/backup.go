@@ -255,7 +255,7 @@ func (x *export) sendScript(ctx context.Context, tables []string) error {
 	go func() {
 		err := x.recoverPanic(func() error {
 			return dump.Write(ctx, conn, writer, dump.Options{Tables: tables,
-				Comment: fmt.Sprintf("rsqld %s: cluster %s as of index %d", Version, x.node.self.Cluster, x.copied.Index)})
+				Comment: fmt.Sprintf("rsqld %s: cluster %s as of index %d", x.node.version, x.node.self.Cluster, x.copied.Index)})
 		})
 		writer.CloseWithError(err)
 		written <- err

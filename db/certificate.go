@@ -213,7 +213,7 @@ func (n *Node) renewFor(request *joinpb.JoinRequest) *joinpb.JoinAnswer {
 		return &joinpb.JoinAnswer{Error: fmt.Sprintf("signing the certificate: %v", err)}
 	}
 	n.log.Info("signed a new certificate for a member", "node", n.self.Node, "peer", node)
-	return &joinpb.JoinAnswer{Node: request.Renew, Cluster: n.cluster[:], Certificate: certificate, Ca: known.DER()}
+	return &joinpb.JoinAnswer{Node: request.Renew, Cluster: n.clusterID[:], Certificate: certificate, Ca: known.DER()}
 }
 
 // certificateText returns a warning if less than a third of the lifetime of the node's certificate is left, because its

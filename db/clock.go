@@ -37,6 +37,11 @@ type clocks struct {
 	lead  time.Duration
 }
 
+// newClocks returns the clocks of a node that has heard no peer yet.
+func newClocks(now func() time.Time, limit time.Duration) *clocks {
+	return &clocks{now: now, limit: limit}
+}
+
 // peerClock is a peer's clock in Unix nanoseconds and the time at which it was received. The latency of the network is
 // negligible.
 type peerClock struct {

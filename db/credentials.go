@@ -32,7 +32,7 @@ func (n *Node) renewAdminFile(known identity.Authorities) error {
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, identity.ErrCredential) {
 		return nil // the file was removed or replaced
 	}
-	if err != nil || credential.Cluster != n.cluster || identity.Number(credential.CA) >= known.Newest() {
+	if err != nil || credential.Cluster != n.clusterID || identity.Number(credential.CA) >= known.Newest() {
 		return err
 	}
 	signer, err := n.newestSigner()

@@ -106,7 +106,7 @@ func (n *Node) updateFitness() {
 	n.fitness.Lock()
 	defer n.fitness.Unlock()
 	wrong, _ := n.clocks.state()
-	if unfit := wrong || n.engine.Quarantined() != nil || n.outOfSpace(); unfit != n.unfit {
+	if unfit := wrong || n.engine.Quarantined() != nil || n.disk.OutOfSpace(); unfit != n.unfit {
 		n.unfit = unfit
 		n.replica.SetFit(!unfit) // wakes the replica
 	}

@@ -38,7 +38,7 @@ func (n *Node) proposalError(ctx context.Context, err error) *fault.Error {
 	case is(raft.ErrBusy):
 		return fault.Busy("too many writes are waiting for the log")
 	case is(replica.ErrNoRoom):
-		return n.diskFull(err.Error())
+		return n.disk.FullError(err.Error())
 	case is(raft.ErrNotCaughtUp):
 		return fault.Busy(err.Error())
 	case is(raft.ErrNotLeader), is(raft.ErrTermChanged), is(raft.ErrTransferring), is(replica.ErrDropped):

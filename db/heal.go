@@ -66,7 +66,7 @@ func (n *Node) heal(ctx context.Context) {
 
 func (n *Node) healOnce(ctx context.Context, now time.Time) {
 	h := &n.healer
-	n.snapshots.tidy()
+	n.discardObsolete()
 	quarantined := n.engine.Quarantined()
 	failed := cmp.Or(quarantined, n.engine.Damage(), n.replica.ApplyErr())
 	if panicked := (*engine.PanicError)(nil); errors.As(failed, &panicked) {
@@ -87,7 +87,7 @@ func (n *Node) healOnce(ctx context.Context, now time.Time) {
 	if h.failingSince.IsZero() {
 		h.failingSince, h.nextRequest, h.retryDelay = now, now, minHealRetry
 	}
-	full, delay := n.lacksSpace(failed), healDelay
+	full, delay := n.volume.LacksSpace(failed), healDelay
 	switch {
 	case quarantined != nil, engine.Damaged(failed), errors.Is(failed, engine.ErrVersion):
 		delay = 0
@@ -175,5 +175,5 @@ func (n *Node) sendRequestedSnapshot(to raft.ID, index raft.Index) error {
 	}
 	defer image.Close()
 	n.log.Info("sending the snapshot that a peer requested", "peer", to, "index", image.Meta().Applied.Index, "bytes", image.Meta().Size)
-	return n.snapshots.SendSnapshot(n.life.Context(), to, image)
+	return n.sendSnapshot(n.life.Context(), to, image)
 }

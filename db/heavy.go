@@ -104,7 +104,7 @@ func (e *execution) proposeScript(ctx context.Context, term raft.Term, c *comman
 func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *commandpb.Command, unlimited bool) (*engine.Result, *fault.Error) {
 	began := time.Now()
 	if !e.request.Repeated { // the trial finds the result of an earlier attempt
-		if _, failed := e.node.checkSpace(c, 0); failed != nil {
+		if _, failed := e.node.disk.CheckSpace(c, 0); failed != nil {
 			return nil, failed
 		}
 	}

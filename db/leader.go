@@ -130,16 +130,16 @@ func (n *Node) catchUp(ctx context.Context) *fault.Error {
 	return n.noQuorum()
 }
 
-// watchLeader informs clients of a new leader and closes the relays to the old one. After noLeaderWait without a
+// watchLeader calls elected when there is a new leader, and settled when the old one has had time to answer. After noLeaderWait without a
 // leader, it cancels pending proposals, so that the clients of a minority learn soon that the outcome of their writes
 // is unknown. It also cancels them if this node cannot apply entries any more, so that the new leader answers.
-func (n *Node) watchLeader(ctx context.Context) {
+func (n *Node) watchLeader(ctx context.Context, elected func(), settled func(leader raft.ID)) {
 	var former raft.ID
 	for {
 		leader, _, changed := n.replica.Leader()
 		wait := max(deposedGrace, 2*n.endpoint.RoundTrip(former))
 		if leader != 0 {
-			n.announceLeader()
+			elected()
 			if former != leader {
 				n.measured.LeaderChanges.Add(1)
 			}
@@ -158,7 +158,7 @@ func (n *Node) watchLeader(ctx context.Context) {
 		if why := n.cancelReason(leader); why != nil {
 			n.replica.CancelPending(why)
 		}
-		n.dropStaleRelays(leader)
+		settled(leader)
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -199,7 +199,7 @@ func (n *Node) cancelReason(leader raft.ID) error {
 		return fmt.Errorf("%w, and this node cannot apply entries: %w", raft.ErrNotLeader, err)
 	case leader != 0:
 		return nil
-	case n.starved():
+	case n.disk.Starved():
 		return errDiskFull
 	}
 	return errNoQuorum
@@ -219,8 +219,8 @@ func (n *Node) leaderLost(leader raft.ID, why error) *fault.Error {
 // noQuorum returns the error of a request that was not executed because there is no leader.
 func (n *Node) noQuorum() *fault.Error {
 	reached, voters := n.reachableVoters()
-	if n.starved() {
-		return n.diskFull("no node can lead")
+	if n.disk.Starved() {
+		return n.disk.FullError("no node can lead")
 	}
 	why := fmt.Sprintf("this node can reach %d of %d voters", reached, voters)
 	if reached > voters/2 {

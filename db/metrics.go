@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
@@ -98,9 +99,9 @@ func (n *Node) memberName(id raft.ID) string {
 
 // storageMetrics returns the metrics of the disk, snapshots, the clock and certificates.
 func (n *Node) storageMetrics() []metric.Family {
-	status, space := n.Status(), n.checkDisk()
+	status, space := n.Status(), n.disk.Check()
 	free := measure.Gauge("rsqld_disk_free_bytes", "Free space on the disk of the data directory, if it is known.", float64(space.Free))
-	if space == unknownSpace {
+	if space == disk.UnknownSpace {
 		free.Values = nil
 	}
 	return []metric.Family{
@@ -114,6 +115,6 @@ func (n *Node) storageMetrics() []metric.Family {
 		measure.Gauge("rsqld_certificate_expiry_timestamp_seconds", "Unix time at which the certificate of this node expires. The node renews it before.",
 			float64(n.identity.Load().Certificate.Leaf.NotAfter.Unix())),
 		{Name: "rsqld_build_info", Help: "1, with the version of the program.", Kind: metric.Gauge, Labels: []string{"version"},
-			Values: []metric.Value{{Labels: []string{Version}, Number: 1}}},
+			Values: []metric.Value{{Labels: []string{n.version}, Number: 1}}},
 	}
 }

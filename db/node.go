@@ -17,6 +17,7 @@ import (
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/migrate"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -26,20 +27,21 @@ import (
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/raft/wal"
+	"github.com/rsqld/rsqld/snapshot"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/identity"
-	"github.com/rsqld/rsqld/transport/wire"
 )
 
 // Node is a running member of a cluster. Its methods are safe for concurrent use.
 type Node struct {
-	config  Config
-	log     *slog.Logger
-	dir     *datadir.Dir
-	self    datadir.Node
-	cluster identity.Cluster
-	address string          // the address that peers and clients connect to
-	secret  identity.Secret // zero if the node was started without one
+	config    Config
+	log       *slog.Logger
+	dir       *datadir.Dir
+	self      datadir.Node
+	clusterID identity.Cluster
+	version   string          // of this program
+	address   string          // the address that peers and clients connect to
+	secret    identity.Secret // zero if the node was started without one
 
 	identity atomic.Pointer[identity.Identity] // replaced when the certificate is renewed or the authority is replaced
 	keeping  sync.Mutex                        // guards changes of keys
@@ -52,15 +54,15 @@ type Node struct {
 	wal      *wal.WAL // owned and closed by the replica
 
 	memory    *memory.Budget
-	clocks    clocks
+	clocks    *clocks
 	freshness freshness
 	stall     stall
 	age       atomic.Int64 // maximum of the cluster's age that voters have reported
 	sessions  sessions
-	snapshots snapshots
+	arrivals  *snapshot.Arrivals // stores incoming snapshots
 	exporting exportSlots
 	healer    healer
-	space     space
+	space     *disk.Reports
 	fitness   sync.Mutex // guards unfit
 	unfit     bool       // the core knows that this node should not lead
 	uploads   uploads
@@ -81,6 +83,8 @@ type Node struct {
 	hints addressHints
 	// lastLeader is the newest leader that this node has known, or 0.
 	lastLeader atomic.Uint64
+	volume     *disk.Volume
+	disk       *disk.Monitor
 
 	// opened is closed when all parts of the node are ready. Earlier messages and requests wait or are dropped.
 	opened   chan struct{}
@@ -98,18 +102,20 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 		return nil, errors.Join(err, config.closeSockets())
 	}
 	n := &Node{config: full, memory: memory.New(full.Memory), opened: make(chan struct{}), renewal: make(chan struct{}, 1),
-		clocks: clocks{now: full.Clock, limit: full.MaxClockAhead}, gate: gate{idle: full.TransactionIdle}}
+		version: Version, clocks: newClocks(full.Clock, full.MaxClockAhead), space: new(disk.Reports), gate: gate{idle: full.TransactionIdle}}
 	n.measured, n.tracer, n.journal = new(measure.Counters), new(watch.Tracer), new(watch.Journal)
 	n.log = slog.New(n.journal.Handler(full.Logger.Handler()))
 	n.hub = watch.NewHub(members{n})
-	n.snapshots.node = n
 	n.followed.Store(new(string))
 	n.life = task.NewLifetime()
 	if n.dir, err = datadir.Open(full.Data); err != nil {
 		n.life.End()
 		return nil, errors.Join(err, config.closeSockets())
 	}
-	_, size, err := n.diskSpace()
+	n.volume = disk.NewVolume(disk.VolumeConfig{
+		Dir: n.dir, DiskSpace: n.config.DiskSpace,
+	})
+	_, size, err := n.volume.Space()
 	if err == nil {
 		n.config.fitDisk(size)
 		err = n.open(ctx)
@@ -144,23 +150,8 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.connect(conn, log, recovered); err != nil {
 		return err
 	}
-	n.updateFitness()
-	close(n.opened)
-	n.updatePeers()
-	n.life.Go(func() { n.followMembers(n.life.Context()) })
-	n.life.Go(func() { n.housekeeping(n.life.Context()) })
-	n.life.Go(func() { n.seekMembers(n.life.Context()) })
-	n.life.Go(func() { n.watchLeader(n.life.Context()) })
-	n.life.Go(func() { n.watchClock(n.life.Context()) })
-	n.life.Go(func() { n.watchAge(n.life.Context()) })
-	n.life.Go(func() { n.watchSpace(n.life.Context()) })
-	n.life.Go(func() { n.maintainCertificate(n.life.Context()) })
-	n.life.Go(func() { n.watchUsers(n.life.Context()) })
-	n.life.Go(func() { n.heal(n.life.Context()) })
-	n.life.Go(func() { n.watchUploads(n.life.Context()) })
-	n.life.Go(func() { n.watchChains(n.life.Context()) })
-	n.life.Go(func() { n.watchUpgrade(n.life.Context()) })
-	n.startArchive()
+	n.assemble()
+	n.start()
 	n.log.Info("node is up", "node", n.self.Node, "name", n.self.Name, "cluster", n.self.Cluster, "address", n.address)
 	return nil
 }
@@ -272,7 +263,7 @@ func (n *Node) identify(ctx context.Context, conn net.PacketConn) error {
 	if err != nil {
 		return err
 	}
-	if n.cluster, err = n.self.ClusterID(); err != nil {
+	if n.clusterID, err = n.self.ClusterID(); err != nil {
 		return err
 	}
 	return n.loadIdentity()
@@ -285,9 +276,9 @@ func (n *Node) loadIdentity() error {
 	if err != nil {
 		return fmt.Errorf("loading the node's certificate: %w", err)
 	}
-	if id.Cluster != n.cluster || id.Node != n.self.Node {
+	if id.Cluster != n.clusterID || id.Node != n.self.Node {
 		return fmt.Errorf("the certificate in %s belongs to node %d of cluster %x, but node.json to node %d of cluster %x",
-			n.dir.File("tls"), id.Node, id.Cluster, n.self.Node, n.cluster)
+			n.dir.File("tls"), id.Node, id.Cluster, n.self.Node, n.clusterID)
 	}
 	id.MemberKey = func(id raft.ID) []byte { return n.engine.MemberKey(id) }
 	n.identity.Store(id)
@@ -338,10 +329,10 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 		Now:        n.config.Clock,
 		OnClock:    func(peer raft.ID, clock int64) { n.clocks.set(peer, clock, time.Now()) },
 		Age:        n.engine.Age,
-		OnAge:      n.updateAge,
-		Space:      func() wire.Space { return n.spaceOf(n.self.Node) },
-		OnSpace:    n.space.setPeer,
-		OnSession:  n.serveSession, OnJoin: n.serveJoin, OnKey: n.storeKey, OnSnapshot: n.snapshots.receive,
+		OnAge:      n.onAge,
+		Space:      n.space.Local,
+		OnSpace:    n.space.SetPeer,
+		OnSession:  n.onSession, OnJoin: n.onJoin, OnKey: n.onKey, OnSnapshot: n.onSnapshot,
 	})
 	if err != nil {
 		return errors.Join(fmt.Errorf("opening the endpoint: %w", err), log.Close(), conn.Close())
@@ -354,8 +345,8 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 		Archived: archivedIndex,
 		ID:       n.self.Node, Seed: rand.Uint64(), WAL: measure.TraceLog(log, n.tracer), Recovered: recovered,
 		Machine: n.measured.Machine(n.engine, n.tracer), Transport: measure.TraceTransport(n.endpoint, n.tracer),
-		Snapshots:       &n.snapshots,
-		OnApplied:       n.noteApplied,
+		Snapshots:       snapshotSender{n},
+		OnApplied:       n.onApplied,
 		ElectionTimeout: n.config.ElectionTimeout, RoundTrip: n.endpoint.RoundTrip, Logger: n.log,
 		Limits: replica.Limits{KeepLogBytes: n.config.LogKeepBytes, MaxLogBytes: n.config.LogMaxBytes, KeepLogTime: n.config.LogKeepTime},
 	})
@@ -369,9 +360,7 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 
 // stopClone stops the node because another process runs with a copy of its data directory.
 func (n *Node) stopClone(why error) {
-	select {
-	case <-n.opened:
-	case <-n.life.Context().Done():
+	if !n.awaitOpen(n.life.Context()) {
 		return
 	}
 	n.log.Error("the node stops because another process runs as the same node", "node", n.self.Node, "err", why)
@@ -389,7 +378,7 @@ func (n *Node) Name() string { return n.self.Name }
 func (n *Node) Address() string { return n.address }
 
 // Cluster returns the cluster's ID.
-func (n *Node) Cluster() [16]byte { return n.cluster }
+func (n *Node) Cluster() [16]byte { return n.clusterID }
 
 // Done returns a channel that is closed when the node has stopped, either because it was closed or because of an error,
 // which Err returns.

@@ -34,7 +34,7 @@ func founderDirectory(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
 	n := openUnitWith(t, Config{Data: dir})
-	cluster := n.cluster
+	cluster := n.clusterID
 	if err := n.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -96,7 +96,7 @@ func (n *Node) dropRows(through raft.Index) error {
 	chain := hexChain(n.engine.Chain().Hash)
 	q.Index, q.Mine, q.Others = cmp.Or(q.Index, through), cmp.Or(q.Mine, chain), cmp.Or(q.Others, chain)
 	q.Dropped, q.Generation, q.Unread = true, "", nil
-	if err := n.dropBallast(); err != nil {
+	if err := n.volume.DropBallast(); err != nil {
 		return err
 	}
 	bytes := n.engine.Size()
@@ -112,6 +112,15 @@ func (n *Node) dropRows(through raft.Index) error {
 	n.log.Warn("this node has dropped its rows to make room for a snapshot: it serves no requests until that is installed",
 		"node", n.self.Node, "index", through, "bytes", bytes)
 	return nil
+}
+
+// keepBallast creates the ballast of the volume, unless rows are being dropped, which needs its space.
+func (n *Node) keepBallast(free uint64) error {
+	if !n.noted.mu.TryLock() {
+		return nil
+	}
+	defer n.noted.mu.Unlock()
+	return n.volume.CreateBallast(free)
 }
 
 // hasDroppedRows reports whether this node waits for a snapshot after dropRows.

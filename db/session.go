@@ -130,11 +130,6 @@ func (n *Node) serveSession(ctx context.Context, in *transport.Session) {
 
 // serve serves a session until it ends.
 func (n *Node) serve(ctx context.Context, s *session) {
-	select {
-	case <-n.opened:
-	case <-ctx.Done():
-		return
-	}
 	s.node, s.started = n, time.Now()
 	s.requests, s.leaderChanged = make(chan *sessionRequest, maxAccepted), make(chan struct{}, 1)
 	ctx, leave, ok := n.life.Enter(ctx)
@@ -232,9 +227,9 @@ func checkLevel(level sqlpb.Level) *fault.Error {
 func (n *Node) welcome(session [16]byte) *sqlpb.Welcome {
 	leader, _, _ := n.replica.Leader()
 	return &sqlpb.Welcome{
-		Version: protocolVersion, Node: uint64(n.self.Node), Cluster: n.cluster[:], Session: session[:],
+		Version: protocolVersion, Node: uint64(n.self.Node), Cluster: n.clusterID[:], Session: session[:],
 		Leader: uint64(leader), Members: n.wireMembers(), ClusterTime: n.engine.LastTime(),
-		Index: uint64(n.replica.Applied()), Product: "rsqld " + Version,
+		Index: uint64(n.replica.Applied()), Product: "rsqld " + n.version,
 		Epoch: n.self.Epoch.String(),
 	}
 }

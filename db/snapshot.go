@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/snapshot"
@@ -15,72 +14,64 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/peerpb"
 )
 
-// snapshots connects the replica, which determines who needs a snapshot, with the transport, which transfers it, and
+// A Healer connects the replica, which determines who needs a snapshot, with the transport, which transfers it, and
 // package snapshot, which defines its content.
-type snapshots struct {
-	node *Node
-	// arrivals stores incoming snapshots.
-	arrivals *snapshot.Arrivals
-}
 
 // snapshotDir is the name of the directory for incoming snapshots and temporary copies.
 const snapshotDir = "snapshots"
 
-// SendSnapshot implements replica.SnapshotTransport.
-func (s *snapshots) SendSnapshot(ctx context.Context, to raft.ID, content raft.SnapshotReader) error {
+// sendSnapshot transfers a snapshot to a peer.
+func (n *Node) sendSnapshot(ctx context.Context, to raft.ID, content raft.SnapshotReader) error {
 	image, is := content.(*snapshot.Image)
 	if !is {
 		return fmt.Errorf("sending a snapshot to node %d: unexpected type %T", to, content)
 	}
-	manifest, err := encodeManifest(image.Manifest(), s.node.engine.Execution())
+	manifest, err := encodeManifest(image.Manifest(), n.engine.Execution())
 	if err != nil {
 		return err
 	}
 	began := time.Now()
-	tally, err := s.node.endpoint.SendSnapshot(ctx, to, manifest, image.Source())
-	s.node.log.Info("the transfer of a snapshot ended", "node", s.node.self.Node, "peer", to, "index", manifest.Applied.GetIndex(),
+	tally, err := n.endpoint.SendSnapshot(ctx, to, manifest, image.Source())
+	n.log.Info("the transfer of a snapshot ended", "node", n.self.Node, "peer", to, "index", manifest.Applied.GetIndex(),
 		"bytes", manifest.Size, "differing", tally.Content, "wire", tally.Wire, "whole", err == nil, "dur", time.Since(began))
 	return err
 }
 
-// tidy removes the received parts of a snapshot if this node has applied the log beyond it.
-func (s *snapshots) tidy() {
-	if err := s.arrivals.Discard(s.node.engine.Applied()); err != nil {
-		s.node.log.Warn("cannot remove an obsolete snapshot", "node", s.node.self.Node, "err", err)
+// discardObsolete removes the received parts of a snapshot if this node has applied the log beyond it.
+func (n *Node) discardObsolete() {
+	if err := n.arrivals.Discard(n.engine.Applied()); err != nil {
+		n.log.Warn("cannot remove an obsolete snapshot", "node", n.self.Node, "err", err)
 	}
 }
 
-// receive is the OnSnapshot callback of the transport.
-func (s *snapshots) receive(from raft.ID, encoded *peerpb.SnapshotManifest) (transport.SnapshotSink, error) {
-	if !task.IsClosed(s.node.opened) {
-		return nil, errors.New("this node is starting")
+// receiveSnapshot is the OnSnapshot callback of the transport.
+func (n *Node) receiveSnapshot(from raft.ID, encoded *peerpb.SnapshotManifest) (transport.SnapshotSink, error) {
+	if !n.expectsSnapshot(from) {
+		return nil, fmt.Errorf("node %d has not requested a snapshot from node %d, which is not the leader", n.self.Node, from)
 	}
-	if !s.expects(from) {
-		return nil, fmt.Errorf("node %d has not requested a snapshot from node %d, which is not the leader", s.node.self.Node, from)
-	}
-	if _, exists := s.node.versionNumber(encoded.Execution); !exists {
+	if _, exists := n.versionNumber(encoded.Execution); !exists {
 		return nil, fmt.Errorf("%w with version %d", engine.ErrVersion, encoded.Execution)
 	}
 	manifest, err := decodeManifest(encoded)
 	if err != nil {
 		return nil, err
 	}
-	manifest.Cluster = s.node.cluster
-	if has := s.node.engine.Applied(); manifest.Applied.Index < has || manifest.Applied.Index == has && !s.node.healer.needs.Load() {
+	manifest.Cluster = n.clusterID
+	if has := n.engine.Applied(); manifest.Applied.Index < has || manifest.Applied.Index == has && !n.healer.needs.Load() {
 		return nil, nil
 	}
-	in, err := s.arrivals.Receive(manifest)
+	in, err := n.arrivals.Receive(manifest)
 	if err != nil {
 		return nil, err
 	}
-	s.node.log.Info("receiving a snapshot", "node", s.node.self.Node, "peer", from, "index", manifest.Applied.Index, "bytes", manifest.Size)
-	return &sink{Incoming: in, node: s.node, from: from}, nil
+	n.log.Info("receiving a snapshot", "node", n.self.Node, "peer", from, "index", manifest.Applied.Index, "bytes", manifest.Size)
+	return &sink{Incoming: in, node: n, from: from}, nil
 }
 
-// expects reports whether a node may send a snapshot: the leader, or a node from which this one has requested it.
-func (s *snapshots) expects(from raft.ID) bool {
-	leader, _, _ := s.node.replica.Leader()
-	return from == leader || from == raft.ID(s.node.healer.asked.Load())
+// expectsSnapshot reports whether a node may send a snapshot: the leader, or a node from which this one has requested it.
+func (n *Node) expectsSnapshot(from raft.ID) bool {
+	leader, _, _ := n.replica.Leader()
+	return from == leader || from == raft.ID(n.healer.asked.Load())
 }
 
 // sink receives a snapshot.

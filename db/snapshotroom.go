@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
@@ -98,10 +99,10 @@ const (
 
 // fitOf returns how so many bytes of a snapshot fit on this node's disk.
 func (n *Node) fitOf(bytes int64) snapshotFit {
-	switch free, _, unknown := n.diskSpace(); {
-	case unknown != nil, free >= bytes+deleteBytes:
+	switch free, _, unknown := n.volume.Space(); {
+	case unknown != nil, free >= bytes+disk.DeleteBytes:
 		return fitsBeside
-	case free+n.engine.Size() >= bytes+max(deleteBytes, n.config.DiskReserve/2):
+	case free+n.engine.Size() >= bytes+max(disk.DeleteBytes, n.config.DiskReserve/2):
 		return fitsInstead
 	}
 	return fitsNot
@@ -117,7 +118,7 @@ func (n *Node) fittingDonors(ctx context.Context, donors []raft.ID) []raft.ID {
 		if i < 0 || !extents[i].sends {
 			return true
 		}
-		fit := n.fitOf(extents[i].bytes - n.snapshots.arrivals.Held())
+		fit := n.fitOf(extents[i].bytes - n.arrivals.Held())
 		return fit == fitsNot || fit == fitsInstead && !mayDrop
 	})
 }
@@ -133,7 +134,7 @@ func (n *Node) makeRoom(ctx context.Context, bytes int64) error {
 		return nil
 	case fitsNot:
 		return fmt.Errorf("the disk of node %d has no space for %s of a snapshot; delete rows, or free space on the disk",
-			n.self.Node, sizeText(uint64(bytes)))
+			n.self.Node, disk.SizeText(uint64(bytes)))
 	}
 	applied, c := n.engine.Applied(), n.replica.Status().Configuration
 	if !mayDropRows(n.self.Node, applied, c, n.askExtents(ctx, c)) {

@@ -43,7 +43,7 @@ type Status struct {
 func (n *Node) Status() Status {
 	_, ahead := n.clocks.state()
 	return Status{
-		Cluster: n.cluster, Node: n.self.Node, Name: n.self.Name, Address: n.address, Raft: n.replica.Status(),
+		Cluster: n.clusterID, Node: n.self.Node, Name: n.self.Name, Address: n.address, Raft: n.replica.Status(),
 		Unfit: cmp.Or(n.engine.Quarantined(), n.engine.Damage(), n.replica.ApplyErr(), n.replica.RoomErr()), ClockAhead: ahead,
 		DBBytes: n.engine.Size(), LogBytes: n.wal.Size(), Settings: n.engine.Settings(),
 		Snapshots: n.endpoint.Counters().Snapshots,
@@ -89,10 +89,10 @@ func (s *session) status(context.Context, raft.Term, []string) (*table, *fault.E
 	if text := s.node.timeText(); text != "" {
 		add("time", text)
 	}
-	space := s.node.spaceOf(s.node.self.Node)
+	space := s.node.disk.SpaceOf(s.node.self.Node)
 	add("disk_free", space.Free)
 	add("disk_reserve", space.Reserve)
-	if text := s.node.spaceText(); text != "" {
+	if text := s.node.disk.Warning(); text != "" {
 		add("disk", text)
 	}
 	add("db_bytes", status.DBBytes)
@@ -121,7 +121,7 @@ func (s *session) health(ctx context.Context, _ raft.Term, _ []string) (*table, 
 		return nil, failed
 	}
 	t := &table{columns: []string{"health"}, rows: [][]any{{"ok"}}}
-	for _, text := range []string{s.node.certificateText(), s.node.timeText(), s.node.spaceText(), s.node.upgradeText()} {
+	for _, text := range []string{s.node.certificateText(), s.node.timeText(), s.node.disk.Warning(), s.node.upgradeText()} {
 		if text != "" {
 			t.rows = append(t.rows, []any{text})
 		}
@@ -150,7 +150,7 @@ func (n *Node) checkReady(ctx context.Context, lag, wait time.Duration) *fault.E
 	}
 	if err := n.replica.ApplyErr(); err != nil {
 		why := "this node stopped applying"
-		if n.lacksSpace(err) {
+		if n.volume.LacksSpace(err) {
 			why = "disk full: this node applies no entries until there is space"
 		}
 		return notReady("%s: %v", why, err)
@@ -158,8 +158,8 @@ func (n *Node) checkReady(ctx context.Context, lag, wait time.Duration) *fault.E
 	if err := n.replica.RoomErr(); err != nil {
 		return notReady("this node accepts no writes: %v", err)
 	}
-	if n.checkDisk(); n.space.isFull() {
-		return notReady("%s", n.spaceText())
+	if n.disk.Check(); n.space.IsFull() {
+		return notReady("%s", n.disk.Warning())
 	}
 	if failed := n.clockError(); failed != nil {
 		return failed
@@ -198,7 +198,7 @@ func (s *session) nodes(ctx context.Context, _ raft.Term, _ []string) (*table, *
 	for i, m := range members {
 		row := []any{int64(m.ID), m.Name, "unreachable", m.Address, nil, nil, nil, nil, nil, nil}
 		if a := answers[i]; a != nil {
-			row = []any{int64(m.ID), m.Name, a[0], m.Address, a[1], a[2], newest - a[2].(int64), s.node.rtt(m.ID), s.node.programVersion(m.ID, a[4]), s.node.freeText(m.ID)}
+			row = []any{int64(m.ID), m.Name, a[0], m.Address, a[1], a[2], newest - a[2].(int64), s.node.rtt(m.ID), s.node.programVersion(m.ID, a[4]), s.node.disk.FreeText(m.ID)}
 		}
 		t.rows = append(t.rows, row)
 	}
@@ -209,7 +209,7 @@ func (s *session) nodes(ctx context.Context, _ raft.Term, _ []string) (*table, *
 func (n *Node) queryState(ctx context.Context, id raft.ID) []any {
 	if id == n.self.Node {
 		status := n.Status()
-		return []any{status.Role(), int64(status.Raft.Term), int64(status.Raft.Applied), int64(status.Raft.Commit), Version}
+		return []any{status.Role(), int64(status.Raft.Term), int64(status.Raft.Applied), int64(status.Raft.Commit), n.version}
 	}
 	rows, failed := n.ask(ctx, id, "self")
 	if failed != nil || len(rows) != 1 || len(rows[0]) != 5 {
@@ -222,14 +222,6 @@ func (n *Node) queryState(ctx context.Context, id raft.ID) []any {
 		}
 	}
 	return rows[0]
-}
-
-// freeText returns the free disk space of a member as text, or nil if it is unknown.
-func (n *Node) freeText(id raft.ID) any {
-	if s := n.spaceOf(id); s.Free > 0 && s != unknownSpace {
-		return sizeText(s.Free)
-	}
-	return nil
 }
 
 // rtt returns the round-trip time to a member as text, or nil if it is unknown.

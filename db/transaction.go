@@ -87,8 +87,8 @@ func (n *Node) beginError(err error) *fault.Error {
 	if errors.Is(err, engine.ErrClosed) || errors.Is(err, engine.ErrQuarantined) {
 		return fault.FromEngine(err)
 	}
-	if n.lacksSpace(err) {
-		return n.diskFull(err.Error())
+	if n.volume.LacksSpace(err) {
+		return n.disk.FullError(err.Error())
 	}
 	return fault.NoLeader(fmt.Sprintf("node %d accepts no writes: %v", n.self.Node, err))
 }

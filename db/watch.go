@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -125,7 +126,7 @@ func (n *Node) awaitChange(ctx context.Context, applied raft.Index, changed <-ch
 func (n *Node) report(known uint64) (r watch.Report, events uint64) {
 	status, m := n.replica.Status(), n.measured
 	r = watch.Report{
-		ID: uint64(n.self.Node), Name: n.self.Name, Address: n.address, Version: Version, Role: Status{Node: n.self.Node, Raft: status}.Role(),
+		ID: uint64(n.self.Node), Name: n.self.Name, Address: n.address, Version: n.version, Role: Status{Node: n.self.Node, Raft: status}.Role(),
 		Term: uint64(status.Term), Leader: uint64(status.Leader), Commit: uint64(status.Commit), Applied: uint64(status.Applied),
 		First: uint64(status.First), Last: uint64(status.Last.Index), Database: n.engine.Size(), Log: n.wal.Size(), Now: time.Now().UnixMilli(),
 		Timeout: int((time.Duration(status.ElectionTicks) * replica.Tick).Milliseconds()),
@@ -135,7 +136,7 @@ func (n *Node) report(known uint64) (r watch.Report, events uint64) {
 	if url := n.httpAddress.Load(); url != nil {
 		r.HTTP = *url
 	}
-	if space := n.spaceOf(n.self.Node); space != unknownSpace {
+	if space := n.disk.SpaceOf(n.self.Node); space != disk.UnknownSpace {
 		r.Free = int64(space.Free)
 	}
 	for _, id := range status.Configuration.Voters {
@@ -176,7 +177,7 @@ func (n *Node) problems() (found []watch.Problem) {
 	}
 	add(n.certificateText(), "rsqld health --addr "+n.address)
 	add(n.timeText(), "rsqld time now --addr "+n.address)
-	add(n.spaceText(), "rsqld sql "+n.address+" -c vacuum")
+	add(n.disk.Warning(), "rsqld sql "+n.address+" -c vacuum")
 	if failed := n.clockError(); failed != nil {
 		add(failed.Message, "timedatectl set-ntp true")
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -59,8 +60,8 @@ func (n *Node) submit(ctx context.Context, term raft.Term, c *commandpb.Command,
 		return nil, fault.TooLarge("%v", err)
 	}
 	reserved := false
-	if bytes := writeCopies*uint64(len(data)) + pageCopies*changed; bytes > free || n.replica.RoomErr() != nil {
-		if reserved, failed = n.checkSpace(c, bytes); failed != nil {
+	if bytes := disk.WriteBytes(len(data), changed); bytes > free || n.replica.RoomErr() != nil {
+		if reserved, failed = n.disk.CheckSpace(c, bytes); failed != nil {
 			return nil, failed
 		}
 	}

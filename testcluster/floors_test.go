@@ -86,6 +86,8 @@ var floors = map[string]int{
 
 	"/transport/client":           50,
 	"/transport/internal/sqlconn": 45,
+	"/db/internal/disk":           62,
+	"/db/internal/disk":           62,
 }
 
 // doors lists external packages that only some packages may import.

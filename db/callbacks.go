@@ -1,0 +1,76 @@
+package db
+
+import (
+	"context"
+	"errors"
+
+	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/wire/joinpb"
+	"github.com/rsqld/rsqld/transport/wire/peerpb"
+)
+
+// The endpoint and the replica run before the other parts exist, because those depend on them. Until Node.opened is closed,
+// these callbacks let requests wait, and drop or refuse what peers repeat.
+
+var errStarting = errors.New("this node is starting")
+
+// awaitOpen reports whether the node has opened before ctx ends.
+func (n *Node) awaitOpen(ctx context.Context) bool {
+	select {
+	case <-n.opened:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (n *Node) onSession(ctx context.Context, in *transport.Session) {
+	if n.awaitOpen(ctx) {
+		n.serveSession(ctx, in)
+	}
+}
+
+func (n *Node) onJoin(ctx context.Context, request *joinpb.JoinRequest, exporter []byte) *joinpb.JoinAnswer {
+	if !n.awaitOpen(ctx) {
+		return &joinpb.JoinAnswer{Error: errStarting.Error(), Retry: true}
+	}
+	return n.serveJoin(ctx, request, exporter)
+}
+
+func (n *Node) onKey(from raft.ID, der []byte) error {
+	if !task.IsClosed(n.opened) {
+		return errStarting
+	}
+	return n.storeKey(from, der)
+}
+
+func (n *Node) onSnapshot(from raft.ID, manifest *peerpb.SnapshotManifest) (transport.SnapshotSink, error) {
+	if !task.IsClosed(n.opened) {
+		return nil, errStarting
+	}
+	return n.receiveSnapshot(from, manifest)
+}
+
+func (n *Node) onAge(peer raft.ID, age int64) {
+	if task.IsClosed(n.opened) {
+		n.updateAge(peer, age)
+	}
+}
+
+func (n *Node) onApplied(index raft.Index) {
+	if task.IsClosed(n.opened) {
+		n.disk.NoteApplied(index)
+	}
+}
+
+// snapshotSender implements replica.SnapshotTransport.
+type snapshotSender struct{ node *Node }
+
+func (s snapshotSender) SendSnapshot(ctx context.Context, to raft.ID, content raft.SnapshotReader) error {
+	if !s.node.awaitOpen(ctx) {
+		return errStarting
+	}
+	return s.node.sendSnapshot(ctx, to, content)
+}
