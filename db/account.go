@@ -75,7 +75,7 @@ func (n *Node) userRole(a *account) (identity.Role, error) {
 		return a.fixed, nil
 	}
 	users := n.engine.Users()
-	over := func(expires int64) bool { return expires != 0 && n.clocks.now().UnixNano() >= expires }
+	over := func(expires int64) bool { return expires != 0 && n.clock.Now().UnixNano() >= expires }
 	most := identity.RoleAdmin
 	if a.token != [32]byte{} {
 		token, known := users.Token(a.token)
@@ -125,7 +125,7 @@ func (s *session) authenticate(ctx context.Context, hello *sqlpb.Hello) *fault.E
 		err = s.resolveAfterCatchUp(ctx, err)
 	}
 	if err == errCatchingUp {
-		return s.node.catchingUp()
+		return s.node.progress.CatchingUp()
 	}
 	if err != nil {
 		s.auditLogin(err)
@@ -141,21 +141,21 @@ func (s *session) authenticate(ctx context.Context, hello *sqlpb.Hello) *fault.E
 // call. It is final if too many logins from the client's address have failed. The result is errCatchingUp if the
 // node lacks entries that may contain the credential. That is not a failed login.
 func (s *session) resolveAfterCatchUp(ctx context.Context, err error) error {
-	n, catchUp := s.node, s.node.catchUpBriefly
+	n, catchUp := s.node, s.node.progress.CatchUpBriefly
 	if s.relayed { // the client cannot choose another leader
-		catchUp = n.catchUp
-	} else if n.isCatchingUp() {
+		catchUp = n.cluster.CatchUp
+	} else if n.progress.IsCatchingUp() {
 		return errCatchingUp
 	}
 	if limit := s.limits.LoginFails(); limit != nil {
-		if n.lacksEntries() { // the limit includes the logins that are waiting
+		if n.progress.LacksEntries() { // the limit includes the logins that are waiting
 			return errCatchingUp
 		}
 		return fmt.Errorf("%w (%w)", err, limit)
 	}
-	if n.hold(ctx, func(raft.ID, raft.Term) *fault.Error { return catchUp(ctx) }) == nil {
+	if n.cluster.AtLeader(ctx, func(raft.ID, raft.Term) *fault.Error { return catchUp(ctx) }) == nil {
 		err = s.resolve()
-	} else if n.lacksEntries() {
+	} else if n.progress.LacksEntries() {
 		err = errCatchingUp
 	}
 	if err == nil || err == errCatchingUp {
@@ -207,8 +207,8 @@ func (a *account) wire() *sqlpb.Principal {
 func (n *Node) watchUsers(ctx context.Context) {
 	var judged *engine.Users
 	expires := int64(0)
-	n.poll(ctx, func() bool {
-		users, now := n.engine.Users(), n.clocks.now().UnixNano()
+	n.cluster.Poll(ctx, func() bool {
+		users, now := n.engine.Users(), n.clock.Now().UnixNano()
 		if users != judged || now >= expires {
 			judged, expires = users, users.NextExpiry(now)
 			n.endRevoked()
@@ -245,7 +245,7 @@ func (n *Node) endRevoked() {
 // newSessionID returns a new session ID. Its first half is the cluster's age, so that the ID alone shows whether a
 // session is older than another. A node that has applied few entries uses the age that its peers report.
 func (n *Node) newSessionID(user string) (id [16]byte) {
-	binary.BigEndian.PutUint64(id[:8], uint64(max(n.engine.Age(), n.age.Load())))
+	binary.BigEndian.PutUint64(id[:8], uint64(n.clock.Age()))
 	binary.BigEndian.PutUint32(id[8:], rand.Uint32())
 	return withUserHash(user, id)
 }
@@ -256,19 +256,6 @@ func keySessionID(user, key string) (id [16]byte) {
 	copy(id[:12], sum[:])
 	id[0] |= 0x80
 	return withUserHash(user, id)
-}
-
-// updateAge raises the cluster's age to the one that a voter reports. Reports of other nodes are ignored, because a
-// wrong one would persist: the age never decreases, and sessions with a creation time in the future would not expire. A
-// node that knows no voter yet has just joined. It is connected only to the members that admitted it, and accepts their
-// reports.
-func (n *Node) updateAge(peer raft.ID, age int64) {
-	if c := n.replica.Status().Configuration; len(c.Voters) > 0 && !c.Voter(peer) {
-		return
-	}
-	for known := n.age.Load(); age > known && !n.age.CompareAndSwap(known, age); {
-		known = n.age.Load()
-	}
 }
 
 // withUserHash returns id with the user's hash as its last 4 bytes.
@@ -288,7 +275,7 @@ func shownID(id [16]byte) string { return hex.EncodeToString(id[8:12]) }
 // learner. It returns an error for a node that is not a known member. Such a node may still be a new member if this
 // node is behind, so the consensus core handles its messages by its own rules.
 func (n *Node) peerRole(id raft.ID) (identity.Role, error) {
-	if _, known := n.member(id); !known {
+	if _, known := n.cluster.Member(id); !known {
 		return 0, fmt.Errorf("node %d is not a member of the cluster according to node %d", id, n.self.Node)
 	}
 	if n.replica.Status().Configuration.Voter(id) {

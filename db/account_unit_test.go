@@ -13,7 +13,7 @@ import (
 // permanent error.
 func TestMayRead(t *testing.T) {
 	n := openUnit(t)
-	for known := false; !known; _, known = n.member(n.self.Node) { // the log adds the node's own row
+	for known := false; !known; _, known = n.cluster.Member(n.self.Node) { // the log adds the node's own row
 		if _, ended := task.Pause(t.Context(), time.Millisecond, nil); ended != nil {
 			t.Fatal(ended)
 		}

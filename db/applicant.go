@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -78,7 +79,7 @@ func (a *applicant) listen(conn net.PacketConn) (*transport.Endpoint, error) {
 		return nil, fmt.Errorf("creating a temporary certificate: %w", err)
 	}
 	config := a.node.config
-	endpoint, err := transport.Listen(transport.Config{Conn: conn, KeepConn: true, Identity: id, Executions: a.node.executions(),
+	endpoint, err := transport.Listen(transport.Config{Conn: conn, KeepConn: true, Identity: id, Executions: a.node.versions.Executions(),
 		Incarnation: transport.Incarnation(config.Clock()), Limits: config.Limits, Logger: a.node.log,
 		JoinSecret: a.node.secret, OnJoin: a.answer})
 	if err != nil {
@@ -165,30 +166,30 @@ func (a *applicant) query(ctx context.Context, address string) (*joinpb.JoinAnsw
 
 // Init lets the node at address (host:port) create the cluster of the nodes that were started with the same join secret.
 // It returns when that node is a member. created is false if the cluster already existed.
-func Init(ctx context.Context, address, secret string) (cluster [16]byte, created bool, err error) {
-	if err := checkAddress("the address", address); err != nil {
-		return cluster, false, err
+func Init(ctx context.Context, address, secret string) (id [16]byte, created bool, err error) {
+	if err := cluster.CheckAddress("the address", address); err != nil {
+		return id, false, err
 	}
 	known, err := readSecret(secret)
 	if err != nil {
-		return cluster, false, err
+		return id, false, err
 	}
 	request := &joinpb.JoinRequest{Version: joinVersion, Purpose: joinpb.JoinRequest_PURPOSE_INIT}
 	for {
 		answer, err := transport.Ask(ctx, address, known, request, transport.DialOptions{})
 		switch {
 		case err != nil && !created && !errors.Is(err, transport.ErrLost):
-			return cluster, false, err
+			return id, false, err
 		case err != nil: // the node may be starting as a member
 		case answer.Error != "":
-			return cluster, false, errors.New(answer.Error)
-		case len(answer.Cluster) == len(cluster):
+			return id, false, errors.New(answer.Error)
+		case len(answer.Cluster) == len(id):
 			return [16]byte(answer.Cluster), created, nil
 		case answer.Founding:
 			created = true
 		}
 		if !task.Sleep(ctx, joinRetry) {
-			return cluster, created, errors.Join(fmt.Errorf("%s does not answer as a member yet: see its log", address), err)
+			return id, created, errors.Join(fmt.Errorf("%s does not answer as a member yet: see its log", address), err)
 		}
 	}
 }

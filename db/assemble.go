@@ -3,6 +3,7 @@ package db
 import (
 	"context"
 
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 )
 
@@ -12,16 +13,31 @@ func (n *Node) assemble() {
 		Endpoint: n.endpoint, Engine: n.engine, Life: n.life, Log: n.log, Replica: n.replica, Self: n.self,
 		Space: n.space, UpdateFitness: n.updateFitness, Volume: n.volume, DiskReserve: n.config.DiskReserve,
 	})
+	n.cluster = cluster.New(cluster.Config{
+		Disk: n.disk, Endpoint: n.endpoint, Engine: n.engine, Life: n.life, Measured: n.measured, Replica: n.replica,
+		Self: n.self, Version: n.version, NoLeaderWait: n.config.NoLeaderWait, Timeout: n.config.Timeout,
+	})
+	n.peers = cluster.NewPeers(cluster.PeersConfig{
+		Address: n.address, Cluster: n.cluster, Endpoint: n.endpoint, Log: n.log, Replica: n.replica, Self: n.self,
+		Join: n.config.Join,
+	})
+	n.clock = cluster.NewClock(cluster.ClockConfig{
+		Clocks: n.clocks, Cluster: n.cluster, Engine: n.engine, Log: n.log, Replica: n.replica, Self: n.self,
+		UpdateFitness: n.updateFitness, MaxClockAhead: n.config.MaxClockAhead,
+	})
+	n.progress = cluster.NewProgress(cluster.ProgressConfig{
+		Cluster: n.cluster, Endpoint: n.endpoint, Replica: n.replica, Self: n.self,
+	})
 }
 
 // start lets messages and requests reach the parts, and starts their background work.
 func (n *Node) start() {
 	n.updateFitness()
 	close(n.opened)
-	n.updatePeers()
+	n.peers.Update()
 	for _, loop := range []func(context.Context){
-		n.followMembers, n.housekeeping, n.seekMembers, n.followLeader, n.watchClock,
-		n.watchAge, n.watchSpace, n.maintainCertificate, n.watchUsers,
+		n.followMembers, n.housekeeping, n.peers.Seek, n.followLeader, n.clock.Monitor,
+		n.progress.Monitor, n.watchSpace, n.maintainCertificate, n.watchUsers,
 		n.heal, n.watchUploads, n.watchChains, n.watchUpgrade,
 	} {
 		n.life.Go(func() { loop(n.life.Context()) })
@@ -31,5 +47,5 @@ func (n *Node) start() {
 
 // followLeader tells the sessions about changes of the leader.
 func (n *Node) followLeader(ctx context.Context) {
-	n.watchLeader(ctx, n.announceLeader, n.dropStaleRelays)
+	n.cluster.WatchLeader(ctx, n.announceLeader, n.dropStaleRelays)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
@@ -150,8 +151,8 @@ func (n *Node) fetchMissingKey(ctx context.Context) error {
 		if id == n.self.Node || !n.endpoint.Connected(id) {
 			continue
 		}
-		bounded, cancel := context.WithTimeout(ctx, n.answerTimeout(keyOfferTimeout))
-		_, refused := n.ask(bounded, id, "authority_key")
+		bounded, cancel := context.WithTimeout(ctx, n.cluster.AnswerTimeout(keyOfferTimeout))
+		_, refused := n.cluster.Ask(bounded, id, "authority_key")
 		cancel()
 		if refused == nil {
 			return nil
@@ -213,7 +214,7 @@ func (n *Node) beginRotation(ctx context.Context, term raft.Term, request []byte
 // offerKey sends the key of an authority that is not in use yet to the other voters. It fails unless a majority of the
 // voters has stored the key, so that every quorum contains a voter that can send it to others.
 func (n *Node) offerKey(ctx context.Context, authority *identity.Authority) *fault.Error {
-	ctx, cancel := context.WithTimeout(ctx, n.answerTimeout(keyOfferTimeout))
+	ctx, cancel := context.WithTimeout(ctx, n.cluster.AnswerTimeout(keyOfferTimeout))
 	defer cancel()
 	configuration := n.replica.Status().Configuration
 	if configuration.Joint() {
@@ -252,7 +253,7 @@ func (n *Node) finishRotation(ctx context.Context, term raft.Term, force bool) *
 func (n *Node) awaitAuthorities(ctx context.Context) *table {
 	ctx, cancel := context.WithTimeout(ctx, rotationTimeout)
 	defer cancel()
-	rows := task.InParallel(n.Members(), func(m Member) []any { return []any{int64(m.ID), m.Name, n.awaitMember(ctx, m.ID)} })
+	rows := task.InParallel(n.cluster.Members(), func(m cluster.Member) []any { return []any{int64(m.ID), m.Name, n.awaitMember(ctx, m.ID)} })
 	return &table{columns: []string{"id", "name", "state"}, rows: rows}
 }
 
@@ -270,14 +271,14 @@ func (n *Node) awaitMember(ctx context.Context, id raft.ID) string {
 	for connected := time.Now(); ; {
 		if id == n.self.Node || n.endpoint.Connected(id) {
 			connected = time.Now()
-		} else if time.Since(connected) > n.answerTimeout(progressTimeout) {
+		} else if time.Since(connected) > n.cluster.AnswerTimeout(progressTimeout) {
 			return "unreachable: it will follow after it reconnects"
 		}
 		known, err := n.authorities()
 		if err == nil && n.authoritiesOf(ctx, id) == known.String() {
 			return "ready"
 		}
-		if !task.Sleep(ctx, housekeepingInterval) {
+		if !task.Sleep(ctx, cluster.PollInterval) {
 			return "not ready: see its log"
 		}
 	}
@@ -288,8 +289,8 @@ func (n *Node) authoritiesOf(ctx context.Context, id raft.ID) string {
 	if id == n.self.Node {
 		return *n.followed.Load()
 	}
-	rows, _ := n.ask(ctx, id, "authority") // there are no rows after an error
-	text, _ := onlyValue[string](rows)
+	rows, _ := n.cluster.Ask(ctx, id, "authority") // there are no rows after an error
+	text, _ := cluster.OnlyValue[string](rows)
 	return text
 }
 

@@ -119,7 +119,7 @@ func (x *export) fresh(ctx context.Context, level []string) *fault.Error {
 // waitNewest waits until this node has applied all entries that are committed now.
 func (s *session) waitNewest(ctx context.Context) *fault.Error {
 	e := &execution{session: s, request: new(sqlpb.Execute), level: sqlpb.Level_LEVEL_LINEARIZABLE}
-	return s.node.hold(ctx, func(raft.ID, raft.Term) *fault.Error { return e.waitFresh(ctx) })
+	return s.node.cluster.AtLeader(ctx, func(raft.ID, raft.Term) *fault.Error { return e.waitFresh(ctx) })
 }
 
 // prepare makes the copy and sends its progress as the first result. The error may concern the copy or the session.

@@ -55,7 +55,7 @@ func (n *Node) onSnapshot(from raft.ID, manifest *peerpb.SnapshotManifest) (tran
 
 func (n *Node) onAge(peer raft.ID, age int64) {
 	if task.IsClosed(n.opened) {
-		n.updateAge(peer, age)
+		n.clock.UpdateAge(peer, age)
 	}
 }
 

@@ -151,7 +151,7 @@ func (n *Node) requestCertificate(ctx context.Context, current *identity.Identit
 	}
 	failed := errors.New("no member is known")
 	for _, target := range n.renewalTargets() {
-		bounded, cancel := context.WithTimeout(ctx, n.answerTimeout(renewalTimeout))
+		bounded, cancel := context.WithTimeout(ctx, n.cluster.AnswerTimeout(renewalTimeout))
 		answer, err := transport.Renew(bounded, target, current, request, transport.DialOptions{Socket: n.config.DialSocket})
 		cancel()
 		if err == nil && answer.Error != "" {
@@ -175,9 +175,9 @@ func (n *Node) requestCertificate(ctx context.Context, current *identity.Identit
 // renewalTargets returns the addresses of the nodes that may renew the node's certificate.
 func (n *Node) renewalTargets() []string {
 	var targets []string
-	for _, m := range n.Members() {
+	for _, m := range n.cluster.Members() {
 		if m.ID != n.self.Node {
-			targets = append(targets, n.hints.address(m.ID, m.Address, time.Now()))
+			targets = append(targets, n.peers.AddressOf(m))
 		}
 	}
 	for _, m := range n.self.Members {
@@ -201,7 +201,7 @@ func (n *Node) renewFor(request *joinpb.JoinRequest) *joinpb.JoinAnswer {
 	if err != nil {
 		return &joinpb.JoinAnswer{Error: err.Error(), Retry: true}
 	}
-	if node == 0 || n.memberWithKey(key) != node {
+	if node == 0 || n.cluster.MemberWithKey(key) != node {
 		return &joinpb.JoinAnswer{Error: fmt.Sprintf("node %d is not a member with this key: a removed node can only join again as a new one, with an empty data directory", request.Renew)}
 	}
 	authority, err := n.signer()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/changes"
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/metric"
@@ -90,7 +91,7 @@ func (s *session) firstChange(ctx context.Context, args []string) (uint64, *faul
 
 // checkFeed returns an error if a client must not wait for changes at this node, because others may have newer ones.
 func (n *Node) checkFeed(ctx context.Context) *fault.Error {
-	err := n.checkAge(ctx, readyAge, proofInterval)
+	err := n.progress.CheckAge(ctx, cluster.ReadyAge, cluster.ConfirmInterval)
 	switch {
 	case err == nil:
 		return nil

@@ -8,6 +8,7 @@ import (
 	"net"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -84,11 +85,11 @@ func (n *Node) SetHTTPAddress(url string) { n.httpAddress.Store(&url) }
 
 // HTTPAddress asks another member for its HTTPAddress.
 func (n *Node) HTTPAddress(ctx context.Context, id raft.ID) (string, error) {
-	rows, failed := n.ask(ctx, id, "http")
+	rows, failed := n.cluster.Ask(ctx, id, "http")
 	if failed != nil {
 		return "", fmt.Errorf("asking node %d for its HTTP address: %w", id, failed)
 	}
-	if url, _ := onlyValue[string](rows); url != "" {
+	if url, _ := cluster.OnlyValue[string](rows); url != "" {
 		return url, nil
 	}
 	return "", fmt.Errorf("node %d serves no HTTP for other machines", id)

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/command"
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
@@ -154,7 +154,7 @@ func (s *session) runOnLeader(ctx context.Context, v verb, c *sqlpb.Control, lea
 		}
 		return call.last, failed
 	}
-	if failed := s.node.catchUp(ctx); failed != nil {
+	if failed := s.node.cluster.CatchUp(ctx); failed != nil {
 		return nil, failed
 	}
 	args := wire.ControlArgs(c)
@@ -194,72 +194,12 @@ func (s *session) answer(id uint64) func(*table, *fault.Error) *sqlpb.ServerFram
 	}
 }
 
-// controlFrame returns the request with a control verb.
-func controlFrame(id uint64, name string, args ...string) *sqlpb.ClientFrame {
-	return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: wire.NewControl(id, name, args...)}}
-}
-
-// ask sends a control verb to a peer in a new session and returns the rows of the result.
-func (n *Node) ask(ctx context.Context, peer raft.ID, name string, args ...string) (rows [][]any, failed *fault.Error) {
-	if failed = n.follow(ctx, peer, func(row []any) { rows = append(rows, row) }, name, args...); failed != nil {
-		return nil, failed
-	}
-	return rows, nil
-}
-
-// onlyValue returns the value of a result with one row and one column. ok is false if the result has another form or
-// the value has another type.
-func onlyValue[T any](rows [][]any) (value T, ok bool) {
-	if len(rows) == 1 && len(rows[0]) == 1 {
-		value, ok = rows[0][0].(T)
-	}
-	return value, ok
-}
-
-// follow sends a control verb to a peer in a new session, and calls visit with each row as it arrives.
-func (n *Node) follow(ctx context.Context, peer raft.ID, visit func(row []any), name string, args ...string) *fault.Error {
-	stream, err := n.openRelay(ctx, peer, &sqlpb.Hello{
-		Version: protocolVersion, Client: n.self.Name})
-	if err != nil {
-		if ctx.Err() != nil {
-			return fault.Ended(ctx)
-		}
-		return n.leaderLost(peer, err)
-	}
-	defer stream.Close()
-	defer context.AfterFunc(ctx, func() { stream.Close() })()
-	err = sendAndFlush(stream, controlFrame(1, name, args...))
-	columns := 0
-	for err == nil {
-		var frame sqlpb.ServerFrame
-		if err = stream.Recv(&frame); err != nil {
-			break
-		}
-		switch f := frame.Frame.(type) {
-		case *sqlpb.ServerFrame_Columns:
-			columns = len(f.Columns.Columns)
-		case *sqlpb.ServerFrame_Rows:
-			var more [][]any
-			more, err = wire.DecodeRows(f.Rows.Packed, columns, int(f.Rows.Count))
-			for _, row := range more {
-				visit(row)
-			}
-		case *sqlpb.ServerFrame_Done:
-			return nil
-		case *sqlpb.ServerFrame_Error:
-			e := f.Error
-			return &fault.Error{Class: e.Class, Retry: e.Retry, Message: e.Message}
-		}
-	}
-	return fault.OutcomeUnknown(fmt.Errorf("lost the connection to node %d before its answer: %w", peer, err))
-}
-
 // transfer implements the verb that transfers the leadership. A transfer to the leader succeeds without an effect: the
 // target may have been elected after the client chose it, or the client may repeat a request whose answer was lost.
 func (s *session) transfer(ctx context.Context, _ raft.Term, args []string) (*table, *fault.Error) {
 	var target raft.ID
 	if len(args) == 1 {
-		id, failed := s.node.parseMember(args[0])
+		id, failed := s.node.cluster.ParseMember(args[0])
 		if failed != nil {
 			return nil, failed
 		}
@@ -268,7 +208,7 @@ func (s *session) transfer(ctx context.Context, _ raft.Term, args []string) (*ta
 	if target == s.node.self.Node {
 		return s.nextLeader(ctx)
 	}
-	ctx, cancel := s.node.bounded(ctx)
+	ctx, cancel := s.node.cluster.Bounded(ctx)
 	defer cancel()
 	release, failed := s.node.quiesce(ctx)
 	if failed != nil {
@@ -284,7 +224,7 @@ func (s *session) transfer(ctx context.Context, _ raft.Term, args []string) (*ta
 
 // nextLeader returns the leader after a transfer.
 func (s *session) nextLeader(ctx context.Context) (t *table, failed *fault.Error) {
-	failed = s.node.hold(ctx, func(raft.ID, raft.Term) (failed *fault.Error) {
+	failed = s.node.cluster.AtLeader(ctx, func(raft.ID, raft.Term) (failed *fault.Error) {
 		t, failed = s.leader(ctx, 0, nil)
 		return failed
 	})
@@ -302,7 +242,7 @@ func (s *session) transferred(ctx context.Context, c *sqlpb.Control) (*sqlpb.Ser
 		return nil, failed
 	}
 	if args := wire.ControlArgs(c); len(args) == 1 {
-		if target, failed := s.node.parseMember(args[0]); failed != nil {
+		if target, failed := s.node.cluster.ParseMember(args[0]); failed != nil {
 			return nil, failed
 		} else if leader := t.rows[0][0]; leader != int64(target) {
 			return nil, fault.Busy(fmt.Sprintf("node %d became the leader before the transfer to node %d", leader, target))
@@ -315,7 +255,7 @@ func (s *session) transferred(ctx context.Context, c *sqlpb.Control) (*sqlpb.Ser
 func (n *Node) transferError(ctx context.Context, err error) *fault.Error {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader):
-		return n.noQuorum()
+		return n.cluster.NoQuorum()
 	case errors.Is(err, raft.ErrTransferring), errors.Is(err, replica.ErrTransferFailed):
 		return fault.Busy(err.Error())
 	case errors.Is(err, replica.ErrClosed):
@@ -327,7 +267,7 @@ func (n *Node) transferError(ctx context.Context, err error) *fault.Error {
 }
 
 func (s *session) promote(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
-	id, failed := s.node.parseMember(args[0])
+	id, failed := s.node.cluster.ParseMember(args[0])
 	if failed == nil {
 		failed = s.node.promoteMember(ctx, term, id)
 	}
@@ -335,7 +275,7 @@ func (s *session) promote(ctx context.Context, term raft.Term, args []string) (*
 }
 
 func (s *session) demote(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
-	id, failed := s.node.parseMember(args[0])
+	id, failed := s.node.cluster.ParseMember(args[0])
 	if failed == nil {
 		failed = s.node.demoteMember(ctx, term, id)
 	}
@@ -343,11 +283,11 @@ func (s *session) demote(ctx context.Context, term raft.Term, args []string) (*t
 }
 
 func (s *session) replace(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
-	old, failed := s.node.parseMember(args[0])
+	old, failed := s.node.cluster.ParseMember(args[0])
 	if failed != nil {
 		return nil, failed
 	}
-	fresh, failed := s.node.parseMember(args[1])
+	fresh, failed := s.node.cluster.ParseMember(args[1])
 	if failed != nil {
 		return nil, failed
 	}
@@ -356,22 +296,12 @@ func (s *session) replace(ctx context.Context, term raft.Term, args []string) (*
 }
 
 func (s *session) remove(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
-	id, failed := s.node.parseMember(args[0])
+	id, failed := s.node.cluster.ParseMember(args[0])
 	if failed != nil {
 		return nil, failed
 	}
 	advice := s.node.removalAdvice(id)
 	return advice, s.node.removeMember(ctx, term, id)
-}
-
-// parseMember returns the ID of the member with the ID or the name text.
-func (n *Node) parseMember(text string) (raft.ID, *fault.Error) {
-	for _, m := range n.Members() {
-		if m.Name == text || strconv.FormatUint(uint64(m.ID), 10) == text {
-			return m.ID, nil
-		}
-	}
-	return 0, fault.Protocol("there is no node %.64q: .nodes lists the members", text)
 }
 
 // admit implements the verb by which a member relays a join request.
@@ -393,11 +323,11 @@ func (s *session) admit(ctx context.Context, term raft.Term, args []string) (*ta
 
 // announce implements the verb by which a member publishes its new address.
 func (s *session) announce(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
-	id, failed := s.node.parseMember(args[0])
+	id, failed := s.node.cluster.ParseMember(args[0])
 	if failed != nil {
 		return nil, failed
 	}
-	if err := checkAddress("the address", args[1]); err != nil {
+	if err := cluster.CheckAddress("the address", args[1]); err != nil {
 		return nil, fault.Protocol("%v", err)
 	}
 	if id != s.peer {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
@@ -161,7 +162,7 @@ func readFromElsewhere(ctx context.Context, n *Node, credential *identity.Creden
 		return err
 	}
 	defer stream.Close()
-	return exchange(stream, &sqlpb.Hello{Version: protocolVersion}, request("", "select 1"))
+	return exchange(stream, &sqlpb.Hello{Version: cluster.ProtocolVersion}, request("", "select 1"))
 }
 
 // joinFromElsewhere joins as a learner.
@@ -179,7 +180,7 @@ func joinFromElsewhere(ctx context.Context, n *Node) error {
 		return err
 	}
 	answer, err := transport.Join(ctx, n.Address(), token, &joinpb.JoinRequest{Name: "newcomer", DefaultName: true, Version: joinVersion, Csr: request.CSR(),
-		Address: "127.0.0.2:9", Learner: true, Executions: n.executions()}, fromElsewhere())
+		Address: "127.0.0.2:9", Learner: true, Executions: n.versions.Executions()}, fromElsewhere())
 	if err == nil && answer.Error != "" {
 		err = fmt.Errorf("the join was refused: %s", answer.Error)
 	}

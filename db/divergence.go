@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
@@ -105,7 +106,7 @@ func (n *Node) compareChains(ctx context.Context, at raft.Index) (conclusive boo
 func (n *Node) updateFitness() {
 	n.fitness.Lock()
 	defer n.fitness.Unlock()
-	wrong, _ := n.clocks.state()
+	wrong, _ := n.clock.State()
 	if unfit := wrong || n.engine.Quarantined() != nil || n.disk.OutOfSpace(); unfit != n.unfit {
 		n.unfit = unfit
 		n.replica.SetFit(!unfit) // wakes the replica
@@ -115,17 +116,17 @@ func (n *Node) updateFitness() {
 // askChains requests the chains of the voters at an index. The result does not contain voters that do not answer or do
 // not know the chain.
 func (n *Node) askChains(ctx context.Context, voters []raft.ID, at raft.Index) map[raft.ID]uint64 {
-	ctx, cancel := context.WithTimeout(ctx, n.answerTimeout(chainTimeout))
+	ctx, cancel := context.WithTimeout(ctx, n.cluster.AnswerTimeout(chainTimeout))
 	defer cancel()
 	answers := task.InParallel(voters, func(id raft.ID) (rows [][]any) {
 		if id != n.self.Node {
-			rows, _ = n.ask(ctx, id, "chain", strconv.FormatUint(uint64(at), 10)) // there are no rows after an error
+			rows, _ = n.cluster.Ask(ctx, id, "chain", strconv.FormatUint(uint64(at), 10)) // there are no rows after an error
 		}
 		return rows
 	})
 	chains := make(map[raft.ID]uint64)
 	for i, rows := range answers {
-		if chain, ok := onlyValue[int64](rows); ok {
+		if chain, ok := cluster.OnlyValue[int64](rows); ok {
 			chains[voters[i]] = uint64(chain)
 		}
 	}

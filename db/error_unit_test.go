@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
@@ -49,16 +50,16 @@ func TestProposalErrors(t *testing.T) {
 		{live, raft.ErrLastVoter, sqlpb.Class_CLASS_PROTOCOL, never},
 		{live, unknown, sqlpb.Class_CLASS_OUTCOME_UNKNOWN, never},
 		{ended, unknown, sqlpb.Class_CLASS_OUTCOME_UNKNOWN, never},
-		{live, fmt.Errorf("%w: %w", replica.ErrOutcomeUnknown, errNoQuorum), sqlpb.Class_CLASS_OUTCOME_UNKNOWN, never},
+		{live, fmt.Errorf("%w: %w", replica.ErrOutcomeUnknown, cluster.ErrNoQuorum), sqlpb.Class_CLASS_OUTCOME_UNKNOWN, never},
 		{closing, unknown, sqlpb.Class_CLASS_OUTCOME_UNKNOWN, never},
-		{live, fmt.Errorf("nothing was proposed: %w", errNoQuorum), sqlpb.Class_CLASS_NO_QUORUM, same},
+		{live, fmt.Errorf("nothing was proposed: %w", cluster.ErrNoQuorum), sqlpb.Class_CLASS_NO_QUORUM, same},
 		{ended, context.Canceled, sqlpb.Class_CLASS_CANCELLED, never},
 		{late, context.DeadlineExceeded, sqlpb.Class_CLASS_CANCELLED, never},
 		{closing, context.Canceled, sqlpb.Class_CLASS_SHUTTING_DOWN, same},
 		{faster, context.Canceled, sqlpb.Class_CLASS_SHUTTING_DOWN, same},
 		{live, errors.New("an unexpected error"), sqlpb.Class_CLASS_OUTCOME_UNKNOWN, never},
 	} {
-		e := n.proposalError(test.ctx, test.err)
+		e := n.cluster.ProposalError(test.ctx, test.err)
 		if e.Class != test.class || e.Retry != test.retry {
 			t.Errorf("%v (context: %v) becomes %v, %v: %v; want %v, %v", test.err, context.Cause(test.ctx), e.Class, e.Retry, e, test.class, test.retry)
 		}

@@ -186,7 +186,7 @@ func (e *execution) runAsLeader(ctx context.Context, term raft.Term, write bool,
 			return failed
 		}
 	}
-	if behind := e.node.catchUpAll(ctx); behind != nil {
+	if behind := e.node.cluster.CatchUpAll(ctx); behind != nil {
 		return behind
 	}
 	if e.request.Seq != 0 {
@@ -345,7 +345,7 @@ func prepareError(ctx context.Context, statement int, text string, err error) *f
 func (e *execution) readLocally(ctx context.Context) *fault.Error {
 	if e.level == sqlpb.Level_LEVEL_LINEARIZABLE {
 		// The read index requires a leader. hold waits for an election.
-		err := e.node.hold(ctx, func(raft.ID, raft.Term) *fault.Error { return e.waitFresh(ctx) })
+		err := e.node.cluster.AtLeader(ctx, func(raft.ID, raft.Term) *fault.Error { return e.waitFresh(ctx) })
 		if err != nil {
 			return err
 		}

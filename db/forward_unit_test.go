@@ -2,9 +2,11 @@ package db
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -86,4 +88,17 @@ func TestWhatDoesNotPrepareIsTheLeadersToJudge(t *testing.T) {
 			t.Errorf("%.30s: %v", sql, err)
 		}
 	}
+}
+
+// stuck is the content of a snapshot. Reading it blocks until free is closed, and then fails.
+type stuck struct {
+	asked sync.Once
+	// began is closed when the content is first read.
+	began, free chan struct{}
+}
+
+func (s *stuck) ReadAt([]byte, int64) (int, error) {
+	s.asked.Do(func() { close(s.began) })
+	<-s.free
+	return 0, errors.New("no content")
 }

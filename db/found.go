@@ -42,14 +42,14 @@ func (n *Node) foundCluster(address string) error {
 	}
 	tokenID, tokenKey := token.ID(), token.Key()
 	data, err := command.Encode(&commandpb.Command{
-		Version: command.FirstVersion, Time: n.clocks.now().UnixNano(),
+		Version: command.FirstVersion, Time: n.config.Clock().UnixNano(),
 		Body: &commandpb.Command_Bootstrap{Bootstrap: &commandpb.Bootstrap{
 			Cluster:   cluster[:],
 			Member:    &commandpb.Member{Id: uint64(founder), Name: n.self.Name, Address: address, PublicKey: id.PublicKey()},
 			Settings:  n.config.Settings,
 			Token:     &commandpb.MintToken{Id: tokenID[:], Key: tokenKey[:], Standing: true},
 			Authority: &commandpb.Authority{Number: identity.Number(id.CA), Certificate: id.CA.Raw},
-			Execution: n.config.Versions[len(n.config.Versions)-1].Execution(),
+			Execution: n.versions[len(n.versions)-1].Execution(),
 		}},
 	})
 	if err != nil {

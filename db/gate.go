@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -146,7 +147,7 @@ func (g *gate) endIdleHolder(w *gateWaiter) time.Duration {
 	}
 	if w.urgent {
 		holder.kill(errRevocation)
-		return holdRetry // the holder may not have begun yet
+		return cluster.RetryDelay // the holder may not have begun yet
 	}
 	quiet, is := holder.idleSince()
 	if !is {

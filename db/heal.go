@@ -39,7 +39,7 @@ const (
 	snapshotWait = 10 * time.Second
 )
 
-// healer requests a snapshot if this node's database cannot follow the log, and sends requested snapshots to peers.
+// healer is the state of the requests for snapshots, those of this node and those of its peers.
 type healer struct {
 	// needs reports that this node accepts a snapshot even if it contains no entry that its database has not applied.
 	needs atomic.Bool
@@ -65,7 +65,7 @@ func (n *Node) heal(ctx context.Context) {
 }
 
 func (n *Node) healOnce(ctx context.Context, now time.Time) {
-	h := &n.healer
+	h := &n.requests
 	n.discardObsolete()
 	quarantined := n.engine.Quarantined()
 	failed := cmp.Or(quarantined, n.engine.Damage(), n.replica.ApplyErr())
@@ -101,7 +101,7 @@ func (n *Node) healOnce(ctx context.Context, now time.Time) {
 
 // requestSnapshot asks the donors for a snapshot until one agrees. tight reports whether the disk may be too small for it.
 func (n *Node) requestSnapshot(ctx context.Context, now time.Time, failed error, tight bool) {
-	h := &n.healer
+	h := &n.requests
 	h.needs.Store(true)
 	n.replica.NeedSnapshot(true)
 	donors := n.donors()
@@ -115,7 +115,7 @@ func (n *Node) requestSnapshot(ctx context.Context, now time.Time, failed error,
 	for _, donor := range donors {
 		h.asked.Store(uint64(donor))
 		bounded, cancel := context.WithTimeout(ctx, snapshotRequestTimeout)
-		_, refused := n.ask(bounded, donor, "snapshot", strconv.FormatUint(uint64(n.engine.Applied()), 10))
+		_, refused := n.cluster.Ask(bounded, donor, "snapshot", strconv.FormatUint(uint64(n.engine.Applied()), 10))
 		cancel()
 		if refused == nil {
 			n.log.Warn("this node's database cannot follow the log: requested a snapshot", "node", n.self.Node, "peer", donor, "err", failed)
@@ -146,20 +146,24 @@ func (s *session) snapshot(_ context.Context, _ raft.Term, args []string) (*tabl
 	if err != nil {
 		return nil, fault.Protocol("%q is not an index", args[0])
 	}
-	n := s.node
+	return &table{}, s.node.offerSnapshot(s.peer, raft.Index(index))
+}
+
+// offerSnapshot begins to send a snapshot of an index or a later one to a peer that has requested it.
+func (n *Node) offerSnapshot(peer raft.ID, index raft.Index) *fault.Error {
 	if err := cmp.Or(n.engine.Quarantined(), n.engine.Damage(), n.replica.ApplyErr()); err != nil {
-		return nil, fault.Busy(fmt.Sprintf("this node cannot send a snapshot: %v", err))
+		return fault.Busy(fmt.Sprintf("this node cannot send a snapshot: %v", err))
 	}
-	if !n.healer.sending.TryLock() {
-		return nil, fault.Busy("this node is sending another snapshot")
+	if !n.requests.sending.TryLock() {
+		return fault.Busy("this node is sending another snapshot")
 	}
 	n.life.Go(func() {
-		defer n.healer.sending.Unlock()
-		if err := n.sendRequestedSnapshot(s.peer, raft.Index(index)); err != nil {
-			n.log.Warn("cannot send the snapshot that a peer requested", "node", n.self.Node, "peer", s.peer, "err", err)
+		defer n.requests.sending.Unlock()
+		if err := n.sendRequestedSnapshot(peer, index); err != nil {
+			n.log.Warn("cannot send the snapshot that a peer requested", "node", n.self.Node, "peer", peer, "err", err)
 		}
 	})
-	return &table{}, nil
+	return nil
 }
 
 // sendRequestedSnapshot sends a snapshot of an index or a later one to a peer.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/sqltext"
@@ -137,10 +138,10 @@ func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *command
 	for since := time.Now(); ; {
 		result, waited, failed := e.node.proposeChanges(ctx, term, c, uint64(tried.Bytes))
 		e.waited += waited
-		if failed == nil || !failed.NoSpace || time.Since(since) > e.node.noLeaderWait() {
+		if failed == nil || !failed.NoSpace || time.Since(since) > e.node.cluster.NoLeaderWait() {
 			return result, failed
 		}
-		if !task.Sleep(ctx, holdRetry) {
+		if !task.Sleep(ctx, cluster.RetryDelay) {
 			return nil, failed
 		}
 	}
@@ -150,15 +151,15 @@ func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *command
 func (e *execution) tryScript(ctx context.Context, c *commandpb.Command) (*engine.Trial, *fault.Error) {
 	n := e.node
 	// The client receives the error of the trial, which must not be caused by missing entries.
-	if failed := n.catchUpAll(ctx); failed != nil {
+	if failed := n.cluster.CatchUpAll(ctx); failed != nil {
 		return nil, failed
 	}
-	stamp, failed := n.stamp()
+	stamp, failed := n.clock.Stamp()
 	if failed != nil {
 		return nil, failed
 	}
 	c.Time, c.Seed = stamp, rand.Uint64()
-	leading, cancel := n.whileLeads(ctx, n.self.Node)
+	leading, cancel := n.cluster.WhileLeads(ctx, n.self.Node)
 	defer cancel()
 	tried, err := n.engine.Try(leading, c)
 	switch {
@@ -167,7 +168,7 @@ func (e *execution) tryScript(ctx context.Context, c *commandpb.Command) (*engin
 	case ctx.Err() != nil:
 		return nil, fault.Ended(ctx)
 	case leading.Err() != nil:
-		return nil, n.notLeader()
+		return nil, n.cluster.NotLeader()
 	}
 	return nil, fault.FromEngine(err)
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
@@ -36,7 +37,7 @@ func impersonate(t *testing.T, dir string, victim *Node) *impostor {
 	if err != nil {
 		t.Fatal(err)
 	}
-	endpoint, err := transport.Listen(transport.Config{Listen: "127.0.0.1:0", Identity: id, Executions: victim.executions(),
+	endpoint, err := transport.Listen(transport.Config{Listen: "127.0.0.1:0", Identity: id, Executions: victim.versions.Executions(),
 		Incarnation: transport.Incarnation(time.Now()), Age: func() int64 { return math.MaxInt64 }})
 	if err != nil {
 		t.Fatal(err)
@@ -70,7 +71,7 @@ func (i *impostor) ask(behalf *sqlpb.Principal, frame *sqlpb.ClientFrame) error 
 	}
 	defer stream.Close()
 	defer context.AfterFunc(ctx, func() { stream.Close() })()
-	return exchange(stream, &sqlpb.Hello{Version: protocolVersion, OnBehalf: behalf}, frame)
+	return exchange(stream, &sqlpb.Hello{Version: cluster.ProtocolVersion, OnBehalf: behalf}, frame)
 }
 
 // request returns a statement, or a control verb with the minimum number of arguments.
@@ -78,7 +79,7 @@ func request(verb, sql string) *sqlpb.ClientFrame {
 	if verb == "" {
 		return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Execute{Execute: &sqlpb.Execute{Id: 1, Statements: []*sqlpb.Statement{{Sql: sql}}}}}
 	}
-	return controlFrame(1, verb, slices.Repeat([]string{"1"}, verbs[verb].minimum)...)
+	return cluster.ControlFrame(1, verb, slices.Repeat([]string{"1"}, verbs[verb].minimum)...)
 }
 
 // status returns the victim's status with its newest entry, because a published status may be older by one tick.
@@ -165,7 +166,7 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 	if after.Term != before.Term || after.Role != raft.Leader || after.Last != before.Last || after.Configuration.String() != before.Configuration.String() {
 		t.Errorf("the node was %v in term %d at %v, and is %v in term %d at %v", before.Role, before.Term, before.Last, after.Role, after.Term, after.Last)
 	}
-	if age := first.age.Load(); age == math.MaxInt64 {
+	if age := first.clock.Age(); age == math.MaxInt64 {
 		t.Error("the removed node has set the cluster's age")
 	}
 }
@@ -196,7 +197,7 @@ func TestLearnerIsLimited(t *testing.T) {
 		}
 	}
 	i.offers()
-	if age := first.age.Load(); age == math.MaxInt64 {
+	if age := first.clock.Age(); age == math.MaxInt64 {
 		t.Error("the learner has set the cluster's age")
 	}
 }
@@ -217,11 +218,11 @@ func pairOfNodes(t *testing.T, learner bool) (first *Node, second string) {
 	if !learner {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
-		failed := first.hold(ctx, func(_ raft.ID, term raft.Term) *fault.Error { return first.removeMember(ctx, term, other.self.Node) })
+		failed := first.cluster.AtLeader(ctx, func(_ raft.ID, term raft.Term) *fault.Error { return first.removeMember(ctx, term, other.self.Node) })
 		if failed != nil {
 			t.Fatal(failed)
 		}
-		first.updatePeers() // otherwise it could close the impostor's connection later
+		first.peers.Update() // otherwise it could close the impostor's connection later
 	}
 	if err := other.Abort(t.Context()); err != nil {
 		t.Fatal(fmt.Errorf("closing the second node: %w", err))

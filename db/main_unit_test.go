@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -31,11 +32,11 @@ func openUnitWith(t testing.TB, config Config) *Node {
 }
 
 // exchange opens a session on a stream and sends one request. It returns the error of the request.
-func exchange(stream stream, hello *sqlpb.Hello, request *sqlpb.ClientFrame) error {
-	if err := greet(stream, hello); err != nil {
+func exchange(stream cluster.Frames, hello *sqlpb.Hello, request *sqlpb.ClientFrame) error {
+	if err := cluster.Greet(stream, hello); err != nil {
 		return err
 	}
-	if err := sendAndFlush(stream, request); err != nil {
+	if err := cluster.SendAndFlush(stream, request); err != nil {
 		return err
 	}
 	for {

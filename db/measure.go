@@ -55,7 +55,7 @@ func (s *session) listStatements(ctx context.Context, _ raft.Term, _ []string) (
 	for id, rows := range s.queryAll(ctx, s.statementsHere, "top_here") {
 		for _, row := range rows {
 			if _, number := row[0].(float64); number && len(row) == len(statementColumns)-1 {
-				t.rows = append(t.rows, append([]any{s.node.memberName(id)}, row...))
+				t.rows = append(t.rows, append([]any{s.node.cluster.MemberName(id)}, row...))
 			}
 		}
 	}

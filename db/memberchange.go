@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
@@ -26,7 +27,7 @@ func (n *Node) addLearner(ctx context.Context, id raft.ID) *fault.Error {
 // change changes the configuration. wanted returns the change for the current configuration, and whether it is still
 // necessary. change enters the gate like a write, because the entry of a configuration would end an open transaction.
 func (n *Node) change(ctx context.Context, wanted func(raft.Configuration) (raft.Membership, bool)) *fault.Error {
-	ctx, cancel := n.bounded(ctx)
+	ctx, cancel := n.cluster.Bounded(ctx)
 	defer cancel()
 	if failed := n.gate.enter(ctx); failed != nil {
 		return failed
@@ -42,11 +43,11 @@ func (n *Node) change(ctx context.Context, wanted func(raft.Configuration) (raft
 		case err == nil:
 			return nil
 		case errors.Is(err, raft.ErrChangePending):
-			if !task.Sleep(ctx, holdRetry) {
+			if !task.Sleep(ctx, cluster.RetryDelay) {
 				return fault.Busy("another change of the members is in progress")
 			}
 		default:
-			return n.proposalError(ctx, err)
+			return n.cluster.ProposalError(ctx, err)
 		}
 	}
 }
@@ -54,7 +55,7 @@ func (n *Node) change(ctx context.Context, wanted func(raft.Configuration) (raft
 // promoteMember makes a learner a voter permanently, even if it joined as a permanent learner. It refuses a learner
 // that lags (§4.2.1 of the Raft dissertation).
 func (n *Node) promoteMember(ctx context.Context, term raft.Term, id raft.ID) *fault.Error {
-	member, known := n.member(id)
+	member, known := n.cluster.Member(id)
 	switch c := n.replica.Status().Configuration; {
 	case c.Voter(id) && !(known && member.Learner): // otherwise an earlier attempt has been interrupted here
 		return fault.Protocol("node %d is a voter already", id)
@@ -74,7 +75,7 @@ func (n *Node) promoteMember(ctx context.Context, term raft.Term, id raft.ID) *f
 // demoteMember makes a voter a permanent learner. It stores that first, so that the leader does not promote the node
 // again immediately.
 func (n *Node) demoteMember(ctx context.Context, term raft.Term, id raft.ID) *fault.Error {
-	member, known := n.member(id)
+	member, known := n.cluster.Member(id)
 	switch c := n.replica.Status().Configuration; {
 	case !c.Member(id):
 		return fault.Protocol("node %d is not a voter: .nodes lists the members", id)
@@ -95,7 +96,7 @@ func (n *Node) demoteMember(ctx context.Context, term raft.Term, id raft.ID) *fa
 
 // removeMember removes a node from the configuration, and then from the table of members.
 func (n *Node) removeMember(ctx context.Context, term raft.Term, id raft.ID) *fault.Error {
-	_, known := n.member(id)
+	_, known := n.cluster.Member(id)
 	if !known && !n.replica.Status().Configuration.Member(id) {
 		return fault.Protocol("there is no node %d: .nodes lists the members", id)
 	}
@@ -141,7 +142,7 @@ func (n *Node) replaceMember(ctx context.Context, term raft.Term, old, fresh raf
 
 // promote makes a learner a voter. If instead is not 0, it removes that node in the same step.
 func (n *Node) promote(ctx context.Context, id, instead raft.ID) *fault.Error {
-	ctx, cancel := n.bounded(ctx)
+	ctx, cancel := n.cluster.Bounded(ctx)
 	defer cancel()
 	if failed := n.prepareVoter(ctx, id); failed != nil {
 		return failed
@@ -167,7 +168,7 @@ func (n *Node) prepareVoter(ctx context.Context, id raft.ID) *fault.Error {
 // lagging returns the members of ids that do not apply all entries committed by now within progressTimeout. A member may
 // have an entry in its log without being able to apply it.
 func (n *Node) lagging(ctx context.Context, ids []raft.ID) (behind []raft.ID) {
-	ctx, cancel := context.WithTimeout(ctx, n.answerTimeout(progressTimeout))
+	ctx, cancel := context.WithTimeout(ctx, n.cluster.AnswerTimeout(progressTimeout))
 	defer cancel()
 	commit := n.replica.Status().Commit
 	reached := task.InParallel(ids, func(id raft.ID) bool { return n.awaitApplied(ctx, id, commit) })
@@ -182,10 +183,10 @@ func (n *Node) lagging(ctx context.Context, ids []raft.ID) (behind []raft.ID) {
 // awaitApplied reports whether a member applies the log up to index before ctx ends.
 func (n *Node) awaitApplied(ctx context.Context, id raft.ID, index raft.Index) bool {
 	for {
-		if state := n.queryState(ctx, id); state != nil && state[2].(int64) >= int64(index) {
+		if state := n.cluster.QueryState(ctx, id); state != nil && state[2].(int64) >= int64(index) {
 			return true
 		}
-		if !task.Sleep(ctx, housekeepingInterval) {
+		if !task.Sleep(ctx, cluster.PollInterval) {
 			return false
 		}
 	}
@@ -209,13 +210,13 @@ func (n *Node) awaitProgress(ctx context.Context, check func(*raft.Status) *faul
 	for begun := time.Now(); ; {
 		status := n.replica.Status()
 		if status.Role != raft.Leader {
-			return n.notLeader()
+			return n.cluster.NotLeader()
 		}
 		failed := check(&status)
-		if failed == nil || time.Since(begun) > n.answerTimeout(progressTimeout) {
+		if failed == nil || time.Since(begun) > n.cluster.AnswerTimeout(progressTimeout) {
 			return failed
 		}
-		if _, ended := task.Pause(ctx, housekeepingInterval, nil); ended != nil {
+		if _, ended := task.Pause(ctx, cluster.PollInterval, nil); ended != nil {
 			return ended
 		}
 	}
@@ -235,7 +236,7 @@ func progressOf(status *raft.Status, id raft.ID) raft.PeerStatus {
 func (n *Node) lagText(status *raft.Status, id raft.ID) string {
 	peer := progressOf(status, id)
 	switch silent := time.Duration(min(peer.SinceAck, math.MaxInt32)) * replica.Tick; {
-	case !n.endpoint.Connected(id), silent > n.answerTimeout(progressTimeout) && peer.Match == status.Last.Index:
+	case !n.endpoint.Connected(id), silent > n.cluster.AnswerTimeout(progressTimeout) && peer.Match == status.Last.Index:
 		return fmt.Sprintf("node %d does not answer: start it", id)
 	case peer.State == "snapshot" || peer.State == "stranded":
 		return fmt.Sprintf("node %d lags and will receive a snapshot: wait until it has caught up (.nodes shows its lag)", id)
@@ -288,7 +289,7 @@ func (n *Node) checkMajority(ctx context.Context, leaves, comes raft.ID) *fault.
 
 // setLearner stores whether a member is a permanent learner.
 func (n *Node) setLearner(ctx context.Context, term raft.Term, id raft.ID, learner bool) *fault.Error {
-	member, known := n.member(id)
+	member, known := n.cluster.Member(id)
 	if !known || member.Learner == learner {
 		return nil
 	}
@@ -323,7 +324,7 @@ func (n *Node) deleteRemoved(ctx context.Context) *fault.Error {
 
 // deleteMember removes a node from the table of members if the table contains it.
 func (n *Node) deleteMember(ctx context.Context, term raft.Term, id raft.ID) *fault.Error {
-	member, known := n.member(id)
+	member, known := n.cluster.Member(id)
 	if !known {
 		return nil
 	}
@@ -331,7 +332,7 @@ func (n *Node) deleteMember(ctx context.Context, term raft.Term, id raft.ID) *fa
 }
 
 // setMember returns the command that changes or removes a member.
-func setMember(m Member, removed bool) *commandpb.Command {
+func setMember(m cluster.Member, removed bool) *commandpb.Command {
 	return &commandpb.Command{Body: &commandpb.Command_SetMember{SetMember: &commandpb.SetMember{Removed: removed,
 		Member: &commandpb.Member{Id: uint64(m.ID), Address: m.Address, Learner: m.Learner}}}}
 }
@@ -339,15 +340,15 @@ func setMember(m Member, removed bool) *commandpb.Command {
 // announce publishes this node's address if the table of members contains another one. It reports whether it has
 // changed the table.
 func (n *Node) announce(ctx context.Context) bool {
-	member, known := n.member(n.self.Node)
+	member, known := n.cluster.Member(n.self.Node)
 	if !known || len(n.engine.Members()) == 0 || member.Address == n.address || !n.endpoint.Active() {
 		return false
 	}
-	failed := n.hold(ctx, func(leader raft.ID, term raft.Term) *fault.Error {
+	failed := n.cluster.AtLeader(ctx, func(leader raft.ID, term raft.Term) *fault.Error {
 		if leader == n.self.Node {
 			return n.setAddress(ctx, term, n.self.Node, n.address)
 		}
-		_, failed := n.ask(ctx, leader, "announce", fmt.Sprint(uint64(n.self.Node)), n.address)
+		_, failed := n.cluster.Ask(ctx, leader, "announce", fmt.Sprint(uint64(n.self.Node)), n.address)
 		return failed
 	})
 	if failed == nil {
@@ -357,7 +358,7 @@ func (n *Node) announce(ctx context.Context) bool {
 }
 
 func (n *Node) setAddress(ctx context.Context, term raft.Term, id raft.ID, address string) *fault.Error {
-	member, known := n.member(id)
+	member, known := n.cluster.Member(id)
 	if !known {
 		return fault.Protocol("there is no node %d", id)
 	}

@@ -1,15 +1,12 @@
 package db
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/metric"
-	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -72,9 +69,9 @@ func (n *Node) raftMetrics() []metric.Family {
 		Help: "Committed log entries that another member has not stored yet. Only the leader reports it."}
 	for _, peer := range status.Raft.Peers {
 		behind := max(status.Raft.Commit, peer.Match) - peer.Match
-		lag.Values = append(lag.Values, metric.Value{Labels: []string{n.memberName(peer.ID)}, Number: float64(behind)})
+		lag.Values = append(lag.Values, metric.Value{Labels: []string{n.cluster.MemberName(peer.ID)}, Number: float64(behind)})
 	}
-	reached, voters := n.reachableVoters()
+	reached, voters := n.cluster.ReachableVoters()
 	return []metric.Family{
 		measure.Gauge("rsqld_term", "Current term of the consensus protocol.", float64(status.Raft.Term)), role,
 		measure.Gauge("rsqld_leader_known", "1 if this node knows a leader.", measure.Boolean(status.Raft.Leader != 0)),
@@ -89,12 +86,6 @@ func (n *Node) raftMetrics() []metric.Family {
 		measure.Histogram("rsqld_apply_batch_entries", "Log entries in a batch.", m.Batches.Numbers()),
 		measure.Histogram("rsqld_log_sync_duration_seconds", "Time to make new log entries durable on the disk.", m.Syncs.Seconds()),
 	}
-}
-
-// memberName returns the name of a member.
-func (n *Node) memberName(id raft.ID) string {
-	member, _ := n.member(id)
-	return cmp.Or(member.Name, fmt.Sprintf("n%d", id))
 }
 
 // storageMetrics returns the metrics of the disk, snapshots, the clock and certificates.

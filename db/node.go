@@ -17,6 +17,7 @@ import (
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/migrate"
@@ -39,7 +40,8 @@ type Node struct {
 	dir       *datadir.Dir
 	self      datadir.Node
 	clusterID identity.Cluster
-	version   string          // of this program
+	version   string // of this program
+	versions  cluster.Versions
 	address   string          // the address that peers and clients connect to
 	secret    identity.Secret // zero if the node was started without one
 
@@ -54,14 +56,11 @@ type Node struct {
 	wal      *wal.WAL // owned and closed by the replica
 
 	memory    *memory.Budget
-	clocks    *clocks
-	freshness freshness
-	stall     stall
-	age       atomic.Int64 // maximum of the cluster's age that voters have reported
+	clocks    *cluster.Clocks
 	sessions  sessions
 	arrivals  *snapshot.Arrivals // stores incoming snapshots
 	exporting exportSlots
-	healer    healer
+	requests  healer
 	space     *disk.Reports
 	fitness   sync.Mutex // guards unfit
 	unfit     bool       // the core knows that this node should not lead
@@ -80,11 +79,12 @@ type Node struct {
 	tracer  *watch.Tracer
 	hub     *watch.Hub
 
-	hints addressHints
-	// lastLeader is the newest leader that this node has known, or 0.
-	lastLeader atomic.Uint64
-	volume     *disk.Volume
-	disk       *disk.Monitor
+	volume   *disk.Volume
+	disk     *disk.Monitor
+	cluster  *cluster.Cluster
+	peers    *cluster.Peers
+	clock    *cluster.Clock
+	progress *cluster.Progress
 
 	// opened is closed when all parts of the node are ready. Earlier messages and requests wait or are dropped.
 	opened   chan struct{}
@@ -102,7 +102,8 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 		return nil, errors.Join(err, config.closeSockets())
 	}
 	n := &Node{config: full, memory: memory.New(full.Memory), opened: make(chan struct{}), renewal: make(chan struct{}, 1),
-		version: Version, clocks: newClocks(full.Clock, full.MaxClockAhead), space: new(disk.Reports), gate: gate{idle: full.TransactionIdle}}
+		version: Version, versions: full.Versions,
+		clocks: cluster.NewClocks(full.Clock, full.MaxClockAhead), space: new(disk.Reports), gate: gate{idle: full.TransactionIdle}}
 	n.measured, n.tracer, n.journal = new(measure.Counters), new(watch.Tracer), new(watch.Journal)
 	n.log = slog.New(n.journal.Handler(full.Logger.Handler()))
 	n.hub = watch.NewHub(members{n})
@@ -311,7 +312,7 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 	var running atomic.Pointer[replica.Replica]
 	n.endpoint, err = transport.Listen(transport.Config{
 		Conn: conn.packets, Listeners: conn.clients, Identity: n.identity.Load(), Epoch: n.self.Epoch,
-		Executions: n.executions(), Execution: n.engine.Execution, Logger: n.log,
+		Executions: n.versions.Executions(), Execution: n.engine.Execution, Logger: n.log,
 		Incarnation: transport.Incarnation(n.config.Clock()), Limits: n.config.Limits, Memory: &n.memory.Requests,
 		OnMessage: func(m raft.Message) {
 			measure.TraceReceived(m, n.tracer)
@@ -327,7 +328,7 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 		JoinSecret: n.secret,
 		OnCloned:   n.stopClone,
 		Now:        n.config.Clock,
-		OnClock:    func(peer raft.ID, clock int64) { n.clocks.set(peer, clock, time.Now()) },
+		OnClock:    n.clocks.Receive,
 		Age:        n.engine.Age,
 		OnAge:      n.onAge,
 		Space:      n.space.Local,

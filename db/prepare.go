@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -16,7 +17,7 @@ func (s *session) prepare(ctx context.Context, id uint64, args []string) *sqlpb.
 	answer := func(first *engine.Piece, failed *fault.Error) *sqlpb.ServerFrame {
 		return s.answer(id)(description(first), failed)
 	}
-	call := relayCall{session: s, id: id, frame: controlFrame(id, "prepare", args...)}
+	call := relayCall{session: s, id: id, frame: cluster.ControlFrame(id, "prepare", args...)}
 	if o := s.opened; o != nil && o.local != nil {
 		defer o.local.work()()
 		return answer(checkText(ctx, o.local.body, args[0]))
@@ -32,7 +33,7 @@ func (s *session) prepare(ctx context.Context, id uint64, args []string) *sqlpb.
 	case failed == nil:
 		return answer(first, nil)
 	case s.relayed:
-		if behind := s.node.catchUp(ctx); behind != nil {
+		if behind := s.node.cluster.CatchUp(ctx); behind != nil {
 			return answer(nil, behind)
 		}
 		return answer(checkText(ctx, s.node.engine, args[0]))
@@ -41,7 +42,7 @@ func (s *session) prepare(ctx context.Context, id uint64, args []string) *sqlpb.
 	var last *sqlpb.ServerFrame
 	held := s.hold(ctx, func(leader raft.ID, _ raft.Term) *fault.Error {
 		if leader == s.node.self.Node {
-			if behind := s.node.catchUp(ctx); behind != nil {
+			if behind := s.node.cluster.CatchUp(ctx); behind != nil {
 				return behind
 			}
 			last = answer(checkText(ctx, s.node.engine, args[0]))

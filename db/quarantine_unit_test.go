@@ -151,19 +151,6 @@ func replaceDatabase(t *testing.T, n *Node, entries ...raft.Entry) {
 	}
 }
 
-// stuck is the content of a snapshot. Reading it blocks until free is closed, and then fails.
-type stuck struct {
-	asked sync.Once
-	// began is closed when the content is first read.
-	began, free chan struct{}
-}
-
-func (s *stuck) ReadAt([]byte, int64) (int, error) {
-	s.asked.Do(func() { close(s.began) })
-	<-s.free
-	return 0, errors.New("no content")
-}
-
 // The end of a quarantine does not remove the file of the next one, even if the healer checks while the new quarantine
 // begins.
 func TestNewQuarantineKeepsItsNote(t *testing.T) {
@@ -175,7 +162,7 @@ func TestNewQuarantineKeepsItsNote(t *testing.T) {
 		}
 		replaceDatabase(t, n, empty(1), empty(2), empty(3)) // the file of the first quarantine still exists
 		chain := n.engine.Chain()
-		content := &stuck{began: make(chan struct{}), free: make(chan struct{})}
+		content := &blockedImage{began: make(chan struct{}), free: make(chan struct{})}
 		var all sync.WaitGroup
 		all.Go(func() { // delays the quarantine in the engine
 			if err := n.engine.Restore(raft.SnapshotMeta{Size: 1}, content); err == nil {
@@ -251,4 +238,17 @@ func TestSurveyOfQuarantined(t *testing.T) {
 			t.Errorf("%s: quarantined: %v", note, c.Quarantined)
 		}
 	}
+}
+
+// blockedImage is the content of a snapshot. Reading it blocks until free is closed, and then fails.
+type blockedImage struct {
+	asked sync.Once
+	// began is closed when the content is first read.
+	began, free chan struct{}
+}
+
+func (s *blockedImage) ReadAt([]byte, int64) (int, error) {
+	s.asked.Do(func() { close(s.began) })
+	<-s.free
+	return 0, errors.New("no content")
 }

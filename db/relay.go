@@ -3,11 +3,11 @@ package db
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -32,11 +32,6 @@ var (
 // relayGrace is how long a leader may take to answer a cancelled request before its relay is closed.
 const relayGrace = 200 * time.Millisecond
 
-// deposedGrace is the minimum time that a replaced leader has to answer the requests on its relays. If it is alive, it
-// learns the outcome of its entries from the new leader within about two round trips. If it has failed, this time is part
-// of the duration of a failover.
-const deposedGrace = 50 * time.Millisecond
-
 func (r *relay) close() { r.stream.Close() }
 
 // abandon closes the relay and stores the reason.
@@ -49,14 +44,7 @@ func (r *relay) abandon(why error) {
 func (r *relay) send(frame *sqlpb.ClientFrame) error {
 	r.out.Lock()
 	defer r.out.Unlock()
-	return sendAndFlush(r.stream, frame)
-}
-
-func sendAndFlush(stream stream, frame *sqlpb.ClientFrame) error {
-	if err := stream.Send(frame); err != nil {
-		return err
-	}
-	return stream.Flush()
+	return cluster.SendAndFlush(r.stream, frame)
 }
 
 // relayTo returns the session's relay to leader, and opens it if necessary. If it returns an error, no request has been
@@ -66,10 +54,10 @@ func (s *session) relayTo(ctx context.Context, leader raft.ID) (*relay, error) {
 		return r, nil
 	}
 	s.dropRelay()
-	ctx, cancel := s.node.whileLeads(ctx, leader)
+	ctx, cancel := s.node.cluster.WhileLeads(ctx, leader)
 	defer cancel()
-	stream, err := s.node.openRelay(ctx, leader, &sqlpb.Hello{
-		Version: protocolVersion, Session: s.id[:], Level: s.level, Client: s.client,
+	stream, err := s.node.cluster.OpenRelay(ctx, leader, &sqlpb.Hello{
+		Version: cluster.ProtocolVersion, Session: s.id[:], Level: s.level, Client: s.client,
 		OnBehalf: s.account.wire(),
 	})
 	if err != nil {
@@ -80,63 +68,8 @@ func (s *session) relayTo(ctx context.Context, leader raft.ID) (*relay, error) {
 	return r, nil
 }
 
-// whileLeads returns a context that ends when leader is no longer the leader. No request is sent before the node has
-// answered the Hello, so the wait for that answer can be cancelled without an unknown outcome.
-func (n *Node) whileLeads(parent context.Context, leader raft.ID) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(parent)
-	now, _, changed := n.replica.Leader()
-	if now != leader {
-		cancel()
-		return ctx, cancel
-	}
-	n.life.Go(func() {
-		select {
-		case <-changed:
-			cancel()
-		case <-ctx.Done():
-		}
-	})
-	return ctx, cancel
-}
-
 func (s *session) dropRelay() {
 	if r := s.relay.Swap(nil); r != nil {
 		r.close()
 	}
-}
-
-// openRelay opens a session on peer and sends hello.
-func (n *Node) openRelay(ctx context.Context, peer raft.ID, hello *sqlpb.Hello) (*transport.Stream, error) {
-	stream, err := n.endpoint.Relay(ctx, peer)
-	if err != nil {
-		return nil, err
-	}
-	unhook := context.AfterFunc(ctx, func() { stream.Close() })
-	err = greet(stream, hello)
-	if !unhook() && err == nil {
-		err = context.Cause(ctx) // the stream is closed or about to be closed
-	}
-	if err != nil {
-		stream.Close()
-		return nil, fmt.Errorf("opening a session at node %d: %w", peer, err)
-	}
-	return stream, nil
-}
-
-// greet sends hello and waits for the Welcome.
-func greet(stream stream, hello *sqlpb.Hello) error {
-	if err := sendAndFlush(stream, &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Hello{Hello: hello}}); err != nil {
-		return err
-	}
-	var answer sqlpb.ServerFrame
-	if err := stream.Recv(&answer); err != nil {
-		return err
-	}
-	if refused := answer.GetError(); refused != nil {
-		return errors.New(refused.Message)
-	}
-	if answer.GetWelcome() == nil {
-		return fmt.Errorf("the answer to Hello is a %T", answer.Frame)
-	}
-	return nil
 }

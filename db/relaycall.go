@@ -74,7 +74,7 @@ func (c *relayCall) run(ctx context.Context, leader raft.ID) *fault.Error {
 		if ctx.Err() != nil {
 			return fault.Ended(ctx)
 		}
-		return c.session.node.leaderLost(leader, err)
+		return c.session.node.cluster.LeaderLost(leader, err)
 	}
 	c.relay, c.ended = to, false
 	if c.changes {
@@ -108,7 +108,7 @@ func (c *relayCall) cancel(ctx context.Context) {
 		c.mu.Unlock()
 		return
 	}
-	c.grace = time.AfterFunc(c.session.node.answerTimeout(relayGrace), func() { c.relay.abandon(errSilent) })
+	c.grace = time.AfterFunc(c.session.node.cluster.AnswerTimeout(relayGrace), func() { c.relay.abandon(errSilent) })
 	c.mu.Unlock()
 	if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 		return
@@ -145,7 +145,7 @@ func (c *relayCall) relayLost(ctx context.Context, err error) *fault.Error {
 	case ctx.Err() != nil:
 		return fault.Ended(ctx)
 	}
-	lost := c.session.node.leaderLost(c.relay.leader, err)
+	lost := c.session.node.cluster.LeaderLost(c.relay.leader, err)
 	if c.forwarded {
 		lost.Retry = sqlpb.Retry_RETRY_NEVER // the client has received rows and must restart the request itself
 	}
@@ -214,7 +214,7 @@ const applyCheck = 500 * time.Millisecond
 // awaitWrite waits until this node has applied a write of the leader. The write succeeds even if the deadline ends the
 // wait, or if this node cannot apply entries because of a full disk, because it is committed.
 func (c *relayCall) awaitWrite(ctx context.Context, index raft.Index) {
-	ctx, cancel := c.session.node.bounded(ctx)
+	ctx, cancel := c.session.node.cluster.Bounded(ctx)
 	defer cancel()
 	replica := c.session.node.replica
 	for waiting := true; waiting && ctx.Err() == nil && replica.ApplyErr() == nil; {
@@ -231,7 +231,7 @@ func (c *relayCall) leaderError(ctx context.Context, e *sqlpb.Error) *fault.Erro
 	switch {
 	case e.Class == sqlpb.Class_CLASS_SHUTTING_DOWN && e.Retry == sqlpb.Retry_RETRY_SAME && !c.forwarded:
 		// The leader is shutting down, not this node: the request is sent to the next leader.
-		return c.session.node.leaderLost(c.relay.leader, errors.New("it is shutting down"))
+		return c.session.node.cluster.LeaderLost(c.relay.leader, errors.New("it is shutting down"))
 	case e.Class == sqlpb.Class_CLASS_CANCELLED && ctx.Err() != nil && !c.changes:
 		return fault.Ended(ctx) // the leader does not know the reason of the cancellation
 	}

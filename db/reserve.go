@@ -32,7 +32,7 @@ func (n *Node) enterWrite(ctx context.Context, c *commandpb.Command) (free uint6
 // checkMembersSpace returns an error if a member reports too little disk space for a new file of this size.
 func (n *Node) checkMembersSpace(size uint64) *fault.Error {
 	n.disk.Check()
-	for _, m := range n.Members() {
+	for _, m := range n.cluster.Members() {
 		if s := n.disk.SpaceOf(m.ID); s.Free > 0 && s.Free < size+s.Reserve {
 			return &fault.Error{Class: sqlpb.Class_CLASS_DISK_FULL, Code: fault.CodeFull, Extended: fault.CodeFull, Unchanged: true, Message: fmt.Sprintf(
 				fault.FullText+"the file has %s, but node %d has %s free and reserves %s (limit disk.reserve); free space on its disk, or remove the node",

@@ -6,6 +6,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -68,7 +69,7 @@ func (s *session) restoreStep(ctx context.Context, id uint64, args []string) *sq
 			last, failed = s.leadRestore(ctx, id, term, args)
 			return failed
 		}
-		call := relayCall{session: s, id: id, changes: args[2] == restoreEnter, frame: controlFrame(id, "restore", args...)}
+		call := relayCall{session: s, id: id, changes: args[2] == restoreEnter, frame: cluster.ControlFrame(id, "restore", args...)}
 		failed = call.run(ctx, leader)
 		last = call.last
 		return failed
@@ -90,7 +91,7 @@ func (s *session) leadRestore(ctx context.Context, id uint64, term raft.Term, ar
 		return nil, fault.Busy(engine.ErrUploading.Error())
 	}
 	defer n.uploads.using.Unlock()
-	if failed := n.catchUp(ctx); failed != nil {
+	if failed := n.cluster.CatchUp(ctx); failed != nil {
 		return nil, failed
 	}
 	u := n.engine.Upload()

@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/raft"
@@ -22,8 +23,6 @@ import (
 )
 
 const (
-	// protocolVersion is the version of the SQL session protocol that this node supports.
-	protocolVersion = 1
 	// maxClientName is the maximum length of a client's name in bytes.
 	maxClientName = 256
 	// supersededCode is the code with which a stream is cancelled after the client has resumed its session on another
@@ -183,10 +182,10 @@ func (s *session) readHello() (*sqlpb.Hello, *fault.Error) {
 	case hello == nil:
 		return nil, fault.Protocol("the first frame of a session must be hello")
 	case hello.Version == 0:
-		return nil, fault.Protocol("hello names no version of the session protocol; this node supports version %d", protocolVersion)
-	case hello.Version > protocolVersion:
+		return nil, fault.Protocol("hello names no version of the session protocol; this node supports version %d", cluster.ProtocolVersion)
+	case hello.Version > cluster.ProtocolVersion:
 		return nil, fault.Protocol("the client speaks version %d of the session protocol and this node version %d: use an older client or a newer node",
-			hello.Version, protocolVersion)
+			hello.Version, cluster.ProtocolVersion)
 	case len(hello.Client) > maxClientName:
 		return nil, fault.Protocol("the client's name has %d bytes and may have %d", len(hello.Client), maxClientName)
 	case hello.OnBehalf != nil && !s.relayed:
@@ -227,8 +226,8 @@ func checkLevel(level sqlpb.Level) *fault.Error {
 func (n *Node) welcome(session [16]byte) *sqlpb.Welcome {
 	leader, _, _ := n.replica.Leader()
 	return &sqlpb.Welcome{
-		Version: protocolVersion, Node: uint64(n.self.Node), Cluster: n.clusterID[:], Session: session[:],
-		Leader: uint64(leader), Members: n.wireMembers(), ClusterTime: n.engine.LastTime(),
+		Version: cluster.ProtocolVersion, Node: uint64(n.self.Node), Cluster: n.clusterID[:], Session: session[:],
+		Leader: uint64(leader), Members: n.cluster.WireMembers(), ClusterTime: n.engine.LastTime(),
 		Index: uint64(n.replica.Applied()), Product: "rsqld " + n.version,
 		Epoch: n.self.Epoch.String(),
 	}
@@ -299,7 +298,7 @@ func (s *session) panicked(value any) {
 func (s *session) sendLeader() {
 	if leader, _, _ := s.node.replica.Leader(); leader != 0 {
 		s.send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Moved{
-			Moved: &sqlpb.Moved{Leader: uint64(leader), Members: s.node.wireMembers()}}})
+			Moved: &sqlpb.Moved{Leader: uint64(leader), Members: s.node.cluster.WireMembers()}}})
 	}
 }
 

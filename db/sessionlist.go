@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
@@ -104,12 +105,12 @@ func (s *session) listSessions(ctx context.Context, _ raft.Term, _ []string) (*t
 // queryAll executes a verb on all members and returns the rows of those that answer in time. local executes it on this
 // node.
 func (s *session) queryAll(ctx context.Context, local func(context.Context, raft.Term, []string) (*table, *fault.Error), verb string, args ...string) map[raft.ID][][]any {
-	ctx, cancel := context.WithTimeout(ctx, s.node.answerTimeout(queryTimeout))
+	ctx, cancel := context.WithTimeout(ctx, s.node.cluster.AnswerTimeout(cluster.QueryTimeout))
 	defer cancel()
-	members := s.node.Members()
-	results := task.InParallel(members, func(m Member) (rows [][]any) {
+	members := s.node.cluster.Members()
+	results := task.InParallel(members, func(m cluster.Member) (rows [][]any) {
 		if m.ID != s.node.self.Node {
-			rows, _ = s.node.ask(ctx, m.ID, verb, args...) // there are no rows after an error
+			rows, _ = s.node.cluster.Ask(ctx, m.ID, verb, args...) // there are no rows after an error
 		} else if t, failed := local(ctx, 0, args); failed == nil {
 			rows = t.rows
 		}

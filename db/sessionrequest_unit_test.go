@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -40,7 +41,7 @@ func beginSlowly(t *testing.T, n *Node) slowSession {
 	}
 	s := slowSession{t, stream, sync.OnceFunc(func() { close(limits.resume) })}
 	t.Cleanup(func() { s.resume(); stream.Close() })
-	s.send(&sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Hello{Hello: &sqlpb.Hello{Version: protocolVersion}}})
+	s.send(&sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Hello{Hello: &sqlpb.Hello{Version: cluster.ProtocolVersion}}})
 	if frame := s.next(); frame.GetWelcome() == nil {
 		t.Fatalf("the answer to hello is %v", frame)
 	}

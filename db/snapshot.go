@@ -49,7 +49,7 @@ func (n *Node) receiveSnapshot(from raft.ID, encoded *peerpb.SnapshotManifest) (
 	if !n.expectsSnapshot(from) {
 		return nil, fmt.Errorf("node %d has not requested a snapshot from node %d, which is not the leader", n.self.Node, from)
 	}
-	if _, exists := n.versionNumber(encoded.Execution); !exists {
+	if _, exists := n.versions.Number(encoded.Execution); !exists {
 		return nil, fmt.Errorf("%w with version %d", engine.ErrVersion, encoded.Execution)
 	}
 	manifest, err := decodeManifest(encoded)
@@ -57,7 +57,7 @@ func (n *Node) receiveSnapshot(from raft.ID, encoded *peerpb.SnapshotManifest) (
 		return nil, err
 	}
 	manifest.Cluster = n.clusterID
-	if has := n.engine.Applied(); manifest.Applied.Index < has || manifest.Applied.Index == has && !n.healer.needs.Load() {
+	if has := n.engine.Applied(); manifest.Applied.Index < has || manifest.Applied.Index == has && !n.requests.needs.Load() {
 		return nil, nil
 	}
 	in, err := n.arrivals.Receive(manifest)
@@ -71,7 +71,7 @@ func (n *Node) receiveSnapshot(from raft.ID, encoded *peerpb.SnapshotManifest) (
 // expectsSnapshot reports whether a node may send a snapshot: the leader, or a node from which this one has requested it.
 func (n *Node) expectsSnapshot(from raft.ID) bool {
 	leader, _, _ := n.replica.Leader()
-	return from == leader || from == raft.ID(n.healer.asked.Load())
+	return from == leader || from == raft.ID(n.requests.asked.Load())
 }
 
 // sink receives a snapshot.

@@ -62,7 +62,7 @@ func (n *Node) askExtents(ctx context.Context, c raft.Configuration) []replicaEx
 		return id == n.self.Node || !c.Voter(id) || !n.endpoint.Connected(id)
 	})
 	extents := task.InParallel(peers, func(id raft.ID) replicaExtent {
-		rows, _ := n.ask(ctx, id, "extent") // there are no rows after an error
+		rows, _ := n.cluster.Ask(ctx, id, "extent") // there are no rows after an error
 		if len(rows) != 1 || len(rows[0]) < 3 {
 			return replicaExtent{}
 		}

@@ -9,15 +9,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
-
-// queryTimeout limits the time in which a peer has to answer a query of its state.
-const queryTimeout = 300 * time.Millisecond
 
 // Status is the state of a node and its view of the cluster.
 type Status struct {
@@ -41,7 +39,7 @@ type Status struct {
 
 // Status returns the state of the node. Its Raft part may be one tick old.
 func (n *Node) Status() Status {
-	_, ahead := n.clocks.state()
+	_, ahead := n.clock.State()
 	return Status{
 		Cluster: n.clusterID, Node: n.self.Node, Name: n.self.Name, Address: n.address, Raft: n.replica.Status(),
 		Unfit: cmp.Or(n.engine.Quarantined(), n.engine.Damage(), n.replica.ApplyErr(), n.replica.RoomErr()), ClockAhead: ahead,
@@ -51,17 +49,7 @@ func (n *Node) Status() Status {
 }
 
 // Role returns the role of the node as text: leader, follower, candidate or learner.
-func (s Status) Role() string {
-	switch {
-	case s.Raft.Role == raft.Leader:
-		return "leader"
-	case s.Raft.Role == raft.Candidate:
-		return "candidate"
-	case !s.Raft.Configuration.Voter(s.Node): // a node that has just joined has no configuration yet
-		return "learner"
-	}
-	return "follower"
-}
+func (s Status) Role() string { return cluster.RoleName(s.Node, s.Raft) }
 
 func (s *session) status(context.Context, raft.Term, []string) (*table, *fault.Error) {
 	status := s.node.Status()
@@ -79,14 +67,14 @@ func (s *session) status(context.Context, raft.Term, []string) (*table, *fault.E
 		add("upgrade", text)
 	}
 	add("applied", uint64(s.node.replica.Applied()))
-	add("data_age", s.node.dataAge())
+	add("data_age", s.node.progress.DataAge())
 	add("voters", len(status.Raft.Configuration.Voters))
 	add("learners", len(status.Raft.Configuration.Learners))
 	add("clock_ahead", status.ClockAhead.Round(time.Millisecond))
 	if text := s.node.certificateText(); text != "" {
 		add("certificate", text)
 	}
-	if text := s.node.timeText(); text != "" {
+	if text := s.node.clock.Warning(); text != "" {
 		add("time", text)
 	}
 	space := s.node.disk.SpaceOf(s.node.self.Node)
@@ -107,9 +95,9 @@ func (s *session) leader(context.Context, raft.Term, []string) (*table, *fault.E
 	t := &table{columns: []string{"id", "name", "address"}}
 	leader, _, _ := s.node.replica.Leader()
 	if leader == 0 {
-		return nil, s.node.noQuorum()
+		return nil, s.node.cluster.NoQuorum()
 	}
-	member, _ := s.node.member(leader)
+	member, _ := s.node.cluster.Member(leader)
 	t.rows = [][]any{{int64(leader), member.Name, member.Address}}
 	return t, nil
 }
@@ -117,11 +105,11 @@ func (s *session) leader(context.Context, raft.Term, []string) (*table, *fault.E
 // health implements the verb that reports whether this node is ready (see checkReady). The first row is "ok". Further rows
 // are warnings.
 func (s *session) health(ctx context.Context, _ raft.Term, _ []string) (*table, *fault.Error) {
-	if failed := s.node.checkReady(ctx, readyAge, s.node.answerTimeout(readyWait)); failed != nil {
+	if failed := s.node.checkReady(ctx, cluster.ReadyAge, s.node.cluster.AnswerTimeout(cluster.ReadyWait)); failed != nil {
 		return nil, failed
 	}
 	t := &table{columns: []string{"health"}, rows: [][]any{{"ok"}}}
-	for _, text := range []string{s.node.certificateText(), s.node.timeText(), s.node.disk.Warning(), s.node.upgradeText()} {
+	for _, text := range []string{s.node.certificateText(), s.node.clock.Warning(), s.node.disk.Warning(), s.node.upgradeText()} {
 		if text != "" {
 			t.rows = append(t.rows, []any{text})
 		}
@@ -132,7 +120,7 @@ func (s *session) health(ctx context.Context, _ raft.Term, _ []string) (*table, 
 // Ready returns nil if the node can serve clients: it knows a leader, its disk has space, its data are at most as old as lag,
 // its replication is not stuck, and its clock is right. Otherwise the error is the reason. Ready returns within a second.
 func (n *Node) Ready(ctx context.Context, lag time.Duration) error {
-	if failed := n.checkReady(ctx, lag, readyWait/2); failed != nil {
+	if failed := n.checkReady(ctx, lag, cluster.ReadyWait/2); failed != nil {
 		return failed
 	}
 	return nil
@@ -161,16 +149,16 @@ func (n *Node) checkReady(ctx context.Context, lag, wait time.Duration) *fault.E
 	if n.disk.Check(); n.space.IsFull() {
 		return notReady("%s", n.disk.Warning())
 	}
-	if failed := n.clockError(); failed != nil {
+	if failed := n.clock.NotReady(); failed != nil {
 		return failed
 	}
 	if leader, _, _ := n.replica.Leader(); leader == 0 {
-		return n.noQuorum()
+		return n.cluster.NoQuorum()
 	}
-	if err := n.checkReplication(); err != nil {
+	if err := n.progress.CheckReplication(); err != nil {
 		return notReady("%v", err)
 	}
-	if err := n.checkAge(ctx, lag, wait); err != nil {
+	if err := n.progress.CheckAge(ctx, lag, wait); err != nil {
 		return notReady("%v", err)
 	}
 	return nil
@@ -178,16 +166,16 @@ func (n *Node) checkReady(ctx context.Context, lag, wait time.Duration) *fault.E
 
 // self implements the verb by which a peer queries the state of this node for its own list of nodes.
 func (s *session) self(ctx context.Context, _ raft.Term, _ []string) (*table, *fault.Error) {
-	return &table{columns: []string{"role", "term", "applied", "commit", "version"}, rows: [][]any{s.node.queryState(ctx, s.node.self.Node)}}, nil
+	return &table{columns: []string{"role", "term", "applied", "commit", "version"}, rows: [][]any{s.node.cluster.QueryState(ctx, s.node.self.Node)}}, nil
 }
 
 // nodes implements the verb that lists the members. It queries all peers in parallel. A peer that does not answer in
 // time is unreachable. No quorum is required.
 func (s *session) nodes(ctx context.Context, _ raft.Term, _ []string) (*table, *fault.Error) {
-	ctx, cancel := context.WithTimeout(ctx, s.node.answerTimeout(queryTimeout))
+	ctx, cancel := context.WithTimeout(ctx, s.node.cluster.AnswerTimeout(cluster.QueryTimeout))
 	defer cancel()
-	members := s.node.Members()
-	answers := task.InParallel(members, func(m Member) []any { return s.node.queryState(ctx, m.ID) })
+	members := s.node.cluster.Members()
+	answers := task.InParallel(members, func(m cluster.Member) []any { return s.node.cluster.QueryState(ctx, m.ID) })
 	newest := int64(s.node.replica.Status().Commit)
 	for _, a := range answers {
 		if a != nil {
@@ -203,25 +191,6 @@ func (s *session) nodes(ctx context.Context, _ raft.Term, _ []string) (*table, *
 		t.rows = append(t.rows, row)
 	}
 	return t, nil
-}
-
-// queryState returns role, term, applied, commit and version of a member, or nil if it does not answer in time.
-func (n *Node) queryState(ctx context.Context, id raft.ID) []any {
-	if id == n.self.Node {
-		status := n.Status()
-		return []any{status.Role(), int64(status.Raft.Term), int64(status.Raft.Applied), int64(status.Raft.Commit), n.version}
-	}
-	rows, failed := n.ask(ctx, id, "self")
-	if failed != nil || len(rows) != 1 || len(rows[0]) != 5 {
-		return nil
-	}
-	for i, value := range rows[0] {
-		_, number := value.(int64)
-		if number != (i >= 1 && i <= 3) {
-			return nil
-		}
-	}
-	return rows[0]
 }
 
 // rtt returns the round-trip time to a member as text, or nil if it is unknown.

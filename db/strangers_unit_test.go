@@ -16,7 +16,7 @@ func FuzzJoinRequest(f *testing.F) {
 	n := openUnit(f)
 	for _, r := range []*joinpb.JoinRequest{
 		{}, {Version: 1, Renew: 1, Csr: []byte{0x30, 0}},
-		{Version: 1, TokenId: make([]byte, 8), Proof: make([]byte, 64), Csr: []byte{0x30, 0}, Address: "127.0.0.1:1", Name: "n2", Executions: n.executions()},
+		{Version: 1, TokenId: make([]byte, 8), Proof: make([]byte, 64), Csr: []byte{0x30, 0}, Address: "127.0.0.1:1", Name: "n2", Executions: n.versions.Executions()},
 	} {
 		encoded, err := proto.Marshal(r)
 		if err != nil {

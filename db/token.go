@@ -36,15 +36,6 @@ const (
 	minTokenPrefix = 4
 )
 
-// tokenTime returns the time that determines whether join tokens have expired, in Unix nanoseconds. It is the later of
-// the leader's clock and the median of the voters' clocks, so that an expired token does not become valid again on a
-// leader whose clock is behind.
-func (n *Node) tokenTime() int64 {
-	wall := n.clocks.now().UnixNano()
-	_, lead := n.judgeClock(wall)
-	return wall - int64(min(lead, 0))
-}
-
 // parseLifetime parses a lifetime.
 func parseLifetime(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
@@ -96,7 +87,7 @@ func (s *session) mintToken(ctx context.Context, term raft.Term, minted *command
 		lifetime = engine.StandingLifetime
 	}
 	if lifetime != 0 { // otherwise the token expires after the third voter has joined
-		minted.Expires = s.node.tokenTime() + int64(lifetime)
+		minted.Expires = s.node.clock.TokenTime() + int64(lifetime)
 	}
 	known, err := s.node.authorities()
 	if err != nil {
@@ -129,7 +120,7 @@ func (s *session) revokeToken(ctx context.Context, term raft.Term, prefix string
 // listTokens returns a row for each join token, including expired ones.
 func (s *session) listTokens() *table {
 	t := &table{columns: []string{"id", "role", "state", "age", "expires", "uses", "maker"}}
-	now := s.node.tokenTime()
+	now := s.node.clock.TokenTime()
 	for _, token := range s.node.engine.Tokens() {
 		role, state, uses, maker := "voter", "valid", fmt.Sprint(token.Used), token.Maker
 		if token.Learner {
@@ -170,7 +161,7 @@ func (n *Node) JoinToken() string {
 	}
 	known, ok := n.engine.Token(token.ID())
 	founding := n.engine.Cluster() == identity.Cluster{} // the entry that creates the token is not applied yet
-	if founding || ok && known.Ended(n.tokenTime()) == nil {
+	if founding || ok && known.Ended(n.clock.TokenTime()) == nil {
 		return path
 	}
 	return ""

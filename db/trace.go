@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
@@ -51,7 +52,7 @@ func (m members) Trace(ctx context.Context, id, index uint64) ([]watch.Moment, e
 	if raft.ID(id) == m.node.self.Node {
 		return m.node.moments(ctx, index), nil
 	}
-	rows, failed := m.node.ask(ctx, raft.ID(id), "trace", strconv.FormatUint(index, 10))
+	rows, failed := m.node.cluster.Ask(ctx, raft.ID(id), "trace", strconv.FormatUint(index, 10))
 	if failed != nil {
 		return nil, failed
 	}
@@ -61,7 +62,7 @@ func (m members) Trace(ctx context.Context, id, index uint64) ([]watch.Moment, e
 
 // decodeOnly decodes the JSON in the only value of a result.
 func decodeOnly(rows [][]any, into any) error {
-	if text, ok := onlyValue[string](rows); ok && len(text) <= watch.MaxReportBytes {
+	if text, ok := cluster.OnlyValue[string](rows); ok && len(text) <= watch.MaxReportBytes {
 		return json.Unmarshal([]byte(text), into)
 	}
 	return fmt.Errorf("a node has sent %d rows instead of one text", len(rows))

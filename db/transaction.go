@@ -24,7 +24,7 @@ var errDeposed = errors.New("this node is no longer the leader")
 // begin begins a read-write transaction on this node, which is the leader of term. It waits until it holds the gate and
 // all entries of the log are applied.
 func (n *Node) begin(ctx context.Context, term raft.Term, s *session, values engine.SessionValues) (*writeTx, *fault.Error) {
-	ctx, cancel := n.bounded(ctx)
+	ctx, cancel := n.cluster.Bounded(ctx)
 	defer cancel()
 	t := &writeTx{node: n, session: s, values: values, term: term, begun: time.Now()}
 	failed := n.gate.acquire(ctx, t)
@@ -43,11 +43,11 @@ func (n *Node) begin(ctx context.Context, term raft.Term, s *session, values eng
 // enterTransaction begins t in the database. The caller holds the gate exclusively.
 func (n *Node) enterTransaction(ctx context.Context, t *writeTx) *fault.Error {
 	// The log may contain writes of a former leader, and writes whose clients have stopped waiting.
-	if failed := n.catchUpAll(ctx); failed != nil {
+	if failed := n.cluster.CatchUpAll(ctx); failed != nil {
 		return failed
 	}
 	if leader, now, _ := n.replica.Leader(); leader != n.self.Node || now != t.term {
-		return n.notLeader()
+		return n.cluster.NotLeader()
 	}
 	first, failed := n.stepOptions()
 	if failed != nil {
@@ -95,7 +95,7 @@ func (n *Node) beginError(err error) *fault.Error {
 
 // stepOptions returns the time and the random seed for a statement of a transaction.
 func (n *Node) stepOptions() (engine.StepOptions, *fault.Error) {
-	unixNano, failed := n.stamp()
+	unixNano, failed := n.clock.Stamp()
 	return engine.StepOptions{UnixNano: unixNano, Seed: rand.Uint64()}, failed
 }
 
@@ -133,7 +133,7 @@ func (t *writeTx) watch() {
 // index after this node has applied it. The transaction has ended, unless a deferred foreign key is violated.
 func (t *writeTx) commit(ctx context.Context, seq uint64) (raft.Index, *fault.Error) {
 	n := t.node
-	ctx, cancel := n.bounded(ctx)
+	ctx, cancel := n.cluster.Bounded(ctx)
 	defer cancel()
 	t.setCommitting(true)
 	defer func() {
@@ -153,7 +153,7 @@ func (t *writeTx) commit(ctx context.Context, seq uint64) (raft.Index, *fault.Er
 	case steps == nil:
 		// A transaction without writes is valid if this node is still the leader, because no other leader can have
 		// changed what it has read.
-		if failed := n.catchUp(ctx); failed != nil {
+		if failed := n.cluster.CatchUp(ctx); failed != nil {
 			return 0, failed.WholeTransaction()
 		}
 		return t.index, nil

@@ -30,7 +30,7 @@ func (n *Node) watchUpgrade(ctx context.Context) {
 	logged := ""
 	for task.Sleep(ctx, transport.UntilNext(upgradeInterval)) {
 		applied := n.replica.Applied()
-		next, exists := n.versionNumber(n.engine.Execution() + 1)
+		next, exists := n.versions.Number(n.engine.Execution() + 1)
 		if !exists {
 			_ = n.replica.WaitApplied(ctx, applied+1) // after an error, sleep ends the loop
 		}
@@ -45,27 +45,10 @@ func (n *Node) watchUpgrade(ctx context.Context) {
 	}
 }
 
-// executions returns the execution versions of this program for the peers.
-func (n *Node) executions() (list []*sqlpb.Execution) {
-	for _, v := range n.config.Versions {
-		list = append(list, v.Execution())
-	}
-	return list
-}
-
 // executionInUse returns the execution version that the cluster uses, with this node's fingerprint.
 func (n *Node) executionInUse() *sqlpb.Execution {
-	inUse, _ := n.versionNumber(n.engine.Execution()) // the leader contains it
+	inUse, _ := n.versions.Number(n.engine.Execution()) // the leader contains it
 	return inUse.Execution()
-}
-
-// versionNumber returns the version with a number if this program contains it.
-func (n *Node) versionNumber(number uint32) (v engine.Version, exists bool) {
-	i := slices.IndexFunc(n.config.Versions, func(v engine.Version) bool { return v.Number == number })
-	if i < 0 {
-		return v, false
-	}
-	return n.config.Versions[i], true
 }
 
 // lackingVersion returns the members that are not connected or cannot execute a version as this node does.
@@ -76,8 +59,8 @@ func (n *Node) lackingVersion(v engine.Version) []string {
 
 // membersWithout returns the members whose programs contain no execution version for which has returns true.
 func (n *Node) membersWithout(has func(*sqlpb.Execution) bool) (names []string) {
-	for _, m := range n.Members() {
-		executions := n.executions()
+	for _, m := range n.cluster.Members() {
+		executions := n.versions.Executions()
 		if m.ID != n.self.Node {
 			executions = n.endpoint.Executions(m.ID)
 		}
@@ -93,7 +76,7 @@ func (n *Node) membersWithout(has func(*sqlpb.Execution) bool) (names []string) 
 func (n *Node) upgradeText() string {
 	next := n.engine.Execution() + 1
 	without := n.membersWithout(func(x *sqlpb.Execution) bool { return x.Version == next })
-	all := len(n.Members())
+	all := len(n.cluster.Members())
 	switch {
 	case next == 1 || len(without) == all:
 		return ""
@@ -106,7 +89,7 @@ func (n *Node) upgradeText() string {
 // programVersion returns the version of a member's program. During an upgrade it includes the newest execution version that
 // the program contains.
 func (n *Node) programVersion(id raft.ID, version any) any {
-	executions := n.executions()
+	executions := n.versions.Executions()
 	if id != n.self.Node {
 		executions = n.endpoint.Executions(id)
 	}
@@ -128,7 +111,7 @@ func (s *session) upgrade(ctx context.Context, term raft.Term, args []string) (*
 	if back {
 		target = inUse - 1
 	}
-	v, exists := n.versionNumber(target)
+	v, exists := n.versions.Number(target)
 	var lacking []string
 	if exists {
 		lacking = n.lackingVersion(v)
@@ -139,7 +122,7 @@ func (s *session) upgrade(ctx context.Context, term raft.Term, args []string) (*
 	case exists:
 	case back:
 		return nil, fault.Protocol("this program does not contain execution version %d: only a released program contains versions with an earlier SQLite", target)
-	case len(lacking) == len(n.Members()):
+	case len(lacking) == len(n.cluster.Members()):
 		return nil, fault.Protocol("execution version %d is in use, and this program contains no newer one: install a newer rsqld on all nodes", inUse)
 	}
 	if len(lacking) > 0 {
@@ -154,7 +137,7 @@ func (s *session) upgrade(ctx context.Context, term raft.Term, args []string) (*
 // setExecution proposes another execution version after the end of the open transaction. Before a change to an earlier
 // version it checks that this version can read the schema.
 func (n *Node) setExecution(ctx context.Context, term raft.Term, v engine.Version) *fault.Error {
-	ctx, cancel := n.bounded(ctx)
+	ctx, cancel := n.cluster.Bounded(ctx)
 	defer cancel()
 	release, failed := n.quiesce(ctx)
 	if failed != nil {

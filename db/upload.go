@@ -160,7 +160,7 @@ func (n *Node) proposePart(ctx context.Context, term raft.Term, part *commandpb.
 	result, failed := n.propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_UploadPart{UploadPart: part}})
 	switch {
 	case failed != nil && failed.Class == sqlpb.Class_CLASS_OUTCOME_UNKNOWN:
-		return n.noQuorum()
+		return n.cluster.NoQuorum()
 	case failed != nil:
 		return failed
 	case errors.Is(result.Err, engine.ErrUploading):

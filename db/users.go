@@ -123,7 +123,7 @@ func (s *session) proposeUser(ctx context.Context, term raft.Term, change *comma
 // issueCredential creates a credential for a user: a token or a certificate. The cluster does not store it, so the
 // result is the only copy.
 func (s *session) issueCredential(ctx context.Context, term raft.Term, change *commandpb.SetUser, o userOptions) (*table, *fault.Error) {
-	made, failed := s.node.stamp()
+	made, failed := s.node.clock.Stamp()
 	if failed != nil {
 		return nil, failed
 	}
@@ -179,7 +179,7 @@ func (s *session) changeUser(ctx context.Context, term raft.Term, change *comman
 	if !known {
 		return nil, fault.Protocol("user %q: %v", change.User.Name, engine.ErrUserUnknown)
 	}
-	made, failed := s.node.stamp()
+	made, failed := s.node.clock.Stamp()
 	if failed != nil {
 		return nil, failed
 	}
@@ -202,7 +202,7 @@ func (s *session) changeUser(ctx context.Context, term raft.Term, change *comman
 // user's credentials that depend on the old one.
 func (s *session) listUsers() *table {
 	t := &table{columns: []string{"name", "role", "state", "expires", "tokens", "old_authority"}}
-	now := s.node.clocks.now()
+	now := s.node.clock.Now()
 	var old map[string][]string
 	if list := s.node.engine.Authorities(); len(list) > 1 {
 		old = s.node.engine.Users().IssuedBefore(list[0].Entry, now.UnixNano())

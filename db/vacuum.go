@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/sqltext"
@@ -88,7 +89,7 @@ func (e *execution) vacuum(ctx context.Context, term raft.Term) *fault.Error {
 // reports whether there may be further pages.
 func (n *Node) vacuumShort(ctx context.Context, v *vacuumer) (more bool) {
 	leader, term, _ := n.replica.Leader()
-	if leader != n.self.Node || !slices.ContainsFunc(n.Members(), func(m Member) bool { return disk.IsShort(n.disk.SpaceOf(m.ID)) }) {
+	if leader != n.self.Node || !slices.ContainsFunc(n.cluster.Members(), func(m cluster.Member) bool { return disk.IsShort(n.disk.SpaceOf(m.ID)) }) {
 		return false
 	}
 	if unused, ok := n.engine.Unused(); !ok || unused <= 0 {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
@@ -46,7 +47,7 @@ func (s *session) verify(ctx context.Context, term raft.Term, _ []string) (*tabl
 	if failed != nil {
 		return nil, failed
 	}
-	rows := task.InParallel(n.Members(), func(m Member) []any {
+	rows := task.InParallel(n.cluster.Members(), func(m cluster.Member) []any {
 		h := awaitHash(ctx, func(ctx context.Context) (hashing, *fault.Error) { return n.askHash(ctx, m.ID, hexID, result.Index) })
 		if h.why != "" {
 			return []any{int64(m.ID), m.Name, int64(result.Index), nil, nil, nil, h.why}
@@ -144,7 +145,7 @@ func (n *Node) askHash(ctx context.Context, id raft.ID, hexID string, index raft
 	if !n.endpoint.Connected(id) {
 		return hashing{why: "it is not connected"}, nil
 	}
-	rows, failed := n.ask(ctx, id, "verified", hexID, strconv.FormatUint(uint64(index), 10))
+	rows, failed := n.cluster.Ask(ctx, id, "verified", hexID, strconv.FormatUint(uint64(index), 10))
 	if failed != nil {
 		n.log.Warn("cannot query the hash of a member", "node", n.self.Node, "peer", id, "err", failed)
 		switch failed.Class {

@@ -106,7 +106,7 @@ func TestHashing(t *testing.T) {
 	if _, failed := n.hashing(t.Context(), "no digits", 1); failed == nil {
 		t.Error("an invalid ID is accepted")
 	}
-	n.noteQuarantine(n.engine.Chain(), datadir.Quarantine{Index: 1, Mine: "0a"})
+	n.engine.Quarantine(n.engine.Chain(), datadir.Quarantine{Index: 1, Mine: "0a"})
 	if h := ask("0102030405060708", applied+100); !strings.Contains(h.why, "quarantined") || !strings.Contains(h.why, "unknown which node is right") {
 		t.Errorf("a quarantined node: %+v", h)
 	}

@@ -17,7 +17,7 @@ import (
 // adjustVoters makes at most one change of the voters if this node is the leader. It returns the node that the change
 // concerns, and the error if it failed.
 func (n *Node) adjustVoters(ctx context.Context) (peer raft.ID, failed *fault.Error) {
-	ctx, cancel := n.bounded(ctx) // long enough for the end of an open transaction
+	ctx, cancel := n.cluster.Bounded(ctx) // long enough for the end of an open transaction
 	defer cancel()
 	status := n.replica.Status()
 	if status.Role != raft.Leader || status.Transferring != 0 || status.Configuration.Joint() {
@@ -47,7 +47,7 @@ func (n *Node) adjustVoters(ctx context.Context) (peer raft.ID, failed *fault.Er
 // readyLearner returns a learner that can be promoted, or 0.
 func (n *Node) readyLearner(status *raft.Status) raft.ID {
 	for _, peer := range status.Peers {
-		member, known := n.member(peer.ID)
+		member, known := n.cluster.Member(peer.ID)
 		if status.Configuration.Learner(peer.ID) && known && !member.Learner && peer.CaughtUp && n.endpoint.Connected(peer.ID) {
 			return peer.ID
 		}

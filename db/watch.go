@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
@@ -29,7 +29,7 @@ type members struct{ node *Node }
 // Members implements watch.Source.
 func (m members) Members() []watch.Member {
 	var all []watch.Member
-	for _, one := range m.node.Members() {
+	for _, one := range m.node.cluster.Members() {
 		all = append(all, watch.Member{ID: uint64(one.ID), Name: one.Name, Address: one.Address})
 	}
 	return all
@@ -45,7 +45,7 @@ func (m members) Follow(ctx context.Context, id uint64, report func(watch.Report
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	failed := m.node.follow(ctx, raft.ID(id), func(row []any) {
+	failed := m.node.cluster.Follow(ctx, raft.ID(id), func(row []any) {
 		var r watch.Report
 		if err := decodeOnly([][]any{row}, &r); err != nil {
 			cancel(err)
@@ -126,7 +126,7 @@ func (n *Node) awaitChange(ctx context.Context, applied raft.Index, changed <-ch
 func (n *Node) report(known uint64) (r watch.Report, events uint64) {
 	status, m := n.replica.Status(), n.measured
 	r = watch.Report{
-		ID: uint64(n.self.Node), Name: n.self.Name, Address: n.address, Version: n.version, Role: Status{Node: n.self.Node, Raft: status}.Role(),
+		ID: uint64(n.self.Node), Name: n.self.Name, Address: n.address, Version: n.version, Role: cluster.RoleName(n.self.Node, status),
 		Term: uint64(status.Term), Leader: uint64(status.Leader), Commit: uint64(status.Commit), Applied: uint64(status.Applied),
 		First: uint64(status.First), Last: uint64(status.Last.Index), Database: n.engine.Size(), Log: n.wal.Size(), Now: time.Now().UnixMilli(),
 		Timeout: int((time.Duration(status.ElectionTicks) * replica.Tick).Milliseconds()),
@@ -151,18 +151,8 @@ func (n *Node) report(known uint64) (r watch.Report, events uint64) {
 		}
 	}
 	r.Writes, r.Requests = m.Total(measure.WriteRequest), m.Total(measure.WriteRequest)+m.Total(measure.ReadRequest)+m.Total(measure.TransactionRequest)
-	r.Events, events = n.journal.Since(known, uint64(n.self.Node), n.nameOf)
+	r.Events, events = n.journal.Since(known, uint64(n.self.Node), n.cluster.NameOf)
 	return r, events
-}
-
-// nameOf returns the name of the member with an ID.
-func (n *Node) nameOf(id string) string {
-	for _, m := range n.Members() {
-		if strconv.FormatUint(uint64(m.ID), 10) == id {
-			return m.Name
-		}
-	}
-	return "n" + id
 }
 
 // problems returns what an operator should solve on this node.
@@ -176,9 +166,9 @@ func (n *Node) problems() (found []watch.Problem) {
 		add(err.Error(), "rsqld health --addr "+n.address)
 	}
 	add(n.certificateText(), "rsqld health --addr "+n.address)
-	add(n.timeText(), "rsqld time now --addr "+n.address)
+	add(n.clock.Warning(), "rsqld time now --addr "+n.address)
 	add(n.disk.Warning(), "rsqld sql "+n.address+" -c vacuum")
-	if failed := n.clockError(); failed != nil {
+	if failed := n.clock.NotReady(); failed != nil {
 		add(failed.Message, "timedatectl set-ntp true")
 	}
 	return found

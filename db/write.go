@@ -20,7 +20,7 @@ import (
 )
 
 // propose adds the time and the seed to a command, proposes it in term, and returns its result after this node has
-// applied it. Errors are those of proposalError. The error of an applied command is in its result.
+// applied it. Errors are those of ProposalError. The error of an applied command is in its result.
 func (n *Node) propose(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *fault.Error) {
 	result, _, failed := n.proposeChanges(ctx, term, c, 0)
 	return result, failed
@@ -29,7 +29,7 @@ func (n *Node) propose(ctx context.Context, term raft.Term, c *commandpb.Command
 // proposeChanges is propose for a command that changes pages with up to so many bytes. It also returns how long the command
 // waited for other writers.
 func (n *Node) proposeChanges(ctx context.Context, term raft.Term, c *commandpb.Command, changed uint64) (_ *engine.Result, waited time.Duration, _ *fault.Error) {
-	ctx, cancel := n.bounded(ctx)
+	ctx, cancel := n.cluster.Bounded(ctx)
 	defer cancel()
 	began := time.Now()
 	free, leave, failed := n.enterWrite(ctx, c)
@@ -46,7 +46,7 @@ func (n *Node) proposeChanges(ctx context.Context, term raft.Term, c *commandpb.
 // submit is proposeChanges for a caller that has entered the gate. free is the disk space in bytes that enough voters are
 // known to have, or 0.
 func (n *Node) submit(ctx context.Context, term raft.Term, c *commandpb.Command, changed, free uint64) (*engine.Result, *fault.Error) {
-	stamp, failed := n.stamp()
+	stamp, failed := n.clock.Stamp()
 	if failed != nil {
 		return nil, failed
 	}
@@ -72,7 +72,7 @@ func (n *Node) submit(ctx context.Context, term raft.Term, c *commandpb.Command,
 	began := time.Now()
 	applied, err := propose(ctx, term, data)
 	if err != nil {
-		return nil, n.proposalError(ctx, err)
+		return nil, n.cluster.ProposalError(ctx, err)
 	}
 	n.measured.Commits.Since(began)
 	result, ok := applied.Result.(*engine.Result)
@@ -97,12 +97,4 @@ func digest(request proto.Message) uint64 {
 func (n *Node) proposeMember(ctx context.Context, term raft.Term, c *commandpb.Command) *fault.Error {
 	_, failed := fault.Succeeded(n.propose(ctx, term, c))
 	return failed
-}
-
-// bounded returns a context with the default timeout if ctx has no deadline.
-func (n *Node) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
-	if _, has := ctx.Deadline(); has {
-		return ctx, func() {}
-	}
-	return context.WithTimeout(ctx, n.config.Timeout)
 }

@@ -88,6 +88,9 @@ var floors = map[string]int{
 	"/transport/internal/sqlconn": 45,
 	"/db/internal/disk":           62,
 	"/db/internal/disk":           62,
+	"/db/internal/disk":           62,
+	"/db/internal/disk":           62,
+	"/db/internal/cluster":        63,
 }
 
 // doors lists external packages that only some packages may import.

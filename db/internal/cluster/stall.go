@@ -1,4 +1,4 @@
-package db
+package cluster
 
 import (
 	"fmt"
@@ -43,20 +43,20 @@ func (s *stall) observe(at logPosition, waiting bool, now time.Time) time.Durati
 	return now.Sub(s.since)
 }
 
-// checkReplication returns an error if this node leads and commits none of its entries, or follows and stores none of
+// CheckReplication returns an error if this node leads and commits none of its entries, or follows and stores none of
 // them. A leader makes progress while it sends a long entry to a voter. The function must be called periodically.
-func (n *Node) checkReplication() error {
-	status := n.replica.Status()
+func (pr *Progress) CheckReplication() error {
+	status := pr.replica.Status()
 	done, step := status.Stable, "written to this node's disk"
 	if status.Role == raft.Leader {
 		done, step = status.Commit, "stored by a majority of the voters"
 	}
 	waiting := done < status.Last.Index
 	if waiting && status.Role == raft.Leader {
-		waiting = !slices.ContainsFunc(status.Configuration.Voters, n.endpoint.Sending)
+		waiting = !slices.ContainsFunc(status.Configuration.Voters, pr.endpoint.Sending)
 	}
-	waited := n.stall.observe(logPosition{status.Term, done}, waiting, time.Now())
-	if waited < n.answerTimeout(stallTime) {
+	waited := pr.stall.observe(logPosition{status.Term, done}, waiting, time.Now())
+	if waited < pr.cluster.AnswerTimeout(stallTime) {
 		return nil
 	}
 	return fmt.Errorf("replication is stuck: entry %d has waited for %v to be %s; check the disks and the network", done+1, waited.Round(time.Second), step)

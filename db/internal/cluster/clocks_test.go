@@ -1,4 +1,4 @@
-package db
+package cluster
 
 import (
 	"testing"
@@ -38,7 +38,7 @@ func TestClockAhead(t *testing.T) {
 		{"of five ahead of all", 5, []time.Duration{0, 1 * s, 2 * s, 3 * s}, 10 * s, 8 * s, true},
 	} {
 		now := time.Unix(1_700_000_000, 0)
-		var c clocks
+		var c Clocks
 		voters := []raft.ID{1, 2, 3, 4, 5}[:test.voters]
 		for i, other := range test.others {
 			if other != unknown {
@@ -60,7 +60,7 @@ func TestOldClockIsForgotten(t *testing.T) {
 		age  time.Duration
 		want time.Duration
 	}{{clockMemory, 10 * time.Second}, {clockMemory + 1, 0}} {
-		var c clocks
+		var c Clocks
 		c.set(2, now.UnixNano(), now)
 		c.set(3, now.Add(-test.age).UnixNano(), now.Add(-test.age))
 		if lead, known := c.ahead(1, []raft.ID{1, 2, 3}, now.Add(10*time.Second).UnixNano(), now); lead != test.want || !known {
@@ -72,7 +72,7 @@ func TestOldClockIsForgotten(t *testing.T) {
 // The clock of a learner is compared with the voters' clocks and is not counted among them.
 func TestLearnerClock(t *testing.T) {
 	now := time.Unix(1_700_000_000, 0)
-	var c clocks
+	var c Clocks
 	c.set(1, now.UnixNano(), now)
 	c.set(2, now.UnixNano(), now)
 	if lead, known := c.ahead(9, []raft.ID{1, 2, 3}, now.Add(10*time.Second).UnixNano(), now); lead != 10*time.Second || !known {
@@ -82,7 +82,7 @@ func TestLearnerClock(t *testing.T) {
 
 // A clock is wrong when it exceeds the limit, until it is within half of the limit.
 func TestClockJudgement(t *testing.T) {
-	c := clocks{limit: 4 * time.Second}
+	c := Clocks{limit: 4 * time.Second}
 	for i, step := range []struct {
 		lead           time.Duration
 		wrong, changed bool

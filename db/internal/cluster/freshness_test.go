@@ -1,4 +1,4 @@
-package db
+package cluster
 
 import (
 	"testing"
@@ -7,16 +7,16 @@ import (
 	"github.com/rsqld/rsqld/raft"
 )
 
-// The age is the time since the newest proof whose entries are applied, by the clock that advanced further.
+// The age is the time since the newest confirmation whose entries are applied, by the clock that advanced further.
 func TestAge(t *testing.T) {
 	begun := time.Now()
 	at := func(seconds int) time.Time { return begun.Add(time.Duration(seconds) * time.Second) }
 	var f freshness
 	for _, step := range []struct {
-		proof   raft.Index // requested now; 0: none
-		applied raft.Index
-		now     int
-		want    int // seconds; -1: unknown
+		confirmation raft.Index // requested now; 0: none
+		applied      raft.Index
+		now          int
+		want         int // seconds; -1: unknown
 	}{
 		{0, 9, 0, -1},
 		{10, 9, 1, -1},
@@ -27,8 +27,8 @@ func TestAge(t *testing.T) {
 		{0, 40, 7, 2},
 		{40, 40, 8, 0},
 	} {
-		if step.proof != 0 {
-			f.add(proof{at(step.now), step.proof})
+		if step.confirmation != 0 {
+			f.add(confirmation{at(step.now), step.confirmation})
 		}
 		age, known := f.age(step.applied, at(step.now))
 		if !known {
@@ -42,11 +42,11 @@ func TestAge(t *testing.T) {
 	if age, _ := f.age(40, at(9).Round(0).Add(time.Hour)); age < time.Hour {
 		t.Errorf("after a suspend the data are %v old", age)
 	}
-	for i := range 3 * maxProofs {
-		f.add(proof{at(10 + i), 41})
+	for i := range 3 * maxConfirmations {
+		f.add(confirmation{at(10 + i), 41})
 	}
-	if len(f.proofs) > maxProofs {
-		t.Errorf("%d proofs are kept", len(f.proofs))
+	if len(f.confirmations) > maxConfirmations {
+		t.Errorf("%d confirmations are kept", len(f.confirmations))
 	}
 	if age, _ := f.age(41, at(100)); age > 90*time.Second {
 		t.Errorf("the data are %v old, but the entry of 10 s was applied", age)
@@ -58,9 +58,9 @@ func TestCatchUpPercent(t *testing.T) {
 	var f freshness
 	begun := time.Now()
 	f.start(1000)
-	f.add(proof{begun, 1100})
+	f.add(confirmation{begun, 1100})
 	f.start(1020)
-	f.add(proof{begun.Add(time.Second), 1200})
+	f.add(confirmation{begun.Add(time.Second), 1200})
 	for _, test := range []struct {
 		applied raft.Index
 		percent int

@@ -1,15 +1,11 @@
-package db
+package cluster
 
 import (
-	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
-	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // A leader stamps entries with its clock. The cluster's time is the maximum of all stamps (engine.LastTime): after a
@@ -22,8 +18,8 @@ import (
 // second. In one minute, the clocks of intact machines drift apart by much less than a second.
 const clockMemory = time.Minute
 
-// clocks compares this node's wall clock with those of its peers.
-type clocks struct {
+// Clocks compares this node's wall clock with those of its peers.
+type Clocks struct {
 	// now returns this node's wall clock. limit is how far it may be ahead.
 	now   func() time.Time
 	limit time.Duration
@@ -37,9 +33,9 @@ type clocks struct {
 	lead  time.Duration
 }
 
-// newClocks returns the clocks of a node that has heard no peer yet.
-func newClocks(now func() time.Time, limit time.Duration) *clocks {
-	return &clocks{now: now, limit: limit}
+// NewClocks returns the clocks of a node that has heard no peer yet.
+func NewClocks(now func() time.Time, limit time.Duration) *Clocks {
+	return &Clocks{now: now, limit: limit}
 }
 
 // peerClock is a peer's clock in Unix nanoseconds and the time at which it was received. The latency of the network is
@@ -50,7 +46,7 @@ type peerClock struct {
 }
 
 // set stores the clock that a peer has sent.
-func (c *clocks) set(peer raft.ID, clock int64, at time.Time) {
+func (c *Clocks) set(peer raft.ID, clock int64, at time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.peers == nil {
@@ -59,8 +55,11 @@ func (c *clocks) set(peer raft.ID, clock int64, at time.Time) {
 	c.peers[peer] = peerClock{clock, at}
 }
 
+// Receive stores the clock that a peer has just sent.
+func (c *Clocks) Receive(peer raft.ID, clock int64) { c.set(peer, clock, time.Now()) }
+
 // of returns the clock of a peer at the time at. known is false if the last message is older than clockMemory.
-func (c *clocks) of(peer raft.ID, at time.Time) (unixNano int64, known bool) {
+func (c *Clocks) of(peer raft.ID, at time.Time) (unixNano int64, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h, ok := c.peers[peer]
@@ -72,7 +71,7 @@ func (c *clocks) of(peer raft.ID, at time.Time) (unixNano int64, known bool) {
 // only a majority of the voters can show that a node is ahead, and a majority always remains that is not: wrong clocks
 // alone never prevent the election of a leader. known is false if too few clocks are known. With two voters the result
 // is never positive, because it is unknown which clock is right.
-func (c *clocks) ahead(self raft.ID, voters []raft.ID, wall int64, at time.Time) (lead time.Duration, known bool) {
+func (c *Clocks) ahead(self raft.ID, voters []raft.ID, wall int64, at time.Time) (lead time.Duration, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var leads []time.Duration
@@ -94,7 +93,7 @@ func (c *clocks) ahead(self raft.ID, voters []raft.ID, wall int64, at time.Time)
 }
 
 // judge stores the lead. It reports whether the node's clock is wrong, and whether that has changed.
-func (c *clocks) judge(lead time.Duration) (wrong, changed bool) {
+func (c *Clocks) judge(lead time.Duration) (wrong, changed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	limit := c.limit
@@ -108,69 +107,8 @@ func (c *clocks) judge(lead time.Duration) (wrong, changed bool) {
 }
 
 // state returns the result of the last judge.
-func (c *clocks) state() (wrong bool, lead time.Duration) {
+func (c *Clocks) state() (wrong bool, lead time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.wrong, c.lead
-}
-
-// judgeClock reports whether the time wall of this node's clock is too far ahead. If so, the node becomes unfit to
-// lead.
-func (n *Node) judgeClock(wall int64) (wrong bool, lead time.Duration) {
-	configuration := n.replica.Status().Configuration
-	voters := slices.Concat(configuration.Voters, configuration.Outgoing)
-	slices.Sort(voters)
-	lead, _ = n.clocks.ahead(n.self.Node, slices.Compact(voters), wall, time.Now())
-	wrong, changed := n.clocks.judge(lead)
-	switch {
-	case !changed:
-	case wrong:
-		n.updateFitness()
-		n.log.Error("this node's clock is ahead of the voters' median: the node does not lead until the clock is corrected",
-			"node", n.self.Node, "ahead", lead, "limit", n.config.MaxClockAhead)
-	default:
-		n.updateFitness()
-		n.log.Info("this node's clock is right again", "node", n.self.Node, "ahead", lead)
-	}
-	return wrong, lead
-}
-
-// watchClock checks the clock periodically, because a leader without writes and a follower must become unfit too.
-func (n *Node) watchClock(ctx context.Context) {
-	still := false
-	n.poll(ctx, func() bool {
-		n.judgeClock(n.clocks.now().UnixNano())
-		text := n.timeText()
-		if text != "" && !still {
-			n.log.Warn(text, "node", n.self.Node)
-		}
-		still = text != ""
-		return false
-	})
-}
-
-// stamp returns the time for an entry, or an error if the clock is wrong. It checks the same reading that it returns,
-// because a clock may jump between two readings.
-func (n *Node) stamp() (int64, *fault.Error) {
-	wall := n.clocks.now().UnixNano()
-	if wrong, lead := n.judgeClock(wall); wrong {
-		return 0, fault.NoLeader(n.clockText(lead))
-	}
-	return wall, nil
-}
-
-// clockText describes a wrong clock, its effects and the remedy.
-func (n *Node) clockText(lead time.Duration) string {
-	return fmt.Sprintf("the clock of node %d is %v ahead of the voters' median (limit %v): it accepts no writes and does not "+
-		"lead; correct its clock (NTP), and it resumes automatically",
-		n.self.Node, lead.Round(time.Millisecond), n.config.MaxClockAhead)
-}
-
-// clockError returns the reason why a node with a wrong clock is not ready, or nil.
-func (n *Node) clockError() *fault.Error {
-	wrong, lead := n.clocks.state()
-	if !wrong {
-		return nil
-	}
-	return &fault.Error{Class: sqlpb.Class_CLASS_STALE, Message: "not ready: " + n.clockText(lead)}
 }

@@ -1,0 +1,11 @@
+package db
+
+import "github.com/rsqld/rsqld/db/internal/cluster"
+
+// Member is a row of the table of members.
+type Member = cluster.Member
+
+// Members returns the known members, sorted by ID. Until this node has applied the entry that admitted it, it uses the
+// list that it received when it joined: the replicated table may still contain outdated addresses and may not contain
+// the leader.
+func (n *Node) Members() []Member { return n.cluster.Members() }

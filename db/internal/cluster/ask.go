@@ -1,0 +1,165 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/wire"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// QueryTimeout limits the time in which a peer has to answer a query of its state.
+const QueryTimeout = 300 * time.Millisecond
+
+// ControlFrame returns the request with a control verb.
+func ControlFrame(id uint64, name string, args ...string) *sqlpb.ClientFrame {
+	return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: wire.NewControl(id, name, args...)}}
+}
+
+// Ask sends a control verb to a peer in a new session and returns the rows of the result.
+func (cl *Cluster) Ask(ctx context.Context, peer raft.ID, name string, args ...string) (rows [][]any, failed *fault.Error) {
+	if failed = cl.Follow(ctx, peer, func(row []any) { rows = append(rows, row) }, name, args...); failed != nil {
+		return nil, failed
+	}
+	return rows, nil
+}
+
+// OnlyValue returns the value of a result with one row and one column. ok is false if the result has another form or
+// the value has another type.
+func OnlyValue[T any](rows [][]any) (value T, ok bool) {
+	if len(rows) == 1 && len(rows[0]) == 1 {
+		value, ok = rows[0][0].(T)
+	}
+	return value, ok
+}
+
+// Follow sends a control verb to a peer in a new session, and calls visit with each row as it arrives.
+func (cl *Cluster) Follow(ctx context.Context, peer raft.ID, visit func(row []any), name string, args ...string) *fault.Error {
+	stream, err := cl.OpenRelay(ctx, peer, &sqlpb.Hello{
+		Version: ProtocolVersion, Client: cl.self.Name})
+	if err != nil {
+		if ctx.Err() != nil {
+			return fault.Ended(ctx)
+		}
+		return cl.LeaderLost(peer, err)
+	}
+	defer stream.Close()
+	defer context.AfterFunc(ctx, func() { stream.Close() })()
+	err = SendAndFlush(stream, ControlFrame(1, name, args...))
+	columns := 0
+	for err == nil {
+		var frame sqlpb.ServerFrame
+		if err = stream.Recv(&frame); err != nil {
+			break
+		}
+		switch f := frame.Frame.(type) {
+		case *sqlpb.ServerFrame_Columns:
+			columns = len(f.Columns.Columns)
+		case *sqlpb.ServerFrame_Rows:
+			var more [][]any
+			more, err = wire.DecodeRows(f.Rows.Packed, columns, int(f.Rows.Count))
+			for _, row := range more {
+				visit(row)
+			}
+		case *sqlpb.ServerFrame_Done:
+			return nil
+		case *sqlpb.ServerFrame_Error:
+			e := f.Error
+			return &fault.Error{Class: e.Class, Retry: e.Retry, Message: e.Message}
+		}
+	}
+	return fault.OutcomeUnknown(fmt.Errorf("lost the connection to node %d before its answer: %w", peer, err))
+}
+
+// ProtocolVersion is the version of the SQL session protocol that this node supports.
+const ProtocolVersion = 1
+
+// Frames is the client's end of a session.
+type Frames interface {
+	Send(proto.Message) error
+	Flush() error
+	Recv(proto.Message) error
+}
+
+// SendAndFlush sends a frame immediately.
+func SendAndFlush(stream Frames, frame *sqlpb.ClientFrame) error {
+	if err := stream.Send(frame); err != nil {
+		return err
+	}
+	return stream.Flush()
+}
+
+// OpenRelay opens a session on peer and sends hello.
+func (cl *Cluster) OpenRelay(ctx context.Context, peer raft.ID, hello *sqlpb.Hello) (*transport.Stream, error) {
+	stream, err := cl.endpoint.Relay(ctx, peer)
+	if err != nil {
+		return nil, err
+	}
+	unhook := context.AfterFunc(ctx, func() { stream.Close() })
+	err = Greet(stream, hello)
+	if !unhook() && err == nil {
+		err = context.Cause(ctx) // the stream is closed or about to be closed
+	}
+	if err != nil {
+		stream.Close()
+		return nil, fmt.Errorf("opening a session at node %d: %w", peer, err)
+	}
+	return stream, nil
+}
+
+// Greet sends hello and waits for the Welcome.
+func Greet(stream Frames, hello *sqlpb.Hello) error {
+	if err := SendAndFlush(stream, &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Hello{Hello: hello}}); err != nil {
+		return err
+	}
+	var answer sqlpb.ServerFrame
+	if err := stream.Recv(&answer); err != nil {
+		return err
+	}
+	if refused := answer.GetError(); refused != nil {
+		return errors.New(refused.Message)
+	}
+	if answer.GetWelcome() == nil {
+		return fmt.Errorf("the answer to Hello is a %T", answer.Frame)
+	}
+	return nil
+}
+
+// QueryState returns role, term, applied, commit and version of a member, or nil if it does not answer in time.
+func (cl *Cluster) QueryState(ctx context.Context, id raft.ID) []any {
+	if id == cl.self.Node {
+		status := cl.replica.Status()
+		return []any{RoleName(id, status), int64(status.Term), int64(status.Applied), int64(status.Commit), cl.version}
+	}
+	rows, failed := cl.Ask(ctx, id, "self")
+	if failed != nil || len(rows) != 1 || len(rows[0]) != 5 {
+		return nil
+	}
+	for i, value := range rows[0] {
+		_, number := value.(int64)
+		if number != (i >= 1 && i <= 3) {
+			return nil
+		}
+	}
+	return rows[0]
+}
+
+// RoleName returns the role of a node with a status: leader, follower, candidate or learner.
+func RoleName(id raft.ID, status raft.Status) string {
+	switch {
+	case status.Role == raft.Leader:
+		return "leader"
+	case status.Role == raft.Candidate:
+		return "candidate"
+	case !status.Configuration.Voter(id): // a node that has just joined has no configuration yet
+		return "learner"
+	}
+	return "follower"
+}

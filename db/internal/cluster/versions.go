@@ -1,0 +1,28 @@
+package cluster
+
+import (
+	"slices"
+
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// Versions are the execution versions that a program contains, in increasing order.
+type Versions []engine.Version
+
+// Executions returns the execution versions of this program for the peers.
+func (vs Versions) Executions() (list []*sqlpb.Execution) {
+	for _, v := range vs {
+		list = append(list, v.Execution())
+	}
+	return list
+}
+
+// Number returns the version with a number if this program contains it.
+func (vs Versions) Number(number uint32) (v engine.Version, exists bool) {
+	i := slices.IndexFunc(vs, func(v engine.Version) bool { return v.Number == number })
+	if i < 0 {
+		return v, false
+	}
+	return vs[i], true
+}
