@@ -5,6 +5,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
+	"github.com/rsqld/rsqld/db/internal/heal"
 )
 
 // assemble creates the parts that need the endpoint and the replica. Each part depends only on earlier ones.
@@ -28,6 +29,11 @@ func (n *Node) assemble() {
 	n.progress = cluster.NewProgress(cluster.ProgressConfig{
 		Cluster: n.cluster, Endpoint: n.endpoint, Replica: n.replica, Self: n.self,
 	})
+	n.healer = heal.New(heal.Config{
+		Arrivals: n.arrivals, Cluster: n.cluster, ClusterID: n.clusterID, Endpoint: n.endpoint, Engine: n.engine,
+		Life: n.life, Log: n.log, Quarantine: n.quarantine, Replica: n.replica, Self: n.self,
+		UpdateFitness: n.updateFitness, Versions: n.versions, Volume: n.volume, DiskReserve: n.config.DiskReserve,
+	})
 }
 
 // start lets messages and requests reach the parts, and starts their background work.
@@ -38,7 +44,7 @@ func (n *Node) start() {
 	for _, loop := range []func(context.Context){
 		n.followMembers, n.housekeeping, n.peers.Seek, n.followLeader, n.clock.Monitor,
 		n.progress.Monitor, n.watchSpace, n.maintainCertificate, n.watchUsers,
-		n.heal, n.watchUploads, n.watchChains, n.watchUpgrade,
+		n.healer.Run, n.watchUploads, n.healer.MonitorChains, n.watchUpgrade,
 	} {
 		n.life.Go(func() { loop(n.life.Context()) })
 	}

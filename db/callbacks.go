@@ -50,7 +50,7 @@ func (n *Node) onSnapshot(from raft.ID, manifest *peerpb.SnapshotManifest) (tran
 	if !task.IsClosed(n.opened) {
 		return nil, errStarting
 	}
-	return n.receiveSnapshot(from, manifest)
+	return n.healer.ReceiveSnapshot(from, manifest)
 }
 
 func (n *Node) onAge(peer raft.ID, age int64) {
@@ -72,5 +72,5 @@ func (s snapshotSender) SendSnapshot(ctx context.Context, to raft.ID, content ra
 	if !s.node.awaitOpen(ctx) {
 		return errStarting
 	}
-	return s.node.sendSnapshot(ctx, to, content)
+	return s.node.healer.SendSnapshot(ctx, to, content)
 }

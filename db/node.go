@@ -19,6 +19,7 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
+	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/migrate"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -60,7 +61,6 @@ type Node struct {
 	sessions  sessions
 	arrivals  *snapshot.Arrivals // stores incoming snapshots
 	exporting exportSlots
-	requests  healer
 	space     *disk.Reports
 	fitness   sync.Mutex // guards unfit
 	unfit     bool       // the core knows that this node should not lead
@@ -71,7 +71,6 @@ type Node struct {
 	measured  *measure.Counters
 	// httpAddress is the URL of the node's HTTP server, or nil.
 	httpAddress atomic.Pointer[string]
-	noted       quarantineNote
 	archive     atomic.Pointer[archive.Uploader] // nil without an archive
 	feeds       atomic.Int64                     // number of clients that receive changes
 
@@ -79,12 +78,14 @@ type Node struct {
 	tracer  *watch.Tracer
 	hub     *watch.Hub
 
-	volume   *disk.Volume
-	disk     *disk.Monitor
-	cluster  *cluster.Cluster
-	peers    *cluster.Peers
-	clock    *cluster.Clock
-	progress *cluster.Progress
+	volume     *disk.Volume
+	disk       *disk.Monitor
+	cluster    *cluster.Cluster
+	peers      *cluster.Peers
+	clock      *cluster.Clock
+	progress   *cluster.Progress
+	quarantine *heal.Quarantine
+	healer     *heal.Healer
 
 	// opened is closed when all parts of the node are ready. Earlier messages and requests wait or are dropped.
 	opened   chan struct{}

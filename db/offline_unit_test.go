@@ -278,3 +278,21 @@ func TestSurveyOfForgottenEntries(t *testing.T) {
 		t.Errorf("from a complete and an incomplete copy, that of node %d is chosen: %v", best.Node, err)
 	}
 }
+
+// For a recovery, a copy with an unreadable quarantine file counts as quarantined. A copy whose file belongs to a
+// replaced database does not.
+func TestSurveyOfQuarantined(t *testing.T) {
+	dir := founderDirectory(t)
+	for note, want := range map[string]string{
+		`{"index":1,"mine":"0a","others":"0b","generation":"1"}`: "that of a majority", `{"index":1,"mine":"0a","others":"0b"}`: "that of a majority",
+		`{"ind`: "cannot be read", `{"index":1,"mine":"0a","others":"0b","generation":"7"}`: "",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, datadir.QuarantineFile), []byte(note), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c := survey(t, dir)
+		if (c.Quarantined != nil) != (want != "") || want != "" && !strings.Contains(c.Quarantined.Error(), want) {
+			t.Errorf("%s: quarantined: %v", note, c.Quarantined)
+		}
+	}
+}

@@ -50,7 +50,7 @@ func (n *Node) watchSpace(ctx context.Context) {
 		rest := transport.UntilNext(disk.SpaceInterval)
 		now := n.disk.Check()
 		n.updateFitness()
-		if err := n.keepBallast(now.Free); err != nil {
+		if err := n.quarantine.KeepBallast(now.Free); err != nil {
 			n.log.Debug("cannot create the ballast", "node", n.self.Node, "err", err)
 		}
 		if disk.IsShort(now) {

@@ -1,4 +1,4 @@
-package db
+package heal
 
 import (
 	"math/rand/v2"

@@ -1,10 +1,9 @@
-package db
+package heal
 
 import (
 	"errors"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"reflect"
 	"runtime"
 	"strings"
@@ -17,34 +16,34 @@ import (
 )
 
 // noteNode returns a node that consists only of a directory and a database.
-func noteNode(t *testing.T, path string) *Node {
+func noteNode(t *testing.T, path string) *Quarantine {
 	t.Helper()
 	dir, err := datadir.Open(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{dir: dir, log: slog.New(slog.NewTextHandler(t.Output(), nil))}
-	if n.engine, err = engine.Open(engine.Config{Dir: dir.File("db"), Logger: n.log}); err != nil {
+	qt := &Quarantine{dir: dir, log: slog.New(slog.NewTextHandler(t.Output(), nil))}
+	if qt.engine, err = engine.Open(engine.Config{Dir: dir.File("db"), Logger: qt.log}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := errors.Join(n.engine.Close(), n.dir.Close()); err != nil {
+		if err := errors.Join(qt.engine.Close(), qt.dir.Close()); err != nil {
 			t.Error(err)
 		}
 	})
-	return n
+	return qt
 }
 
-func (n *Node) hasNote(t *testing.T) bool {
+func (qt *Quarantine) hasNote(t *testing.T) bool {
 	t.Helper()
-	_, err := os.Stat(n.dir.File(datadir.QuarantineFile))
+	_, err := os.Stat(qt.dir.File(datadir.QuarantineFile))
 	return err == nil
 }
 
 // apply applies entries, which extend the result chain.
-func apply(t *testing.T, n *Node, entries ...raft.Entry) {
+func apply(t *testing.T, qt *Quarantine, entries ...raft.Entry) {
 	t.Helper()
-	if _, err := n.engine.Apply(entries); err != nil {
+	if _, err := qt.engine.Apply(entries); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -59,25 +58,25 @@ func TestQuarantineIsRecalled(t *testing.T) {
 	path := t.TempDir()
 	q := datadir.Quarantine{Index: 1, Mine: "0a", Others: "0b", Sound: []raft.ID{2, 3}, Generation: "1"}
 	t.Run("first run", func(t *testing.T) {
-		n := noteNode(t, path)
-		if n.removeQuarantineFile() {
+		qt := noteNode(t, path)
+		if qt.removeQuarantineFile() {
 			t.Error("a quarantine ended although none existed")
 		}
-		apply(t, n, empty(1))
-		if !n.noteQuarantine(n.engine.Chain(), q) || n.removeQuarantineFile() || !n.hasNote(t) {
+		apply(t, qt, empty(1))
+		if !qt.enter(qt.engine.Chain(), q) || qt.removeQuarantineFile() || !qt.hasNote(t) {
 			t.Error("the quarantine file is missing")
 		}
 	})
-	n := noteNode(t, path)
-	n.restoreQuarantine()
+	qt := noteNode(t, path)
+	qt.Restore()
 	var got datadir.Quarantine
-	if !errors.As(n.engine.Quarantined(), &got) || !reflect.DeepEqual(got, q) {
+	if !errors.As(qt.engine.Quarantined(), &got) || !reflect.DeepEqual(got, q) {
 		t.Errorf("recalled %+v, it was %+v", got, q)
 	}
-	if n.removeQuarantineFile() || !n.hasNote(t) {
+	if qt.removeQuarantineFile() || !qt.hasNote(t) {
 		t.Error("the file was removed, but the database is quarantined")
 	}
-	if _, err := n.engine.Apply([]raft.Entry{empty(2)}); !errors.Is(err, engine.ErrQuarantined) {
+	if _, err := qt.engine.Apply([]raft.Entry{empty(2)}); !errors.Is(err, engine.ErrQuarantined) {
 		t.Errorf("applying ended with %v", err)
 	}
 }
@@ -85,15 +84,15 @@ func TestQuarantineIsRecalled(t *testing.T) {
 // A chain that was found in a database that a snapshot has since replaced does not quarantine the new database. The new
 // database has another chain at that index, or none.
 func TestQuarantineOfAReplacedDatabase(t *testing.T) {
-	n := noteNode(t, t.TempDir())
-	apply(t, n, empty(1), empty(2))
-	for _, found := range []engine.Chain{{Index: 2, Hash: n.engine.Chain().Hash + 1}, {Index: 3, Hash: 1}} {
-		if n.noteQuarantine(found, datadir.Quarantine{Index: found.Index}) || n.engine.Quarantined() != nil || n.hasNote(t) {
-			t.Errorf("quarantined for %+v, the chain is %+v", found, n.engine.Chain())
+	qt := noteNode(t, t.TempDir())
+	apply(t, qt, empty(1), empty(2))
+	for _, found := range []engine.Chain{{Index: 2, Hash: qt.engine.Chain().Hash + 1}, {Index: 3, Hash: 1}} {
+		if qt.enter(found, datadir.Quarantine{Index: found.Index}) || qt.engine.Quarantined() != nil || qt.hasNote(t) {
+			t.Errorf("quarantined for %+v, the chain is %+v", found, qt.engine.Chain())
 		}
 	}
-	before, _ := n.engine.ChainAt(1)
-	if !n.noteQuarantine(before, datadir.Quarantine{Index: 1}) {
+	before, _ := qt.engine.ChainAt(1)
+	if !qt.enter(before, datadir.Quarantine{Index: 1}) {
 		t.Error("an earlier chain of this database does not quarantine it")
 	}
 }
@@ -109,36 +108,36 @@ func TestUnreadableNote(t *testing.T) {
 		"no file":   func(file string) error { return os.Mkdir(file, 0o700) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := noteNode(t, t.TempDir())
-			if err := spoil(n.dir.File(datadir.QuarantineFile)); err != nil {
+			qt := noteNode(t, t.TempDir())
+			if err := spoil(qt.dir.File(datadir.QuarantineFile)); err != nil {
 				t.Fatal(err)
 			}
-			n.restoreQuarantine()
+			qt.Restore()
 			var q datadir.Quarantine
-			if err := n.engine.Quarantined(); !errors.As(err, &q) || !strings.Contains(err.Error(), "cannot be read") {
+			if err := qt.engine.Quarantined(); !errors.As(err, &q) || !strings.Contains(err.Error(), "cannot be read") {
 				t.Fatalf("quarantined: %v", err)
 			}
 			if donors := q.Donors([]raft.ID{1, 2, 3}); len(donors) != 3 {
 				t.Errorf("donors %v", donors)
 			}
-			replaceDatabase(t, n, empty(1))
-			if !n.removeQuarantineFile() || n.hasNote(t) {
+			replaceDatabase(t, qt, empty(1))
+			if !qt.removeQuarantineFile() || qt.hasNote(t) {
 				t.Error("a snapshot has not ended the quarantine")
 			}
 		})
 	}
-	n := noteNode(t, t.TempDir())
-	if err := os.WriteFile(n.dir.File(datadir.QuarantineFile+".new"), []byte(`{"ind`), 0o600); err != nil {
+	qt := noteNode(t, t.TempDir())
+	if err := os.WriteFile(qt.dir.File(datadir.QuarantineFile+".new"), []byte(`{"ind`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n.restoreQuarantine()
-	if err := n.engine.Quarantined(); err != nil {
+	qt.Restore()
+	if err := qt.engine.Quarantined(); err != nil {
 		t.Error(err)
 	}
 }
 
 // replaceDatabase installs a snapshot of another node that has applied entries.
-func replaceDatabase(t *testing.T, n *Node, entries ...raft.Entry) {
+func replaceDatabase(t *testing.T, qt *Quarantine, entries ...raft.Entry) {
 	t.Helper()
 	source := noteNode(t, t.TempDir())
 	apply(t, source, entries...)
@@ -146,7 +145,7 @@ func replaceDatabase(t *testing.T, n *Node, entries ...raft.Entry) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(n.engine.Restore(image.Meta(), image), image.Close()); err != nil {
+	if err := errors.Join(qt.engine.Restore(image.Meta(), image), image.Close()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -154,35 +153,35 @@ func replaceDatabase(t *testing.T, n *Node, entries ...raft.Entry) {
 // The end of a quarantine does not remove the file of the next one, even if the healer checks while the new quarantine
 // begins.
 func TestNewQuarantineKeepsItsNote(t *testing.T) {
-	n := noteNode(t, t.TempDir())
-	apply(t, n, empty(1))
+	qt := noteNode(t, t.TempDir())
+	apply(t, qt, empty(1))
 	for round := range 5 {
-		if !n.noteQuarantine(n.engine.Chain(), datadir.Quarantine{Index: 1, Mine: "0a"}) {
+		if !qt.enter(qt.engine.Chain(), datadir.Quarantine{Index: 1, Mine: "0a"}) {
 			t.Fatal("the database is not quarantined")
 		}
-		replaceDatabase(t, n, empty(1), empty(2), empty(3)) // the file of the first quarantine still exists
-		chain := n.engine.Chain()
+		replaceDatabase(t, qt, empty(1), empty(2), empty(3)) // the file of the first quarantine still exists
+		chain := qt.engine.Chain()
 		content := &blockedImage{began: make(chan struct{}), free: make(chan struct{})}
 		var all sync.WaitGroup
 		all.Go(func() { // delays the quarantine in the engine
-			if err := n.engine.Restore(raft.SnapshotMeta{Size: 1}, content); err == nil {
+			if err := qt.engine.Restore(raft.SnapshotMeta{Size: 1}, content); err == nil {
 				t.Error("a snapshot without content was installed")
 			}
 		})
 		<-content.began
 		all.Go(func() {
-			if !n.noteQuarantine(chain, datadir.Quarantine{Index: chain.Index, Mine: hexChain(chain.Hash)}) {
+			if !qt.enter(chain, datadir.Quarantine{Index: chain.Index, Mine: hexChain(chain.Hash)}) {
 				t.Error("the new database is not quarantined")
 			}
 		})
-		for n.noted.mu.TryLock() { // until noteQuarantine holds the lock
-			n.noted.mu.Unlock()
+		for qt.noted.mu.TryLock() { // until enter holds the lock
+			qt.noted.mu.Unlock()
 			runtime.Gosched()
 		}
 		looking := make(chan struct{})
 		all.Go(func() {
 			close(looking)
-			n.removeQuarantineFile()
+			qt.removeQuarantineFile()
 		})
 		<-looking
 		for range 100 { // removeQuarantineFile may run before or after the quarantine
@@ -190,11 +189,11 @@ func TestNewQuarantineKeepsItsNote(t *testing.T) {
 		}
 		close(content.free)
 		all.Wait()
-		if n.engine.Quarantined() == nil || !n.hasNote(t) {
-			t.Fatalf("round %d: quarantined: %v; the file exists: %v", round, n.engine.Quarantined(), n.hasNote(t))
+		if qt.engine.Quarantined() == nil || !qt.hasNote(t) {
+			t.Fatalf("round %d: quarantined: %v; the file exists: %v", round, qt.engine.Quarantined(), qt.hasNote(t))
 		}
-		replaceDatabase(t, n, empty(1))
-		if !n.removeQuarantineFile() || n.hasNote(t) {
+		replaceDatabase(t, qt, empty(1))
+		if !qt.removeQuarantineFile() || qt.hasNote(t) {
 			t.Fatalf("round %d: the file of an ended quarantine still exists", round)
 		}
 	}
@@ -205,38 +204,20 @@ func TestNewQuarantineKeepsItsNote(t *testing.T) {
 func TestNoteOfAReplacedDatabase(t *testing.T) {
 	path := t.TempDir()
 	t.Run("first run", func(t *testing.T) {
-		n := noteNode(t, path)
-		apply(t, n, empty(1))
-		if !n.noteQuarantine(n.engine.Chain(), datadir.Quarantine{Index: 1, Mine: "0a"}) {
+		qt := noteNode(t, path)
+		apply(t, qt, empty(1))
+		if !qt.enter(qt.engine.Chain(), datadir.Quarantine{Index: 1, Mine: "0a"}) {
 			t.Fatal("the database is not quarantined")
 		}
-		replaceDatabase(t, n, empty(1), empty(2))
+		replaceDatabase(t, qt, empty(1), empty(2))
 	})
-	n := noteNode(t, path)
-	if !n.hasNote(t) {
+	qt := noteNode(t, path)
+	if !qt.hasNote(t) {
 		t.Fatal("the file is missing before the check")
 	}
-	n.restoreQuarantine()
-	if err := n.engine.Quarantined(); err != nil || n.hasNote(t) {
-		t.Errorf("quarantined: %v; the file exists: %v", err, n.hasNote(t))
-	}
-}
-
-// For a recovery, a copy with an unreadable quarantine file counts as quarantined. A copy whose file belongs to a
-// replaced database does not.
-func TestSurveyOfQuarantined(t *testing.T) {
-	dir := founderDirectory(t)
-	for note, want := range map[string]string{
-		`{"index":1,"mine":"0a","others":"0b","generation":"1"}`: "that of a majority", `{"index":1,"mine":"0a","others":"0b"}`: "that of a majority",
-		`{"ind`: "cannot be read", `{"index":1,"mine":"0a","others":"0b","generation":"7"}`: "",
-	} {
-		if err := os.WriteFile(filepath.Join(dir, datadir.QuarantineFile), []byte(note), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		c := survey(t, dir)
-		if (c.Quarantined != nil) != (want != "") || want != "" && !strings.Contains(c.Quarantined.Error(), want) {
-			t.Errorf("%s: quarantined: %v", note, c.Quarantined)
-		}
+	qt.Restore()
+	if err := qt.engine.Quarantined(); err != nil || qt.hasNote(t) {
+		t.Errorf("quarantined: %v; the file exists: %v", err, qt.hasNote(t))
 	}
 }
 

@@ -1,0 +1,229 @@
+package heal
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/disk"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/raft/replica"
+	"github.com/rsqld/rsqld/snapshot"
+	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/identity"
+)
+
+// Config contains what a Healer depends on.
+type Config struct {
+	Arrivals      *snapshot.Arrivals
+	Cluster       *cluster.Cluster
+	ClusterID     identity.Cluster
+	Endpoint      *transport.Endpoint
+	Engine        *engine.Engine
+	Life          *task.Lifetime
+	Log           *slog.Logger
+	Quarantine    *Quarantine
+	Replica       *replica.Replica
+	Self          datadir.Node
+	UpdateFitness func()
+	Versions      cluster.Versions
+	Volume        *disk.Volume
+
+	// The options are those of db.Config.
+	DiskReserve int64
+}
+
+// Healer requests a snapshot if this node's database cannot follow the log, and sends snapshots to peers.
+type Healer struct {
+	arrivals      *snapshot.Arrivals
+	cluster       *cluster.Cluster
+	clusterID     identity.Cluster
+	endpoint      *transport.Endpoint
+	engine        *engine.Engine
+	life          *task.Lifetime
+	log           *slog.Logger
+	quarantine    *Quarantine
+	replica       *replica.Replica
+	self          datadir.Node
+	updateFitness func()
+	versions      cluster.Versions
+	volume        *disk.Volume
+
+	diskReserve int64
+
+	requests requests
+}
+
+// New returns a Healer. It starts no goroutine.
+func New(c Config) *Healer {
+	return &Healer{
+		arrivals: c.Arrivals, cluster: c.Cluster, clusterID: c.ClusterID, endpoint: c.Endpoint, engine: c.Engine,
+		life: c.Life, log: c.Log, quarantine: c.Quarantine, replica: c.Replica, self: c.Self,
+		updateFitness: c.UpdateFitness, versions: c.Versions, volume: c.Volume, diskReserve: c.DiskReserve,
+	}
+}
+
+// A node that cannot apply an entry repeats the attempt (package raft/replica). If that does not help, it requests a
+// snapshot from another member. The snapshot replaces only the database: the term, the vote and the log are intact.
+
+const (
+	// healInterval is the interval at which a node checks whether it can apply entries.
+	healInterval = time.Second
+	// healDelay is how long applying must fail before the node requests a snapshot. If the content of the database is
+	// damaged, or if this program does not contain the version of old entries, there is no delay.
+	healDelay = 30 * time.Second
+	// fullDelay is the same if the disk is full. The node then requests only a snapshot that fits, see snapshotroom.go.
+	fullDelay = 3 * time.Second
+	// minHealRetry is the delay after the first request. Each further delay is twice as long, up to maxHealRetry.
+	minHealRetry = 5 * time.Second
+	maxHealRetry = 10 * time.Minute
+	// snapshotRequestTimeout limits the time in which a peer has to answer a request.
+	snapshotRequestTimeout = 5 * time.Second
+	// snapshotWait limits the time in which a peer has to apply the entries that the requested snapshot must contain.
+	snapshotWait = 10 * time.Second
+)
+
+// requests is the state of the requests for snapshots, those of this node and those of its peers.
+type requests struct {
+	// needs reports that this node accepts a snapshot even if it contains no entry that its database has not applied.
+	needs atomic.Bool
+	// asked is the node that received the last request.
+	asked atomic.Uint64
+	// sending is held while this node sends a requested snapshot.
+	sending sync.Mutex
+
+	// Only the goroutine of heal uses the fields below. failingSince is when applying began to fail. nextRequest is the
+	// earliest time of the next request.
+	failingSince, nextRequest time.Time
+	retryDelay                time.Duration
+}
+
+// Run replaces this node's database when necessary, until the node closes.
+func (hl *Healer) Run(ctx context.Context) {
+	for {
+		hl.healOnce(ctx, time.Now())
+		if !task.Sleep(ctx, transport.UntilNext(healInterval)) {
+			return
+		}
+	}
+}
+
+func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
+	h := &hl.requests
+	hl.discardObsolete()
+	quarantined := hl.engine.Quarantined()
+	failed := cmp.Or(quarantined, hl.engine.Damage(), hl.replica.ApplyErr())
+	if panicked := (*engine.PanicError)(nil); errors.As(failed, &panicked) {
+		hl.replica.Fail(panicked)
+		return
+	}
+	if errors.Is(failed, engine.ErrUpgrade) {
+		return // a snapshot does not help
+	}
+	if failed == nil {
+		if h.needs.Swap(false) {
+			hl.replica.NeedSnapshot(false)
+		}
+		h.failingSince = time.Time{}
+		hl.endQuarantine()
+		return
+	}
+	if h.failingSince.IsZero() {
+		h.failingSince, h.nextRequest, h.retryDelay = now, now, minHealRetry
+	}
+	full, delay := hl.volume.LacksSpace(failed), healDelay
+	switch {
+	case quarantined != nil, engine.Damaged(failed), errors.Is(failed, engine.ErrVersion):
+		delay = 0
+	case full:
+		delay = fullDelay
+	}
+	if now.Sub(h.failingSince) >= delay && !now.Before(h.nextRequest) {
+		hl.requestSnapshot(ctx, now, failed, full || hl.quarantine.hasDroppedRows())
+	}
+}
+
+// requestSnapshot asks the donors for a snapshot until one agrees. tight reports whether the disk may be too small for it.
+func (hl *Healer) requestSnapshot(ctx context.Context, now time.Time, failed error, tight bool) {
+	h := &hl.requests
+	h.needs.Store(true)
+	hl.replica.NeedSnapshot(true)
+	donors := hl.donors()
+	if tight {
+		donors = hl.fittingDonors(ctx, donors)
+	}
+	if len(donors) == 0 {
+		return // the next check may find one
+	}
+	h.nextRequest, h.retryDelay = now.Add(h.retryDelay), min(2*h.retryDelay, maxHealRetry)
+	for _, donor := range donors {
+		h.asked.Store(uint64(donor))
+		bounded, cancel := context.WithTimeout(ctx, snapshotRequestTimeout)
+		_, refused := hl.cluster.Ask(bounded, donor, "snapshot", strconv.FormatUint(uint64(hl.engine.Applied()), 10))
+		cancel()
+		if refused == nil {
+			hl.log.Warn("this node's database cannot follow the log: requested a snapshot", "node", hl.self.Node, "peer", donor, "err", failed)
+			return
+		}
+		hl.log.Info("a peer refused to send a snapshot", "node", hl.self.Node, "peer", donor, "err", refused)
+	}
+}
+
+// donors returns the connected nodes that may have a correct database, with the leader first.
+func (hl *Healer) donors() []raft.ID {
+	status := hl.replica.Status()
+	donors := slices.Clone(status.Configuration.Voters)
+	if q := (datadir.Quarantine{}); errors.As(hl.engine.Quarantined(), &q) {
+		donors = q.Donors(donors)
+	}
+	donors = slices.DeleteFunc(donors, func(id raft.ID) bool { return id == hl.self.Node || !hl.endpoint.Connected(id) })
+	if i := slices.Index(donors, status.Leader); i > 0 {
+		donors = slices.Concat(donors[i:i+1], donors[:i], donors[i+1:])
+	}
+	return donors
+}
+
+// OfferSnapshot begins to send a snapshot of an index or a later one to a peer that has requested it.
+func (hl *Healer) OfferSnapshot(peer raft.ID, index raft.Index) *fault.Error {
+	if err := cmp.Or(hl.engine.Quarantined(), hl.engine.Damage(), hl.replica.ApplyErr()); err != nil {
+		return fault.Busy(fmt.Sprintf("this node cannot send a snapshot: %v", err))
+	}
+	if !hl.requests.sending.TryLock() {
+		return fault.Busy("this node is sending another snapshot")
+	}
+	hl.life.Go(func() {
+		defer hl.requests.sending.Unlock()
+		if err := hl.sendRequestedSnapshot(peer, index); err != nil {
+			hl.log.Warn("cannot send the snapshot that a peer requested", "node", hl.self.Node, "peer", peer, "err", err)
+		}
+	})
+	return nil
+}
+
+// sendRequestedSnapshot sends a snapshot of an index or a later one to a peer.
+func (hl *Healer) sendRequestedSnapshot(to raft.ID, index raft.Index) error {
+	ctx, cancel := context.WithTimeout(hl.life.Context(), snapshotWait)
+	defer cancel()
+	if err := hl.replica.WaitApplied(ctx, index); err != nil {
+		return err
+	}
+	image, err := hl.engine.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer image.Close()
+	hl.log.Info("sending the snapshot that a peer requested", "peer", to, "index", image.Meta().Applied.Index, "bytes", image.Meta().Size)
+	return hl.SendSnapshot(hl.life.Context(), to, image)
+}
