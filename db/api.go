@@ -1,6 +1,9 @@
 package db
 
-import "github.com/rsqld/rsqld/db/internal/cluster"
+import (
+	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/restore"
+)
 
 // Member is a row of the table of members.
 type Member = cluster.Member
@@ -9,3 +12,6 @@ type Member = cluster.Member
 // list that it received when it joined: the replicated table may still contain outdated addresses and may not contain
 // the leader.
 func (n *Node) Members() []Member { return n.cluster.Members() }
+
+// MaxUploadPiece is the maximum size of a piece in the verb upload, in bytes.
+const MaxUploadPiece = restore.MaxPiece

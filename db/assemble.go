@@ -6,6 +6,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/heal"
+	"github.com/rsqld/rsqld/db/internal/store"
 )
 
 // assemble creates the parts that need the endpoint and the replica. Each part depends only on earlier ones.
@@ -34,6 +35,20 @@ func (n *Node) assemble() {
 		Life: n.life, Log: n.log, Quarantine: n.quarantine, Replica: n.replica, Self: n.self,
 		UpdateFitness: n.updateFitness, Versions: n.versions, Volume: n.volume, DiskReserve: n.config.DiskReserve,
 	})
+	n.store = store.New(store.Config{
+		Clock: n.clock, Cluster: n.cluster, Disk: n.disk, Engine: n.engine, Life: n.life, Log: n.log,
+		Measured: n.measured, Quarantine: n.quarantine, Replica: n.replica, Self: n.self,
+		UpdateFitness: n.updateFitness, Volume: n.volume,
+		TransactionIdle: n.config.TransactionIdle, TransactionTime: n.config.TransactionTime,
+	})
+	n.uploads = store.NewUploads(store.UploadsConfig{
+		Cluster: n.cluster, Disk: n.disk, Engine: n.engine, Log: n.log, Replica: n.replica, Self: n.self,
+		Store: n.store,
+	})
+	n.upgrader = store.NewUpgrader(store.UpgraderConfig{
+		Cluster: n.cluster, Endpoint: n.endpoint, Engine: n.engine, Log: n.log, Replica: n.replica, Self: n.self,
+		Store: n.store, Versions: n.versions,
+	})
 }
 
 // start lets messages and requests reach the parts, and starts their background work.
@@ -43,8 +58,8 @@ func (n *Node) start() {
 	n.peers.Update()
 	for _, loop := range []func(context.Context){
 		n.followMembers, n.housekeeping, n.peers.Seek, n.followLeader, n.clock.Monitor,
-		n.progress.Monitor, n.watchSpace, n.maintainCertificate, n.watchUsers,
-		n.healer.Run, n.watchUploads, n.healer.MonitorChains, n.watchUpgrade,
+		n.progress.Monitor, n.store.MaintainSpace, n.maintainCertificate, n.watchUsers,
+		n.healer.Run, n.uploads.RemoveAbandoned, n.healer.MonitorChains, n.upgrader.Run,
 	} {
 		n.life.Go(func() { loop(n.life.Context()) })
 	}

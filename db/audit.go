@@ -118,8 +118,8 @@ func subjectOf(verb string, args []string) string {
 	return strings.Join(args, " ")
 }
 
-// auditSchema logs the statements of a text that change the schema, by their first two words.
-func (s *session) auditSchema(text string, index raft.Index) {
+// Committed implements store.Owner. It logs the statements of a text that change the schema, by their first two words.
+func (s *session) Committed(text string, index raft.Index) {
 	for statement := ""; text != ""; {
 		statement, text = sqltext.Split(text)
 		words := sqltext.NewScanner(sqltext.Skip(statement))

@@ -207,7 +207,7 @@ func (n *Node) beginRotation(ctx context.Context, term raft.Term, request []byte
 		return failed
 	}
 	n.log.Info("replacing the cluster's authority", "node", n.self.Node, "authority", trusted.Newest())
-	return n.proposeMember(ctx, term, &commandpb.Command{Body: &commandpb.Command_TrustAuthority{TrustAuthority: &commandpb.TrustAuthority{
+	return n.store.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_TrustAuthority{TrustAuthority: &commandpb.TrustAuthority{
 		Authority: &commandpb.Authority{Number: trusted.Newest(), Certificate: next.Certificate.Raw, Bridge: trusted.Bridge.Raw, Request: request}}}})
 }
 
@@ -244,7 +244,7 @@ func (n *Node) finishRotation(ctx context.Context, term raft.Term, force bool) *
 	if len(list) < 2 {
 		return nil // finished, possibly by an earlier attempt of the same request
 	}
-	return n.proposeMember(ctx, term, &commandpb.Command{Body: &commandpb.Command_RetireAuthority{RetireAuthority: &commandpb.RetireAuthority{
+	return n.store.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_RetireAuthority{RetireAuthority: &commandpb.RetireAuthority{
 		Successor: list[0].Number, Force: force}}})
 }
 

@@ -82,7 +82,7 @@ func (n *Node) transferLeadership(ctx context.Context) {
 	}
 	// Wait briefly for the end of an open transaction.
 	quiet, cancel := context.WithTimeout(ctx, closeWait)
-	release, failed := n.quiesce(quiet)
+	release, failed := n.store.Quiesce(quiet)
 	cancel()
 	if failed == nil {
 		defer release()

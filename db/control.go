@@ -210,7 +210,7 @@ func (s *session) transfer(ctx context.Context, _ raft.Term, args []string) (*ta
 	}
 	ctx, cancel := s.node.cluster.Bounded(ctx)
 	defer cancel()
-	release, failed := s.node.quiesce(ctx)
+	release, failed := s.node.store.Quiesce(ctx)
 	if failed != nil {
 		return nil, failed
 	}

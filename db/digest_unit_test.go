@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -21,7 +22,7 @@ func TestDigestSamples(t *testing.T) {
 		"empty values": {request(&sqlpb.Execute{Statements: []*sqlpb.Statement{plain, {}}, SessionValues: &sqlpb.SessionValues{}}), 0x6d5bbe6834770da7},
 		"atomic":       {request(&sqlpb.Execute{Statements: []*sqlpb.Statement{plain, named}, Atomic: true, SessionValues: values}), 0xc1d4c8e3a73b33ca},
 		"key":          {request(&sqlpb.Execute{Statements: []*sqlpb.Statement{named}, Seq: 1, Key: "k", SessionValues: values}), 0x1a327fb3dce677d2},
-		"transaction": {digest(&commandpb.Transaction{Steps: []*commandpb.Step{
+		"transaction": {store.Digest(&commandpb.Transaction{Steps: []*commandpb.Step{
 			{Kind: &commandpb.Step_Savepoint{Savepoint: "s"}},
 			{Kind: &commandpb.Step_Statement{Statement: named}, Time: 1.7e18, Seed: 9, Extended: 2067, RowsAffected: 1, LastInsertId: -7},
 		}}), 0xea07d58fee1e40a0},

@@ -85,7 +85,7 @@ func (e *execution) run(ctx context.Context) *fault.Error {
 	if err := e.check(); err != nil {
 		return err
 	}
-	if refused := e.node.refuseQuarantined(); refused != nil {
+	if refused := e.node.store.RefuseQuarantined(); refused != nil {
 		return refused
 	}
 	e.out = output{session: e.session, request: e.request.Id}
@@ -228,7 +228,7 @@ func (e *execution) answerRepeated(ctx context.Context, term raft.Term, failed *
 // if no attempt was executed. An earlier attempt may still reach the log. Therefore resolveRepeated first proposes an
 // entry that prevents its execution.
 func (e *execution) resolveRepeated(ctx context.Context, term raft.Term, failed *fault.Error) (*engine.Result, *fault.Error) {
-	result, refused := e.node.abandon(ctx, term, e.owner, e.request.Seq)
+	result, refused := e.node.store.Abandon(ctx, term, e.owner, e.request.Seq)
 	switch {
 	case refused != nil:
 		return nil, refused

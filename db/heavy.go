@@ -82,7 +82,7 @@ func (e *execution) probablyHeavy(script *commandpb.Script) bool {
 func (e *execution) proposeScript(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *fault.Error) {
 	script := c.GetScript()
 	if !e.probablyHeavy(script) {
-		result, waited, failed := e.node.proposeChanges(ctx, term, c, e.node.engine.LightBytes())
+		result, waited, failed := e.node.store.ProposeChanges(ctx, term, c, e.node.engine.LightBytes())
 		e.waited += waited
 		switch {
 		case failed != nil && failed.NoSpace: // for the largest ordinary script: the trial shows how much this one needs
@@ -136,7 +136,7 @@ func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *command
 	}
 	// Deleted rows may soon leave some space. Another trial would be a read that prevents this (Engine.Shrink).
 	for since := time.Now(); ; {
-		result, waited, failed := e.node.proposeChanges(ctx, term, c, uint64(tried.Bytes))
+		result, waited, failed := e.node.store.ProposeChanges(ctx, term, c, uint64(tried.Bytes))
 		e.waited += waited
 		if failed == nil || !failed.NoSpace || time.Since(since) > e.node.cluster.NoLeaderWait() {
 			return result, failed

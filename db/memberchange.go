@@ -25,14 +25,15 @@ func (n *Node) addLearner(ctx context.Context, id raft.ID) *fault.Error {
 }
 
 // change changes the configuration. wanted returns the change for the current configuration, and whether it is still
-// necessary. change enters the gate like a write, because the entry of a configuration would end an open transaction.
+// necessary. change waits like a write, because the entry of a configuration would end an open transaction.
 func (n *Node) change(ctx context.Context, wanted func(raft.Configuration) (raft.Membership, bool)) *fault.Error {
 	ctx, cancel := n.cluster.Bounded(ctx)
 	defer cancel()
-	if failed := n.gate.enter(ctx); failed != nil {
+	leave, failed := n.store.BetweenTransactions(ctx)
+	if failed != nil {
 		return failed
 	}
-	defer n.gate.leave()
+	defer leave()
 	for {
 		membership, needed := wanted(n.replica.Status().Configuration)
 		if !needed {
@@ -294,7 +295,7 @@ func (n *Node) setLearner(ctx context.Context, term raft.Term, id raft.ID, learn
 		return nil
 	}
 	member.Learner = learner
-	return n.proposeMember(ctx, term, setMember(member, false))
+	return n.store.Change(ctx, term, setMember(member, false))
 }
 
 // finishRemoval deletes the row of a node that is no longer in the configuration. The node is removed even if this fails,
@@ -328,7 +329,7 @@ func (n *Node) deleteMember(ctx context.Context, term raft.Term, id raft.ID) *fa
 	if !known {
 		return nil
 	}
-	return n.proposeMember(ctx, term, setMember(member, true))
+	return n.store.Change(ctx, term, setMember(member, true))
 }
 
 // setMember returns the command that changes or removes a member.
@@ -366,5 +367,5 @@ func (n *Node) setAddress(ctx context.Context, term raft.Term, id raft.ID, addre
 		return nil // a repeated request whose first answer was lost
 	}
 	member.Address = address
-	return n.proposeMember(ctx, term, setMember(member, false))
+	return n.store.Change(ctx, term, setMember(member, false))
 }

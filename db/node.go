@@ -22,6 +22,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/migrate"
+	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/offline"
@@ -64,8 +65,6 @@ type Node struct {
 	space     *disk.Reports
 	fitness   sync.Mutex // guards unfit
 	unfit     bool       // the core knows that this node should not lead
-	uploads   uploads
-	gate      gate
 	heavy     heavyMemory
 	logins    logins
 	measured  *measure.Counters
@@ -86,6 +85,9 @@ type Node struct {
 	progress   *cluster.Progress
 	quarantine *heal.Quarantine
 	healer     *heal.Healer
+	store      *store.Store
+	uploads    *store.Uploads
+	upgrader   *store.Upgrader
 
 	// opened is closed when all parts of the node are ready. Earlier messages and requests wait or are dropped.
 	opened   chan struct{}
@@ -104,7 +106,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	}
 	n := &Node{config: full, memory: memory.New(full.Memory), opened: make(chan struct{}), renewal: make(chan struct{}, 1),
 		version: Version, versions: full.Versions,
-		clocks: cluster.NewClocks(full.Clock, full.MaxClockAhead), space: new(disk.Reports), gate: gate{idle: full.TransactionIdle}}
+		clocks: cluster.NewClocks(full.Clock, full.MaxClockAhead), space: new(disk.Reports)}
 	n.measured, n.tracer, n.journal = new(measure.Counters), new(watch.Tracer), new(watch.Journal)
 	n.log = slog.New(n.journal.Handler(full.Logger.Handler()))
 	n.hub = watch.NewHub(members{n})

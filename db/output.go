@@ -9,6 +9,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -261,7 +262,7 @@ func (e *execution) runQuery(ctx context.Context, query func() (engine.QueryDone
 		case e.out.failed != nil:
 			return e.out.failed
 		case errors.Is(err, engine.ErrTransactionOver), errors.Is(err, engine.ErrPinTimeout):
-			return rolledBackError(err)
+			return store.RolledBackError(err)
 		case errors.Is(err, engine.ErrReadersBusy) && (errors.Is(err, engine.ErrReaderTimeout) || errors.Is(err, context.DeadlineExceeded)):
 			return fault.Busy(fmt.Sprintf("all %d concurrent reads of this node are in use (sql.max_readers)", e.node.config.MaxReaders))
 		case ctx.Err() != nil && !errors.Is(err, engine.ErrReaderTimeout):
@@ -319,7 +320,7 @@ func (e *execution) write(ctx context.Context, term raft.Term, values *engine.Se
 	}
 	if result.Err == nil {
 		for _, statement := range script.Statements {
-			e.auditSchema(statement.Sql, result.Index)
+			e.Committed(statement.Sql, result.Index)
 		}
 	}
 	e.values = values
@@ -334,7 +335,7 @@ func (e *execution) digest() uint64 {
 		if !e.hasKey() { // another session with other values may repeat a request with a key
 			hashed.SessionValues = e.request.SessionValues
 		}
-		e.hash = digest(hashed)
+		e.hash = store.Digest(hashed)
 	}
 	return e.hash
 }

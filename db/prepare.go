@@ -19,8 +19,8 @@ func (s *session) prepare(ctx context.Context, id uint64, args []string) *sqlpb.
 	}
 	call := relayCall{session: s, id: id, frame: cluster.ControlFrame(id, "prepare", args...)}
 	if o := s.opened; o != nil && o.local != nil {
-		defer o.local.work()()
-		return answer(checkText(ctx, o.local.body, args[0]))
+		defer o.local.Work()()
+		return answer(checkText(ctx, o.local.Body, args[0]))
 	} else if o != nil && o.remote != nil {
 		call.only = o.remote
 		if failed := call.run(ctx, o.remote.leader); failed != nil {

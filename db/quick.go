@@ -18,7 +18,7 @@ import (
 //
 // The session must not run another request at the same time. quick may run on the client's own goroutine.
 func (s *session) quick(x *sqlpb.Execute) []*sqlpb.ServerFrame {
-	if !isShort(x) || x.Id == 0 || x.InTransaction || x.MaxStalenessMs != 0 || s.role() < identity.RoleRead || s.node.refuseQuarantined() != nil {
+	if !isShort(x) || x.Id == 0 || x.InTransaction || x.MaxStalenessMs != 0 || s.role() < identity.RoleRead || s.node.store.RefuseQuarantined() != nil {
 		return nil
 	}
 	level := cmp.Or(x.Level, s.level)

@@ -2,12 +2,11 @@ package db
 
 import (
 	"context"
-	"errors"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -40,7 +39,7 @@ func (s *session) restore(ctx context.Context, id uint64, args []string) *sqlpb.
 	if s.opened != nil {
 		return s.failed(id, fault.Protocol("restore cannot run inside a transaction: commit it or roll it back first"))
 	}
-	_, failed := parseRestoreFile(args[0], args[1])
+	_, failed := store.ParseFile(args[0], args[1])
 	if failed == nil && (len(args) == 3) != s.relayed {
 		failed = fault.Protocol("the third argument of restore is reserved for members")
 	}
@@ -83,19 +82,20 @@ func (s *session) restoreStep(ctx context.Context, id uint64, args []string) *sq
 // leadRestore executes a step on this node, which is the leader.
 func (s *session) leadRestore(ctx context.Context, id uint64, term raft.Term, args []string) (*sqlpb.ServerFrame, *fault.Error) {
 	n := s.node
-	f, failed := parseRestoreFile(args[0], args[1])
+	f, failed := store.ParseFile(args[0], args[1])
 	if failed != nil {
 		return nil, failed
 	}
-	if !n.uploads.using.TryLock() {
-		return nil, fault.Busy(engine.ErrUploading.Error())
+	release, failed := n.uploads.Claim()
+	if failed != nil {
+		return nil, failed
 	}
-	defer n.uploads.using.Unlock()
+	defer release()
 	if failed := n.cluster.CatchUp(ctx); failed != nil {
 		return nil, failed
 	}
 	u := n.engine.Upload()
-	if !f.matches(u) || !u.Whole() {
+	if !f.Matches(u) || !u.Whole() {
 		failed := fault.Protocol("%v", engine.ErrNoUpload)
 		failed.Unchanged = true
 		return nil, failed
@@ -104,13 +104,13 @@ func (s *session) leadRestore(ctx context.Context, id uint64, term raft.Term, ar
 	if err := out.sendColumns("stage"); err != nil {
 		return nil, out.failed.AfterRows("nothing was replaced")
 	}
-	checks := n.uploads.checked != u.First
+	checks := !n.uploads.IsChecked(u)
 	panicErr, _ := s.withProgress(ctx, func(ctx context.Context) error { // a failed report only cancels the work
 		if checks {
-			failed = n.checkUpload(ctx, term, u)
+			failed = n.uploads.Check(ctx, term, u)
 		}
 		if failed == nil && args[2] == restoreEnter {
-			failed = n.proposeRestore(ctx, term, u, done)
+			failed = n.uploads.Restore(ctx, term, u, done)
 		}
 		return nil
 	}, func() error {
@@ -129,33 +129,4 @@ func (s *session) leadRestore(ctx context.Context, id uint64, term raft.Term, ar
 		return nil, out.failed
 	}
 	return &sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Done{Done: done}}, nil
-}
-
-// proposeRestore proposes the entry that installs an uploaded file, and stores its index in done.
-func (n *Node) proposeRestore(ctx context.Context, term raft.Term, u engine.Upload, done *sqlpb.Done) *fault.Error {
-	result, failed := fault.Succeeded(n.propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_Restore{Restore: &commandpb.Restore{First: uint64(u.First)}}}))
-	if failed == nil {
-		done.Index, done.Wrote = uint64(result.Index), true
-	}
-	return failed
-}
-
-// checkUpload checks an uploaded file, because replicas could diverge after restoring a file that PrepareRestore did not
-// create. A file that cannot be restored is removed. The caller holds uploads.using.
-func (n *Node) checkUpload(ctx context.Context, term raft.Term, u engine.Upload) *fault.Error {
-	err := n.engine.CheckUpload(ctx, u)
-	switch {
-	case err == nil:
-		n.uploads.checked = u.First
-		return nil
-	case ctx.Err() != nil:
-		return fault.Ended(ctx)
-	case errors.Is(err, engine.ErrNotRestorable):
-		if failed := n.proposeDrop(ctx, term, u); failed != nil {
-			return failed
-		}
-	}
-	failed := fault.Protocol("%v", err)
-	failed.Unchanged = true
-	return failed
 }

@@ -344,3 +344,11 @@ func (s *session) caller() string {
 	}
 	return s.account.name + " at " + s.remote
 }
+
+// ID implements store.Owner.
+func (s *session) ID() []byte { return s.id[:] }
+
+// Describe implements store.Owner.
+func (s *session) Describe() string {
+	return fmt.Sprintf("session %s of %s", shownID(s.id), s.caller())
+}

@@ -3,7 +3,6 @@ package db
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
@@ -23,9 +23,6 @@ const maxShownSQL = 200
 
 // minSessionPrefix is the minimum number of digits that identify a session.
 const minSessionPrefix = 4
-
-// errCancelled ends a transaction that an operator cancelled.
-var errCancelled = errors.New("it was cancelled by an operator")
 
 // sessionColumns are the columns of the verb sessions. The verb sessions_here adds the column relayed.
 var sessionColumns = []string{"id", "client", "address", "node", "level", "state", "age", "statement", "gate"}
@@ -126,11 +123,10 @@ func (s *session) queryAll(ctx context.Context, local func(context.Context, raft
 // sessionsHere implements the verb that lists the sessions of this node.
 func (s *session) sessionsHere(context.Context, raft.Term, []string) (*table, *fault.Error) {
 	t := &table{columns: append(slices.Clone(sessionColumns), "relayed")}
-	holder := s.node.gate.currentHolder()
 	for _, o := range s.node.sessions.all() {
 		state, statement := o.activity()
 		gate, relayed := "", int64(0)
-		if holder != nil && holder.session == o {
+		if s.node.store.TransactionOf(o) != nil {
 			gate = "holds"
 		}
 		if o.relayed {
@@ -184,13 +180,6 @@ func (s *session) setTransacting(open bool) {
 	s.checkLeft()
 }
 
-// currentHolder returns the transaction that holds the gate, or nil.
-func (g *gate) currentHolder() *writeTx {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.holder
-}
-
 // cancelSession implements the verb that cancels the running request or the open transaction of a session on any node.
 func (s *session) cancelSession(ctx context.Context, _ raft.Term, args []string) (*table, *fault.Error) {
 	if prefix := strings.ToLower(args[0]); len(prefix) < minSessionPrefix || strings.Trim(prefix, "0123456789abcdef") != "" {
@@ -226,8 +215,8 @@ func (s *session) cancelHere(_ context.Context, _ raft.Term, args []string) (*ta
 		if shownID(o.id) != args[0] || o == s {
 			continue
 		}
-		if holder := s.node.gate.currentHolder(); holder != nil && holder.session == o {
-			holder.kill(errCancelled)
+		if holder := s.node.store.TransactionOf(o); holder != nil {
+			holder.Kill(store.ErrCancelled)
 		}
 		o.mu.Lock()
 		for _, r := range o.accepted {

@@ -117,7 +117,7 @@ func (s *session) runRequest(r *sessionRequest) *sqlpb.ServerFrame {
 	return last
 }
 
-// endRequest ends the first of the accepted requests.
+// EndRequest ends the first of the accepted requests.
 func (s *session) endRequest(r *sessionRequest) {
 	r.cancel()
 	s.limits.Free(r.frameBytes + s.heldBytes)

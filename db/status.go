@@ -63,7 +63,7 @@ func (s *session) status(context.Context, raft.Term, []string) (*table, *fault.E
 	add("leader", uint64(status.Raft.Leader))
 	add("commit", uint64(status.Raft.Commit))
 	add("execution", s.node.engine.Execution())
-	if text := s.node.upgradeText(); text != "" {
+	if text := s.node.upgrader.Warning(); text != "" {
 		add("upgrade", text)
 	}
 	add("applied", uint64(s.node.replica.Applied()))
@@ -109,7 +109,7 @@ func (s *session) health(ctx context.Context, _ raft.Term, _ []string) (*table, 
 		return nil, failed
 	}
 	t := &table{columns: []string{"health"}, rows: [][]any{{"ok"}}}
-	for _, text := range []string{s.node.certificateText(), s.node.clock.Warning(), s.node.disk.Warning(), s.node.upgradeText()} {
+	for _, text := range []string{s.node.certificateText(), s.node.clock.Warning(), s.node.disk.Warning(), s.node.upgrader.Warning()} {
 		if text != "" {
 			t.rows = append(t.rows, []any{text})
 		}
@@ -186,7 +186,7 @@ func (s *session) nodes(ctx context.Context, _ raft.Term, _ []string) (*table, *
 	for i, m := range members {
 		row := []any{int64(m.ID), m.Name, "unreachable", m.Address, nil, nil, nil, nil, nil, nil}
 		if a := answers[i]; a != nil {
-			row = []any{int64(m.ID), m.Name, a[0], m.Address, a[1], a[2], newest - a[2].(int64), s.node.rtt(m.ID), s.node.programVersion(m.ID, a[4]), s.node.disk.FreeText(m.ID)}
+			row = []any{int64(m.ID), m.Name, a[0], m.Address, a[1], a[2], newest - a[2].(int64), s.node.rtt(m.ID), s.node.upgrader.ProgramVersion(m.ID, a[4]), s.node.disk.FreeText(m.ID)}
 		}
 		t.rows = append(t.rows, row)
 	}

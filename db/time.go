@@ -37,7 +37,7 @@ func (s *session) setTime(ctx context.Context, term raft.Term, _ []string) (*tab
 	n := s.node
 	ctx, cancel := n.cluster.Bounded(ctx)
 	defer cancel()
-	release, failed := n.quiesce(ctx)
+	release, failed := n.store.Quiesce(ctx)
 	if failed != nil {
 		return nil, failed
 	}
@@ -47,7 +47,7 @@ func (s *session) setTime(ctx context.Context, term raft.Term, _ []string) (*tab
 			n.self.Node, -lead.Round(time.Millisecond))
 	}
 	before := n.engine.LastTime()
-	_, failed = fault.Succeeded(n.submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetTime{SetTime: &commandpb.SetTime{}}}, 0, 0))
+	_, failed = fault.Succeeded(n.store.Submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetTime{SetTime: &commandpb.SetTime{}}}, 0, 0))
 	if failed != nil {
 		return nil, failed
 	}

@@ -103,21 +103,8 @@ func (s *session) user(ctx context.Context, term raft.Term, args []string) (*tab
 	return &table{}, failed
 }
 
-// removesRight reports whether a change removes a right that a user has now. Such a change does not wait for the open
-// transaction, which may be that of the user.
-func (n *Node) removesRight(change *commandpb.SetUser) bool {
-	switch change.GetAction() {
-	case commandpb.SetUser_ACTION_REVOKE, commandpb.SetUser_ACTION_REMOVE:
-		return true
-	case commandpb.SetUser_ACTION_CHANGE:
-		user, _ := n.engine.Users().Get(change.User.Name)
-		return change.User.Role < uint32(user.Role) || change.User.Disabled && !user.Disabled
-	}
-	return false
-}
-
 func (s *session) proposeUser(ctx context.Context, term raft.Term, change *commandpb.SetUser) (*engine.Result, *fault.Error) {
-	return fault.Succeeded(s.node.propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: change}}))
+	return fault.Succeeded(s.node.store.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: change}}))
 }
 
 // issueCredential creates a credential for a user: a token or a certificate. The cluster does not store it, so the

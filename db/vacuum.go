@@ -2,102 +2,23 @@ package db
 
 import (
 	"context"
-	"fmt"
-	"slices"
-	"time"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/raft"
-	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
-
-const (
-	// vacuumPages is the maximum number of pages that one entry returns to the file system.
-	vacuumPages = 512
-	// vacuumWork is the number of pages that an entry may always examine. This takes about 20 ms.
-	vacuumWork = 20_000_000
-	// vacuumTime is the time that an entry with more pages may take longer than the fastest one. Other writes wait meanwhile.
-	vacuumTime = 10 * time.Millisecond
-	// vacuumPause is the time between two entries if no client waits for them.
-	vacuumPause = 20 * time.Millisecond
-)
-
-// vacuumer returns unused pages to the file system, in entries with PRAGMA incremental_vacuum. The files of all nodes
-// therefore keep equal pages. SQLite may examine all unused pages for each of them, but usually finds it soon. Therefore the
-// number of pages grows while entries are fast. The zero value is ready to use.
-type vacuumer struct {
-	// pages is the number of pages of the next entry, or 0 before the first.
-	pages int64
-	// fastest is the shortest time of an entry, which is mostly that of its replication.
-	fastest time.Duration
-}
-
-// step proposes an entry. It returns the number of pages that remain unused.
-func (v *vacuumer) step(ctx context.Context, n *Node, term raft.Term) (unused int64, index raft.Index, failed *fault.Error) {
-	v.pages = max(v.pages, 1)
-	sql := fmt.Sprintf("PRAGMA incremental_vacuum(%d); PRAGMA freelist_count", v.pages)
-	began := time.Now()
-	result, failed := fault.Succeeded(n.propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_Script{
-		Script: &commandpb.Script{Statements: []*sqlpb.Statement{{Sql: sql}}}}}))
-	if failed != nil {
-		return 0, 0, failed
-	}
-	count, err := wire.DecodeRows(result.Statements[len(result.Statements)-1].Rows, 1, 1)
-	if err != nil {
-		return 0, 0, fault.FromEngine(err)
-	}
-	took := time.Since(began)
-	if v.fastest == 0 || took < v.fastest {
-		v.fastest = took
-	}
-	if took < v.fastest+vacuumTime {
-		v.pages *= 2
-	} else {
-		v.pages /= 2
-	}
-	unused = count[0][0].(int64)
-	v.pages = min(max(v.pages, vacuumWork/(unused+1)), vacuumPages)
-	return unused, result.Index, nil
-}
 
 // isVacuum reports whether the request is a single VACUUM.
 func (e *execution) isVacuum() bool {
 	return e.single && sqltext.First(e.request.Statements[0].Sql).Is("vacuum")
 }
 
-// vacuum executes a VACUUM. It returns as many pages as are unused when it begins, so that it ends although other clients
-// delete rows. If it fails, the pages that it has already returned stay with the file system.
+// vacuum executes a VACUUM and sends its result.
 func (e *execution) vacuum(ctx context.Context, term raft.Term) *fault.Error {
-	var v vacuumer
-	unused, index, failed := v.step(ctx, e.node, term)
-	for left := unused; left > 0 && unused > 0 && failed == nil; {
-		left -= v.pages
-		unused, index, failed = v.step(ctx, e.node, term)
-	}
+	index, failed := e.node.store.Vacuum(ctx, term)
 	if failed != nil {
 		return failed
 	}
 	return e.finish(&sqlpb.Done{Index: uint64(index), Wrote: true})
-}
-
-// vacuumShort returns unused pages to the file system if this node is the leader and a member has little space. more
-// reports whether there may be further pages.
-func (n *Node) vacuumShort(ctx context.Context, v *vacuumer) (more bool) {
-	leader, term, _ := n.replica.Leader()
-	if leader != n.self.Node || !slices.ContainsFunc(n.cluster.Members(), func(m cluster.Member) bool { return disk.IsShort(n.disk.SpaceOf(m.ID)) }) {
-		return false
-	}
-	if unused, ok := n.engine.Unused(); !ok || unused <= 0 {
-		return false
-	}
-	_, _, failed := v.step(ctx, n, term)
-	if failed != nil && ctx.Err() == nil {
-		n.log.Debug("cannot return unused pages to the file system", "node", n.self.Node, "err", failed)
-	}
-	return failed == nil
 }

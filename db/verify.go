@@ -43,7 +43,7 @@ func (s *session) verify(ctx context.Context, term raft.Term, _ []string) (*tabl
 	hexID := hex.EncodeToString(id)
 	n := s.node
 	entry := &commandpb.Command{Body: &commandpb.Command_Verify{Verify: &commandpb.Verify{Id: id}}}
-	result, failed := n.propose(ctx, term, entry)
+	result, failed := n.store.Propose(ctx, term, entry)
 	if failed != nil {
 		return nil, failed
 	}
@@ -236,7 +236,7 @@ func (s *session) set(ctx context.Context, term raft.Term, args []string) (*tabl
 	if err := engine.CheckSettings(settings); err != nil {
 		return nil, fault.Protocol("%v", err)
 	}
-	failed := s.node.proposeMember(ctx, term, &commandpb.Command{Body: &commandpb.Command_ChangeSettings{
+	failed := s.node.store.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_ChangeSettings{
 		ChangeSettings: &commandpb.ChangeSettings{Settings: settings}}})
 	if failed != nil {
 		return nil, failed

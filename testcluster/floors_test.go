@@ -95,6 +95,11 @@ var floors = map[string]int{
 	"/db/internal/disk":           62,
 	"/db/internal/cluster":        63,
 	"/db/internal/heal":           64,
+	"/db/internal/disk":           62,
+	"/db/internal/disk":           62,
+	"/db/internal/cluster":        63,
+	"/db/internal/heal":           64,
+	"/db/internal/store":          65,
 }
 
 // doors lists external packages that only some packages may import.

@@ -1,4 +1,4 @@
-package db
+package store
 
 import (
 	"context"
@@ -13,8 +13,16 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-func waiting(name string) *writeTx {
-	return &writeTx{session: &session{account: account{name: name}, remote: "here"}, begun: time.Now()}
+// describedAs is an Owner of which the gate needs only the description.
+type describedAs struct {
+	Owner
+	text string
+}
+
+func (d describedAs) Describe() string { return d.text }
+
+func waiting(name string) *Tx {
+	return &Tx{owner: describedAs{text: name + " at here"}, begun: time.Now()}
 }
 
 // Single writes share the gate and a transaction holds it alone, in the order of arrival.
@@ -23,7 +31,7 @@ func TestGateOrder(t *testing.T) {
 		g := &gate{idle: time.Hour}
 		var mu sync.Mutex
 		var passed []string
-		pass := func(name string, tx *writeTx) {
+		pass := func(name string, tx *Tx) {
 			go func() {
 				if failed := g.acquire(t.Context(), tx); failed != nil {
 					t.Error(failed)

@@ -1,4 +1,4 @@
-package db
+package store
 
 import (
 	"context"
@@ -8,10 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
-	"github.com/rsqld/rsqld/raft"
 )
 
 var (
@@ -20,6 +18,9 @@ var (
 	// errRevocation ends a transaction that blocks the removal of a right.
 	errRevocation = errors.New("a user has lost rights")
 )
+
+// ErrCancelled ends a transaction that an operator cancelled.
+var ErrCancelled = errors.New("it was cancelled by an operator")
 
 // gate is the write lock of the leader. Single writes share it, and a transaction holds it exclusively. It is granted
 // in the order of arrival, so neither kind starves.
@@ -34,14 +35,14 @@ type gate struct {
 	// passing is the number of single writes that hold the gate. holder is the transaction that holds it exclusively,
 	// or nil. At most one of them is set.
 	passing int
-	holder  *writeTx
+	holder  *Tx
 	queue   []*gateWaiter
 }
 
 // gateWaiter is a write or a transaction that waits for the gate.
 type gateWaiter struct {
 	// wants is the waiting transaction, or nil for a single write.
-	wants *writeTx
+	wants *Tx
 	// urgent reports that the write ends the open transaction.
 	urgent bool
 	since  time.Time
@@ -81,7 +82,7 @@ func (g *gate) leave() {
 }
 
 // acquire acquires the gate for a transaction, which calls release when it has ended, or for a single write if t is nil.
-func (g *gate) acquire(ctx context.Context, t *writeTx) *fault.Error {
+func (g *gate) acquire(ctx context.Context, t *Tx) *fault.Error {
 	g.mu.Lock()
 	w := &gateWaiter{wants: t, since: time.Now(), ready: make(chan struct{})}
 	g.queue = append(g.queue, w)
@@ -91,7 +92,7 @@ func (g *gate) acquire(ctx context.Context, t *writeTx) *fault.Error {
 }
 
 // release releases the gate if the transaction t holds it.
-func (g *gate) release(t *writeTx) {
+func (g *gate) release(t *Tx) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.holder == t {
@@ -146,7 +147,7 @@ func (g *gate) endIdleHolder(w *gateWaiter) time.Duration {
 		return g.idle
 	}
 	if w.urgent {
-		holder.kill(errRevocation)
+		holder.Kill(errRevocation)
 		return cluster.RetryDelay // the holder may not have begun yet
 	}
 	quiet, is := holder.idleSince()
@@ -159,7 +160,7 @@ func (g *gate) endIdleHolder(w *gateWaiter) time.Duration {
 	if left := g.idle - time.Since(quiet); left > 0 {
 		return left
 	}
-	holder.kill(fmt.Errorf("%w: the limit is %v", errIdle, g.idle))
+	holder.Kill(fmt.Errorf("%w: the limit is %v", errIdle, g.idle))
 	return g.idle
 }
 
@@ -185,75 +186,9 @@ func (g *gate) cancelWait(ctx context.Context, w *gateWaiter) *fault.Error {
 	return fault.Busy("the transaction of " + holder.describe() + " has not ended")
 }
 
-// quiesce waits until no transaction is open, and prevents new ones until release is called, so that a planned change
-// of the leader rolls back no transaction. Writes wait and continue at the next leader.
-func (n *Node) quiesce(ctx context.Context) (release func(), failed *fault.Error) {
-	t := &writeTx{node: n, begun: time.Now()}
-	if failed := n.gate.acquire(ctx, t); failed != nil {
-		return nil, failed
-	}
-	return func() { n.gate.release(t) }, nil
-}
-
-// writeTx is a read-write transaction on the leader. It has no session if it holds the gate for a leadership transfer.
-type writeTx struct {
-	node    *Node
-	session *session
-	values  engine.SessionValues // before it
-	term    raft.Term
-	begun   time.Time
-	// index is the index of the last entry that the transaction reads.
-	index raft.Index
-	mu    sync.Mutex // guards the fields below
-	// body executes the statements. It is set once, after the transaction has acquired the gate. Code that runs after
-	// the transaction has begun reads it without the lock.
-	body *engine.Transaction
-	// quiet is the time since which no statement runs, or zero while one runs.
-	quiet time.Time
-	// committing reports that the commit releases the gate.
-	committing bool
-}
-
-// idleSince returns the time since which the transaction is idle. The second result is false if a statement runs.
-func (t *writeTx) idleSince() (time.Time, bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.quiet, !t.quiet.IsZero()
-}
-
-// work marks the transaction as busy until done is called.
-func (t *writeTx) work() (done func()) {
-	t.mu.Lock()
-	t.quiet = time.Time{}
-	t.mu.Unlock()
-	return func() {
-		t.mu.Lock()
-		t.quiet = time.Now()
-		t.mu.Unlock()
-	}
-}
-
-// setCommitting sets whether the commit releases the gate.
-func (t *writeTx) setCommitting(is bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.committing = is
-}
-
-// kill rolls back the transaction. It has no effect if the transaction has not begun yet.
-func (t *writeTx) kill(why error) {
-	t.mu.Lock()
-	body := t.body
-	t.mu.Unlock()
-	if body != nil {
-		body.Kill(why)
-	}
-}
-
-// describe describes the transaction for the error messages of those who wait for it.
-func (t *writeTx) describe() string {
-	if t.session == nil {
-		return "a transfer of the leadership"
-	}
-	return fmt.Sprintf("session %s of %s, begun %v ago,", shownID(t.session.id), t.session.caller(), time.Since(t.begun).Round(time.Millisecond))
+// currentHolder returns the transaction that holds the gate, or nil.
+func (g *gate) currentHolder() *Tx {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.holder
 }

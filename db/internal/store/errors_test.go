@@ -1,0 +1,40 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+// The message of an error that SQLite has too begins with the text of SQLite.
+func TestErrorTexts(t *testing.T) {
+	late, cancel := context.WithDeadline(t.Context(), time.Now())
+	defer cancel()
+	for _, test := range []struct {
+		err  *fault.Error
+		code int32
+		text string
+	}{
+		{fault.Busy("x"), 5, "database is locked: x"},
+		{RolledBackError(fmt.Errorf("%w: %w", engine.ErrTransactionOver, errIdle)), 517, "database is locked: the transaction was undone: it was idle"},
+		{fault.ReadOnly("x"), 8, "attempt to write a readonly database: x"},
+		{fault.Ended(late), 9, "interrupted: the deadline passed"},
+		{fault.FromEngine(engine.ErrReaderTimeout), 9, "interrupted: the read ran longer"},
+		{fault.FromEngine(&sqlite.Error{Code: 13, Extended: 13, Message: "a table is full", TableFull: true}), 13, "database or disk is full: a table is full"},
+		{fault.FromEngine(syscall.ENOSPC), 13, "database or disk is full: no space left"},
+		{fault.FromEngine(&engine.LimitError{Setting: "sql.max_value_bytes", Limit: 7, Unit: "bytes"}), 18, "string or blob too big: more than 7 bytes"},
+		{fault.FromEngine(&engine.LimitError{Setting: "sql.max_statement_bytes", Limit: 7, Unit: "bytes"}), 18, "statement too long: more than 7 bytes"},
+		{fault.FromEngine(&engine.LimitError{Setting: "sql.max_rows", Limit: 7, Unit: "rows"}), 18, "too_large: more than 7 rows"},
+	} {
+		if test.err.Extended != test.code || test.err.Code != test.code&0xff || !strings.HasPrefix(test.err.Error(), test.text) {
+			t.Errorf("code %d, %q; want %d, %q", test.err.Extended, test.err, test.code, test.text)
+		}
+	}
+}

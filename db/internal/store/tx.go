@@ -1,0 +1,139 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/raft"
+)
+
+// Owner is the session of a transaction.
+type Owner interface {
+	// ID returns the 16 bytes under which the session's writes are numbered. The caller does not change them.
+	ID() []byte
+	// Describe names the session for those who wait for its transaction.
+	Describe() string
+	// Committed is called with each statement of a transaction that is committed at index.
+	Committed(sql string, index raft.Index)
+}
+
+// Tx is a read-write transaction on the leader. It has no owner if it holds the gate for a leadership transfer.
+type Tx struct {
+	store  *Store
+	owner  Owner
+	values engine.SessionValues // before it
+	term   raft.Term
+	begun  time.Time
+	// Index is the index of the last entry that the transaction reads.
+	Index raft.Index
+	mu    sync.Mutex // guards the fields below
+	// Body executes the statements. It is set once, after the transaction has acquired the gate. Code that runs after
+	// the transaction has begun reads it without the lock.
+	Body *engine.Transaction
+	// quiet is the time since which no statement runs, or zero while one runs.
+	quiet time.Time
+	// committing reports that the commit releases the gate.
+	committing bool
+}
+
+// idleSince returns the time since which the transaction is idle. The second result is false if a statement runs.
+func (t *Tx) idleSince() (time.Time, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.quiet, !t.quiet.IsZero()
+}
+
+// Work marks the transaction as busy until done is called.
+func (t *Tx) Work() (done func()) {
+	t.mu.Lock()
+	t.quiet = time.Time{}
+	t.mu.Unlock()
+	return func() {
+		t.mu.Lock()
+		t.quiet = time.Now()
+		t.mu.Unlock()
+	}
+}
+
+// setCommitting sets whether the commit releases the gate.
+func (t *Tx) setCommitting(is bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.committing = is
+}
+
+// Kill rolls back the transaction. It has no effect if the transaction has not begun yet.
+func (t *Tx) Kill(why error) {
+	t.mu.Lock()
+	body := t.Body
+	t.mu.Unlock()
+	if body != nil {
+		body.Kill(why)
+	}
+}
+
+// describe describes the transaction for the error messages of those who wait for it.
+func (t *Tx) describe() string {
+	if t.owner == nil {
+		return "a transfer of the leadership"
+	}
+	return fmt.Sprintf("%s, begun %v ago,", t.owner.Describe(), time.Since(t.begun).Round(time.Millisecond))
+}
+
+// supervise ends the transaction if its leader is replaced, the node closes, or it exceeds its maximum duration. It
+// releases the gate when the transaction has ended, unless commit does.
+func (t *Tx) supervise() {
+	st := t.store
+	long := time.NewTimer(st.transactionTime)
+	defer long.Stop()
+	for {
+		leader, term, changed := st.replica.Leader()
+		if leader != st.self.Node || term != t.term {
+			t.Kill(errDeposed)
+			changed = nil
+		}
+		select {
+		case <-t.Body.Done():
+			t.mu.Lock()
+			committing := t.committing
+			t.mu.Unlock()
+			if !committing {
+				st.gate.release(t)
+			}
+			return
+		case <-changed:
+		case <-long.C:
+			t.Kill(fmt.Errorf("%w: the limit is %v", errLong, st.transactionTime))
+		case <-st.life.Context().Done():
+			t.Kill(fault.ErrClosing)
+		}
+	}
+}
+
+// EndRequest releases the savepoint of an atomic request, and undoes the request before if it has failed. If that is not
+// possible, the transaction ends. It returns the error of the request.
+func (t *Tx) EndRequest(ctx context.Context, failed *fault.Error) *fault.Error {
+	if failed != nil && t.Body.Err() != nil {
+		return failed // the statement has ended the transaction
+	}
+	ctx = context.WithoutCancel(ctx) // a cancelled request is undone too
+	var err error
+	if failed != nil {
+		err = t.Body.RollbackTo(ctx)
+	}
+	if err == nil {
+		err = t.Body.Release(ctx)
+	}
+	switch {
+	case err == nil:
+	case failed == nil:
+		return RolledBackError(err)
+	default:
+		failed.Message += "; " + err.Error()
+	}
+	return failed
+}

@@ -1,0 +1,123 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/disk"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/wire"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+const (
+	// vacuumPages is the maximum number of pages that one entry returns to the file system.
+	vacuumPages = 512
+	// vacuumWork is the number of pages that an entry may always examine. This takes about 20 ms.
+	vacuumWork = 20_000_000
+	// vacuumTime is the time that an entry with more pages may take longer than the fastest one. Other writes wait meanwhile.
+	vacuumTime = 10 * time.Millisecond
+	// vacuumPause is the time between two entries if no client waits for them.
+	vacuumPause = 20 * time.Millisecond
+)
+
+// vacuumer returns unused pages to the file system, in entries with PRAGMA incremental_vacuum. The files of all nodes
+// therefore keep equal pages. SQLite may examine all unused pages for each of them, but usually finds it soon. Therefore the
+// number of pages grows while entries are fast. The zero value is ready to use.
+type vacuumer struct {
+	// pages is the number of pages of the next entry, or 0 before the first.
+	pages int64
+	// fastest is the shortest time of an entry, which is mostly that of its replication.
+	fastest time.Duration
+}
+
+// step proposes an entry. It returns the number of pages that remain unused.
+func (v *vacuumer) step(ctx context.Context, st *Store, term raft.Term) (unused int64, index raft.Index, failed *fault.Error) {
+	v.pages = max(v.pages, 1)
+	sql := fmt.Sprintf("PRAGMA incremental_vacuum(%d); PRAGMA freelist_count", v.pages)
+	began := time.Now()
+	result, failed := fault.Succeeded(st.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_Script{
+		Script: &commandpb.Script{Statements: []*sqlpb.Statement{{Sql: sql}}}}}))
+	if failed != nil {
+		return 0, 0, failed
+	}
+	count, err := wire.DecodeRows(result.Statements[len(result.Statements)-1].Rows, 1, 1)
+	if err != nil {
+		return 0, 0, fault.FromEngine(err)
+	}
+	took := time.Since(began)
+	if v.fastest == 0 || took < v.fastest {
+		v.fastest = took
+	}
+	if took < v.fastest+vacuumTime {
+		v.pages *= 2
+	} else {
+		v.pages /= 2
+	}
+	unused = count[0][0].(int64)
+	v.pages = min(max(v.pages, vacuumWork/(unused+1)), vacuumPages)
+	return unused, result.Index, nil
+}
+
+// Vacuum executes a VACUUM. It returns as many pages as are unused when it begins, so that it ends although other clients
+// delete rows. If it fails, the pages that it has already returned stay with the file system.
+func (st *Store) Vacuum(ctx context.Context, term raft.Term) (raft.Index, *fault.Error) {
+	var v vacuumer
+	unused, index, failed := v.step(ctx, st, term)
+	for left := unused; left > 0 && unused > 0 && failed == nil; {
+		left -= v.pages
+		unused, index, failed = v.step(ctx, st, term)
+	}
+	return index, failed
+}
+
+// vacuumShort returns unused pages to the file system if this node is the leader and a member has little space. more
+// reports whether there may be further pages.
+func (st *Store) vacuumShort(ctx context.Context, v *vacuumer) (more bool) {
+	leader, term, _ := st.replica.Leader()
+	if leader != st.self.Node || !slices.ContainsFunc(st.cluster.Members(), func(m cluster.Member) bool { return disk.IsShort(st.disk.SpaceOf(m.ID)) }) {
+		return false
+	}
+	if unused, ok := st.engine.Unused(); !ok || unused <= 0 {
+		return false
+	}
+	_, _, failed := v.step(ctx, st, term)
+	if failed != nil && ctx.Err() == nil {
+		st.log.Debug("cannot return unused pages to the file system", "node", st.self.Node, "err", failed)
+	}
+	return failed == nil
+}
+
+// MaintainSpace checks the disk until the node closes, and truncates the database file after a VACUUM. While the node has little
+// space, it returns the pages of deleted rows to the file system.
+func (st *Store) MaintainSpace(ctx context.Context) {
+	var v vacuumer
+	for {
+		rest := transport.UntilNext(disk.SpaceInterval)
+		now := st.disk.Check()
+		st.updateFitness()
+		if err := st.quarantine.KeepBallast(now.Free); err != nil {
+			st.log.Debug("cannot create the ballast", "node", st.self.Node, "err", err)
+		}
+		if disk.IsShort(now) {
+			if err := st.engine.Shrink(); err != nil && ctx.Err() == nil {
+				st.log.Debug("SQLite's write-ahead log cannot be moved into the database", "node", st.self.Node, "err", err)
+			}
+		} else {
+			st.engine.Trim()
+		}
+		if st.vacuumShort(ctx, &v) {
+			rest = vacuumPause
+		}
+		if !task.Sleep(ctx, rest) {
+			return
+		}
+	}
+}
