@@ -1,6 +1,8 @@
 package db
 
 import (
+	"crypto/tls"
+
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/restore"
 )
@@ -15,3 +17,6 @@ func (n *Node) Members() []Member { return n.cluster.Members() }
 
 // MaxUploadPiece is the maximum size of a piece in the verb upload, in bytes.
 const MaxUploadPiece = restore.MaxPiece
+
+// Certificate returns the node's current certificate.
+func (n *Node) Certificate() *tls.Certificate { return &n.keyring.Identity().Certificate }

@@ -7,6 +7,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/store"
+	"github.com/rsqld/rsqld/db/internal/trust"
 )
 
 // assemble creates the parts that need the endpoint and the replica. Each part depends only on earlier ones.
@@ -49,6 +50,11 @@ func (n *Node) assemble() {
 		Cluster: n.cluster, Endpoint: n.endpoint, Engine: n.engine, Log: n.log, Replica: n.replica, Self: n.self,
 		Store: n.store, Versions: n.versions,
 	})
+	n.trust = trust.New(trust.Config{
+		Address: n.address, Cluster: n.cluster, ClusterID: n.clusterID, Dir: n.dir, Endpoint: n.endpoint,
+		Engine: n.engine, Keyring: n.keyring, Log: n.log, Peers: n.peers, Replica: n.replica, Self: n.self,
+		Store: n.store, DialSocket: n.config.DialSocket, Join: n.config.Join,
+	})
 }
 
 // start lets messages and requests reach the parts, and starts their background work.
@@ -58,7 +64,7 @@ func (n *Node) start() {
 	n.peers.Update()
 	for _, loop := range []func(context.Context){
 		n.followMembers, n.housekeeping, n.peers.Seek, n.followLeader, n.clock.Monitor,
-		n.progress.Monitor, n.store.MaintainSpace, n.maintainCertificate, n.watchUsers,
+		n.progress.Monitor, n.store.MaintainSpace, n.trust.Run, n.watchUsers,
 		n.healer.Run, n.uploads.RemoveAbandoned, n.healer.MonitorChains, n.upgrader.Run,
 	} {
 		n.life.Go(func() { loop(n.life.Context()) })

@@ -43,7 +43,7 @@ func (n *Node) onKey(from raft.ID, der []byte) error {
 	if !task.IsClosed(n.opened) {
 		return errStarting
 	}
-	return n.storeKey(from, der)
+	return n.trust.StoreKey(from, der)
 }
 
 func (n *Node) onSnapshot(from raft.ID, manifest *peerpb.SnapshotManifest) (transport.SnapshotSink, error) {
@@ -74,3 +74,6 @@ func (s snapshotSender) SendSnapshot(ctx context.Context, to raft.ID, content ra
 	}
 	return s.node.healer.SendSnapshot(ctx, to, content)
 }
+
+// memberKey is called in handshakes, which begin after the database is open.
+func (n *Node) memberKey(id raft.ID) []byte { return n.engine.MemberKey(id) }

@@ -105,4 +105,4 @@ func (s *session) http(context.Context, raft.Term, []string) (*table, *fault.Err
 }
 
 // MemberTLS returns the configuration for HTTPS connections to another member, which must present its certificate.
-func (n *Node) MemberTLS(id raft.ID) *tls.Config { return n.identity.Load().HTTPTLS(id) }
+func (n *Node) MemberTLS(id raft.ID) *tls.Config { return n.keyring.Identity().HTTPTLS(id) }

@@ -104,7 +104,7 @@ func (i *impostor) offers() {
 	if _, err := i.endpoint.SendSnapshot(i.Context(), i.victim.self.Node, &peerpb.SnapshotManifest{}, nil); !errors.Is(err, transport.ErrSnapshotRefused) {
 		i.Errorf("sending a snapshot: %v", err)
 	}
-	authority, err := i.victim.newestSigner()
+	authority, err := i.victim.trust.NewestSigner()
 	if err != nil {
 		i.Fatal(err)
 	}

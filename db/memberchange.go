@@ -163,7 +163,7 @@ func (n *Node) prepareVoter(ctx context.Context, id raft.ID) *fault.Error {
 	if len(n.lagging(ctx, []raft.ID{id})) > 0 {
 		return fault.Protocol("node %d lags: it has all entries but has not applied them; promote it after it has caught up (.nodes shows its lag)", id)
 	}
-	return n.sendKey(ctx, id)
+	return n.trust.SendKey(ctx, id)
 }
 
 // lagging returns the members of ids that do not apply all entries committed by now within progressTimeout. A member may
@@ -191,14 +191,6 @@ func (n *Node) awaitApplied(ctx context.Context, id raft.ID, index raft.Index) b
 			return false
 		}
 	}
-}
-
-// missingKeyError returns the error of a leader without the authority's key. Every voter has the key, unless the cluster was
-// recovered from the data of a learner.
-func (n *Node) missingKeyError() error {
-	return fmt.Errorf("node %d is the leader but does not have the authority's key: "+
-		"stop it, copy tls/ca.key from the data directory of any former voter, and restart it",
-		n.self.Node)
 }
 
 // progressTimeout limits the wait of a membership change for the progress of other members. A new leader does not know

@@ -27,7 +27,7 @@ func (n *Node) followMembers(ctx context.Context) {
 	var authorities []engine.Authority
 	n.cluster.Poll(ctx, func() bool {
 		n.peers.Update()
-		authorities = n.noticeAuthorities(authorities)
+		authorities = n.trust.NoticeAuthorities(authorities)
 		return false
 	})
 }

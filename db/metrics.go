@@ -104,7 +104,7 @@ func (n *Node) storageMetrics() []metric.Family {
 		measure.Counter("rsqld_snapshot_sent_chunks_total", "Parts of snapshots that this node has sent to other members.", float64(status.Snapshots.Chunks)),
 		measure.Gauge("rsqld_clock_ahead_seconds", "Difference between the clock of this node and the median of the voters' clocks.", status.ClockAhead.Seconds()),
 		measure.Gauge("rsqld_certificate_expiry_timestamp_seconds", "Unix time at which the certificate of this node expires. The node renews it before.",
-			float64(n.identity.Load().Certificate.Leaf.NotAfter.Unix())),
+			float64(n.keyring.Identity().Certificate.Leaf.NotAfter.Unix())),
 		{Name: "rsqld_build_info", Help: "1, with the version of the program.", Kind: metric.Gauge, Labels: []string{"version"},
 			Values: []metric.Value{{Labels: []string{n.version}, Number: 1}}},
 	}

@@ -11,7 +11,6 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/datadir"
@@ -24,6 +23,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/migrate"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/db/internal/trust"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/offline"
 	"github.com/rsqld/rsqld/db/watch"
@@ -47,11 +47,6 @@ type Node struct {
 	address   string          // the address that peers and clients connect to
 	secret    identity.Secret // zero if the node was started without one
 
-	identity atomic.Pointer[identity.Identity] // replaced when the certificate is renewed or the authority is replaced
-	keeping  sync.Mutex                        // guards changes of keys
-	keys     atomic.Pointer[identity.Keys]     // of authorities; empty if the node has never been a voter
-	renewal  chan struct{}                     // wakes maintainCertificate
-	followed atomic.Pointer[string]            // the authorities that maintainCertificate has applied, as text
 	engine   *engine.Engine
 	endpoint *transport.Endpoint
 	replica  *replica.Replica
@@ -88,6 +83,8 @@ type Node struct {
 	store      *store.Store
 	uploads    *store.Uploads
 	upgrader   *store.Upgrader
+	keyring    *trust.Keyring
+	trust      *trust.Keeper
 
 	// opened is closed when all parts of the node are ready. Earlier messages and requests wait or are dropped.
 	opened   chan struct{}
@@ -104,13 +101,12 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	if err != nil {
 		return nil, errors.Join(err, config.closeSockets())
 	}
-	n := &Node{config: full, memory: memory.New(full.Memory), opened: make(chan struct{}), renewal: make(chan struct{}, 1),
+	n := &Node{config: full, memory: memory.New(full.Memory), opened: make(chan struct{}),
 		version: Version, versions: full.Versions,
 		clocks: cluster.NewClocks(full.Clock, full.MaxClockAhead), space: new(disk.Reports)}
 	n.measured, n.tracer, n.journal = new(measure.Counters), new(watch.Tracer), new(watch.Journal)
 	n.log = slog.New(n.journal.Handler(full.Logger.Handler()))
 	n.hub = watch.NewHub(members{n})
-	n.followed.Store(new(string))
 	n.life = task.NewLifetime()
 	if n.dir, err = datadir.Open(full.Data); err != nil {
 		n.life.End()
@@ -270,39 +266,11 @@ func (n *Node) identify(ctx context.Context, conn net.PacketConn) error {
 	if n.clusterID, err = n.self.ClusterID(); err != nil {
 		return err
 	}
-	return n.loadIdentity()
-}
-
-// loadIdentity loads the node's certificate and the keys of authorities. A voter renews an expired certificate here, so
-// that a cluster can start without manual steps after it was stopped for a year.
-func (n *Node) loadIdentity() error {
-	id, err := identity.Load(n.dir.File("tls"))
-	if err != nil {
-		return fmt.Errorf("loading the node's certificate: %w", err)
-	}
-	if id.Cluster != n.clusterID || id.Node != n.self.Node {
-		return fmt.Errorf("the certificate in %s belongs to node %d of cluster %x, but node.json to node %d of cluster %x",
-			n.dir.File("tls"), id.Node, id.Cluster, n.self.Node, n.clusterID)
-	}
-	id.MemberKey = func(id raft.ID) []byte { return n.engine.MemberKey(id) }
-	n.identity.Store(id)
-	keys, err := identity.LoadKeys(n.dir.File("tls"))
-	if err != nil {
-		return fmt.Errorf("loading the authority's key: %w", err)
-	}
-	n.keys.Store(&keys)
-	if !id.RenewalDue(time.Now()) || keys.Authority(id.Authorities) == nil {
-		return nil
-	}
-	signer, err := n.signer()
-	if err != nil {
-		return err
-	}
-	renewed, err := signer.Renew(id)
-	if err != nil {
-		return err
-	}
-	return n.installCertificate(renewed)
+	n.keyring = trust.NewKeyring(trust.KeyringConfig{
+		ClusterID: n.clusterID, Dir: n.dir, Log: n.log, MemberKey: n.memberKey, Self: n.self,
+		CertificateLifetime: n.config.CertificateLifetime,
+	})
+	return n.keyring.Load()
 }
 
 func (n *Node) walOptions(cluster identity.Cluster) wal.Options {
@@ -314,7 +282,7 @@ func (n *Node) walOptions(cluster identity.Cluster) wal.Options {
 func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (err error) {
 	var running atomic.Pointer[replica.Replica]
 	n.endpoint, err = transport.Listen(transport.Config{
-		Conn: conn.packets, Listeners: conn.clients, Identity: n.identity.Load(), Epoch: n.self.Epoch,
+		Conn: conn.packets, Listeners: conn.clients, Identity: n.keyring.Identity(), Epoch: n.self.Epoch,
 		Executions: n.versions.Executions(), Execution: n.engine.Execution, Logger: n.log,
 		Incarnation: transport.Incarnation(n.config.Clock()), Limits: n.config.Limits, Memory: &n.memory.Requests,
 		OnMessage: func(m raft.Message) {

@@ -71,7 +71,7 @@ func (s *session) status(context.Context, raft.Term, []string) (*table, *fault.E
 	add("voters", len(status.Raft.Configuration.Voters))
 	add("learners", len(status.Raft.Configuration.Learners))
 	add("clock_ahead", status.ClockAhead.Round(time.Millisecond))
-	if text := s.node.certificateText(); text != "" {
+	if text := s.node.keyring.Warning(); text != "" {
 		add("certificate", text)
 	}
 	if text := s.node.clock.Warning(); text != "" {
@@ -109,7 +109,7 @@ func (s *session) health(ctx context.Context, _ raft.Term, _ []string) (*table, 
 		return nil, failed
 	}
 	t := &table{columns: []string{"health"}, rows: [][]any{{"ok"}}}
-	for _, text := range []string{s.node.certificateText(), s.node.clock.Warning(), s.node.disk.Warning(), s.node.upgrader.Warning()} {
+	for _, text := range []string{s.node.keyring.Warning(), s.node.clock.Warning(), s.node.disk.Warning(), s.node.upgrader.Warning()} {
 		if text != "" {
 			t.rows = append(t.rows, []any{text})
 		}

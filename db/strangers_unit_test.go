@@ -42,7 +42,7 @@ func FuzzJoinRequest(f *testing.F) {
 // of them.
 func FuzzFirstFrame(f *testing.F) {
 	n := openUnit(f)
-	token, err := identity.NewUserToken("nobody", n.identity.Load().CA)
+	token, err := identity.NewUserToken("nobody", n.keyring.Identity().CA)
 	if err != nil {
 		f.Fatal(err)
 	}

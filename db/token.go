@@ -13,6 +13,7 @@ import (
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/trust"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 )
@@ -89,7 +90,7 @@ func (s *session) mintToken(ctx context.Context, term raft.Term, minted *command
 	if lifetime != 0 { // otherwise the token expires after the third voter has joined
 		minted.Expires = s.node.clock.TokenTime() + int64(lifetime)
 	}
-	known, err := s.node.authorities()
+	known, err := s.node.trust.Authorities()
 	if err != nil {
 		return nil, fault.Busy(err.Error())
 	}
@@ -142,7 +143,7 @@ func (s *session) listTokens() *table {
 		if token.Expires != 0 {
 			expires = time.Unix(0, token.Expires).UTC().Format(time.RFC3339)
 		}
-		t.rows = append(t.rows, []any{hex.EncodeToString(token.ID[:]), role, state, days(time.Duration(max(now-token.Created, 0))), expires, uses, maker})
+		t.rows = append(t.rows, []any{hex.EncodeToString(token.ID[:]), role, state, trust.Days(time.Duration(max(now-token.Created, 0))), expires, uses, maker})
 	}
 	return t
 }

@@ -115,7 +115,7 @@ func (s *session) issueCredential(ctx context.Context, term raft.Term, change *c
 		return nil, failed
 	}
 	if o.certificate {
-		if _, err := s.node.newestSigner(); err != nil {
+		if _, err := s.node.trust.NewestSigner(); err != nil {
 			return nil, fault.Busy(err.Error())
 		}
 		change.User.Expires, change.Certificate = o.expires(made), true
@@ -123,7 +123,7 @@ func (s *session) issueCredential(ctx context.Context, term raft.Term, change *c
 		if failed != nil {
 			return nil, failed
 		}
-		authority, err := s.node.newestSigner()
+		authority, err := s.node.trust.NewestSigner()
 		if err != nil {
 			return nil, fault.OutcomeUnknown(fmt.Errorf("the user exists, but the certificate cannot be signed: %w", err))
 		}
@@ -134,7 +134,7 @@ func (s *session) issueCredential(ctx context.Context, term raft.Term, change *c
 		s.node.settleAuthorities(ctx)
 		return &table{columns: []string{"certificate"}, rows: [][]any{{string(credential.PEM())}}}, nil
 	}
-	known, err := s.node.authorities()
+	known, err := s.node.trust.Authorities()
 	if err != nil {
 		return nil, fault.Busy(err.Error())
 	}
@@ -152,7 +152,7 @@ func (s *session) issueCredential(ctx context.Context, term raft.Term, change *c
 	}
 	// The authority may have been replaced in the meantime. The token must contain the newest authority as of the
 	// token's entry.
-	if known, err = s.node.authorities(); err != nil {
+	if known, err = s.node.trust.Authorities(); err != nil {
 		return nil, fault.OutcomeUnknown(fmt.Errorf("the user exists, but the token cannot be created: %w", err))
 	}
 	token.Pin(known.Trusted[0])

@@ -165,7 +165,7 @@ func (n *Node) problems() (found []watch.Problem) {
 	if err := n.Status().Unfit; err != nil {
 		add(err.Error(), "rsqld health --addr "+n.address)
 	}
-	add(n.certificateText(), "rsqld health --addr "+n.address)
+	add(n.keyring.Warning(), "rsqld health --addr "+n.address)
 	add(n.clock.Warning(), "rsqld time now --addr "+n.address)
 	add(n.disk.Warning(), "rsqld sql "+n.address+" -c vacuum")
 	if failed := n.clock.NotReady(); failed != nil {

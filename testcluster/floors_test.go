@@ -100,6 +100,12 @@ var floors = map[string]int{
 	"/db/internal/cluster":        63,
 	"/db/internal/heal":           64,
 	"/db/internal/store":          65,
+	"/db/internal/disk":           62,
+	"/db/internal/disk":           62,
+	"/db/internal/cluster":        63,
+	"/db/internal/heal":           64,
+	"/db/internal/store":          65,
+	"/db/internal/trust":          66,
 }
 
 // doors lists external packages that only some packages may import.

@@ -1,4 +1,4 @@
-package db
+package trust
 
 import (
 	"crypto/tls"
@@ -21,10 +21,10 @@ func TestCertificateWarning(t *testing.T) {
 		{61 * day, "the certificate of this node expires in 28 days and could not be renewed: see its log"},
 		{91 * day, "the certificate of this node has expired and could not be renewed: see its log"},
 	} {
-		n, made := new(Node), time.Now().Add(-test.age)
+		kr, made := new(Keyring), time.Now().Add(-test.age)
 		leaf := &x509.Certificate{NotBefore: made.Add(-identity.Backdate), NotAfter: made.Add(90 * day)}
-		n.identity.Store(&identity.Identity{Certificate: tls.Certificate{Leaf: leaf}})
-		if got := n.certificateText(); got != test.want {
+		kr.identity.Store(&identity.Identity{Certificate: tls.Certificate{Leaf: leaf}})
+		if got := kr.Warning(); got != test.want {
 			t.Errorf("after %v: got %q, want %q", test.age, got, test.want)
 		}
 	}

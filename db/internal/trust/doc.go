@@ -1,0 +1,5 @@
+// Package trust keeps the certificates and the keys of a node.
+//
+// A [Keyring] is loaded before the node connects to anyone. A [Keeper] renews the node's certificate, signs those of other
+// members, and replaces the cluster's authority. The package decides no rights: a certificate proves only an identity.
+package trust
