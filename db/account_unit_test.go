@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/access"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -21,17 +22,16 @@ func TestMayRead(t *testing.T) {
 	const removed = 99
 	for _, test := range []struct {
 		name    string
-		account account
+		account access.Account
 		want    sqlpb.Class
 		retry   sqlpb.Retry
 	}{
-		{"at a member", account{name: "a", fixed: identity.RoleRead, member: n.self.Node}, 0, 0},
-		{"at a removed node", account{name: "a", fixed: identity.RoleRead, member: removed}, sqlpb.Class_CLASS_SHUTTING_DOWN, sqlpb.Retry_RETRY_SAME},
-		{"unknown user", account{name: "nobody", member: n.self.Node}, sqlpb.Class_CLASS_DENIED, 0},
-		{"unknown user at a removed node", account{name: "nobody", member: removed}, sqlpb.Class_CLASS_DENIED, 0},
+		{"at a member", access.Account{Name: "a", Fixed: identity.RoleRead, Member: n.self.Node}, 0, 0},
+		{"at a removed node", access.Account{Name: "a", Fixed: identity.RoleRead, Member: removed}, sqlpb.Class_CLASS_SHUTTING_DOWN, sqlpb.Retry_RETRY_SAME},
+		{"unknown user", access.Account{Name: "nobody", Member: n.self.Node}, sqlpb.Class_CLASS_DENIED, 0},
+		{"unknown user at a removed node", access.Account{Name: "nobody", Member: removed}, sqlpb.Class_CLASS_DENIED, 0},
 	} {
-		s := &session{node: n, account: test.account}
-		failed := s.mayRead()
+		failed := n.access.MayRead(&test.account)
 		if test.want == 0 && failed != nil || test.want != 0 && (failed == nil || failed.Class != test.want || failed.Retry != test.retry) {
 			t.Errorf("%s: %+v", test.name, failed)
 		}

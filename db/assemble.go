@@ -3,6 +3,7 @@ package db
 import (
 	"context"
 
+	"github.com/rsqld/rsqld/db/internal/access"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/heal"
@@ -54,6 +55,9 @@ func (n *Node) assemble() {
 		Address: n.address, Cluster: n.cluster, ClusterID: n.clusterID, Dir: n.dir, Endpoint: n.endpoint,
 		Engine: n.engine, Keyring: n.keyring, Log: n.log, Peers: n.peers, Replica: n.replica, Self: n.self,
 		Store: n.store, DialSocket: n.config.DialSocket, Join: n.config.Join,
+	})
+	n.access = access.New(access.Config{
+		Clock: n.clock, Cluster: n.cluster, Engine: n.engine, Log: n.log, Replica: n.replica, Self: n.self,
 	})
 }
 

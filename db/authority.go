@@ -16,7 +16,7 @@ import (
 // authorityKey implements the verb by which a voter requests the key of the newest authority after it missed a
 // rotation. The key is sent as an offer and not in the result.
 func (s *session) authorityKey(ctx context.Context, _ raft.Term, _ []string) (*table, *fault.Error) {
-	if !s.account.own || !s.node.replica.Status().Configuration.Voter(s.peer) {
+	if !s.account.Own || !s.node.replica.Status().Configuration.Voter(s.peer) {
 		return nil, fault.Denied("only voters receive the authority's key, and node %d is not a voter", s.peer)
 	}
 	return &table{}, s.node.trust.SendKey(ctx, s.peer)

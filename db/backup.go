@@ -101,7 +101,7 @@ func (s *session) export(
 		return fault.Frame(id, x.clientError(ctx, what, err))
 	}
 	s.node.log.Info("the database was copied for a client", "node", s.node.self.Node, "as", what,
-		"client", s.account.name, "index", x.copied.Index, "bytes", x.copied.Bytes, "dur", time.Since(began).Round(time.Millisecond))
+		"client", s.account.Name, "index", x.copied.Index, "bytes", x.copied.Bytes, "dur", time.Since(began).Round(time.Millisecond))
 	return &sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Done{Done: &sqlpb.Done{Id: id, Index: uint64(x.copied.Index)}}}
 }
 

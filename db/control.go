@@ -96,7 +96,7 @@ func (s *session) control(ctx context.Context, c *sqlpb.Control) *sqlpb.ServerFr
 	switch {
 	case !known || v.peers && !s.relayed:
 		return fault.Frame(c.Id, fault.Protocol("%.64q is not a command of this node", c.Verb))
-	case s.role() < v.role && !(v.learner && s.account.own && s.role() > 0):
+	case s.role() < v.role && !(v.learner && s.account.Own && s.role() > 0):
 		return fault.Frame(c.Id, s.roleError(c.Verb, v))
 	case len(args) < v.minimum || len(args) > v.maximum:
 		return fault.Frame(c.Id, fault.Protocol("%s takes %d to %d arguments, not %d", c.Verb, v.minimum, v.maximum, len(args)))
@@ -110,7 +110,7 @@ func (s *session) control(ctx context.Context, c *sqlpb.Control) *sqlpb.ServerFr
 	if v.stream != nil {
 		last := v.stream(s, ctx, c.Id, args)
 		if v.audited && last.GetError() == nil {
-			s.audit(c.Verb, subjectOf(c.Verb, args), 0, nil)
+			s.audit(c.Verb, subjectOf(c.Verb, args), 0)
 		}
 		return last
 	}
@@ -133,15 +133,15 @@ func (s *session) control(ctx context.Context, c *sqlpb.Control) *sqlpb.ServerFr
 // learner itself.
 func (s *session) roleError(name string, v verb) *fault.Error {
 	role, needed := s.role(), v.role
-	if user, err := s.node.userRole(&s.account); err == nil && user >= needed {
+	if user, err := s.node.access.UserRole(&s.account); err == nil && user >= needed {
 		refused := fault.Denied("%s needs role %s, but node %d is a learner, through which clients have at most role %s (cluster.learner_role): connect to a voter",
-			name, needed, cmp.Or(s.account.member, s.node.self.Node), role)
+			name, needed, cmp.Or(s.account.Member, s.node.self.Node), role)
 		if v.leader || s.relayed {
 			refused.Retry = sqlpb.Retry_RETRY_SAME
 		}
 		return refused
 	}
-	return fault.Denied("%s needs role %s, but %s has role %s", name, needed, s.account.name, role)
+	return fault.Denied("%s needs role %s, but %s has role %s", name, needed, s.account.Name, role)
 }
 
 // runOnLeader executes a verb on the leader, which may be this node, and returns its last frame.
@@ -163,7 +163,7 @@ func (s *session) runOnLeader(ctx context.Context, v verb, c *sqlpb.Control, lea
 		return nil, failed
 	}
 	if v.audited && !(len(args) > 0 && args[0] == "list") {
-		s.audit(c.Verb, subjectOf(c.Verb, args), s.node.replica.Applied(), nil)
+		s.audit(c.Verb, subjectOf(c.Verb, args), s.node.replica.Applied())
 	}
 	return s.answer(c.Id)(t, nil), nil
 }

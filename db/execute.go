@@ -27,7 +27,7 @@ func (s *session) execute(ctx context.Context, x *sqlpb.Execute) *sqlpb.ServerFr
 	}
 	e := &execution{session: s, request: x, level: cmp.Or(x.Level, s.level), owner: s.id}
 	if e.hasKey() {
-		e.owner, x.Seq, x.Repeated = keySessionID(s.account.name, x.Key), 1, true
+		e.owner, x.Seq, x.Repeated = keySessionID(s.account.Name, x.Key), 1, true
 	}
 	s.requestLevel = e.level
 	began := time.Now()
@@ -255,7 +255,7 @@ func (e *execution) check() *fault.Error {
 			return fault.AtStatement(i, statement.GetSql(), fault.Protocol("%v", err))
 		}
 	}
-	if refused := e.mayRead(); refused != nil {
+	if refused := e.node.access.MayRead(&e.account); refused != nil {
 		return refused
 	}
 	return checkLevel(x.Level)
@@ -263,7 +263,7 @@ func (e *execution) check() *fault.Error {
 
 func (e *execution) mayWrite() *fault.Error {
 	if e.role() < identity.RoleWrite {
-		return fault.ReadOnly("role %s of %s may not write", e.role(), e.account.name)
+		return fault.ReadOnly("role %s of %s may not write", e.role(), e.account.Name)
 	}
 	if e.request.ReadOnly {
 		return fault.ReadOnly("the request was sent as read-only")

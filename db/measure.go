@@ -38,7 +38,7 @@ func (s *session) measureStatement(x *sqlpb.Execute, use metric.Use) {
 	if len(text) > maxShownSQL {
 		text = strings.ToValidUTF8(text[:maxShownSQL], "")
 	}
-	n.log.Info("slow statement", "node", n.self.Node, "user", s.account.name, "session", shownID(s.id), "dur", use.Duration.Round(time.Microsecond),
+	n.log.Info("slow statement", "node", n.self.Node, "user", s.account.Name, "session", shownID(s.id), "dur", use.Duration.Round(time.Microsecond),
 		"waited", use.Waited.Round(time.Microsecond), "rows", use.Rows, "steps", use.Steps, "statements", len(x.Statements), "sql", text)
 }
 
@@ -78,5 +78,5 @@ func (s *session) statementsHere(context.Context, raft.Term, []string) (*table, 
 
 // whoami implements the verb that returns the user and the role of the session.
 func (s *session) whoami(context.Context, raft.Term, []string) (*table, *fault.Error) {
-	return &table{columns: []string{"user", "role"}, rows: [][]any{{s.account.name, s.role().String()}}}, nil
+	return &table{columns: []string{"user", "role"}, rows: [][]any{{s.account.Name, s.role().String()}}}, nil
 }

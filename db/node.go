@@ -16,6 +16,7 @@ import (
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/access"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/heal"
@@ -61,7 +62,6 @@ type Node struct {
 	fitness   sync.Mutex // guards unfit
 	unfit     bool       // the core knows that this node should not lead
 	heavy     heavyMemory
-	logins    logins
 	measured  *measure.Counters
 	// httpAddress is the URL of the node's HTTP server, or nil.
 	httpAddress atomic.Pointer[string]
@@ -85,6 +85,7 @@ type Node struct {
 	upgrader   *store.Upgrader
 	keyring    *trust.Keyring
 	trust      *trust.Keeper
+	access     *access.Checker
 
 	// opened is closed when all parts of the node are ready. Earlier messages and requests wait or are dropped.
 	opened   chan struct{}

@@ -58,7 +58,7 @@ func (s *session) relayTo(ctx context.Context, leader raft.ID) (*relay, error) {
 	defer cancel()
 	stream, err := s.node.cluster.OpenRelay(ctx, leader, &sqlpb.Hello{
 		Version: cluster.ProtocolVersion, Session: s.id[:], Level: s.level, Client: s.client,
-		OnBehalf: s.account.wire(),
+		OnBehalf: s.account.Wire(),
 	})
 	if err != nil {
 		return nil, err

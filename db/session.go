@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/rsqld/rsqld/db/internal/access"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
@@ -83,9 +84,9 @@ type session struct {
 	stream    stream
 	principal identity.Principal // identity of the client or the peer that opened the connection
 	limits    limits
-	account   account       // user of the session
-	lastRole  atomic.Uint32 // role of the user at the last check
-	relayed   bool          // the session is relayed by a peer; its requests are not relayed again
+	account   access.Account // user of the session
+	lastRole  atomic.Uint32  // role of the user at the last check
+	relayed   bool           // the session is relayed by a peer; its requests are not relayed again
 	peer      raft.ID
 	id        [16]byte
 	level     sqlpb.Level
@@ -199,14 +200,14 @@ func (s *session) initialize(ctx context.Context, hello *sqlpb.Hello) *fault.Err
 	if refused := s.authenticate(ctx, hello); refused != nil {
 		return refused
 	}
-	role, _ := s.node.userRole(&s.account) // authenticate has checked the error
+	role, _ := s.node.access.UserRole(&s.account) // authenticate has checked the error
 	s.lastRole.Store(uint32(role))
 	switch len(hello.Session) {
 	case 0:
-		s.id = s.node.newSessionID(s.account.name)
+		s.id = s.node.newSessionID(s.account.Name)
 	case len(s.id):
-		if s.id = [16]byte(hello.Session); s.id != withUserHash(s.account.name, s.id) {
-			return fault.Denied("the session is not one of %s: open a new one", s.account.name)
+		if s.id = [16]byte(hello.Session); s.id != withUserHash(s.account.Name, s.id) {
+			return fault.Denied("the session is not one of %s: open a new one", s.account.Name)
 		}
 	default:
 		return fault.Protocol("a session id has 16 bytes, not %d", len(hello.Session))
@@ -340,9 +341,9 @@ func (s *session) holdMemory(ctx context.Context, bytes int) *fault.Error {
 // caller returns the user and the address of the client for messages.
 func (s *session) caller() string {
 	if s.relayed {
-		return fmt.Sprintf("%s, through node %d", s.account.name, s.peer)
+		return fmt.Sprintf("%s, through node %d", s.account.Name, s.peer)
 	}
-	return s.account.name + " at " + s.remote
+	return s.account.Name + " at " + s.remote
 }
 
 // ID implements store.Owner.

@@ -132,7 +132,7 @@ func (s *session) sessionsHere(context.Context, raft.Term, []string) (*table, *f
 		if o.relayed {
 			relayed = 1
 		}
-		t.rows = append(t.rows, []any{shownID(o.id), o.account.name, o.remote, int64(s.node.self.Node), levelName(o.level), state,
+		t.rows = append(t.rows, []any{shownID(o.id), o.account.Name, o.remote, int64(s.node.self.Node), levelName(o.level), state,
 			time.Since(o.started).Round(time.Millisecond).String(), statement, gate, relayed})
 	}
 	return t, nil

@@ -55,7 +55,7 @@ func (s *session) token(ctx context.Context, term raft.Term, args []string) (*ta
 	case len(args) == 2 && args[0] == "revoke":
 		return s.revokeToken(ctx, term, args[1])
 	}
-	minted := &commandpb.MintToken{Uses: 1, Maker: s.account.name}
+	minted := &commandpb.MintToken{Uses: 1, Maker: s.account.Name}
 	lifetime := time.Duration(0)
 	for _, arg := range args {
 		key, value, _ := strings.Cut(arg, "=")

@@ -106,6 +106,13 @@ var floors = map[string]int{
 	"/db/internal/heal":           64,
 	"/db/internal/store":          65,
 	"/db/internal/trust":          66,
+	"/db/internal/disk":           62,
+	"/db/internal/disk":           62,
+	"/db/internal/cluster":        63,
+	"/db/internal/heal":           64,
+	"/db/internal/store":          65,
+	"/db/internal/trust":          66,
+	"/db/internal/access":         64,
 }
 
 // doors lists external packages that only some packages may import.
