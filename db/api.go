@@ -1,9 +1,11 @@
 package db
 
 import (
+	"context"
 	"crypto/tls"
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/join"
 	"github.com/rsqld/rsqld/db/restore"
 )
 
@@ -20,3 +22,9 @@ const MaxUploadPiece = restore.MaxPiece
 
 // Certificate returns the node's current certificate.
 func (n *Node) Certificate() *tls.Certificate { return &n.keyring.Identity().Certificate }
+
+// Init lets the node at address (host:port) create the cluster of the nodes that were started with the same join secret.
+// It returns when that node is a member. created is false if the cluster already existed.
+func Init(ctx context.Context, address, secret string) (cluster [16]byte, created bool, err error) {
+	return join.Init(ctx, address, secret)
+}

@@ -2,11 +2,14 @@ package db
 
 import (
 	"context"
+	"net"
 
+	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/internal/access"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/heal"
+	"github.com/rsqld/rsqld/db/internal/join"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/trust"
 )
@@ -79,4 +82,16 @@ func (n *Node) start() {
 // followLeader tells the sessions about changes of the leader.
 func (n *Node) followLeader(ctx context.Context) {
 	n.cluster.WatchLeader(ctx, n.announceLeader, n.dropStaleRelays)
+}
+
+// becomeMember fills an empty data directory by joining or founding a cluster.
+func (n *Node) becomeMember(ctx context.Context, conn net.PacketConn) (datadir.Node, error) {
+	joiner := join.New(join.Config{
+		Address: n.address, CreateLog: n.createLog, Dir: n.dir, Log: n.log, Secret: n.secret, Versions: n.versions,
+		CertificateLifetime: n.config.CertificateLifetime, Clock: n.config.Clock, DefaultName: n.config.DefaultName,
+		DialSocket: n.config.DialSocket, Join: n.config.Join, JoinSecret: n.config.JoinSecret,
+		Learner: n.config.Learner, Limits: n.config.Limits, Name: n.config.Name, Settings: n.config.Settings,
+		Token: n.config.Token, TokenWait: n.config.TokenWait,
+	})
+	return joiner.Run(ctx, conn)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/join"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
@@ -179,7 +180,7 @@ func joinFromElsewhere(ctx context.Context, n *Node) error {
 	if err != nil {
 		return err
 	}
-	answer, err := transport.Join(ctx, n.Address(), token, &joinpb.JoinRequest{Name: "newcomer", DefaultName: true, Version: joinVersion, Csr: request.CSR(),
+	answer, err := transport.Join(ctx, n.Address(), token, &joinpb.JoinRequest{Name: "newcomer", DefaultName: true, Version: join.Version, Csr: request.CSR(),
 		Address: "127.0.0.2:9", Learner: true, Executions: n.versions.Executions()}, fromElsewhere())
 	if err == nil && answer.Error != "" {
 		err = fmt.Errorf("the join was refused: %s", answer.Error)

@@ -3,13 +3,10 @@ package db
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -67,20 +64,4 @@ func (n *Node) hasChores() bool {
 		m, known := n.cluster.Member(p.ID)
 		return p.Learner && p.Alive && !p.CaughtUp && known && !m.Learner
 	})
-}
-
-// defaultName returns the default name of a node: preferred, or else the last element of its data directory.
-func defaultName(preferred, data string) (string, error) {
-	name := preferred
-	if name == "" {
-		path, err := filepath.Abs(data)
-		if err != nil {
-			return "", fmt.Errorf("finding the data directory: %w", err)
-		}
-		name = filepath.Base(path)
-	}
-	if strings.Trim(name, "0123456789/\\") == "" { // a number, or the root directory
-		name = "n" + strings.Trim(name, "/\\")
-	}
-	return name, cluster.CheckName(name)
 }

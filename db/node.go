@@ -20,6 +20,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/heal"
+	"github.com/rsqld/rsqld/db/internal/join"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/migrate"
 	"github.com/rsqld/rsqld/db/internal/store"
@@ -86,6 +87,7 @@ type Node struct {
 	keyring    *trust.Keyring
 	trust      *trust.Keeper
 	access     *access.Checker
+	joiner     *join.Joiner
 
 	// opened is closed when all parts of the node are ready. Earlier messages and requests wait or are dropped.
 	opened   chan struct{}
@@ -232,7 +234,7 @@ func (n *Node) listenLocal() net.Listener {
 // identify loads the identity of the node, or creates it by joining or founding a cluster.
 func (n *Node) identify(ctx context.Context, conn net.PacketConn) error {
 	var err error
-	if n.secret, err = readSecret(n.config.JoinSecret); err != nil {
+	if n.secret, err = join.ReadSecret(n.config.JoinSecret); err != nil {
 		return err
 	}
 	self, known, err := n.dir.Load()
@@ -254,12 +256,8 @@ func (n *Node) identify(ctx context.Context, conn net.PacketConn) error {
 	switch {
 	case known && n.secret.IsZero() && (len(n.config.Join) > 0 || n.config.Token != ""):
 		n.log.Info("the directory already contains a node: --join-token is not needed, and --join only if the node cannot find the others", "node", self.Node)
-	case !known && !n.secret.IsZero():
-		err = n.apply(ctx, conn)
-	case !known && len(n.config.Join) > 0:
-		err = n.join(ctx)
 	case !known:
-		err = n.foundCluster(n.address)
+		n.self, err = n.becomeMember(ctx, conn)
 	}
 	if err != nil {
 		return err
@@ -274,8 +272,8 @@ func (n *Node) identify(ctx context.Context, conn net.PacketConn) error {
 	return n.keyring.Load()
 }
 
-func (n *Node) walOptions(cluster identity.Cluster) wal.Options {
-	return wal.Options{Files: n.measured.TimeSyncs(n.config.LogFiles), Dir: n.dir.File("wal"), Cluster: cluster, Node: n.self.Node, Seed: rand.Uint64(),
+func (n *Node) walOptions(cluster identity.Cluster, node raft.ID) wal.Options {
+	return wal.Options{Files: n.measured.TimeSyncs(n.config.LogFiles), Dir: n.dir.File("wal"), Cluster: cluster, Node: node, Seed: rand.Uint64(),
 		SegmentSize: n.config.LogSegmentBytes}
 }
 

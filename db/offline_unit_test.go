@@ -19,6 +19,9 @@ import (
 // recoveryEntries is the number of entries that a recovery appends to the log: the configuration and a command.
 const recoveryEntries = 2
 
+// firstNode is the ID of the node that founds a cluster.
+const firstNode raft.ID = 1
+
 // survey reads the copy of a stopped node.
 func survey(t *testing.T, dir string) offline.Copy {
 	t.Helper()
@@ -39,11 +42,11 @@ func founderDirectory(t *testing.T) string {
 		t.Fatal(err)
 	}
 	c := survey(t, dir)
-	log, _, err := wal.Open(wal.Options{Dir: filepath.Join(dir, "wal"), Cluster: cluster, Node: founder, Seed: 1})
+	log, _, err := wal.Open(wal.Options{Dir: filepath.Join(dir, "wal"), Cluster: cluster, Node: firstNode, Seed: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	two, err := raft.Configuration{Voters: []raft.ID{founder, 77}}.AppendBinary(nil)
+	two, err := raft.Configuration{Voters: []raft.ID{firstNode, 77}}.AppendBinary(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -255,7 +258,7 @@ func TestRecoverDamagedLog(t *testing.T) {
 func TestSurveyOfForgottenEntries(t *testing.T) {
 	dir := founderDirectory(t)
 	before := survey(t, dir)
-	log, _, err := wal.Open(wal.Options{Dir: filepath.Join(dir, "wal"), Cluster: before.Cluster, Node: founder, Seed: 1})
+	log, _, err := wal.Open(wal.Options{Dir: filepath.Join(dir, "wal"), Cluster: before.Cluster, Node: firstNode, Seed: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

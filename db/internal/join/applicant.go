@@ -1,4 +1,4 @@
-package db
+package join
 
 import (
 	"context"
@@ -26,7 +26,7 @@ import (
 // Two applicants cannot create clusters at the same time: each first sets founding and then asks the others, so at least
 // one of them learns of the other.
 type applicant struct {
-	node     *Node
+	joiner   *Joiner
 	id       [16]byte // detects that an address is that of this process
 	founding atomic.Bool
 	found    chan struct{} // closed when the applicant must create the cluster
@@ -36,8 +36,8 @@ type applicant struct {
 const queryTime = 3 * time.Second
 
 // apply waits until the node is admitted to the cluster or has created it. It answers other applicants and Init on conn.
-func (n *Node) apply(ctx context.Context, conn net.PacketConn) error {
-	a := &applicant{node: n, found: make(chan struct{})}
+func (j *Joiner) apply(ctx context.Context, conn net.PacketConn) error {
+	a := &applicant{joiner: j, found: make(chan struct{})}
 	rand.Read(a.id[:])
 	endpoint, err := a.listen(conn)
 	if err != nil {
@@ -46,26 +46,26 @@ func (n *Node) apply(ctx context.Context, conn net.PacketConn) error {
 	joining, stop := context.WithCancel(ctx)
 	defer stop()
 	joined := make(chan error, 1)
-	go func() { joined <- n.join(joining) }()
+	go func() { joined <- j.joinCluster(joining) }()
 	select {
 	case err = <-joined:
 	case <-a.found:
 		stop()
 		if err = <-joined; err != nil && ctx.Err() == nil {
-			err = n.foundCluster(n.address)
+			err = j.foundCluster(j.address)
 		}
 	}
 	return errors.Join(err, endpoint.Close())
 }
 
 // logWaiting explains how the cluster is created. It is called if no address of --join belongs to a member.
-func (n *Node) logWaiting() {
-	command := "rsqld init " + n.address
-	if strings.HasPrefix(n.config.JoinSecret, "@") { // otherwise the environment contains the secret
-		command += " --join-secret " + n.config.JoinSecret
+func (j *Joiner) logWaiting() {
+	command := "rsqld init " + j.address
+	if strings.HasPrefix(j.joinSecret, "@") { // otherwise the environment contains the secret
+		command += " --join-secret " + j.joinSecret
 	}
-	n.log.Info("this node waits for its cluster: if it does not exist yet, create it with the command init on one node", "command", command,
-		"join", strings.Join(n.config.Join, ","))
+	j.log.Info("this node waits for its cluster: if it does not exist yet, create it with the command init on one node", "command", command,
+		"join", strings.Join(j.join, ","))
 }
 
 // listen answers join requests with a temporary certificate, which is not verified.
@@ -78,10 +78,9 @@ func (a *applicant) listen(conn net.PacketConn) (*transport.Endpoint, error) {
 	if err != nil {
 		return nil, fmt.Errorf("creating a temporary certificate: %w", err)
 	}
-	config := a.node.config
-	endpoint, err := transport.Listen(transport.Config{Conn: conn, KeepConn: true, Identity: id, Executions: a.node.versions.Executions(),
-		Incarnation: transport.Incarnation(config.Clock()), Limits: config.Limits, Logger: a.node.log,
-		JoinSecret: a.node.secret, OnJoin: a.answer})
+	endpoint, err := transport.Listen(transport.Config{Conn: conn, KeepConn: true, Identity: id, Executions: a.joiner.versions.Executions(),
+		Incarnation: transport.Incarnation(a.joiner.clock()), Limits: a.joiner.limits, Logger: a.joiner.log,
+		JoinSecret: a.joiner.secret, OnJoin: a.answer})
 	if err != nil {
 		return nil, fmt.Errorf("opening the endpoint: %w", err)
 	}
@@ -122,7 +121,7 @@ func (a *applicant) init(ctx context.Context) (cluster []byte, err error) {
 // findCluster returns the ID of the cluster to which an address of --join belongs, or nil if none does. It returns an
 // error if that is not certain.
 func (a *applicant) findCluster(ctx context.Context) (cluster []byte, err error) {
-	addresses := a.node.config.Join
+	addresses := a.joiner.join
 	answers, errs := make([]*joinpb.JoinAnswer, len(addresses)), make([]error, len(addresses))
 	var asking sync.WaitGroup
 	for i, address := range addresses {
@@ -146,14 +145,14 @@ func (a *applicant) findCluster(ctx context.Context) (cluster []byte, err error)
 }
 
 func (a *applicant) query(ctx context.Context, address string) (*joinpb.JoinAnswer, error) {
-	if address == a.node.address {
+	if address == a.joiner.address {
 		return &joinpb.JoinAnswer{Applicant: a.id[:]}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTime)
 	defer cancel()
 	for {
-		answer, err := transport.Ask(ctx, address, a.node.secret, &joinpb.JoinRequest{Version: joinVersion, Purpose: joinpb.JoinRequest_PURPOSE_QUERY},
-			transport.DialOptions{Socket: a.node.config.DialSocket})
+		answer, err := transport.Ask(ctx, address, a.joiner.secret, &joinpb.JoinRequest{Version: Version, Purpose: joinpb.JoinRequest_PURPOSE_QUERY},
+			transport.DialOptions{Socket: a.joiner.dialSocket})
 		if errors.Is(err, transport.ErrRefused) && task.Sleep(ctx, joinRetry) {
 			continue // a node refuses connections for a moment when it becomes a member
 		}
@@ -170,11 +169,11 @@ func Init(ctx context.Context, address, secret string) (id [16]byte, created boo
 	if err := cluster.CheckAddress("the address", address); err != nil {
 		return id, false, err
 	}
-	known, err := readSecret(secret)
+	known, err := ReadSecret(secret)
 	if err != nil {
 		return id, false, err
 	}
-	request := &joinpb.JoinRequest{Version: joinVersion, Purpose: joinpb.JoinRequest_PURPOSE_INIT}
+	request := &joinpb.JoinRequest{Version: Version, Purpose: joinpb.JoinRequest_PURPOSE_INIT}
 	for {
 		answer, err := transport.Ask(ctx, address, known, request, transport.DialOptions{})
 		switch {
