@@ -5,11 +5,13 @@ import (
 	"net"
 
 	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/access"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/join"
+	"github.com/rsqld/rsqld/db/internal/member"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/trust"
 )
@@ -62,6 +64,11 @@ func (n *Node) assemble() {
 	n.access = access.New(access.Config{
 		Clock: n.clock, Cluster: n.cluster, Engine: n.engine, Log: n.log, Replica: n.replica, Self: n.self,
 	})
+	n.members = member.New(member.Config{
+		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Endpoint: n.endpoint,
+		Engine: n.engine, Log: n.log, Replica: n.replica, Secret: n.secret, Self: n.self, Store: n.store,
+		Trust: n.trust, Upgrader: n.upgrader,
+	})
 }
 
 // start lets messages and requests reach the parts, and starts their background work.
@@ -70,7 +77,7 @@ func (n *Node) start() {
 	close(n.opened)
 	n.peers.Update()
 	for _, loop := range []func(context.Context){
-		n.followMembers, n.housekeeping, n.peers.Seek, n.followLeader, n.clock.Monitor,
+		n.followMembers, n.members.Run, n.peers.Seek, n.followLeader, n.clock.Monitor,
 		n.progress.Monitor, n.store.MaintainSpace, n.trust.Run, n.watchUsers,
 		n.healer.Run, n.uploads.RemoveAbandoned, n.healer.MonitorChains, n.upgrader.Run,
 	} {
@@ -94,4 +101,14 @@ func (n *Node) becomeMember(ctx context.Context, conn net.PacketConn) (datadir.N
 		Token: n.config.Token, TokenWait: n.config.TokenWait,
 	})
 	return joiner.Run(ctx, conn)
+}
+
+// followMembers updates the transport's peers when the members change, and checks for new authorities.
+func (n *Node) followMembers(ctx context.Context) {
+	var authorities []engine.Authority
+	n.cluster.Poll(ctx, func() bool {
+		n.peers.Update()
+		authorities = n.trust.NoticeAuthorities(authorities)
+		return false
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/member"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -67,7 +68,7 @@ func (n *Node) awaitMember(ctx context.Context, id raft.ID) string {
 	for connected := time.Now(); ; {
 		if id == n.self.Node || n.endpoint.Connected(id) {
 			connected = time.Now()
-		} else if time.Since(connected) > n.cluster.AnswerTimeout(progressTimeout) {
+		} else if time.Since(connected) > n.cluster.AnswerTimeout(member.ProgressTimeout) {
 			return "unreachable: it will follow after it reconnects"
 		}
 		known, err := n.trust.Authorities()

@@ -36,7 +36,7 @@ func (n *Node) onJoin(ctx context.Context, request *joinpb.JoinRequest, exporter
 	if !n.awaitOpen(ctx) {
 		return &joinpb.JoinAnswer{Error: errStarting.Error(), Retry: true}
 	}
-	return n.serveJoin(ctx, request, exporter)
+	return n.members.ServeJoin(ctx, request, exporter)
 }
 
 func (n *Node) onKey(from raft.ID, der []byte) error {

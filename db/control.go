@@ -269,7 +269,7 @@ func (n *Node) transferError(ctx context.Context, err error) *fault.Error {
 func (s *session) promote(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
 	id, failed := s.node.cluster.ParseMember(args[0])
 	if failed == nil {
-		failed = s.node.promoteMember(ctx, term, id)
+		failed = s.node.members.Promote(ctx, term, id)
 	}
 	return &table{}, failed
 }
@@ -277,7 +277,7 @@ func (s *session) promote(ctx context.Context, term raft.Term, args []string) (*
 func (s *session) demote(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
 	id, failed := s.node.cluster.ParseMember(args[0])
 	if failed == nil {
-		failed = s.node.demoteMember(ctx, term, id)
+		failed = s.node.members.Demote(ctx, term, id)
 	}
 	return &table{}, failed
 }
@@ -292,7 +292,7 @@ func (s *session) replace(ctx context.Context, term raft.Term, args []string) (*
 		return nil, failed
 	}
 	advice := s.node.removalAdvice(old)
-	return advice, s.node.replaceMember(ctx, term, old, fresh)
+	return advice, s.node.members.Replace(ctx, term, old, fresh)
 }
 
 func (s *session) remove(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
@@ -301,7 +301,7 @@ func (s *session) remove(ctx context.Context, term raft.Term, args []string) (*t
 		return nil, failed
 	}
 	advice := s.node.removalAdvice(id)
-	return advice, s.node.removeMember(ctx, term, id)
+	return advice, s.node.members.Remove(ctx, term, id)
 }
 
 // admit implements the verb by which a member relays a join request.
@@ -310,7 +310,7 @@ func (s *session) admit(ctx context.Context, term raft.Term, args []string) (*ta
 	if err := proto.Unmarshal([]byte(args[0]), &request); err != nil {
 		return nil, fault.Protocol("decoding the join request: %v", err)
 	}
-	answer, failed := s.node.admit(ctx, term, &request, []byte(args[1]))
+	answer, failed := s.node.members.Admit(ctx, term, &request, []byte(args[1]))
 	if failed != nil {
 		return nil, failed
 	}
@@ -333,5 +333,5 @@ func (s *session) announce(ctx context.Context, term raft.Term, args []string) (
 	if id != s.peer {
 		return nil, fault.Denied("node %d may not change the address of node %d", s.peer, id)
 	}
-	return &table{}, s.node.setAddress(ctx, term, id, args[1])
+	return &table{}, s.node.members.SetAddress(ctx, term, id, args[1])
 }

@@ -218,7 +218,7 @@ func pairOfNodes(t *testing.T, learner bool) (first *Node, second string) {
 	if !learner {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
-		failed := first.cluster.AtLeader(ctx, func(_ raft.ID, term raft.Term) *fault.Error { return first.removeMember(ctx, term, other.self.Node) })
+		failed := first.cluster.AtLeader(ctx, func(_ raft.ID, term raft.Term) *fault.Error { return first.members.Remove(ctx, term, other.self.Node) })
 		if failed != nil {
 			t.Fatal(failed)
 		}

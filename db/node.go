@@ -22,6 +22,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/join"
 	"github.com/rsqld/rsqld/db/internal/measure"
+	"github.com/rsqld/rsqld/db/internal/member"
 	"github.com/rsqld/rsqld/db/internal/migrate"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -87,7 +88,7 @@ type Node struct {
 	keyring    *trust.Keyring
 	trust      *trust.Keeper
 	access     *access.Checker
-	joiner     *join.Joiner
+	members    *member.Manager
 
 	// opened is closed when all parts of the node are ready. Earlier messages and requests wait or are dropped.
 	opened   chan struct{}

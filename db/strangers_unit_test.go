@@ -29,7 +29,7 @@ func FuzzJoinRequest(f *testing.F) {
 		if proto.Unmarshal(encoded, request) != nil {
 			return // package wire refuses the frame
 		}
-		if answer := n.serveJoin(t.Context(), request, make([]byte, 32)); answer.Error == "" || len(answer.Certificate) > 0 {
+		if answer := n.members.ServeJoin(t.Context(), request, make([]byte, 32)); answer.Error == "" || len(answer.Certificate) > 0 {
 			t.Errorf("the answer to %v is %v", request, answer)
 		}
 		if members := n.replica.Status().Configuration.Members(); len(members) != 1 {

@@ -93,6 +93,7 @@ var floors = map[string]int{
 	"/db/internal/trust":          66,
 	"/db/internal/access":         64,
 	"/db/internal/join":           64,
+	"/db/internal/member":         67,
 }
 
 // doors lists external packages that only some packages may import.

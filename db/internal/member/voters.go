@@ -1,4 +1,4 @@
-package db
+package member
 
 import (
 	"context"
@@ -16,39 +16,39 @@ import (
 
 // adjustVoters makes at most one change of the voters if this node is the leader. It returns the node that the change
 // concerns, and the error if it failed.
-func (n *Node) adjustVoters(ctx context.Context) (peer raft.ID, failed *fault.Error) {
-	ctx, cancel := n.cluster.Bounded(ctx) // long enough for the end of an open transaction
+func (mg *Manager) adjustVoters(ctx context.Context) (peer raft.ID, failed *fault.Error) {
+	ctx, cancel := mg.cluster.Bounded(ctx) // long enough for the end of an open transaction
 	defer cancel()
-	status := n.replica.Status()
+	status := mg.replica.Status()
 	if status.Role != raft.Leader || status.Transferring != 0 || status.Configuration.Joint() {
 		return 0, nil
 	}
-	fresh := n.readyLearner(&status)
+	fresh := mg.readyLearner(&status)
 	if fresh == 0 {
 		return 0, nil
 	}
-	target, after := n.engine.TargetVoters()
+	target, after := mg.engine.TargetVoters()
 	if target == 0 || len(status.Configuration.Voters) < target {
-		if failed = n.promote(ctx, fresh, 0); failed == nil {
-			n.log.Info("promoted a learner to voter", "peer", fresh)
+		if failed = mg.makeVoter(ctx, fresh, 0); failed == nil {
+			mg.log.Info("promoted a learner to voter", "peer", fresh)
 		}
 		return fresh, failed
 	}
-	away := n.missingVoter(&status, after)
+	away := mg.missingVoter(&status, after)
 	if away == 0 {
 		return 0, nil
 	}
-	if failed = n.swapVoter(ctx, fresh, away); failed == nil {
-		n.log.Warn("a learner has replaced a voter that was unreachable for too long", "peer", fresh, "away", away, "dur", after)
+	if failed = mg.swapVoter(ctx, fresh, away); failed == nil {
+		mg.log.Warn("a learner has replaced a voter that was unreachable for too long", "peer", fresh, "away", away, "dur", after)
 	}
 	return fresh, failed
 }
 
 // readyLearner returns a learner that can be promoted, or 0.
-func (n *Node) readyLearner(status *raft.Status) raft.ID {
+func (mg *Manager) readyLearner(status *raft.Status) raft.ID {
 	for _, peer := range status.Peers {
-		member, known := n.cluster.Member(peer.ID)
-		if status.Configuration.Learner(peer.ID) && known && !member.Learner && peer.CaughtUp && n.endpoint.Connected(peer.ID) {
+		member, known := mg.cluster.Member(peer.ID)
+		if status.Configuration.Learner(peer.ID) && known && !member.Learner && peer.CaughtUp && mg.endpoint.Connected(peer.ID) {
 			return peer.ID
 		}
 	}
@@ -57,11 +57,11 @@ func (n *Node) readyLearner(status *raft.Status) raft.ID {
 
 // missingVoter returns the voter that has been unreachable for the longest time and at least for after, or 0. A new
 // leader counts from its election.
-func (n *Node) missingVoter(status *raft.Status, after time.Duration) (away raft.ID) {
+func (mg *Manager) missingVoter(status *raft.Status, after time.Duration) (away raft.ID) {
 	longest := -1
 	for _, peer := range status.Peers {
 		silent := time.Duration(peer.SinceAck) * replica.Tick
-		if status.Configuration.Voter(peer.ID) && silent >= after && !n.endpoint.Connected(peer.ID) && peer.SinceAck > longest {
+		if status.Configuration.Voter(peer.ID) && silent >= after && !mg.endpoint.Connected(peer.ID) && peer.SinceAck > longest {
 			longest, away = peer.SinceAck, peer.ID
 		}
 	}
@@ -69,14 +69,14 @@ func (n *Node) missingVoter(status *raft.Status, after time.Duration) (away raft
 }
 
 // swapVoter promotes fresh and demotes away in one step.
-func (n *Node) swapVoter(ctx context.Context, fresh, away raft.ID) *fault.Error {
-	if failed := n.checkMajority(ctx, away, fresh); failed != nil {
+func (mg *Manager) swapVoter(ctx context.Context, fresh, away raft.ID) *fault.Error {
+	if failed := mg.checkMajority(ctx, away, fresh); failed != nil {
 		return failed
 	}
-	if failed := n.prepareVoter(ctx, fresh); failed != nil {
+	if failed := mg.prepareVoter(ctx, fresh); failed != nil {
 		return failed
 	}
-	return n.change(ctx, func(c raft.Configuration) (raft.Membership, bool) {
+	return mg.change(ctx, func(c raft.Configuration) (raft.Membership, bool) {
 		return raft.Membership{Promote: []raft.ID{fresh}, Demote: []raft.ID{away}}, c.Learner(fresh) && c.Voter(away)
 	})
 }

@@ -1,4 +1,4 @@
-package db
+package member
 
 import (
 	"context"
@@ -20,31 +20,31 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// serveJoin is the OnJoin callback of the transport. Any node accepts a join request, and the leader decides it,
+// ServeJoin is the OnJoin callback of the transport. Any node accepts a join request, and the leader decides it,
 // because it has the newest tokens, the authority's key, and the log. exporter binds the proof of the token to the TLS
 // connection of the joining node.
-func (n *Node) serveJoin(ctx context.Context, request *joinpb.JoinRequest, exporter []byte) *joinpb.JoinAnswer {
+func (mg *Manager) ServeJoin(ctx context.Context, request *joinpb.JoinRequest, exporter []byte) *joinpb.JoinAnswer {
 	switch {
 	case request.Purpose != joinpb.JoinRequest_PURPOSE_JOIN: // the cluster exists
-		return &joinpb.JoinAnswer{Cluster: n.clusterID[:]}
+		return &joinpb.JoinAnswer{Cluster: mg.clusterID[:]}
 	case request.Renew != 0:
-		return n.trust.RenewFor(request)
+		return mg.trust.RenewFor(request)
 	}
 	encoded, err := proto.Marshal(request)
 	if err != nil {
 		return &joinpb.JoinAnswer{Error: fmt.Sprintf("encoding the request: %v", err)}
 	}
 	var answer *joinpb.JoinAnswer
-	failed := n.cluster.AtLeader(ctx, func(leader raft.ID, term raft.Term) *fault.Error {
-		if leader == n.self.Node {
-			if failed := n.cluster.CatchUp(ctx); failed != nil {
+	failed := mg.cluster.AtLeader(ctx, func(leader raft.ID, term raft.Term) *fault.Error {
+		if leader == mg.self.Node {
+			if failed := mg.cluster.CatchUp(ctx); failed != nil {
 				return failed
 			}
 			var refused *fault.Error
-			answer, refused = n.admit(ctx, term, request, exporter)
+			answer, refused = mg.Admit(ctx, term, request, exporter)
 			return refused
 		}
-		rows, refused := n.cluster.Ask(ctx, leader, "admit", string(encoded), string(exporter))
+		rows, refused := mg.cluster.Ask(ctx, leader, "admit", string(encoded), string(exporter))
 		if refused != nil {
 			return refused
 		}
@@ -55,7 +55,7 @@ func (n *Node) serveJoin(ctx context.Context, request *joinpb.JoinRequest, expor
 		answer = &joinpb.JoinAnswer{Error: failed.Error(), Retry: joinAgain(failed)}
 	}
 	if answer.Error != "" && !answer.Retry {
-		n.log.Info("refused a join", "node", n.self.Node, "address", fault.ValidText(request.Address, fault.MaxLogged),
+		mg.log.Info("refused a join", "node", mg.self.Node, "address", fault.ValidText(request.Address, fault.MaxLogged),
 			"name", fault.ValidText(request.Name, fault.MaxLogged), "err", answer.Error)
 	}
 	return answer
@@ -79,16 +79,16 @@ func joinAgain(failed *fault.Error) bool {
 	return true
 }
 
-// admit decides a join request on the leader. It verifies the proof, proposes the entry that admits the node, adds the
+// Admit decides a join request on the leader. It verifies the proof, proposes the entry that admits the node, adds the
 // node as a learner, and signs its certificate. It may be repeated, because UseToken is idempotent for the same key.
-func (n *Node) admit(ctx context.Context, term raft.Term, request *joinpb.JoinRequest, exporter []byte) (*joinpb.JoinAnswer, *fault.Error) {
+func (mg *Manager) Admit(ctx context.Context, term raft.Term, request *joinpb.JoinRequest, exporter []byte) (*joinpb.JoinAnswer, *fault.Error) {
 	refuse := func(format string, args ...any) (*joinpb.JoinAnswer, *fault.Error) {
 		return &joinpb.JoinAnswer{Error: fmt.Sprintf(format, args...)}, nil
 	}
-	if err := n.checkRequest(request); err != nil {
+	if err := mg.checkRequest(request); err != nil {
 		return refuse("%v", err)
 	}
-	authority, err := n.trust.Signer()
+	authority, err := mg.trust.Signer()
 	if err != nil {
 		return refuse("%v", err)
 	}
@@ -96,13 +96,13 @@ func (n *Node) admit(ctx context.Context, term raft.Term, request *joinpb.JoinRe
 	if err != nil {
 		return refuse("%v", err)
 	}
-	if err := n.checkProof(request, exporter, key); err != nil {
+	if err := mg.checkProof(request, exporter, key); err != nil {
 		return refuse("%v", err)
 	}
-	if id := n.predecessor(request, key); id != 0 && (id == n.self.Node || n.endpoint.Connected(id)) {
+	if id := mg.predecessor(request, key); id != 0 && (id == mg.self.Node || mg.endpoint.Connected(id)) {
 		return &joinpb.JoinAnswer{Error: fmt.Sprintf("node %d has the same name and address and is still connected", id), Retry: true}, nil
 	}
-	result, failed := n.store.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_UseToken{UseToken: &commandpb.UseToken{
+	result, failed := mg.store.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_UseToken{UseToken: &commandpb.UseToken{
 		Id: request.TokenId, DefaultName: request.DefaultName,
 		Member: &commandpb.Member{Name: request.Name, Address: request.Address, Learner: request.Learner, PublicKey: key},
 	}}})
@@ -112,10 +112,10 @@ func (n *Node) admit(ctx context.Context, term raft.Term, request *joinpb.JoinRe
 	if result.Err != nil {
 		return refuse("%v", result.Err)
 	}
-	if failed := n.addLearner(ctx, result.Node); failed != nil {
+	if failed := mg.addLearner(ctx, result.Node); failed != nil {
 		return nil, failed
 	}
-	trusted, err := n.trust.Authorities()
+	trusted, err := mg.trust.Authorities()
 	if err != nil {
 		return refuse("%v", err)
 	}
@@ -124,18 +124,18 @@ func (n *Node) admit(ctx context.Context, term raft.Term, request *joinpb.JoinRe
 		return refuse("signing the certificate: %v", err)
 	}
 	keyHash := sha256.Sum256(key)
-	n.log.Info("admitted a node", "peer", result.Node, "address", request.Address, "learner", request.Learner,
+	mg.log.Info("admitted a node", "peer", result.Node, "address", request.Address, "learner", request.Learner,
 		"key", hex.EncodeToString(keyHash[:8]))
-	return &joinpb.JoinAnswer{Node: uint64(result.Node), Cluster: n.clusterID[:], Certificate: certificate,
-		Ca: trusted.DER(), Members: n.joinMembers(), Epoch: n.self.Epoch.String()}, nil
+	return &joinpb.JoinAnswer{Node: uint64(result.Node), Cluster: mg.clusterID[:], Certificate: certificate,
+		Ca: trusted.DER(), Members: mg.joinMembers(), Epoch: mg.self.Epoch.String()}, nil
 }
 
 // checkRequest returns an error if a request cannot be accepted from any node.
-func (n *Node) checkRequest(request *joinpb.JoinRequest) error {
+func (mg *Manager) checkRequest(request *joinpb.JoinRequest) error {
 	if request.Version > join.Version {
 		return fmt.Errorf("the joining node uses version %d of the join protocol, but this cluster supports version %d: use an older rsqld", request.Version, join.Version)
 	}
-	if inUse := n.upgrader.ExecutionInUse(); !slices.ContainsFunc(request.Executions, func(x *sqlpb.Execution) bool { return proto.Equal(x, inUse) }) {
+	if inUse := mg.upgrader.ExecutionInUse(); !slices.ContainsFunc(request.Executions, func(x *sqlpb.Execution) bool { return proto.Equal(x, inUse) }) {
 		return fmt.Errorf("the joining node cannot execute version %d, which this cluster uses: run the rsqld of the other nodes", inUse.Version)
 	}
 	if err := cluster.CheckAddress("the joiner's address", request.Address); err != nil {
@@ -145,22 +145,22 @@ func (n *Node) checkRequest(request *joinpb.JoinRequest) error {
 }
 
 // checkProof verifies the proof of a token or of the join secret in a request. key is the public key of the joining node.
-func (n *Node) checkProof(request *joinpb.JoinRequest, exporter, key []byte) error {
+func (mg *Manager) checkProof(request *joinpb.JoinRequest, exporter, key []byte) error {
 	if len(request.TokenId) == 0 {
-		if !n.secret.Verify(request, exporter) {
-			return fmt.Errorf("node %d, which is the leader, was started without this join secret", n.self.Node)
+		if !mg.secret.Verify(request, exporter) {
+			return fmt.Errorf("node %d, which is the leader, was started without this join secret", mg.self.Node)
 		}
 		return nil
 	}
 	var id [8]byte
 	copy(id[:], request.TokenId) // with another length the proof fails
-	token, known := n.engine.Token(id)
+	token, known := mg.engine.Token(id)
 	if !known || !identity.VerifyProof(token.Key, request, exporter) {
 		return engine.ErrTokenUnknown
 	}
 	// A node that was admitted but did not receive the answer repeats its request. The token may have expired in the
 	// meantime.
-	if err := token.Ended(n.clock.TokenTime()); err != nil && n.cluster.MemberWithKey(key) == 0 {
+	if err := token.Ended(mg.clock.TokenTime()); err != nil && mg.cluster.MemberWithKey(key) == 0 {
 		return err
 	}
 	return nil
@@ -168,8 +168,8 @@ func (n *Node) checkProof(request *joinpb.JoinRequest, exporter, key []byte) err
 
 // predecessor returns the member with the name and the address of a joining node, or 0. It has lost its data directory,
 // unless the new node has the wrong address.
-func (n *Node) predecessor(request *joinpb.JoinRequest, key []byte) raft.ID {
-	for _, m := range n.engine.Members() {
+func (mg *Manager) predecessor(request *joinpb.JoinRequest, key []byte) raft.ID {
+	for _, m := range mg.engine.Members() {
 		if m.Name == request.Name && m.Address == request.Address && !slices.Equal(m.PublicKey, key) {
 			return m.ID
 		}
@@ -177,8 +177,8 @@ func (n *Node) predecessor(request *joinpb.JoinRequest, key []byte) raft.ID {
 	return 0
 }
 
-func (n *Node) joinMembers() (members []*joinpb.Member) {
-	for _, m := range n.cluster.Members() {
+func (mg *Manager) joinMembers() (members []*joinpb.Member) {
+	for _, m := range mg.cluster.Members() {
 		members = append(members, &joinpb.Member{Id: uint64(m.ID), Name: m.Name, Address: m.Address, Learner: m.Learner})
 	}
 	return members

@@ -1,0 +1,141 @@
+package member
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/store"
+	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/db/internal/trust"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/raft/replica"
+	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/identity"
+)
+
+// Config contains what a Manager depends on.
+type Config struct {
+	Address   string
+	Clock     *cluster.Clock
+	Cluster   *cluster.Cluster
+	ClusterID identity.Cluster
+	Endpoint  *transport.Endpoint
+	Engine    *engine.Engine
+	Log       *slog.Logger
+	Replica   *replica.Replica
+	Secret    identity.Secret
+	Self      datadir.Node
+	Store     *store.Store
+	Trust     *trust.Keeper
+	Upgrader  *store.Upgrader
+}
+
+// Manager admits nodes and changes the members while this node is the leader, and publishes this node's address.
+type Manager struct {
+	address   string
+	clock     *cluster.Clock
+	cluster   *cluster.Cluster
+	clusterID identity.Cluster
+	endpoint  *transport.Endpoint
+	engine    *engine.Engine
+	log       *slog.Logger
+	replica   *replica.Replica
+	secret    identity.Secret
+	self      datadir.Node
+	store     *store.Store
+	trust     *trust.Keeper
+	upgrader  *store.Upgrader
+}
+
+// New returns a Manager. It starts no goroutine.
+func New(c Config) *Manager {
+	return &Manager{
+		address: c.Address, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, endpoint: c.Endpoint,
+		engine: c.Engine, log: c.Log, replica: c.Replica, secret: c.Secret, self: c.Self, store: c.Store,
+		trust: c.Trust, upgrader: c.Upgrader,
+	}
+}
+
+const (
+	// choreTimeout limits one attempt to publish an address. choreDelay is the delay after a task of housekeeping that
+	// failed or changed something: a failed attempt rarely succeeds immediately, and a change must first be applied on
+	// this node.
+	choreTimeout = 2 * time.Second
+	choreDelay   = 500 * time.Millisecond
+)
+
+// Run publishes a changed address of this node. On the leader it also changes the voters and the table of members. Both wait for the
+// cluster, whereas followMembers creates the connections that they need and therefore runs in another goroutine.
+func (mg *Manager) Run(ctx context.Context) {
+	logged := "" // the last logged error; repetitions are not logged
+	mg.cluster.Poll(ctx, func() bool {
+		bounded, cancel := context.WithTimeout(ctx, mg.cluster.AnswerTimeout(choreTimeout))
+		announced := mg.announce(bounded)
+		failed := mg.deleteRemoved(bounded)
+		cancel()
+		var peer raft.ID
+		if failed == nil {
+			peer, failed = mg.adjustVoters(ctx)
+		}
+		if failed != nil && ctx.Err() == nil {
+			if text := fmt.Sprint(peer, failed); text != logged {
+				logged = text
+				mg.log.Info("could not change the members yet", "peer", peer, "err", failed)
+			}
+		}
+		if announced || failed != nil {
+			task.Sleep(ctx, choreDelay) // poll returns if ctx has ended
+		}
+		return mg.hasChores()
+	})
+}
+
+// hasChores reports whether housekeeping waits to publish this node's address, or for a learner that is catching up.
+func (mg *Manager) hasChores() bool {
+	if self, known := mg.cluster.Member(mg.self.Node); known && self.Address != mg.address {
+		return true
+	}
+	return slices.ContainsFunc(mg.replica.Status().Peers, func(p raft.PeerStatus) bool {
+		m, known := mg.cluster.Member(p.ID)
+		return p.Learner && p.Alive && !p.CaughtUp && known && !m.Learner
+	})
+}
+
+// announce publishes this node's address if the table of members contains another one. It reports whether it has
+// changed the table.
+func (mg *Manager) announce(ctx context.Context) bool {
+	member, known := mg.cluster.Member(mg.self.Node)
+	if !known || len(mg.engine.Members()) == 0 || member.Address == mg.address || !mg.endpoint.Active() {
+		return false
+	}
+	failed := mg.cluster.AtLeader(ctx, func(leader raft.ID, term raft.Term) *fault.Error {
+		if leader == mg.self.Node {
+			return mg.SetAddress(ctx, term, mg.self.Node, mg.address)
+		}
+		_, failed := mg.cluster.Ask(ctx, leader, "announce", fmt.Sprint(uint64(mg.self.Node)), mg.address)
+		return failed
+	})
+	if failed == nil {
+		mg.log.Info("published a new address", "node", mg.self.Node, "address", mg.address, "before", member.Address)
+	}
+	return failed == nil
+}
+
+func (mg *Manager) SetAddress(ctx context.Context, term raft.Term, id raft.ID, address string) *fault.Error {
+	member, known := mg.cluster.Member(id)
+	if !known {
+		return fault.Protocol("there is no node %d", id)
+	}
+	if member.Address == address {
+		return nil // a repeated request whose first answer was lost
+	}
+	member.Address = address
+	return mg.store.Change(ctx, term, setMember(member, false))
+}
