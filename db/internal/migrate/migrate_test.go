@@ -101,6 +101,30 @@ func TestRestoreNeedsItsFile(t *testing.T) {
 	refused(t, dir, files[0])
 }
 
+// appendCommand appends the command that choose returns for the entries of a log.
+func appendCommand(t *testing.T, dir string, choose func([]raft.Entry) []byte) {
+	owner, err := wal.Inspect(wal.OS(), filepath.Join(dir, "wal"))
+	check(t, err)
+	log, found, err := wal.Open(wal.Options{Dir: filepath.Join(dir, "wal"), Cluster: owner.Cluster, Node: owner.Node})
+	check(t, err)
+	last := found.Log.Last
+	entries, err := log.Entries(1, last.Index, readBytes)
+	check(t, err)
+	entry := raft.Entry{ID: raft.EntryID{Term: last.Term, Index: last.Index + 1}, Kind: raft.EntryCommand, Data: choose(entries)}
+	check(t, errors.Join(log.Append(&raft.Write{Seq: 1, HardState: found.HardState, Entries: []raft.Entry{entry}}), log.Close()))
+}
+
+// The database knows the session of a write that it has applied, so a repetition in the log has no effect.
+func TestRepetitionOfAnAppliedWrite(t *testing.T) {
+	stores := Unpack(t)
+	dir := filepath.Join(stores, "single")
+	appendCommand(t, dir, func(entries []raft.Entry) []byte {
+		return entries[slices.IndexFunc(entries, func(e raft.Entry) bool { return strings.Contains(string(e.Data), "DELETE FROM vals") })].Data
+	})
+	check(t, start(t, dir))
+	SameRows(t, dir, filepath.Join(stores, "single.sqlite"))
+}
+
 // An entry whose result in the first release is not known stops the migration.
 func TestUncertainEntry(t *testing.T) {
 	encode := func(c *commandpb.Command) []byte {
@@ -121,12 +145,7 @@ func TestUncertainEntry(t *testing.T) {
 		"snippet()":               script("INSERT INTO repeated SELECT snippet(texts, 0, '', '', '', 1) FROM texts('dice')"),
 	} {
 		dir := filepath.Join(Unpack(t), "single")
-		owner, err := wal.Inspect(wal.OS(), filepath.Join(dir, "wal"))
-		check(t, err)
-		log, found, err := wal.Open(wal.Options{Dir: filepath.Join(dir, "wal"), Cluster: owner.Cluster, Node: owner.Node})
-		check(t, err)
-		entry := raft.Entry{ID: raft.EntryID{Term: found.Log.Last.Term, Index: found.Log.Last.Index + 1}, Kind: raft.EntryCommand, Data: data}
-		check(t, errors.Join(log.Append(&raft.Write{Seq: 1, HardState: found.HardState, Entries: []raft.Entry{entry}}), log.Close()))
+		appendCommand(t, dir, func([]raft.Entry) []byte { return data })
 		refused(t, dir, says)
 	}
 }

@@ -83,7 +83,7 @@ func (w *world) expect(program, node, rows string, acknowledged int) {
 }
 
 // A single node converts its directory when it starts, also if it is killed again and again, ever later, while it does so.
-// The old credential and the old tokens work, and the old authority can be replaced.
+// The old credential and the old tokens work, and they can be replaced and revoked.
 func TestSingleNode(t *testing.T) {
 	w := newWorld(t)
 	program := w.current()
@@ -117,6 +117,11 @@ func TestSingleNode(t *testing.T) {
 	w.copy("single/admin.pem", "old.pem")
 	w.client(program, "single", "ca", "rotate")
 	w.run(program, "nodes", "--addr", w.address("voter"), "--cred", "old.pem")
+	w.run(program, "user", "add", "second", "--role", "admin", "--addr", w.address("single"), "--cred", "old.pem")
+	w.run(program, "user", "revoke", "admin", "--data", "single")
+	if _, err := release.Run(w.dir, program, "nodes", "--addr", w.address("single"), "--cred", "old.pem"); err == nil || !strings.Contains(err.Error(), "revoked") {
+		t.Errorf("the revoked admin.pem: %v", err)
+	}
 }
 
 // converted reports whether a migration has ended, which removes the files of restores.
