@@ -12,7 +12,6 @@ import (
 	"github.com/rsqld/rsqld/db/dump"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
-	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -113,13 +112,7 @@ func (x *export) fresh(ctx context.Context, level []string) *fault.Error {
 	if len(level) > 0 && level[0] != "" {
 		return fault.Protocol("the level must be %q or empty, not %.64q", levelLocal, level[0])
 	}
-	return x.waitNewest(ctx)
-}
-
-// waitNewest waits until this node has applied all entries that are committed now.
-func (s *session) waitNewest(ctx context.Context) *fault.Error {
-	e := &execution{session: s, request: new(sqlpb.Execute), level: sqlpb.Level_LEVEL_LINEARIZABLE}
-	return s.node.cluster.AtLeader(ctx, func(raft.ID, raft.Term) *fault.Error { return e.waitFresh(ctx) })
+	return x.node.progress.AwaitNewest(ctx)
 }
 
 // prepare makes the copy and sends its progress as the first result. The error may concern the copy or the session.

@@ -78,7 +78,7 @@ func (s *session) firstChange(ctx context.Context, args []string) (uint64, *faul
 		return next, nil
 	}
 	if from > next {
-		if failed := s.waitNewest(ctx); failed != nil {
+		if failed := s.node.progress.AwaitNewest(ctx); failed != nil {
 			return 0, failed
 		}
 		if last := s.node.engine.Applied(); from > uint64(last)+1 {

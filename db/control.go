@@ -103,7 +103,7 @@ func (s *session) control(ctx context.Context, c *sqlpb.Control) *sqlpb.ServerFr
 	case !v.bytes && slices.ContainsFunc(args, func(arg string) bool { return !utf8.ValidString(arg) }):
 		return fault.Frame(c.Id, fault.Protocol("the arguments of %s must be valid UTF-8", c.Verb))
 	}
-	if v.leader && s.opened != nil {
+	if v.leader && s.inTransaction() {
 		return s.failed(c.Id, fault.Protocol("%s cannot run inside a transaction: commit it or roll it back first", c.Verb))
 	}
 	s.setStatement("." + c.Verb)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
@@ -89,7 +88,7 @@ func (e *execution) run(ctx context.Context) *fault.Error {
 		return refused
 	}
 	e.out = output{session: e.session, request: e.request.Id}
-	if e.opened != nil || e.request.InTransaction {
+	if e.inTransaction() || e.request.InTransaction {
 		return e.transact(ctx)
 	}
 	write, failed := e.classify(ctx)
@@ -118,22 +117,22 @@ func (e *execution) run(ctx context.Context) *fault.Error {
 	if failed == nil && !write && e.level != sqlpb.Level_LEVEL_STRONG {
 		return e.readLocally(ctx)
 	}
-	err := e.runAtLeader(ctx, write, failed)
+	err := e.routeToLeader(ctx, write, failed)
 	if err != nil && err.NotExecuted() && failed != nil && e.level == sqlpb.Level_LEVEL_LOCAL {
 		return failed // level local requires only the data of this node
 	}
 	return err
 }
 
-// runAtLeader executes the request on the leader, which may be this node. failed is the error of preparing its text on
+// routeToLeader executes the request on the leader, which may be this node. unprepared is the error of preparing its text on
 // this node, or nil.
-func (e *execution) runAtLeader(ctx context.Context, write bool, failed *fault.Error) *fault.Error {
+func (e *execution) routeToLeader(ctx context.Context, write bool, unprepared *fault.Error) *fault.Error {
 	return e.hold(ctx, func(leader raft.ID, term raft.Term) *fault.Error {
 		var refused *fault.Error
 		if e.elsewhere = leader != e.node.self.Node; !e.elsewhere {
-			refused = e.runAsLeader(ctx, term, write, failed)
+			refused = e.runAsLeader(ctx, term, write, unprepared)
 		} else {
-			refused = e.relayRequest(ctx, leader, failed != nil || write)
+			refused = e.relayRequest(ctx, leader, unprepared != nil || write)
 		}
 		return e.attemptError(ctx, refused)
 	})
@@ -177,11 +176,11 @@ func (e *execution) relayRequest(ctx context.Context, leader raft.ID, mayWrite b
 	return failed
 }
 
-// runAsLeader executes the request on this node, which is the leader. failed is the error of preparing its text, or
+// runAsLeader executes the request on this node, which is the leader. unprepared is the error of preparing its text, or
 // nil. Such an error is final only after this node has applied its whole log: a new leader may not have applied all
 // committed entries yet. They may contain a table that the text needs, or the request itself if it was sent before.
-func (e *execution) runAsLeader(ctx context.Context, term raft.Term, write bool, failed *fault.Error) *fault.Error {
-	if failed == nil {
+func (e *execution) runAsLeader(ctx context.Context, term raft.Term, write bool, unprepared *fault.Error) (failed *fault.Error) {
+	if unprepared == nil {
 		if failed = e.runLocally(ctx, term, write); !e.failedToPrepare(failed) {
 			return failed
 		}
@@ -279,25 +278,16 @@ func (e *execution) mayWrite() *fault.Error {
 // error, the client's next statements must not run with foreign keys enabled.
 func (e *execution) classify(ctx context.Context) (write bool, failed *fault.Error) {
 	e.values, e.reads = nil, false
-	for i, statement := range e.request.Statements {
-		for text := statement.Sql; text != ""; {
-			if ctx.Err() != nil {
-				return false, fault.Ended(ctx)
-			}
-			piece, rest, err := e.node.engine.Next(ctx, text)
-			if err != nil {
-				return false, prepareError(ctx, i, text, err)
-			}
-			if piece.Class == engine.Write {
-				e.single = len(e.request.Statements) == 1 && len(text) == len(statement.Sql) && strings.TrimSpace(rest) == ""
-				return true, nil
-			}
-			e.updateValues(piece)
-			e.reads = e.reads || piece.Class == engine.Read && !piece.SetsSession()
-			text = rest
+	all := e.statements()
+	for all.next(ctx) {
+		if all.piece.Class == engine.Write {
+			e.single = all.alone()
+			return true, nil
 		}
+		e.updateValues(all.piece)
+		e.reads = e.reads || !all.piece.SetsSession()
 	}
-	return false, nil
+	return false, all.failed
 }
 
 // prepareErrorClasses are the classes of errors from preparing a text. None is final on a node whose log is behind: a
@@ -367,15 +357,18 @@ func (e *execution) runLocally(ctx context.Context, term raft.Term, write bool) 
 		return e.write(ctx, term, nil, &commandpb.Script{Statements: e.request.Statements})
 	}
 	defer func() {
-		e.closePin(e.pin)
+		e.node.closePin(e.pin)
 		e.pin = nil
 	}()
 	e.values = nil
-	for i, statement := range e.request.Statements {
-		if err := e.runStatements(ctx, term, statement); err != nil {
-			e.release() // the results of earlier statements remain valid
-			return fault.AtStatement(i, statement.Sql, err).After(e.done, e.wrote)
-		}
+	all := e.statements()
+	var failed *fault.Error
+	for failed == nil && all.next(ctx) {
+		failed = e.runStatement(ctx, term, &all)
+	}
+	if failed = cmp.Or(failed, all.failed); failed != nil {
+		e.release() // the results of earlier statements remain valid
+		return fault.AtStatement(all.index(), all.texts[all.index()].Sql, failed).After(e.done, e.wrote)
 	}
 	if e.last == nil { // only comments
 		return e.finish(&sqlpb.Done{Index: uint64(e.node.replica.Applied())})
@@ -391,58 +384,40 @@ func (e *execution) runLocally(ctx context.Context, term raft.Term, write bool) 
 func (e *execution) compile(ctx context.Context) *fault.Error {
 	before := e.values
 	e.values = nil
-	for i, statement := range e.request.Statements {
-		for text := statement.Sql; text != ""; {
-			piece, rest, err := e.node.engine.Next(ctx, text)
-			if err != nil {
-				return prepareError(ctx, i, text, err)
-			}
-			if piece.Vacuum {
-				return prepareError(ctx, i, text, engine.ErrVacuum)
-			}
-			if piece.ChangesSchema {
-				e.values = before
-				return nil
-			}
-			e.updateValues(piece)
-			text = rest
+	all := e.statements()
+	for all.next(ctx) {
+		if all.piece.Vacuum {
+			return prepareError(ctx, all.index(), all.text, engine.ErrVacuum)
 		}
+		if all.piece.ChangesSchema {
+			break
+		}
+		e.updateValues(all.piece)
 	}
-	e.values = before
-	return nil
+	if all.failed == nil {
+		e.values = before
+	}
+	return all.failed
 }
 
-// runStatements executes the statements of one text in order.
-func (e *execution) runStatements(ctx context.Context, term raft.Term, statement *sqlpb.Statement) *fault.Error {
-	text, args := statement.Sql, engine.NewArguments(statement)
-	for text != "" {
-		if ctx.Err() != nil {
-			return fault.Ended(ctx)
-		}
-		piece, rest, err := e.node.engine.Next(ctx, text)
-		if err != nil {
-			return prepareError(ctx, 0, text, err)
-		}
-		text = rest
-		if piece.Class == engine.Empty {
-			continue
-		}
-		e.updateValues(piece)
-		row, err := args.Take(piece.Parameters, rest == "")
-		if err != nil {
-			return prepareError(ctx, 0, piece.SQL, err)
-		}
-		var failed *fault.Error
-		if piece.Class == engine.Read {
-			failed = e.read(ctx, piece.SQL, row)
-		} else if failed = e.mayWrite(); failed == nil && piece.Vacuum {
-			failed = e.vacuum(ctx, term)
-		} else if failed == nil {
-			failed = e.write(ctx, term, e.values, &commandpb.Script{Statements: []*sqlpb.Statement{{Sql: piece.SQL, Args: row}}})
-		}
-		if failed != nil {
-			return fault.AtStatement(0, piece.SQL, failed)
-		}
+// runStatement executes the current statement as a read or a log entry of its own.
+func (e *execution) runStatement(ctx context.Context, term raft.Term, all *statements) *fault.Error {
+	piece := all.piece
+	e.updateValues(piece)
+	row, err := all.arguments()
+	if err != nil {
+		return prepareError(ctx, all.index(), piece.SQL, err)
+	}
+	var failed *fault.Error
+	if piece.Class == engine.Read {
+		failed = e.read(ctx, piece.SQL, row)
+	} else if failed = e.mayWrite(); failed == nil && piece.Vacuum {
+		failed = e.vacuum(ctx, term)
+	} else if failed == nil {
+		failed = e.write(ctx, term, e.values, &commandpb.Script{Statements: []*sqlpb.Statement{{Sql: piece.SQL, Args: row}}})
+	}
+	if failed != nil {
+		return fault.AtStatement(all.index(), piece.SQL, failed)
 	}
 	return nil
 }

@@ -226,7 +226,7 @@ func (e *execution) read(ctx context.Context, sql string, args []byte) *fault.Er
 	if e.request.Atomic && !isSingleStatement(e.request.Statements) {
 		if e.pin == nil {
 			var failed *fault.Error
-			if e.pin, failed = e.takePin(ctx, e.sessionValues()); failed != nil {
+			if e.pin, failed = e.node.takePin(ctx, e.sessionValues()); failed != nil {
 				return failed
 			}
 		}
@@ -438,7 +438,7 @@ func (e *execution) updateValues(p engine.Piece) {
 
 // changedValues returns the session values for the client, or nil if the client has them.
 func (e *execution) changedValues() *sqlpb.SessionValues {
-	if e.values == nil && (e.opened != nil || e.request.InTransaction || e.request.SessionValues != nil) {
+	if e.values == nil && (e.inTransaction() || e.request.InTransaction || e.request.SessionValues != nil) {
 		return nil
 	}
 	return e.sessionValues().Message()

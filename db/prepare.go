@@ -14,21 +14,18 @@ import (
 // the statements up to the first write, because later ones may depend on it. In a transaction that has begun to write, the
 // leader checks the text, because only that node has the transaction's changes.
 func (s *session) prepare(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
+	if s.tx != nil {
+		return s.tx.prepare(ctx, id, args[0])
+	}
+	return s.prepareOutside(ctx, id, args[0])
+}
+
+// prepareOutside is prepare without the changes of a transaction.
+func (s *session) prepareOutside(ctx context.Context, id uint64, text string) *sqlpb.ServerFrame {
 	answer := func(first *engine.Piece, failed *fault.Error) *sqlpb.ServerFrame {
 		return s.answer(id)(description(first), failed)
 	}
-	call := relayCall{session: s, id: id, frame: cluster.ControlFrame(id, "prepare", args...)}
-	if o := s.opened; o != nil && o.local != nil {
-		defer o.local.Work()()
-		return answer(checkText(ctx, o.local.Body, args[0]))
-	} else if o != nil && o.remote != nil {
-		call.only = o.remote
-		if failed := call.run(ctx, o.remote.leader); failed != nil {
-			return answer(nil, failed)
-		}
-		return call.last
-	}
-	first, failed := checkText(ctx, s.node.engine, args[0])
+	first, failed := checkText(ctx, s.node.engine, text)
 	switch {
 	case failed == nil:
 		return answer(first, nil)
@@ -36,7 +33,7 @@ func (s *session) prepare(ctx context.Context, id uint64, args []string) *sqlpb.
 		if behind := s.node.cluster.CatchUp(ctx); behind != nil {
 			return answer(nil, behind)
 		}
-		return answer(checkText(ctx, s.node.engine, args[0]))
+		return answer(checkText(ctx, s.node.engine, text))
 	}
 	// This node may be behind, so the leader decides if there is one.
 	var last *sqlpb.ServerFrame
@@ -45,9 +42,10 @@ func (s *session) prepare(ctx context.Context, id uint64, args []string) *sqlpb.
 			if behind := s.node.cluster.CatchUp(ctx); behind != nil {
 				return behind
 			}
-			last = answer(checkText(ctx, s.node.engine, args[0]))
+			last = answer(checkText(ctx, s.node.engine, text))
 			return nil
 		}
+		call := relayCall{session: s, id: id, frame: cluster.ControlFrame(id, "prepare", text)}
 		failed := call.run(ctx, leader)
 		last = call.last
 		return failed
@@ -62,22 +60,19 @@ func (s *session) prepare(ctx context.Context, id uint64, args []string) *sqlpb.
 }
 
 // checkText returns the first statement of a text, or nil if the text has none. It returns an error if a statement
-// cannot be prepared by in, which is the engine or a transaction. It does not check statements after the first write.
-func checkText(ctx context.Context, in interface {
-	Next(context.Context, string) (engine.Piece, string, error)
-}, text string) (first *engine.Piece, failed *fault.Error) {
-	for text != "" {
-		piece, rest, err := in.Next(ctx, text)
-		if err != nil {
-			return nil, prepareError(ctx, 0, text, err)
+// cannot be prepared. It does not check statements after the first write.
+func checkText(ctx context.Context, in preparer, text string) (first *engine.Piece, failed *fault.Error) {
+	all := statements{in: in, texts: []*sqlpb.Statement{{Sql: text}}}
+	for all.next(ctx) {
+		if first == nil {
+			first = new(all.piece)
 		}
-		if first == nil && piece.Class != engine.Empty {
-			first = &piece
-		}
-		if piece.Class == engine.Write {
+		if all.piece.Class == engine.Write {
 			break
 		}
-		text = rest
+	}
+	if all.failed != nil {
+		return nil, all.failed
 	}
 	return first, nil
 }

@@ -36,7 +36,7 @@ const (
 // SHA-256 hash and the size of the file. Between members, the third argument is the step. Each step returns its
 // progress as a result with one row per second. The last Done contains the index of the entry.
 func (s *session) restore(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
-	if s.opened != nil {
+	if s.inTransaction() {
 		return s.failed(id, fault.Protocol("restore cannot run inside a transaction: commit it or roll it back first"))
 	}
 	_, failed := store.ParseFile(args[0], args[1])

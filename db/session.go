@@ -94,10 +94,13 @@ type session struct {
 	remote    string // address of the client, or of the peer that relays the session
 	started   time.Time
 	stop      context.CancelCauseFunc
-	// opened is the session's transaction, or nil. heldBytes is the part of the user's memory that the current answer
-	// occupies. Only the goroutine that executes the requests uses them.
-	opened    *openTransaction
-	heldBytes int
+	// tx is the session's transaction, or nil. deferred is instead the Begin of one that has executed no statement, and holds
+	// neither the write lock nor a snapshot. stopProbes ends the probes of a client that holds the write lock. heldBytes is the
+	// part of the user's memory that the current answer occupies. Only the goroutine that executes the requests uses them.
+	tx         transaction
+	deferred   *sqlpb.Begin
+	stopProbes func()
+	heldBytes  int
 	// heavy reports whether the session's newest write was heavy. The next one is then tried first, because programs often
 	// repeat a statement with other values. Only the goroutine that executes the requests uses it.
 	heavy bool

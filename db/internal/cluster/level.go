@@ -1,0 +1,81 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// Await waits until this node has the data that a read at a level requires. minIndex is the newest entry that the session has
+// seen, and maxStalenessMs limits the age of the data at level local unless it is 0.
+func (pr *Progress) Await(ctx context.Context, level sqlpb.Level, minIndex uint64, maxStalenessMs uint32) *fault.Error {
+	switch level {
+	case sqlpb.Level_LEVEL_LOCAL:
+		return pr.checkStaleness(ctx, time.Duration(maxStalenessMs)*time.Millisecond)
+	case sqlpb.Level_LEVEL_SESSION:
+		return pr.waitApplied(ctx, raft.Index(minIndex))
+	}
+	return pr.readIndex(ctx)
+}
+
+// AwaitNewest waits until this node has applied all entries that are committed now, also during an election.
+func (pr *Progress) AwaitNewest(ctx context.Context) *fault.Error {
+	return pr.cluster.AtLeader(ctx, func(raft.ID, raft.Term) *fault.Error { return pr.readIndex(ctx) })
+}
+
+// readIndex requests a read index from the leader and waits until this node has applied it.
+func (pr *Progress) readIndex(ctx context.Context) *fault.Error {
+	bounded, cancel := pr.cluster.Bounded(ctx)
+	defer cancel()
+	index, err := pr.replica.ReadIndex(bounded)
+	switch {
+	case err == nil:
+		return pr.waitApplied(ctx, index)
+	case ctx.Err() != nil:
+		return fault.Ended(ctx)
+	case errors.Is(err, raft.ErrBusy):
+		return fault.Busy("too many reads wait for a quorum")
+	}
+	return pr.cluster.NoQuorum()
+}
+
+// checkStaleness returns an error if the data of this node are older than the client's max_staleness permits.
+func (pr *Progress) checkStaleness(ctx context.Context, bound time.Duration) *fault.Error {
+	if bound == 0 {
+		return nil
+	}
+	if err := pr.CheckAge(ctx, bound, pr.cluster.timeout); err != nil {
+		if ctx.Err() != nil {
+			return fault.Ended(ctx)
+		}
+		return fault.Stale("%v; max_staleness is %v", err, bound)
+	}
+	return nil
+}
+
+// waitApplied waits until this node has applied the log up to index.
+func (pr *Progress) waitApplied(ctx context.Context, index raft.Index) *fault.Error {
+	if pr.replica.Applied() >= index {
+		return nil
+	}
+	if _, receiving := pr.endpoint.ReceivingSnapshot(); receiving && pr.IsCatchingUp() {
+		return pr.CatchingUp()
+	}
+	bounded, cancel := pr.cluster.Bounded(ctx)
+	defer cancel()
+	defer pr.replica.Expect()()
+	err := pr.replica.WaitApplied(bounded, index)
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(context.Cause(bounded), context.DeadlineExceeded):
+		return fault.Stale("this node has applied up to index %d and the session has seen %d", pr.replica.Applied(), index)
+	case ctx.Err() != nil:
+		return fault.Ended(ctx)
+	}
+	return fault.ShuttingDown() // the replica has stopped
+}

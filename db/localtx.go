@@ -1,0 +1,127 @@
+package db
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/store"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// localTx is a read-write transaction on this node, which is the leader.
+type localTx struct {
+	session *session
+	tx      *store.Tx
+}
+
+func (t *localTx) writes() bool       { return true }
+func (t *localTx) broken() bool       { return t.tx.Body.Err() != nil }
+func (t *localTx) rollback(why error) { t.tx.Kill(why) }
+
+func (t *localTx) prepare(ctx context.Context, id uint64, text string) *sqlpb.ServerFrame {
+	defer t.tx.Work()()
+	first, failed := checkText(ctx, t.tx.Body, text)
+	return t.session.answer(id)(description(first), failed)
+}
+
+func (t *localTx) commit(ctx context.Context, c *sqlpb.Commit) (raft.Index, *fault.Error) {
+	return t.session.commitAtLeader(ctx, c, func(raft.ID) (raft.Index, *fault.Error) {
+		index, failed := t.tx.Commit(ctx, c.Seq)
+		if !t.broken() {
+			t.session.open(t)
+		}
+		return index, failed
+	})
+}
+
+func (t *localTx) run(ctx context.Context, e *execution) *fault.Error {
+	if err := t.tx.Body.Err(); err != nil {
+		return mustRollBack(store.AfterRollbackError(err))
+	}
+	defer t.tx.Work()()
+	if failed := t.runTexts(ctx, e); failed != nil {
+		e.release() // the results of earlier statements remain valid
+		if t.tx.Body.RolledBack() {
+			t.session.endTransaction(errRolledBack)
+		}
+		return failed
+	}
+	if e.last == nil { // only comments
+		return e.finish(&sqlpb.Done{Index: uint64(t.tx.Index)})
+	}
+	return nil
+}
+
+// runTexts executes the statements of a request one after another. If the request is atomic and one of them fails,
+// it undoes all of them.
+func (t *localTx) runTexts(ctx context.Context, e *execution) (failed *fault.Error) {
+	together := e.request.Atomic && !isSingleStatement(e.request.Statements)
+	if together {
+		if err := t.tx.Body.Savepoint(ctx); err != nil {
+			return statementError(err)
+		}
+		defer func() { failed = t.tx.EndRequest(ctx, failed) }()
+	}
+	for i, statement := range e.request.Statements {
+		text, args := statement.Sql, engine.NewArguments(statement)
+		for text != "" {
+			before := text
+			if text, failed = t.runStatement(ctx, e, text, &args); failed != nil {
+				return fault.AtStatement(i, before, failed)
+			}
+		}
+	}
+	return nil
+}
+
+// runStatement executes the first statement of a text in the transaction, sends its result and returns the rest of the
+// text.
+func (t *localTx) runStatement(ctx context.Context, e *execution, text string, args *engine.Arguments) (rest string, failed *fault.Error) {
+	options, failed := e.node.store.StepOptions()
+	if failed != nil {
+		return "", failed
+	}
+	options.ReadOnly = e.request.ReadOnly
+	r, rest, err := t.tx.Body.Run(ctx, options, text, args)
+	if r.Session != nil {
+		e.values = r.Session
+	}
+	if err != nil {
+		return "", statementError(err)
+	}
+	if r.Empty {
+		return rest, nil
+	}
+	if failed := e.release(); failed != nil {
+		return "", failed
+	}
+	if r.Columns != nil {
+		if failed := e.sendSpooledRows(r); failed != nil && r.Wrote {
+			// The statement cannot be undone alone, and its client must not commit changes whose rows it has lost.
+			t.tx.Kill(fmt.Errorf("sending the rows of a write: %s", failed.Message))
+			return "", failed.WholeTransaction()
+		} else if failed != nil {
+			return "", failed
+		}
+	}
+	done := &sqlpb.Done{RowsAffected: r.RowsAffected, LastInsertId: r.LastInsertID, Index: uint64(t.tx.Index), Wrote: r.Wrote}
+	return rest, e.finish(done)
+}
+
+// statementError converts the error of a statement in a transaction.
+func statementError(err error) *fault.Error {
+	if errors.Is(err, engine.ErrTransactionOver) {
+		return store.RolledBackError(err)
+	}
+	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		return fault.Interrupted(err.Error())
+	}
+	if errors.Is(err, engine.ErrNotRead) {
+		return fault.ReadOnly("the request was sent as read-only")
+	}
+	return fault.FromEngine(err)
+}

@@ -1,0 +1,79 @@
+package db
+
+import (
+	"context"
+
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// readOnlyTx is a transaction that reads one snapshot of this node.
+type readOnlyTx struct {
+	session *session
+	pin     *engine.Pin
+}
+
+func (t *readOnlyTx) writes() bool   { return false }
+func (t *readOnlyTx) broken() bool   { return false }
+func (t *readOnlyTx) rollback(error) { t.session.node.closePin(t.pin) }
+
+func (t *readOnlyTx) prepare(ctx context.Context, id uint64, text string) *sqlpb.ServerFrame {
+	return t.session.prepareOutside(ctx, id, text)
+}
+
+func (t *readOnlyTx) commit(context.Context, *sqlpb.Commit) (raft.Index, *fault.Error) {
+	return t.pin.Index(), nil
+}
+
+func (t *readOnlyTx) run(ctx context.Context, e *execution) *fault.Error {
+	all := e.statements()
+	for all.next(ctx) {
+		if failed := t.runStatement(ctx, e, &all); failed != nil {
+			return fault.AtStatement(all.index(), all.piece.SQL, failed)
+		}
+	}
+	if all.failed == nil && e.last == nil { // only comments
+		return e.finish(&sqlpb.Done{Index: uint64(t.pin.Index())})
+	}
+	return all.failed
+}
+
+func (t *readOnlyTx) runStatement(ctx context.Context, e *execution, all *statements) *fault.Error {
+	if all.piece.Class == engine.Write {
+		return fault.ReadOnly("the transaction is read-only")
+	}
+	row, err := all.arguments()
+	if err != nil {
+		return fault.FromEngine(err)
+	}
+	if all.piece.LegacyAlterTable != nil {
+		values := t.pin.Session().AfterInTransaction(all.piece)
+		t.pin.SetSession(values)
+		e.values = &values
+	}
+	return e.readOn(ctx, t.pin, all.piece.SQL, row)
+}
+
+// takePin takes a snapshot of the entries that this node has applied. The caller releases it with closePin.
+func (n *Node) takePin(ctx context.Context, values engine.SessionValues) (*engine.Pin, *fault.Error) {
+	pin, err := n.engine.Pin(ctx, values)
+	switch {
+	case err == nil:
+		return pin, nil
+	case ctx.Err() != nil:
+		return nil, fault.Ended(ctx)
+	}
+	return nil, fault.FromEngine(err)
+}
+
+// closePin releases a snapshot. pin may be nil.
+func (n *Node) closePin(pin *engine.Pin) {
+	if pin == nil {
+		return
+	}
+	if err := pin.Close(); err != nil {
+		n.log.Warn("releasing a snapshot", "node", n.self.Node, "err", err)
+	}
+}

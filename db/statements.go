@@ -1,0 +1,85 @@
+package db
+
+import (
+	"context"
+	"strings"
+
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// preparer finds and prepares the first statement of a text. It is the engine or a transaction.
+type preparer interface {
+	Next(ctx context.Context, text string) (piece engine.Piece, rest string, err error)
+}
+
+// statements iterates over the statements in the texts of a request, and skips empty ones. It prepares a statement only
+// when it is reached, because it may depend on the execution of earlier ones.
+//
+//	all := statements{in: engine, texts: request.Statements}
+//	for all.next(ctx) {
+//		use(all.piece)
+//	}
+//	return all.failed
+type statements struct {
+	in    preparer
+	texts []*sqlpb.Statement
+
+	// piece is the current statement. text is the part of its text that begins with it, and rest the part after it.
+	piece      engine.Piece
+	text, rest string
+	// failed is the error that ended the iteration, or nil.
+	failed *fault.Error
+
+	begun   int // number of texts that were reached
+	args    engine.Arguments
+	hasArgs bool // args belongs to the current text
+}
+
+// next advances to the next statement. It returns false at the end and after an error.
+func (s *statements) next(ctx context.Context) bool {
+	for {
+		for s.rest == "" {
+			if s.begun == len(s.texts) {
+				return false
+			}
+			s.rest, s.hasArgs = s.texts[s.begun].Sql, false
+			s.begun++
+		}
+		if ctx.Err() != nil {
+			s.failed = fault.Ended(ctx)
+			return false
+		}
+		var err error
+		s.text = s.rest
+		if s.piece, s.rest, err = s.in.Next(ctx, s.text); err != nil {
+			s.failed = prepareError(ctx, s.index(), s.text, err)
+			return false
+		}
+		if s.piece.Class != engine.Empty {
+			return true
+		}
+	}
+}
+
+// index returns the position of the current text in the request.
+func (s *statements) index() int { return s.begun - 1 }
+
+// alone reports whether the current statement is the only one of the request.
+func (s *statements) alone() bool {
+	return len(s.texts) == 1 && len(s.text) == len(s.texts[0].Sql) && strings.TrimSpace(s.rest) == ""
+}
+
+// arguments returns the packed arguments of the current statement. It must be called once for each statement, or never.
+func (s *statements) arguments() ([]byte, error) {
+	if !s.hasArgs {
+		s.args, s.hasArgs = engine.NewArguments(s.texts[s.index()]), true
+	}
+	return s.args.Take(s.piece.Parameters, s.rest == "")
+}
+
+// statements returns an iterator over the statements of the request.
+func (e *execution) statements() statements {
+	return statements{in: e.node.engine, texts: e.request.Statements}
+}
