@@ -14,6 +14,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/member"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/trust"
+	"github.com/rsqld/rsqld/db/internal/verify"
 )
 
 // assemble creates the parts that need the endpoint and the replica. Each part depends only on earlier ones.
@@ -68,6 +69,10 @@ func (n *Node) assemble() {
 		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Endpoint: n.endpoint,
 		Engine: n.engine, Log: n.log, Replica: n.replica, Secret: n.secret, Self: n.self, Store: n.store,
 		Trust: n.trust, Upgrader: n.upgrader,
+	})
+	n.verifier = verify.New(verify.Config{
+		Cluster: n.cluster, Endpoint: n.endpoint, Engine: n.engine, Log: n.log, Replica: n.replica, Self: n.self,
+		Store: n.store,
 	})
 }
 

@@ -27,6 +27,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/internal/trust"
+	"github.com/rsqld/rsqld/db/internal/verify"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/offline"
 	"github.com/rsqld/rsqld/db/watch"
@@ -89,6 +90,7 @@ type Node struct {
 	trust      *trust.Keeper
 	access     *access.Checker
 	members    *member.Manager
+	verifier   *verify.Verifier
 
 	// opened is closed when all parts of the node are ready. Earlier messages and requests wait or are dropped.
 	opened   chan struct{}

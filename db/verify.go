@@ -2,180 +2,19 @@ package db
 
 import (
 	"context"
-	"encoding/binary"
-	"encoding/hex"
-	"errors"
-	"fmt"
-	"math/rand/v2"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
-	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
-	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-const (
-	// verifyPatience is the maximum time without progress of a member, in which it applies no entry, hashes no row and
-	// does not answer. The total time of a member that makes progress is not limited.
-	verifyPatience = 30 * time.Second
-	// verifyTurn is how long a member waits for its hash before it reports its progress.
-	verifyTurn = time.Second
-	// verifyRetry is the delay between two requests to a member.
-	verifyRetry = 50 * time.Millisecond
-)
-
-// Values of the column state for a member with a hash.
-const (
-	stateEqual   = "equal"   // the same as the majority of the hashes
-	stateDiffers = "differs" // different, or no hash is the most frequent one
-)
-
-// verify implements the verb by which every member hashes its content as of one entry. It runs on the leader and
-// returns the hashes.
+// verify implements the verb by which every member hashes its content as of one entry.
 func (s *session) verify(ctx context.Context, term raft.Term, _ []string) (*table, *fault.Error) {
-	id := binary.BigEndian.AppendUint64(nil, rand.Uint64()|1)
-	hexID := hex.EncodeToString(id)
-	n := s.node
-	entry := &commandpb.Command{Body: &commandpb.Command_Verify{Verify: &commandpb.Verify{Id: id}}}
-	result, failed := n.store.Propose(ctx, term, entry)
-	if failed != nil {
-		return nil, failed
-	}
-	rows := task.InParallel(n.cluster.Members(), func(m cluster.Member) []any {
-		h := awaitHash(ctx, func(ctx context.Context) (hashing, *fault.Error) { return n.askHash(ctx, m.ID, hexID, result.Index) })
-		if h.why != "" {
-			return []any{int64(m.ID), m.Name, int64(result.Index), nil, nil, nil, h.why}
-		}
-		return []any{int64(m.ID), m.Name, int64(result.Index), h.hash, h.rows, h.seconds, nil}
-	})
-	judgeHashes(rows)
-	return &table{columns: []string{"id", "name", "index", "hash", "rows", "seconds", "state"}, rows: rows}, nil
-}
-
-// judgeHashes sets the column state of the rows that contain a hash.
-func judgeHashes(rows [][]any) {
-	counts := make(map[any]int)
-	most := 0
-	for _, row := range rows {
-		if row[3] != nil {
-			counts[row[3]]++
-			most = max(most, counts[row[3]])
-		}
-	}
-	leading := 0 // number of hashes with the highest count
-	for _, count := range counts {
-		if count == most {
-			leading++
-		}
-	}
-	for _, row := range rows {
-		switch {
-		case row[3] == nil:
-		case counts[row[3]] == most && leading == 1:
-			row[6] = stateEqual
-		default:
-			row[6] = stateDiffers
-		}
-	}
-}
-
-// hashing is the progress of a verification on a member.
-type hashing struct {
-	// hash is the result in hexadecimal digits, or "" until it exists.
-	hash string
-	// rows is the number of hashed rows, or -1 before the entry is applied. applied is the applied index.
-	rows, applied int64
-	seconds       float64
-	// why is the reason why there will be no hash.
-	why string
-}
-
-// ahead reports whether the member has made progress since before.
-func (h hashing) ahead(before hashing) bool {
-	return h.rows > before.rows || h.rows < 0 && h.applied > before.applied
-}
-
-func (h hashing) String() string {
-	if h.rows < 0 {
-		return fmt.Sprintf("it has applied index %d", h.applied)
-	}
-	return fmt.Sprintf("it has hashed %d rows", h.rows)
-}
-
-// awaitHash queries a member until it has a hash or reports that it will have none. It ends when the member has made no
-// progress for verifyPatience.
-func awaitHash(ctx context.Context, ask func(context.Context) (hashing, *fault.Error)) hashing {
-	last := hashing{rows: -1, applied: -1}
-	for since := time.Now(); ; {
-		asking, cancel := context.WithDeadline(ctx, since.Add(verifyPatience))
-		h, failed := ask(asking)
-		silent := asking.Err() != nil && ctx.Err() == nil
-		cancel()
-		switch {
-		case failed != nil && silent && last.applied < 0:
-			return hashing{why: fmt.Sprintf("no answer for %v", verifyPatience)}
-		case failed != nil && silent, failed == nil && !h.ended() && !h.ahead(last) && time.Since(since) >= verifyPatience:
-			return hashing{why: fmt.Sprintf("%v, and made no progress for %v", last, verifyPatience)}
-		case failed != nil:
-			return hashing{why: failed.Error()}
-		case h.ended():
-			return h
-		case h.ahead(last):
-			last, since = h, time.Now()
-		}
-		if _, ended := task.Pause(ctx, verifyRetry, nil); ended != nil {
-			return hashing{why: ended.Error()}
-		}
-	}
-}
-
-func (h hashing) ended() bool { return h.hash != "" || h.why != "" }
-
-// askHash queries the progress of a member.
-func (n *Node) askHash(ctx context.Context, id raft.ID, hexID string, index raft.Index) (hashing, *fault.Error) {
-	if id == n.self.Node {
-		return n.hashing(ctx, hexID, index)
-	}
-	if !n.endpoint.Connected(id) {
-		return hashing{why: "it is not connected"}, nil
-	}
-	rows, failed := n.cluster.Ask(ctx, id, "verified", hexID, strconv.FormatUint(uint64(index), 10))
-	if failed != nil {
-		n.log.Warn("cannot query the hash of a member", "node", n.self.Node, "peer", id, "err", failed)
-		switch failed.Class {
-		case sqlpb.Class_CLASS_NO_QUORUM, sqlpb.Class_CLASS_OUTCOME_UNKNOWN: // the same classes as for requests of clients
-			return hashing{}, &fault.Error{Class: failed.Class, Message: "the connection to the node was lost"}
-		}
-		return hashing{}, failed
-	}
-	if len(rows) == 1 {
-		if h, ok := hashingOf(rows[0]); ok {
-			return h, nil
-		}
-	}
-	return hashing{}, fault.Protocol("the node sent an invalid answer")
-}
-
-// row returns h in the form that hashingOf reads.
-func (h hashing) row() []any { return []any{h.hash, h.rows, h.applied, h.seconds, h.why} }
-
-func hashingOf(row []any) (h hashing, ok bool) {
-	if len(row) != 5 {
-		return h, false
-	}
-	var are [5]bool
-	h.hash, are[0] = row[0].(string)
-	h.rows, are[1] = row[1].(int64)
-	h.applied, are[2] = row[2].(int64)
-	h.seconds, are[3] = row[3].(float64)
-	h.why, are[4] = row[4].(string)
-	return h, are == [5]bool{true, true, true, true, true}
+	rows, failed := s.node.verifier.Run(ctx, term)
+	return &table{columns: []string{"id", "name", "index", "hash", "rows", "seconds", "state"}, rows: rows}, failed
 }
 
 // verified implements the verb by which the leader queries the progress of a member.
@@ -184,42 +23,11 @@ func (s *session) verified(ctx context.Context, _ raft.Term, args []string) (*ta
 	if err != nil {
 		return nil, fault.Protocol("%q is not an index", args[1])
 	}
-	h, failed := s.node.hashing(ctx, args[0], raft.Index(index))
+	row, failed := s.node.verifier.Progress(ctx, args[0], raft.Index(index))
 	if failed != nil {
 		return nil, failed
 	}
-	return &table{columns: []string{"hash", "rows", "applied", "seconds", "why"}, rows: [][]any{h.row()}}, nil
-}
-
-// hashing returns the progress of this node in the verification that the entry at index started. It waits at most
-// verifyTurn for the hash.
-func (n *Node) hashing(ctx context.Context, hexID string, index raft.Index) (hashing, *fault.Error) {
-	var id [8]byte
-	if b, err := hex.DecodeString(hexID); err != nil || copy(id[:], b) != len(id) {
-		return hashing{}, fault.Protocol("%q is not the ID of a verification", hexID)
-	}
-	ctx, cancel := context.WithTimeout(ctx, verifyTurn)
-	defer cancel()
-	h := hashing{rows: -1, applied: int64(n.engine.Applied())} // read before the result, so that it is not newer
-	if why := n.engine.Quarantined(); why != nil {
-		h.why = why.Error()
-		return h, nil
-	}
-	v, err := n.engine.Verification(ctx, id)
-	switch {
-	case err == nil:
-		h.hash, h.rows, h.seconds = hex.EncodeToString(v.Hash[:]), v.Rows, v.Took.Seconds()
-	case ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
-		h.rows = v.Rows
-	case !errors.Is(err, engine.ErrVerificationUnknown):
-		h.why = err.Error()
-	case h.applied >= int64(index):
-		h.why = fmt.Sprintf("it has applied index %d but has no hash for it, because of a restart, a snapshot or a newer verification: verify again",
-			index)
-	case n.replica.ApplyErr() != nil:
-		h.why = fmt.Sprintf("it has applied index %d and cannot continue: %v", h.applied, n.replica.ApplyErr())
-	}
-	return h, nil
+	return &table{columns: []string{"hash", "rows", "applied", "seconds", "why"}, rows: [][]any{row}}, nil
 }
 
 // set implements the verb that changes cluster settings. It changes all given settings or none. An empty value selects

@@ -94,6 +94,7 @@ var floors = map[string]int{
 	"/db/internal/access":         64,
 	"/db/internal/join":           64,
 	"/db/internal/member":         67,
+	"/db/internal/verify":         66,
 }
 
 // doors lists external packages that only some packages may import.

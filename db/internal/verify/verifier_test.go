@@ -1,4 +1,4 @@
-package db
+package verify
 
 import (
 	"context"
@@ -7,16 +7,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
-	"github.com/rsqld/rsqld/raft"
 )
 
-// awaitHash waits as long as a member makes progress, however slow, and verifyPatience longer. If a member makes no
+// awaitHash waits as long as a member makes progress, however slow, and patience longer. If a member makes no
 // progress, the result contains the reason. The answers of a member are returned unchanged.
 func TestAwaitHash(t *testing.T) {
-	const slow = verifyPatience - time.Second
+	const slow = patience - time.Second
 	answers := func(took time.Duration, list ...hashing) func(context.Context) (hashing, *fault.Error) {
 		return func(ctx context.Context) (hashing, *fault.Error) {
 			if _, ended := task.Pause(ctx, took, nil); ended != nil {
@@ -47,14 +45,14 @@ func TestAwaitHash(t *testing.T) {
 		"has the hash":     {answers(0, hashing{hash: "abc"}), "abc", 0},
 		"reports a reason": {answers(0, hashing{why: "it was restarted"}), "it was restarted", 0},
 		"is behind and slow": {
-			answers(slow, behind(1), behind(2), hashed(0), hashed(5), hashing{hash: "abc"}), "abc", 6 * verifyPatience,
+			answers(slow, behind(1), behind(2), hashed(0), hashed(5), hashing{hash: "abc"}), "abc", 6 * patience,
 		},
 		"does not continue": {
-			answers(0, behind(1)), "it has applied index 1, and made no progress for 30s", verifyPatience + time.Second,
+			answers(0, behind(1)), "it has applied index 1, and made no progress for 30s", patience + time.Second,
 		},
-		"is stuck":              {answers(0, behind(1), hashed(7)), stuck, verifyPatience + time.Second},
-		"reports less progress": {answers(time.Second, hashed(7), hashed(6), behind(9)), stuck, verifyPatience + 3*time.Second},
-		"is silent":             {never, "no answer for 30s", verifyPatience},
+		"is stuck":              {answers(0, behind(1), hashed(7)), stuck, patience + time.Second},
+		"reports less progress": {answers(time.Second, hashed(7), hashed(6), behind(9)), stuck, patience + 3*time.Second},
+		"is silent":             {never, "no answer for 30s", patience},
 		"stops answering": {func() func(context.Context) (hashing, *fault.Error) {
 			once := answers(0, hashed(7))
 			return func(ctx context.Context) (h hashing, failed *fault.Error) {
@@ -62,7 +60,7 @@ func TestAwaitHash(t *testing.T) {
 				once = never
 				return h, failed
 			}
-		}(), stuck, verifyPatience + time.Second},
+		}(), stuck, patience + time.Second},
 		"loses the connection": {lost, "the connection was lost", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -82,34 +80,6 @@ func TestAwaitHash(t *testing.T) {
 			t.Errorf("%+v", h)
 		}
 	})
-}
-
-// A node reports immediately that it will have no hash if it is quarantined or had applied the entry before the
-// verification was known to it. Otherwise it reports its progress.
-func TestHashing(t *testing.T) {
-	n := openUnit(t)
-	ask := func(id string, index raft.Index) hashing {
-		t.Helper()
-		h, failed := n.hashing(t.Context(), id, index)
-		if failed != nil {
-			t.Fatal(failed)
-		}
-		return h
-	}
-	applied := n.engine.Applied()
-	if h := ask("0102030405060708", applied); !strings.Contains(h.why, "verify again") || h.hash != "" {
-		t.Errorf("a verification from before the start: %+v", h)
-	}
-	if h := ask("0102030405060708", applied+100); h.ended() || h.rows != -1 || h.applied < int64(applied) {
-		t.Errorf("an entry that is not applied yet: %+v", h)
-	}
-	if _, failed := n.hashing(t.Context(), "no digits", 1); failed == nil {
-		t.Error("an invalid ID is accepted")
-	}
-	n.engine.Quarantine(n.engine.Chain(), datadir.Quarantine{Index: 1, Mine: "0a"})
-	if h := ask("0102030405060708", applied+100); !strings.Contains(h.why, "quarantined") || !strings.Contains(h.why, "unknown which node is right") {
-		t.Errorf("a quarantined node: %+v", h)
-	}
 }
 
 // hashingOf is the inverse of hashing.row and refuses other rows.
