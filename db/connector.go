@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/pipe"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 )
@@ -63,12 +64,12 @@ func (n *Node) FreeMemory(client string, bytes int) { n.endpoint.FreeText(client
 // openLocal opens a session for a client in this process. hold takes memory for a request of a number of bytes; it may
 // be nil. openLocal calls leave when the session has ended.
 func (n *Node) openLocal(s *session, hold func(context.Context, int) error, leave func()) (driver.Stream, error) {
-	client, node := newPipe(n.life.Context().Done())
-	node.hold, s.stream = hold, node
+	client, node := pipe.New(n.life.Context().Done(), hold)
+	s.stream = node
 	started := n.life.TryGo(func() {
 		defer leave()
-		defer node.finish()
-		n.serve(node.ctx, s)
+		defer node.Finish()
+		n.serve(node.Context(), s)
 	})
 	if !started {
 		return nil, errNodeClosed

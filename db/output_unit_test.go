@@ -5,13 +5,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/pipe"
 	"github.com/rsqld/rsqld/transport/wire"
 )
 
 // The session of a client that does not read a backup or the change feed ends.
 func TestReceiveTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, end := newPipe(nil)
+		_, end := pipe.New(nil, nil)
 		o, began := output{session: &session{stream: end}, bounded: true}, time.Now()
 		var err error
 		for err == nil {

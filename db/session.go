@@ -17,6 +17,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
+	"github.com/rsqld/rsqld/db/internal/pipe"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -155,8 +156,8 @@ func (n *Node) serve(ctx context.Context, s *session) {
 	n.sessions.add(s)
 	s.auditLogin(nil)
 	defer n.sessions.remove(s)
-	if own, is := s.stream.(*nodeEnd); is {
-		own.session.Store(s) // the client sends no request before it receives the Welcome
+	if own, is := s.stream.(*pipe.NodeEnd); is {
+		own.SetQuick(s.quickHere) // the client sends no request before it receives the Welcome
 	}
 	s.send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Welcome{Welcome: n.welcome(s.id)}})
 	go s.readFrames(ctx)

@@ -95,6 +95,7 @@ var floors = map[string]int{
 	"/db/internal/join":           64,
 	"/db/internal/member":         67,
 	"/db/internal/verify":         66,
+	"/db/internal/pipe":           62,
 }
 
 // doors lists external packages that only some packages may import.
