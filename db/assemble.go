@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/join"
 	"github.com/rsqld/rsqld/db/internal/member"
+	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/trust"
 	"github.com/rsqld/rsqld/db/internal/verify"
@@ -74,6 +75,13 @@ func (n *Node) assemble() {
 		Cluster: n.cluster, Endpoint: n.endpoint, Engine: n.engine, Log: n.log, Replica: n.replica, Self: n.self,
 		Store: n.store,
 	})
+	n.sessions = session.New(session.Config{
+		Access: n.access, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Disk: n.disk, Engine: n.engine,
+		Life: n.life, Log: n.log, Measured: n.measured, Memory: n.memory, OnControl: n.onControl, Progress: n.progress,
+		Replica: n.replica, Self: n.self, Store: n.store, Tracer: n.tracer, Version: n.version,
+		MaxReaders: n.config.MaxReaders, MaxStatements: n.config.MaxStatements, ReaderTimeout: n.config.ReaderTimeout,
+		SlowStatement: n.config.SlowStatement, Timeout: n.config.Timeout,
+	})
 }
 
 // start lets messages and requests reach the parts, and starts their background work.
@@ -83,7 +91,7 @@ func (n *Node) start() {
 	n.peers.Update()
 	for _, loop := range []func(context.Context){
 		n.followMembers, n.members.Run, n.peers.Seek, n.followLeader, n.clock.Monitor,
-		n.progress.Monitor, n.store.MaintainSpace, n.trust.Run, n.watchUsers,
+		n.progress.Monitor, n.store.MaintainSpace, n.trust.Run, n.sessions.MonitorUsers,
 		n.healer.Run, n.uploads.RemoveAbandoned, n.healer.MonitorChains, n.upgrader.Run,
 	} {
 		n.life.Go(func() { loop(n.life.Context()) })
@@ -93,7 +101,7 @@ func (n *Node) start() {
 
 // followLeader tells the sessions about changes of the leader.
 func (n *Node) followLeader(ctx context.Context) {
-	n.cluster.WatchLeader(ctx, n.announceLeader, n.dropStaleRelays)
+	n.cluster.WatchLeader(ctx, n.sessions.AnnounceLeader, n.sessions.DropStaleRelays)
 }
 
 // becomeMember fills an empty data directory by joining or founding a cluster.

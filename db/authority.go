@@ -10,36 +10,37 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/member"
+	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 )
 
 // authorityKey implements the verb by which a voter requests the key of the newest authority after it missed a
 // rotation. The key is sent as an offer and not in the result.
-func (s *session) authorityKey(ctx context.Context, _ raft.Term, _ []string) (*table, *fault.Error) {
-	if !s.account.Own || !s.node.replica.Status().Configuration.Voter(s.peer) {
-		return nil, fault.Denied("only voters receive the authority's key, and node %d is not a voter", s.peer)
+func (c *caller) authorityKey(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
+	if !c.session.Account.Own || !c.node.replica.Status().Configuration.Voter(c.session.Peer) {
+		return nil, fault.Denied("only voters receive the authority's key, and node %d is not a voter", c.session.Peer)
 	}
-	return &table{}, s.node.trust.SendKey(ctx, s.peer)
+	return &session.Table{}, c.node.trust.SendKey(ctx, c.session.Peer)
 }
 
 // rotate implements the verb that replaces the cluster's authority. Its arguments are "begin REQUEST" or "finish
 // [force]". REQUEST identifies the rotation by 16 bytes in hexadecimal digits. A repeated request only waits for the
 // members.
-func (s *session) rotate(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
+func (c *caller) rotate(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
 	var failed *fault.Error
 	switch request, err := hex.DecodeString(args[len(args)-1]); {
 	case args[0] == "begin" && err == nil && len(request) == command.RequestBytes:
-		failed = s.node.trust.BeginRotation(ctx, term, request)
+		failed = c.node.trust.BeginRotation(ctx, term, request)
 	case args[0] == "finish" && (len(args) == 1 || args[1] == "force"):
-		failed = s.node.trust.FinishRotation(ctx, term, len(args) == 2)
+		failed = c.node.trust.FinishRotation(ctx, term, len(args) == 2)
 	default:
 		failed = fault.Protocol("the arguments of rotate are begin and %d hexadecimal digits, or finish, or finish force", 2*command.RequestBytes)
 	}
 	if failed != nil {
 		return nil, failed
 	}
-	return s.node.awaitAuthorities(ctx), nil
+	return c.node.awaitAuthorities(ctx), nil
 }
 
 // rotationTimeout limits the wait for members after a change of the authorities.
@@ -47,11 +48,11 @@ const rotationTimeout = 5 * time.Second
 
 // awaitAuthorities waits until every connected member trusts the authorities that this node knows and presents a
 // certificate of the newest one. It returns the state of each member.
-func (n *Node) awaitAuthorities(ctx context.Context) *table {
+func (n *Node) awaitAuthorities(ctx context.Context) *session.Table {
 	ctx, cancel := context.WithTimeout(ctx, rotationTimeout)
 	defer cancel()
 	rows := task.InParallel(n.cluster.Members(), func(m cluster.Member) []any { return []any{int64(m.ID), m.Name, n.awaitMember(ctx, m.ID)} })
-	return &table{columns: []string{"id", "name", "state"}, rows: rows}
+	return &session.Table{Columns: []string{"id", "name", "state"}, Rows: rows}
 }
 
 // settleAuthorities waits for the members while a rotation is in progress: a client whose credential belongs to the new
@@ -92,21 +93,21 @@ func (n *Node) authoritiesOf(ctx context.Context, id raft.ID) string {
 }
 
 // authority implements the verb by which a member queries the authorities that this node uses.
-func (s *session) authority(context.Context, raft.Term, []string) (*table, *fault.Error) {
-	return &table{columns: []string{"authorities"}, rows: [][]any{{s.node.trust.AuthoritiesInUse()}}}, nil
+func (c *caller) authority(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
+	return &session.Table{Columns: []string{"authorities"}, Rows: [][]any{{c.node.trust.AuthoritiesInUse()}}}, nil
 }
 
 // removalAdvice returns the advice that is displayed after a member is removed: a node that had the authority's key can
 // still sign certificates.
-func (n *Node) removalAdvice(id raft.ID) *table {
+func (n *Node) removalAdvice(id raft.ID) *session.Table {
 	list := n.engine.Authorities()
 	had := n.replica.Status().Configuration.Voter(id)
 	for _, m := range n.engine.Members() {
 		had = had || m.ID == id && len(list) > 0 && m.Voted > list[0].Entry
 	}
 	if !had {
-		return &table{}
+		return &session.Table{}
 	}
-	return &table{columns: []string{"advice"}, rows: [][]any{{fmt.Sprintf("node %d had the key that signs all certificates: "+
+	return &session.Table{Columns: []string{"advice"}, Rows: [][]any{{fmt.Sprintf("node %d had the key that signs all certificates: "+
 		"unless you are sure that nobody else can read its disk, replace the key with `rsqld ca rotate`", id)}}}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/dump"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -52,22 +53,22 @@ func (e *exportSlots) of(role identity.Role) *sync.Mutex {
 
 // export is the state of one backup or dump.
 type export struct {
-	*session
+	caller *caller
 	id     uint64 // of the request
 	copied *engine.Backup
-	out    output
+	out    *session.Output
 }
 
 // backup implements the verb that sends the pages of the database without the internal tables.
-func (s *session) backup(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
-	take := s.node.engine.Backup
+func (c *caller) backup(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
+	take := c.node.engine.Backup
 	if len(args) > 1 {
 		if args[1] != checkQuick {
 			return fault.Frame(id, fault.Protocol("the check must be %q, not %.64q", checkQuick, args[1]))
 		}
-		take = s.node.engine.QuickBackup
+		take = c.node.engine.QuickBackup
 	}
-	return s.export(ctx, id, args, "backup", take, func(x *export) error {
+	return c.export(ctx, id, args, "backup", take, func(x *export) error {
 		return x.sendPieces(ctx, io.NewSectionReader(x.copied, 0, x.copied.Bytes))
 	})
 }
@@ -76,14 +77,14 @@ func (s *session) backup(ctx context.Context, id uint64, args []string) *sqlpb.S
 type copyFunc func(context.Context, func(engine.BackupState)) (*engine.Backup, error)
 
 // export makes a copy with take and sends it with send. It returns the frame that ends the request.
-func (s *session) export(
+func (c *caller) export(
 	ctx context.Context, id uint64, args []string, what string, take copyFunc, send func(*export) error,
 ) *sqlpb.ServerFrame {
-	x := &export{session: s, id: id, out: output{session: s, request: id, bounded: true}}
+	x := &export{caller: c, id: id, out: c.session.NewOutput(id, true)}
 	if failed := x.fresh(ctx, args[:min(len(args), 1)]); failed != nil {
 		return fault.Frame(id, failed)
 	}
-	slot := s.node.exporting.of(s.role())
+	slot := c.node.exporting.of(c.session.Role())
 	if !slot.TryLock() {
 		return fault.Frame(id, fault.Busy("this node is making a backup or a dump for another client: retry later"))
 	}
@@ -94,13 +95,13 @@ func (s *session) export(
 	}
 	err := send(x)
 	if err == nil {
-		err = x.out.flush(false)
+		err = x.out.Flush(false)
 	}
 	if err := errors.Join(err, x.copied.Close()); err != nil {
 		return fault.Frame(id, x.clientError(ctx, what, err))
 	}
-	s.node.log.Info("the database was copied for a client", "node", s.node.self.Node, "as", what,
-		"client", s.account.Name, "index", x.copied.Index, "bytes", x.copied.Bytes, "dur", time.Since(began).Round(time.Millisecond))
+	c.node.log.Info("the database was copied for a client", "node", c.node.self.Node, "as", what,
+		"client", c.session.Account.Name, "index", x.copied.Index, "bytes", x.copied.Bytes, "dur", time.Since(began).Round(time.Millisecond))
 	return &sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Done{Done: &sqlpb.Done{Id: id, Index: uint64(x.copied.Index)}}}
 }
 
@@ -112,16 +113,16 @@ func (x *export) fresh(ctx context.Context, level []string) *fault.Error {
 	if len(level) > 0 && level[0] != "" {
 		return fault.Protocol("the level must be %q or empty, not %.64q", levelLocal, level[0])
 	}
-	return x.node.progress.AwaitNewest(ctx)
+	return x.caller.node.progress.AwaitNewest(ctx)
 }
 
 // prepare makes the copy and sends its progress as the first result. The error may concern the copy or the session.
 func (x *export) prepare(ctx context.Context, take copyFunc) error {
-	if err := x.out.sendColumns("stage", "index", "bytes", "warning"); err != nil {
+	if err := x.out.SendColumns("stage", "index", "bytes", "warning"); err != nil {
 		return err
 	}
 	var state atomic.Pointer[engine.BackupState]
-	err := errors.Join(x.withProgress(ctx, func(ctx context.Context) (err error) {
+	err := errors.Join(x.caller.withProgress(ctx, func(ctx context.Context) (err error) {
 		x.copied, err = take(ctx, func(s engine.BackupState) { state.Store(&s) })
 		return err
 	}, func() error {
@@ -141,11 +142,11 @@ func (x *export) prepare(ctx context.Context, take copyFunc) error {
 
 // withProgress calls work, and calls report every exportTick until work returns or ctx ends. If report fails, it cancels
 // work. A panic of work is returned as workErr.
-func (s *session) withProgress(ctx context.Context, work func(context.Context) error, report func() error) (workErr, reportErr error) {
+func (c *caller) withProgress(ctx context.Context, work func(context.Context) error, report func() error) (workErr, reportErr error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	done := make(chan error, 1)
-	go func() { done <- s.recoverPanic(func() error { return work(ctx) }) }()
+	go func() { done <- c.session.RecoverPanic(func() error { return work(ctx) }) }()
 	tick := time.NewTicker(exportTick)
 	defer tick.Stop()
 	for {
@@ -172,17 +173,17 @@ func (x *export) reportCopy() error {
 	if err := x.sendProgress(x.copied.BackupState, nil); err != nil {
 		return err
 	}
-	return x.out.send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Done{Done: &sqlpb.Done{
+	return x.out.Send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Done{Done: &sqlpb.Done{
 		Id: x.id, Index: uint64(x.copied.Index), More: true}}}, false)
 }
 
 func (x *export) sendProgress(state engine.BackupState, warning any) error {
-	return x.out.sendRow(string(state.Stage), int64(state.Index), state.Bytes, warning)
+	return x.out.SendRow(string(state.Stage), int64(state.Index), state.Bytes, warning)
 }
 
 // sendPieces sends content as the rows of the second result. It stops when ctx ends.
 func (x *export) sendPieces(ctx context.Context, content io.Reader) error {
-	if err := x.out.sendColumns("piece"); err != nil {
+	if err := x.out.SendColumns("piece"); err != nil {
 		return err
 	}
 	piece, packed := make([]byte, exportPiece), []byte(nil)
@@ -209,8 +210,8 @@ func (x *export) sendPieces(ctx context.Context, content io.Reader) error {
 // clientError converts err to an error for the client.
 func (x *export) clientError(ctx context.Context, what string, err error) *fault.Error {
 	switch {
-	case x.out.failed != nil:
-		return x.out.failed
+	case x.out.Err != nil:
+		return x.out.Err
 	case ctx.Err() != nil:
 		return fault.Ended(ctx)
 	case errors.Is(err, engine.ErrSwitched):
@@ -220,7 +221,7 @@ func (x *export) clientError(ctx context.Context, what string, err error) *fault
 	case errors.Is(err, engine.ErrQuarantined):
 		return fault.Quarantined(err)
 	}
-	x.node.log.Warn("copying the database for a client", "node", x.node.self.Node, "as", what, "err", err)
+	x.caller.node.log.Warn("copying the database for a client", "node", x.caller.node.self.Node, "as", what, "err", err)
 	return fault.Protocol("%s: %v; another node may be able to", what, err)
 }
 
@@ -229,8 +230,8 @@ const maxDumpPatterns = 64
 
 // dump implements the verb that sends the database as SQL text. Its arguments are the level and patterns of table
 // names.
-func (s *session) dump(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
-	return s.export(ctx, id, args, "dump", s.node.engine.Copy, func(x *export) error {
+func (c *caller) dump(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
+	return c.export(ctx, id, args, "dump", c.node.engine.Copy, func(x *export) error {
 		return x.sendScript(ctx, args[min(len(args), 1):])
 	})
 }
@@ -246,9 +247,9 @@ func (x *export) sendScript(ctx context.Context, tables []string) error {
 	reader, writer := io.Pipe()
 	written := make(chan error, 1)
 	go func() {
-		err := x.recoverPanic(func() error {
+		err := x.caller.session.RecoverPanic(func() error {
 			return dump.Write(ctx, conn, writer, dump.Options{Tables: tables,
-				Comment: fmt.Sprintf("rsqld %s: cluster %s as of index %d", x.node.version, x.node.self.Cluster, x.copied.Index)})
+				Comment: fmt.Sprintf("rsqld %s: cluster %s as of index %d", x.caller.node.version, x.caller.node.self.Cluster, x.copied.Index)})
 		})
 		writer.CloseWithError(err)
 		written <- err

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 
+	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
 	"github.com/rsqld/rsqld/transport/wire/peerpb"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // The endpoint and the replica run before the other parts exist, because those depend on them. Until Node.opened is closed,
@@ -28,7 +30,7 @@ func (n *Node) awaitOpen(ctx context.Context) bool {
 
 func (n *Node) onSession(ctx context.Context, in *transport.Session) {
 	if n.awaitOpen(ctx) {
-		n.serveSession(ctx, in)
+		n.sessions.ServeRemote(ctx, in)
 	}
 }
 
@@ -77,3 +79,8 @@ func (s snapshotSender) SendSnapshot(ctx context.Context, to raft.ID, content ra
 
 // memberKey is called in handshakes, which begin after the database is open.
 func (n *Node) memberKey(id raft.ID) []byte { return n.engine.MemberKey(id) }
+
+// onControl passes a verb from the sessions to the administration, which is created after them.
+func (n *Node) onControl(ctx context.Context, s *session.Session, c *sqlpb.Control) *sqlpb.ServerFrame {
+	return n.serveControl(ctx, s, c)
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
+	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -34,30 +35,30 @@ var changesColumns = []string{"index", "operation", "table", "columns", "key", "
 // A row with the operation "restore" and a table follows a rename that gives a selected name to rows that were not sent.
 //
 // A row with the operation "position" reports that all changes up to its index were sent.
-func (s *session) changes(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
-	if s.node.feeds.Add(1) > int64(s.node.config.ChangesClients) {
-		s.node.feeds.Add(-1)
-		return fault.Frame(id, fault.Busy(fmt.Sprintf("%d clients receive changes from this node: use another one (--changes-clients)", s.node.config.ChangesClients)))
+func (c *caller) changes(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
+	if c.node.feeds.Add(1) > int64(c.node.config.ChangesClients) {
+		c.node.feeds.Add(-1)
+		return fault.Frame(id, fault.Busy(fmt.Sprintf("%d clients receive changes from this node: use another one (--changes-clients)", c.node.config.ChangesClients)))
 	}
-	defer s.node.feeds.Add(-1)
-	from, failed := s.firstChange(ctx, args)
+	defer c.node.feeds.Add(-1)
+	from, failed := c.firstChange(ctx, args)
 	if failed != nil {
 		return fault.Frame(id, failed)
 	}
-	reader, err := s.node.engine.Changes().ReadInParts(from)
+	reader, err := c.node.engine.Changes().ReadInParts(from)
 	if err != nil {
 		return fault.Frame(id, changesError(err))
 	}
-	if from > uint64(s.node.engine.Applied()) {
-		if stale := s.node.checkFeed(ctx); stale != nil {
+	if from > uint64(c.node.engine.Applied()) {
+		if stale := c.node.checkFeed(ctx); stale != nil {
 			return fault.Frame(id, stale)
 		}
 	}
-	f := &feed{node: s.node, out: output{session: s, request: id, bounded: true}, from: from, tables: selectTables(args[min(len(args), 1):])}
+	f := &feed{node: c.node, out: c.session.NewOutput(id, true), from: from, tables: selectTables(args[min(len(args), 1):])}
 	err = f.run(ctx, reader)
 	switch {
-	case f.out.failed != nil:
-		return fault.Frame(id, f.out.failed)
+	case f.out.Err != nil:
+		return fault.Frame(id, f.out.Err)
 	case ctx.Err() != nil:
 		return fault.Frame(id, fault.Ended(ctx))
 	}
@@ -66,8 +67,8 @@ func (s *session) changes(ctx context.Context, id uint64, args []string) *sqlpb.
 
 // firstChange returns the index from which the client wants changes. The node may be behind, but an index after the newest entry
 // of the cluster is one of another history.
-func (s *session) firstChange(ctx context.Context, args []string) (uint64, *fault.Error) {
-	next, from := uint64(s.node.engine.Applied())+1, uint64(0)
+func (c *caller) firstChange(ctx context.Context, args []string) (uint64, *fault.Error) {
+	next, from := uint64(c.node.engine.Applied())+1, uint64(0)
 	if len(args) > 0 {
 		var err error
 		if from, err = strconv.ParseUint(args[0], 10, 63); err != nil {
@@ -78,10 +79,10 @@ func (s *session) firstChange(ctx context.Context, args []string) (uint64, *faul
 		return next, nil
 	}
 	if from > next {
-		if failed := s.node.progress.AwaitNewest(ctx); failed != nil {
+		if failed := c.node.progress.AwaitNewest(ctx); failed != nil {
 			return 0, failed
 		}
-		if last := s.node.engine.Applied(); from > uint64(last)+1 {
+		if last := c.node.engine.Applied(); from > uint64(last)+1 {
 			return 0, &fault.Error{Class: sqlpb.Class_CLASS_GONE, Index: last, Message: fmt.Sprintf("the newest log entry is %d: index %d belongs to another "+
 				"cluster, or was lost in a recovery; copy the tables as of index %[1]d or later and continue after that index", last, from)}
 		}
@@ -119,7 +120,7 @@ func changesError(err error) *fault.Error {
 // feed sends changes to a client.
 type feed struct {
 	node   *Node
-	out    output
+	out    *session.Output
 	from   uint64 // the first index
 	tables tableSelection
 	// pending is an event that was not sent, because it is not known whether it is the last one of its entry.
@@ -132,7 +133,7 @@ var errNoChanges = errors.New("there are no changes")
 
 // run sends changes until ctx or the reader ends.
 func (f *feed) run(ctx context.Context, reader *changes.Reader) error {
-	if err := f.out.sendColumns(changesColumns...); err != nil {
+	if err := f.out.SendColumns(changesColumns...); err != nil {
 		return err
 	}
 	position := f.from - 1
@@ -162,7 +163,7 @@ func (f *feed) next(ctx context.Context, reader *changes.Reader) (changes.Frame,
 	if frame, ok, err := reader.TryNext(); ok || err != nil {
 		return frame, err
 	}
-	if err := f.out.flush(true); err != nil {
+	if err := f.out.Flush(true); err != nil {
 		return changes.Frame{}, err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, changesInterval, errNoChanges)
@@ -228,14 +229,14 @@ func (f *feed) sendPending(ctx context.Context, last bool) error {
 	if last {
 		isLast = 1
 	}
-	return f.load(ctx, event, func(packed []byte) error { return f.out.add(wire.AppendInteger(packed, isLast)) })
+	return f.load(ctx, event, func(packed []byte) error { return f.out.Add(wire.AppendInteger(packed, isLast)) })
 }
 
 // load calls use with a packed event, after which there is room for an integer. For a large event it first waits for memory.
 func (f *feed) load(ctx context.Context, event changes.Event, use func(packed []byte) error) error {
 	row, size := f.row[:0], event.Size()+len(wire.AppendInteger(f.row[:0], 1))
-	if size > largeRowBytes {
-		if err := f.out.flush(true); err != nil {
+	if size > session.LargeRowBytes {
+		if err := f.out.Flush(true); err != nil {
 			return err
 		}
 		free, err := f.node.memory.Changes.Wait(ctx, eventCopies*int64(size))
@@ -256,7 +257,7 @@ func (f *feed) load(ctx context.Context, event changes.Event, use func(packed []
 }
 
 func (f *feed) sendPosition(index uint64) error {
-	return f.out.sendRow(int64(index), "position", nil, nil, nil, nil, nil, nil, int64(1))
+	return f.out.SendRow(int64(index), "position", nil, nil, nil, nil, nil, nil, int64(1))
 }
 
 // changesMetrics returns the metrics of the change feed.

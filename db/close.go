@@ -18,7 +18,9 @@ const closeWait = 2 * time.Second
 func (n *Node) Close(ctx context.Context) error {
 	return n.close(func() {
 		n.transferLeadership(ctx)
-		n.drain(ctx)
+		brief, cancel := context.WithTimeout(ctx, closeWait)
+		defer cancel()
+		n.sessions.Drain(brief)
 		n.flushArchive(ctx)
 	})
 }
@@ -27,7 +29,7 @@ func (n *Node) Close(ctx context.Context) error {
 func (n *Node) Abort(context.Context) error {
 	over, cancel := context.WithCancel(context.Background())
 	cancel()
-	return n.close(func() { n.drain(over) })
+	return n.close(func() { n.sessions.Drain(over) })
 }
 
 func (n *Node) close(before func()) error {
@@ -38,39 +40,6 @@ func (n *Node) close(before func()) error {
 		n.log.Info("node is down", "node", n.self.Node)
 	})
 	return n.closeErr
-}
-
-// drain refuses new sessions and requests, which clients then send to other nodes, and waits for the end of running requests
-// and open transactions. An answer that is cut off instead would be an unknown outcome for a request that must not be
-// repeated.
-func (n *Node) drain(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, closeWait)
-	defer cancel()
-	n.life.Drain()
-	var idle []<-chan struct{}
-	for _, s := range n.sessions.all() {
-		idle = append(idle, s.leave(ctx))
-	}
-	for _, c := range idle {
-		<-c
-	}
-}
-
-// leave makes the session refuse further requests, except those of its open transaction. The channel is closed when no
-// request is running and no transaction is open, or when ctx ends.
-func (s *session) leave(ctx context.Context) (idle <-chan struct{}) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	ctx, s.left = context.WithCancel(ctx)
-	s.checkLeft()
-	return ctx.Done()
-}
-
-// checkLeft closes the channel of leave if the session is idle. The caller holds s.mu.
-func (s *session) checkLeft() {
-	if s.left != nil && !s.running() && !s.transacting {
-		s.left()
-	}
 }
 
 // transferLeadership transfers the leadership before Close. An error is only logged, because the other voters then

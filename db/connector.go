@@ -3,23 +3,19 @@ package db
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
-	"github.com/rsqld/rsqld/db/internal/pipe"
+	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
 // localClient is the name of sessions in the node's own process in lists of sessions.
 const localClient = "embedded"
-
-// errNodeClosed is returned for new sessions after the node has been closed.
-var errNodeClosed = errors.New("this node is closed")
 
 // Connector returns a Connector for [database/sql.OpenDB] whose sessions are connected to this node without a network.
 // Its sessions have the role admin and support all levels; writes are sent to the leader, whichever node that is. Each
@@ -38,7 +34,7 @@ func (n *Node) Connector() *driver.Connector {
 func (n *Node) ConnectorWith(config driver.Config) (*driver.Connector, error) {
 	return driver.NewLocalConnector(n.address, config, func() (driver.Stream, error) {
 		who := identity.Principal{Name: localClient, Role: identity.RoleAdmin}
-		return n.openLocal(&session{limits: unlimited{}, principal: who, remote: n.address}, nil, func() {})
+		return n.sessions.OpenLocal(session.Local{Principal: who, Remote: n.address})
 	})
 }
 
@@ -48,7 +44,7 @@ func (n *Node) ConnectorWith(config driver.Config) (*driver.Connector, error) {
 func (n *Node) ClientConnector(remote net.Addr, config driver.Config) (*driver.Connector, error) {
 	return driver.NewLocalConnector(n.address, config, func() (driver.Stream, error) {
 		guest := n.endpoint.Guest(remote)
-		return n.openLocal(&session{limits: guest, remote: remote.String()}, guest.HoldFrame, guest.Leave)
+		return n.sessions.OpenLocal(session.Local{Limits: guest, Remote: remote.String(), Reserve: guest.HoldFrame, Leave: guest.Leave})
 	})
 }
 
@@ -60,22 +56,6 @@ func (n *Node) HoldMemory(ctx context.Context, client string, bytes int) error {
 
 // FreeMemory releases memory that HoldMemory has taken.
 func (n *Node) FreeMemory(client string, bytes int) { n.endpoint.FreeText(client, bytes) }
-
-// openLocal opens a session for a client in this process. hold takes memory for a request of a number of bytes; it may
-// be nil. openLocal calls leave when the session has ended.
-func (n *Node) openLocal(s *session, hold func(context.Context, int) error, leave func()) (driver.Stream, error) {
-	client, node := pipe.New(n.life.Context().Done(), hold)
-	s.stream = node
-	started := n.life.TryGo(func() {
-		defer leave()
-		defer node.Finish()
-		n.serve(node.Context(), s)
-	})
-	if !started {
-		return nil, errNodeClosed
-	}
-	return client, nil
-}
 
 // HTTPListener returns a listener for the connections of HTTP clients to the node's address, where the node itself serves
 // the sessions of its protocol. The previous listener does not accept connections anymore.
@@ -97,12 +77,12 @@ func (n *Node) HTTPAddress(ctx context.Context, id raft.ID) (string, error) {
 }
 
 // http implements the verb by which a member asks for the HTTP address of this node.
-func (s *session) http(context.Context, raft.Term, []string) (*table, *fault.Error) {
+func (c *caller) http(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
 	url := ""
-	if set := s.node.httpAddress.Load(); set != nil {
+	if set := c.node.httpAddress.Load(); set != nil {
 		url = *set
 	}
-	return &table{columns: []string{"url"}, rows: [][]any{{url}}}, nil
+	return &session.Table{Columns: []string{"url"}, Rows: [][]any{{url}}}, nil
 }
 
 // MemberTLS returns the configuration for HTTPS connections to another member, which must present its certificate.

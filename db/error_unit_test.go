@@ -61,21 +61,3 @@ func TestProposalErrors(t *testing.T) {
 		}
 	}
 }
-
-// A second attempt does not treat a read as fresh after the first one has failed to make it fresh.
-func TestFreshAgain(t *testing.T) {
-	n := openUnit(t)
-	if err := n.Close(t.Context()); err != nil { // a single node is a leader as soon as it is open
-		t.Fatal(err)
-	}
-	over, cancel := context.WithCancel(t.Context())
-	cancel()
-	for _, level := range []sqlpb.Level{sqlpb.Level_LEVEL_SESSION, sqlpb.Level_LEVEL_LINEARIZABLE, sqlpb.Level_LEVEL_STRONG} {
-		e := &execution{session: &session{node: n}, request: &sqlpb.Execute{MinIndex: 1 << 40}, level: level}
-		for attempt := range 2 {
-			if e.waitFresh(over) == nil {
-				t.Errorf("attempt %d: a read at %v is fresh without a leader", attempt+1, level)
-			}
-		}
-	}
-}

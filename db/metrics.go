@@ -6,6 +6,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/measure"
+	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -37,7 +38,7 @@ func (n *Node) workMetrics() []metric.Family {
 		requests, durations,
 		measure.Counter("rsqld_slow_statements_total", "Statements that took at least as long as --slow.", float64(m.Slow.Load())),
 		measure.Histogram("rsqld_write_wait_seconds", "Time that writes waited for transactions and other writers on this node.", m.Waits.Seconds()),
-		measure.Gauge("rsqld_sessions", "Open sessions, including those that other nodes relay.", float64(len(n.sessions.all()))),
+		measure.Gauge("rsqld_sessions", "Open sessions, including those that other nodes relay.", float64(n.sessions.Count())),
 		measure.Counter("rsqld_refused_sessions_total", "Sessions, connections and join requests that exceeded a limit.", float64(counters.TurnedAway)),
 	}
 }
@@ -47,7 +48,7 @@ func levelLabel(level sqlpb.Level) string {
 	if level == sqlpb.Level_LEVEL_UNSPECIFIED {
 		return ""
 	}
-	return levelName(level)
+	return session.LevelName(level)
 }
 
 // resultLabel returns the class of an error as the value of a label.

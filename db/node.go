@@ -24,6 +24,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/member"
 	"github.com/rsqld/rsqld/db/internal/migrate"
+	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/internal/trust"
@@ -58,13 +59,11 @@ type Node struct {
 
 	memory    *memory.Budget
 	clocks    *cluster.Clocks
-	sessions  sessions
 	arrivals  *snapshot.Arrivals // stores incoming snapshots
 	exporting exportSlots
 	space     *disk.Reports
 	fitness   sync.Mutex // guards unfit
 	unfit     bool       // the core knows that this node should not lead
-	heavy     heavyMemory
 	measured  *measure.Counters
 	// httpAddress is the URL of the node's HTTP server, or nil.
 	httpAddress atomic.Pointer[string]
@@ -91,6 +90,7 @@ type Node struct {
 	access     *access.Checker
 	members    *member.Manager
 	verifier   *verify.Verifier
+	sessions   *session.Server
 
 	// opened is closed when all parts of the node are ready. Earlier messages and requests wait or are dropped.
 	opened   chan struct{}
@@ -124,7 +124,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	_, size, err := n.volume.Space()
 	if err == nil {
 		n.config.fitDisk(size)
-		err = n.open(ctx)
+		err = n.openParts(ctx)
 	}
 	if err != nil {
 		n.life.End()
@@ -133,7 +133,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	return n, nil
 }
 
-func (n *Node) open(ctx context.Context) error {
+func (n *Node) openParts(ctx context.Context) error {
 	for _, v := range n.config.Versions { // a new node needs their fingerprints before it opens its database
 		if err := v.Library.SelfTest(); err != nil {
 			return errors.Join(fmt.Errorf("testing SQLite %s: %w", v.Library.Version, err), n.config.closeSockets())

@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -35,42 +35,40 @@ const (
 // restore implements the verb that replaces the content of the cluster with an uploaded file. The arguments are the
 // SHA-256 hash and the size of the file. Between members, the third argument is the step. Each step returns its
 // progress as a result with one row per second. The last Done contains the index of the entry.
-func (s *session) restore(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
-	if s.inTransaction() {
-		return s.failed(id, fault.Protocol("restore cannot run inside a transaction: commit it or roll it back first"))
+func (c *caller) restore(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
+	if c.session.InTransaction() {
+		return c.session.ErrorFrame(id, fault.Protocol("restore cannot run inside a transaction: commit it or roll it back first"))
 	}
 	_, failed := store.ParseFile(args[0], args[1])
-	if failed == nil && (len(args) == 3) != s.relayed {
+	if failed == nil && (len(args) == 3) != c.session.Relayed {
 		failed = fault.Protocol("the third argument of restore is reserved for members")
 	}
 	if failed != nil {
 		return fault.Frame(id, failed)
 	}
-	if s.relayed {
-		return s.restoreStep(ctx, id, args)
+	if c.session.Relayed {
+		return c.restoreStep(ctx, id, args)
 	}
-	checked := s.restoreStep(ctx, id, append(args[:2:2], restoreCheck))
+	checked := c.restoreStep(ctx, id, append(args[:2:2], restoreCheck))
 	if done := checked.GetDone(); done == nil {
 		return checked
 	}
 	checked.GetDone().More = true
-	if failed := s.send(checked); failed != nil {
+	if failed := c.session.Send(checked); failed != nil {
 		return fault.Frame(id, failed)
 	}
-	return s.restoreStep(ctx, id, append(args[:2:2], restoreEnter))
+	return c.restoreStep(ctx, id, append(args[:2:2], restoreEnter))
 }
 
 // restoreStep executes a step on the leader, which may be another node, and returns its last frame.
-func (s *session) restoreStep(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
+func (c *caller) restoreStep(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
 	var last *sqlpb.ServerFrame
-	failed := s.hold(ctx, func(leader raft.ID, term raft.Term) (failed *fault.Error) {
-		if leader == s.node.self.Node {
-			last, failed = s.leadRestore(ctx, id, term, args)
+	failed := c.session.AtLeader(ctx, func(leader raft.ID, term raft.Term) (failed *fault.Error) {
+		if leader == c.node.self.Node {
+			last, failed = c.leadRestore(ctx, id, term, args)
 			return failed
 		}
-		call := relayCall{session: s, id: id, changes: args[2] == restoreEnter, frame: cluster.ControlFrame(id, "restore", args...)}
-		failed = call.run(ctx, leader)
-		last = call.last
+		last, _, failed = c.session.RelayControl(ctx, leader, wire.NewControl(id, "restore", args...), args[2] == restoreEnter)
 		return failed
 	})
 	if failed != nil {
@@ -80,8 +78,8 @@ func (s *session) restoreStep(ctx context.Context, id uint64, args []string) *sq
 }
 
 // leadRestore executes a step on this node, which is the leader.
-func (s *session) leadRestore(ctx context.Context, id uint64, term raft.Term, args []string) (*sqlpb.ServerFrame, *fault.Error) {
-	n := s.node
+func (c *caller) leadRestore(ctx context.Context, id uint64, term raft.Term, args []string) (*sqlpb.ServerFrame, *fault.Error) {
+	n := c.node
 	f, failed := store.ParseFile(args[0], args[1])
 	if failed != nil {
 		return nil, failed
@@ -100,12 +98,12 @@ func (s *session) leadRestore(ctx context.Context, id uint64, term raft.Term, ar
 		failed.Unchanged = true
 		return nil, failed
 	}
-	out, done := output{session: s, request: id}, &sqlpb.Done{Id: id}
-	if err := out.sendColumns("stage"); err != nil {
-		return nil, out.failed.AfterRows("nothing was replaced")
+	out, done := c.session.NewOutput(id, false), &sqlpb.Done{Id: id}
+	if err := out.SendColumns("stage"); err != nil {
+		return nil, out.Err.AfterRows("nothing was replaced")
 	}
 	checks := !n.uploads.IsChecked(u)
-	panicErr, _ := s.withProgress(ctx, func(ctx context.Context) error { // a failed report only cancels the work
+	panicErr, _ := c.withProgress(ctx, func(ctx context.Context) error { // a failed report only cancels the work
 		if checks {
 			failed = n.uploads.Check(ctx, term, u)
 		}
@@ -117,7 +115,7 @@ func (s *session) leadRestore(ctx context.Context, id uint64, term raft.Term, ar
 		if !checks {
 			return nil
 		}
-		return out.sendRow("the leader checks the file")
+		return out.SendRow("the leader checks the file")
 	})
 	if panicErr != nil {
 		failed = fault.Panicked()
@@ -125,8 +123,8 @@ func (s *session) leadRestore(ctx context.Context, id uint64, term raft.Term, ar
 	if failed != nil {
 		return nil, failed.AfterRows("nothing was replaced")
 	}
-	if err := out.flush(false); err != nil {
-		return nil, out.failed
+	if err := out.Flush(false); err != nil {
+		return nil, out.Err
 	}
 	return &sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Done{Done: done}}, nil
 }

@@ -1,22 +1,29 @@
 package db
 
 import (
+	"context"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // slowLimits keeps the first request of a session from ending: it blocks when the request releases its memory.
 type slowLimits struct {
-	unlimited
 	first           sync.Mutex
 	reached, resume chan struct{}
 }
+
+func (*slowLimits) Admit(string, bool) error        { return nil }
+func (*slowLimits) LoginFails() error               { return nil }
+func (*slowLimits) LoginSucceeds()                  {}
+func (*slowLimits) FrameBytes() int                 { return 0 }
+func (*slowLimits) Hold(context.Context, int) error { return nil }
 
 func (l *slowLimits) Free(int) {
 	if l.first.TryLock() {
@@ -35,7 +42,7 @@ type slowSession struct {
 func beginSlowly(t *testing.T, n *Node) slowSession {
 	limits := &slowLimits{reached: make(chan struct{}), resume: make(chan struct{})}
 	who := identity.Principal{Name: localClient, Role: identity.RoleAdmin}
-	stream, err := n.openLocal(&session{limits: limits, principal: who}, nil, func() {})
+	stream, err := n.sessions.OpenLocal(session.Local{Limits: limits, Principal: who})
 	if err != nil {
 		t.Fatal(err)
 	}

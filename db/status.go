@@ -11,6 +11,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
@@ -51,36 +52,36 @@ func (n *Node) Status() Status {
 // Role returns the role of the node as text: leader, follower, candidate or learner.
 func (s Status) Role() string { return cluster.RoleName(s.Node, s.Raft) }
 
-func (s *session) status(context.Context, raft.Term, []string) (*table, *fault.Error) {
-	status := s.node.Status()
-	t := &table{columns: []string{"key", "value"}}
-	add := func(key string, value any) { t.rows = append(t.rows, []any{key, fmt.Sprint(value)}) }
+func (c *caller) status(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
+	status := c.node.Status()
+	t := &session.Table{Columns: []string{"key", "value"}}
+	add := func(key string, value any) { t.Rows = append(t.Rows, []any{key, fmt.Sprint(value)}) }
 	add("cluster", hex.EncodeToString(status.Cluster[:]))
-	add("epoch", s.node.self.Epoch)
+	add("epoch", c.node.self.Epoch)
 	add("node", uint64(status.Node))
 	add("role", status.Role())
 	add("term", uint64(status.Raft.Term))
 	add("leader", uint64(status.Raft.Leader))
 	add("commit", uint64(status.Raft.Commit))
-	add("execution", s.node.engine.Execution())
-	if text := s.node.upgrader.Warning(); text != "" {
+	add("execution", c.node.engine.Execution())
+	if text := c.node.upgrader.Warning(); text != "" {
 		add("upgrade", text)
 	}
-	add("applied", uint64(s.node.replica.Applied()))
-	add("data_age", s.node.progress.DataAge())
+	add("applied", uint64(c.node.replica.Applied()))
+	add("data_age", c.node.progress.DataAge())
 	add("voters", len(status.Raft.Configuration.Voters))
 	add("learners", len(status.Raft.Configuration.Learners))
 	add("clock_ahead", status.ClockAhead.Round(time.Millisecond))
-	if text := s.node.keyring.Warning(); text != "" {
+	if text := c.node.keyring.Warning(); text != "" {
 		add("certificate", text)
 	}
-	if text := s.node.clock.Warning(); text != "" {
+	if text := c.node.clock.Warning(); text != "" {
 		add("time", text)
 	}
-	space := s.node.disk.SpaceOf(s.node.self.Node)
+	space := c.node.disk.SpaceOf(c.node.self.Node)
 	add("disk_free", space.Free)
 	add("disk_reserve", space.Reserve)
-	if text := s.node.disk.Warning(); text != "" {
+	if text := c.node.disk.Warning(); text != "" {
 		add("disk", text)
 	}
 	add("db_bytes", status.DBBytes)
@@ -91,27 +92,27 @@ func (s *session) status(context.Context, raft.Term, []string) (*table, *fault.E
 	return t, nil
 }
 
-func (s *session) leader(context.Context, raft.Term, []string) (*table, *fault.Error) {
-	t := &table{columns: []string{"id", "name", "address"}}
-	leader, _, _ := s.node.replica.Leader()
+func (c *caller) leader(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
+	t := &session.Table{Columns: []string{"id", "name", "address"}}
+	leader, _, _ := c.node.replica.Leader()
 	if leader == 0 {
-		return nil, s.node.cluster.NoQuorum()
+		return nil, c.node.cluster.NoQuorum()
 	}
-	member, _ := s.node.cluster.Member(leader)
-	t.rows = [][]any{{int64(leader), member.Name, member.Address}}
+	member, _ := c.node.cluster.Member(leader)
+	t.Rows = [][]any{{int64(leader), member.Name, member.Address}}
 	return t, nil
 }
 
 // health implements the verb that reports whether this node is ready (see checkReady). The first row is "ok". Further rows
 // are warnings.
-func (s *session) health(ctx context.Context, _ raft.Term, _ []string) (*table, *fault.Error) {
-	if failed := s.node.checkReady(ctx, cluster.ReadyAge, s.node.cluster.AnswerTimeout(cluster.ReadyWait)); failed != nil {
+func (c *caller) health(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
+	if failed := c.node.checkReady(ctx, cluster.ReadyAge, c.node.cluster.AnswerTimeout(cluster.ReadyWait)); failed != nil {
 		return nil, failed
 	}
-	t := &table{columns: []string{"health"}, rows: [][]any{{"ok"}}}
-	for _, text := range []string{s.node.keyring.Warning(), s.node.clock.Warning(), s.node.disk.Warning(), s.node.upgrader.Warning()} {
+	t := &session.Table{Columns: []string{"health"}, Rows: [][]any{{"ok"}}}
+	for _, text := range []string{c.node.keyring.Warning(), c.node.clock.Warning(), c.node.disk.Warning(), c.node.upgrader.Warning()} {
 		if text != "" {
-			t.rows = append(t.rows, []any{text})
+			t.Rows = append(t.Rows, []any{text})
 		}
 	}
 	return t, nil
@@ -165,30 +166,30 @@ func (n *Node) checkReady(ctx context.Context, lag, wait time.Duration) *fault.E
 }
 
 // self implements the verb by which a peer queries the state of this node for its own list of nodes.
-func (s *session) self(ctx context.Context, _ raft.Term, _ []string) (*table, *fault.Error) {
-	return &table{columns: []string{"role", "term", "applied", "commit", "version"}, rows: [][]any{s.node.cluster.QueryState(ctx, s.node.self.Node)}}, nil
+func (c *caller) self(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
+	return &session.Table{Columns: []string{"role", "term", "applied", "commit", "version"}, Rows: [][]any{c.node.cluster.QueryState(ctx, c.node.self.Node)}}, nil
 }
 
 // nodes implements the verb that lists the members. It queries all peers in parallel. A peer that does not answer in
 // time is unreachable. No quorum is required.
-func (s *session) nodes(ctx context.Context, _ raft.Term, _ []string) (*table, *fault.Error) {
-	ctx, cancel := context.WithTimeout(ctx, s.node.cluster.AnswerTimeout(cluster.QueryTimeout))
+func (c *caller) nodes(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
+	ctx, cancel := context.WithTimeout(ctx, c.node.cluster.AnswerTimeout(cluster.QueryTimeout))
 	defer cancel()
-	members := s.node.cluster.Members()
-	answers := task.InParallel(members, func(m cluster.Member) []any { return s.node.cluster.QueryState(ctx, m.ID) })
-	newest := int64(s.node.replica.Status().Commit)
+	members := c.node.cluster.Members()
+	answers := task.InParallel(members, func(m cluster.Member) []any { return c.node.cluster.QueryState(ctx, m.ID) })
+	newest := int64(c.node.replica.Status().Commit)
 	for _, a := range answers {
 		if a != nil {
 			newest = max(newest, a[3].(int64))
 		}
 	}
-	t := &table{columns: []string{"id", "name", "role", "address", "term", "applied", "lag", "rtt", "version", "free"}}
+	t := &session.Table{Columns: []string{"id", "name", "role", "address", "term", "applied", "lag", "rtt", "version", "free"}}
 	for i, m := range members {
 		row := []any{int64(m.ID), m.Name, "unreachable", m.Address, nil, nil, nil, nil, nil, nil}
 		if a := answers[i]; a != nil {
-			row = []any{int64(m.ID), m.Name, a[0], m.Address, a[1], a[2], newest - a[2].(int64), s.node.rtt(m.ID), s.node.upgrader.ProgramVersion(m.ID, a[4]), s.node.disk.FreeText(m.ID)}
+			row = []any{int64(m.ID), m.Name, a[0], m.Address, a[1], a[2], newest - a[2].(int64), c.node.rtt(m.ID), c.node.upgrader.ProgramVersion(m.ID, a[4]), c.node.disk.FreeText(m.ID)}
 		}
-		t.rows = append(t.rows, row)
+		t.Rows = append(t.Rows, row)
 	}
 	return t, nil
 }

@@ -7,34 +7,35 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/raft"
 )
 
 // time implements the verb that returns the cluster's time and the clock of each member. It does not need a quorum.
-func (s *session) time(context.Context, raft.Term, []string) (*table, *fault.Error) {
-	n := s.node
+func (c *caller) time(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
+	n := c.node
 	text := func(unixNano int64) any { return time.Unix(0, unixNano).UTC().Format(time.RFC3339) }
-	t := &table{columns: []string{"of", "time", "note"}, rows: [][]any{{"cluster", nil, ""}}}
+	t := &session.Table{Columns: []string{"of", "time", "note"}, Rows: [][]any{{"cluster", nil, ""}}}
 	if n.clock.Warning() != "" {
-		t.rows[0][2] = fmt.Sprintf("%v ahead; .time now sets it", n.clock.TimeAhead().Round(time.Second))
+		t.Rows[0][2] = fmt.Sprintf("%v ahead; .time now sets it", n.clock.TimeAhead().Round(time.Second))
 	}
 	if last := n.engine.LastTime(); last != 0 { // an entry was applied
-		t.rows[0][1] = text(last)
+		t.Rows[0][1] = text(last)
 	}
 	for _, m := range n.cluster.Members() {
 		row := []any{fmt.Sprintf("node %d", m.ID), nil, "unknown"}
 		if clock, known := n.clock.Of(m.ID); known {
 			row[1], row[2] = text(clock), ""
 		}
-		t.rows = append(t.rows, row)
+		t.Rows = append(t.Rows, row)
 	}
 	return t, nil
 }
 
 // setTime implements the verb that sets the cluster's time to the leader's clock, which must be near the voters'
 // median. It first waits for the writes with earlier stamps.
-func (s *session) setTime(ctx context.Context, term raft.Term, _ []string) (*table, *fault.Error) {
-	n := s.node
+func (c *caller) setTime(ctx context.Context, term raft.Term, _ []string) (*session.Table, *fault.Error) {
+	n := c.node
 	ctx, cancel := n.cluster.Bounded(ctx)
 	defer cancel()
 	release, failed := n.store.Quiesce(ctx)
@@ -52,5 +53,5 @@ func (s *session) setTime(ctx context.Context, term raft.Term, _ []string) (*tab
 		return nil, failed
 	}
 	n.log.Warn("the cluster's time was set", "node", n.self.Node, "from", time.Unix(0, before).UTC(), "to", time.Unix(0, n.engine.LastTime()).UTC())
-	return s.time(ctx, term, nil)
+	return c.time(ctx, term, nil)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/trust"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -48,14 +49,14 @@ func parseLifetime(text string) (time.Duration, error) {
 
 // token implements the verb that manages join tokens. Its arguments are "list", "revoke ID", or the options of a new
 // token, which it returns.
-func (s *session) token(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
+func (c *caller) token(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
 	switch {
 	case len(args) == 1 && args[0] == "list":
-		return s.listTokens(), nil
+		return c.listTokens(), nil
 	case len(args) == 2 && args[0] == "revoke":
-		return s.revokeToken(ctx, term, args[1])
+		return c.revokeToken(ctx, term, args[1])
 	}
-	minted := &commandpb.MintToken{Uses: 1, Maker: s.account.Name}
+	minted := &commandpb.MintToken{Uses: 1, Maker: c.session.Account.Name}
 	lifetime := time.Duration(0)
 	for _, arg := range args {
 		key, value, _ := strings.Cut(arg, "=")
@@ -74,55 +75,55 @@ func (s *session) token(ctx context.Context, term raft.Term, args []string) (*ta
 			return nil, fault.Protocol("%v", err)
 		}
 	}
-	return s.mintToken(ctx, term, minted, lifetime)
+	return c.mintToken(ctx, term, minted, lifetime)
 }
 
 // mintToken creates a token with a lifetime, or the default if it is 0. The cluster does not store the token, so the
 // result is the only copy.
-func (s *session) mintToken(ctx context.Context, term raft.Term, minted *commandpb.MintToken, lifetime time.Duration) (*table, *fault.Error) {
+func (c *caller) mintToken(ctx context.Context, term raft.Term, minted *commandpb.MintToken, lifetime time.Duration) (*session.Table, *fault.Error) {
 	switch {
 	case lifetime != 0:
 	case !minted.Standing:
 		lifetime = tokenLifetime
-	case len(s.node.replica.Status().Configuration.Voters) >= engine.StandingVoters:
+	case len(c.node.replica.Status().Configuration.Voters) >= engine.StandingVoters:
 		lifetime = engine.StandingLifetime
 	}
 	if lifetime != 0 { // otherwise the token expires after the third voter has joined
-		minted.Expires = s.node.clock.TokenTime() + int64(lifetime)
+		minted.Expires = c.node.clock.TokenTime() + int64(lifetime)
 	}
-	known, err := s.node.trust.Authorities()
+	known, err := c.node.trust.Authorities()
 	if err != nil {
 		return nil, fault.Busy(err.Error())
 	}
 	token := identity.NewToken(known.Trusted[0])
 	id, key := token.ID(), token.Key()
 	minted.Id, minted.Key = id[:], key[:]
-	failed := s.node.store.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_MintToken{MintToken: minted}})
-	return &table{columns: []string{"token"}, rows: [][]any{{token.String()}}}, failed
+	failed := c.node.store.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_MintToken{MintToken: minted}})
+	return &session.Table{Columns: []string{"token"}, Rows: [][]any{{token.String()}}}, failed
 }
 
 // revokeToken revokes the token whose ID begins with prefix. The nodes that it has admitted remain members.
-func (s *session) revokeToken(ctx context.Context, term raft.Term, prefix string) (*table, *fault.Error) {
+func (c *caller) revokeToken(ctx context.Context, term raft.Term, prefix string) (*session.Table, *fault.Error) {
 	prefix = strings.ToLower(prefix)
 	if len(prefix) < minTokenPrefix || strings.Trim(prefix, "0123456789abcdef") != "" { // it may be a secret, so the error does not contain it
 		return nil, fault.Protocol("use at least the first %d digits of a join token's ID: `rsqld token list` shows the IDs", minTokenPrefix)
 	}
-	found := slices.DeleteFunc(s.node.engine.Tokens(), func(t engine.Token) bool { return !strings.HasPrefix(hex.EncodeToString(t.ID[:]), prefix) })
+	found := slices.DeleteFunc(c.node.engine.Tokens(), func(t engine.Token) bool { return !strings.HasPrefix(hex.EncodeToString(t.ID[:]), prefix) })
 	switch len(found) {
 	case 0:
 		return nil, fault.Protocol("there is no join token %.64q: `rsqld token list` shows the tokens", prefix)
 	case 1:
-		return &table{}, s.node.store.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_RevokeToken{
+		return &session.Table{}, c.node.store.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_RevokeToken{
 			RevokeToken: &commandpb.RevokeToken{Id: found[0].ID[:]}}})
 	}
 	return nil, fault.Protocol("%d join tokens begin with %.64q: use more digits", len(found), prefix)
 }
 
 // listTokens returns a row for each join token, including expired ones.
-func (s *session) listTokens() *table {
-	t := &table{columns: []string{"id", "role", "state", "age", "expires", "uses", "maker"}}
-	now := s.node.clock.TokenTime()
-	for _, token := range s.node.engine.Tokens() {
+func (c *caller) listTokens() *session.Table {
+	t := &session.Table{Columns: []string{"id", "role", "state", "age", "expires", "uses", "maker"}}
+	now := c.node.clock.TokenTime()
+	for _, token := range c.node.engine.Tokens() {
 		role, state, uses, maker := "voter", "valid", fmt.Sprint(token.Used), token.Maker
 		if token.Learner {
 			role = "learner"
@@ -143,7 +144,7 @@ func (s *session) listTokens() *table {
 		if token.Expires != 0 {
 			expires = time.Unix(0, token.Expires).UTC().Format(time.RFC3339)
 		}
-		t.rows = append(t.rows, []any{hex.EncodeToString(token.ID[:]), role, state, trust.Days(time.Duration(max(now-token.Created, 0))), expires, uses, maker})
+		t.Rows = append(t.Rows, []any{hex.EncodeToString(token.ID[:]), role, state, trust.Days(time.Duration(max(now-token.Created, 0))), expires, uses, maker})
 	}
 	return t
 }

@@ -9,31 +9,22 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
-	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// traceRequest notes the beginning and the end of a write that has just ended.
-func (s *session) traceRequest(done *sqlpb.Done, took time.Duration) {
-	if tracer := s.node.tracer; done.GetWrote() && tracer.Watched() {
-		now := time.Now()
-		tracer.Note(watch.Requested, done.Index, 0, now.Add(-took))
-		tracer.Note(watch.Finished, done.Index, 0, now)
-	}
-}
-
 // trace implements the verb by which a peer asks when this node has handled an entry. It waits until the entry is applied.
-func (s *session) trace(ctx context.Context, _ raft.Term, args []string) (*table, *fault.Error) {
+func (c *caller) trace(ctx context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
 	index, err := strconv.ParseUint(args[0], 10, 64)
 	if err != nil {
 		return nil, fault.Protocol("%.64q is not a log index", args[0])
 	}
-	text, err := json.Marshal(s.node.moments(ctx, index))
+	text, err := json.Marshal(c.node.moments(ctx, index))
 	if err != nil {
 		return nil, fault.Protocol("encoding the times of an entry: %v", err)
 	}
-	return &table{columns: []string{"moments"}, rows: [][]any{{string(text)}}}, nil
+	return &session.Table{Columns: []string{"moments"}, Rows: [][]any{{string(text)}}}, nil
 }
 
 // moments returns when this node has handled an entry. The steps that it has not made when ctx ends are missing.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -13,12 +14,12 @@ import (
 // file, and optionally the offset and the bytes of the piece. The result is the number of bytes that the cluster has,
 // which is the offset of the next piece. Therefore a client may send a piece twice, and can continue after a
 // disconnection.
-func (s *session) upload(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
+func (c *caller) upload(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
 	f, failed := store.ParseFile(args[0], args[1])
 	if failed != nil {
 		return nil, failed
 	}
-	n := s.node
+	n := c.node
 	if len(args) > 2 {
 		offset, piece, failed := f.ParsePiece(args[2:])
 		if failed == nil {
@@ -36,5 +37,5 @@ func (s *session) upload(ctx context.Context, term raft.Term, args []string) (*t
 	if u := n.engine.Upload(); f.Matches(u) {
 		have = u.Have
 	}
-	return &table{columns: []string{"have"}, rows: [][]any{{have}}}, nil
+	return &session.Table{Columns: []string{"have"}, Rows: [][]any{{have}}}, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 )
@@ -64,9 +65,9 @@ func (o userOptions) expires(made int64) int64 {
 
 // user implements the verb that manages users. Its arguments are an action (list, add, set, token, revoke or remove), a
 // name and options.
-func (s *session) user(ctx context.Context, term raft.Term, args []string) (*table, *fault.Error) {
+func (c *caller) user(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
 	if args[0] == "list" {
-		return s.listUsers(), nil
+		return c.listUsers(), nil
 	}
 	if len(args) < 2 {
 		return nil, fault.Protocol("user %.64s requires the name of a user", args[0])
@@ -86,12 +87,12 @@ func (s *session) user(ctx context.Context, term raft.Term, args []string) (*tab
 			o.role = identity.RoleWrite
 		}
 		change.Action, change.User.Role = commandpb.SetUser_ACTION_CREATE, uint32(o.role)
-		return s.issueCredential(ctx, term, change, o)
+		return c.issueCredential(ctx, term, change, o)
 	case "token":
 		change.Action = commandpb.SetUser_ACTION_TOKEN
-		return s.issueCredential(ctx, term, change, o)
+		return c.issueCredential(ctx, term, change, o)
 	case "set":
-		return s.changeUser(ctx, term, change, o)
+		return c.changeUser(ctx, term, change, o)
 	case "revoke":
 		change.Action = commandpb.SetUser_ACTION_REVOKE
 	case "remove":
@@ -99,31 +100,31 @@ func (s *session) user(ctx context.Context, term raft.Term, args []string) (*tab
 	default:
 		return nil, fault.Protocol("%.64q is not an action of user: use list, add, set, token, revoke or remove", args[0])
 	}
-	_, failed = s.proposeUser(ctx, term, change)
-	return &table{}, failed
+	_, failed = c.proposeUser(ctx, term, change)
+	return &session.Table{}, failed
 }
 
-func (s *session) proposeUser(ctx context.Context, term raft.Term, change *commandpb.SetUser) (*engine.Result, *fault.Error) {
-	return fault.Succeeded(s.node.store.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: change}}))
+func (c *caller) proposeUser(ctx context.Context, term raft.Term, change *commandpb.SetUser) (*engine.Result, *fault.Error) {
+	return fault.Succeeded(c.node.store.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: change}}))
 }
 
 // issueCredential creates a credential for a user: a token or a certificate. The cluster does not store it, so the
 // result is the only copy.
-func (s *session) issueCredential(ctx context.Context, term raft.Term, change *commandpb.SetUser, o userOptions) (*table, *fault.Error) {
-	made, failed := s.node.clock.Stamp()
+func (c *caller) issueCredential(ctx context.Context, term raft.Term, change *commandpb.SetUser, o userOptions) (*session.Table, *fault.Error) {
+	made, failed := c.node.clock.Stamp()
 	if failed != nil {
 		return nil, failed
 	}
 	if o.certificate {
-		if _, err := s.node.trust.NewestSigner(); err != nil {
+		if _, err := c.node.trust.NewestSigner(); err != nil {
 			return nil, fault.Busy(err.Error())
 		}
 		change.User.Expires, change.Certificate = o.expires(made), true
-		result, failed := s.proposeUser(ctx, term, change)
+		result, failed := c.proposeUser(ctx, term, change)
 		if failed != nil {
 			return nil, failed
 		}
-		authority, err := s.node.trust.NewestSigner()
+		authority, err := c.node.trust.NewestSigner()
 		if err != nil {
 			return nil, fault.OutcomeUnknown(fmt.Errorf("the user exists, but the certificate cannot be signed: %w", err))
 		}
@@ -131,10 +132,10 @@ func (s *session) issueCredential(ctx context.Context, term raft.Term, change *c
 		if err != nil {
 			return nil, fault.OutcomeUnknown(fmt.Errorf("the user exists, but signing the certificate failed: %w", err))
 		}
-		s.node.settleAuthorities(ctx)
-		return &table{columns: []string{"certificate"}, rows: [][]any{{string(credential.PEM())}}}, nil
+		c.node.settleAuthorities(ctx)
+		return &session.Table{Columns: []string{"certificate"}, Rows: [][]any{{string(credential.PEM())}}}, nil
 	}
-	known, err := s.node.trust.Authorities()
+	known, err := c.node.trust.Authorities()
 	if err != nil {
 		return nil, fault.Busy(err.Error())
 	}
@@ -147,26 +148,26 @@ func (s *session) issueCredential(ctx context.Context, term raft.Term, change *c
 	if change.Action == commandpb.SetUser_ACTION_TOKEN {
 		change.Token.Role = uint32(o.role)
 	}
-	if _, failed := s.proposeUser(ctx, term, change); failed != nil {
+	if _, failed := c.proposeUser(ctx, term, change); failed != nil {
 		return nil, failed
 	}
 	// The authority may have been replaced in the meantime. The token must contain the newest authority as of the
 	// token's entry.
-	if known, err = s.node.trust.Authorities(); err != nil {
+	if known, err = c.node.trust.Authorities(); err != nil {
 		return nil, fault.OutcomeUnknown(fmt.Errorf("the user exists, but the token cannot be created: %w", err))
 	}
 	token.Pin(known.Trusted[0])
-	s.node.settleAuthorities(ctx)
-	return &table{columns: []string{"token"}, rows: [][]any{{token.String()}}}, nil
+	c.node.settleAuthorities(ctx)
+	return &session.Table{Columns: []string{"token"}, Rows: [][]any{{token.String()}}}, nil
 }
 
 // changeUser changes the properties that are specified in the options.
-func (s *session) changeUser(ctx context.Context, term raft.Term, change *commandpb.SetUser, o userOptions) (*table, *fault.Error) {
-	user, known := s.node.engine.Users().Get(change.User.Name)
+func (c *caller) changeUser(ctx context.Context, term raft.Term, change *commandpb.SetUser, o userOptions) (*session.Table, *fault.Error) {
+	user, known := c.node.engine.Users().Get(change.User.Name)
 	if !known {
 		return nil, fault.Protocol("user %q: %v", change.User.Name, engine.ErrUserUnknown)
 	}
-	made, failed := s.node.clock.Stamp()
+	made, failed := c.node.clock.Stamp()
 	if failed != nil {
 		return nil, failed
 	}
@@ -181,20 +182,20 @@ func (s *session) changeUser(ctx context.Context, term raft.Term, change *comman
 	if o.ttl != 0 {
 		change.User.Expires = o.expires(made)
 	}
-	_, failed = s.proposeUser(ctx, term, change)
-	return &table{}, failed
+	_, failed = c.proposeUser(ctx, term, change)
+	return &session.Table{}, failed
 }
 
 // listUsers returns a row for each user. During a rotation of the authority, the column old_authority contains the
 // user's credentials that depend on the old one.
-func (s *session) listUsers() *table {
-	t := &table{columns: []string{"name", "role", "state", "expires", "tokens", "old_authority"}}
-	now := s.node.clock.Now()
+func (c *caller) listUsers() *session.Table {
+	t := &session.Table{Columns: []string{"name", "role", "state", "expires", "tokens", "old_authority"}}
+	now := c.node.clock.Now()
 	var old map[string][]string
-	if list := s.node.engine.Authorities(); len(list) > 1 {
-		old = s.node.engine.Users().IssuedBefore(list[0].Entry, now.UnixNano())
+	if list := c.node.engine.Authorities(); len(list) > 1 {
+		old = c.node.engine.Users().IssuedBefore(list[0].Entry, now.UnixNano())
 	}
-	for _, u := range s.node.engine.Users().All() {
+	for _, u := range c.node.engine.Users().All() {
 		state, expires := "enabled", any(nil)
 		if u.Expires != 0 {
 			end := time.Unix(0, u.Expires)
@@ -209,7 +210,7 @@ func (s *session) listUsers() *table {
 		if credentials := old[u.Name]; len(credentials) > 0 {
 			bound = strings.Join(credentials, ", ")
 		}
-		t.rows = append(t.rows, []any{u.Name, identity.Role(u.Role).String(), state, expires, int64(u.Tokens), bound})
+		t.Rows = append(t.Rows, []any{u.Name, identity.Role(u.Role).String(), state, expires, int64(u.Tokens), bound})
 	}
 	return t
 }

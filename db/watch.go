@@ -64,16 +64,16 @@ func (m members) Follow(ctx context.Context, id uint64, report func(watch.Report
 }
 
 // watch implements the verb that sends the reports of this node to a peer.
-func (s *session) watch(ctx context.Context, id uint64, _ []string) *sqlpb.ServerFrame {
-	out := output{session: s, request: id}
-	err := out.sendColumns("report")
+func (c *caller) watch(ctx context.Context, id uint64, _ []string) *sqlpb.ServerFrame {
+	out := c.session.NewOutput(id, false)
+	err := out.SendColumns("report")
 	if err == nil {
-		err = s.node.reportTo(ctx, func(r watch.Report) error {
+		err = c.node.reportTo(ctx, func(r watch.Report) error {
 			text, err := json.Marshal(r)
 			if err != nil {
 				return err
 			}
-			return out.sendRow(string(text))
+			return out.SendRow(string(text))
 		})
 	}
 	return fault.Frame(id, fault.Protocol("the reports of this node have ended: %v", err))

@@ -96,6 +96,7 @@ var floors = map[string]int{
 	"/db/internal/member":         67,
 	"/db/internal/verify":         66,
 	"/db/internal/pipe":           62,
+	"/db/internal/session":        67,
 }
 
 // doors lists external packages that only some packages may import.

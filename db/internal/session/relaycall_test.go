@@ -1,10 +1,11 @@
-package db
+package session
 
 import (
 	"context"
 	"testing"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -12,7 +13,7 @@ import (
 // The leader's error is forwarded unchanged, except for errors that only this node can determine: that the leader is
 // shutting down, and why a request was cancelled.
 func TestRelayedRefusals(t *testing.T) {
-	n := openUnit(t)
+	sv := &Server{cluster: new(cluster.Cluster)}
 	late, cancel := context.WithDeadline(t.Context(), time.Now())
 	defer cancel()
 	never, same := sqlpb.Retry_RETRY_NEVER, sqlpb.Retry_RETRY_SAME
@@ -35,7 +36,7 @@ func TestRelayedRefusals(t *testing.T) {
 		{"a write at the deadline", late, cancelled, false, true, sqlpb.Class_CLASS_CANCELLED, never, false},
 		{"the leader's own deadline", t.Context(), cancelled, false, false, sqlpb.Class_CLASS_CANCELLED, never, false},
 	} {
-		c := relayCall{session: &session{node: n}, relay: &relay{leader: 2}, forwarded: test.passed, changes: test.changes}
+		c := relayCall{session: &Session{server: sv}, relay: &relay{leader: 2}, forwarded: test.passed, changes: test.changes}
 		got := c.leaderError(test.ctx, test.e)
 		if got.Class != test.class || got.Retry != test.retry || (got.Message != test.e.Message) != test.own {
 			t.Errorf("%s: %v, %v, %q; want %v, %v", test.name, got.Class, got.Retry, got.Message, test.class, test.retry)
@@ -45,7 +46,7 @@ func TestRelayedRefusals(t *testing.T) {
 
 // After a relay breaks, the outcome of a write is unknown. A read is repeated unless the client has received rows.
 func TestRelayBroke(t *testing.T) {
-	n := openUnit(t)
+	sv := &Server{cluster: new(cluster.Cluster)}
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
 	for _, test := range []struct {
@@ -61,7 +62,7 @@ func TestRelayBroke(t *testing.T) {
 		{"a read with rows", t.Context(), true, false, sqlpb.Class_CLASS_NO_QUORUM, false},
 		{"a cancelled read", over, false, false, sqlpb.Class_CLASS_CANCELLED, false},
 	} {
-		c := relayCall{session: &session{node: n}, relay: &relay{leader: 2}, forwarded: test.passed, changes: test.changes}
+		c := relayCall{session: &Session{server: sv}, relay: &relay{leader: 2}, forwarded: test.passed, changes: test.changes}
 		if got := c.relayLost(test.ctx, errReplaced); got.Class != test.class || got.NotExecuted() != test.again {
 			t.Errorf("%s: %v, %v, %v", test.name, got.Class, got.Retry, got)
 		}

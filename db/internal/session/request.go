@@ -1,4 +1,4 @@
-package db
+package session
 
 import (
 	"context"
@@ -13,8 +13,8 @@ import (
 // maxAccepted is the maximum number of a session's requests that have not ended: a Begin and the request that follows it.
 const maxAccepted = 2
 
-// sessionRequest is a request that a session has read and not yet answered.
-type sessionRequest struct {
+// request is a request that a session has read and not yet answered.
+type request struct {
 	id        uint64
 	kind      measure.RequestKind
 	timeoutMs uint32 // 0 sets no deadline
@@ -32,31 +32,31 @@ type sessionRequest struct {
 
 // accept handles a frame. It processes a Ping, a Cancel and a short read immediately. It returns any other request, which the
 // caller must pass on for execution. An error ends the session.
-func (s *session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (*sessionRequest, *fault.Error) {
-	var r sessionRequest
+func (s *Session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (*request, *fault.Error) {
+	var r request
 	switch f := frame.Frame.(type) {
 	case *sqlpb.ClientFrame_Ping:
-		return nil, s.send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Pong{Pong: &sqlpb.Pong{Id: f.Ping.Id}}})
+		return nil, s.Send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Pong{Pong: &sqlpb.Pong{Id: f.Ping.Id}}})
 	case *sqlpb.ClientFrame_Cancel:
 		s.cancelRequest(f.Cancel.Id)
 		return nil, nil
 	case *sqlpb.ClientFrame_Execute:
 		if frames := s.quick(f.Execute); frames != nil {
-			return nil, s.send(frames...)
+			return nil, s.Send(frames...)
 		}
-		r = sessionRequest{id: f.Execute.Id, kind: measure.ReadRequest, timeoutMs: f.Execute.TimeoutMs}
+		r = request{id: f.Execute.Id, kind: measure.ReadRequest, timeoutMs: f.Execute.TimeoutMs}
 		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.execute(ctx, f.Execute) }
 	case *sqlpb.ClientFrame_Control:
-		r = sessionRequest{id: f.Control.Id, kind: measure.ControlRequest, timeoutMs: f.Control.TimeoutMs}
-		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.control(ctx, f.Control) }
+		r = request{id: f.Control.Id, kind: measure.ControlRequest, timeoutMs: f.Control.TimeoutMs}
+		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.server.onControl(ctx, s, f.Control) }
 	case *sqlpb.ClientFrame_Begin:
-		r = sessionRequest{id: f.Begin.Id, kind: measure.TransactionRequest, timeoutMs: f.Begin.TimeoutMs, mayBeFollowed: true}
+		r = request{id: f.Begin.Id, kind: measure.TransactionRequest, timeoutMs: f.Begin.TimeoutMs, mayBeFollowed: true}
 		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.beginTransaction(ctx, f.Begin) }
 	case *sqlpb.ClientFrame_Commit:
-		r = sessionRequest{id: f.Commit.Id, kind: measure.TransactionRequest, timeoutMs: f.Commit.TimeoutMs}
+		r = request{id: f.Commit.Id, kind: measure.TransactionRequest, timeoutMs: f.Commit.TimeoutMs}
 		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.commitTransaction(ctx, f.Commit) }
 	case *sqlpb.ClientFrame_Rollback:
-		r = sessionRequest{id: f.Rollback.Id, kind: measure.TransactionRequest, timeoutMs: f.Rollback.TimeoutMs}
+		r = request{id: f.Rollback.Id, kind: measure.TransactionRequest, timeoutMs: f.Rollback.TimeoutMs}
 		r.serve = func(context.Context) *sqlpb.ServerFrame { return s.rollbackTransaction(f.Rollback) }
 	case *sqlpb.ClientFrame_Hello:
 		return nil, fault.Protocol("a session has one hello")
@@ -68,7 +68,7 @@ func (s *session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (*sessio
 
 // startRequest adds a request to the accepted ones. From then on its timeout runs and it can be cancelled, also while it
 // waits for a Begin.
-func (s *session) startRequest(ctx context.Context, r sessionRequest) (*sessionRequest, *fault.Error) {
+func (s *Session) startRequest(ctx context.Context, r request) (*request, *fault.Error) {
 	if r.id == 0 {
 		return nil, fault.Protocol("a request needs an id above zero")
 	}
@@ -91,14 +91,14 @@ func (s *session) startRequest(ctx context.Context, r sessionRequest) (*sessionR
 }
 
 // running reports whether the session has a request that has not ended. The caller holds s.mu.
-func (s *session) running() bool { return len(s.accepted) > 0 }
+func (s *Session) running() bool { return len(s.accepted) > 0 }
 
 // executeRequests executes the accepted requests in their order, until the reader has ended or a request has panicked.
-func (s *session) executeRequests() {
+func (s *Session) executeRequests() {
 	for {
 		select {
 		case r, open := <-s.requests:
-			if !open || s.recoverPanic(func() error { s.send(s.runRequest(r)); return nil }) != nil {
+			if !open || s.RecoverPanic(func() error { s.Send(s.runRequest(r)); return nil }) != nil {
 				return
 			}
 		case <-s.leaderChanged:
@@ -109,7 +109,7 @@ func (s *session) executeRequests() {
 
 // runRequest executes a request and returns its last frame. The request ends before this frame is sent, after which the
 // client may send its next request.
-func (s *session) runRequest(r *sessionRequest) *sqlpb.ServerFrame {
+func (s *Session) runRequest(r *request) *sqlpb.ServerFrame {
 	defer s.endRequest(r)
 	s.kind, s.requestLevel = r.kind, sqlpb.Level_LEVEL_UNSPECIFIED
 	last := r.serve(r.ctx)
@@ -118,7 +118,7 @@ func (s *session) runRequest(r *sessionRequest) *sqlpb.ServerFrame {
 }
 
 // EndRequest ends the first of the accepted requests.
-func (s *session) endRequest(r *sessionRequest) {
+func (s *Session) endRequest(r *request) {
 	r.cancel()
 	s.limits.Free(r.frameBytes + s.heldBytes)
 	s.heldBytes = 0
@@ -129,7 +129,7 @@ func (s *session) endRequest(r *sessionRequest) {
 }
 
 // cancelRequest cancels the request with an ID. It has no effect if the request has ended.
-func (s *session) cancelRequest(id uint64) {
+func (s *Session) cancelRequest(id uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range s.accepted {

@@ -1,4 +1,4 @@
-package db
+package session
 
 import (
 	"context"
@@ -11,13 +11,14 @@ import (
 
 // relayedTx is a read-write transaction that the leader executes for a client of this node.
 type relayedTx struct {
-	session *session
+	session *Session
 	relay   *relay
 	// err is the error that ended the transaction, or nil.
 	err *fault.Error
 }
 
 func (t *relayedTx) writes() bool { return true }
+
 func (t *relayedTx) broken() bool { return t.err != nil || t.relay.stream.Context().Err() != nil }
 
 // rollback closes the relay. The leader rolls back the transaction when the relay's session ends.
@@ -50,7 +51,7 @@ func (t *relayedTx) commit(ctx context.Context, c *sqlpb.Commit) (raft.Index, *f
 }
 
 // commitCall returns the call that sends a Commit. only is the relay of the transaction, or nil if that has ended.
-func commitCall(s *session, c *sqlpb.Commit, only *relay) *relayCall {
+func commitCall(s *Session, c *sqlpb.Commit, only *relay) *relayCall {
 	return &relayCall{session: s, id: c.Id, changes: true, only: only, frame: &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Commit{Commit: c}}}
 }
 
@@ -83,7 +84,7 @@ func (t *relayedTx) run(ctx context.Context, e *execution) *fault.Error {
 	case now == sqlpb.Transaction_TRANSACTION_OPEN:
 		return failed
 	case now == sqlpb.Transaction_TRANSACTION_NONE && failed.Class == sqlpb.Class_CLASS_SQL: // the statement rolled it back
-		e.endTransaction(errRolledBack)
+		e.session.endTransaction(errRolledBack)
 		return failed
 	}
 	if failed.NotExecuted() || failed.Retry == sqlpb.Retry_RETRY_SAME { // the transaction ended with the relay

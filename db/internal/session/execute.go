@@ -1,4 +1,4 @@
-package db
+package session
 
 import (
 	"cmp"
@@ -20,13 +20,13 @@ import (
 )
 
 // execute executes a request and returns its last frame.
-func (s *session) execute(ctx context.Context, x *sqlpb.Execute) *sqlpb.ServerFrame {
+func (s *Session) execute(ctx context.Context, x *sqlpb.Execute) *sqlpb.ServerFrame {
 	if len(x.Statements) > 0 {
-		s.setStatement(x.Statements[0].Sql)
+		s.SetStatement(x.Statements[0].Sql)
 	}
-	e := &execution{session: s, request: x, level: cmp.Or(x.Level, s.level), owner: s.id}
+	e := &execution{server: s.server, session: s, request: x, level: cmp.Or(x.Level, s.level), owner: s.id}
 	if e.hasKey() {
-		e.owner, x.Seq, x.Repeated = keySessionID(s.account.Name, x.Key), 1, true
+		e.owner, x.Seq, x.Repeated = keySessionID(s.Account.Name, x.Key), 1, true
 	}
 	s.requestLevel = e.level
 	began := time.Now()
@@ -38,7 +38,7 @@ func (s *session) execute(ctx context.Context, x *sqlpb.Execute) *sqlpb.ServerFr
 		if e.hasKey() {
 			err = keyError(err)
 		}
-		frame := s.failed(x.Id, err)
+		frame := s.ErrorFrame(x.Id, err)
 		frame.GetError().SessionValues = e.changedValues()
 		return frame
 	}
@@ -47,12 +47,13 @@ func (s *session) execute(ctx context.Context, x *sqlpb.Execute) *sqlpb.ServerFr
 
 // execution is the state of one Execute request.
 type execution struct {
-	*session
+	server  *Server
+	session *Session
 	request *sqlpb.Execute
 	level   sqlpb.Level
 	// owner is the session ID under which the writes are numbered: that of the session, or of the request's key.
 	owner [16]byte
-	out   output
+	out   Output
 	// single reports that the request consists of one statement.
 	single bool
 	// reads reports that a statement before the first write reads the database.
@@ -84,11 +85,11 @@ func (e *execution) run(ctx context.Context) *fault.Error {
 	if err := e.check(); err != nil {
 		return err
 	}
-	if refused := e.node.store.RefuseQuarantined(); refused != nil {
+	if refused := e.server.store.RefuseQuarantined(); refused != nil {
 		return refused
 	}
-	e.out = output{session: e.session, request: e.request.Id}
-	if e.inTransaction() || e.request.InTransaction {
+	e.out = Output{session: e.session, request: e.request.Id}
+	if e.session.InTransaction() || e.request.InTransaction {
 		return e.transact(ctx)
 	}
 	write, failed := e.classify(ctx)
@@ -105,7 +106,7 @@ func (e *execution) run(ctx context.Context) *fault.Error {
 		}
 	}
 	if write {
-		e.kind = measure.WriteRequest
+		e.session.kind = measure.WriteRequest
 		if err := e.mayWrite(); err != nil {
 			return err
 		}
@@ -127,9 +128,9 @@ func (e *execution) run(ctx context.Context) *fault.Error {
 // routeToLeader executes the request on the leader, which may be this node. unprepared is the error of preparing its text on
 // this node, or nil.
 func (e *execution) routeToLeader(ctx context.Context, write bool, unprepared *fault.Error) *fault.Error {
-	return e.hold(ctx, func(leader raft.ID, term raft.Term) *fault.Error {
+	return e.session.AtLeader(ctx, func(leader raft.ID, term raft.Term) *fault.Error {
 		var refused *fault.Error
-		if e.elsewhere = leader != e.node.self.Node; !e.elsewhere {
+		if e.elsewhere = leader != e.server.self.Node; !e.elsewhere {
 			refused = e.runAsLeader(ctx, term, write, unprepared)
 		} else {
 			refused = e.relayRequest(ctx, leader, unprepared != nil || write)
@@ -165,7 +166,7 @@ func (e *execution) repeatable() bool {
 // relayRequest executes the request on another node, which is the leader.
 func (e *execution) relayRequest(ctx context.Context, leader raft.ID, mayWrite bool) *fault.Error {
 	call := relayCall{
-		session: e.session, id: e.request.Id, changes: mayWrite && !e.request.ReadOnly && e.role() >= identity.RoleWrite,
+		session: e.session, id: e.request.Id, changes: mayWrite && !e.request.ReadOnly && e.session.Role() >= identity.RoleWrite,
 		frame: &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Execute{Execute: e.request}},
 	}
 	failed := call.run(ctx, leader)
@@ -185,11 +186,11 @@ func (e *execution) runAsLeader(ctx context.Context, term raft.Term, write bool,
 			return failed
 		}
 	}
-	if behind := e.node.cluster.CatchUpAll(ctx); behind != nil {
+	if behind := e.server.cluster.CatchUpAll(ctx); behind != nil {
 		return behind
 	}
 	if e.request.Seq != 0 {
-		result, err := e.node.engine.Recall(e.owner, e.request.Seq, e.digest())
+		result, err := e.server.engine.Recall(e.owner, e.request.Seq, e.digest())
 		switch {
 		case err != nil:
 			return fault.FromEngine(err)
@@ -212,32 +213,6 @@ func (e *execution) failedToPrepare(failed *fault.Error) bool {
 	return failed != nil && failed.Unprepared && e.done == 0
 }
 
-// answerRepeated ends a repeated request whose text cannot be prepared. If an earlier attempt was executed, it sends
-// the result of that attempt.
-func (e *execution) answerRepeated(ctx context.Context, term raft.Term, failed *fault.Error) *fault.Error {
-	result, failed := e.resolveRepeated(ctx, term, failed)
-	if failed != nil {
-		return failed
-	}
-	e.values = nil
-	return e.answer(result)
-}
-
-// resolveRepeated returns the result of an earlier attempt of a repeated request that was not proposed now, or failed
-// if no attempt was executed. An earlier attempt may still reach the log. Therefore resolveRepeated first proposes an
-// entry that prevents its execution.
-func (e *execution) resolveRepeated(ctx context.Context, term raft.Term, failed *fault.Error) (*engine.Result, *fault.Error) {
-	result, refused := e.node.store.Abandon(ctx, term, e.owner, e.request.Seq)
-	switch {
-	case refused != nil:
-		return nil, refused
-	case engine.Abandoned(result.Err):
-		failed.Index = result.Index
-		return nil, failed
-	}
-	return result, nil
-}
-
 func (e *execution) check() *fault.Error {
 	x := e.request
 	switch {
@@ -245,8 +220,8 @@ func (e *execution) check() *fault.Error {
 		return fault.Protocol("a request needs a statement")
 	case len(x.Key) > driver.MaxKey:
 		return fault.Protocol("the idempotency key has %d bytes and may have %d", len(x.Key), driver.MaxKey)
-	case len(x.Statements) > e.node.config.MaxStatements:
-		return fault.TooLarge("a request holds %d statements and may hold %d (limit max_statements): send several", len(x.Statements), e.node.config.MaxStatements)
+	case len(x.Statements) > e.server.maxStatements:
+		return fault.TooLarge("a request holds %d statements and may hold %d (limit max_statements): send several", len(x.Statements), e.server.maxStatements)
 	}
 	for i, statement := range x.Statements {
 		// The arguments of an atomic request are not checked again before they are in the log.
@@ -254,15 +229,15 @@ func (e *execution) check() *fault.Error {
 			return fault.AtStatement(i, statement.GetSql(), fault.Protocol("%v", err))
 		}
 	}
-	if refused := e.node.access.MayRead(&e.account); refused != nil {
+	if refused := e.server.access.MayRead(&e.session.Account); refused != nil {
 		return refused
 	}
 	return checkLevel(x.Level)
 }
 
 func (e *execution) mayWrite() *fault.Error {
-	if e.role() < identity.RoleWrite {
-		return fault.ReadOnly("role %s of %s may not write", e.role(), e.account.Name)
+	if e.session.Role() < identity.RoleWrite {
+		return fault.ReadOnly("role %s of %s may not write", e.session.Role(), e.session.Account.Name)
 	}
 	if e.request.ReadOnly {
 		return fault.ReadOnly("the request was sent as read-only")
@@ -290,24 +265,6 @@ func (e *execution) classify(ctx context.Context) (write bool, failed *fault.Err
 	return false, all.failed
 }
 
-// prepareErrorClasses are the classes of errors from preparing a text. None is final on a node whose log is behind: a
-// later entry may create a table, raise a limit, or change the view or setting that caused the error.
-var prepareErrorClasses = []sqlpb.Class{sqlpb.Class_CLASS_SQL, sqlpb.Class_CLASS_TOO_LARGE, sqlpb.Class_CLASS_DENIED}
-
-// hasKey reports whether a key of the client identifies the write, so that any attempt may be a repeated one.
-func (e *execution) hasKey() bool { return e.request.Key != "" && e.request.Seq != 0 }
-
-// keyError returns the error of a write with a key, which cannot be repeated in another session.
-func keyError(failed *fault.Error) *fault.Error {
-	switch {
-	case failed.Class == sqlpb.Class_CLASS_SESSION:
-		return fault.Protocol("the idempotency key was used for another request: use a new key")
-	case failed.Abandoned:
-		return fault.Protocol("an earlier request with this idempotency key has failed: use a new key")
-	}
-	return failed
-}
-
 // mayPrepareAtLeader reports whether a request whose text cannot be prepared on this node is sent to the leader, which
 // may have applied more entries. The leader returns the final error after it has applied its whole log. A read at level
 // local depends only on the data of this node.
@@ -319,28 +276,6 @@ func (e *execution) mayPrepareAtLeader(failed *fault.Error) bool {
 		return e.request.Seq != 0 && !e.request.ReadOnly
 	}
 	return true
-}
-
-// prepareError returns the error of a statement that was not prepared, because of its text or because ctx has ended.
-func prepareError(ctx context.Context, statement int, text string, err error) *fault.Error {
-	if ctx.Err() != nil {
-		return fault.AtStatement(statement, text, fault.Ended(ctx))
-	}
-	failed := fault.AtStatement(statement, text, fault.FromEngine(err))
-	failed.Unprepared = slices.Contains(prepareErrorClasses, failed.Class)
-	return failed
-}
-
-// readLocally executes a request that only reads on this node, which may be a follower.
-func (e *execution) readLocally(ctx context.Context) *fault.Error {
-	if e.level == sqlpb.Level_LEVEL_LINEARIZABLE {
-		// The read index requires a leader. hold waits for an election.
-		err := e.node.cluster.AtLeader(ctx, func(raft.ID, raft.Term) *fault.Error { return e.waitFresh(ctx) })
-		if err != nil {
-			return err
-		}
-	}
-	return e.runLocally(ctx, 0, false)
 }
 
 // runLocally executes the request on this node. If the request contains a write, this node is the leader of term. An
@@ -357,7 +292,7 @@ func (e *execution) runLocally(ctx context.Context, term raft.Term, write bool) 
 		return e.write(ctx, term, nil, &commandpb.Script{Statements: e.request.Statements})
 	}
 	defer func() {
-		e.node.closePin(e.pin)
+		e.server.closePin(e.pin)
 		e.pin = nil
 	}()
 	e.values = nil
@@ -367,11 +302,11 @@ func (e *execution) runLocally(ctx context.Context, term raft.Term, write bool) 
 		failed = e.runStatement(ctx, term, &all)
 	}
 	if failed = cmp.Or(failed, all.failed); failed != nil {
-		e.release() // the results of earlier statements remain valid
+		e.sendPending() // the results of earlier statements remain valid
 		return fault.AtStatement(all.index(), all.texts[all.index()].Sql, failed).After(e.done, e.wrote)
 	}
 	if e.last == nil { // only comments
-		return e.finish(&sqlpb.Done{Index: uint64(e.node.replica.Applied())})
+		return e.finish(&sqlpb.Done{Index: uint64(e.server.replica.Applied())})
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package db
+package session
 
 import (
 	"testing"
@@ -13,11 +13,11 @@ import (
 func TestReceiveTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, end := pipe.New(nil, nil)
-		o, began := output{session: &session{stream: end}, bounded: true}, time.Now()
+		o, began := Output{session: &Session{stream: end}, bounded: true}, time.Now()
 		var err error
 		for err == nil {
 			if err = o.Row(wire.AppendInteger(nil, 1)); err == nil {
-				err = o.flush(true)
+				err = o.Flush(true)
 			}
 		}
 		if waited := time.Since(began); waited != receiveTimeout || end.Context().Err() == nil {

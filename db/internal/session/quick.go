@@ -1,4 +1,4 @@
-package db
+package session
 
 import (
 	"cmp"
@@ -17,33 +17,33 @@ import (
 // answer. If it returns none, the caller must execute the request in the usual way, which also reports errors.
 //
 // The session must not run another request at the same time. quick may run on the client's own goroutine.
-func (s *session) quick(x *sqlpb.Execute) []*sqlpb.ServerFrame {
-	if !isShort(x) || x.Id == 0 || x.InTransaction || x.MaxStalenessMs != 0 || s.role() < identity.RoleRead || s.node.store.RefuseQuarantined() != nil {
+func (s *Session) quick(x *sqlpb.Execute) []*sqlpb.ServerFrame {
+	if !isShort(x) || x.Id == 0 || x.InTransaction || x.MaxStalenessMs != 0 || s.Role() < identity.RoleRead || s.server.store.RefuseQuarantined() != nil {
 		return nil
 	}
 	level := cmp.Or(x.Level, s.level)
 	switch level {
 	case sqlpb.Level_LEVEL_LOCAL:
 	case sqlpb.Level_LEVEL_SESSION:
-		if s.node.replica.Applied() < raft.Index(x.MinIndex) {
+		if s.server.replica.Applied() < raft.Index(x.MinIndex) {
 			return nil
 		}
 	default:
 		return nil
 	}
 	statement := x.Statements[0]
-	piece, rest, err := s.node.engine.NextNow(statement.Sql)
+	piece, rest, err := s.server.engine.NextNow(statement.Sql)
 	if err != nil || rest != "" || piece.Class != engine.Read || piece.SetsSession() || !s.noteQuick(statement.Sql) {
 		return nil
 	}
 	began := time.Now()
-	answer, values := &quickAnswer{request: x.Id}, s.node.engine.DecodeSessionValues(x.SessionValues)
+	answer, values := &quickAnswer{request: x.Id}, s.server.engine.DecodeSessionValues(x.SessionValues)
 	args := engine.NewArguments(statement)
 	row, err := args.Take(piece.Parameters, true)
 	if err != nil {
 		return nil
 	}
-	done, err := s.node.engine.Quick(values, piece.SQL, row, answer)
+	done, err := s.server.engine.Quick(values, piece.SQL, row, answer)
 	if err != nil {
 		return nil
 	}
@@ -52,7 +52,7 @@ func (s *session) quick(x *sqlpb.Execute) []*sqlpb.ServerFrame {
 	}
 	took := time.Since(began)
 	s.measureStatement(x, metric.Use{Duration: took, Rows: int64(answer.rows.Count)})
-	s.node.measured.Count(s.relayed, measure.ReadRequest, level, 0, took)
+	s.server.measured.Count(s.Relayed, measure.ReadRequest, level, 0, took)
 	return answer.end(done.Index)
 }
 
@@ -65,7 +65,7 @@ func isShort(x *sqlpb.Execute) bool {
 }
 
 // quickHere is quick for a client in this process. A panic ends the session and not the client's goroutine.
-func (s *session) quickHere(x *sqlpb.Execute) (answer []*sqlpb.ServerFrame) {
+func (s *Session) quickHere(x *sqlpb.Execute) (answer []*sqlpb.ServerFrame) {
 	defer func() {
 		if value := recover(); value != nil {
 			s.panicked(value)
@@ -138,7 +138,7 @@ func (m *columnsMessage) set(request uint64, columns []engine.Column) *sqlpb.Ser
 }
 
 // noteQuick stores the statement for the list of sessions. It returns false if a request runs or a transaction is open.
-func (s *session) noteQuick(statement string) bool {
+func (s *Session) noteQuick(statement string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.running() || s.transacting {

@@ -1,4 +1,4 @@
-package db
+package session
 
 import (
 	"context"
@@ -10,39 +10,39 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// prepare implements the verb that checks whether a text can be executed, and describes its first statement. It checks
+// Prepare implements the verb that checks whether a text can be executed, and describes its first statement. It checks
 // the statements up to the first write, because later ones may depend on it. In a transaction that has begun to write, the
 // leader checks the text, because only that node has the transaction's changes.
-func (s *session) prepare(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
+func (s *Session) Prepare(ctx context.Context, id uint64, text string) *sqlpb.ServerFrame {
 	if s.tx != nil {
-		return s.tx.prepare(ctx, id, args[0])
+		return s.tx.prepare(ctx, id, text)
 	}
-	return s.prepareOutside(ctx, id, args[0])
+	return s.prepareOutside(ctx, id, text)
 }
 
 // prepareOutside is prepare without the changes of a transaction.
-func (s *session) prepareOutside(ctx context.Context, id uint64, text string) *sqlpb.ServerFrame {
+func (s *Session) prepareOutside(ctx context.Context, id uint64, text string) *sqlpb.ServerFrame {
 	answer := func(first *engine.Piece, failed *fault.Error) *sqlpb.ServerFrame {
-		return s.answer(id)(description(first), failed)
+		return s.Answer(id)(description(first), failed)
 	}
-	first, failed := checkText(ctx, s.node.engine, text)
+	first, failed := checkText(ctx, s.server.engine, text)
 	switch {
 	case failed == nil:
 		return answer(first, nil)
-	case s.relayed:
-		if behind := s.node.cluster.CatchUp(ctx); behind != nil {
+	case s.Relayed:
+		if behind := s.server.cluster.CatchUp(ctx); behind != nil {
 			return answer(nil, behind)
 		}
-		return answer(checkText(ctx, s.node.engine, text))
+		return answer(checkText(ctx, s.server.engine, text))
 	}
 	// This node may be behind, so the leader decides if there is one.
 	var last *sqlpb.ServerFrame
-	held := s.hold(ctx, func(leader raft.ID, _ raft.Term) *fault.Error {
-		if leader == s.node.self.Node {
-			if behind := s.node.cluster.CatchUp(ctx); behind != nil {
+	held := s.AtLeader(ctx, func(leader raft.ID, _ raft.Term) *fault.Error {
+		if leader == s.server.self.Node {
+			if behind := s.server.cluster.CatchUp(ctx); behind != nil {
 				return behind
 			}
-			last = answer(checkText(ctx, s.node.engine, text))
+			last = answer(checkText(ctx, s.server.engine, text))
 			return nil
 		}
 		call := relayCall{session: s, id: id, frame: cluster.ControlFrame(id, "prepare", text)}
@@ -78,8 +78,8 @@ func checkText(ctx context.Context, in preparer, text string) (first *engine.Pie
 }
 
 // description returns the class, parameters and columns of a statement, which may be nil.
-func description(p *engine.Piece) *table {
-	t := &table{columns: []string{"kind", "name", "type"}}
+func description(p *engine.Piece) *Table {
+	t := &Table{Columns: []string{"kind", "name", "type"}}
 	if p == nil {
 		return t
 	}
@@ -87,12 +87,12 @@ func description(p *engine.Piece) *table {
 	if p.IsExplain {
 		class = "explain"
 	}
-	t.rows = append(t.rows, []any{"statement", class, ""})
+	t.Rows = append(t.Rows, []any{"statement", class, ""})
 	for _, name := range p.Parameters {
-		t.rows = append(t.rows, []any{"parameter", name, ""})
+		t.Rows = append(t.Rows, []any{"parameter", name, ""})
 	}
 	for _, c := range p.Columns {
-		t.rows = append(t.rows, []any{"column", c.Name, c.DeclaredType})
+		t.Rows = append(t.Rows, []any{"column", c.Name, c.DeclaredType})
 	}
 	return t
 }

@@ -1,4 +1,4 @@
-package db
+package session
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 
 // relayCall is a request that the leader executes for a client of this node. Its frames are forwarded as they arrive.
 type relayCall struct {
-	session *session
+	session *Session
 	id      uint64
 	frame   *sqlpb.ClientFrame
 	// changes reports that the request may change something. If the relay breaks, its outcome is unknown.
@@ -36,6 +36,16 @@ type relayCall struct {
 	mu    sync.Mutex // guards the fields below
 	ended bool       // no more frames are expected, so cancel has no effect
 	grace *time.Timer
+}
+
+// RelayControl executes a verb on the leader, forwards its result, and returns the last frame. changes reports that the verb
+// may change something. replaced reports that the request failed because the cluster has another leader.
+func (s *Session) RelayControl(
+	ctx context.Context, leader raft.ID, c *sqlpb.Control, changes bool,
+) (last *sqlpb.ServerFrame, replaced bool, failed *fault.Error) {
+	call := relayCall{session: s, id: c.Id, changes: changes, frame: &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: c}}}
+	failed = call.run(ctx, leader)
+	return call.last, failed != nil && call.leaderReplaced(), failed
 }
 
 // limit sets the timeout of the request to the remaining time. The leader enforces the deadline, because its error
@@ -74,11 +84,11 @@ func (c *relayCall) run(ctx context.Context, leader raft.ID) *fault.Error {
 		if ctx.Err() != nil {
 			return fault.Ended(ctx)
 		}
-		return c.session.node.cluster.LeaderLost(leader, err)
+		return c.session.server.cluster.LeaderLost(leader, err)
 	}
 	c.relay, c.ended = to, false
 	if c.changes {
-		defer c.session.node.replica.Expect()()
+		defer c.session.server.replica.Expect()()
 	}
 	c.limit(ctx)
 	unhook := context.AfterFunc(ctx, func() { c.cancel(ctx) })
@@ -108,7 +118,7 @@ func (c *relayCall) cancel(ctx context.Context) {
 		c.mu.Unlock()
 		return
 	}
-	c.grace = time.AfterFunc(c.session.node.cluster.AnswerTimeout(relayGrace), func() { c.relay.abandon(errSilent) })
+	c.grace = time.AfterFunc(c.session.server.cluster.AnswerTimeout(relayGrace), func() { c.relay.abandon(errSilent) })
 	c.mu.Unlock()
 	if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 		return
@@ -145,7 +155,7 @@ func (c *relayCall) relayLost(ctx context.Context, err error) *fault.Error {
 	case ctx.Err() != nil:
 		return fault.Ended(ctx)
 	}
-	lost := c.session.node.cluster.LeaderLost(c.relay.leader, err)
+	lost := c.session.server.cluster.LeaderLost(c.relay.leader, err)
 	if c.forwarded {
 		lost.Retry = sqlpb.Retry_RETRY_NEVER // the client has received rows and must restart the request itself
 	}
@@ -194,9 +204,9 @@ func (c *relayCall) forward(ctx context.Context, answer *sqlpb.ServerFrame) (fin
 		}
 	}
 	c.forwarded = true
-	failed = c.session.holdMemory(ctx, len(answer.GetRows().GetPacked()))
+	failed = c.session.reserveMemory(ctx, len(answer.GetRows().GetPacked()))
 	if failed == nil {
-		failed = c.session.send(answer)
+		failed = c.session.Send(answer)
 	}
 	if failed != nil {
 		c.session.dropRelay() // the rest of the answer is not needed
@@ -214,9 +224,9 @@ const applyCheck = 500 * time.Millisecond
 // awaitWrite waits until this node has applied a write of the leader. The write succeeds even if the deadline ends the
 // wait, or if this node cannot apply entries because of a full disk, because it is committed.
 func (c *relayCall) awaitWrite(ctx context.Context, index raft.Index) {
-	ctx, cancel := c.session.node.cluster.Bounded(ctx)
+	ctx, cancel := c.session.server.cluster.Bounded(ctx)
 	defer cancel()
-	replica := c.session.node.replica
+	replica := c.session.server.replica
 	for waiting := true; waiting && ctx.Err() == nil && replica.ApplyErr() == nil; {
 		part, cancel := context.WithTimeout(ctx, applyCheck)
 		_ = replica.WaitApplied(part, index)
@@ -231,7 +241,7 @@ func (c *relayCall) leaderError(ctx context.Context, e *sqlpb.Error) *fault.Erro
 	switch {
 	case e.Class == sqlpb.Class_CLASS_SHUTTING_DOWN && e.Retry == sqlpb.Retry_RETRY_SAME && !c.forwarded:
 		// The leader is shutting down, not this node: the request is sent to the next leader.
-		return c.session.node.cluster.LeaderLost(c.relay.leader, errors.New("it is shutting down"))
+		return c.session.server.cluster.LeaderLost(c.relay.leader, errors.New("it is shutting down"))
 	case e.Class == sqlpb.Class_CLASS_CANCELLED && ctx.Err() != nil && !c.changes:
 		return fault.Ended(ctx) // the leader does not know the reason of the cancellation
 	}

@@ -1,4 +1,4 @@
-package db
+package session
 
 import (
 	"context"
@@ -24,8 +24,8 @@ const (
 // errClientSilent ends a session whose client does not confirm frames.
 var errClientSilent = errors.New("its client does not answer")
 
-// watchClient watches the client until the returned function is called.
-func (s *session) watchClient() (stop func()) {
+// probeClient watches the client until the returned function is called.
+func (s *Session) probeClient() (stop func()) {
 	stream, isRemote := s.stream.(*transport.Conn) // the relaying node watches the client of a relayed session
 	if !isRemote {
 		return func() {}
@@ -34,9 +34,9 @@ func (s *session) watchClient() (stop func()) {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(stream.Context())
-	s.node.life.Go(func() {
+	s.server.life.Go(func() {
 		if s.awaitSilence(ctx, stream) {
-			s.node.log.Info("a client that holds the write lock does not answer", "node", s.node.self.Node, "session", shownID(s.id), "client", s.caller())
+			s.server.log.Info("a client that holds the write lock does not answer", "node", s.server.self.Node, "session", shownID(s.id), "client", s.describeClient())
 			s.stop(errClientSilent)
 			s.stream.Cancel(silentCode)
 		}
@@ -45,7 +45,7 @@ func (s *session) watchClient() (stop func()) {
 }
 
 // awaitSilence returns true when the client does not answer, and false when ctx has ended.
-func (s *session) awaitSilence(ctx context.Context, stream *transport.Conn) bool {
+func (s *Session) awaitSilence(ctx context.Context, stream *transport.Conn) bool {
 	ticker := time.NewTicker(clientProbe)
 	defer ticker.Stop()
 	for {
@@ -59,7 +59,7 @@ func (s *session) awaitSilence(ctx context.Context, stream *transport.Conn) bool
 			return true
 		}
 		if idle {
-			s.send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Pong{Pong: &sqlpb.Pong{}}})
+			s.Send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Pong{Pong: &sqlpb.Pong{}}})
 		}
 	}
 }

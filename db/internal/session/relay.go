@@ -1,4 +1,4 @@
-package db
+package session
 
 import (
 	"context"
@@ -49,16 +49,16 @@ func (r *relay) send(frame *sqlpb.ClientFrame) error {
 
 // relayTo returns the session's relay to leader, and opens it if necessary. If it returns an error, no request has been
 // sent.
-func (s *session) relayTo(ctx context.Context, leader raft.ID) (*relay, error) {
+func (s *Session) relayTo(ctx context.Context, leader raft.ID) (*relay, error) {
 	if r := s.relay.Load(); r != nil && r.leader == leader && r.stream.Context().Err() == nil {
 		return r, nil
 	}
 	s.dropRelay()
-	ctx, cancel := s.node.cluster.WhileLeads(ctx, leader)
+	ctx, cancel := s.server.cluster.WhileLeads(ctx, leader)
 	defer cancel()
-	stream, err := s.node.cluster.OpenRelay(ctx, leader, &sqlpb.Hello{
+	stream, err := s.server.cluster.OpenRelay(ctx, leader, &sqlpb.Hello{
 		Version: cluster.ProtocolVersion, Session: s.id[:], Level: s.level, Client: s.client,
-		OnBehalf: s.account.Wire(),
+		OnBehalf: s.Account.Wire(),
 	})
 	if err != nil {
 		return nil, err
@@ -68,7 +68,7 @@ func (s *session) relayTo(ctx context.Context, leader raft.ID) (*relay, error) {
 	return r, nil
 }
 
-func (s *session) dropRelay() {
+func (s *Session) dropRelay() {
 	if r := s.relay.Swap(nil); r != nil {
 		r.close()
 	}

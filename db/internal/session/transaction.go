@@ -1,4 +1,4 @@
-package db
+package session
 
 import (
 	"cmp"
@@ -7,9 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
-	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -32,13 +30,13 @@ type transaction interface {
 	writes() bool
 }
 
-// inTransaction reports whether the client has begun a transaction and not ended it.
-func (s *session) inTransaction() bool { return s.tx != nil || s.deferred != nil }
+// InTransaction reports whether the client has begun a transaction and not ended it.
+func (s *Session) InTransaction() bool { return s.tx != nil || s.deferred != nil }
 
 // state returns the state of the transaction as the client sees it.
-func (s *session) state() sqlpb.Transaction {
+func (s *Session) state() sqlpb.Transaction {
 	switch {
-	case !s.inTransaction():
+	case !s.InTransaction():
 		return sqlpb.Transaction_TRANSACTION_NONE
 	case s.tx != nil && s.tx.broken():
 		return sqlpb.Transaction_TRANSACTION_FAILED
@@ -47,37 +45,37 @@ func (s *session) state() sqlpb.Transaction {
 }
 
 // beginTransaction executes a Begin and returns its last frame.
-func (s *session) beginTransaction(ctx context.Context, b *sqlpb.Begin) *sqlpb.ServerFrame {
+func (s *Session) beginTransaction(ctx context.Context, b *sqlpb.Begin) *sqlpb.ServerFrame {
 	index, failed := s.enterTransaction(ctx, b)
 	if failed != nil {
-		return s.failed(b.Id, failed)
+		return s.ErrorFrame(b.Id, failed)
 	}
 	return s.doneTransaction(b.Id, index)
 }
 
 // doneTransaction returns the last frame of a successful Begin, Commit or Rollback.
-func (s *session) doneTransaction(id uint64, index raft.Index) *sqlpb.ServerFrame {
+func (s *Session) doneTransaction(id uint64, index raft.Index) *sqlpb.ServerFrame {
 	return &sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Done{Done: &sqlpb.Done{Id: id, Index: uint64(index), Transaction: s.state()}}}
 }
 
-// failed returns the frame of an error with the state of the session's transaction.
-func (s *session) failed(id uint64, failed *fault.Error) *sqlpb.ServerFrame {
+// ErrorFrame returns the frame of an error with the state of the session's transaction.
+func (s *Session) ErrorFrame(id uint64, failed *fault.Error) *sqlpb.ServerFrame {
 	frame := fault.Frame(id, failed)
 	frame.GetError().Transaction = s.state()
 	return frame
 }
 
-func (s *session) enterTransaction(ctx context.Context, b *sqlpb.Begin) (index raft.Index, failed *fault.Error) {
-	if s.inTransaction() {
+func (s *Session) enterTransaction(ctx context.Context, b *sqlpb.Begin) (index raft.Index, failed *fault.Error) {
+	if s.InTransaction() {
 		return 0, fault.TransactionState("cannot start a transaction within a transaction")
 	}
-	if refused := s.node.access.MayRead(&s.account); refused != nil {
+	if refused := s.server.access.MayRead(&s.Account); refused != nil {
 		return 0, refused
 	}
-	if b.Immediate && (b.ReadOnly || s.role() < identity.RoleWrite) {
+	if b.Immediate && (b.ReadOnly || s.Role() < identity.RoleWrite) {
 		return 0, fault.ReadOnly("BEGIN IMMEDIATE takes the write lock")
 	}
-	if refused := s.node.store.RefuseQuarantined(); refused != nil {
+	if refused := s.server.store.RefuseQuarantined(); refused != nil {
 		return 0, refused
 	}
 	if failed := checkLevel(b.Level); failed != nil {
@@ -90,22 +88,22 @@ func (s *session) enterTransaction(ctx context.Context, b *sqlpb.Begin) (index r
 		return s.takeLock(ctx, b)
 	}
 	// The client can still replace an expired session now, but not after its first statement.
-	if failed := s.node.store.RefuseExpired(s.id); failed != nil {
+	if failed := s.server.store.RefuseExpired(s.id); failed != nil {
 		return 0, failed
 	}
 	s.deferred = b
 	s.setTransacting(true)
-	return s.node.replica.Applied(), nil
+	return s.server.replica.Applied(), nil
 }
 
 // takeLock takes the write lock of the cluster for a read-write transaction, and begins it on the leader.
-func (s *session) takeLock(ctx context.Context, b *sqlpb.Begin) (index raft.Index, failed *fault.Error) {
+func (s *Session) takeLock(ctx context.Context, b *sqlpb.Begin) (index raft.Index, failed *fault.Error) {
 	if b.TimeoutMs > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(b.TimeoutMs)*time.Millisecond)
 		defer cancel()
 	}
-	failed = s.hold(ctx, func(leader raft.ID, term raft.Term) (failed *fault.Error) {
+	failed = s.AtLeader(ctx, func(leader raft.ID, term raft.Term) (failed *fault.Error) {
 		index, failed = s.beginAtLeader(ctx, b, leader, term)
 		return failed
 	})
@@ -113,9 +111,9 @@ func (s *session) takeLock(ctx context.Context, b *sqlpb.Begin) (index raft.Inde
 }
 
 // beginAtLeader begins a read-write transaction on the leader.
-func (s *session) beginAtLeader(ctx context.Context, b *sqlpb.Begin, leader raft.ID, term raft.Term) (raft.Index, *fault.Error) {
-	if leader == s.node.self.Node {
-		t, failed := s.node.store.Begin(ctx, term, s, s.node.engine.DecodeSessionValues(b.SessionValues))
+func (s *Session) beginAtLeader(ctx context.Context, b *sqlpb.Begin, leader raft.ID, term raft.Term) (raft.Index, *fault.Error) {
+	if leader == s.server.self.Node {
+		t, failed := s.server.store.Begin(ctx, term, s, s.server.engine.DecodeSessionValues(b.SessionValues))
 		if failed != nil {
 			return 0, failed
 		}
@@ -132,18 +130,18 @@ func (s *session) beginAtLeader(ctx context.Context, b *sqlpb.Begin, leader raft
 }
 
 // pinSnapshot begins a read-only transaction on this node.
-func (s *session) pinSnapshot(ctx context.Context, b *sqlpb.Begin) (raft.Index, *fault.Error) {
+func (s *Session) pinSnapshot(ctx context.Context, b *sqlpb.Begin) (raft.Index, *fault.Error) {
 	await := func(raft.ID, raft.Term) *fault.Error {
-		return s.node.progress.Await(ctx, cmp.Or(b.Level, s.level), b.MinIndex, b.MaxStalenessMs)
+		return s.server.progress.Await(ctx, cmp.Or(b.Level, s.level), b.MinIndex, b.MaxStalenessMs)
 	}
 	failed := await(0, 0)
 	if failed != nil && failed.NotExecuted() {
-		failed = s.node.cluster.AtLeader(ctx, await)
+		failed = s.server.cluster.AtLeader(ctx, await)
 	}
 	if failed != nil {
 		return 0, failed
 	}
-	pin, failed := s.node.takePin(ctx, s.node.engine.DecodeSessionValues(b.SessionValues))
+	pin, failed := s.server.takePin(ctx, s.server.engine.DecodeSessionValues(b.SessionValues))
 	if failed != nil {
 		return 0, failed
 	}
@@ -152,9 +150,9 @@ func (s *session) pinSnapshot(ctx context.Context, b *sqlpb.Begin) (raft.Index, 
 }
 
 // rollbackTransaction executes a Rollback and returns its last frame.
-func (s *session) rollbackTransaction(r *sqlpb.Rollback) *sqlpb.ServerFrame {
+func (s *Session) rollbackTransaction(r *sqlpb.Rollback) *sqlpb.ServerFrame {
 	s.endTransaction(errRolledBack)
-	return s.doneTransaction(r.Id, s.node.replica.Applied())
+	return s.doneTransaction(r.Id, s.server.replica.Applied())
 }
 
 var (
@@ -163,20 +161,20 @@ var (
 )
 
 // open sets the session's transaction. nil means none.
-func (s *session) open(tx transaction) {
+func (s *Session) open(tx transaction) {
 	if s.stopProbes != nil {
 		s.stopProbes()
 	}
 	s.tx, s.deferred, s.stopProbes = tx, nil, nil
 	if tx != nil && tx.writes() {
-		s.stopProbes = s.watchClient()
+		s.stopProbes = s.probeClient()
 	}
 	s.setTransacting(tx != nil)
 }
 
 // endTransaction rolls back the session's transaction if one is open.
-func (s *session) endTransaction(why error) {
-	if !s.inTransaction() {
+func (s *Session) endTransaction(why error) {
+	if !s.InTransaction() {
 		return
 	}
 	tx := s.tx
@@ -188,23 +186,23 @@ func (s *session) endTransaction(why error) {
 
 // commitTransaction executes a Commit and returns its last frame. The transaction has ended, unless a deferred foreign key
 // is violated, as in SQLite.
-func (s *session) commitTransaction(ctx context.Context, c *sqlpb.Commit) *sqlpb.ServerFrame {
+func (s *Session) commitTransaction(ctx context.Context, c *sqlpb.Commit) *sqlpb.ServerFrame {
 	index, failed := s.commit(ctx, c)
 	if failed == nil || failed.Extended != fault.CodeForeignKey || s.state() != sqlpb.Transaction_TRANSACTION_OPEN {
 		s.endTransaction(errRolledBack)
 	}
 	if failed != nil {
-		return s.failed(c.Id, failed)
+		return s.ErrorFrame(c.Id, failed)
 	}
 	return s.doneTransaction(c.Id, index)
 }
 
-func (s *session) commit(ctx context.Context, c *sqlpb.Commit) (raft.Index, *fault.Error) {
+func (s *Session) commit(ctx context.Context, c *sqlpb.Commit) (raft.Index, *fault.Error) {
 	switch {
 	case s.tx != nil:
 		return s.tx.commit(ctx, c)
 	case s.deferred != nil: // without a statement
-		return s.node.replica.Applied(), nil
+		return s.server.replica.Applied(), nil
 	case c.Seq == 0:
 		return 0, fault.TransactionState("cannot commit - no transaction is active")
 	}
@@ -213,16 +211,16 @@ func (s *session) commit(ctx context.Context, c *sqlpb.Commit) (raft.Index, *fau
 
 // commitAtLeader calls send while the session has a transaction. send commits it, and opens it again if it has not ended.
 // If the answer is lost, commitAtLeader asks the leader for the result.
-func (s *session) commitAtLeader(
+func (s *Session) commitAtLeader(
 	ctx context.Context, c *sqlpb.Commit, send func(leader raft.ID) (raft.Index, *fault.Error),
 ) (index raft.Index, failed *fault.Error) {
-	failed = s.hold(ctx, func(leader raft.ID, term raft.Term) (failed *fault.Error) {
+	failed = s.AtLeader(ctx, func(leader raft.ID, term raft.Term) (failed *fault.Error) {
 		switch {
 		case s.tx != nil:
 			s.open(nil)
 			index, failed = send(leader)
-		case leader == s.node.self.Node:
-			index, failed = s.node.store.RecallCommit(ctx, term, s.id, c.Seq)
+		case leader == s.server.self.Node:
+			index, failed = s.server.store.RecallCommit(ctx, term, s.id, c.Seq)
 		default:
 			index, failed = commitCall(s, c, nil).commit(ctx, leader)
 		}
@@ -240,7 +238,7 @@ func (e *execution) transact(ctx context.Context) *fault.Error {
 	s := e.session
 	if s.deferred != nil {
 		enter := s.takeLock
-		if s.role() < identity.RoleWrite {
+		if s.Role() < identity.RoleWrite {
 			enter = s.pinSnapshot
 		}
 		if _, failed := enter(ctx, s.deferred); failed != nil {
@@ -263,34 +261,4 @@ func mustRollBack(why *fault.Error) *fault.Error {
 	again := *why
 	again.Message = strings.TrimSuffix(why.Message, text) + text
 	return &again
-}
-
-// isSingleStatement reports whether a request contains at most one SQL statement.
-func isSingleStatement(statements []*sqlpb.Statement) bool {
-	if len(statements) > 1 {
-		return false
-	}
-	_, rest := sqltext.Split(statements[0].Sql)
-	return rest == ""
-}
-
-// sendSpooledRows sends the rows of a statement in a transaction.
-func (e *execution) sendSpooledRows(r engine.StepResult) *fault.Error {
-	err := e.out.Columns(r.Columns)
-	if err == nil {
-		err = r.Rows.Each(e.out.Row)
-	}
-	closing := r.Rows.Close()
-	switch {
-	case e.out.failed != nil:
-		return e.out.failed
-	case err != nil:
-		return fault.FromEngine(err)
-	case closing != nil:
-		e.node.log.Warn("removing the rows of a statement", "node", e.node.self.Node, "err", closing)
-	}
-	if e.out.flush(false) != nil {
-		return e.out.failed
-	}
-	return nil
 }

@@ -1,4 +1,4 @@
-package db
+package session
 
 import (
 	"context"
@@ -14,18 +14,20 @@ import (
 
 // localTx is a read-write transaction on this node, which is the leader.
 type localTx struct {
-	session *session
+	session *Session
 	tx      *store.Tx
 }
 
-func (t *localTx) writes() bool       { return true }
-func (t *localTx) broken() bool       { return t.tx.Body.Err() != nil }
+func (t *localTx) writes() bool { return true }
+
+func (t *localTx) broken() bool { return t.tx.Body.Err() != nil }
+
 func (t *localTx) rollback(why error) { t.tx.Kill(why) }
 
 func (t *localTx) prepare(ctx context.Context, id uint64, text string) *sqlpb.ServerFrame {
 	defer t.tx.Work()()
 	first, failed := checkText(ctx, t.tx.Body, text)
-	return t.session.answer(id)(description(first), failed)
+	return t.session.Answer(id)(description(first), failed)
 }
 
 func (t *localTx) commit(ctx context.Context, c *sqlpb.Commit) (raft.Index, *fault.Error) {
@@ -44,7 +46,7 @@ func (t *localTx) run(ctx context.Context, e *execution) *fault.Error {
 	}
 	defer t.tx.Work()()
 	if failed := t.runTexts(ctx, e); failed != nil {
-		e.release() // the results of earlier statements remain valid
+		e.sendPending() // the results of earlier statements remain valid
 		if t.tx.Body.RolledBack() {
 			t.session.endTransaction(errRolledBack)
 		}
@@ -81,7 +83,7 @@ func (t *localTx) runTexts(ctx context.Context, e *execution) (failed *fault.Err
 // runStatement executes the first statement of a text in the transaction, sends its result and returns the rest of the
 // text.
 func (t *localTx) runStatement(ctx context.Context, e *execution, text string, args *engine.Arguments) (rest string, failed *fault.Error) {
-	options, failed := e.node.store.StepOptions()
+	options, failed := e.server.store.StepOptions()
 	if failed != nil {
 		return "", failed
 	}
@@ -96,7 +98,7 @@ func (t *localTx) runStatement(ctx context.Context, e *execution, text string, a
 	if r.Empty {
 		return rest, nil
 	}
-	if failed := e.release(); failed != nil {
+	if failed := e.sendPending(); failed != nil {
 		return "", failed
 	}
 	if r.Columns != nil {
@@ -124,4 +126,25 @@ func statementError(err error) *fault.Error {
 		return fault.ReadOnly("the request was sent as read-only")
 	}
 	return fault.FromEngine(err)
+}
+
+// sendSpooledRows sends the rows of a statement in a transaction.
+func (e *execution) sendSpooledRows(r engine.StepResult) *fault.Error {
+	err := e.out.Columns(r.Columns)
+	if err == nil {
+		err = r.Rows.Each(e.out.Row)
+	}
+	closing := r.Rows.Close()
+	switch {
+	case e.out.Err != nil:
+		return e.out.Err
+	case err != nil:
+		return fault.FromEngine(err)
+	case closing != nil:
+		e.server.log.Warn("removing the rows of a statement", "node", e.server.self.Node, "err", closing)
+	}
+	if e.out.Flush(false) != nil {
+		return e.out.Err
+	}
+	return nil
 }

@@ -1,11 +1,13 @@
-package db
+package session
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -81,5 +83,28 @@ func (s *statements) arguments() ([]byte, error) {
 
 // statements returns an iterator over the statements of the request.
 func (e *execution) statements() statements {
-	return statements{in: e.node.engine, texts: e.request.Statements}
+	return statements{in: e.server.engine, texts: e.request.Statements}
+}
+
+// prepareErrorClasses are the classes of errors from preparing a text. None is final on a node whose log is behind: a
+// later entry may create a table, raise a limit, or change the view or setting that caused the error.
+var prepareErrorClasses = []sqlpb.Class{sqlpb.Class_CLASS_SQL, sqlpb.Class_CLASS_TOO_LARGE, sqlpb.Class_CLASS_DENIED}
+
+// prepareError returns the error of a statement that was not prepared, because of its text or because ctx has ended.
+func prepareError(ctx context.Context, statement int, text string, err error) *fault.Error {
+	if ctx.Err() != nil {
+		return fault.AtStatement(statement, text, fault.Ended(ctx))
+	}
+	failed := fault.AtStatement(statement, text, fault.FromEngine(err))
+	failed.Unprepared = slices.Contains(prepareErrorClasses, failed.Class)
+	return failed
+}
+
+// isSingleStatement reports whether a request contains at most one SQL statement.
+func isSingleStatement(statements []*sqlpb.Statement) bool {
+	if len(statements) > 1 {
+		return false
+	}
+	_, rest := sqltext.Split(statements[0].Sql)
+	return rest == ""
 }

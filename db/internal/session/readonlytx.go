@@ -1,4 +1,4 @@
-package db
+package session
 
 import (
 	"context"
@@ -11,13 +11,15 @@ import (
 
 // readOnlyTx is a transaction that reads one snapshot of this node.
 type readOnlyTx struct {
-	session *session
+	session *Session
 	pin     *engine.Pin
 }
 
-func (t *readOnlyTx) writes() bool   { return false }
-func (t *readOnlyTx) broken() bool   { return false }
-func (t *readOnlyTx) rollback(error) { t.session.node.closePin(t.pin) }
+func (t *readOnlyTx) writes() bool { return false }
+
+func (t *readOnlyTx) broken() bool { return false }
+
+func (t *readOnlyTx) rollback(error) { t.session.server.closePin(t.pin) }
 
 func (t *readOnlyTx) prepare(ctx context.Context, id uint64, text string) *sqlpb.ServerFrame {
 	return t.session.prepareOutside(ctx, id, text)
@@ -57,8 +59,8 @@ func (t *readOnlyTx) runStatement(ctx context.Context, e *execution, all *statem
 }
 
 // takePin takes a snapshot of the entries that this node has applied. The caller releases it with closePin.
-func (n *Node) takePin(ctx context.Context, values engine.SessionValues) (*engine.Pin, *fault.Error) {
-	pin, err := n.engine.Pin(ctx, values)
+func (sv *Server) takePin(ctx context.Context, values engine.SessionValues) (*engine.Pin, *fault.Error) {
+	pin, err := sv.engine.Pin(ctx, values)
 	switch {
 	case err == nil:
 		return pin, nil
@@ -69,11 +71,11 @@ func (n *Node) takePin(ctx context.Context, values engine.SessionValues) (*engin
 }
 
 // closePin releases a snapshot. pin may be nil.
-func (n *Node) closePin(pin *engine.Pin) {
+func (sv *Server) closePin(pin *engine.Pin) {
 	if pin == nil {
 		return
 	}
 	if err := pin.Close(); err != nil {
-		n.log.Warn("releasing a snapshot", "node", n.self.Node, "err", err)
+		sv.log.Warn("releasing a snapshot", "node", sv.self.Node, "err", err)
 	}
 }

@@ -1,4 +1,4 @@
-package db
+package session
 
 import (
 	"context"
@@ -68,10 +68,10 @@ func (e *execution) probablyHeavy(script *commandpb.Script) bool {
 		return true
 	}
 	for _, statement := range script.Statements {
-		if engine.Expensive(statement.Sql) || e.node.heavy.has(statement.Sql) {
+		if engine.Expensive(statement.Sql) || e.server.heavy.has(statement.Sql) {
 			return true
 		}
-		if sqltext.First(statement.Sql).Is("create", "alter", "drop", "reindex", "analyze") && e.node.engine.Size() >= largeDatabase {
+		if sqltext.First(statement.Sql).Is("create", "alter", "drop", "reindex", "analyze") && e.server.engine.Size() >= largeDatabase {
 			return true
 		}
 	}
@@ -82,7 +82,7 @@ func (e *execution) probablyHeavy(script *commandpb.Script) bool {
 func (e *execution) proposeScript(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *fault.Error) {
 	script := c.GetScript()
 	if !e.probablyHeavy(script) {
-		result, waited, failed := e.node.store.ProposeChanges(ctx, term, c, e.node.engine.LightBytes())
+		result, waited, failed := e.server.store.ProposeChanges(ctx, term, c, e.server.engine.LightBytes())
 		e.waited += waited
 		switch {
 		case failed != nil && failed.NoSpace: // for the largest ordinary script: the trial shows how much this one needs
@@ -90,7 +90,7 @@ func (e *execution) proposeScript(ctx context.Context, term raft.Term, c *comman
 			return result, failed
 		default:
 			e.session.heavy = true
-			e.node.heavy.set(script.Statements[result.Statement].Sql, true)
+			e.server.heavy.set(script.Statements[result.Statement].Sql, true)
 		}
 	}
 	for attempt := 1; ; attempt++ {
@@ -105,7 +105,7 @@ func (e *execution) proposeScript(ctx context.Context, term raft.Term, c *comman
 func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *commandpb.Command, unlimited bool) (*engine.Result, *fault.Error) {
 	began := time.Now()
 	if !e.request.Repeated { // the trial finds the result of an earlier attempt
-		if _, failed := e.node.disk.CheckSpace(c, 0); failed != nil {
+		if _, failed := e.server.disk.CheckSpace(c, 0); failed != nil {
 			return nil, failed
 		}
 	}
@@ -122,7 +122,7 @@ func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *command
 	e.session.heavy = !tried.Light
 	if tried.Light {
 		for _, statement := range c.GetScript().Statements {
-			e.node.heavy.set(statement.Sql, false)
+			e.server.heavy.set(statement.Sql, false)
 		}
 	}
 	if c.Budget = tried.Budget; unlimited {
@@ -131,14 +131,14 @@ func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *command
 	if _, has := ctx.Deadline(); !has {
 		// All nodes now need as long as the trial.
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, e.node.config.Timeout+2*time.Since(began))
+		ctx, cancel = context.WithTimeout(ctx, e.server.timeout+2*time.Since(began))
 		defer cancel()
 	}
 	// Deleted rows may soon leave some space. Another trial would be a read that prevents this (Engine.Shrink).
 	for since := time.Now(); ; {
-		result, waited, failed := e.node.store.ProposeChanges(ctx, term, c, uint64(tried.Bytes))
+		result, waited, failed := e.server.store.ProposeChanges(ctx, term, c, uint64(tried.Bytes))
 		e.waited += waited
-		if failed == nil || !failed.NoSpace || time.Since(since) > e.node.cluster.NoLeaderWait() {
+		if failed == nil || !failed.NoSpace || time.Since(since) > e.server.cluster.NoLeaderWait() {
 			return result, failed
 		}
 		if !task.Sleep(ctx, cluster.RetryDelay) {
@@ -149,26 +149,26 @@ func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *command
 
 // tryScript executes a script on a private view while this node is the leader.
 func (e *execution) tryScript(ctx context.Context, c *commandpb.Command) (*engine.Trial, *fault.Error) {
-	n := e.node
+	sv := e.server
 	// The client receives the error of the trial, which must not be caused by missing entries.
-	if failed := n.cluster.CatchUpAll(ctx); failed != nil {
+	if failed := sv.cluster.CatchUpAll(ctx); failed != nil {
 		return nil, failed
 	}
-	stamp, failed := n.clock.Stamp()
+	stamp, failed := sv.clock.Stamp()
 	if failed != nil {
 		return nil, failed
 	}
 	c.Time, c.Seed = stamp, rand.Uint64()
-	leading, cancel := n.cluster.WhileLeads(ctx, n.self.Node)
+	leading, cancel := sv.cluster.WhileLeads(ctx, sv.self.Node)
 	defer cancel()
-	tried, err := n.engine.Try(leading, c)
+	tried, err := sv.engine.Try(leading, c)
 	switch {
 	case err == nil:
 		return tried, nil
 	case ctx.Err() != nil:
 		return nil, fault.Ended(ctx)
 	case leading.Err() != nil:
-		return nil, n.cluster.NotLeader()
+		return nil, sv.cluster.NotLeader()
 	}
 	return nil, fault.FromEngine(err)
 }

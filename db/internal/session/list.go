@@ -1,0 +1,157 @@
+package session
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/store"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// maxShownSQL is the maximum displayed length of a running statement in bytes.
+const maxShownSQL = 200
+
+// registry is the set of open sessions of a node.
+type registry struct {
+	mu  sync.Mutex
+	set map[*Session]struct{}
+	// byID contains the newest session of each ID.
+	byID map[[16]byte]*Session
+}
+
+// add adds an open session.
+func (o *registry) add(s *Session) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.set == nil {
+		o.set, o.byID = make(map[*Session]struct{}), make(map[[16]byte]*Session)
+	}
+	// The client no longer uses the older stream of its session, even if the connection still exists.
+	if before := o.byID[s.id]; before != nil {
+		before.stop(errSuperseded)
+		before.stream.Cancel(supersededCode)
+	}
+	o.set[s], o.byID[s.id] = struct{}{}, s
+}
+
+func (o *registry) remove(s *Session) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	delete(o.set, s)
+	if o.byID[s.id] == s {
+		delete(o.byID, s.id)
+	}
+}
+
+// all returns the open sessions in no order.
+func (o *registry) all() []*Session {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Collect(maps.Keys(o.set))
+}
+
+// Count returns the number of open sessions, including those that other nodes relay.
+func (sv *Server) Count() int { return len(sv.open.all()) }
+
+// List returns a row for each session: id, client, address, node, level, state, age, statement, gate and relayed.
+func (sv *Server) List() (rows [][]any) {
+	for _, o := range sv.open.all() {
+		state, statement := o.activity()
+		gate, relayed := "", int64(0)
+		if sv.store.TransactionOf(o) != nil {
+			gate = "holds"
+		}
+		if o.Relayed {
+			relayed = 1
+		}
+		rows = append(rows, []any{shownID(o.id), o.Account.Name, o.remote, int64(sv.self.Node), LevelName(o.level), state,
+			time.Since(o.started).Round(time.Millisecond).String(), statement, gate, relayed})
+	}
+	return rows
+}
+
+func LevelName(level sqlpb.Level) string {
+	return strings.ToLower(strings.TrimPrefix(level.String(), "LEVEL_"))
+}
+
+// activity returns the state of the session and its running statement, for the list of sessions.
+func (s *Session) activity() (state, statement string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.running() && s.transacting:
+		state = "running in a transaction"
+	case s.running():
+		state = "running"
+	case s.transacting:
+		return "idle in a transaction", ""
+	default:
+		return "idle", ""
+	}
+	if statement = s.statement; len(statement) > maxShownSQL {
+		statement = strings.ToValidUTF8(statement[:maxShownSQL], "")
+	}
+	return state, statement
+}
+
+// SetStatement stores the first statement of the current request, for the list of sessions.
+func (s *Session) SetStatement(statement string) {
+	if len(statement) > transport.SmallFrame { // an idle session must not keep memory that is not counted
+		statement = strings.Clone(statement[:transport.SmallFrame])
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.statement = statement
+}
+
+// setTransacting stores whether a transaction is open.
+func (s *Session) setTransacting(open bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.transacting = open
+	s.checkLeft()
+}
+
+// Cancel cancels the requests and the transactions of the sessions with a displayed ID, except those of asking. It
+// returns the number of these sessions.
+func (sv *Server) Cancel(id string, asking *Session) (count int) {
+	for _, o := range sv.open.all() {
+		if shownID(o.id) != id || o == asking {
+			continue
+		}
+		if holder := sv.store.TransactionOf(o); holder != nil {
+			holder.Kill(store.ErrCancelled)
+		}
+		o.mu.Lock()
+		for _, r := range o.accepted {
+			r.cancel()
+		}
+		o.mu.Unlock()
+		count++
+	}
+	return count
+}
+
+// AnnounceLeader makes each session inform its client of the leader. It does not wait for them.
+func (sv *Server) AnnounceLeader() {
+	for _, s := range sv.open.all() {
+		select {
+		case s.leaderChanged <- struct{}{}:
+		default: // a notification is already pending
+		}
+	}
+}
+
+// DropStaleRelays closes relays to any node but leader, so that requests on them do not wait for a dead node.
+func (sv *Server) DropStaleRelays(leader raft.ID) {
+	for _, s := range sv.open.all() {
+		if r := s.relay.Load(); r != nil && r.leader != leader {
+			r.abandon(errReplaced)
+		}
+	}
+}

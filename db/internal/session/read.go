@@ -1,0 +1,128 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/store"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// Progress tells a session whether this node has the data that it needs. It is a *cluster.Progress, whose documentation
+// applies to the methods.
+type Progress interface {
+	Await(ctx context.Context, level sqlpb.Level, minIndex uint64, maxStalenessMs uint32) *fault.Error
+	CatchUpBriefly(ctx context.Context) *fault.Error
+	CatchingUp() *fault.Error
+	IsCatchingUp() bool
+	LacksEntries() bool
+}
+
+// readLocally executes a request that only reads on this node, which may be a follower.
+func (e *execution) readLocally(ctx context.Context) *fault.Error {
+	if e.level == sqlpb.Level_LEVEL_LINEARIZABLE {
+		// The read index requires a leader. hold waits for an election.
+		err := e.server.cluster.AtLeader(ctx, func(raft.ID, raft.Term) *fault.Error { return e.waitFresh(ctx) })
+		if err != nil {
+			return err
+		}
+	}
+	return e.runLocally(ctx, 0, false)
+}
+
+// waitFresh waits until this node has the data that the level requires. It waits only once for all reads of a request.
+func (e *execution) waitFresh(ctx context.Context) *fault.Error {
+	if e.isFresh {
+		return nil
+	}
+	failed := e.server.progress.Await(ctx, e.level, e.request.MinIndex, e.request.MaxStalenessMs)
+	e.isFresh = failed == nil
+	return failed
+}
+
+// read executes a read statement on this node.
+func (e *execution) read(ctx context.Context, sql string, args []byte) *fault.Error {
+	if err := e.sendPending(); err != nil {
+		return err
+	}
+	if err := e.waitFresh(ctx); err != nil {
+		return err
+	}
+	if e.request.Atomic && !isSingleStatement(e.request.Statements) {
+		if e.pin == nil {
+			var failed *fault.Error
+			if e.pin, failed = e.server.takePin(ctx, e.sessionValues()); failed != nil {
+				return failed
+			}
+		}
+		e.pin.SetSession(e.sessionValues())
+		return e.readOn(ctx, e.pin, sql, args)
+	}
+	defer e.out.begin(ctx, e.server.readerTimeout)()
+	return e.runQuery(ctx, func() (engine.QueryDone, error) {
+		if e.level == sqlpb.Level_LEVEL_LINEARIZABLE { // other short reads have tried session.quick
+			if done, err := e.server.engine.Quick(e.sessionValues(), sql, args, &e.out); !errors.Is(err, engine.ErrLingers) {
+				return done, err
+			}
+		}
+		return e.server.engine.Query(ctx, e.sessionValues(), sql, args, &e.out)
+	})
+}
+
+// readOn executes a read statement on a snapshot.
+func (e *execution) readOn(ctx context.Context, pin *engine.Pin, sql string, args []byte) *fault.Error {
+	if err := e.sendPending(); err != nil {
+		return err
+	}
+	defer e.out.begin(ctx, e.server.readerTimeout)()
+	return e.runQuery(ctx, func() (engine.QueryDone, error) { return pin.Query(ctx, sql, args, &e.out) })
+}
+
+// runQuery executes a read and sends its result.
+func (e *execution) runQuery(ctx context.Context, query func() (engine.QueryDone, error)) *fault.Error {
+	done, err := query()
+	e.steps += done.Steps
+	if err != nil {
+		switch {
+		case e.out.Err != nil:
+			return e.out.Err
+		case errors.Is(err, engine.ErrTransactionOver), errors.Is(err, engine.ErrPinTimeout):
+			return store.RolledBackError(err)
+		case errors.Is(err, engine.ErrReadersBusy) && (errors.Is(err, engine.ErrReaderTimeout) || errors.Is(err, context.DeadlineExceeded)):
+			return fault.Busy(fmt.Sprintf("all %d concurrent reads of this node are in use (sql.max_readers)", e.server.maxReaders))
+		case ctx.Err() != nil && !errors.Is(err, engine.ErrReaderTimeout):
+			return fault.Ended(ctx)
+		}
+		return fault.FromEngine(err)
+	}
+	if e.out.Flush(false) != nil {
+		return e.out.Err
+	}
+	return e.finish(&sqlpb.Done{Index: uint64(done.Index)})
+}
+
+// limitStall closes the session if a read does not end within stallGrace after ctx or deadline. Only a client that does not
+// read its rows can delay it that long. The caller calls ended when the read has ended.
+func (s *Session) limitStall(ctx context.Context, deadline time.Time) (ended func()) {
+	over := make(chan struct{})
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	unhook := context.AfterFunc(ctx, func() {
+		grace := time.NewTimer(stallGrace)
+		defer grace.Stop()
+		select {
+		case <-grace.C:
+			s.stream.Cancel(stalledCode)
+		case <-over:
+		}
+	})
+	return func() {
+		close(over)
+		unhook()
+		cancel()
+	}
+}

@@ -1,0 +1,186 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/access"
+	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/disk"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/measure"
+	"github.com/rsqld/rsqld/db/internal/pipe"
+	"github.com/rsqld/rsqld/db/internal/store"
+	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/db/memory"
+	"github.com/rsqld/rsqld/db/watch"
+	"github.com/rsqld/rsqld/raft/replica"
+	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// Config contains what a Server depends on.
+type Config struct {
+	Access    *access.Checker
+	Clock     *cluster.Clock
+	Cluster   *cluster.Cluster
+	ClusterID identity.Cluster
+	Disk      *disk.Monitor
+	Engine    *engine.Engine
+	Life      *task.Lifetime
+	Log       *slog.Logger
+	Measured  *measure.Counters
+	Memory    *memory.Budget
+	OnControl func(ctx context.Context, s *Session, c *sqlpb.Control) *sqlpb.ServerFrame
+	Progress  Progress
+	Replica   *replica.Replica
+	Self      datadir.Node
+	Store     *store.Store
+	Tracer    *watch.Tracer
+	Version   string
+
+	// The options are those of db.Config.
+	MaxReaders    int
+	MaxStatements int
+	ReaderTimeout time.Duration
+	SlowStatement time.Duration
+	Timeout       time.Duration
+}
+
+// Server serves the sessions of a node.
+type Server struct {
+	access    *access.Checker
+	clock     *cluster.Clock
+	cluster   *cluster.Cluster
+	clusterID identity.Cluster
+	disk      *disk.Monitor
+	engine    *engine.Engine
+	life      *task.Lifetime
+	log       *slog.Logger
+	measured  *measure.Counters
+	memory    *memory.Budget
+	onControl func(ctx context.Context, s *Session, c *sqlpb.Control) *sqlpb.ServerFrame
+	progress  Progress
+	replica   *replica.Replica
+	self      datadir.Node
+	store     *store.Store
+	tracer    *watch.Tracer
+	version   string
+
+	maxReaders    int
+	maxStatements int
+	readerTimeout time.Duration
+	slowStatement time.Duration
+	timeout       time.Duration
+
+	open  registry
+	heavy heavyMemory
+}
+
+// New returns a Server. It starts no goroutine.
+func New(c Config) *Server {
+	return &Server{
+		access: c.Access, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, disk: c.Disk, engine: c.Engine,
+		life: c.Life, log: c.Log, measured: c.Measured, memory: c.Memory, onControl: c.OnControl, progress: c.Progress,
+		replica: c.Replica, self: c.Self, store: c.Store, tracer: c.Tracer, version: c.Version,
+		maxReaders: c.MaxReaders, maxStatements: c.MaxStatements, readerTimeout: c.ReaderTimeout,
+		slowStatement: c.SlowStatement, timeout: c.Timeout,
+	}
+}
+
+// ServeRemote is the OnSession callback of the transport.
+func (sv *Server) ServeRemote(ctx context.Context, in *transport.Session) {
+	sv.serve(ctx, &Session{limits: in, stream: in.Frames, principal: in.Principal, Relayed: in.Peer != 0, Peer: in.Peer, remote: in.Remote.String()})
+}
+
+// serve serves a session until it ends.
+func (sv *Server) serve(ctx context.Context, s *Session) {
+	s.server, s.started = sv, time.Now()
+	s.requests, s.leaderChanged = make(chan *request, maxAccepted), make(chan struct{}, 1)
+	ctx, leave, ok := sv.life.Enter(ctx)
+	if !ok {
+		s.Send(fault.Frame(0, fault.ShuttingDown()))
+		return
+	}
+	defer leave()
+	hello, err := s.readHello()
+	if err == nil {
+		err = s.initialize(ctx, hello)
+	}
+	if err != nil {
+		s.Send(fault.Frame(0, err))
+		return
+	}
+	ctx, s.stop = context.WithCancelCause(ctx)
+	defer s.stop(nil)
+	// The session is added before the Welcome is sent, so that its client is informed of each later change of the leader.
+	sv.open.add(s)
+	s.auditLogin(nil)
+	defer sv.open.remove(s)
+	if own, is := s.stream.(*pipe.NodeEnd); is {
+		own.SetQuick(s.quickHere) // the client sends no request before it receives the Welcome
+	}
+	s.Send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Welcome{Welcome: sv.welcome(s.id)}})
+	go s.readFrames(ctx)
+	s.executeRequests()
+	s.endTransaction(errSessionEnded)
+	s.dropRelay()
+	for r := range s.requests { // waits for the reader; requests remain only after a panic
+		s.endRequest(r)
+	}
+	if sv.life.Context().Err() != nil {
+		// All requests that were read have been answered. This error tells the client that later ones were not executed.
+		s.Send(fault.Frame(0, fault.ShuttingDown()))
+	}
+}
+
+func (sv *Server) welcome(session [16]byte) *sqlpb.Welcome {
+	leader, _, _ := sv.replica.Leader()
+	return &sqlpb.Welcome{
+		Version: cluster.ProtocolVersion, Node: uint64(sv.self.Node), Cluster: sv.clusterID[:], Session: session[:],
+		Leader: uint64(leader), Members: sv.cluster.WireMembers(), ClusterTime: sv.engine.LastTime(),
+		Index: uint64(sv.replica.Applied()), Product: "rsqld " + sv.version,
+		Epoch: sv.self.Epoch.String(),
+	}
+}
+
+// errNodeClosed is returned for new sessions after the node has been closed.
+var errNodeClosed = errors.New("this node is closed")
+
+// Local describes a client in this process.
+type Local struct {
+	Principal identity.Principal
+	Remote    string // address for lists and logs
+	// Limits are those of the client's user, or nil if there are none.
+	Limits Limits
+	// Reserve takes memory for a request of a number of bytes. It may be nil.
+	Reserve func(ctx context.Context, bytes int) error
+	// Leave is called when the session has ended. It may be nil.
+	Leave func()
+}
+
+// OpenLocal opens a session for a client in this process.
+func (sv *Server) OpenLocal(c Local) (driver.Stream, error) {
+	client, node := pipe.New(sv.life.Context().Done(), c.Reserve)
+	s := &Session{stream: node, limits: c.Limits, principal: c.Principal, remote: c.Remote}
+	if s.limits == nil {
+		s.limits = unlimited{}
+	}
+	started := sv.life.TryGo(func() {
+		if c.Leave != nil {
+			defer c.Leave()
+		}
+		defer node.Finish()
+		sv.serve(node.Context(), s)
+	})
+	if !started {
+		return nil, errNodeClosed
+	}
+	return client, nil
+}

@@ -1,0 +1,328 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"runtime/debug"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/rsqld/rsqld/db/internal/access"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/measure"
+	"github.com/rsqld/rsqld/db/metric"
+	"github.com/rsqld/rsqld/db/sqltext"
+	"github.com/rsqld/rsqld/db/watch"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+const (
+	// maxClientName is the maximum length of a client's name in bytes.
+	maxClientName = 256
+	// supersededCode is the code with which a stream is cancelled after the client has resumed its session on another
+	// one.
+	supersededCode = 3
+	// revokedCode is the code with which a stream is cancelled after the user of its session has lost a right.
+	revokedCode = 4
+	// panickedCode is the code with which a stream is cancelled after a panic.
+	panickedCode = 5
+	// silentCode is the code with which a stream is cancelled whose client does not answer.
+	silentCode = 6
+)
+
+// errPanicked ends a session in which the node panicked.
+var errPanicked = errors.New("the node panicked while it served the session")
+
+// errSuperseded ends a session that its client has resumed on another stream.
+var errSuperseded = errors.New("the session was opened again")
+
+// Stream connects a session with its client. It is a *transport.Conn, or a *transport.Stream if a peer relays the session,
+// whose documentation applies to the methods, or the node's end of a pipe to a client in this process.
+type Stream interface {
+	Send(proto.Message) error
+	Flush() error
+	Recv(proto.Message) error
+	Cancel(code uint32)
+	Context() context.Context
+}
+
+// Limits are the limits of the session's user. They are a *transport.Guest, whose documentation applies to the
+// methods, or unlimited.
+type Limits interface {
+	Admit(user string, admin bool) error
+	LoginFails() error
+	LoginSucceeds()
+	FrameBytes() int
+	Hold(ctx context.Context, bytes int) error
+	Free(bytes int)
+}
+
+// unlimited implements limits for a client in this process.
+type unlimited struct{}
+
+func (unlimited) Admit(string, bool) error { return nil }
+
+func (unlimited) LoginFails() error { return nil }
+
+func (unlimited) LoginSucceeds() {}
+
+func (unlimited) FrameBytes() int { return 0 }
+
+func (unlimited) Hold(context.Context, int) error { return nil }
+
+func (unlimited) Free(int) {}
+
+// Session serves one SQL session, which is one stream. It runs one request at a time, and handles Cancel and Ping
+// during the request.
+//
+// One goroutine reads the stream and answers what needs no waiting. Another one executes the requests, and informs the
+// client of a new leader between them.
+type Session struct {
+	server    *Server
+	stream    Stream
+	principal identity.Principal // identity of the client or the peer that opened the connection
+	limits    Limits
+	Account   access.Account // user of the session
+	lastRole  atomic.Uint32  // role of the user at the last check
+	Relayed   bool           // the session is relayed by a peer; its requests are not relayed again
+	Peer      raft.ID
+	id        [16]byte
+	level     sqlpb.Level
+	client    string
+	remote    string // address of the client, or of the peer that relays the session
+	started   time.Time
+	stop      context.CancelCauseFunc
+	// tx is the session's transaction, or nil. deferred is instead the Begin of one that has executed no statement, and holds
+	// neither the write lock nor a snapshot. stopProbes ends the probes of a client that holds the write lock. heldBytes is the
+	// part of the user's memory that the current answer occupies. Only the goroutine that executes the requests uses them.
+	tx         transaction
+	deferred   *sqlpb.Begin
+	stopProbes func()
+	heldBytes  int
+	// heavy reports whether the session's newest write was heavy. The next one is then tried first, because programs often
+	// repeat a statement with other values. Only the goroutine that executes the requests uses it.
+	heavy bool
+	// kind and requestLevel describe the current request for the metrics. Only the goroutine that executes the requests uses
+	// them.
+	kind         measure.RequestKind
+	requestLevel sqlpb.Level
+
+	// requests passes accepted requests to the goroutine that executes them. It has room for all of them. The reader closes it.
+	requests      chan *request
+	leaderChanged chan struct{} // holds a token while the client must be informed of a new leader
+	out           sync.Mutex    // guards the sending half of stream
+
+	mu sync.Mutex // guards the fields below
+	// accepted contains the requests that have not ended, in their order. The first one runs.
+	accepted []*request
+	// statement is the newest statement. transacting reports that a transaction is open.
+	statement   string
+	transacting bool
+	// left is set when the node closes. It closes the channel that leave has returned.
+	left context.CancelFunc
+
+	relay atomic.Pointer[relay] // to the leader, or nil; only the goroutine that executes the requests opens it
+}
+
+// checkLevel returns an error for an unknown level, because a newer version may define one with stronger guarantees.
+func checkLevel(level sqlpb.Level) *fault.Error {
+	if _, known := sqlpb.Level_name[int32(level)]; !known {
+		return fault.Protocol("this node does not know level %d", level)
+	}
+	return nil
+}
+
+// readFrames reads the stream until it ends or a frame ends the session. It then cancels the accepted requests.
+func (s *Session) readFrames(ctx context.Context) {
+	defer close(s.requests)
+	for s.RecoverPanic(func() error { return s.serveFrame(ctx) }) == nil {
+	}
+	s.stop(context.Cause(s.server.life.Context())) // the stream may end before ctx reports that the node closes
+}
+
+// serveFrame reads a frame, and answers it or passes its request on. An error ends the session.
+func (s *Session) serveFrame(ctx context.Context) error {
+	frame := new(sqlpb.ClientFrame)
+	err := s.stream.Recv(frame)
+	frameBytes := s.limits.FrameBytes()
+	var r *request
+	defer func() {
+		if r == nil { // a request keeps the memory until it ends
+			s.limits.Free(frameBytes)
+		}
+	}()
+	var failed *fault.Error
+	switch {
+	case err == nil:
+		r, failed = s.accept(ctx, frame)
+	case errors.Is(err, transport.ErrBuffers):
+		failed = fault.Busy(err.Error())
+	case !errors.Is(err, io.EOF) && ctx.Err() == nil && s.stream.Context().Err() == nil:
+		failed = fault.Protocol("reading a frame: %v", err)
+	}
+	if failed != nil {
+		s.Send(fault.Frame(0, failed))
+		return failed
+	}
+	if r != nil {
+		r.frameBytes = frameBytes
+		s.requests <- r
+	}
+	return err
+}
+
+// RecoverPanic calls f. If f panics, it ends the session and returns an error.
+func (s *Session) RecoverPanic(f func() error) (err error) {
+	defer func() {
+		if value := recover(); value != nil {
+			s.panicked(value)
+			err = errPanicked
+		}
+	}()
+	return f()
+}
+
+// panicGrace is the time that a client has to receive the error of its session before the stream is cancelled.
+const panicGrace = time.Second
+
+// panicked ends the session after a panic. Its transaction and locks are released as at any other end.
+func (s *Session) panicked(value any) {
+	s.server.log.Error("a session panicked", "node", s.server.self.Node, "session", shownID(s.id), "client", s.describeClient(), "panic", value, "stack", string(debug.Stack()))
+	s.stop(errPanicked)
+	time.AfterFunc(panicGrace, func() { s.stream.Cancel(panickedCode) })
+	s.Send(fault.Frame(0, fault.Panicked()))
+}
+
+// sendLeader informs the client of the current leader.
+func (s *Session) sendLeader() {
+	if leader, _, _ := s.server.replica.Leader(); leader != 0 {
+		s.Send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Moved{
+			Moved: &sqlpb.Moved{Leader: uint64(leader), Members: s.server.cluster.WireMembers()}}})
+	}
+}
+
+// Send sends frames and flushes them. Callers may ignore its error, because the reader of the stream receives an error
+// too.
+func (s *Session) Send(frames ...*sqlpb.ServerFrame) *fault.Error {
+	s.out.Lock()
+	defer s.out.Unlock()
+	var err error
+	for _, frame := range frames {
+		if err == nil {
+			err = s.stream.Send(frame)
+		}
+	}
+	if err == nil {
+		err = s.stream.Flush()
+	}
+	if err != nil {
+		return fault.Protocol("sending: %v", err)
+	}
+	return nil
+}
+
+// reserveMemory reserves memory of the session's user for a part of the answer. The memory is released when the request
+// has ended.
+func (s *Session) reserveMemory(ctx context.Context, bytes int) *fault.Error {
+	if bytes <= transport.SmallFrame || bytes <= s.heldBytes {
+		return nil
+	}
+	if err := s.limits.Hold(ctx, bytes-s.heldBytes); errors.Is(err, transport.ErrBuffers) {
+		return fault.Busy(err.Error())
+	} else if err != nil {
+		return fault.Ended(ctx)
+	}
+	s.heldBytes = bytes
+	return nil
+}
+
+// describeClient returns the user and the address of the client for messages.
+func (s *Session) describeClient() string {
+	if s.Relayed {
+		return fmt.Sprintf("%s, through node %d", s.Account.Name, s.Peer)
+	}
+	return s.Account.Name + " at " + s.remote
+}
+
+// ID implements store.Owner.
+func (s *Session) ID() []byte { return s.id[:] }
+
+// Describe implements store.Owner.
+func (s *Session) Describe() string {
+	return fmt.Sprintf("session %s of %s", shownID(s.id), s.describeClient())
+}
+
+// AtLeader is Node.hold for a request of the session. It returns an error immediately if the request was relayed and this
+// node is not the leader. The relaying node then holds the request, and may learn of the new leader earlier.
+func (s *Session) AtLeader(ctx context.Context, attempt func(leader raft.ID, term raft.Term) *fault.Error) *fault.Error {
+	if !s.Relayed {
+		return s.server.cluster.AtLeader(ctx, attempt)
+	}
+	leader, term, _ := s.server.replica.Leader()
+	if leader != s.server.self.Node {
+		return s.server.cluster.NotLeader()
+	}
+	return attempt(leader, term)
+}
+
+// Audit logs an action of the session's user that has succeeded.
+func (s *Session) Audit(action, subject string, index raft.Index) {
+	s.server.access.Audit(&s.Account, s.remote, action, subject, index, nil)
+}
+
+// Committed implements store.Owner. It logs the statements of a text that change the schema, by their first two words.
+func (s *Session) Committed(text string, index raft.Index) {
+	for statement := ""; text != ""; {
+		statement, text = sqltext.Split(text)
+		words := sqltext.NewScanner(sqltext.Skip(statement))
+		if verb := words.Next(); verb.Is("create", "alter", "drop") {
+			s.Audit("schema", strings.ToLower(verb.Text+" "+words.Next().Text), index)
+		}
+	}
+}
+
+// measure counts the current request, of which last is the last frame.
+func (s *Session) measure(last *sqlpb.ServerFrame, took time.Duration) {
+	if last.GetDone().GetWrote() {
+		s.kind = measure.WriteRequest // a statement in a transaction, for example
+	}
+	s.server.measured.Count(s.Relayed, s.kind, s.requestLevel, last.GetError().GetClass(), took)
+	s.traceRequest(last.GetDone(), took)
+}
+
+// traceRequest notes the beginning and the end of a write that has just ended.
+func (s *Session) traceRequest(done *sqlpb.Done, took time.Duration) {
+	if tracer := s.server.tracer; done.GetWrote() && tracer.Watched() {
+		now := time.Now()
+		tracer.Note(watch.Requested, done.Index, 0, now.Add(-took))
+		tracer.Note(watch.Finished, done.Index, 0, now)
+	}
+}
+
+// measureStatement counts the statements of a request that this node has executed, and logs them if they were slow.
+func (s *Session) measureStatement(x *sqlpb.Execute, use metric.Use) {
+	if len(x.Statements) == 0 {
+		return
+	}
+	sv, text := s.server, x.Statements[0].Sql
+	sv.measured.Statements.Add(text, use)
+	if sv.slowStatement == 0 || use.Duration < sv.slowStatement {
+		return
+	}
+	sv.measured.Slow.Add(1)
+	text = metric.Normalize(text) // without values, which may be secret
+	if len(text) > maxShownSQL {
+		text = strings.ToValidUTF8(text[:maxShownSQL], "")
+	}
+	sv.log.Info("slow statement", "node", sv.self.Node, "user", s.Account.Name, "session", shownID(s.id), "dur", use.Duration.Round(time.Microsecond),
+		"waited", use.Waited.Round(time.Microsecond), "rows", use.Rows, "steps", use.Steps, "statements", len(x.Statements), "sql", text)
+}

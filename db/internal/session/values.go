@@ -1,0 +1,38 @@
+package session
+
+import (
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// setValues stores the session values of an error from the leader. It has none if the request has not changed them.
+func (e *execution) setValues(changed *sqlpb.SessionValues) {
+	if e.values = nil; changed != nil {
+		values := e.server.engine.DecodeSessionValues(changed)
+		e.values = &values
+	}
+}
+
+// sessionValues returns the session values for the next statement.
+func (e *execution) sessionValues() engine.SessionValues {
+	if e.values != nil {
+		return *e.values
+	}
+	return e.server.engine.DecodeSessionValues(e.request.SessionValues)
+}
+
+// updateValues updates the session values after a statement outside of a transaction.
+func (e *execution) updateValues(p engine.Piece) {
+	if p.SetsSession() {
+		values := e.sessionValues().After(p)
+		e.values = &values
+	}
+}
+
+// changedValues returns the session values for the client, or nil if the client has them.
+func (e *execution) changedValues() *sqlpb.SessionValues {
+	if e.values == nil && (e.session.InTransaction() || e.request.InTransaction || e.request.SessionValues != nil) {
+		return nil
+	}
+	return e.sessionValues().Message()
+}
