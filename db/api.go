@@ -3,10 +3,15 @@ package db
 import (
 	"context"
 	"crypto/tls"
+	"slices"
+	"time"
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/join"
+	"github.com/rsqld/rsqld/db/internal/report"
+	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/db/restore"
+	"github.com/rsqld/rsqld/db/watch"
 )
 
 // Member is a row of the table of members.
@@ -28,3 +33,26 @@ func (n *Node) Certificate() *tls.Certificate { return &n.keyring.Identity().Cer
 func Init(ctx context.Context, address, secret string) (cluster [16]byte, created bool, err error) {
 	return join.Init(ctx, address, secret)
 }
+
+// Metrics returns the metrics of the node. docs/metrics.md explains them.
+func (n *Node) Metrics() []metric.Family {
+	return slices.Concat(n.report.Metrics(), n.archiveMetrics(), n.changesMetrics())
+}
+
+// Watch returns the live state of the cluster for the web console.
+func (n *Node) Watch() *watch.Hub { return n.report.Hub() }
+
+// Ready returns nil if the node can serve clients: it knows a leader, its disk has space, its data are at most as old as lag,
+// its replication is not stuck, and its clock is right. Otherwise the error is the reason. Ready returns within a second.
+func (n *Node) Ready(ctx context.Context, lag time.Duration) error {
+	if failed := n.report.CheckReady(ctx, lag, cluster.ReadyWait/2); failed != nil {
+		return failed
+	}
+	return nil
+}
+
+// Status is the state of a node and its view of the cluster.
+type Status = report.Status
+
+// Status returns the state of the node. Its Raft part may be one tick old.
+func (n *Node) Status() Status { return n.report.Status() }

@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/join"
 	"github.com/rsqld/rsqld/db/internal/member"
+	"github.com/rsqld/rsqld/db/internal/report"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/trust"
@@ -81,6 +82,12 @@ func (n *Node) assemble() {
 		Replica: n.replica, Self: n.self, Store: n.store, Tracer: n.tracer, Version: n.version,
 		MaxReaders: n.config.MaxReaders, MaxStatements: n.config.MaxStatements, ReaderTimeout: n.config.ReaderTimeout,
 		SlowStatement: n.config.SlowStatement, Timeout: n.config.Timeout,
+	})
+	n.report = report.New(report.Config{
+		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Disk: n.disk,
+		Endpoint: n.endpoint, Engine: n.engine, Journal: n.journal, Keyring: n.keyring, Life: n.life,
+		Measured: n.measured, Progress: n.progress, Replica: n.replica, Self: n.self, Sessions: n.sessions,
+		Space: n.space, Tracer: n.tracer, Version: n.version, Volume: n.volume, WAL: n.wal,
 	})
 }
 

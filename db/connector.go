@@ -62,7 +62,7 @@ func (n *Node) FreeMemory(client string, bytes int) { n.endpoint.FreeText(client
 func (n *Node) HTTPListener() net.Listener { return n.endpoint.Others() }
 
 // SetHTTPAddress sets the URL at which other members reach the HTTP server of this node, without a path.
-func (n *Node) SetHTTPAddress(url string) { n.httpAddress.Store(&url) }
+func (n *Node) SetHTTPAddress(url string) { n.report.SetHTTPAddress(url) }
 
 // HTTPAddress asks another member for its HTTPAddress.
 func (n *Node) HTTPAddress(ctx context.Context, id raft.ID) (string, error) {
@@ -78,11 +78,7 @@ func (n *Node) HTTPAddress(ctx context.Context, id raft.ID) (string, error) {
 
 // http implements the verb by which a member asks for the HTTP address of this node.
 func (c *caller) http(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
-	url := ""
-	if set := c.node.httpAddress.Load(); set != nil {
-		url = *set
-	}
-	return &session.Table{Columns: []string{"url"}, Rows: [][]any{{url}}}, nil
+	return &session.Table{Columns: []string{"url"}, Rows: [][]any{{c.node.report.HTTPAddress()}}}, nil
 }
 
 // MemberTLS returns the configuration for HTTPS connections to another member, which must present its certificate.

@@ -24,6 +24,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/member"
 	"github.com/rsqld/rsqld/db/internal/migrate"
+	"github.com/rsqld/rsqld/db/internal/report"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -65,14 +66,11 @@ type Node struct {
 	fitness   sync.Mutex // guards unfit
 	unfit     bool       // the core knows that this node should not lead
 	measured  *measure.Counters
-	// httpAddress is the URL of the node's HTTP server, or nil.
-	httpAddress atomic.Pointer[string]
-	archive     atomic.Pointer[archive.Uploader] // nil without an archive
-	feeds       atomic.Int64                     // number of clients that receive changes
+	archive   atomic.Pointer[archive.Uploader] // nil without an archive
+	feeds     atomic.Int64                     // number of clients that receive changes
 
 	journal *watch.Journal
 	tracer  *watch.Tracer
-	hub     *watch.Hub
 
 	volume     *disk.Volume
 	disk       *disk.Monitor
@@ -91,6 +89,7 @@ type Node struct {
 	members    *member.Manager
 	verifier   *verify.Verifier
 	sessions   *session.Server
+	report     *report.Reporter
 
 	// opened is closed when all parts of the node are ready. Earlier messages and requests wait or are dropped.
 	opened   chan struct{}
@@ -112,7 +111,6 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 		clocks: cluster.NewClocks(full.Clock, full.MaxClockAhead), space: new(disk.Reports)}
 	n.measured, n.tracer, n.journal = new(measure.Counters), new(watch.Tracer), new(watch.Journal)
 	n.log = slog.New(n.journal.Handler(full.Logger.Handler()))
-	n.hub = watch.NewHub(members{n})
 	n.life = task.NewLifetime()
 	if n.dir, err = datadir.Open(full.Data); err != nil {
 		n.life.End()

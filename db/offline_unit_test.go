@@ -117,7 +117,7 @@ func checkRecovered(t *testing.T, dir string, before offline.Copy, recovered boo
 			t.Errorf("the database has epoch %v, %v, but the node has epoch %v", epoch, err, n.self.Epoch)
 		}
 	}
-	status := n.Status().Raft
+	status := n.report.Status().Raft
 	if err := n.Close(t.Context()); err != nil {
 		t.Error(err)
 	}

@@ -1,7 +1,6 @@
 package db
 
 import (
-	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -14,46 +13,10 @@ import (
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
-	"github.com/rsqld/rsqld/transport"
-	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// Status is the state of a node and its view of the cluster.
-type Status struct {
-	Cluster [16]byte
-	Node    raft.ID
-	Name    string
-	Address string
-	Raft    raft.Status
-	// Unfit is the reason why the node cannot apply or store entries, or nil: an error of the database, damage, or a
-	// log without space.
-	Unfit error
-	// ClockAhead is how far the node's clock is ahead of the median of the voters' clocks. It is negative if the clock
-	// is behind, and 0 if the difference is unknown.
-	ClockAhead time.Duration
-	DBBytes    int64
-	LogBytes   int64
-	Settings   map[string]string
-	// Snapshots contains the amounts of data sent in snapshots since the node was started.
-	Snapshots transport.SnapshotTally
-}
-
-// Status returns the state of the node. Its Raft part may be one tick old.
-func (n *Node) Status() Status {
-	_, ahead := n.clock.State()
-	return Status{
-		Cluster: n.clusterID, Node: n.self.Node, Name: n.self.Name, Address: n.address, Raft: n.replica.Status(),
-		Unfit: cmp.Or(n.engine.Quarantined(), n.engine.Damage(), n.replica.ApplyErr(), n.replica.RoomErr()), ClockAhead: ahead,
-		DBBytes: n.engine.Size(), LogBytes: n.wal.Size(), Settings: n.engine.Settings(),
-		Snapshots: n.endpoint.Counters().Snapshots,
-	}
-}
-
-// Role returns the role of the node as text: leader, follower, candidate or learner.
-func (s Status) Role() string { return cluster.RoleName(s.Node, s.Raft) }
-
 func (c *caller) status(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
-	status := c.node.Status()
+	status := c.node.report.Status()
 	t := &session.Table{Columns: []string{"key", "value"}}
 	add := func(key string, value any) { t.Rows = append(t.Rows, []any{key, fmt.Sprint(value)}) }
 	add("cluster", hex.EncodeToString(status.Cluster[:]))
@@ -103,10 +66,10 @@ func (c *caller) leader(context.Context, raft.Term, []string) (*session.Table, *
 	return t, nil
 }
 
-// health implements the verb that reports whether this node is ready (see checkReady). The first row is "ok". Further rows
+// health implements the verb that reports whether this node is ready (see CheckReady). The first row is "ok". Further rows
 // are warnings.
 func (c *caller) health(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
-	if failed := c.node.checkReady(ctx, cluster.ReadyAge, c.node.cluster.AnswerTimeout(cluster.ReadyWait)); failed != nil {
+	if failed := c.node.report.CheckReady(ctx, cluster.ReadyAge, c.node.cluster.AnswerTimeout(cluster.ReadyWait)); failed != nil {
 		return nil, failed
 	}
 	t := &session.Table{Columns: []string{"health"}, Rows: [][]any{{"ok"}}}
@@ -116,53 +79,6 @@ func (c *caller) health(ctx context.Context, _ raft.Term, _ []string) (*session.
 		}
 	}
 	return t, nil
-}
-
-// Ready returns nil if the node can serve clients: it knows a leader, its disk has space, its data are at most as old as lag,
-// its replication is not stuck, and its clock is right. Otherwise the error is the reason. Ready returns within a second.
-func (n *Node) Ready(ctx context.Context, lag time.Duration) error {
-	if failed := n.checkReady(ctx, lag, cluster.ReadyWait/2); failed != nil {
-		return failed
-	}
-	return nil
-}
-
-// checkReady returns an error unless this node has applied the recently committed entries, its log and its disk have space, its
-// clock is right, it knows a leader, and its replication is not stuck. If its data are older than lag, it tries to catch up, at
-// most for wait.
-func (n *Node) checkReady(ctx context.Context, lag, wait time.Duration) *fault.Error {
-	notReady := func(format string, args ...any) *fault.Error {
-		return &fault.Error{Class: sqlpb.Class_CLASS_STALE, Message: "not ready: " + fmt.Sprintf(format, args...)}
-	}
-	if err := cmp.Or(n.engine.Quarantined(), n.engine.Damage()); err != nil {
-		return notReady("%v", err)
-	}
-	if err := n.replica.ApplyErr(); err != nil {
-		why := "this node stopped applying"
-		if n.volume.LacksSpace(err) {
-			why = "disk full: this node applies no entries until there is space"
-		}
-		return notReady("%s: %v", why, err)
-	}
-	if err := n.replica.RoomErr(); err != nil {
-		return notReady("this node accepts no writes: %v", err)
-	}
-	if n.disk.Check(); n.space.IsFull() {
-		return notReady("%s", n.disk.Warning())
-	}
-	if failed := n.clock.NotReady(); failed != nil {
-		return failed
-	}
-	if leader, _, _ := n.replica.Leader(); leader == 0 {
-		return n.cluster.NoQuorum()
-	}
-	if err := n.progress.CheckReplication(); err != nil {
-		return notReady("%v", err)
-	}
-	if err := n.progress.CheckAge(ctx, lag, wait); err != nil {
-		return notReady("%v", err)
-	}
-	return nil
 }
 
 // self implements the verb by which a peer queries the state of this node for its own list of nodes.

@@ -97,6 +97,7 @@ var floors = map[string]int{
 	"/db/internal/verify":         66,
 	"/db/internal/pipe":           62,
 	"/db/internal/session":        67,
+	"/db/internal/report":         68,
 }
 
 // doors lists external packages that only some packages may import.

@@ -1,4 +1,4 @@
-package db
+package report
 
 import (
 	"slices"
@@ -11,14 +11,14 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// Metrics returns the metrics of the node. docs/metrics.md explains them.
-func (n *Node) Metrics() []metric.Family {
-	return slices.Concat(n.workMetrics(), n.raftMetrics(), n.storageMetrics(), n.archiveMetrics(), n.changesMetrics())
+// Metrics returns the metrics of requests, the log and the storage.
+func (rp *Reporter) Metrics() []metric.Family {
+	return slices.Concat(rp.workMetrics(), rp.raftMetrics(), rp.storageMetrics())
 }
 
 // workMetrics returns the metrics of requests and sessions.
-func (n *Node) workMetrics() []metric.Family {
-	m, counters := n.measured, n.endpoint.Counters()
+func (rp *Reporter) workMetrics() []metric.Family {
+	m, counters := rp.measured, rp.endpoint.Counters()
 	requests := metric.Family{Name: "rsqld_requests_total", Kind: metric.Counter, Labels: []string{"type", "level", "result"},
 		Help: "Requests of the clients of this node."}
 	durations := metric.Family{Name: "rsqld_request_duration_seconds", Kind: metric.Distributed, Labels: []string{"type"},
@@ -38,7 +38,7 @@ func (n *Node) workMetrics() []metric.Family {
 		requests, durations,
 		measure.Counter("rsqld_slow_statements_total", "Statements that took at least as long as --slow.", float64(m.Slow.Load())),
 		measure.Histogram("rsqld_write_wait_seconds", "Time that writes waited for transactions and other writers on this node.", m.Waits.Seconds()),
-		measure.Gauge("rsqld_sessions", "Open sessions, including those that other nodes relay.", float64(n.sessions.Count())),
+		measure.Gauge("rsqld_sessions", "Open sessions, including those that other nodes relay.", float64(rp.sessions.Count())),
 		measure.Counter("rsqld_refused_sessions_total", "Sessions, connections and join requests that exceeded a limit.", float64(counters.TurnedAway)),
 	}
 }
@@ -60,8 +60,8 @@ func resultLabel(class sqlpb.Class) string {
 }
 
 // raftMetrics returns the metrics of the log and its members.
-func (n *Node) raftMetrics() []metric.Family {
-	m, status := n.measured, n.Status()
+func (rp *Reporter) raftMetrics() []metric.Family {
+	m, status := rp.measured, rp.Status()
 	role := metric.Family{Name: "rsqld_role", Kind: metric.Gauge, Labels: []string{"role"}, Help: "1 for the current role of this node, 0 for the others."}
 	for _, name := range []string{"leader", "follower", "candidate", "learner"} {
 		role.Values = append(role.Values, metric.Value{Labels: []string{name}, Number: measure.Boolean(name == status.Role())})
@@ -70,9 +70,9 @@ func (n *Node) raftMetrics() []metric.Family {
 		Help: "Committed log entries that another member has not stored yet. Only the leader reports it."}
 	for _, peer := range status.Raft.Peers {
 		behind := max(status.Raft.Commit, peer.Match) - peer.Match
-		lag.Values = append(lag.Values, metric.Value{Labels: []string{n.cluster.MemberName(peer.ID)}, Number: float64(behind)})
+		lag.Values = append(lag.Values, metric.Value{Labels: []string{rp.cluster.MemberName(peer.ID)}, Number: float64(behind)})
 	}
-	reached, voters := n.cluster.ReachableVoters()
+	reached, voters := rp.cluster.ReachableVoters()
 	return []metric.Family{
 		measure.Gauge("rsqld_term", "Current term of the consensus protocol.", float64(status.Raft.Term)), role,
 		measure.Gauge("rsqld_leader_known", "1 if this node knows a leader.", measure.Boolean(status.Raft.Leader != 0)),
@@ -90,8 +90,8 @@ func (n *Node) raftMetrics() []metric.Family {
 }
 
 // storageMetrics returns the metrics of the disk, snapshots, the clock and certificates.
-func (n *Node) storageMetrics() []metric.Family {
-	status, space := n.Status(), n.disk.Check()
+func (rp *Reporter) storageMetrics() []metric.Family {
+	status, space := rp.Status(), rp.disk.Check()
 	free := measure.Gauge("rsqld_disk_free_bytes", "Free space on the disk of the data directory, if it is known.", float64(space.Free))
 	if space == disk.UnknownSpace {
 		free.Values = nil
@@ -105,8 +105,8 @@ func (n *Node) storageMetrics() []metric.Family {
 		measure.Counter("rsqld_snapshot_sent_chunks_total", "Parts of snapshots that this node has sent to other members.", float64(status.Snapshots.Chunks)),
 		measure.Gauge("rsqld_clock_ahead_seconds", "Difference between the clock of this node and the median of the voters' clocks.", status.ClockAhead.Seconds()),
 		measure.Gauge("rsqld_certificate_expiry_timestamp_seconds", "Unix time at which the certificate of this node expires. The node renews it before.",
-			float64(n.keyring.Identity().Certificate.Leaf.NotAfter.Unix())),
+			float64(rp.keyring.Identity().Certificate.Leaf.NotAfter.Unix())),
 		{Name: "rsqld_build_info", Help: "1, with the version of the program.", Kind: metric.Gauge, Labels: []string{"version"},
-			Values: []metric.Value{{Labels: []string{n.version}, Number: 1}}},
+			Values: []metric.Value{{Labels: []string{rp.version}, Number: 1}}},
 	}
 }

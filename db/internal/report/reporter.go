@@ -1,0 +1,94 @@
+package report
+
+import (
+	"sync/atomic"
+
+	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/disk"
+	"github.com/rsqld/rsqld/db/internal/measure"
+	"github.com/rsqld/rsqld/db/internal/session"
+	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/db/internal/trust"
+	"github.com/rsqld/rsqld/db/watch"
+	"github.com/rsqld/rsqld/raft/replica"
+	"github.com/rsqld/rsqld/raft/wal"
+	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/identity"
+)
+
+// Config contains what a Reporter depends on.
+type Config struct {
+	Address   string
+	Clock     *cluster.Clock
+	Cluster   *cluster.Cluster
+	ClusterID identity.Cluster
+	Disk      *disk.Monitor
+	Endpoint  *transport.Endpoint
+	Engine    *engine.Engine
+	Journal   *watch.Journal
+	Keyring   *trust.Keyring
+	Life      *task.Lifetime
+	Measured  *measure.Counters
+	Progress  *cluster.Progress
+	Replica   *replica.Replica
+	Self      datadir.Node
+	Sessions  *session.Server
+	Space     *disk.Reports
+	Tracer    *watch.Tracer
+	Version   string
+	Volume    *disk.Volume
+	WAL       *wal.WAL
+}
+
+// Reporter describes the state of a node.
+type Reporter struct {
+	address   string
+	clock     *cluster.Clock
+	cluster   *cluster.Cluster
+	clusterID identity.Cluster
+	disk      *disk.Monitor
+	endpoint  *transport.Endpoint
+	engine    *engine.Engine
+	journal   *watch.Journal
+	keyring   *trust.Keyring
+	life      *task.Lifetime
+	measured  *measure.Counters
+	progress  *cluster.Progress
+	replica   *replica.Replica
+	self      datadir.Node
+	sessions  *session.Server
+	space     *disk.Reports
+	tracer    *watch.Tracer
+	version   string
+	volume    *disk.Volume
+	wal       *wal.WAL
+
+	// httpAddress is the URL of the node's HTTP server, or nil.
+	httpAddress atomic.Pointer[string]
+	hub         *watch.Hub
+}
+
+// New returns a Reporter. It starts no goroutine.
+func New(c Config) *Reporter {
+	rp := &Reporter{
+		address: c.Address, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, disk: c.Disk,
+		endpoint: c.Endpoint, engine: c.Engine, journal: c.Journal, keyring: c.Keyring, life: c.Life,
+		measured: c.Measured, progress: c.Progress, replica: c.Replica, self: c.Self, sessions: c.Sessions,
+		space: c.Space, tracer: c.Tracer, version: c.Version, volume: c.Volume, wal: c.WAL,
+	}
+	rp.hub = watch.NewHub(source{rp})
+	return rp
+}
+
+// SetHTTPAddress sets the URL at which other members reach the HTTP server of this node.
+func (rp *Reporter) SetHTTPAddress(url string) { rp.httpAddress.Store(&url) }
+
+// HTTPAddress returns the URL of the node's HTTP server, or "".
+func (rp *Reporter) HTTPAddress() string {
+	if url := rp.httpAddress.Load(); url != nil {
+		return *url
+	}
+	return ""
+}
