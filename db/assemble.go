@@ -7,6 +7,7 @@ import (
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/access"
+	"github.com/rsqld/rsqld/db/internal/admin"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/heal"
@@ -88,6 +89,14 @@ func (n *Node) assemble() {
 		Endpoint: n.endpoint, Engine: n.engine, Journal: n.journal, Keyring: n.keyring, Life: n.life,
 		Measured: n.measured, Progress: n.progress, Replica: n.replica, Self: n.self, Sessions: n.sessions,
 		Space: n.space, Tracer: n.tracer, Version: n.version, Volume: n.volume, WAL: n.wal,
+	})
+	n.admin = admin.New(admin.Config{
+		Access: n.access, Address: n.address, Clock: n.clock, Cluster: n.cluster, Disk: n.disk, Endpoint: n.endpoint,
+		Engine: n.engine, Healer: n.healer, Keyring: n.keyring, Log: n.log, Measured: n.measured, Members: n.members,
+		Memory: n.memory, Peers: n.peers, Progress: n.progress, Replica: n.replica, Report: n.report, Self: n.self,
+		Sessions: n.sessions, Store: n.store, Trust: n.trust, Upgrader: n.upgrader, Uploads: n.uploads,
+		Verifier: n.verifier, Version: n.version, ChangesClients: n.config.ChangesClients,
+		MaxClockAhead: n.config.MaxClockAhead,
 	})
 }
 

@@ -82,5 +82,5 @@ func (n *Node) memberKey(id raft.ID) []byte { return n.engine.MemberKey(id) }
 
 // onControl passes a verb from the sessions to the administration, which is created after them.
 func (n *Node) onControl(ctx context.Context, s *session.Session, c *sqlpb.Control) *sqlpb.ServerFrame {
-	return n.serveControl(ctx, s, c)
+	return n.admin.Run(ctx, s, c)
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -74,11 +73,6 @@ func (n *Node) HTTPAddress(ctx context.Context, id raft.ID) (string, error) {
 		return url, nil
 	}
 	return "", fmt.Errorf("node %d serves no HTTP for other machines", id)
-}
-
-// http implements the verb by which a member asks for the HTTP address of this node.
-func (c *caller) http(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
-	return &session.Table{Columns: []string{"url"}, Rows: [][]any{{c.node.report.HTTPAddress()}}}, nil
 }
 
 // MemberTLS returns the configuration for HTTPS connections to another member, which must present its certificate.

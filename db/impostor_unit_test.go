@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/admin"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -79,7 +80,7 @@ func request(verb, sql string) *sqlpb.ClientFrame {
 	if verb == "" {
 		return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Execute{Execute: &sqlpb.Execute{Id: 1, Statements: []*sqlpb.Statement{{Sql: sql}}}}}
 	}
-	return cluster.ControlFrame(1, verb, slices.Repeat([]string{"1"}, verbs[verb].minimum)...)
+	return cluster.ControlFrame(1, verb, slices.Repeat([]string{"1"}, admin.Verbs[verb].Minimum)...)
 }
 
 // status returns the victim's status with its newest entry, because a published status may be older by one tick.
@@ -147,7 +148,7 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 				t.Errorf("%q for %v: %v", sql, behalf, err)
 			}
 		}
-		for _, verb := range slices.Sorted(maps.Keys(verbs)) {
+		for _, verb := range slices.Sorted(maps.Keys(admin.Verbs)) {
 			if err := i.ask(behalf, request(verb, "")); err == nil || !strings.Contains(err.Error(), "is not a member of the cluster") {
 				t.Errorf("%s for %v: %v", verb, behalf, err)
 			}
@@ -180,8 +181,8 @@ func TestLearnerIsLimited(t *testing.T) {
 		if err := i.ask(behalf, request("", "create table t_"+behalf.Name+"(a)")); err != nil {
 			t.Errorf("a write of a learner's client %v: %v", behalf, err)
 		}
-		for _, verb := range slices.Sorted(maps.Keys(verbs)) {
-			if verbs[verb].role < identity.RoleAdmin {
+		for _, verb := range slices.Sorted(maps.Keys(admin.Verbs)) {
+			if admin.Verbs[verb].Role < identity.RoleAdmin {
 				continue
 			}
 			if err := i.ask(behalf, request(verb, "")); err == nil || !strings.Contains(err.Error(), "needs role admin") {
@@ -189,8 +190,8 @@ func TestLearnerIsLimited(t *testing.T) {
 			}
 		}
 	}
-	for _, verb := range slices.Sorted(maps.Keys(verbs)) {
-		if v := verbs[verb]; v.role == identity.RoleAdmin && !v.learner {
+	for _, verb := range slices.Sorted(maps.Keys(admin.Verbs)) {
+		if v := admin.Verbs[verb]; v.Role == identity.RoleAdmin && !v.Learner {
 			if err := i.ask(nil, request(verb, "")); err == nil || !strings.Contains(err.Error(), "needs role admin") {
 				t.Errorf("%s for the learner itself: %v", verb, err)
 			}

@@ -17,6 +17,7 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/access"
+	"github.com/rsqld/rsqld/db/internal/admin"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/heal"
@@ -58,16 +59,14 @@ type Node struct {
 	replica  *replica.Replica
 	wal      *wal.WAL // owned and closed by the replica
 
-	memory    *memory.Budget
-	clocks    *cluster.Clocks
-	arrivals  *snapshot.Arrivals // stores incoming snapshots
-	exporting exportSlots
-	space     *disk.Reports
-	fitness   sync.Mutex // guards unfit
-	unfit     bool       // the core knows that this node should not lead
-	measured  *measure.Counters
-	archive   atomic.Pointer[archive.Uploader] // nil without an archive
-	feeds     atomic.Int64                     // number of clients that receive changes
+	memory   *memory.Budget
+	clocks   *cluster.Clocks
+	arrivals *snapshot.Arrivals // stores incoming snapshots
+	space    *disk.Reports
+	fitness  sync.Mutex // guards unfit
+	unfit    bool       // the core knows that this node should not lead
+	measured *measure.Counters
+	archive  atomic.Pointer[archive.Uploader] // nil without an archive
 
 	journal *watch.Journal
 	tracer  *watch.Tracer
@@ -90,6 +89,7 @@ type Node struct {
 	verifier   *verify.Verifier
 	sessions   *session.Server
 	report     *report.Reporter
+	admin      *admin.Admin
 
 	// opened is closed when all parts of the node are ready. Earlier messages and requests wait or are dropped.
 	opened   chan struct{}

@@ -98,6 +98,7 @@ var floors = map[string]int{
 	"/db/internal/pipe":           62,
 	"/db/internal/session":        67,
 	"/db/internal/report":         68,
+	"/db/internal/admin":          69,
 }
 
 // doors lists external packages that only some packages may import.

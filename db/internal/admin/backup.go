@@ -1,4 +1,4 @@
-package db
+package admin
 
 import (
 	"context"
@@ -61,12 +61,12 @@ type export struct {
 
 // backup implements the verb that sends the pages of the database without the internal tables.
 func (c *caller) backup(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
-	take := c.node.engine.Backup
+	take := c.admin.engine.Backup
 	if len(args) > 1 {
 		if args[1] != checkQuick {
 			return fault.Frame(id, fault.Protocol("the check must be %q, not %.64q", checkQuick, args[1]))
 		}
-		take = c.node.engine.QuickBackup
+		take = c.admin.engine.QuickBackup
 	}
 	return c.export(ctx, id, args, "backup", take, func(x *export) error {
 		return x.sendPieces(ctx, io.NewSectionReader(x.copied, 0, x.copied.Bytes))
@@ -84,7 +84,7 @@ func (c *caller) export(
 	if failed := x.fresh(ctx, args[:min(len(args), 1)]); failed != nil {
 		return fault.Frame(id, failed)
 	}
-	slot := c.node.exporting.of(c.session.Role())
+	slot := c.admin.exporting.of(c.session.Role())
 	if !slot.TryLock() {
 		return fault.Frame(id, fault.Busy("this node is making a backup or a dump for another client: retry later"))
 	}
@@ -100,7 +100,7 @@ func (c *caller) export(
 	if err := errors.Join(err, x.copied.Close()); err != nil {
 		return fault.Frame(id, x.clientError(ctx, what, err))
 	}
-	c.node.log.Info("the database was copied for a client", "node", c.node.self.Node, "as", what,
+	c.admin.log.Info("the database was copied for a client", "node", c.admin.self.Node, "as", what,
 		"client", c.session.Account.Name, "index", x.copied.Index, "bytes", x.copied.Bytes, "dur", time.Since(began).Round(time.Millisecond))
 	return &sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Done{Done: &sqlpb.Done{Id: id, Index: uint64(x.copied.Index)}}}
 }
@@ -113,7 +113,7 @@ func (x *export) fresh(ctx context.Context, level []string) *fault.Error {
 	if len(level) > 0 && level[0] != "" {
 		return fault.Protocol("the level must be %q or empty, not %.64q", levelLocal, level[0])
 	}
-	return x.caller.node.progress.AwaitNewest(ctx)
+	return x.caller.admin.progress.AwaitNewest(ctx)
 }
 
 // prepare makes the copy and sends its progress as the first result. The error may concern the copy or the session.
@@ -221,7 +221,7 @@ func (x *export) clientError(ctx context.Context, what string, err error) *fault
 	case errors.Is(err, engine.ErrQuarantined):
 		return fault.Quarantined(err)
 	}
-	x.caller.node.log.Warn("copying the database for a client", "node", x.caller.node.self.Node, "as", what, "err", err)
+	x.caller.admin.log.Warn("copying the database for a client", "node", x.caller.admin.self.Node, "as", what, "err", err)
 	return fault.Protocol("%s: %v; another node may be able to", what, err)
 }
 
@@ -231,7 +231,7 @@ const maxDumpPatterns = 64
 // dump implements the verb that sends the database as SQL text. Its arguments are the level and patterns of table
 // names.
 func (c *caller) dump(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
-	return c.export(ctx, id, args, "dump", c.node.engine.Copy, func(x *export) error {
+	return c.export(ctx, id, args, "dump", c.admin.engine.Copy, func(x *export) error {
 		return x.sendScript(ctx, args[min(len(args), 1):])
 	})
 }
@@ -249,7 +249,7 @@ func (x *export) sendScript(ctx context.Context, tables []string) error {
 	go func() {
 		err := x.caller.session.RecoverPanic(func() error {
 			return dump.Write(ctx, conn, writer, dump.Options{Tables: tables,
-				Comment: fmt.Sprintf("rsqld %s: cluster %s as of index %d", x.caller.node.version, x.caller.node.self.Cluster, x.copied.Index)})
+				Comment: fmt.Sprintf("rsqld %s: cluster %s as of index %d", x.caller.admin.version, x.caller.admin.self.Cluster, x.copied.Index)})
 		})
 		writer.CloseWithError(err)
 		written <- err

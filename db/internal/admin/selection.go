@@ -1,4 +1,4 @@
-package db
+package admin
 
 import "github.com/rsqld/rsqld/db/sqltext"
 

@@ -1,4 +1,4 @@
-package db
+package admin
 
 import (
 	"cmp"
@@ -25,7 +25,7 @@ func (c *caller) listStatements(ctx context.Context, _ raft.Term, _ []string) (*
 	for id, rows := range c.queryAll(ctx, c.statementsHere, "top_here") {
 		for _, row := range rows {
 			if _, number := row[0].(float64); number && len(row) == len(statementColumns)-1 {
-				t.Rows = append(t.Rows, append([]any{c.node.cluster.MemberName(id)}, row...))
+				t.Rows = append(t.Rows, append([]any{c.admin.cluster.MemberName(id)}, row...))
 			}
 		}
 	}
@@ -40,13 +40,8 @@ func (c *caller) listStatements(ctx context.Context, _ raft.Term, _ []string) (*
 func (c *caller) statementsHere(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
 	t := &session.Table{Columns: statementColumns[1:]}
 	seconds := func(d time.Duration) float64 { return d.Round(time.Microsecond).Seconds() }
-	for _, one := range c.node.measured.Statements.Top(maxTopStatements) {
+	for _, one := range c.admin.measured.Statements.Top(maxTopStatements) {
 		t.Rows = append(t.Rows, []any{seconds(one.Duration), one.Count, seconds(one.Longest), seconds(one.Waited), one.Rows, one.Steps, one.Failed, one.Text})
 	}
 	return t, nil
-}
-
-// whoami implements the verb that returns the user and the role of the session.
-func (c *caller) whoami(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
-	return &session.Table{Columns: []string{"user", "role"}, Rows: [][]any{{c.session.Account.Name, c.session.Role().String()}}}, nil
 }

@@ -1,4 +1,4 @@
-package db
+package admin
 
 import (
 	"context"
@@ -105,18 +105,18 @@ func (c *caller) user(ctx context.Context, term raft.Term, args []string) (*sess
 }
 
 func (c *caller) proposeUser(ctx context.Context, term raft.Term, change *commandpb.SetUser) (*engine.Result, *fault.Error) {
-	return fault.Succeeded(c.node.store.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: change}}))
+	return fault.Succeeded(c.admin.store.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: change}}))
 }
 
 // issueCredential creates a credential for a user: a token or a certificate. The cluster does not store it, so the
 // result is the only copy.
 func (c *caller) issueCredential(ctx context.Context, term raft.Term, change *commandpb.SetUser, o userOptions) (*session.Table, *fault.Error) {
-	made, failed := c.node.clock.Stamp()
+	made, failed := c.admin.clock.Stamp()
 	if failed != nil {
 		return nil, failed
 	}
 	if o.certificate {
-		if _, err := c.node.trust.NewestSigner(); err != nil {
+		if _, err := c.admin.trust.NewestSigner(); err != nil {
 			return nil, fault.Busy(err.Error())
 		}
 		change.User.Expires, change.Certificate = o.expires(made), true
@@ -124,7 +124,7 @@ func (c *caller) issueCredential(ctx context.Context, term raft.Term, change *co
 		if failed != nil {
 			return nil, failed
 		}
-		authority, err := c.node.trust.NewestSigner()
+		authority, err := c.admin.trust.NewestSigner()
 		if err != nil {
 			return nil, fault.OutcomeUnknown(fmt.Errorf("the user exists, but the certificate cannot be signed: %w", err))
 		}
@@ -132,10 +132,10 @@ func (c *caller) issueCredential(ctx context.Context, term raft.Term, change *co
 		if err != nil {
 			return nil, fault.OutcomeUnknown(fmt.Errorf("the user exists, but signing the certificate failed: %w", err))
 		}
-		c.node.settleAuthorities(ctx)
+		c.admin.settleAuthorities(ctx)
 		return &session.Table{Columns: []string{"certificate"}, Rows: [][]any{{string(credential.PEM())}}}, nil
 	}
-	known, err := c.node.trust.Authorities()
+	known, err := c.admin.trust.Authorities()
 	if err != nil {
 		return nil, fault.Busy(err.Error())
 	}
@@ -153,21 +153,21 @@ func (c *caller) issueCredential(ctx context.Context, term raft.Term, change *co
 	}
 	// The authority may have been replaced in the meantime. The token must contain the newest authority as of the
 	// token's entry.
-	if known, err = c.node.trust.Authorities(); err != nil {
+	if known, err = c.admin.trust.Authorities(); err != nil {
 		return nil, fault.OutcomeUnknown(fmt.Errorf("the user exists, but the token cannot be created: %w", err))
 	}
 	token.Pin(known.Trusted[0])
-	c.node.settleAuthorities(ctx)
+	c.admin.settleAuthorities(ctx)
 	return &session.Table{Columns: []string{"token"}, Rows: [][]any{{token.String()}}}, nil
 }
 
 // changeUser changes the properties that are specified in the options.
 func (c *caller) changeUser(ctx context.Context, term raft.Term, change *commandpb.SetUser, o userOptions) (*session.Table, *fault.Error) {
-	user, known := c.node.engine.Users().Get(change.User.Name)
+	user, known := c.admin.engine.Users().Get(change.User.Name)
 	if !known {
 		return nil, fault.Protocol("user %q: %v", change.User.Name, engine.ErrUserUnknown)
 	}
-	made, failed := c.node.clock.Stamp()
+	made, failed := c.admin.clock.Stamp()
 	if failed != nil {
 		return nil, failed
 	}
@@ -190,12 +190,12 @@ func (c *caller) changeUser(ctx context.Context, term raft.Term, change *command
 // user's credentials that depend on the old one.
 func (c *caller) listUsers() *session.Table {
 	t := &session.Table{Columns: []string{"name", "role", "state", "expires", "tokens", "old_authority"}}
-	now := c.node.clock.Now()
+	now := c.admin.clock.Now()
 	var old map[string][]string
-	if list := c.node.engine.Authorities(); len(list) > 1 {
-		old = c.node.engine.Users().IssuedBefore(list[0].Entry, now.UnixNano())
+	if list := c.admin.engine.Authorities(); len(list) > 1 {
+		old = c.admin.engine.Users().IssuedBefore(list[0].Entry, now.UnixNano())
 	}
-	for _, u := range c.node.engine.Users().All() {
+	for _, u := range c.admin.engine.Users().All() {
 		state, expires := "enabled", any(nil)
 		if u.Expires != 0 {
 			end := time.Unix(0, u.Expires)

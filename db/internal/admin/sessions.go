@@ -1,4 +1,4 @@
-package db
+package admin
 
 import (
 	"cmp"
@@ -55,12 +55,12 @@ func (c *caller) listSessions(ctx context.Context, _ raft.Term, _ []string) (*se
 // queryAll executes a verb on all members and returns the rows of those that answer in time. local executes it on this
 // node.
 func (c *caller) queryAll(ctx context.Context, local func(context.Context, raft.Term, []string) (*session.Table, *fault.Error), verb string, args ...string) map[raft.ID][][]any {
-	ctx, cancel := context.WithTimeout(ctx, c.node.cluster.AnswerTimeout(cluster.QueryTimeout))
+	ctx, cancel := context.WithTimeout(ctx, c.admin.cluster.AnswerTimeout(cluster.QueryTimeout))
 	defer cancel()
-	members := c.node.cluster.Members()
+	members := c.admin.cluster.Members()
 	results := task.InParallel(members, func(m cluster.Member) (rows [][]any) {
-		if m.ID != c.node.self.Node {
-			rows, _ = c.node.cluster.Ask(ctx, m.ID, verb, args...) // there are no rows after an error
+		if m.ID != c.admin.self.Node {
+			rows, _ = c.admin.cluster.Ask(ctx, m.ID, verb, args...) // there are no rows after an error
 		} else if t, failed := local(ctx, 0, args); failed == nil {
 			rows = t.Rows
 		}
@@ -75,7 +75,7 @@ func (c *caller) queryAll(ctx context.Context, local func(context.Context, raft.
 
 // sessionsHere implements the verb that lists the sessions of this node.
 func (c *caller) sessionsHere(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
-	return &session.Table{Columns: append(slices.Clone(sessionColumns), "relayed"), Rows: c.node.sessions.List()}, nil
+	return &session.Table{Columns: append(slices.Clone(sessionColumns), "relayed"), Rows: c.admin.sessions.List()}, nil
 }
 
 // cancelSession implements the verb that cancels the running request or the open transaction of a session on any node.
@@ -109,7 +109,7 @@ func (c *caller) cancelSession(ctx context.Context, _ raft.Term, args []string) 
 // cancelHere implements the verb that cancels the request or the transaction of a session on this node.
 func (c *caller) cancelHere(_ context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
 	t := &session.Table{Columns: []string{"cancelled"}}
-	for range c.node.sessions.Cancel(args[0], c.session) {
+	for range c.admin.sessions.Cancel(args[0], c.session) {
 		t.Rows = append(t.Rows, []any{args[0]})
 	}
 	return t, nil

@@ -1,9 +1,8 @@
-package db
+package admin
 
 import (
 	"context"
 	"encoding/hex"
-	"fmt"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command"
@@ -18,10 +17,10 @@ import (
 // authorityKey implements the verb by which a voter requests the key of the newest authority after it missed a
 // rotation. The key is sent as an offer and not in the result.
 func (c *caller) authorityKey(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
-	if !c.session.Account.Own || !c.node.replica.Status().Configuration.Voter(c.session.Peer) {
+	if !c.session.Account.Own || !c.admin.replica.Status().Configuration.Voter(c.session.Peer) {
 		return nil, fault.Denied("only voters receive the authority's key, and node %d is not a voter", c.session.Peer)
 	}
-	return &session.Table{}, c.node.trust.SendKey(ctx, c.session.Peer)
+	return &session.Table{}, c.admin.trust.SendKey(ctx, c.session.Peer)
 }
 
 // rotate implements the verb that replaces the cluster's authority. Its arguments are "begin REQUEST" or "finish
@@ -31,16 +30,16 @@ func (c *caller) rotate(ctx context.Context, term raft.Term, args []string) (*se
 	var failed *fault.Error
 	switch request, err := hex.DecodeString(args[len(args)-1]); {
 	case args[0] == "begin" && err == nil && len(request) == command.RequestBytes:
-		failed = c.node.trust.BeginRotation(ctx, term, request)
+		failed = c.admin.trust.BeginRotation(ctx, term, request)
 	case args[0] == "finish" && (len(args) == 1 || args[1] == "force"):
-		failed = c.node.trust.FinishRotation(ctx, term, len(args) == 2)
+		failed = c.admin.trust.FinishRotation(ctx, term, len(args) == 2)
 	default:
 		failed = fault.Protocol("the arguments of rotate are begin and %d hexadecimal digits, or finish, or finish force", 2*command.RequestBytes)
 	}
 	if failed != nil {
 		return nil, failed
 	}
-	return c.node.awaitAuthorities(ctx), nil
+	return c.admin.awaitAuthorities(ctx), nil
 }
 
 // rotationTimeout limits the wait for members after a change of the authorities.
@@ -48,32 +47,32 @@ const rotationTimeout = 5 * time.Second
 
 // awaitAuthorities waits until every connected member trusts the authorities that this node knows and presents a
 // certificate of the newest one. It returns the state of each member.
-func (n *Node) awaitAuthorities(ctx context.Context) *session.Table {
+func (ad *Admin) awaitAuthorities(ctx context.Context) *session.Table {
 	ctx, cancel := context.WithTimeout(ctx, rotationTimeout)
 	defer cancel()
-	rows := task.InParallel(n.cluster.Members(), func(m cluster.Member) []any { return []any{int64(m.ID), m.Name, n.awaitMember(ctx, m.ID)} })
+	rows := task.InParallel(ad.cluster.Members(), func(m cluster.Member) []any { return []any{int64(m.ID), m.Name, ad.awaitMember(ctx, m.ID)} })
 	return &session.Table{Columns: []string{"id", "name", "state"}, Rows: rows}
 }
 
 // settleAuthorities waits for the members while a rotation is in progress: a client whose credential belongs to the new
 // authority accepts only nodes that present a certificate of that authority.
-func (n *Node) settleAuthorities(ctx context.Context) {
-	if len(n.engine.Authorities()) > 1 {
-		n.awaitAuthorities(ctx)
+func (ad *Admin) settleAuthorities(ctx context.Context) {
+	if len(ad.engine.Authorities()) > 1 {
+		ad.awaitAuthorities(ctx)
 	}
 }
 
 // awaitMember waits for one member, and returns its state. A member that replaces its certificate, and a leader that has
 // just started, need a moment to connect.
-func (n *Node) awaitMember(ctx context.Context, id raft.ID) string {
+func (ad *Admin) awaitMember(ctx context.Context, id raft.ID) string {
 	for connected := time.Now(); ; {
-		if id == n.self.Node || n.endpoint.Connected(id) {
+		if id == ad.self.Node || ad.endpoint.Connected(id) {
 			connected = time.Now()
-		} else if time.Since(connected) > n.cluster.AnswerTimeout(member.ProgressTimeout) {
+		} else if time.Since(connected) > ad.cluster.AnswerTimeout(member.ProgressTimeout) {
 			return "unreachable: it will follow after it reconnects"
 		}
-		known, err := n.trust.Authorities()
-		if err == nil && n.authoritiesOf(ctx, id) == known.String() {
+		known, err := ad.trust.Authorities()
+		if err == nil && ad.authoritiesOf(ctx, id) == known.String() {
 			return "ready"
 		}
 		if !task.Sleep(ctx, cluster.PollInterval) {
@@ -83,31 +82,16 @@ func (n *Node) awaitMember(ctx context.Context, id raft.ID) string {
 }
 
 // authoritiesOf returns the authorities that a member uses, or "" if they are unknown.
-func (n *Node) authoritiesOf(ctx context.Context, id raft.ID) string {
-	if id == n.self.Node {
-		return n.trust.AuthoritiesInUse()
+func (ad *Admin) authoritiesOf(ctx context.Context, id raft.ID) string {
+	if id == ad.self.Node {
+		return ad.trust.AuthoritiesInUse()
 	}
-	rows, _ := n.cluster.Ask(ctx, id, "authority") // there are no rows after an error
+	rows, _ := ad.cluster.Ask(ctx, id, "authority") // there are no rows after an error
 	text, _ := cluster.OnlyValue[string](rows)
 	return text
 }
 
 // authority implements the verb by which a member queries the authorities that this node uses.
 func (c *caller) authority(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
-	return &session.Table{Columns: []string{"authorities"}, Rows: [][]any{{c.node.trust.AuthoritiesInUse()}}}, nil
-}
-
-// removalAdvice returns the advice that is displayed after a member is removed: a node that had the authority's key can
-// still sign certificates.
-func (n *Node) removalAdvice(id raft.ID) *session.Table {
-	list := n.engine.Authorities()
-	had := n.replica.Status().Configuration.Voter(id)
-	for _, m := range n.engine.Members() {
-		had = had || m.ID == id && len(list) > 0 && m.Voted > list[0].Entry
-	}
-	if !had {
-		return &session.Table{}
-	}
-	return &session.Table{Columns: []string{"advice"}, Rows: [][]any{{fmt.Sprintf("node %d had the key that signs all certificates: "+
-		"unless you are sure that nobody else can read its disk, replace the key with `rsqld ca rotate`", id)}}}
+	return &session.Table{Columns: []string{"authorities"}, Rows: [][]any{{c.admin.trust.AuthoritiesInUse()}}}, nil
 }

@@ -1,29 +1,17 @@
-package db
+package admin
 
 import (
 	"context"
 
+	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
-
-// A restore replaces the content of the cluster with that of a file. The log distributes the file:
-//
-//	client   prepares the file (PrepareRestore) and sends it in pieces (upload)
-//	leader   proposes each piece as an entry, which every replica writes to a file (package db/engine)
-//	leader   checks its copy of the complete file, and proposes the entry that installs it (restore)
-//
-// The visible content does not change before the last entry.
-
-// PrepareRestore creates the file target, from which a cluster can restore the content of the SQLite database source.
-// It does not need a node. See engine.PrepareRestore.
-func PrepareRestore(ctx context.Context, source, target string) (engine.Restorable, error) {
-	return engine.PrepareRestore(ctx, source, target)
-}
 
 // The steps of a restore on the leader. Each step is a separate request: the check may take long, and if the leader
 // fails during it, nothing has changed and the next leader can repeat it.
@@ -64,7 +52,7 @@ func (c *caller) restore(ctx context.Context, id uint64, args []string) *sqlpb.S
 func (c *caller) restoreStep(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
 	var last *sqlpb.ServerFrame
 	failed := c.session.AtLeader(ctx, func(leader raft.ID, term raft.Term) (failed *fault.Error) {
-		if leader == c.node.self.Node {
+		if leader == c.admin.self.Node {
 			last, failed = c.leadRestore(ctx, id, term, args)
 			return failed
 		}
@@ -79,20 +67,20 @@ func (c *caller) restoreStep(ctx context.Context, id uint64, args []string) *sql
 
 // leadRestore executes a step on this node, which is the leader.
 func (c *caller) leadRestore(ctx context.Context, id uint64, term raft.Term, args []string) (*sqlpb.ServerFrame, *fault.Error) {
-	n := c.node
+	ad := c.admin
 	f, failed := store.ParseFile(args[0], args[1])
 	if failed != nil {
 		return nil, failed
 	}
-	release, failed := n.uploads.Claim()
+	release, failed := ad.uploads.Claim()
 	if failed != nil {
 		return nil, failed
 	}
 	defer release()
-	if failed := n.cluster.CatchUp(ctx); failed != nil {
+	if failed := ad.cluster.CatchUp(ctx); failed != nil {
 		return nil, failed
 	}
-	u := n.engine.Upload()
+	u := ad.engine.Upload()
 	if !f.Matches(u) || !u.Whole() {
 		failed := fault.Protocol("%v", engine.ErrNoUpload)
 		failed.Unchanged = true
@@ -102,13 +90,13 @@ func (c *caller) leadRestore(ctx context.Context, id uint64, term raft.Term, arg
 	if err := out.SendColumns("stage"); err != nil {
 		return nil, out.Err.AfterRows("nothing was replaced")
 	}
-	checks := !n.uploads.IsChecked(u)
+	checks := !ad.uploads.IsChecked(u)
 	panicErr, _ := c.withProgress(ctx, func(ctx context.Context) error { // a failed report only cancels the work
 		if checks {
-			failed = n.uploads.Check(ctx, term, u)
+			failed = ad.uploads.Check(ctx, term, u)
 		}
 		if failed == nil && args[2] == restoreEnter {
-			failed = n.uploads.Restore(ctx, term, u, done)
+			failed = ad.uploads.Restore(ctx, term, u, done)
 		}
 		return nil
 	}, func() error {
@@ -127,4 +115,34 @@ func (c *caller) leadRestore(ctx context.Context, id uint64, term raft.Term, arg
 		return nil, out.Err
 	}
 	return &sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Done{Done: done}}, nil
+}
+
+// upload implements the verb that receives a piece of a file. The arguments are the SHA-256 hash and the size of the
+// file, and optionally the offset and the bytes of the piece. The result is the number of bytes that the cluster has,
+// which is the offset of the next piece. Therefore a client may send a piece twice, and can continue after a
+// disconnection.
+func (c *caller) upload(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
+	f, failed := store.ParseFile(args[0], args[1])
+	if failed != nil {
+		return nil, failed
+	}
+	ad := c.admin
+	if len(args) > 2 {
+		offset, piece, failed := f.ParsePiece(args[2:])
+		if failed == nil {
+			failed = ad.uploads.Prepare(ctx, term, f)
+		}
+		if failed == nil {
+			failed = ad.uploads.ProposePart(ctx, term, &commandpb.UploadPart{
+				Sha256: f.Sum[:], Size: uint64(f.Size), Offset: uint64(offset), Content: piece})
+		}
+		if failed != nil {
+			return nil, failed
+		}
+	}
+	have := int64(0)
+	if u := ad.engine.Upload(); f.Matches(u) {
+		have = u.Have
+	}
+	return &session.Table{Columns: []string{"have"}, Rows: [][]any{{have}}}, nil
 }

@@ -1,16 +1,14 @@
-package db
+package admin
 
 import (
 	"context"
 	"encoding/hex"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/session"
@@ -85,20 +83,20 @@ func (c *caller) mintToken(ctx context.Context, term raft.Term, minted *commandp
 	case lifetime != 0:
 	case !minted.Standing:
 		lifetime = tokenLifetime
-	case len(c.node.replica.Status().Configuration.Voters) >= engine.StandingVoters:
+	case len(c.admin.replica.Status().Configuration.Voters) >= engine.StandingVoters:
 		lifetime = engine.StandingLifetime
 	}
 	if lifetime != 0 { // otherwise the token expires after the third voter has joined
-		minted.Expires = c.node.clock.TokenTime() + int64(lifetime)
+		minted.Expires = c.admin.clock.TokenTime() + int64(lifetime)
 	}
-	known, err := c.node.trust.Authorities()
+	known, err := c.admin.trust.Authorities()
 	if err != nil {
 		return nil, fault.Busy(err.Error())
 	}
 	token := identity.NewToken(known.Trusted[0])
 	id, key := token.ID(), token.Key()
 	minted.Id, minted.Key = id[:], key[:]
-	failed := c.node.store.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_MintToken{MintToken: minted}})
+	failed := c.admin.store.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_MintToken{MintToken: minted}})
 	return &session.Table{Columns: []string{"token"}, Rows: [][]any{{token.String()}}}, failed
 }
 
@@ -108,12 +106,12 @@ func (c *caller) revokeToken(ctx context.Context, term raft.Term, prefix string)
 	if len(prefix) < minTokenPrefix || strings.Trim(prefix, "0123456789abcdef") != "" { // it may be a secret, so the error does not contain it
 		return nil, fault.Protocol("use at least the first %d digits of a join token's ID: `rsqld token list` shows the IDs", minTokenPrefix)
 	}
-	found := slices.DeleteFunc(c.node.engine.Tokens(), func(t engine.Token) bool { return !strings.HasPrefix(hex.EncodeToString(t.ID[:]), prefix) })
+	found := slices.DeleteFunc(c.admin.engine.Tokens(), func(t engine.Token) bool { return !strings.HasPrefix(hex.EncodeToString(t.ID[:]), prefix) })
 	switch len(found) {
 	case 0:
 		return nil, fault.Protocol("there is no join token %.64q: `rsqld token list` shows the tokens", prefix)
 	case 1:
-		return &session.Table{}, c.node.store.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_RevokeToken{
+		return &session.Table{}, c.admin.store.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_RevokeToken{
 			RevokeToken: &commandpb.RevokeToken{Id: found[0].ID[:]}}})
 	}
 	return nil, fault.Protocol("%d join tokens begin with %.64q: use more digits", len(found), prefix)
@@ -122,8 +120,8 @@ func (c *caller) revokeToken(ctx context.Context, term raft.Term, prefix string)
 // listTokens returns a row for each join token, including expired ones.
 func (c *caller) listTokens() *session.Table {
 	t := &session.Table{Columns: []string{"id", "role", "state", "age", "expires", "uses", "maker"}}
-	now := c.node.clock.TokenTime()
-	for _, token := range c.node.engine.Tokens() {
+	now := c.admin.clock.TokenTime()
+	for _, token := range c.admin.engine.Tokens() {
 		role, state, uses, maker := "voter", "valid", fmt.Sprint(token.Used), token.Maker
 		if token.Learner {
 			role = "learner"
@@ -147,24 +145,4 @@ func (c *caller) listTokens() *session.Table {
 		t.Rows = append(t.Rows, []any{hex.EncodeToString(token.ID[:]), role, state, trust.Days(time.Duration(max(now-token.Created, 0))), expires, uses, maker})
 	}
 	return t
-}
-
-// JoinToken returns the path of the file with the first standing token. It returns "" if the file does not exist or the
-// token is no longer valid.
-func (n *Node) JoinToken() string {
-	path := n.dir.File(datadir.JoinToken)
-	content, err := os.ReadFile(path)
-	if err != nil {
-		return ""
-	}
-	token, err := identity.ParseToken(string(content))
-	if err != nil {
-		return ""
-	}
-	known, ok := n.engine.Token(token.ID())
-	founding := n.engine.Cluster() == identity.Cluster{} // the entry that creates the token is not applied yet
-	if founding || ok && known.Ended(n.clock.TokenTime()) == nil {
-		return path
-	}
-	return ""
 }

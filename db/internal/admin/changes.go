@@ -1,4 +1,4 @@
-package db
+package admin
 
 import (
 	"context"
@@ -36,25 +36,25 @@ var changesColumns = []string{"index", "operation", "table", "columns", "key", "
 //
 // A row with the operation "position" reports that all changes up to its index were sent.
 func (c *caller) changes(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
-	if c.node.feeds.Add(1) > int64(c.node.config.ChangesClients) {
-		c.node.feeds.Add(-1)
-		return fault.Frame(id, fault.Busy(fmt.Sprintf("%d clients receive changes from this node: use another one (--changes-clients)", c.node.config.ChangesClients)))
+	if c.admin.feeds.Add(1) > int64(c.admin.changesClients) {
+		c.admin.feeds.Add(-1)
+		return fault.Frame(id, fault.Busy(fmt.Sprintf("%d clients receive changes from this node: use another one (--changes-clients)", c.admin.changesClients)))
 	}
-	defer c.node.feeds.Add(-1)
+	defer c.admin.feeds.Add(-1)
 	from, failed := c.firstChange(ctx, args)
 	if failed != nil {
 		return fault.Frame(id, failed)
 	}
-	reader, err := c.node.engine.Changes().ReadInParts(from)
+	reader, err := c.admin.engine.Changes().ReadInParts(from)
 	if err != nil {
 		return fault.Frame(id, changesError(err))
 	}
-	if from > uint64(c.node.engine.Applied()) {
-		if stale := c.node.checkFeed(ctx); stale != nil {
+	if from > uint64(c.admin.engine.Applied()) {
+		if stale := c.admin.checkFeed(ctx); stale != nil {
 			return fault.Frame(id, stale)
 		}
 	}
-	f := &feed{node: c.node, out: c.session.NewOutput(id, true), from: from, tables: selectTables(args[min(len(args), 1):])}
+	f := &feed{admin: c.admin, out: c.session.NewOutput(id, true), from: from, tables: selectTables(args[min(len(args), 1):])}
 	err = f.run(ctx, reader)
 	switch {
 	case f.out.Err != nil:
@@ -68,7 +68,7 @@ func (c *caller) changes(ctx context.Context, id uint64, args []string) *sqlpb.S
 // firstChange returns the index from which the client wants changes. The node may be behind, but an index after the newest entry
 // of the cluster is one of another history.
 func (c *caller) firstChange(ctx context.Context, args []string) (uint64, *fault.Error) {
-	next, from := uint64(c.node.engine.Applied())+1, uint64(0)
+	next, from := uint64(c.admin.engine.Applied())+1, uint64(0)
 	if len(args) > 0 {
 		var err error
 		if from, err = strconv.ParseUint(args[0], 10, 63); err != nil {
@@ -79,10 +79,10 @@ func (c *caller) firstChange(ctx context.Context, args []string) (uint64, *fault
 		return next, nil
 	}
 	if from > next {
-		if failed := c.node.progress.AwaitNewest(ctx); failed != nil {
+		if failed := c.admin.progress.AwaitNewest(ctx); failed != nil {
 			return 0, failed
 		}
-		if last := c.node.engine.Applied(); from > uint64(last)+1 {
+		if last := c.admin.engine.Applied(); from > uint64(last)+1 {
 			return 0, &fault.Error{Class: sqlpb.Class_CLASS_GONE, Index: last, Message: fmt.Sprintf("the newest log entry is %d: index %d belongs to another "+
 				"cluster, or was lost in a recovery; copy the tables as of index %[1]d or later and continue after that index", last, from)}
 		}
@@ -91,8 +91,8 @@ func (c *caller) firstChange(ctx context.Context, args []string) (uint64, *fault
 }
 
 // checkFeed returns an error if a client must not wait for changes at this node, because others may have newer ones.
-func (n *Node) checkFeed(ctx context.Context) *fault.Error {
-	err := n.progress.CheckAge(ctx, cluster.ReadyAge, cluster.ConfirmInterval)
+func (ad *Admin) checkFeed(ctx context.Context) *fault.Error {
+	err := ad.progress.CheckAge(ctx, cluster.ReadyAge, cluster.ConfirmInterval)
 	switch {
 	case err == nil:
 		return nil
@@ -119,7 +119,7 @@ func changesError(err error) *fault.Error {
 
 // feed sends changes to a client.
 type feed struct {
-	node   *Node
+	admin  *Admin
 	out    *session.Output
 	from   uint64 // the first index
 	tables tableSelection
@@ -143,7 +143,7 @@ func (f *feed) run(ctx context.Context, reader *changes.Reader) error {
 	for {
 		frame, err := f.next(ctx, reader)
 		if errors.Is(err, errNoChanges) {
-			if stale := f.node.checkFeed(ctx); stale != nil {
+			if stale := f.admin.checkFeed(ctx); stale != nil {
 				return stale
 			}
 			err = f.sendPosition(position)
@@ -239,7 +239,7 @@ func (f *feed) load(ctx context.Context, event changes.Event, use func(packed []
 		if err := f.out.Flush(true); err != nil {
 			return err
 		}
-		free, err := f.node.memory.Changes.Wait(ctx, eventCopies*int64(size))
+		free, err := f.admin.memory.Changes.Wait(ctx, eventCopies*int64(size))
 		if err != nil {
 			return err
 		}
@@ -260,13 +260,13 @@ func (f *feed) sendPosition(index uint64) error {
 	return f.out.SendRow(int64(index), "position", nil, nil, nil, nil, nil, nil, int64(1))
 }
 
-// changesMetrics returns the metrics of the change feed.
-func (n *Node) changesMetrics() []metric.Family {
-	status := n.engine.Changes().Status()
+// Metrics returns the metrics of the change feed.
+func (ad *Admin) Metrics() []metric.Family {
+	status := ad.engine.Changes().Status()
 	return []metric.Family{
 		measure.Gauge("rsqld_changes_size_bytes", "Size of the recorded changes (--changes-max-bytes).", float64(status.Bytes)),
 		measure.Gauge("rsqld_changes_first_index", "First log index whose changes this node has, or 0 if it records none.", float64(status.First)),
 		measure.Counter("rsqld_changes_gaps_total", "Times that this node lost its recorded changes and began again.", float64(status.Gaps)),
-		measure.Gauge("rsqld_changes_clients", "Clients that receive changes from this node.", float64(n.feeds.Load())),
+		measure.Gauge("rsqld_changes_clients", "Clients that receive changes from this node.", float64(ad.feeds.Load())),
 	}
 }

@@ -1,0 +1,220 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+	"unicode/utf8"
+
+	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/access"
+	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/disk"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/heal"
+	"github.com/rsqld/rsqld/db/internal/measure"
+	"github.com/rsqld/rsqld/db/internal/member"
+	"github.com/rsqld/rsqld/db/internal/report"
+	"github.com/rsqld/rsqld/db/internal/session"
+	"github.com/rsqld/rsqld/db/internal/store"
+	"github.com/rsqld/rsqld/db/internal/trust"
+	"github.com/rsqld/rsqld/db/internal/verify"
+	"github.com/rsqld/rsqld/db/memory"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/raft/replica"
+	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/wire"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// Config contains what an Admin depends on.
+type Config struct {
+	Access   *access.Checker
+	Address  string
+	Clock    *cluster.Clock
+	Cluster  *cluster.Cluster
+	Disk     *disk.Monitor
+	Endpoint *transport.Endpoint
+	Engine   *engine.Engine
+	Healer   *heal.Healer
+	Keyring  *trust.Keyring
+	Log      *slog.Logger
+	Measured *measure.Counters
+	Members  *member.Manager
+	Memory   *memory.Budget
+	Peers    *cluster.Peers
+	Progress *cluster.Progress
+	Replica  *replica.Replica
+	Report   *report.Reporter
+	Self     datadir.Node
+	Sessions *session.Server
+	Store    *store.Store
+	Trust    *trust.Keeper
+	Upgrader *store.Upgrader
+	Uploads  *store.Uploads
+	Verifier *verify.Verifier
+	Version  string
+
+	// The options are those of db.Config.
+	ChangesClients int
+	MaxClockAhead  time.Duration
+}
+
+// Admin executes the control verbs of a node.
+type Admin struct {
+	access   *access.Checker
+	address  string
+	clock    *cluster.Clock
+	cluster  *cluster.Cluster
+	disk     *disk.Monitor
+	endpoint *transport.Endpoint
+	engine   *engine.Engine
+	healer   *heal.Healer
+	keyring  *trust.Keyring
+	log      *slog.Logger
+	measured *measure.Counters
+	members  *member.Manager
+	memory   *memory.Budget
+	peers    *cluster.Peers
+	progress *cluster.Progress
+	replica  *replica.Replica
+	report   *report.Reporter
+	self     datadir.Node
+	sessions *session.Server
+	store    *store.Store
+	trust    *trust.Keeper
+	upgrader *store.Upgrader
+	uploads  *store.Uploads
+	verifier *verify.Verifier
+	version  string
+
+	changesClients int
+	maxClockAhead  time.Duration
+
+	exporting exportSlots
+	feeds     atomic.Int64 // number of clients that receive changes
+}
+
+// New returns an Admin. It starts no goroutine.
+func New(c Config) *Admin {
+	return &Admin{
+		access: c.Access, address: c.Address, clock: c.Clock, cluster: c.Cluster, disk: c.Disk, endpoint: c.Endpoint,
+		engine: c.Engine, healer: c.Healer, keyring: c.Keyring, log: c.Log, measured: c.Measured, members: c.Members,
+		memory: c.Memory, peers: c.Peers, progress: c.Progress, replica: c.Replica, report: c.Report, self: c.Self,
+		sessions: c.Sessions, store: c.Store, trust: c.Trust, upgrader: c.Upgrader, uploads: c.Uploads,
+		verifier: c.Verifier, version: c.Version, changesClients: c.ChangesClients, maxClockAhead: c.MaxClockAhead,
+	}
+}
+
+// Run executes a Control of a session and returns its last frame.
+func (ad *Admin) Run(ctx context.Context, s *session.Session, request *sqlpb.Control) *sqlpb.ServerFrame {
+	return (&caller{admin: ad, session: s}).control(ctx, request)
+}
+
+// caller executes one verb for a session.
+type caller struct {
+	admin   *Admin
+	session *session.Session
+}
+
+// control executes a Control and returns its last frame.
+func (c *caller) control(ctx context.Context, request *sqlpb.Control) *sqlpb.ServerFrame {
+	v, known := Verbs[request.Verb]
+	args := wire.ControlArgs(request)
+	switch {
+	case !known || v.peers && !c.session.Relayed:
+		return fault.Frame(request.Id, fault.Protocol("%.64q is not a command of this node", request.Verb))
+	case c.session.Role() < v.Role && !(v.Learner && c.session.Account.Own && c.session.Role() > 0):
+		return fault.Frame(request.Id, c.roleError(request.Verb, v))
+	case len(args) < v.Minimum || len(args) > v.maximum:
+		return fault.Frame(request.Id, fault.Protocol("%s takes %d to %d arguments, not %d", request.Verb, v.Minimum, v.maximum, len(args)))
+	case !v.bytes && slices.ContainsFunc(args, func(arg string) bool { return !utf8.ValidString(arg) }):
+		return fault.Frame(request.Id, fault.Protocol("the arguments of %s must be valid UTF-8", request.Verb))
+	}
+	if v.leader && c.session.InTransaction() {
+		return c.session.ErrorFrame(request.Id, fault.Protocol("%s cannot run inside a transaction: commit it or roll it back first", request.Verb))
+	}
+	c.session.SetStatement("." + request.Verb)
+	if v.stream != nil {
+		last := v.stream(c, ctx, request.Id, args)
+		if v.audited && last.GetError() == nil {
+			c.session.Audit(request.Verb, subjectOf(request.Verb, args), 0)
+		}
+		return last
+	}
+	if !v.leader {
+		return c.session.Answer(request.Id)(v.run(c, ctx, 0, args))
+	}
+	var last *sqlpb.ServerFrame
+	failed := c.session.AtLeader(ctx, func(leader raft.ID, term raft.Term) (failed *fault.Error) {
+		last, failed = c.runOnLeader(ctx, v, request, leader, term)
+		return failed
+	})
+	if failed != nil {
+		return fault.Frame(request.Id, failed)
+	}
+	return last
+}
+
+// roleError returns the error for a role that does not suffice. If the user's role would suffice, and only the learner
+// to which the client is connected limits it, the error permits a retry on another node, unless the verb concerns the
+// learner itself.
+func (c *caller) roleError(name string, v verb) *fault.Error {
+	role, needed := c.session.Role(), v.Role
+	if user, err := c.admin.access.UserRole(&c.session.Account); err == nil && user >= needed {
+		refused := fault.Denied("%s needs role %s, but node %d is a learner, through which clients have at most role %s (cluster.learner_role): connect to a voter",
+			name, needed, cmp.Or(c.session.Account.Member, c.admin.self.Node), role)
+		if v.leader || c.session.Relayed {
+			refused.Retry = sqlpb.Retry_RETRY_SAME
+		}
+		return refused
+	}
+	return fault.Denied("%s needs role %s, but %s has role %s", name, needed, c.session.Account.Name, role)
+}
+
+// runOnLeader executes a verb on the leader, which may be this node, and returns its last frame.
+func (c *caller) runOnLeader(ctx context.Context, v verb, request *sqlpb.Control, leader raft.ID, term raft.Term) (*sqlpb.ServerFrame, *fault.Error) {
+	if leader != c.admin.self.Node {
+		last, replaced, failed := c.session.RelayControl(ctx, leader, request, !v.repeats)
+		if request.Verb == "transfer" && replaced {
+			return c.transferred(ctx, request)
+		}
+		return last, failed
+	}
+	if failed := c.admin.cluster.CatchUp(ctx); failed != nil {
+		return nil, failed
+	}
+	args := wire.ControlArgs(request)
+	t, failed := v.run(c, ctx, term, args)
+	if failed != nil {
+		return nil, failed
+	}
+	if v.audited && !(len(args) > 0 && args[0] == "list") {
+		c.session.Audit(request.Verb, subjectOf(request.Verb, args), c.admin.replica.Applied())
+	}
+	return c.session.Answer(request.Id)(t, nil), nil
+}
+
+// subjectOf returns the names in the arguments of an audited verb.
+func subjectOf(verb string, args []string) string {
+	switch verb {
+	case "rotate":
+		return args[0]
+	case "user":
+		return strings.Join(args[:min(2, len(args))], " ")
+	case "set":
+		names := slices.Clone(args)
+		for i, arg := range names {
+			names[i], _, _ = strings.Cut(arg, "=")
+		}
+		return strings.Join(names, " ")
+	case "backup", "restore", "dump":
+		return ""
+	}
+	return strings.Join(args, " ")
+}

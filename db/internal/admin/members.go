@@ -1,0 +1,116 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/session"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/wire/joinpb"
+)
+
+func (c *caller) promote(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
+	id, failed := c.admin.cluster.ParseMember(args[0])
+	if failed == nil {
+		failed = c.admin.members.Promote(ctx, term, id)
+	}
+	return &session.Table{}, failed
+}
+
+func (c *caller) demote(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
+	id, failed := c.admin.cluster.ParseMember(args[0])
+	if failed == nil {
+		failed = c.admin.members.Demote(ctx, term, id)
+	}
+	return &session.Table{}, failed
+}
+
+func (c *caller) replace(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
+	old, failed := c.admin.cluster.ParseMember(args[0])
+	if failed != nil {
+		return nil, failed
+	}
+	fresh, failed := c.admin.cluster.ParseMember(args[1])
+	if failed != nil {
+		return nil, failed
+	}
+	advice := c.admin.removalAdvice(old)
+	return advice, c.admin.members.Replace(ctx, term, old, fresh)
+}
+
+func (c *caller) remove(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
+	id, failed := c.admin.cluster.ParseMember(args[0])
+	if failed != nil {
+		return nil, failed
+	}
+	advice := c.admin.removalAdvice(id)
+	return advice, c.admin.members.Remove(ctx, term, id)
+}
+
+// removalAdvice returns the advice that is displayed after a member is removed: a node that had the authority's key can
+// still sign certificates.
+func (ad *Admin) removalAdvice(id raft.ID) *session.Table {
+	list := ad.engine.Authorities()
+	had := ad.replica.Status().Configuration.Voter(id)
+	for _, m := range ad.engine.Members() {
+		had = had || m.ID == id && len(list) > 0 && m.Voted > list[0].Entry
+	}
+	if !had {
+		return &session.Table{}
+	}
+	return &session.Table{Columns: []string{"advice"}, Rows: [][]any{{fmt.Sprintf("node %d had the key that signs all certificates: "+
+		"unless you are sure that nobody else can read its disk, replace the key with `rsqld ca rotate`", id)}}}
+}
+
+// admit implements the verb by which a member relays a join request.
+func (c *caller) admit(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
+	var request joinpb.JoinRequest
+	if err := proto.Unmarshal([]byte(args[0]), &request); err != nil {
+		return nil, fault.Protocol("decoding the join request: %v", err)
+	}
+	answer, failed := c.admin.members.Admit(ctx, term, &request, []byte(args[1]))
+	if failed != nil {
+		return nil, failed
+	}
+	packed, err := proto.Marshal(answer)
+	if err != nil {
+		return nil, fault.Protocol("encoding the answer: %v", err)
+	}
+	return &session.Table{Columns: []string{"answer"}, Rows: [][]any{{packed}}}, nil
+}
+
+// announce implements the verb by which a member publishes its new address.
+func (c *caller) announce(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
+	id, failed := c.admin.cluster.ParseMember(args[0])
+	if failed != nil {
+		return nil, failed
+	}
+	if err := cluster.CheckAddress("the address", args[1]); err != nil {
+		return nil, fault.Protocol("%v", err)
+	}
+	if id != c.session.Peer {
+		return nil, fault.Denied("node %d may not change the address of node %d", c.session.Peer, id)
+	}
+	return &session.Table{}, c.admin.members.SetAddress(ctx, term, id, args[1])
+}
+
+// addressHints implements the verb by which a member reports its address. The result contains the addresses of this
+// node and of the members to which it is connected.
+func (c *caller) addressHints(_ context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
+	ad := c.admin
+	if err := cluster.CheckAddress("the address", args[0]); err != nil {
+		return nil, fault.Protocol("%v", err)
+	}
+	ad.peers.ReceiveHint([]any{int64(c.session.Peer), args[0]})
+	t := &session.Table{Columns: []string{"id", "address"}, Rows: [][]any{{int64(ad.self.Node), ad.address}}}
+	for _, m := range ad.cluster.Members() {
+		if m.ID != ad.self.Node && m.ID != c.session.Peer && ad.endpoint.Connected(m.ID) {
+			t.Rows = append(t.Rows, []any{int64(m.ID), ad.peers.AddressOf(m)})
+		}
+	}
+	return t, nil
+}

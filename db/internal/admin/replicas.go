@@ -1,0 +1,73 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/session"
+	"github.com/rsqld/rsqld/raft"
+)
+
+// verify implements the verb by which every member hashes its content as of one entry.
+func (c *caller) verify(ctx context.Context, term raft.Term, _ []string) (*session.Table, *fault.Error) {
+	rows, failed := c.admin.verifier.Run(ctx, term)
+	return &session.Table{Columns: []string{"id", "name", "index", "hash", "rows", "seconds", "state"}, Rows: rows}, failed
+}
+
+// verified implements the verb by which the leader queries the progress of a member.
+func (c *caller) verified(ctx context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
+	index, err := strconv.ParseUint(args[1], 10, 63)
+	if err != nil {
+		return nil, fault.Protocol("%q is not an index", args[1])
+	}
+	row, failed := c.admin.verifier.Progress(ctx, args[0], raft.Index(index))
+	if failed != nil {
+		return nil, failed
+	}
+	return &session.Table{Columns: []string{"hash", "rows", "applied", "seconds", "why"}, Rows: [][]any{row}}, nil
+}
+
+// chain implements the verb by which a peer requests this node's chain at an index. The result is empty if the chain is
+// unknown.
+func (c *caller) chain(_ context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
+	at, err := strconv.ParseUint(args[0], 10, 63)
+	if err != nil {
+		return nil, fault.Protocol("%q is not an index", args[0])
+	}
+	t := &session.Table{Columns: []string{"chain"}}
+	if chain, kept := c.admin.engine.ChainAt(raft.Index(at)); kept {
+		t.Rows = [][]any{{int64(chain.Hash)}}
+	}
+	return t, nil
+}
+
+// snapshot implements the verb by which a peer requests a snapshot of an index or a later one. The answer confirms the
+// request and precedes the snapshot.
+func (c *caller) snapshot(_ context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
+	index, err := strconv.ParseUint(args[0], 10, 63)
+	if err != nil {
+		return nil, fault.Protocol("%q is not an index", args[0])
+	}
+	return &session.Table{}, c.admin.healer.OfferSnapshot(c.session.Peer, raft.Index(index))
+}
+
+// extent implements the verb by which a peer requests this node's replicaExtent.
+func (c *caller) extent(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
+	ad := c.admin
+	applied := ad.engine.Applied() // before the quarantine is read, which begins before the rows are dropped
+	if err := cmp.Or(ad.engine.Quarantined(), ad.engine.Damage()); err != nil {
+		return nil, fault.Busy(fmt.Sprintf("this node has no usable database: %v", err))
+	}
+	bytes, fits, err := ad.engine.SnapshotSize()
+	if err != nil {
+		return nil, fault.FromEngine(err)
+	}
+	var sends int64
+	if fits && ad.replica.ApplyErr() == nil {
+		sends = 1
+	}
+	return &session.Table{Columns: []string{"applied", "bytes", "sends"}, Rows: [][]any{{int64(applied), bytes, sends}}}, nil
+}

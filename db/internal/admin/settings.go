@@ -1,0 +1,100 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/session"
+	"github.com/rsqld/rsqld/raft"
+)
+
+// set implements the verb that changes cluster settings. It changes all given settings or none. An empty value selects
+// the default.
+func (c *caller) set(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
+	settings := make(map[string]string)
+	for _, arg := range args {
+		name, value, ok := strings.Cut(arg, "=")
+		if !ok {
+			return nil, fault.Protocol("%q is not NAME=VALUE; .status shows the settings", arg)
+		}
+		settings[name] = value
+	}
+	if err := engine.CheckSettings(settings); err != nil {
+		return nil, fault.Protocol("%v", err)
+	}
+	failed := c.admin.store.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_ChangeSettings{
+		ChangeSettings: &commandpb.ChangeSettings{Settings: settings}}})
+	if failed != nil {
+		return nil, failed
+	}
+	t := &session.Table{Columns: []string{"setting", "value"}}
+	now := c.admin.engine.Settings()
+	for _, arg := range args {
+		name, _, _ := strings.Cut(arg, "=")
+		t.Rows = append(t.Rows, []any{name, now[name]})
+	}
+	return t, nil
+}
+
+// time implements the verb that returns the cluster's time and the clock of each member. It does not need a quorum.
+func (c *caller) time(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
+	ad := c.admin
+	text := func(unixNano int64) any { return time.Unix(0, unixNano).UTC().Format(time.RFC3339) }
+	t := &session.Table{Columns: []string{"of", "time", "note"}, Rows: [][]any{{"cluster", nil, ""}}}
+	if ad.clock.Warning() != "" {
+		t.Rows[0][2] = fmt.Sprintf("%v ahead; .time now sets it", ad.clock.TimeAhead().Round(time.Second))
+	}
+	if last := ad.engine.LastTime(); last != 0 { // an entry was applied
+		t.Rows[0][1] = text(last)
+	}
+	for _, m := range ad.cluster.Members() {
+		row := []any{fmt.Sprintf("node %d", m.ID), nil, "unknown"}
+		if clock, known := ad.clock.Of(m.ID); known {
+			row[1], row[2] = text(clock), ""
+		}
+		t.Rows = append(t.Rows, row)
+	}
+	return t, nil
+}
+
+// setTime implements the verb that sets the cluster's time to the leader's clock, which must be near the voters'
+// median. It first waits for the writes with earlier stamps.
+func (c *caller) setTime(ctx context.Context, term raft.Term, _ []string) (*session.Table, *fault.Error) {
+	ad := c.admin
+	ctx, cancel := ad.cluster.Bounded(ctx)
+	defer cancel()
+	release, failed := ad.store.Quiesce(ctx)
+	if failed != nil {
+		return nil, failed
+	}
+	defer release()
+	if _, lead := ad.clock.Judge(ad.clock.Now().UnixNano()); lead < -ad.maxClockAhead {
+		return nil, fault.Protocol("the clock of the leader, node %d, is %v behind the voters' median: correct it, or transfer the leadership (rsqld transfer)",
+			ad.self.Node, -lead.Round(time.Millisecond))
+	}
+	before := ad.engine.LastTime()
+	_, failed = fault.Succeeded(ad.store.Submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetTime{SetTime: &commandpb.SetTime{}}}, 0, 0))
+	if failed != nil {
+		return nil, failed
+	}
+	ad.log.Warn("the cluster's time was set", "node", ad.self.Node, "from", time.Unix(0, before).UTC(), "to", time.Unix(0, ad.engine.LastTime()).UTC())
+	return c.time(ctx, term, nil)
+}
+
+// upgrade implements the verb that changes to the next execution version, or with the argument "back" to the previous one.
+func (c *caller) upgrade(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
+	back := len(args) == 1 && args[0] == "back"
+	if len(args) == 1 && !back {
+		return nil, fault.Protocol("%.64q is not an argument of upgrade: use back or none", args[0])
+	}
+	v, failed := c.admin.upgrader.Change(ctx, term, back)
+	if failed != nil {
+		return nil, failed
+	}
+	return &session.Table{Columns: []string{"execution", "sqlite"}, Rows: [][]any{{int64(v.Number), v.Library.Version}}}, nil
+}

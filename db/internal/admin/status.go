@@ -1,0 +1,162 @@
+package admin
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/session"
+	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/db/watch"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+func (c *caller) status(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
+	status := c.admin.report.Status()
+	t := &session.Table{Columns: []string{"key", "value"}}
+	add := func(key string, value any) { t.Rows = append(t.Rows, []any{key, fmt.Sprint(value)}) }
+	add("cluster", hex.EncodeToString(status.Cluster[:]))
+	add("epoch", c.admin.self.Epoch)
+	add("node", uint64(status.Node))
+	add("role", status.Role())
+	add("term", uint64(status.Raft.Term))
+	add("leader", uint64(status.Raft.Leader))
+	add("commit", uint64(status.Raft.Commit))
+	add("execution", c.admin.engine.Execution())
+	if text := c.admin.upgrader.Warning(); text != "" {
+		add("upgrade", text)
+	}
+	add("applied", uint64(c.admin.replica.Applied()))
+	add("data_age", c.admin.progress.DataAge())
+	add("voters", len(status.Raft.Configuration.Voters))
+	add("learners", len(status.Raft.Configuration.Learners))
+	add("clock_ahead", status.ClockAhead.Round(time.Millisecond))
+	if text := c.admin.keyring.Warning(); text != "" {
+		add("certificate", text)
+	}
+	if text := c.admin.clock.Warning(); text != "" {
+		add("time", text)
+	}
+	space := c.admin.disk.SpaceOf(c.admin.self.Node)
+	add("disk_free", space.Free)
+	add("disk_reserve", space.Reserve)
+	if text := c.admin.disk.Warning(); text != "" {
+		add("disk", text)
+	}
+	add("db_bytes", status.DBBytes)
+	add("log_bytes", status.LogBytes)
+	for _, name := range slices.Sorted(maps.Keys(status.Settings)) {
+		add("setting."+name, status.Settings[name])
+	}
+	return t, nil
+}
+
+func (c *caller) leader(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
+	t := &session.Table{Columns: []string{"id", "name", "address"}}
+	leader, _, _ := c.admin.replica.Leader()
+	if leader == 0 {
+		return nil, c.admin.cluster.NoQuorum()
+	}
+	member, _ := c.admin.cluster.Member(leader)
+	t.Rows = [][]any{{int64(leader), member.Name, member.Address}}
+	return t, nil
+}
+
+// health implements the verb that reports whether this node is ready (see CheckReady). The first row is "ok". Further rows
+// are warnings.
+func (c *caller) health(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
+	if failed := c.admin.report.CheckReady(ctx, cluster.ReadyAge, c.admin.cluster.AnswerTimeout(cluster.ReadyWait)); failed != nil {
+		return nil, failed
+	}
+	t := &session.Table{Columns: []string{"health"}, Rows: [][]any{{"ok"}}}
+	for _, text := range []string{c.admin.keyring.Warning(), c.admin.clock.Warning(), c.admin.disk.Warning(), c.admin.upgrader.Warning()} {
+		if text != "" {
+			t.Rows = append(t.Rows, []any{text})
+		}
+	}
+	return t, nil
+}
+
+// self implements the verb by which a peer queries the state of this node for its own list of nodes.
+func (c *caller) self(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
+	return &session.Table{Columns: []string{"role", "term", "applied", "commit", "version"}, Rows: [][]any{c.admin.cluster.QueryState(ctx, c.admin.self.Node)}}, nil
+}
+
+// nodes implements the verb that lists the members. It queries all peers in parallel. A peer that does not answer in
+// time is unreachable. No quorum is required.
+func (c *caller) nodes(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
+	ctx, cancel := context.WithTimeout(ctx, c.admin.cluster.AnswerTimeout(cluster.QueryTimeout))
+	defer cancel()
+	members := c.admin.cluster.Members()
+	answers := task.InParallel(members, func(m cluster.Member) []any { return c.admin.cluster.QueryState(ctx, m.ID) })
+	newest := int64(c.admin.replica.Status().Commit)
+	for _, a := range answers {
+		if a != nil {
+			newest = max(newest, a[3].(int64))
+		}
+	}
+	t := &session.Table{Columns: []string{"id", "name", "role", "address", "term", "applied", "lag", "rtt", "version", "free"}}
+	for i, m := range members {
+		row := []any{int64(m.ID), m.Name, "unreachable", m.Address, nil, nil, nil, nil, nil, nil}
+		if a := answers[i]; a != nil {
+			row = []any{int64(m.ID), m.Name, a[0], m.Address, a[1], a[2], newest - a[2].(int64), c.admin.rtt(m.ID), c.admin.upgrader.ProgramVersion(m.ID, a[4]), c.admin.disk.FreeText(m.ID)}
+		}
+		t.Rows = append(t.Rows, row)
+	}
+	return t, nil
+}
+
+// rtt returns the round-trip time to a member as text, or nil if it is unknown.
+func (ad *Admin) rtt(id raft.ID) any {
+	if rtt := ad.endpoint.RoundTrip(id); rtt > 0 {
+		return rtt.Round(10 * time.Microsecond).String()
+	}
+	return nil
+}
+
+// http implements the verb by which a member asks for the HTTP address of this node.
+func (c *caller) http(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
+	return &session.Table{Columns: []string{"url"}, Rows: [][]any{{c.admin.report.HTTPAddress()}}}, nil
+}
+
+// whoami implements the verb that returns the user and the role of the session.
+func (c *caller) whoami(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
+	return &session.Table{Columns: []string{"user", "role"}, Rows: [][]any{{c.session.Account.Name, c.session.Role().String()}}}, nil
+}
+
+// watch implements the verb that sends the reports of this node to a peer.
+func (c *caller) watch(ctx context.Context, id uint64, _ []string) *sqlpb.ServerFrame {
+	out := c.session.NewOutput(id, false)
+	err := out.SendColumns("report")
+	if err == nil {
+		err = c.admin.report.ReportTo(ctx, func(r watch.Report) error {
+			text, err := json.Marshal(r)
+			if err != nil {
+				return err
+			}
+			return out.SendRow(string(text))
+		})
+	}
+	return fault.Frame(id, fault.Protocol("the reports of this node have ended: %v", err))
+}
+
+// trace implements the verb by which a peer asks when this node has handled an entry. It waits until the entry is applied.
+func (c *caller) trace(ctx context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
+	index, err := strconv.ParseUint(args[0], 10, 64)
+	if err != nil {
+		return nil, fault.Protocol("%.64q is not a log index", args[0])
+	}
+	text, err := json.Marshal(c.admin.report.Moments(ctx, index))
+	if err != nil {
+		return nil, fault.Protocol("encoding the times of an entry: %v", err)
+	}
+	return &session.Table{Columns: []string{"moments"}, Rows: [][]any{{string(text)}}}, nil
+}

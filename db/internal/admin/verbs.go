@@ -1,0 +1,78 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/rsqld/rsqld/db/command"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/session"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// verb is a command of the control protocol.
+type verb struct {
+	Role    identity.Role // minimum role
+	leader  bool          // runs on the leader; other nodes relay it
+	peers   bool          // only members may use it
+	Learner bool          // learners may use it for themselves with any role
+	audited bool          // the audit log contains it
+	bytes   bool          // arguments may be any bytes; those of other verbs must be UTF-8
+	repeats bool          // may be sent to the leader again after an unknown outcome
+	Minimum int           // number of arguments
+	maximum int
+	run     func(c *caller, ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error)
+	// stream sends the result itself and returns its last frame. It is used if run is nil.
+	stream func(c *caller, ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame
+}
+
+var Verbs = map[string]verb{
+	"nodes":         {Role: identity.RoleRead, run: (*caller).nodes},
+	"status":        {Role: identity.RoleRead, run: (*caller).status},
+	"time":          {Role: identity.RoleRead, run: (*caller).time},
+	"settime":       {audited: true, Role: identity.RoleAdmin, leader: true, run: (*caller).setTime},
+	"leader":        {Role: identity.RoleRead, run: (*caller).leader},
+	"health":        {Role: identity.RoleRead, run: (*caller).health},
+	"http":          {Role: identity.RoleRead, peers: true, run: (*caller).http},
+	"whoami":        {Role: identity.RoleRead, run: (*caller).whoami},
+	"statements":    {Role: identity.RoleAdmin, run: (*caller).listStatements},
+	"self":          {Role: identity.RoleRead, run: (*caller).self},
+	"transfer":      {audited: true, Role: identity.RoleAdmin, leader: true, maximum: 1, run: (*caller).transfer},
+	"promote":       {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: 1, run: (*caller).promote},
+	"demote":        {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: 1, run: (*caller).demote},
+	"replace":       {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 2, maximum: 2, run: (*caller).replace},
+	"remove":        {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: 1, run: (*caller).remove},
+	"verify":        {Role: identity.RoleAdmin, leader: true, run: (*caller).verify},
+	"verified":      {Role: identity.RoleRead, peers: true, Minimum: 2, maximum: 2, run: (*caller).verified},
+	"set":           {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: command.MaxSettings, run: (*caller).set},
+	"token":         {audited: true, Role: identity.RoleAdmin, leader: true, maximum: 3, run: (*caller).token},
+	"user":          {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: 8, run: (*caller).user},
+	"rotate":        {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: 2, run: (*caller).rotate},
+	"authority":     {Role: identity.RoleRead, peers: true, Learner: true, run: (*caller).authority},
+	"authority_key": {Role: identity.RoleAdmin, peers: true, run: (*caller).authorityKey},
+	"admit":         {bytes: true, Role: identity.RoleAdmin, leader: true, peers: true, Learner: true, Minimum: 2, maximum: 2, run: (*caller).admit},
+	"sessions":      {Role: identity.RoleAdmin, run: (*caller).listSessions},
+	"cancel":        {audited: true, Role: identity.RoleAdmin, Minimum: 1, maximum: 1, run: (*caller).cancelSession},
+	"chain":         {Role: identity.RoleRead, peers: true, Minimum: 1, maximum: 1, run: (*caller).chain},
+	"sessions_here": {Role: identity.RoleAdmin, peers: true, run: (*caller).sessionsHere},
+	"top_here":      {Role: identity.RoleAdmin, peers: true, run: (*caller).statementsHere},
+	"cancel_here":   {Role: identity.RoleAdmin, peers: true, Minimum: 1, maximum: 1, run: (*caller).cancelHere},
+	"snapshot":      {Role: identity.RoleAdmin, peers: true, Learner: true, Minimum: 1, maximum: 1, run: (*caller).snapshot},
+	"extent":        {Role: identity.RoleAdmin, peers: true, Learner: true, run: (*caller).extent},
+	"backup":        {audited: true, Role: identity.RoleAdmin, maximum: 2, stream: (*caller).backup},
+	"prepare":       {Role: identity.RoleRead, Minimum: 1, maximum: 1, stream: (*caller).prepare},
+	"dump":          {audited: true, Role: identity.RoleRead, maximum: 1 + maxDumpPatterns, stream: (*caller).dump},
+	"changes":       {Role: identity.RoleRead, maximum: 1 + maxDumpPatterns, stream: (*caller).changes},
+	"upload":        {bytes: true, Role: identity.RoleAdmin, leader: true, repeats: true, Minimum: 2, maximum: 4, run: (*caller).upload},
+	"restore":       {audited: true, Role: identity.RoleAdmin, Minimum: 2, maximum: 3, stream: (*caller).restore},
+	"address-hints": {Role: identity.RoleRead, peers: true, Minimum: 1, maximum: 1, run: (*caller).addressHints},
+	"watch":         {Role: identity.RoleRead, peers: true, Learner: true, stream: (*caller).watch},
+	"trace":         {Role: identity.RoleRead, peers: true, Learner: true, Minimum: 1, maximum: 1, run: (*caller).trace},
+	"upgrade":       {audited: true, Role: identity.RoleAdmin, leader: true, maximum: 1, run: (*caller).upgrade},
+	"announce":      {Role: identity.RoleAdmin, leader: true, peers: true, Learner: true, Minimum: 2, maximum: 2, run: (*caller).announce},
+}
+
+func (c *caller) prepare(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
+	return c.session.Prepare(ctx, id, args[0])
+}
