@@ -2,33 +2,98 @@ package db
 
 import (
 	"context"
-	"net"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync/atomic"
 
-	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/access"
 	"github.com/rsqld/rsqld/db/internal/admin"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/heal"
-	"github.com/rsqld/rsqld/db/internal/join"
+	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/member"
 	"github.com/rsqld/rsqld/db/internal/report"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/trust"
 	"github.com/rsqld/rsqld/db/internal/verify"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/raft/replica"
+	"github.com/rsqld/rsqld/raft/wal"
+	"github.com/rsqld/rsqld/transport"
 )
+
+// connect starts the endpoint and the replica. They need each other: until both run, messages of peers are dropped.
+func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (err error) {
+	var running atomic.Pointer[replica.Replica]
+	n.endpoint, err = transport.Listen(transport.Config{
+		Conn: conn.packets, Listeners: conn.clients, Identity: n.keyring.Identity(), Epoch: n.self.Epoch,
+		Executions: n.versions.Executions(), Execution: n.engine.Execution, Logger: n.log,
+		Incarnation: transport.Incarnation(n.config.Clock()), Limits: n.config.Limits, Memory: &n.memory.Requests,
+		OnMessage: func(m raft.Message) {
+			measure.TraceReceived(m, n.tracer)
+			if r := running.Load(); r != nil {
+				r.Step(m)
+			}
+		},
+		OnUnreachable: func(id raft.ID) {
+			if r := running.Load(); r != nil {
+				r.Unreachable(id)
+			}
+		},
+		JoinSecret: n.secret,
+		OnCloned:   n.stopClone,
+		Now:        n.config.Clock,
+		OnClock:    n.clocks.Receive,
+		Age:        n.engine.Age,
+		OnAge:      n.onAge,
+		Space:      n.space.Local,
+		OnSpace:    n.space.SetPeer,
+		OnSession:  n.onSession, OnJoin: n.onJoin, OnKey: n.onKey, OnSnapshot: n.onSnapshot,
+	})
+	if err != nil {
+		return errors.Join(fmt.Errorf("opening the endpoint: %w", err), log.Close(), conn.Close())
+	}
+	var archivedIndex func() raft.Index
+	if n.config.Archive != nil {
+		archivedIndex = n.archivedIndex
+	}
+	n.replica, err = replica.Open(replica.Config{
+		Archived: archivedIndex,
+		ID:       n.self.Node, Seed: rand.Uint64(), WAL: measure.TraceLog(log, n.tracer), Recovered: recovered,
+		Machine: n.measured.Machine(n.engine, n.tracer), Transport: measure.TraceTransport(n.endpoint, n.tracer),
+		Snapshots:       snapshotSender{n},
+		OnApplied:       n.onApplied,
+		ElectionTimeout: n.config.ElectionTimeout, RoundTrip: n.endpoint.RoundTrip, Logger: n.log,
+		Limits: replica.Limits{KeepLogBytes: n.config.LogKeepBytes, MaxLogBytes: n.config.LogMaxBytes, KeepLogTime: n.config.LogKeepTime},
+	})
+	if err != nil {
+		return errors.Join(fmt.Errorf("starting the replica: %w", err), log.Close())
+	}
+	n.wal = log
+	running.Store(n.replica)
+	return nil
+}
 
 // assemble creates the parts that need the endpoint and the replica. Each part depends only on earlier ones.
 func (n *Node) assemble() {
+	n.assembleView()
+	n.assembleChanges()
+	n.assembleService()
+}
+
+// assembleView creates the parts that observe the disks and the cluster.
+func (n *Node) assembleView() {
 	n.disk = disk.New(disk.Config{
 		Endpoint: n.endpoint, Engine: n.engine, Life: n.life, Log: n.log, Replica: n.replica, Self: n.self,
 		Space: n.space, UpdateFitness: n.updateFitness, Volume: n.volume, DiskReserve: n.config.DiskReserve,
 	})
 	n.cluster = cluster.New(cluster.Config{
 		Disk: n.disk, Endpoint: n.endpoint, Engine: n.engine, Life: n.life, Measured: n.measured, Replica: n.replica,
-		Self: n.self, Version: n.version, NoLeaderWait: n.config.NoLeaderWait, Timeout: n.config.Timeout,
+		Self: n.self, Version: Version, NoLeaderWait: n.config.NoLeaderWait, Timeout: n.config.Timeout,
 	})
 	n.peers = cluster.NewPeers(cluster.PeersConfig{
 		Address: n.address, Cluster: n.cluster, Endpoint: n.endpoint, Log: n.log, Replica: n.replica, Self: n.self,
@@ -41,6 +106,10 @@ func (n *Node) assemble() {
 	n.progress = cluster.NewProgress(cluster.ProgressConfig{
 		Cluster: n.cluster, Endpoint: n.endpoint, Replica: n.replica, Self: n.self,
 	})
+}
+
+// assembleChanges creates the parts that change the database, the certificates and the members.
+func (n *Node) assembleChanges() {
 	n.healer = heal.New(heal.Config{
 		Arrivals: n.arrivals, Cluster: n.cluster, ClusterID: n.clusterID, Endpoint: n.endpoint, Engine: n.engine,
 		Life: n.life, Log: n.log, Quarantine: n.quarantine, Replica: n.replica, Self: n.self,
@@ -77,10 +146,14 @@ func (n *Node) assemble() {
 		Cluster: n.cluster, Endpoint: n.endpoint, Engine: n.engine, Log: n.log, Replica: n.replica, Self: n.self,
 		Store: n.store,
 	})
+}
+
+// assembleService creates the parts that answer clients.
+func (n *Node) assembleService() {
 	n.sessions = session.New(session.Config{
 		Access: n.access, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Disk: n.disk, Engine: n.engine,
 		Life: n.life, Log: n.log, Measured: n.measured, Memory: n.memory, OnControl: n.onControl, Progress: n.progress,
-		Replica: n.replica, Self: n.self, Store: n.store, Tracer: n.tracer, Version: n.version,
+		Replica: n.replica, Self: n.self, Store: n.store, Tracer: n.tracer, Version: Version,
 		MaxReaders: n.config.MaxReaders, MaxStatements: n.config.MaxStatements, ReaderTimeout: n.config.ReaderTimeout,
 		SlowStatement: n.config.SlowStatement, Timeout: n.config.Timeout,
 	})
@@ -88,14 +161,14 @@ func (n *Node) assemble() {
 		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Disk: n.disk,
 		Endpoint: n.endpoint, Engine: n.engine, Journal: n.journal, Keyring: n.keyring, Life: n.life,
 		Measured: n.measured, Progress: n.progress, Replica: n.replica, Self: n.self, Sessions: n.sessions,
-		Space: n.space, Tracer: n.tracer, Version: n.version, Volume: n.volume, WAL: n.wal,
+		Space: n.space, Tracer: n.tracer, Version: Version, Volume: n.volume, WAL: n.wal,
 	})
 	n.admin = admin.New(admin.Config{
 		Access: n.access, Address: n.address, Clock: n.clock, Cluster: n.cluster, Disk: n.disk, Endpoint: n.endpoint,
 		Engine: n.engine, Healer: n.healer, Keyring: n.keyring, Log: n.log, Measured: n.measured, Members: n.members,
 		Memory: n.memory, Peers: n.peers, Progress: n.progress, Replica: n.replica, Report: n.report, Self: n.self,
 		Sessions: n.sessions, Store: n.store, Trust: n.trust, Upgrader: n.upgrader, Uploads: n.uploads,
-		Verifier: n.verifier, Version: n.version, ChangesClients: n.config.ChangesClients,
+		Verifier: n.verifier, Version: Version, ChangesClients: n.config.ChangesClients,
 		MaxClockAhead: n.config.MaxClockAhead,
 	})
 }
@@ -120,18 +193,6 @@ func (n *Node) followLeader(ctx context.Context) {
 	n.cluster.WatchLeader(ctx, n.sessions.AnnounceLeader, n.sessions.DropStaleRelays)
 }
 
-// becomeMember fills an empty data directory by joining or founding a cluster.
-func (n *Node) becomeMember(ctx context.Context, conn net.PacketConn) (datadir.Node, error) {
-	joiner := join.New(join.Config{
-		Address: n.address, CreateLog: n.createLog, Dir: n.dir, Log: n.log, Secret: n.secret, Versions: n.versions,
-		CertificateLifetime: n.config.CertificateLifetime, Clock: n.config.Clock, DefaultName: n.config.DefaultName,
-		DialSocket: n.config.DialSocket, Join: n.config.Join, JoinSecret: n.config.JoinSecret,
-		Learner: n.config.Learner, Limits: n.config.Limits, Name: n.config.Name, Settings: n.config.Settings,
-		Token: n.config.Token, TokenWait: n.config.TokenWait,
-	})
-	return joiner.Run(ctx, conn)
-}
-
 // followMembers updates the transport's peers when the members change, and checks for new authorities.
 func (n *Node) followMembers(ctx context.Context) {
 	var authorities []engine.Authority
@@ -140,4 +201,15 @@ func (n *Node) followMembers(ctx context.Context) {
 		authorities = n.trust.NoticeAuthorities(authorities)
 		return false
 	})
+}
+
+// updateFitness reports to the consensus core whether this node may lead.
+func (n *Node) updateFitness() {
+	n.fitness.Lock()
+	defer n.fitness.Unlock()
+	wrong, _ := n.clock.State()
+	if unfit := wrong || n.engine.Quarantined() != nil || n.disk.OutOfSpace(); unfit != n.unfit {
+		n.unfit = unfit
+		n.replica.SetFit(!unfit) // wakes the replica
+	}
 }

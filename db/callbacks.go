@@ -3,6 +3,7 @@ package db
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -83,4 +84,14 @@ func (n *Node) memberKey(id raft.ID) []byte { return n.engine.MemberKey(id) }
 // onControl passes a verb from the sessions to the administration, which is created after them.
 func (n *Node) onControl(ctx context.Context, s *session.Session, c *sqlpb.Control) *sqlpb.ServerFrame {
 	return n.admin.Run(ctx, s, c)
+}
+
+// stopClone stops the node because another process runs with a copy of its data directory.
+func (n *Node) stopClone(why error) {
+	if !n.awaitOpen(n.life.Context()) {
+		return
+	}
+	n.log.Error("the node stops because another process runs as the same node", "node", n.self.Node, "err", why)
+	n.replica.Fail(fmt.Errorf("%w; keep one of the two directories and delete the other: "+
+		"a new node joins the cluster with an empty one", why))
 }

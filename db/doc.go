@@ -1,6 +1,9 @@
 // Package db is the replicated database. A [Node] consists of an engine that executes SQL deterministically, a replica of the
 // log, and a transport that connects it with members and clients.
 //
+// The package itself opens and closes a node, and connects its parts. They are the packages below db/internal, which
+// docs/internals.md lists.
+//
 // # Requests
 //
 // A write becomes one entry of the log. A majority of the voters stores it, every node applies it, and the leader then

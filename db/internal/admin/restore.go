@@ -13,6 +13,14 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
+// A restore replaces the content of the cluster with that of a file. The log distributes the file:
+//
+//	client   prepares the file (db.PrepareRestore) and sends it in pieces (upload)
+//	leader   proposes each piece as an entry, which every replica writes to a file (package db/engine)
+//	leader   checks its copy of the complete file, and proposes the entry that installs it (restore)
+//
+// The visible content does not change before the last entry.
+
 // The steps of a restore on the leader. Each step is a separate request: the check may take long, and if the leader
 // fails during it, nothing has changed and the next leader can repeat it.
 const (

@@ -54,7 +54,10 @@ func (c *caller) listSessions(ctx context.Context, _ raft.Term, _ []string) (*se
 
 // queryAll executes a verb on all members and returns the rows of those that answer in time. local executes it on this
 // node.
-func (c *caller) queryAll(ctx context.Context, local func(context.Context, raft.Term, []string) (*session.Table, *fault.Error), verb string, args ...string) map[raft.ID][][]any {
+func (c *caller) queryAll(
+	ctx context.Context, local func(context.Context, raft.Term, []string) (*session.Table, *fault.Error),
+	verb string, args ...string,
+) map[raft.ID][][]any {
 	ctx, cancel := context.WithTimeout(ctx, c.admin.cluster.AnswerTimeout(cluster.QueryTimeout))
 	defer cancel()
 	members := c.admin.cluster.Members()

@@ -107,7 +107,8 @@ func (c *caller) nodes(ctx context.Context, _ raft.Term, _ []string) (*session.T
 	for i, m := range members {
 		row := []any{int64(m.ID), m.Name, "unreachable", m.Address, nil, nil, nil, nil, nil, nil}
 		if a := answers[i]; a != nil {
-			row = []any{int64(m.ID), m.Name, a[0], m.Address, a[1], a[2], newest - a[2].(int64), c.admin.rtt(m.ID), c.admin.upgrader.ProgramVersion(m.ID, a[4]), c.admin.disk.FreeText(m.ID)}
+			row = []any{int64(m.ID), m.Name, a[0], m.Address, a[1], a[2], newest - a[2].(int64),
+				c.admin.rtt(m.ID), c.admin.upgrader.ProgramVersion(m.ID, a[4]), c.admin.disk.FreeText(m.ID)}
 		}
 		t.Rows = append(t.Rows, row)
 	}

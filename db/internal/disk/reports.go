@@ -86,7 +86,7 @@ type commit struct {
 }
 
 const (
-	// maxCommits bounds space.commits. When there are more, the older half is removed.
+	// maxCommits bounds Reports.commits. When there are more, the older half is removed.
 	maxCommits = 1024
 	// commitStep is the number of written bytes between two of them.
 	commitStep = 256 << 10

@@ -28,6 +28,7 @@ const (
 // FullText begins the message of an error with CodeFull.
 const FullText = "database or disk is full: "
 
+// Protocol returns the error of an invalid request, which would fail again.
 func Protocol(format string, args ...any) *Error {
 	return &Error{Class: sqlpb.Class_CLASS_PROTOCOL, Message: fmt.Sprintf(format, args...)}
 }
@@ -37,10 +38,12 @@ func Panicked() *Error {
 	return Protocol("the node failed while it served the session, and its log contains the reason; whether the request was executed is unknown")
 }
 
+// Denied returns the error of a request for which the user has no right.
 func Denied(format string, args ...any) *Error {
 	return &Error{Class: sqlpb.Class_CLASS_DENIED, Message: fmt.Sprintf(format, args...)}
 }
 
+// TooLarge returns the error of a request that exceeds a limit.
 func TooLarge(format string, args ...any) *Error {
 	return &Error{Class: sqlpb.Class_CLASS_TOO_LARGE, Message: fmt.Sprintf(format, args...)}
 }
@@ -65,17 +68,20 @@ func BusyTransaction(why string) *Error {
 	return e
 }
 
+// ShuttingDown returns the error of a request that was not executed and may be sent to another node.
 func ShuttingDown() *Error {
 	return &Error{Class: sqlpb.Class_CLASS_SHUTTING_DOWN, Retry: sqlpb.Retry_RETRY_SAME,
 		Message: "this node is shutting down; connect to another"}
 }
 
+// Quarantined is ShuttingDown for a node whose database must not be used.
 func Quarantined(why error) *Error {
 	e := ShuttingDown()
 	e.Message = fmt.Sprintf("%v; connect to another node", why)
 	return e
 }
 
+// NoLeader returns the error of a request that was not executed and may be repeated when there is a leader.
 func NoLeader(message string) *Error {
 	return &Error{Class: sqlpb.Class_CLASS_NO_QUORUM, Retry: sqlpb.Retry_RETRY_SAME, Message: message}
 }
@@ -90,6 +96,7 @@ func TransactionState(message string) *Error {
 	return &Error{Class: sqlpb.Class_CLASS_SQL, Code: codeError, Extended: codeError, Offset: -1, Message: message}
 }
 
+// OutcomeUnknown returns the error of a write that may have been executed, or may still be.
 func OutcomeUnknown(err error) *Error {
 	return &Error{Class: sqlpb.Class_CLASS_OUTCOME_UNKNOWN,
 		Message: fmt.Sprintf("the outcome of the write is unknown: %v; read before writing it again", err)}

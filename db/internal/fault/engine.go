@@ -40,7 +40,8 @@ func FromEngine(err error) *Error {
 		e.Class, e.Code, e.Extended, e.Message = sqlpb.Class_CLASS_DISK_FULL, CodeFull, CodeFull, FullText+e.Message
 	case errors.As(err, &fromSQLite):
 		e.Code, e.Extended, e.Offset = int32(fromSQLite.Code), int32(fromSQLite.Extended), int32(fromSQLite.Offset)
-		if e.Message = fromSQLite.Message; fromSQLite.Code == CodeFull { // a table is full
+		e.Message = fromSQLite.Message
+		if fromSQLite.Code == CodeFull { // a table is full
 			e.Message = FullText + e.Message
 		}
 	case errors.As(err, &policy):

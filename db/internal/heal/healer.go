@@ -84,7 +84,7 @@ const (
 	// healDelay is how long applying must fail before the node requests a snapshot. If the content of the database is
 	// damaged, or if this program does not contain the version of old entries, there is no delay.
 	healDelay = 30 * time.Second
-	// fullDelay is the same if the disk is full. The node then requests only a snapshot that fits, see snapshotroom.go.
+	// fullDelay is the same if the disk is full. The node then requests only a snapshot that fits, see room.go.
 	fullDelay = 3 * time.Second
 	// minHealRetry is the delay after the first request. Each further delay is twice as long, up to maxHealRetry.
 	minHealRetry = 5 * time.Second
@@ -104,7 +104,7 @@ type requests struct {
 	// sending is held while this node sends a requested snapshot.
 	sending sync.Mutex
 
-	// Only the goroutine of heal uses the fields below. failingSince is when applying began to fail. nextRequest is the
+	// Only the goroutine of Run uses the fields below. failingSince is when applying began to fail. nextRequest is the
 	// earliest time of the next request.
 	failingSince, nextRequest time.Time
 	retryDelay                time.Duration

@@ -98,7 +98,7 @@ func (qt *Quarantine) enter(found engine.Chain, q datadir.Quarantine) bool {
 	return true
 }
 
-// writeQuarantineFile writes the quarantine file durably. The caller holds n.noted.mu.
+// writeQuarantineFile writes the quarantine file durably. The caller holds qt.noted.mu.
 func (qt *Quarantine) writeQuarantineFile(q datadir.Quarantine) error {
 	text, err := json.Marshal(q)
 	if err != nil {
@@ -162,7 +162,7 @@ func (qt *Quarantine) removeQuarantineFile() bool {
 	return true
 }
 
-// deleteQuarantineFile deletes the quarantine file. The caller holds n.noted.mu.
+// deleteQuarantineFile deletes the quarantine file. The caller holds qt.noted.mu.
 func (qt *Quarantine) deleteQuarantineFile() {
 	qt.noted.written = false
 	err := os.Remove(qt.dir.File(datadir.QuarantineFile))

@@ -94,7 +94,8 @@ func (a *applicant) answer(ctx context.Context, request *joinpb.JoinRequest, _ [
 	case joinpb.JoinRequest_PURPOSE_QUERY:
 	case joinpb.JoinRequest_PURPOSE_INIT:
 		cluster, err := a.init(ctx)
-		if answer.Cluster = cluster; err != nil {
+		answer.Cluster = cluster
+		if err != nil {
 			answer.Error = err.Error()
 		}
 	default:

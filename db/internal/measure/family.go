@@ -17,6 +17,7 @@ func Histogram(name, help string, d *metric.Distribution) metric.Family {
 	return metric.Family{Name: name, Help: help, Kind: metric.Distributed, Values: []metric.Value{{Distribution: d}}}
 }
 
+// Boolean returns 1 for true and 0 for false.
 func Boolean(b bool) float64 {
 	if b {
 		return 1

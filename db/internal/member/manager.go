@@ -64,7 +64,7 @@ func New(c Config) *Manager {
 }
 
 const (
-	// choreTimeout limits one attempt to publish an address. choreDelay is the delay after a task of housekeeping that
+	// choreTimeout limits one attempt to publish an address. choreDelay is the delay after a task of Run that
 	// failed or changed something: a failed attempt rarely succeeds immediately, and a change must first be applied on
 	// this node.
 	choreTimeout = 2 * time.Second
@@ -97,7 +97,7 @@ func (mg *Manager) Run(ctx context.Context) {
 	})
 }
 
-// hasChores reports whether housekeeping waits to publish this node's address, or for a learner that is catching up.
+// hasChores reports whether Run waits to publish this node's address, or for a learner that is catching up.
 func (mg *Manager) hasChores() bool {
 	if self, known := mg.cluster.Member(mg.self.Node); known && self.Address != mg.address {
 		return true
@@ -128,6 +128,7 @@ func (mg *Manager) announce(ctx context.Context) bool {
 	return failed == nil
 }
 
+// SetAddress stores the new address of a member. This node is the leader of term.
 func (mg *Manager) SetAddress(ctx context.Context, term raft.Term, id raft.ID, address string) *fault.Error {
 	member, known := mg.cluster.Member(id)
 	if !known {

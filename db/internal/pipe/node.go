@@ -38,7 +38,8 @@ func (n *NodeEnd) Send(m proto.Message) error {
 		frame = &sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Rows{Rows: own}}
 		n.bytes += len(own.Packed)
 	}
-	if n.gathered = append(n.gathered, frame); n.bytes < flushBytes {
+	n.gathered = append(n.gathered, frame)
+	if n.bytes < flushBytes {
 		return nil
 	}
 	return n.flush()

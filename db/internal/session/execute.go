@@ -130,7 +130,8 @@ func (e *execution) run(ctx context.Context) *fault.Error {
 func (e *execution) routeToLeader(ctx context.Context, write bool, unprepared *fault.Error) *fault.Error {
 	return e.session.AtLeader(ctx, func(leader raft.ID, term raft.Term) *fault.Error {
 		var refused *fault.Error
-		if e.elsewhere = leader != e.server.self.Node; !e.elsewhere {
+		e.elsewhere = leader != e.server.self.Node
+		if !e.elsewhere {
 			refused = e.runAsLeader(ctx, term, write, unprepared)
 		} else {
 			refused = e.relayRequest(ctx, leader, unprepared != nil || write)
@@ -139,7 +140,7 @@ func (e *execution) routeToLeader(ctx context.Context, write bool, unprepared *f
 	})
 }
 
-// attemptError returns the error of an attempt at the leader, and whether the request may be repeated: by hold, or by the
+// attemptError returns the error of an attempt at the leader, and whether the request may be repeated: by AtLeader, or by the
 // client at another node if this node closes.
 func (e *execution) attemptError(ctx context.Context, refused *fault.Error) *fault.Error {
 	closing := errors.Is(context.Cause(ctx), fault.ErrClosing)

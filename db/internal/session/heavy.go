@@ -125,7 +125,8 @@ func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *command
 			e.server.heavy.set(statement.Sql, false)
 		}
 	}
-	if c.Budget = tried.Budget; unlimited {
+	c.Budget = tried.Budget
+	if unlimited {
 		c.Budget = engine.UnlimitedBudget()
 	}
 	if _, has := ctx.Deadline(); !has {

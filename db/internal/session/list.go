@@ -75,6 +75,7 @@ func (sv *Server) List() (rows [][]any) {
 	return rows
 }
 
+// LevelName returns a level as users write it.
 func LevelName(level sqlpb.Level) string {
 	return strings.ToLower(strings.TrimPrefix(level.String(), "LEVEL_"))
 }

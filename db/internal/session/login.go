@@ -58,7 +58,8 @@ func (s *Session) initialize(ctx context.Context, hello *sqlpb.Hello) *fault.Err
 	case 0:
 		s.id = s.server.newSessionID(s.Account.Name)
 	case len(s.id):
-		if s.id = [16]byte(hello.Session); s.id != withUserHash(s.Account.Name, s.id) {
+		s.id = [16]byte(hello.Session)
+		if s.id != withUserHash(s.Account.Name, s.id) {
 			return fault.Denied("the session is not one of %s: open a new one", s.Account.Name)
 		}
 	default:
@@ -107,7 +108,7 @@ func (s *Session) authenticate(ctx context.Context, hello *sqlpb.Hello) *fault.E
 	return nil
 }
 
-// resolveAfterCatchUp calls resolve again after the node has caught up with the leader. err is the result of the first
+// resolveAfterCatchUp calls Checker.Resolve again after the node has caught up with the leader. err is the result of the first
 // call. It is final if too many logins from the client's address have failed. The result is errCatchingUp if the
 // node lacks entries that may contain the credential. That is not a failed login.
 func (s *Session) resolveAfterCatchUp(ctx context.Context, err error) error {
@@ -134,7 +135,7 @@ func (s *Session) resolveAfterCatchUp(ctx context.Context, err error) error {
 	return err
 }
 
-// AuditLogin logs the login of a client. The node that relays a session has logged it.
+// auditLogin logs the login of a client. The node that relays a session has logged it.
 func (s *Session) auditLogin(why error) {
 	if !s.Relayed {
 		s.server.access.AuditLogin(&s.Account, s.remote, why)

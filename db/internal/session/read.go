@@ -26,7 +26,7 @@ type Progress interface {
 // readLocally executes a request that only reads on this node, which may be a follower.
 func (e *execution) readLocally(ctx context.Context) *fault.Error {
 	if e.level == sqlpb.Level_LEVEL_LINEARIZABLE {
-		// The read index requires a leader. hold waits for an election.
+		// The read index requires a leader. AtLeader waits for an election.
 		err := e.server.cluster.AtLeader(ctx, func(raft.ID, raft.Term) *fault.Error { return e.waitFresh(ctx) })
 		if err != nil {
 			return err
@@ -65,7 +65,7 @@ func (e *execution) read(ctx context.Context, sql string, args []byte) *fault.Er
 	}
 	defer e.out.begin(ctx, e.server.readerTimeout)()
 	return e.runQuery(ctx, func() (engine.QueryDone, error) {
-		if e.level == sqlpb.Level_LEVEL_LINEARIZABLE { // other short reads have tried session.quick
+		if e.level == sqlpb.Level_LEVEL_LINEARIZABLE { // other short reads have tried Session.quick
 			if done, err := e.server.engine.Quick(e.sessionValues(), sql, args, &e.out); !errors.Is(err, engine.ErrLingers) {
 				return done, err
 			}

@@ -81,7 +81,8 @@ func (s *Session) startRequest(ctx context.Context, r request) (*request, *fault
 	if s.running() && !followsBegin {
 		return nil, fault.Protocol("request %d arrived while request %d runs: a session runs one at a time", r.id, s.accepted[0].id)
 	}
-	if r.arrived = time.Now(); r.timeoutMs == 0 {
+	r.arrived = time.Now()
+	if r.timeoutMs == 0 {
 		r.ctx, r.cancel = context.WithCancel(ctx)
 	} else {
 		r.ctx, r.cancel = context.WithTimeout(ctx, time.Duration(r.timeoutMs)*time.Millisecond)
@@ -117,7 +118,7 @@ func (s *Session) runRequest(r *request) *sqlpb.ServerFrame {
 	return last
 }
 
-// EndRequest ends the first of the accepted requests.
+// endRequest ends the first of the accepted requests.
 func (s *Session) endRequest(r *request) {
 	r.cancel()
 	s.limits.Free(r.frameBytes + s.heldBytes)

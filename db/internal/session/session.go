@@ -261,7 +261,7 @@ func (s *Session) Describe() string {
 	return fmt.Sprintf("session %s of %s", shownID(s.id), s.describeClient())
 }
 
-// AtLeader is Node.hold for a request of the session. It returns an error immediately if the request was relayed and this
+// AtLeader is Cluster.AtLeader for a request of the session. It returns an error immediately if the request was relayed and this
 // node is not the leader. The relaying node then holds the request, and may learn of the new leader earlier.
 func (s *Session) AtLeader(ctx context.Context, attempt func(leader raft.ID, term raft.Term) *fault.Error) *fault.Error {
 	if !s.Relayed {

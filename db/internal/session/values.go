@@ -7,7 +7,8 @@ import (
 
 // setValues stores the session values of an error from the leader. It has none if the request has not changed them.
 func (e *execution) setValues(changed *sqlpb.SessionValues) {
-	if e.values = nil; changed != nil {
+	e.values = nil
+	if changed != nil {
 		values := e.server.engine.DecodeSessionValues(changed)
 		e.values = &values
 	}

@@ -27,6 +27,7 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	return failed == nil
 }
 
+// IsClosed reports whether c is closed, without waiting.
 func IsClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:

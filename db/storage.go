@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"path/filepath"
 	"time"
 
@@ -144,25 +145,23 @@ func (n *Node) repairLog() error {
 	return nil
 }
 
-// createLog creates the log of a new node. first is its first record, or nil.
-func (n *Node) createLog(cluster identity.Cluster, node raft.ID, first *raft.Write) error {
-	log, err := wal.Create(n.walOptions(cluster, node))
-	if err != nil {
-		return fmt.Errorf("creating the log: %w", err)
-	}
-	if first != nil {
-		if err := log.Append(first); err != nil {
-			return errors.Join(fmt.Errorf("writing the first entries: %w", err), log.Close())
-		}
-	}
-	if err := log.Close(); err != nil {
-		return fmt.Errorf("closing the log: %w", err)
-	}
-	return nil
-}
-
 // A Healer connects the replica, which determines who needs a snapshot, with the transport, which transfers it, and
 // package snapshot, which defines its content.
 
 // snapshotDir is the name of the directory for incoming snapshots and temporary copies.
 const snapshotDir = "snapshots"
+
+// logError explains why the log cannot be opened. A node without its log must not run with its old ID: it no longer
+// knows which entries it acknowledged and how it voted, and the other nodes rely on both.
+func (n *Node) logError(err error) error {
+	if errors.Is(err, wal.ErrNoLog) {
+		return fmt.Errorf("%s belongs to node %d, but its log is missing (%w): a node without its log must not vote with its old ID; restore wal/, or remove the node from the cluster (`rsqld remove %d`) and join as a new one with an empty --data",
+			n.dir.Path, n.self.Node, err, n.self.Node)
+	}
+	return fmt.Errorf("opening the log: %w", err)
+}
+
+func (n *Node) walOptions(cluster identity.Cluster, node raft.ID) wal.Options {
+	return wal.Options{Files: n.measured.TimeSyncs(n.config.LogFiles), Dir: n.dir.File("wal"), Cluster: cluster, Node: node, Seed: rand.Uint64(),
+		SegmentSize: n.config.LogSegmentBytes}
+}

@@ -1,0 +1,41 @@
+package db
+
+import (
+	"context"
+	"fmt"
+	"net"
+
+	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/raft"
+)
+
+// HTTPListener returns a listener for the connections of HTTP clients to the node's address, where the node itself serves
+// the sessions of its protocol. The previous listener does not accept connections anymore.
+func (n *Node) HTTPListener() net.Listener { return n.endpoint.Others() }
+
+// SetHTTPAddress sets the URL at which other members reach the HTTP server of this node, without a path.
+func (n *Node) SetHTTPAddress(url string) { n.report.SetHTTPAddress(url) }
+
+// HTTPAddress asks another member for its HTTPAddress.
+func (n *Node) HTTPAddress(ctx context.Context, id raft.ID) (string, error) {
+	rows, failed := n.cluster.Ask(ctx, id, "http")
+	if failed != nil {
+		return "", fmt.Errorf("asking node %d for its HTTP address: %w", id, failed)
+	}
+	if url, _ := cluster.OnlyValue[string](rows); url != "" {
+		return url, nil
+	}
+	return "", fmt.Errorf("node %d serves no HTTP for other machines", id)
+}
+
+// HoldMemory takes memory for requests and answers of another protocol until FreeMemory. If a user or the whole node exceeds
+// its limit, it waits, and finally returns an error. client identifies the user.
+func (n *Node) HoldMemory(ctx context.Context, client string, bytes int) error {
+	return n.endpoint.HoldText(ctx, client, bytes)
+}
+
+// FreeMemory releases memory that HoldMemory has taken.
+func (n *Node) FreeMemory(client string, bytes int) { n.endpoint.FreeText(client, bytes) }
+
+// MaxStatements returns the maximum number of statements of a request, so that other protocols can apply it before they decode one.
+func (n *Node) MaxStatements() int { return n.config.MaxStatements }
