@@ -88,7 +88,7 @@ func (n *Node) assemble() {
 // assembleView creates the parts that observe the disks and the cluster.
 func (n *Node) assembleView() {
 	n.disk = disk.New(disk.Config{
-		Endpoint: n.endpoint, Engine: n.engine, Life: n.life, Log: n.log, Replica: n.replica, Self: n.self,
+		Endpoint: n.endpoint, Engine: n.engine, Log: n.log, Replica: n.replica, Self: n.self,
 		Space: n.space, UpdateFitness: n.updateFitness, Volume: n.volume, DiskReserve: n.config.DiskReserve,
 	})
 	n.cluster = cluster.New(cluster.Config{

@@ -1,12 +1,12 @@
 package disk
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/transport"
@@ -17,7 +17,6 @@ import (
 type Config struct {
 	Endpoint      *transport.Endpoint
 	Engine        *engine.Engine
-	Life          *task.Lifetime
 	Log           *slog.Logger
 	Replica       *replica.Replica
 	Self          datadir.Node
@@ -33,7 +32,6 @@ type Config struct {
 type Monitor struct {
 	endpoint      *transport.Endpoint
 	engine        *engine.Engine
-	life          *task.Lifetime
 	log           *slog.Logger
 	replica       *replica.Replica
 	self          datadir.Node
@@ -47,7 +45,7 @@ type Monitor struct {
 // New returns a Monitor. It starts no goroutine.
 func New(c Config) *Monitor {
 	return &Monitor{
-		endpoint: c.Endpoint, engine: c.Engine, life: c.Life, log: c.Log, replica: c.Replica, self: c.Self,
+		endpoint: c.Endpoint, engine: c.Engine, log: c.Log, replica: c.Replica, self: c.Self,
 		space: c.Space, updateFitness: c.UpdateFitness, volume: c.Volume, diskReserve: c.DiskReserve,
 	}
 }
@@ -94,7 +92,7 @@ func (m *Monitor) Check() wire.Space {
 		if s.level == enoughSpace {
 			severity = slog.LevelInfo
 		}
-		m.log.Log(m.life.Context(), severity, levelMessages[s.level], "node", m.self.Node, "free", now.Free, "reserve", now.Reserve)
+		m.log.Log(context.Background(), severity, levelMessages[s.level], "node", m.self.Node, "free", now.Free, "reserve", now.Reserve)
 		m.updateFitness()
 	}
 	return now
