@@ -163,10 +163,13 @@ fuzz: ## Run every fuzz target for TIME (10s) each
 		out=$$($(GO) test ./$$(dirname $$file) -run '^$$' -fuzz "^$$name\$$" -fuzztime $(or $(TIME),10s) -fuzzminimizetime 10x 2>&1) || \
 			{ echo "$$out" | tail -20; echo "FAIL $$name in $$file"; exit 1; }; count=$$((count+1)); done; done; echo "fuzz targets=$$count failures=0"
 
-proto: ## Regenerate the protobuf code (needs protoc; installs the Go plugin)
+proto: ## Regenerate the protobuf code (needs protoc; installs the Go plugins)
 	@$(GO) install google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
+	@$(GO) install github.com/planetscale/vtprotobuf/cmd/protoc-gen-go-vtproto@v0.6.0
 	@PATH="$$($(GO) env GOPATH)/bin:$$PATH" protoc --go_out=. --go_opt=module=$(MODULE) \
 		transport/wire/statement.proto transport/wire/sql.proto transport/wire/peer.proto transport/wire/join.proto db/command/command.proto db/archive/archive.proto
+	@PATH="$$($(GO) env GOPATH)/bin:$$PATH" protoc --go-vtproto_out=. --go-vtproto_opt=module=$(MODULE),features=marshal+unmarshal+size \
+		transport/wire/statement.proto transport/wire/sql.proto transport/wire/peer.proto db/command/command.proto
 
 # PROGRAM is the directory of the main package of releases.
 PROGRAM ?= deploy/program

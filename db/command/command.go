@@ -3,11 +3,12 @@ package command
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/transport/wire/field"
 )
 
 // The formats of commands that this program writes and executes.
@@ -64,24 +65,6 @@ func Encode(c *commandpb.Command) ([]byte, error) {
 	return data, nil
 }
 
-// marshal encodes a command. It encodes an ordinary script without the reflection of package proto, with the same result.
-func marshal(c *commandpb.Command) ([]byte, error) {
-	if script := c.GetScript(); script != nil && c.Budget == nil {
-		const commandBytes, statementBytes = 80, 12 // the usual size of everything but texts and arguments
-		size := commandBytes
-		for _, s := range script.Statements {
-			size += statementBytes + len(s.GetSql()) + len(s.GetArgs())
-		}
-		w := field.Writer{Data: make([]byte, 0, size)}.Varints(1, uint64(c.Version), uint64(c.Time)).Fixed64(3, c.Seed)
-		w = w.Bytes(4, c.Session).Varints(5, c.Seq, uint64(c.Part)).Fixed64(7, c.Digest).SessionValues(8, c.SessionValues)
-		from := len(w.Data)
-		if w = w.Statements(1, script.Statements).Unknown(script).Enclose(10, from).Unknown(c); !w.Invalid {
-			return w.Data, nil
-		}
-	}
-	return proto.MarshalOptions{Deterministic: true}.Marshal(c)
-}
-
 // Decode returns the command in data, and keeps no reference to data. Every error is a *VersionError or wraps
 // ErrMalformed or ErrTooLarge.
 func Decode(data []byte) (*commandpb.Command, error) {
@@ -89,11 +72,39 @@ func Decode(data []byte) (*commandpb.Command, error) {
 		return nil, fmt.Errorf("decoding a command: %w", tooLarge("bytes", len(data), MaxBytes))
 	}
 	c := new(commandpb.Command)
-	if err := proto.Unmarshal(data, c); err != nil {
+	if err := unmarshal(data, c); err != nil {
 		return nil, fmt.Errorf("decoding a command: %w: %w", ErrMalformed, err)
 	}
 	if err := check(c); err != nil {
 		return nil, fmt.Errorf("decoding a command: %w", err)
 	}
 	return c, nil
+}
+
+// marshal encodes a script with the code of vtprotobuf, which needs no reflection, and other commands with package proto.
+func marshal(c *commandpb.Command) ([]byte, error) {
+	if isValidScript(c) {
+		return c.MarshalVT()
+	}
+	return proto.MarshalOptions{Deterministic: true}.Marshal(c)
+}
+
+// unmarshal is the inverse of marshal. Other commands than scripts are decoded twice, unless they are large.
+func unmarshal(data []byte, c *commandpb.Command) error {
+	const large = 16 << 10
+	if len(data) < large && c.UnmarshalVT(data) == nil && isValidScript(c) {
+		return nil
+	}
+	return proto.Unmarshal(data, c)
+}
+
+// isValidScript reports whether c is a script whose strings are UTF-8. The code of vtprotobuf does not check them.
+func isValidScript(c *commandpb.Command) bool {
+	invalid := func(s string) bool { return !utf8.ValidString(s) }
+	for _, s := range c.GetScript().GetStatements() {
+		if invalid(s.GetSql()) || slices.ContainsFunc(s.GetNames(), invalid) {
+			return false
+		}
+	}
+	return c.GetScript() != nil
 }

@@ -208,24 +208,15 @@ func TestEncodingIsDeterministic(t *testing.T) {
 	}
 }
 
-// TestEncodeScript proves that Encode encodes scripts like package proto, whichever fields they have.
-func TestEncodeScript(t *testing.T) {
-	full := insert("insert into t values(1)")
-	full.Session, full.Seq, full.Part, full.Digest, full.SessionValues = make([]byte, 16), 1, 2, 3, new(sqlpb.SessionValues)
-	heavy := proto.CloneOf(full)
-	heavy.Budget = &commandpb.Budget{Steps: 1}
-	fields := heavy.ProtoReflect().Descriptor().Fields()
-	for i := range fields.Len() {
-		if f := fields.Get(i); f.ContainingOneof() == nil && !heavy.ProtoReflect().Has(f) {
-			t.Errorf("the test does not set the field %s", f.Name())
-		}
+// TestDecodeRefusesText proves that SQL which is not UTF-8 is not decoded.
+func TestDecodeRefusesText(t *testing.T) {
+	script := &commandpb.Script{Statements: []*sqlpb.Statement{{Sql: "select '?'"}}}
+	data, err := command.Encode(&commandpb.Command{Version: 1, Body: &commandpb.Command_Script{Script: script}})
+	if err != nil {
+		t.Fatal(err)
 	}
-	newer := proto.CloneOf(full)
-	for _, m := range []proto.Message{newer, newer.SessionValues, newer.GetScript(), newer.GetScript().Statements[0]} {
-		m.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, 99, protowire.VarintType), 1))
-	}
-	for _, c := range append(inserts(), full, heavy, newer) {
-		encodeBoth(t, c)
+	if _, err := command.Decode(bytes.Replace(data, []byte("?"), []byte("\xff"), 1)); !errors.Is(err, command.ErrMalformed) {
+		t.Errorf("Decode returns %v", err)
 	}
 }
 

@@ -17,9 +17,6 @@
 // *VersionError: the node must stop before that entry, because a partial execution would diverge. Unknown fields of a
 // known version are ignored.
 //
-// A [Decoder] has the same results as Decode and needs no allocation for nearly every command. The engine uses one for
-// the log.
-//
 // # Limits
 //
 // The package does not execute, classify or order commands. The engine does.

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/changes"
-	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
@@ -96,11 +95,10 @@ type Engine struct {
 	// generation is the current generation. Restore replaces it.
 	generation atomic.Pointer[generation]
 
-	// applying is held by Apply, Base and Close. It guards writer, decoded, commands and writes to history.
+	// applying is held by Apply, Base and Close. It guards writer, decoded and writes to history.
 	applying sync.Mutex
-	// decoded contains the entries of the running Apply, and commands their decoded data. The memory is reused.
-	decoded  []decodedEntry
-	commands command.Decoder
+	// decoded contains the entries of the running Apply. The memory is reused.
+	decoded []decodedEntry
 	// writer is nil after an error of the environment and after Close. Apply and Base open it again.
 	writer *writer
 	// panicErr is the error of a panic in Apply, or nil. It is guarded by applying.

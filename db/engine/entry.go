@@ -29,7 +29,7 @@ func (e *Engine) decodeEntries(applied raft.Index, entries []raft.Entry) ([]deco
 		if want := applied + 1 + raft.Index(i); entry.ID.Index != want {
 			return decoded, fmt.Errorf("entry %v cannot be applied: the next index is %d", entry.ID, want)
 		}
-		d, err := decodeEntry(&e.commands, entry)
+		d, err := decodeEntry(entry)
 		if err != nil {
 			return decoded, fmt.Errorf("entry %v cannot be applied and nothing after it: %w", entry.ID, err)
 		}
@@ -40,21 +40,20 @@ func (e *Engine) decodeEntries(applied raft.Index, entries []raft.Entry) ([]deco
 
 // releaseEntries makes the memory of the decoded entries available for the next ones.
 func (e *Engine) releaseEntries() {
-	e.commands.Reset()
 	clear(e.decoded)
 	if cap(e.decoded) > maxKeptEntries {
 		e.decoded = nil
 	}
 }
 
-func decodeEntry(commands *command.Decoder, entry raft.Entry) (d decodedEntry, err error) {
+func decodeEntry(entry raft.Entry) (d decodedEntry, err error) {
 	d.Entry = entry
 	switch entry.Kind {
 	case raft.EntryNoop:
 	case raft.EntryConfiguration:
 		d.configuration, err = raft.DecodeConfiguration(entry.Data)
 	case raft.EntryCommand:
-		d.command, err = commands.Decode(entry.Data)
+		d.command, err = command.Decode(entry.Data)
 	default:
 		err = fmt.Errorf("this program does not know the kind %v: upgrade this node", entry.Kind)
 	}

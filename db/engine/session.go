@@ -7,13 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
-	"github.com/rsqld/rsqld/transport/wire/field"
 )
 
 // A write is executed once, even if the client sends it several times. An entry contains the ID of its session, the
@@ -297,24 +295,16 @@ type RecalledError struct {
 
 func (e *RecalledError) Error() string { return e.Message }
 
-// appendResult appends the encoding of a StoredResult. It encodes the usual result, which has neither rows nor an error, without
-// the reflection of package proto. The data are the same.
+// appendResult appends the encoding of a StoredResult, which is the same on all nodes.
 func appendResult(dst []byte, r *Result) ([]byte, error) {
-	hasRows := func(s StatementResult) bool {
-		return len(s.Columns) > 0 || len(s.Rows) > 0 || s.RowCount > 0 || s.RowsDropped
+	stored := encodeResult(r)
+	if slices.ContainsFunc(r.Statements, func(s StatementResult) bool { return len(s.Columns) > 0 }) {
+		return proto.MarshalOptions{Deterministic: true}.MarshalAppend(dst, stored) // it checks that the names are UTF-8
 	}
-	if r.Err != nil || slices.ContainsFunc(r.Statements, hasRows) {
-		return proto.MarshalOptions{Deterministic: true}.MarshalAppend(dst, encodeResult(r))
-	}
-	w := field.Writer{Data: dst}
-	for _, s := range r.Statements {
-		from := len(w.Data)
-		w = w.Varints(1, protowire.EncodeZigZag(s.RowsAffected), protowire.EncodeZigZag(s.LastInsertID)).Enclose(1, from)
-	}
-	if r.Session != nil {
-		w = w.SessionValues(8, r.Session.Message())
-	}
-	return w.Data, nil
+	size := stored.SizeVT()
+	dst = slices.Grow(dst, size)[:len(dst)+size]
+	_, err := stored.MarshalToSizedBufferVT(dst[len(dst)-size:])
+	return dst, err
 }
 
 func encodeResult(r *Result) *commandpb.StoredResult {

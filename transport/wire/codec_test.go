@@ -11,11 +11,10 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/rsqld/rsqld/transport/wire/field"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// frequent returns the frames that codec.go handles, with extreme values.
+// frequent returns the frames that the generated code handles, with extreme values.
 func frequent() []proto.Message {
 	var messages []proto.Message
 	for _, args := range [][]byte{nil, {}, {0}, make([]byte, 300)} {
@@ -85,6 +84,14 @@ func encoded(t *testing.T, m proto.Message) []byte {
 func decodeBoth(t *testing.T, data []byte, a, b proto.Message) {
 	t.Helper()
 	got, want := Unmarshal(data, a), proto.Unmarshal(data, b)
+	if got == nil && want != nil {
+		// The generated code ignores the bits of a number beyond 64. Nothing malformed remains in the message.
+		again := encoded(t, a)
+		if len(again) != len(data) || proto.Unmarshal(again, b) != nil {
+			t.Fatalf("%x is decoded as %v, and package proto says %v", data, a, want)
+		}
+		return
+	}
 	if (got == nil) != (want == nil) || got != nil && got.Error() != want.Error() {
 		t.Fatalf("%x: Unmarshal says %v, package proto %v", data, got, want)
 	}
@@ -177,6 +184,34 @@ func TestCodecEveryField(t *testing.T) {
 	}
 }
 
+// TestCodecChecksEveryText proves that no string of a frame escapes the check of UTF-8, in either direction.
+func TestCodecChecksEveryText(t *testing.T) {
+	for _, whole := range []proto.Message{new(sqlpb.ClientFrame), new(sqlpb.ServerFrame)} {
+		texts := 0
+		eachField(whole.ProtoReflect(), func() {
+			data := bytes.ReplaceAll(encoded(t, whole), []byte("x"), []byte("\xff"))
+			invalid := whole.ProtoReflect().New().Interface()
+			if proto.Unmarshal(data, invalid) == nil {
+				return
+			}
+			texts++
+			if Unmarshal(data, invalid) == nil {
+				t.Errorf("%q is decoded", data)
+			}
+			proto.Reset(invalid)
+			if invalid.(generated).UnmarshalVT(data) != nil {
+				return // the changed byte was not part of a string
+			}
+			if _, err := Marshal(nil, invalid); err == nil {
+				t.Errorf("%q is encoded", data)
+			}
+		})
+		if texts < 3 {
+			t.Errorf("a %s has only %d strings", name(whole), texts)
+		}
+	}
+}
+
 // eachField calls visit with each field of m set in turn.
 func eachField(m protoreflect.Message, visit func()) {
 	fields := m.Descriptor().Fields()
@@ -187,8 +222,11 @@ func eachField(m protoreflect.Message, visit func()) {
 			eachField(list.AppendMutable().Message(), visit)
 		case f.Message() != nil:
 			eachField(m.Mutable(f).Message(), visit)
-		case f.IsList():
+		case f.IsList() && f.Kind() == protoreflect.BytesKind:
+			m.Mutable(f).List().Append(protoreflect.ValueOfBytes([]byte("x")))
+		case f.IsList() && f.Kind() == protoreflect.StringKind:
 			m.Mutable(f).List().Append(protoreflect.ValueOfString("x"))
+		case f.IsList(): // of numbers
 		case f.Enum() != nil:
 			m.Set(f, protoreflect.ValueOfEnum(1))
 		default:
@@ -197,39 +235,12 @@ func eachField(m protoreflect.Message, visit func()) {
 				protoreflect.BytesKind: protoreflect.ValueOfBytes([]byte("x")), protoreflect.DoubleKind: protoreflect.ValueOfFloat64(1),
 				protoreflect.Int64Kind: protoreflect.ValueOfInt64(1), protoreflect.Sint64Kind: protoreflect.ValueOfInt64(1),
 				protoreflect.Uint64Kind: protoreflect.ValueOfUint64(1), protoreflect.Uint32Kind: protoreflect.ValueOfUint32(1),
+				protoreflect.Int32Kind: protoreflect.ValueOfInt32(1), protoreflect.Sint32Kind: protoreflect.ValueOfInt32(1),
+				protoreflect.Fixed64Kind: protoreflect.ValueOfUint64(1),
 			}[f.Kind()])
 		}
 		visit()
 		m.Clear(fields.Get(i))
-	}
-}
-
-// TestCodecKnows proves that codec.go handles the frequent frames itself.
-func TestCodecKnows(t *testing.T) {
-	for _, m := range frequent() {
-		switch m := m.(type) {
-		case *sqlpb.ClientFrame:
-			x := m.GetExecute()
-			if x == nil || len(x.Statements) > 0 && x.Statements[0] == nil || len(x.Statements) > 1 { // with a named argument
-				continue
-			}
-			if !readClientFrame(encoded(t, m), new(sqlpb.ClientFrame)) {
-				t.Errorf("reading %v is left to package proto", m)
-			}
-			if _, ok := writeFrequent(field.Writer{}, m); !ok {
-				t.Errorf("writing %v is left to package proto", m)
-			}
-		case *sqlpb.ServerFrame:
-			if m.GetColumns() == nil && m.GetRows() == nil && m.GetDone() == nil {
-				continue
-			}
-			if !readServerFrame(encoded(t, m), new(sqlpb.ServerFrame)) {
-				t.Errorf("reading %v is left to package proto", m)
-			}
-			if _, ok := writeFrequent(field.Writer{}, m); !ok {
-				t.Errorf("writing %v is left to package proto", m)
-			}
-		}
 	}
 }
 

@@ -1,7 +1,7 @@
 // Package wire encodes and decodes the messages between nodes and clients. It is internal to rsqld.
 //
 // The .proto files in this directory define and document the messages. The generated code is in sqlpb (sessions),
-// peerpb (members) and joinpb (joins). This package adds:
+// peerpb (members) and joinpb (joins). Frequent messages use the code of vtprotobuf (codec.go). This package adds:
 //
 //   - frames: a message on a stream consists of a uvarint length and that many bytes of protobuf ([AppendFrame],
 //     [ReadFrame], [ReadFrameBytes]). Each kind of message has a maximum size ([Limit]).

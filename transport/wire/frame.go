@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/rsqld/rsqld/transport/wire/field"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -54,8 +53,10 @@ func Limit(m proto.Message) int {
 // is unchanged.
 func AppendFrame(dst []byte, m proto.Message) ([]byte, error) {
 	limit := Limit(m)
-	if w, ok := writeFrequent(field.Writer{Data: dst}, m); ok && !w.Invalid && len(w.Data)-len(dst) <= limit {
-		return w.Frame(len(dst)).Data, nil
+	if g, is := m.(generated); is && isFrequent(m) {
+		if size := g.SizeVT(); size <= limit {
+			return appendGenerated(binary.AppendUvarint(dst, uint64(size)), g, size)
+		}
 	}
 	size := proto.Size(m)
 	if size > limit {

@@ -166,18 +166,14 @@ func badMessages() map[string]struct {
 	}
 }
 
-// TestPeerSchema proves that the encoding is that of peer.proto in both directions, and that unknown fields are skipped.
-func TestPeerSchema(t *testing.T) {
+// TestPeerSkipsUnknownFields proves that the fields of a newer version do not change a message.
+func TestPeerSkipsUnknownFields(t *testing.T) {
 	unknown := protowire.AppendBytes(protowire.AppendTag(nil, 30, protowire.BytesType), []byte("of a newer version"))
 	unknown = protowire.AppendFixed32(protowire.AppendTag(unknown, 31, protowire.Fixed32Type), 7)
 	r := rand.New(rand.NewPCG(7, 8))
 	for range 5000 {
 		want := PeerEnvelope{[16]byte{1, 2}, 1 + r.Uint64()>>1, int64(r.Uint64()), randomMessage(r)}
-		encoded, err := EncodePeer(nil, want.Cluster, want.Incarnation, want.Clock, want.Message)
-		p := new(peerpb.PeerMessage)
-		if err := errors.Join(err, proto.Unmarshal(encoded, p)); err != nil || !proto.Equal(p, generated(want)) {
-			t.Fatalf("%+v is encoded as %v: %v", want, p, err)
-		}
+		p := packPeer(want)
 		if body := p.ProtoReflect().WhichOneof(p.ProtoReflect().Descriptor().Oneofs().Get(0)); body != nil && r.IntN(2) == 0 {
 			p.ProtoReflect().SetUnknown(unknown)
 			p.ProtoReflect().Mutable(body).Message().SetUnknown(unknown)
@@ -186,60 +182,6 @@ func TestPeerSchema(t *testing.T) {
 			t.Fatalf("%v is decoded as %+v: %v", p, got, err)
 		}
 	}
-}
-
-// generated converts a message to the type that is generated from peer.proto.
-func generated(envelope PeerEnvelope) *peerpb.PeerMessage {
-	m, e := envelope.Message, envelope.Message.Header()
-	p := &peerpb.PeerMessage{Cluster: envelope.Cluster[:], From: uint64(e.From), To: uint64(e.To), Incarnation: envelope.Incarnation,
-		Term: uint64(e.Term), Clock: uint64(envelope.Clock)}
-	switch m := m.(type) {
-	case raft.Append:
-		p.Body = &peerpb.PeerMessage_Append{Append: &peerpb.Append{
-			Prev: packID(m.Prev), Entries: packEntries(m.Entries), Commit: uint64(m.Commit), Round: m.Round,
-			ElectionTicks: uint32(m.ElectionTicks)}}
-	case raft.AppendAck:
-		p.Body = &peerpb.PeerMessage_AppendAck{AppendAck: &peerpb.AppendAck{
-			Match: uint64(m.Match), Rejected: m.Rejected, Prev: uint64(m.Prev), Hint: packID(m.Hint), Round: m.Round,
-			Lost: m.Lost, Diverged: m.Diverged, Expecting: m.Expecting}}
-	case raft.Heartbeat:
-		p.Body = &peerpb.PeerMessage_Heartbeat{Heartbeat: &peerpb.Heartbeat{
-			Match: packID(m.Match), Commit: packID(m.Commit), Round: m.Round, Silent: m.Silent,
-			ElectionTicks: uint32(m.ElectionTicks)}}
-	case raft.HeartbeatAck:
-		p.Body = &peerpb.PeerMessage_HeartbeatAck{HeartbeatAck: &peerpb.HeartbeatAck{Round: m.Round}}
-	case raft.Vote:
-		p.Body = &peerpb.PeerMessage_Vote{Vote: &peerpb.Vote{Last: packID(m.Last), Pre: m.Pre, Transfer: m.Transfer,
-			ElectionTicks: uint32(m.ElectionTicks)}}
-	case raft.VoteAck:
-		p.Body = &peerpb.PeerMessage_VoteAck{VoteAck: &peerpb.VoteAck{Pre: m.Pre, Granted: m.Granted}}
-	case raft.TimeoutNow:
-		p.Body = &peerpb.PeerMessage_TimeoutNow{TimeoutNow: &peerpb.TimeoutNow{Last: packID(m.Last), Commit: uint64(m.Commit)}}
-	case raft.ReadIndex:
-		p.Body = &peerpb.PeerMessage_ReadIndex{ReadIndex: &peerpb.ReadIndex{Seq: m.Seq}}
-	case raft.ReadIndexAck:
-		p.Body = &peerpb.PeerMessage_ReadIndexAck{ReadIndexAck: &peerpb.ReadIndexAck{
-			Seq: m.Seq, Index: uint64(m.Index), Rejected: m.Rejected}}
-	case raft.Removed:
-		p.Body = &peerpb.PeerMessage_Removed{Removed: &peerpb.Removed{Index: uint64(m.Index)}}
-	case Clock:
-		p.Age, p.Space = uint64(m.Age), &peerpb.Space{Free: m.Space.Free, Reserve: m.Space.Reserve, Room: m.Space.Room, Applied: m.Space.Applied}
-	}
-	return p
-}
-
-func packID(id raft.EntryID) *peerpb.EntryID {
-	if id == (raft.EntryID{}) {
-		return nil
-	}
-	return &peerpb.EntryID{Term: uint64(id.Term), Index: uint64(id.Index)}
-}
-
-func packEntries(entries []raft.Entry) (packed []*peerpb.Entry) {
-	for _, entry := range entries {
-		packed = append(packed, &peerpb.Entry{Term: uint64(entry.ID.Term), Kind: uint32(entry.Kind), Data: entry.Data})
-	}
-	return packed
 }
 
 // TestPeerRefuses proves that a message that violates an invariant can be neither encoded nor decoded.
@@ -251,7 +193,7 @@ func TestPeerRefuses(t *testing.T) {
 		if bad.m == nil {
 			continue
 		}
-		p := generated(PeerEnvelope{Incarnation: 1, Message: bad.m})
+		p := packPeer(PeerEnvelope{Incarnation: 1, Message: bad.m})
 		if _, err := decode(t, p); !errors.Is(err, ErrPeerMessage) || !strings.Contains(err.Error(), bad.want) {
 			t.Errorf("%s: decoding: %v, want %q", name, err, bad.want)
 		}

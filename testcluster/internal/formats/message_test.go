@@ -89,6 +89,7 @@ func (s messageSample) checkDecoded(t *testing.T, got proto.Message, err error) 
 }
 
 func TestCommands(t *testing.T) {
+	//lint:ignore SA1019 the released name must keep working
 	var decoder command.Decoder
 	for version := uint32(command.FirstVersion); version <= command.Version; version++ {
 		for _, sample := range messageSamples(t, fmt.Sprint("commands-", version)) {

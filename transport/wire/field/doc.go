@@ -1,5 +1,4 @@
-// Package field encodes and decodes protobuf messages that are so frequent that the reflection of package proto would be
-// too slow. It is internal to rsqld.
+// Package field encodes and decodes protobuf messages field by field. It is internal to rsqld.
 //
 // A [Reader] decodes the fields of one message in ascending order of their numbers, as package proto encodes them: each
 // field at most once, and no unknown fields. Its users handle one fixed form and pass all other messages to package
@@ -10,4 +9,6 @@
 // a oneof, then unknown fields.
 //
 // Source: protobuf.dev/programming-guides/encoding.
+//
+// Deprecated: use the generated messages with package proto.
 package field
