@@ -263,42 +263,52 @@ func (e *Engine) Apply(entries []raft.Entry) (results []raft.Result, err error) 
 		if len(results) > 0 && expired() {
 			return results, nil
 		}
-		if err := e.checkVersion(&decoded[len(results)]); err != nil {
-			return results, fmt.Errorf("entry %v cannot be applied: %w", decoded[len(results)].ID, err)
-		}
-		before := e.committed.Load().upload
-		if first := decoded[len(results)]; before.Whole() && first.restores() == before.First {
-			r, err := e.restore(first)
-			if err != nil {
-				return results, err
-			}
-			results = append(results, r)
-			continue
-		}
-		e.checkpointer.beforeBatch(e.writer)
-		e.guardSpace()
-		b, err := e.writer.applyBatch(e.executable(decoded[len(results):]), expired)
+		applied, err := e.applyNext(decoded[len(results):], expired)
+		results = append(results, applied...)
 		if err != nil {
-			e.abandon()
 			return results, err
 		}
-		results = append(results, b.results...) // they are committed, also if an error follows
-		if err := b.settle(); err != nil {
-			e.abandon()
-			return results, err
-		}
-		e.beginVerification(b.writer) // before Applied includes its entry
-		e.publish(&b.writer.state, b.chain)
-		if err := e.removeDropped(before); err != nil {
-			e.abandon()
-			return results, err
-		}
-		if err := e.followVersion(); err != nil {
-			return results, err
-		}
-		e.checkpointer.afterBatch(e.writer)
 	}
 	return results, stop
+}
+
+// applyNext applies a restore or a batch at the beginning of entries. Its results are committed, also if it returns an error.
+// The caller must hold e.applying.
+func (e *Engine) applyNext(entries []decodedEntry, expired func() bool) ([]raft.Result, error) {
+	first := &entries[0]
+	if err := e.checkVersion(first); err != nil {
+		return nil, fmt.Errorf("entry %v cannot be applied: %w", first.ID, err)
+	}
+	before := e.committed.Load().upload
+	if before.Whole() && first.restores() == before.First {
+		r, err := e.restore(*first)
+		if err != nil {
+			return nil, err
+		}
+		return []raft.Result{r}, nil
+	}
+	e.checkpointer.beforeBatch(e.writer)
+	e.guardSpace()
+	b, err := e.writer.applyBatch(e.executable(entries), expired)
+	if err != nil {
+		e.abandon()
+		return nil, err
+	}
+	if err := b.settle(); err != nil {
+		e.abandon()
+		return b.results, err
+	}
+	e.beginVerification(b.writer) // before Applied includes its entry
+	e.publish(&b.writer.state, b.chain)
+	if err := e.removeDropped(before); err != nil {
+		e.abandon()
+		return b.results, err
+	}
+	if err := e.followVersion(); err != nil {
+		return b.results, err
+	}
+	e.checkpointer.afterBatch(e.writer)
+	return b.results, nil
 }
 
 // panicked handles a panic in Apply. The engine applies no more entries, because this one would panic again.
