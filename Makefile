@@ -15,7 +15,7 @@ export CGO_ENABLED = 0
 show = awk '/$(1)/; /^ok/ {passed=1} /^ *(--- )?FAIL/ {failed=1} END {exit failed || !passed}'
 
 .DEFAULT_GOAL := help
-.PHONY: help build install package run test verify quick fmt vet lint unit cross race figures bench compare archive changes soak suites clients pocketbase conformance monitoring terminal mutants sim oracle crash equal garbage fuzz proto test-page pictures release packages program upgrade clean
+.PHONY: help build install package run test verify tidy quick fmt vet lint unit cross race figures bench compare archive changes soak suites clients pocketbase conformance monitoring terminal mutants sim oracle crash equal garbage fuzz proto test-page pictures release packages program upgrade clean
 
 help: ## List the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -41,6 +41,9 @@ quick: lint ## Run the static checks and the short tests, in less than a minute
 # One package at a time, because each one starts clusters or compilers.
 verify: ## Test the promises to earlier releases with their programs, and check all modules and build tags (needs the full git history)
 	@$(GO) test -tags verify -p 1 -timeout 60m -count=1 $$(git grep -l --untracked '^//go:build verify' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
+
+tidy: ## Run go mod tidy in every module
+	@for file in $$(git ls-files '*go.mod'); do $(GO) -C $$(dirname $$file) mod tidy || exit 1; done
 
 lint: fmt vet ## Check the format, and run vet and staticcheck
 	@$(GO) run $(STATICCHECK) $(PACKAGES)

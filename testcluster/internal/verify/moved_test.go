@@ -23,6 +23,12 @@ var movedType = regexp.MustCompile(`^- \.(/\S+)\.(\w+): changed from (\w+) to \S
 
 // checkMoved reports whether a line of apidiff is about a moved type, and then compares its members with those in a release.
 func checkMoved(t *testing.T, source, line string) bool {
+	// A signature with a moved type is reported with the same text twice. The type has a line of its own.
+	if _, change, found := strings.Cut(strings.TrimSpace(line), ": changed from "); found {
+		if from, to, _ := strings.Cut(change, " to "); from == to {
+			return true
+		}
+	}
 	match := movedType.FindStringSubmatch(strings.TrimSpace(line))
 	if match == nil || match[2] != match[3] {
 		return false

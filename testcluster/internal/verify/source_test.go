@@ -43,7 +43,7 @@ func files(t *testing.T, pattern string) []string {
 func TestModulesAreTidy(t *testing.T) {
 	for _, name := range files(t, "*go.mod") {
 		if _, err := release.Run(filepath.Join(root, path.Dir(name)), "go", "mod", "tidy", "-diff"); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s needs `make tidy`: %.1000v", name, err)
 		}
 	}
 }
