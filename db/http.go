@@ -20,7 +20,7 @@ func (n *Node) SetHTTPAddress(url string) { n.report.SetHTTPAddress(url) }
 func (n *Node) HTTPAddress(ctx context.Context, id raft.ID) (string, error) {
 	rows, failed := n.cluster.Ask(ctx, id, "http")
 	if failed != nil {
-		return "", fmt.Errorf("asking node %d for its HTTP address: %w", id, failed)
+		return "", fmt.Errorf("asking node %d for its HTTP address: %w", id, publicError(failed))
 	}
 	if url, _ := cluster.OnlyValue[string](rows); url != "" {
 		return url, nil
