@@ -56,9 +56,8 @@
 //
 // [DialSQL] opens a session for a client, which is a [Conn]: protobuf frames over TLS. [Endpoint.Relay] opens one for a
 // member on behalf of a client, which is a [Stream] of their QUIC connection. OnSession serves both. A sender blocks while its
-// receiver does not read. The context of a session ends when the other end closes it or disappears. Streams of one
-// connection that flush at the same time share packets. [Endpoint.Others] passes TCP connections with other protocols to the
-// HTTP server.
+// receiver does not read. The context of a session ends when the other end closes it or disappears.
+// [Endpoint.Others] passes TCP connections with other protocols to the HTTP server.
 //
 // A [Dialer] puts the sessions of a client with many of them on channels of shared connections. A session behaves the same
 // there: it has its own flow control, and the same limits and checks apply to it.

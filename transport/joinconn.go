@@ -115,7 +115,7 @@ func (c *joinConn) openStream(ctx context.Context) (*Stream, error) {
 		}
 		return nil, explain(err)
 	}
-	return newStream(context.Background(), c.quic, str, new(flusher)), nil
+	return newStream(context.Background(), c.quic, str), nil
 }
 
 func (c *joinConn) Close() error {

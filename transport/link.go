@@ -40,7 +40,6 @@ type link struct {
 	appends   *bufio.Reader // of the peer
 	meter     appendMeter   // the source of appends
 	prober    prober
-	flusher   flusher // of relays and keys
 	datagrams chan raft.Message
 	group     sync.WaitGroup // all goroutines of the link
 	// done is closed after the end of the link and all its goroutines.

@@ -43,7 +43,7 @@ func (l *link) openStream(ctx context.Context, kind peerpb.StreamHeader_Kind) (*
 		}
 		return nil, fmt.Errorf("%w: %w", ErrNotConnected, explain(err))
 	}
-	s := newStream(e.ctx, l.conn, str, &l.flusher)
+	s := newStream(e.ctx, l.conn, str)
 	if err := s.Send(e.header(l.peer, kind)); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -88,7 +88,7 @@ func (l *link) acceptStreams(ctx context.Context) {
 		if err != nil {
 			return // the connection has ended
 		}
-		s := newStream(e.ctx, l.conn, str, &l.flusher)
+		s := newStream(e.ctx, l.conn, str)
 		e.group.Go(func() { l.serveStream(s) })
 	}
 }

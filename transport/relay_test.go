@@ -170,3 +170,20 @@ func TestStreamOfUnknownKind(t *testing.T) {
 		t.Errorf("counted %d, want 1", got)
 	}
 }
+
+// Flushed frames arrive even if the stream is closed immediately.
+func TestCloseWritesWhatWasFlushed(t *testing.T) {
+	heard := make(chan uint64, 1)
+	r := newRealm(t)
+	s := r.relayed(r.start(1, serving(func(_ context.Context, s *Session) {
+		var frame sqlpb.ClientFrame
+		if s.Recv(&frame) == nil {
+			heard <- frame.GetPing().GetId()
+		}
+	})))
+	say(t, s, ping(7))
+	s.Close()
+	if got := awaitValue(t, "the flushed frame", heard); got != 7 {
+		t.Errorf("got ping %d, want 7", got)
+	}
+}

@@ -24,9 +24,6 @@ type Stream struct {
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
 
-	flusher *flusher // of the connection
-	lane    lane
-
 	// sending is held during a write and guards the fields below. Close never waits for it.
 	sending  sync.Mutex
 	out      []byte // sent frames that are not flushed
@@ -34,15 +31,12 @@ type Stream struct {
 	unhook   func() bool
 }
 
-// directBytes is the maximum size of a write that QUIC copies without blocking, and of a flush that shares packets
-// with other streams.
+// directBytes is the maximum size of a write that QUIC copies without blocking.
 const directBytes = 16 << 10
 
-// newStream returns a stream whose context is a child of parent. All streams of conn share one flusher.
-func newStream(parent context.Context, conn *quic.Conn, str *quic.Stream, shared *flusher) *Stream {
-	s := &Stream{receiver: sqlconn.NewReceiver(str, str), quic: str, conn: conn, flusher: shared}
-	s.lane.to = str
-	s.lane.failed = func(err error) { s.end(err) }
+// newStream returns a stream whose context is a child of parent.
+func newStream(parent context.Context, conn *quic.Conn, str *quic.Stream) *Stream {
+	s := &Stream{receiver: sqlconn.NewReceiver(str, str), quic: str, conn: conn}
 	s.ctx, s.cancel = context.WithCancelCause(parent)
 	// QUIC ends the context of its stream when the other end cancels it or the connection ends.
 	s.unhook = context.AfterFunc(str.Context(), func() { s.end(context.Cause(str.Context())) })
@@ -70,23 +64,15 @@ func (s *Stream) Send(m proto.Message) error {
 	return s.flush()
 }
 
-// Flush sends the buffered frames. It does not wait for their arrival. A later error ends the stream.
+// Flush sends the buffered frames. It does not wait for their arrival.
 func (s *Stream) Flush() error {
 	s.sending.Lock()
 	defer s.sending.Unlock()
-	if len(s.out) > directBytes || s.finished || s.quic.Context().Err() != nil {
-		return s.flush()
-	}
-	if len(s.out) > 0 {
-		s.flusher.flush(&s.lane, s.out)
-		s.out = s.out[:0]
-	}
-	return nil
+	return s.flush()
 }
 
-// flush writes the buffer without sharing packets. The caller holds s.sending.
+// flush writes the buffer. The caller holds s.sending.
 func (s *Stream) flush() error {
-	s.flusher.settle(&s.lane)
 	if len(s.out) == 0 {
 		return nil
 	}
@@ -182,8 +168,7 @@ func (s *Stream) ask(question, answer proto.Message, limit int) error {
 // Send returns, and its frames are lost. The context of the other end ends.
 func (s *Stream) Close() error {
 	s.quic.CancelRead(streamClosed)
-	s.flusher.write()
-	if s.lane.held.Load() == nil && s.sending.TryLock() {
+	if s.sending.TryLock() {
 		s.finished = true
 		s.unhook()
 		s.quic.Close() // it fails only if the other end has cancelled the stream
