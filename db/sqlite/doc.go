@@ -45,9 +45,9 @@
 //
 // On Linux and macOS every connection uses SQLite's unix-excl VFS: locks and the WAL index are in process memory, there
 // is no -shm file, and another process that opens the file gets an error that it is locked. On other systems the
-// default VFS is used, and only the lock of the data directory excludes other processes. A writer writes the WAL frames
-// of a small commit with one system call, see walFile. No other code in the process may open and close the database
-// file while a connection is open: closing any descriptor of a file releases the process's locks on it.
+// default VFS is used, and only the lock of the data directory excludes other processes. No other code in the process may
+// open and close the database file while a connection is open: closing any descriptor of a file releases the process's
+// locks on it.
 //
 // # Memory
 //

@@ -116,8 +116,7 @@ func (v *vfs) fill() {
 }
 
 // open implements xOpen. It calls the base VFS and then replaces methods of some files: all files of a writer are
-// watched (watchedFile), its WAL is buffered (walFile), and writes of a checkpointer to the database file are paced
-// (pacedFile).
+// watched (watchedFile), and writes of a checkpointer to the database file are paced (pacedFile).
 func (v *vfs) open(tls *libc.TLS, _, name, file uintptr, flags int32, outFlags uintptr) int32 {
 	open := v.openBase
 	switch {
@@ -130,11 +129,7 @@ func (v *vfs) open(tls *libc.TLS, _, name, file uintptr, flags int32, outFlags u
 	if rc == lib.SQLITE_OK && v.clock != nil && !v.watchFile(tls, name, file) {
 		return abortOpen(tls, file)
 	}
-	switch {
-	case rc != lib.SQLITE_OK:
-	case v.clock != nil && flags&lib.SQLITE_OPEN_WAL != 0:
-		holdFrames(tls, file)
-	case v.pace != nil && flags&lib.SQLITE_OPEN_MAIN_DB != 0:
+	if rc == lib.SQLITE_OK && v.pace != nil && flags&lib.SQLITE_OPEN_MAIN_DB != 0 {
 		paceFile(tls, file, v.pace)
 	}
 	return rc
