@@ -109,8 +109,8 @@ archive: ## Restore 20 random moments of a cluster whose leaders and object stor
 program: ## Build bin/rsqld as it is released, with the previous version of SQLite (a module of its own)
 	@cd deploy/program && $(GO) vet ./... && $(GO) test ./... && $(GO) build -trimpath -o ../../$(BINARY) .
 
-upgrade: ## Upgrade three nodes under load, forward and back, while random ones are killed
-	@$(GO) test -tags upgrade -timeout 600s -count=1 -v -run '^TestUpgrade$$' $(PROCESS) | $(call show,^ *(upgrade:|--- FAIL|FAIL|ok|panic)|upgrade_test.go)
+upgrade: ## Upgrade three nodes under load, forward and back, while random ones are killed; leave a mixed cluster idle
+	@$(GO) test -tags upgrade -timeout 1200s -count=1 -v -run '^TestUpgrade' $(PROCESS) | $(call show,^ *(upgrade:|--- FAIL|FAIL|ok|panic)|upgrade_test.go|mixed_test.go)
 
 soak: ## Drills on whole clusters: transactions, fire, pauses, stalled, full and broken disks, load, replacement (an hour)
 	@mkdir -p bin; $(GO) test -tags soak -timeout 5400s -count=1 -v -run 'TestDrill|TestTransfersUnderFire' $(PROCESS) | tee bin/soak.out | \

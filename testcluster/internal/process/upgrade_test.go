@@ -30,6 +30,7 @@ type upgrade struct {
 // must have the same content.
 func TestUpgrade(t *testing.T) {
 	older, newer := buildProgram(t, "older", "./older"), buildProgram(t, "newer", ".")
+	defer func(current string) { Binary = current }(Binary)
 	Binary = older
 	u := &upgrade{t: t, nodes: Trio(t), chance: rand.New(rand.NewPCG(1, 1))}
 	u.ledger = openLedger(t, 6, u.nodes...)
