@@ -33,9 +33,11 @@ run: build ## Build, then run a cluster of three nodes with a shell in front of 
 
 test: lint unit ## Run the static checks, and all unit and end-to-end tests
 
-# The tests of whole nodes and the simulators are left to `make test`.
+# Packages that start whole nodes or simulate, and the long comparisons of the engine, are left to `make test`.
+NOT_QUICK := /(db|db/archive|db/httpapi(/hrana|/rqlite)?|nodetest|testcluster(/.*)?)$$
 quick: lint ## Run the static checks and the short tests, in less than a minute
-	@$(GO) test -short -p 4 -timeout 600s $$($(GO) list $(PACKAGES) | grep -vE '/db$$|/testcluster(/|$$)')
+	@$(GO) test -short -p 4 -timeout 600s -skip '^Test(Equal|Expansion|LogIsBegunAnew)' \
+		$$($(GO) list ./db/engine ./db/sqlite ./transport $(PACKAGES) | grep -vE '$(NOT_QUICK)')
 	@$(GO) test -run '^TestFloors$$' ./testcluster
 
 # One package at a time, because each one starts clusters or compilers.
@@ -60,7 +62,7 @@ vet:
 
 # Many tests wait for timeouts, so more of them run than there are processors. The longest packages begin first, so that none
 # runs alone at the end. The tests of whole clusters come last: other work on the machine would cause elections.
-LONGEST := ./db ./db/engine ./testcluster/whole ./testcluster/sim ./testcluster/internal/oracle ./transport
+LONGEST := ./db ./db/engine ./db/archive ./testcluster/whole ./testcluster/sim ./testcluster/internal/oracle ./transport
 unit:
 	@$(GO) test -p 4 -timeout 1200s $$($(GO) list $(LONGEST) $(PACKAGES) | grep -vE '/testcluster(/internal/process)?$$')
 	@$(GO) test -p 2 -parallel 4 -timeout 1200s $(PROCESS) ./testcluster
