@@ -56,8 +56,6 @@ func say(t testing.TB, s Frames, m proto.Message) {
 	}
 }
 
-func (s *Session) say(t testing.TB, m proto.Message) { t.Helper(); say(t, s.Frames, m) }
-
 func hear(t testing.TB, s Frames) *sqlpb.ServerFrame {
 	t.Helper()
 	frame := new(sqlpb.ServerFrame)
