@@ -25,7 +25,7 @@ type QuarantineConfig struct {
 	Volume *disk.Volume
 }
 
-// Quarantine keeps a database that is wrong or incomplete out of use, also after a restart, until a snapshot replaces it.
+// Quarantine prevents the use of a database that is wrong or incomplete, also after a restart, until a snapshot replaces it.
 type Quarantine struct {
 	dir    *datadir.Dir
 	engine *engine.Engine
