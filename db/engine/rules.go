@@ -19,8 +19,8 @@ const (
 	// atomicStatements: a failed script leaves nothing, also if SQLite does not undo its statement, and RAISE(FAIL) keeps
 	// all that SQLite keeps.
 	atomicStatements rule = 3
-	// schemaChangesNoRows: a change of the schema reports no affected rows.
-	schemaChangesNoRows rule = 3
+	// noIncidentalRows: only INSERT, UPDATE and DELETE report affected rows.
+	noIncidentalRows rule = 3
 	// wholeResults: a script returns all its rows, or fails at the setting sql.max_result_bytes.
 	wholeResults rule = 3
 	// migrationPragmas: PRAGMA legacy_alter_table is a value of the session, and the refusal of PRAGMA writable_schema

@@ -101,12 +101,17 @@ func TestHeavyAttemptLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestSchemaChangesNoRows(t *testing.T) {
+func TestNoIncidentalRows(t *testing.T) {
 	for version, want := range map[uint32]bool{2: true, 3: false} {
 		l, e := openAt(t, version)
 		l.must(e, "create table p(a primary key); create table c(a references p); insert into p values (1); analyze")
 		for _, sql := range []string{"create virtual table f using fts5(a)", "drop table p"} {
 			if n := l.must(e, sql).Statements[0].RowsAffected; (n > 0) != want {
+				t.Errorf("version %d: %s has affected %d rows", version, sql, n)
+			}
+		}
+		for _, sql := range []string{"analyze c", "select * from f('a')", "pragma integrity_check"} { // FTS5 writes what it has buffered
+			if n := l.must(e, "insert into f values ('a'); "+sql).Statements[1].RowsAffected; n != 0 && !want {
 				t.Errorf("version %d: %s has affected %d rows", version, sql, n)
 			}
 		}
