@@ -37,7 +37,7 @@ func TestExamples(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := exec.CommandContext(t.Context(), command[0], command[1:]...)
-		c.Dir, c.Env = "clients/node", append(os.Environ(), "RSQLD_URL="+url, "RSQLD_TOKEN="+token) // clients/node has the packages
+		c.Dir, c.Env = "../../clients/node", append(os.Environ(), "RSQLD_URL="+url, "RSQLD_TOKEN="+token) // it has the packages
 		c.Stdin = strings.NewReader(block[2])
 		out, err := c.CombinedOutput()
 		if err != nil || !strings.Contains(string(out), "Zürich") {
