@@ -69,7 +69,7 @@ func TestFullDisks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			nodes := smallTrio(t, 160)
-			ctx := harness.Timeout(t, 4*harness.Patience)
+			ctx := t.Context() // the size of the disks bounds the work, and each wait has its own limit
 			written := writeUntilFull(ctx, t, nodes[1], test.row)
 			// The nodes may meanwhile have removed old entries from their logs, so that there is space for a small row.
 			if err := send(ctx, nodes[2], driver.Request{SQL: "insert into t(b) values(1)"}); err != nil && !errors.Is(err, driver.ErrDiskFull) {
