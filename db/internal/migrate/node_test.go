@@ -54,8 +54,12 @@ func TestNodeStarts(t *testing.T) {
 	if n.Name() != "n1" || settings["sql.recursive_triggers"] != "on" || settings["sql.max_rows"] != "500" || settings["cluster.replace_after"] != "7m" {
 		t.Errorf("node %q has the settings %v", n.Name(), settings)
 	}
-	for _, token := range []string{"learner-token", "single/join-token"} {
-		open(t, db.Config{Data: t.TempDir(), Join: []string{n.Address()}, Token: "@" + filepath.Join(stores, token), Learner: true})
+	open(t, db.Config{Data: t.TempDir(), Join: []string{n.Address()}, Token: "@" + filepath.Join(dir, "join-token"), Learner: true})
+	// The sample's other token was valid for an hour. The node still knows it and its end.
+	_, err := db.Open(t.Context(), db.Config{Data: t.TempDir(), Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),
+		Join: []string{n.Address()}, Token: "@" + filepath.Join(stores, "learner-token"), Learner: true})
+	if err == nil || !strings.Contains(err.Error(), "the join token has expired") {
+		t.Errorf("joining with an expired token: %v", err)
 	}
 }
 
