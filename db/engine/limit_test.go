@@ -167,10 +167,22 @@ func TestSettingBounds(t *testing.T) {
 			t.Errorf("upgrade %q: %v", value, err)
 		}
 	}
+	for value, good := range map[string]bool{"exclusive": true, "concurrent": true, "": true, "on": false} {
+		if err := CheckSettings(map[string]string{SettingTransactions: value}); (err == nil) != good {
+			t.Errorf("transactions %q: %v", value, err)
+		}
+	}
+	for value, good := range map[string]bool{"node": true, "100ms": true, "1h": true, "": true, "99ms": false, "0": false, "30": false} {
+		for _, name := range []string{SettingTransactionTime, SettingReaderTimeout} {
+			if err := CheckSettings(map[string]string{name: value}); (err == nil) != good {
+				t.Errorf("%s %q: %v", name, value, err)
+			}
+		}
+	}
 	for name, fallback := range settingDefaults {
 		b, isLimit := bounds[name]
-		if !isLimit && name != SettingLearnerRole && name != SettingUpgrade {
-			if _, err := time.ParseDuration(fallback); err != nil && fallback != "on" && fallback != "off" {
+		if !isLimit && name != SettingLearnerRole && name != SettingUpgrade && name != SettingTransactions {
+			if _, err := time.ParseDuration(fallback); err != nil && fallback != "on" && fallback != "off" && fallback != limitOfNode {
 				t.Errorf("%s is in no list of bounds", name)
 			}
 		}

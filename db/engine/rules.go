@@ -26,11 +26,20 @@ const (
 	// migrationPragmas: PRAGMA legacy_alter_table is a value of the session, and the refusal of PRAGMA writable_schema
 	// names another way.
 	migrationPragmas rule = 3
+	// transactionSettings: the kind of transactions and the time limits are settings.
+	transactionSettings rule = 3
+	// gatheredStatistics: PRAGMA optimize analyzes tables.
+	gatheredStatistics rule = 3
 )
 
 // settingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database
 // that stores one.
-var settingRules = map[string]rule{SettingMaxResult: wholeResults}
+var settingRules = map[string]rule{
+	SettingMaxResult:       wholeResults,
+	SettingTransactions:    transactionSettings,
+	SettingTransactionTime: transactionSettings,
+	SettingReaderTimeout:   transactionSettings,
+}
 
 // in reports whether an execution version follows the rule. Version 0, before Bootstrap, follows all rules.
 func (r rule) in(version uint32) bool { return version == 0 || version >= uint32(r) }

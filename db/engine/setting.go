@@ -49,6 +49,13 @@ const (
 	SettingMaxStatement = "sql.max_statement_bytes"
 	// SettingMaxParameters is the maximum number of a parameter in a statement. The default is that of SQLite, 32,766.
 	SettingMaxParameters = "sql.max_parameters"
+	// SettingTransactions is the kind of transaction that a plain BEGIN begins: exclusive (default) or concurrent.
+	SettingTransactions = "sql.transactions"
+	// SettingTransactionTime is how long a transaction may hold the write lock if other writers wait, and
+	// SettingReaderTimeout is the maximum duration of a read. Each is a duration, or node (default), with which every node
+	// uses its own configuration.
+	SettingTransactionTime = "sql.transaction_time"
+	SettingReaderTimeout   = "sql.reader_timeout"
 	// SettingTargetVoters is the number of voters that the leader maintains by promoting learners and replacing
 	// unreachable voters. The default 0 promotes every learner that did not join with --learner, and replaces no voter.
 	SettingTargetVoters = "cluster.target_voters"
@@ -68,6 +75,10 @@ const (
 	SettingKeepChanges = "changes.keep"
 
 	upgradeAuto, upgradeManual = "auto", "manual"
+
+	transactionsExclusive, transactionsConcurrent = "exclusive", "concurrent"
+	// limitOfNode is the value of a time limit that each node takes from its configuration.
+	limitOfNode = "node"
 )
 
 // settings contains the parsed values. They are the same on every replica at the same index.
@@ -92,6 +103,10 @@ type settings struct {
 	manualUpgrade     bool
 	// keepChanges is 0 if no changes are recorded.
 	keepChanges time.Duration
+
+	concurrentTransactions bool
+	// transactionTime and readerTimeout are 0 if each node uses its own limit.
+	transactionTime, readerTimeout time.Duration
 }
 
 // settingDefaults contains all settings and their defaults.
@@ -108,6 +123,9 @@ var settingDefaults = map[string]string{
 	SettingMaxResult:         "33554432",
 	SettingMaxStatement:      "33554432",
 	SettingMaxParameters:     "32766",
+	SettingTransactions:      transactionsExclusive,
+	SettingTransactionTime:   limitOfNode,
+	SettingReaderTimeout:     limitOfNode,
 	SettingTargetVoters:      "0",
 	SettingReplaceAfter:      "10m",
 	SettingLearnerRole:       "write",
@@ -125,6 +143,7 @@ const (
 	largestLight                       = 1 << 40 // so that multiples do not overflow
 	largestTarget                      = raft.MaxMembers
 	leastReplaceAfter                  = time.Second
+	leastTimeLimit                     = 100 * time.Millisecond
 	leastKeepChanges                   = time.Minute
 	unbounded                          = 1<<63 - 1
 )
@@ -186,6 +205,14 @@ func (s *settings) parse(name, value string) (err error) {
 		s.maxStatement, err = parseLimit(value, leastStatement, largestStatement)
 	case SettingMaxParameters:
 		s.maxParameters, err = parseLimit(value, leastParameters, largestParameters)
+	case SettingTransactions:
+		if s.concurrentTransactions = value == transactionsConcurrent; !s.concurrentTransactions && value != transactionsExclusive {
+			err = fmt.Errorf("%q is neither exclusive nor concurrent", value)
+		}
+	case SettingTransactionTime:
+		s.transactionTime, err = parseDurationOr(limitOfNode, value, leastTimeLimit)
+	case SettingReaderTimeout:
+		s.readerTimeout, err = parseDurationOr(limitOfNode, value, leastTimeLimit)
 	case SettingTargetVoters:
 		s.targetVoters, err = parseLimit(value, 0, largestTarget)
 	case SettingReplaceAfter:
@@ -197,11 +224,7 @@ func (s *settings) parse(name, value string) (err error) {
 			err = fmt.Errorf("%q is neither auto nor manual", value)
 		}
 	case SettingKeepChanges:
-		if value != "off" {
-			if s.keepChanges, err = parseDuration(value, leastKeepChanges); err != nil {
-				err = fmt.Errorf("%w, or off", err)
-			}
-		}
+		s.keepChanges, err = parseDurationOr("off", value, leastKeepChanges)
 	default:
 		known := strings.Join(slices.Sorted(maps.Keys(settingDefaults)), ", ")
 		err = fmt.Errorf("there is no such setting; known are %s", known)
@@ -241,6 +264,18 @@ func parseDuration(value string, least time.Duration) (time.Duration, error) {
 	d, err := time.ParseDuration(value)
 	if err != nil || d < least {
 		return 0, fmt.Errorf("%q is not a duration of at least %v: write 90s, 10m or 1h30m", value, least)
+	}
+	return d, nil
+}
+
+// parseDurationOr parses a duration, or a word that stands for 0.
+func parseDurationOr(word, value string, least time.Duration) (time.Duration, error) {
+	if value == word {
+		return 0, nil
+	}
+	d, err := parseDuration(value, least)
+	if err != nil {
+		return 0, fmt.Errorf("%w, or %s", err, word)
 	}
 	return d, nil
 }

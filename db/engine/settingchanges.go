@@ -1,10 +1,27 @@
 package engine
 
-import "maps"
+import (
+	"cmp"
+	"maps"
+	"time"
+)
 
 // ChangedSettings returns the settings whose values are not the defaults.
 func (e *Engine) ChangedSettings() map[string]string {
 	changed := e.Settings()
 	maps.DeleteFunc(changed, func(name, value string) bool { return value == settingDefaults[name] })
 	return changed
+}
+
+// ConcurrentTransactions reports whether the setting sql.transactions is concurrent.
+func (e *Engine) ConcurrentTransactions() bool {
+	return e.committed.Load().limits.concurrentTransactions
+}
+
+// TransactionTime returns the setting sql.transaction_time, or 0 if each node uses its own limit.
+func (e *Engine) TransactionTime() time.Duration { return e.committed.Load().limits.transactionTime }
+
+// ReaderTimeout returns the maximum duration of a read: the setting sql.reader_timeout, or else Config.ReaderTimeout.
+func (e *Engine) ReaderTimeout() time.Duration {
+	return cmp.Or(e.committed.Load().limits.readerTimeout, e.config.ReaderTimeout)
 }
