@@ -2,6 +2,7 @@ package driver
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -274,10 +275,16 @@ func (c *Conn) ping(ctx context.Context) error {
 
 // timeoutMs returns how long the node may take for a request, in milliseconds.
 func (c *Conn) timeoutMs(ctx context.Context) uint32 {
-	if deadline, has := ctx.Deadline(); has {
-		return milliseconds(max(time.Until(deadline), time.Millisecond))
+	return cmp.Or(deadlineMs(ctx), milliseconds(c.connector.config.Timeout))
+}
+
+// deadlineMs returns the time until the deadline of ctx in milliseconds, or 0 if there is none.
+func deadlineMs(ctx context.Context) uint32 {
+	deadline, has := ctx.Deadline()
+	if !has {
+		return 0
 	}
-	return milliseconds(c.connector.config.Timeout)
+	return milliseconds(max(time.Until(deadline), time.Millisecond))
 }
 
 // milliseconds converts a duration for a request. It rounds up because zero means no limit, and because the node must

@@ -119,7 +119,7 @@ var idempotentVerbs = map[string]bool{"nodes": true, "status": true, "leader": t
 
 // longVerbs are the control commands whose duration depends on the size of the database. Only the caller's context
 // bounds them, not Config.Timeout.
-var longVerbs = map[string]bool{"backup": true, "dump": true, "restore": true, "changes": true}
+var longVerbs = map[string]bool{"backup": true, "dump": true, "restore": true, "changes": true, "verify": true}
 
 // Control sends an administrative command to the node. Its results are rows, like those of a statement. Arguments are
 // text in UTF-8, except for the content of a file.
@@ -128,8 +128,8 @@ func (c *Conn) Control(ctx context.Context, verb string, args ...string) (*Resul
 		call := &call{conn: c, single: true, reads: idempotentVerbs[verb]}
 		call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame {
 			control := wire.NewControl(id, verb, args...)
-			if _, has := ctx.Deadline(); has || !longVerbs[verb] {
-				control.TimeoutMs = c.timeoutMs(ctx)
+			if control.TimeoutMs = c.timeoutMs(ctx); longVerbs[verb] {
+				control.TimeoutMs = deadlineMs(ctx)
 			}
 			return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: control}}
 		}
@@ -168,6 +168,8 @@ type call struct {
 	seq      uint64 // the write number; zero before it is assigned
 	// unknown is the reason why it is not known whether the request was executed; nil while that is known.
 	unknown *Error
+	// lostAt is when the first answer was lost. The request may have run for any time before.
+	lostAt time.Time
 	// moves counts the changes of node or session.
 	moves int
 	// streamLost is set if the last attempt ended with the loss of its stream.
@@ -205,6 +207,9 @@ func (r *call) run(ctx context.Context) (*Results, error) {
 			unknown := *refused
 			unknown.Retry = RetryNever // the caller cannot repeat it with the same number
 			r.unknown, r.conn.outcomePending = &unknown, true
+			if r.lostAt.IsZero() {
+				r.lostAt = time.Now()
+			}
 		}
 		if ctx.Err() != nil || !r.shouldRepeat(refused, begun) || r.prepareRepeat(ctx, refused) != nil {
 			return nil, r.finalError(ctx, err, refused)
@@ -223,7 +228,7 @@ func (r *call) shouldRepeat(refused *Error, begun time.Time) bool {
 		return false
 	case r.unknown != nil:
 		known := refused != nil && !r.streamLost && (refused.isFinal() || refused.Retry != RetrySame || refused.Class == ClassSession)
-		return !known && time.Since(begun)+NoQuorumPause < cmp.Or(r.patience, RepeatPatience)
+		return !known && time.Since(cmp.Or(r.lostAt, begun))+NoQuorumPause < cmp.Or(r.patience, RepeatPatience)
 	case refused == nil || refused.Retry != RetrySame:
 		return false
 	case refused.Class == ClassNoQuorum:

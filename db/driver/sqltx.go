@@ -13,7 +13,7 @@ import (
 // tx implements [driver.Tx].
 type tx struct{ conn *Conn }
 
-// Commit implements [driver.Tx]. Config.CommitTimeout bounds it. The transaction has ended in any case, because
+// Commit implements [driver.Tx]. It waits like [Conn.Commit]. The transaction has ended in any case, because
 // database/sql permits no further use.
 func (t tx) Commit() error {
 	err := t.conn.Commit(context.Background())

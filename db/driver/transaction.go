@@ -187,10 +187,10 @@ func (c *Conn) useTransaction(ctx context.Context) (within bool, begin *TxOption
 }
 
 // Commit commits the transaction. If a deferred foreign key is violated, it returns [ErrForeignKey] and the transaction
-// remains open, as in SQLite. Otherwise the transaction has ended, also after an error. If the answer is lost, Commit
-// requests it again, also from other nodes, until ctx ends. Without a deadline it stops after Config.CommitTimeout. The error
-// is then [ErrOutcomeUnknown]. After any other error the transaction was rolled back; RetryTransaction means that it may be
-// run again.
+// remains open, as in SQLite. Otherwise the transaction has ended, also after an error. Commit waits while the cluster
+// executes the transaction, until ctx ends. If the answer is lost, Commit requests it again, also from other nodes. Without
+// a deadline it stops doing so Config.CommitTimeout after the loss. The error is then [ErrOutcomeUnknown]. After any other
+// error the transaction was rolled back; RetryTransaction means that it may be run again.
 func (c *Conn) Commit(ctx context.Context) error {
 	if c.tx.state == TxNone {
 		return noTransaction("commit")
@@ -206,16 +206,13 @@ func (c *Conn) Commit(ctx context.Context) error {
 		c.tx = txStatus{}
 		return err
 	}
-	deadline, has := ctx.Deadline()
-	if !has {
-		deadline = time.Now().Add(c.connector.config.CommitTimeout)
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, deadline)
-		defer cancel()
+	patience := c.connector.config.CommitTimeout
+	if deadline, has := ctx.Deadline(); has {
+		patience = time.Until(deadline)
 	}
 	c.streaming.buffer()
 	begun := c.tx
-	call := &call{conn: c, single: true, transacts: true, patience: time.Until(deadline)}
+	call := &call{conn: c, single: true, transacts: true, patience: patience}
 	if call.within = begun.readOnly; !begun.readOnly {
 		// The session may now move to other nodes with its id, because the write number identifies the commit.
 		c.tx, c.outcomePending, call.numbered = txStatus{}, true, true
@@ -241,7 +238,7 @@ func (c *Conn) Commit(ctx context.Context) error {
 
 // commitFrame returns the frame that commits a transaction.
 func (r *call) commitFrame(ctx context.Context, id uint64) *sqlpb.ClientFrame {
-	return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Commit{Commit: &sqlpb.Commit{Id: id, Seq: r.seq, TimeoutMs: r.conn.timeoutMs(ctx)}}}
+	return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Commit{Commit: &sqlpb.Commit{Id: id, Seq: r.seq, TimeoutMs: deadlineMs(ctx)}}}
 }
 
 // CommitID identifies a commit in the whole cluster.

@@ -366,6 +366,27 @@ func TestCommitBounds(t *testing.T) {
 	}
 }
 
+// TestLongCommit proves that no timeout of the configuration ends a commit that the node executes, and that the recovery
+// of a lost answer has its whole time afterwards.
+func TestLongCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake(2)
+		c := f.begun(t, Config{Timeout: time.Second, CommitTimeout: 5 * time.Second}, TxOptions{Immediate: true})
+		f.set(func() {
+			f.nodes[0].serve = func(s *fakeSession, frame *sqlpb.ClientFrame) {
+				if ms := frame.GetCommit().GetTimeoutMs(); ms != 0 {
+					t.Errorf("the commit has a deadline of %d ms", ms)
+				}
+				time.Sleep(time.Hour)
+				s.node.kill()
+			}
+		})
+		if err := c.Commit(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // TestCommitNotSent proves that a commit that was never sent returns an error that permits to run the transaction
 // again, and that the node has no open transaction afterwards.
 func TestCommitNotSent(t *testing.T) {
