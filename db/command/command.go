@@ -20,9 +20,9 @@ const (
 )
 
 // LeastVersion returns the lowest format that has all fields of a command. A leader writes this one, so that earlier programs
-// can execute all commands that do not need a later one. Format 2 adds SessionValues.legacy_alter_table.
+// can execute all commands that do not need a later one. Format 2 adds SessionValues.legacy_alter_table and Transaction.chain.
 func LeastVersion(c *commandpb.Command) uint32 {
-	if c.GetSessionValues().GetLegacyAlterTable() {
+	if t := c.GetTransaction(); t != nil && t.Chain != nil || c.GetSessionValues().GetLegacyAlterTable() {
 		return 2
 	}
 	return FirstVersion

@@ -673,8 +673,10 @@ func (x *Budget) GetBytes() int64 {
 // Transaction contains the statements of an interactive transaction in order, with the results that the leader
 // returned. It is executed as a whole or not at all: each step must have the same result.
 type Transaction struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Steps         []*Step                `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Steps []*Step                `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`
+	// chain is the hash of the result chain that the leader expected before this entry. The entry is refused after another one.
+	Chain         *uint64 `protobuf:"fixed64,2,opt,name=chain,proto3,oneof" json:"chain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -714,6 +716,13 @@ func (x *Transaction) GetSteps() []*Step {
 		return x.Steps
 	}
 	return nil
+}
+
+func (x *Transaction) GetChain() uint64 {
+	if x != nil && x.Chain != nil {
+		return *x.Chain
+	}
+	return 0
 }
 
 // Step is a statement that may have written, or moved a savepoint.
@@ -2426,9 +2435,11 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\x06Budget\x12\x14\n" +
 	"\x05steps\x18\x01 \x01(\x03R\x05steps\x12\x12\n" +
 	"\x04rows\x18\x02 \x01(\x03R\x04rows\x12\x14\n" +
-	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\";\n" +
+	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\"`\n" +
 	"\vTransaction\x12,\n" +
-	"\x05steps\x18\x01 \x03(\v2\x16.rsqld.command.v1.StepR\x05steps\"\xb5\x02\n" +
+	"\x05steps\x18\x01 \x03(\v2\x16.rsqld.command.v1.StepR\x05steps\x12\x19\n" +
+	"\x05chain\x18\x02 \x01(\x06H\x00R\x05chain\x88\x01\x01B\b\n" +
+	"\x06_chain\"\xb5\x02\n" +
 	"\x04Step\x127\n" +
 	"\tstatement\x18\x01 \x01(\v2\x17.rsqld.sql.v1.StatementH\x00R\tstatement\x12\x1e\n" +
 	"\tsavepoint\x18\x02 \x01(\tH\x00R\tsavepoint\x12\x1a\n" +
@@ -2695,6 +2706,7 @@ func file_db_command_command_proto_init() {
 		(*Command_UploadPart)(nil),
 		(*Command_DropUpload)(nil),
 	}
+	file_db_command_command_proto_msgTypes[3].OneofWrappers = []any{}
 	file_db_command_command_proto_msgTypes[4].OneofWrappers = []any{
 		(*Step_Statement)(nil),
 		(*Step_Savepoint)(nil),

@@ -1161,8 +1161,15 @@ type Begin struct {
 	MaxStalenessMs uint32                 `protobuf:"varint,6,opt,name=max_staleness_ms,json=maxStalenessMs,proto3" json:"max_staleness_ms,omitempty"` // for level local; zero: no limit
 	SessionValues  *SessionValues         `protobuf:"bytes,7,opt,name=session_values,json=sessionValues,proto3" json:"session_values,omitempty"`
 	Immediate      bool                   `protobuf:"varint,8,opt,name=immediate,proto3" json:"immediate,omitempty"` // take the write lock before the answer
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// concurrent takes the write lock for each statement, not between them. A statement or the commit fails with CLASS_BUSY and
+	// the extended code 517 if another writer has changed an earlier result. A node that cannot do this keeps the lock.
+	Concurrent bool `protobuf:"varint,9,opt,name=concurrent,proto3" json:"concurrent,omitempty"`
+	// provisional permits results that depend on entries that are not committed yet, from the first write of the transaction
+	// on. The client must not act on them before Commit or Rollback has succeeded.
+	Provisional   bool `protobuf:"varint,10,opt,name=provisional,proto3" json:"provisional,omitempty"`
+	WritesFirst   bool `protobuf:"varint,11,opt,name=writes_first,json=writesFirst,proto3" json:"writes_first,omitempty"` // with immediate: the first statement is a write, so the leader need not confirm that it leads
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Begin) Reset() {
@@ -1251,6 +1258,27 @@ func (x *Begin) GetImmediate() bool {
 	return false
 }
 
+func (x *Begin) GetConcurrent() bool {
+	if x != nil {
+		return x.Concurrent
+	}
+	return false
+}
+
+func (x *Begin) GetProvisional() bool {
+	if x != nil {
+		return x.Provisional
+	}
+	return false
+}
+
+func (x *Begin) GetWritesFirst() bool {
+	if x != nil {
+		return x.WritesFirst
+	}
+	return false
+}
+
 // Commit ends the session's transaction. Done reports that it is committed. A repeated Commit with the same seq, to any
 // node, returns the result of the transaction. If no result is stored, the transaction was not committed and never will
 // be.
@@ -1315,7 +1343,7 @@ func (x *Commit) GetTimeoutMs() uint32 {
 }
 
 // Rollback ends the session's transaction, which may have failed, and discards its changes. Without a transaction it
-// has no effect.
+// has no effect. It fails with RETRY_TRANSACTION if provisional results of the transaction cannot be confirmed.
 type Rollback struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2111,7 +2139,7 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\brepeated\x18\v \x01(\bR\brepeated\x12B\n" +
 	"\x0esession_values\x18\f \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\x12\x14\n" +
 	"\x05heavy\x18\r \x01(\bR\x05heavy\x12\x10\n" +
-	"\x03key\x18\x0e \x01(\tR\x03key\"\xa7\x02\n" +
+	"\x03key\x18\x0e \x01(\tR\x03key\"\x8c\x03\n" +
 	"\x05Begin\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tread_only\x18\x02 \x01(\bR\breadOnly\x12)\n" +
@@ -2121,7 +2149,13 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"timeout_ms\x18\x05 \x01(\rR\ttimeoutMs\x12(\n" +
 	"\x10max_staleness_ms\x18\x06 \x01(\rR\x0emaxStalenessMs\x12B\n" +
 	"\x0esession_values\x18\a \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\x12\x1c\n" +
-	"\timmediate\x18\b \x01(\bR\timmediate\"I\n" +
+	"\timmediate\x18\b \x01(\bR\timmediate\x12\x1e\n" +
+	"\n" +
+	"concurrent\x18\t \x01(\bR\n" +
+	"concurrent\x12 \n" +
+	"\vprovisional\x18\n" +
+	" \x01(\bR\vprovisional\x12!\n" +
+	"\fwrites_first\x18\v \x01(\bR\vwritesFirst\"I\n" +
 	"\x06Commit\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1d\n" +
