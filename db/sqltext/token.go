@@ -103,3 +103,6 @@ func FoldName(name string) string {
 	}
 	return string(folded)
 }
+
+// QuoteName returns the token of a name.
+func QuoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }

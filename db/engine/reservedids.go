@@ -1,0 +1,174 @@
+package engine
+
+import (
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/sqltext"
+	"github.com/rsqld/rsqld/transport/wire"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+const (
+	// longestReserving is the length in bytes of the longest INSERT that gets reserved ids. A longer one is a bulk load,
+	// which keeps the write lock anyway.
+	longestReserving = 64 << 10
+	// cachedInserts is the maximum number of statements whose analysis is kept.
+	cachedInserts = 256
+)
+
+// reservedIDs chooses the ids of the rows that concurrent transactions insert. SQLite would give each of them the same
+// next rowid, so that all but one would conflict. The ids become arguments of the INSERT, so a repetition and the entry
+// have the same ids.
+//
+// A reservation is not a lock: any statement with an automatic or explicit id can take a reserved one. The zero value is
+// ready for use.
+type reservedIDs struct {
+	// The following fields are guarded by Engine.applying. They describe the schema stamp of the connection conn.
+	conn  *sqlite.Conn
+	stamp sqlite.SchemaStamp
+	// inserts contains statements by their text, and nil for those that keep automatic ids.
+	inserts map[string]*reservingInsert
+	// tables contains tables by their folded name, and nil for those that keep automatic ids.
+	tables map[string]*rowidTable
+
+	mu   sync.Mutex // guards open
+	open []reservation
+}
+
+// reservation is the highest id that an open transaction has reserved in a table.
+type reservation struct {
+	owner   *Transaction
+	table   string
+	highest int64
+}
+
+// reservingInsert is an INSERT that takes the id of each row as an argument.
+type reservingInsert struct {
+	sqltext.Extended
+	table *rowidTable
+}
+
+// rewrite returns a statement that has the same effect as s, except that its rows get ids which no other open transaction
+// has reserved. Without such transactions they are the ids that SQLite would choose. The result is nil if s keeps
+// automatic ids. stmt is s after its compilation. The caller must hold Engine.applying, and the writer must contain the
+// earlier changes of owner.
+func (r *reservedIDs) rewrite(w *writer, owner *Transaction, stmt *sqlite.Stmt, s *sqlpb.Statement) (*sqlpb.Statement, error) {
+	// A temporary table may hide the table, and a temporary trigger may belong to it.
+	if len(s.Sql) > longestReserving || !sqltext.First(s.Sql).Is("insert") || w.conn.HasTemporary() {
+		return nil, nil
+	}
+	in, err := r.analyze(w, s.Sql)
+	if in == nil || !in.fits(w, stmt) || !allNull(s.Args, in.Null) {
+		return nil, err
+	}
+	last, err := in.table.lastID(w.conn)
+	if err != nil {
+		return nil, err
+	}
+	first, ok := r.reserve(owner, in.table.name, last, len(in.After))
+	if !ok {
+		return nil, nil
+	}
+	return &sqlpb.Statement{Sql: in.SQL, Args: in.arguments(s.Args, first)}, nil
+}
+
+// release ends the reservations of a transaction. If it commits, the next rewrite must see its rows.
+func (r *reservedIDs) release(owner *Transaction) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.open = slices.DeleteFunc(r.open, func(x reservation) bool { return x.owner == owner })
+}
+
+// reserve reserves count ids above last and above those of other transactions. ok is false near the largest rowid.
+func (r *reservedIDs) reserve(owner *Transaction, table string, last int64, count int) (first int64, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	own := -1
+	for i, x := range r.open {
+		switch {
+		case x.table != table:
+		case x.owner == owner:
+			own = i
+		default:
+			last = max(last, x.highest)
+		}
+	}
+	if last > roomyRowID {
+		return 0, false
+	}
+	if highest := last + int64(count); own < 0 {
+		r.open = append(r.open, reservation{owner, table, highest})
+	} else {
+		r.open[own].highest = max(r.open[own].highest, highest) // ROLLBACK TO can restore a deleted row
+	}
+	return last + 1, true
+}
+
+// analyze returns the form of a statement with reserved ids, or nil.
+func (r *reservedIDs) analyze(w *writer, text string) (*reservingInsert, error) {
+	if stamp := w.conn.SchemaStamp(); r.conn != w.conn || r.stamp != stamp || len(r.inserts) >= cachedInserts {
+		r.conn, r.stamp = w.conn, stamp
+		r.inserts, r.tables = make(map[string]*reservingInsert), make(map[string]*rowidTable)
+	}
+	in, known := r.inserts[text]
+	if known {
+		return in, nil
+	}
+	text = strings.Clone(text) // it may be a part of a large request
+	if parsed := sqltext.ParseInsert(text); parsed != nil {
+		name := sqltext.FoldName(parsed.Table)
+		table, known := r.tables[name]
+		if !known {
+			var err error
+			if table, err = readRowidTable(w, name); err != nil {
+				return nil, err
+			}
+			r.tables[name] = table
+		}
+		if table != nil {
+			if extended, ok := table.withIDs(parsed); ok {
+				in = &reservingInsert{extended, table}
+			}
+		}
+	}
+	r.inserts[text] = in
+	return in, nil
+}
+
+// fits reports whether the statement is within the limits that its original stmt is within.
+func (in *reservingInsert) fits(w *writer, stmt *sqlite.Stmt) bool {
+	return int64(len(in.SQL)) <= w.state.limits.maxStatement &&
+		stmt.ParamCount()+len(in.After) <= w.conn.Limit(sqlite.LimitVariableNumber, -1) &&
+		len(in.table.inserted) < w.conn.Limit(sqlite.LimitColumn, -1)
+}
+
+// arguments returns the original arguments with the ids from first on. The caller has bound them, so they are complete.
+func (in *reservingInsert) arguments(original []byte, first int64) []byte {
+	const packedInteger = 11 // bytes at most
+	args, taken := make([]byte, 0, len(original)+packedInteger*len(in.After)), 0
+	for i, after := range in.After {
+		var before []byte
+		before, original, _ = wire.CutRow(original, after-taken)
+		args, taken = wire.AppendInteger(append(args, before...), first+int64(i)), after
+	}
+	return append(args, original...)
+}
+
+// allNull reports whether the packed arguments with the given numbers are NULL.
+func allNull(args []byte, numbers []int) bool {
+	rest, skipped := args, 0
+	for _, number := range numbers {
+		if number <= skipped {
+			rest, skipped = args, 0
+		}
+		_, rest, _ = wire.CutRow(rest, number-1-skipped)
+		skipped = number - 1
+		if v, _, err := wire.CutValue(rest); err != nil || v.Class != wire.Null {
+			return false
+		}
+	}
+	return true
+}
