@@ -5,16 +5,18 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // prefixes are the characters with which the name of a parameter begins.
 const prefixes = ":@$#?"
 
 // arguments returns the arguments for the driver. text is the SQL of the statement.
-func (s *statement) arguments(text string, expanded *expansion) ([]any, *failure) {
+func (s *statement) arguments(text string) ([]any, *failure) {
 	if slices.ContainsFunc(s.NamedArgs, func(arg namedArg) bool { return strings.IndexAny(arg.Name, prefixes) == 0 }) {
 		// For the driver, :a and @a are one name.
-		return byPosition(expanded.parameters(text), s.NamedArgs)
+		return byPosition(sqltext.Parameters(text), s.NamedArgs)
 	}
 	args := make([]any, 0, len(s.Args)+len(s.NamedArgs))
 	for _, arg := range s.Args {

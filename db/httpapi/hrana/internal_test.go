@@ -45,6 +45,22 @@ func TestManyValues(t *testing.T) {
 	}
 }
 
+// TestParametersCount proves that parameters reach the limit of SQL, unless they have arguments.
+func TestParametersCount(t *testing.T) {
+	for _, test := range []struct {
+		sql             string
+		arguments, uses int
+	}{{"select ?32766", 0, 16}, {"select ?32766; select ?32766, ?; select ?32766", 0, 8}, {"select ?32766", 32766, 50}, {"select '?32766'", 0, 50}} {
+		e, uses := unlimited(), 0
+		for uses < 50 && e.use(test.sql, test.arguments) == nil {
+			uses++
+		}
+		if uses != test.uses {
+			t.Errorf("%s with %d arguments was accepted %d times, want %d", test.sql, test.arguments, uses, test.uses)
+		}
+	}
+}
+
 func unlimited() *expansion { return &expansion{take: func(int) error { return nil }} }
 
 // TestStoredByUser proves that the streams of a user share a limit, and that a removed text makes room.

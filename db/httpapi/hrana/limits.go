@@ -3,6 +3,7 @@ package hrana
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 
 	"github.com/rsqld/rsqld/db/httpapi/internal/shape"
@@ -18,8 +19,8 @@ const (
 	maxStatements = 200_000
 	// maxSQL is the maximum size in bytes of the statements of an HTTP request, where a stored text counts at each use.
 	maxSQL = 64 << 20
-	// parameterBytes is what a parameter counts for maxSQL.
-	parameterBytes = 4
+	// parameterBytes is what a parameter without an argument counts for maxSQL.
+	parameterBytes = 128
 	// maxStoredByUser is the maximum size in bytes of the stored texts of all streams of a user.
 	maxStoredByUser = 32 << 20
 )
@@ -74,7 +75,7 @@ func (e *expansion) admit(bytes int) *refusal {
 // add counts a text. One without a statement counts as one.
 func (e *expansion) add(sql string) error {
 	if e.sql += len(sql); e.sql > maxSQL {
-		return fmt.Errorf("the statements have more than %d bytes, with each use of a stored text (limit http_sql): send several requests", maxSQL)
+		return fmt.Errorf("the statements have more than %d bytes, with each use of a stored text and each parameter without an argument (limit http_sql): send several requests", maxSQL)
 	}
 	before := e.statements
 	for range sqltext.Statements(sql) {
@@ -88,8 +89,9 @@ func (e *expansion) add(sql string) error {
 	return nil
 }
 
-// use counts a text before it is executed. An earlier HTTP request may have stored it.
-func (e *expansion) use(sql string) *failure {
+// use counts a text before it is executed or described. An earlier HTTP request may have stored it.
+func (e *expansion) use(sql string, arguments int) *failure {
+	e.addParameters(sql, arguments)
 	err := e.add(sql)
 	if need := statementBytes * e.statements; err == nil && need > max(e.held, smallExpansion) {
 		if err = e.take(need); err == nil {
@@ -102,11 +104,17 @@ func (e *expansion) use(sql string) *failure {
 	return nil
 }
 
-// parameters returns the names of the parameters of a statement. They count as SQL, because ?32766 stands for as many.
-func (e *expansion) parameters(sql string) []string {
-	names := sqltext.Parameters(sql)
-	e.sql += parameterBytes * len(names)
-	return names
+// addParameters counts the parameters that exceed the arguments. The size of the body does not limit the work for them, because
+// ?32766 stands for as many.
+func (e *expansion) addParameters(sql string, arguments int) {
+	if e.sql > maxSQL || !strings.Contains(sql, "?") {
+		return
+	}
+	for one := range sqltext.Statements(sql) {
+		if e.sql += parameterBytes * max(len(sqltext.Parameters(one))-arguments, 0); e.sql > maxSQL {
+			return
+		}
+	}
 }
 
 func tooLarge(err error) *refusal {

@@ -182,7 +182,7 @@ func (p *pipeline) batch(ctx context.Context, i int, b *batch) error {
 
 // sequence executes the statements of a text up to the first error.
 func (p *pipeline) sequence(ctx context.Context, i int, t text) (*failure, error) {
-	sql, failed := p.stream.resolve(t)
+	sql, failed := p.stream.resolve(t, 0)
 	if failed != nil {
 		return failed, nil
 	}
@@ -200,7 +200,7 @@ func (p *pipeline) sequence(ctx context.Context, i int, t text) (*failure, error
 }
 
 func (p *pipeline) describe(ctx context.Context, t text) *failure {
-	sql, failed := p.stream.resolve(t)
+	sql, failed := p.stream.resolve(t, 0)
 	if failed == nil {
 		failed = checkSingle(sql)
 	}
@@ -216,7 +216,7 @@ func (p *pipeline) describe(ctx context.Context, t text) *failure {
 	}
 	e := p.newEncoder()
 	p.response = append(p.response, `,"result":{"params":[`...)
-	for i, name := range p.stream.expanded.parameters(sql) { // those of the driver have no prefix
+	for i, name := range sqltext.Parameters(sql) { // those of the driver have no prefix
 		if i > 0 {
 			p.response = append(p.response, ',')
 		}
@@ -250,10 +250,10 @@ func (s *stream) steps(b *batch) []runStep {
 	steps := make([]runStep, len(b.Steps))
 	for i := range steps {
 		from := &b.Steps[i]
-		sql, failed := s.resolve(from.Stmt.text)
+		sql, failed := s.resolve(from.Stmt.text, len(from.Stmt.Args)+len(from.Stmt.NamedArgs))
 		var args []any
 		if failed == nil {
-			args, failed = from.Stmt.arguments(sql, s.expanded)
+			args, failed = from.Stmt.arguments(sql)
 		}
 		steps[i] = runStep{condition: from.Condition, sql: sql, args: args, rows: from.Stmt.wantsRows(), failure: failed}
 	}

@@ -124,13 +124,13 @@ func (s *stream) forget(id int32) {
 	}
 }
 
-// resolve returns the SQL of a text.
-func (s *stream) resolve(t text) (string, *failure) {
+// resolve returns the SQL of a text that is used with a number of arguments.
+func (s *stream) resolve(t text, arguments int) (string, *failure) {
 	sql, known := t.resolve(s.sql)
 	if !known {
 		return "", &failure{Message: fmt.Sprintf("no text is stored under sql_id %d", *t.SQLID), Code: codeInput}
 	}
-	if failed := s.expanded.use(sql); failed != nil {
+	if failed := s.expanded.use(sql, arguments); failed != nil {
 		return "", failed
 	}
 	return sql, nil
