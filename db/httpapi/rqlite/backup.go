@@ -7,7 +7,11 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"unicode/utf8"
 )
+
+// maxTables is the number of patterns that the command dump takes.
+const maxTables = 64
 
 // backup sends the database as of one log index: as a SQLite file, or as SQL text.
 func (c *call) backup() error {
@@ -30,7 +34,14 @@ func (c *call) backup() error {
 		args = append(args, "quick")
 	}
 	escape := strings.NewReplacer(`\`, `\\`, "%", `\%`, "_", `\_`) // the command takes patterns
-	for _, table := range c.list("tables") {
+	tables := c.list("tables")
+	if len(tables) > maxTables {
+		return badRequest(fmt.Errorf("tables has %d names and may have %d: send several requests, or omit it to get all tables", len(tables), maxTables))
+	}
+	for _, table := range tables {
+		if !utf8.ValidString(table) {
+			return badRequest(fmt.Errorf("the name %.64q in tables is not valid UTF-8", table))
+		}
 		args = append(args, escape.Replace(table))
 	}
 	results, err := c.conn.Control(c.ctx, verb, args...)
