@@ -26,8 +26,8 @@ func knows(secret identity.Secret) func(*Config) {
 	return func(c *Config) { c.JoinSecret = secret }
 }
 
-// A node answers a request with the join secret only if it knows the same one, and proves that. Wrong secrets are limited
-// like failed logins, but the right one is always accepted.
+// A node answers a request with the join secret only if it knows the same one, and proves that. Also above the limit of failed
+// logins, a wrong secret is named as the cause and the right one is accepted.
 func TestJoinSecret(t *testing.T) {
 	r := newRealm(t)
 	right, wrong := joinSecret(t, "right"), joinSecret(t, "wrong")
@@ -41,7 +41,7 @@ func TestJoinSecret(t *testing.T) {
 		secret identity.Secret
 		says   string
 	}{
-		{right, ""}, {wrong, "different join secrets"}, {wrong, "different join secrets"}, {wrong, "too many failed logins"}, {right, ""},
+		{right, ""}, {wrong, "different join secrets"}, {wrong, "different join secrets"}, {wrong, "different join secrets"}, {right, ""},
 	} {
 		answer, err := Ask(timeout(t), n.address(), test.secret, newJoin(), DialOptions{})
 		if test.says == "" && (err != nil || answer.Node != 2) || test.says != "" && (!errors.Is(err, ErrSecret) || !strings.Contains(err.Error(), test.says)) {
