@@ -2,7 +2,11 @@ package migrate
 
 import (
 	"archive/tar"
+	"crypto/rand"
 	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +17,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -40,6 +45,9 @@ func Unpack(t testing.TB) string {
 	for {
 		header, err := archive.Next()
 		if err == io.EOF {
+			for _, node := range []string{"single", "n1", "n2", "n3"} {
+				expire(t, filepath.Join(dir, node, "tls"))
+			}
 			return dir
 		}
 		check(t, err)
@@ -48,6 +56,21 @@ func Unpack(t testing.TB) string {
 		path := filepath.Join(dir, header.Name)
 		check(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, content, 0o600)))
 	}
+}
+
+// expire makes the certificate of a node one that has expired, as the stored ones do after 90 days. The tests then take the
+// same path on every date.
+func expire(t testing.TB, dir string) {
+	t.Helper()
+	authority, err := tls.LoadX509KeyPair(filepath.Join(dir, "ca.crt"), filepath.Join(dir, "ca.key"))
+	check(t, err)
+	path := filepath.Join(dir, "node.crt")
+	node, err := tls.LoadX509KeyPair(path, filepath.Join(dir, "node.key"))
+	check(t, err)
+	node.Leaf.NotAfter = node.Leaf.NotBefore.Add(time.Minute)
+	der, err := x509.CreateCertificate(rand.Reader, node.Leaf, authority.Leaf, node.Leaf.PublicKey, authority.PrivateKey)
+	check(t, err)
+	check(t, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600))
 }
 
 // behind returns the directory of the single node with its early database, and the path of its expected rows.
