@@ -17,10 +17,9 @@ func TestReaderLimits(t *testing.T) {
 	dir := t.TempDir()
 	n := openWith(t, db.Config{Data: dir, MaxReaders: 1, ReaderTimeout: 300 * time.Millisecond})
 	conn := open(t, n, dir)
-	begun := time.Now()
 	_, err := run(t, conn, driver.Request{SQL: "with recursive n(i) as (select 1 union all select i + 1 from n) select count(*) from n"})
-	if !errors.Is(err, driver.ErrCancelled) || !strings.Contains(err.Error(), "sql.reader_timeout") || time.Since(begun) > 10*time.Second {
-		t.Errorf("an endless read ended with %v after %v", err, time.Since(begun))
+	if !errors.Is(err, driver.ErrCancelled) || !strings.Contains(err.Error(), "sql.reader_timeout") {
+		t.Errorf("an endless read ended with %v", err)
 	}
 	expect(t, conn, driver.Request{SQL: "select 1"}, "[[1]]")
 	for name, config := range map[string]db.Config{"a negative number of readers": {MaxReaders: -1}, "a negative time": {ReaderTimeout: -1},

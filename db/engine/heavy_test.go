@@ -234,7 +234,7 @@ func TestTryWaitsAndEnds(t *testing.T) {
 
 // The limits of the cluster and the disk of the node end a trial with an error that names them.
 func TestTryIsLimited(t *testing.T) {
-	e := openEngine(t, Config{ReaderTimeout: time.Second})
+	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(map[string]string{SettingMaxSteps: "3000000", SettingMaxBytes: "1000000000"})
 	l.must(e, "create table t(a)")
@@ -247,8 +247,9 @@ func TestTryIsLimited(t *testing.T) {
 	if err != nil || !errors.As(tried.Result.Err, &limit) || limit.Setting != SettingMaxSteps {
 		t.Errorf("an endless statement: %+v, %v", tried, err)
 	}
-	l.changeSettings(map[string]string{SettingMaxSteps: ""})
-	l.apply(e)
+	e, l = openEngine(t, Config{ReaderTimeout: 50 * time.Millisecond}), newLog(t)
+	l.bootstrap(nil)
+	l.must(e, "create table t(a)")
 	if _, err := l.try(t.Context(), e, "insert into t "+endless+"count(*) from n"); !errors.Is(err, ErrTrialTimeout) {
 		t.Errorf("a statement that takes too long: %v", err)
 	}

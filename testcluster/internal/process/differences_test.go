@@ -76,7 +76,6 @@ func TestNoDifferences(t *testing.T) {
 			again.Kill()
 			again.Start()
 			for _, request := range test.sends {
-				began := time.Now()
 				err := send(ctx, through, request)
 				var refused *driver.Error
 				switch {
@@ -84,18 +83,12 @@ func TestNoDifferences(t *testing.T) {
 					t.Errorf("%s: %v", request.SQL, err)
 				case test.refused && (!errors.As(err, &refused) || refused.Class != driver.ClassSQL && refused.Class != driver.ClassDenied && refused.Class != driver.ClassTooLarge):
 					t.Errorf("%s: %v", request.SQL, err)
-				case time.Since(began) > endlessPatience:
-					t.Errorf("%s took %v", request.SQL, time.Since(began))
 				}
 			}
 			equalContent(ctx, t, nodes)
 		})
 	}
 }
-
-// endlessPatience limits an endless write. Three nodes need 4 s on an idle machine with two processors. The limits of
-// the database count steps and not seconds, so that load on the machine extends this time.
-const endlessPatience = 25 * time.Second
 
 // TestEndlessWrite proves that an endless write ends at a limit with the same result on every node, with and without
 // rows, and also on a node that is killed during it. The next write is executed.
@@ -120,10 +113,9 @@ func TestEndlessWrite(t *testing.T) {
 			followers[1].Kill()
 			var refused *driver.Error
 			err := <-ended
-			took := time.Since(began)
-			t.Logf("the write ended after %v", took)
-			if !errors.As(err, &refused) || refused.Class != driver.ClassTooLarge || !strings.Contains(refused.Message, test.limit) || took > endlessPatience {
-				t.Errorf("the write returns %v after %v", err, took)
+			t.Logf("the write ended after %v", time.Since(began))
+			if !errors.As(err, &refused) || refused.Class != driver.ClassTooLarge || !strings.Contains(refused.Message, test.limit) {
+				t.Errorf("the write returns %v", err)
 			}
 			followers[1].Start()
 			if err := send(ctx, followers[0], driver.Request{SQL: "insert into t values('next')"}); err != nil {

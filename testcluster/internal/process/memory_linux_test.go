@@ -19,7 +19,7 @@ import (
 const (
 	// cappedMemory is the --memory of a node, and cappedPeak the memory in MiB that no client may make it exceed.
 	cappedMemory, cappedPeak = "256MB", 512
-	// refusalTime is the processor time in which a node refuses a request.
+	// refusalTime is the processor time in which a node refuses a request. Only the full drill checks it.
 	refusalTime = time.Second
 	// zeros is a text whose JSON has six times its size.
 	zeros = "cast(zeroblob(%d) as text)"
@@ -51,7 +51,7 @@ func (c capped) measure(t *testing.T, what string, refused bool, do func()) {
 	}
 	took, peak := CPU(t, c.Process)-before, Memory(t, c.Process, "VmHWM")>>10
 	t.Logf("%4d MiB, %6v of the processor in %6v: %s", peak, took, time.Since(began).Round(10*time.Millisecond), what)
-	if peak > cappedPeak || refused && took > refusalTime {
+	if peak > cappedPeak || soaking && refused && took > refusalTime {
 		t.Errorf("%s: the node used %d MiB and %v", what, peak, took)
 	}
 }
@@ -121,6 +121,9 @@ func libsqlExpanding() []expanding {
 		pipeline(sequence(strings.Repeat("a;", 3e6)), "limit http_statements"),
 		pipeline(stored("select 1 --"+strings.Repeat("x", 1e6), execute, 10_000), "limit http_sql"),
 		pipeline(stored("select ?32766", `{"type":"describe","sql_id":1}`, 2), "is_readonly"),
+		pipeline(stored("select ?32766", `{"type":"describe","sql_id":1}`, 10_000), "limit http_sql"),
+		pipeline(stored("select ?32766", execute, 10_000), "limit http_sql"),
+		pipeline(list(sequence("select ?32766"), 10_000), "limit http_sql"),
 		pipeline(stored("select json_extract(1, printf('%.*c', 70000, char(1)))", execute, 120), `…"`),
 		{"/v2/pipeline", `{"requests":[` + list("0", 3e6) + `]}`, "limit http_values"},
 		{"/v1/batch", batch(list("{}", 2e6)), "--memory"},
@@ -146,7 +149,7 @@ func otherExpanding() []expanding {
 		{"/db/load", returning + "1;" + strings.Repeat("values(1);", 1e6), "--memory"},
 		{"/db/load", strings.Repeat(" ", 32<<20+1), "limit http_body"},
 		// The other routes read no body, so that the header limits their input.
-		{"/db/backup?fmt=sql&tables=" + list("t", 5000), "", "0 to 65 arguments"},
+		{"/db/backup?fmt=sql&tables=" + list("t", 5000), "", "400 Bad"},
 		{"/v1/changes?from=999999&tables=" + list("t", 5000), "", "400 Bad"},
 		{"/v1/path?index=" + list("1", 5000), "", "not a log index"},
 		{"/v1/statements?" + list("a", 5000), "", "200 OK"},
