@@ -99,6 +99,8 @@ var floors = map[string]int{
 	"/db/internal/disk":    62,
 	"/db/internal/pipe":    62,
 	"/db/internal/fault":   61,
+
+	"/db/internal/filecopy": 5,
 }
 
 // doors lists external packages that only some packages may import.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/rsqld/rsqld/db/dump"
+	"github.com/rsqld/rsqld/db/internal/filecopy"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft/wal"
 )
@@ -139,23 +140,9 @@ func copyDatabase(source, target string) error {
 		return err
 	}
 	for _, suffix := range []string{"", "-wal", "-journal"} {
-		if err := copyFile(source+suffix, target+suffix); err != nil && (suffix == "" || !errors.Is(err, fs.ErrNotExist)) {
+		if err := filecopy.Create(source+suffix, target+suffix); err != nil && (suffix == "" || !errors.Is(err, fs.ErrNotExist)) {
 			return fmt.Errorf("copying %s: %w", source+suffix, err)
 		}
 	}
 	return nil
-}
-
-func copyFile(source, target string) error {
-	from, err := os.Open(source)
-	if err != nil {
-		return err
-	}
-	defer from.Close()
-	to, err := os.OpenFile(target, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(to, from)
-	return errors.Join(err, to.Close())
 }

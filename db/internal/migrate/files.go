@@ -3,12 +3,12 @@ package migrate
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 
 	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/internal/filecopy"
 	"github.com/rsqld/rsqld/raft/wal"
 )
 
@@ -104,26 +104,11 @@ func syncTree(root string) error {
 
 // copyDatabase copies a closed database with its write-ahead log, if it has one.
 func copyDatabase(from, to string) error {
-	if err := copyFile(from, to, io.Discard); err != nil {
+	if err := filecopy.Create(from, to); err != nil {
 		return err
 	}
-	if err := copyFile(from+"-wal", to+"-wal", io.Discard); !errors.Is(err, fs.ErrNotExist) {
+	if err := filecopy.Create(from+"-wal", to+"-wal"); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
-}
-
-// copyFile creates or overwrites a file, and also writes the content to hash.
-func copyFile(from, to string, hash io.Writer) error {
-	source, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer source.Close()
-	target, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(io.MultiWriter(target, hash), source)
-	return errors.Join(err, target.Close())
 }

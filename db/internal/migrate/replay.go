@@ -6,9 +6,11 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/filecopy"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
 )
@@ -102,8 +104,11 @@ func (r *replay) restore(sum []byte) error {
 	if err := r.sql.close(); err != nil {
 		return err
 	}
+	if err := os.Remove(r.path); err != nil {
+		return err
+	}
 	source, hash := filepath.Join(r.staged, fmt.Sprintf("%x.sqlite", sum)), sha256.New()
-	err := copyFile(source, r.path, hash)
+	err := filecopy.Create(source, r.path, hash)
 	if err == nil && !bytes.Equal(hash.Sum(nil), sum) {
 		err = errors.New("it is damaged")
 	}
