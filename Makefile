@@ -33,11 +33,10 @@ run: build ## Build, then run a cluster of three nodes with a shell in front of 
 
 test: lint unit ## Run the static checks, and all unit and end-to-end tests
 
-# Packages that start whole nodes or simulate, and the long comparisons of the engine, are left to `make test`.
-NOT_QUICK := /(db|db/archive|db/httpapi(/hrana|/rqlite)?|nodetest|testcluster(/.*)?)$$
+# Packages that start whole nodes or simulate, and the engine with its long comparisons, are left to `make test`.
+NOT_QUICK := /(db|db/archive|db/engine|db/httpapi(/hrana|/rqlite)?|nodetest|testcluster(/.*)?)$$
 quick: lint ## Run the static checks and the short tests, in less than a minute
-	@$(GO) test -short -p 4 -timeout 600s -skip '^Test(Equal|Expansion|LogIsBegunAnew)' \
-		$$($(GO) list ./db/engine ./db/sqlite ./transport $(PACKAGES) | grep -vE '$(NOT_QUICK)')
+	@$(GO) test -short -p 4 -timeout 600s $$($(GO) list ./db/sqlite ./transport $(PACKAGES) | grep -vE '$(NOT_QUICK)')
 	@$(GO) test -run '^TestFloors$$' ./testcluster
 
 # One package at a time, because each one starts clusters or compilers.

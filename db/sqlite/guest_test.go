@@ -53,6 +53,9 @@ func runApplication(steps []string) error {
 // The databases that a program opens with modernc.org/sqlite behave equally before and after those of this package, and these
 // do not depend on them.
 func TestApplicationsOwnDatabases(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too long for -short")
+	}
 	const zone = "TZ=Asia/Tokyo"
 	own, ours := child(t, "application own", zone), fmt.Sprintf("%x\n", Newest.Fingerprint())
 	if !strings.HasPrefix(own, "2026-01-01 21:00:00|2026-01-01 03:00:00|1|1|8000000|2097152|") {

@@ -43,6 +43,9 @@ func TestRegexp(t *testing.T) {
 
 // Long texts are compared in another way, with the same result.
 func TestRegexpOfLongText(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too long for -short")
+	}
 	c := inMemory(t)
 	random := rand.New(rand.NewPCG(1, 1))
 	for range 20 {

@@ -28,6 +28,9 @@ func (s *space) Free(bytes int64) { s.used -= bytes }
 // What sorts, temporary tables and indexes have beyond the cache is written to files within the limit, and the space is
 // free afterwards.
 func TestTemporaryFiles(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too long for -short")
+	}
 	const numbers = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 20000) "
 	for name, sql := range map[string]string{
 		"a sort":             numbers + "SELECT count(*) FROM (SELECT randomblob(1000) b FROM c ORDER BY b LIMIT 20000 OFFSET 1)",

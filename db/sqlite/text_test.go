@@ -100,6 +100,9 @@ func FuzzText(f *testing.F) {
 
 // A call whose arguments are made to be compared again and again ends; SQLite's own functions need hours for each of these.
 func TestTextIsBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too long for -short")
+	}
 	c := mustOpen(t, ":memory:", Options{Create: true, BoundedText: true})
 	const size = 4 << 20
 	as, bs := strings.Repeat("a", size), strings.Repeat("b", size)

@@ -50,6 +50,9 @@ func (c *cluster) load(leader *member, each time.Duration) (stop func() (done in
 // The files of a log never exceed the limit, even if a member is disconnected, has a slow disk, receives a snapshot, or
 // if a state machine is too slow.
 func TestLogNeverExceedsItsLimit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too long for -short")
+	}
 	for name, harm := range map[string]func(c *cluster, leader, other *member) (end func()){
 		"nothing": func(*cluster, *member, *member) func() { return func() {} },
 		"a member is away": func(c *cluster, _, other *member) func() {
@@ -98,6 +101,9 @@ func TestLogNeverExceedsItsLimit(t *testing.T) {
 // Under load, a new member receives snapshots until one arrives before the log is compacted beyond it. A snapshot with
 // few changes takes less time. If that is not sufficient, the leader delays proposals.
 func TestSnapshotsEndUnderLoad(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too long for -short")
+	}
 	for name, least := range map[string]time.Duration{"differences take the time": 0, "comparing takes the time": time.Second} {
 		t.Run(name, func(t *testing.T) {
 			testCluster(t, 3, func(t *testing.T, c *cluster) {

@@ -111,6 +111,9 @@ func (s lifetime) survives(t *testing.T, files *disk, chance *rand.Rand) {
 // TestCrashAnywhere proves that a crash or kill before any operation on the disk loses no acknowledged write. An
 // interrupted write is in the log completely or not at all, and everything that Open returned survives the next crash.
 func TestCrashAnywhere(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too long for -short")
+	}
 	for seed := range uint64(4) {
 		whole := newDisk(seed)
 		asked := whole.dieAfter(1 << 30)
@@ -135,6 +138,9 @@ func TestCrashAnywhere(t *testing.T) {
 // TestCrashBehindMarker proves that the loss of a marker, which is not durable, together with an incomplete write after
 // it does not look like damage.
 func TestCrashBehindMarker(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too long for -short")
+	}
 	for seed := range uint64(300) {
 		files, m := newDisk(seed), &model{}
 		w := create(t, files)

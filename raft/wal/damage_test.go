@@ -246,6 +246,9 @@ func TestDamageBeforeEmptySegment(t *testing.T) {
 
 // TestAnyByte proves that damage to any byte of the files is detected or has no effect.
 func TestAnyByte(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too long for -short")
+	}
 	files, m := newDisk(1), &model{}
 	w := create(t, files)
 	chance := rand.New(rand.NewPCG(1, 10))

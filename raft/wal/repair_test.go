@@ -129,6 +129,9 @@ func (d *damaged) check(t *testing.T, base raft.Base, done wal.Repaired) {
 // TestRepair proves that Open detects any damage. Repair keeps the newest hard state, and all entries after those that
 // the state machine has applied, or the id up to which they were acknowledged. Otherwise it returns an error.
 func TestRepair(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too long for -short")
+	}
 	outcomes := map[string]int{}
 	for seed := range uint64(150) {
 		d := newDamaged(t, seed)

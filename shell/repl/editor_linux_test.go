@@ -112,6 +112,9 @@ func TestPasteMode(t *testing.T) {
 
 // TestInterruptFlood proves that Ctrl-C ends a statement while the terminal receives more output than it can display.
 func TestInterruptFlood(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too long for -short")
+	}
 	p := startTerminal(t, "shell")
 	for range 30 {
 		p.Send("flood;\r")

@@ -222,6 +222,9 @@ func TestLoad(t *testing.T) {
 // TestLoadBounds proves that requests stay small for a dump of any size, and that a statement of a dump may be longer
 // than a cluster permits.
 func TestLoadBounds(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too long for -short")
+	}
 	inParts(t)
 	var b strings.Builder
 	for i := range 20_000 {

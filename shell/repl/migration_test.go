@@ -28,6 +28,9 @@ func existingCluster(t *testing.T) *plainCluster {
 // TestMigration proves that a script that begins like a dump has the effect that it has in plain SQLite, whatever it
 // does with the content of the cluster, and whether or not a new table precedes that.
 func TestMigration(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too long for -short")
+	}
 	for _, statements := range []string{
 		"CREATE TABLE new(id INTEGER PRIMARY KEY, label NOT NULL); INSERT INTO new SELECT * FROM old; DROP VIEW labels; DROP TABLE old; ALTER TABLE new RENAME TO old;",
 		"DROP TABLE IF EXISTS child;", `DROP INDEX IF EXISTS "BY_LABEL";`, "DROP VIEW IF EXISTS [labels];", "DROP TRIGGER IF EXISTS noted;",

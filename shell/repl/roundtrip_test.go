@@ -155,6 +155,9 @@ func gzipped(t *testing.T, content string) string {
 // TestRoundTrip proves that queries and searches in a random database have the same results after a dump and a load, as one
 // request or in parts. SQLite also executes the dump with protected shadow tables, as a node does for HTTP.
 func TestRoundTrip(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too long for -short")
+	}
 	for seed := range uint64(30) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			d := newRandomDatabase(seed)
