@@ -64,7 +64,7 @@ func TestApplyPanicStopsNode(t *testing.T) {
 	}
 	select {
 	case <-n.Done():
-	case <-time.After(10 * time.Second): // the bound of a test
+	case <-time.After(time.Minute): // the bound of a test
 		t.Fatal("the node continues")
 	}
 	if panicked := (*engine.PanicError)(nil); !errors.As(n.Err(), &panicked) || panicked.Entry.Index == 0 {

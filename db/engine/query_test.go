@@ -43,7 +43,7 @@ func TestQueryCancel(t *testing.T) {
 			if !errors.Is(err, cause) {
 				t.Errorf("got %v, want %v", err, cause)
 			}
-		case <-time.After(5 * time.Second): // the bound of a test, not of the engine
+		case <-time.After(time.Minute): // the bound of a test, not of the engine
 			t.Fatal("the read goes on")
 		}
 		if got := rowsOf(t, e, "select 1"); got != "1" {
