@@ -64,6 +64,10 @@
 // are strictly serializable, whatever isolation level was requested. [RunTx] repeats a transaction if its error permits
 // that. A Conn that returns to its pool with an open transaction rolls it back.
 //
+// BEGIN CONCURRENT and [TxLockConcurrent] begin a transaction that holds the lock only during its statements, and that can
+// fail with [ErrConflict]. From the first write of any transaction on, its results are provisional until Commit or Rollback
+// has succeeded.
+//
 // The driver returns [database/sql/driver.ErrBadConn] only for a Conn that was closed before, because database/sql
 // repeats the request after this error.
 //

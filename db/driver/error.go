@@ -168,6 +168,9 @@ var (
 	ErrProtocol       = ofClass("protocol error", ClassProtocol)
 	ErrGone           = ofClass("changes gone", ClassGone)
 
+	// ErrConflict means that a transaction was rolled back in favor of other writers, and may be run again: they have changed a
+	// result of a concurrent transaction, or it has held the write lock for too long. It also matches ErrBusy.
+	ErrConflict error = &sentinel{"conflict", func(e *Error) bool { return e.Class == ClassBusy && e.ExtendedCode == codeBusySnapshot }}
 	// ErrTooLarge also matches an error of ClassExecuted whose rows were too large.
 	ErrTooLarge error = &sentinel{"too large", func(e *Error) bool { return e.Class == ClassTooLarge || e.reason == ClassTooLarge }}
 )
@@ -212,8 +215,10 @@ func interrupted(cause error) *Error {
 		Message: fmt.Sprintf("interrupted: %v", cause)}
 }
 
-// codeInterrupt is SQLITE_INTERRUPT.
-const codeInterrupt = 9
+const (
+	codeInterrupt    = 9   // SQLITE_INTERRUPT
+	codeBusySnapshot = 517 // SQLITE_BUSY_SNAPSHOT
+)
 
 func protocolError(format string, args ...any) *Error {
 	return &Error{Class: ClassProtocol, Retry: RetryNever, Offset: -1, Message: fmt.Sprintf(format, args...)}

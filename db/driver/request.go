@@ -102,6 +102,8 @@ func (c *Conn) execute(ctx context.Context, r Request) (*Results, error) {
 	results, err := call.run(ctx)
 	if err != nil && call.begin != nil { // the transaction has not begun
 		c.tx = txStatus{state: TxOpen, unused: begin, unsent: true}
+	} else if call.writes && c.tx.state == TxOpen && !c.tx.readOnly {
+		c.tx.provisional = true
 	}
 	return results, err
 }

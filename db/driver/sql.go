@@ -144,7 +144,7 @@ func (c *Conn) ResetSession(ctx context.Context) error {
 	}
 	c.level, c.minIndex = "", 0
 	if c.tx.state != TxNone { // begun by the text BEGIN, which database/sql does not notice
-		return c.Rollback(ctx)
+		_ = c.Rollback(ctx) // it always ends the transaction, and nobody is left to act on its results
 	}
 	return nil
 }

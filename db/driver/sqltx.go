@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"database/sql/driver"
@@ -36,7 +37,12 @@ func (c *Conn) BeginTx(ctx context.Context, opts driver.TxOptions) (driver.Tx, e
 		// The text BEGIN began a transaction on this connection, which database/sql does not notice.
 		return nil, sqlError("cannot start a transaction within a transaction")
 	}
-	if err := c.BeginTransaction(ctx, TxOptions{ReadOnly: opts.ReadOnly, Level: levelOf(ctx)}); err != nil {
+	lock, _ := ctx.Value(txLockKey{}).(TxLock)
+	if err := checkTxLock(lock); err != nil {
+		return nil, protocolError("%v", err)
+	}
+	o := TxOptions{ReadOnly: opts.ReadOnly, Level: levelOf(ctx)}
+	if err := c.begin(ctx, o.withLock(cmp.Or(lock, c.connector.config.TxLock))); err != nil {
 		return nil, err
 	}
 	return tx{c}, nil
@@ -45,20 +51,33 @@ func (c *Conn) BeginTx(ctx context.Context, opts driver.TxOptions) (driver.Tx, e
 // Begin implements [driver.Conn].
 func (c *Conn) Begin() (driver.Tx, error) { return c.BeginTx(context.Background(), driver.TxOptions{}) }
 
+// RunTxConflicts is the number of conflicts after which RunTx takes the write lock, so that every transaction ends.
+const RunTxConflicts = 2
+
 // RunTx runs f in a transaction and commits it. If an error reports that the transaction was rolled back and may be
 // repeated (RetryTransaction), RunTx calls f again, until RunTxPatience has passed or ctx ends. f must not keep results
 // of earlier calls. After any other error of f or of the commit, RunTx rolls back the transaction and returns the
 // error. It never repeats a transaction whose outcome is unknown.
+//
+// If the rollback cannot confirm the results that f has seen, RunTx repeats f whatever its error was. After RunTxConflicts
+// errors that match [ErrConflict], it uses [TxLockImmediate].
 func RunTx(ctx context.Context, db *sql.DB, opts *sql.TxOptions, f func(*sql.Tx) error) error {
-	pause := 5 * time.Millisecond
-	for begun := time.Now(); ; pause = min(2*pause, time.Second) {
+	pause, conflicts := 5*time.Millisecond, 0
+	for begun := time.Now(); ; {
 		err := runOnce(ctx, db, opts, f)
 		if !mayRunAgain(err) || time.Since(begun) > RunTxPatience {
 			return err
 		}
+		if errors.Is(err, ErrConflict) && conflicts < RunTxConflicts && ctx.Err() == nil {
+			if conflicts++; conflicts == RunTxConflicts {
+				ctx = WithTxLock(ctx, TxLockImmediate)
+			}
+			continue // the other writer has finished
+		}
 		if sleep(ctx, pause/2+rand.N(pause)) != nil {
 			return fmt.Errorf("%w; not repeated: %w", err, context.Cause(ctx))
 		}
+		pause = min(2*pause, time.Second)
 	}
 }
 
@@ -67,12 +86,15 @@ func runOnce(ctx context.Context, db *sql.DB, opts *sql.TxOptions, f func(*sql.T
 	if err != nil {
 		return err
 	}
-	// It has no effect after a commit, and its error adds nothing to that of f.
-	defer func() { _ = tx.Rollback() }()
-	if err := f(tx); err != nil {
-		return err
+	defer func() { _ = tx.Rollback() }() // it has an effect only if f panics
+	if err = f(tx); err == nil {
+		return tx.Commit()
 	}
-	return tx.Commit()
+	if unconfirmed := tx.Rollback(); mayRunAgain(unconfirmed) && !mayRunAgain(err) {
+		// err is not wrapped, because it may be based on rows that were never committed.
+		return fmt.Errorf("%w (the function had failed with: %v)", unconfirmed, err)
+	}
+	return err
 }
 
 // mayRunAgain reports whether an error means that the transaction was rolled back and may be repeated.
@@ -86,6 +108,14 @@ func mayRunAgain(err error) bool {
 		return failed.Retry == RetryTransaction || failed.Retry == RetrySame
 	}
 	return failed.Retry == RetryTransaction
+}
+
+// txLockKey is the key of a TxLock in a context.
+type txLockKey struct{}
+
+// WithTxLock returns a context that replaces Config.TxLock for BeginTx of database/sql and for [RunTx].
+func WithTxLock(ctx context.Context, lock TxLock) context.Context {
+	return context.WithValue(ctx, txLockKey{}, lock)
 }
 
 // levelKey is the key of a level in a context.

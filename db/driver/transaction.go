@@ -41,6 +41,8 @@ type txStatus struct {
 	state TxState
 	// readOnly is set if the transaction reads a snapshot. The result of its end does not matter.
 	readOnly bool
+	// provisional is set from the first write on. Results may then depend on commits that a lost leader takes with it.
+	provisional bool
 	// cause is the error that ended the transaction; nil if it did not fail or the error is not known.
 	cause *Error
 	// savepoints contains the names of the savepoints, if one of them began the transaction. Its release commits.
@@ -118,8 +120,17 @@ type TxOptions struct {
 	ReadOnly bool
 	// Level is the consistency level of the snapshot. If it is empty, the level of the session applies.
 	Level Level
-	// Immediate takes the write lock at once, like BEGIN IMMEDIATE. Otherwise the first statement takes it.
-	Immediate bool
+	// Immediate selects [TxLockImmediate], and Concurrent selects [TxLockConcurrent]. At most one may be set. Without
+	// them, Config.TxLock applies. Concurrent has no effect with ReadOnly.
+	Immediate, Concurrent bool
+}
+
+// withLock returns the options with a kind of transaction, unless they have one.
+func (o TxOptions) withLock(lock TxLock) TxOptions {
+	if !o.ReadOnly && !o.Immediate && !o.Concurrent {
+		o.Immediate, o.Concurrent = lock == TxLockImmediate, lock == TxLockConcurrent
+	}
+	return o
 }
 
 // BeginTransaction begins a transaction. All requests until Commit or Rollback are executed as a whole or not at all.
@@ -128,8 +139,16 @@ type TxOptions struct {
 // then [ErrBusy] and names the session with the open transaction, and the statement can be repeated. Requests in a
 // transaction have no write numbers, are never repeated, and fail with RetryTransaction if their node is lost.
 func (c *Conn) BeginTransaction(ctx context.Context, o TxOptions) error {
+	return c.begin(ctx, o.withLock(c.connector.config.TxLock))
+}
+
+// begin begins a transaction, regardless of Config.TxLock.
+func (c *Conn) begin(ctx context.Context, o TxOptions) error {
 	if err := checkLevel(o.Level); err != nil {
 		return protocolError("%v", err)
+	}
+	if o.Immediate && o.Concurrent {
+		return protocolError("a transaction cannot be both immediate and concurrent")
 	}
 	if c.tx.unsent {
 		return sqlError("cannot start a transaction within a transaction")
@@ -155,7 +174,8 @@ func (c *Conn) BeginTransaction(ctx context.Context, o TxOptions) error {
 // beginFrame returns the frame that begins a transaction.
 func (c *Conn) beginFrame(ctx context.Context, id uint64, o *TxOptions) *sqlpb.ClientFrame {
 	begin := &sqlpb.Begin{Id: id, ReadOnly: o.ReadOnly, Immediate: o.Immediate, Level: levels[cmp.Or(o.Level, c.level)], MinIndex: c.Index(),
-		TimeoutMs: milliseconds(c.connector.config.BusyTimeout), MaxStalenessMs: milliseconds(c.connector.config.MaxStaleness), SessionValues: c.values}
+		TimeoutMs: milliseconds(c.connector.config.BusyTimeout), MaxStalenessMs: milliseconds(c.connector.config.MaxStaleness), SessionValues: c.values,
+		Concurrent: o.Concurrent && !o.ReadOnly, Provisional: !o.ReadOnly}
 	if _, has := ctx.Deadline(); has && (o.ReadOnly || o.Immediate) {
 		begin.TimeoutMs = min(begin.TimeoutMs, c.timeoutMs(ctx))
 	}
@@ -178,7 +198,7 @@ func (c *Conn) useTransaction(ctx context.Context) (within bool, begin *TxOption
 	}
 	lost := c.tx
 	c.tx = txStatus{}
-	if c.BeginTransaction(ctx, *unused) != nil {
+	if c.begin(ctx, *unused) != nil {
 		c.tx = lost
 		return true, nil, err
 	}
@@ -283,14 +303,20 @@ func (c *Conn) commitError(err error) error {
 	return err
 }
 
-// Rollback rolls back the transaction. It succeeds if the node was lost, because the loss rolls back the transaction.
+// Rollback rolls back the transaction, which has ended also after an error. From its first write on, the results of a
+// transaction are provisional. An error with RetryTransaction means that they could not be confirmed, for example because the
+// node was lost: the caller must not act on them, and may run the transaction again.
 func (c *Conn) Rollback(ctx context.Context) error {
 	if c.tx.state == TxNone {
 		return noTransaction("rollback")
 	}
-	unsent := c.tx.unsent
+	// The caller of a failed transaction has received its error.
+	unsent, unconfirmed := c.tx.unsent, c.tx.provisional && c.tx.state == TxOpen
 	_, lost := c.inTransaction()
 	c.tx = txStatus{}
+	if lost != nil && unconfirmed {
+		return lost
+	}
 	if unsent || lost != nil {
 		return nil
 	}
@@ -301,10 +327,15 @@ func (c *Conn) Rollback(ctx context.Context) error {
 	call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame {
 		return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Rollback{Rollback: &sqlpb.Rollback{Id: id, TimeoutMs: c.timeoutMs(ctx)}}}
 	}
-	if call.runWithoutRows(ctx) != nil {
-		c.closeStream() // the node rolls back the transaction when the stream ends
-	}
+	err := call.runWithoutRows(ctx)
 	c.tx = txStatus{}
+	if failed, is := errors.AsType[*Error](err); err == nil || is && failed.Retry == RetryTransaction && !call.streamLost {
+		return err
+	}
+	c.closeStream() // the node rolls back the transaction when the stream ends
+	if unconfirmed {
+		return lostTransaction(cmp.Or(call.node, c.name()), err)
+	}
 	return nil
 }
 
@@ -348,8 +379,9 @@ func (c *Conn) control(ctx context.Context, r Request) (*Results, error) {
 	}
 	var err error
 	switch kind := sqltext.ParseControl(r.SQL); kind {
-	case sqltext.Begin, sqltext.BeginImmediate:
-		err = c.BeginTransaction(ctx, TxOptions{ReadOnly: r.ReadOnly, Level: r.Level, Immediate: kind == sqltext.BeginImmediate})
+	case sqltext.Begin, sqltext.BeginImmediate, sqltext.BeginConcurrent:
+		err = c.BeginTransaction(ctx, TxOptions{ReadOnly: r.ReadOnly, Level: r.Level,
+			Immediate: kind == sqltext.BeginImmediate, Concurrent: kind == sqltext.BeginConcurrent})
 	case sqltext.Commit:
 		err = c.Commit(ctx)
 	case sqltext.Rollback:

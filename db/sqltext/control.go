@@ -12,26 +12,33 @@ const (
 	BeginImmediate // or BEGIN EXCLUSIVE
 	Commit
 	Rollback
+	BeginConcurrent
 )
 
 // Begins reports whether the statement begins a transaction.
-func (c Control) Begins() bool { return c == Begin || c == BeginImmediate }
+func (c Control) Begins() bool { return c == Begin || c == BeginImmediate || c == BeginConcurrent }
 
 // ParseControl returns the effect of a text that consists of one of the statements which begin or end a transaction
 // (sqlite.org/lang_transaction.html), and NoControl for any other text:
 //
-//	BEGIN [DEFERRED | IMMEDIATE | EXCLUSIVE] [TRANSACTION [name]]
+//	BEGIN [DEFERRED | IMMEDIATE | EXCLUSIVE | CONCURRENT] [TRANSACTION [name]]
 //	COMMIT [TRANSACTION [name]], END [TRANSACTION [name]]
 //	ROLLBACK [TRANSACTION [name]]
 //
-// ROLLBACK TO a savepoint does not end a transaction.
+// CONCURRENT is an extension of rsqld. ROLLBACK TO a savepoint does not end a transaction.
 func ParseControl(text string) Control {
 	s := NewScanner(Skip(text))
 	control := NoControl
 	switch {
 	case s.Take("begin"):
-		if control = Begin; !s.Take("deferred") && s.Take("immediate", "exclusive") {
+		switch {
+		case s.Take("immediate", "exclusive"):
 			control = BeginImmediate
+		case s.Take("concurrent"):
+			control = BeginConcurrent
+		default:
+			s.Take("deferred")
+			control = Begin
 		}
 	case s.Take("commit", "end"):
 		control = Commit

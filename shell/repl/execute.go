@@ -48,6 +48,9 @@ func (s *Shell) printSource(text string) {
 
 // execute executes a statement that the user typed, with the values of .parameter, and prints its result.
 func (s *Shell) execute(ctx context.Context, sql string) error {
+	if s.reading != nil && s.reading.locks {
+		return s.beginMigration(ctx)
+	}
 	if s.plans && explainable(sql) {
 		if err := s.send(ctx, "EXPLAIN QUERY PLAN "+sql); err != nil {
 			return err

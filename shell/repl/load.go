@@ -39,6 +39,8 @@ type reading struct {
 	// held contains the PRAGMA and the BEGIN while they may be the beginning of a dump.
 	held []Statement
 	load *staging // the dump that is being loaded; nil for any other script
+	// locks is set while the held BEGIN is executed.
+	locks bool
 }
 
 // close discards an incomplete dump and prints that nothing was loaded.
@@ -191,7 +193,12 @@ func (s *Shell) release(ctx context.Context, next Statement) (err error) {
 		defer func() { err = errors.Join(err, s.failLoad(Statement{}, l.close())) }()
 	}
 	for _, statement := range held {
-		if err := s.run(ctx, r.name, statement); err != nil {
+		r.locks = sqltext.ParseControl(statement.Text).Begins()
+		err := s.run(ctx, r.name, statement)
+		if r.locks && s.Client.Transaction() == driver.TxNone {
+			err = cmp.Or(err, errReported) // even with --keep-going, because each statement would be committed alone
+		}
+		if r.locks = false; err != nil {
 			return err
 		}
 	}
@@ -210,6 +217,15 @@ func (s *Shell) release(ctx context.Context, next Statement) (err error) {
 		}
 	}
 	return nil
+}
+
+// beginMigration takes the write lock, because a script cannot be repeated after a conflict, which sql.transactions may permit.
+func (s *Shell) beginMigration(ctx context.Context) error {
+	err := s.send(ctx, "BEGIN IMMEDIATE")
+	if errors.Is(err, driver.ErrDenied) { // the user only reads
+		return s.send(ctx, "BEGIN")
+	}
+	return err
 }
 
 // endReading processes the end of a script.

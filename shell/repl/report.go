@@ -67,8 +67,11 @@ func (s *Shell) report(statement Statement, name string, err error) {
 	}
 	if found != nil {
 		hint := s.hint(found)
-		if s.Client.Transaction() == driver.TxFailed {
+		switch state := s.Client.Transaction(); {
+		case state == driver.TxFailed:
 			hint = "the transaction was rolled back; end it with ROLLBACK;"
+		case state == driver.TxNone && found.Retry == driver.RetryTransaction:
+			hint = "the transaction was rolled back, and its results are not valid; run it again from BEGIN"
 		}
 		if hint != "" {
 			b.WriteString(s.message(text.FgCyan, "hint", hint))

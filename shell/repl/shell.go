@@ -153,7 +153,7 @@ func (s *Shell) EndInput(ctx context.Context, result error) error {
 		return result
 	}
 	if err := Execute(context.WithoutCancel(ctx), s.Client, driver.Request{SQL: "ROLLBACK"}, nil); err != nil {
-		s.report(Statement{}, "", fmt.Errorf("the open transaction is not committed, and its rollback failed: %w", err))
+		s.report(Statement{}, "", fmt.Errorf("the open transaction is not committed, and its results are not confirmed: %w", err))
 		return cmp.Or(failure(result), error(&Exit{ExitFailed}))
 	}
 	if s.typed || failure(result) != nil {

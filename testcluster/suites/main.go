@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -45,6 +46,8 @@ type suite struct {
 	args []string
 	// files is the number of clusters for the database files that the suite opens, or 0 if it uses one cluster.
 	files int
+	// module is the directory of the suite if it differs from its name. keys are added to the data source name.
+	module, keys string
 	// still keeps the leader, for a tool that does not repeat a transaction whose leader was lost.
 	still bool
 }
@@ -53,6 +56,7 @@ var suites = []suite{
 	{name: "sqlx", args: []string{"github.com/jmoiron/sqlx"}},
 	{name: "xorm", args: []string{"xorm.io/xorm/tests", "-args", "-db=sqlite3", "-conn_str=rsqld", "-ignore_update_limit=true"}},
 	{name: "gorm", args: []string{"."}},
+	{name: "gorm-concurrent", args: []string{"."}, module: "gorm", keys: "&txlock=concurrent"},
 	{name: "migrate", args: []string{"."}},
 	{name: "goose", args: []string{"."}},
 	// Its database files are a single database here, in which a table with AUTOINCREMENT has existed, and the error
@@ -68,7 +72,7 @@ func run(ctx context.Context, names []string) error {
 		if len(names) > 0 && !slices.Contains(names, s.name) {
 			continue
 		}
-		s.dir = filepath.Join("testcluster", "suites", s.name)
+		s.dir = filepath.Join("testcluster", "suites", cmp.Or(s.module, s.name))
 		o, moved, err := s.alone(ctx)
 		if err != nil {
 			failed++
@@ -107,7 +111,7 @@ func (s *suite) alone(ctx context.Context) (o outcome, moves int, err error) {
 	}
 	service := httptest.NewServer(&files{clusters: clusters, names: make([]string, len(clusters))})
 	defer service.Close()
-	o, err = s.run(ctx, clusters, "RSQLD_DSN="+dsn(clusters[0]), "RSQLD_FILES="+service.URL)
+	o, err = s.run(ctx, clusters, "RSQLD_DSN="+dsn(clusters[0])+s.keys, "RSQLD_FILES="+service.URL)
 	return o, moves, err
 }
 

@@ -246,6 +246,8 @@ func (x *execution) text(err error) string {
 		return string(x.kind) + " timeout"
 	case errors.Is(err, driver.ErrStale):
 		return "stale read"
+	case errors.Is(err, driver.ErrConflict): // the errors of rqlite have no codes
+		return err.Error() + " (SQLITE_BUSY_SNAPSHOT)"
 	}
 	return err.Error()
 }

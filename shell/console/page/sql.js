@@ -8,7 +8,7 @@ import { split } from "./split.js";
 import { Session, took } from "./statement.js";
 
 const keywords = ("select from where insert into values update set delete create table index view trigger drop alter add column primary key unique not null default " +
-  "references foreign check join left on group by having order limit offset distinct union all case when then else end exists between like returning begin commit rollback explain").split(" ");
+  "references foreign check join left on group by having order limit offset distinct union all case when then else end exists between like returning begin concurrent commit rollback explain").split(" ");
 const maxHistory = 50;
 const earlier = "rsqld-history";
 
