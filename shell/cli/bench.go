@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
@@ -24,12 +25,14 @@ const (
 
 // workloads contains the workloads of bench and the default number of rows in one request.
 //
-//	write  insert rows with one statement
-//	read   read rows by key with one statement
-//	mixed  like read, with one write in ten requests
-//	bulk   like write, with many rows
-//	tx     BEGIN, read one row, update rows with one statement each, COMMIT
-var workloads = map[string]int{"write": 1, "read": 1, "mixed": 1, "bulk": 1000, "tx": 1}
+//	write   insert rows with one statement
+//	read    read rows by key with one statement
+//	mixed   like read, with one write in ten requests
+//	bulk    like write, with many rows
+//	tx      BEGIN, read one row, update rows with one statement each, COMMIT
+//	create  BEGIN, insert rows with one statement that returns their keys, COMMIT; as an ORM stores objects
+//	tpcb    BEGIN, the five statements of TPC-B, COMMIT
+var workloads = map[string]int{"write": 1, "read": 1, "mixed": 1, "bulk": 1000, "tx": 1, "create": 1, "tpcb": 1}
 
 // benchOptions contains the flags of bench.
 type benchOptions struct {
@@ -38,6 +41,7 @@ type benchOptions struct {
 	duration time.Duration
 	level    string
 	batch    int
+	txlock   driver.TxLock
 	json     bool
 }
 
@@ -47,7 +51,8 @@ func benchCommand() command {
 		define: func(flags *pflag.FlagSet) action {
 			var t target
 			var o benchOptions
-			workload := choose(flags, "workload", "write", "kind of requests", []string{"write", "read", "mixed", "bulk", "tx"})
+			workload := choose(flags, "workload", "write", "kind of requests", []string{"write", "read", "mixed", "bulk", "tx", "create", "tpcb"})
+			txlock := choose(flags, "txlock", "deferred", "kind of transactions", []string{"deferred", "immediate", "concurrent"})
 			flags.IntVar(&o.clients, "clients", 8, "number of concurrent sessions, `N`")
 			flags.DurationVar(&o.duration, "duration", 10*time.Second, "duration of the measurement")
 			level := choose(flags, "level", "", levelUsage, repl.Levels)
@@ -59,7 +64,7 @@ func benchCommand() command {
 					t.address = args[0]
 				}
 				t.level = *level
-				o.workload, o.level = *workload, t.readLevel()
+				o.workload, o.level, o.txlock = *workload, t.readLevel(), driver.TxLock(*txlock)
 				if !flags.Changed("batch") {
 					o.batch = workloads[o.workload]
 				}
@@ -78,6 +83,10 @@ func (o benchOptions) check() error {
 		return usageError("--clients %d is not from 1 to %d", o.clients, maxBenchClients)
 	case o.batch < 1 || o.batch > maxBenchBatch:
 		return usageError("--batch %d is not from 1 to %d", o.batch, maxBenchBatch)
+	case o.batch != 1 && o.workload == "tpcb":
+		return usageError("--batch does not apply to the workload tpcb")
+	case o.txlock != driver.TxLockDeferred && transactions[o.workload] == nil:
+		return usageError("--txlock applies only to the workloads tx, create and tpcb")
 	case o.duration <= 0:
 		return usageError("--duration %s is not positive", o.duration)
 	}
@@ -137,6 +146,7 @@ type benchResult struct {
 	P99           float64          `json:"p99_ms"`
 	P999          float64          `json:"p999_ms"`
 	Max           float64          `json:"max_ms"`
+	Conflicts     int64            `json:"conflicts"`
 	Errors        int64            `json:"errors"`
 	ByClass       map[string]int64 `json:"errors_by_class"`
 }
@@ -157,6 +167,9 @@ func (r *benchResult) line(asJSON bool) string {
 	}
 	if len(classes) > 0 {
 		line += " (" + strings.Join(classes, " ") + ")"
+	}
+	if r.Conflicts > 0 {
+		line += fmt.Sprintf(" conflicts=%d", r.Conflicts)
 	}
 	return line
 }

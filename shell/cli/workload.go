@@ -36,7 +36,7 @@ const (
 type benchmark struct {
 	benchOptions
 	cluster cluster
-	client  repl.Client // creates and drops the table
+	client  repl.Client // creates and drops the tables
 	e       *Environment
 	table   string
 	insert  string
@@ -47,10 +47,12 @@ type benchmark struct {
 
 // worker is one session of a benchmark. Only its goroutine uses the results before it ends.
 type worker struct {
-	client  repl.Client
-	times   histogram
-	ops     int64
-	byClass map[string]int64
+	client repl.Client
+	times  histogram
+	ops    int64
+	// conflicts counts the attempts of transactions that were repeated.
+	conflicts int64
+	byClass   map[string]int64
 }
 
 func newBenchmark(o benchOptions, cluster cluster, client repl.Client, e *Environment) *benchmark {
@@ -64,20 +66,25 @@ func (b *benchmark) insertSQL(rows int) string {
 	return "INSERT INTO " + b.table + "(v) VALUES" + strings.Repeat("(?),", rows-1) + "(?)"
 }
 
-// run returns the results, or nil if the measurement did not begin. It always drops the table.
-func (b *benchmark) run(ctx context.Context) (result *benchResult, err error) {
-	if err := execute(ctx, b.client, driver.Request{SQL: "CREATE TABLE " + b.table + "(k INTEGER PRIMARY KEY, v TEXT)"}); err != nil {
-		return nil, fmt.Errorf("creating the table of the bench: %w", err)
+// benchTable is a table of a benchmark. fill is a query for its first rows, or empty.
+type benchTable struct{ name, columns, fill string }
+
+// tables returns the tables of the workload. The last one has the name b.table.
+func (b *benchmark) tables() []benchTable {
+	if b.workload == "tpcb" {
+		return bankTables(b.table)
 	}
-	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), benchPatience)
-		defer cancel()
-		if dropped := execute(ctx, b.client, driver.Request{SQL: "DROP TABLE " + b.table}); dropped != nil {
-			err = errors.Join(err, fmt.Errorf("dropping table %s of the bench: %w", b.table, dropped))
+	return []benchTable{{name: b.table, columns: "k INTEGER PRIMARY KEY, v TEXT"}}
+}
+
+// run returns the results, or nil if the measurement did not begin. It always drops the tables.
+func (b *benchmark) run(ctx context.Context) (result *benchResult, err error) {
+	for _, table := range b.tables() {
+		if err := execute(ctx, b.client, driver.Request{SQL: "CREATE TABLE " + table.name + "(" + table.columns + ")"}); err != nil {
+			return nil, fmt.Errorf("creating the table of the bench: %w", err)
 		}
-	}()
-	if b.workload != "write" && b.workload != "bulk" {
-		if err := b.fill(ctx); err != nil {
+		defer func() { err = errors.Join(err, b.drop(ctx, table.name)) }()
+		if err := b.fill(ctx, table); err != nil {
 			return nil, fmt.Errorf("filling the table of the bench: %w", err)
 		}
 	}
@@ -89,7 +96,22 @@ func (b *benchmark) run(ctx context.Context) (result *benchResult, err error) {
 	return result, b.dismiss(workers)
 }
 
-func (b *benchmark) fill(ctx context.Context) error {
+func (b *benchmark) drop(ctx context.Context, table string) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), benchPatience)
+	defer cancel()
+	if err := execute(ctx, b.client, driver.Request{SQL: "DROP TABLE " + table}); err != nil {
+		return fmt.Errorf("dropping table %s of the bench: %w", table, err)
+	}
+	return nil
+}
+
+func (b *benchmark) fill(ctx context.Context, table benchTable) error {
+	if table.fill != "" {
+		return execute(ctx, b.client, driver.Request{SQL: "INSERT INTO " + table.name + " " + table.fill})
+	}
+	if !slices.Contains([]string{"read", "mixed", "tx"}, b.workload) {
+		return nil
+	}
 	const chunk = 500
 	for left := b.rows; left > 0; left -= chunk {
 		n := min(left, chunk)
@@ -148,6 +170,7 @@ func (b *benchmark) measure(ctx context.Context, workers []*worker) *benchResult
 	for _, w := range workers {
 		times.merge(&w.times)
 		result.Ops += w.ops
+		result.Conflicts += w.conflicts
 		for class, n := range w.byClass {
 			result.ByClass[class] += n
 			result.Errors += n
@@ -174,6 +197,9 @@ func (b *benchmark) work(ctx context.Context, w *worker, warm, end time.Time) {
 		}
 		err := b.request(ctx, w, args)
 		now := time.Now()
+		if !now.After(warm) {
+			w.conflicts = 0
+		}
 		switch {
 		case err == nil && now.After(warm):
 			w.times.add(now.Sub(begin))
@@ -196,8 +222,8 @@ func (b *benchmark) request(ctx context.Context, w *worker, args []any) error {
 	ctx, cancel := context.WithTimeout(ctx, benchPatience)
 	defer cancel()
 	switch {
-	case b.workload == "tx":
-		return b.transaction(ctx, w)
+	case transactions[b.workload] != nil:
+		return w.transact(ctx, b.txlock, transactions[b.workload](b))
 	case b.workload == "write", b.workload == "bulk", b.workload == "mixed" && mathrand.IntN(benchWriteShare) == 0:
 		return execute(ctx, w.client, driver.Request{SQL: b.insert, Args: args, Atomic: true})
 	}
@@ -210,32 +236,6 @@ func (b *benchmark) request(ctx context.Context, w *worker, args []any) error {
 
 // key returns a random key that is followed by at least n-1 other keys.
 func (b *benchmark) key(n int) int64 { return 1 + mathrand.Int64N(int64(b.rows-n+1)) }
-
-// transaction reads one row and updates as many as a batch has. It rolls back the transaction after an error.
-func (b *benchmark) transaction(ctx context.Context, w *worker) (err error) {
-	if err := execute(ctx, w.client, driver.Request{SQL: "BEGIN"}); err != nil {
-		return err
-	}
-	defer func() {
-		if err == nil || w.client.Transaction() == driver.TxNone {
-			return
-		}
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), benchPatience)
-		defer cancel()
-		if undone := execute(ctx, w.client, driver.Request{SQL: "ROLLBACK"}); undone != nil {
-			err = errors.Join(err, undone)
-		}
-	}()
-	err = execute(ctx, w.client, driver.Request{SQL: "SELECT v FROM " + b.table + " WHERE k = ?", Args: []any{b.key(1)}})
-	first := b.key(b.batch)
-	for i := 0; i < b.batch && err == nil; i++ {
-		err = execute(ctx, w.client, driver.Request{SQL: "UPDATE " + b.table + " SET v = ? WHERE k = ?", Args: []any{benchValue, first + int64(i)}})
-	}
-	if err != nil {
-		return err
-	}
-	return execute(ctx, w.client, driver.Request{SQL: "COMMIT"})
-}
 
 // classOf returns the name under which an error is counted.
 func classOf(err error) string {
