@@ -80,7 +80,7 @@ func (b *benchmark) tables() []benchTable {
 // run returns the results, or nil if the measurement did not begin. It always drops the tables.
 func (b *benchmark) run(ctx context.Context) (result *benchResult, err error) {
 	for _, table := range b.tables() {
-		if err := execute(ctx, b.client, driver.Request{SQL: "CREATE TABLE " + table.name + "(" + table.columns + ")"}); err != nil {
+		if err := b.createTable(ctx, table); err != nil {
 			return nil, fmt.Errorf("creating the table of the bench: %w", err)
 		}
 		defer func() { err = errors.Join(err, b.drop(ctx, table.name)) }()
@@ -94,6 +94,10 @@ func (b *benchmark) run(ctx context.Context) (result *benchResult, err error) {
 	}
 	result = b.measure(ctx, workers)
 	return result, b.dismiss(workers)
+}
+
+func (b *benchmark) createTable(ctx context.Context, table benchTable) error {
+	return execute(ctx, b.client, driver.Request{SQL: "CREATE TABLE " + table.name + "(" + table.columns + ")"})
 }
 
 func (b *benchmark) drop(ctx context.Context, table string) error {

@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // existing is the content of a cluster before a migration.
@@ -196,4 +198,33 @@ func FuzzDumpForm(f *testing.F) {
 			t.Errorf("%q counts as a statement of a dump", query)
 		}
 	})
+}
+
+// A migration takes the lock, unless its user only reads. If it cannot, none of its statements is sent, even with KeepGoing.
+func TestMigrationTakesLock(t *testing.T) {
+	open, none := driver.TxOpen, driver.TxNone
+	for class, want := range map[driver.Class]string{
+		"":                 "PRAGMA|BEGIN IMMEDIATE|UPDATE|COMMIT",
+		driver.ClassDenied: "PRAGMA|BEGIN IMMEDIATE|BEGIN|UPDATE|COMMIT",
+		driver.ClassBusy:   "PRAGMA|BEGIN IMMEDIATE",
+	} {
+		f := newFake()
+		f.prefix[""], f.answers["BEGIN"], f.answers["COMMIT"] = &answer{}, &answer{transaction: &open}, &answer{transaction: &none}
+		if f.answers["BEGIN IMMEDIATE"] = f.answers["BEGIN"]; class != "" {
+			f.answers["BEGIN IMMEDIATE"] = &answer{err: &driver.Error{Class: class, Message: "refused"}}
+		}
+		var sent []string
+		f.onExecute = func(_ context.Context, r driver.Request) error {
+			if !strings.HasPrefix(r.SQL, "BEGIN") {
+				r.SQL = sqltext.First(r.SQL).Text
+			}
+			sent = append(sent, r.SQL)
+			return nil
+		}
+		shell := newShell(t, Options{Client: f, Stdout: io.Discard, Stderr: io.Discard, KeepGoing: true})
+		err := shell.Script(t.Context(), "", strings.NewReader(frame("UPDATE old SET label = 1;")))
+		if got := strings.Join(sent, "|"); got != want || (err != nil) != (class == driver.ClassBusy) {
+			t.Errorf("after %q it sends %s, %v; want %s", class, got, err, want)
+		}
+	}
 }

@@ -16,6 +16,7 @@ func TestTransactionAt(t *testing.T) {
 		{previous, "BEGIN IMMEDIATE|insert|select|COMMIT", true},
 		{within, "begin transaction readonly|select;|end", true},
 		{previous, "begin|pragma foreign_keys=off|insert|commit", true},
+		{previous, "begin concurrent|insert|commit", true},
 		{previous, "begin|insert", false},
 		{previous, "begin|commit", false},
 		{previous, "begin|insert|rollback", false},
