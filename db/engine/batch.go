@@ -108,24 +108,30 @@ func (w *writer) redo(committed *state, entries []decodedEntry) (*batch, error) 
 	return b, nil
 }
 
-// record updates the state after an entry and stores the result for its session. r is nil for an entry that is not a
+// advance updates the state after an entry and stores the result for its session. r is nil for an entry that is not a
 // command.
-func (b *batch) record(entry decodedEntry, r *Result) error {
-	if err := b.makeRoom(entry.ID.Index); err != nil {
+func (w *writer) advance(entry decodedEntry, r *Result) error {
+	if err := w.makeRoom(entry.ID.Index); err != nil {
 		return err
 	}
 	if r != nil {
-		if err := b.storeResult(entry.command, r); err != nil {
+		if err := w.storeResult(entry.command, r); err != nil {
 			return err
 		}
 	}
-	if err := b.sweep(entry.ID.Index); err != nil {
+	if err := w.sweep(entry.ID.Index); err != nil {
 		return err
 	}
-	s := &b.state
-	s.base.Applied = entry.ID
-	s.chain = s.chain.next(entry.ID.Index, r)
-	b.chain = append(b.chain, s.chain)
+	w.state.noteApplied(entry, r)
+	return nil
+}
+
+// record is advance, and adds the result to those of the batch.
+func (b *batch) record(entry decodedEntry, r *Result) error {
+	if err := b.advance(entry, r); err != nil {
+		return err
+	}
+	b.chain = append(b.chain, b.state.chain)
 	if r == nil {
 		b.results = append(b.results, nil)
 		return nil

@@ -3,7 +3,7 @@ package engine
 import "github.com/rsqld/rsqld/raft"
 
 // Chain is a running hash of all results since the first entry: H = mix(H, index, code, changes and last rowid of each
-// statement). Two replicas with the same Hash at the same Index had the same results for the same entries. If the
+// statement, seed). Two replicas with the same Hash at the same Index had the same results for the same entries. If the
 // hashes differ, the replicas have diverged.
 //
 // It detects accidental differences only: it has 64 bits and no key.
@@ -31,6 +31,16 @@ func (c Chain) next(index raft.Index, r *Result) Chain {
 		}
 	}
 	return Chain{index, h}
+}
+
+// noteApplied moves the position and the chain behind an entry. The seed tells apart entries with equal results, such as two
+// UPDATEs in another order, so that the chain identifies the rows that a transaction has seen.
+func (s *state) noteApplied(entry decodedEntry, r *Result) {
+	s.base.Applied = entry.ID
+	s.chain = s.chain.next(entry.ID.Index, r)
+	if c := entry.command; c != nil && s.execution.version >= uint32(pipelinedCommits) {
+		s.chain.Hash = mix(s.chain.Hash, c.Seed)
+	}
 }
 
 // mix combines h and v. For a given h, different values of v produce different results, because multiplying by an odd

@@ -50,6 +50,11 @@
 // [Engine.Query] runs a read on a snapshot and streams its rows. Reads run concurrently with each other and with Apply.
 // They end when their context is canceled or after Config.ReaderTimeout.
 //
+// # Transactions
+//
+// A [Transaction] runs on the leader's writer, on top of the entries that are proposed and not applied yet ([Pending]), and
+// becomes one entry. See speculation.go, and repetition.go for transactions that are open at the same time.
+//
 // # Files
 //
 //	<dir>/current            the number of the generation in use
@@ -73,6 +78,6 @@
 // # What it does not do
 //
 // It does not order, replicate or retry entries, and it does not check roles: the caller does this before it proposes
-// an entry. At most one interactive transaction is open at a time, and no entry is applied meanwhile. The package does
-// not truncate the Raft log.
+// an entry. It has no write lock: the caller runs the statements of transactions one at a time. The package does not
+// truncate the Raft log.
 package engine

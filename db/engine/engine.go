@@ -105,8 +105,10 @@ type Engine struct {
 	panicErr *PanicError
 	// changes contains the changes of the entries if the setting changes.keep is not off.
 	changes *changes.Log
-	// transaction is the open transaction, or nil. It is changed only while applying is held.
+	// transaction is the open transaction that keeps the lock, or nil.
 	transaction atomic.Pointer[Transaction]
+	pending     pendingList
+	speculation speculation
 	// damage is the first damage that a read has found. See Damage.
 	damage atomic.Pointer[damage]
 	// committed is the state after the last commit.
@@ -238,9 +240,9 @@ func (e *Engine) create(g generation) error {
 // Nothing is stored for the entries without results. The next call opens the database again and may succeed. Until
 // then, Applied may be less than the index of the last result.
 //
-// An open transaction is rolled back, because it has read an older state.
+// A transaction that keeps the lock ends, unless the entries were pending when it began. A long statement runs again.
 func (e *Engine) Apply(entries []raft.Entry) (results []raft.Result, err error) {
-	e.evict()
+	e.preempt()
 	defer e.applying.Unlock()
 	defer func() {
 		if value := recover(); value != nil {
@@ -300,6 +302,7 @@ func (e *Engine) applyNext(entries []decodedEntry, expired func() bool) ([]raft.
 	}
 	e.beginVerification(b.writer) // before Applied includes its entry
 	e.publish(&b.writer.state, b.chain)
+	e.pending.applied(entries, b.chain)
 	if err := e.removeDropped(before); err != nil {
 		e.abandon()
 		return b.results, err
@@ -356,6 +359,7 @@ func (e *Engine) reopen() error {
 // abandon closes a writer after an error. Its transaction is rolled back. If this fails too, the file still contains
 // the transaction as uncommitted.
 func (e *Engine) abandon() {
+	e.speculation.reset()
 	if err := e.writer.close(); err != nil {
 		e.log.Warn("closing the database after a failure", "err", err)
 	}
@@ -395,7 +399,7 @@ func (e *Engine) Close() error {
 	if t := e.transaction.Load(); t != nil {
 		t.Kill(ErrClosed)
 	}
-	e.applying.Lock() // no verification starts after this
+	e.seize() // no verification starts after this
 	defer e.applying.Unlock()
 	e.connecting.Lock() // wait for snapshots and backups
 	defer e.connecting.Unlock()
@@ -403,7 +407,6 @@ func (e *Engine) Close() error {
 	e.verifications.working.Wait()
 	if t := e.transaction.Load(); t != nil { // it began after the first check
 		t.markEnded(ErrClosed)
-		e.undo(t)
 	}
 	if e.writer != nil {
 		errs = append(errs, e.writer.close())

@@ -280,7 +280,7 @@ func (w *writer) endEntry(r *Result) error {
 		return execInternal(w.conn, "ROLLBACK") // the entry aborts the batch
 	}
 	if failed && w.left.savepoint {
-		if err := execInternal(w.conn, "ROLLBACK TO _rsqld_entry"); err != nil {
+		if err := once(w.own.undo); err != nil {
 			return err
 		}
 		if err := once(w.own.release); err != nil {

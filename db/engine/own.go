@@ -11,6 +11,7 @@ import (
 type ownStatements struct {
 	begin, commit      *sqlite.Stmt // around a batch
 	savepoint, release *sqlite.Stmt // around an entry
+	undo               *sqlite.Stmt // rolls back to the savepoint
 	meta               metaStatement
 	session            sessionStatements
 	recent             recentResults
@@ -24,6 +25,7 @@ func (o *ownStatements) prepare(conn *sqlite.Conn) error {
 		{&o.begin, "BEGIN IMMEDIATE"},
 		{&o.commit, "COMMIT"},
 		{&o.savepoint, "SAVEPOINT _rsqld_entry"},
+		{&o.undo, "ROLLBACK TO _rsqld_entry"},
 		{&o.release, "RELEASE _rsqld_entry"},
 		{&o.meta.stmt, `UPDATE _rsqld_meta SET applied_index = ?, applied_term = ?, entry_time = ?, configuration_index = ?,
 			chain = ?, clock = ?, age = ?, cluster = ?, configuration = ? WHERE id = 1`},

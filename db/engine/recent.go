@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
@@ -76,12 +77,24 @@ func (r record) set(session []byte, row sessionRow) {
 // recentResults is the ring as of the open transaction.
 type recentResults struct {
 	find, store *sqlite.Stmt
-	// groups is nil before load. changed contains the groups that differ from the table, isChanged is set if there are any.
-	groups    [][]byte
-	changed   [recentGroups]bool
-	isChanged bool
+	// groups is nil before load. changed contains the groups that differ from the table.
+	groups  [][]byte
+	changed [recentGroups]bool
 	// newest contains the place of the newest record of each session.
 	newest map[[16]byte]int
+	// edits contains what rollBack needs to undo the changes since the last flush. The speculative state is rolled back after
+	// each batch, and reading the ring again would take longer than a transaction.
+	edits []recordEdit
+}
+
+// recordEdit is a change of a record and of the newest place of its session.
+type recordEdit struct {
+	place   int
+	before  [recordBytes]byte
+	session [16]byte
+	// newest is the earlier place of the session if it had one.
+	newest    int
+	hadNewest bool
 }
 
 const findResults = "SELECT results FROM _rsqld_results ORDER BY id"
@@ -148,17 +161,19 @@ func (s *recentResults) of(session []byte) record {
 	return nil
 }
 
-// edit returns a record that the caller changes.
-func (s *recentResults) edit(place int) record {
-	s.changed[place/groupRecords], s.isChanged = true, true
+// edit returns a record that the caller changes for a session.
+func (s *recentResults) edit(place int, session [16]byte) record {
+	newest, hadNewest := s.newest[session]
+	s.edits = append(s.edits, recordEdit{place, [recordBytes]byte(s.recordAt(place)), session, newest, hadNewest})
+	s.changed[place/groupRecords] = true
 	return s.recordAt(place)
 }
 
 // put stores the result of an entry, whose record must be empty.
 func (s *recentResults) put(session []byte, row sessionRow) record {
 	place := int(row.entry % recentEntries)
+	r := s.edit(place, [16]byte(session))
 	s.newest[[16]byte(session)] = place
-	r := s.edit(place)
 	r.set(session, row)
 	return r
 }
@@ -166,17 +181,14 @@ func (s *recentResults) put(session []byte, row sessionRow) record {
 // remove empties a record.
 func (s *recentResults) remove(place int) {
 	session := s.recordAt(place).session()
+	clear(s.edit(place, session))
 	if newest, known := s.newest[session]; known && newest == place {
 		delete(s.newest, session)
 	}
-	clear(s.edit(place))
 }
 
 // flush writes the changed groups.
 func (s *recentResults) flush() error {
-	if !s.isChanged {
-		return nil
-	}
 	for i, changed := range s.changed {
 		if !changed {
 			continue
@@ -191,18 +203,24 @@ func (s *recentResults) flush() error {
 			return err
 		}
 	}
-	s.changed, s.isChanged = [recentGroups]bool{}, false
+	s.changed, s.edits = [recentGroups]bool{}, s.edits[:0]
 	return nil
 }
 
 // rollBack discards the changes since the last flush.
 func (s *recentResults) rollBack() {
-	if s.isChanged {
-		s.forget()
+	for _, e := range slices.Backward(s.edits) {
+		copy(s.recordAt(e.place), e.before[:])
+		if e.hadNewest {
+			s.newest[e.session] = e.newest
+		} else {
+			delete(s.newest, e.session)
+		}
 	}
+	s.changed, s.edits = [recentGroups]bool{}, s.edits[:0]
 }
 
 // forget makes load read the ring again.
 func (s *recentResults) forget() {
-	s.groups, s.newest, s.changed, s.isChanged = nil, nil, [recentGroups]bool{}, false
+	s.groups, s.newest, s.changed, s.edits = nil, nil, [recentGroups]bool{}, nil
 }

@@ -18,6 +18,8 @@ import (
 type recorder struct {
 	log *changes.Log // nil in a trial
 	on  bool
+	// muted is set while an entry is executed before it is committed.
+	muted bool
 	// index is the index of the current entry, or 0 if there is none.
 	index raft.Index
 	// start is the position in the log at which the entry begins, and savepoints are those at which its savepoints begin.
@@ -36,7 +38,7 @@ type savedMark struct {
 
 // begin begins an entry.
 func (r *recorder) begin(index raft.Index) {
-	if r.on && r.log != nil {
+	if r.on && r.log != nil && !r.muted {
 		r.index, r.start, r.savepoints = index, r.log.Mark(), r.savepoints[:0]
 	}
 }

@@ -101,8 +101,7 @@ func (w *writer) inherit(from *writer, entry decodedEntry, r *Result) error {
 	}
 	s := &w.state
 	s.pass(entry.command.Time)
-	s.base.Applied = entry.ID
-	s.chain = s.chain.next(entry.ID.Index, r)
+	s.noteApplied(entry, r)
 	if w.changes.on = from.changes.on; w.changes.on {
 		w.changes.begin(entry.ID.Index)
 		w.changes.addStatement(changes.Restore, "")

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
@@ -26,6 +25,8 @@ const (
 	// migrationPragmas: PRAGMA legacy_alter_table is a value of the session, and the refusal of PRAGMA writable_schema
 	// names another way.
 	migrationPragmas rule = 3
+	// pipelinedCommits: the result chain includes the seed of each entry, and a transaction can name the chain before it.
+	pipelinedCommits rule = 3
 	// transactionSettings: the kind of transactions and the time limits are settings.
 	transactionSettings rule = 3
 	// gatheredStatistics: PRAGMA optimize analyzes tables.
@@ -61,7 +62,10 @@ func checkSettingRules(values map[string]string, version uint32) error {
 
 // checkCommandRules returns an error if a command uses something that an execution version does not have.
 func checkCommandRules(c *commandpb.Command, version uint32) error {
-	if command.LeastVersion(c) > command.FirstVersion && !migrationPragmas.in(version) {
+	if t := c.GetTransaction(); t != nil && t.Chain != nil && !pipelinedCommits.in(version) {
+		return pipelinedCommits.needs("a pipelined commit", version)
+	}
+	if c.GetSessionValues().GetLegacyAlterTable() && !migrationPragmas.in(version) {
 		return migrationPragmas.needs("pragma legacy_alter_table=on", version)
 	}
 	return checkSettingRules(c.GetChangeSettings().GetSettings(), version)

@@ -185,7 +185,7 @@ func (e *Engine) switchTo(next generation, installed *state) {
 
 // Durable makes all applied entries durable and returns their end. It must be called before entries are removed from
 // the Raft log: batches are not synced individually, so that the entries since the last sync must be applied again
-// after a power failure. It waits for a running Apply and for the end of an open transaction.
+// after a power failure. It waits for a running Apply and for the end of a large transaction.
 //
 // It costs one sync of SQLite's write-ahead log, independent of running reads. After an error the durable state is
 // unknown, and the next call opens the database again, as after an error of Apply.

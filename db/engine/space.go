@@ -34,13 +34,13 @@ type pageCounts struct {
 }
 
 // extent returns the numbers of pages and the size of the file. It queries SQLite only after further entries, because an idle
-// node calls it every second. ok is false during a transaction and after an error, which the next Apply returns. The caller must
+// node calls it every second. ok is false during a large transaction and after an error, which the next Apply returns. The caller must
 // hold e.applying.
 func (e *Engine) extent() (_ pageCounts, fileBytes int64, ok bool) {
-	w := e.writer
-	if w == nil || e.transaction.Load() != nil {
+	if e.dropUnlessLarge() != nil || e.writer == nil {
 		return pageCounts{}, 0, false
 	}
+	w := e.writer
 	if index := e.Applied(); w.pages.all == 0 || w.pages.index != index {
 		all, err := queryInt(w.conn, "PRAGMA page_count")
 		free, failed := queryInt(w.conn, "PRAGMA freelist_count")
@@ -88,7 +88,7 @@ func (w *writer) truncateLog(file string) error {
 	return nil
 }
 
-// Trim is Shrink if the file is larger than its pages require. It does nothing while entries are applied or a transaction
+// Trim is Shrink if the file is larger than its pages require. It does nothing while entries are applied or a large transaction
 // is open.
 func (e *Engine) Trim() {
 	if !e.applying.TryLock() {

@@ -11,7 +11,7 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// An interactive transaction is executed twice. First, the leader alone executes it statement by statement for the
+// An interactive transaction is executed at least twice. First, the leader alone executes it statement by statement for the
 // client (type Transaction). At its commit, every replica executes its statements as the steps of one entry. Both use
 // the functions of this file, with the same savepoints, so that their effects are equal. Each step contains its first
 // outcome, and the entry is rolled back if the second outcome differs.
@@ -96,8 +96,14 @@ func (w *writer) moveSavepoint(m sqltext.Savepoint) error {
 }
 
 func (w *writer) transaction(t *commandpb.Transaction, r *Result) error {
+	if t.Chain != nil && *t.Chain != w.state.chain.Hash {
+		return fmt.Errorf("%w: the entries before it are not those that it has seen", ErrStepDiffers)
+	}
 	for i, step := range t.Steps {
 		r.Statement = i
+		if step.GetStatement() != nil {
+			w.state.time = max(w.state.time, step.Time)
+		}
 		if err := w.replay(step); err != nil {
 			r.SQL = step.GetStatement().GetSql()
 			return err
@@ -113,9 +119,8 @@ func (w *writer) replay(step *commandpb.Step) error {
 	var err error
 	switch kind := step.Kind.(type) {
 	case *commandpb.Step_Statement:
-		w.state.time = max(w.state.time, step.Time)
 		w.stepContext(step.Time, step.Seed)
-		got, err = w.replayStatement(kind.Statement)
+		got, err = w.replayStatement(kind.Statement, func(*sqlite.Stmt) error { return nil })
 	case *commandpb.Step_Savepoint:
 		err = w.moveSavepoint(sqltext.Savepoint{Verb: sqltext.SetSavepoint, Name: kind.Savepoint})
 	case *commandpb.Step_Release:
@@ -138,7 +143,8 @@ func (w *writer) replay(step *commandpb.Step) error {
 	return nil
 }
 
-func (w *writer) replayStatement(s *sqlpb.Statement) (stepOutcome, error) {
+// replayStatement executes the statement of a step, and calls each for each of its rows.
+func (w *writer) replayStatement(s *sqlpb.Statement, each func(*sqlite.Stmt) error) (stepOutcome, error) {
 	stmt, rest, err := w.users.prepare(s.Sql)
 	if err != nil {
 		return stepOutcome{}, err
@@ -161,7 +167,7 @@ func (w *writer) replayStatement(s *sqlpb.Statement) (stepOutcome, error) {
 	if err := bind(stmt, row); err != nil {
 		return stepOutcome{}, w.state.limits.named(err)
 	}
-	return w.step(stmt, func() error { return drain(stmt, func() error { return nil }) })
+	return w.step(stmt, func() error { return drain(stmt, func() error { return each(stmt) }) })
 }
 
 // drain executes a statement to its end and calls row for each row.

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -20,6 +18,7 @@ import (
 func (t *Transaction) run(ctx context.Context, w *writer, o StepOptions, text string, args *Arguments) (r StepResult, rest string, err error) {
 	w.stepContext(t.time, o.Seed)
 	stmt, rest, err := w.users.prepare(text)
+	w.left.deferred = w.left.deferred || w.users.facts.defersForeignKeys // the PRAGMA takes effect when it is compiled
 	if err != nil {
 		return r, "", err
 	}
@@ -42,13 +41,18 @@ func (t *Transaction) run(ctx context.Context, w *writer, o StepOptions, text st
 	if r.Columns != nil {
 		r.Rows = &Spool{engine: t.engine}
 	}
-	if r.Wrote || w.users.facts.legacyAlterTable != nil { // later steps depend on the PRAGMA
+	isStep := r.Wrote || w.users.facts.legacyAlterTable != nil // later steps depend on the PRAGMA
+	var step *commandpb.Step
+	if isStep || t.history.isComplete {
 		// The step is kept until the end of the transaction and must not refer to the memory of the request, which may
 		// be large.
-		step := &sqlpb.Statement{Sql: strings.Clone(text[:len(text)-len(rest)]), Args: bytes.Clone(row)}
-		err = t.write(w, stmt, step, o.Seed, &r)
+		kept := &sqlpb.Statement{Sql: strings.Clone(text[:len(text)-len(rest)]), Args: bytes.Clone(row)}
+		step = &commandpb.Step{Kind: &commandpb.Step_Statement{Statement: kept}, Time: t.time, Seed: o.Seed}
+	}
+	if isStep {
+		err = t.write(w, stmt, step, &r)
 	} else {
-		err = t.read(ctx, w, stmt, &r)
+		err = t.read(ctx, w, stmt, step, &r)
 	}
 	if err != nil && r.Rows != nil {
 		err = errors.Join(err, r.Rows.Close())
@@ -57,17 +61,35 @@ func (t *Transaction) run(ctx context.Context, w *writer, o StepOptions, text st
 	return r, rest, err
 }
 
-// read executes a statement that changes nothing. It is not recorded.
-func (t *Transaction) read(ctx context.Context, w *writer, stmt *sqlite.Stmt, r *StepResult) error {
+// newHash returns the hash for the result of a statement, or nil if the history does not need it.
+func (t *Transaction) newHash() *resultHash {
+	if !t.history.isComplete {
+		return nil
+	}
+	return newResultHash()
+}
+
+// keepRow adds the current row of a statement to its result and to its hash.
+func (t *Transaction) keepRow(stmt *sqlite.Stmt, r *StepResult, hash *resultHash) (err error) {
+	if r.Rows == nil {
+		return nil
+	}
+	if t.scratch, err = r.Rows.add(stmt, len(r.Columns), t.scratch); err != nil {
+		return err
+	}
+	return hash.Row(t.scratch)
+}
+
+// read executes a statement that changes nothing. It is not a part of the entry, but of the history.
+func (t *Transaction) read(ctx context.Context, w *writer, stmt *sqlite.Stmt, step *commandpb.Step, r *StepResult) error {
 	if refusal := w.users.facts.refusal; refusal != nil {
 		return refusal
 	}
-	err := drain(stmt, func() (err error) {
-		if r.Rows != nil {
-			t.scratch, err = r.Rows.add(stmt, len(r.Columns), t.scratch)
-		}
-		return err
-	})
+	hash := t.newHash()
+	err := drain(stmt, func() error { return t.keepRow(stmt, r, hash) })
+	if err == nil || sqliteCode(err) != sqlite.CodeOK && deterministic(err) { // other errors tell nothing about the rows
+		t.history.add(remembered{step: step, isRead: true, result: hash.ofRead(err)})
+	}
 	var fromSQLite *sqlite.Error
 	switch {
 	case err == nil:
@@ -83,19 +105,19 @@ func (t *Transaction) read(ctx context.Context, w *writer, stmt *sqlite.Stmt, r 
 }
 
 // write executes a statement that may change something, and records it even if it fails.
-func (t *Transaction) write(w *writer, stmt *sqlite.Stmt, recorded *sqlpb.Statement, seed uint64, r *StepResult) error {
+func (t *Transaction) write(w *writer, stmt *sqlite.Stmt, step *commandpb.Step, r *StepResult) error {
 	if verdict := w.users.facts.verdict(); verdict != nil {
 		return verdict
 	}
-	step := &commandpb.Step{Kind: &commandpb.Step_Statement{Statement: recorded}, Time: t.time, Seed: seed}
 	if err := t.checkSize(step); err != nil {
 		return err
 	}
 	var storeErr error // an error of storing rows must not end a recorded statement
+	hash := t.newHash()
 	got, err := w.step(stmt, func() error {
 		return drain(stmt, func() error {
-			if storeErr == nil && r.Rows != nil {
-				t.scratch, storeErr = r.Rows.add(stmt, len(r.Columns), t.scratch)
+			if storeErr == nil {
+				storeErr = t.keepRow(stmt, r, hash)
 			}
 			return nil
 		})
@@ -106,7 +128,7 @@ func (t *Transaction) write(w *writer, stmt *sqlite.Stmt, recorded *sqlpb.Statem
 	}
 	step.Extended, step.RowsAffected, step.LastInsertId = int32(got.extended), got.rowsAffected, got.lastInsertID
 	r.RowsAffected, r.LastInsertID = got.rowsAffected, got.lastInsertID
-	t.record(step)
+	t.record(step, hash.ofWrite(w, got, err))
 	if err == nil && storeErr != nil {
 		// SQLite cannot undo the statement alone, and its client must not commit changes whose rows it has lost.
 		return &fatalError{fmt.Errorf("keeping the rows of a write: %w", storeErr)}
@@ -125,7 +147,7 @@ func (t *Transaction) moveSavepoint(w *writer, m sqltext.Savepoint) error {
 		}
 		return err
 	}
-	t.record(savepointStep(m))
+	t.record(savepointStep(m), 0)
 	return nil
 }
 
@@ -144,7 +166,7 @@ const stepOverhead = 64
 
 // checkSize returns an error if the entry has no room for a step.
 func (t *Transaction) checkSize(step *commandpb.Step) error {
-	if t.bytes+proto.Size(step)+stepOverhead > command.MaxBytes-stepOverhead {
+	if t.bytes+step.SizeVT()+stepOverhead > command.MaxBytes-stepOverhead {
 		return &LimitError{"log.max_entry", command.MaxBytes, "bytes of statements and arguments in one transaction"}
 	}
 	if len(t.steps) >= command.MaxStatements {
@@ -153,8 +175,9 @@ func (t *Transaction) checkSize(step *commandpb.Step) error {
 	return nil
 }
 
-// record adds a step.
-func (t *Transaction) record(step *commandpb.Step) {
-	t.bytes += proto.Size(step) + stepOverhead
+// record adds a step, whose result has a hash.
+func (t *Transaction) record(step *commandpb.Step, result uint64) {
+	t.history.add(remembered{step: step, result: result})
+	t.bytes += step.SizeVT() + stepOverhead
 	t.steps = append(t.steps, step)
 }

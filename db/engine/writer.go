@@ -15,6 +15,8 @@ type writer struct {
 	conn  *sqlite.Conn
 	clock *sqlite.Clock
 	meter meter
+	// ticks counts the progress callbacks of all statements.
+	ticks int
 	users *preparer
 	own   ownStatements
 	// returned is the size in bytes of the results of statements in the current call of Apply.
@@ -85,6 +87,7 @@ func (w *writer) prepare(isNew bool) error {
 	}
 	w.meter.conn = w.conn
 	w.conn.SetProgress(stepsPerCount, func() bool {
+		w.ticks++
 		return w.conn.TopLevel() && w.meter.tick()
 	})
 	w.conn.SetUpdateHook(func(u sqlite.Update) {
