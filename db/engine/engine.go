@@ -109,6 +109,7 @@ type Engine struct {
 	transaction atomic.Pointer[Transaction]
 	pending     pendingList
 	speculation speculation
+	reservedIDs reservedIDs
 	// damage is the first damage that a read has found. See Damage.
 	damage atomic.Pointer[damage]
 	// committed is the state after the last commit.

@@ -94,6 +94,7 @@ func (t *Transaction) call(ctx context.Context, f writerFunc) error {
 	fatal, isFatal := errors.AsType[*fatalError](err)
 	switch {
 	case t.Err() != nil:
+		e.reservedIDs.release(t) // f may have reserved some after the end
 		e.remove(t)
 		return t.Err()
 	case err != nil && (errors.Is(cause, errPreempted) || cause != nil && !entered):

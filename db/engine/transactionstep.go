@@ -26,7 +26,11 @@ func (t *Transaction) run(ctx context.Context, w *writer, o StepOptions, text st
 		r.Empty = true
 		return r, rest, args.finish()
 	}
-	defer w.users.done(stmt)
+	defer func() {
+		if stmt != nil {
+			w.users.done(stmt)
+		}
+	}()
 	row, err := args.rowFor(stmt, rest == "")
 	if err != nil {
 		return r, "", err
@@ -38,16 +42,21 @@ func (t *Transaction) run(ctx context.Context, w *writer, o StepOptions, text st
 	if r.Wrote && o.ReadOnly {
 		return r, "", ErrNotRead
 	}
-	if r.Columns != nil {
-		r.Rows = &Spool{engine: t.engine}
-	}
 	isStep := r.Wrote || w.users.facts.legacyAlterTable != nil // later steps depend on the PRAGMA
 	var step *commandpb.Step
 	if isStep || t.history.isComplete {
 		// The step is kept until the end of the transaction and must not refer to the memory of the request, which may
 		// be large.
 		kept := &sqlpb.Statement{Sql: strings.Clone(text[:len(text)-len(rest)]), Args: bytes.Clone(row)}
+		if r.Wrote && !t.keepsLock {
+			if stmt, kept, err = t.reserveIDs(w, stmt, kept); err != nil {
+				return r, "", err
+			}
+		}
 		step = &commandpb.Step{Kind: &commandpb.Step_Statement{Statement: kept}, Time: t.time, Seed: o.Seed}
+	}
+	if r.Columns != nil {
+		r.Rows = &Spool{engine: t.engine}
 	}
 	if isStep {
 		err = t.write(w, stmt, step, &r)
@@ -59,6 +68,23 @@ func (t *Transaction) run(ctx context.Context, w *writer, o StepOptions, text st
 		r.Rows = nil
 	}
 	return r, rest, err
+}
+
+// reserveIDs replaces a bound INSERT by one with reserved ids, if its form permits that. The caller releases the statement that is
+// returned, unless it is nil.
+func (t *Transaction) reserveIDs(w *writer, stmt *sqlite.Stmt, s *sqlpb.Statement) (*sqlite.Stmt, *sqlpb.Statement, error) {
+	rewritten, err := t.engine.reservedIDs.rewrite(w, t, stmt, s)
+	if err != nil {
+		return stmt, nil, &fatalError{fmt.Errorf("reserving ids: %w", err)}
+	}
+	if rewritten == nil {
+		return stmt, s, nil
+	}
+	w.users.done(stmt)
+	if stmt, _, err = w.users.prepare(rewritten.Sql); err == nil {
+		err = bind(stmt, rewritten.Args)
+	}
+	return stmt, rewritten, w.state.limits.named(err)
 }
 
 // newHash returns the hash for the result of a statement, or nil if the history does not need it.

@@ -48,9 +48,30 @@ func skip(log *wal.WAL, index, last raft.Index, record *raft.Write) error {
 	again[0].Data = data
 	for i := range again {
 		again[i].ID.Term = record.HardState.Term
+		if again[i].Data, err = unchained(again[i]); err != nil {
+			return fmt.Errorf("entry %d cannot be skipped: entry %d: %w", index, again[i].ID.Index, err)
+		}
 	}
 	record.TruncateFrom, record.Entries = index, append(again, record.Entries...)
 	return nil
+}
+
+// unchained returns the data of an entry that does not name the result chain before it. Skipping an entry changes the chain, for
+// which all later pipelined commits would be refused. Their statements must still have the recorded outcomes.
+func unchained(entry raft.Entry) ([]byte, error) {
+	if entry.Kind != raft.EntryCommand {
+		return entry.Data, nil
+	}
+	c, err := command.Decode(entry.Data)
+	if err != nil {
+		return nil, err
+	}
+	t := c.GetTransaction()
+	if t == nil || t.Chain == nil {
+		return entry.Data, nil
+	}
+	t.Chain = nil
+	return command.Encode(c)
 }
 
 // skipped returns a command with the session of the entry's command that does nothing. A client that repeats its request

@@ -15,6 +15,8 @@ type call struct {
 	Proposal
 	// outcome has capacity 1. Done sends one value.
 	outcome chan outcome
+	// observe is called with the outcome before it is sent, unless it is nil.
+	observe func(Applied, error)
 }
 
 type outcome struct {
@@ -24,7 +26,12 @@ type outcome struct {
 
 func newCall() *call {
 	c := &call{outcome: make(chan outcome, 1)}
-	c.Done = func(applied Applied, err error) { c.outcome <- outcome{applied, err} }
+	c.Done = func(applied Applied, err error) {
+		if c.observe != nil {
+			c.observe(applied, err)
+		}
+		c.outcome <- outcome{applied, err}
+	}
 	return c
 }
 
@@ -48,12 +55,14 @@ func (r *Replica) ProposeReserved(ctx context.Context, term raft.Term, data []by
 }
 
 func (r *Replica) command(ctx context.Context, term raft.Term, data []byte, reserved bool) (Applied, error) {
-	if len(data) > r.cfg.Limits.MaxEntryBytes {
-		return Applied{}, fmt.Errorf("%w: %d bytes, but at most %d are allowed", ErrTooLarge, len(data), r.cfg.Limits.MaxEntryBytes)
+	if err := ctx.Err(); err != nil {
+		return Applied{}, notProposed(err)
 	}
-	c := r.calls.Get().(*call)
-	c.Term, c.Data, c.Reserved = term, data, reserved
-	return r.call(ctx, c)
+	q, err := r.Queue(&Proposal{Term: term, Data: data, Reserved: reserved})
+	if err != nil {
+		return Applied{}, err
+	}
+	return q.Wait(ctx, always)
 }
 
 // Change changes the membership and waits until the change is complete: the final configuration is committed and
@@ -61,9 +70,16 @@ func (r *Replica) command(ctx context.Context, term raft.Term, data []byte, rese
 // ErrChangePending, ErrUnsupportedChange, ErrMember, ErrReused, ErrTooManyMembers, ErrNotMember, ErrNotLearner,
 // ErrNotVoter, ErrNotCaughtUp and ErrLastVoter of package raft.
 func (r *Replica) Change(ctx context.Context, change raft.Membership) error {
+	if err := ctx.Err(); err != nil {
+		return notProposed(err)
+	}
 	c := r.calls.Get().(*call)
 	c.Membership = &change
-	applied, err := r.call(ctx, c)
+	q, err := r.queue(c)
+	if err != nil {
+		return err
+	}
+	applied, err := q.Wait(ctx, always)
 	if err != nil {
 		return err
 	}
@@ -90,39 +106,6 @@ func (r *Replica) leaveJoint(ctx context.Context, index raft.Index) error {
 	}
 }
 
-func (r *Replica) call(ctx context.Context, c *call) (Applied, error) {
-	err, held := ctx.Err(), false
-	if err != nil {
-		err = notProposed(err)
-	} else {
-		held, err = r.inbox.propose(&c.Proposal)
-	}
-	if err != nil {
-		r.recycle(c)
-		return Applied{}, err
-	}
-	if !held {
-		r.handle()
-	}
-	select {
-	case o := <-c.outcome:
-		r.recycle(c)
-		return o.applied, o.err
-	case <-ctx.Done():
-	}
-	if c.Abandon() {
-		// The inbox still refers to c, so it is not reused.
-		return Applied{}, notProposed(ctx.Err())
-	}
-	select {
-	case o := <-c.outcome:
-		r.recycle(c)
-		return o.applied, o.err
-	default:
-		return Applied{}, fmt.Errorf("%w: %w", ErrOutcomeUnknown, ctx.Err())
-	}
-}
-
 // CancelPending fails all waiting calls of Propose and Change. Their errors wrap why, and ErrOutcomeUnknown if the
 // proposal is in the log.
 func (r *Replica) CancelPending(why error) {
@@ -142,6 +125,7 @@ func notProposed(err error) error { return fmt.Errorf("nothing was proposed: %w"
 // recycle returns a call to the pool. Nothing else may refer to it.
 func (r *Replica) recycle(c *call) {
 	c.reset()
+	c.observe = nil
 	r.calls.Put(c)
 }
 

@@ -78,7 +78,7 @@ func (c *caller) setTime(ctx context.Context, term raft.Term, _ []string) (*sess
 			ad.self.Node, -lead.Round(time.Millisecond))
 	}
 	before := ad.engine.LastTime()
-	_, failed = fault.Succeeded(ad.store.Submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetTime{SetTime: &commandpb.SetTime{}}}, 0, 0))
+	_, failed = fault.Succeeded(ad.store.Submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetTime{SetTime: &commandpb.SetTime{}}}))
 	if failed != nil {
 		return nil, failed
 	}

@@ -43,7 +43,9 @@ type Counters struct {
 	Applies, Batches, Syncs metric.Histogram
 	LeaderChanges           atomic.Uint64
 	Slow                    atomic.Uint64
-	Statements              metric.Statements
+	// Conflicts counts the concurrent transactions that have ended because of another writer.
+	Conflicts  atomic.Uint64
+	Statements metric.Statements
 }
 
 // Count counts a request of a client that is connected to this node.

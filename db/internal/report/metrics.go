@@ -38,6 +38,7 @@ func (rp *Reporter) workMetrics() []metric.Family {
 		requests, durations,
 		measure.Counter("rsqld_slow_statements_total", "Statements that took at least as long as --slow.", float64(m.Slow.Load())),
 		measure.Histogram("rsqld_write_wait_seconds", "Time that writes waited for transactions and other writers on this node.", m.Waits.Seconds()),
+		measure.Counter("rsqld_transaction_conflicts_total", "Concurrent transactions that failed on this leader because another writer changed their results.", float64(m.Conflicts.Load())),
 		measure.Gauge("rsqld_sessions", "Open sessions, including those that other nodes relay.", float64(rp.sessions.Count())),
 		measure.Counter("rsqld_refused_sessions_total", "Sessions, connections and join requests that exceeded a limit.", float64(counters.TurnedAway)),
 	}

@@ -237,8 +237,8 @@ func (e *execution) check() *fault.Error {
 }
 
 func (e *execution) mayWrite() *fault.Error {
-	if e.session.Role() < identity.RoleWrite {
-		return fault.ReadOnly("role %s of %s may not write", e.session.Role(), e.session.Account.Name)
+	if refused := e.session.MayWrite(); refused != nil {
+		return refused
 	}
 	if e.request.ReadOnly {
 		return fault.ReadOnly("the request was sent as read-only")

@@ -63,7 +63,7 @@ func (sv *Server) List() (rows [][]any) {
 	for _, o := range sv.open.all() {
 		state, statement := o.activity()
 		gate, relayed := "", int64(0)
-		if sv.store.TransactionOf(o) != nil {
+		if sv.store.HoldsLock(o) {
 			gate = "holds"
 		}
 		if o.Relayed {
@@ -125,8 +125,8 @@ func (sv *Server) Cancel(id string, asking *Session) (count int) {
 		if shownID(o.id) != id || o == asking {
 			continue
 		}
-		if holder := sv.store.TransactionOf(o); holder != nil {
-			holder.Kill(store.ErrCancelled)
+		if tx := sv.store.TransactionOf(o); tx != nil {
+			tx.Kill(store.ErrCancelled)
 		}
 		o.mu.Lock()
 		for _, r := range o.accepted {

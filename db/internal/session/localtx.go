@@ -16,17 +16,32 @@ import (
 type localTx struct {
 	session *Session
 	tx      *store.Tx
+	// provisional reports that the client accepts provisional results.
+	provisional bool
 }
 
 func (t *localTx) writes() bool { return true }
 
 func (t *localTx) broken() bool { return t.tx.Body.Err() != nil }
 
-func (t *localTx) rollback(why error) { t.tx.Kill(why) }
+func (t *localTx) abort(why error) {
+	t.tx.Kill(why)
+	t.tx.Leave()
+}
+
+func (t *localTx) rollback(ctx context.Context, _ *sqlpb.Rollback) *fault.Error {
+	return t.tx.Rollback(ctx, errRolledBack)
+}
 
 func (t *localTx) prepare(ctx context.Context, id uint64, text string) *sqlpb.ServerFrame {
+	if !t.tx.Body.KeepsLock() { // it has not changed the schema
+		return t.session.prepareOutside(ctx, id, text)
+	}
 	defer t.tx.Work()()
 	first, failed := checkText(ctx, t.tx.Body, text)
+	if failed != nil {
+		failed = t.tx.ConfirmError(ctx, failed)
+	}
 	return t.session.Answer(id)(description(first), failed)
 }
 
@@ -45,15 +60,19 @@ func (t *localTx) run(ctx context.Context, e *execution) *fault.Error {
 		return mustRollBack(store.AfterRollbackError(err))
 	}
 	defer t.tx.Work()()
+	if failed := t.tx.Enter(ctx); failed != nil {
+		return failed
+	}
+	defer t.tx.Leave()
 	if failed := t.runTexts(ctx, e); failed != nil {
 		e.sendPending() // the results of earlier statements remain valid
-		if t.tx.Body.RolledBack() {
+		if t.tx.Body.RolledBack() && failed.Class == sqlpb.Class_CLASS_SQL {
 			t.session.endTransaction(errRolledBack)
 		}
 		return failed
 	}
 	if e.last == nil { // only comments
-		return e.finish(&sqlpb.Done{Index: uint64(t.tx.Index)})
+		return e.finish(&sqlpb.Done{Index: uint64(e.server.replica.Applied())})
 	}
 	return nil
 }
@@ -72,7 +91,7 @@ func (t *localTx) runTexts(ctx context.Context, e *execution) (failed *fault.Err
 		text, args := statement.Sql, engine.NewArguments(statement)
 		for text != "" {
 			before := text
-			if text, failed = t.runStatement(ctx, e, text, &args); failed != nil {
+			if text, failed = t.runStatement(ctx, e, text, &args, !together && i == len(e.request.Statements)-1); failed != nil {
 				return fault.AtStatement(i, before, failed)
 			}
 		}
@@ -81,8 +100,8 @@ func (t *localTx) runTexts(ctx context.Context, e *execution) (failed *fault.Err
 }
 
 // runStatement executes the first statement of a text in the transaction, sends its result and returns the rest of the
-// text.
-func (t *localTx) runStatement(ctx context.Context, e *execution, text string, args *engine.Arguments) (rest string, failed *fault.Error) {
+// text. If isLast is set, the request needs no lock after this text, so that others do not wait while the result is confirmed and sent.
+func (t *localTx) runStatement(ctx context.Context, e *execution, text string, args *engine.Arguments, isLast bool) (rest string, failed *fault.Error) {
 	options, failed := e.server.store.StepOptions()
 	if failed != nil {
 		return "", failed
@@ -92,11 +111,18 @@ func (t *localTx) runStatement(ctx context.Context, e *execution, text string, a
 	if r.Session != nil {
 		e.values = r.Session
 	}
+	if isLast && rest == "" {
+		t.tx.Leave()
+	}
 	if err != nil {
-		return "", statementError(err)
+		return "", t.tx.ConfirmError(ctx, statementError(err))
 	}
 	if r.Empty {
 		return rest, nil
+	}
+	defer e.closeRows(r)
+	if failed := t.tx.Disclose(ctx, r, t.provisional && acceptsProvisional(e.level)); failed != nil {
+		return "", failed
 	}
 	if failed := e.sendPending(); failed != nil {
 		return "", failed
@@ -110,8 +136,13 @@ func (t *localTx) runStatement(ctx context.Context, e *execution, text string, a
 			return "", failed
 		}
 	}
-	done := &sqlpb.Done{RowsAffected: r.RowsAffected, LastInsertId: r.LastInsertID, Index: uint64(t.tx.Index), Wrote: r.Wrote}
+	done := &sqlpb.Done{RowsAffected: r.RowsAffected, LastInsertId: r.LastInsertID, Index: uint64(e.server.replica.Applied()), Wrote: r.Wrote}
 	return rest, e.finish(done)
+}
+
+// acceptsProvisional reports whether a level permits results that only the end of the transaction confirms.
+func acceptsProvisional(level sqlpb.Level) bool {
+	return level != sqlpb.Level_LEVEL_LINEARIZABLE && level != sqlpb.Level_LEVEL_STRONG
 }
 
 // statementError converts the error of a statement in a transaction.
@@ -134,17 +165,24 @@ func (e *execution) sendSpooledRows(r engine.StepResult) *fault.Error {
 	if err == nil {
 		err = r.Rows.Each(e.out.Row)
 	}
-	closing := r.Rows.Close()
 	switch {
 	case e.out.Err != nil:
 		return e.out.Err
 	case err != nil:
 		return fault.FromEngine(err)
-	case closing != nil:
-		e.server.log.Warn("removing the rows of a statement", "node", e.server.self.Node, "err", closing)
 	}
 	if e.out.Flush(false) != nil {
 		return e.out.Err
 	}
 	return nil
+}
+
+// closeRows removes the rows of a statement in a transaction, if it has any.
+func (e *execution) closeRows(r engine.StepResult) {
+	if r.Rows == nil {
+		return
+	}
+	if err := r.Rows.Close(); err != nil {
+		e.server.log.Warn("removing the rows of a statement", "node", e.server.self.Node, "err", err)
+	}
 }

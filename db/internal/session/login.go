@@ -75,6 +75,14 @@ func (s *Session) Role() identity.Role {
 	return role
 }
 
+// MayWrite implements store.Owner.
+func (s *Session) MayWrite() *fault.Error {
+	if role := s.Role(); role < identity.RoleWrite {
+		return fault.ReadOnly("role %s of %s may not write", role, s.Account.Name)
+	}
+	return nil
+}
+
 // authenticate determines the account of the session. A node whose log is behind may not contain a new user or token
 // yet. Therefore it catches up with the leader before it refuses a login. If that takes long, it says so.
 func (s *Session) authenticate(ctx context.Context, hello *sqlpb.Hello) *fault.Error {

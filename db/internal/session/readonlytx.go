@@ -19,7 +19,12 @@ func (t *readOnlyTx) writes() bool { return false }
 
 func (t *readOnlyTx) broken() bool { return false }
 
-func (t *readOnlyTx) rollback(error) { t.session.server.closePin(t.pin) }
+func (t *readOnlyTx) abort(error) { t.session.server.closePin(t.pin) }
+
+func (t *readOnlyTx) rollback(context.Context, *sqlpb.Rollback) *fault.Error {
+	t.abort(errRolledBack)
+	return nil
+}
 
 func (t *readOnlyTx) prepare(ctx context.Context, id uint64, text string) *sqlpb.ServerFrame {
 	return t.session.prepareOutside(ctx, id, text)

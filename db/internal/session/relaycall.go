@@ -32,6 +32,8 @@ type relayCall struct {
 	relay *relay
 	// forwarded reports that the client has received a part of the answer. The request must then not be sent again.
 	forwarded bool
+	// changedRows reports that a statement of the request has changed rows.
+	changedRows bool
 
 	mu    sync.Mutex // guards the fields below
 	ended bool       // no more frames are expected, so cancel has no effect
@@ -63,6 +65,8 @@ func (c *relayCall) limit(ctx context.Context) {
 		f.Begin.TimeoutMs = left
 	case *sqlpb.ClientFrame_Commit:
 		f.Commit.TimeoutMs = left
+	case *sqlpb.ClientFrame_Rollback:
+		f.Rollback.TimeoutMs = left
 	case *sqlpb.ClientFrame_Control:
 		f.Control.TimeoutMs = left
 	}
@@ -103,6 +107,7 @@ func (c *relayCall) run(ctx context.Context, leader raft.ID) *fault.Error {
 		if err := to.stream.Recv(answer); err != nil {
 			return c.relayLost(ctx, err)
 		}
+		c.changedRows = c.changedRows || answer.GetDone().GetRowsAffected() > 0
 		final, failed := c.forward(ctx, answer)
 		if failed != nil || final {
 			return failed

@@ -5,6 +5,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -15,16 +16,34 @@ type relayedTx struct {
 	relay   *relay
 	// err is the error that ended the transaction, or nil.
 	err *fault.Error
+	// provisional reports that the client accepts provisional results, which begin when a statement has changed rows. disclosed
+	// reports that it may have received one.
+	provisional, hasChanged, disclosed bool
 }
 
 func (t *relayedTx) writes() bool { return true }
 
 func (t *relayedTx) broken() bool { return t.err != nil || t.relay.stream.Context().Err() != nil }
 
-// rollback closes the relay. The leader rolls back the transaction when the relay's session ends.
-func (t *relayedTx) rollback(why error) {
+// abort closes the relay. The leader rolls back the transaction when the relay's session ends.
+func (t *relayedTx) abort(why error) {
 	t.relay.abandon(why)
 	t.session.relay.CompareAndSwap(t.relay, nil)
+}
+
+// rollback waits for the leader only if that has to confirm provisional results.
+func (t *relayedTx) rollback(ctx context.Context, r *sqlpb.Rollback) *fault.Error {
+	if !t.disclosed {
+		t.abort(errRolledBack)
+		return nil
+	}
+	call := relayCall{session: t.session, id: r.Id, only: t.relay, frame: &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Rollback{Rollback: r}}}
+	failed := call.run(ctx, t.relay.leader)
+	if failed == nil || call.leaderErr != nil {
+		return failed
+	}
+	t.abort(errRolledBack)
+	return store.UnconfirmedError(failed)
 }
 
 // prepare asks the leader, because only that node has the changes of the transaction.
@@ -70,12 +89,14 @@ func (t *relayedTx) run(ctx context.Context, e *execution) *fault.Error {
 		return mustRollBack(t.err)
 	}
 	request := &sqlpb.Execute{Id: e.request.Id, Statements: e.request.Statements, Atomic: e.request.Atomic,
-		TimeoutMs: e.request.TimeoutMs, ReadOnly: e.request.ReadOnly, InTransaction: true}
+		TimeoutMs: e.request.TimeoutMs, ReadOnly: e.request.ReadOnly, Level: e.level, InTransaction: true}
 	call := relayCall{session: e.session, id: request.Id, only: t.relay,
 		frame: &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Execute{Execute: request}}}
 	e.elsewhere = true
 	failed := call.run(ctx, t.relay.leader)
 	e.last, e.forwarded = call.last, call.forwarded
+	t.hasChanged = t.hasChanged || call.changedRows
+	t.disclosed = t.disclosed || t.hasChanged && t.provisional && acceptsProvisional(e.level)
 	if failed == nil {
 		return nil
 	}

@@ -57,7 +57,7 @@ func (s *Session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (*reques
 		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.commitTransaction(ctx, f.Commit) }
 	case *sqlpb.ClientFrame_Rollback:
 		r = request{id: f.Rollback.Id, kind: measure.TransactionRequest, timeoutMs: f.Rollback.TimeoutMs}
-		r.serve = func(context.Context) *sqlpb.ServerFrame { return s.rollbackTransaction(f.Rollback) }
+		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.rollbackTransaction(ctx, f.Rollback) }
 	case *sqlpb.ClientFrame_Hello:
 		return nil, fault.Protocol("a session has one hello")
 	default:

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/store"
+	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// transaction is a transaction that holds the write lock or a snapshot: a localTx, a relayedTx or a readOnlyTx. Only the
+// transaction is a transaction that has taken the write lock or a snapshot: a localTx, a relayedTx or a readOnlyTx. Only the
 // goroutine that executes the session's requests uses it.
 type transaction interface {
 	// run executes a request and sends its results.
@@ -22,11 +24,13 @@ type transaction interface {
 	prepare(ctx context.Context, id uint64, text string) *sqlpb.ServerFrame
 	// commit returns the index of the newest entry that the transaction has written or read.
 	commit(ctx context.Context, c *sqlpb.Commit) (raft.Index, *fault.Error)
-	// rollback undoes the changes and releases what the transaction holds.
-	rollback(why error)
+	// abort undoes the changes and releases what the transaction holds.
+	abort(why error)
+	// rollback is abort at the request of the client. It returns an error if provisional results cannot be confirmed.
+	rollback(ctx context.Context, r *sqlpb.Rollback) *fault.Error
 	// broken reports whether the transaction has ended without the client, which can then only roll back.
 	broken() bool
-	// writes reports whether the transaction holds the write lock.
+	// writes reports whether the transaction may hold the write lock.
 	writes() bool
 }
 
@@ -85,7 +89,11 @@ func (s *Session) enterTransaction(ctx context.Context, b *sqlpb.Begin) (index r
 	case b.ReadOnly:
 		return s.pinSnapshot(ctx, b)
 	case b.Immediate:
-		return s.takeLock(ctx, b)
+		index, failed = s.takeLock(ctx, b)
+		if local, is := s.tx.(*localTx); is {
+			local.tx.Leave() // if it is concurrent
+		}
+		return index, failed
 	}
 	// The client can still replace an expired session now, but not after its first statement.
 	if failed := s.server.store.RefuseExpired(s.id); failed != nil {
@@ -113,19 +121,22 @@ func (s *Session) takeLock(ctx context.Context, b *sqlpb.Begin) (index raft.Inde
 // beginAtLeader begins a read-write transaction on the leader.
 func (s *Session) beginAtLeader(ctx context.Context, b *sqlpb.Begin, leader raft.ID, term raft.Term) (raft.Index, *fault.Error) {
 	if leader == s.server.self.Node {
-		t, failed := s.server.store.Begin(ctx, term, s, s.server.engine.DecodeSessionValues(b.SessionValues))
+		t, failed := s.server.store.Begin(ctx, term, s, store.BeginOptions{
+			Values: s.server.engine.DecodeSessionValues(b.SessionValues), Concurrent: b.Concurrent, Confirm: !b.WritesFirst,
+		})
 		if failed != nil {
 			return 0, failed
 		}
-		s.open(&localTx{session: s, tx: t})
-		return t.Index, nil
+		s.open(&localTx{session: s, tx: t, provisional: b.Provisional})
+		return s.server.replica.Applied(), nil
 	}
-	relayed := &sqlpb.Begin{Id: b.Id, Immediate: true, SessionValues: b.SessionValues}
+	relayed := &sqlpb.Begin{Id: b.Id, Immediate: true, SessionValues: b.SessionValues,
+		Concurrent: b.Concurrent, Provisional: b.Provisional, WritesFirst: b.WritesFirst}
 	call := relayCall{session: s, id: b.Id, frame: &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Begin{Begin: relayed}}}
 	if failed := call.run(ctx, leader); failed != nil {
 		return 0, failed
 	}
-	s.open(&relayedTx{session: s, relay: call.relay})
+	s.open(&relayedTx{session: s, relay: call.relay, provisional: b.Provisional})
 	return raft.Index(call.last.GetDone().GetIndex()), nil
 }
 
@@ -150,8 +161,13 @@ func (s *Session) pinSnapshot(ctx context.Context, b *sqlpb.Begin) (raft.Index, 
 }
 
 // rollbackTransaction executes a Rollback and returns its last frame.
-func (s *Session) rollbackTransaction(r *sqlpb.Rollback) *sqlpb.ServerFrame {
-	s.endTransaction(errRolledBack)
+func (s *Session) rollbackTransaction(ctx context.Context, r *sqlpb.Rollback) *sqlpb.ServerFrame {
+	tx := s.tx
+	if s.open(nil); tx != nil {
+		if failed := tx.rollback(ctx, r); failed != nil {
+			return s.ErrorFrame(r.Id, failed)
+		}
+	}
 	return s.doneTransaction(r.Id, s.server.replica.Applied())
 }
 
@@ -180,7 +196,7 @@ func (s *Session) endTransaction(why error) {
 	tx := s.tx
 	s.open(nil)
 	if tx != nil {
-		tx.rollback(why)
+		tx.abort(why)
 	}
 }
 
@@ -241,7 +257,10 @@ func (e *execution) transact(ctx context.Context) *fault.Error {
 		if s.Role() < identity.RoleWrite {
 			enter = s.pinSnapshot
 		}
-		if _, failed := enter(ctx, s.deferred); failed != nil {
+		b := s.deferred
+		b.Concurrent = b.Concurrent || e.server.engine.ConcurrentTransactions()
+		b.WritesFirst = b.Provisional && acceptsProvisional(e.level) && changesRows(e.request.Statements[0].Sql)
+		if _, failed := enter(ctx, b); failed != nil {
 			if failed.Class == sqlpb.Class_CLASS_SESSION {
 				failed.Retry = sqlpb.Retry_RETRY_TRANSACTION // in another session
 			}
@@ -253,6 +272,11 @@ func (e *execution) transact(ctx context.Context) *fault.Error {
 			Message: "the session has no transaction on this node: repeat the transaction from its beginning"}
 	}
 	return s.tx.run(ctx, e)
+}
+
+// changesRows reports whether the keyword of the first statement in a text is that of a change of rows.
+func changesRows(text string) bool {
+	return sqltext.First(text).Is("insert", "replace", "update", "delete")
 }
 
 // mustRollBack returns the error for a statement in a transaction that was rolled back.

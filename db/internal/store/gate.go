@@ -19,14 +19,16 @@ var (
 	errRevocation = errors.New("a user has lost rights")
 )
 
+// lockRemedy is a part of the errors of both sides if a transaction has blocked a writer, which may be its own program.
+const lockRemedy = "a transaction blocks no writer if it is ReadOnly, or with txlock=concurrent (BEGIN CONCURRENT)"
+
 // ErrCancelled ends a transaction that an operator cancelled.
 var ErrCancelled = errors.New("it was cancelled by an operator")
 
 // gate is the write lock of the leader. Single writes share it, and a transaction holds it exclusively. It is granted
 // in the order of arrival, so neither kind starves.
 //
-// The gate does not know writes of a former leader, or those whose clients have stopped waiting. The holder of the
-// exclusive lock must therefore wait until all entries of the log are applied.
+// A writer usually leaves the gate when its entry has its place in the order of the log, before the entry is replicated.
 type gate struct {
 	// idle is Config.TransactionIdle.
 	idle time.Duration
@@ -60,7 +62,7 @@ func (g *gate) tryEnter() bool {
 	return free
 }
 
-// enter acquires the gate for a single write, which calls leave when it has its result.
+// enter acquires the gate for a single write, which calls leave afterwards.
 func (g *gate) enter(ctx context.Context) *fault.Error { return g.acquire(ctx, nil) }
 
 // enterFirst is enter for a write that precedes all waiting ones and ends the open transaction.
@@ -81,7 +83,7 @@ func (g *gate) leave() {
 	g.admit()
 }
 
-// acquire acquires the gate for a transaction, which calls release when it has ended, or for a single write if t is nil.
+// acquire acquires the gate for a transaction, which calls release afterwards, or for a single write if t is nil.
 func (g *gate) acquire(ctx context.Context, t *Tx) *fault.Error {
 	g.mu.Lock()
 	w := &gateWaiter{wants: t, since: time.Now(), ready: make(chan struct{})}
@@ -119,6 +121,11 @@ func (g *gate) admit() {
 
 // wait waits until the gate is granted. It ends a transaction that is idle in the meantime, or any if w is urgent.
 func (g *gate) wait(ctx context.Context, w *gateWaiter) *fault.Error {
+	select {
+	case <-w.ready: // a timer is not needed
+		return nil
+	default:
+	}
 	first := g.idle
 	if w.urgent {
 		first = 0
@@ -160,7 +167,7 @@ func (g *gate) endIdleHolder(w *gateWaiter) time.Duration {
 	if left := g.idle - time.Since(quiet); left > 0 {
 		return left
 	}
-	holder.Kill(fmt.Errorf("%w: the limit is %v", errIdle, g.idle))
+	holder.Kill(fmt.Errorf("%w: the limit is %v; %s", errIdle, g.idle, lockRemedy))
 	return g.idle
 }
 
@@ -177,13 +184,18 @@ func (g *gate) cancelWait(ctx context.Context, w *gateWaiter) *fault.Error {
 	}
 	holder := g.holder
 	g.admit()
-	if !errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
-		return fault.Ended(ctx)
-	}
 	if holder == nil {
-		return fault.Busy("other transactions are ahead in the queue")
+		return lockError(ctx, "other transactions are ahead in the queue")
 	}
-	return fault.Busy("the transaction of " + holder.describe() + " has not ended")
+	return lockError(ctx, holder.describe())
+}
+
+// lockError returns the error of a writer whose context has ended while it waited for others.
+func lockError(ctx context.Context, why string) *fault.Error {
+	if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+		return fault.Busy(why)
+	}
+	return fault.Ended(ctx)
 }
 
 // currentHolder returns the transaction that holds the gate, or nil.

@@ -3,6 +3,8 @@ package store
 import (
 	"context"
 	"log/slog"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/datadir"
@@ -54,6 +56,14 @@ type Store struct {
 	transactionTime time.Duration
 
 	gate gate
+	// entrance is shared by the concurrent transactions while they are open, so that Quiesce can wait for them.
+	entrance gate
+	// open contains the open transaction of each Owner.
+	open sync.Map
+	// queueing is held while a command gets its place, which must be the same for the engine and the replica.
+	queueing sync.Mutex
+	// aligned is the term in which the log has only applied and pending entries, or 0. See align.
+	aligned atomic.Uint64
 }
 
 // New returns a Store. It starts no goroutine.
@@ -63,7 +73,7 @@ func New(c Config) *Store {
 		measured: c.Measured, quarantine: c.Quarantine, replica: c.Replica, self: c.Self,
 		updateFitness: c.UpdateFitness, volume: c.Volume, transactionTime: c.TransactionTime,
 	}
-	st.gate.idle = c.TransactionIdle
+	st.gate.idle, st.entrance.idle = c.TransactionIdle, c.TransactionIdle
 	return st
 }
 
@@ -77,25 +87,60 @@ func (st *Store) RefuseQuarantined() *fault.Error {
 	return fault.Quarantined(why)
 }
 
-// Quiesce waits until no transaction is open, and prevents new ones until release is called, so that a planned change
-// of the leader rolls back no transaction. Writes wait and continue at the next leader.
+// Quiesce waits until no transaction is open and no entry is pending, and prevents new ones until release is called, so that a
+// planned change of the leader rolls back no transaction. Writes wait and continue at the next leader. It waits for concurrent
+// transactions at most as long as a writer waits for an idle one.
 func (st *Store) Quiesce(ctx context.Context) (release func(), failed *fault.Error) {
-	t := &Tx{store: st, begun: time.Now()}
+	closer := &Tx{store: st, purpose: "a change of the cluster", begun: time.Now()}
+	patience := st.entrance.idle
+	if deadline, has := ctx.Deadline(); has {
+		patience = min(patience, time.Until(deadline)/2)
+	}
+	patient, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	_ = st.entrance.acquire(patient, closer) // those that remain open are repeated by their clients, like conflicts
+	leave, failed := st.enterAlone(ctx, closer.purpose)
+	if failed != nil {
+		st.entrance.release(closer)
+		return nil, failed
+	}
+	return func() {
+		leave()
+		st.entrance.release(closer)
+	}, nil
+}
+
+// enterAlone acquires the gate exclusively for a purpose, and waits until no entry is pending.
+func (st *Store) enterAlone(ctx context.Context, purpose string) (leave func(), failed *fault.Error) {
+	t := &Tx{store: st, purpose: purpose, begun: time.Now()}
 	if failed := st.gate.acquire(ctx, t); failed != nil {
+		return nil, failed
+	}
+	if failed := st.drain(ctx); failed != nil {
+		st.gate.release(t)
 		return nil, failed
 	}
 	return func() { st.gate.release(t) }, nil
 }
 
-// BetweenTransactions waits like a write until no transaction is open, and prevents new ones until leave is called.
+// BetweenTransactions waits like a write until no transaction holds the write lock, and prevents that until leave is called. The
+// caller may add entries to the log meanwhile.
 func (st *Store) BetweenTransactions(ctx context.Context) (leave func(), failed *fault.Error) {
-	return st.gate.leave, st.gate.enter(ctx)
+	return func() {
+		st.aligned.Store(0)
+		st.gate.leave()
+	}, st.gate.enter(ctx)
 }
 
-// TransactionOf returns the transaction of a session if it holds the write lock, or else nil.
+// TransactionOf returns the open read-write transaction of a session, or nil.
 func (st *Store) TransactionOf(owner Owner) *Tx {
-	if holder := st.gate.currentHolder(); holder != nil && holder.owner == owner {
-		return holder
-	}
-	return nil
+	open, _ := st.open.Load(owner)
+	t, _ := open.(*Tx)
+	return t
+}
+
+// HoldsLock reports whether a transaction of a session holds the write lock.
+func (st *Store) HoldsLock(owner Owner) bool {
+	holder := st.gate.currentHolder()
+	return holder != nil && holder.owner == owner
 }

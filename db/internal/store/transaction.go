@@ -21,34 +21,57 @@ import (
 
 var errDeposed = errors.New("this node is no longer the leader")
 
-// Begin begins a read-write transaction on this node, which is the leader of term. It waits until it holds the gate and
-// all entries of the log are applied.
-func (st *Store) Begin(ctx context.Context, term raft.Term, owner Owner, values engine.SessionValues) (*Tx, *fault.Error) {
+// BeginOptions are the options of Begin.
+type BeginOptions struct {
+	// Values are those of the session.
+	Values engine.SessionValues
+	// Concurrent makes the transaction release the lock between its requests, if the execution version permits that.
+	Concurrent bool
+	// Confirm makes a quorum confirm the leader first. Otherwise the first result that needs this waits for it under the lock.
+	Confirm bool
+}
+
+// Begin begins a read-write transaction on this node, which is the leader of term. It waits for the write lock, like Tx.Enter.
+func (st *Store) Begin(ctx context.Context, term raft.Term, owner Owner, o BeginOptions) (*Tx, *fault.Error) {
 	ctx, cancel := st.cluster.Bounded(ctx)
 	defer cancel()
-	t := &Tx{store: st, owner: owner, values: values, term: term, begun: time.Now()}
-	failed := st.gate.acquire(ctx, t)
-	st.measured.Waits.Since(t.begun)
+	t := &Tx{store: st, owner: owner, values: o.Values, term: term, begun: time.Now()}
+	pipelines := st.engine.Pipelines() // otherwise align confirms the leader
+	if o.Confirm && pipelines {
+		if failed := t.confirmLeader(ctx); failed != nil {
+			return nil, failed
+		}
+	}
+	concurrent, leave := o.Concurrent && pipelines, func() {}
+	if concurrent {
+		if !st.entrance.tryEnter() {
+			if failed := st.entrance.enter(ctx); failed != nil {
+				return nil, failed
+			}
+		}
+		leave = st.entrance.leave
+	}
+	failed := t.lock(ctx)
+	if failed == nil {
+		failed = t.begin(concurrent)
+	}
 	if failed != nil {
-		return nil, failed
-	}
-	if failed := st.enterTransaction(ctx, t); failed != nil {
 		st.gate.release(t)
+		leave()
 		return nil, failed
 	}
-	st.life.Go(t.supervise)
+	st.open.Store(owner, t)
+	st.life.Go(func() {
+		t.supervise()
+		st.open.CompareAndDelete(owner, t)
+		leave()
+	})
 	return t, nil
 }
 
-// enterTransaction begins t in the database. The caller holds the gate exclusively.
-func (st *Store) enterTransaction(ctx context.Context, t *Tx) *fault.Error {
-	// The log may contain writes of a former leader, and writes whose clients have stopped waiting.
-	if failed := st.cluster.CatchUpAll(ctx); failed != nil {
-		return failed
-	}
-	if leader, now, _ := st.replica.Leader(); leader != st.self.Node || now != t.term {
-		return st.cluster.NotLeader()
-	}
+// begin begins the transaction in the database. It holds the gate.
+func (t *Tx) begin(concurrent bool) *fault.Error {
+	st := t.store
 	first, failed := st.StepOptions()
 	if failed != nil {
 		return failed
@@ -56,11 +79,13 @@ func (st *Store) enterTransaction(ctx context.Context, t *Tx) *fault.Error {
 	if failed := st.RefuseExpired([16]byte(t.owner.ID())); failed != nil {
 		return failed
 	}
-	body, err := st.engine.Begin(t.values, first)
-	if err != nil {
+	var body *engine.Transaction
+	var err error
+	if concurrent {
+		body = st.engine.BeginConcurrent(t.values, first)
+	} else if body, err = st.engine.Begin(t.values, first); err != nil {
 		return st.beginError(err)
 	}
-	t.Index = st.replica.Applied()
 	t.mu.Lock()
 	t.Body, t.quiet = body, time.Now()
 	t.mu.Unlock()
@@ -105,33 +130,21 @@ func (t *Tx) Commit(ctx context.Context, seq uint64) (raft.Index, *fault.Error) 
 	st := t.store
 	ctx, cancel := st.cluster.Bounded(ctx)
 	defer cancel()
-	t.setCommitting(true)
-	defer func() {
-		t.setCommitting(false)
-		if t.Body.Err() != nil {
-			st.gate.release(t)
-		}
-	}()
-	steps, err := t.Body.Finish(ctx)
-	switch {
-	case err != nil && t.Body.Err() == nil:
-		return 0, fault.FromEngine(err)
-	case errors.Is(err, engine.ErrTransactionOver):
-		return 0, AfterRollbackError(err).WholeTransaction()
-	case err != nil:
-		return 0, RolledBackError(err).WholeTransaction()
-	case steps == nil:
-		// A transaction without writes is valid if this node is still the leader, because no other leader can have
-		// changed what it has read.
-		if failed := st.cluster.CatchUp(ctx); failed != nil {
-			return 0, failed.WholeTransaction()
-		}
-		return t.Index, nil
+	steps, failed := t.finish(ctx)
+	if failed != nil {
+		return 0, failed
 	}
-	result, failed := st.Submit(ctx, t.term, &commandpb.Command{
-		Session: t.owner.ID(), Seq: seq, Digest: Digest(steps), SessionValues: t.values.Message(),
-		Body: &commandpb.Command_Transaction{Transaction: steps},
-	}, t.Body.Changed(), 0)
+	if steps == nil { // Disclose has confirmed all that it has read
+		return st.replica.Applied(), nil
+	}
+	_, enough := st.disk.HaveSpaceAhead()
+	result, failed := st.submit(ctx, submission{
+		term: t.term, changed: t.Body.Changed(), alone: t.Body.IsLarge() || !enough || !st.engine.Pipelines(),
+		command: &commandpb.Command{
+			Session: t.owner.ID(), Seq: seq, Digest: Digest(steps), SessionValues: t.values.Message(),
+			Body: &commandpb.Command_Transaction{Transaction: steps},
+		},
+	}, func() { st.gate.release(t) })
 	switch {
 	case failed != nil:
 		return 0, failed.WholeTransaction()
@@ -142,6 +155,38 @@ func (t *Tx) Commit(ctx context.Context, seq uint64) (raft.Index, *fault.Error) 
 		t.owner.Committed(step.GetStatement().GetSql(), result.Index)
 	}
 	return result.Index, nil
+}
+
+// finish ends the transaction and returns its steps, or nil if it has only read. If there are steps, the caller releases the gate.
+func (t *Tx) finish(ctx context.Context) (steps *commandpb.Transaction, failed *fault.Error) {
+	defer t.Work()()
+	if t.Body.Err() == nil && t.Body.Writes() {
+		if failed := t.Enter(ctx); failed != nil {
+			return nil, t.end(failed)
+		}
+	}
+	t.setCommitting(true)
+	steps, err := t.Body.Finish(ctx)
+	if err == nil && steps != nil {
+		// A revocation is a barrier, so Finish has waited for it.
+		if failed = t.owner.MayWrite(); failed == nil {
+			t.isLocked = false
+			return steps, nil
+		}
+	}
+	t.setCommitting(false)
+	t.Leave()
+	switch {
+	case failed != nil:
+		return nil, failed.WholeTransaction()
+	case err == nil:
+		return nil, nil
+	case t.Body.Err() == nil:
+		return nil, t.ConfirmError(ctx, fault.FromEngine(err))
+	case errors.Is(err, engine.ErrTransactionOver):
+		return nil, AfterRollbackError(err).WholeTransaction()
+	}
+	return nil, RolledBackError(err).WholeTransaction()
 }
 
 // Abandon proposes an entry that prevents a session's request from being executed later. If the request was executed

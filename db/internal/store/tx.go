@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // Owner is the session of a transaction.
@@ -19,18 +21,29 @@ type Owner interface {
 	Describe() string
 	// Committed is called with each statement of a transaction that is committed at index.
 	Committed(sql string, index raft.Index)
+	// MayWrite returns an error if the user may not write, according to the applied entries.
+	MayWrite() *fault.Error
 }
 
-// Tx is a read-write transaction on the leader. It has no owner if it holds the gate for a leadership transfer.
+// Tx is a read-write transaction on the leader. Without an owner it only holds the gate, for a purpose.
 type Tx struct {
-	store  *Store
-	owner  Owner
-	values engine.SessionValues // before it
-	term   raft.Term
-	begun  time.Time
-	// Index is the index of the last entry that the transaction reads.
-	Index raft.Index
-	mu    sync.Mutex // guards the fields below
+	store   *Store
+	owner   Owner
+	purpose string
+	values  engine.SessionValues // before it
+	term    raft.Term
+	begun   time.Time
+
+	// Only the session's goroutine uses the following fields.
+
+	// isLocked reports that the session has acquired the gate and not released it. supervise may have released it.
+	isLocked bool
+	// isCurrent reports that a quorum has confirmed the leader after the transaction began.
+	isCurrent bool
+	// hasChanged reports that a statement has changed rows, and hasDisclosed that the client has unconfirmed results.
+	hasChanged, hasDisclosed bool
+
+	mu sync.Mutex // guards the fields below
 	// Body executes the statements. It is set once, after the transaction has acquired the gate. Code that runs after
 	// the transaction has begun reads it without the lock.
 	Body *engine.Transaction
@@ -59,6 +72,51 @@ func (t *Tx) Work() (done func()) {
 	}
 }
 
+// Enter acquires the write lock for a request, unless the transaction has it. After an error that permits to repeat the request, the
+// transaction is still open.
+func (t *Tx) Enter(ctx context.Context) *fault.Error {
+	if t.isLocked {
+		return nil
+	}
+	ctx, cancel := t.store.cluster.Bounded(ctx)
+	defer cancel()
+	failed := t.lock(ctx)
+	if failed != nil && failed.Class != sqlpb.Class_CLASS_BUSY && failed.Class != sqlpb.Class_CLASS_CANCELLED {
+		return t.end(failed)
+	}
+	return failed
+}
+
+// lock acquires the gate and aligns the log.
+func (t *Tx) lock(ctx context.Context) *fault.Error {
+	st, began := t.store, time.Now()
+	failed := st.gate.acquire(ctx, t)
+	st.measured.Waits.Since(began)
+	if failed != nil {
+		return failed
+	}
+	confirmed, failed := st.align(ctx, t.term)
+	if failed != nil {
+		st.gate.release(t)
+		return failed
+	}
+	t.isLocked, t.isCurrent = true, t.isCurrent || confirmed
+	return nil
+}
+
+// Leave releases the write lock after a request, unless the transaction is open and keeps it.
+func (t *Tx) Leave() {
+	err := t.Body.Err()
+	if !t.isLocked || err == nil && t.Body.KeepsLock() {
+		return
+	}
+	if errors.Is(err, engine.ErrConflict) {
+		t.store.measured.Conflicts.Add(1)
+	}
+	t.isLocked = false
+	t.store.gate.release(t)
+}
+
 // setCommitting sets whether the commit releases the gate.
 func (t *Tx) setCommitting(is bool) {
 	t.mu.Lock()
@@ -78,10 +136,11 @@ func (t *Tx) Kill(why error) {
 
 // describe describes the transaction for the error messages of those who wait for it.
 func (t *Tx) describe() string {
+	age := time.Since(t.begun).Round(time.Millisecond)
 	if t.owner == nil {
-		return "a transfer of the leadership"
+		return fmt.Sprintf("%s, begun %v ago, has not ended", t.purpose, age)
 	}
-	return fmt.Sprintf("%s, begun %v ago,", t.owner.Describe(), time.Since(t.begun).Round(time.Millisecond))
+	return fmt.Sprintf("the transaction of %s, begun %v ago, has not ended: %s", t.owner.Describe(), age, lockRemedy)
 }
 
 // supervise ends the transaction if its leader is replaced, the node closes, or it exceeds its maximum duration. It

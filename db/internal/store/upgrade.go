@@ -178,6 +178,6 @@ func (ug *Upgrader) setExecution(ctx context.Context, term raft.Term, v engine.V
 		}
 	}
 	_, failed = fault.Succeeded(ug.store.Submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetExecution{
-		SetExecution: &commandpb.SetExecution{Execution: v.Execution()}}}, 0, 0))
+		SetExecution: &commandpb.SetExecution{Execution: v.Execution()}}}))
 	return failed
 }

@@ -4,13 +4,10 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
-	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/disk"
@@ -31,55 +28,20 @@ func (st *Store) Propose(ctx context.Context, term raft.Term, c *commandpb.Comma
 func (st *Store) ProposeChanges(ctx context.Context, term raft.Term, c *commandpb.Command, changed uint64) (_ *engine.Result, waited time.Duration, _ *fault.Error) {
 	ctx, cancel := st.cluster.Bounded(ctx)
 	defer cancel()
-	began := time.Now()
-	free, leave, failed := st.enterWrite(ctx, c)
+	began, s := time.Now(), submission{term: term, command: c, changed: changed}
+	leave, failed := st.enterWrite(ctx, &s)
 	waited = time.Since(began)
 	st.measured.Waits.AddTime(waited)
 	if failed != nil {
 		return nil, waited, failed
 	}
-	defer leave()
-	result, failed := st.Submit(ctx, term, c, changed, free)
+	result, failed := st.submit(ctx, s, leave)
 	return result, waited, failed
 }
 
-// Submit is ProposeChanges for a caller that has entered the gate. free is the disk space in bytes that enough voters are
-// known to have, or 0.
-func (st *Store) Submit(ctx context.Context, term raft.Term, c *commandpb.Command, changed, free uint64) (*engine.Result, *fault.Error) {
-	stamp, failed := st.clock.Stamp()
-	if failed != nil {
-		return nil, failed
-	}
-	if err := st.engine.Admit(c); err != nil {
-		return nil, fault.Denied("%v", err)
-	}
-	c.Version, c.Time = command.LeastVersion(c), stamp
-	c.Seed = rand.Uint64()
-	data, err := command.Encode(c)
-	if err != nil {
-		return nil, fault.TooLarge("%v", err)
-	}
-	reserved := false
-	if bytes := disk.WriteBytes(len(data), changed); bytes > free || st.replica.RoomErr() != nil {
-		if reserved, failed = st.disk.CheckSpace(c, bytes); failed != nil {
-			return nil, failed
-		}
-	}
-	propose := st.replica.Propose
-	if reserved {
-		propose = st.replica.ProposeReserved
-	}
-	began := time.Now()
-	applied, err := propose(ctx, term, data)
-	if err != nil {
-		return nil, st.cluster.ProposalError(ctx, err)
-	}
-	st.measured.Commits.Since(began)
-	result, ok := applied.Result.(*engine.Result)
-	if !ok {
-		return nil, fault.OutcomeUnknown(fmt.Errorf("entry %v was applied with a %T as its result", applied.ID, applied.Result))
-	}
-	return result, nil
+// Submit is Propose for the caller of Quiesce.
+func (st *Store) Submit(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *fault.Error) {
+	return st.submit(ctx, submission{term: term, command: c}, func() {})
 }
 
 // Digest returns a hash of a request as its client sent it, never zero. It detects a second request with a used number.
@@ -99,21 +61,33 @@ func (st *Store) Change(ctx context.Context, term raft.Term, c *commandpb.Comman
 	return failed
 }
 
-// enterWrite is gate.enter for a command. free is the disk space in bytes that enough voters have, or 0 if it must be
-// checked again: the command uses the reserve, or has waited for others.
-func (st *Store) enterWrite(ctx context.Context, c *commandpb.Command) (free uint64, leave func(), failed *fault.Error) {
+// A script is long if its budget, which is twice its work in the trial, has so many steps, or if it changes so many bytes. Each
+// takes about a tenth of a second.
+const (
+	longSteps = 4_000_000
+	longBytes = 8 << 20
+)
+
+// enterWrite is gate.enter for a command, and completes its submission. A long command holds the gate alone, so that other
+// writers wait unproposed and can fail without an unknown outcome. So does every command on a disk that is nearly full.
+func (st *Store) enterWrite(ctx context.Context, s *submission) (leave func(), failed *fault.Error) {
+	c := s.command
 	if st.removesRight(c.GetSetUser()) {
-		return 0, st.gate.leave, st.gate.enterFirst(ctx)
+		return st.gate.leave, st.gate.enterFirst(ctx)
 	}
 	ahead, enough := st.disk.HaveSpaceAhead()
-	if !enough && !disk.UsesReserve(c) {
-		leave, failed = st.Quiesce(ctx)
-		return 0, leave, failed
+	switch {
+	case c.Budget != nil && (c.Budget.Steps >= longSteps || s.changed >= longBytes):
+		s.alone = true
+		return st.enterAlone(ctx, "a long write")
+	case !enough && !disk.UsesReserve(c):
+		s.alone = true
+		return st.enterAlone(ctx, "a write to a disk that is nearly full")
+	case enough && st.gate.tryEnter():
+		s.free = ahead
+		return st.gate.leave, nil
 	}
-	if enough && st.gate.tryEnter() {
-		return ahead, st.gate.leave, nil
-	}
-	return 0, st.gate.leave, st.gate.enter(ctx)
+	return st.gate.leave, st.gate.enter(ctx)
 }
 
 // removesRight reports whether a change removes a right that a user has now. Such a change does not wait for the open

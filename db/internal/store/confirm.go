@@ -1,0 +1,120 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// A transaction runs on entries that a lost leader would take with it, and a leader that is cut off does not know it. The commit
+// detects both. Everything else on which a program can act is confirmed before the client receives it: reads before the first
+// write, errors, writes that changed no row, and ROLLBACK.
+
+// Disclose waits until the client may receive the result of a statement. provisional reports whether the client accepts results
+// that only the end of the transaction confirms. After an error the transaction has ended, unless a read was cancelled.
+func (t *Tx) Disclose(ctx context.Context, r engine.StepResult, provisional bool) *fault.Error {
+	t.hasChanged = t.hasChanged || r.RowsAffected > 0
+	switch {
+	case r.MovedSavepoint:
+		return nil
+	case provisional && t.hasChanged && (!r.Wrote || r.RowsAffected > 0):
+		t.hasDisclosed = true
+		return nil
+	case r.Wrote:
+		return t.end(t.confirm(ctx))
+	}
+	failed := t.confirmLeader(ctx)
+	if failed == nil && !t.Body.IsCommitted() {
+		failed = t.confirm(ctx)
+	}
+	if failed != nil && failed.Class == sqlpb.Class_CLASS_CANCELLED {
+		return failed
+	}
+	return t.end(failed)
+}
+
+// ConfirmError returns the error of a statement after it has confirmed the rows that caused it. If that fails, it ends the
+// transaction and returns the reason.
+func (t *Tx) ConfirmError(ctx context.Context, failed *fault.Error) *fault.Error {
+	if failed.Retry != sqlpb.Retry_RETRY_NEVER || failed.Class == sqlpb.Class_CLASS_CANCELLED {
+		return failed // it tells nothing about the rows
+	}
+	if unconfirmed := t.end(t.confirm(ctx)); unconfirmed != nil {
+		return unconfirmed
+	}
+	return failed
+}
+
+// Rollback ends the transaction. It returns an error if provisional results cannot be confirmed.
+func (t *Tx) Rollback(ctx context.Context, why error) *fault.Error {
+	t.Kill(why)
+	t.Leave()
+	if !t.hasDisclosed {
+		return nil
+	}
+	if failed := t.confirm(ctx); failed != nil {
+		return UnconfirmedError(failed)
+	}
+	return nil
+}
+
+// UnconfirmedError returns the error of a ROLLBACK that could not confirm provisional results.
+func UnconfirmedError(why *fault.Error) *fault.Error {
+	e := *why
+	e.Retry, e.Unchanged = sqlpb.Retry_RETRY_TRANSACTION, false
+	e.Message += "; the transaction was rolled back, but its results may be wrong: repeat it before you act on them"
+	return &e
+}
+
+// confirm waits until all results so far are known to be those of committed and current rows.
+func (t *Tx) confirm(ctx context.Context) *fault.Error {
+	if failed := t.confirmLeader(ctx); failed != nil {
+		return failed
+	}
+	ctx, cancel := t.store.cluster.Bounded(ctx)
+	defer cancel()
+	switch err := t.Body.AwaitEntries(ctx); {
+	case errors.Is(err, engine.ErrOvertaken):
+		return fault.BusyTransaction(fmt.Sprintf("%v: %v", engine.ErrTransactionOver, err))
+	case err != nil:
+		return fault.Ended(ctx)
+	}
+	t.hasDisclosed = false
+	return nil
+}
+
+// confirmLeader ensures that this node was the leader at some time after the transaction began. Then the transaction sees all
+// writes that were acknowledged before.
+func (t *Tx) confirmLeader(ctx context.Context) *fault.Error {
+	if t.isCurrent {
+		return nil
+	}
+	st := t.store
+	if failed := st.cluster.CatchUp(ctx); failed != nil {
+		return failed
+	}
+	if !st.leads(t.term) {
+		return st.cluster.NotLeader()
+	}
+	t.isCurrent = true
+	return nil
+}
+
+// end ends the transaction if failed is not nil, and returns failed as an error of the whole transaction.
+func (t *Tx) end(failed *fault.Error) *fault.Error {
+	switch {
+	case failed == nil:
+		return nil
+	case failed.Class == sqlpb.Class_CLASS_CANCELLED:
+		t.Kill(context.Canceled)
+	case failed.Class == sqlpb.Class_CLASS_BUSY:
+		t.Kill(engine.ErrOvertaken)
+	default:
+		t.Kill(errDeposed)
+	}
+	return failed.WholeTransaction()
+}

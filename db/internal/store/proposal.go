@@ -1,0 +1,163 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/rsqld/rsqld/db/command"
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/disk"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/raft/replica"
+)
+
+// submission is a command with what the leader knows about it.
+type submission struct {
+	term    raft.Term
+	command *commandpb.Command
+	// changed is the size in bytes of the pages that it may change. free is the disk space in bytes that enough voters are
+	// known to have, or 0.
+	changed, free uint64
+	// alone reports that the caller holds the gate exclusively until the entry is applied.
+	alone bool
+}
+
+// proposal is a command that has its place in the order of the log.
+type proposal struct {
+	pending *engine.Pending
+	queued  replica.Queued
+	since   time.Time
+}
+
+// submit proposes a command and returns its result. The caller has entered the gate, and submit calls leave once: when the command
+// has its place in the order, or if it needs the gate alone, when it is applied, even if ctx ends before.
+func (st *Store) submit(ctx context.Context, s submission, leave func()) (*engine.Result, *fault.Error) {
+	p, failed := st.queue(ctx, s)
+	switch {
+	case failed != nil:
+		leave()
+		return nil, failed
+	case s.alone:
+		defer st.afterEntry(p.pending, leave)
+	default:
+		leave()
+	}
+	return st.await(ctx, p)
+}
+
+// queue adds the time and the seed to a command, checks that there is room for it, and gives it its place in the order.
+func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Error) {
+	c := s.command
+	stamp, failed := st.clock.Stamp()
+	if failed != nil {
+		return proposal{}, failed
+	}
+	if err := st.engine.Admit(c); err != nil {
+		return proposal{}, fault.Denied("%v", err)
+	}
+	c.Version, c.Time = command.LeastVersion(c), stamp
+	c.Seed = rand.Uint64()
+	data, err := command.Encode(c)
+	if err != nil {
+		return proposal{}, fault.TooLarge("%v", err)
+	}
+	reserved, noRoom := false, st.replica.RoomErr() != nil
+	if bytes := disk.WriteBytes(len(data), s.changed); bytes > s.free || noRoom {
+		if reserved, failed = st.disk.CheckSpace(c, bytes); failed != nil {
+			return proposal{}, failed
+		}
+	}
+	if ctx.Err() != nil {
+		return proposal{}, fault.Ended(ctx)
+	}
+	st.queueing.Lock()
+	defer st.queueing.Unlock()
+	pending := st.engine.Expect(c, data, s.alone || noRoom) // without room, the log may refuse it
+	queued, err := st.replica.Queue(&replica.Proposal{Term: s.term, Data: data, Reserved: reserved, Done: func(_ replica.Applied, err error) {
+		if err != nil {
+			st.aligned.Store(0) // the log may contain the entry
+		}
+		pending.Drop()
+	}})
+	if err != nil {
+		pending.Drop()
+		return proposal{}, st.cluster.ProposalError(ctx, err)
+	}
+	return proposal{pending, queued, time.Now()}, nil
+}
+
+// await returns the result of a proposal after this node has applied it. If ctx ends, the command is withdrawn only if no transaction
+// has seen it, so that the timeout of one client does not fail others.
+func (st *Store) await(ctx context.Context, p proposal) (*engine.Result, *fault.Error) {
+	applied, err := p.queued.Wait(ctx, p.pending.Withdraw)
+	if err != nil {
+		return nil, st.cluster.ProposalError(ctx, err)
+	}
+	st.measured.Commits.Since(p.since)
+	result, ok := applied.Result.(*engine.Result)
+	if !ok {
+		return nil, fault.OutcomeUnknown(fmt.Errorf("entry %v was applied with a %T as its result", applied.ID, applied.Result))
+	}
+	return result, nil
+}
+
+// afterEntry calls f when an entry is no longer pending or the node closes, without waiting for that.
+func (st *Store) afterEntry(p *engine.Pending, f func()) {
+	select {
+	case <-p.Done():
+		f()
+	default:
+		st.life.Go(func() {
+			defer f()
+			select {
+			case <-p.Done():
+			case <-st.life.Context().Done():
+			}
+		})
+	}
+}
+
+// drain waits until no entry is pending. The caller holds the gate exclusively.
+func (st *Store) drain(ctx context.Context) *fault.Error {
+	for p := st.engine.LastPending(); p != nil; p = st.engine.LastPending() {
+		select {
+		case <-p.Done():
+		case <-ctx.Done():
+			return lockError(ctx, "earlier writes are not applied yet")
+		}
+	}
+	return nil
+}
+
+// align ensures that the log has no entries but the applied and the pending ones. It may have others after an election, a change of
+// the members and a proposal with an unknown outcome. Then align waits until all are applied, and confirmed reports that a
+// quorum has confirmed the leader. The caller holds the gate exclusively.
+func (st *Store) align(ctx context.Context, term raft.Term) (confirmed bool, failed *fault.Error) {
+	if !st.leads(term) {
+		return false, st.cluster.NotLeader()
+	}
+	if st.aligned.Load() == uint64(term) && st.engine.Pipelines() {
+		return false, nil
+	}
+	if failed := st.drain(ctx); failed != nil {
+		return false, failed
+	}
+	if failed := st.cluster.CatchUpAll(ctx); failed != nil {
+		return false, failed
+	}
+	if !st.leads(term) {
+		return false, st.cluster.NotLeader()
+	}
+	st.aligned.Store(uint64(term))
+	return true, nil
+}
+
+// leads reports whether this node is the leader of a term.
+func (st *Store) leads(term raft.Term) bool {
+	leader, now, _ := st.replica.Leader()
+	return leader == st.self.Node && now == term
+}
