@@ -82,6 +82,35 @@ func BenchmarkTransaction(b *testing.B) {
 	}
 }
 
+// BenchmarkPipelinedTransaction is BenchmarkTransaction with 8 to 16 pending entries, of which each batch applies half.
+func BenchmarkPipelinedTransaction(b *testing.B) {
+	for _, tables := range []int{1, 100} {
+		b.Run(fmt.Sprintf("tables=%d", tables), func(b *testing.B) {
+			e, l := openWithTable(b, nil)
+			for i := range tables {
+				l.script(fmt.Sprintf("create table t%d(a, b, c unique); create index i%[1]d on t%[1]d(a, b)", i))
+			}
+			l.apply(e)
+			session := make([]byte, 16)
+			for seq := uint64(1); b.Loop(); seq++ {
+				x := l.begin(e)
+				x.must("insert into t0(a) values(?)", text("one"))
+				steps, err := x.Finish(b.Context())
+				if err != nil {
+					b.Fatal(err)
+				}
+				session[0] = 0x80 // a key, which does not expire
+				l.expect(e, l.command(&commandpb.Command{Session: session, Seq: seq, Body: &commandpb.Command_Transaction{Transaction: steps}}))
+				if pending := l.entries[e.Applied():]; len(pending) == 16 {
+					if results, err := e.Apply(pending[:8]); err != nil || results[0].(*Result).Err != nil {
+						b.Fatal(err, results)
+					}
+				}
+			}
+		})
+	}
+}
+
 // BenchmarkQuery measures a point select, and a scan of 10,000 rows with what one of them costs.
 func BenchmarkQuery(b *testing.B) {
 	e := openEngine(b, Config{})

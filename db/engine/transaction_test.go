@@ -415,18 +415,7 @@ func TestEqualTransactions(t *testing.T) {
 		l.session, w.still = w.session(), i/25%2 == 1
 		x := l.begin(leader)
 		for range 1 + w.IntN(8) {
-			statement := w.statement()
-			switch w.IntN(12) {
-			case 0:
-				statement = w.pick("savepoint a", "savepoint b", "savepoint \"a\"")
-			case 1:
-				statement = w.pick("rollback to a", "rollback to b", "release a", "release b")
-			case 2:
-				statement = workloadContent
-			case 3:
-				statement = w.pick("insert into aborting values(0)", "insert into aborting values(1)", "insert into aborting values(2)")
-			}
-			x.try(statement)
+			x.try(transactionStatement(w))
 			if x.Err() != nil {
 				break
 			}

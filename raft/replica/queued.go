@@ -3,8 +3,6 @@ package replica
 import (
 	"context"
 	"fmt"
-
-	"github.com/rsqld/rsqld/raft"
 )
 
 // Queued is a command that has its place in the order of the proposals.

@@ -1,0 +1,89 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+)
+
+func TestConflicts(t *testing.T) {
+	for _, c := range []struct {
+		name, first, other string
+		conflicts          bool
+	}{
+		{"increments", "update t set n = n + 10 where id = 1", "update t set n = n + 20 where id = 1", false},
+		{"a returned value", "update t set n = n + 10 where id = 1 returning n", "update t set n = 20 where id = 1", true},
+		{"another row", "select n from t where id = 1", "update t set n = 20 where id = 2", false},
+		{"a read row", "select n from t where id = 1", "update t set n = 20 where id = 1", true},
+		{"a phantom", "select id from t where n > 5", "insert into t values(9, 9)", true},
+		{"the number of rows", "update t set n = -n", "insert into t values(9, 9)", true},
+		{"an error that is gone", "insert into t values(5, 1)", "delete from t where id = 1", true},
+		{"an error that remains", "insert into t values(5, 1)", "delete from t where id = 2", false},
+		{"another error", "insert into t values(5, 1)", "insert into t values(5, 5)", true},
+		{"a new error", "insert into t values(5, 5)", "insert into t values(6, 5)", true},
+		{"a new rollback", "insert or rollback into t values(5, 5)", "insert into t values(6, 5)", true},
+		{"the error of a read", "select abs(-9223372036854775807 - n) from t where id = 1", "update t set n = 0 where id = 1", true},
+		{"a reserved id that is taken", "insert into t(n) values(5)", "insert into t(n) values(6)", true},
+		{"another last rowid", "insert or ignore into t(n) values(5)", "insert into t values(7, 6)", true},
+		{"time and random numbers", "select random(), unixepoch('subsec')", "insert into t values(9, 9)", false},
+		{"a table that was missing", "select * from u", "create table u(a)", true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			e, l := openWithTable(t, nil)
+			x := l.beginConcurrent(e)
+			_, _ = x.try(c.first) // an error is a result too
+			l.must(e, c.other)
+			_, err := x.try("insert into t values(100, 100)")
+			if errors.Is(err, ErrConflict) != c.conflicts || !c.conflicts && err != nil || x.RolledBack() {
+				t.Fatalf("got %v, rolled back by a statement: %t", err, x.RolledBack())
+			}
+			if !c.conflicts {
+				x.finish()
+				if r := l.one(e); r.Err != nil {
+					t.Error(r.Err)
+				}
+			}
+		})
+	}
+}
+
+func TestInterleavedInserts(t *testing.T) {
+	e, l := openWithTable(t, nil)
+	a, b := l.beginConcurrent(e), l.beginConcurrent(e)
+	ids := a.must("insert into t(n) values('a') returning id") + b.must("insert into t(n) values('b') returning id")
+	a.must("insert into t(n) values('after ' || last_insert_rowid())")
+	b.queue()
+	a.queue()
+	l.apply(e)
+	if got, want := rowsOf(t, e, "select * from t where id > 2"), "3|a 4|b 5|after 3"; ids != "34" || got != want {
+		t.Errorf("got the ids %s and the rows %s, want 34 and %s", ids, got, want)
+	}
+}
+
+func TestLongTransactionKeepsLock(t *testing.T) {
+	const count = "with recursive n(i) as (select 1 union all select i + 1 from n where i < %d) select count(*) from n"
+	for _, c := range []struct {
+		statement string
+		after     int
+	}{
+		{"select 1", maxRemembered},
+		{fmt.Sprintf(count, 10_000), 2},
+		{"create table if not exists u(a)", 1},
+		{"select length(?)", 1},
+	} {
+		e, l := openWithTable(t, nil)
+		x := l.beginConcurrent(e)
+		var args []argument
+		if c.statement == "select length(?)" {
+			args = append(args, text(string(make([]byte, maxSmallBytes))))
+		}
+		n := 0
+		for ; !x.KeepsLock() && n <= maxRemembered; n++ {
+			l.must(e, "update t set n = n + 2")
+			x.must(c.statement, args...)
+		}
+		if _, err := e.Begin(SessionValues{}, x.stamp()); n != c.after || !errors.Is(err, ErrTransactionOpen) {
+			t.Errorf("%s: it keeps the lock after %d statements, want %d; another transaction gets %v", c.statement, n, c.after, err)
+		}
+	}
+}
