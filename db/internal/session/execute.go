@@ -287,10 +287,17 @@ func (e *execution) runLocally(ctx context.Context, term raft.Term, write bool) 
 		if err := e.mayWrite(); err != nil {
 			return err
 		}
+		script := &commandpb.Script{Statements: e.request.Statements}
+		// To compile a script takes much longer than to find that its results have no room.
+		free, failed := e.server.reserveResults(ctx, script)
+		if failed != nil {
+			return failed
+		}
+		free() // write reserves it again
 		if failed := e.compile(ctx); failed != nil {
 			return failed
 		}
-		return e.write(ctx, term, nil, &commandpb.Script{Statements: e.request.Statements})
+		return e.write(ctx, term, nil, script)
 	}
 	defer func() {
 		e.server.closePin(e.pin)

@@ -97,6 +97,15 @@ func (l *lastBytes) Write(p []byte) (int, error) {
 // list returns a number of elements with commas between them.
 func list(element string, n int) string { return strings.Repeat(element+",", n-1) + element }
 
+// numbered returns a text n times, each with its own number, so that no cache of statements helps.
+func numbered(format string, n int) string {
+	var all []byte
+	for i := range n {
+		all = fmt.Appendf(all, format, i)
+	}
+	return string(all)
+}
+
 // expanding is a request that needs much more memory than its size. If want begins with "limit" or "--", it is refused.
 type expanding struct{ path, body, want string }
 
@@ -173,15 +182,24 @@ func TestDrillExpandingInput(t *testing.T) {
 			}
 		})
 	}
-	c.measure(t, "a frame of empty statements", true, func() {
-		err := harness.WithConn(t.Context(), c.Config(), func(conn *driver.Conn) error {
-			_, err := conn.Execute(t.Context(), driver.Request{Statements: make([]driver.Statement, 300_000)})
-			return err
+	for _, frame := range []struct {
+		what    string
+		request driver.Request
+		want    string
+	}{
+		{"a frame of empty statements", driver.Request{Statements: make([]driver.Statement, 300_000)}, "limit max_statements"},
+		{"an atomic script", driver.Request{SQL: "insert into t(n) values(1);" + numbered("values(%d);", 1e6), Atomic: true}, "--memory"},
+	} {
+		c.measure(t, frame.what, true, func() {
+			err := harness.WithConn(t.Context(), c.Config(), func(conn *driver.Conn) error {
+				_, err := conn.Execute(t.Context(), frame.request)
+				return err
+			})
+			if err == nil || !strings.Contains(err.Error(), frame.want) {
+				t.Errorf("%s: %v", frame.what, err)
+			}
 		})
-		if err == nil || !strings.Contains(err.Error(), "limit max_statements") {
-			t.Errorf("a frame of empty statements: %v", err)
-		}
-	})
+	}
 	c.measure(t, "writes that return large rows", false, func() { c.returnLargeRows(t, map[bool]int{false: 2, true: 24}[soaking]) })
 	c.measure(t, "clients of the feed", false, func() { c.followLargeChange(t, map[bool]int{false: 6, true: 64}[soaking], 12e6) })
 }
