@@ -154,8 +154,8 @@ func (n *Node) assembleService() {
 		Access: n.access, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Disk: n.disk, Engine: n.engine,
 		Life: n.life, Log: n.log, Measured: n.measured, Memory: n.memory, OnControl: n.onControl, Progress: n.progress,
 		Replica: n.replica, Self: n.self, Store: n.store, Tracer: n.tracer, Version: Version,
-		MaxReaders: n.config.MaxReaders, MaxStatements: n.config.MaxStatements, ReaderTimeout: n.config.ReaderTimeout,
-		SlowStatement: n.config.SlowStatement, Timeout: n.config.Timeout,
+		MaxReaders: n.config.MaxReaders, MaxStatements: n.config.MaxStatements,
+		SlowStatement: n.config.SlowStatement,
 	})
 	n.report = report.New(report.Config{
 		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Disk: n.disk,

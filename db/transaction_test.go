@@ -202,11 +202,11 @@ func TestReadOnlyTransaction(t *testing.T) {
 }
 
 // A writer waits for a transaction until its deadline, and its error contains the holder. A transaction that is idle
-// while others wait is ended. Without waiters it may be idle up to its maximum duration.
+// while others wait is ended. Without waiters it may be idle.
 func TestTransactionTurns(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	n := openWith(t, db.Config{Data: dir, TransactionIdle: 300 * time.Millisecond, TransactionTime: 2 * time.Second})
+	n := openWith(t, db.Config{Data: dir, TransactionIdle: 300 * time.Millisecond})
 	other := open(t, n, dir)
 	mustRun(t, other, "create table t(a)")
 	r := greeted(t, n, dir)
@@ -228,16 +228,6 @@ func TestTransactionTurns(t *testing.T) {
 	r.in("insert into t values(3)").fails(t, sqlpb.Class_CLASS_BUSY, again, isFailed, "was idle")
 	r.commit(1).fails(t, sqlpb.Class_CLASS_BUSY, again, isNone, "was idle")
 	expect(t, other, driver.Request{SQL: "select group_concat(a) from t"}, "[[next]]")
-
-	r.begin(&sqlpb.Begin{}).well(t, isOpen)
-	eventually(t, "the transaction to be open for too long", func() error {
-		if a := r.in("select 1"); a.err == nil {
-			return errors.New("the transaction is still open")
-		}
-		return nil
-	})
-	r.in("select 1").fails(t, sqlpb.Class_CLASS_BUSY, again, isFailed, "too long")
-	r.rollback().well(t, isNone)
 }
 
 // A client that has lost the answer to a commit can repeat the commit with the same number on any node. It gets the

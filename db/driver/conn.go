@@ -69,6 +69,8 @@ type Conn struct {
 	closed    bool
 
 	sending sync.Mutex // guards sending on stream, because other goroutines send Cancel
+	// report receives the progress of the current request. It may be nil.
+	report func(Progress)
 }
 
 // connect opens a session on a node, with the id of the existing session if there is one. It tries the last node's
@@ -224,6 +226,8 @@ func (c *Conn) receive(frame *sqlpb.ServerFrame) (*sqlpb.ServerFrame, error) {
 		switch f := frame.Frame.(type) {
 		case *sqlpb.ServerFrame_Moved:
 			c.connector.updateMembers(f.Moved.Leader, f.Moved.Members)
+		case *sqlpb.ServerFrame_Progress:
+			c.reportProgress(f.Progress)
 		case *sqlpb.ServerFrame_Error:
 			if f.Error.Id == 0 {
 				c.closeStream()

@@ -96,7 +96,7 @@ func (c *Conn) execute(ctx context.Context, r Request) (*Results, error) {
 		if wanted == LevelSession {
 			f.execute.MinIndex = c.Index()
 		}
-		f.frame.Frame, f.kind.Execute = &f.kind, &f.execute
+		f.frame.Frame, f.kind.Execute, f.frame.WaitMs = &f.kind, &f.execute, c.waitMs(ctx)
 		return &f.frame
 	}
 	results, err := call.run(ctx)
@@ -130,10 +130,11 @@ func (c *Conn) Control(ctx context.Context, verb string, args ...string) (*Resul
 		call := &call{conn: c, single: true, reads: idempotentVerbs[verb]}
 		call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame {
 			control := wire.NewControl(id, verb, args...)
-			if control.TimeoutMs = c.timeoutMs(ctx); longVerbs[verb] {
-				control.TimeoutMs = deadlineMs(ctx)
+			frame := &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: control}}
+			if control.TimeoutMs = deadlineMs(ctx); !longVerbs[verb] {
+				control.TimeoutMs, frame.WaitMs = c.timeoutMs(ctx), c.waitMs(ctx)
 			}
-			return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: control}}
+			return frame
 		}
 		return call.run(ctx)
 	}
@@ -335,6 +336,7 @@ func (r *call) send(ctx context.Context) error {
 		r.cancel.end() // there is nothing to cancel
 		return nil
 	}
+	c.watchProgress(ctx, request)
 	r.cancel.start(ctx, c, r.id)
 	frames := []*sqlpb.ClientFrame{request}
 	if r.begin != nil {

@@ -78,6 +78,9 @@ type checkpointer struct {
 	blockingRead atomic.Uint64
 	// blockingReadEnded reports whether this read has ended.
 	blockingReadEnded atomic.Bool
+	// outlasting is the number of the oldest read when the wait for the end of all reads last failed, or 0. Only the
+	// goroutine uses it.
+	outlasting uint64
 	// nextFrames is the length of the log in frames at which the next checkpoint starts. It is guarded by
 	// Engine.applying.
 	nextFrames int
@@ -215,12 +218,14 @@ func (c *checkpointer) interrupt() {
 // reads, so that SQLite can reset the log.
 func (c *checkpointer) checkpoint() {
 	_, err := c.firstStep()
-	if length := c.logBytes.Load(); err == nil && length >= resetBytes {
+	if length := c.logBytes.Load(); err == nil && length >= resetBytes && !c.readOutlasts() {
 		noReads, resume := c.engine.readers.blockWithoutReads(length >= blockReadsBytes)
 		defer resume()
 		if c.wait(noReads, c.engine.config.ReaderTimeout) {
 			err = c.repeatFirstStep() // frames that were written meanwhile
 			defer c.wait(c.tailDone, tailTimeout)
+		} else {
+			c.outlasting = c.engine.readers.oldest()
 		}
 	}
 	c.report(err)
@@ -229,6 +234,11 @@ func (c *checkpointer) checkpoint() {
 	default:
 	}
 	c.tailPending.Store(err == nil)
+}
+
+// readOutlasts reports whether a running read may take much longer than other reads should wait for the reset of the log.
+func (c *checkpointer) readOutlasts() bool {
+	return c.engine.unlimitedReads.Load() > 0 || c.outlasting != 0 && c.outlasting == c.engine.readers.oldest()
 }
 
 // wait waits until done is closed or receives a value. It returns false after the timeout, and if the connection or the

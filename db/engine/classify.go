@@ -52,6 +52,11 @@ type Piece struct {
 	IsExplain bool
 	// ChangesSchema reports whether the statement changes the schema, which following statements may need to compile.
 	ChangesSchema bool
+	// Scans reports whether the statement is a write that reads or deletes a whole table or index.
+	Scans bool
+	// Optional reports whether the statement is a write that a client which may only read executes as a read without effect.
+	// Programs send PRAGMA optimize on all their connections.
+	Optional bool
 	// Vacuum reports whether the statement is a VACUUM. An entry cannot contain it.
 	Vacuum bool
 }
@@ -122,6 +127,8 @@ func (p *preparer) classify(text string) (Piece, string, error) {
 		ForeignKeys: p.facts.foreignKeys, LegacyAlterTable: p.facts.legacyAlterTable, ChangesSchema: p.facts.schema,
 		Vacuum: sqltext.First(text).Is("vacuum"), Columns: columns(stmt), IsExplain: stmt.IsExplain() != 0}
 	if piece.Class == Write {
+		piece.Optional = p.facts.optimize != 0
+		piece.Scans = stmt.Scans() && !p.facts.uncacheable() && sqltext.ParseInsert(piece.SQL) == nil // which scans sqlite_sequence
 		if refusal := p.facts.verdict(); refusal != nil {
 			return Piece{}, "", refusal
 		}

@@ -48,7 +48,7 @@
 //
 // [Engine.Next] and [Engine.Classify] determine whether a text reads or writes, from its statements only.
 // [Engine.Query] runs a read on a snapshot and streams its rows. Reads run concurrently with each other and with Apply.
-// They end when their context is canceled or after Config.ReaderTimeout.
+// They end when their context is canceled or after Engine.ReaderTimeout.
 //
 // # Transactions
 //

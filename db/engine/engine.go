@@ -38,7 +38,7 @@ type Config struct {
 	// MaxReaders is the maximum number of open reads (sql.max_readers). Further reads wait. Each open read uses up to 8
 	// MiB for its page cache. The default is DefaultMaxReaders.
 	MaxReaders int
-	// ReaderTimeout is the maximum duration of a read (sql.reader_timeout). The default is DefaultReaderTimeout.
+	// ReaderTimeout is the maximum duration of a read unless sql.reader_timeout is set. The default is DefaultReaderTimeout.
 	ReaderTimeout time.Duration
 	// BatchTime is the time after which Apply starts no further entry and returns its results, so that clients do not
 	// wait for the whole batch. 0 means no limit.
@@ -138,7 +138,10 @@ type Engine struct {
 	// freeSpace returns the free disk space. Tests replace it.
 	freeSpace func(dir string) (int64, error)
 	// written is the number of bytes of pages that were committed since the start.
-	written atomic.Int64
+	written  atomic.Int64
+	activity activity
+	// unlimitedReads is the number of running reads and trials to which sql.reader_timeout does not apply.
+	unlimitedReads atomic.Int64
 }
 
 // Open creates or opens the database in a directory. First it tests SQLite, because replicas would diverge if its
@@ -253,6 +256,8 @@ func (e *Engine) Apply(entries []raft.Entry) (results []raft.Result, err error) 
 	}()
 	results = make([]raft.Result, 0, len(entries))
 	began := time.Now()
+	e.activity.begin(began)
+	defer e.activity.end()
 	expired := func() bool {
 		return e.writer.returned > maxReturned || e.config.BatchTime > 0 && time.Since(began) > e.config.BatchTime
 	}

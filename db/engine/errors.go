@@ -19,10 +19,13 @@ var (
 	ErrNotRead = errors.New("the statement writes and must go through the log")
 	// ErrSeveral is returned by Query for a text with more than one statement.
 	ErrSeveral = errors.New("one statement was expected and another follows it")
-	// ErrReaderTimeout ends a read that runs longer than Config.ReaderTimeout (sql.reader_timeout). An old read
+	// ErrReaderTimeout ends a read that runs longer than Engine.ReaderTimeout (sql.reader_timeout). An old read
 	// prevents SQLite from reusing its write-ahead log.
-	ErrReaderTimeout = errors.New("the read ran longer than sql.reader_timeout allows: select less at a time")
+	ErrReaderTimeout = errors.New("the read ran longer than sql.reader_timeout allows: select less at a time" + raiseReaderTimeout)
 )
+
+// raiseReaderTimeout ends the errors of sql.reader_timeout.
+const raiseReaderTimeout = ", or raise the limit with `rsqld set sql.reader_timeout=10m`"
 
 // Errors of commands that change the cluster. They are results, so they are the same on every replica.
 var (

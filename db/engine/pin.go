@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/rsqld/rsqld/raft"
 )
 
-// ErrPinTimeout is returned by a pinned snapshot that was open for longer than Config.ReaderTimeout
+// ErrPinTimeout is returned by a pinned snapshot that was open for longer than Engine.ReaderTimeout
 // (sql.reader_timeout). The limit exists because an old snapshot prevents SQLite from reusing its write-ahead log.
-var ErrPinTimeout = errors.New("the read-only transaction was open for longer than sql.reader_timeout allows: end it sooner")
+var ErrPinTimeout = errors.New("the read-only transaction was open for longer than sql.reader_timeout allows: end it sooner" + raiseReaderTimeout)
 
 // Pin is a snapshot of the database for a read-only transaction. It occupies one of the readers. It must be used by
 // only one goroutine at a time.
@@ -21,7 +22,9 @@ type Pin struct {
 	session SessionValues
 	// ctx is canceled when the snapshot times out or is closed.
 	ctx    context.Context
-	cancel context.CancelFunc
+	cancel context.CancelCauseFunc
+	// timeout cancels ctx. An unlimited job stops it, and starts it again afterwards.
+	timeout *time.Timer
 
 	mu sync.Mutex // held while a read runs; guards reader
 	// reader is nil after the snapshot was released.
@@ -31,7 +34,7 @@ type Pin struct {
 }
 
 // Pin creates a snapshot of the database for a session. The caller must close it. It is released automatically after
-// Config.ReaderTimeout. ctx limits only the wait for a reader.
+// Engine.ReaderTimeout. ctx limits only the wait for a reader.
 func (e *Engine) Pin(ctx context.Context, v SessionValues) (*Pin, error) {
 	if err := e.Quarantined(); err != nil {
 		return nil, err
@@ -44,7 +47,8 @@ func (e *Engine) Pin(ctx context.Context, v SessionValues) (*Pin, error) {
 	if err := reader.exclusively(reader.users.holdSchema); err != nil {
 		return nil, errors.Join(fmt.Errorf("taking a snapshot: %w", err), p.release())
 	}
-	p.ctx, p.cancel = context.WithTimeoutCause(e.lifetime.Load(), e.config.ReaderTimeout, ErrPinTimeout)
+	p.ctx, p.cancel = context.WithCancelCause(e.lifetime.Load())
+	p.timeout = time.AfterFunc(e.ReaderTimeout(), func() { p.cancel(ErrPinTimeout) })
 	context.AfterFunc(p.ctx, func() {
 		p.mu.Lock() // a running read ends because ctx is canceled
 		defer p.mu.Unlock()
@@ -67,6 +71,11 @@ func (p *Pin) SetSession(v SessionValues) { p.session = v }
 func (p *Pin) Query(ctx context.Context, text string, args []byte, sink Sink) (QueryDone, error) {
 	if ctx.Err() != nil {
 		return QueryDone{}, fmt.Errorf("the read was interrupted: %w", context.Cause(ctx))
+	}
+	if jobOf(ctx).unlimited() && p.timeout.Stop() {
+		defer p.timeout.Reset(p.engine.ReaderTimeout())
+		p.engine.unlimitedReads.Add(1)
+		defer p.engine.unlimitedReads.Add(-1)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -94,7 +103,8 @@ func (p *Pin) run(q *query, text string, args []byte) error {
 
 // Close releases the snapshot. A second call has no effect.
 func (p *Pin) Close() error {
-	p.cancel()
+	p.timeout.Stop()
+	p.cancel(nil)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return errors.Join(p.releaseErr, p.release())

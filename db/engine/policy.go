@@ -70,6 +70,10 @@ type facts struct {
 	legacyAlterTable *bool
 	// defersForeignKeys reports whether the statement sets PRAGMA defer_foreign_keys.
 	defersForeignKeys bool
+	// optimize is the argument of a PRAGMA optimize that may gather statistics, or 0.
+	optimize int64
+	// onReader reports whether the statement is prepared for a read, in which PRAGMA optimize has no effect.
+	onReader bool
 	// violated reports whether deferred foreign keys were violated before the statement.
 	violated bool
 	// beganTransaction reports whether holdSchema has begun a transaction for the statement.

@@ -130,6 +130,11 @@ func (f *facts) checkPragma(a sqlite.Action) (refusal *PolicyError, ignore bool)
 			use = answers("0")
 		}
 	}
+	if name == "optimize" && gatheredStatistics.in(f.version) && !f.onReader {
+		if f.optimize = optimizeMask(a); f.optimize != 0 {
+			f.pragma = pragmaWrites // writer.optimize does the work
+		}
+	}
 	switch use.kind {
 	case pragmaWrites:
 		f.pragma = pragmaWrites

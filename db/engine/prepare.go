@@ -55,7 +55,7 @@ func (p *preparer) prepare(text string) (stmt *sqlite.Stmt, rest string, err err
 		return nil, "", err
 	}
 	current := p.settings()
-	p.facts = facts{violated: violated != 0, recursiveTriggers: current.recursiveTriggers, version: current.version}
+	p.facts = facts{violated: violated != 0, recursiveTriggers: current.recursiveTriggers, version: current.version, onReader: p.role == roleReader}
 	if sqltext.First(text).Is("vacuum") {
 		if err := checkVacuum(text, p.role); err != nil {
 			return nil, "", err

@@ -31,14 +31,14 @@ type QueryDone struct {
 }
 
 // Query executes a read statement of a session on a snapshot of the database and passes its rows to the sink. args is a
-// packed row with the values of its parameters, see [Arguments.Take]. If ctx ends or after Config.ReaderTimeout, the
+// packed row with the values of its parameters, see [Arguments.Take]. If ctx ends or after [Engine.ReaderTimeout], the
 // read ends with the cause. Its snapshot is then released, even if the sink still blocks. A statement that writes is
 // not executed and returns ErrNotRead.
 func (e *Engine) Query(ctx context.Context, v SessionValues, text string, args []byte, sink Sink) (QueryDone, error) {
 	if err := e.Quarantined(); err != nil {
 		return QueryDone{}, err
 	}
-	ctx, cancel := e.withReaderTimeout(ctx)
+	ctx, cancel := e.limitRead(ctx, ErrReaderTimeout)
 	defer cancel()
 	for {
 		q := newQuery(e, ctx, v, sink)
@@ -73,18 +73,11 @@ func (e *Engine) Quick(v SessionValues, text string, args []byte, sink Sink) (Qu
 	return q.finish(q.engine.readers.run(reader, func() error { return q.runOn(reader, text, args) }))
 }
 
-// withReaderTimeout returns a context that ends with ctx, but at the latest after Config.ReaderTimeout.
-func (e *Engine) withReaderTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= e.config.ReaderTimeout {
-		return ctx, func() {}
-	}
-	return context.WithTimeoutCause(ctx, e.config.ReaderTimeout, ErrReaderTimeout)
-}
-
 // query is a running read.
 type query struct {
 	engine  *Engine
 	ctx     context.Context
+	job     *Job // may be nil
 	session SessionValues
 	reader  *reader
 	sink    Sink
@@ -106,7 +99,7 @@ type query struct {
 }
 
 func newQuery(e *Engine, ctx context.Context, v SessionValues, sink Sink) *query {
-	return &query{engine: e, ctx: ctx, session: v, sink: sink}
+	return &query{engine: e, ctx: ctx, job: jobOf(ctx), session: v, sink: sink}
 }
 
 // runOn runs the read on a reader that the caller has acquired. It does not pass the last rows to the sink. The caller
@@ -260,6 +253,7 @@ func (q *query) tick() (stop bool) {
 		return true
 	}
 	q.done.Steps += stepsPerTick
+	q.job.add(stepsPerTick)
 	if time.Since(q.turnStart) < sliceTime {
 		return false
 	}

@@ -17,8 +17,8 @@ import (
 const maxTrials = 2
 
 var (
-	// ErrTrialTimeout ends a trial that runs longer than Config.ReaderTimeout (sql.reader_timeout).
-	ErrTrialTimeout = errors.New("the request ran longer than sql.reader_timeout allows: do it in smaller parts")
+	// ErrTrialTimeout ends a trial that runs longer than Engine.ReaderTimeout (sql.reader_timeout).
+	ErrTrialTimeout = errors.New("the request ran longer than sql.reader_timeout allows: do it in smaller parts" + raiseReaderTimeout)
 	// ErrTrialSpace ends a trial whose changes do not fit on the disk of this node.
 	ErrTrialSpace = errors.New("no space for the changes of the request")
 )
@@ -39,7 +39,7 @@ type Trial struct {
 // Try executes a script on a private view of the database and discards its changes. Entries are applied meanwhile. The
 // statements have the same restrictions and limits as those of an entry, but no budget.
 //
-// The trial ends with ctx, after Config.ReaderTimeout (ErrTrialTimeout), or when its changes exceed the setting
+// The trial ends with ctx, after Engine.ReaderTimeout (ErrTrialTimeout), or when its changes exceed the setting
 // sql.max_bytes or the free disk space (ErrTrialSpace). Its memory and temporary files are limited as those of reads.
 func (e *Engine) Try(ctx context.Context, c *commandpb.Command) (t *Trial, err error) {
 	for {
@@ -53,15 +53,17 @@ func (e *Engine) try(ctx context.Context, c *commandpb.Command) (t *Trial, err e
 	if err := e.Quarantined(); err != nil {
 		return nil, err
 	}
+	job := jobOf(ctx)
 	ctx, end := e.within(ctx)
 	defer end()
+	ctx = WithJob(ctx, job) // within drops the values
 	select {
 	case e.trials <- struct{}{}:
 		defer func() { <-e.trials }()
 	case <-ctx.Done():
 		return nil, fmt.Errorf("waiting for one of %d trials to end: %w", maxTrials, context.Cause(ctx))
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, e.config.ReaderTimeout, ErrTrialTimeout)
+	ctx, cancel := e.limitRead(ctx, ErrTrialTimeout)
 	defer cancel()
 	reader, err := e.readers.acquire(ctx)
 	if err != nil {
@@ -143,8 +145,9 @@ func (e *Engine) runTrial(ctx context.Context, w *writer, c *commandpb.Command) 
 		return nil, err
 	}
 	defer e.readers.stepped()
-	since := time.Now()
+	since, job := time.Now(), jobOf(ctx)
 	w.conn.SetProgress(stepsPerCount, func() bool {
+		job.add(stepsPerCount)
 		if time.Since(since) > sliceTime {
 			e.readers.stepped()
 			e.readers.turns <- struct{}{}

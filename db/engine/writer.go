@@ -40,6 +40,8 @@ type writer struct {
 	pages pageCounts
 	// written is Engine.written.
 	written *atomic.Int64
+	// activity is that of the Engine, or nil in a trial.
+	activity *activity
 	// verify is the verification that the last entry of the batch requests, or zero. The batch ends with this entry.
 	verify verification
 	// incoming writes the file of an upload.
@@ -55,11 +57,11 @@ type writer struct {
 // openWriter opens the writer of a generation. It reads the settings from the database. If isNew is set, it creates the
 // internal tables in the write-ahead log. The database file does not change before finish.
 func (e *Engine) openWriter(g generation, isNew bool) (*writer, error) {
-	w := &writer{clock: sqlite.NewClock(), written: &e.written, incoming: uploadFile{g.upload(), e.config.Files, e.RoomForUpload}}
+	w := &writer{clock: sqlite.NewClock(), written: &e.written, activity: &e.activity, incoming: uploadFile{g.upload(), e.config.Files, e.RoomForUpload}}
 	options := e.reserved(sqlite.WriterOptions(w.clock))
 	w.changes.log = e.changes
 	options.Library, options.Create = g.version.Library, isNew
-	options.Fault = e.config.Fault
+	options.Fault, options.Operations = e.config.Fault, &e.activity.operations
 	options.Pragmas = append(options.Pragmas, e.keptLog())
 	options.Configs = append(options.Configs, sqlite.ConfigValue{Config: sqlite.ConfigNoCheckpointOnClose, On: isNew})
 	return w, w.open(g.file(), options)
@@ -88,6 +90,9 @@ func (w *writer) prepare(isNew bool) error {
 	w.meter.conn = w.conn
 	w.conn.SetProgress(stepsPerCount, func() bool {
 		w.ticks++
+		if w.activity != nil {
+			w.activity.ticks.Add(1)
+		}
 		return w.conn.TopLevel() && w.meter.tick()
 	})
 	w.conn.SetUpdateHook(func(u sqlite.Update) {

@@ -14,7 +14,7 @@ const (
 )
 
 // progress limits the time without progress of a request and its response. A limit for the whole duration would end
-// responses that stream many rows.
+// responses that stream many rows. No limit runs between two writes, because HTTP/2 would end the request during a long statement.
 type progress struct {
 	http.ResponseWriter
 	control *http.ResponseController
@@ -24,7 +24,7 @@ type progress struct {
 // server decides how to end the connection.
 func newProgress(w http.ResponseWriter, r *http.Request) (*progress, *http.Request) {
 	p := &progress{w, http.NewResponseController(w)}
-	p.extend()
+	p.pause()                      // the previous response of the connection has left its deadline
 	r = r.WithContext(r.Context()) // a copy
 	r.Body = &progressBody{r.Body, p.control}
 	return p, r
@@ -39,12 +39,17 @@ func (p *progress) end() {
 // extend starts the time anew. An error means that the server has no deadlines, such as that of a test.
 func (p *progress) extend() { _ = p.control.SetWriteDeadline(time.Now().Add(StallTime)) }
 
+// pause stops the time.
+func (p *progress) pause() { _ = p.control.SetWriteDeadline(time.Time{}) } // see extend
+
 func (p *progress) WriteHeader(status int) {
 	p.extend()
+	defer p.pause()
 	p.ResponseWriter.WriteHeader(status)
 }
 
 func (p *progress) Write(b []byte) (written int, err error) {
+	defer p.pause()
 	for {
 		part := b[:min(len(b), partBytes)]
 		p.extend()
@@ -59,6 +64,7 @@ func (p *progress) Write(b []byte) (written int, err error) {
 // Flush implements [http.Flusher].
 func (p *progress) Flush() {
 	p.extend()
+	defer p.pause()
 	_ = p.control.Flush() // the next Write returns the error
 }
 

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net"
@@ -91,4 +92,37 @@ func TestSlowClients(t *testing.T) {
 			})
 		})
 	}
+}
+
+// No time limit runs while a handler works. HTTP/2 would end the request at a deadline for writing, even without a write.
+func TestSlowHandler(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var protocols http.Protocols
+		protocols.SetUnencryptedHTTP2(true)
+		server := &http.Server{Protocols: &protocols, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			out, _ := newProgress(w, r)
+			defer out.end()
+			for range 2 {
+				time.Sleep(2 * StallTime)
+				io.WriteString(out, "part;")
+				out.Flush()
+			}
+		})}
+		socket := &pipes{conns: make(chan net.Conn)}
+		go server.Serve(socket)
+		defer server.Close()
+		transport := &http.Transport{Protocols: &protocols, DialContext: func(context.Context, string, string) (net.Conn, error) {
+			client, conn := net.Pipe()
+			socket.conns <- conn
+			return client, nil
+		}}
+		response, err := (&http.Client{Transport: transport}).Get("http://localhost/")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		if body, err := io.ReadAll(response.Body); err != nil || string(body) != "part;part;" {
+			t.Errorf("%q, %v", body, err)
+		}
+	})
 }

@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"strconv"
+	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/memory"
 )
@@ -51,6 +52,9 @@ type Options struct {
 
 	// Pace limits the number of bytes that the connection writes between two syncs. nil means no limit.
 	Pace *Pace
+
+	// Operations counts the reads, writes and syncs of the files of a connection with a Clock, unless it is nil.
+	Operations *atomic.Int64
 
 	// Fault makes file operations fail. It is used in tests.
 	Fault FaultFunc

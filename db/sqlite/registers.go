@@ -61,9 +61,10 @@ func (s *Stmt) ValueOperations() int {
 // operation is the structure VdbeOp, which is equal in all builds except for the names in a union.
 type operation struct {
 	opcode uint8
-	_      int8     // p4type
-	_      uint16   // p5
-	_      [3]int32 // p1, p2, p3
+	_      int8   // p4type
+	_      uint16 // p5
+	p1     int32
+	_      [2]int32 // p2, p3
 	p4     uintptr
 }
 

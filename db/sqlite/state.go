@@ -207,3 +207,11 @@ func (c *Conn) DropTemporary() error {
 	schema.Fschema_cookie, schema.Ffile_format, schema.Fcache_size = 0, 0, 0
 	return nil
 }
+
+// SetAnalysisLimit sets the number of rows of each index that ANALYZE examines, or 0 for all. Unlike PRAGMA analysis_limit, it
+// cannot fail.
+func (c *Conn) SetAnalysisLimit(rows int32) {
+	if c.db != 0 {
+		*c.lib.AnalysisLimit.of(c.db) = rows
+	}
+}

@@ -18,6 +18,7 @@ type Table struct {
 	Constants  []int
 	// ValueOpcodes are the opcodes that read or write whole texts and blobs in one step.
 	ValueOpcodes []byte
+	ScanOpcodes  ScanOpcodes
 
 	Handle
 	Statement
@@ -127,6 +128,7 @@ type Handle struct {
 	Databases, Parse                 Field[uintptr] // aDb, pParse
 	PreUpdate                        Field[uintptr] // pPreUpdate
 	Modules, Functions               Field[uintptr] // the first elements of the hash tables aModule and aFunc
+	AnalysisLimit                    Field[int32]
 }
 
 // Statement contains fields of the structure Vdbe.

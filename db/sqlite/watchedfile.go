@@ -36,8 +36,11 @@ func (v *vfs) watchFile(tls *libc.TLS, name, file uintptr) bool {
 	return true
 }
 
-// note records the first error. A read after the end of a file is not an error.
+// note counts an operation and records the first error. A read after the end of a file is not an error.
 func (w *watchedFile) note(op FaultOp, rc int32) int32 {
+	if w.vfs.operations != nil {
+		w.vfs.operations.Add(1)
+	}
 	if rc != lib.SQLITE_OK && rc != lib.SQLITE_IOERR_SHORT_READ && w.vfs.refused == nil {
 		reason := "the operating system reported an error"
 		if rc == lib.SQLITE_FULL {

@@ -9,9 +9,9 @@ import (
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
-// requestTimeout bounds a request of the shell, unless the data source name sets another timeout. It equals the time
-// limit of reads on a node.
-const requestTimeout = 30 * time.Second
+// waitTimeout bounds the waits of a request, unless the data source name sets a timeout. The nodes limit its execution, and
+// their errors name the setting.
+const waitTimeout = 30 * time.Second
 
 // driverCluster opens sessions with a Connector of the driver.
 type driverCluster struct{ *driver.Connector }
@@ -29,7 +29,7 @@ func connect(t target) (cluster, error) {
 	if t.leader {
 		config.Target = driver.TargetLeader
 	}
-	config.Timeout = cmp.Or(config.Timeout, requestTimeout)
+	config.WaitTimeout = waitTimeout
 	if config.Client = "rsqld"; config.Data == "" && config.Credential == "" {
 		config.Data = cmp.Or(t.data, defaultData) // the driver uses its socket only for the address of its node
 	}

@@ -84,7 +84,9 @@ func (w *watched) Next() bool {
 
 // dotVerify compares the databases of all nodes. It fails if databases differ, or if a node could not be compared.
 func dotVerify(ctx context.Context, s *Shell, _ []string) error {
-	results, err := s.Client.Control(ctx, "verify")
+	shown, clear := s.showProgress(ctx)
+	results, err := s.Client.Control(shown, "verify")
+	clear()
 	if err != nil {
 		return err
 	}

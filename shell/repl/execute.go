@@ -60,7 +60,10 @@ func (s *Shell) execute(ctx context.Context, sql string) error {
 }
 
 func (s *Shell) send(ctx context.Context, sql string) error {
-	results, err := s.Client.Execute(ctx, driver.Request{SQL: sql, Args: s.arguments(sql), Level: driver.Level(s.level)})
+	shown, clear := s.showProgress(ctx)
+	defer clear()
+	results, err := s.Client.Execute(shown, driver.Request{SQL: sql, Args: s.arguments(sql), Level: driver.Level(s.level)})
+	clear()
 	if err == nil {
 		err = s.print(ctx, results, sql)
 		if (err != nil || ctx.Err() != nil) && results.Err() == nil && !sqltext.IsSelect(sql) {

@@ -81,7 +81,7 @@ var habits = []habit{
 	{typed: ".expert", advice: plans},
 	{typed: ".lint", advice: plans},
 	{typed: ".load", advice: "extensions cannot be loaded: fts5, rtree, geopoly and json are built in"},
-	{typed: ".timeout", advice: "a write waits up to 10 seconds for others; nothing needs to be set"},
+	{typed: ".timeout", advice: "a write waits up to 30 seconds for others, or for busy_timeout of the address; .set sql.reader_timeout=10m and .set sql.transaction_time=10m allow longer work"},
 
 	{typed: ".save", means: ".backup"},
 	{typed: ".clone", means: ".backup"},

@@ -92,7 +92,7 @@ func (c *caller) firstChange(ctx context.Context, args []string) (uint64, *fault
 
 // checkFeed returns an error if a client must not wait for changes at this node, because others may have newer ones.
 func (ad *Admin) checkFeed(ctx context.Context) *fault.Error {
-	err := ad.progress.CheckAge(ctx, cluster.ReadyAge, cluster.ConfirmInterval)
+	err := ad.progress.CheckLag(ctx, cluster.ReadyAge, cluster.ConfirmInterval)
 	switch {
 	case err == nil:
 		return nil

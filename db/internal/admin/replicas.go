@@ -5,15 +5,21 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // verify implements the verb by which every member hashes its content as of one entry.
 func (c *caller) verify(ctx context.Context, term raft.Term, _ []string) (*session.Table, *fault.Error) {
-	rows, failed := c.admin.verifier.Run(ctx, term)
+	var hashed atomic.Int64
+	defer c.session.Enter(func() *sqlpb.Progress {
+		return &sqlpb.Progress{Stage: "hashing on all nodes", Unit: "rows", Done: hashed.Load()}
+	})()
+	rows, failed := c.admin.verifier.Run(ctx, term, &hashed)
 	return &session.Table{Columns: []string{"id", "name", "index", "hash", "rows", "seconds", "state"}, Rows: rows}, failed
 }
 

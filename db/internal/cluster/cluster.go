@@ -63,14 +63,6 @@ func (cl *Cluster) AnswerTimeout(d time.Duration) time.Duration {
 	return d + roundTrips*cl.endpoint.LongestRoundTrip()
 }
 
-// Bounded returns a context with the default timeout if ctx has no deadline.
-func (cl *Cluster) Bounded(ctx context.Context) (context.Context, context.CancelFunc) {
-	if _, has := ctx.Deadline(); has {
-		return ctx, func() {}
-	}
-	return context.WithTimeout(ctx, cl.timeout)
-}
-
 const (
 	// PollInterval is the interval at which a node checks for changes of the members, and the leader for
 	// learners that can be promoted. idleInterval is that interval while nothing is applied.

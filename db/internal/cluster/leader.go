@@ -88,7 +88,7 @@ func (cl *Cluster) CatchUpAll(ctx context.Context) *fault.Error {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		return fault.Ended(ctx)
+		return cl.waitEnded(ctx)
 	}
 	return fault.ShuttingDown()
 }
@@ -106,7 +106,7 @@ func (cl *Cluster) CatchUp(ctx context.Context) *fault.Error {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		return fault.Ended(ctx)
+		return cl.waitEnded(ctx)
 	}
 	return cl.NoQuorum()
 }

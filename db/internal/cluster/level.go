@@ -65,7 +65,11 @@ func (pr *Progress) waitApplied(ctx context.Context, index raft.Index) *fault.Er
 	if _, receiving := pr.endpoint.ReceivingSnapshot(); receiving && pr.IsCatchingUp() {
 		return pr.CatchingUp()
 	}
-	bounded, cancel := pr.cluster.Bounded(ctx)
+	bound := pr.cluster.WhileLongEntry
+	if _, has := ctx.Deadline(); has { // a read has no unknown outcome, so every timeout of its client applies
+		bound = pr.cluster.Bounded
+	}
+	bounded, cancel := bound(ctx)
 	defer cancel()
 	defer pr.replica.Expect()()
 	err := pr.replica.WaitApplied(bounded, index)
@@ -73,7 +77,11 @@ func (pr *Progress) waitApplied(ctx context.Context, index raft.Index) *fault.Er
 	case err == nil:
 		return nil
 	case errors.Is(context.Cause(bounded), context.DeadlineExceeded):
-		return fault.Stale("this node has applied up to index %d and the session has seen %d", pr.replica.Applied(), index)
+		stale := fault.Stale("this node has applied up to index %d and the session has seen %d", pr.replica.Applied(), index)
+		if work, long := pr.cluster.LongEntry(); long {
+			stale.Message += "; " + describeWork(pr.self.Node, work)
+		}
+		return stale
 	case ctx.Err() != nil:
 		return fault.Ended(ctx)
 	}

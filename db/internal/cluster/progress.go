@@ -59,6 +59,7 @@ func (pr *Progress) Monitor(ctx context.Context) {
 		_, _ = pr.confirm(bounded) // without a leader the data become older
 		cancel()
 		_ = pr.CheckReplication() // checkReady reports it
+		pr.cluster.LongEntry()    // only observations find a stalled entry
 		if !task.Sleep(ctx, transport.UntilNext(ConfirmInterval)) {
 			return
 		}
@@ -77,6 +78,26 @@ func (pr *Progress) DataAge() string {
 // requests the commit index from the leader and waits until the node has applied it, at most for the smaller of bound
 // and wait.
 func (pr *Progress) CheckAge(ctx context.Context, bound, wait time.Duration) error {
+	return pr.checkAge(ctx, bound, wait, func() bool { return false })
+}
+
+// CheckLag is CheckAge without the time in which this node executes a long entry. All nodes execute it at about the same time,
+// so no other one has newer data.
+func (pr *Progress) CheckLag(ctx context.Context, bound, wait time.Duration) error {
+	return pr.checkAge(ctx, bound, wait, func() bool { return pr.lagsByLongEntry(bound) })
+}
+
+// lagsByLongEntry reports whether this node makes progress in a long entry, at whose beginning it lagged by at most bound.
+func (pr *Progress) lagsByLongEntry(bound time.Duration) bool {
+	work, long := pr.cluster.LongEntry()
+	applied := pr.replica.Applied()
+	_, known := pr.freshness.age(applied, time.Now())
+	since, behind := pr.freshness.behindSince(applied)
+	return long && !work.Stalled && known && (!behind || work.Began.Sub(since) <= bound)
+}
+
+// checkAge implements CheckAge. If a leader answers, excused permits older data.
+func (pr *Progress) checkAge(ctx context.Context, bound, wait time.Duration, excused func() bool) error {
 	if pr.replica.Status().Diverged {
 		return errors.New("this node has committed entries that are not in the leader's log, and waits for a snapshot")
 	}
@@ -89,7 +110,7 @@ func (pr *Progress) CheckAge(ctx context.Context, bound, wait time.Duration) err
 	defer pr.replica.Expect()()
 	p, err := pr.confirm(ctx)
 	if err == nil {
-		if err = pr.replica.WaitApplied(ctx, p.index); err == nil {
+		if excused() || pr.replica.WaitApplied(ctx, p.index) == nil || excused() {
 			return nil
 		}
 		err = fmt.Errorf("it is %s: it has applied the log up to index %d, but index %d is committed", pr.catchUpText(), pr.replica.Applied(), p.index)

@@ -79,7 +79,7 @@ func (rp *Reporter) CheckReady(ctx context.Context, lag, wait time.Duration) *fa
 	if err := rp.progress.CheckReplication(); err != nil {
 		return notReady("%v", err)
 	}
-	if err := rp.progress.CheckAge(ctx, lag, wait); err != nil {
+	if err := rp.progress.CheckLag(ctx, lag, wait); err != nil {
 		return notReady("%v", err)
 	}
 	return nil

@@ -20,13 +20,21 @@ import (
 )
 
 // execute executes a request and returns its last frame.
-func (s *Session) execute(ctx context.Context, x *sqlpb.Execute) *sqlpb.ServerFrame {
+func (s *Session) execute(ctx context.Context, x *sqlpb.Execute, job jobKind) *sqlpb.ServerFrame {
 	if len(x.Statements) > 0 {
 		s.SetStatement(x.Statements[0].Sql)
 	}
 	e := &execution{server: s.server, session: s, request: x, level: cmp.Or(x.Level, s.level), owner: s.id}
 	if e.hasKey() {
 		e.owner, x.Seq, x.Repeated = keySessionID(s.Account.Name, x.Key), 1, true
+	}
+	if job != noJob {
+		e.job = &engine.Job{Unlimited: true}
+		ctx = engine.WithJob(ctx, e.job)
+		s.migrates.Store(true)
+	}
+	if job == checkJob {
+		defer s.Enter(countedStage("checking", e.job.Steps.Load))()
 	}
 	s.requestLevel = e.level
 	began := time.Now()
@@ -54,6 +62,10 @@ type execution struct {
 	// owner is the session ID under which the writes are numbered: that of the session, or of the request's key.
 	owner [16]byte
 	out   Output
+	// job is set for an administrator's change of the schema or check, and once a script has been tried.
+	job *engine.Job
+	// scans reports that a statement of the next entry reads a whole table.
+	scans bool
 	// single reports that the request consists of one statement.
 	single bool
 	// reads reports that a statement before the first write reads the database.
@@ -90,6 +102,9 @@ func (e *execution) run(ctx context.Context) *fault.Error {
 	}
 	e.out = Output{session: e.session, request: e.request.Id}
 	if e.session.InTransaction() || e.request.InTransaction {
+		if e.session.reporter != nil {
+			defer e.session.Enter(e.transactionStage())()
+		}
 		return e.transact(ctx)
 	}
 	write, failed := e.classify(ctx)
@@ -182,6 +197,11 @@ func (e *execution) relayRequest(ctx context.Context, leader raft.ID, mayWrite b
 // nil. Such an error is final only after this node has applied its whole log: a new leader may not have applied all
 // committed entries yet. They may contain a table that the text needs, or the request itself if it was sent before.
 func (e *execution) runAsLeader(ctx context.Context, term raft.Term, write bool, unprepared *fault.Error) (failed *fault.Error) {
+	if e.request.Repeated && !e.hasKey() {
+		if failed := e.server.cluster.OutlastLongEntry(ctx); failed != nil {
+			return failed
+		}
+	}
 	if unprepared == nil {
 		if failed = e.runLocally(ctx, term, write); !e.failedToPrepare(failed) {
 			return failed
@@ -336,6 +356,7 @@ func (e *execution) compile(ctx context.Context) *fault.Error {
 			break
 		}
 		e.updateValues(all.piece)
+		e.scans = e.scans || all.piece.Scans
 	}
 	if all.failed == nil {
 		e.values = before
@@ -347,6 +368,7 @@ func (e *execution) compile(ctx context.Context) *fault.Error {
 func (e *execution) runStatement(ctx context.Context, term raft.Term, all *statements) *fault.Error {
 	piece := all.piece
 	e.updateValues(piece)
+	e.scans = piece.Scans
 	row, err := all.arguments()
 	if err != nil {
 		return prepareError(ctx, all.index(), piece.SQL, err)

@@ -14,7 +14,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
-	"github.com/rsqld/rsqld/db/sqltext"
+	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -27,27 +27,28 @@ const (
 	// maxHeavyAttempts is how often a script is tried. Other writes may change so many rows after a trial that its budget is
 	// too small. The last attempt has an unlimited budget, so that only the settings sql.max_* bound it.
 	maxHeavyAttempts = 3
-	// largeDatabase is the size in bytes of a database for which changes of the schema are tried first.
+	// largeDatabase is the size in bytes of a database for which changes of the schema and scans of whole tables are
+	// tried first.
 	largeDatabase = 64 << 20
-	// heavyTexts and heavyTextBytes bound the number and the length of the statements that a leader remembers as heavy.
+	// heavyTexts and heavyTextBytes bound the number and the length of the statements that a leader remembers in a textSet.
 	heavyTexts     = 512
 	heavyTextBytes = 4 << 10
 )
 
-// heavyMemory contains statements that exceeded the budget of an ordinary entry.
-type heavyMemory struct {
+// textSet is a bounded set of statements. It is emptied when it is full.
+type textSet struct {
 	mu    sync.Mutex                      // held while texts is replaced
 	texts atomic.Pointer[map[string]bool] // nil until there is one
 }
 
-func (h *heavyMemory) has(text string) bool {
+func (h *textSet) has(text string) bool {
 	texts := h.texts.Load()
 	return texts != nil && (*texts)[text]
 }
 
 // set adds or removes a statement. It replaces the map, because has reads it without the lock.
-func (h *heavyMemory) set(text string, heavy bool) {
-	if len(text) > heavyTextBytes || h.has(text) == heavy {
+func (h *textSet) set(text string, member bool) {
+	if len(text) > heavyTextBytes || h.has(text) == member {
 		return
 	}
 	h.mu.Lock()
@@ -56,7 +57,7 @@ func (h *heavyMemory) set(text string, heavy bool) {
 	if texts := h.texts.Load(); texts != nil && len(*texts) < heavyTexts {
 		next = maps.Clone(*texts)
 	}
-	if next[text] = heavy; !heavy {
+	if next[text] = member; !member {
 		delete(next, text)
 	}
 	h.texts.Store(&next)
@@ -71,11 +72,36 @@ func (e *execution) probablyHeavy(script *commandpb.Script) bool {
 		if engine.Expensive(statement.Sql) || e.server.heavy.has(statement.Sql) {
 			return true
 		}
-		if sqltext.First(statement.Sql).Is("create", "alter", "drop", "reindex", "analyze") && e.server.engine.Size() >= largeDatabase {
+		// Steps do not show the time that reading a large table from the disk takes, for which all writers would wait.
+		if (e.scans || changesSchema(statement.Sql)) && e.server.engine.Size() >= largeDatabase && !e.isLightScan(statement.Sql) {
 			return true
 		}
 	}
 	return false
+}
+
+// isLightScan reports whether a trial has shown that a text scans only small tables.
+func (e *execution) isLightScan(text string) bool {
+	return e.scans && !changesSchema(text) && e.server.lightScans.has(scanKey(text))
+}
+
+// scanKey returns the key of a text in Server.lightScans. The values of a statement do not change which tables it scans.
+func scanKey(text string) string {
+	key := metric.Normalize(text)
+	return key[:min(len(key), heavyTextBytes)]
+}
+
+// remember stores the result of a trial for the next scripts with these statements.
+func (e *execution) remember(script *commandpb.Script, light bool) {
+	e.session.heavy = !light
+	for _, statement := range script.Statements {
+		if light {
+			e.server.heavy.set(statement.Sql, false)
+		}
+		if e.scans {
+			e.server.lightScans.set(scanKey(statement.Sql), light)
+		}
+	}
 }
 
 // proposeScript executes a script as an entry of the log and returns its result.
@@ -103,7 +129,6 @@ func (e *execution) proposeScript(ctx context.Context, term raft.Term, c *comman
 
 // proposeTried tries a script and, if it succeeds, executes it as an entry with a budget of its own.
 func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *commandpb.Command, unlimited bool) (*engine.Result, *fault.Error) {
-	began := time.Now()
 	if !e.request.Repeated { // the trial finds the result of an earlier attempt
 		if _, failed := e.server.disk.CheckSpace(c, 0); failed != nil {
 			return nil, failed
@@ -119,22 +144,12 @@ func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *command
 		tried.Result.Index = 0 // no entry has this error
 		return e.refuseScript(ctx, term, fault.FromEntry(tried.Result))
 	}
-	e.session.heavy = !tried.Light
-	if tried.Light {
-		for _, statement := range c.GetScript().Statements {
-			e.server.heavy.set(statement.Sql, false)
-		}
-	}
+	e.remember(c.GetScript(), tried.Light)
 	c.Budget = tried.Budget
 	if unlimited {
 		c.Budget = engine.UnlimitedBudget()
 	}
-	if _, has := ctx.Deadline(); !has {
-		// All nodes now need as long as the trial.
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, e.server.timeout+2*time.Since(began))
-		defer cancel()
-	}
+	defer e.session.Enter(e.server.entryStage("executing on all nodes", tried.Result.Steps))()
 	// Deleted rows may soon leave some space. Another trial would be a read that prevents this (Engine.Shrink).
 	for since := time.Now(); ; {
 		result, waited, failed := e.server.store.ProposeChanges(ctx, term, c, uint64(tried.Bytes))
@@ -162,7 +177,7 @@ func (e *execution) tryScript(ctx context.Context, c *commandpb.Command) (*engin
 	c.Time, c.Seed = stamp, rand.Uint64()
 	leading, cancel := sv.cluster.WhileLeads(ctx, sv.self.Node)
 	defer cancel()
-	tried, err := sv.engine.Try(leading, c)
+	tried, err := e.runTrial(leading, c)
 	switch {
 	case err == nil:
 		return tried, nil
@@ -172,6 +187,30 @@ func (e *execution) tryScript(ctx context.Context, c *commandpb.Command) (*engin
 		return nil, sv.cluster.NotLeader()
 	}
 	return nil, fault.FromEngine(err)
+}
+
+// runTrial calls Engine.Try. It returns as soon as ctx ends: discarding the pages of a large trial takes longer than clients
+// and relaying nodes wait for the answer to a cancellation, and they would report an unknown outcome.
+func (e *execution) runTrial(ctx context.Context, c *commandpb.Command) (*engine.Trial, error) {
+	if e.job == nil {
+		e.job = new(engine.Job)
+	}
+	defer e.session.Enter(countedStage("trying on the leader", e.job.Steps.Load))()
+	var tried *engine.Trial
+	done := make(chan error, 1)
+	job := engine.WithJob(ctx, e.job)
+	e.server.life.Go(func() {
+		done <- e.session.RecoverPanic(func() (err error) {
+			tried, err = e.server.engine.Try(job, c)
+			return err
+		})
+	})
+	select {
+	case err := <-done:
+		return tried, err
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
 }
 
 // refuseScript returns the error of a script that was not proposed. If the request was sent before, an earlier attempt may

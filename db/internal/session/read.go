@@ -63,7 +63,7 @@ func (e *execution) read(ctx context.Context, sql string, args []byte) *fault.Er
 		e.pin.SetSession(e.sessionValues())
 		return e.readOn(ctx, e.pin, sql, args)
 	}
-	defer e.out.begin(ctx, e.server.readerTimeout)()
+	defer e.out.begin(ctx, e.readLimit())()
 	return e.runQuery(ctx, func() (engine.QueryDone, error) {
 		if e.level == sqlpb.Level_LEVEL_LINEARIZABLE { // other short reads have tried Session.quick
 			if done, err := e.server.engine.Quick(e.sessionValues(), sql, args, &e.out); !errors.Is(err, engine.ErrLingers) {
@@ -79,7 +79,7 @@ func (e *execution) readOn(ctx context.Context, pin *engine.Pin, sql string, arg
 	if err := e.sendPending(); err != nil {
 		return err
 	}
-	defer e.out.begin(ctx, e.server.readerTimeout)()
+	defer e.out.begin(ctx, e.readLimit())()
 	return e.runQuery(ctx, func() (engine.QueryDone, error) { return pin.Query(ctx, sql, args, &e.out) })
 }
 

@@ -9,7 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -53,6 +55,7 @@ func (s *Session) RelayControl(
 // limit sets the timeout of the request to the remaining time. The leader enforces the deadline, because its error
 // contains what the request waited for.
 func (c *relayCall) limit(ctx context.Context) {
+	c.frame.WaitMs, c.frame.Progress = uint32(cluster.WaitOf(ctx).Milliseconds()), c.session.reporter != nil
 	deadline, has := ctx.Deadline()
 	if !has {
 		return
@@ -104,7 +107,7 @@ func (c *relayCall) run(ctx context.Context, leader raft.ID) *fault.Error {
 	}
 	for {
 		answer := new(sqlpb.ServerFrame)
-		if err := to.stream.Recv(answer); err != nil {
+		if err := c.receive(ctx, answer); err != nil {
 			return c.relayLost(ctx, err)
 		}
 		c.changedRows = c.changedRows || answer.GetDone().GetRowsAffected() > 0
@@ -113,6 +116,14 @@ func (c *relayCall) run(ctx context.Context, leader raft.ID) *fault.Error {
 			return failed
 		}
 	}
+}
+
+// receive receives a frame of the answer. Only the leader knows whether the request makes progress, so it alone decides
+// when a default timeout ends it.
+func (c *relayCall) receive(ctx context.Context, answer *sqlpb.ServerFrame) error {
+	defer c.session.Enter(nil)()
+	defer task.Extend(ctx, func() bool { return true })()
+	return c.relay.stream.Recv(answer)
 }
 
 // cancel requests the leader to cancel the request, unless the deadline has passed, which the leader enforces itself. It
@@ -155,6 +166,8 @@ func (c *relayCall) relayLost(ctx context.Context, err error) *fault.Error {
 		err = errors.New("it closed the session")
 	}
 	switch {
+	case c.changes && err == errSilent:
+		return fault.OutcomeUnknown(fmt.Errorf("the request was cancelled, but the leader, node %d, did not confirm that in time", c.relay.leader))
 	case c.changes:
 		return fault.OutcomeUnknown(fmt.Errorf("lost the leader, node %d, before its answer: %w", c.relay.leader, err))
 	case ctx.Err() != nil:
@@ -193,6 +206,9 @@ func (c *relayCall) forward(ctx context.Context, answer *sqlpb.ServerFrame) (fin
 		id = f.Rows.Id
 	case *sqlpb.ServerFrame_Done:
 		id = f.Done.Id
+	case *sqlpb.ServerFrame_Progress:
+		c.session.Send(answer)
+		return false, nil
 	default: // this node sends its own Moved frames
 		return false, nil
 	}
@@ -229,7 +245,7 @@ const applyCheck = 500 * time.Millisecond
 // awaitWrite waits until this node has applied a write of the leader. The write succeeds even if the deadline ends the
 // wait, or if this node cannot apply entries because of a full disk, because it is committed.
 func (c *relayCall) awaitWrite(ctx context.Context, index raft.Index) {
-	ctx, cancel := c.session.server.cluster.Bounded(ctx)
+	ctx, cancel := c.session.server.cluster.WhileLongEntry(ctx)
 	defer cancel()
 	replica := c.session.server.replica
 	for waiting := true; waiting && ctx.Err() == nil && replica.ApplyErr() == nil; {

@@ -5,8 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -18,6 +20,11 @@ type request struct {
 	id        uint64
 	kind      measure.RequestKind
 	timeoutMs uint32 // 0 sets no deadline
+	// waitMs replaces the default for waits unless it is 0. progress reports that the client wants Progress frames.
+	waitMs   uint32
+	progress bool
+	// patient reports that timeoutMs is a default of the client, which task.Extend may postpone.
+	patient bool
 	// mayBeFollowed is set if the client may send another request without waiting for the answer to this one.
 	mayBeFollowed bool
 	// serve executes the request and returns its last frame.
@@ -44,10 +51,14 @@ func (s *Session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (*reques
 		if frames := s.quick(f.Execute); frames != nil {
 			return nil, s.Send(frames...)
 		}
-		r = request{id: f.Execute.Id, kind: measure.ReadRequest, timeoutMs: f.Execute.TimeoutMs}
-		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.execute(ctx, f.Execute) }
+		r = request{id: f.Execute.Id, kind: measure.ReadRequest, timeoutMs: f.Execute.TimeoutMs, patient: frame.WaitMs != 0}
+		job := s.jobOf(f.Execute.Statements)
+		if job != noJob && r.patient {
+			r.timeoutMs = 0
+		}
+		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.execute(ctx, f.Execute, job) }
 	case *sqlpb.ClientFrame_Control:
-		r = request{id: f.Control.Id, kind: measure.ControlRequest, timeoutMs: f.Control.TimeoutMs}
+		r = request{id: f.Control.Id, kind: measure.ControlRequest, timeoutMs: f.Control.TimeoutMs, patient: frame.WaitMs != 0}
 		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.server.onControl(ctx, s, f.Control) }
 	case *sqlpb.ClientFrame_Begin:
 		r = request{id: f.Begin.Id, kind: measure.TransactionRequest, timeoutMs: f.Begin.TimeoutMs, mayBeFollowed: true}
@@ -63,6 +74,7 @@ func (s *Session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (*reques
 	default:
 		return nil, fault.Protocol("a frame of a kind that this version does not know")
 	}
+	r.waitMs, r.progress = frame.WaitMs, frame.Progress
 	return s.startRequest(ctx, r)
 }
 
@@ -82,13 +94,24 @@ func (s *Session) startRequest(ctx context.Context, r request) (*request, *fault
 		return nil, fault.Protocol("request %d arrived while request %d runs: a session runs one at a time", r.id, s.accepted[0].id)
 	}
 	r.arrived = time.Now()
-	if r.timeoutMs == 0 {
-		r.ctx, r.cancel = context.WithCancel(ctx)
-	} else {
-		r.ctx, r.cancel = context.WithTimeout(ctx, time.Duration(r.timeoutMs)*time.Millisecond)
-	}
+	r.ctx, r.cancel = r.limit(ctx)
 	s.accepted = append(s.accepted, &r)
 	return &r, nil
+}
+
+// limit returns a context with the time limits of the request.
+func (r *request) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	if r.waitMs != 0 {
+		ctx = cluster.WithWait(ctx, time.Duration(r.waitMs)*time.Millisecond)
+	}
+	switch timeout := time.Duration(r.timeoutMs) * time.Millisecond; {
+	case timeout == 0:
+		return context.WithCancel(ctx)
+	case r.patient:
+		return task.WithPatience(ctx, timeout)
+	default:
+		return context.WithTimeout(ctx, timeout)
+	}
 }
 
 // running reports whether the session has a request that has not ended. The caller holds s.mu.
@@ -113,6 +136,14 @@ func (s *Session) executeRequests() {
 func (s *Session) runRequest(r *request) *sqlpb.ServerFrame {
 	defer s.endRequest(r)
 	s.kind, s.requestLevel = r.kind, sqlpb.Level_LEVEL_UNSPECIFIED
+	if !s.InTransaction() {
+		s.migrates.Store(false)
+	}
+	if s.reporter = nil; r.progress {
+		s.reporter = s.startReporter(r.id)
+		defer s.reporter.stop()
+		s.reporter.swap(s.server.entryStage("the node executes a long write", 0))
+	}
 	last := r.serve(r.ctx)
 	s.measure(last, time.Since(r.arrived))
 	return last

@@ -48,9 +48,7 @@ type Config struct {
 	// The options are those of db.Config.
 	MaxReaders    int
 	MaxStatements int
-	ReaderTimeout time.Duration
 	SlowStatement time.Duration
-	Timeout       time.Duration
 }
 
 // Server serves the sessions of a node.
@@ -75,12 +73,12 @@ type Server struct {
 
 	maxReaders    int
 	maxStatements int
-	readerTimeout time.Duration
 	slowStatement time.Duration
-	timeout       time.Duration
 
-	open  registry
-	heavy heavyMemory
+	open registry
+	// heavy contains the statements that have exceeded the budget of an ordinary entry, and lightScans those that scan only
+	// small tables.
+	heavy, lightScans textSet
 }
 
 // New returns a Server. It starts no goroutine.
@@ -89,8 +87,8 @@ func New(c Config) *Server {
 		access: c.Access, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, disk: c.Disk, engine: c.Engine,
 		life: c.Life, log: c.Log, measured: c.Measured, memory: c.Memory, onControl: c.OnControl, progress: c.Progress,
 		replica: c.Replica, self: c.Self, store: c.Store, tracer: c.Tracer, version: c.Version,
-		maxReaders: c.MaxReaders, maxStatements: c.MaxStatements, readerTimeout: c.ReaderTimeout,
-		slowStatement: c.SlowStatement, timeout: c.Timeout,
+		maxReaders: c.MaxReaders, maxStatements: c.MaxStatements,
+		slowStatement: c.SlowStatement,
 	}
 }
 

@@ -115,6 +115,10 @@ type Session struct {
 	// them.
 	kind         measure.RequestKind
 	requestLevel sqlpb.Level
+	// reporter is that of the current request, or nil. Only the goroutine that executes the requests uses it.
+	reporter *reporter
+	// migrates is the result of Migrates.
+	migrates atomic.Bool
 
 	// requests passes accepted requests to the goroutine that executes them. It has room for all of them. The reader closes it.
 	requests      chan *request

@@ -27,6 +27,8 @@ type preparer interface {
 type statements struct {
 	in    preparer
 	texts []*sqlpb.Statement
+	// of is the execution of the request, or nil if the statements are only examined.
+	of *execution
 
 	// piece is the current statement. text is the part of its text that begins with it, and rest the part after it.
 	piece      engine.Piece
@@ -59,6 +61,9 @@ func (s *statements) next(ctx context.Context) bool {
 			s.failed = prepareError(ctx, s.index(), s.text, err)
 			return false
 		}
+		if s.piece.Optional && s.of != nil && s.of.onlyReads() {
+			s.piece.Class = engine.Read
+		}
 		if s.piece.Class != engine.Empty {
 			return true
 		}
@@ -83,7 +88,13 @@ func (s *statements) arguments() ([]byte, error) {
 
 // statements returns an iterator over the statements of the request.
 func (e *execution) statements() statements {
-	return statements{in: e.server.engine, texts: e.request.Statements}
+	return statements{in: e.server.engine, texts: e.request.Statements, of: e}
+}
+
+// onlyReads reports whether the role, the request or its transaction forbids writes.
+func (e *execution) onlyReads() bool {
+	_, pinned := e.session.tx.(*readOnlyTx)
+	return pinned || e.mayWrite() != nil
 }
 
 // prepareErrorClasses are the classes of errors from preparing a text. None is final on a node whose log is behind: a

@@ -14,7 +14,6 @@ import (
 
 var (
 	errIdle = errors.New("it was idle while others waited to write")
-	errLong = errors.New("it was open for too long")
 	// errRevocation ends a transaction that blocks the removal of a right.
 	errRevocation = errors.New("a user has lost rights")
 )
@@ -39,6 +38,8 @@ type gate struct {
 	passing int
 	holder  *Tx
 	queue   []*gateWaiter
+	// granted is when holder acquired the gate.
+	granted time.Time
 }
 
 // gateWaiter is a write or a transaction that waits for the gate.
@@ -114,6 +115,8 @@ func (g *gate) admit() {
 		g.holder = first.wants
 		if first.wants == nil {
 			g.passing++
+		} else {
+			g.granted = time.Now()
 		}
 		close(first.ready)
 	}

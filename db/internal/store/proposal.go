@@ -93,6 +93,8 @@ func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Erro
 // await returns the result of a proposal after this node has applied it. If ctx ends, the command is withdrawn only if no transaction
 // has seen it, so that the timeout of one client does not fail others.
 func (st *Store) await(ctx context.Context, p proposal) (*engine.Result, *fault.Error) {
+	ctx, cancel := st.cluster.WhileProgress(ctx)
+	defer cancel()
 	applied, err := p.queued.Wait(ctx, p.pending.Withdraw)
 	if err != nil {
 		return nil, st.cluster.ProposalError(ctx, err)

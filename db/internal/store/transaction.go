@@ -200,6 +200,9 @@ func (st *Store) Abandon(ctx context.Context, term raft.Term, session [16]byte, 
 // RecallCommit returns the result of a commit whose answer was lost. It proposes an entry that either returns the stored
 // result or prevents the commit.
 func (st *Store) RecallCommit(ctx context.Context, term raft.Term, session [16]byte, seq uint64) (raft.Index, *fault.Error) {
+	if failed := st.cluster.OutlastLongEntry(ctx); failed != nil {
+		return 0, failed
+	}
 	result, failed := st.Abandon(ctx, term, session, seq)
 	switch {
 	case failed != nil:

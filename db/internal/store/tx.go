@@ -19,6 +19,9 @@ type Owner interface {
 	ID() []byte
 	// Describe names the session for those who wait for its transaction.
 	Describe() string
+	// Migrates reports whether an administrator has changed the schema in the transaction, or checks the database in it. Any
+	// goroutine may call it.
+	Migrates() bool
 	// Committed is called with each statement of a transaction that is committed at index.
 	Committed(sql string, index raft.Index)
 	// MayWrite returns an error if the user may not write, according to the applied entries.
@@ -147,7 +150,7 @@ func (t *Tx) describe() string {
 // releases the gate when the transaction has ended, unless commit does.
 func (t *Tx) supervise() {
 	st := t.store
-	long := time.NewTimer(st.transactionTime)
+	long := time.NewTimer(st.timeLimit())
 	defer long.Stop()
 	for {
 		leader, term, changed := st.replica.Leader()
@@ -166,7 +169,7 @@ func (t *Tx) supervise() {
 			return
 		case <-changed:
 		case <-long.C:
-			t.Kill(fmt.Errorf("%w: the limit is %v", errLong, st.transactionTime))
+			long.Reset(t.checkTime())
 		case <-st.life.Context().Done():
 			t.Kill(fault.ErrClosing)
 		}

@@ -30,6 +30,11 @@ func (st *Store) ProposeChanges(ctx context.Context, term raft.Term, c *commandp
 	defer cancel()
 	began, s := time.Now(), submission{term: term, command: c, changed: changed}
 	leave, failed := st.enterWrite(ctx, &s)
+	if failed == nil {
+		if failed = st.cluster.AwaitLongEntry(ctx); failed != nil { // one that does not hold the gate, such as a former leader's
+			leave()
+		}
+	}
 	waited = time.Since(began)
 	st.measured.Waits.AddTime(waited)
 	if failed != nil {

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
@@ -71,8 +72,8 @@ const (
 )
 
 // Run lets every member hash its content as of one entry. This node is the leader of term. The result has a row for each
-// member: id, name, index, hash, rows, seconds and state.
-func (vf *Verifier) Run(ctx context.Context, term raft.Term) ([][]any, *fault.Error) {
+// member: id, name, index, hash, rows, seconds and state. hashed counts the rows that all members together have hashed so far.
+func (vf *Verifier) Run(ctx context.Context, term raft.Term, hashed *atomic.Int64) ([][]any, *fault.Error) {
 	id := binary.BigEndian.AppendUint64(nil, rand.Uint64()|1)
 	hexID := hex.EncodeToString(id)
 	entry := &commandpb.Command{Body: &commandpb.Command_Verify{Verify: &commandpb.Verify{Id: id}}}
@@ -81,7 +82,15 @@ func (vf *Verifier) Run(ctx context.Context, term raft.Term) ([][]any, *fault.Er
 		return nil, failed
 	}
 	rows := task.InParallel(vf.cluster.Members(), func(m cluster.Member) []any {
-		h := awaitHash(ctx, func(ctx context.Context) (hashing, *fault.Error) { return vf.askHash(ctx, m.ID, hexID, result.Index) })
+		var counted int64
+		h := awaitHash(ctx, func(ctx context.Context) (hashing, *fault.Error) {
+			h, failed := vf.askHash(ctx, m.ID, hexID, result.Index)
+			if h.rows > counted {
+				hashed.Add(h.rows - counted)
+				counted = h.rows
+			}
+			return h, failed
+		})
 		if h.why != "" {
 			return []any{int64(m.ID), m.Name, int64(result.Index), nil, nil, nil, h.why}
 		}
@@ -124,14 +133,16 @@ type hashing struct {
 	hash string
 	// rows is the number of hashed rows, or -1 before the entry is applied. applied is the applied index.
 	rows, applied int64
-	seconds       float64
+	// seconds is the time that the hash took. Before the entry is applied, it is the time for which the member has made
+	// progress in a long entry.
+	seconds float64
 	// why is the reason why there will be no hash.
 	why string
 }
 
 // ahead reports whether the member has made progress since before.
 func (h hashing) ahead(before hashing) bool {
-	return h.rows > before.rows || h.rows < 0 && h.applied > before.applied
+	return h.rows > before.rows || h.rows < 0 && (h.applied > before.applied || h.seconds > before.seconds)
 }
 
 func (h hashing) String() string {
@@ -244,6 +255,10 @@ func (vf *Verifier) hashing(ctx context.Context, hexID string, index raft.Index)
 			index)
 	case vf.replica.ApplyErr() != nil:
 		h.why = fmt.Sprintf("it has applied index %d and cannot continue: %v", h.applied, vf.replica.ApplyErr())
+	default:
+		if work, long := vf.cluster.LongEntry(); long && !work.Stalled {
+			h.seconds = time.Since(work.Began).Seconds()
+		}
 	}
 	return h, nil
 }

@@ -326,7 +326,12 @@ type ClientFrame struct {
 	//	*ClientFrame_Begin
 	//	*ClientFrame_Commit
 	//	*ClientFrame_Rollback
-	Frame         isClientFrame_Frame `protobuf_oneof:"frame"`
+	Frame isClientFrame_Frame `protobuf_oneof:"frame"`
+	// The following fields belong to the request in the frame.
+	Progress bool `protobuf:"varint,10,opt,name=progress,proto3" json:"progress,omitempty"` // the client wants Progress frames
+	// Replaces the default of the server for each wait. If it is set, timeout_ms of an Execute or a Control is a default of the
+	// client too: it ends neither the wait for an entry that makes progress, nor an administrator's schema change or check.
+	WaitMs        uint32 `protobuf:"varint,11,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -440,6 +445,20 @@ func (x *ClientFrame) GetRollback() *Rollback {
 	return nil
 }
 
+func (x *ClientFrame) GetProgress() bool {
+	if x != nil {
+		return x.Progress
+	}
+	return false
+}
+
+func (x *ClientFrame) GetWaitMs() uint32 {
+	if x != nil {
+		return x.WaitMs
+	}
+	return 0
+}
+
 type isClientFrame_Frame interface {
 	isClientFrame_Frame()
 }
@@ -503,6 +522,7 @@ type ServerFrame struct {
 	//	*ServerFrame_Error
 	//	*ServerFrame_Moved
 	//	*ServerFrame_Pong
+	//	*ServerFrame_Progress
 	Frame         isServerFrame_Frame `protobuf_oneof:"frame"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -608,6 +628,15 @@ func (x *ServerFrame) GetPong() *Pong {
 	return nil
 }
 
+func (x *ServerFrame) GetProgress() *Progress {
+	if x != nil {
+		if x, ok := x.Frame.(*ServerFrame_Progress); ok {
+			return x.Progress
+		}
+	}
+	return nil
+}
+
 type isServerFrame_Frame interface {
 	isServerFrame_Frame()
 }
@@ -640,6 +669,10 @@ type ServerFrame_Pong struct {
 	Pong *Pong `protobuf:"bytes,7,opt,name=pong,proto3,oneof"`
 }
 
+type ServerFrame_Progress struct {
+	Progress *Progress `protobuf:"bytes,8,opt,name=progress,proto3,oneof"`
+}
+
 func (*ServerFrame_Welcome) isServerFrame_Frame() {}
 
 func (*ServerFrame_Columns) isServerFrame_Frame() {}
@@ -653,6 +686,8 @@ func (*ServerFrame_Error) isServerFrame_Frame() {}
 func (*ServerFrame_Moved) isServerFrame_Frame() {}
 
 func (*ServerFrame_Pong) isServerFrame_Frame() {}
+
+func (*ServerFrame_Progress) isServerFrame_Frame() {}
 
 type Hello struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1162,7 +1197,8 @@ type Begin struct {
 	SessionValues  *SessionValues         `protobuf:"bytes,7,opt,name=session_values,json=sessionValues,proto3" json:"session_values,omitempty"`
 	Immediate      bool                   `protobuf:"varint,8,opt,name=immediate,proto3" json:"immediate,omitempty"` // take the write lock before the answer
 	// concurrent takes the write lock for each statement, not between them. A statement or the commit fails with CLASS_BUSY and
-	// the extended code 517 if another writer has changed an earlier result. A node that cannot do this keeps the lock.
+	// the extended code 517 if another writer has changed an earlier result. A node that cannot do this keeps the lock. With
+	// immediate, which relays use, the answer comes when the transaction has begun at the leader.
 	Concurrent bool `protobuf:"varint,9,opt,name=concurrent,proto3" json:"concurrent,omitempty"`
 	// provisional permits results that depend on entries that are not committed yet, from the first write of the transaction
 	// on. The client must not act on them before Commit or Rollback has succeeded.
@@ -1530,6 +1566,83 @@ func (x *Pong) GetId() uint64 {
 	return 0
 }
 
+// Progress describes a request that has been running for a long time. It may arrive before any frame of the answer.
+type Progress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Stage         string                 `protobuf:"bytes,2,opt,name=stage,proto3" json:"stage,omitempty"` // for people
+	Unit          string                 `protobuf:"bytes,3,opt,name=unit,proto3" json:"unit,omitempty"`   // of done and total: "steps", "rows"
+	Done          int64                  `protobuf:"varint,4,opt,name=done,proto3" json:"done,omitempty"`
+	Total         int64                  `protobuf:"varint,5,opt,name=total,proto3" json:"total,omitempty"` // an estimate; zero: unknown
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Progress) Reset() {
+	*x = Progress{}
+	mi := &file_transport_wire_sql_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Progress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Progress) ProtoMessage() {}
+
+func (x *Progress) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_wire_sql_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Progress.ProtoReflect.Descriptor instead.
+func (*Progress) Descriptor() ([]byte, []int) {
+	return file_transport_wire_sql_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Progress) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Progress) GetStage() string {
+	if x != nil {
+		return x.Stage
+	}
+	return ""
+}
+
+func (x *Progress) GetUnit() string {
+	if x != nil {
+		return x.Unit
+	}
+	return ""
+}
+
+func (x *Progress) GetDone() int64 {
+	if x != nil {
+		return x.Done
+	}
+	return 0
+}
+
+func (x *Progress) GetTotal() int64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
 // Control is an administrative command. It is answered like a statement.
 type Control struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1544,7 +1657,7 @@ type Control struct {
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_transport_wire_sql_proto_msgTypes[13]
+	mi := &file_transport_wire_sql_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1556,7 +1669,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_wire_sql_proto_msgTypes[13]
+	mi := &file_transport_wire_sql_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1569,7 +1682,7 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_transport_wire_sql_proto_rawDescGZIP(), []int{13}
+	return file_transport_wire_sql_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Control) GetId() uint64 {
@@ -1618,7 +1731,7 @@ type Columns struct {
 
 func (x *Columns) Reset() {
 	*x = Columns{}
-	mi := &file_transport_wire_sql_proto_msgTypes[14]
+	mi := &file_transport_wire_sql_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1630,7 +1743,7 @@ func (x *Columns) String() string {
 func (*Columns) ProtoMessage() {}
 
 func (x *Columns) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_wire_sql_proto_msgTypes[14]
+	mi := &file_transport_wire_sql_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1643,7 +1756,7 @@ func (x *Columns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Columns.ProtoReflect.Descriptor instead.
 func (*Columns) Descriptor() ([]byte, []int) {
-	return file_transport_wire_sql_proto_rawDescGZIP(), []int{14}
+	return file_transport_wire_sql_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Columns) GetId() uint64 {
@@ -1670,7 +1783,7 @@ type Column struct {
 
 func (x *Column) Reset() {
 	*x = Column{}
-	mi := &file_transport_wire_sql_proto_msgTypes[15]
+	mi := &file_transport_wire_sql_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1682,7 +1795,7 @@ func (x *Column) String() string {
 func (*Column) ProtoMessage() {}
 
 func (x *Column) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_wire_sql_proto_msgTypes[15]
+	mi := &file_transport_wire_sql_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1695,7 +1808,7 @@ func (x *Column) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Column.ProtoReflect.Descriptor instead.
 func (*Column) Descriptor() ([]byte, []int) {
-	return file_transport_wire_sql_proto_rawDescGZIP(), []int{15}
+	return file_transport_wire_sql_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Column) GetName() string {
@@ -1724,7 +1837,7 @@ type Rows struct {
 
 func (x *Rows) Reset() {
 	*x = Rows{}
-	mi := &file_transport_wire_sql_proto_msgTypes[16]
+	mi := &file_transport_wire_sql_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1736,7 +1849,7 @@ func (x *Rows) String() string {
 func (*Rows) ProtoMessage() {}
 
 func (x *Rows) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_wire_sql_proto_msgTypes[16]
+	mi := &file_transport_wire_sql_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1749,7 +1862,7 @@ func (x *Rows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rows.ProtoReflect.Descriptor instead.
 func (*Rows) Descriptor() ([]byte, []int) {
-	return file_transport_wire_sql_proto_rawDescGZIP(), []int{16}
+	return file_transport_wire_sql_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Rows) GetId() uint64 {
@@ -1790,7 +1903,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_transport_wire_sql_proto_msgTypes[17]
+	mi := &file_transport_wire_sql_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1802,7 +1915,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_wire_sql_proto_msgTypes[17]
+	mi := &file_transport_wire_sql_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1815,7 +1928,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_transport_wire_sql_proto_rawDescGZIP(), []int{17}
+	return file_transport_wire_sql_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Done) GetId() uint64 {
@@ -1895,7 +2008,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_transport_wire_sql_proto_msgTypes[18]
+	mi := &file_transport_wire_sql_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1907,7 +2020,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_wire_sql_proto_msgTypes[18]
+	mi := &file_transport_wire_sql_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1920,7 +2033,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_transport_wire_sql_proto_rawDescGZIP(), []int{18}
+	return file_transport_wire_sql_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Error) GetId() uint64 {
@@ -2025,7 +2138,7 @@ type Moved struct {
 
 func (x *Moved) Reset() {
 	*x = Moved{}
-	mi := &file_transport_wire_sql_proto_msgTypes[19]
+	mi := &file_transport_wire_sql_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2037,7 +2150,7 @@ func (x *Moved) String() string {
 func (*Moved) ProtoMessage() {}
 
 func (x *Moved) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_wire_sql_proto_msgTypes[19]
+	mi := &file_transport_wire_sql_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2050,7 +2163,7 @@ func (x *Moved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moved.ProtoReflect.Descriptor instead.
 func (*Moved) Descriptor() ([]byte, []int) {
-	return file_transport_wire_sql_proto_rawDescGZIP(), []int{19}
+	return file_transport_wire_sql_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Moved) GetLeader() uint64 {
@@ -2071,7 +2184,7 @@ var File_transport_wire_sql_proto protoreflect.FileDescriptor
 
 const file_transport_wire_sql_proto_rawDesc = "" +
 	"\n" +
-	"\x18transport/wire/sql.proto\x12\frsqld.sql.v1\x1a\x1etransport/wire/statement.proto\"\x9c\x03\n" +
+	"\x18transport/wire/sql.proto\x12\frsqld.sql.v1\x1a\x1etransport/wire/statement.proto\"\xd1\x03\n" +
 	"\vClientFrame\x12+\n" +
 	"\x05hello\x18\x01 \x01(\v2\x13.rsqld.sql.v1.HelloH\x00R\x05hello\x121\n" +
 	"\aexecute\x18\x02 \x01(\v2\x15.rsqld.sql.v1.ExecuteH\x00R\aexecute\x12.\n" +
@@ -2080,9 +2193,12 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\acontrol\x18\x05 \x01(\v2\x15.rsqld.sql.v1.ControlH\x00R\acontrol\x12+\n" +
 	"\x05begin\x18\x06 \x01(\v2\x13.rsqld.sql.v1.BeginH\x00R\x05begin\x12.\n" +
 	"\x06commit\x18\a \x01(\v2\x14.rsqld.sql.v1.CommitH\x00R\x06commit\x124\n" +
-	"\brollback\x18\b \x01(\v2\x16.rsqld.sql.v1.RollbackH\x00R\brollbackB\a\n" +
+	"\brollback\x18\b \x01(\v2\x16.rsqld.sql.v1.RollbackH\x00R\brollback\x12\x1a\n" +
+	"\bprogress\x18\n" +
+	" \x01(\bR\bprogress\x12\x17\n" +
+	"\await_ms\x18\v \x01(\rR\x06waitMsB\a\n" +
 	"\x05frameJ\x04\b\t\x10\n" +
-	"\"\xd4\x02\n" +
+	"\"\x8a\x03\n" +
 	"\vServerFrame\x121\n" +
 	"\awelcome\x18\x01 \x01(\v2\x15.rsqld.sql.v1.WelcomeH\x00R\awelcome\x121\n" +
 	"\acolumns\x18\x02 \x01(\v2\x15.rsqld.sql.v1.ColumnsH\x00R\acolumns\x12(\n" +
@@ -2090,7 +2206,8 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x04done\x18\x04 \x01(\v2\x12.rsqld.sql.v1.DoneH\x00R\x04done\x12+\n" +
 	"\x05error\x18\x05 \x01(\v2\x13.rsqld.sql.v1.ErrorH\x00R\x05error\x12+\n" +
 	"\x05moved\x18\x06 \x01(\v2\x13.rsqld.sql.v1.MovedH\x00R\x05moved\x12(\n" +
-	"\x04pong\x18\a \x01(\v2\x12.rsqld.sql.v1.PongH\x00R\x04pongB\a\n" +
+	"\x04pong\x18\a \x01(\v2\x12.rsqld.sql.v1.PongH\x00R\x04pong\x124\n" +
+	"\bprogress\x18\b \x01(\v2\x16.rsqld.sql.v1.ProgressH\x00R\bprogressB\a\n" +
 	"\x05frame\"\xca\x01\n" +
 	"\x05Hello\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
@@ -2170,7 +2287,13 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x04Ping\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\"\x16\n" +
 	"\x04Pong\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x04R\x02id\"t\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\"n\n" +
+	"\bProgress\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
+	"\x05stage\x18\x02 \x01(\tR\x05stage\x12\x12\n" +
+	"\x04unit\x18\x03 \x01(\tR\x04unit\x12\x12\n" +
+	"\x04done\x18\x04 \x01(\x03R\x04done\x12\x14\n" +
+	"\x05total\x18\x05 \x01(\x03R\x05total\"t\n" +
 	"\aControl\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04verb\x18\x02 \x01(\tR\x04verb\x12\x12\n" +
@@ -2269,7 +2392,7 @@ func file_transport_wire_sql_proto_rawDescGZIP() []byte {
 }
 
 var file_transport_wire_sql_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_transport_wire_sql_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_transport_wire_sql_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_transport_wire_sql_proto_goTypes = []any{
 	(Level)(0),            // 0: rsqld.sql.v1.Level
 	(Role)(0),             // 1: rsqld.sql.v1.Role
@@ -2289,54 +2412,56 @@ var file_transport_wire_sql_proto_goTypes = []any{
 	(*Cancel)(nil),        // 15: rsqld.sql.v1.Cancel
 	(*Ping)(nil),          // 16: rsqld.sql.v1.Ping
 	(*Pong)(nil),          // 17: rsqld.sql.v1.Pong
-	(*Control)(nil),       // 18: rsqld.sql.v1.Control
-	(*Columns)(nil),       // 19: rsqld.sql.v1.Columns
-	(*Column)(nil),        // 20: rsqld.sql.v1.Column
-	(*Rows)(nil),          // 21: rsqld.sql.v1.Rows
-	(*Done)(nil),          // 22: rsqld.sql.v1.Done
-	(*Error)(nil),         // 23: rsqld.sql.v1.Error
-	(*Moved)(nil),         // 24: rsqld.sql.v1.Moved
-	(*Statement)(nil),     // 25: rsqld.sql.v1.Statement
-	(*SessionValues)(nil), // 26: rsqld.sql.v1.SessionValues
+	(*Progress)(nil),      // 18: rsqld.sql.v1.Progress
+	(*Control)(nil),       // 19: rsqld.sql.v1.Control
+	(*Columns)(nil),       // 20: rsqld.sql.v1.Columns
+	(*Column)(nil),        // 21: rsqld.sql.v1.Column
+	(*Rows)(nil),          // 22: rsqld.sql.v1.Rows
+	(*Done)(nil),          // 23: rsqld.sql.v1.Done
+	(*Error)(nil),         // 24: rsqld.sql.v1.Error
+	(*Moved)(nil),         // 25: rsqld.sql.v1.Moved
+	(*Statement)(nil),     // 26: rsqld.sql.v1.Statement
+	(*SessionValues)(nil), // 27: rsqld.sql.v1.SessionValues
 }
 var file_transport_wire_sql_proto_depIdxs = []int32{
 	7,  // 0: rsqld.sql.v1.ClientFrame.hello:type_name -> rsqld.sql.v1.Hello
 	11, // 1: rsqld.sql.v1.ClientFrame.execute:type_name -> rsqld.sql.v1.Execute
 	15, // 2: rsqld.sql.v1.ClientFrame.cancel:type_name -> rsqld.sql.v1.Cancel
 	16, // 3: rsqld.sql.v1.ClientFrame.ping:type_name -> rsqld.sql.v1.Ping
-	18, // 4: rsqld.sql.v1.ClientFrame.control:type_name -> rsqld.sql.v1.Control
+	19, // 4: rsqld.sql.v1.ClientFrame.control:type_name -> rsqld.sql.v1.Control
 	12, // 5: rsqld.sql.v1.ClientFrame.begin:type_name -> rsqld.sql.v1.Begin
 	13, // 6: rsqld.sql.v1.ClientFrame.commit:type_name -> rsqld.sql.v1.Commit
 	14, // 7: rsqld.sql.v1.ClientFrame.rollback:type_name -> rsqld.sql.v1.Rollback
 	10, // 8: rsqld.sql.v1.ServerFrame.welcome:type_name -> rsqld.sql.v1.Welcome
-	19, // 9: rsqld.sql.v1.ServerFrame.columns:type_name -> rsqld.sql.v1.Columns
-	21, // 10: rsqld.sql.v1.ServerFrame.rows:type_name -> rsqld.sql.v1.Rows
-	22, // 11: rsqld.sql.v1.ServerFrame.done:type_name -> rsqld.sql.v1.Done
-	23, // 12: rsqld.sql.v1.ServerFrame.error:type_name -> rsqld.sql.v1.Error
-	24, // 13: rsqld.sql.v1.ServerFrame.moved:type_name -> rsqld.sql.v1.Moved
+	20, // 9: rsqld.sql.v1.ServerFrame.columns:type_name -> rsqld.sql.v1.Columns
+	22, // 10: rsqld.sql.v1.ServerFrame.rows:type_name -> rsqld.sql.v1.Rows
+	23, // 11: rsqld.sql.v1.ServerFrame.done:type_name -> rsqld.sql.v1.Done
+	24, // 12: rsqld.sql.v1.ServerFrame.error:type_name -> rsqld.sql.v1.Error
+	25, // 13: rsqld.sql.v1.ServerFrame.moved:type_name -> rsqld.sql.v1.Moved
 	17, // 14: rsqld.sql.v1.ServerFrame.pong:type_name -> rsqld.sql.v1.Pong
-	0,  // 15: rsqld.sql.v1.Hello.level:type_name -> rsqld.sql.v1.Level
-	8,  // 16: rsqld.sql.v1.Hello.on_behalf:type_name -> rsqld.sql.v1.Principal
-	1,  // 17: rsqld.sql.v1.Principal.role:type_name -> rsqld.sql.v1.Role
-	9,  // 18: rsqld.sql.v1.Welcome.members:type_name -> rsqld.sql.v1.Member
-	25, // 19: rsqld.sql.v1.Execute.statements:type_name -> rsqld.sql.v1.Statement
-	0,  // 20: rsqld.sql.v1.Execute.level:type_name -> rsqld.sql.v1.Level
-	26, // 21: rsqld.sql.v1.Execute.session_values:type_name -> rsqld.sql.v1.SessionValues
-	0,  // 22: rsqld.sql.v1.Begin.level:type_name -> rsqld.sql.v1.Level
-	26, // 23: rsqld.sql.v1.Begin.session_values:type_name -> rsqld.sql.v1.SessionValues
-	20, // 24: rsqld.sql.v1.Columns.columns:type_name -> rsqld.sql.v1.Column
-	2,  // 25: rsqld.sql.v1.Done.transaction:type_name -> rsqld.sql.v1.Transaction
-	26, // 26: rsqld.sql.v1.Done.session_values:type_name -> rsqld.sql.v1.SessionValues
-	3,  // 27: rsqld.sql.v1.Error.class:type_name -> rsqld.sql.v1.Class
-	4,  // 28: rsqld.sql.v1.Error.retry:type_name -> rsqld.sql.v1.Retry
-	2,  // 29: rsqld.sql.v1.Error.transaction:type_name -> rsqld.sql.v1.Transaction
-	26, // 30: rsqld.sql.v1.Error.session_values:type_name -> rsqld.sql.v1.SessionValues
-	9,  // 31: rsqld.sql.v1.Moved.members:type_name -> rsqld.sql.v1.Member
-	32, // [32:32] is the sub-list for method output_type
-	32, // [32:32] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	18, // 15: rsqld.sql.v1.ServerFrame.progress:type_name -> rsqld.sql.v1.Progress
+	0,  // 16: rsqld.sql.v1.Hello.level:type_name -> rsqld.sql.v1.Level
+	8,  // 17: rsqld.sql.v1.Hello.on_behalf:type_name -> rsqld.sql.v1.Principal
+	1,  // 18: rsqld.sql.v1.Principal.role:type_name -> rsqld.sql.v1.Role
+	9,  // 19: rsqld.sql.v1.Welcome.members:type_name -> rsqld.sql.v1.Member
+	26, // 20: rsqld.sql.v1.Execute.statements:type_name -> rsqld.sql.v1.Statement
+	0,  // 21: rsqld.sql.v1.Execute.level:type_name -> rsqld.sql.v1.Level
+	27, // 22: rsqld.sql.v1.Execute.session_values:type_name -> rsqld.sql.v1.SessionValues
+	0,  // 23: rsqld.sql.v1.Begin.level:type_name -> rsqld.sql.v1.Level
+	27, // 24: rsqld.sql.v1.Begin.session_values:type_name -> rsqld.sql.v1.SessionValues
+	21, // 25: rsqld.sql.v1.Columns.columns:type_name -> rsqld.sql.v1.Column
+	2,  // 26: rsqld.sql.v1.Done.transaction:type_name -> rsqld.sql.v1.Transaction
+	27, // 27: rsqld.sql.v1.Done.session_values:type_name -> rsqld.sql.v1.SessionValues
+	3,  // 28: rsqld.sql.v1.Error.class:type_name -> rsqld.sql.v1.Class
+	4,  // 29: rsqld.sql.v1.Error.retry:type_name -> rsqld.sql.v1.Retry
+	2,  // 30: rsqld.sql.v1.Error.transaction:type_name -> rsqld.sql.v1.Transaction
+	27, // 31: rsqld.sql.v1.Error.session_values:type_name -> rsqld.sql.v1.SessionValues
+	9,  // 32: rsqld.sql.v1.Moved.members:type_name -> rsqld.sql.v1.Member
+	33, // [33:33] is the sub-list for method output_type
+	33, // [33:33] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_transport_wire_sql_proto_init() }
@@ -2363,6 +2488,7 @@ func file_transport_wire_sql_proto_init() {
 		(*ServerFrame_Error)(nil),
 		(*ServerFrame_Moved)(nil),
 		(*ServerFrame_Pong)(nil),
+		(*ServerFrame_Progress)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2370,7 +2496,7 @@ func file_transport_wire_sql_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_wire_sql_proto_rawDesc), len(file_transport_wire_sql_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,67 @@
+package engine
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// stallTime is the time without a step or a file operation after which the writer counts as stalled.
+const stallTime = 10 * time.Second
+
+// Work describes a running call of Apply. Such a call ends after the first entry that exceeds Config.BatchTime, so the work of a
+// long call is that of one entry.
+type Work struct {
+	Began time.Time
+	// Steps is the number of steps of SQLite's virtual machine so far.
+	Steps int64
+	// Stalled reports that nothing has happened for a long time, for example because the disk does not answer.
+	Stalled bool
+}
+
+// activity records the signs of life of the writer. Steps alone are not enough: a single one can sort an index or drop a table.
+type activity struct {
+	// ticks counts the progress callbacks, and operations the reads, writes and syncs of files.
+	ticks, operations atomic.Int64
+
+	mu sync.Mutex // guards the fields below
+	// began is the beginning of the running Apply, or zero. before is the value of ticks at that time.
+	began  time.Time
+	before int64
+	// seen is the sum of the counters at the last observation, and changed the first observation of that sum. The writer
+	// does not read the clock itself, because it counts too often.
+	seen    int64
+	changed time.Time
+}
+
+// begin records the beginning of Apply.
+func (a *activity) begin(now time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.began, a.before, a.changed = now, a.ticks.Load(), now
+}
+
+// end records its end.
+func (a *activity) end() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.began = time.Time{}
+}
+
+// Applying reports whether Apply is running, and describes its work. It does not wait for Apply.
+func (e *Engine) Applying() (_ Work, applies bool) {
+	a := &e.activity
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.began.IsZero() {
+		return Work{}, false
+	}
+	now, ticks := time.Now(), a.ticks.Load()
+	if sum := ticks + a.operations.Load(); sum != a.seen {
+		a.seen, a.changed = sum, now
+	}
+	return Work{Began: a.began, Steps: (ticks - a.before) * stepsPerCount, Stalled: now.Sub(a.changed) >= stallTime}, true
+}
+
+// WriterSteps returns the number of steps of SQLite's virtual machine in entries and transactions since the start.
+func (e *Engine) WriterSteps() int64 { return e.activity.ticks.Load() * stepsPerCount }

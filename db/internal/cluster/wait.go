@@ -1,0 +1,115 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/raft"
+)
+
+// An entry takes as long as its statements, which may be minutes. A request that depends on it therefore waits while this
+// node makes progress, and only a deadline of the client's own ends it earlier. Other writes wait for a limited time and are
+// not proposed meanwhile, so that their outcome is known.
+
+// longEntry is the time after which the execution of entries counts as long. Ordinary ones take a fifth of it.
+const longEntry = 250 * time.Millisecond
+
+type waitKey struct{}
+
+// WithWait returns a context for which Bounded uses d instead of the default timeout.
+func WithWait(ctx context.Context, d time.Duration) context.Context {
+	return context.WithValue(ctx, waitKey{}, d)
+}
+
+// WaitOf returns the duration of WithWait, or 0.
+func WaitOf(ctx context.Context) time.Duration {
+	d, _ := ctx.Value(waitKey{}).(time.Duration)
+	return d
+}
+
+// Bounded returns a context with the default timeout if ctx has no deadline. task.Extend can postpone that timeout.
+func (cl *Cluster) Bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+	if _, has := ctx.Deadline(); has {
+		return ctx, func() {}
+	}
+	if d := WaitOf(ctx); d != 0 {
+		return task.WithPatience(ctx, d)
+	}
+	return task.WithPatience(ctx, cl.timeout)
+}
+
+// WhileProgress is Bounded for the wait for an entry that this leader has proposed. The timeout does not end the wait while
+// the node executes entries or sends a large one.
+func (cl *Cluster) WhileProgress(ctx context.Context) (context.Context, context.CancelFunc) {
+	return cl.boundedWhile(ctx, func() bool {
+		work, applies := cl.engine.Applying()
+		return applies && !work.Stalled || slices.ContainsFunc(cl.replica.Status().Configuration.Voters, cl.endpoint.Sending)
+	})
+}
+
+// WhileLongEntry is Bounded for the wait until this node has applied a committed entry. The timeout does not end the wait
+// while the node executes a long entry, but it does if the node merely lags.
+func (cl *Cluster) WhileLongEntry(ctx context.Context) (context.Context, context.CancelFunc) {
+	return cl.boundedWhile(ctx, func() bool {
+		work, long := cl.LongEntry()
+		return long && !work.Stalled
+	})
+}
+
+func (cl *Cluster) boundedWhile(ctx context.Context, while func() bool) (context.Context, context.CancelFunc) {
+	ctx, cancel := cl.Bounded(ctx)
+	end := task.Extend(ctx, while)
+	return ctx, func() {
+		end()
+		cancel()
+	}
+}
+
+// LongEntry reports whether this node has executed its current entry for a long time.
+func (cl *Cluster) LongEntry() (work engine.Work, long bool) {
+	work, applies := cl.engine.Applying()
+	return work, applies && time.Since(work.Began) >= longEntry
+}
+
+// AwaitLongEntry waits until this node executes no long entry. The error after the timeout is busy.
+func (cl *Cluster) AwaitLongEntry(ctx context.Context) *fault.Error {
+	return cl.awaitLongEntry(ctx, cl.Bounded)
+}
+
+// OutlastLongEntry is AwaitLongEntry for a request whose answer was lost. The entry may be its own, so it waits while the
+// entry makes progress.
+func (cl *Cluster) OutlastLongEntry(ctx context.Context) *fault.Error {
+	return cl.awaitLongEntry(ctx, cl.WhileLongEntry)
+}
+
+func (cl *Cluster) awaitLongEntry(ctx context.Context, bound func(context.Context) (context.Context, context.CancelFunc)) *fault.Error {
+	if _, long := cl.LongEntry(); !long {
+		return nil
+	}
+	ctx, cancel := bound(ctx)
+	defer cancel()
+	for task.Sleep(ctx, RetryDelay) { // an entry that fails does not advance the applied index
+		if _, long := cl.LongEntry(); !long {
+			return nil
+		}
+	}
+	return cl.waitEnded(ctx)
+}
+
+// waitEnded returns the error of a request that ctx ended while it waited for this node to apply entries.
+func (cl *Cluster) waitEnded(ctx context.Context) *fault.Error {
+	if work, long := cl.LongEntry(); long && errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+		return fault.Busy(describeWork(cl.self.Node, work))
+	}
+	return fault.Ended(ctx)
+}
+
+func describeWork(node raft.ID, work engine.Work) string {
+	return fmt.Sprintf("node %d has been executing a long write for %v", node, time.Since(work.Began).Round(100*time.Millisecond))
+}

@@ -1,0 +1,92 @@
+package session
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rsqld/rsqld/db/sqltext"
+	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// A change of the schema and a check of the database take as long as the database is large, and cannot be done in parts. If
+// an administrator sends one, only a deadline of the request itself or a cancellation ends it.
+
+// jobKind is the kind of such a request.
+type jobKind uint8
+
+const (
+	noJob jobKind = iota
+	checkJob
+	schemaJob
+)
+
+// checks are the PRAGMAs that examine the whole database.
+var checks = []string{"integrity_check", "quick_check", "foreign_key_check"}
+
+// jobOf returns the kind of a request of the session.
+func (s *Session) jobOf(statements []*sqlpb.Statement) (kind jobKind) {
+	if s.Role() < identity.RoleAdmin {
+		return noJob
+	}
+	for _, text := range statements {
+		for statement, rest := "", text.GetSql(); rest != ""; {
+			if statement, rest = sqltext.Split(rest); changesSchema(statement) {
+				return schemaJob
+			} else if isCheck(statement) {
+				kind = checkJob
+			}
+		}
+	}
+	return kind
+}
+
+// changesSchema reports whether a statement changes the schema, its indexes or its statistics.
+func changesSchema(statement string) bool {
+	return sqltext.First(statement).Is("create", "alter", "drop", "reindex", "analyze") || pragmaName(statement) == "optimize"
+}
+
+// isCheck reports whether a statement is one of the checks, or selects from its table-valued function.
+func isCheck(statement string) bool {
+	if !sqltext.First(statement).Is("select") {
+		return slices.Contains(checks, pragmaName(statement))
+	}
+	const prefix = "pragma_"
+	if !strings.Contains(statement, "_check") && !strings.Contains(statement, "_CHECK") { // saves scanning ordinary reads
+		return false
+	}
+	s := sqltext.NewScanner(statement)
+	for t := s.Next(); t.Kind != sqltext.End; t = s.Next() {
+		name, _ := t.Name()
+		if name, is := strings.CutPrefix(sqltext.FoldName(name), prefix); is && t.Kind != sqltext.String && slices.Contains(checks, name) {
+			return true
+		}
+	}
+	return false
+}
+
+// pragmaName returns the name of a PRAGMA in lower case, or "" for another statement.
+func pragmaName(statement string) string {
+	s := sqltext.NewScanner(sqltext.Skip(statement))
+	if !s.Next().Is("pragma") {
+		return ""
+	}
+	name, _ := s.Next().Name()
+	if s.Next().Text == "." {
+		name, _ = s.Next().Name()
+	}
+	return sqltext.FoldName(name)
+}
+
+// Migrates implements store.Owner.
+func (s *Session) Migrates() bool { return s.migrates.Load() }
+
+// readLimit returns how long a read of the request may take.
+func (e *execution) readLimit() time.Duration {
+	const unlimited = 100 * 365 * 24 * time.Hour
+	if e.job != nil && e.job.Unlimited {
+		return unlimited
+	}
+	return e.server.engine.ReaderTimeout()
+}

@@ -1,0 +1,42 @@
+package store
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+)
+
+var errLong = errors.New("it was open for too long while others waited to write")
+
+// overtimeCheck is the interval at which a transaction that has exceeded its time is checked for waiting writers.
+const overtimeCheck = 100 * time.Millisecond
+
+// timeLimit returns sql.transaction_time.
+func (st *Store) timeLimit() time.Duration {
+	return cmp.Or(st.engine.TransactionTime(), st.transactionTime)
+}
+
+// checkTime ends the transaction if it has held the write lock for longer than sql.transaction_time and another writer
+// waits. A migration has no limit, because it cannot be done in parts. It returns the time until the next check.
+func (t *Tx) checkTime() time.Duration {
+	limit := t.store.timeLimit()
+	held, blocks := t.store.gate.heldBy(t)
+	switch {
+	case held < limit:
+		return limit - held
+	case blocks && !t.owner.Migrates():
+		t.Kill(fmt.Errorf("%w: the limit is %v, which `rsqld set sql.transaction_time=10m` raises", errLong, limit))
+	}
+	return overtimeCheck
+}
+
+// heldBy returns for how long t has held the gate, which is 0 if it does not, and whether others wait for it.
+func (g *gate) heldBy(t *Tx) (held time.Duration, blocks bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.holder != t {
+		return 0, false
+	}
+	return time.Since(g.granted), len(g.queue) > 0
+}

@@ -1,0 +1,112 @@
+package task
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+// recheck is the longest time after which an extended patience checks its reasons again.
+const recheck = time.Second
+
+// patience is a context with a deadline that Extend can postpone.
+type patience struct {
+	context.Context
+	cancel context.CancelCauseFunc
+	length time.Duration
+
+	mu       sync.Mutex // guards the fields below
+	timer    *time.Timer
+	deadline time.Time
+	// reasons are those of the running calls of Extend. overdue reports that one of them has postponed the deadline.
+	reasons []*func() bool
+	overdue bool
+}
+
+type patienceKey struct{}
+
+// WithPatience is context.WithTimeout for a limit that nobody has set for this work in particular, such as a default. It
+// should end waiting, but not work that makes progress: see Extend. parent must have no deadline.
+func WithPatience(parent context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	p := &patience{length: d, deadline: time.Now().Add(d)}
+	p.Context, p.cancel = context.WithCancelCause(parent)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.timer = time.AfterFunc(d, p.expire)
+	return p, p.stop
+}
+
+// Extend postpones the deadline of WithPatience for as long as while returns true, until end is called. If the deadline was
+// postponed, the whole time begins again at the end. Extend has no effect on other deadlines.
+func Extend(ctx context.Context, while func() bool) (end func()) {
+	p, has := ctx.Value(patienceKey{}).(*patience)
+	if !has {
+		return func() {}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	reason := &while
+	p.reasons = append(p.reasons, reason)
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.reasons = slices.DeleteFunc(p.reasons, func(r *func() bool) bool { return r == reason })
+		if p.overdue && len(p.reasons) == 0 {
+			p.overdue = false
+			p.postpone(p.length)
+		}
+	}
+}
+
+func (p *patience) expire() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case time.Now().Before(p.deadline): // it was postponed while this call waited for the lock
+	case slices.ContainsFunc(p.reasons, func(while *func() bool) bool { return (*while)() }):
+		p.overdue = true
+		p.postpone(min(p.length, recheck))
+	default:
+		p.cancel(context.DeadlineExceeded)
+	}
+}
+
+// postpone sets the deadline to d from now. The caller holds p.mu.
+func (p *patience) postpone(d time.Duration) {
+	if p.Context.Err() == nil {
+		p.deadline = time.Now().Add(d)
+		p.timer.Reset(d)
+	}
+}
+
+func (p *patience) stop() {
+	p.cancel(nil)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.timer.Stop()
+}
+
+// Deadline implements context.Context.
+func (p *patience) Deadline() (time.Time, bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.deadline, true
+}
+
+// Err implements context.Context. Derived contexts report the deadline only as their cause.
+func (p *patience) Err() error {
+	err := p.Context.Err()
+	if err != nil && context.Cause(p.Context) == context.DeadlineExceeded {
+		return context.DeadlineExceeded
+	}
+	return err
+}
+
+// Value implements context.Context.
+func (p *patience) Value(key any) any {
+	if key == (patienceKey{}) {
+		return p
+	}
+	return p.Context.Value(key)
+}

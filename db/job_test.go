@@ -1,0 +1,82 @@
+package db_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/transport/identity"
+)
+
+// sql.reader_timeout ends neither an administrator's changes of the schema nor checks, and the setting overrides the
+// configuration. Every read that is not quick exceeds the limit of this node.
+func TestJobsHaveNoTimeLimit(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	n := openWith(t, db.Config{Data: dir, ReaderTimeout: time.Nanosecond})
+	admin, user := open(t, n, dir), openRole(t, n, dir, identity.RoleWrite)
+	mustRun(t, admin, "create table t as with recursive c(i) as (select 1 union all select i+1 from c where i < 5000) select i a from c")
+	const remedy = "rsqld set sql.reader_timeout="
+	jobs := []driver.Request{
+		{SQL: "pragma integrity_check"},
+		{SQL: "PRAGMA main.quick_check"},
+		{SQL: "select * from pragma_integrity_check"},
+		{SQL: "create index i on t(a); drop index i", Atomic: true, Heavy: true},
+		{SQL: "update t set a = a; reindex", Atomic: true, Heavy: true},
+	}
+	others := []driver.Request{{SQL: "select sum(a), 'pragma_quick_check' from t"}, {SQL: "update t set a = a", Heavy: true}}
+	for _, r := range jobs {
+		if _, err := run(t, admin, r); err != nil {
+			t.Errorf("%s: %v", r.SQL, err)
+		}
+		expectError(t, user, r, remedy)
+	}
+	for _, r := range others {
+		expectError(t, admin, r, remedy)
+	}
+	mustControl(t, admin, "set", "sql.reader_timeout=1h")
+	for _, r := range append(jobs, others...) {
+		if _, err := run(t, user, r); err != nil {
+			t.Errorf("%s with the setting: %v", r.SQL, err)
+		}
+	}
+}
+
+// A job without a time limit reports its progress, and can be cancelled. It then changes nothing.
+func TestCancelJob(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	n := openWith(t, db.Config{Data: dir, Settings: map[string]string{"sql.max_steps": "1000000000000"}})
+	admin := open(t, n, dir)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var last driver.Progress
+	_, err := admin.Execute(driver.WithProgress(ctx, func(p driver.Progress) { last = p; cancel() }), driver.Request{Heavy: true,
+		SQL: "create table t as with recursive c(i) as (select 1 union all select i+1 from c) select count(*) from c"})
+	if !errors.Is(err, driver.ErrCancelled) || !strings.HasPrefix(last.Stage, "trying") || last.Done == 0 {
+		t.Errorf("%v after the progress %+v", err, last)
+	}
+	expect(t, admin, driver.Request{SQL: "select count(*) from sqlite_schema"}, "[[0]]")
+}
+
+// PRAGMA optimize gathers statistics, also in a transaction, and succeeds without them where writes are forbidden.
+func TestOptimize(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	n := openNode(t, dir)
+	admin := open(t, n, dir)
+	mustRun(t, admin, "create table t(a unique); insert into t values (1), (2)")
+	mustRun(t, openRole(t, n, dir, identity.RoleRead), "pragma optimize; begin; pragma optimize; commit")
+	if _, err := run(t, admin, driver.Request{SQL: "pragma optimize", ReadOnly: true}); err != nil {
+		t.Error(err)
+	}
+	expectError(t, admin, driver.Request{SQL: "select * from sqlite_stat1"}, "no such table")
+	for _, text := range []string{"begin", "pragma optimize", "commit"} {
+		mustRun(t, admin, text)
+	}
+	expect(t, admin, driver.Request{SQL: "select stat from sqlite_stat1"}, "[[2 1]]")
+}
