@@ -1,12 +1,14 @@
 package repl
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/rsqldtest"
+	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // TestImportOnNode proves with a real node that after an invalid row the table contains the rows that the import
@@ -38,5 +40,41 @@ func TestImportOnNode(t *testing.T) {
 		if err != nil || out.String() != test.rows+"\n" || !strings.Contains(says.String(), test.says) {
 			t.Errorf("%s: %v, rows %q, says %q", test.before, err, out.String(), says.String())
 		}
+	}
+}
+
+// meddling is a Client before whose COMMIT another session writes.
+type meddling struct {
+	Session
+	write func()
+}
+
+func (m meddling) Execute(ctx context.Context, request driver.Request) (Results, error) {
+	if sqltext.ParseControl(request.SQL) == sqltext.Commit {
+		m.write()
+	}
+	return m.Session.Execute(ctx, request)
+}
+
+// TestConflictOnNode proves that a script stops at the conflict of a concurrent transaction, and says what to do.
+func TestConflictOnNode(t *testing.T) {
+	pool := rsqldtest.New(t)
+	conn, err := pool.Conn(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	write := func() {
+		if _, err := pool.Exec("INSERT INTO t VALUES(7)"); err != nil {
+			t.Error(err)
+		}
+	}
+	var out, says strings.Builder
+	err = conn.Raw(func(session any) error {
+		shell := newShell(t, Options{Client: meddling{Session{session.(*driver.Conn)}, write}, Stdout: &out, Stderr: &says, Mode: "list"})
+		return shell.Script(t.Context(), "", strings.NewReader("CREATE TABLE t(n); BEGIN CONCURRENT; SELECT count(*) FROM t; INSERT INTO t VALUES(1); COMMIT; SELECT 2;"))
+	})
+	if err == nil || out.String() != "0\n" || !strings.Contains(says.String(), "run it again from BEGIN") {
+		t.Errorf("%v, rows %q, says %q", err, out.String(), says.String())
 	}
 }
