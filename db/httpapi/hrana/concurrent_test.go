@@ -27,3 +27,21 @@ func TestConcurrent(t *testing.T) {
 	s.pipeline(t, 3, continued(atCommit, "commit")).expect(t, http.StatusOK, conflict)
 	s.expectRows(t, s.cluster.Size(), 2)
 }
+
+// ROLLBACK fails if the leader was lost before it could confirm provisional results. The transaction ends nevertheless.
+func TestUnconfirmedRollback(t *testing.T) {
+	s := start(t, 3)
+	leader, err := s.cluster.Leader(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	follower := leader%3 + 1
+	s.pipeline(t, follower, executeBody("create table t(a)")).expect(t, http.StatusOK, `"type":"ok"`)
+	token := tokenOf(t, s.pipeline(t, follower, beginBody, "X-Rsqld-Level", "session")) // at the default level nothing is provisional
+	if err := s.cluster.Kill(leader); err != nil {
+		t.Fatal(err)
+	}
+	a := s.pipeline(t, follower, continued(token, "rollback", "commit"))
+	a.expect(t, http.StatusOK, `"code":"NO_QUORUM"`)
+	a.expect(t, http.StatusOK, "no transaction is active")
+}
