@@ -1,9 +1,12 @@
 package httpapi
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"time"
+
+	"github.com/rsqld/rsqld/db/driver"
 )
 
 const (
@@ -18,14 +21,33 @@ const (
 type progress struct {
 	http.ResponseWriter
 	control *http.ResponseController
+	// begun reports that the final header was written.
+	begun bool
+}
+
+// progressHeader asks for interim responses in a request, and describes a long job in each of them.
+const progressHeader = "X-Rsqld-Progress"
+
+// report sends an interim response.
+func (p *progress) report(now driver.Progress) {
+	if p.begun {
+		return
+	}
+	p.Header().Set(progressHeader, fmt.Sprintf("%s; done=%d; total=%d; unit=%s", now.Stage, now.Done, now.Total, now.Unit))
+	p.WriteHeader(http.StatusProcessing)
+	p.Header().Del(progressHeader)
 }
 
 // newProgress returns the writer and the request for a handler. The server's own request keeps its Body, by whose type the
 // server decides how to end the connection.
 func newProgress(w http.ResponseWriter, r *http.Request) (*progress, *http.Request) {
-	p := &progress{w, http.NewResponseController(w)}
+	p := &progress{ResponseWriter: w, control: http.NewResponseController(w)}
 	p.pause()                      // the previous response of the connection has left its deadline
-	r = r.WithContext(r.Context()) // a copy
+	ctx := r.Context()
+	if r.Header.Get(progressHeader) != "" && r.ProtoAtLeast(1, 1) { // some clients take an interim response for the final one
+		ctx = driver.WithProgress(ctx, p.report)
+	}
+	r = r.WithContext(ctx) // a copy
 	r.Body = &progressBody{r.Body, p.control}
 	return p, r
 }
@@ -43,12 +65,14 @@ func (p *progress) extend() { _ = p.control.SetWriteDeadline(time.Now().Add(Stal
 func (p *progress) pause() { _ = p.control.SetWriteDeadline(time.Time{}) } // see extend
 
 func (p *progress) WriteHeader(status int) {
+	p.begun = p.begun || status >= http.StatusOK
 	p.extend()
 	defer p.pause()
 	p.ResponseWriter.WriteHeader(status)
 }
 
 func (p *progress) Write(b []byte) (written int, err error) {
+	p.begun = true
 	defer p.pause()
 	for {
 		part := b[:min(len(b), partBytes)]
@@ -63,6 +87,7 @@ func (p *progress) Write(b []byte) (written int, err error) {
 
 // Flush implements [http.Flusher].
 func (p *progress) Flush() {
+	p.begun = true
 	p.extend()
 	defer p.pause()
 	_ = p.control.Flush() // the next Write returns the error

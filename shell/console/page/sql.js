@@ -1,7 +1,7 @@
 // The SQL editor.
 
 import { Refused, request } from "./api.js";
-import { byId, html, set } from "./dom.js";
+import { byId, duration, html, set, write } from "./dom.js";
 import { view } from "./path.js";
 import { failure, plan, table } from "./results.js";
 import { split } from "./split.js";
@@ -46,6 +46,7 @@ export async function run(sql = chosen(), explain = false) {
   busy(true);
   remember(sql);
   results.replaceChildren();
+  const stopClock = showClock();
   let wrote, failed, doubtful;
   try {
     for (const { sql } of statements) {
@@ -65,12 +66,27 @@ export async function run(sql = chosen(), explain = false) {
     const reason = refused ? error.message : stopped ? "The statement was stopped." : `The node does not answer: ${error.message}.`;
     results.append(failure({ message: doubtful && !refused ? `${reason} The outcome is unknown: check whether it was executed before you repeat it.` : reason }));
   }
+  stopClock();
   byId("open").hidden = !session.baton;
   if (wrote && /\b(create|drop|alter)\b/i.test(sql)) tables();
   if (wrote && !session.baton) await showPath(wrote);
   running = null;
   busy(false);
   return !failed;
+}
+
+/** showClock shows below the results for how long the statements have been running, until the returned function is called. */
+function showClock() {
+  const began = performance.now();
+  const line = html("p", { class: "quiet" });
+  const timer = setInterval(() => {
+    write(line, `Running for ${duration((performance.now() - began) * 1000)}.`);
+    results.append(line);
+  }, 1000);
+  return () => {
+    clearInterval(timer);
+    line.remove();
+  };
 }
 
 function one(result, sql, explain) {
