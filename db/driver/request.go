@@ -29,6 +29,9 @@ type Request struct {
 	Level Level
 	// MaxStaleness replaces [Config.MaxStaleness] if it is not zero.
 	MaxStaleness time.Duration
+	// Acknowledged weakens LevelLinearizable while the nodes execute a long write: a read does not wait for it, and returns all
+	// writes that were acknowledged before. It may then miss that write although an earlier read has returned it.
+	Acknowledged bool
 	// Atomic executes all statements as one write, or none of them.
 	Atomic bool
 	// ReadOnly makes the node refuse statements that write.
@@ -82,7 +85,7 @@ func (c *Conn) execute(ctx context.Context, r Request) (*Results, error) {
 		return nil, protocolError("a request with a key must be atomic or a single statement")
 	}
 	wanted, maxStaleness := cmp.Or(level, c.connector.config.Level), cmp.Or(r.MaxStaleness, c.connector.config.MaxStaleness)
-	atomic, readOnly, heavy, key := r.Atomic, r.ReadOnly, r.Heavy, r.Key // without the rest of r, which then needs no heap
+	atomic, readOnly, heavy, key, acknowledged := r.Atomic, r.ReadOnly, r.Heavy, r.Key, r.Acknowledged // without the rest of r, which then needs no heap
 	call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame {
 		if !call.begun { // a repeated request must be identical
 			call.values, call.begun = c.values, true
@@ -91,7 +94,7 @@ func (c *Conn) execute(ctx context.Context, r Request) (*Results, error) {
 		f.execute = sqlpb.Execute{
 			Id: id, Statements: statements, Atomic: atomic, Level: levels[level], Seq: call.seq, TimeoutMs: c.timeoutMs(ctx),
 			MaxStalenessMs: milliseconds(maxStaleness), ReadOnly: readOnly, Heavy: heavy, InTransaction: inTransaction,
-			Repeated: call.unknown != nil, SessionValues: call.values, Key: key,
+			Repeated: call.unknown != nil, SessionValues: call.values, Key: key, Acknowledged: acknowledged,
 		}
 		if wanted == LevelSession {
 			f.execute.MinIndex = c.Index()

@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/rsqld/rsqld/raft"
 )
 
 // stallTime is the time without a step or a file operation after which the writer counts as stalled.
@@ -65,3 +67,6 @@ func (e *Engine) Applying() (_ Work, applies bool) {
 
 // WriterSteps returns the number of steps of SQLite's virtual machine in entries and transactions since the start.
 func (e *Engine) WriterSteps() int64 { return e.activity.ticks.Load() * stepsPerCount }
+
+// AppliedTerm returns the term of the last applied entry.
+func (e *Engine) AppliedTerm() raft.Term { return e.committed.Load().base.Applied.Term }

@@ -115,6 +115,10 @@ func TestLongEntry(t *testing.T) {
 				if rows, err := reader.Query("select count(*) from large"); err != nil || fmt.Sprint(rows) != "[[0]]" {
 					c.Errorf("a read during the entry: %v, %v", rows, err)
 				}
+				weak := driver.Request{SQL: "select count(*) from large", Level: driver.LevelLinearizable, Acknowledged: true}
+				if results, err := reader.execute(c.Context(), weak); err != nil || fmt.Sprint(results[0].rows) != "[[0]]" {
+					c.Errorf("a read of the acknowledged writes: %v, %v", results, err)
+				}
 				c.must(<-done)
 				if took := time.Since(begun); took < 20*time.Second || len(*stages) < 15 {
 					c.Errorf("%d reports in %v", len(*stages), took)
@@ -137,6 +141,10 @@ func TestLongEntryOnSlowFollower(t *testing.T) {
 		written, _ := client.background(driver.Request{SQL: longWrite, Heavy: true})
 		time.Sleep(time.Second)
 		read, _ := strict.background(driver.Request{SQL: "select count(*) from large"})
+		weak := driver.Request{SQL: "select count(*) from large", Level: driver.LevelLinearizable, Acknowledged: true}
+		if results, err := strict.Sibling().execute(c.Context(), weak); err != nil || fmt.Sprint(results[0].rows) != "[[200]]" || len(read) > 0 {
+			c.Errorf("a read of the acknowledged writes: %v, %v", results, err)
+		}
 		var stages []string
 		ctx := driver.WithProgress(c.Context(), func(p driver.Progress) { stages = append(stages, p.Stage) })
 		results, err := collect(admin.conn.Control(ctx, "verify"))

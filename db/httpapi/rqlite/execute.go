@@ -132,7 +132,7 @@ func (x *execution) fitsTogether() bool {
 }
 
 func (x *execution) options() driver.Request {
-	return driver.Request{Level: x.level, MaxStaleness: x.freshness, ReadOnly: x.kind == kindQuery,
+	return driver.Request{Level: x.level, Acknowledged: x.weak, MaxStaleness: x.freshness, ReadOnly: x.kind == kindQuery,
 		Atomic: x.transaction || x.kind != kindQuery}
 }
 

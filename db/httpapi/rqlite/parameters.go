@@ -28,7 +28,9 @@ type parameters struct {
 	transaction, queue, associative, blobArray bool
 	timings, pretty, raftIndex, redirect       bool
 
-	level     driver.Level // empty for levelAuto
+	level driver.Level // empty for levelAuto
+	// weak reports that reads need only the writes that were acknowledged.
+	weak      bool
 	freshness time.Duration
 	// timeout limits the whole request, and statementTimeout each statement. Zero means no limit.
 	timeout, statementTimeout time.Duration
@@ -71,7 +73,7 @@ func parseParameters(query string) (p parameters, err error) {
 	if !known {
 		return p, fmt.Errorf("level %.40q is unknown: use none, weak, linearizable, strong or auto", name)
 	}
-	p.level = level
+	p.level, p.weak = level, !strings.EqualFold(name, "linearizable")
 	return p, nil
 }
 

@@ -17,8 +17,8 @@ import (
 // node makes progress, and only a deadline of the client's own ends it earlier. Other writes wait for a limited time and are
 // not proposed meanwhile, so that their outcome is known.
 
-// longEntry is the time after which the execution of entries counts as long. Ordinary ones take a fifth of it.
-const longEntry = 250 * time.Millisecond
+// LongEntryTime is the time after which the execution of entries counts as long. Ordinary ones take a fifth of it.
+const LongEntryTime = 250 * time.Millisecond
 
 type waitKey struct{}
 
@@ -74,7 +74,7 @@ func (cl *Cluster) boundedWhile(ctx context.Context, while func() bool) (context
 // LongEntry reports whether this node has executed its current entry for a long time.
 func (cl *Cluster) LongEntry() (work engine.Work, long bool) {
 	work, applies := cl.engine.Applying()
-	return work, applies && time.Since(work.Began) >= longEntry
+	return work, applies && time.Since(work.Began) >= LongEntryTime
 }
 
 // AwaitLongEntry waits until this node executes no long entry. The error after the timeout is busy.
@@ -100,6 +100,19 @@ func (cl *Cluster) awaitLongEntry(ctx context.Context, bound func(context.Contex
 		}
 	}
 	return cl.waitEnded(ctx)
+}
+
+// HasAcknowledged reports whether this node is the leader and has applied all writes that were acknowledged before the call,
+// although it may lack committed ones. It acknowledges its own entries after it has applied them.
+func (cl *Cluster) HasAcknowledged(ctx context.Context) bool {
+	leader, term, changed := cl.replica.Leader()
+	if leader != cl.self.Node || cl.engine.AppliedTerm() != term {
+		return false
+	}
+	ctx, cancel := cl.Bounded(ctx)
+	defer cancel()
+	_, err := cl.replica.ReadIndex(ctx)
+	return err == nil && !task.IsClosed(changed)
 }
 
 // waitEnded returns the error of a request that ctx ended while it waited for this node to apply entries.

@@ -75,7 +75,7 @@ func (n *NodeEnd) Recv(m proto.Message) error {
 	}
 	select {
 	case received := <-n.requests:
-		frame.Frame = received.Frame
+		frame.Frame, frame.Progress, frame.WaitMs = received.Frame, received.Progress, received.WaitMs
 		if n.reserve != nil {
 			return n.reserve(n.ctx, proto.Size(received))
 		}

@@ -78,6 +78,8 @@ type execution struct {
 	hash uint64
 	// isFresh reports that this node has the data that the level requires.
 	isFresh bool
+	// passesLongEntry reports that the leader executes the request's reads without waiting for a long entry.
+	passesLongEntry bool
 	// done is the number of statements that have succeeded, and wrote is the number of writes among them. If done is
 	// not 0, the request is not executed again on another node.
 	done, wrote int
@@ -131,7 +133,9 @@ func (e *execution) run(ctx context.Context) *fault.Error {
 		return e.runLocally(ctx, 0, false)
 	}
 	if failed == nil && !write && e.level != sqlpb.Level_LEVEL_STRONG {
-		return e.readLocally(ctx)
+		if e.passesLongEntry = e.meetsLongEntry(ctx); !e.passesLongEntry {
+			return e.readLocally(ctx)
+		}
 	}
 	err := e.routeToLeader(ctx, write, failed)
 	if err != nil && err.NotExecuted() && failed != nil && e.level == sqlpb.Level_LEVEL_LOCAL {

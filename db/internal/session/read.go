@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/raft"
@@ -25,7 +26,7 @@ type Progress interface {
 
 // readLocally executes a request that only reads on this node, which may be a follower.
 func (e *execution) readLocally(ctx context.Context) *fault.Error {
-	if e.level == sqlpb.Level_LEVEL_LINEARIZABLE {
+	if e.level == sqlpb.Level_LEVEL_LINEARIZABLE && !e.isFresh {
 		// The read index requires a leader. AtLeader waits for an election.
 		err := e.server.cluster.AtLeader(ctx, func(raft.ID, raft.Term) *fault.Error { return e.waitFresh(ctx) })
 		if err != nil {
@@ -40,9 +41,32 @@ func (e *execution) waitFresh(ctx context.Context) *fault.Error {
 	if e.isFresh {
 		return nil
 	}
+	if e.passesLongEntry && e.server.cluster.HasAcknowledged(ctx) {
+		e.isFresh = true
+		return nil
+	}
 	failed := e.server.progress.Await(ctx, e.level, e.request.MinIndex, e.request.MaxStalenessMs)
 	e.isFresh = failed == nil
 	return failed
+}
+
+// meetsLongEntry reports whether a read that needs only acknowledged writes would wait for a long entry. The leader can answer
+// it at once. An entry that has just begun is not known to be long, so the read first waits briefly in the usual way.
+func (e *execution) meetsLongEntry(ctx context.Context) bool {
+	if !e.request.Acknowledged || e.level != sqlpb.Level_LEVEL_LINEARIZABLE {
+		return false
+	}
+	cl := e.server.cluster
+	if _, long := cl.LongEntry(); long {
+		return true
+	}
+	brief, cancel := context.WithTimeout(ctx, cl.AnswerTimeout(2*cluster.LongEntryTime))
+	defer cancel()
+	if e.waitFresh(brief) == nil {
+		return false
+	}
+	_, long := cl.LongEntry()
+	return long
 }
 
 // read executes a read statement on this node.

@@ -1049,6 +1049,7 @@ type Execute struct {
 	Heavy         bool           `protobuf:"varint,13,opt,name=heavy,proto3" json:"heavy,omitempty"` // the request writes for a long time: the leader tries it before all nodes execute it
 	// key identifies a write in place of the session and seq, which must not be zero. All sessions of a user share the keys.
 	Key           string `protobuf:"bytes,14,opt,name=key,proto3" json:"key,omitempty"`
+	Acknowledged  bool   `protobuf:"varint,15,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"` // for level linearizable: the read need not wait for a long entry that has not been acknowledged
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1179,6 +1180,13 @@ func (x *Execute) GetKey() string {
 		return x.Key
 	}
 	return ""
+}
+
+func (x *Execute) GetAcknowledged() bool {
+	if x != nil {
+		return x.Acknowledged
+	}
+	return false
 }
 
 // Begin begins a transaction of the session. The requests until Commit are executed as a whole or not at all, and read
@@ -2237,7 +2245,7 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x05index\x18\b \x01(\x04R\x05index\x12\x18\n" +
 	"\aproduct\x18\t \x01(\tR\aproduct\x12\x14\n" +
 	"\x05epoch\x18\n" +
-	" \x01(\tR\x05epoch\"\xd9\x03\n" +
+	" \x01(\tR\x05epoch\"\xfd\x03\n" +
 	"\aExecute\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x127\n" +
 	"\n" +
@@ -2256,7 +2264,8 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\brepeated\x18\v \x01(\bR\brepeated\x12B\n" +
 	"\x0esession_values\x18\f \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\x12\x14\n" +
 	"\x05heavy\x18\r \x01(\bR\x05heavy\x12\x10\n" +
-	"\x03key\x18\x0e \x01(\tR\x03key\"\x8c\x03\n" +
+	"\x03key\x18\x0e \x01(\tR\x03key\x12\"\n" +
+	"\facknowledged\x18\x0f \x01(\bR\facknowledged\"\x8c\x03\n" +
 	"\x05Begin\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tread_only\x18\x02 \x01(\bR\breadOnly\x12)\n" +
