@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/sqltext"
-	"github.com/rsqld/rsqld/shell/internal/userfile"
+	"github.com/rsqld/rsqld/db/userfile"
 )
 
 // statementWords are the words with which SQL statements begin.

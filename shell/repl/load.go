@@ -9,7 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/sqltext"
-	"github.com/rsqld/rsqld/shell/internal/userfile"
+	"github.com/rsqld/rsqld/db/userfile"
 )
 
 // A script that begins like a dump of sqlite3, with foreign keys off and a transaction, cannot be sent statement by

@@ -10,7 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/engine"
 	dbrestore "github.com/rsqld/rsqld/db/restore"
-	"github.com/rsqld/rsqld/shell/internal/userfile"
+	"github.com/rsqld/rsqld/db/userfile"
 )
 
 func restoreCommands() []Command {

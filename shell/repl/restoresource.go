@@ -10,7 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/sqltext"
-	"github.com/rsqld/rsqld/shell/internal/userfile"
+	"github.com/rsqld/rsqld/db/userfile"
 )
 
 // database returns the path of a SQLite file with the content of the source, which may be compressed, a pipe or a dump. It
@@ -21,7 +21,7 @@ func (r *restore) database(ctx context.Context) (path string, err error) {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
-	content := userfile.NewReader(readerUntil{ctx, file}.orFile())
+	content := userfile.NewReader(userfile.Until(ctx, file))
 	kind, err := content.Kind()
 	switch path = filepath.Join(r.dir, "source.sqlite"); {
 	case err != nil:
@@ -38,38 +38,6 @@ func (r *restore) database(ctx context.Context) (path string, err error) {
 		return "", fmt.Errorf("reading %s: %w", r.name(), err)
 	}
 	return path, nil
-}
-
-// readerUntil is a reader that ends with a context, also while it waits for a pipe.
-type readerUntil struct {
-	ctx    context.Context
-	source io.Reader
-}
-
-// orFile returns the source itself if it is a regular file, which never makes its reader wait.
-func (r readerUntil) orFile() io.Reader {
-	if file, ok := r.source.(*os.File); ok {
-		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
-			return file
-		}
-	}
-	return r
-}
-
-func (r readerUntil) Read(p []byte) (int, error) {
-	var n int
-	own, done := make([]byte, len(p)), make(chan error, 1) // an abandoned read must not write to p
-	go func() {
-		var err error
-		n, err = r.source.Read(own)
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return copy(p, own[:n]), err
-	case <-r.ctx.Done():
-		return 0, context.Cause(r.ctx)
-	}
 }
 
 // unpack writes content to a new file.

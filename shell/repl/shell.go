@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/shell/internal/userfile"
+	"github.com/rsqld/rsqld/db/userfile"
 )
 
 // Options are the options of a Shell. Client, Stdout and Stderr are required.

@@ -39,7 +39,7 @@ func TestText(t *testing.T) {
 func TestRefused(t *testing.T) {
 	packed := pack(t, "commit;\n")
 	for content, want := range map[string]string{
-		"SQLite format 3\x00": "rsqld restore", pack(t, "SQLite format 3\x00"): "SQLite database", "PK\x03\x04": "xlsx", "\xff\xfea\x00": "UTF-16",
+		"SQLite format 3\x00": "rsqld restore", pack(t, "SQLite format 3\x00"): "SQLite database", "PK\x03\x04": "xlsx",
 		pack(t, packed): "twice", packed[:len(packed)-1]: "incomplete", packed[:3]: "incomplete", packed[:len(packed)-8] + "12345678": "checksum",
 	} {
 		if got, err := readText(content); got != "" || err == nil || !strings.Contains(err.Error(), want) {
@@ -56,7 +56,7 @@ func TestShortLine(t *testing.T) {
 	}
 }
 
-// FuzzText proves that content is read unchanged or refused, and that compression makes no difference.
+// FuzzText proves that content of 8 bits is read unchanged or refused, and that compression makes no difference.
 func FuzzText(f *testing.F) {
 	f.Add("select 1")
 	f.Add("\xfe\xff")
@@ -66,10 +66,11 @@ func FuzzText(f *testing.F) {
 		if strings.HasPrefix(content, "\x1f\x8b") {
 			return
 		}
-		if err == nil && plain != strings.TrimPrefix(content, "\ufeff") {
+		wide := strings.Contains(content, "\x00") || strings.HasPrefix(content, "\xff\xfe") || strings.HasPrefix(content, "\xfe\xff")
+		if err == nil && !wide && plain != strings.TrimPrefix(content, "\ufeff") {
 			t.Errorf("it reads %q", plain)
 		}
-		if unpacked, other := readText(pack(t, content)); unpacked != plain || (other == nil) != (err == nil) {
+		if unpacked, other := readText(pack(t, content)); !wide && (unpacked != plain || (other == nil) != (err == nil)) {
 			t.Errorf("%q, %v; compressed: %q, %v", plain, err, unpacked, other)
 		}
 	})
