@@ -8,9 +8,14 @@ import (
 
 // Check returns the anomalies of a history in any order. A strictly serializable history has none.
 func Check(history []*Transaction) []Anomaly {
-	c := &checker{history: history, effects: make([]effect, len(history)), lists: make(map[string]*list), counts: make([]bool, len(history))}
-	for i := range history {
-		c.effects[i] = c.run(i)
+	c := &checker{history: slices.Clip(history), lists: make(map[string]*list)}
+	for i, t := range history {
+		c.effects, c.counts = append(c.effects, c.run(i)), append(c.counts, t.Outcome == Committed)
+	}
+	for i, t := range history {
+		if t.Outcome != Committed {
+			c.addFinalReads(i)
+		}
 	}
 	c.observe()
 	c.intermediate()
@@ -25,8 +30,8 @@ type checker struct {
 	effects []effect
 	lists   map[string]*list
 	ordered []*list // the lists in the order of their first use
-	// counts reports which transactions took effect: the committed ones, and those with an unknown outcome from which a
-	// transaction that counts has read a value.
+	// counts reports which transactions took effect: the committed ones, the final reads of the others, and those with an
+	// unknown outcome from which a transaction that counts has read a value.
 	counts    []bool
 	anomalies []Anomaly
 }
@@ -61,6 +66,8 @@ type read struct{ transaction, length int }
 type effect struct {
 	// found contains the lists that it has read, without its own appends.
 	found []version
+	// final is the number of elements of found that were not provisional.
+	final int
 	// appended contains the lists to which it has appended, with the values that were not rolled back to a savepoint.
 	appended []version
 }
@@ -107,13 +114,17 @@ func (c *checker) run(i int) (e effect) {
 		force []Operation // appends in force, in order
 		marks []int       // length of force at each savepoint
 	)
-	for _, o := range c.history[i].Operations {
+	provisional := c.history[i].provisional()
+	for at, o := range c.history[i].Operations {
 		switch o.Kind {
 		case Append:
 			force = append(force, o)
 		case Read:
 			if reason := e.read(c.list(o.Key), o.List, force); reason != "" {
 				c.report("internal", []string{o.Key}, []int{i}, fmt.Sprintf("T1 reads %v, but %s", o, reason))
+			}
+			if at < provisional {
+				e.final = len(e.found)
 			}
 		case Savepoint:
 			marks = append(marks, len(force))
@@ -144,6 +155,20 @@ func (c *checker) run(i int) (e effect) {
 		v.list.writers[value] = w
 	}
 	return e
+}
+
+// addFinalReads adds the reads of transaction i that were not provisional to the history, as a transaction that counts.
+// The time of their last answer is unknown.
+func (c *checker) addFinalReads(i int) {
+	t, found := c.history[i], c.effects[i].found[:c.effects[i].final]
+	if len(found) == 0 {
+		return
+	}
+	reads := &Transaction{Client: fmt.Sprintf("final reads of #%d %s", i, t.Client), Outcome: Unknown, Begin: t.Begin, Session: t.Session, Stale: t.Stale}
+	for _, v := range found {
+		reads.Operations = append(reads.Operations, Operation{Kind: Read, Key: v.list.name, List: v.values})
+	}
+	c.history, c.effects, c.counts = append(c.history, reads), append(c.effects, effect{found: found}), append(c.counts, true)
 }
 
 // wrote records the writer of a value.

@@ -16,6 +16,7 @@ import (
 //	D 1-4 session=2 x=    stale, of session 2: reads x, which is empty
 //	E 1-4 follows=A x+3   comes after A
 //	F 1-4 save x+1 undo release
+//	G 1-! x+1 y=2 confirm  its reads so far are final
 func parse(t *testing.T, text string) (history []*Transaction) {
 	t.Helper()
 	number := func(text string) int64 {
@@ -45,6 +46,8 @@ func parse(t *testing.T, text string) (history []*Transaction) {
 			switch {
 			case key == "session":
 				tx.Session, tx.Stale = int(number(value)), true
+			case key == "confirm":
+				tx.Confirm()
 			case key == "follows":
 				tx.Follows = named[value]
 			case reads:
@@ -103,6 +106,32 @@ func TestCheck(t *testing.T) {
 		{"G1a", `
 			A 1-! x+1
 			B 3-4 x=1`, "aborted read"},
+		{"provisional read of a lost value", `
+			A 1-! x+1
+			B 1-! y+2 x=1`, ""},
+		{"provisional read after a confirmation", `
+			A 1-! x+1
+			B 1-! y+2 y=2 confirm x=1`, ""},
+		{"lost value before the first append", `
+			A 1-! x+1
+			B 1-! x=1 y+2`, "aborted read"},
+		{"lost value before the first append, with an unknown outcome", `
+			A 1-! x+1
+			B 1-? x=1 y+2`, "aborted read"},
+		{"lost value in a confirmed read", `
+			A 1-! x+1
+			B 1-! x+2 x=1,2 confirm`, "aborted read"},
+		{"own value in a confirmed read", `
+			A 1-2 x+1
+			B 3-! x+2 x=1,2 confirm
+			C 5-6 x+3 x=1,3`, ""},
+		{"a final read proves a commit", `
+			A 1-? x+1
+			B 2-! x=1
+			C 5-6 x+2 x=2`, "incompatible orders"},
+		{"a final read is not current", `
+			A 1-2 x+1
+			B 3-! x=`, "lost append"},
 		{"G1a by savepoint", `
 			A 1-2 save x+1 undo
 			B 3-4 x=1`, "aborted read"},

@@ -17,6 +17,10 @@
 //
 // A transaction with an unknown outcome counts as committed if a transaction that counts has read one of its values.
 //
+// From the first append on, reads are provisional: they may show values that are never committed, and the transaction then
+// must not commit. Reads before the first append are final, and so are those before [Transaction.Confirm]. The final reads of a
+// transaction that does not commit are checked as a transaction of their own.
+//
 // # Anomalies
 //
 //	invalid history       a value is appended to one list twice: the history cannot be judged
@@ -35,6 +39,6 @@
 //
 // # What it does not do
 //
-// Reads of aborted transactions are compared only with the transaction itself. An append that no read of the list shows
-// is ordered only relative to appends that reads show.
+// Provisional reads of aborted transactions are compared only with the transaction itself. An append that no read of the
+// list shows is ordered only relative to appends that reads show.
 package history

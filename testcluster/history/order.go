@@ -8,9 +8,8 @@ import (
 // observe determines the order of every list, and which transactions with an unknown outcome took effect.
 func (c *checker) observe() {
 	var next []int
-	for i, t := range c.history {
-		if t.Outcome == Committed {
-			c.counts[i] = true
+	for i, counts := range c.counts {
+		if counts {
 			next = append(next, i)
 		}
 	}

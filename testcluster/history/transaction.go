@@ -60,6 +60,9 @@ type Transaction struct {
 	Client     string
 	Operations []Operation
 	Outcome    Outcome
+	// Confirmed is the number of operations, from the first, whose reads show only committed values even if the
+	// transaction does not commit. Reads before the first append always do. See [Transaction.Confirm].
+	Confirmed int
 	// Begin and End are the times at which the client sent the first request and received the last answer. All clients
 	// use the same clock. End is valid only if the transaction is committed.
 	Begin, End int64
@@ -71,6 +74,19 @@ type Transaction struct {
 	// Follows is an earlier statement of the same request, or nil. It comes first in the order although its answer may
 	// have arrived later.
 	Follows *Transaction
+}
+
+// Confirm records an answer on which a client may act without a commit: the error of a statement, or a successful
+// rollback. All reads so far must show only committed values.
+func (t *Transaction) Confirm() { t.Confirmed = len(t.Operations) }
+
+// provisional returns the position of the first operation whose result is valid only if the transaction commits.
+func (t *Transaction) provisional() int {
+	first := slices.IndexFunc(t.Operations, func(o Operation) bool { return o.Kind == Append })
+	if first < 0 {
+		return len(t.Operations)
+	}
+	return max(first, t.Confirmed)
 }
 
 // maxShown is the number of operations up to which a transaction is shown completely.

@@ -433,8 +433,9 @@ func (c *checker) mayDecide(id raft.EntryID) (all []raft.Configuration) {
 	return all
 }
 
-// applied checks that all state machines apply the same entries and have the same content.
-func (c *checker) applied(n *node, e *raft.Entry) {
+// applied checks that all state machines apply the same entries and have the same content. executed reports
+// whether the entry is a command that was not refused.
+func (c *checker) applied(n *node, e *raft.Entry, executed bool) {
 	w := c.world
 	w.counts.Checks++
 	w.trace.mix(uint64(w.now), uint64(n.id), uint64(e.ID.Index), n.machine.chain)
@@ -444,7 +445,7 @@ func (c *checker) applied(n *node, e *raft.Entry) {
 		w.fail("state-machine-safety", "node %d applies %v, which was not committed at this index", n.id, e.ID)
 	case c.chosen[at].chain == 0:
 		c.chosen[at].chain = n.machine.chain
-		if e.Kind == raft.EntryCommand {
+		if executed {
 			c.values = append(c.values, decode(e.Data).value)
 		}
 	case c.chosen[at].chain != n.machine.chain:

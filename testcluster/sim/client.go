@@ -61,9 +61,12 @@ func (c *client) act() {
 	}
 	attempt := c.attempt
 	c.world.after(clientTimeout+4*c.world.network.distances.far, func() { c.next(attempt) })
-	if c.chance.IntN(3) == 0 {
+	switch {
+	case c.chance.IntN(3) == 0:
 		c.get(n, key, attempt)
-	} else {
+	case c.world.swarm.transactions && c.chance.IntN(2) == 0:
+		c.transact(n, key, attempt)
+	default:
 		c.put(n, key, attempt)
 	}
 }
@@ -110,16 +113,29 @@ func (c *client) put(n *node, key uint8, attempt int) {
 	if w.swarm.size > 0 {
 		padding = c.chance.IntN(w.swarm.size)
 	}
-	n.propose(&replica.Proposal{Data: write.encode(padding), Done: func(a replica.Applied, err error) {
+	c.write(n, &replica.Proposal{Data: write.encode(padding)}, call, attempt, func(outcome) {})
+}
+
+// write proposes a command and records its result. It calls applied if the command reaches the state machine.
+func (c *client) write(n *node, p *replica.Proposal, call Call, attempt int, applied func(outcome)) {
+	w := c.world
+	p.Done = func(a replica.Applied, err error) {
+		n.speculation.remove(p)
+		done, reached := a.Result.(outcome)
 		switch {
-		case err == nil:
+		case done.executed:
 			c.written++
-			w.history.Done(call, a.Result.(Content))
-		case neverExecuted(err):
+			w.history.Done(call, done.content)
+		case reached || neverExecuted(err):
 			w.history.Refused(call)
 		}
+		if reached {
+			applied(done)
+		}
 		c.next(attempt)
-	}})
+	}
+	n.speculation.add(p, n.term)
+	n.propose(p)
 }
 
 // neverExecuted reports whether an error guarantees that a proposal has no effect, now and later.

@@ -15,6 +15,10 @@
 // that executes nothing of it. Crashes within a call happen at crash points of the disk, which counts every write,
 // sync, rename and removal. The state machine is a hash-chained map that loses its newest part in a power failure.
 //
+// In a quarter of the worlds, clients also run pipelined and concurrent transactions. These are a model of the protocol
+// of package db on the real handler: a transaction reads the leader's pending commands, and its entry names the chain
+// that it expects. Package whole tests the implementation.
+//
 // The seed determines the size of the cluster (1 to 7 voters), the rates of lost, duplicated, delayed and blocked
 // messages, the rates of the clocks, small limits, and how often the nemesis causes each fault:
 //
@@ -48,6 +52,7 @@
 //	bounded-memory          the queues of a node stay within their limits
 //	exactly-once            an acknowledged write was applied once, a refused one never, any other at most once
 //	linearizable            the results are linearizable (porcupine)
+//	serializable            a committed transaction has read the state before its entry
 //	liveness                see below
 //
 // The simulator derives the durable state from completed writes. Sometimes, and at the end of a run, it also reads the

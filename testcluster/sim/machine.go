@@ -15,23 +15,61 @@ type command struct {
 	append bool
 	key    uint8
 	value  uint64
+	// transaction reports that the command has read the key read, and is refused unless the machine's chain is chain.
+	transaction bool
+	read        uint8
+	chain       uint64
 }
 
-const commandSize = 10
+// The sizes of a command, and of the additional fields of a transaction.
+const (
+	commandSize     = 10
+	transactionSize = 9
+)
+
+// The bits of the first byte of a command.
+const (
+	appendBit = 1 << iota
+	transactionBit
+)
 
 // encode returns the command with padding, which varies the size of entries.
 func (c command) encode(padding int) []byte {
-	b := make([]byte, commandSize+padding)
+	b := binary.LittleEndian.AppendUint64(append(make([]byte, 0, commandSize+transactionSize+padding), 0, c.key), c.value)
 	if c.append {
-		b[0] = 1
+		b[0] |= appendBit
 	}
-	b[1] = c.key
-	binary.LittleEndian.PutUint64(b[2:], c.value)
-	return b
+	if c.transaction {
+		b[0] |= transactionBit
+		b = binary.LittleEndian.AppendUint64(append(b, c.read), c.chain)
+	}
+	return b[:len(b)+padding]
 }
 
 func decode(b []byte) command {
-	return command{append: b[0] == 1, key: b[1], value: binary.LittleEndian.Uint64(b[2:])}
+	c := command{append: b[0]&appendBit != 0, transaction: b[0]&transactionBit != 0, key: b[1], value: binary.LittleEndian.Uint64(b[2:])}
+	if c.transaction {
+		c.read, c.chain = b[commandSize], binary.LittleEndian.Uint64(b[commandSize+1:])
+	}
+	return c
+}
+
+// follows reports whether the command is executed after the entries with this chain.
+func (c command) follows(chain uint64) bool { return !c.transaction || c.chain == chain }
+
+// on returns the content of the command's key after it.
+func (c command) on(old Content) Content {
+	if !c.append {
+		old = 0
+	}
+	return old.Append(c.value)
+}
+
+// outcome is the result of a command.
+type outcome struct {
+	executed bool
+	// content is the new content of the command's key, and read that of the key that a transaction has read, before it.
+	content, read Content
 }
 
 // machine is a map with a hash chain over the applied entries. In a power failure it loses its newest unsynced entries,
@@ -91,16 +129,16 @@ func (m *machine) apply(e *raft.Entry) raft.Result {
 		m.base.ConfigurationIndex = e.ID.Index
 	case raft.EntryCommand:
 		c := decode(e.Data)
-		old := m.content[c.key]
-		before.changed, before.key, before.content = true, c.key, old
-		if !c.append {
-			old = 0
+		done := outcome{executed: c.follows(before.chain), read: m.content[c.read]}
+		if done.executed {
+			before.changed, before.key, before.content = true, c.key, m.content[c.key]
+			done.content = c.on(before.content)
+			m.content[c.key] = done.content
 		}
-		m.content[c.key] = old.Append(c.value)
-		result = m.content[c.key]
+		result = done
 	}
 	m.undo = append(m.undo, before)
-	m.node.world.checker.applied(m.node, e)
+	m.node.world.checker.applied(m.node, e, before.changed)
 	return result
 }
 

@@ -81,6 +81,8 @@ type node struct {
 	mail      []raft.Message
 	proposals []*replica.Proposal
 	reads     []*replica.ReadRound
+	// speculation contains the commands of clients that have no result yet.
+	speculation speculation
 	// waiting are the reads that wait until their index is applied.
 	waiting []pendingRead
 	tick    bool

@@ -15,6 +15,8 @@ type swarm struct {
 	// think is the mean pause between two operations of a client. size is the maximum padding of a write in bytes.
 	think time.Duration
 	size  int
+	// transactions reports that half of the writes are transactions.
+	transactions bool
 
 	// loss and duplicate are probabilities per message. late is the probability that a duplicate arrives seconds later.
 	// delay is the mean latency.
@@ -80,5 +82,6 @@ func drawSwarm(chance *rand.Rand) swarm {
 	if chance.IntN(4) == 0 {
 		s.patient = raft.ID(1 + chance.IntN(s.voters))
 	}
+	s.transactions = chance.IntN(4) == 0
 	return s
 }

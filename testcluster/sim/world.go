@@ -89,6 +89,9 @@ type Counts struct {
 	// SnapshotCuts is the number of interrupted snapshot transfers. SnapshotBytesKept is the size of the parts that the
 	// next transfer did not repeat.
 	SnapshotCuts, SnapshotBytesKept int
+	// Pipelined is the number of transactions that committed behind a pending command, Conflicts of concurrent ones whose
+	// read had changed, and Unchained of those that the chain check refused.
+	Pipelined, Conflicts, Unchained int
 }
 
 // Add adds the counts of another run.
@@ -100,13 +103,13 @@ func (c *Counts) Add(other Counts) {
 
 func (c *Counts) fields() []*int {
 	return []*int{&c.Seeds, &c.SimSeconds, &c.Events, &c.Commits, &c.Elections, &c.Crashes, &c.Partitions, &c.DiskFaults, &c.OldDisks,
-		&c.ConfigChanges, &c.SnapshotCuts, &c.SnapshotBytesKept, &c.Checks}
+		&c.ConfigChanges, &c.SnapshotCuts, &c.SnapshotBytesKept, &c.Pipelined, &c.Conflicts, &c.Unchained, &c.Checks}
 }
 
 func (c Counts) String() string {
-	return fmt.Sprintf("seeds=%d sim_seconds=%d events=%d commits=%d elections=%d crashes=%d partitions=%d disk_faults=%d old_disks=%d config_changes=%d snapshot_cuts=%d snapshot_bytes_kept=%d checks=%d",
+	return fmt.Sprintf("seeds=%d sim_seconds=%d events=%d commits=%d elections=%d crashes=%d partitions=%d disk_faults=%d old_disks=%d config_changes=%d snapshot_cuts=%d snapshot_bytes_kept=%d pipelined=%d conflicts=%d unchained=%d checks=%d",
 		c.Seeds, c.SimSeconds, c.Events, c.Commits, c.Elections, c.Crashes, c.Partitions, c.DiskFaults, c.OldDisks, c.ConfigChanges,
-		c.SnapshotCuts, c.SnapshotBytesKept, c.Checks)
+		c.SnapshotCuts, c.SnapshotBytesKept, c.Pipelined, c.Conflicts, c.Unchained, c.Checks)
 }
 
 // Result is the result of a run.
