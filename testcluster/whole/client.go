@@ -22,6 +22,8 @@ type Client struct {
 	conn      *driver.Conn
 	tap       *Tap
 	requests  int
+	// hurried reports that the client is never idle in a transaction.
+	hurried bool
 	// last is the name of a row that the client knows to exist, or "".
 	last string
 	// seen is the largest number of rows that a session of the connector has seen.
@@ -165,6 +167,9 @@ func (c *Client) judge(r *request, err error) {
 		case err != nil:
 			t.Refused++
 		}
+		if isConflict(err) {
+			t.Conflicts++
+		}
 	})
 	var failed *driver.Error
 	if !errors.As(err, &failed) {
@@ -174,4 +179,10 @@ func (c *Client) judge(r *request, err error) {
 	case driver.ClassSQL, driver.ClassProtocol, driver.ClassDenied, driver.ClassTooLarge:
 		r.wrong("a valid request returns %v", err)
 	}
+}
+
+// isConflict reports whether an error is the conflict of a concurrent transaction.
+func isConflict(err error) bool {
+	failed, is := errors.AsType[*driver.Error](err)
+	return is && errors.Is(err, driver.ErrConflict) && failed.Retry == driver.RetryTransaction
 }

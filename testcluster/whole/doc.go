@@ -8,6 +8,7 @@
 // lose its power (unsynced writes are undone, in the log and in SQLite), get an older disk, run twice, and have a wrong
 // clock. The [Network] drops the packets of any [Way], or those above a size. A [Tap] interrupts a client's stream
 // after any frame. [Cluster.Harm] injects these faults at random, and [Cluster.Load] runs clients meanwhile.
+// [Cluster.Crowd] runs clients without pauses, and [Network.Place] sets distances.
 //
 // # Checks
 //
@@ -20,7 +21,8 @@
 //   - No correct request has an error that blames the request.
 //   - A session sees its own writes, and at least the rows that another session of the same connector has seen. A
 //     linearizable read sees every acknowledged row.
-//   - One order of all transactions explains all reads (package history).
+//   - One order of all transactions, pipelined and concurrent, explains all reads (package history). This includes the reads
+//     of transactions that did not commit, unless they were provisional.
 //   - Each client can write again.
 //   - The databases of all nodes, including the internal tables, are equal and undamaged.
 //

@@ -27,6 +27,7 @@ var faults = []fault{
 	{"answers are lost", 4, func(c *Cluster) { c.interrupt(ToClients, c.random.IntN(20)) }},
 	{"requests are lost", 2, func(c *Cluster) { c.interrupt(FromClients, c.random.IntN(20)) }},
 	{"the leader is disconnected", 2, func(c *Cluster) { c.interrupt(Apart(c.Leader().number), 0) }},
+	{"the leader is lost with pending transactions", 4, (*Cluster).losePending},
 	{"a node is disconnected", 1, func(c *Cluster) { c.interrupt(Apart(c.anyNode().number), 0) }},
 	{"a node does not receive messages of another", 2, func(c *Cluster) {
 		from := c.anyNode()
@@ -131,6 +132,31 @@ func (c *Cluster) interrupt(way Way, spared int) {
 	c.Network.Cut(way, spared)
 	c.pause(3 * time.Second)
 	c.Network.Heal()
+}
+
+// losePending disconnects or kills a distant leader while transactions of both kinds follow each other closely.
+func (c *Cluster) losePending() {
+	const clients = 6
+	c.Network.Place(10*time.Millisecond, 0)
+	defer c.Network.Place(0, 0)
+	stop := c.Crowd(clients, func(_ int, client *Client) {
+		if client.Do(Lists, 2*time.Second) != nil { // the ledger records failures
+			time.Sleep(10 * time.Millisecond)
+		}
+	})
+	c.pause(100 * time.Millisecond)
+	leader := c.Leader()
+	c.Tally.add(func(t *Counts) { t.Cuts++ })
+	c.Network.Cut(Apart(leader.number), 0)
+	c.pause(100 * time.Millisecond)
+	if c.random.IntN(2) == 0 {
+		leader.Kill()
+	}
+	stop()
+	c.pause(time.Second)
+	if c.Network.Heal(); !leader.Up() {
+		leader.Start()
+	}
 }
 
 // misset sets wrong clocks on nodes for some time.

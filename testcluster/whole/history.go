@@ -12,6 +12,8 @@ type Counts struct {
 	// Requests is the number of requests of clients, Unknown of those with an unknown outcome, and Refused of those
 	// that failed without an effect.
 	Requests, Unknown, Refused int
+	// Conflicts is the number of refused requests that were concurrent transactions with a conflict.
+	Conflicts int
 	// Retries is the number of writes that a driver repeated, Relays of writes to nodes that were not the leader, and
 	// Cuts of faults of streams and packets.
 	Retries, Relays, Cuts int
@@ -24,8 +26,8 @@ type Counts struct {
 }
 
 func (c Counts) String() string {
-	return fmt.Sprintf("requests=%d unknown=%d refused=%d retries=%d relays=%d cuts=%d kills=%d power_losses=%d snapshot_chunks=%d faults=%d",
-		c.Requests, c.Unknown, c.Refused, c.Retries, c.Relays, c.Cuts, c.Kills, c.PowerLosses, c.Snapshots, c.Faults)
+	return fmt.Sprintf("requests=%d unknown=%d refused=%d conflicts=%d retries=%d relays=%d cuts=%d kills=%d power_losses=%d snapshot_chunks=%d faults=%d",
+		c.Requests, c.Unknown, c.Refused, c.Conflicts, c.Retries, c.Relays, c.Cuts, c.Kills, c.PowerLosses, c.Snapshots, c.Faults)
 }
 
 // Tally counts events. It is safe for concurrent use.

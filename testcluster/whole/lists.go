@@ -13,8 +13,12 @@ import (
 )
 
 const (
-	// listSchema creates the table of the lists that package history checks.
-	listSchema = "create table element(id integer primary key, list integer not null, value integer not null)"
+	// listSchema creates the tables of the lists that package history checks. A list is either rows or a text. Rows have a
+	// place, because the IDs of concurrent transactions are not in the order of their commits. An append to a text has the
+	// same result after any other append.
+	listSchema = `create table element(id integer primary key, list integer not null, value integer not null, place integer not null);
+		create index element_place on element(list, place);
+		create table text(list integer primary key, value text not null) without rowid`
 	// listCount is the number of lists. It is small, so that transactions conflict.
 	listCount = 4
 	// longThought is the maximum time that a client is idle in a transaction. The cluster ends an idle transaction if
@@ -28,17 +32,34 @@ type listStep struct {
 	sql string
 }
 
+// listForms contains the statements that read list %[1]d and append %[2]d to it, for the two forms of lists.
+var listForms = [...]struct{ read, append string }{
+	{"select group_concat(value) from (select value from element where list = %[1]d order by place)",
+		"insert into element(list, value, place) values(%[1]d, %[2]d, (select count(*) from element where list = %[1]d))"},
+	{"select (select value from text where list = %[1]d)",
+		"insert into text values(%[1]d, '%[2]d') on conflict do update set value = value || ',' || excluded.value"},
+}
+
+// listRead returns the step that reads a list.
+func listRead(list int) listStep {
+	return listStep{history.Operation{Kind: history.Read, Key: strconv.Itoa(list)}, fmt.Sprintf(listForms[list%len(listForms)].read, list)}
+}
+
+// listAppend returns a step that appends a new value to a list.
+func (l *Ledger) listAppend(list int) listStep {
+	value := l.newValue()
+	return listStep{history.Operation{Kind: history.Append, Key: strconv.Itoa(list), Value: value},
+		fmt.Sprintf(listForms[list%len(listForms)].append, list, value)}
+}
+
 // listSteps returns the random operations of a transaction.
 func (r *request) listSteps() (steps []listStep) {
 	for range 1 + r.random.IntN(4) {
-		list := r.random.IntN(listCount)
-		s := listStep{history.Operation{Kind: history.Read, Key: strconv.Itoa(list)},
-			fmt.Sprintf("select group_concat(value) from (select value from element where list = %d order by id)", list)}
+		step := listRead
 		if r.random.IntN(2) == 0 {
-			s.Kind, s.Value = history.Append, r.cluster.Ledger.newValue()
-			s.sql = fmt.Sprintf("insert into element(list, value) values(%d, %d)", list, s.Value)
+			step = r.cluster.Ledger.listAppend
 		}
-		steps = append(steps, s)
+		steps = append(steps, step(r.random.IntN(listCount)))
 	}
 	return steps
 }
@@ -48,10 +69,14 @@ func (r *request) lists(ctx context.Context) error {
 	t := &history.Transaction{Client: r.name, Begin: r.cluster.History.now()}
 	steps := r.listSteps()
 	run := r.listRequest
-	if r.random.IntN(2) == 0 {
+	if r.random.IntN(4) > 0 {
 		run = r.listTransaction
 	}
-	err := run(ctx, t, steps)
+	return r.endList(t, run(ctx, t, steps))
+}
+
+// endList records a transaction with the error of its end, and returns the error.
+func (r *request) endList(t *history.Transaction, err error) error {
 	t.End = r.cluster.History.now()
 	if err != nil && t.Outcome == history.Committed {
 		t.Outcome = history.Aborted
@@ -80,24 +105,59 @@ func (r *request) listRequest(ctx context.Context, t *history.Transaction, steps
 	return err
 }
 
-// listTransaction executes each step in its own request. Sometimes it is idle for a long time.
+// listTransaction executes each step in its own request. Sometimes it is idle for a long time, asks for an error, or rolls back.
 func (r *request) listTransaction(ctx context.Context, t *history.Transaction, steps []listStep) error {
-	if err := r.conn.BeginTransaction(ctx, driver.TxOptions{}); err != nil {
+	begin := r.anyBegin()
+	t.Client += ", " + begin
+	if _, err := r.execute(ctx, driver.Request{SQL: begin}); err != nil {
 		return err
 	}
 	for _, s := range steps {
-		results, err := r.execute(ctx, driver.Request{SQL: s.sql})
+		err := r.listStep(ctx, t, s)
+		if err == nil && r.random.IntN(10) == 0 {
+			err = r.listError(ctx, t)
+		}
 		if err != nil {
-			r.noteStep(t, s, nil)
 			t.Outcome = history.Aborted
 			return errors.Join(err, r.conn.Rollback(ctx))
 		}
-		r.noteStep(t, s, &results[0])
-		if r.random.IntN(100) == 0 {
+		if !r.hurried && r.random.IntN(100) == 0 {
 			time.Sleep(time.Duration(r.random.Int64N(int64(longThought))))
 		}
 	}
-	return r.conn.Commit(ctx)
+	if r.random.IntN(5) > 0 {
+		return r.conn.Commit(ctx)
+	}
+	t.Outcome = history.Aborted
+	err := r.conn.Rollback(ctx)
+	if err == nil {
+		t.Confirm()
+	}
+	return err
+}
+
+// listStep executes a step in the open transaction.
+func (r *request) listStep(ctx context.Context, t *history.Transaction, s listStep) error {
+	results, err := r.execute(ctx, driver.Request{SQL: s.sql})
+	if err != nil {
+		r.noteStep(t, s, nil)
+		return err
+	}
+	r.noteStep(t, s, &results[0])
+	return nil
+}
+
+// listError executes a statement that violates a constraint. Its error confirms the reads before it.
+func (r *request) listError(ctx context.Context, t *history.Transaction) error {
+	_, err := r.execute(ctx, driver.Request{SQL: "insert into text values(-1, null)"})
+	if errors.Is(err, driver.ErrNotNull) {
+		t.Confirm()
+		return nil
+	}
+	if err == nil {
+		r.wrong("the statement violates a constraint but returns no error")
+	}
+	return err
 }
 
 // noteStep adds a step to its transaction: an append in any case, and a read if it was answered.

@@ -17,6 +17,8 @@ const (
 type load struct {
 	over, aborted atomic.Bool
 	clients       sync.WaitGroup
+	// crowds contains the results of Crowd.
+	crowds []func()
 }
 
 // Load executes random requests until the test ends. Then the cluster has no faults, and each client must be able to
@@ -34,10 +36,40 @@ func (c *Cluster) Load() {
 	}
 }
 
+// Crowd starts clients of the leader that call work without pauses, each with its number, so that their transactions follow
+// each other's pending entries. The result stops them and waits for them.
+func (c *Cluster) Crowd(clients int, work func(number int, client *Client)) (stop func()) {
+	var over atomic.Bool
+	var group sync.WaitGroup
+	leader := c.Leader().number
+	for number := range clients {
+		client := c.Client(leader, 1+leader%len(c.nodes))
+		client.hurried = true
+		group.Go(func() {
+			defer client.Close()
+			for !over.Load() {
+				begun := time.Now()
+				if work(number, client); time.Since(begun) == 0 {
+					time.Sleep(time.Millisecond) // otherwise virtual time would stand still
+				}
+			}
+		})
+	}
+	stop = func() {
+		over.Store(true)
+		group.Wait()
+	}
+	c.load.crowds = append(c.load.crowds, stop)
+	return stop
+}
+
 // end waits for the clients. After a failure they omit the final write.
 func (l *load) end(failed bool) {
 	l.aborted.Store(failed)
 	l.over.Store(true)
+	for _, stop := range l.crowds {
+		stop()
+	}
 	l.clients.Wait()
 }
 

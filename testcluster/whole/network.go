@@ -78,6 +78,8 @@ type Network struct {
 	// each pair of ports is empty.
 	rate int
 	free map[[2]int]time.Time
+	// members and outside are the fixed round trips between nodes, and between a node and a client, or 0.
+	members, outside time.Duration
 	// packets is the number of sent packets, and lost the number of those that did not arrive.
 	packets, lost int
 }
@@ -110,6 +112,26 @@ func (n *Network) Throttle(way Way, rate int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.rate, n.free = rate, make(map[[2]int]time.Time)
+}
+
+// Place sets the round trips between nodes, and between a node and a client. 0 restores the short random latency. Faults
+// add to these distances, and Heal does not change them.
+func (n *Network) Place(members, clients time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.members, n.outside = members, clients
+}
+
+// latency returns the time that a packet takes without faults. The caller holds mu.
+func (n *Network) latency(from, to int) time.Duration {
+	roundTrip := n.members
+	if from == 0 || to == 0 {
+		roundTrip = n.outside
+	}
+	if roundTrip > 0 {
+		return roundTrip / 2
+	}
+	return leastLatency + time.Duration(n.random.Int64N(int64(latencyRange)))
 }
 
 // Heal ends the effect of Cut, Lose, Slow, Narrow and Throttle.
@@ -162,8 +184,7 @@ func (n *Network) SendPacket(p simnet.Packet) error {
 		n.lost++
 		return nil
 	}
-	latency := delay + leastLatency + time.Duration(n.random.Int64N(int64(latencyRange)))
-	time.AfterFunc(latency, func() { target.RecvPacket(p) })
+	time.AfterFunc(delay+n.latency(numberOf(from), numberOf(to)), func() { target.RecvPacket(p) })
 	return nil
 }
 
@@ -227,6 +248,6 @@ func (n *Network) dialer(credential func() *identity.Credential, tap *Tap) func(
 		if err != nil {
 			return nil, err
 		}
-		return &tappedStream{Conn: conn, tap: tap}, nil
+		return tap.attach(conn), nil
 	}
 }

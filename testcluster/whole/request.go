@@ -25,6 +25,7 @@ const (
 	Drop        Kind = "drop"        // CREATE TABLE and DROP TABLE in two requests
 	Failing     Kind = "failing"     // an INSERT that violates a constraint
 	Transaction Kind = "transaction" // BEGIN, two INSERTs, COMMIT
+	Concurrent  Kind = "concurrent"  // BEGIN CONCURRENT, two INSERTs, COMMIT
 	Undone      Kind = "undone"      // BEGIN, an INSERT, ROLLBACK
 	Savepoint   Kind = "savepoint"   // a transaction with a partial rollback
 	Rebuild     Kind = "rebuild"     // a table is rebuilt while foreign keys are off
@@ -35,12 +36,12 @@ const (
 )
 
 // Kinds contains all kinds of requests.
-var Kinds = []Kind{Single, Returning, Heavy, Script, Broken, Atomic, Table, Drop, Failing, Transaction, Undone, Savepoint, Rebuild, Read, Latest, Snapshot, Lists}
+var Kinds = []Kind{Single, Returning, Heavy, Script, Broken, Atomic, Table, Drop, Failing, Transaction, Concurrent, Undone, Savepoint, Rebuild, Read, Latest, Snapshot, Lists}
 
 var kinds = map[Kind]func(*request, context.Context) error{
 	Single: (*request).single, Returning: (*request).returning, Heavy: (*request).heavy, Script: (*request).script, Broken: (*request).broken,
 	Atomic: (*request).atomic, Table: (*request).table, Drop: (*request).drop, Failing: (*request).failing,
-	Transaction: (*request).transaction, Undone: (*request).undone, Savepoint: (*request).savepoint,
+	Transaction: (*request).transaction, Concurrent: (*request).concurrent, Undone: (*request).undone, Savepoint: (*request).savepoint,
 	Rebuild: (*request).rebuild, Read: (*request).read, Latest: (*request).latest, Snapshot: (*request).snapshot,
 	Lists: (*request).lists,
 }
@@ -185,33 +186,51 @@ func (r *request) failing(ctx context.Context) error {
 	return err
 }
 
-// within executes statements in a transaction and ends it with finish, or with a rollback after an error.
-func (r *request) within(ctx context.Context, finish func(context.Context) error, statements ...string) error {
-	if err := r.conn.BeginTransaction(ctx, driver.TxOptions{}); err != nil {
-		return err
+// The statements that begin the two kinds of transactions.
+const (
+	pipelined  = "begin"
+	concurrent = "begin concurrent"
+)
+
+var begins = []string{pipelined, concurrent}
+
+// anyBegin returns the beginning of a transaction of a random kind.
+func (r *request) anyBegin() string { return begins[r.random.IntN(len(begins))] }
+
+// within executes statements, of which the first begins a transaction. It ends the transaction with finish, or with a
+// rollback after an error. It returns the results of the statements after the first.
+func (c *Client) within(ctx context.Context, finish func(context.Context) error, statements ...string) (all []result, err error) {
+	if _, err := c.execute(ctx, driver.Request{SQL: statements[0]}); err != nil {
+		return nil, err
 	}
-	for _, text := range statements {
-		if _, err := r.execute(ctx, driver.Request{SQL: text}); err != nil {
-			return errors.Join(err, r.conn.Rollback(ctx))
+	for _, text := range statements[1:] {
+		results, err := c.execute(ctx, driver.Request{SQL: text})
+		if err != nil {
+			return all, errors.Join(err, c.conn.Rollback(ctx))
 		}
+		all = append(all, results...)
 	}
-	return finish(ctx)
+	return all, finish(ctx)
 }
 
-func (r *request) transaction(ctx context.Context) error {
-	err := r.within(ctx, r.conn.Commit, insert(r.name), insert(r.name+"b"))
-	r.wrote(err, r.name, r.name+"b")
+func (r *request) transaction(ctx context.Context) error { return r.insertTwo(ctx, pipelined) }
+
+func (r *request) concurrent(ctx context.Context) error { return r.insertTwo(ctx, concurrent) }
+
+func (r *request) insertTwo(ctx context.Context, begin string) error {
+	results, err := r.within(ctx, r.conn.Commit, begin, insert(r.name), insert(r.name+"b"))
+	r.inserted(r.wrote(err, r.name, r.name+"b"), results, 0)
 	return err
 }
 
 func (r *request) undone(ctx context.Context) error {
-	err := r.within(ctx, r.conn.Rollback, insert(r.name))
+	_, err := r.within(ctx, r.conn.Rollback, r.anyBegin(), insert(r.name))
 	r.wrote(errNeverRun, r.name)
 	return err
 }
 
 func (r *request) savepoint(ctx context.Context) error {
-	err := r.within(ctx, r.conn.Commit, "savepoint s", insert(r.name+"u"), "rollback to s", insert(r.name), "release s", insert(r.name+"b"))
+	_, err := r.within(ctx, r.conn.Commit, r.anyBegin(), "savepoint s", insert(r.name+"u"), "rollback to s", insert(r.name), "release s", insert(r.name+"b"))
 	r.wrote(err, r.name, r.name+"b")
 	r.wrote(errNeverRun, r.name+"u")
 	return err

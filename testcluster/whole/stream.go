@@ -115,7 +115,7 @@ func (n *Network) pass(from, to int) bool {
 		n.mu.Unlock()
 		return false
 	}
-	latency := leastLatency + time.Duration(n.random.Int64N(int64(latencyRange)))
+	latency := n.latency(from, to)
 	n.mu.Unlock()
 	time.Sleep(latency)
 	return true

@@ -31,6 +31,42 @@ type Tap struct {
 	// sent contains the number of the last write of each session, to detect repeated writes.
 	sent  map[string]uint64
 	tally *Tally
+	// newest is the stream that the driver opened last.
+	newest *transport.Conn
+	// old makes the driver look like one that does not accept provisional results.
+	old bool
+}
+
+// attach returns a stream that passes through the Tap.
+func (t *Tap) attach(conn *transport.Conn) *tappedStream {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.newest = conn
+	return &tappedStream{Conn: conn, tap: t}
+}
+
+// Break interrupts the client's newest stream now.
+func (t *Tap) Break() {
+	t.mu.Lock()
+	conn := t.newest
+	t.mu.Unlock()
+	conn.Close()
+}
+
+// Age makes the client's driver refuse provisional results, like the drivers of earlier releases.
+func (t *Tap) Age() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.old = true
+}
+
+// rewrite removes the fields of a frame that an old driver does not know.
+func (t *Tap) rewrite(frame *sqlpb.ClientFrame) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if begin := frame.GetBegin(); t.old && begin != nil {
+		begin.Provisional = false
+	}
 }
 
 // frameCut interrupts the stream after spared frames of a direction.
@@ -117,6 +153,7 @@ func (s *tappedStream) Send(m proto.Message) error {
 	session, relayed := s.session, s.leader != s.node
 	s.mu.Unlock()
 	s.tap.note(session, relayed, m.(*sqlpb.ClientFrame))
+	s.tap.rewrite(m.(*sqlpb.ClientFrame))
 	if !s.tap.passes(ToNode) {
 		s.Close()
 		return errCut
