@@ -90,7 +90,7 @@ sim: ## Simulate SEEDS (300) clusters of cores and a tenth of it of whole nodes,
 	grep -hE '^(violation|panic|seeds=|whole nodes:|FAIL|#|.*\.go:[0-9]+:)' bin/sim.out bin/whole.out; exit $$status
 
 oracle: ## Compare three nodes with plain SQLite on SEEDS (300) random scripts, through the driver and HTTP
-	@$(GO) test -timeout 0 -count=1 -v -parallel 4 -run '^TestSameAsSQLite$$' ./testcluster/internal/oracle -seeds=$(SEEDS) -clusters=4
+	@$(GO) test -timeout 0 -count=1 -v -parallel 4 -run '^Test(Interleaved)?SameAsSQLite$$' ./testcluster/internal/oracle -seeds=$(SEEDS) -clusters=4
 
 monitoring: ## Test the alerts, and run the queries of deploy/monitoring on a real Prometheus and three nodes (needs prometheus and promtool)
 	@$(GO) test -tags monitoring -timeout 300s -count=1 -run '^TestMonitoring' $(PROCESS)

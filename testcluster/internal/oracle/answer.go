@@ -24,6 +24,8 @@ type failure struct {
 	code    string // the name of SQLite's extended result code, or empty if the door does not tell it
 	message string // for people; it is not compared
 	effect  effect
+	// transient reports that other clients or a change of the leader have caused it. Only the driver tells that.
+	transient bool
 }
 
 // effect is what an error says about the changes of its request.

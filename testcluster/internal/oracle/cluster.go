@@ -110,6 +110,21 @@ func (c *cluster) restart(ctx context.Context, node int) error {
 	return c.serveHTTP(node)
 }
 
+// killLeader kills the leader and starts it again.
+func (c *cluster) killLeader(ctx context.Context) error {
+	node, err := c.Leader(ctx)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(c.entrances[node].stopHTTP(), c.Kill(node), c.Restart(ctx, node)); err != nil {
+		return fmt.Errorf("killing node %d: %w", node, err)
+	}
+	if _, err := c.Leader(ctx); err != nil {
+		return err
+	}
+	return c.serveHTTP(node)
+}
+
 // session calls f with a session in the process of a node.
 func (c *cluster) session(ctx context.Context, node int, f func(driverDoor) error) error {
 	connector := c.Node(node).Connector()

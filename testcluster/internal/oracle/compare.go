@@ -37,6 +37,8 @@ type comparison struct {
 	tally   *tally
 	// createdVirtual reports that the open transaction has executed CREATE VIRTUAL TABLE.
 	createdVirtual bool
+	// concurrent reports that the open transaction is a concurrent one.
+	concurrent bool
 }
 
 // compare runs a script on an empty database. It returns the first *difference, or another error that has ended the run.
@@ -113,6 +115,11 @@ func (c *comparison) next(ctx context.Context, r request) error {
 	c.tally.count(c.options, r, within, want.failure() != nil && c.model.written > written)
 	if err := c.step(ctx, r, within, want); err != nil {
 		return err
+	}
+	// The queries for the state are so many that a concurrent transaction would keep the lock, and no longer repeat its statements.
+	if c.concurrent = c.model.inTransaction() && (c.concurrent || !within && r.has(beginConcurrent)); c.concurrent {
+		c.tally.kinds[kind{c.route, beginConcurrent}]++
+		return nil
 	}
 	return c.compareState(ctx)
 }

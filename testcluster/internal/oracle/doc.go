@@ -12,6 +12,12 @@
 // replica must have the rows of the model, and so must a database that is built from the change feed. A script with a difference
 // is reduced to the requests that cause it.
 //
+// Transactions are pipelined or concurrent. A concurrent one that runs alone must get the IDs that SQLite gives.
+//
+// In an interleaving, several clients run transactions of both kinds at the same time, and the leader may be killed. The model then
+// executes the committed transactions one after the other, in the order of their commits. It adopts the reserved IDs. All other
+// answers and the final rows must be equal.
+//
 // # Contract
 //
 // The comparison accepts only the differences in accepted.go. Each of them is a row of a table in docs/sql.md.
@@ -25,6 +31,6 @@
 //
 // # Limits
 //
-// Nodes restart only between requests and outside of transactions, and the network has no faults: packages sim and whole test
-// those. Scripts use no times and no random numbers, which the model could not predict.
+// In a script, nodes restart only between requests and outside of transactions. The network has no faults: packages sim and whole
+// test those. Scripts use no times and no random numbers, which the model could not predict.
 package oracle

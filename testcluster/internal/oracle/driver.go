@@ -62,7 +62,7 @@ func receive(results *driver.Results) (a answer, err error) {
 }
 
 func driverFailure(e *driver.Error) *failure {
-	f := &failure{code: string(e.Class), message: e.Error()}
+	f := &failure{code: string(e.Class), message: e.Error(), transient: e.Class != driver.ClassSQL && e.Class != driver.ClassTooLarge}
 	switch code := cmp.Or(e.ExtendedCode, e.Code); {
 	case code != 0:
 		f.code = codeName(code)

@@ -118,7 +118,7 @@ var grammar = map[string][]string{
 	"CREATEVIRTUAL": {"create virtual table if not exists e using fts5(a{|||, tokenize=missing})"},
 
 	// Transactions.
-	"BEGIN":  {"begin", "begin immediate", "savepoint s1"},
+	"BEGIN":  {"begin", "begin immediate", "savepoint s1", beginConcurrent, beginConcurrent},
 	"WITHIN": {"savepoint s{1|2}", "savepoint s{1|2}", "release s{1|2}", "rollback to s{1|2}", "pragma defer_foreign_keys=1"},
 	"END":    {"commit", "commit", "commit", "commit", "release s1", "rollback"},
 }

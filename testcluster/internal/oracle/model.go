@@ -106,6 +106,9 @@ func (m *model) execute(s statement) result {
 	if s.sql == endless {
 		return result{failure: &failure{code: codeName(lib.SQLITE_INTERRUPT), message: "cancelled"}}
 	}
+	if s.sql == beginConcurrent {
+		s.sql = "begin"
+	}
 	rows, err := m.query(strings.ReplaceAll(s.sql, "total_changes()", fmt.Sprintf("total_changes()-(%d)", m.surplus)), s.args...)
 	if failed, is := errors.AsType[*sqlite.Error](err); is {
 		return result{failure: &failure{code: codeName(failed.Code()), message: failed.Error()}}

@@ -108,7 +108,7 @@ func checkCoverage(t *testing.T, total *tally) {
 	for _, r := range []route{viaDriver, viaLibSQL, viaRequest, viaExecute} {
 		properties := []string{withArguments, withRows}
 		if r.hasTransactions() {
-			properties = append(properties, inTransaction)
+			properties = append(properties, inTransaction, beginConcurrent)
 		}
 		if r == viaDriver {
 			properties = append(properties, string(cancelled), string(undoneAfterVirtual))
@@ -157,5 +157,27 @@ func TestReduce(t *testing.T) {
 	})
 	if got, want := fmt.Sprint(s.schema, s.requests), "[] [select 'cause'; select 'effect';]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// scriptsPerInterleaving is the number of seeds of scripts that take about as long as one interleaving.
+const scriptsPerInterleaving = 14
+
+// TestInterleavedSameAsSQLite proves that transactions of both kinds that run at the same time have the answers and the effects that
+// plain SQLite gives them in the order of their commits, also if the leader is killed.
+func TestInterleavedSameAsSQLite(t *testing.T) {
+	t.Parallel()
+	c, total := start(t), interleavingTally{}
+	for i := range max(1, *seeds/scriptsPerInterleaving) {
+		seed := *firstSeed + i
+		if err := c.interleave(t.Context(), generateInterleaving(seed), &total); err != nil {
+			if t.Errorf("seed %d: %v", seed, err); !*keepGoing {
+				return
+			}
+		}
+	}
+	t.Logf("oracle: interleavings: %+v", total)
+	if *seeds >= quickSeeds && (total.pipelined == 0 || total.concurrent == 0 || total.conflicts == 0 || total.kills == 0) {
+		t.Errorf("the interleavings are too harmless to prove much: %+v", total)
 	}
 }

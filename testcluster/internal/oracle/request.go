@@ -61,6 +61,9 @@ func single(text string) request { return newRequest(untilError, text) }
 // endless is a read that only the cancellation of its request ends.
 const endless = "with n(i) as (select 1 union all select i+1 from n) select count(*) from n"
 
+// beginConcurrent begins a concurrent transaction. In plain SQLite it is an ordinary one.
+const beginConcurrent = "begin concurrent"
+
 // isAtomic reports whether the request has several statements that take effect together.
 func (r request) isAtomic() bool { return r.grouping == atomic && len(r.statements) > 1 }
 

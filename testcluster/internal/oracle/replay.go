@@ -1,0 +1,190 @@
+package oracle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/rsqld/rsqld/db/driver"
+)
+
+// codeConflict is the code of the conflict of a concurrent transaction.
+const codeConflict = "517"
+
+// interleavingTally counts what interleavings have covered.
+type interleavingTally struct {
+	// pipelined and concurrent count the committed transactions.
+	pipelined, concurrent int
+	conflicts, kills      int
+}
+
+// attempt is a transaction with the answers that its client has received.
+type attempt struct {
+	transaction
+	// answers has an element for each request up to the end of the transaction.
+	answers []answer
+}
+
+// ending returns the failure that has ended the transaction, or nil if it has committed.
+func (a *attempt) ending() *failure { return a.answers[len(a.answers)-1].failure() }
+
+// interleaver runs an interleaving on the cluster.
+type interleaver struct {
+	cluster *cluster
+	// attempts has an element for each transaction of each client.
+	attempts [interleavedClients][]attempt
+	// halfway is closed when the first client has run half of its transactions.
+	halfway chan struct{}
+}
+
+// interleave runs an interleaving on an empty database, and replays it on the model. It returns the first *difference, or another
+// error that has ended the run.
+func (c *cluster) interleave(ctx context.Context, v interleaving, t *interleavingTally) (err error) {
+	if _, err := c.configure(ctx, v.start.options); err != nil {
+		return err
+	}
+	run := &comparison{options: v.start.options, cluster: c, tally: newTally(), others: &noise{}}
+	if run.model, err = openModel(commonTables + "; pragma foreign_keys=1"); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(run.model.close(), err) }()
+	if run.door, err = c.open(ctx, viaDriver, v.start.node); err != nil {
+		return err
+	}
+	for _, r := range v.start.schema {
+		_, sent := run.door.send(ctx, r)
+		err = errors.Join(err, sent)
+		run.model.run(r)
+	}
+	if err = errors.Join(err, run.door.close(ctx)); err != nil {
+		return err
+	}
+	in := &interleaver{cluster: c, halfway: make(chan struct{})}
+	if err := in.run(ctx, v); err != nil {
+		return err
+	}
+	if v.kill {
+		t.kills++
+	}
+	if err := in.replay(ctx, run.model, t); err != nil {
+		return err
+	}
+	return run.compareReplicas(ctx)
+}
+
+// run runs all clients, and kills the leader if the interleaving asks for that.
+func (in *interleaver) run(ctx context.Context, v interleaving) error {
+	var group sync.WaitGroup
+	var errs [interleavedClients + 1]error
+	for client, transactions := range v.clients {
+		group.Go(func() { errs[client] = in.runClient(ctx, client, transactions) })
+	}
+	if <-in.halfway; v.kill {
+		errs[interleavedClients] = in.cluster.killLeader(ctx)
+	}
+	group.Wait()
+	return errors.Join(errs[:]...)
+}
+
+func (in *interleaver) runClient(ctx context.Context, client int, transactions []transaction) error {
+	reached := func() {}
+	if client == 0 {
+		reached = sync.OnceFunc(func() { close(in.halfway) })
+	}
+	defer reached()
+	conn, err := in.cluster.entrances[client%nodes+1].connector.Open(ctx)
+	if err != nil {
+		return err
+	}
+	d := driverDoor{conn}
+	for number, t := range transactions {
+		if number == len(transactions)/2 {
+			reached()
+		}
+		a, err := t.try(ctx, d)
+		if err != nil {
+			return errors.Join(err, d.close(ctx))
+		}
+		in.attempts[client] = append(in.attempts[client], a)
+	}
+	return d.close(ctx)
+}
+
+// try sends the requests of a transaction until it has ended.
+func (t transaction) try(ctx context.Context, d driverDoor) (a attempt, err error) {
+	a.transaction = t
+	for _, r := range t {
+		got, err := d.send(ctx, r)
+		if err != nil {
+			return a, err
+		}
+		a.answers = append(a.answers, got)
+		if f := got.failure(); f != nil && (f.transient || d.conn.Transaction() != driver.TxOpen) {
+			break
+		}
+	}
+	if d.inTransaction() {
+		_, err = d.send(ctx, single("rollback")) // it may fail if the leader is lost
+	}
+	return a, err
+}
+
+// replay executes the committed transactions on the model in the order of their commits, and compares the answers.
+func (in *interleaver) replay(ctx context.Context, m *model, t *interleavingTally) error {
+	turns, err := in.cluster.read(ctx, 1, single("select client, number from turn order by n"))
+	if err != nil || turns.failure() != nil {
+		return errors.Join(err, fmt.Errorf("reading the order of the commits: %v", turns))
+	}
+	stored := make(map[*attempt]bool)
+	for turn, row := range turns[0].rows {
+		a := &in.attempts[row[0].(int64)][row[1].(int64)]
+		if f := a.ending(); stored[a] || f != nil && f.effect != unknown {
+			return &difference{"commit", fmt.Sprintf("%v is stored although it was stored before or has failed: %v", a.transaction, a.answers)}
+		}
+		stored[a] = true
+		if err := a.replay(m); err != nil {
+			return fmt.Errorf("commit %d, %v: %w", turn, a.transaction, err)
+		}
+		t.count(a)
+	}
+	for client := range in.attempts {
+		for number := range in.attempts[client] {
+			switch a := &in.attempts[client][number]; {
+			case a.ending() == nil && !stored[a]:
+				return &difference{"commit", fmt.Sprintf("%v was acknowledged but is not stored", a.transaction)}
+			case a.ending() == nil || a.ending().code != codeConflict:
+			case !a.transaction[0].has(beginConcurrent):
+				return &difference{"conflict", fmt.Sprintf("%v is not concurrent: %v", a.transaction, a.answers)}
+			default:
+				t.conflicts++
+			}
+		}
+	}
+	return nil
+}
+
+// replay executes a committed transaction on the model.
+func (a *attempt) replay(m *model) error {
+	for i, r := range a.transaction {
+		got := a.answers[i]
+		if f := got.failure(); f != nil && f.effect == unknown {
+			got = answer{{}} // a COMMIT that has taken effect
+		} else if f == nil && r.has(insertAuto) {
+			r.statements = []statement{{insertAutoAs, []any{r.statements[0].args[0], got[0].rows[0][0]}}}
+		}
+		if err := compareAnswers("answer", r, got, m.run(r)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// count adds a committed transaction.
+func (t *interleavingTally) count(a *attempt) {
+	if a.transaction[0].has(beginConcurrent) {
+		t.concurrent++
+	} else {
+		t.pipelined++
+	}
+}
