@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/testcluster"
@@ -212,5 +213,55 @@ func TestCommitTellsTheTruth(t *testing.T) {
 	t.Logf("%d committed, %d not committed", done, undone)
 	if done < 2 {
 		t.Errorf("%d of 4 transactions were committed", done)
+	}
+}
+
+// A commit is answered while the next transaction executes a long query. That query still has the right result.
+func TestLongQueryDelaysNoCommit(t *testing.T) {
+	t.Parallel()
+	// The election timeout is so long that the leader remains while it gets no acknowledgements.
+	c := harness.StartWith(t, harness.Patience, testcluster.Config{Nodes: 3, ElectionTimeout: 5 * time.Second}, t.Output())
+	ctx := harness.Timeout(t, 2*harness.Patience)
+	leader := harness.AwaitLeader(t, ctx, c)
+	harness.MustAsk(t, ctx, c, leader, "create table t(a)")
+	db := pool(t, c, leader)
+	begin := func() *sql.Tx {
+		tx, err := db.BeginTx(ctx, nil)
+		harness.Must(t, err)
+		_, err = tx.ExecContext(ctx, "insert into t values(1)")
+		harness.Must(t, err)
+		return tx
+	}
+	const query = "with recursive n(i) as (select 1 union all select i + 1 from n limit %d) select count(*) + (select count(*) from t) from n"
+	for _, rows := range []int{300_000, -1} { // the second query never ends
+		first := begin()
+		harness.Must(t, errors.Join(c.Cut(leader%3+1, leader, true), c.Cut((leader+1)%3+1, leader, true)))
+		committed, answered := make(chan error, 1), make(chan error, 1)
+		go func() { committed <- first.Commit() }()
+		second := begin()
+		running, cancel := context.WithCancel(ctx)
+		var got int
+		go func() { answered <- second.QueryRowContext(running, fmt.Sprintf(query, rows)).Scan(&got) }()
+		harness.Eventually(t, "the query to run", func(ctx context.Context) error {
+			sessions, err := harness.ControlAt(ctx, harness.NodeConfig(c, leader), "sessions")
+			if err == nil && len(answered) == 0 && !strings.Contains(fmt.Sprint(sessions), "with recursive") {
+				err = fmt.Errorf("the sessions are %v", sessions)
+			}
+			return err
+		})
+		c.Heal()
+		harness.Must(t, <-committed)
+		if rows < 0 {
+			if len(answered) > 0 {
+				t.Errorf("the commit has ended the query: %v", <-answered)
+			}
+			cancel()
+			harness.Must(t, second.Rollback())
+			return
+		}
+		if err := errors.Join(<-answered, second.Commit()); err != nil || got != rows+2 {
+			t.Errorf("the query returns %d, %v, want %d", got, err, rows+2)
+		}
+		cancel()
 	}
 }

@@ -17,8 +17,8 @@ var (
 	transactionsLast = flag.Duration("transactions.last", lasting(4*time.Second, 10*time.Minute), "how long TestDrillTransactions injects faults")
 )
 
-// TestDrillTransactions proves that the results of all transactions are strictly serializable while processes are
-// killed, paused and disconnected, members change, backups are restored, and finally all members but one are lost.
+// TestDrillTransactions proves that the results of pipelined and concurrent transactions are strictly serializable while
+// processes are killed, paused and disconnected, members change, backups are restored, and finally all members but one are lost.
 func TestDrillTransactions(t *testing.T) {
 	t.Parallel()
 	f := startFaults(t, *transactionsSeed)
@@ -50,6 +50,9 @@ func TestDrillTransactions(t *testing.T) {
 	anomalies := a.check()
 	for _, anomaly := range anomalies[:min(len(anomalies), 5)] {
 		t.Error(anomaly)
+	}
+	if soaking && a.errors["conflict"] == 0 {
+		t.Error("no concurrent transaction had a conflict")
 	}
 	verified(t, f.nodes()...)
 	line := fmt.Sprintf("seed=%d anomalies=%d transactions=%d committed=%d%s%s", *transactionsSeed, len(anomalies), len(a.records), a.committed.Load(),

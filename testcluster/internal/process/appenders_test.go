@@ -101,7 +101,9 @@ func (a *appenders) outcome(err error) history.Outcome {
 	class := "other"
 	var failed *driver.Error
 	if errors.As(err, &failed) {
-		class = string(failed.Class)
+		if class = string(failed.Class); errors.Is(err, driver.ErrConflict) {
+			class = "conflict"
+		}
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -142,6 +144,9 @@ func (a *appenders) run(number int) {
 		a.mu.Unlock()
 		first := c.random.IntN(len(config.Addresses))
 		config.Addresses = slices.Concat(config.Addresses[first:], config.Addresses[:first])
+		if c.random.IntN(2) == 0 { // for RunTx
+			config.TxLock = driver.TxLockConcurrent
+		}
 		c.session = int(a.sessions.Add(1))
 		c.name = fmt.Sprintf("client %d, session %d", number, c.session)
 		connector, err := driver.NewConnector(config)

@@ -92,11 +92,18 @@ func (c *appender) level(r *record) driver.Level {
 	return level
 }
 
-// endRead ends a read-only transaction. At LevelLocal, the content of a node never goes back, regardless of the client.
-// Therefore all such reads on a node count as one session.
-func (c *appender) endRead(r *record, level driver.Level, err error) {
+// atLevel sets the session of a read that was just answered. At LevelLocal, the content of a node never goes back,
+// regardless of the client. Therefore all such reads on a node count as one session.
+func (c *appender) atLevel(r *record, level driver.Level) {
 	if level == driver.LevelLocal {
 		r.Session = -int(c.conn.Node())
+	}
+}
+
+// endRead ends a read-only transaction.
+func (c *appender) endRead(r *record, level driver.Level, err error) {
+	if err == nil {
+		c.atLevel(r, level)
 	}
 	c.end(r, err)
 }
@@ -166,7 +173,7 @@ func (c *appender) failure() step {
 	for {
 		s := c.draw(true, false)
 		if list, ofRows := strings.CutPrefix(s.Key, "rows"); ofRows && s.Kind == history.Append {
-			s.sql = fmt.Sprintf("insert into element values(null, %[1]s, %[2]d), (0, %[1]s, %[2]d)", list, s.Value)
+			s.sql = fmt.Sprintf("insert into element values(null, %[1]s, %[2]d, 0), (0, %[1]s, %[2]d, 0)", list, s.Value)
 			return s
 		}
 	}
@@ -177,8 +184,9 @@ var errUndone = errors.New("rolled back")
 
 // interactive executes a transaction with several requests.
 func (c *appender) interactive(ctx context.Context) {
-	r := c.begin("transaction")
-	err := c.conn.BeginTransaction(ctx, driver.TxOptions{})
+	begin := []string{"begin", "begin", "begin immediate", "begin concurrent", "begin concurrent"}[c.random.IntN(5)]
+	r := c.begin(begin)
+	_, err := c.conn.ExecContext(ctx, begin, nil)
 	if err != nil {
 		c.end(r, err)
 		return
@@ -191,13 +199,17 @@ func (c *appender) interactive(ctx context.Context) {
 	c.undo(ctx, r, err)
 }
 
-// undo ends a transaction after an error.
+// undo ends a transaction after an error. A rollback that the client has chosen confirms the reads if it succeeds.
 func (c *appender) undo(ctx context.Context, r *record, err error) {
-	if rolled := c.conn.Rollback(ctx); rolled != nil {
+	rolled := c.conn.Rollback(ctx)
+	if failed, is := errors.AsType[*driver.Error](rolled); rolled != nil && (!is || failed.Retry != driver.RetryTransaction) {
 		c.t.Errorf("rolling back after %v: %v", err, rolled)
 	}
-	if !errors.Is(err, errUndone) {
+	switch {
+	case !errors.Is(err, errUndone):
 		c.outcome(err)
+	case rolled == nil:
+		r.Confirm()
 	}
 	r.Outcome = history.Aborted
 }
@@ -224,7 +236,9 @@ func (c *appender) pooled(ctx context.Context) {
 	case r == nil:
 		c.outcome(err)
 	case errors.Is(err, errUndone):
-		r.Outcome = history.Aborted
+		if r.Outcome = history.Aborted; ctx.Err() == nil { // otherwise database/sql has rolled back without RunTx
+			r.Confirm()
+		}
 	default:
 		c.end(r, err)
 	}
@@ -279,6 +293,7 @@ func (c *appender) fail(r *record, run func(step) ([]any, error)) error {
 	_, err := run(step{sql: s.sql})
 	switch {
 	case errors.Is(err, driver.ErrUnique):
+		r.Confirm()
 		return nil
 	case err == nil:
 		c.t.Errorf("%s does not fail", s.sql)
@@ -302,6 +317,7 @@ func (c *appender) snapshot(ctx context.Context) {
 			c.undo(ctx, r, err)
 			return
 		}
+		c.atLevel(r, level)
 		c.note(r, s, row)
 	}
 	c.endRead(r, level, c.conn.Commit(ctx))

@@ -30,27 +30,28 @@ var listForms = []listForm{
 		read:   "(select v from list where k = %[1]d)",
 		append: "insert into list values(%[1]d, '%[2]d') on conflict(k) do update set v = v || ' ' || excluded.v returning v, %[3]s"},
 	{name: "rows", lists: 4, values: 30, share: 45,
-		read:   "(select group_concat(v, ' ') from (select v from element where k = %[1]d order by id))",
-		append: "insert into element(k, v) values(%[1]d, %[2]d) returning null, %[3]s"},
+		read:   "(select group_concat(v, ' ') from (select v from element where k = %[1]d order by place))",
+		append: "insert into element(k, v, place) values(%[1]d, %[2]d, (select count(*) from element where k = %[1]d)) returning null, %[3]s"},
 	{name: "columns", lists: 2, values: 50, share: 10,
 		read:   "(select sql from sqlite_schema where name = 'c%[1]d')",
 		append: "create table if not exists c%[1]d(id); alter table c%[1]d add column v%[2]d; select null, %[3]s"},
 }
 
-// listSchema creates the tables. The row with the ID 0 causes conflicts for failing inserts.
+// listSchema creates the tables. The row with the ID 0 causes conflicts for failing inserts. Elements have a place in their
+// list, because the IDs of concurrent transactions are not in the order of their commits.
 const listSchema = `
 create table epoch(n integer primary key);
 create table list(k integer primary key, v text);
-create table element(id integer primary key, k integer, v integer);
+create table element(id integer primary key, k integer, v integer, place integer);
 create index element_k on element(k);
-insert into element values(0, -1, -1);
+insert into element values(0, -1, -1, 0);
 insert into epoch values(1)`
 
 // allLists returns the name of each list and its content as text. The epochs are the list "epoch".
 const allLists = `
 select 'epoch', group_concat(n, ' ') from (select n from epoch order by n)
 union all select 'text' || k, v from list
-union all select 'rows' || k, group_concat(v, ' ') from (select k, v from element where id > 0 order by k, id) group by k
+union all select 'rows' || k, group_concat(v, ' ') from (select k, v from element where id > 0 order by k, place) group by k
 union all select 'columns' || substr(name, 2), sql from sqlite_schema where name glob 'c[0-9]*'`
 
 // appendStatements returns the SQL that appends a value to a list.

@@ -1,0 +1,100 @@
+//go:build soak
+
+package process
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
+)
+
+// TestDrillTransactionsMemory proves that the memory of nodes does not grow under transactions of both kinds. It runs beside
+// TestDrillTransactions on a cluster of its own, because the processes of that test do not live long enough to show a leak.
+func TestDrillTransactionsMemory(t *testing.T) {
+	t.Parallel()
+	const (
+		clients, samples = 16, 200
+		// The heap of a collected language varies, so that a tenth and slackKiB more are no growth.
+		slackKiB = 4 << 10
+	)
+	nodes := Trio(t)
+	nodes[0].Exec("create table account(id integer primary key, balance); create table recent(id integer primary key, client, text)",
+		"create index recent_client on recent(client)",
+		"insert into account with recursive n(i) as (select 0 union all select i + 1 from n where i < 99) select i, 0 from n")
+	stop := make(chan struct{})
+	var group sync.WaitGroup
+	var committed atomic.Int64
+	for client := range clients {
+		config := configFor(nodes...)
+		if client%2 == 0 {
+			config.TxLock = driver.TxLockConcurrent
+		}
+		connector, err := driver.NewConnector(config)
+		harness.Must(t, err)
+		pool, random := sql.OpenDB(connector), rand.New(rand.NewPCG(*transactionsSeed, uint64(client)))
+		group.Go(func() {
+			defer pool.Close()
+			for !harness.IsClosed(stop) {
+				if err := deposit(t.Context(), pool, client, random); err != nil {
+					t.Errorf("client %d: %v", client, err)
+					return
+				}
+				committed.Add(1)
+			}
+		})
+	}
+	kib := make([][]int, len(nodes))
+	for range samples {
+		<-time.After(*transactionsLast / samples)
+		for i, p := range nodes {
+			kib[i] = append(kib[i], Memory(t, p, "RssAnon"))
+		}
+	}
+	close(stop)
+	group.Wait()
+	line := fmt.Sprintf("seconds=%.0f committed=%d", transactionsLast.Seconds(), committed.Load())
+	for i, p := range nodes {
+		// Caches fill in the first quarter.
+		early, late := middle(kib[i][samples/4:samples/2]), middle(kib[i][samples*3/4:])
+		if early == 0 || late > early+early/10+slackKiB {
+			t.Errorf("%s has %d KiB in the second quarter and %d KiB in the last one: %v", p.Name, early, late, kib[i])
+		}
+		line += fmt.Sprintf(" %s_kib=%d..%d", p.Name, early, late)
+	}
+	for _, p := range nodes {
+		p.EventuallyValue(committed.Load(), "select sum(balance) from account")
+	}
+	report("transactions_memory %s", line)
+}
+
+// deposit adds 1 to a random account and replaces the client's row, so that the database does not grow.
+func deposit(ctx context.Context, pool *sql.DB, client int, random *rand.Rand) error {
+	return driver.RunTx(ctx, pool, nil, func(tx *sql.Tx) error {
+		var id, balance int64
+		account := random.IntN(100)
+		if err := tx.QueryRow("select balance from account where id = ?", account).Scan(&balance); err != nil {
+			return err
+		}
+		if _, err := tx.Exec("update account set balance = ? where id = ?", balance+1, account); err != nil {
+			return err
+		}
+		// Each text is new, which would fill a cache of statements without a limit.
+		if err := tx.QueryRow(fmt.Sprintf("insert into recent(client, text) values(%d, '%x') returning id", client, random.Uint64())).Scan(&id); err != nil {
+			return err
+		}
+		_, err := tx.Exec("delete from recent where client = ? and id <> ?", client, id)
+		return err
+	})
+}
+
+// middle returns the median.
+func middle(values []int) int { return slices.Sorted(slices.Values(values))[len(values)/2] }
