@@ -28,6 +28,9 @@ import (
 // A mutant can have several edits. Lines that begin with # are comments. The line "test" is for errors above the
 // consensus core: it contains the test of package testcluster/whole that must fail, and optional flags. Without this
 // line, the seeds of this package's simulator must detect the error.
+//
+// An edit with the heading "-- given FILE --" is not a part of the error. It injects a fault that the test cannot cause, and
+// the test must pass with the given edits alone.
 type Mutant struct {
 	// Name is the name of the file without .txt.
 	Name        string
@@ -42,6 +45,14 @@ type Edit struct {
 	// File is the path of the file from the module's root, with slashes.
 	File     string
 	Old, New string
+	// Given reports that the edit injects a fault which correct code tolerates.
+	Given bool
+}
+
+// Control returns the mutant without its error. It has no edits unless some are given.
+func (m Mutant) Control() Mutant {
+	m.Edits = slices.DeleteFunc(slices.Clone(m.Edits), func(e Edit) bool { return !e.Given })
+	return m
 }
 
 // ErrMutant is wrapped by all errors of reading or applying a mutant.
@@ -86,7 +97,8 @@ func parseMutant(name, text string) (Mutant, error) {
 			}
 			into = &m.Edits[len(m.Edits)-1].New
 		case isFile && strings.HasSuffix(file, " --"):
-			m.Edits = append(m.Edits, Edit{File: strings.TrimSuffix(file, " --")})
+			file, given := strings.CutPrefix(strings.TrimSuffix(file, " --"), "given ")
+			m.Edits = append(m.Edits, Edit{File: file, Given: given})
 			into = &m.Edits[len(m.Edits)-1].Old
 		case into != nil:
 			*into += line
@@ -117,8 +129,11 @@ func (m *Mutant) describe(line string) error {
 }
 
 func (m *Mutant) check() error {
-	if m.Bug == "" || m.Caught == "" || len(m.Edits) == 0 {
+	if m.Bug == "" || m.Caught == "" || len(m.Edits) == len(m.Control().Edits) {
 		return fmt.Errorf("%w: %s: the bug, the line \"caught by\" or the edits are missing", ErrMutant, m.Name)
+	}
+	if len(m.Test) == 0 && len(m.Control().Edits) > 0 {
+		return fmt.Errorf("%w: %s: given edits need the line \"test\"", ErrMutant, m.Name)
 	}
 	for _, e := range m.Edits {
 		if e.Old == "" || e.Old == e.New || !strings.HasSuffix(e.Old, "\n") {

@@ -49,6 +49,7 @@ func TestMutantFormat(t *testing.T) {
 		head + "-- a.go --\nx\n-- becomes --\nx\n",
 		head + "-- becomes --\nx\n",
 		head + "-- a.go --\nx\n-- becomes --\ny\n-- becomes --\nz\n",
+		head + "-- given a.go --\nx\n-- becomes --\ny\n",
 		head + "other: x\n-- a.go --\nx\n-- becomes --\ny\n",
 	} {
 		if m, err := parseMutant("m", text); !errors.Is(err, ErrMutant) {
@@ -60,10 +61,11 @@ func TestMutantFormat(t *testing.T) {
 		t.Fatal(err)
 	}
 	for edits, want := range map[string]string{
-		"-- a.go --\nthree\n-- becomes --\n3\n-- a.go --\none\n-- becomes --\n": "two\n3\ntwo\nfour\n",
-		"-- a.go --\ntwo\n-- becomes --\n2\n":                                   "",
-		"-- a.go --\nhree\n-- becomes --\n2\n":                                  "",
-		"-- b.go --\ntwo\n-- becomes --\n2\n":                                   "",
+		"-- a.go --\nthree\n-- becomes --\n3\n-- a.go --\none\n-- becomes --\n":       "two\n3\ntwo\nfour\n",
+		"-- given a.go --\nthree\n-- becomes --\n3\n-- a.go --\none\n-- becomes --\n": "two\n3\ntwo\nfour\n",
+		"-- a.go --\ntwo\n-- becomes --\n2\n":                                         "",
+		"-- a.go --\nhree\n-- becomes --\n2\n":                                        "",
+		"-- b.go --\ntwo\n-- becomes --\n2\n":                                         "",
 	} {
 		m, err := parseMutant("m", head+"# nothing\n"+edits)
 		if err != nil {

@@ -21,6 +21,9 @@
 // whole must fail. Flags may follow its name, as in "TestWhole -seeds=20". `go run -tags mutants
 // ./testcluster/sim/mutants -run NAME` runs one mutant.
 //
+// An edit with the heading "-- given FILE --" injects a fault that the test cannot cause. The test must pass with the given
+// edits alone.
+//
 // # Results
 //
 // A mutant is killed if an invariant is violated, a history is wrong, or a cluster does not recover. A panic of the

@@ -50,21 +50,19 @@ func (v verdict) String() string {
 
 // test compiles and runs a mutant.
 func (r *runner) test(ctx context.Context, m *sim.Mutant, dir string) (v verdict, err error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return v, err
-	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	overlay, err := m.Overlay(r.root, dir)
+	binary, err := r.build(ctx, m, dir)
 	if err != nil {
 		return v, err
 	}
-	simulator := simulators[len(m.Test) > 0]
-	binary := filepath.Join(dir, "sim.exe")
-	if err := r.compile(ctx, binary, simulator, "-overlay", overlay); err != nil {
-		return v, fmt.Errorf("%w: the source does not compile: %w", sim.ErrMutant, err)
-	}
 	if len(m.Test) > 0 {
-		return r.tryTest(ctx, binary, m.Test)
+		sound := r.soundWhole
+		if control := m.Control(); len(control.Edits) > 0 {
+			if sound, err = r.build(ctx, &control, filepath.Join(dir, "control")); err != nil {
+				return v, err
+			}
+		}
+		return r.tryTest(ctx, binary, sound, m.Test)
 	}
 	for next := 1; next <= r.seeds && v.seed == 0; {
 		if next, err = v.advance(ctx, r, binary, next, min(seedsPerProcess, r.seeds-next+1)); err != nil {
@@ -72,6 +70,22 @@ func (r *runner) test(ctx context.Context, m *sim.Mutant, dir string) (v verdict
 		}
 	}
 	return v, nil
+}
+
+// build compiles the simulator of a mutant in a directory, and returns the path of the program.
+func (r *runner) build(ctx context.Context, m *sim.Mutant, dir string) (string, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return "", err
+	}
+	overlay, err := m.Overlay(r.root, dir)
+	if err != nil {
+		return "", err
+	}
+	binary := filepath.Join(dir, "sim.exe")
+	if err := r.compile(ctx, binary, simulators[len(m.Test) > 0], "-overlay", overlay); err != nil {
+		return "", fmt.Errorf("%w: the source does not compile: %w", sim.ErrMutant, err)
+	}
+	return binary, nil
 }
 
 // simulators contains the packages of the simulators. The key is true for package whole.

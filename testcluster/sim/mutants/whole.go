@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// tryTest runs the test of package whole that must detect the mutant.
-func (r *runner) tryTest(ctx context.Context, binary string, test []string) (v verdict, err error) {
+// tryTest runs the test of package whole that must detect the mutant. It must pass in the program sound.
+func (r *runner) tryTest(ctx context.Context, binary, sound string, test []string) (v verdict, err error) {
 	failed, err := r.wholeTest(ctx, binary, test)
 	switch {
 	case ctx.Err() != nil:
@@ -26,7 +26,7 @@ func (r *runner) tryTest(ctx context.Context, binary string, test []string) (v v
 	case !failed:
 		v.ran++
 	default:
-		if failed, err := r.wholeTest(ctx, r.soundWhole, test); failed || err != nil {
+		if failed, err := r.wholeTest(ctx, sound, test); failed || err != nil {
 			r.faults.Add(1)
 			fmt.Printf("unsound test=%s err=%v\n", test[0], err)
 			return v, context.Cause(ctx)
