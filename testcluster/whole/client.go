@@ -22,8 +22,8 @@ type Client struct {
 	conn      *driver.Conn
 	tap       *Tap
 	requests  int
-	// hurried reports that the client is never idle in a transaction.
-	hurried bool
+	// thinks reports that the client is sometimes idle in a transaction for a long time.
+	thinks bool
 	// last is the name of a row that the client knows to exist, or "".
 	last string
 	// seen is the largest number of rows that a session of the connector has seen.

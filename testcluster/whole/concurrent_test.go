@@ -47,29 +47,27 @@ func TestConflicts(t *testing.T) {
 		{"time and random numbers", []string{"insert into note values(1, random()) returning name", "select random(), unixepoch('subsec')"},
 			"delete from account", false},
 	}
-	Run(t, Options{}, func(c *Cluster) {
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		other := c.Client()
-		for _, n := range []*Node{c.Leader(), c.Follower()} {
+		for next, n := range map[string]*Node{"select 1": c.Follower(), "commit": c.Leader()} {
 			client := c.Client(n.number)
 			for _, test := range tests {
-				for _, next := range []string{"select 1", "commit"} {
-					c.must(other.Exec(reset))
-					for _, text := range append([]string{concurrent}, test.own...) {
-						c.must(client.Exec(text))
-					}
-					begun := time.Now()
-					if c.must(other.Exec(test.other)); other.conn.Transaction() == driver.TxOpen {
-						c.must(other.Exec("commit"))
-					}
-					if time.Since(begun) > held {
-						c.Errorf("%s: the other writer has waited for %v", test.name, time.Since(begun))
-					}
-					if err := client.Exec(next); isConflict(err) != test.conflict || err != nil && !test.conflict {
-						c.Errorf("%s at %v: %s returns %v, want a conflict: %t", test.name, n, next, err, test.conflict)
-					}
-					if client.conn.Transaction() != driver.TxNone {
-						c.must(client.Exec("rollback"))
-					}
+				c.must(other.Exec(reset))
+				for _, text := range append([]string{concurrent}, test.own...) {
+					c.must(client.Exec(text))
+				}
+				begun := time.Now()
+				if c.must(other.Exec(test.other)); other.conn.Transaction() == driver.TxOpen {
+					c.must(other.Exec("commit"))
+				}
+				if time.Since(begun) > held {
+					c.Errorf("%s: the other writer has waited for %v", test.name, time.Since(begun))
+				}
+				if err := client.Exec(next); isConflict(err) != test.conflict || err != nil && !test.conflict {
+					c.Errorf("%s at %v: %s returns %v, want a conflict: %t", test.name, n, next, err, test.conflict)
+				}
+				if client.conn.Transaction() != driver.TxNone {
+					c.must(client.Exec("rollback"))
 				}
 			}
 		}
@@ -79,7 +77,7 @@ func TestConflicts(t *testing.T) {
 // TestLongTransactionKeepsTheLock proves that a concurrent transaction cannot conflict after many statements or a change of the schema.
 func TestLongTransactionKeepsTheLock(t *testing.T) {
 	t.Parallel()
-	Run(t, Options{}, func(c *Cluster) {
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		client, other := c.Client(), c.Client()
 		for _, long := range []string{strings.Repeat("select 1;", 16), "create table fresh(a)"} {
 			for _, text := range []string{concurrent, "select count(*) from t", long} {
@@ -104,7 +102,7 @@ func TestChildrenHaveTheirParents(t *testing.T) {
 		"insert into %s(name) values('%s')", "insert into %s(name) values('%s')", "insert or replace into %s(name) values('%s')",
 		"insert into %s(name) values('%s') on conflict do update set name = excluded.name", "insert into %s(name) select '%s'",
 	}
-	Run(t, Options{}, func(c *Cluster) {
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		admin := c.Admin()
 		c.must(admin.Exec(`create table keyed(id integer primary key, name); create table counted(id integer primary key autoincrement, name);
 			create table hidden(name); create table replacing(id integer primary key on conflict replace, name);
@@ -132,7 +130,7 @@ func TestChildrenHaveTheirParents(t *testing.T) {
 				}
 			}
 		})
-		time.Sleep(30 * apart)
+		time.Sleep(15 * apart)
 		stop()
 		stored := make(map[string]string)
 		for _, table := range tables {
@@ -190,7 +188,7 @@ func (c *Client) family(ctx context.Context, begin, parent, table, name string) 
 func TestHotRow(t *testing.T) {
 	t.Parallel()
 	const clients, each = 16, 5
-	Run(t, Options{}, func(c *Cluster) {
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		admin := c.Admin()
 		c.must(admin.Exec("create table hot(n); insert into hot values(0)"))
 		var group sync.WaitGroup

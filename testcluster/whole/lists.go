@@ -121,7 +121,7 @@ func (r *request) listTransaction(ctx context.Context, t *history.Transaction, s
 			t.Outcome = history.Aborted
 			return errors.Join(err, r.conn.Rollback(ctx))
 		}
-		if !r.hurried && r.random.IntN(100) == 0 {
+		if r.thinks && r.random.IntN(100) == 0 {
 			time.Sleep(time.Duration(r.random.Int64N(int64(longThought))))
 		}
 	}

@@ -31,6 +31,7 @@ func (c *Cluster) Load() {
 			sessions = append(sessions, first.Sibling())
 		}
 		for _, s := range sessions {
+			s.thinks = true
 			c.load.clients.Go(s.work)
 		}
 	}
@@ -44,7 +45,6 @@ func (c *Cluster) Crowd(clients int, work func(number int, client *Client)) (sto
 	leader := c.Leader().number
 	for number := range clients {
 		client := c.Client(leader, 1+leader%len(c.nodes))
-		client.hurried = true
 		group.Go(func() {
 			defer client.Close()
 			for !over.Load() {

@@ -179,7 +179,7 @@ const copyCount = "insert into other select count(*) from item returning a"
 // entry is applied, and never one that depends on an entry that is lost.
 func TestFinalResults(t *testing.T) {
 	t.Parallel()
-	Run(t, Options{}, func(c *Cluster) {
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		c.must(c.Admin().Exec(itemSchema))
 		for _, test := range finalResults {
 			for _, begin := range begins {
@@ -220,7 +220,7 @@ func (test finalResult) run(p *pending, begin string) {
 // without a change of a transaction. The leader has no pending entry.
 func TestFirstReadIsCurrent(t *testing.T) {
 	t.Parallel()
-	Run(t, Options{}, func(c *Cluster) {
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		c.must(c.Admin().Exec(itemSchema + ";" + insertItem))
 		for _, begin := range begins {
 			for _, text := range []string{countItems, insertItem, "delete from other"} {
@@ -246,7 +246,7 @@ func TestFirstReadIsCurrent(t *testing.T) {
 func TestRunTxRepeatsAfterLostEntry(t *testing.T) {
 	t.Parallel()
 	errTaken := errors.New("the name is taken")
-	Run(t, Options{}, func(c *Cluster) {
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		c.must(c.Admin().Exec(itemSchema))
 		for f, want := range map[fate]error{late: errTaken, lost: nil} {
 			p := c.preparePending(f)
@@ -276,7 +276,7 @@ func TestRunTxRepeatsAfterLostEntry(t *testing.T) {
 // TestRepeatedCommitOfPendingEntry proves that a commit that is repeated on a new stream is not answered from the pending entry.
 func TestRepeatedCommitOfPendingEntry(t *testing.T) {
 	t.Parallel()
-	Run(t, Options{}, func(c *Cluster) {
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		c.must(c.Admin().Exec(itemSchema))
 		for _, f := range []fate{late, lost} {
 			p := c.preparePending(f)
@@ -298,7 +298,7 @@ func TestRepeatedCommitOfPendingEntry(t *testing.T) {
 // transaction then commits too.
 func TestOpenTransactionDelaysNoCommit(t *testing.T) {
 	t.Parallel()
-	Run(t, Options{}, func(c *Cluster) {
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		c.must(c.Admin().Exec(itemSchema))
 		for _, begin := range begins {
 			p := c.preparePending(late)
@@ -325,7 +325,7 @@ func TestOpenTransactionDelaysNoCommit(t *testing.T) {
 func TestPendingRowsStayHidden(t *testing.T) {
 	t.Parallel()
 	const countAll = "select (select count(*) from item) + (select count(*) from other)"
-	Run(t, Options{}, func(c *Cluster) {
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		admin := c.Admin()
 		c.must(errors.Join(admin.Exec(itemSchema), admin.Control("set", "changes.keep=1h")))
 		for i, setting := range []string{"sql.transactions=", "sql.transactions=concurrent"} {

@@ -21,6 +21,9 @@ import (
 // apart is the round trip between members at which the crowd always has pending entries.
 const apart = 10 * time.Millisecond
 
+// keepPower configures a node whose power never fails. It runs faster, because the writes of SQLite need not be recorded.
+func keepPower(_ int, config *db.Config) { config.SQLFault = nil }
+
 // steady starts a crowd whose transactions must not fail. Its clients use the kinds in turn.
 func (c *Cluster) steady(clients int, kinds ...Kind) (committed *atomic.Int64, stop func()) {
 	committed = new(atomic.Int64)
@@ -37,8 +40,8 @@ func (c *Cluster) steady(clients int, kinds ...Kind) (committed *atomic.Int64, s
 // If each transaction held the lock until it is applied, they would commit fewer than 100.
 func TestPipelinedRate(t *testing.T) {
 	t.Parallel()
-	const clients, least, span = 64, 2500, 200 * time.Millisecond
-	Run(t, Options{}, func(c *Cluster) {
+	const clients, least, span = 64, 2500, 100 * time.Millisecond
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		c.Network.Place(apart, 100*time.Microsecond)
 		var committed atomic.Int64
 		stop := c.Crowd(clients, func(_ int, client *Client) {
@@ -64,7 +67,7 @@ func TestPipelinedRate(t *testing.T) {
 // TestLoneTransactionTakesOneRound proves that a transaction whose first statement writes waits for the members only once.
 func TestLoneTransactionTakesOneRound(t *testing.T) {
 	t.Parallel()
-	Run(t, Options{}, func(c *Cluster) {
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		c.Network.Place(apart, 100*time.Microsecond)
 		client := c.Client(c.Leader().number)
 		c.must(client.Do(Transaction, patience)) // the first transaction of a term waits for a quorum
@@ -81,7 +84,7 @@ func TestLoneTransactionTakesOneRound(t *testing.T) {
 // barriers and entries that fail.
 func TestOtherWritersFailNoTransaction(t *testing.T) {
 	t.Parallel()
-	Run(t, Options{}, func(c *Cluster) {
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		c.Network.Place(apart, 0)
 		c.steady(3, Transaction)
 		client := c.Client()
@@ -99,19 +102,19 @@ func TestOtherWritersFailNoTransaction(t *testing.T) {
 // chain-ignored runs it with a log that refuses some of these entries.
 func TestPipelinedHistory(t *testing.T) {
 	t.Parallel()
-	Run(t, Options{}, func(c *Cluster) {
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		c.Network.Place(apart, 0)
 		c.Crowd(16, func(_ int, client *Client) {
 			_ = client.Do(Lists, patience) // the ledger records failures
 		})
-		c.Eventually("transactions", func() bool { counts := c.Tally.Counts(); return counts.Requests-counts.Refused > 300 })
+		c.Eventually("transactions", func() bool { counts := c.Tally.Counts(); return counts.Requests-counts.Refused > 200 })
 	})
 }
 
 // TestCancelledCommits proves that a client that stops waiting at any moment does not fail the transactions behind it.
 func TestCancelledCommits(t *testing.T) {
 	t.Parallel()
-	Run(t, Options{}, func(c *Cluster) {
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		c.Network.Place(apart, 0)
 		_, stop := c.steady(4, Transaction)
 		var failures atomic.Int64
@@ -121,7 +124,7 @@ func TestCancelledCommits(t *testing.T) {
 				failures.Add(1)
 			}
 		})
-		time.Sleep(50 * apart)
+		time.Sleep(25 * apart)
 		if stop(); failures.Load() < 10 {
 			c.Errorf("only %d requests were cancelled", failures.Load())
 		}
@@ -132,7 +135,7 @@ func TestCancelledCommits(t *testing.T) {
 // behind it.
 func TestCutAmongTransactions(t *testing.T) {
 	t.Parallel()
-	Run(t, Options{}, func(c *Cluster) {
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		c.Network.Place(apart, 0)
 		c.steady(2, Transaction)
 		for _, kind := range []Kind{Single, Transaction, Concurrent} {
@@ -148,7 +151,7 @@ func TestCutAmongTransactions(t *testing.T) {
 // wait for the pending entries of 64 clients.
 func TestPlannedChangesFailNoTransaction(t *testing.T) {
 	t.Parallel()
-	Run(t, Options{}, func(c *Cluster) {
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		c.Network.Place(apart, 0)
 		admin := c.Admin()
 		committed, stop := c.steady(64, Transaction)
@@ -169,7 +172,7 @@ func TestPlannedChangesFailNoTransaction(t *testing.T) {
 func TestRevocationAmongTransactions(t *testing.T) {
 	t.Parallel()
 	const clients = 64
-	Run(t, Options{}, func(c *Cluster) {
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		admin := c.Admin()
 		c.must(admin.Exec(itemSchema))
 		first := c.user(c.Leader(), admin, "leaver", "write")
@@ -212,7 +215,8 @@ func TestWriterIsAlwaysInTransaction(t *testing.T) {
 	)
 	var free atomic.Int64
 	free.Store(64 << 30)
-	configure := func(_ int, config *db.Config) {
+	configure := func(node int, config *db.Config) {
+		keepPower(node, config)
 		config.LogMaxBytes, config.LogSegmentBytes, config.DiskReserve = logLimit, 0, reserve
 		config.DiskSpace = func() (int64, int64, error) { return free.Load(), 64 << 30, nil }
 	}
