@@ -80,3 +80,21 @@ func TestOptimize(t *testing.T) {
 	}
 	expect(t, admin, driver.Request{SQL: "select stat from sqlite_stat1"}, "[[2 1]]")
 }
+
+// On a large database, a write that scans a table is tried first, until a trial has shown that the table is small. The time
+// limit of this node makes each trial fail.
+func TestScansAreTriedFirst(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	n := openWith(t, db.Config{Data: dir, ReaderTimeout: time.Nanosecond})
+	admin, user := open(t, n, dir), openRole(t, n, dir, identity.RoleWrite)
+	mustRun(t, admin, "create table t(id integer primary key, a); insert into t values (1, 1)")
+	mustRun(t, user, "update t set a = 2")
+	mustRun(t, admin, "create table large as with recursive c(i) as (select 1 union all select i+1 from c where i < 68) select zeroblob(1e6) from c")
+	mustRun(t, user, "update t set a = 3 where id = 1")
+	expectError(t, user, driver.Request{SQL: "update t set a = 4"}, "sql.reader_timeout")
+	mustControl(t, admin, "set", "sql.reader_timeout=1h")
+	mustRun(t, user, "update t set a = 5")
+	mustControl(t, admin, "set", "sql.reader_timeout=")
+	mustRun(t, user, "update t set a = 6")
+}
