@@ -3,6 +3,7 @@ package repl
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
 )
@@ -10,13 +11,8 @@ import (
 // showProgress returns a context whose requests show their progress on stderr if they take long. The caller calls clear before
 // it prints anything else.
 func (s *Shell) showProgress(ctx context.Context) (_ context.Context, clear func()) {
-	p := newProgress(s.Stderr, s.Live, s.Now, "running", 0)
-	return p.follow(ctx), p.clear
-}
-
-// follow returns a context whose requests report their progress to p.
-func (p *progress) follow(ctx context.Context) context.Context {
-	return driver.WithProgress(ctx, func(now driver.Progress) { p.updateStage(describeProgress(now)) })
+	p := newProgress(s.Stderr, s.Live, time.Now, "running", 0)
+	return driver.WithProgress(ctx, func(now driver.Progress) { p.updateStage(describeProgress(now)) }), p.clear
 }
 
 func describeProgress(p driver.Progress) string {
