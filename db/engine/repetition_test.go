@@ -60,6 +60,23 @@ func TestInterleavedInserts(t *testing.T) {
 	}
 }
 
+// A queue of jobs deletes its rows soon.
+func TestAutoincrementUsesNoIDTwice(t *testing.T) {
+	e, l := openWithTable(t, nil)
+	l.must(e, "create table job(id integer primary key autoincrement, name)")
+	a, b := l.beginConcurrent(e), l.beginConcurrent(e)
+	a.must("insert into job(name) values('a')")
+	b.must("insert into job(name) values('b')")
+	l.must(e, "insert into job(name) values('plain'); delete from job")
+	if _, err := a.Finish(t.Context()); !errors.Is(err, ErrConflict) {
+		t.Errorf("the transaction whose id was taken ends with %v", err)
+	}
+	b.finish()
+	if l.apply(e); rowsOf(t, e, "select * from job") != "2|b" {
+		t.Errorf("got %s, want 2|b", rowsOf(t, e, "select * from job"))
+	}
+}
+
 func TestLongTransactionKeepsLock(t *testing.T) {
 	const count = "with recursive n(i) as (select 1 union all select i + 1 from n where i < %d) select count(*) from n"
 	for _, c := range []struct {

@@ -38,11 +38,11 @@ type reservedIDs struct {
 	open []reservation
 }
 
-// reservation is the highest id that an open transaction has reserved in a table.
+// reservation contains the ids that a statement of an open transaction has reserved.
 type reservation struct {
-	owner   *Transaction
-	table   string
-	highest int64
+	owner       *Transaction
+	table       *rowidTable
+	first, last int64
 }
 
 // reservingInsert is an INSERT that takes the id of each row as an argument.
@@ -68,7 +68,7 @@ func (r *reservedIDs) rewrite(w *writer, owner *Transaction, stmt *sqlite.Stmt, 
 	if err != nil {
 		return nil, err
 	}
-	first, ok := r.reserve(owner, in.table.name, last, len(in.After))
+	first, ok := r.reserve(owner, in.table, last, len(in.After))
 	if !ok {
 		return nil, nil
 	}
@@ -83,28 +83,32 @@ func (r *reservedIDs) release(owner *Transaction) {
 }
 
 // reserve reserves count ids above last and above those of other transactions. ok is false near the largest rowid.
-func (r *reservedIDs) reserve(owner *Transaction, table string, last int64, count int) (first int64, ok bool) {
+func (r *reservedIDs) reserve(owner *Transaction, table *rowidTable, last int64, count int) (first int64, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	own := -1
-	for i, x := range r.open {
-		switch {
-		case x.table != table:
-		case x.owner == owner:
-			own = i
-		default:
-			last = max(last, x.highest)
+	for _, x := range r.open {
+		if x.owner != owner && x.table.name == table.name {
+			last = max(last, x.last)
 		}
 	}
 	if last > roomyRowID {
 		return 0, false
 	}
-	if highest := last + int64(count); own < 0 {
-		r.open = append(r.open, reservation{owner, table, highest})
-	} else {
-		r.open[own].highest = max(r.open[own].highest, highest) // ROLLBACK TO can restore a deleted row
-	}
+	r.open = append(r.open, reservation{owner, table, last + 1, last + int64(count)})
 	return last + 1, true
+}
+
+// noteInsert marks the transactions whose id a row has taken, if AUTOINCREMENT promises that an id is never used twice. Their
+// repetition would not notice it after the row was deleted. by is the transaction that inserts the row, or nil. The caller must hold
+// Engine.applying.
+func (r *reservedIDs) noteInsert(u sqlite.Update, by *Transaction) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, x := range r.open {
+		if x.first <= u.RowID && u.RowID <= x.last && x.owner != by && x.table.autoincrement && x.table.name == u.Table() {
+			x.owner.hasLostID = true
+		}
+	}
 }
 
 // analyze returns the form of a statement with reserved ids, or nil.

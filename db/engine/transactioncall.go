@@ -136,6 +136,8 @@ func (t *Transaction) enter(w *writer) error {
 		err = ErrOvertaken
 	case t.history.origin != e.origin():
 		err = fmt.Errorf("%w: the schema", ErrConflict)
+	case t.hasLostID:
+		err = fmt.Errorf("%w: the next id", ErrConflict)
 	default:
 		err = t.history.repeat(w)
 	}

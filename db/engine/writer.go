@@ -48,6 +48,8 @@ type writer struct {
 	incoming uploadFile
 	// changes records the changed rows.
 	changes recorder
+	// onInsert is called for each inserted row of a rowid table. It is nil in a trial.
+	onInsert func(sqlite.Update)
 	// left describes the changes of the current entry to the state of the connection.
 	left leftovers
 	// omitted contains the determinism sources that a test disables.
@@ -60,6 +62,7 @@ func (e *Engine) openWriter(g generation, isNew bool) (*writer, error) {
 	w := &writer{clock: sqlite.NewClock(), written: &e.written, activity: &e.activity, incoming: uploadFile{g.upload(), e.config.Files, e.RoomForUpload}}
 	options := e.reserved(sqlite.WriterOptions(w.clock))
 	w.changes.log = e.changes
+	w.onInsert = func(u sqlite.Update) { e.reservedIDs.noteInsert(u, e.speculation.resident.Load()) }
 	options.Library, options.Create = g.version.Library, isNew
 	options.Fault, options.Operations = e.config.Fault, &e.activity.operations
 	options.Pragmas = append(options.Pragmas, e.keptLog())
@@ -98,6 +101,9 @@ func (w *writer) prepare(isNew bool) error {
 	w.conn.SetUpdateHook(func(u sqlite.Update) {
 		if w.uses(sourceVeto) {
 			w.meter.changed(u)
+		}
+		if u.Op == sqlite.OpInsert && w.onInsert != nil {
+			w.onInsert(u)
 		}
 	})
 	w.conn.SetCommitHook(func(frames int) {

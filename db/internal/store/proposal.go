@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -78,7 +79,7 @@ func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Erro
 	defer st.queueing.Unlock()
 	pending := st.engine.Expect(c, data, s.alone || noRoom) // without room, the log may refuse it
 	queued, err := st.replica.Queue(&replica.Proposal{Term: s.term, Data: data, Reserved: reserved, Done: func(_ replica.Applied, err error) {
-		if err != nil {
+		if errors.Is(err, replica.ErrOutcomeUnknown) {
 			st.aligned.Store(0) // the log may contain the entry
 		}
 		pending.Drop()

@@ -168,8 +168,7 @@ func (t *Tx) finish(ctx context.Context) (steps *commandpb.Transaction, failed *
 	t.setCommitting(true)
 	steps, err := t.Body.Finish(ctx)
 	if err == nil && steps != nil {
-		// A revocation is a barrier, so Finish has waited for it.
-		if failed = t.owner.MayWrite(); failed == nil {
+		if failed = t.mayCommit(); failed == nil {
 			t.isLocked = false
 			return steps, nil
 		}
@@ -187,6 +186,15 @@ func (t *Tx) finish(ctx context.Context) (steps *commandpb.Transaction, failed *
 		return nil, AfterRollbackError(err).WholeTransaction()
 	}
 	return nil, RolledBackError(err).WholeTransaction()
+}
+
+// mayCommit returns an error if the user has lost the right to write, or the log may have an entry that the transaction has not seen.
+// A revocation is a barrier, for which the transaction has waited.
+func (t *Tx) mayCommit() *fault.Error {
+	if t.store.aligned.Load() != uint64(t.term) {
+		return RolledBackError(fmt.Errorf("%w: %w", engine.ErrTransactionOver, engine.ErrOvertaken))
+	}
+	return t.owner.MayWrite()
 }
 
 // Abandon proposes an entry that prevents a session's request from being executed later. If the request was executed
