@@ -42,7 +42,7 @@ func (p *progress) report(now driver.Progress) {
 // server decides how to end the connection.
 func newProgress(w http.ResponseWriter, r *http.Request) (*progress, *http.Request) {
 	p := &progress{ResponseWriter: w, control: http.NewResponseController(w)}
-	p.pause()                      // the previous response of the connection has left its deadline
+	p.pause() // the previous response of the connection has left its deadline
 	ctx := r.Context()
 	if r.Header.Get(progressHeader) != "" && r.ProtoAtLeast(1, 1) { // some clients take an interim response for the final one
 		ctx = driver.WithProgress(ctx, p.report)
