@@ -63,14 +63,16 @@ func EventuallyWithin(t *testing.T, patience time.Duration, what string, try fun
 	}
 }
 
-// AwaitMore waits until count has increased by more.
+// AwaitMore waits until count has increased by more. Patience limits the time without an increase, because the rate depends on
+// the other work of the machine.
 func AwaitMore(t *testing.T, more int64, what string, count func() int64) {
 	t.Helper()
-	target := count() + more
-	Eventually(t, fmt.Sprintf("%d more %s", more, what), func(context.Context) error {
-		if n := count(); n < target {
-			return fmt.Errorf("%d are missing", target-n)
-		}
-		return nil
-	})
+	for seen, target := count(), count()+more; seen < target; seen = count() {
+		Eventually(t, fmt.Sprintf("%d more %s", more, what), func(context.Context) error {
+			if count() == seen {
+				return fmt.Errorf("%d are missing", target-seen)
+			}
+			return nil
+		})
+	}
 }

@@ -11,9 +11,11 @@ import (
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
-// finish ends the clients.
+// finish ends the clients. A second call has no effect.
 func (a *appenders) finish() {
-	close(a.stop)
+	if !harness.IsClosed(a.stop) {
+		close(a.stop)
+	}
 	a.group.Wait()
 }
 

@@ -65,6 +65,7 @@ func startAppenders(t *testing.T, seed uint64, count int, config driver.Config) 
 	for i := range count {
 		a.group.Go(func() { a.run(i) })
 	}
+	t.Cleanup(a.finish)
 	return a
 }
 
