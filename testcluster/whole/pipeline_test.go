@@ -14,6 +14,7 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/testcluster/history"
 )
 
 // The tests of this file disturb a crowd of clients whose transactions follow each other's pending entries.
@@ -104,10 +105,18 @@ func TestPipelinedHistory(t *testing.T) {
 	t.Parallel()
 	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		c.Network.Place(apart, 0)
+		var committed atomic.Int64
 		c.Crowd(16, func(_ int, client *Client) {
-			_ = client.Do(Lists, patience) // the ledger records failures
+			const text = 1 // an append to this list has the same result after any other, so only the chain protects the read
+			client.requests++
+			name := fmt.Sprint(client.name, "_", client.requests)
+			r := &request{Client: client, kind: Lists, name: name, begun: time.Now(), random: generator(0, name)}
+			record := &history.Transaction{Client: name, Begin: c.History.now()}
+			if r.endList(record, r.listTransaction(c.Context(), record, []listStep{c.Ledger.listAppend(text), listRead(text)})) == nil {
+				committed.Add(1)
+			}
 		})
-		c.Eventually("transactions", func() bool { counts := c.Tally.Counts(); return counts.Requests-counts.Refused > 200 })
+		c.Eventually("transactions", func() bool { return committed.Load() > 200 })
 	})
 }
 
