@@ -56,6 +56,7 @@ var floors = map[string]int{
 	"/db/sqltext":              5,
 	"/db/userfile":             5,
 	"/shell/internal/textfile": 6,
+	"/shell/internal/tabular":  6,
 	"/db/memory":               5,
 	"/db/metric":               6,
 	"/db/watch":                6,

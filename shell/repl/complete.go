@@ -74,7 +74,7 @@ func keepWord(word string, candidates []string) []string {
 func (s *Shell) completeName(table, name sqltext.Token) (found []string) {
 	known := s.schema.tables()
 	if owner, qualified := table.Name(); qualified {
-		known = slices.DeleteFunc(known, func(table string) bool { return !strings.EqualFold(table, owner) })
+		known = slices.DeleteFunc(known, func(table string) bool { return !sameName(table, owner) })
 	}
 	var names []string
 	if table.Kind == sqltext.End {
@@ -106,9 +106,12 @@ func (s *Shell) completeName(table, name sqltext.Token) (found []string) {
 	return found
 }
 
+// sameName reports whether SQLite takes two names for the same.
+func sameName(a, b string) bool { return sqltext.FoldName(a) == sqltext.FoldName(b) }
+
 // matching appends shown to found if name begins with prefix, ignoring case.
 func matching(found []string, prefix, name, shown string) []string {
-	if len(name) < len(prefix) || !strings.EqualFold(name[:len(prefix)], prefix) || len(found) >= maxCompletions ||
+	if len(name) < len(prefix) || !sameName(name[:len(prefix)], prefix) || len(found) >= maxCompletions ||
 		slices.Contains(found, shown) {
 		return found
 	}

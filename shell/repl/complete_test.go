@@ -40,7 +40,7 @@ func TestComplete(t *testing.T) {
 		{".level l", "", ".level ", []string{"local", "linearizable"}},
 		{".timer o", "", ".timer ", []string{"on", "off"}},
 		{".schema us", "", ".schema ", []string{"users"}},
-		{".import --t", "", ".import ", []string{"--tabs"}},
+		{".import --ta", "", ".import ", []string{"--tabs"}},
 		{".help tab", "", ".help ", []string{"tables"}},
 	} {
 		head, got, tail := shell.Complete(c.before+c.after, len([]rune(c.before)))

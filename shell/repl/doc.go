@@ -35,8 +35,8 @@
 //
 // .backup and .dump write to a temporary file in the same directory and rename it when it is complete.
 //
-// .import sends the rows of a file in order, in INSERT statements of limited size, each of which is atomic. After an
-// error the table contains the beginning of the file, and the error tells where to continue.
+// .import examines the whole file with package tabular. It then sends the rows in order, in INSERT statements of limited size,
+// each of which is atomic. After an error the table contains the beginning of the file, and the error tells where to continue.
 //
 // # Limits
 //

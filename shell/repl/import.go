@@ -1,22 +1,18 @@
 package repl
 
 import (
-	"bufio"
 	"cmp"
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
-	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/dump"
+	"github.com/rsqld/rsqld/db/sqltext"
+	"github.com/rsqld/rsqld/shell/internal/tabular"
+	"github.com/rsqld/rsqld/shell/internal/textfile"
 )
 
 // Limits of one INSERT of an import. Each INSERT is one log entry and is atomic.
@@ -34,112 +30,47 @@ func batchFull(rows, size, columns int) bool {
 // importWarnings is the maximum number of printed warnings. Further ones are counted.
 const importWarnings = 10
 
-func importCommands() []Command {
-	return []Command{{
-		".import", "[--csv|--tabs|--jsonl] [--skip N] FILE TABLE",
-		"load a file into a table; the file may be gzipped. If TABLE does not exist, the header line defines its columns",
-		2, -1, dotImport,
-	}}
-}
+// SQLite's codes for a value that the type of its column refuses: SQLITE_MISMATCH and SQLITE_CONSTRAINT_DATATYPE.
+const codeMismatch, codeDatatype = 20, 3091
 
-// importOrder contains the arguments of .import.
-type importOrder struct {
-	format      string // "csv", "tabs" or "jsonl"
-	skip        int64  // records to skip at the beginning
-	path, table string
-}
-
-var importFlags = []string{"--csv", "--tabs", "--jsonl", "--skip"}
-
-func parseImport(args []string) (order importOrder, err error) {
-	var rest []string
-	for i := 0; i < len(args); i++ {
-		if !strings.HasPrefix(args[i], "-") || args[i] == "-" {
-			rest = append(rest, args[i])
-			continue
-		}
-		flag, value, valued := strings.Cut("--"+strings.TrimLeft(args[i], "-"), "=")
-		if flag != "--skip" {
-			if err := oneOf("option", flag, importFlags); err != nil {
-				return order, err
-			}
-			order.format = flag[2:]
-			continue
-		}
-		if !valued {
-			if i++; i == len(args) {
-				return order, errors.New("--skip requires a number of lines")
-			}
-			value = args[i]
-		}
-		if order.skip, err = strconv.ParseInt(value, 10, 64); err != nil || order.skip < 0 {
-			return order, fmt.Errorf("--skip %q is not a number of lines", value)
-		}
-	}
-	if len(rest) != 2 {
-		return order, fmt.Errorf("usage: .import %s", importCommands()[0].Usage)
-	}
-	order.path, order.table = rest[0], rest[1]
-	if order.format == "" {
-		order.format = formatOf(order.path)
-	}
-	return order, nil
-}
-
-// formatOf returns the format that matches the name of a file. The default is csv.
-func formatOf(path string) string {
-	switch strings.ToLower(filepath.Ext(strings.TrimSuffix(path, ".gz"))) {
-	case ".tsv", ".tab":
-		return "tabs"
-	case ".jsonl", ".ndjson":
-		return "jsonl"
-	}
-	return "csv"
-}
-
-func dotImport(ctx context.Context, s *Shell, args []string) error {
-	order, err := parseImport(args)
+func dotImport(ctx context.Context, s *Shell, args []string) (err error) {
+	order, err := parseImport(args, s.separator)
 	if err != nil {
 		return err
 	}
-	file, err := os.Open(order.path)
+	file, err := textfile.Open(ctx, order.path, s.Stdin, order.encoding)
 	if err != nil {
 		return fmt.Errorf("reading the file to import: %w", err)
 	}
-	defer file.Close()
-	stat, err := file.Stat()
-	if err != nil {
-		return fmt.Errorf("reading the file to import: %w", err)
+	defer func() { err = errors.Join(err, file.Close()) }()
+	m := &importer{order: order, shell: s, file: file}
+	m.progress = newProgress(s.Stderr, s.Live, s.Now, "importing "+order.table, file.Size)
+	defer m.progress.clear()
+	if err := m.prepare(ctx); err != nil {
+		return err
 	}
-	bytes := &countingReader{Reader: file}
-	text, err := gunzipped(bytes)
-	if err != nil {
-		return fmt.Errorf("reading %s: %w", order.path, err)
-	}
-	m := &importer{importOrder: order, shell: s, bytes: bytes}
-	m.progress = newProgress(s.Stderr, s.Live, s.Now, "importing "+order.table, stat.Size())
-	return m.run(ctx, text)
+	err = m.load(ctx)
+	m.progress.clear()
+	m.reportLoaded(err)
+	return err
 }
 
-// countingReader counts the bytes read from a file, before they are decompressed.
-type countingReader struct {
-	io.Reader
-	n atomic.Int64
+// watchedReader counts the bytes of a reader, and ends with a context.
+type watchedReader struct {
+	ctx    context.Context
+	source io.Reader
+	n      int64
+	report func(n int64)
 }
 
-func (c *countingReader) Read(p []byte) (int, error) {
-	n, err := c.Reader.Read(p)
-	c.n.Add(int64(n))
+func (w *watchedReader) Read(p []byte) (int, error) {
+	if err := w.ctx.Err(); err != nil {
+		return 0, err
+	}
+	n, err := w.source.Read(p)
+	w.n += int64(n)
+	w.report(w.n)
 	return n, err
-}
-
-// gunzipped returns a reader that decompresses r if it begins like a gzip file.
-func gunzipped(r io.Reader) (io.Reader, error) {
-	buffered := bufio.NewReaderSize(r, 64<<10)
-	if magic, err := buffered.Peek(2); err != nil || string(magic) != "\x1f\x8b" {
-		return buffered, nil // a shorter file is text; the next read returns other errors
-	}
-	return gzip.NewReader(buffered)
 }
 
 // position is the place of a record in the file.
@@ -151,288 +82,115 @@ type position struct {
 // importer loads one file. It keeps one batch and one record in memory. It sends the rows in the order of the file,
 // each batch as one INSERT, so the table always contains the beginning of the file.
 type importer struct {
-	importOrder
+	order    importOrder
 	shell    *Shell
-	bytes    *countingReader
+	file     *textfile.File
 	progress *progress
-
-	read    func() (values []any, line int, err error) // returns the next record
-	columns []string
-	at      position // of the current record
+	plan     *tabular.Plan
 
 	args []any // values of the batch, row by row
 	rows []position
 	size int // bytes in args
 
 	loaded   int64
-	done     int64 // last loaded record, or last record that was skipped before the first row
-	warnings int
+	done     int64      // last loaded record, or last record before the first row
 	doubtful []position // rows of an INSERT whose outcome is unknown
 	undone   bool       // an INSERT has ended the user's transaction, and with it all loaded rows
 }
 
-func (m *importer) run(ctx context.Context, text io.Reader) error {
-	err := m.prepare(ctx, text)
-	if err == nil {
-		err = m.load(ctx)
-	}
-	m.progress.clear()
-	if m.warnings > importWarnings {
-		fmt.Fprintf(m.shell.Stderr, "%d more warnings of this kind\n", m.warnings-importWarnings)
-	}
-	m.reportLoaded(err)
-	return err
+// source returns the text of the file, and reports how much of it was read.
+func (m *importer) source(ctx context.Context, report func(bytes int64)) tabular.Source {
+	return func() io.Reader { return &watchedReader{ctx: ctx, source: m.file.Reader(), report: report} }
 }
 
-// reportLoaded prints which rows the table contains, and where to continue after a failure.
-func (m *importer) reportLoaded(failure error) {
-	if m.undone {
-		fmt.Fprintf(m.shell.Stderr, "nothing of %s was loaded: the transaction was rolled back\n", m.path)
-		return
+// prepare examines the whole file, says what it found, and creates the table if it does not exist.
+func (m *importer) prepare(ctx context.Context) (err error) {
+	options := m.order.Options
+	if options.Table, err = m.tableColumns(ctx); err != nil {
+		return fmt.Errorf("reading the columns of table %s: %w", m.order.table, err)
 	}
-	if m.columns != nil {
-		m.progress.close("imported", m.loaded, "into "+m.table)
-	}
-	switch {
-	case m.doubtful != nil:
-		m.shell.unknown = true
-		last := m.doubtful[len(m.doubtful)-1]
-		fmt.Fprintf(m.shell.Stderr, "the next %s of %s, up to line %d, may have been loaded too: if so, continue with --skip %d, otherwise with --skip %d\n",
-			counted(len(m.doubtful), "row"), m.path, last.line, last.record, m.done)
-	case failure != nil && m.loaded > 0:
-		fmt.Fprintf(m.shell.Stderr, "the rest of %s was not loaded: continue with --skip %d\n", m.path, m.done)
-	}
-}
-
-// prepare opens the reader of the format, skips records, and reads the columns of the table or creates it.
-func (m *importer) prepare(ctx context.Context, text io.Reader) (err error) {
-	var objects *jsonReader
-	switch m.format {
-	case "jsonl":
-		objects = newJSONReader(text)
-		m.read = objects.read
-	default:
-		separator := map[string]byte{"csv": ',', "tabs": '\t'}[m.format]
-		switch set := m.shell.separator; {
-		case len(set) == 1:
-			separator = set[0]
-		case len(set) > 1:
-			return fmt.Errorf("the separator %q has %d bytes, but values in a file must be separated by one", set, len(set))
+	m.plan, err = tabular.Scan(m.source(ctx, func(bytes int64) {
+		if bytes > 1<<20 {
+			m.progress.updateStage(fmt.Sprintf("examining the file, %s of %s", byteSize(bytes), byteSize(m.file.Size)))
 		}
-		m.read = newCSVReader(text, separator, m.warn).read
-	}
-	if err := m.skipRecords(objects); err != nil {
+	}), options)
+	if err != nil {
 		return err
 	}
-	columns, err := m.tableColumns(ctx)
-	if err != nil {
-		return fmt.Errorf("reading the columns of table %s: %w", m.table, err)
-	}
-	switch {
-	case objects != nil:
-		return m.prepareObjects(ctx, objects, columns)
-	case len(columns) > 0:
-		m.columns = columns
+	m.done = m.plan.Before
+	m.reportPlan()
+	if len(options.Table) > 0 {
 		return nil
-	default:
-		return m.prepareHeader(ctx)
 	}
-}
-
-// skipRecords skips the number of records given by --skip.
-func (m *importer) skipRecords(objects *jsonReader) error {
-	for range m.skip {
-		var line int
-		var err error
-		if objects != nil {
-			_, _, line, err = objects.object()
-		} else {
-			_, line, err = m.read()
-		}
-		if err == io.EOF {
-			return nil
-		}
-		if err := m.advance(line, err); err != nil {
-			return err
-		}
-	}
-	m.done = m.at.record
-	return nil
-}
-
-// advance moves to the next record, which begins at a line. It returns the error of its reader with that line.
-func (m *importer) advance(line int, err error) error {
-	m.at = position{line, m.at.record + 1}
-	if err != nil {
-		return m.failure(m.at, err)
-	}
-	return nil
+	return m.create(ctx)
 }
 
 // tableColumns returns the columns of the table that accept values, or none if the table does not exist. It reads at
 // level strong because the following writes depend on the result.
-func (m *importer) tableColumns(ctx context.Context) (columns []string, err error) {
-	err = m.shell.query(ctx, "strong", func(row []any) { columns = append(columns, plainText(row[0], "")) },
-		"SELECT name FROM pragma_table_info(?1)", m.table)
+func (m *importer) tableColumns(ctx context.Context) (columns []tabular.Column, err error) {
+	err = m.shell.query(ctx, "strong", func(row []any) {
+		columns = append(columns, tabular.Column{
+			Name: plainText(row[0], ""), Type: plainText(row[1], ""), Default: plainText(row[2], ""), Key: row[3] != int64(0),
+		})
+	}, "SELECT name, type, dflt_value, pk FROM pragma_table_info(?1)", m.order.table)
 	return columns, err
 }
 
-// prepareHeader creates the table from the header line. Its columns have type TEXT, so that values such as 007 do not
-// change.
-func (m *importer) prepareHeader(ctx context.Context) error {
-	header, line, err := m.read()
-	if err == io.EOF {
-		return fmt.Errorf("%s has no header line to create table %s from", m.path, m.table)
+func (m *importer) reportPlan() {
+	encoding := m.file.Encoding
+	if m.file.Guessed {
+		encoding += " (assumed, because the file is not UTF-8; --encoding sets another one)"
 	}
-	if err := m.advance(line, err); err != nil {
-		return err
+	m.progress.say(visibleText(fmt.Sprintf("%s: %s, %s", m.order.Name, encoding, m.plan.Summary()), ""))
+	warnings := m.plan.Warnings
+	for _, warning := range warnings[:min(len(warnings), importWarnings)] {
+		m.progress.warn("%s", warning)
 	}
-	m.done = m.at.record
-	names := make([]string, len(header))
-	for i, name := range header {
-		names[i] = name.(string)
+	if len(warnings) > importWarnings {
+		m.progress.say(counted(len(warnings)-importWarnings, "more warning"))
 	}
-	columns, renamed := columnNames(names)
-	if len(names) == 1 && strings.ContainsAny(names[0], ";\t|") {
-		m.warn(line, `the header line has one column; .separator ";" sets another separator`)
-	}
-	if len(renamed) > 0 {
-		fmt.Fprintf(m.shell.Stderr, "columns renamed: %s\n", visibleText(strings.Join(renamed, ", "), ""))
-	}
-	return m.create(ctx, columns, " TEXT")
 }
 
-// prepareObjects creates the table from the first object if it does not exist. Its columns have no type, so that every
-// value keeps its JSON type.
-func (m *importer) prepareObjects(ctx context.Context, objects *jsonReader, columns []string) error {
-	names, values, line, err := objects.object()
-	if err == io.EOF {
-		return fmt.Errorf("%s contains no object", m.path)
+func (m *importer) create(ctx context.Context) error {
+	var defined []string
+	for _, column := range m.plan.Columns {
+		defined = append(defined, strings.TrimSpace(quoteName(column.Name)+" "+column.Type))
 	}
-	if err := m.advance(line, err); err != nil {
-		return err
-	}
-	if len(columns) == 0 {
-		if len(names) == 0 {
-			return m.failure(m.at, errors.New("cannot create a table from an object without members"))
-		}
-		if err := m.create(ctx, names, ""); err != nil {
-			return err
-		}
-		columns = names
-	}
-	m.columns = columns
-	objects.setColumns(columns)
-	first, err := objects.arrange(names, values)
-	if err != nil {
-		return m.failure(m.at, err)
-	}
-	m.add(first)
-	return nil
-}
-
-func (m *importer) create(ctx context.Context, columns []string, kind string) error {
-	defined := make([]string, len(columns))
-	for i, column := range columns {
-		defined[i] = quoteName(column) + kind
-	}
-	sql := fmt.Sprintf("CREATE TABLE %s(%s)", quoteName(m.table), strings.Join(defined, ", "))
+	sql := fmt.Sprintf("CREATE TABLE %s(%s)", quoteName(m.order.table), strings.Join(defined, ", "))
 	m.shell.schema.stale = true
 	if err := m.shell.write(ctx, sql, nil); err != nil {
-		return fmt.Errorf("creating table %s: %w", m.table, err)
+		return fmt.Errorf("creating table %s: %w", m.order.table, err)
 	}
-	m.columns = columns
 	return nil
 }
 
-// columnNames converts the names of a header line to column names, as sqlite3 does: an empty name becomes ?, and equal
-// names get numbers.
-func columnNames(header []string) (columns, renamed []string) {
-	count, seen := map[string]int{}, map[string]int{}
-	for i, name := range header {
-		if name == "" {
-			header[i] = "?"
-		}
-		count[strings.ToLower(header[i])]++
-	}
-	columns = slices.Clone(header)
-	for i, name := range header {
-		lower := strings.ToLower(name)
-		if count[lower] < 2 {
-			continue
-		}
-		mark := "_"
-		seen[lower]++
-		for columns[i] = fmt.Sprint(name, mark, seen[lower]); count[strings.ToLower(columns[i])] > 0; mark += "_" {
-			columns[i] = fmt.Sprint(name, mark+"_", seen[lower])
-		}
-		renamed = append(renamed, fmt.Sprintf("%q to %q", name, columns[i]))
-	}
-	return columns, renamed
-}
-
-// load reads the remaining records and sends them in batches.
+// load sends the rows in batches.
 func (m *importer) load(ctx context.Context) error {
-	for {
-		values, line, err := m.read()
-		if err == io.EOF {
-			return m.flush(ctx)
+	var bytes int64
+	for row, err := range m.plan.Rows(m.source(ctx, func(n int64) { bytes = n })) {
+		if err != nil {
+			return cmp.Or(m.flush(ctx), err) // the rows before the failure are loaded
 		}
-		if err := m.advance(line, err); err != nil {
-			return cmp.Or(m.flush(ctx), err) // the rows before the invalid record are loaded
-		}
-		if row, ok := m.fit(values); ok {
-			m.add(row)
-		}
-		if batchFull(len(m.rows), m.size, len(m.columns)) {
+		if m.add(row); batchFull(len(m.rows), m.size, len(row.Values)) {
 			if err := m.flush(ctx); err != nil {
 				return err
 			}
-			m.progress.update(m.bytes.n.Load(), m.loaded)
+			m.progress.update(bytes, m.loaded)
 		}
 	}
+	return m.flush(ctx)
 }
 
-// fit adjusts the number of values in a row to the columns of the table, as sqlite3 does. It skips an empty line unless
-// the table has a single column.
-func (m *importer) fit(values []any) ([]any, bool) {
-	n := len(m.columns)
-	switch {
-	case len(values) == n:
-		if m.at.record == 1 && m.isHeader(values) {
-			m.warn(m.at.line, "the line contains the column names and is loaded as data; use --skip 1 to skip it")
-		}
-	case len(values) == 1 && values[0] == "":
-		m.warn(m.at.line, "skipped an empty line")
-		return nil, false
-	case len(values) < n:
-		m.warn(m.at.line, fmt.Sprintf("expected %d columns but found %d - filling the rest with NULL", n, len(values)))
-		for len(values) < n {
-			values = append(values, nil)
-		}
-	default:
-		m.warn(m.at.line, fmt.Sprintf("expected %d columns but found %d - extras ignored", n, len(values)))
-		values = values[:n]
-	}
-	return values, true
-}
-
-func (m *importer) isHeader(values []any) bool {
-	for i, v := range values {
-		if name, ok := v.(string); !ok || !strings.EqualFold(name, m.columns[i]) {
-			return false
-		}
-	}
-	return true
-}
-
-func (m *importer) add(values []any) {
-	m.args = append(m.args, values...)
-	m.rows = append(m.rows, m.at)
-	for _, v := range values {
+func (m *importer) add(row tabular.Row) {
+	m.args = append(m.args, row.Values...)
+	m.rows = append(m.rows, position{row.Line, row.Record})
+	for _, v := range row.Values {
 		m.size += 8
-		if text, ok := v.(string); ok {
-			m.size += len(text)
+		switch v := v.(type) {
+		case string:
+			m.size += len(v)
+		case tabular.Default:
+			m.size += len(v)
 		}
 	}
 }
@@ -454,7 +212,8 @@ func (m *importer) insert(ctx context.Context, args []any, rows []position) erro
 		return err
 	}
 	before := m.shell.Client.Transaction()
-	err := m.shell.write(ctx, m.insertSQL(len(rows)), args)
+	sql, bound := m.insertSQL(args)
+	err := m.shell.write(ctx, sql, bound)
 	if err == nil {
 		m.loaded += int64(len(rows))
 		m.done = rows[len(rows)-1].record
@@ -465,34 +224,72 @@ func (m *importer) insert(ctx context.Context, args []any, rows []position) erro
 	}
 	m.undone = before != driver.TxNone && m.shell.Client.Transaction() != driver.TxOpen
 	refused, is := errors.AsType[*driver.Error](err)
+	if is && len(rows) == 1 && (refused.Code == codeMismatch || refused.ExtendedCode == codeDatatype) {
+		if misfit := m.plan.Misfit(args); misfit != "" {
+			err = fmt.Errorf("%w: %s", err, misfit)
+		}
+	}
 	if !is || m.undone || refused.Class != driver.ClassSQL && refused.Class != driver.ClassTooLarge || len(rows) == 1 {
-		return m.failure(rows[0], err)
+		return fmt.Errorf("%s:%d: %w", m.order.Name, rows[0].line, err)
 	}
 	half := len(rows) / 2
-	if err := m.insert(ctx, args[:half*len(m.columns)], rows[:half]); err != nil {
+	if err := m.insert(ctx, args[:half*len(m.plan.Columns)], rows[:half]); err != nil {
 		return err
 	}
-	return m.insert(ctx, args[half*len(m.columns):], rows[half:])
+	return m.insert(ctx, args[half*len(m.plan.Columns):], rows[half:])
 }
 
-// insertSQL returns the INSERT for n rows. All full batches have the same text, so that nodes can use a prepared
-// statement.
-func (m *importer) insertSQL(n int) string {
-	table := dump.Table{Name: m.table}
-	for _, column := range m.columns {
-		table.Columns = append(table.Columns, quoteName(column))
+// insertSQL returns the INSERT for the values of some rows, and its arguments. Full batches without defaults have the same text,
+// so that nodes can use a prepared statement.
+func (m *importer) insertSQL(values []any) (sql string, args []any) {
+	var names []string
+	for _, column := range m.plan.Columns {
+		names = append(names, quoteName(column.Name))
 	}
-	return table.Insert(n)
+	text := fmt.Appendf(nil, "INSERT INTO %s(%s) VALUES(", quoteName(m.order.table), strings.Join(names, ","))
+	args = make([]any, 0, len(values))
+	for i, value := range values {
+		if i%len(names) > 0 {
+			text = append(text, ',')
+		} else if i > 0 {
+			text = append(text, "),("...)
+		}
+		if definition, absent := value.(tabular.Default); absent {
+			text = append(text, defaultExpression(string(definition))...)
+		} else {
+			text, args = append(text, '?'), append(args, value)
+		}
+	}
+	return string(append(text, ')')), args
 }
 
-// failure adds the file and the line to an error.
-func (m *importer) failure(at position, err error) error {
-	return fmt.Errorf("%s:%d: %w", m.path, at.line, err)
+// defaultKeywords are the words that have a value as the default of a column.
+var defaultKeywords = []string{"null", "true", "false", "current_time", "current_date", "current_timestamp"}
+
+// defaultExpression returns the default of a column as an expression, because VALUES has no keyword for it. As a default, a name
+// is a text.
+func defaultExpression(definition string) string {
+	first := sqltext.First(definition)
+	if name, is := first.Name(); is && first.Text == definition && !slices.Contains(defaultKeywords, sqltext.FoldName(definition)) {
+		return "'" + strings.ReplaceAll(name, "'", "''") + "'"
+	}
+	return "(" + definition + "\n)" // it may end with a comment
 }
 
-func (m *importer) warn(line int, message string) {
-	if m.warnings++; m.warnings <= importWarnings {
-		m.progress.clear()
-		fmt.Fprintf(m.shell.Stderr, "%s:%d: %s\n", m.path, line, visibleText(message, ""))
+// reportLoaded prints which rows the table contains, and where to continue after a failure.
+func (m *importer) reportLoaded(failure error) {
+	if m.undone {
+		fmt.Fprintf(m.shell.Stderr, "nothing of %s was loaded: the transaction was rolled back\n", m.order.Name)
+		return
+	}
+	m.progress.close("imported", m.loaded, "into "+m.order.table)
+	switch {
+	case m.doubtful != nil:
+		m.shell.unknown = true
+		last := m.doubtful[len(m.doubtful)-1]
+		fmt.Fprintf(m.shell.Stderr, "the next %s of %s, up to line %d, may have been loaded too: if so, continue with --skip %d, otherwise with --skip %d\n",
+			counted(len(m.doubtful), "row"), m.order.Name, last.line, last.record, m.done)
+	case failure != nil && m.loaded > 0:
+		fmt.Fprintf(m.shell.Stderr, "the rest of %s was not loaded: continue with --skip %d\n", m.order.Name, m.done)
 	}
 }

@@ -24,11 +24,11 @@ type loader struct {
 
 func newLoader(t *testing.T, columns int) *loader {
 	l := &loader{fakeClient: newFake(), columns: columns, refuse: map[string]*driver.Error{}}
-	names := &answer{columns: []driver.Column{{Name: "name"}}}
+	names := &answer{columns: []driver.Column{{Name: "name"}, {Name: "type"}, {Name: "dflt_value"}, {Name: "pk"}}}
 	for i := range columns {
-		names.rows = append(names.rows, []any{fmt.Sprintf("c%d", i)})
+		names.rows = append(names.rows, []any{fmt.Sprintf("c%d", i), "", nil, int64(0)})
 	}
-	l.prefix["SELECT name FROM pragma_table_info"] = names
+	l.prefix["SELECT name, type, dflt_value, pk FROM pragma_table_info"] = names
 	l.prefix["INSERT INTO"] = &answer{}
 	l.onExecute = l.load
 	return l
@@ -171,16 +171,42 @@ func TestImportGzip(t *testing.T) {
 	}
 	l = newLoader(t, 2)
 	said, err := importFile(t, l, packed.Bytes()[:packed.Len()-9], "")
-	if err == nil || !strings.Contains(said, "unexpected EOF") {
+	if err == nil || !strings.Contains(said, "unexpected EOF") || len(l.rows) > 0 {
 		t.Errorf("half a gzip file gives %v\n%s", err, said)
 	}
 }
 
 // TestImportWarnings proves that the number of printed warnings is limited.
 func TestImportWarnings(t *testing.T) {
-	l := newLoader(t, 2)
-	said, err := importFile(t, l, bytes.Repeat([]byte("1\n"), 100), "")
-	if err != nil || strings.Count(said, "filling the rest with NULL") != importWarnings || !strings.Contains(said, "90 more warnings") {
+	columns := func(cell string) string { return strings.Repeat(cell+",", 24) + cell + "\n" }
+	said, err := importFile(t, newCluster(t), []byte(columns("a")+columns("1")+columns("x")), "")
+	if err != nil || strings.Count(said, "warning: ") != importWarnings || !strings.Contains(said, "16 more warnings") {
 		t.Errorf("%v\n%s", err, said)
+	}
+}
+
+// TestImportValues proves with SQLite what a table contains after an import from standard input, and what the shell says.
+func TestImportValues(t *testing.T) {
+	const defaults = `CREATE TABLE t(n, a DEFAULT word, b DEFAULT "it's", c DEFAULT (1 + 2 -- three
+		), d DEFAULT true, e DEFAULT -1.5, f DEFAULT x'00', g DEFAULT 'a''b');`
+	for _, test := range []struct{ before, flags, file, rows, says string }{
+		{"", "", "zip;price;n\r\n08001;1.234,50;\r\n10001;-2;7\r\n", "'08001',1234.5,NULL '10001',-2.0,7", "stdin: UTF-8, separated by semicolons"},
+		{"", "--text", "a,b\n1,\n", "'1',''", "new table (a TEXT, b TEXT)"},
+		{"", "", "city\nZ\xfcrich\n", "'Zürich'", "Windows-1252 (assumed"},
+		{"", "--encoding=koi8-r", "city\n\xf5\xc6\xc1\n", "'Уфа'", "imported 1 row"},
+		{"", `--separator '\t' --decimal comma --null - --null NA --no-header --footer 1`, "1.234\t-\nNA\tx\nend", "1234,NULL NULL,'x'", "no header"},
+		{".separator |", "", "a|b;c\nx|y;z\n", "'x','y;z'", `separated by "|"`},
+		{"CREATE TABLE t(id INTEGER PRIMARY KEY, b INT DEFAULT 5, a REAL) STRICT;", "", "A\n\"1,5\"\n", "1,5,1.5", `defaults for "id", "b"`},
+		{defaults, "", `[{"n": 1}, {"n": 2, "a": 0, "b": 0, "c": 0, "d": 0, "e": 0, "f": 0, "g": null}]`,
+			"1,'word','it''s',3,1,-1.5,X'00','a''b' 2,0,0,0,0,0,0,NULL", "a JSON array"},
+		{"CREATE TABLE t(n REAL, id INTEGER PRIMARY KEY);", "", "1,1\n?,2.5\n", "1.0,1", `stdin:2: datatype mismatch: column "id" is INTEGER and cannot store "2.5"`},
+		{"CREATE TABLE t(a, b);", "", "1,2\n3,4,5\n", "", `stdin:2: the row has more values`},
+	} {
+		var out, says strings.Builder
+		shell := newShell(t, Options{Client: newCluster(t), Stdin: strings.NewReader(test.file), Stdout: &out, Stderr: &says, Mode: "quote", KeepGoing: true})
+		err := runScript(t, shell, fmt.Sprintf(".headers off\n%s\n.import %s - t\n.separator\nSELECT * FROM t;", test.before, test.flags))
+		if got := strings.Join(strings.Fields(out.String()), " "); err != nil || got != test.rows || !strings.Contains(says.String(), test.says) {
+			t.Errorf("%q: %v, rows %s, says %s", test.file, err, got, says.String())
+		}
 	}
 }

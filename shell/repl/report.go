@@ -129,7 +129,7 @@ func locate(sql string, err *driver.Error) int {
 	_, name := subject(err.Message)
 	place, s := -1, sqltext.NewScanner(sql)
 	for t := s.Next(); t.Kind != sqltext.End; t = s.Next() {
-		if found, ok := t.Name(); !ok || t.Kind == sqltext.String || !strings.EqualFold(found, name) {
+		if found, ok := t.Name(); !ok || t.Kind == sqltext.String || !sameName(found, name) {
 			continue
 		}
 		if place >= 0 {
@@ -206,14 +206,14 @@ func (s *Shell) hint(err *driver.Error) string {
 		if i := slices.IndexFunc(keywords, func(k string) bool { return strings.HasPrefix(k, strings.ToUpper(name)) }); i >= 0 && len(name) > 2 {
 			near = keywords[i]
 		}
-		if strings.EqualFold(near, name) {
+		if sameName(near, name) {
 			return ""
 		}
 	default:
 		s.refresh(context.Background(), kind == "function")
 		near = s.schema.nearest(kind, name)
 	}
-	if other, known := equivalents[strings.ToLower(name)]; known && (kind == "function" || kind == "table" && near == "") {
+	if other, known := equivalents[sqltext.FoldName(name)]; known && (kind == "function" || kind == "table" && near == "") {
 		near = other
 	}
 	if near == "" {

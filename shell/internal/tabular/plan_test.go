@@ -1,0 +1,195 @@
+package tabular
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/iotest"
+
+	"github.com/cockroachdb/datadriven"
+)
+
+func sourceOf(text string) Source { return func() io.Reader { return strings.NewReader(text) } }
+
+// load returns the plan and the rows of a file.
+func load(source Source, options Options) (*Plan, []Row, error) {
+	plan, err := Scan(source, options)
+	if err != nil {
+		return nil, nil, err
+	}
+	var rows []Row
+	for row, err := range plan.Rows(source) {
+		if err != nil {
+			return plan, rows, err
+		}
+		row.Values = append([]any(nil), row.Values...)
+		rows = append(rows, row)
+	}
+	return plan, rows, nil
+}
+
+// TestFiles proves that each file in testdata gives the summary, the warnings and the rows below it, or the error. The directive
+// is the name of the file, and a column of table= is NAME:TYPE:DEFAULT.
+func TestFiles(t *testing.T) {
+	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+		if strings.Contains(path, "fuzz") {
+			return // the inputs that FuzzScan has found
+		}
+		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+			text := strings.NewReplacer(`\r`, "\r", `\n`, "\n", `\t`, "\t", `\_`, "\u00a0").Replace(d.Input)
+			plan, rows, err := load(sourceOf(text), optionsOf(t, d))
+			if err != nil {
+				return "error: " + err.Error()
+			}
+			lines := append([]string{plan.Summary()}, plan.Warnings...)
+			for _, row := range rows {
+				line := fmt.Sprint(row.Line, ":")
+				for i, value := range row.Values {
+					line += fmt.Sprintf(" %s=%#v", plan.Columns[i].Name, value)
+				}
+				lines = append(lines, line)
+			}
+			return strings.Join(lines, "\n")
+		})
+	})
+}
+
+func optionsOf(t *testing.T, d *datadriven.TestData) Options {
+	o := Options{Name: d.Cmd, Text: d.HasArg("text"), IgnoreExtra: d.HasArg("ignore-extra")}
+	for _, arg := range d.CmdArgs {
+		switch arg.Key {
+		case "table":
+			for _, column := range arg.Vals {
+				parts := strings.Split(column+"::", ":")
+				o.Table = append(o.Table, Column{Name: parts[0], Type: parts[1], Default: parts[2]})
+			}
+		case "skip", "footer":
+			n, err := strconv.ParseInt(arg.Vals[0], 10, 64)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if arg.Key == "skip" {
+				o.Skip = n
+			} else {
+				o.Footer = &n
+			}
+		case "csv":
+			o.Format, o.Separator = Separated, ","
+		case "json":
+			o.Format = JSON
+		case "header":
+			o.Header = WithHeader
+		case "no-header":
+			o.Header = WithoutHeader
+		case "decimal":
+			o.Decimal = map[string]byte{"point": '.', "comma": ','}[arg.Vals[0]]
+		case "null":
+			o.Null = arg.Vals
+		}
+	}
+	return o
+}
+
+// TestLastRowDecides proves that the types come from the whole file, far beyond the sample.
+func TestLastRowDecides(t *testing.T) {
+	text := "a;b;c;d\n" + strings.Repeat("1;2;3;1.500\n", sampleSize/6) + "1,5;x;007;2,5\n"
+	plan, rows, err := load(sourceOf(text), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := fmt.Sprint(plan.Columns, rows[0].Values), "[{a REAL  false} {b TEXT  false} {c TEXT  false} {d REAL  false}] [1 2 3 1500]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// TestFailingSource proves that an error at any byte is returned, and never taken for the end of the file.
+func TestFailingSource(t *testing.T) {
+	broken := errors.New("broken disk")
+	for _, text := range []string{"a, b\r\"x\"\"\", 1\r\"y\", 2\r", "a,b\r\nx,\"1\"\r\n", "[{\"a\": 1},\r\n{\"a\": \"x\"}]"} {
+		plan, err := Scan(sourceOf(text), Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for n := range len(text) - 2 {
+			source := func() io.Reader { return io.MultiReader(strings.NewReader(text[:n]), iotest.ErrReader(broken)) }
+			if _, err := Scan(source, Options{}); !errors.Is(err, broken) {
+				t.Errorf("scan of %q: %v", text[:n], err)
+			}
+			for _, err = range plan.Rows(source) {
+			}
+			if !errors.Is(err, broken) {
+				t.Errorf("rows of %q: %v", text[:n], err)
+			}
+		}
+	}
+}
+
+// TestChangedFile proves that rows which were appended after the scan are left out, and that missing rows are an error.
+func TestChangedFile(t *testing.T) {
+	for _, c := range [][2]string{{"a\n1\n", "2\n"}, {`{"a":1}`, `{"a":2}`}} {
+		plan, err := Scan(sourceOf(c[0]+c[1]), Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		rows := 0
+		for _, err = range plan.Rows(sourceOf(c[0] + c[1] + c[1])) {
+			rows++
+		}
+		if rows != 2 || err != nil {
+			t.Errorf("a longer file gives %d rows, %v", rows, err)
+		}
+		for _, err = range plan.Rows(sourceOf(c[0])) {
+		}
+		if err == nil || !strings.Contains(err.Error(), "has changed") {
+			t.Errorf("a shorter file gives %v", err)
+		}
+	}
+}
+
+// FuzzScan proves that any text gives an error or a plan, that the rows of a plan can be read, and that they suit its types.
+func FuzzScan(f *testing.F) {
+	for i, seed := range []string{
+		"a,b\n1,x\n", "sep=;\r\nTitle;\r\n;\r\na;b\r\n1.234,5;\"x\"\"\"\r\n", "a\tb\r1 000,5\t2\r", "```\na, b\n1, \"2\"\n```", "a|b\n1|2\n3|4\nTotal|6",
+		`[{"a":1,"b":[1,{"c":null}]},{"A":1e999}]`, "{\"a\":\"\\u00e9\"}\n{\"b\":-0}", "a,a,,\n\n1\n",
+	} {
+		f.Add(seed, uint8(i))
+		f.Add(seed, uint8(1<<i))
+	}
+	f.Fuzz(func(t *testing.T, text string, flags uint8) {
+		footer := int64(1)
+		o := Options{Skip: int64(flags >> 6), IgnoreExtra: flags&2 != 0, Header: Header(flags >> 2 & 3 % 3)}
+		if flags&1 != 0 {
+			o.Table = []Column{{Name: "a", Type: "INTEGER"}, {Name: "b", Default: "1"}}
+		}
+		if flags&16 != 0 {
+			o.Footer = &footer
+		}
+		if flags&32 != 0 {
+			o.Decimal = ','
+		}
+		plan, rows, err := load(sourceOf(text), o)
+		if plan == nil {
+			return
+		}
+		if err != nil || plan.Summary() == "" {
+			t.Fatalf("the rows of a plan: %v", err)
+		}
+		for _, row := range rows {
+			plan.Misfit(row.Values)
+			for i, value := range row.Values {
+				var err error
+				if text, is := value.(string); is && o.Table == nil && plan.Columns[i].Type == "INTEGER" {
+					_, err = strconv.ParseInt(text, 10, 64)
+				} else if is && o.Table == nil && plan.Columns[i].Type == "REAL" {
+					_, err = strconv.ParseFloat(text, 64)
+				}
+				if err != nil {
+					t.Fatalf("column %v: %v", plan.Columns[i], err)
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,117 @@
+package repl
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/rsqld/rsqld/db/userfile"
+	"github.com/rsqld/rsqld/shell/internal/tabular"
+)
+
+const importUsage = "[OPTIONS] FILE TABLE"
+
+func importCommands() []Command {
+	return []Command{{
+		".import", importUsage,
+		"load a file into a table; FILE is CSV or JSON, and - is standard input. The format, the header and the types of a new " +
+			"table are detected. These options decide instead: --csv, --tabs, --separator C, --json, --encoding NAME, --header, " +
+			"--no-header, --skip N, --footer N, --decimal point|comma, --null TEXT, --text, --ignore-extra",
+		2, -1, dotImport,
+	}}
+}
+
+// importOrder contains the arguments of .import.
+type importOrder struct {
+	tabular.Options
+	path, table, encoding string
+	// formatSeparator is the separator of --csv or --tabs.
+	formatSeparator string
+}
+
+var importFlags = []string{
+	"--csv", "--tabs", "--separator", "--json", "--jsonl", "--encoding", "--header", "--no-header", "--skip", "--footer",
+	"--decimal", "--null", "--text", "--ignore-extra",
+}
+
+// importValues describes the values of the flags that have one.
+var importValues = map[string]string{
+	"--separator": "a character", "--encoding": "the name of an encoding", "--skip": "a number of lines",
+	"--footer": "a number of lines", "--decimal": "point or comma", "--null": "a text",
+}
+
+// parseImport parses the arguments of .import. separator is the setting of .separator.
+func parseImport(args []string, separator string) (order importOrder, err error) {
+	var rest []string
+	for i := 0; i < len(args); i++ {
+		if !strings.HasPrefix(args[i], "-") || args[i] == userfile.StdinName {
+			rest = append(rest, args[i])
+			continue
+		}
+		flag, value, valued := strings.Cut("--"+strings.TrimLeft(args[i], "-"), "=")
+		if err := oneOf("option", flag, importFlags); err != nil {
+			return order, err
+		}
+		switch wanted := importValues[flag]; {
+		case wanted == "" && valued:
+			return order, fmt.Errorf("%s takes no value", flag)
+		case wanted != "" && !valued:
+			if i++; i == len(args) {
+				return order, fmt.Errorf("%s requires %s", flag, wanted)
+			}
+			value = args[i]
+		}
+		if !order.set(flag, value) {
+			return order, fmt.Errorf("%s %q is not %s", flag, value, importValues[flag])
+		}
+	}
+	if len(rest) != 2 {
+		return order, fmt.Errorf("usage: .import %s", importUsage)
+	}
+	order.path, order.Name, order.table = rest[0], rest[0], rest[1]
+	if order.path == userfile.StdinName {
+		order.Name = "stdin"
+	}
+	order.Separator = cmp.Or(order.Separator, separator, order.formatSeparator)
+	return order, nil
+}
+
+// set applies a flag and reports whether its value is valid.
+func (o *importOrder) set(flag, value string) (valid bool) {
+	switch flag {
+	case "--csv":
+		o.Format, o.formatSeparator = tabular.Separated, ","
+	case "--tabs":
+		o.Format, o.formatSeparator = tabular.Separated, "\t"
+	case "--separator":
+		o.Format, o.Separator = tabular.Separated, strings.Replace(value, `\t`, "\t", 1)
+		return value != ""
+	case "--json", "--jsonl":
+		o.Format = tabular.JSON
+	case "--encoding":
+		o.encoding = value
+	case "--header":
+		o.Header = tabular.WithHeader
+	case "--no-header":
+		o.Header = tabular.WithoutHeader
+	case "--skip", "--footer":
+		n, err := strconv.ParseInt(value, 10, 64)
+		if flag == "--skip" {
+			o.Skip = n
+		} else {
+			o.Footer = &n
+		}
+		return err == nil && n >= 0
+	case "--decimal":
+		o.Decimal = map[string]byte{"point": '.', ".": '.', "comma": ',', ",": ','}[value]
+		return o.Decimal != 0
+	case "--null":
+		o.Null = append(o.Null, value)
+	case "--text":
+		o.Text = true
+	case "--ignore-extra":
+		o.IgnoreExtra = true
+	}
+	return true
+}
