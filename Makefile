@@ -136,10 +136,10 @@ clients: ## Run clients of libSQL and rqlite, and the examples of their pages in
 	@$(GO) run ./testcluster/clients/rqlite
 
 test-page: build ## Test the web console in a real browser (needs Chromium and npm)
-	@cd testcluster/page && npm ci --silent && $(GO) vet . && RSQLD=$(CURDIR)/$(BINARY) $(GO) test -timeout 600s -count=1 -v . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))
+	@cd testcluster/page && npm ci --silent && npx tsc && $(GO) vet . && RSQLD=$(CURDIR)/$(BINARY) $(GO) test -timeout 600s -count=1 -v . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))
 
 pictures: build ## Make the pictures of docs/images from the real web console (needs Chromium)
-	@mkdir -p docs/images; cd testcluster/page && RSQLD=$(CURDIR)/$(BINARY) $(GO) test -tags pictures -timeout 300s -count=1 -v -run '^TestPictures$$' . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))
+	@mkdir -p docs/images; cd testcluster/page && RSQLD=$(CURDIR)/$(BINARY) $(GO) test -tags pictures -timeout 300s -count=1 -v -run '^TestPictures' . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))
 
 pocketbase: ## Run PocketBase on three nodes, create a record at one and read it at the others (downloads PocketBase)
 	@cd docs/examples/pocketbase && $(GO) vet . && $(GO) test -count=1 -v . | $(call show,pocketbase:|^ *(---|FAIL|panic)|_test.go)

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/pprof"
 	"strconv"
@@ -59,6 +60,19 @@ func (a *API) statements(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	writeJSON(w, http.StatusOK, map[string]any{"statements": rows})
+}
+
+// user answers with the role of the user, so that the web console offers only what the user may do.
+func (a *API) user(w http.ResponseWriter, r *http.Request) {
+	rows, err := a.control(r, "whoami")
+	if err == nil && len(rows) != 1 {
+		err = fmt.Errorf("the node has described the user in %d rows", len(rows))
+	}
+	if err != nil {
+		writeError(w, err)
+		return
+	}
+	writeJSON(w, http.StatusOK, map[string]any{"role": rows[0]["role"]})
 }
 
 // requireAdmin returns a handler for administrators.

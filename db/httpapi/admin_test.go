@@ -49,6 +49,15 @@ func (e *events) next(into any) bool {
 	return false
 }
 
+// A page learns the role of its user.
+func TestUser(t *testing.T) {
+	s := serve(t, db.Config{}, httpapi.Options{})
+	s.expect("GET", "/v1/user", nil, http.StatusUnauthorized, "rsqld user add")
+	for _, role := range []string{"read", "write", "admin"} {
+		s.expect("GET", "/v1/user", bearer(s.control("user", "add", role+"-user", "role="+role)), http.StatusOK, `{"role":"`+role+`"}`)
+	}
+}
+
 // A page receives the full state at once, then the history, and then each change. The stream ends when its user loses a right.
 func TestWatch(t *testing.T) {
 	s := serve(t, db.Config{}, httpapi.Options{})

@@ -100,6 +100,7 @@ func (a *API) routes() {
 	a.mux.Handle("GET /v1/statements", a.requireUser(http.HandlerFunc(a.statements), bodies{}))
 	a.mux.Handle("GET /v1/changes", a.requireUser(http.HandlerFunc(a.changes), bodies{}))
 	a.mux.Handle("GET /v1/watch", a.requireUser(http.HandlerFunc(a.watch), bodies{}))
+	a.mux.Handle("GET /v1/user", a.requireUser(http.HandlerFunc(a.user), bodies{}))
 	a.mux.Handle("GET /v1/path", a.requireUser(http.HandlerFunc(a.path), bodies{}))
 	if a.options.Console != nil {
 		a.mux.Handle("GET /{$}", a.options.Console)

@@ -13,7 +13,7 @@ import (
 
 const (
 	maxBytes = 150_000
-	maxLines = 2500
+	maxLines = 3000
 )
 
 // foreign matches what the content security policy refuses, and addresses of other hosts.

@@ -1,7 +1,9 @@
-// Package console contains the web console: a page that shows the live state of a cluster next to an SQL editor. It is internal
-// to rsqld.
+// Package console contains the web console: a page that shows the live state of a cluster, an SQL editor and the rows of
+// tables. It is internal to rsqld.
 //
-// The page consists of the files in the directory page: one HTML document, a style sheet and ES modules, which browsers load
+// The page consists of the files in the directory page: one HTML document, style sheets and ES modules, which browsers load
 // without a build step. It contains no data. It reads the state of the cluster from /v1/watch and executes SQL through the
 // protocol of libSQL clients, both with the token of a user. Package httpapi serves them.
+//
+// Modules that begin with @ts-check have their types in comments. `make test-page` checks them with TypeScript.
 package console

@@ -3,14 +3,18 @@ package page
 import (
 	"bufio"
 	"context"
+	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
+	cdpbrowser "github.com/chromedp/cdproto/browser"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 )
@@ -135,6 +139,80 @@ func (b *browser) emulate(preference, value string) {
 			Features: []*emulation.MediaFeature{{Name: preference, Value: value}}})
 		return chromedp.Void{}, err
 	})
+}
+
+// capture returns a picture of the window.
+func (b *browser) capture() []byte {
+	b.Helper()
+	picture, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
+	if err != nil {
+		b.Fatal(err)
+	}
+	return picture
+}
+
+// js returns the JavaScript literal of a text.
+func js(text string) string {
+	literal, _ := json.Marshal(text) // a text has no errors
+	return string(literal)
+}
+
+// click clicks the first element that a selector finds, as soon as it is enabled.
+func (b *browser) click(selector string) {
+	b.Helper()
+	b.until(`document.querySelector(` + js(selector) + `)?.disabled === false`)
+	evaluate[bool](b, `document.querySelector(`+js(selector)+`).click(), true`)
+}
+
+// enter gives a value to one of the inputs that a selector finds.
+func (b *browser) enter(selector string, index int, value string) {
+	b.Helper()
+	input := fmt.Sprintf(`document.querySelectorAll(%s)[%d]`, js(selector), index)
+	b.until(`Boolean(` + input + `)`)
+	evaluate[bool](b, input+`.value = `+js(value)+`, `+input+`.dispatchEvent(new Event("input", {bubbles: true}))`)
+}
+
+// shows waits until the first element that a selector finds contains a text.
+func (b *browser) shows(selector, text string) {
+	b.Helper()
+	b.until(`document.querySelector(` + js(selector) + `)?.textContent.includes(` + js(text) + `)`)
+}
+
+func (b *browser) expect(what, got, want string) {
+	b.Helper()
+	if got != want {
+		at := 0
+		for at < min(len(got), len(want)) && got[at] == want[at] {
+			at++
+		}
+		from := max(0, at-60)
+		b.Errorf("%s differs at byte %d: %.200q, want %.200q", what, at, got[from:], want[from:])
+	}
+}
+
+// export returns the file that the browser saves after a click on an export button within an element.
+func (b *browser) export(within, format string) string {
+	b.Helper()
+	dir := b.TempDir()
+	b.do(func(ctx context.Context, _ *chromedp.Target) (chromedp.Void, error) {
+		_, err := chromedp.Call(ctx, cdpbrowser.SetDownloadBehavior, cdpbrowser.SetDownloadBehaviorParams{Behavior: "allow", DownloadPath: dir})
+		return chromedp.Void{}, err
+	})
+	b.click(within + " [data-format=" + format + "]")
+	b.shows(within+" .export", "Exported")
+	for began := time.Now(); time.Since(began) < patience; time.Sleep(20 * time.Millisecond) {
+		if found, _ := filepath.Glob(filepath.Join(dir, "*."+format)); len(found) == 1 { // the pattern is valid
+			content, err := os.ReadFile(found[0])
+			if err != nil {
+				b.Fatal(err)
+			}
+			if len(content) > 0 { // the browser reserves the name with an empty file
+				return string(content)
+			}
+		}
+	}
+	b.Fatal("the browser has saved no file")
+	return ""
 }
 
 // run types a text into the editor and executes it.

@@ -4,8 +4,6 @@ package page
 import (
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -123,53 +121,11 @@ func checkMotion(b *browser) {
 	b.until("moves > 0")
 }
 
-// startNode starts a node as a process and returns its URL and a token with a role.
-func startNode(t *testing.T, role string) (url, token string) {
-	t.Helper()
-	dir := t.TempDir()
-	process := exec.Command(os.Getenv("RSQLD"), "start", "--data", dir, "--listen", "127.0.0.1:0", "--name", "<b>n1")
-	out, err := process.StdoutPipe()
-	if err == nil {
-		err = process.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		process.Process.Signal(os.Interrupt)
-		process.Wait() // the exit code is that of an interrupted process
-	})
-	var text []byte
-	for address := ""; address == ""; {
-		part := make([]byte, 1<<10)
-		n, err := out.Read(part)
-		if err != nil {
-			t.Fatalf("the node has stopped: %v\n%s", err, text)
-		}
-		text = append(text, part[:n]...)
-		for line := range strings.Lines(string(text)) {
-			if at := strings.Index(line, "http://"); at >= 0 && strings.HasSuffix(line, "\n") {
-				url = strings.TrimSpace(line[at:])
-			}
-			if rest, is := strings.CutPrefix(line, "open a shell: rsqld sql "); is && strings.HasSuffix(line, "\n") {
-				address, _, _ = strings.Cut(rest, " ")
-			}
-		}
-		if address != "" {
-			answer, err := exec.Command(os.Getenv("RSQLD"), "user", "add", "reader", "--role", role, "--addr", address, "--cred", filepath.Join(dir, "admin.pem")).Output()
-			if err != nil {
-				t.Fatalf("creating a user: %v", err)
-			}
-			return url, strings.TrimSpace(string(answer))
-		}
-	}
-	return "", ""
-}
-
 // A user signs in with a token and executes statements. No name and no value becomes markup. The page is small, and its first
 // picture appears within 300 ms.
 func TestSQL(t *testing.T) {
-	url, token := startNode(t, "write")
+	n := startNode(t)
+	url, token := n.url, n.token("write")
 	b := startBrowser(t)
 	b.look(1024, 768, "light")
 	b.do(chromedp.Navigate(url))
@@ -179,7 +135,7 @@ func TestSQL(t *testing.T) {
 	b.until(`document.querySelector(".node.leader")`)
 	const attack = `<img src=x onerror="document.title='attacked'"><script>document.title='attacked'</script>`
 	b.run(`create table "` + strings.ReplaceAll(attack, `"`, `""`) + `"("<i>a" text); insert into "` + strings.ReplaceAll(attack, `"`, `""`) + `" values('` + strings.ReplaceAll(attack, "'", "''") + `') returning *`)
-	b.until(`document.querySelector("#results td")?.textContent.startsWith("<img") && document.querySelector("#tables summary")?.textContent.startsWith("<img")`)
+	b.until(`document.querySelector("#results td")?.textContent.startsWith("<img") && document.querySelector("#tables a")?.textContent.startsWith("<img")`)
 	b.run(`select 'Zürich', "<img src=x onerror=document.title='attacked'>.x" from sqlite_schema s where s.nothing = 1`)
 	b.until(`document.querySelector("#results .error mark")`)
 	if n := evaluate[int](b, `document.querySelectorAll("main img, main script, main b").length`); n != 0 {
@@ -246,20 +202,12 @@ func checkEditor(b *browser) {
 	b.until(`document.querySelector("#words button")?.textContent === "select"`)
 }
 
-// checkExport proves that the tree of tables shows the rows of a table, that the history contains the statement, and that the
-// result can be exported.
+// checkExport proves that the history contains the statement, and that the result can be exported.
 func checkExport(b *browser) {
 	b.Helper()
-	evaluate[bool](b, `[...document.querySelectorAll("#tables details")].find((e) => e.querySelector("summary").textContent.startsWith("t ")).querySelector("button").click(), true`)
-	b.until(`document.querySelectorAll("#results tr").length === 4`)
-	b.until(`document.querySelectorAll("#history option")[1].value === "select * from t limit 100;"`)
-	evaluate[bool](b, `(() => {
-		const create = URL.createObjectURL;
-		URL.createObjectURL = (blob) => { blob.text().then((text) => { window.exported = text; }); return create(blob); };
-		document.querySelector("#results .foot button").click();
-		return true;
-	})()`)
-	b.until(`window.exported === "a,b\r\n1,x\r\n10,y\r\n9,\r\n"`)
+	b.run("select * from t")
+	b.until(`document.querySelectorAll("#history option")[1].value === "select * from t"`)
+	b.expect("the file", b.export("#results", "csv"), "\ufeffa,b\r\n1,x\r\n10,y\r\n9,\r\n")
 }
 
 // checkKeyboard proves that Enter opens the details of a node, and that Escape closes them.
@@ -308,7 +256,8 @@ func loadOf[T any](b *browser) T {
 
 // Ctrl-Enter, Run and Explain use only the selection if there is one.
 func TestSelection(t *testing.T) {
-	url, token := startNode(t, "write")
+	n := startNode(t)
+	url, token := n.url, n.token("write")
 	b := startBrowser(t)
 	b.look(1024, 768, "light")
 	b.do(chromedp.Navigate(url))

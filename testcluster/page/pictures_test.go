@@ -34,6 +34,7 @@ func TestPictures(t *testing.T) {
 	b.look(1440, 900, "dark")
 	b.save("console-dark.png")
 	b.look(720, 720, "light")
+	evaluate[bool](b, `document.querySelector("#sql").hidden = true`) // a narrow window shows it above the cluster
 	b.mayFail.Store(true)
 	evaluate[bool](b, `import("/console/statement.js").then(({Session}) => {
 		const session = new Session();
@@ -45,13 +46,23 @@ func TestPictures(t *testing.T) {
 	})
 }
 
-func (b *browser) capture() []byte {
-	b.Helper()
-	picture, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
-	if err != nil {
-		b.Fatal(err)
-	}
-	return picture
+// TestPicturesOfData makes the picture of the view of the data.
+func TestPicturesOfData(t *testing.T) {
+	n := startNode(t)
+	n.sql(`create table country(code text primary key, name text) without rowid;
+		insert into country values('CH', 'Switzerland'), ('PE', 'Peru'), ('BR', 'Brazil'), ('NO', 'Norway'), ('JP', 'Japan'), ('KE', 'Kenya');
+		create table city(id integer primary key, name text not null, country text references country, people integer, lat real, lon real, river text);
+		insert into city(name, country, people, lat, lon, river) values('Zürich', 'CH', 443037, 47.37, 8.54, 'Limmat'),
+			('Lima', 'PE', 10092000, -12.06, -77.04, 'Rímac'), ('São Paulo', 'BR', 11451999, -23.55, -46.63, 'Tietê'),
+			('Oslo', 'NO', 717710, 59.91, 10.74, 'Akerselva'), ('Kyoto', 'JP', 1463723, 35.01, 135.77, 'Kamo'),
+			('Mombasa', 'KE', 1208333, -4.05, 39.67, null), ('Bern', 'CH', 134506, 46.95, 7.45, 'Aare'), ('Manaus', 'BR', 2063547, -3.1, -60.02, 'Negro');
+		create view capital as select * from city where name in ('Lima', 'Oslo', 'Bern')`)
+	b := n.signIn("write")
+	b.look(1366, 540, "light")
+	b.browse("city")
+	b.filter(3, "> 400000")
+	b.sortBy(3)
+	b.save("console-data.png")
 }
 
 func (b *browser) save(name string) {

@@ -18,7 +18,10 @@ export class Refused extends Error {
   }
 }
 
-/** request sends a request with the user's token, and body as JSON if there is one. */
+/**
+ * request sends a request with the user's token, and body as JSON if there is one.
+ * @param {string} path @param {{body?: unknown, headers?: Record<string, string>, signal?: AbortSignal}} [options]
+ */
 export async function request(path, { body, headers, signal } = {}) {
   const response = await fetch(path, {
     method: body === undefined ? "GET" : "POST", signal, cache: "no-store",

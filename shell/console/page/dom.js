@@ -1,5 +1,6 @@
 // Builders for elements. All texts become text nodes, so no value can become markup.
 
+/** @type {(id: string) => HTMLElement} */
 export const byId = (id) => document.getElementById(id);
 
 function build(element, attributes, children) {
@@ -17,7 +18,10 @@ const shown = (children) => children.flat(Infinity).filter((child) => child != n
 /** fill replaces the children of an element. */
 export const fill = (element, ...children) => element.replaceChildren(...shown(children));
 
-/** html returns an HTML element. Attributes that begin with "on" are event handlers. */
+/**
+ * html returns an HTML element. Attributes that begin with "on" are event handlers.
+ * @type {<Tag extends keyof HTMLElementTagNameMap>(tag: Tag, attributes?: Record<string, unknown>, ...children: unknown[]) => HTMLElementTagNameMap[Tag]}
+ */
 export const html = (tag, attributes, ...children) => build(document.createElement(tag), attributes, children);
 
 /** svg returns an SVG element. */
@@ -50,6 +54,12 @@ export function copyButton(text) {
     },
   }, "Copy");
 }
+
+/** tableLink returns a link to the rows of a table. */
+export const tableLink = (name) => html("a", { href: `#data/${encodeURIComponent(name)}` }, name || '""');
+
+/** count formats a number of things. */
+export const count = (number, thing) => `${number.toLocaleString("en")} ${thing}${number === 1 ? "" : "s"}`;
 
 export const calm = matchMedia("(prefers-reduced-motion: reduce)");
 

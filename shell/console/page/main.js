@@ -2,7 +2,7 @@
 
 import { Refused, request, setToken, token, watch } from "./api.js";
 import * as demo from "./demo.js";
-import { byId, duration, fill, html, size, write } from "./dom.js";
+import { byId, duration, fill, html, set, size, write } from "./dom.js";
 import * as events from "./events.js";
 import * as log from "./log.js";
 import * as picture from "./picture.js";
@@ -112,11 +112,23 @@ function account() {
   byId("account").replaceChildren(html("span", {}, location.host), html("button", { type: "button", onclick: leave }, "Sign out"));
 }
 
+/** navigate shows the view that the address names: none, #sql, #data or #data/TABLE. */
+async function navigate() {
+  const [, view = "overview", table] = location.hash.match(/^#(sql|data)(?:\/(.*))?$/) ?? [];
+  document.body.dataset.view = view;
+  for (const link of byId("views").children) set(link, { "aria-current": link.hash === `#${view}` && "page" });
+  if (!token()) return;
+  if (view !== "data") return sql.tables();
+  const name = table === undefined ? undefined : new URLSearchParams(`name=${table}`).get("name"); // it also decodes a damaged address
+  (await import("./data.js")).show(name);
+}
+addEventListener("hashchange", navigate);
+
 async function begin() {
+  navigate();
   if (!token()) return signIn();
   account();
   follow();
-  sql.tables();
 }
 
 events.start(states, draw);

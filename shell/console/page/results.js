@@ -1,45 +1,45 @@
 // Tables of results.
 
-import { html } from "./dom.js";
-import { maxRows, show } from "./statement.js";
+import { count, duration, fill, html, set } from "./dom.js";
+import { exporter } from "./export.js";
+import { hint } from "./hints.js";
+import { compare, isNumber, show } from "./value.js";
 
 const shownRows = 500;
-const isNumber = (value) => value.type === "integer" || value.type === "float";
 
-/** compare orders values as SQLite does: NULL, numbers, texts, blobs. */
-function compare(a, b) {
-  const rank = (v) => (v.type === "null" ? 0 : isNumber(v) ? 1 : v.type === "text" ? 2 : 3);
-  if (rank(a) !== rank(b)) return rank(a) - rank(b);
-  if (isNumber(a)) return Number(a.value) - Number(b.value);
-  const x = show(a), y = show(b);
-  return x < y ? -1 : x > y ? 1 : 0;
-}
-
-function download({ columns, rows }) {
-  const quote = (text) => (/[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text);
-  const lines = [columns, ...rows.map((row) => row.map((v) => (v.type === "null" ? "" : show(v))))].map((row) => row.map(quote).join(","));
-  const url = URL.createObjectURL(new Blob([lines.join("\r\n") + "\r\n"], { type: "text/csv" }));
-  html("a", { href: url, download: "result.csv" }).click();
-  setTimeout(() => URL.revokeObjectURL(url), 1000);
-}
-
-/** table returns a result as a table that can be sorted and exported. */
-export function table(result) {
-  const body = html("tbody"), headers = [];
-  const fill = (rows) => body.replaceChildren(...rows.slice(0, shownRows).map((row) => html("tr", {}, row.map((v) => html("td", { class: v.type }, show(v))))));
-  const sort = (column) => {
-    const down = headers[column].getAttribute("aria-sort") === "ascending";
-    headers.forEach((h, i) => (i === column ? h.setAttribute("aria-sort", down ? "descending" : "ascending") : h.removeAttribute("aria-sort")));
-    fill(result.rows.toSorted((a, b) => (down ? -1 : 1) * compare(a[column], b[column])));
+/**
+ * table returns a result as a table that can be sorted and exported. If the page has only the first rows, the node does both:
+ * again(order, options) executes the query once more, with an ORDER BY clause or without.
+ */
+export function table(result, again) {
+  const body = html("tbody"), notice = html("div", { class: "notice" });
+  let rows = result.rows, order = "";
+  const draw = () => fill(body, rows.slice(0, shownRows).map((row) => html("tr", {}, row.map((v) => html("td", { class: v.type }, show(v))))));
+  const sort = async (column) => {
+    const down = headers[column].getAttribute("aria-sort") === "ascending", wanted = `ORDER BY ${column + 1}${down ? " DESC" : ""}`;
+    try {
+      rows = result.cut ? (await again(`${wanted} LIMIT ${shownRows}`)).rows : result.rows.toSorted((a, b) => (down ? -1 : 1) * compare(a[column], b[column]));
+    } catch (error) {
+      return fill(notice, failure(error));
+    }
+    order = wanted;
+    headers.forEach((h, i) => set(h, { "aria-sort": i === column && (down ? "descending" : "ascending") }));
+    fill(notice);
+    draw();
   };
-  result.columns.forEach((name, i) =>
-    headers.push(html("th", { scope: "col", class: result.rows[0] && isNumber(result.rows[0][i]) ? "number" : null }, html("button", { type: "button", title: "Sort", onclick: () => sort(i) }, name))));
-  fill(result.rows);
-  const count = result.rows.length;
-  const text = result.cut ? `The first ${maxRows} rows` : count === 1 ? "1 row" : `${count} rows`;
+  const source = async (receive, signal) => {
+    const take = (row) => receive(row, result.columns);
+    if (result.cut) await again(order, { receive: take, signal });
+    else rows.forEach(take);
+    return result.columns;
+  };
+  const headers = result.columns.map((name, i) =>
+    html("th", { scope: "col", class: rows[0] && isNumber(rows[0][i]) ? "number" : null }, html("button", { type: "button", title: "Sort", onclick: () => sort(i) }, name)));
+  draw();
+  const amount = result.cut ? `More than ${count(rows.length, "row")}` : `${count(rows.length, "row")} in ${duration((result.ended - result.began) * 1000)}`;
   return html("div", { class: "result" },
     html("div", { class: "scroll", tabindex: 0, role: "region", "aria-label": "Rows" }, html("table", {}, html("thead", {}, html("tr", {}, headers)), body)),
-    html("p", { class: "foot" }, text + (count > shownRows ? `, of which ${shownRows} are shown` : ""), html("button", { type: "button", onclick: () => download(result) }, "Export CSV")));
+    html("p", { class: "foot" }, amount + (rows.length > shownRows ? `. The first ${shownRows} are shown; sorting and export use all.` : ""), exporter("result", source)), notice);
 }
 
 /** plan returns the rows of EXPLAIN QUERY PLAN as a tree. */
@@ -54,7 +54,7 @@ export function plan({ rows }) {
   return lists[0];
 }
 
-/** failure returns an error with the position in the statement. */
+/** failure returns an error with its position in the statement, and a hint. @param {import("./statement.js").Failure} error @param {string} [sql] */
 export function failure(error, sql) {
   const content = [html("p", {}, error.message)];
   if (sql && error.offset !== undefined) {
@@ -63,5 +63,7 @@ export function failure(error, sql) {
     const word = rest.match(/^([\w$]+|.)/u)?.[0] ?? "";
     content.push(html("pre", { tabindex: 0, "aria-label": "Statement" }, before, html("mark", {}, word), rest.slice(word.length)));
   }
-  return html("div", { class: "error", role: "alert" }, content);
+  const box = html("div", { class: "error", role: "alert" }, content);
+  hint(error).then((text) => text && box.append(html("p", { class: "hint" }, `Hint: ${text}`)));
+  return box;
 }

@@ -3,6 +3,12 @@
 const token = /\s+|--[^\n]*|\/\*[^]*?(?:\*\/|$)|'(?:[^']|'')*'?|"(?:[^"]|"")*"?|`(?:[^`]|``)*`?|\[[^\]]*\]?|[\w$\u0080-\uffff]+|[^]/y;
 const trigger = /^CREATE (TEMP |TEMPORARY )?TRIGGER /;
 
+/** tokens returns the parts of a text, including spaces and comments. @param {string} text @returns {string[]} */
+export const tokens = (text) => text.match(new RegExp(token, "g")) ?? [];
+
+/** isQuery reports whether a statement only reads, and can be a subquery. */
+export const isQuery = (sql) => /^(select|values)\b/i.test(sql) || (/^with\b/i.test(sql) && !tokens(sql).some((word) => /^(into|update|delete)$/i.test(word)));
+
 /** split returns the statements of a text with their positions. A trigger ends with "; END;". */
 export function split(text) {
   const statements = [];

@@ -1,14 +1,16 @@
 // The SQL editor.
 
 import { Refused, request } from "./api.js";
-import { byId, duration, html, set, write } from "./dom.js";
+import { byId, count, duration, fill, html, set, tableLink, write } from "./dom.js";
 import { view } from "./path.js";
 import { failure, plan, table } from "./results.js";
-import { split } from "./split.js";
-import { Session, took } from "./statement.js";
+import { columnNames } from "./schema.js";
+import { isQuery, split } from "./split.js";
+import { Failed, Session, took } from "./statement.js";
+import { colored, keywords } from "./words.js";
 
-const keywords = ("select from where insert into values update set delete create table index view trigger drop alter add column primary key unique not null default " +
-  "references foreign check join left on group by having order limit offset distinct union all case when then else end exists between like returning begin concurrent commit rollback explain").split(" ");
+const common = "select from where insert into values update set delete create table".split(" "); // they are completed first
+const maxRows = 10000; // of a query. The rows of other statements are all read, because they cannot be executed again.
 const maxHistory = 50;
 const earlier = "rsqld-history";
 
@@ -52,7 +54,8 @@ export async function run(sql = chosen(), explain = false) {
     for (const { sql } of statements) {
       const text = explain ? `explain query plan ${sql}` : sql;
       doubtful = !explain && !byId("readonly").checked && (session.baton ? /^(commit|end|release)\b/i.test(sql) : !/^(select|values|explain)\b/i.test(sql));
-      const result = await session.execute(text, { level: byId("level").value, readOnly: byId("readonly").checked, signal: running.signal });
+      const limit = isQuery(text) ? maxRows : Infinity;
+      const result = await session.execute(text, { level: byId("level").value, readOnly: byId("readonly").checked, signal: running.signal, limit });
       results.append(one(result, text, explain));
       if (result.wrote) wrote = result;
       if ((failed = result.error)) break;
@@ -75,6 +78,26 @@ export async function run(sql = chosen(), explain = false) {
   return !failed;
 }
 
+/** again executes a query once more, in the open transaction if there is one, and throws its error. */
+async function again(sql, order, given) {
+  if (running) throw new Error("another statement is running");
+  running = new AbortController();
+  busy(true);
+  try {
+    const signal = AbortSignal.any([running.signal, given?.signal].filter(Boolean));
+    const result = await session.execute(order ? `SELECT * FROM (${sql}\n) ${order}` : sql, { ...given, level: byId("level").value, signal });
+    if (result.error) throw new Failed(result.error);
+    return result;
+  } catch (error) {
+    if (error instanceof Refused) session.baton = null; // the transaction has expired
+    throw running.signal.aborted ? new Error("the statement was stopped") : error;
+  } finally {
+    byId("open").hidden = !session.baton;
+    running = null;
+    busy(false);
+  }
+}
+
 /** showClock shows below the results for how long the statements have been running, until the returned function is called. */
 function showClock() {
   const began = performance.now();
@@ -92,8 +115,8 @@ function showClock() {
 function one(result, sql, explain) {
   if (result.error) return failure(result.error, sql);
   if (explain) return plan(result);
-  if (result.columns.length) return table(result);
-  return html("p", { class: "done" }, result.changed ? `${result.changed} ${result.changed === 1 ? "row" : "rows"} changed.` : "Done.");
+  if (result.columns.length) return table(result, (order, given) => again(sql, order, given));
+  return html("p", { class: "done" }, result.changed ? `${count(result.changed, "row")} changed.` : "Done.");
 }
 
 /** showPath asks the nodes for the way of the last write. */
@@ -114,31 +137,27 @@ function busy(on) {
   set(results, { "aria-busy": on });
 }
 
-/** tables reads the schema. */
+/** tables reads the names for completions, and shows a link to each table. */
 export async function tables() {
-  const sql = "select m.name, m.type, c.name, c.type, c.pk from sqlite_schema m join pragma_table_info(m.name) c where m.type in ('table', 'view') and m.name not like 'sqlite\\_%' escape '\\' order by m.name, c.cid";
-  let rows;
   try {
-    const result = await new Session().execute(sql);
-    if (result.error) throw new Error(result.error.message);
-    rows = result.rows.map((row) => row.map((v) => v.value));
+    const pairs = await columnNames();
+    names = [...new Set(pairs.flat())];
+    fill(byId("tables"), [...new Set(pairs.map(([table]) => table))].map(tableLink));
   } catch (error) {
-    byId("tables").replaceChildren(html("p", { class: "quiet" }, error.message));
-    return;
+    fill(byId("tables"), html("span", { class: "quiet" }, error.message));
   }
-  const found = Map.groupBy(rows, (row) => row[0]);
-  names = [...new Set(rows.flatMap((row) => [row[0], row[2]]))];
-  const quote = (name) => (/^[a-z_]\w*$/i.test(name) ? name : `"${name.replaceAll('"', '""')}"`);
-  byId("tables").replaceChildren(...[...found].map(([name, columns]) =>
-    html("details", {}, html("summary", {}, name, " ", html("span", { class: "quiet" }, columns[0][1] === "view" ? "view" : `${columns.length} ${columns.length === 1 ? "column" : "columns"}`)),
-      html("ul", {}, columns.map((c) => html("li", {}, c[2], " ", html("span", { class: "quiet" }, c[3].toLowerCase(), c[4] > 0 ? " primary key" : "")))),
-      html("button", { type: "button", onclick: () => type(`select * from ${quote(name)} limit 100;`, true) }, "Show rows"))));
-  if (!found.size) byId("tables").append(html("p", { class: "quiet" }, "There are no tables yet."));
+}
+
+/** paint repeats the text in colors, behind the transparent text of the editor. */
+function paint() {
+  fill(byId("colors"), colored(text.value), "\n");
+  byId("colors").scrollTop = text.scrollTop;
 }
 
 /** type replaces the text of the editor, and executes it if now is true. */
 export function type(sql, now) {
   text.value = sql;
+  paint();
   complete();
   label();
   if (now) return run(sql);
@@ -150,13 +169,14 @@ const word = () => text.value.slice(0, text.selectionStart).match(/[\w$]+$/)?.[0
 /** complete shows the words that begin like the one before the cursor. */
 function complete() {
   const begun = word().toLowerCase();
-  const found = begun ? [...names, ...keywords].filter((w) => w.toLowerCase().startsWith(begun) && w.toLowerCase() !== begun).slice(0, 7) : [];
+  const found = begun ? [...new Set([...names, ...common, ...keywords.map((k) => k.toLowerCase())])].filter((w) => w.toLowerCase().startsWith(begun) && w.toLowerCase() !== begun).slice(0, 7) : [];
   byId("words").replaceChildren(...found.map((w) => html("button", { type: "button", onclick: () => accept(w) }, w)));
 }
 
 function accept(full) {
   const end = text.selectionStart;
   text.setRangeText(full, end - word().length, end, "end");
+  paint();
   text.focus();
   complete();
 }
@@ -171,6 +191,9 @@ export function start(given) {
   byId("history").addEventListener("change", (event) => event.target.value && type(event.target.value));
   text.addEventListener("input", complete);
   text.addEventListener("input", label);
+  text.addEventListener("input", paint);
+  text.addEventListener("scroll", () => (byId("colors").scrollTop = text.scrollTop));
+  addEventListener("pageshow", paint); // the browser may have restored the text
   document.addEventListener("selectionchange", label);
   text.addEventListener("keydown", (event) => {
     if (!(event.ctrlKey || event.metaKey)) return;

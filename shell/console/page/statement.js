@@ -1,48 +1,94 @@
+// @ts-check
 // Execution of SQL through the protocol of libSQL clients.
 
 import { parts, request } from "./api.js";
 
-/** maxRows is the number of rows of a result that the page reads. */
-export const maxRows = 10000;
+/** @import { Value } from "./value.js" */
+/**
+ * @typedef {{sql: string, args?: Value[]}} Statement
+ * @typedef {{message: string, code?: string, offset?: number}} Failure
+ * @typedef {object} Result
+ * @property {string[]} columns
+ * @property {Value[][]} rows
+ * @property {number} changed the number of changed rows
+ * @property {boolean} wrote
+ * @property {boolean} cut there are more rows than the limit
+ * @property {number} began the moment before the request
+ * @property {number} ended the moment after the last row
+ * @property {number} index the newest log entry after the request
+ * @property {Failure} [error]
+ * @typedef {object} Options
+ * @property {Value[]} [args]
+ * @property {string} [level]
+ * @property {boolean} [readOnly]
+ * @property {AbortSignal} [signal]
+ * @property {number} [limit] the number of rows to read
+ * @property {(row: Value[], columns: string[]) => void} [receive] takes the rows instead of the result
+ */
 
 const path = "/v3/cursor";
 // The browser stops to measure requests when it keeps too many.
 performance.addEventListener("resourcetimingbufferfull", () => performance.clearResourceTimings());
 
-/** took returns the time in microseconds from the first request after a moment to its answer, without the work of the page. */
+/** seen is the newest log entry that the user has seen, in any part of the page. */
+let seen = 0;
+
+/** took returns the time in microseconds from the first request after a moment to its answer, without the work of the page. @param {number} began */
 export function took(began) {
-  const { requestStart, responseStart } = performance.getEntriesByName(new URL(path, location).href).find((e) => e.startTime >= began);
+  const entry = performance.getEntriesByName(new URL(path, location.href).href).find((e) => e.startTime >= began);
+  const { requestStart, responseStart } = /** @type {PerformanceResourceTiming} */ (entry);
   return (responseStart - requestStart) * 1000;
 }
 
-/** Session keeps what the next request needs: an open transaction, and the newest log entry that the user has seen. */
-export class Session {
-  baton = null;
-  index = 0;
+/** Failed is the error of a statement that the node has refused. */
+export class Failed extends Error {
+  /** @param {Failure} failure */
+  constructor({ message, code }) {
+    super(message);
+    this.code = code;
+  }
+}
 
-  /**
-   * execute executes one statement and returns {columns, rows, changed, wrote, error, cut, began, index}. began is the moment
-   * before the request, index the newest log entry after it.
-   */
-  async execute(sql, { level = "session", readOnly = false, signal } = {}) {
+/** query executes a statement outside of any transaction, and throws its error. @param {Statement} statement @param {Options} [options] */
+export async function query({ sql, args }, options) {
+  const result = await new Session().execute(sql, { ...options, args });
+  if (result.error) throw new Failed(result.error);
+  return result;
+}
+
+/** Session keeps an open transaction between requests. */
+export class Session {
+  /** @type {string | null} */
+  baton = null;
+
+  /** execute executes one statement. It throws an error if the answer is incomplete. @param {string} sql @param {Options} [options] */
+  async execute(sql, { args, level = "session", readOnly = false, signal, limit = Infinity, receive } = {}) {
     const own = readOnly && !this.baton; // a read-only transaction for this statement
-    const steps = own ? [{ stmt: { sql: "BEGIN TRANSACTION READONLY" } }, { stmt: { sql } }, { stmt: { sql: "ROLLBACK" } }] : [{ stmt: { sql } }];
-    const stop = new AbortController();
-    signal?.addEventListener("abort", () => stop.abort(signal.reason));
-    const result = { columns: [], rows: [], changed: 0, wrote: false, began: performance.now() };
-    const response = await request(path, {
-      body: { baton: this.baton, batch: { steps } }, signal: stop.signal,
-      headers: { "X-Rsqld-Level": level, "X-Rsqld-Index": String(this.index) },
-    });
-    result.index = this.index = Math.max(this.index, Number(response.headers.get("X-Rsqld-Index")));
-    for await (const line of parts(response, "\n")) {
-      this.#read(JSON.parse(line), result, own ? 1 : 0);
-      if (result.cut) {
-        stop.abort();
-        break;
-      }
+    const mayStay = this.baton || (!own && /^(begin|savepoint|pragma)\b/i.test(sql)); // a long answer has a stream also without a transaction
+    const steps = (own ? [{ sql: "BEGIN TRANSACTION READONLY" }, { sql, args }, { sql: "ROLLBACK" }] : [{ sql, args }]).map((stmt) => ({ stmt }));
+    const began = performance.now();
+    const response = await request(path, { body: { baton: this.baton, batch: { steps } }, signal, headers: { "X-Rsqld-Level": level, "X-Rsqld-Index": String(seen) } });
+    seen = Math.max(seen, Number(response.headers.get("X-Rsqld-Index")));
+    /** @type {Result} */
+    const result = { columns: [], rows: [], changed: 0, wrote: false, cut: false, began, ended: began, index: seen };
+    let current = false, complete = false; // the lines belong to the statement, and its last one has arrived
+    for await (const text of parts(response, "\n")) {
+      const line = JSON.parse(text);
+      if (line.type === undefined) this.baton = line.baton?.startsWith("state.") ? null : line.baton; // a state token is no transaction
+      else if (line.type === "step_begin") current = line.step === (own ? 1 : 0);
+      else if (line.type === "step_error") result.error ??= line.error;
+      if (!current) continue;
+      if (line.type === "step_begin") result.columns = line.cols.map((/** @type {{name: string}} */ c) => c.name);
+      else if (line.type === "step_end") [result.changed, result.wrote, complete] = [line.affected_row_count, line.last_insert_rowid !== null, true];
+      else if (line.type !== "row") continue;
+      else if (receive) receive(line.row, result.columns);
+      else if ((result.cut = result.rows.length === limit)) break;
+      else result.rows.push(line.row);
     }
-    if (!result.error && /^(commit|end|rollback)\b(?!.*\bto\b)/i.test(sql)) await this.close();
+    result.ended = performance.now();
+    if (!complete && !result.cut && !result.error) throw new Error("the answer is incomplete");
+    if (result.cut && !mayStay) this.baton = null; // the node ends the stream of a dropped answer
+    if (!mayStay || (!result.error && /^(commit|end|rollback)\b(?!.*\bto\b)/i.test(sql))) await this.close();
     return result;
   }
 
@@ -52,25 +98,4 @@ export class Session {
     this.baton = null;
     if (baton) await request("/v3/pipeline", { body: { baton, requests: [{ type: "close" }] } });
   }
-
-  /** #read adds a line of the answer to the result of a step. */
-  #read(line, result, step) {
-    if (line.type === undefined) this.baton = line.baton?.startsWith("state.") ? null : line.baton; // a state token is no transaction
-    else if (line.type === "step_begin") result.step = line.step;
-    else if (line.type === "step_error" && !result.error) result.error = line.error;
-    if (result.step !== step) return;
-    if (line.type === "step_begin") result.columns = line.cols.map((c) => c.name);
-    else if (line.type === "row") result.cut = result.rows.push(line.row) === maxRows;
-    else if (line.type === "step_end") Object.assign(result, { changed: line.affected_row_count, wrote: line.last_insert_rowid !== null });
-  }
-}
-
-/** show returns a value as text. */
-export function show(value) {
-  if (value.type === "blob") {
-    const bytes = atob(value.base64.padEnd(Math.ceil(value.base64.length / 4) * 4, "="));
-    const hex = Array.from(bytes.slice(0, 24), (c) => c.charCodeAt(0).toString(16).padStart(2, "0")).join("");
-    return `x'${hex}${bytes.length > 24 ? `…' (${bytes.length} bytes)` : "'"}`;
-  }
-  return value.type === "null" ? "NULL" : String(value.value);
 }

@@ -1,0 +1,80 @@
+// @ts-check
+// Files of rows: CSV for spreadsheets, and JSON for programs.
+
+import { count, html, write } from "./dom.js";
+import { hexOf, show } from "./value.js";
+
+/** @import { Value } from "./value.js" */
+/**
+ * @typedef {(receive: (row: Value[], columns: string[]) => void, signal: AbortSignal) => Promise<string[]>} Source passes all rows to
+ *   receive and returns the names of the columns, or throws an error.
+ * @typedef {{type: string, head: (columns: string[]) => string, row: (row: Value[], columns: string[], first: boolean) => string, tail: string}} Format
+ */
+
+/** csvText keeps a spreadsheet from computing a text. An empty text has quotes, and NULL has none. @param {string} text */
+function csvText(text) {
+  if (/^[=+\-@\t\r]/.test(text)) text = `'${text}`;
+  return /^$|[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+}
+
+/** @param {Value} v */
+const csvValue = (v) => (v.type === "null" ? "" : v.type === "text" ? csvText(v.value) : v.type === "blob" ? `X'${hexOf(v.base64).toUpperCase()}'` : show(v));
+
+/** @param {Value} v */
+const jsonValue = (v) => (v.type === "null" ? "null" : v.type === "text" ? JSON.stringify(v.value) : v.type === "blob" ? `"${hexOf(v.base64)}"` : show(v));
+
+/** @type {Record<string, Format>} */
+const formats = {
+  csv: { type: "text/csv", head: (columns) => `\ufeff${columns.map(csvText)}\r\n`, row: (row) => `${row.map(csvValue)}\r\n`, tail: "" },
+  json: {
+    type: "application/json", head: () => "[", tail: "]\n",
+    row: (row, columns, first) => `${first ? "" : ",\n"}{${row.map((v, i) => `${JSON.stringify(columns[i])}:${jsonValue(v)}`)}}`,
+  },
+};
+
+/** partLength is the number of characters that become one Blob, which the browser may keep on disk. */
+const partLength = 1 << 20;
+
+/** collect returns the file of all rows. @param {Format} format @param {Source} source @param {AbortSignal} signal @param {(rows: number) => void} progress */
+async function collect(format, source, signal, progress) {
+  /** @type {Blob[]} */
+  const parts = [];
+  let rest = "", rows = 0;
+  const columns = await source((row, columns) => {
+    rest += format.row(row, columns, rows++ === 0);
+    if (rest.length < partLength) return;
+    parts.push(new Blob([rest]));
+    rest = "";
+    progress(rows);
+  }, signal);
+  return { file: new Blob([format.head(columns), ...parts, rest, format.tail], { type: format.type }), rows };
+}
+
+/** exporter returns the buttons that save the rows of a source. An export that fails saves nothing. @param {string} name @param {Source} source */
+export function exporter(name, source) {
+  let running = new AbortController();
+  const status = html("span", { role: "status" }), stop = html("button", { type: "button", hidden: true, onclick: () => running.abort() }, "Stop");
+  const buttons = Object.keys(formats).map((ending) => html("button", { type: "button", "data-format": ending, onclick: () => save(ending) }, html("span", {}, "Export "), ending.toUpperCase()));
+  /** @param {boolean} busy @param {string} text @param {string} [kind] */
+  function report(busy, text, kind = "") {
+    stop.hidden = !busy;
+    for (const button of buttons) button.disabled = busy;
+    status.className = kind;
+    write(status, text);
+  }
+  /** @param {string} ending */
+  async function save(ending) {
+    running = new AbortController();
+    report(true, "Exporting …");
+    try {
+      const { file, rows } = await collect(formats[ending], source, running.signal, (rows) => report(true, `${count(rows, "row")} …`));
+      const url = URL.createObjectURL(file);
+      html("a", { href: url, download: `${name}.${ending}` }).click();
+      setTimeout(() => URL.revokeObjectURL(url), 60_000);
+      report(false, `Exported ${count(rows, "row")}.`);
+    } catch (error) {
+      report(false, `Nothing was exported: ${running.signal.aborted ? "the export was stopped" : /** @type {Error} */ (error).message}.`, "failed");
+    }
+  }
+  return html("span", { class: "export" }, status, stop, buttons);
+}

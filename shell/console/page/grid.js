@@ -1,0 +1,206 @@
+// @ts-check
+// The rows of a table, page by page. The node filters and sorts them.
+
+import { count, fill, html, set, write } from "./dom.js";
+import { exporter } from "./export.js";
+import * as queries from "./queries.js";
+import { failure } from "./results.js";
+import { openRow } from "./row.js";
+import { affinity } from "./schema.js";
+import { query } from "./statement.js";
+import { show } from "./value.js";
+
+/** @import { Place, Selection } from "./queries.js" */
+/** @import { Column, Table } from "./schema.js" */
+/** @import { Value } from "./value.js" */
+
+const pageRows = 100;
+const typingTime = 250; // milliseconds after the last key before a filter applies
+const filterHelp = "text   = 5   != 5   > 5   <= 5   null   not null";
+
+/** @param {Value} value */
+function cell(value) {
+  const shown = show(value), long = value.type === "text" && [...shown].length > queries.previewLength;
+  // The node has cut long values, so the size of a blob is not known.
+  const text = value.type === "blob" ? shown.replace(/ \(.*/, "") : long ? `${[...shown].slice(0, -1).join("")}…` : shown;
+  return html("td", { class: value.type }, text.replace(/\r\n|[\r\n]/g, "↵"));
+}
+
+/** Grid shows a selection of a table. A page begins after a row of its neighbor, so its cost does not depend on its number. */
+export class Grid {
+  /** @type {Selection} */
+  #selection;
+  /** @type {Place} */
+  #place = {};
+  #offset = 0; // the number of rows before the page
+  #more = false; // rows follow the page
+  /** @type {Value[][]} the values of the order, for each row of the page */
+  #keys = [];
+  /** @type {number | undefined} */
+  #total;
+  #reading = new AbortController();
+  #counting = new AbortController();
+  #typing = 0;
+  #mayWrite;
+  #counted;
+
+  #headers;
+  #body = html("tbody");
+  #scroll;
+  #notice = html("div", { class: "notice" });
+  #range = html("span", { id: "range", role: "status" });
+  #buttons = {
+    first: this.#button("first", "«", () => this.#load({}, 0)),
+    previous: this.#button("previous", "‹", () => this.#step(true)),
+    next: this.#button("next", "›", () => this.#step(false)),
+    last: this.#button("last", "»", () => this.#last()),
+  };
+
+  /** @param {Table} table @param {boolean} mayWrite @param {(rows: number) => void} counted receives the number of rows of the whole table */
+  constructor(table, mayWrite, counted) {
+    this.#selection = { table, filters: new Map(), sort: null };
+    this.#mayWrite = mayWrite && table.key.length > 0;
+    this.#counted = counted;
+    this.#headers = table.columns.map((column) => html("th", { scope: "col", class: affinity(column) === "number" ? "number" : null },
+      html("button", { type: "button", title: "Sort", onclick: () => this.#sort(column) }, column.name || '""')));
+    const filters = table.columns.map((column) => {
+      const input = html("input", {
+        type: "search", size: 1, placeholder: "filter", title: filterHelp, "aria-label": `Filter ${column.name}`, autocapitalize: "off", spellcheck: "false",
+        oninput: () => this.#filter(column, input.value.trim()),
+      });
+      return html("td", {}, input);
+    });
+    const corner = table.key.length > 0 && html("td", { class: "open", rowspan: 2 });
+    this.#scroll = html("div", { id: "grid", class: "scroll", tabindex: 0, role: "region", "aria-label": "Rows" },
+      html("table", {}, html("thead", {}, html("tr", {}, corner, this.#headers), html("tr", { class: "filters" }, filters)), this.#body));
+    this.element = html("div", { class: "rows" },
+      html("div", { class: "tools" },
+        this.#mayWrite && html("button", { id: "add", type: "button", class: "primary", onclick: () => this.#open(null) }, "Add row"),
+        html("button", { id: "refresh", type: "button", onclick: () => this.refresh() }, "Refresh"),
+        exporter(table.name, async (receive, signal) => (await query(queries.all(this.#selection), { receive, signal })).columns)),
+      this.#notice, this.#scroll,
+      html("div", { class: "foot" }, this.#range, html("span", { class: "help" }, `Filters: ${filterHelp}`), html("span", { class: "pages" }, Object.values(this.#buttons))));
+  }
+
+  /** refresh reads the page again. */
+  refresh() {
+    this.#count();
+    return this.#load(this.#place, this.#offset);
+  }
+
+  /** close cancels what the grid still reads. */
+  close() {
+    clearTimeout(this.#typing);
+    this.#reading.abort();
+    this.#counting.abort();
+  }
+
+  /** @param {string} name @param {string} sign @param {() => void} onclick */
+  #button(name, sign, onclick) {
+    return html("button", { id: name, type: "button", disabled: true, title: `The ${name} page`, "aria-label": `The ${name} page`, onclick }, sign);
+  }
+
+  /** #leave forgets the page, whose rows belong to another selection. */
+  #leave() {
+    [this.#place, this.#offset, this.#keys, this.#more] = [{}, 0, [], false];
+    set(this.#scroll, { "aria-busy": true });
+    this.#describe();
+  }
+
+  /** @param {Column} column @param {string} typed */
+  #filter(column, typed) {
+    if (typed) this.#selection.filters.set(column, typed);
+    else this.#selection.filters.delete(column);
+    this.close();
+    this.#total = undefined;
+    this.#leave();
+    this.#typing = setTimeout(() => this.refresh(), typingTime);
+  }
+
+  /** #sort changes between ascending, descending and the order of the table. @param {Column} column */
+  #sort({ name }) {
+    const old = this.#selection.sort, same = old?.name === name;
+    const sort = (this.#selection.sort = same && old.descending ? null : { name, descending: same });
+    this.#selection.table.columns.forEach((c, i) => set(this.#headers[i], { "aria-sort": c.name === sort?.name && (sort.descending ? "descending" : "ascending") }));
+    this.#leave();
+    this.#load({}, 0);
+  }
+
+  /** @param {boolean} backward */
+  #step(backward) {
+    const after = this.#keys.at(backward ? 0 : -1), offset = backward ? Math.max(0, this.#offset - pageRows) : this.#offset + this.#keys.length;
+    this.#load(after?.length && after.every((v) => v.type !== "large") ? { after, backward } : { skip: offset }, offset);
+  }
+
+  #last() {
+    const offset = Math.max(0, (this.#total ?? 0) - pageRows);
+    this.#load(this.#selection.table.key.length ? { backward: true } : { skip: offset }, offset);
+  }
+
+  /** @param {Place} place @param {number} offset @returns {Promise<void>} */
+  async #load(place, offset) {
+    this.#reading.abort();
+    const { signal } = (this.#reading = new AbortController()), { columns } = this.#selection.table;
+    set(this.#scroll, { "aria-busy": true });
+    try {
+      const { rows } = await query(queries.page(this.#selection, place, pageRows + 1), { signal });
+      if (signal.aborted) return;
+      const beyond = rows.splice(pageRows).length > 0;
+      if (place.backward && !beyond) return this.#load({}, 0); // the first page is always full
+      if (!rows.length && offset > 0) return this.#load(place.after ? { backward: true } : {}, place.after ? offset - pageRows : 0); // the rows were deleted
+      if (place.backward) rows.reverse();
+      if (place !== this.#place) this.#scroll.scrollTop = 0;
+      this.#place = place;
+      this.#offset = place.backward ? Math.max(1, offset) : offset; // others may have added rows before the page
+      this.#more = place.backward ? Boolean(place.after) : beyond;
+      this.#keys = rows.map((row) => row.slice(columns.length).map(queries.decode));
+      fill(this.#body, rows.map((row, i) => this.#row(row.slice(0, columns.length), this.#keys[i])));
+      fill(this.#notice);
+    } catch (error) {
+      if (signal.aborted) return;
+      this.#leave();
+      fill(this.#body);
+      fill(this.#notice, failure(/** @type {Error} */ (error)));
+    }
+    set(this.#scroll, { "aria-busy": false });
+    this.#describe();
+  }
+
+  /** #count reads all rows of the selection, so no page waits for it. */
+  async #count() {
+    this.#counting.abort();
+    const { signal } = (this.#counting = new AbortController());
+    // A count can take too long where a page does not. The grid then shows no total.
+    const result = await query(queries.count(this.#selection), { signal }).catch(() => undefined);
+    if (signal.aborted) return;
+    this.#total = result && Number(show(result.rows[0][0]));
+    if (this.#total !== undefined && !this.#selection.filters.size) this.#counted(this.#total);
+    this.#describe();
+  }
+
+  #describe() {
+    const shown = this.#keys.length, total = this.#total, { first, previous, next, last } = this.#buttons;
+    if (total !== undefined && this.#place.backward && !this.#more) this.#offset = Math.max(1, total - shown);
+    const range = `${(this.#offset + 1).toLocaleString("en")}–${(this.#offset + shown).toLocaleString("en")}`;
+    const none = this.#scroll.ariaBusy ? "Reading …" : this.#notice.querySelector(".error") ? "" : this.#selection.filters.size ? "No row matches the filters." : "There are no rows.";
+    write(this.#range, !shown ? none : total === undefined ? `Rows ${range}` : `${range} of ${count(total, "row")}`);
+    first.disabled = previous.disabled = this.#offset === 0;
+    next.disabled = !this.#more;
+    last.disabled = !this.#more || total === undefined;
+  }
+
+  /** @param {Value[]} values @param {Value[]} order */
+  #row(values, order) {
+    if (!order.length) return html("tr", {}, values.map(cell));
+    const open = () => this.#open(order.slice(-this.#selection.table.key.length));
+    return html("tr", { ondblclick: open }, html("td", { class: "open" }, html("button", { type: "button", onclick: open }, this.#mayWrite ? "Edit" : "Open")), values.map(cell));
+  }
+
+  /** @param {Value[] | null} key */
+  async #open(key) {
+    const done = await openRow(this.#selection.table, key, this.#mayWrite);
+    if (!done) return;
+    await this.refresh();
+    this.#notice.append(done);
+  }
+}

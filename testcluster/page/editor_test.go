@@ -1,0 +1,59 @@
+package page
+
+import (
+	"strings"
+	"testing"
+)
+
+// The editor exports exact values, gives the hints of the shell, and is on the first screen of a phone.
+func TestEditor(t *testing.T) {
+	n := startNode(t)
+	n.sql("create table users(name, city)")
+	b := n.signIn("write")
+	checkFormats(b)
+	for _, sql := range []string{
+		"select nme from users", "select * from usres", "selct 1", "select lenght('a')", "select now()", "select * from pg_tables",
+		"insert into users(ctiy) values(1)", "select u.nam from users u", "crea table t(a)",
+	} {
+		printed, err := n.command(sql+";\n", "sql")
+		_, hint, found := strings.Cut(printed, "hint: ")
+		if err == nil || !found {
+			t.Fatalf("%s: the shell has no hint: %s", sql, printed)
+		}
+		b.run(sql)
+		b.shows("#results .hint", strings.TrimSpace(hint))
+	}
+	b.inspect("overview")
+	b.look(390, 660, "light")
+	if bottom := evaluate[float64](b, `document.querySelector("#run").getBoundingClientRect().bottom + scrollY`); bottom > 660 {
+		t.Errorf("on a phone, the editor ends after %v pixels", bottom)
+	}
+	b.look(1366, 768, "light")
+
+	// An export does not repeat a write, sees the open transaction, and saves nothing after an error.
+	const numbers = "with recursive n(i) as (select 1 union all select i + 1 from n where i < 12000) "
+	lines := func() int { return strings.Count(b.export("#results", "csv"), "\n") - 1 }
+	b.run("begin; " + numbers + "insert into users(name) select i from n returning name")
+	returned := lines()
+	b.run("select name from users")
+	if selected := lines(); returned != 12000 || selected != 12000 {
+		t.Errorf("the files have %d and %d rows", returned, selected)
+	}
+	b.run("commit; select iif(b.rowid < 5, a.name, abs(-9223372036854775803 - b.rowid)) from users b cross join users a")
+	b.click("#results [data-format=csv]")
+	b.shows("#results .export", "Nothing was exported: integer overflow")
+}
+
+// checkFormats proves that no text becomes a formula in a CSV file, and that both formats keep all values apart.
+func checkFormats(b *browser) {
+	b.Helper()
+	b.run(`select column1 as "=a", 1 as n from (values ('=1+1'), ('+1'), ('-1'), ('@a'), (char(9)), (char(13)), ('a="b",' || char(10)), (''), (null),
+		(-1), (-1.0), (9223372036854775807), (zeroblob(25)))`)
+	blob := strings.Repeat("00", 25)
+	b.expect("the CSV file", b.export("#results", "csv"), "\ufeff'=a,n\r\n"+strings.Join([]string{
+		"'=1+1", "'+1", "'-1", "'@a", "\"'\t\"", "\"'\r\"", "\"a=\"\"b\"\",\n\"", `""`, "", "-1", "-1.0", "9223372036854775807", "X'" + blob + "'",
+	}, ",1\r\n")+",1\r\n")
+	b.expect("the JSON file", b.export("#results", "json"), `[{"=a":`+strings.Join([]string{
+		`"=1+1"`, `"+1"`, `"-1"`, `"@a"`, `"\t"`, `"\r"`, `"a=\"b\",\n"`, `""`, "null", "-1", "-1.0", "9223372036854775807", `"` + blob + `"`,
+	}, `,"n":1},`+"\n"+`{"=a":`)+`,"n":1}]`+"\n")
+}

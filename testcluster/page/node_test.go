@@ -1,0 +1,97 @@
+package page
+
+import (
+	"bufio"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+)
+
+// node is a process of the program $RSQLD.
+type node struct {
+	*testing.T
+	url   string
+	admin []string // the flags with which a command reaches the node
+}
+
+func startNode(t *testing.T) *node {
+	t.Helper()
+	n, dir := &node{T: t}, t.TempDir()
+	process := exec.Command(os.Getenv("RSQLD"), "start", "--data", dir, "--listen", "127.0.0.1:0", "--name", "<b>n1")
+	out, err := process.StdoutPipe()
+	if err == nil {
+		err = process.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		process.Process.Signal(os.Interrupt)
+		process.Wait() // the exit code is that of an interrupted process
+	})
+	for lines := bufio.NewScanner(out); n.url == "" || n.admin == nil; {
+		if !lines.Scan() {
+			t.Fatalf("the node has stopped: %v", lines.Err())
+		}
+		if at := strings.Index(lines.Text(), "http://"); at >= 0 {
+			n.url = strings.TrimSpace(lines.Text()[at:])
+		}
+		if rest, is := strings.CutPrefix(lines.Text(), "open a shell: rsqld sql "); is {
+			address, _, _ := strings.Cut(rest, " ")
+			n.admin = []string{"--addr", address, "--cred", filepath.Join(dir, "admin.pem")}
+		}
+	}
+	go io.Copy(io.Discard, out)
+	return n
+}
+
+// command returns what a command of the administrator prints.
+func (n *node) command(input string, args ...string) (string, error) {
+	process := exec.Command(os.Getenv("RSQLD"), append(args, n.admin...)...)
+	process.Stdin = strings.NewReader(input)
+	var failure strings.Builder
+	process.Stderr = &failure
+	out, err := process.Output()
+	if err != nil {
+		return failure.String(), err
+	}
+	return strings.TrimSuffix(string(out), "\n"), nil
+}
+
+// token creates a user with a role.
+func (n *node) token(role string) string {
+	n.Helper()
+	token, err := n.command("", "user", "add", role+"-user", "--role", role)
+	if err != nil {
+		n.Fatalf("creating a user: %v: %s", err, token)
+	}
+	return token
+}
+
+// sql executes statements in the shell, and returns a line for each row, with | between the values.
+func (n *node) sql(text string) string {
+	n.Helper()
+	out, err := n.command(".mode list\n.headers off\n.nullvalue NULL\n"+text+";\n", "sql")
+	if err != nil {
+		n.Fatalf("%s: %v: %s", text, err, out)
+	}
+	return out
+}
+
+// signIn opens the page as a new user with a role.
+func (n *node) signIn(role string) *browser {
+	n.Helper()
+	b := startBrowser(n.T)
+	b.look(1366, 768, "light")
+	b.do(chromedp.Navigate(n.url))
+	b.enter("#token", 0, n.token(role))
+	b.until(`document.querySelector("#login").open`)
+	b.click("#credential button")
+	b.until(`document.querySelector(".node.leader")`)
+	return b
+}
