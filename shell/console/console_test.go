@@ -107,7 +107,7 @@ func TestHandler(t *testing.T) {
 	if page.Code != http.StatusOK || !strings.HasPrefix(page.Header().Get("Content-Type"), "text/html") {
 		t.Fatalf("/: %d %v", page.Code, page.Header())
 	}
-	for _, found := range regexp.MustCompile(`(?:src|href)="([^"]*)"`).FindAllStringSubmatch(page.Body.String(), -1) {
+	for _, found := range regexp.MustCompile(`(?:src|href)="([^"#]*)"`).FindAllStringSubmatch(page.Body.String(), -1) {
 		if file := get(found[1]); file.Code != http.StatusOK {
 			t.Errorf("%s: %d", found[1], file.Code)
 		}

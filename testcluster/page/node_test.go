@@ -19,10 +19,11 @@ type node struct {
 	admin []string // the flags with which a command reaches the node
 }
 
-func startNode(t *testing.T) *node {
+// startNode starts a node. Its name contains markup, unless flags give it another one.
+func startNode(t *testing.T, flags ...string) *node {
 	t.Helper()
 	n, dir := &node{T: t}, t.TempDir()
-	process := exec.Command(os.Getenv("RSQLD"), "start", "--data", dir, "--listen", "127.0.0.1:0", "--name", "<b>n1")
+	process := exec.Command(os.Getenv("RSQLD"), append([]string{"start", "--data", dir, "--listen", "127.0.0.1:0", "--name", "<b>n1"}, flags...)...)
 	out, err := process.StdoutPipe()
 	if err == nil {
 		err = process.Start()

@@ -48,7 +48,7 @@ func TestPictures(t *testing.T) {
 
 // TestPicturesOfData makes the picture of the view of the data.
 func TestPicturesOfData(t *testing.T) {
-	n := startNode(t)
+	n := startNode(t, "--name", "n1")
 	n.sql(`create table country(code text primary key, name text) without rowid;
 		insert into country values('CH', 'Switzerland'), ('PE', 'Peru'), ('BR', 'Brazil'), ('NO', 'Norway'), ('JP', 'Japan'), ('KE', 'Kenya');
 		create table city(id integer primary key, name text not null, country text references country, people integer, lat real, lon real, river text);
