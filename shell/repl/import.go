@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/sqltext"
@@ -79,7 +80,31 @@ type position struct {
 	record int64 // from 1, including the header and skipped records
 }
 
-// importer loads one file. It keeps one batch and one record in memory. It sends the rows in the order of the file,
+// importBatch contains the rows of one INSERT.
+type importBatch struct {
+	args   []any // row by row
+	rows   []position
+	size   int   // bytes in args
+	offset int64 // bytes of the file that were read
+}
+
+func (b *importBatch) add(row tabular.Row) {
+	b.args = append(b.args, row.Values...)
+	b.rows = append(b.rows, position{row.Line, row.Record})
+	for _, v := range row.Values {
+		b.size += 8
+		switch v := v.(type) {
+		case string:
+			b.size += len(v)
+		case tabular.Default:
+			b.size += len(v)
+		}
+	}
+}
+
+func (b *importBatch) full() bool { return batchFull(len(b.rows), b.size, len(b.args)/len(b.rows)) }
+
+// importer loads one file. It keeps two batches in memory. It sends the rows in the order of the file,
 // each batch as one INSERT, so the table always contains the beginning of the file.
 type importer struct {
 	order    importOrder
@@ -87,10 +112,6 @@ type importer struct {
 	file     *textfile.File
 	progress *progress
 	plan     *tabular.Plan
-
-	args []any // values of the batch, row by row
-	rows []position
-	size int // bytes in args
 
 	loaded   int64
 	done     int64      // last loaded record, or last record before the first row
@@ -164,45 +185,55 @@ func (m *importer) create(ctx context.Context) error {
 	return nil
 }
 
-// load sends the rows in batches.
+// load sends the rows in batches. It reads the next batch while the cluster executes one.
 func (m *importer) load(ctx context.Context) error {
-	var bytes int64
-	for row, err := range m.plan.Rows(m.source(ctx, func(n int64) { bytes = n })) {
-		if err != nil {
-			return cmp.Or(m.flush(ctx), err) // the rows before the failure are loaded
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	batches := make(chan importBatch)
+	var failure error // of the reader, valid when batches is closed
+	reading.Go(func() {
+		defer close(batches)
+		failure = m.read(ctx, batches)
+	})
+	for batch := range batches {
+		if err := m.insert(ctx, batch.args, batch.rows); err != nil {
+			return err
 		}
-		if m.add(row); batchFull(len(m.rows), m.size, len(row.Values)) {
-			if err := m.flush(ctx); err != nil {
+		if batch.full() {
+			m.progress.update(batch.offset, m.loaded)
+		}
+	}
+	return failure
+}
+
+// read passes all rows to a channel, or those before a failure.
+func (m *importer) read(ctx context.Context, batches chan<- importBatch) error {
+	var batch, sent importBatch
+	send := func() error {
+		if len(batch.rows) == 0 {
+			return nil
+		}
+		select {
+		case batches <- batch: // the receiver has finished the batch before, so its memory is free
+			batch, sent = importBatch{args: sent.args[:0], rows: sent.rows[:0], offset: batch.offset}, batch
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	for row, err := range m.plan.Rows(m.source(ctx, func(n int64) { batch.offset = n })) {
+		if err != nil {
+			return cmp.Or(send(), err)
+		}
+		if batch.add(row); batch.full() {
+			if err := send(); err != nil {
 				return err
 			}
-			m.progress.update(bytes, m.loaded)
 		}
 	}
-	return m.flush(ctx)
-}
-
-func (m *importer) add(row tabular.Row) {
-	m.args = append(m.args, row.Values...)
-	m.rows = append(m.rows, position{row.Line, row.Record})
-	for _, v := range row.Values {
-		m.size += 8
-		switch v := v.(type) {
-		case string:
-			m.size += len(v)
-		case tabular.Default:
-			m.size += len(v)
-		}
-	}
-}
-
-func (m *importer) flush(ctx context.Context) error {
-	if len(m.rows) == 0 {
-		return nil
-	}
-	err := m.insert(ctx, m.args, m.rows)
-	clear(m.args)
-	m.args, m.rows, m.size = m.args[:0], m.rows[:0], 0
-	return err
+	return send()
 }
 
 // insert sends rows as one INSERT. If the cluster refuses it because of its content, insert sends each half separately,
@@ -247,20 +278,27 @@ func (m *importer) insertSQL(values []any) (sql string, args []any) {
 		names = append(names, quoteName(column.Name))
 	}
 	text := fmt.Appendf(nil, "INSERT INTO %s(%s) VALUES(", quoteName(m.order.table), strings.Join(names, ","))
-	args = make([]any, 0, len(values))
-	for i, value := range values {
-		if i%len(names) > 0 {
-			text = append(text, ',')
-		} else if i > 0 {
-			text = append(text, "),("...)
-		}
-		if definition, absent := value.(tabular.Default); absent {
-			text = append(text, defaultExpression(string(definition))...)
-		} else {
-			text, args = append(text, '?'), append(args, value)
-		}
+	args = values
+	if slices.ContainsFunc(values, isDefault) {
+		args = slices.DeleteFunc(slices.Clone(values), isDefault)
 	}
-	return string(append(text, ')')), args
+	text = slices.Grow(text, 4*len(values))
+	for row := range slices.Chunk(values, len(names)) {
+		for _, value := range row {
+			if isDefault(value) {
+				text = append(text, defaultExpression(string(value.(tabular.Default)))+","...)
+			} else {
+				text = append(text, "?,"...)
+			}
+		}
+		text = append(text[:len(text)-1], "),("...)
+	}
+	return string(text[:len(text)-len(",(")]), args
+}
+
+func isDefault(value any) bool {
+	_, is := value.(tabular.Default)
+	return is
 }
 
 // defaultKeywords are the words that have a value as the default of a column.

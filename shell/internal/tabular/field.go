@@ -29,10 +29,11 @@ type field struct {
 	// mayBeNumeric is set if the texts of the field are examined.
 	mayBeNumeric bool
 
-	filled  finding // values that are not empty
-	numbers int64
-	text    finding // values that are no numbers
-	long    finding
+	filled   finding // values that are not empty
+	numbers  int64
+	literals int64   // numbers that are SQL literals with a decimal point
+	text     finding // values that are no numbers
+	long     finding
 	// point and comma are the numbers that are valid with only that decimal separator. Numbers such as 1,234 are valid with
 	// both, and have two values.
 	point, comma, pointOrGroup, commaOrGroup finding
@@ -75,7 +76,9 @@ func (f *field) observe(cell string, line int, decimal byte) {
 	case point.marked:
 		f.commaOrGroup.add(line, cell)
 	}
-	f.numbers++
+	if f.numbers++; point.literal {
+		f.literals++
+	}
 	f.withPoint.add(point.traits)
 	f.withComma.add(comma.traits)
 	if point.long || comma.long {
@@ -116,8 +119,11 @@ func (f *field) convert(cell string) any {
 		return cell
 	}
 	trimmed := strings.TrimSpace(cell)
-	if trimmed == "" {
+	switch {
+	case trimmed == "":
 		return nil
+	case f.decimal == '.' && f.literals == f.filled.count:
+		return trimmed
 	}
 	switch n := parseNumber(trimmed, f.decimal); {
 	case !n.valid:

@@ -94,7 +94,7 @@ func (s *separatedReader) read() (record, error) {
 	return s.record, nil
 }
 
-// splitLine reads the next record if it is a buffered line without quotation marks. It is several times as fast as readCells.
+// splitLine reads the next record if it is a buffered line without quotation marks, which needs no call for each byte.
 func (s *separatedReader) splitLine() bool {
 	if s.cr || s.spaced {
 		return false
@@ -104,13 +104,13 @@ func (s *separatedReader) splitLine() bool {
 	if end < 0 || bytes.IndexByte(buffered[:end], '"') >= 0 {
 		return false
 	}
-	line, begin := string(bytes.TrimRight(buffered[:end], "\r")), 0
-	for i := range len(line) {
-		if line[i] == s.separator {
-			s.record.cells, begin = append(s.record.cells, line[begin:i]), i+1
+	line, cells, begin := string(bytes.TrimRight(buffered[:end], "\r")), s.record.cells, 0
+	for i, separator := 0, s.separator; i < len(line); i++ {
+		if line[i] == separator {
+			cells, begin = append(cells, line[begin:i]), i+1
 		}
 	}
-	s.record.cells = append(s.record.cells, line[begin:])
+	s.record.cells = append(cells, line[begin:])
 	s.skip(end + 1)
 	s.line++
 	return true
