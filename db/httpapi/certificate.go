@@ -8,6 +8,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/rsqld/rsqld/db/userfile"
 )
 
 // certificateFiles is a certificate in files, which are read again when they change.
@@ -51,7 +53,15 @@ func (f *certificateFiles) load() error {
 		return missing
 	}
 	f.changed = changed
-	loaded, err := tls.LoadX509KeyPair(f.certificate, f.key)
+	certificate, err := userfile.ReadFile(f.certificate)
+	if err != nil {
+		return err
+	}
+	key, err := userfile.ReadFile(f.key)
+	if err != nil {
+		return err
+	}
+	loaded, err := tls.X509KeyPair(certificate, key)
 	if err != nil {
 		return fmt.Errorf("%s and %s: %w", f.certificate, f.key, err)
 	}

@@ -47,6 +47,7 @@ func unmarked(begin []byte) Encoding {
 		var latin, swapped, ends int
 		for i := 0; i+1 < len(begin); i += 2 {
 			switch unit := order.Uint16(begin[i:]); {
+			case utf16.IsSurrogate(rune(unit)):
 			case unit&0xff == 0:
 				swapped++
 			case unit == '\n' || unit == '\r':
@@ -56,7 +57,7 @@ func unmarked(begin []byte) Encoding {
 				latin++
 			}
 		}
-		if latin >= 2 && latin > 4*swapped && (latin > len(begin)/4 || 4*ends > 3*endBytes) {
+		if latin >= 2 && latin > 2*swapped && (latin > len(begin)/4 || 3*ends > 2*endBytes) {
 			return candidate
 		}
 	}
@@ -86,7 +87,7 @@ func (s *strict) Transform(dst, src []byte, atEOF bool) (written, read int, err 
 	}
 	s.lines += bytes.Count(dst[:written], []byte("\n"))
 	if invalid >= 0 {
-		err = fmt.Errorf("line %d is not valid %s: the file is damaged, or has another encoding", s.lines+1, s.encoding.Name)
+		err = &ContentError{fmt.Errorf("line %d is not valid %s: the file is damaged, or has another encoding", s.lines+1, s.encoding.Name)}
 	}
 	return written, read, err
 }

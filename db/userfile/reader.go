@@ -21,6 +21,7 @@ type Reader struct {
 	err        error
 	kind       Kind
 	encoding   Encoding
+	marked     bool
 	compressed bool
 }
 
@@ -37,6 +38,9 @@ func NewEncoded(source io.Reader, encoding Encoding) *Reader {
 
 // Encoding returns the encoding of text, after the first use of r.
 func (r *Reader) Encoding() Encoding { return r.encoding }
+
+// Marked reports whether text has a byte order mark, after the first use of r.
+func (r *Reader) Marked() bool { return r.marked }
 
 // Kind returns the kind of the content.
 func (r *Reader) Kind() (Kind, error) {
@@ -75,9 +79,9 @@ func (r *Reader) beginText() error {
 	if err != nil {
 		return err
 	}
-	switch marked := marks[mark]; {
-	case mark != "" && (marked != UTF8 || r.encoding == Encoding{}):
-		r.encoding = marked
+	switch r.marked = mark != ""; {
+	case r.marked && (marks[mark] != UTF8 || r.encoding == Encoding{}):
+		r.encoding = marks[mark]
 	case r.encoding == Encoding{}:
 		begin, err := r.beginning()
 		if err != nil && err != io.EOF {
@@ -139,9 +143,14 @@ func (v verified) Read(p []byte) (int, error) {
 	return v.ahead.Read(p)
 }
 
+// ContentError reports content that cannot be decompressed or decoded.
+type ContentError struct{ error }
+
+func (e *ContentError) Unwrap() error { return e.error }
+
 func damaged(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("the compressed file is incomplete: %w", err)
+		return &ContentError{fmt.Errorf("the compressed file is incomplete: %w", err)}
 	}
-	return fmt.Errorf("decompressing the file: %w", err)
+	return &ContentError{fmt.Errorf("decompressing the file: %w", err)}
 }

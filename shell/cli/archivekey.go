@@ -3,19 +3,15 @@ package cli
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/archive"
+	"github.com/rsqld/rsqld/db/userfile"
 )
-
-// maxKeyFile is the size of the largest file with keys, which has about ten thousand of them.
-const maxKeyFile = 1 << 20
 
 // archiveKey is the command archive key.
 func (e *Environment) archiveKey(args []string) error {
@@ -56,7 +52,7 @@ func (f *keyFlag) keys() (archive.Keys, error) {
 		}
 		return keys, nil
 	}
-	text, err := readKeyFile(path)
+	text, err := userfile.ReadFile(path)
 	if err != nil {
 		return archive.Keys{}, usageError("reading the keys of the archive: %w", err)
 	}
@@ -65,18 +61,6 @@ func (f *keyFlag) keys() (archive.Keys, error) {
 		return keys, usageError("reading the keys of the archive from %s: %w", path, err)
 	}
 	return keys, nil
-}
-
-func readKeyFile(path string) ([]byte, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	text, err := io.ReadAll(io.LimitReader(file, maxKeyFile+1))
-	if len(text) > maxKeyFile {
-		err = fmt.Errorf("%s is too large for a file with keys", path)
-	}
-	return text, errors.Join(err, file.Close())
 }
 
 // printKeys lists the keys that the archive of open still needs. It prints nothing without --archive-key.

@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"os"
 	"slices"
@@ -13,6 +11,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/rsqld/rsqld/db/userfile"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
@@ -144,12 +143,11 @@ func fillFromFile(flags *pflag.FlagSet) error {
 	if path == "" {
 		return nil
 	}
-	file, err := os.Open(path)
+	text, err := userfile.ReadFile(path)
 	if err != nil {
 		return usageError("reading the configuration: %w", err)
 	}
-	defer file.Close()
-	settings, err := parseConfig(file)
+	settings, err := parseConfig(string(text))
 	if err != nil {
 		return usageError("%s:%w", path, err)
 	}
@@ -172,46 +170,6 @@ func fillFromFile(flags *pflag.FlagSet) error {
 		}
 	}
 	return nil
-}
-
-// setting is a line of a configuration file.
-type setting struct {
-	line       int
-	key, value string
-}
-
-// maxConfigLine is the longest line of a configuration file, in bytes.
-const maxConfigLine = 64 << 10
-
-// parseConfig reads lines of the form key = value. Empty lines and lines that begin with # are skipped. A value may
-// be in quotation marks, which keep the spaces at its ends. Errors begin with the line number.
-func parseConfig(r io.Reader) (settings []setting, err error) {
-	scanner := bufio.NewScanner(r)
-	scanner.Buffer(nil, maxConfigLine)
-	number := 0
-	for scanner.Scan() {
-		number++
-		line := strings.TrimSpace(scanner.Text())
-		if line == "" || line[0] == '#' {
-			continue
-		}
-		key, value, ok := strings.Cut(line, "=")
-		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
-		if !ok || key == "" {
-			return nil, fmt.Errorf("%d: %q is not of the form key = value", number, line)
-		}
-		if n := len(value); n > 0 && value[0] == '"' {
-			if n == 1 || value[n-1] != '"' {
-				return nil, fmt.Errorf("%d: the value of %s has no closing quotation mark", number, key)
-			}
-			value = value[1 : n-1]
-		}
-		settings = append(settings, setting{number, key, value})
-	}
-	if err := scanner.Err(); err != nil {
-		return nil, fmt.Errorf("%d: %w", number+1, err)
-	}
-	return settings, nil
 }
 
 // choice is the value of a flag that accepts one of several words.

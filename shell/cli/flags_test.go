@@ -86,7 +86,7 @@ func TestConfigErrors(t *testing.T) {
 		"name = \"\n":              `:1: the value of name has no closing quotation mark`,
 		"learner = perhaps\n":      `:1: invalid argument "perhaps" for "--learner" flag`,
 		"log-level = loud\n":       `use one of debug, info, warn, error`,
-		strings.Repeat("x", 70000): `:1: bufio.Scanner: token too long`,
+		strings.Repeat("x", 2<<20): `the file is too large`,
 	} {
 		path := writeFile(t, t.TempDir(), "rsqld.conf", content)
 		newWorld("--config", path).expect(t, 2, "", want)
@@ -98,7 +98,7 @@ func TestConfigErrors(t *testing.T) {
 func FuzzConfig(f *testing.F) {
 	f.Add("a = b\n#c\n\nd=\"e\"\n")
 	f.Fuzz(func(t *testing.T, content string) {
-		settings, err := parseConfig(strings.NewReader(content))
+		settings, err := parseConfig(content)
 		for _, s := range settings {
 			if err == nil && s.key == "" {
 				t.Fatalf("%q has a setting without a key", content)

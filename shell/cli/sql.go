@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/spf13/pflag"
 
+	"github.com/rsqld/rsqld/db/userfile"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
@@ -74,6 +76,13 @@ func sqlCommand() command {
 
 // sql opens a session and runs the input in a shell.
 func (e *Environment) sql(ctx context.Context, t target, options repl.Options, list []input) (err error) {
+	scripted := len(list) == 0 || slices.Contains(list, input{file: true, text: userfile.StdinName})
+	switch secret := t.token == "@"+userfile.StdinName || t.credential == userfile.StdinName; {
+	case scripted && secret:
+		return usageError("standard input cannot contain both the credential and the statements: use -c or -f FILE")
+	case !scripted && !secret:
+		options.Stdin = e.Stdin
+	}
 	cluster, client, err := e.dial(ctx, t)
 	if err != nil {
 		return err
@@ -120,7 +129,7 @@ func (e *Environment) feedOne(ctx context.Context, shell *repl.Shell, in input) 
 	if !in.file {
 		return shell.Script(ctx, "", strings.NewReader(in.text))
 	}
-	if in.text == "-" {
+	if in.text == userfile.StdinName {
 		return shell.Script(ctx, "stdin", e.Stdin)
 	}
 	file, err := os.Open(in.text)

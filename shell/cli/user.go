@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/userfile"
 	"github.com/rsqld/rsqld/shell/repl"
 	"github.com/rsqld/rsqld/transport/identity"
 )
@@ -160,7 +160,7 @@ func readToken(text string) (string, error) {
 	if !isFile {
 		return text, nil
 	}
-	content, err := os.ReadFile(name)
+	content, err := userfile.ReadFile(name)
 	if err != nil {
 		return "", usageError("reading the token: %w", err)
 	}

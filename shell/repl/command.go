@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/rsqld/rsqld/db/userfile"
 )
 
 // Command is a dot command.
@@ -258,7 +260,7 @@ func dotRead(ctx context.Context, s *Shell, args []string) error {
 	if line, is := strings.CutPrefix(args[0], "|"); is {
 		return s.readCommand(ctx, line)
 	}
-	file, err := os.Open(args[0])
+	file, err := userfile.Open(args[0], s.Stdin)
 	if err != nil {
 		return fmt.Errorf("reading a script: %w", err)
 	}

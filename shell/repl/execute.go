@@ -117,6 +117,7 @@ func (s *Shell) print(ctx context.Context, results Results, sql string) (err err
 // exceeds the limit of .maxbytes ends with an error.
 func (s *Shell) printOne(ctx context.Context, results Results, sql string) error {
 	out, layout := s.sink(), s.outputLayout()
+	layout.beginsFile = out.isEmptyFile()
 	renderer, rows := layout.renderer(out.Writer, sql), 0
 	for ; results.Next(); rows++ {
 		if ctx.Err() != nil {

@@ -8,7 +8,7 @@ import (
 )
 
 // Modes are the output modes, as accepted by .mode and --format.
-var Modes = []string{"box", "column", "csv", "html", "insert", "json", "jsonl", "line", "list", "markdown", "quote", "table", "tabs"}
+var Modes = []string{"box", "column", "csv", "excel", "html", "insert", "json", "jsonl", "line", "list", "markdown", "quote", "table", "tabs"}
 
 // A renderer writes one result. The shell calls begin once, row for each row, and end once. The values of a row are
 // valid only during the call.
@@ -26,6 +26,8 @@ type layout struct {
 	table   string // for mode insert
 	records string // "on", "off", or "auto", which prints a table that does not fit the terminal as records
 	color   bool
+	// beginsFile is set if the output is empty so far and no terminal.
+	beginsFile bool
 
 	separator string   // between the values of a row; "" selects the default of the mode
 	optional  []string // columns that a table hides in this order if it does not fit the terminal
@@ -36,7 +38,7 @@ type layout struct {
 const nullUnset = "\x00"
 
 // headed are the modes that print a line of column names by default.
-var headed = []string{"box", "table", "column", "csv", "tabs", "quote", "markdown", "html"}
+var headed = []string{"box", "table", "column", "csv", "excel", "tabs", "quote", "markdown", "html"}
 
 func (l layout) header() bool {
 	if l.headers == "auto" {
@@ -68,6 +70,8 @@ func (l layout) renderer(w *bufio.Writer, sql string) renderer {
 	switch l.mode {
 	case "csv":
 		return &separated{layout: l, w: w, field: l.csvField, comma: ","}
+	case "excel":
+		return &excelRows{separated{layout: l, w: w, field: l.excelField, comma: ","}, l.beginsFile}
 	case "tabs":
 		return &separated{layout: l, w: w, field: plainText, comma: "\t"}
 	case "list":

@@ -21,6 +21,7 @@ type sink struct {
 	reader *reader  // the command, if there is one
 	// visible is the writer below Writer if that is a terminal, or nil.
 	visible *visibleWriter
+	flushed bool // something was written
 }
 
 // stdout returns a sink for Stdout.
@@ -65,6 +66,15 @@ func (s *Shell) openSink(name string) (*sink, error) {
 		return nil, fmt.Errorf("opening the output file: %w", err)
 	}
 	return &sink{Writer: bufio.NewWriterSize(file, 64<<10), name: name, file: file}, nil
+}
+
+// isEmptyFile reports whether the sink is no terminal and has received nothing.
+func (k *sink) isEmptyFile() bool { return k.visible == nil && !k.flushed && k.Buffered() == 0 }
+
+// Flush writes the buffer.
+func (k *sink) Flush() error {
+	k.flushed = k.flushed || k.Buffered() > 0
+	return k.Writer.Flush()
 }
 
 // flush is like Flush, with the name of the sink in its error.

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/jedib0t/go-pretty/v6/text"
 
@@ -76,6 +77,9 @@ func (s *Shell) report(statement Statement, name string, err error) {
 		if hint != "" {
 			b.WriteString(s.message(text.FgCyan, "hint", hint))
 		}
+	}
+	if name != "" && !utf8.ValidString(statement.Text) {
+		b.WriteString(s.message(text.FgCyan, "hint", "the script is not UTF-8: save it as UTF-8, or convert it with `iconv -f WINDOWS-1252 -t UTF-8`"))
 	}
 	fmt.Fprint(s.Stderr, b.String())
 }

@@ -60,10 +60,12 @@ func (l layout) csvField(v any, null string) string {
 		return field
 	}
 	if field == "" || strings.ContainsAny(field, ",\"\r\n") || l.separator != "" && strings.Contains(field, l.separator) {
-		return `"` + strings.ReplaceAll(field, `"`, `""`) + `"`
+		return csvQuoted(field)
 	}
 	return field
 }
+
+func csvQuoted(field string) string { return `"` + strings.ReplaceAll(field, `"`, `""`) + `"` }
 
 // jsonRows renders the modes json, one array of objects for each result, and jsonl, one object for each line.
 type jsonRows struct {

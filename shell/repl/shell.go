@@ -1,7 +1,6 @@
 package repl
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -22,7 +21,7 @@ type Options struct {
 	Client Client
 	Stdout io.Writer
 	Stderr io.Writer
-	// Stdin is the file - of .restore. It must be nil if the shell reads its commands from there.
+	// Stdin is the file - of .import, .read and .restore. It must be nil if the shell reads its commands from there.
 	Stdin io.Reader
 
 	// Terminal is set if Stdout is a terminal. The default mode is then box instead of csv.
@@ -193,7 +192,11 @@ func (s *Shell) script(ctx context.Context, name string, script io.Reader) (err 
 	defer func(keep bool) { s.keep = keep }(s.keep)
 	s.keep = s.KeepGoing
 	text := userfile.NewText(script)
-	next, stop := s.lines(text)
+	lines := userfile.NewLines(text, maxDumpStatement)
+	if name == "" {
+		lines.KeepCR()
+	}
+	next, stop := s.lines(lines)
 	defer stop()
 	outer := s.reading
 	s.reading = &reading{name: name, text: text}
@@ -212,6 +215,11 @@ func (s *Shell) script(ctx context.Context, name string, script io.Reader) (err 
 		}
 		if name != "" {
 			line = withLineFeed(line)
+		}
+		if name != "" && !splitter.Pending() {
+			if err := userfile.CheckComments(line); err != nil {
+				return s.failLoad(Statement{}, fmt.Errorf("%s:%d: %w", name, splitter.Line(), err))
+			}
 		}
 		if err := s.feed(ctx, name, splitter, line); err != nil {
 			return err
@@ -232,10 +240,9 @@ func (s *Shell) script(ctx context.Context, name string, script io.Reader) (err 
 
 // lines returns a function that returns the next line, with the error that ended it. An interrupt ends the wait for a
 // line and abandons the read, unless a command is already watching for interrupts.
-func (s *Shell) lines(script io.Reader) (next func() (string, error), stop func()) {
-	reader := bufio.NewReaderSize(script, 64<<10)
+func (s *Shell) lines(script *userfile.Lines) (next func() (string, error), stop func()) {
 	if s.catching || s.Interrupts == nil {
-		return func() (string, error) { return readLine(reader) }, func() {}
+		return script.Next, func() {}
 	}
 	type read struct {
 		line string
@@ -245,7 +252,7 @@ func (s *Shell) lines(script io.Reader) (next func() (string, error), stop func(
 	go func() {
 		for err := error(nil); err == nil; {
 			var line string
-			line, err = readLine(reader)
+			line, err = script.Next()
 			select {
 			case lines <- read{line, err}:
 			case <-done:
@@ -295,29 +302,14 @@ func (s *Shell) feed(ctx context.Context, name string, splitter *Splitter, line 
 	}
 }
 
-// readLine reads a line including its line end. A line may be as long as maxDumpStatement.
-func readLine(r *bufio.Reader) (string, error) {
-	var line []byte
-	for {
-		piece, err := r.ReadSlice('\n')
-		line = append(line, piece...)
-		if !errors.Is(err, bufio.ErrBufferFull) {
-			return string(line), err
-		}
-		if len(line) > maxDumpStatement {
-			return "", fmt.Errorf("a line is longer than %d MiB", maxDumpStatement>>20)
-		}
-	}
-}
-
 // statementsOf yields the statements of a dump. An error is the last element.
 func statementsOf(dump io.Reader) iter.Seq2[Statement, error] {
 	return func(yield func(Statement, error) bool) {
-		reader, splitter := bufio.NewReaderSize(dump, 64<<10), NewSplitter()
+		lines, splitter := userfile.NewLines(dump, maxDumpStatement), NewSplitter()
 		splitter.limit = maxDumpStatement
 		for end := error(nil); end == nil; {
 			var line string
-			line, end = readLine(reader)
+			line, end = lines.Next()
 			if end == nil || end == io.EOF {
 				end = cmp.Or(splitter.Feed(withLineFeed(line)), end)
 			}

@@ -71,3 +71,22 @@ func TestInvalidSwitch(t *testing.T) {
 		}
 	}
 }
+
+// TestScriptForms proves that .read - executes the same statements for each form of a script, or names its fault.
+func TestScriptForms(t *testing.T) {
+	for script, refusal := range map[string]string{
+		"-- it's\rSELECT 'é';\r": "",
+		"\xfe\xff\x00S\x00E\x00L\x00E\x00C\x00T\x00 \x00'\x00\xe9\x00'\x00;": "",
+		"\n-- a\rSELECT 'é';\n": "-:2: a comment ends with CR alone",
+		"UPDATE '\xe9';":        "the script is not UTF-8",
+	} {
+		var said strings.Builder
+		client := newFake()
+		client.prefix["SELECT"], client.prefix["UPDATE"] = &answer{}, &answer{err: errors.New("refused")}
+		err := runScript(t, newShell(t, Options{Client: client, Stdin: strings.NewReader(script), Stderr: &said}), ".read -")
+		if (err != nil) != (refusal != "") || !strings.Contains(said.String(), refusal) ||
+			err == nil && !slices.Equal(client.seen, []string{"session: SELECT 'é'; []"}) {
+			t.Errorf("%q: executed %q, %v: %s", script, client.seen, err, &said)
+		}
+	}
+}

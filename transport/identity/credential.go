@@ -7,10 +7,9 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 
+	"github.com/rsqld/rsqld/db/userfile"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -70,12 +69,7 @@ func (c *Credential) PEM() []byte {
 // LoadCredential reads a credential file. Errors contain the name of the file. Errors about its content wrap
 // [ErrCredential].
 func LoadCredential(path string) (*Credential, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("reading the credential: %w", err)
-	}
-	defer file.Close()
-	content, err := io.ReadAll(io.LimitReader(file, MaxFile+1))
+	content, err := userfile.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("reading the credential: %w", err)
 	}

@@ -97,6 +97,10 @@ func search(cc *credentials.CredContext, file string) found {
 	switch {
 	case p.settings["role_arn"] != "":
 		return found{err: fmt.Errorf("%s: role_arn is not supported; use a profile with credential_process, or AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE", where)}
+	case p.settings["aws_access_key_id"] != "" && p.settings["aws_secret_access_key"] != "":
+		keys := credentials.Value{AccessKeyID: p.settings["aws_access_key_id"], SecretAccessKey: p.settings["aws_secret_access_key"],
+			SessionToken: p.settings["aws_session_token"], SignerType: credentials.SignatureV4}
+		return found{source: &profileKeys{credentials.Static{Value: keys}}, value: keys}
 	case file != "" || p.hasCredentials():
 		return retrieve(cc, &credentials.FileAWSCredentials{Filename: file}, where, "aws_access_key_id and aws_secret_access_key are missing")
 	case !p.exists && p.name != "default":
@@ -108,6 +112,12 @@ func search(cc *credentials.CredContext, file string) found {
 	}
 	return f
 }
+
+// profileKeys are keys that readProfile has found, also in files whose encoding the client cannot read.
+type profileKeys struct{ credentials.Static }
+
+// IsExpired makes each request read the file, which may have new keys.
+func (*profileKeys) IsExpired() bool { return true }
 
 // fromMachine returns the credentials of the pod, the container or the virtual machine.
 func fromMachine(cc *credentials.CredContext) found {

@@ -11,9 +11,11 @@ import (
 	"strings"
 
 	"gopkg.in/ini.v1"
+
+	"github.com/rsqld/rsqld/db/userfile"
 )
 
-// profile is the section that AWS_PROFILE selects in the files of the AWS tools. The client reads only its credentials.
+// profile is the section that AWS_PROFILE selects in the files of the AWS tools. The client reads it only for SSO and credential_process.
 type profile struct {
 	name     string
 	exists   bool
@@ -30,7 +32,7 @@ func readProfile(file string) (*profile, error) {
 		paths = []string{awsFile("AWS_CONFIG_FILE", "config"), awsFile("AWS_SHARED_CREDENTIALS_FILE", "credentials")}
 	}
 	for _, path := range paths {
-		text, err := os.ReadFile(path)
+		text, err := userfile.ReadFile(path)
 		switch {
 		case file == "" && errors.Is(err, fs.ErrNotExist):
 		case file == "" && err != nil:

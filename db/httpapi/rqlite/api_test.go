@@ -101,8 +101,11 @@ func TestRequests(t *testing.T) {
 			{"GET", "/db/backup?fmt=sql&tables=" + strings.Repeat("a,", 65), "", 400, "tables has 65 names and may have 64"},
 			{"GET", "/db/backup?fmt=sql&tables=%ff", "", 400, `the name "\xff" in tables is not valid UTF-8`},
 			{"POST", "/db/load", "", 400, "no statements"},
-			{"POST", "/db/load", "\x1f\x8b", 400, "decompressing the body"},
-			{"POST", "/db/load", "\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03", 400, "decompressing the body"},
+			{"POST", "/db/load", "PK\x03\x04", 400, "the file is a ZIP archive"},
+			{"POST", "/db/load", "\xff\xfea\x00b", 400, "line 1 is not valid UTF-16LE"},
+			{"POST", "/db/load", "SELECT 1;\n-- a\rSELECT 2;", 400, "one kind of line end"},
+			{"POST", "/db/load", "\x1f\x8b", 400, "the compressed file is incomplete"},
+			{"POST", "/db/load", "\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03", 400, "the compressed file is incomplete"},
 			{"POST", "/db/load", "SQLite format 3\x00 and nothing else", 400, "the file cannot be restored"},
 			{"PUT", "/db/execute", "", 405, ""},
 		},
@@ -149,7 +152,8 @@ func TestBackup(t *testing.T) {
 		t.Errorf("the compressed backup has %d bytes, the other one %d: %v", len(unpacked), len(file), err)
 	}
 	for name, content := range map[string]string{
-		"dump": dump, "file": file,
+		"dump": dump, "file": file, "dump with CR": "\ufeff-- a comment\r" + strings.ReplaceAll(dump, "\n", "\r"),
+		"dump in UTF-16":  "\xff\xfe" + strings.Join(strings.Split(dump, ""), "\x00") + "\x00",
 		"compressed dump": send(t, ctx, address, "GET", "/db/backup?fmt=sql&compress", "").body,
 		"compressed file": send(t, ctx, address, "GET", "/db/backup?compress&quick", "").body,
 	} {

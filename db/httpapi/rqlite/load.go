@@ -1,8 +1,6 @@
 package rqlite
 
 import (
-	"bufio"
-	"compress/gzip"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -16,29 +14,24 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/restore"
+	"github.com/rsqld/rsqld/db/userfile"
 )
-
-// fileMagic is the beginning of every SQLite file.
-const fileMagic = "SQLite format 3\x00"
-
-// gzipMagic is the beginning of every gzip file.
-const gzipMagic = "\x1f\x8b"
 
 // MaxFile is the maximum size in bytes of a SQLite file for /db/load.
 const MaxFile = 1 << 30
 
 // load restores a SQLite file, which replaces the whole database, or executes SQL text. Both may be compressed.
 func (c *call) load() error {
-	body, err := unpacked(c.request.Body)
+	body := content{userfile.NewReader(c.request.Body)}
+	kind, err := body.Kind()
 	if err != nil {
-		return err
+		return mistaken(err)
 	}
-	magic, err := body.Peek(len(fileMagic))
-	if err != nil && err != io.EOF {
-		return err
+	if kind != userfile.Plain && kind != userfile.SQLite {
+		return badRequest(kind.Refusal())
 	}
 	x := &execution{call: c, kind: kindExecute, out: newResponse(c)}
-	if string(magic) == fileMagic {
+	if kind == userfile.SQLite {
 		if err := c.restore(http.MaxBytesReader(c.ResponseWriter, io.NopCloser(body), MaxFile)); err != nil {
 			return err
 		}
@@ -48,7 +41,11 @@ func (c *call) load() error {
 	if err != nil {
 		return err
 	}
-	if x.statements = []driver.Statement{{SQL: string(text)}}; !hasStatement(x.statements[0].SQL) {
+	script, err := userfile.Script(string(text))
+	if err != nil {
+		return badRequest(err)
+	}
+	if x.statements = []driver.Statement{{SQL: script}}; !hasStatement(script) {
 		return badRequest(errNoStatements)
 	}
 	if err := c.admitWrites(x.statements); err != nil {
@@ -60,31 +57,20 @@ func (c *call) load() error {
 	return x.end()
 }
 
-// unpacked decompresses a body that begins like gzip, as the answer of /db/backup?compress does.
-func unpacked(body io.Reader) (*bufio.Reader, error) {
-	buffered := bufio.NewReader(body)
-	if magic, err := buffered.Peek(len(gzipMagic)); string(magic) != gzipMagic {
-		if err == io.EOF {
-			err = nil
-		}
-		return buffered, err
-	}
-	content, err := gzip.NewReader(buffered)
-	if err != nil {
-		return nil, badRequest(fmt.Errorf("decompressing the body: %w", err))
-	}
-	return bufio.NewReader(compressedBody{content}), nil
+// content is the file in a body.
+type content struct{ *userfile.Reader }
+
+func (c content) Read(p []byte) (int, error) {
+	n, err := c.Reader.Read(p)
+	return n, mistaken(err)
 }
 
-// compressedBody reports damaged content as a mistake of the client.
-type compressedBody struct{ content io.Reader }
-
-func (b compressedBody) Read(p []byte) (int, error) {
-	n, err := b.content.Read(p)
-	if err != nil && err != io.EOF {
-		err = badRequest(fmt.Errorf("decompressing the body: %w", err))
+// mistaken reports damaged content as a mistake of the client.
+func mistaken(err error) error {
+	if _, is := errors.AsType[*userfile.ContentError](err); is {
+		return badRequest(fmt.Errorf("reading the body: %w", err))
 	}
-	return n, err
+	return err
 }
 
 // restore replaces the database of the cluster by the file that a body contains.

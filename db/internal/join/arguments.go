@@ -2,10 +2,10 @@ package join
 
 import (
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/userfile"
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
@@ -44,6 +44,6 @@ func readArgument(text string) (string, error) {
 	if !isFile {
 		return text, nil
 	}
-	content, err := os.ReadFile(name)
+	content, err := userfile.ReadFile(name)
 	return string(content), err
 }

@@ -8,6 +8,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/rsqld/rsqld/db/userfile"
 )
 
 // awaitTokenFile waits while a token of the form @FILE names a missing or empty file, at most for limit. Its only error is the
@@ -18,7 +20,7 @@ func awaitTokenFile(ctx context.Context, token string, limit time.Duration, log 
 		info, err := os.Stat(path)
 		return errors.Is(err, fs.ErrNotExist) || err == nil && info.Mode().IsRegular() && info.Size() == 0
 	}
-	if !isFile || limit <= 0 || !lacks() {
+	if !isFile || path == userfile.StdinName || limit <= 0 || !lacks() {
 		return nil
 	}
 	log.Warn("waiting for the file with the join token: the first node writes it at its start, and `rsqld token` prints one", "file", path, "limit", limit)

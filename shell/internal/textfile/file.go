@@ -74,7 +74,7 @@ func (f *File) check(ctx context.Context) error {
 		f.encoding, f.Encoding, f.Size = used, used.Name, found.size
 		return nil
 	}
-	if err := found.refusal(given); err != nil {
+	if err := found.refusal(given, text.Marked()); err != nil {
 		return err
 	}
 	f.encoding, f.Guessed = windows1252, true

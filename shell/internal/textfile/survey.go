@@ -64,10 +64,12 @@ func (f *findings) add(part []byte, last bool) (used int) {
 }
 
 // refusal returns the reason why a text with invalid bytes cannot be read as Windows-1252, or nil.
-func (f *findings) refusal(given userfile.Encoding) error {
+func (f *findings) refusal(given userfile.Encoding, marked bool) error {
 	switch {
 	case given == userfile.UTF8:
 		return fmt.Errorf("line %d is not valid UTF-8 (byte 0x%02X): correct it, or name another encoding with --encoding", f.invalid, f.value)
+	case marked:
+		return fmt.Errorf("the file has the byte order mark of UTF-8, but line %d is not valid UTF-8 (byte 0x%02X): correct it, or use --encoding", f.invalid, f.value)
 	case f.binary:
 		return fmt.Errorf("the file is no text in a known encoding: it has zero bytes, and line %d is not valid UTF-8; "+
 			"save it as CSV or JSON, or name its encoding with --encoding", f.invalid)

@@ -1,0 +1,26 @@
+package repl
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/rsqld/rsqld/db/driver"
+)
+
+func TestExcel(t *testing.T) {
+	const (
+		guarded = "'=a,b\n'=1+1,-1\n'+49,-1.5\n'-x,\n'@SUM(A1),\"\"\n\"'\t=1\",\"'\r=1\"\n\"a;=1\",X'3D31'\n\"'=\"\"é\"\"\",a-b\n"
+		exact   = "=a,b\n=1+1,-1\n+49,-1.5\n-x,\n@SUM(A1),\"\"\n\t=1,\"\r=1\"\na;=1,=1\n\"=\"\"é\"\"\",a-b\n"
+	)
+	client := newFake()
+	client.answers["select 1"] = &answer{columns: []driver.Column{{Name: "=a"}, {Name: "b"}}, rows: [][]any{
+		{"=1+1", int64(-1)}, {"+49", -1.5}, {"-x", nil}, {"@SUM(A1)", ""}, {"\t=1", "\r=1"}, {"a;=1", []byte("=1")}, {`="é"`, "a-b"},
+	}}
+	client.answers["select 1;"] = client.answers["select 1"]
+	for mode, want := range map[string]string{"excel": "\ufeff" + guarded + guarded, "csv": exact + exact} {
+		var out strings.Builder
+		if err := runScript(t, newShell(t, Options{Client: client, Stdout: &out, Mode: mode}), "select 1; select 1;"); err != nil || out.String() != want {
+			t.Errorf("%s: %q, %v", mode, out.String(), err)
+		}
+	}
+}
