@@ -132,7 +132,7 @@ func (p *preparer) classify(text string) (Piece, string, error) {
 		if refusal := p.facts.verdict(); refusal != nil {
 			return Piece{}, "", refusal
 		}
-		if err := checkTokens(piece.SQL, maxWriteTokens); err != nil {
+		if err := checkTokens(piece.SQL, maxWriteTokens, p.facts.version); err != nil {
 			return Piece{}, "", err
 		}
 	}

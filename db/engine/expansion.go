@@ -14,12 +14,6 @@ import (
 // Limits for the compilation of a statement. They are fixed and do not depend on the node, because every node compiles
 // a committed entry and cannot interrupt it.
 const (
-	// maxTokens and maxWriteTokens (max_tokens) are the maximum numbers of tokens of a read and a write. SQLite
-	// compiles a million tokens in 0.1 to 0.4 s.
-	maxTokens      = 1 << 20
-	maxWriteTokens = 1 << 19
-	// selectTokens is the number of tokens that a SELECT counts as, because SQLite has to plan it.
-	selectTokens = 50
 	// maxExpansion (max_expansion) is the maximum number of tokens and columns that a statement uses from the schema.
 	// SQLite compiles 100,000 in about 0.1 s.
 	maxExpansion = 100_000
@@ -65,8 +59,8 @@ type definition struct {
 }
 
 // check returns a *LimitError if a statement is too expensive to compile.
-func (d *definitions) check(statement string) error {
-	if err := checkTokens(statement, d.maxTokens); err != nil {
+func (d *definitions) check(statement string, version uint32) error {
+	if err := checkTokens(statement, d.maxTokens, version); err != nil {
 		return err
 	}
 	if onlyNames(statement) {
@@ -95,17 +89,6 @@ func (d *definitions) check(statement string) error {
 	return nil
 }
 
-// checkTokens returns a *LimitError if a statement has more than limit tokens.
-func checkTokens(statement string, limit int) error {
-	if len(statement) <= limit*len("select")/selectTokens {
-		return nil
-	}
-	if tokens, selects := countTokens(statement); tokens+selectTokens*selects > limit {
-		return &LimitError{"max_tokens", int64(limit), "tokens in one statement, where each SELECT counts as 50"}
-	}
-	return nil
-}
-
 // onlyNames reports whether SQLite parses a statement without compiling it. This applies to DROP, and to new views and
 // triggers, which are compiled when they are used.
 func onlyNames(statement string) bool {
@@ -118,16 +101,6 @@ func onlyNames(statement string) bool {
 	}
 	s.Take("temp", "temporary")
 	return s.Take("view", "trigger")
-}
-
-func countTokens(text string) (tokens, selects int) {
-	s := sqltext.NewScanner(text)
-	for t := s.Next(); t.Kind != sqltext.End; t = s.Next() {
-		if tokens++; t.Is("select") {
-			selects++
-		}
-	}
-	return tokens, selects
 }
 
 func hasStar(text string) bool {

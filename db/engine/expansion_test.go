@@ -95,7 +95,7 @@ func TestExpansionIsDeterministic(t *testing.T) {
 	var want string
 	for _, first := range []string{"x", "y", "z", "t"} {
 		d := definitions{conn: e.writer.conn, maxTokens: maxTokens}
-		if err := errors.Join(d.check("select * from "+first), d.load()); err != nil {
+		if err := errors.Join(d.check("select * from "+first, NewestVersion), d.load()); err != nil {
 			t.Fatal(err)
 		}
 		got := ""

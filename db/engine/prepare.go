@@ -103,7 +103,7 @@ func (p *preparer) prepareFirst(text string) (stmt *sqlite.Stmt, rest string, er
 		return nil, "", &PolicyError{"a NUL byte in SQL", "SQLite would read the text only up to it; give the value as an argument"}
 	}
 	if p.definitions != nil && (rest != "" || !p.conn.IsCached(statement)) {
-		if err := p.definitions.check(statement); err != nil {
+		if err := p.definitions.check(statement, p.facts.version); err != nil {
 			return nil, "", err
 		}
 		p.facts.checkFunctionNames(statement)

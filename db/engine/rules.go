@@ -31,6 +31,8 @@ const (
 	transactionSettings rule = 3
 	// gatheredStatistics: PRAGMA optimize analyzes tables.
 	gatheredStatistics rule = 3
+	// longValues: rows of data in VALUES lists have limits of their own, and do not count as tokens.
+	longValues rule = 3
 )
 
 // settingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database

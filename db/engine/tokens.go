@@ -1,0 +1,156 @@
+package engine
+
+import "github.com/rsqld/rsqld/db/sqltext"
+
+// Limits for the length of a statement. Like those for its expansion, they are fixed.
+const (
+	// maxTokens and maxWriteTokens (max_tokens) are the maximum numbers of tokens of a read and a write. SQLite
+	// compiles a million tokens in 0.1 to 0.4 s.
+	maxTokens      = 1 << 20
+	maxWriteTokens = 1 << 19
+	// selectTokens is the number of tokens that a SELECT counts as, because SQLite has to plan it.
+	selectTokens = 50
+	// maxValuesBytes (max_values_bytes) is the maximum size of the rows of data that do not count as tokens.
+	maxValuesBytes = 4 << 20
+	// maxHeldValues (max_held_values) is the maximum number of values in those of them that SQLite keeps as a tree, with about
+	// 128 bytes for each. A row and a call count as groupValues more. After WITH they count twice, because a use copies them.
+	maxHeldValues = 1 << 21
+	groupValues   = 3
+)
+
+// checkTokens returns a *LimitError if a statement has more than limit tokens in an execution version.
+func checkTokens(statement string, limit int, version uint32) error {
+	if len(statement) <= limit*len("select")/selectTokens {
+		return nil
+	}
+	count := countTokens(statement)
+	switch {
+	case count.tokens <= limit:
+		return nil
+	case !longValues.in(version) || onlyNames(statement) || count.tokens-count.dataTokens > limit:
+		return &LimitError{"max_tokens", int64(limit), "tokens in one statement, where each SELECT counts as 50"}
+	case count.dataBytes > maxValuesBytes:
+		return &LimitError{"max_values_bytes", maxValuesBytes, "bytes in the VALUES lists of one statement"}
+	case count.heldValues > maxHeldValues:
+		return &LimitError{"max_held_values", maxHeldValues, "values in rows of VALUES that call functions or follow WITH, where each row and call counts as 3 more, and all twice after WITH"}
+	}
+	return nil
+}
+
+// tokenCount estimates the cost of compiling a statement. A row of data is a row of a VALUES list that has only literals,
+// parameters and calls of functions with them. Its cost is linear, which is not so for operators and subqueries.
+type tokenCount struct {
+	tokens                int // of the whole statement
+	dataTokens, dataBytes int // of the rows of data
+	heldValues            int
+}
+
+func countTokens(statement string) (c tokenCount) {
+	s, with := sqltext.NewScanner(statement), false
+	for t := c.next(&s); t.Kind != sqltext.End; t = c.next(&s) {
+		if with = with || t.Is("with"); t.Is("values") {
+			c.list(&s, with)
+		}
+	}
+	return c
+}
+
+// next reads and counts a token.
+func (c *tokenCount) next(s *sqltext.Scanner) sqltext.Token {
+	t := s.Next()
+	if t.Is("select") {
+		c.tokens += selectTokens
+	}
+	if t.Kind != sqltext.End {
+		c.tokens++
+	}
+	return t
+}
+
+// take reads and counts the next token if it has a text.
+func (c *tokenCount) take(s *sqltext.Scanner, text string) bool {
+	if after := *s; after.Next().Text != text {
+		return false
+	}
+	c.next(s)
+	return true
+}
+
+// list reads the rows after VALUES. SQLite compiles a constant row at once and frees it, unless the row follows WITH or one that
+// is not constant (sqlite3MultiValues). Each run of constant rows becomes a subquery.
+func (c *tokenCount) list(s *sqltext.Scanner, with bool) {
+	afterConstant, copies := false, 1
+	if with {
+		copies = 2
+	}
+	for more := true; more && c.take(s, "("); {
+		before := c.tokens - 1
+		r := c.row(s)
+		if more = c.take(s, ","); r.isData {
+			c.dataTokens += c.tokens - before
+			c.dataBytes += r.bytes
+		}
+		constant := r.isData && r.groups == 1 && !with
+		if r.isData && !(constant && afterConstant) {
+			c.heldValues += copies * (r.values + groupValues*r.groups)
+		}
+		if afterConstant && !constant {
+			c.heldValues += selectTokens
+		}
+		afterConstant = constant
+	}
+}
+
+// valuesRow describes a row of a VALUES list.
+type valuesRow struct {
+	isData         bool
+	values, groups int // groups are pairs of parentheses
+	bytes          int // without white space, and with the comma after the row
+}
+
+// row reads a row after its opening parenthesis.
+func (c *tokenCount) row(s *sqltext.Scanner) valuesRow {
+	r := valuesRow{isData: true, groups: 1, bytes: len("(,")}
+	previous := sqltext.Token{Kind: sqltext.Operator, Text: "("}
+	for depth := 1; depth > 0; {
+		t := c.next(s)
+		r.bytes += len(t.Text)
+		r.isData = r.isData && continuesData(previous, t)
+		switch {
+		case t.Kind == sqltext.End:
+			return r
+		case t.Text == "(":
+			depth++
+			r.groups++
+		case t.Text == ")":
+			depth--
+		case t.Kind != sqltext.Operator:
+			r.values++
+		}
+		if t.Kind == sqltext.Word && !t.Is("null", "true", "false") && r.groups == 1 {
+			r.groups++ // CURRENT_TIME is a call without parentheses
+		}
+		previous = t
+	}
+	return r
+}
+
+// continuesData reports whether a token may follow another one in a row of data.
+func continuesData(previous, t sqltext.Token) bool {
+	begins := previous.Text == "(" || previous.Text == ","
+	switch t.Kind {
+	case sqltext.Number:
+		return begins || previous.Text == "-" || previous.Text == "+"
+	case sqltext.String, sqltext.Blob, sqltext.Parameter:
+		return begins
+	case sqltext.Word:
+		return begins && !t.Is("select", "values", "not")
+	}
+	switch t.Text {
+	case "-", "+":
+		return begins
+	case "(":
+		return previous.Kind == sqltext.Word
+	}
+	return t.Text == "," || t.Text == ")"
+}
