@@ -63,7 +63,7 @@ func TestReadFile(t *testing.T) {
 	for content, want := range map[string]string{
 		"\ufeffa\r\n\ufeffb\r": "a\nb\n", pack(t, wide(binary.LittleEndian, "\ufeffa\rb\r\n")): "a\nb\n",
 		"PK\x03\x04":                             path + ": the file is a ZIP archive or a spreadsheet (xlsx, ods), but plain text is needed here",
-		pack(t, strings.Repeat("a", maxSmall+1)): path + ": the file is too large: the limit is 1 MiB",
+		pack(t, strings.Repeat("a", maxSmall+1)): path + ": the file is too large: at most 1048576 bytes are allowed",
 	} {
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 			t.Fatal(err)

@@ -143,7 +143,7 @@ func (v verified) Read(p []byte) (int, error) {
 	return v.ahead.Read(p)
 }
 
-// ContentError reports content that cannot be decompressed or decoded.
+// ContentError reports content that cannot be used, as opposed to a file that cannot be read.
 type ContentError struct{ error }
 
 func (e *ContentError) Unwrap() error { return e.error }

@@ -36,13 +36,13 @@ var readStdin = sync.OnceValues(func() ([]byte, error) { return readSmall(os.Std
 func readSmall(source io.Reader) ([]byte, error) {
 	text, err := io.ReadAll(io.LimitReader(NewText(source), maxSmall+1))
 	if other, is := errors.AsType[refusal](err); is { // its advice is about data
-		return nil, fmt.Errorf("the file is %s, but plain text is needed here", other.name)
+		return nil, &ContentError{fmt.Errorf("the file is %s, but plain text is needed here", other.name)}
 	}
 	if err != nil {
 		return nil, err
 	}
 	if len(text) > maxSmall {
-		return nil, fmt.Errorf("the file is too large: the limit is %d MiB", maxSmall>>20)
+		return nil, &ContentError{fmt.Errorf("the file is too large: at most %d bytes are allowed", maxSmall)}
 	}
 	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 	text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))

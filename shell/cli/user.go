@@ -164,5 +164,8 @@ func readToken(text string) (string, error) {
 	if err != nil {
 		return "", usageError("reading the token: %w", err)
 	}
-	return strings.TrimSpace(string(content)), nil
+	if text = strings.TrimSpace(string(content)); text == "" {
+		return "", usageError("reading the token: %s is empty", name)
+	}
+	return text, nil
 }

@@ -70,6 +70,9 @@ func (c *Credential) PEM() []byte {
 // [ErrCredential].
 func LoadCredential(path string) (*Credential, error) {
 	content, err := userfile.ReadFile(path)
+	if unusable, is := errors.AsType[*userfile.ContentError](err); is {
+		return nil, fmt.Errorf("reading the credential %s: %w: %w", path, ErrCredential, unusable)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("reading the credential: %w", err)
 	}
