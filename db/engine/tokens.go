@@ -104,7 +104,7 @@ func (c *tokenCount) list(s *sqltext.Scanner, with bool) {
 // valuesRow describes a row of a VALUES list.
 type valuesRow struct {
 	isData         bool
-	values, groups int // groups are pairs of parentheses
+	values, groups int // groups are the row and its calls
 	bytes          int // without white space, and with the comma after the row
 }
 
@@ -121,14 +121,13 @@ func (c *tokenCount) row(s *sqltext.Scanner) valuesRow {
 			return r
 		case t.Text == "(":
 			depth++
-			r.groups++
 		case t.Text == ")":
 			depth--
+		case t.Kind == sqltext.Word && !t.Is("null", "true", "false"): // CURRENT_TIME is a call too
+			r.groups++
+			r.values++
 		case t.Kind != sqltext.Operator:
 			r.values++
-		}
-		if t.Kind == sqltext.Word && !t.Is("null", "true", "false") && r.groups == 1 {
-			r.groups++ // CURRENT_TIME is a call without parentheses
 		}
 		previous = t
 	}
