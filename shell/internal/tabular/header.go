@@ -114,19 +114,21 @@ func (o *Options) countTitles(records []record) (int, error) {
 	header, above := records[full], records[full-1]
 	names, _ := header.compare(records[full+1:])
 	switch isRow := names == 0 && header.hasValues(); {
-	case isRow && full > 1 && records[0].filled() == 1 && most > 2: // the header lacks a name
+	case isRow && full > 1 && records[0].filled() == 1 && most > 2:
+		header = records[1] // it lacks a name
 	case isRow:
 		return 0, nil
 	case slices.ContainsFunc(records[:full], func(r record) bool { return r.filled() > 2 && r.hasValues() }):
 		return 0, nil // the rows have begun
 	case names > 0 || header.number > above.number+1 || above.filled() == 1 && len(above.cells) == width && most > 2:
 		return full, nil
+	case len(above.cells) == 1 && strings.HasPrefix(above.cells[0], "#"):
+		return full, nil // a comment
 	case 2*records[0].filled() > most:
 		return 0, nil
 	}
-	next := records[min(full, 1)]
 	return 0, o.errorAt(records[0].line, "the line may be a title or the header (%s): use --skip %d if the header is in line %d, or else %s, with --csv if there is only one column",
-		quoteAll(records[0].cells), next.number-1, next.line, headerFlags(records[0]))
+		quoteAll(records[0].cells), header.number-1, header.line, headerFlags(records[0]))
 }
 
 // headerFlags returns the flags that make a record the header.
