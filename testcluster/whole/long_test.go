@@ -161,6 +161,19 @@ func TestLongEntryOnSlowFollower(t *testing.T) {
 	})
 }
 
+// A session begins with the age of the cluster on its node, which is ahead of a leader that applies entries later.
+func TestNewSessionAtSlowLeader(t *testing.T) {
+	runLong(t, func(c *Cluster, slow *slowness) {
+		follower := c.Follower()
+		slow.set(time.Second, c.Leader().number)
+		written, _ := c.Admin().background(driver.Request{SQL: longWrite})
+		time.Sleep(200 * time.Millisecond)
+		committed, _ := c.Client(follower.number).background(
+			driver.Request{SQL: "begin concurrent"}, driver.Request{SQL: "insert into small values(1)"}, driver.Request{SQL: "commit"})
+		c.must(errors.Join(<-written, <-committed))
+	})
+}
+
 // If the leader is lost during a long entry, its client receives the result from the next one, where other writers are not
 // proposed.
 func TestLongEntryOutlivesLeader(t *testing.T) {

@@ -53,7 +53,7 @@ func (st *Store) Begin(ctx context.Context, term raft.Term, owner Owner, o Begin
 	}
 	failed := t.lock(ctx)
 	if failed == nil {
-		failed = t.begin(concurrent)
+		failed = t.begin(ctx, concurrent)
 	}
 	if failed != nil {
 		st.gate.release(t)
@@ -70,13 +70,19 @@ func (st *Store) Begin(ctx context.Context, term raft.Term, owner Owner, o Begin
 }
 
 // begin begins the transaction in the database. It holds the gate.
-func (t *Tx) begin(concurrent bool) *fault.Error {
+func (t *Tx) begin(ctx context.Context, concurrent bool) *fault.Error {
 	st := t.store
+	if session := [16]byte(t.owner.ID()); st.RefuseExpired(session) != nil {
+		// A follower may have created the session after entries that are still pending here.
+		if failed := st.drain(ctx); failed != nil {
+			return failed
+		}
+		if failed := st.RefuseExpired(session); failed != nil {
+			return failed
+		}
+	}
 	first, failed := st.StepOptions()
 	if failed != nil {
-		return failed
-	}
-	if failed := st.RefuseExpired([16]byte(t.owner.ID())); failed != nil {
 		return failed
 	}
 	var body *engine.Transaction
