@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
@@ -96,23 +97,48 @@ func (c *caller) nodes(ctx context.Context, _ raft.Term, _ []string) (*session.T
 	ctx, cancel := context.WithTimeout(ctx, c.admin.cluster.AnswerTimeout(cluster.QueryTimeout))
 	defer cancel()
 	members := c.admin.cluster.Members()
+	var reads []any
+	var asking sync.WaitGroup
+	asking.Go(func() {
+		reads = task.InParallel(members, func(m cluster.Member) any { return c.admin.readsOf(ctx, m.ID) })
+	})
 	answers := task.InParallel(members, func(m cluster.Member) []any { return c.admin.cluster.QueryState(ctx, m.ID) })
+	asking.Wait()
 	newest := int64(c.admin.replica.Status().Commit)
 	for _, a := range answers {
 		if a != nil {
 			newest = max(newest, a[3].(int64))
 		}
 	}
-	t := &session.Table{Columns: []string{"id", "name", "role", "address", "term", "applied", "lag", "rtt", "version", "free"}}
+	// Programs read the columns by their positions, so new ones are last.
+	t := &session.Table{Columns: []string{"id", "name", "role", "address", "term", "applied", "lag", "rtt", "version", "free", "reads"}}
 	for i, m := range members {
-		row := []any{int64(m.ID), m.Name, "unreachable", m.Address, nil, nil, nil, nil, nil, nil}
+		row := []any{int64(m.ID), m.Name, "unreachable", m.Address, nil, nil, nil, nil, nil, nil, nil}
 		if a := answers[i]; a != nil {
 			row = []any{int64(m.ID), m.Name, a[0], m.Address, a[1], a[2], newest - a[2].(int64),
-				c.admin.rtt(m.ID), c.admin.upgrader.ProgramVersion(m.ID, a[4]), c.admin.disk.FreeText(m.ID)}
+				c.admin.rtt(m.ID), c.admin.upgrader.ProgramVersion(m.ID, a[4]), c.admin.disk.FreeText(m.ID), reads[i]}
 		}
 		t.Rows = append(t.Rows, row)
 	}
 	return t, nil
+}
+
+// reads implements the verb by which a peer asks for the reads per second of this node. They are not a column of self, because
+// earlier programs refuse an answer with more columns.
+func (c *caller) reads(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
+	return &session.Table{Columns: []string{"reads"}, Rows: [][]any{{c.admin.measured.ReadsPerSecond()}}}, nil
+}
+
+// readsOf returns the reads per second of a member, or nil if it does not answer or its program does not know the verb.
+func (ad *Admin) readsOf(ctx context.Context, id raft.ID) any {
+	if id == ad.self.Node {
+		return ad.measured.ReadsPerSecond()
+	}
+	rows, failed := ad.cluster.Ask(ctx, id, "reads")
+	if count, ok := cluster.OnlyValue[int64](rows); ok && failed == nil {
+		return count
+	}
+	return nil
 }
 
 // rtt returns the round-trip time to a member as text, or nil if it is unknown.

@@ -35,6 +35,7 @@ var Verbs = map[string]verb{
 	"leader":        {Role: identity.RoleRead, run: (*caller).leader},
 	"health":        {Role: identity.RoleRead, run: (*caller).health},
 	"http":          {Role: identity.RoleRead, peers: true, run: (*caller).http},
+	"reads":         {Role: identity.RoleRead, peers: true, Learner: true, run: (*caller).reads},
 	"whoami":        {Role: identity.RoleRead, run: (*caller).whoami},
 	"statements":    {Role: identity.RoleAdmin, run: (*caller).listStatements},
 	"self":          {Role: identity.RoleRead, run: (*caller).self},

@@ -46,6 +46,8 @@ type Counters struct {
 	// Conflicts counts the concurrent transactions that have ended because of another writer.
 	Conflicts  atomic.Uint64
 	Statements metric.Statements
+
+	reads rate
 }
 
 // Count counts a request of a client that is connected to this node.
@@ -68,6 +70,12 @@ func (m *Counters) Total(kind RequestKind) (count uint64) {
 	}
 	return count
 }
+
+// SampleReads must be called every few seconds, for ReadsPerSecond.
+func (m *Counters) SampleReads() { m.reads.sample(m.Total(ReadRequest), time.Now()) }
+
+// ReadsPerSecond returns the rate of read requests in the last few seconds.
+func (m *Counters) ReadsPerSecond() int64 { return m.reads.perSecond(m.Total(ReadRequest), time.Now()) }
 
 // measuredMachine measures how long the engine applies entries.
 type measuredMachine struct {
