@@ -86,6 +86,7 @@ ARCHIVE_SEEDS ?= 1000
 sim: ## Simulate SEEDS (300) clusters of cores and a tenth of it of whole nodes, a minute of faults each, and ARCHIVE_SEEDS (1,000) archives
 	@mkdir -p bin; $(GO) test -timeout 0 -count=1 -v -run '^TestSim$$' ./testcluster/sim -seeds=$(SEEDS) -seconds=60 >bin/sim.out 2>&1; \
 	status=$$?; $(GO) test -timeout 0 -count=1 -v -run '^TestWhole$$' ./testcluster/whole -seeds=$$(($(SEEDS) / 10)) -seconds=60 >bin/whole.out 2>&1 || status=1; \
+	$(GO) test -tags soak -timeout 0 -count=1 -run '^TestPreferredLeader' ./testcluster/whole -seconds=60 || status=1; \
 	$(GO) test -timeout 0 -count=1 -run '^TestSim$$' ./db/archive -seeds=$(ARCHIVE_SEEDS) || status=1; \
 	grep -hE '^(violation|panic|seeds=|whole nodes:|FAIL|#|.*\.go:[0-9]+:)' bin/sim.out bin/whole.out; exit $$status
 

@@ -17,10 +17,13 @@ const closeWait = 2 * time.Second
 // directory. Acknowledged writes are durable in any case. Later calls wait for the first one and return its result.
 func (n *Node) Close(ctx context.Context) error {
 	return n.close(func() {
-		n.transferLeadership(ctx)
+		led := n.transferLeadership(ctx)
 		brief, cancel := context.WithTimeout(ctx, closeWait)
 		defer cancel()
 		n.sessions.Drain(brief)
+		if !led { // a preferred leader may have received the leadership meanwhile
+			n.transferLeadership(ctx)
+		}
 		n.flushArchive(ctx)
 	})
 }
@@ -43,12 +46,13 @@ func (n *Node) close(before func()) error {
 }
 
 // transferLeadership transfers the leadership before Close. An error is only logged, because the other voters then
-// elect a leader.
-func (n *Node) transferLeadership(ctx context.Context) {
+// elect a leader. It reports whether there was a leadership to transfer.
+func (n *Node) transferLeadership(ctx context.Context) (led bool) {
 	status := n.replica.Status()
 	if status.Role != raft.Leader || len(status.Configuration.Voters) < 2 {
-		return
+		return false
 	}
+	preferred := n.members.Successor(ctx)
 	// Wait briefly for the end of an open transaction.
 	quiet, cancel := context.WithTimeout(ctx, closeWait)
 	release, failed := n.store.Quiesce(quiet)
@@ -56,9 +60,14 @@ func (n *Node) transferLeadership(ctx context.Context) {
 	if failed == nil {
 		defer release()
 	}
-	if err := n.replica.Transfer(ctx, 0); err != nil {
+	err := n.replica.Transfer(ctx, preferred)
+	if err != nil && preferred != 0 {
+		err = n.replica.Transfer(ctx, 0)
+	}
+	if err != nil {
 		n.log.Info("leadership was not transferred before closing", "node", n.self.Node, "err", err)
 	}
+	return true
 }
 
 // closeParts stops the parts of the node. The endpoint is first, so that no new requests arrive.

@@ -28,9 +28,10 @@ type link struct {
 	endpoint    *Endpoint
 	peer        raft.ID
 	conn        *quic.Conn
-	dialled     bool   // by this node
-	incarnation uint64 // of the peer
-	key         []byte // public key of the peer (PKIX, DER)
+	dialled     bool      // by this node
+	incarnation uint64    // of the peer
+	key         []byte    // public key of the peer (PKIX, DER)
+	since       time.Time // when it was established
 	// executions are the execution versions that the peer's program contains.
 	executions []*sqlpb.Execution
 	// active reports whether the peer's hello declared its process active, sentActive whether this node's hello did.
@@ -82,7 +83,7 @@ func (e *Endpoint) serveLink(conn *quic.Conn, peer raft.ID, dialled bool) (up bo
 	defer e.protect(conn)
 	l := &link{
 		endpoint: e, peer: peer, conn: conn, dialled: dialled, key: identity.KeyOf(conn.ConnectionState().TLS),
-		datagrams: make(chan raft.Message, datagramQueue), done: make(chan struct{}),
+		datagrams: make(chan raft.Message, datagramQueue), done: make(chan struct{}), since: time.Now(),
 	}
 	defer e.unregister(l)
 	if err := l.exchangeHellos(); err != nil {

@@ -185,6 +185,15 @@ func (e *Endpoint) Send(m raft.Message) {
 // Limits.PeerSilence.
 func (e *Endpoint) Connected(peer raft.ID) bool { return e.linkTo(peer) != nil }
 
+// ConnectedSince returns when the current connection with a peer was established, or the zero time if there is none. The
+// peer has not restarted since.
+func (e *Endpoint) ConnectedSince(peer raft.ID) time.Time {
+	if l := e.linkTo(peer); l != nil {
+		return l.since
+	}
+	return time.Time{}
+}
+
 // Executions returns the execution versions that the program of a peer contains, or nil if it is not connected.
 func (e *Endpoint) Executions(peer raft.ID) []*sqlpb.Execution {
 	if l := e.linkTo(peer); l != nil {

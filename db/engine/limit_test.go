@@ -179,9 +179,14 @@ func TestSettingBounds(t *testing.T) {
 			}
 		}
 	}
+	for value, good := range map[string]bool{"n1": true, "n1, 2,site b": true, "": true, " ": false, "n1,": false, "n1,,n2": false, "n1, n1": false} {
+		if err := CheckSettings(map[string]string{SettingLeaders: value}); (err == nil) != good {
+			t.Errorf("leaders %q: %v", value, err)
+		}
+	}
 	for name, fallback := range settingDefaults {
 		b, isLimit := bounds[name]
-		if !isLimit && name != SettingLearnerRole && name != SettingUpgrade && name != SettingTransactions {
+		if !isLimit && name != SettingLearnerRole && name != SettingUpgrade && name != SettingTransactions && name != SettingLeaders {
 			if _, err := time.ParseDuration(fallback); err != nil && fallback != "on" && fallback != "off" && fallback != limitOfNode {
 				t.Errorf("%s is in no list of bounds", name)
 			}

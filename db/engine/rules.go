@@ -33,6 +33,8 @@ const (
 	gatheredStatistics rule = 3
 	// longValues: rows of data in VALUES lists have limits of their own, and do not count as tokens.
 	longValues rule = 3
+	// preferredLeaders: the nodes that should lead are a setting.
+	preferredLeaders rule = 3
 )
 
 // settingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database
@@ -42,6 +44,7 @@ var settingRules = map[string]rule{
 	SettingTransactions:    transactionSettings,
 	SettingTransactionTime: transactionSettings,
 	SettingReaderTimeout:   transactionSettings,
+	SettingLeaders:         preferredLeaders,
 }
 
 // in reports whether an execution version follows the rule. Version 0, before Bootstrap, follows all rules.

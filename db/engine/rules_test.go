@@ -187,6 +187,7 @@ func TestVersion2Refuses(t *testing.T) {
 		{SessionValues: SessionValues{LegacyAlterTable: true}.Message(), Body: &commandpb.Command_Script{Script: &commandpb.Script{
 			Statements: []*sqlpb.Statement{{Sql: "create table t(a)"}}}}},
 		{Body: &commandpb.Command_ChangeSettings{ChangeSettings: &commandpb.ChangeSettings{Settings: map[string]string{SettingMaxResult: "2000000"}}}},
+		{Body: &commandpb.Command_ChangeSettings{ChangeSettings: &commandpb.ChangeSettings{Settings: map[string]string{SettingLeaders: "n1"}}}},
 	} {
 		l.command(c)
 		for _, err := range []error{e.Admit(c), l.apply(e)[0].Err} {

@@ -66,6 +66,9 @@ const (
 	// SettingReplaceAfter is the time after which an unreachable voter is replaced. It has no effect without a target.
 	// The default is 10m.
 	SettingReplaceAfter = "cluster.replace_after"
+	// SettingLeaders contains the names or IDs of the preferred leaders, the best one first, separated by commas. The default
+	// is empty: every voter is as good as another.
+	SettingLeaders = "cluster.leaders"
 	// SettingUpgrade determines who changes the execution version when all nodes contain the next one: auto (default)
 	// means the leader, and manual an administrator (rsqld upgrade).
 	SettingUpgrade = "cluster.upgrade"
@@ -101,6 +104,8 @@ type settings struct {
 	learnerRole       uint8
 	learnerRoleSet    bool
 	manualUpgrade     bool
+	// leaders has no spaces around its commas. It is not a slice, so that settings are comparable.
+	leaders string
 	// keepChanges is 0 if no changes are recorded.
 	keepChanges time.Duration
 
@@ -129,6 +134,7 @@ var settingDefaults = map[string]string{
 	SettingTargetVoters:      "0",
 	SettingReplaceAfter:      "10m",
 	SettingLearnerRole:       "write",
+	SettingLeaders:           "",
 	SettingUpgrade:           upgradeAuto,
 	SettingKeepChanges:       "off",
 }
@@ -219,6 +225,8 @@ func (s *settings) parse(name, value string) (err error) {
 		s.replaceAfter, err = parseDuration(value, leastReplaceAfter)
 	case SettingLearnerRole:
 		s.learnerRole, err = parseRole(value)
+	case SettingLeaders:
+		s.leaders, err = parseNames(value)
 	case SettingUpgrade:
 		if s.manualUpgrade = value == upgradeManual; value != upgradeAuto && value != upgradeManual {
 			err = fmt.Errorf("%q is neither auto nor manual", value)
@@ -247,6 +255,26 @@ func parseRole(value string) (uint8, error) {
 		return uint8(i + RoleRead), nil
 	}
 	return 0, fmt.Errorf("%q is none of read, write and admin", value)
+}
+
+// parseNames checks a list of nodes, and returns it without spaces around its commas.
+func parseNames(value string) (string, error) {
+	if value == "" {
+		return "", nil
+	}
+	names := strings.Split(value, ",")
+	if len(names) > raft.MaxMembers {
+		return "", fmt.Errorf("%d names are too many: a cluster has at most %d members", len(names), raft.MaxMembers)
+	}
+	for i := range names {
+		switch names[i] = strings.Trim(names[i], " "); {
+		case names[i] == "":
+			return "", fmt.Errorf("%q contains an empty name: write n1,n2", value)
+		case slices.Contains(names[:i], names[i]):
+			return "", fmt.Errorf("%q contains %q twice: name each node once", value, names[i])
+		}
+	}
+	return strings.Join(names, ","), nil
 }
 
 func parseLimit(value string, least, largest int64) (int64, error) {

@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"maps"
+	"strings"
 	"time"
 )
 
@@ -24,4 +25,12 @@ func (e *Engine) TransactionTime() time.Duration { return e.committed.Load().lim
 // ReaderTimeout returns the maximum duration of a read: the setting sql.reader_timeout, or else Config.ReaderTimeout.
 func (e *Engine) ReaderTimeout() time.Duration {
 	return cmp.Or(e.committed.Load().limits.readerTimeout, e.config.ReaderTimeout)
+}
+
+// Leaders returns the names in the setting cluster.leaders. They need not be names of members.
+func (e *Engine) Leaders() []string {
+	if names := e.committed.Load().limits.leaders; names != "" {
+		return strings.Split(names, ",")
+	}
+	return nil
 }

@@ -68,7 +68,7 @@ func (e *Environment) health(ctx context.Context, t target, ready bool) (err err
 		switch {
 		case ready && row[0] != "ok":
 			warnings = append(warnings, row[0])
-		case !ready && (row[0] == "certificate" || row[0] == "time"):
+		case !ready && (row[0] == "certificate" || row[0] == "time" || row[0] == "leaders"):
 			warnings = append(warnings, row[1])
 		}
 	})

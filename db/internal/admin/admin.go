@@ -189,6 +189,7 @@ func (c *caller) runOnLeader(ctx context.Context, v verb, request *sqlpb.Control
 	if failed := c.admin.cluster.CatchUp(ctx); failed != nil {
 		return nil, failed
 	}
+	defer c.admin.store.BeginJob()()
 	args := wire.ControlArgs(request)
 	t, failed := v.run(c, ctx, term, args)
 	if failed != nil {

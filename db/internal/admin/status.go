@@ -46,6 +46,9 @@ func (c *caller) status(context.Context, raft.Term, []string) (*session.Table, *
 	if text := c.admin.clock.Warning(); text != "" {
 		add("time", text)
 	}
+	if text := c.admin.members.LeadersWarning(); text != "" {
+		add("leaders", text)
+	}
 	space := c.admin.disk.SpaceOf(c.admin.self.Node)
 	add("disk_free", space.Free)
 	add("disk_reserve", space.Reserve)
@@ -78,7 +81,10 @@ func (c *caller) health(ctx context.Context, _ raft.Term, _ []string) (*session.
 		return nil, failed
 	}
 	t := &session.Table{Columns: []string{"health"}, Rows: [][]any{{"ok"}}}
-	for _, text := range []string{c.admin.keyring.Warning(), c.admin.clock.Warning(), c.admin.disk.Warning(), c.admin.upgrader.Warning()} {
+	for _, text := range []string{
+		c.admin.keyring.Warning(), c.admin.clock.Warning(), c.admin.disk.Warning(), c.admin.upgrader.Warning(),
+		c.admin.members.LeadersWarning(),
+	} {
 		if text != "" {
 			t.Rows = append(t.Rows, []any{text})
 		}

@@ -29,6 +29,10 @@ func (c *caller) transfer(ctx context.Context, _ raft.Term, args []string) (*ses
 	}
 	ctx, cancel := c.admin.cluster.Bounded(ctx)
 	defer cancel()
+	target, failed := c.admin.members.TransferTarget(ctx, target)
+	if failed != nil {
+		return nil, failed
+	}
 	release, failed := c.admin.store.Quiesce(ctx)
 	if failed != nil {
 		return nil, failed

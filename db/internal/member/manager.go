@@ -52,6 +52,10 @@ type Manager struct {
 	store     *store.Store
 	trust     *trust.Keeper
 	upgrader  *store.Upgrader
+
+	// Only Run uses these fields. healthChecked is when it last asked the preferred leaders.
+	placement     placement
+	healthChecked time.Time
 }
 
 // New returns a Manager. It starts no goroutine.
@@ -71,8 +75,9 @@ const (
 	choreDelay   = 500 * time.Millisecond
 )
 
-// Run publishes a changed address of this node. On the leader it also changes the voters and the table of members. Both wait for the
-// cluster, whereas followMembers creates the connections that they need and therefore runs in another goroutine.
+// Run publishes a changed address of this node. On the leader it also changes the voters and the table of members, and
+// yields to a preferred leader. All of this waits for the cluster, whereas followMembers creates the connections that it needs
+// and therefore runs in another goroutine.
 func (mg *Manager) Run(ctx context.Context) {
 	logged := "" // the last logged error; repetitions are not logged
 	mg.cluster.Poll(ctx, func() bool {
@@ -90,10 +95,11 @@ func (mg *Manager) Run(ctx context.Context) {
 				mg.log.Info("could not change the members yet", "peer", peer, "err", failed)
 			}
 		}
+		hurries := mg.placeLeader(ctx)
 		if announced || failed != nil {
 			task.Sleep(ctx, choreDelay) // poll returns if ctx has ended
 		}
-		return mg.hasChores()
+		return hurries || mg.hasChores()
 	})
 }
 

@@ -129,6 +129,7 @@ func (e *execution) proposeScript(ctx context.Context, term raft.Term, c *comman
 
 // proposeTried tries a script and, if it succeeds, executes it as an entry with a budget of its own.
 func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *commandpb.Command, unlimited bool) (*engine.Result, *fault.Error) {
+	defer e.server.store.BeginJob()()
 	if !e.request.Repeated { // the trial finds the result of an earlier attempt
 		if _, failed := e.server.disk.CheckSpace(c, 0); failed != nil {
 			return nil, failed

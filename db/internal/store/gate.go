@@ -52,6 +52,9 @@ type gateWaiter struct {
 	ready  chan struct{}
 }
 
+// presses reports whether the waiter makes the time limits of the holder apply.
+func (w *gateWaiter) presses() bool { return w.wants == nil || !w.wants.patient }
+
 // tryEnter is enter for a write that does not wait. It reports whether the gate is acquired, which is the common case.
 func (g *gate) tryEnter() bool {
 	g.mu.Lock()
@@ -153,7 +156,7 @@ func (g *gate) endIdleHolder(w *gateWaiter) time.Duration {
 	g.mu.Lock()
 	holder := g.holder
 	g.mu.Unlock()
-	if holder == nil {
+	if holder == nil || !w.presses() {
 		return g.idle
 	}
 	if w.urgent {
@@ -199,6 +202,18 @@ func lockError(ctx context.Context, why string) *fault.Error {
 		return fault.Busy(why)
 	}
 	return fault.Ended(ctx)
+}
+
+// longestWait returns for how long the first waiter behind t has waited, or 0. t holds the gate or waits for it.
+func (g *gate) longestWait(t *Tx) time.Duration {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, w := range g.queue {
+		if w.wants != t {
+			return time.Since(w.since)
+		}
+	}
+	return 0
 }
 
 // currentHolder returns the transaction that holds the gate, or nil.

@@ -60,6 +60,8 @@ type Store struct {
 	entrance gate
 	// open contains the open transaction of each Owner.
 	open sync.Map
+	// jobs contains the start of all work that the next leader would have to repeat, as keys of type *time.Time. See BeginJob.
+	jobs sync.Map
 	// queueing is held while a command gets its place, which must be the same for the engine and the replica.
 	queueing sync.Mutex
 	// aligned is the term in which the log has only applied and pending entries, or 0. See align.
@@ -112,7 +114,11 @@ func (st *Store) Quiesce(ctx context.Context) (release func(), failed *fault.Err
 
 // enterAlone acquires the gate exclusively for a purpose, and waits until no entry is pending.
 func (st *Store) enterAlone(ctx context.Context, purpose string) (leave func(), failed *fault.Error) {
-	t := &Tx{store: st, purpose: purpose, begun: time.Now()}
+	return st.enterAs(ctx, &Tx{store: st, purpose: purpose, begun: time.Now()})
+}
+
+// enterAs is enterAlone for a Tx without an owner.
+func (st *Store) enterAs(ctx context.Context, t *Tx) (leave func(), failed *fault.Error) {
 	if failed := st.gate.acquire(ctx, t); failed != nil {
 		return nil, failed
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -38,5 +39,5 @@ func (g *gate) heldBy(t *Tx) (held time.Duration, blocks bool) {
 	if g.holder != t {
 		return 0, false
 	}
-	return time.Since(g.granted), len(g.queue) > 0
+	return time.Since(g.granted), slices.ContainsFunc(g.queue, (*gateWaiter).presses)
 }

@@ -49,7 +49,11 @@ func (st *Store) Begin(ctx context.Context, term raft.Term, owner Owner, o Begin
 				return nil, failed
 			}
 		}
-		leave = st.entrance.leave
+		end := st.BeginJob()
+		leave = func() {
+			end()
+			st.entrance.leave()
+		}
 	}
 	failed := t.lock(ctx)
 	if failed == nil {

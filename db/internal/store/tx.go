@@ -36,6 +36,8 @@ type Tx struct {
 	values  engine.SessionValues // before it
 	term    raft.Term
 	begun   time.Time
+	// patient reports that its wait for the gate ends no transaction.
+	patient bool
 
 	// Only the session's goroutine uses the following fields.
 

@@ -26,8 +26,8 @@ type upgrade struct {
 }
 
 // TestUpgrade replaces the program of each node under load, forward, back before the change of the execution version, and
-// back after it. After each replacement it kills a random node. No write may fail, be lost or be repeated, and all nodes
-// must have the same content.
+// back after it, and then with preferred leaders. After each replacement it kills a random node. No write may fail, be lost
+// or be repeated, and all nodes must have the same content.
 func TestUpgrade(t *testing.T) {
 	older, newer := buildProgram(t, "older", "./older"), buildProgram(t, "newer", ".")
 	defer func(current string) { Binary = current }(Binary)
@@ -50,6 +50,10 @@ func TestUpgrade(t *testing.T) {
 		{"the old program again", older, []int{0, 1, 2}, nil, 1},
 		{"forward by hand", newer, []int{1, 2, 0}, []string{"upgrade"}, 2},
 		{"forward to the newest", newer, nil, []string{"upgrade"}, 3},
+		{"preferred leaders", newer, nil, []string{"set", "cluster.leaders=n1,n2"}, 3},
+		{"all nodes with preferred leaders", newer, []int{0, 1, 2}, nil, 3},
+		{"one preferred leader", newer, nil, []string{"set", "cluster.leaders=n3"}, 3},
+		{"all nodes with one preferred leader", newer, []int{2, 1, 0}, nil, 3},
 	} {
 		for _, i := range step.nodes {
 			u.replace(u.nodes[i], step.program)
@@ -62,6 +66,7 @@ func TestUpgrade(t *testing.T) {
 		t.Logf("%s: execution version %d after %v, longest pause %v", step.name, step.version, time.Since(begun).Round(time.Millisecond),
 			u.ledger.longestPause())
 	}
+	u.checkNoReturn(u.nodes[0])
 	u.ledger.close(u.nodes)
 	if printed, code := u.nodes[0].subcommand("verify"); code != 0 || strings.Count(printed, ",equal") != len(u.nodes) {
 		t.Errorf("verify: %d, %s", code, printed)
@@ -70,6 +75,14 @@ func TestUpgrade(t *testing.T) {
 		t.Errorf("%d writes failed", failed)
 	}
 	fmt.Printf("upgrade: seconds=%.0f kills=%d %v\n", time.Since(begun).Seconds(), u.kills, u.ledger)
+}
+
+// checkNoReturn proves that the setting cluster.leaders prevents a return to an execution version that lacks it.
+func (u *upgrade) checkNoReturn(p *Process) {
+	u.t.Helper()
+	if printed, code := p.subcommand("upgrade", "--back"); code == 0 || !strings.Contains(printed, "rsqld set cluster.leaders=") {
+		u.t.Errorf("upgrade back: %d, %s", code, printed)
+	}
 }
 
 // buildProgram builds a program of the module deploy/program.
@@ -115,7 +128,7 @@ func (u *upgrade) awaitExecution(version int) {
 	}
 }
 
-// eventuallyUpgrade repeats a change of the execution version until all nodes are connected.
+// eventuallyUpgrade repeats a change of the execution version, or of a setting, until all nodes are connected.
 func (p *Process) eventuallyUpgrade(verb []string) {
 	p.t.Helper()
 	p.eventually("to do "+strings.Join(verb, " "), func(ctx context.Context) error {
