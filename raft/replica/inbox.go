@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/rsqld/rsqld/raft"
 )
@@ -19,6 +20,8 @@ type inbox struct {
 	proposals     []*Proposal
 	proposalBytes int
 	held          bool
+	// gathering is set while all proposals are patient. It ends their wait.
+	gathering *time.Timer
 	// nextRead is the round that new reads join, or nil. While readsHeld is set, new reads do not cause a turn.
 	nextRead  *sharedRead
 	readsHeld bool
@@ -90,6 +93,7 @@ func (b *inbox) swapEvents(empty *events) {
 func (b *inbox) takeProposals(batch []*Proposal, limit int) []*Proposal {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.endGathering()
 	count, bytes := 0, 0
 	for _, p := range b.proposals {
 		if count > 0 && bytes+len(p.Data) > limit {
@@ -120,7 +124,7 @@ func (b *inbox) takeRead() *sharedRead {
 func (b *inbox) hold(proposals, reads bool) {
 	b.mu.Lock()
 	b.held, b.readsHeld = proposals, reads
-	due := !proposals && len(b.proposals) > 0 || !reads && b.nextRead != nil
+	due := !proposals && len(b.proposals) > 0 && b.gathering == nil || !reads && b.nextRead != nil
 	b.mu.Unlock()
 	if due {
 		b.signal()
@@ -183,10 +187,43 @@ func (b *inbox) propose(p *Proposal) (held bool, err error) {
 		len(b.proposals) > 0 && b.proposalBytes+len(p.Data) > b.limits.MaxProposalBytes:
 		err = fmt.Errorf("%w: %d proposals are waiting", raft.ErrBusy, len(b.proposals))
 	default:
+		if !p.Patient {
+			b.endGathering()
+		} else if len(b.proposals) == 0 {
+			b.gathering = time.AfterFunc(gatherTime, b.hurry)
+		}
 		b.proposals = append(b.proposals, p)
 		b.proposalBytes += len(p.Data)
 	}
-	return b.held, err
+	return b.held || b.gathering != nil, err
+}
+
+// gatherTime is the longest time for which a patient proposal waits for others.
+const gatherTime = 8 * time.Millisecond
+
+// gathers reports whether the proposals wait for others.
+func (b *inbox) gathers() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.gathering != nil
+}
+
+// hurry causes a turn if the proposals wait for others.
+func (b *inbox) hurry() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.gathering != nil {
+		b.endGathering()
+		b.signal()
+	}
+}
+
+// endGathering lets the next turn take the proposals. The caller holds b.mu.
+func (b *inbox) endGathering() {
+	if b.gathering != nil {
+		b.gathering.Stop()
+		b.gathering = nil
+	}
 }
 
 // read returns a round that has not started yet. If held is false, the caller must cause a turn.
@@ -216,7 +253,7 @@ func (b *inbox) done(seq raft.Seq, err error) {
 func (b *inbox) empty() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return (b.held || len(b.proposals) == 0) && len(b.arrived.messages) == 0
+	return (b.held || b.gathering != nil || len(b.proposals) == 0) && len(b.arrived.messages) == 0
 }
 
 // close makes all later calls return why. It returns the proposals, the read round and the transfers that no turn has

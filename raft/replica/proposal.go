@@ -26,6 +26,8 @@ type Proposal struct {
 	Data []byte
 	// Reserved allows the command to use the space in the log that remains when the disk has none for another segment.
 	Reserved bool
+	// Patient lets a queued command wait a few milliseconds for the next ones, so that they share their messages and syncs.
+	Patient bool
 	// Membership, if not nil, is the change of membership. Then the fields above are ignored.
 	Membership *raft.Membership
 	// Done is called once with the result, unless Abandon returned true. It must not block.
@@ -49,7 +51,7 @@ func (p *Proposal) accept() bool { return p.claim.CompareAndSwap(unclaimed, take
 
 // reset prepares p for reuse after Done was called.
 func (p *Proposal) reset() {
-	p.Term, p.Data, p.Reserved, p.Membership = 0, nil, false, nil
+	p.Term, p.Data, p.Reserved, p.Patient, p.Membership = 0, nil, false, false, nil
 	p.claim.Store(unclaimed)
 }
 

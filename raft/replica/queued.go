@@ -22,7 +22,7 @@ func (r *Replica) Queue(p *Proposal) (Queued, error) {
 		return Queued{}, fmt.Errorf("%w: %d bytes, but at most %d are allowed", ErrTooLarge, len(p.Data), r.cfg.Limits.MaxEntryBytes)
 	}
 	c := r.calls.Get().(*call)
-	c.Term, c.Data, c.Reserved, c.observe = p.Term, p.Data, p.Reserved, p.Done
+	c.Term, c.Data, c.Reserved, c.Patient, c.observe = p.Term, p.Data, p.Reserved, p.Patient, p.Done
 	return r.queue(c)
 }
 
@@ -60,6 +60,9 @@ func (q Queued) Wait(ctx context.Context, withdraw func(abandon func() bool) boo
 		return Applied{}, fmt.Errorf("%w: %w", ErrOutcomeUnknown, ctx.Err())
 	}
 }
+
+// Hurry ends the wait of patient commands.
+func (r *Replica) Hurry() { r.inbox.hurry() }
 
 // always is the argument of Wait for a command on which nothing depends.
 func always(abandon func() bool) bool { return abandon() }

@@ -280,7 +280,7 @@ func (r *Replica) process(tick bool) {
 		r.watchPace(h)
 	}
 	r.deliver(h, &r.events)
-	if h.AcceptsProposals() && (tick || h.Settled()) {
+	if h.AcceptsProposals() && (tick || h.Settled()) && !r.inbox.gathers() {
 		r.propose(h)
 	}
 	if tick || !h.Reading() {

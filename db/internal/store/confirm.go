@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
@@ -77,6 +78,7 @@ func (t *Tx) confirm(ctx context.Context) *fault.Error {
 	}
 	ctx, cancel := t.store.cluster.Bounded(ctx)
 	defer cancel()
+	t.store.replica.Hurry()
 	switch err := t.Body.AwaitEntries(ctx); {
 	case errors.Is(err, engine.ErrOvertaken):
 		return fault.BusyTransaction(fmt.Sprintf("%v: %v", engine.ErrTransactionOver, err))
@@ -94,8 +96,12 @@ func (t *Tx) confirmLeader(ctx context.Context) *fault.Error {
 		return nil
 	}
 	st := t.store
-	if failed := st.cluster.CatchUp(ctx); failed != nil {
-		return failed
+	if !st.confirmations.covers(t.number) {
+		begun := st.confirmations.begun.Load()
+		if failed := st.cluster.CatchUp(ctx); failed != nil {
+			return failed
+		}
+		st.confirmations.add(begun)
 	}
 	if !st.leads(t.term) {
 		return st.cluster.NotLeader()
@@ -103,6 +109,22 @@ func (t *Tx) confirmLeader(ctx context.Context) *fault.Error {
 	t.isCurrent = true
 	return nil
 }
+
+// confirmations records for which transactions a quorum has confirmed the leader. A round confirms all that began before it, and so
+// does an entry that is applied. Transactions that wait for the lock therefore rarely need a round of their own.
+type confirmations struct {
+	// begun is the number of the newest transaction, and confirmed that of the newest one that is confirmed.
+	begun, confirmed atomic.Uint64
+}
+
+// add records a confirmation that was requested when begun had a value.
+func (c *confirmations) add(begun uint64) {
+	for known := c.confirmed.Load(); known < begun && !c.confirmed.CompareAndSwap(known, begun); {
+		known = c.confirmed.Load()
+	}
+}
+
+func (c *confirmations) covers(number uint64) bool { return number <= c.confirmed.Load() }
 
 // end ends the transaction if failed is not nil, and returns failed as an error of the whole transaction.
 func (t *Tx) end(failed *fault.Error) *fault.Error {

@@ -216,6 +216,16 @@ func (g *gate) longestWait(t *Tx) time.Duration {
 	return 0
 }
 
+// crowd is the number of waiters from which the gate limits the rate of the writers, and their latency is mostly that of the queue.
+const crowd = 8
+
+// isCrowded reports whether a crowd waits.
+func (g *gate) isCrowded() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return len(g.queue) >= crowd
+}
+
 // currentHolder returns the transaction that holds the gate, or nil.
 func (g *gate) currentHolder() *Tx {
 	g.mu.Lock()

@@ -78,12 +78,20 @@ func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Erro
 	st.queueing.Lock()
 	defer st.queueing.Unlock()
 	pending := st.engine.Expect(c, data, s.alone || noRoom) // without room, the log may refuse it
-	queued, err := st.replica.Queue(&replica.Proposal{Term: s.term, Data: data, Reserved: reserved, Done: func(_ replica.Applied, err error) {
-		if errors.Is(err, replica.ErrOutcomeUnknown) {
-			st.aligned.Store(0) // the log may contain the entry
-		}
-		pending.Drop()
-	}})
+	begun := st.confirmations.begun.Load()
+	// Commits leave the gate one by one. Sending each at once would cost a third of the rate of those that wait.
+	patient := c.GetTransaction() != nil && !s.alone && st.gate.isCrowded()
+	queued, err := st.replica.Queue(&replica.Proposal{
+		Term: s.term, Data: data, Reserved: reserved, Patient: patient,
+		Done: func(_ replica.Applied, err error) {
+			if err == nil {
+				st.confirmations.add(begun)
+			} else if errors.Is(err, replica.ErrOutcomeUnknown) {
+				st.aligned.Store(0) // the log may contain the entry
+			}
+			pending.Drop()
+		},
+	})
 	if err != nil {
 		pending.Drop()
 		return proposal{}, st.cluster.ProposalError(ctx, err)

@@ -65,7 +65,8 @@ type Store struct {
 	// queueing is held while a command gets its place, which must be the same for the engine and the replica.
 	queueing sync.Mutex
 	// aligned is the term in which the log has only applied and pending entries, or 0. See align.
-	aligned atomic.Uint64
+	aligned       atomic.Uint64
+	confirmations confirmations
 }
 
 // New returns a Store. It starts no goroutine.

@@ -27,7 +27,8 @@ type BeginOptions struct {
 	Values engine.SessionValues
 	// Concurrent makes the transaction release the lock between its requests, if the execution version permits that.
 	Concurrent bool
-	// Confirm makes a quorum confirm the leader first. Otherwise the first result that needs this waits for it under the lock.
+	// Confirm makes a quorum confirm the leader now, if possible outside of the lock. Otherwise the first result that needs this
+	// waits for it.
 	Confirm bool
 }
 
@@ -35,9 +36,9 @@ type BeginOptions struct {
 func (st *Store) Begin(ctx context.Context, term raft.Term, owner Owner, o BeginOptions) (*Tx, *fault.Error) {
 	ctx, cancel := st.cluster.Bounded(ctx)
 	defer cancel()
-	t := &Tx{store: st, owner: owner, values: o.Values, term: term, begun: time.Now()}
+	t := &Tx{store: st, owner: owner, values: o.Values, term: term, begun: time.Now(), number: st.confirmations.begun.Add(1)}
 	pipelines := st.engine.Pipelines() // otherwise align confirms the leader
-	if o.Confirm && pipelines {
+	if o.Confirm && pipelines && !st.gate.isCrowded() {
 		if failed := t.confirmLeader(ctx); failed != nil {
 			return nil, failed
 		}
@@ -56,6 +57,9 @@ func (st *Store) Begin(ctx context.Context, term raft.Term, owner Owner, o Begin
 		}
 	}
 	failed := t.lock(ctx)
+	if failed == nil && o.Confirm && !concurrent {
+		failed = t.confirmLeader(ctx)
+	}
 	if failed == nil {
 		failed = t.begin(ctx, concurrent)
 	}

@@ -38,6 +38,8 @@ type Tx struct {
 	begun   time.Time
 	// patient reports that its wait for the gate ends no transaction.
 	patient bool
+	// number counts the transactions of the store.
+	number uint64
 
 	// Only the session's goroutine uses the following fields.
 
