@@ -72,6 +72,7 @@ func (w *World) checkLiveness() {
 // To test this case, a node with a long timeout becomes the leader if possible.
 func (w *World) checkStability(core []*node) {
 	w.idle = true
+	stops := w.stuckStops // an earlier fault can still stop the leader
 	members := leaderOf(core).shadow.configuration().Configuration
 	voters := slices.DeleteFunc(slices.Clone(core), func(n *node) bool { return !members.Voter(n.id) })
 	to := voters[w.chance("successor").IntN(len(voters))]
@@ -84,13 +85,16 @@ func (w *World) checkStability(core []*node) {
 		w.run(w.now + livenessInterval)
 	}
 	leader := leaderOf(core)
+	if w.stuckStops != stops {
+		return
+	}
 	if leader == nil {
 		w.fail("stability", "core %v has no leader after a transfer to node %d", coreIDs(core), to.id)
 		return
 	}
 	term := leader.term
 	w.run(w.now + 4*timeout)
-	if after := leaderOf(core); w.violation == nil && (after == nil || after.term != term) {
+	if after := leaderOf(core); w.violation == nil && w.stuckStops == stops && (after == nil || after.term != term) {
 		w.fail("stability", "node %d was the leader of core %v in term %d and was replaced without a reason", leader.id, coreIDs(core), term)
 	}
 }

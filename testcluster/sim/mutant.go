@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -27,7 +28,8 @@ import (
 //
 // A mutant can have several edits. Lines that begin with # are comments. The line "test" is for errors above the
 // consensus core: it contains the test of package testcluster/whole that must fail, and optional flags. Without this
-// line, the seeds of this package's simulator must detect the error.
+// line, the seeds of this package's simulator must detect the error. A line "seed" names the one to try first, which saves the
+// search for an error that few seeds detect.
 //
 // An edit with the heading "-- given FILE --" is not a part of the error. It injects a fault that the test cannot cause, and
 // the test must pass with the given edits alone.
@@ -36,7 +38,9 @@ type Mutant struct {
 	Name        string
 	Bug, Caught string
 	// Test is the test of package whole that must fail, with its flags. If it is empty, TestSim must fail.
-	Test  []string
+	Test []string
+	// Seed is a seed of TestSim that has detected the error, or 0.
+	Seed  int
 	Edits []Edit
 }
 
@@ -122,6 +126,11 @@ func (m *Mutant) describe(line string) error {
 		m.Caught = text
 	case "test":
 		m.Test = strings.Fields(text)
+	case "seed":
+		var err error
+		if m.Seed, err = strconv.Atoi(text); err != nil {
+			return fmt.Errorf("%w: %s: the seed: %w", ErrMutant, m.Name, err)
+		}
 	default:
 		return fmt.Errorf("%w: %s: the header line %q is unknown", ErrMutant, m.Name, line)
 	}

@@ -129,6 +129,7 @@ func (n *node) compact(upTo raft.Index) {
 	if err := n.log.Compact(index); err != nil && !n.disk.Dead() {
 		n.world.note(n.id, "cannot compact its log: %v", err)
 		if full, _ := n.retention.AtLimit(0, 0, 0); full && errors.Is(err, wal.ErrStuck) {
+			n.world.stuckStops++
 			n.end(false) // like replica.Replica
 			return
 		}

@@ -34,6 +34,8 @@ type World struct {
 	calm bool
 	// idle ends the operations of all clients.
 	idle bool
+	// stuckStops counts the nodes that have stopped because a disk error prevents the compaction of their full log.
+	stuckStops int
 	// limping is a node outside the core of the liveness phase whose disk has stalled, or nil.
 	limping *node
 	// commits are the commit indexes of the leader at the checks of the liveness phase.

@@ -64,6 +64,11 @@ func (r *runner) test(ctx context.Context, m *sim.Mutant, dir string) (v verdict
 		}
 		return r.tryTest(ctx, binary, sound, m.Test)
 	}
+	if m.Seed != 0 {
+		if _, err := v.advance(ctx, r, binary, m.Seed, 1); err != nil {
+			return v, err
+		}
+	}
 	for next := 1; next <= r.seeds && v.seed == 0; {
 		if next, err = v.advance(ctx, r, binary, next, min(seedsPerProcess, r.seeds-next+1)); err != nil {
 			return v, err
