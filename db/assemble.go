@@ -193,13 +193,14 @@ func (n *Node) followLeader(ctx context.Context) {
 	n.cluster.WatchLeader(ctx, n.sessions.AnnounceLeader, n.sessions.DropStaleRelays)
 }
 
-// followMembers updates the transport's peers when the members change, and checks for new authorities. It also
+// followMembers informs the transport and the clients when the members change, and checks for new authorities. It also
 // samples the reads, which then need no timer of their own.
 func (n *Node) followMembers(ctx context.Context) {
 	var authorities []engine.Authority
 	n.cluster.Poll(ctx, func() bool {
 		n.peers.Update()
 		n.measured.SampleReads()
+		n.sessions.AnnounceMembers()
 		authorities = n.trust.NoticeAuthorities(authorities)
 		return false
 	})

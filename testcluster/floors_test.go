@@ -76,6 +76,7 @@ var floors = map[string]int{
 
 	"/db/httpapi/internal/stateless": 61,
 	"/db/sqltext/internal/compared":  5,
+	"/db/driver/internal/balance":    5,
 	"/db/driver/internal/nodetest":   5,
 	"/db/sqlite/internal/hook":       5,
 	"/db/httpapi/internal/pieces":    61,

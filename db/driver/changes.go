@@ -121,6 +121,9 @@ func prepareAttempt(ctx context.Context, conn *Conn, err error, refused map[uint
 	if failed, ok := errors.AsType[*Error](err); ok && failed.Retry != RetrySame && !lacking {
 		return false
 	}
+	if (errors.Is(err, ErrStale) || errors.Is(err, ErrNoQuorum)) && conn.leave(ctx) && !refused[conn.node] {
+		return true
+	}
 	for _, m := range conn.connector.Members() {
 		if !refused[m.ID] && conn.moveTo(ctx, m.ID) {
 			return true

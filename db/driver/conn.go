@@ -1,17 +1,16 @@
 package driver
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"math"
-	"slices"
 	"sync"
 	"time"
 
+	"github.com/rsqld/rsqld/db/driver/internal/balance"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -42,7 +41,9 @@ type Conn struct {
 	address string // of the current node, or of the last one
 	node    uint64
 	product string
-	missed  uint64 // the leader that the session failed to move to, or zero
+	// counted is the state in which the Connector counts the session, and reads the number of reads that it has not counted yet.
+	counted balance.Session
+	reads   int
 	// session and seq identify a request that may write. They stay the same when the Conn moves to another node. No
 	// pair is used for two requests: seq never decreases, not even if a request was not sent or the session id changed.
 	session []byte
@@ -73,20 +74,6 @@ type Conn struct {
 	report func(Progress)
 }
 
-// connect opens a session on a node, with the id of the existing session if there is one. It tries the last node's
-// address last.
-func (c *Conn) connect(ctx context.Context) error {
-	if c.mayBeExpired() {
-		c.session = nil
-	}
-	g, err := c.connector.openSession(ctx, c.session, c.address)
-	if err != nil {
-		return err
-	}
-	c.adopt(g)
-	return nil
-}
-
 // mayBeExpired reports whether the cluster may soon delete the session. Its write numbers then no longer prevent a
 // second execution, and the Conn needs a new session. While the result of a write is not known, the session must stay
 // the same.
@@ -109,15 +96,6 @@ func (c *Conn) discardSession() {
 	c.session = nil
 }
 
-func (c *Conn) adopt(g *greeting) {
-	c.closeStream()
-	c.stream, c.address = g.stream, g.address
-	if !bytes.Equal(c.session, g.welcome.Session) {
-		c.session, c.storedAt = g.welcome.Session, time.Now()
-	}
-	c.node, c.product = g.welcome.Node, g.welcome.Product
-}
-
 // ensureReady opens a stream if the session has none, and follows the leader. If it fails, nothing of the request was
 // sent.
 func (c *Conn) ensureReady(ctx context.Context) error {
@@ -125,6 +103,7 @@ func (c *Conn) ensureReady(ctx context.Context) error {
 		return ErrClosed
 	}
 	c.streaming.buffer()
+	c.connector.startProbes()
 	if c.tx.state != TxNone && !c.tx.unsent {
 		_, err := c.inTransaction()
 		return err
@@ -141,48 +120,12 @@ func (c *Conn) ensureReady(ctx context.Context) error {
 	return nil
 }
 
-// followLeader moves the session to the leader if the target is TargetLeader and another node leads. After a failed
-// attempt the session stays at its node until the leader changes.
-func (c *Conn) followLeader(ctx context.Context) {
-	leader := c.connector.Leader()
-	if leader != c.missed {
-		c.missed = 0
-	}
-	if c.connector.config.Target != TargetLeader || leader == 0 || leader == c.node || leader == c.missed {
-		return
-	}
-	if !c.moveTo(ctx, leader) {
-		c.missed = leader
-	}
-}
-
-// moveTo moves the session to another node, and reports whether it succeeded.
-func (c *Conn) moveTo(ctx context.Context, node uint64) bool {
-	m, known := c.connector.member(node)
-	if !known || m.Address == "" {
-		return false
-	}
-	g, err := c.connector.openSessionAt(ctx, m.Address, c.session)
-	if err != nil {
-		return false
-	}
-	c.adopt(g)
-	return true
-}
-
-// moveToVoter moves the session to another voter, preferably the leader. The known leader may be outdated.
-func (c *Conn) moveToVoter(ctx context.Context) bool {
-	from, leader := c.node, c.connector.Leader()
-	return leader != from && c.moveTo(ctx, leader) || slices.ContainsFunc(c.connector.Members(), func(m Member) bool {
-		return !m.Learner && m.ID != from && m.ID != leader && c.moveTo(ctx, m.ID)
-	})
-}
-
 // closeStream closes the stream. The results of unanswered requests are lost.
 func (c *Conn) closeStream() {
 	if c.stream != nil {
 		c.connector.streams.end(c.stream)
 		c.stream = nil
+		c.recount(balance.Session{})
 	}
 }
 
@@ -225,7 +168,7 @@ func (c *Conn) receive(frame *sqlpb.ServerFrame) (*sqlpb.ServerFrame, error) {
 		}
 		switch f := frame.Frame.(type) {
 		case *sqlpb.ServerFrame_Moved:
-			c.connector.updateMembers(f.Moved.Leader, f.Moved.Members)
+			c.connector.routes.moved(c.node, f.Moved)
 		case *sqlpb.ServerFrame_Progress:
 			c.reportProgress(f.Progress)
 		case *sqlpb.ServerFrame_Error:
@@ -271,6 +214,7 @@ func (c *Conn) ping(ctx context.Context) error {
 		}
 	}
 	c.closeStream()
+	c.avoid(balance.Lost)
 	if ctx.Err() != nil {
 		return fmt.Errorf("no answer from %s: %w", lost, context.Cause(ctx))
 	}
@@ -318,10 +262,7 @@ func (c *Conn) Index() uint64 { return max(c.minIndex, c.connector.Index()) }
 func (c *Conn) Node() uint64 { return c.node }
 
 // NodeName returns the name of the node.
-func (c *Conn) NodeName() string {
-	m, _ := c.connector.member(c.node)
-	return m.Name
-}
+func (c *Conn) NodeName() string { return c.connector.routes.name(c.node) }
 
 // Address returns the host:port at which the node was reached.
 func (c *Conn) Address() string { return c.address }

@@ -37,7 +37,8 @@
 //	no node can be reached                          ErrUnreachable; nothing was sent
 //	the node was lost before the request was sent   sends it to another node
 //	the node shuts down and refuses                 sends it to another node
-//	no quorum, nothing was executed                 repeats it with the same number, for NoQuorumPatience
+//	the node is stale or has no quorum              sends it to another node, up to three times
+//	no node has a quorum, nothing was executed      repeats it with the same number, for NoQuorumPatience
 //	lost after sending, the request only reads      sends it to another node, unless the caller has received rows
 //	lost after sending, one write                   repeats it with the same number, for RepeatPatience
 //	lost after sending, several writes, not atomic  ErrOutcomeUnknown
@@ -55,6 +56,12 @@
 //
 // Values that SQLite keeps for each connection, such as PRAGMA foreign_keys and last_insert_rowid(), belong to the
 // Conn. They stay the same on other nodes, and for the next user of a pooled connection.
+//
+// # Nodes
+//
+// The addresses of a [Config] are seeds. Sessions begin at the first one that answers, or with [Config.Spread] at the ready
+// member with the fewest sessions. A node that has failed is avoided until a probe in the background finds it ready. Only
+// requests start probes, so an idle Connector sends nothing.
 //
 // # Transactions
 //

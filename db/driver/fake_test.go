@@ -41,6 +41,7 @@ type fakeNode struct {
 	down     bool               // dialling fails
 	silent   bool               // dialling works, but no session is opened
 	hanging  bool               // dialling does not return before its context ends
+	ready    *bool              // what all nodes report about it
 	epoch    string             // epoch of the cluster
 	refusal  *sqlpb.ServerFrame // answers a hello
 	dials    int
@@ -53,7 +54,7 @@ type fakeNode struct {
 func newFake(n int) *fakeCluster {
 	f := &fakeCluster{leader: 1}
 	for i := range n {
-		f.nodes = append(f.nodes, &fakeNode{cluster: f, id: uint64(i + 1), name: fmt.Sprintf("n%d:1", i+1)})
+		f.nodes = append(f.nodes, &fakeNode{cluster: f, id: uint64(i + 1), name: fmt.Sprintf("n%d:1", i+1), ready: new(true)})
 	}
 	return f
 }
@@ -116,7 +117,7 @@ func (n *fakeNode) kill() {
 
 func (f *fakeCluster) members() (list []*sqlpb.Member) {
 	for _, n := range f.nodes {
-		list = append(list, &sqlpb.Member{Id: n.id, Name: n.name[:2], Address: n.name, Learner: n.learner})
+		list = append(list, &sqlpb.Member{Id: n.id, Name: n.name[:2], Address: n.name, Learner: n.learner, Ready: n.ready})
 	}
 	return list
 }
@@ -251,6 +252,7 @@ func (s *fakeSession) hello(h *sqlpb.Hello) {
 	f.mu.Lock()
 	n.hellos = append(n.hellos, h)
 	silent, leader, refusal, epoch := n.silent, f.leader, n.refusal, n.epoch
+	members := f.members()
 	f.mu.Unlock()
 	if silent {
 		return
@@ -263,7 +265,7 @@ func (s *fakeSession) hello(h *sqlpb.Hello) {
 		s.id = fmt.Appendf(nil, "%-16s", fmt.Sprintf("session %s/%d", n.name, len(n.hellos)))
 	}
 	s.send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Welcome{Welcome: &sqlpb.Welcome{
-		Version: 1, Node: n.id, Session: s.id, Leader: leader, Members: f.members(), Product: "rsqld test", Epoch: epoch}}})
+		Version: 1, Node: n.id, Session: s.id, Leader: leader, Members: members, Product: "rsqld test", Epoch: epoch}}})
 }
 
 // send sends frames, and reports whether the session is still open.

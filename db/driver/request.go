@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rsqld/rsqld/db/driver/internal/balance"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -50,8 +51,8 @@ type Request struct {
 // Execute sends a request and waits for the first frame of the answer. After an error there are no results.
 //
 // If ctx ends, also while the Results are read, the node cancels the request and the session continues. Execute repeats
-// a request that was not executed: on another node if its node cannot be reached, for [NoQuorumPatience] if there is no
-// quorum. It repeats a request whose answer was lost if the request only reads, or if it is a single write, which the
+// a request that was not executed: on another node if its node cannot be reached, lags or is cut off, and for
+// [NoQuorumPatience] if there is no quorum. It repeats a request whose answer was lost if the request only reads, or if it is a single write, which the
 // cluster recognizes by its number. Otherwise the error is [ErrOutcomeUnknown].
 func (c *Conn) Execute(ctx context.Context, r Request) (*Results, error) {
 	if err := r.check(); err != nil {
@@ -77,6 +78,10 @@ func (c *Conn) execute(ctx context.Context, r Request) (*Results, error) {
 	}
 	level := cmp.Or(r.Level, c.level)
 	call := &call{conn: c, single: len(statements) == 1 && r.all(isSingle), reads: r.ReadOnly || r.all(sqltext.IsSelect), atomic: r.Atomic, transacts: true, within: within, begin: begin}
+	call.detour = detour{left: maxMoves, begin: begin}
+	if call.reads {
+		c.reads++
+	}
 	inTransaction := within || begin != nil
 	call.writes = !call.reads
 	call.numbered = call.writes && !inTransaction
@@ -131,6 +136,9 @@ var longVerbs = map[string]bool{"backup": true, "dump": true, "restore": true, "
 func (c *Conn) Control(ctx context.Context, verb string, args ...string) (*Results, error) {
 	ask := func() (*Results, error) {
 		call := &call{conn: c, single: true, reads: idempotentVerbs[verb]}
+		if !localVerbs[verb] && c.tx.state == TxNone {
+			call.detour.left = maxMoves
+		}
 		call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame {
 			control := wire.NewControl(id, verb, args...)
 			frame := &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: control}}
@@ -178,6 +186,8 @@ type call struct {
 	lostAt time.Time
 	// moves counts the changes of node or session.
 	moves int
+	// detour is zero if the request stays at a node that refuses it.
+	detour detour
 	// streamLost is set if the last attempt ended with the loss of its stream.
 	streamLost bool
 	// frame returns the frame of an attempt, which contains the remaining time.
@@ -217,6 +227,9 @@ func (r *call) run(ctx context.Context) (*Results, error) {
 				r.lostAt = time.Now()
 			}
 		}
+		if r.takeDetour(ctx, refused) {
+			continue
+		}
 		if ctx.Err() != nil || !r.shouldRepeat(refused, begun) || r.prepareRepeat(ctx, refused) != nil {
 			return nil, r.finalError(ctx, err, refused)
 		}
@@ -254,6 +267,9 @@ func (r *call) prepareRepeat(ctx context.Context, refused *Error) error {
 		return nil
 	}
 	stops := refused != nil && refused.Class == ClassShuttingDown
+	if stops {
+		r.conn.avoid(balance.Lost)
+	}
 	if stops || r.unknown != nil {
 		r.conn.closeStream()
 	}
@@ -340,6 +356,7 @@ func (r *call) send(ctx context.Context) error {
 		return nil
 	}
 	c.watchProgress(ctx, request)
+	r.hurry(request)
 	r.cancel.start(ctx, c, r.id)
 	frames := []*sqlpb.ClientFrame{request}
 	if r.begin != nil {
@@ -433,6 +450,7 @@ func (r *call) failed(ctx context.Context, err error) error {
 func (r *call) streamError(ctx context.Context, cause error) error {
 	r.cancel.end()
 	r.streamLost = true
+	r.conn.avoid(balance.Lost)
 	switch {
 	case r.within:
 		return r.conn.loseTransaction(r.node, cmp.Or(causeOf(ctx), cause))

@@ -155,7 +155,7 @@ func TestShuttingDown(t *testing.T) {
 }
 
 // TestNoQuorum proves that a write that was refused for lack of a quorum is repeated with the same number for
-// NoQuorumPatience. The caller sees only the final success, or the last refusal.
+// NoQuorumPatience if there is no other address. The caller sees only the final success, or the last refusal.
 func TestNoQuorum(t *testing.T) {
 	refusals := 3
 	serve := func(s *fakeSession, frame *sqlpb.ClientFrame) {
@@ -168,7 +168,7 @@ func TestNoQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(3)
 		f.nodes[0].serve = serve
-		c := f.open(t, Config{})
+		c := f.open(t, Config{NoDiscovery: true})
 		run(t, c, "insert")
 		got := f.nodes[0].executed()
 		if len(got) != 4 || got[3].Seq != 1 || got[0].Seq != 1 || got[3].Id == got[0].Id {
@@ -212,7 +212,7 @@ func TestOtherRefusals(t *testing.T) {
 		f.nodes[0].serve = func(s *fakeSession, frame *sqlpb.ClientFrame) {
 			s.send(failed(frame.GetExecute().Id, test.class, test.retry, "because"))
 		}
-		c := f.open(t, Config{})
+		c := f.open(t, Config{NoDiscovery: test.want == ErrStale}) // another node would execute it
 		_, err := c.Execute(t.Context(), Request{SQL: "insert"})
 		if !errors.Is(err, test.want) || err.Error() != "because" || len(f.nodes[0].executed()) != 1 || !c.Connected() {
 			t.Errorf("%v: %v after %d attempts", test.class, err, len(f.nodes[0].executed()))

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/rsqld/rsqld/db/driver/internal/balance"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -213,6 +214,7 @@ func (r *Results) finish() {
 func (r *Results) streamError(cause error) error {
 	ended := r.call.cancel.cause()
 	r.finish()
+	r.call.conn.avoid(balance.Lost)
 	if ended != nil {
 		cause = ended
 	}

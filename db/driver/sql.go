@@ -136,8 +136,8 @@ func (c *Conn) CheckNamedValue(arg *driver.NamedValue) error {
 	return nil
 }
 
-// ResetSession implements [driver.SessionResetter]. It rolls back an open transaction. The value of PRAGMA foreign_keys
-// stays, as in other SQLite drivers.
+// ResetSession implements [driver.SessionResetter]. It rolls back an open transaction, and may move the session to
+// another node (see [Config.Spread]). The value of PRAGMA foreign_keys stays, as in other SQLite drivers.
 func (c *Conn) ResetSession(ctx context.Context) error {
 	if c.closed {
 		return driver.ErrBadConn // nothing was sent: database/sql uses another Conn
@@ -146,6 +146,8 @@ func (c *Conn) ResetSession(ctx context.Context) error {
 	if c.tx.state != TxNone { // begun by the text BEGIN, which database/sql does not notice
 		_ = c.Rollback(ctx) // it always ends the transaction, and nobody is left to act on its results
 	}
+	c.setIdle(false)
+	c.rebalance(ctx)
 	return nil
 }
 
@@ -190,7 +192,10 @@ func (c *Conn) SetState(state []byte) error {
 // its node is valid, because it finds another one. A Conn with a transaction begun by the text BEGIN is not:
 // database/sql closes it, which rolls back the transaction. An idle Conn with an open transaction would block all other
 // writers.
-func (c *Conn) IsValid() bool { return !c.closed && c.tx.state == TxNone }
+func (c *Conn) IsValid() bool {
+	c.setIdle(true)
+	return !c.closed && c.tx.state == TxNone
+}
 
 // Prepare implements [driver.Conn].
 func (c *Conn) Prepare(query string) (driver.Stmt, error) {

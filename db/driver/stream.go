@@ -137,10 +137,10 @@ func isNodeIn(data, address string) bool {
 // [github.com/rsqld/rsqld/db.Node.Connector] calls it. open begins a session; several goroutines may call it. node is
 // the name of the node in errors.
 //
-// The fields Addresses, Credential, Cred, Target and Spread of config are ignored. Without a Token, the node determines
+// The fields Addresses, Credential, Cred, Target, Spread and NoDiscovery of config are ignored. Without a Token, the node determines
 // the rights of the sessions. Errors wrap [ErrConfig].
 func NewLocalConnector(node string, config Config, open func() (Stream, error)) (*Connector, error) {
-	config.Addresses, config.Target, config.Spread = []string{"localhost"}, TargetAny, false
+	config.Addresses, config.Target, config.Spread, config.NoDiscovery = []string{"localhost"}, TargetAny, false, true
 	config, err := config.complete()
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)

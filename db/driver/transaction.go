@@ -162,7 +162,7 @@ func (c *Conn) begin(ctx context.Context, o TxOptions) error {
 		return nil
 	}
 	// A Begin whose answer is lost has no effect: the node rolls back the transaction when the stream ends.
-	call := &call{conn: c, single: true, reads: true, transacts: true, within: c.tx.state != TxNone}
+	call := &call{conn: c, single: true, reads: true, transacts: true, within: c.tx.state != TxNone, detour: detour{left: maxMoves}}
 	call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame { return c.beginFrame(ctx, id, &o) }
 	if err := call.runWithoutRows(ctx); err != nil {
 		return err

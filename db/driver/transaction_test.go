@@ -448,7 +448,7 @@ func TestReadOnlyCommit(t *testing.T) {
 func TestCommitStaysAtItsNode(t *testing.T) {
 	f := newFake(2)
 	c := f.begun(t, Config{Target: TargetLeader}, TxOptions{Immediate: true})
-	c.connector.updateMembers(2, f.members())
+	c.connector.routes.moved(1, &sqlpb.Moved{Leader: 2, Members: f.members()})
 	if err := c.Commit(t.Context()); err != nil || f.nodes[0].trace() != "begin commit/1" {
 		t.Errorf("%v; n1 got %s", err, f.nodes[0].trace())
 	}

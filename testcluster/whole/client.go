@@ -79,6 +79,19 @@ func (c *Client) Close() {
 	}
 }
 
+// recycle returns the session to a pool and takes it again, as database/sql does between two requests. It may then move.
+func (c *Client) recycle() {
+	from := c.conn.Node()
+	c.conn.IsValid()
+	if err := c.conn.ResetSession(context.Background()); err != nil {
+		c.cluster.Errorf("resetting the session of %s: %v", c.name, err)
+	}
+	if to := c.conn.Node(); to != from {
+		c.cluster.History.Note(c.name, "moves from node %d to node %d", from, to)
+		c.cluster.Tally.add(func(t *Counts) { t.Moves++ })
+	}
+}
+
 // result is the result of a statement.
 type result struct {
 	rows [][]any

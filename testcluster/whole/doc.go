@@ -8,6 +8,7 @@
 // lose its power (unsynced writes are undone, in the log and in SQLite), get an older disk, run twice, and have a wrong
 // clock. The [Network] drops the packets of any [Way], or those above a size. A [Tap] interrupts a client's stream
 // after any frame. [Cluster.Harm] injects these faults at random, and [Cluster.Load] runs clients meanwhile.
+// Most of them spread their sessions. [Cluster.Pool] runs an application with database/sql,
 // [Cluster.Crowd] runs clients without pauses, and [Network.Place] sets distances.
 //
 // # Checks

@@ -17,6 +17,8 @@ type Counts struct {
 	// Retries is the number of writes that a driver repeated, Relays of writes to nodes that were not the leader, and
 	// Cuts of faults of streams and packets.
 	Retries, Relays, Cuts int
+	// Moves is the number of idle sessions that a driver has moved to another node.
+	Moves int
 	// Kills is the number of killed nodes, and PowerLosses of those that also lost writes.
 	Kills, PowerLosses int
 	// Snapshots is the number of chunks of snapshots that nodes have sent.
@@ -26,8 +28,8 @@ type Counts struct {
 }
 
 func (c Counts) String() string {
-	return fmt.Sprintf("requests=%d unknown=%d refused=%d conflicts=%d retries=%d relays=%d cuts=%d kills=%d power_losses=%d snapshot_chunks=%d faults=%d",
-		c.Requests, c.Unknown, c.Refused, c.Conflicts, c.Retries, c.Relays, c.Cuts, c.Kills, c.PowerLosses, c.Snapshots, c.Faults)
+	return fmt.Sprintf("requests=%d unknown=%d refused=%d conflicts=%d retries=%d relays=%d cuts=%d moves=%d kills=%d power_losses=%d snapshot_chunks=%d faults=%d",
+		c.Requests, c.Unknown, c.Refused, c.Conflicts, c.Retries, c.Relays, c.Cuts, c.Moves, c.Kills, c.PowerLosses, c.Snapshots, c.Faults)
 }
 
 // Tally counts events. It is safe for concurrent use.

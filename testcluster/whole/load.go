@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/rsqld/rsqld/db/driver"
 )
 
 // Programs is the number of clients with separate Connectors in Load, and Sessions is the number of sessions of each.
@@ -25,7 +27,8 @@ type load struct {
 // write again.
 func (c *Cluster) Load() {
 	for i := range Programs {
-		first := c.Client(1+i%len(c.nodes), 1+(i+1)%len(c.nodes))
+		// The last program stays at its node while that works. The others follow the readiness of the nodes.
+		first := c.ClientWith(driver.Config{Spread: i < Programs-1}, 1+i%len(c.nodes), 1+(i+1)%len(c.nodes))
 		sessions := []*Client{first}
 		for range Sessions - 1 {
 			sessions = append(sessions, first.Sibling())
@@ -86,7 +89,12 @@ func (c *Client) work() {
 		}
 		// The ledger records failures.
 		_ = c.Do(kind, 200*time.Millisecond+time.Duration(random.Int64N(4e9)))
+		if kind != Read && random.IntN(3) == 0 { // before the other nodes have applied the write
+			c.recycle()
+			_ = c.Do(Read, 200*time.Millisecond+time.Duration(random.Int64N(4e9)))
+		}
 		time.Sleep(time.Duration(random.Int64N(2e8)))
+		c.recycle()
 	}
 	c.tap.Leave()
 	if load.aborted.Load() {

@@ -17,9 +17,26 @@ func (pr *Progress) Await(ctx context.Context, level sqlpb.Level, minIndex uint6
 	case sqlpb.Level_LEVEL_LOCAL:
 		return pr.checkStaleness(ctx, time.Duration(maxStalenessMs)*time.Millisecond)
 	case sqlpb.Level_LEVEL_SESSION:
-		return pr.waitApplied(ctx, raft.Index(minIndex))
+		return pr.waitForSession(ctx, raft.Index(minIndex))
 	}
 	return pr.readIndex(ctx)
+}
+
+type lagKey struct{}
+
+// WithLag returns a context in which a read at level session waits for this node only for d, plus some round trips.
+func WithLag(ctx context.Context, d time.Duration) context.Context {
+	return context.WithValue(ctx, lagKey{}, d)
+}
+
+// waitForSession is waitApplied with the limit of WithLag.
+func (pr *Progress) waitForSession(ctx context.Context, index raft.Index) *fault.Error {
+	if d, limited := ctx.Value(lagKey{}).(time.Duration); limited && pr.replica.Applied() < index {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, pr.cluster.AnswerTimeout(d))
+		defer cancel()
+	}
+	return pr.waitApplied(ctx, index)
 }
 
 // AwaitNewest waits until this node has applied all entries that are committed now, also during an election.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
-	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // Member is a row of the table of members.
@@ -91,16 +90,6 @@ func (cl *Cluster) NameOf(id string) string {
 		}
 	}
 	return "n" + id
-}
-
-// WireMembers returns the members for a client.
-func (cl *Cluster) WireMembers() (members []*sqlpb.Member) {
-	configuration := cl.replica.Status().Configuration
-	for _, m := range cl.Members() {
-		members = append(members, &sqlpb.Member{Id: uint64(m.ID), Name: m.Name, Address: m.Address,
-			Learner: configuration.Learner(m.ID)})
-	}
-	return members
 }
 
 // ReachableVoters returns the number of voters that this node can reach, including itself, and the number of all

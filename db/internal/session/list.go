@@ -138,16 +138,6 @@ func (sv *Server) Cancel(id string, asking *Session) (count int) {
 	return count
 }
 
-// AnnounceLeader makes each session inform its client of the leader. It does not wait for them.
-func (sv *Server) AnnounceLeader() {
-	for _, s := range sv.open.all() {
-		select {
-		case s.leaderChanged <- struct{}{}:
-		default: // a notification is already pending
-		}
-	}
-}
-
 // DropStaleRelays closes relays to any node but leader, so that requests on them do not wait for a dead node.
 func (sv *Server) DropStaleRelays(leader raft.ID) {
 	for _, s := range sv.open.all() {

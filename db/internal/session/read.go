@@ -22,6 +22,7 @@ type Progress interface {
 	CatchingUp() *fault.Error
 	IsCatchingUp() bool
 	LacksEntries() bool
+	Roster() []*sqlpb.Member
 }
 
 // readLocally executes a request that only reads on this node, which may be a follower.

@@ -23,6 +23,8 @@ type request struct {
 	// waitMs replaces the default for waits unless it is 0. progress reports that the client wants Progress frames.
 	waitMs   uint32
 	progress bool
+	// lagMs limits the wait for the entries that the session has seen unless it is 0.
+	lagMs uint32
 	// patient reports that timeoutMs is a default of the client, which task.Extend may postpone.
 	patient bool
 	// mayBeFollowed is set if the client may send another request without waiting for the answer to this one.
@@ -74,7 +76,7 @@ func (s *Session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (*reques
 	default:
 		return nil, fault.Protocol("a frame of a kind that this version does not know")
 	}
-	r.waitMs, r.progress = frame.WaitMs, frame.Progress
+	r.waitMs, r.lagMs, r.progress = frame.WaitMs, frame.LagMs, frame.Progress
 	return s.startRequest(ctx, r)
 }
 
@@ -104,6 +106,9 @@ func (r *request) limit(ctx context.Context) (context.Context, context.CancelFun
 	if r.waitMs != 0 {
 		ctx = cluster.WithWait(ctx, time.Duration(r.waitMs)*time.Millisecond)
 	}
+	if r.lagMs != 0 {
+		ctx = cluster.WithLag(ctx, time.Duration(r.lagMs)*time.Millisecond)
+	}
 	switch timeout := time.Duration(r.timeoutMs) * time.Millisecond; {
 	case timeout == 0:
 		return context.WithCancel(ctx)
@@ -125,8 +130,8 @@ func (s *Session) executeRequests() {
 			if !open || s.RecoverPanic(func() error { s.Send(s.runRequest(r)); return nil }) != nil {
 				return
 			}
-		case <-s.leaderChanged:
-			s.sendLeader()
+		case <-s.moved:
+			s.sendMoved()
 		}
 	}
 }

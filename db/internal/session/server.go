@@ -76,6 +76,8 @@ type Server struct {
 	slowStatement time.Duration
 
 	open registry
+	// announced is the roster at the last call of AnnounceMembers.
+	announced []*sqlpb.Member
 	// heavy contains the statements that have exceeded the budget of an ordinary entry, and lightScans those that scan only
 	// small tables.
 	heavy, lightScans textSet
@@ -100,7 +102,7 @@ func (sv *Server) ServeRemote(ctx context.Context, in *transport.Session) {
 // serve serves a session until it ends.
 func (sv *Server) serve(ctx context.Context, s *Session) {
 	s.server, s.started = sv, time.Now()
-	s.requests, s.leaderChanged = make(chan *request, maxAccepted), make(chan struct{}, 1)
+	s.requests, s.moved = make(chan *request, maxAccepted), make(chan struct{}, 1)
 	ctx, leave, ok := sv.life.Enter(ctx)
 	if !ok {
 		s.Send(fault.Frame(0, fault.ShuttingDown()))
@@ -117,7 +119,7 @@ func (sv *Server) serve(ctx context.Context, s *Session) {
 	}
 	ctx, s.stop = context.WithCancelCause(ctx)
 	defer s.stop(nil)
-	// The session is added before the Welcome is sent, so that its client is informed of each later change of the leader.
+	// The session is added before the Welcome is sent, so that its client is informed of each later change of the cluster.
 	sv.open.add(s)
 	s.auditLogin(nil)
 	defer sv.open.remove(s)
@@ -142,7 +144,7 @@ func (sv *Server) welcome(session [16]byte) *sqlpb.Welcome {
 	leader, _, _ := sv.replica.Leader()
 	return &sqlpb.Welcome{
 		Version: cluster.ProtocolVersion, Node: uint64(sv.self.Node), Cluster: sv.clusterID[:], Session: session[:],
-		Leader: uint64(leader), Members: sv.cluster.WireMembers(), ClusterTime: sv.engine.LastTime(),
+		Leader: uint64(leader), Members: sv.progress.Roster(), ClusterTime: sv.engine.LastTime(),
 		Index: uint64(sv.replica.Applied()), Product: "rsqld " + sv.version,
 		Epoch: sv.self.Epoch.String(),
 	}

@@ -85,7 +85,7 @@ func (unlimited) Free(int) {}
 // during the request.
 //
 // One goroutine reads the stream and answers what needs no waiting. Another one executes the requests, and informs the
-// client of a new leader between them.
+// client of changes of the cluster between them.
 type Session struct {
 	server    *Server
 	stream    Stream
@@ -121,9 +121,9 @@ type Session struct {
 	migrates atomic.Bool
 
 	// requests passes accepted requests to the goroutine that executes them. It has room for all of them. The reader closes it.
-	requests      chan *request
-	leaderChanged chan struct{} // holds a token while the client must be informed of a new leader
-	out           sync.Mutex    // guards the sending half of stream
+	requests chan *request
+	moved    chan struct{} // holds a token while the client must be informed of a new leader or of other members
+	out      sync.Mutex    // guards the sending half of stream
 
 	mu sync.Mutex // guards the fields below
 	// accepted contains the requests that have not ended, in their order. The first one runs.
@@ -204,14 +204,6 @@ func (s *Session) panicked(value any) {
 	s.stop(errPanicked)
 	time.AfterFunc(panicGrace, func() { s.stream.Cancel(panickedCode) })
 	s.Send(fault.Frame(0, fault.Panicked()))
-}
-
-// sendLeader informs the client of the current leader.
-func (s *Session) sendLeader() {
-	if leader, _, _ := s.server.replica.Leader(); leader != 0 {
-		s.Send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Moved{
-			Moved: &sqlpb.Moved{Leader: uint64(leader), Members: s.server.cluster.WireMembers()}}})
-	}
 }
 
 // Send sends frames and flushes them. Callers may ignore its error, because the reader of the stream receives an error

@@ -82,7 +82,9 @@ func Without(c *testcluster.Cluster, nodes ...int) (others []int) {
 
 // Ask executes a statement on a node.
 func Ask(ctx context.Context, c *testcluster.Cluster, node int, level driver.Level, sql string, args ...any) ([][]any, error) {
-	return QueryAt(ctx, NodeConfig(c, node), level, sql, args...)
+	config := NodeConfig(c, node)
+	config.NoDiscovery = true
+	return QueryAt(ctx, config, level, sql, args...)
 }
 
 func MustAsk(t *testing.T, ctx context.Context, c *testcluster.Cluster, node int, sql string) {

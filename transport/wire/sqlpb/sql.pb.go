@@ -331,7 +331,9 @@ type ClientFrame struct {
 	Progress bool `protobuf:"varint,10,opt,name=progress,proto3" json:"progress,omitempty"` // the client wants Progress frames
 	// Replaces the default of the server for each wait. If it is set, timeout_ms of an Execute or a Control is a default of the
 	// client too: it ends neither the wait for an entry that makes progress, nor an administrator's schema change or check.
-	WaitMs        uint32 `protobuf:"varint,11,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	WaitMs uint32 `protobuf:"varint,11,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	// Limits the wait for min_index of an Execute or a Begin, because the client can use another node. Zero: no own limit.
+	LagMs         uint32 `protobuf:"varint,12,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -455,6 +457,13 @@ func (x *ClientFrame) GetProgress() bool {
 func (x *ClientFrame) GetWaitMs() uint32 {
 	if x != nil {
 		return x.WaitMs
+	}
+	return 0
+}
+
+func (x *ClientFrame) GetLagMs() uint32 {
+	if x != nil {
+		return x.LagMs
 	}
 	return 0
 }
@@ -843,11 +852,14 @@ func (x *Principal) GetIssued() uint64 {
 }
 
 type Member struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Address       string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"` // host:port
-	Learner       bool                   `protobuf:"varint,4,opt,name=learner,proto3" json:"learner,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Id      uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name    string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Address string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"` // host:port
+	Learner bool                   `protobuf:"varint,4,opt,name=learner,proto3" json:"learner,omitempty"`
+	// False for a member that joins, lags or is cut off. Each node knows this of itself, and the leader whether a member follows it.
+	// Other nodes know only whether they reach the member. Missing: the sender reports neither this nor changes of the members.
+	Ready         *bool `protobuf:"varint,5,opt,name=ready,proto3,oneof" json:"ready,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -906,6 +918,13 @@ func (x *Member) GetAddress() string {
 func (x *Member) GetLearner() bool {
 	if x != nil {
 		return x.Learner
+	}
+	return false
+}
+
+func (x *Member) GetReady() bool {
+	if x != nil && x.Ready != nil {
+		return *x.Ready
 	}
 	return false
 }
@@ -2135,10 +2154,10 @@ func (x *Error) GetApplied() bool {
 	return false
 }
 
-// Moved reports a new leader. It may arrive between any two frames.
+// Moved reports a new leader, or a change of the members or of their readiness. It may arrive between any two frames.
 type Moved struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Leader        uint64                 `protobuf:"varint,1,opt,name=leader,proto3" json:"leader,omitempty"`
+	Leader        uint64                 `protobuf:"varint,1,opt,name=leader,proto3" json:"leader,omitempty"` // zero: not known
 	Members       []*Member              `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2192,7 +2211,7 @@ var File_transport_wire_sql_proto protoreflect.FileDescriptor
 
 const file_transport_wire_sql_proto_rawDesc = "" +
 	"\n" +
-	"\x18transport/wire/sql.proto\x12\frsqld.sql.v1\x1a\x1etransport/wire/statement.proto\"\xd1\x03\n" +
+	"\x18transport/wire/sql.proto\x12\frsqld.sql.v1\x1a\x1etransport/wire/statement.proto\"\xe8\x03\n" +
 	"\vClientFrame\x12+\n" +
 	"\x05hello\x18\x01 \x01(\v2\x13.rsqld.sql.v1.HelloH\x00R\x05hello\x121\n" +
 	"\aexecute\x18\x02 \x01(\v2\x15.rsqld.sql.v1.ExecuteH\x00R\aexecute\x12.\n" +
@@ -2204,7 +2223,8 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\brollback\x18\b \x01(\v2\x16.rsqld.sql.v1.RollbackH\x00R\brollback\x12\x1a\n" +
 	"\bprogress\x18\n" +
 	" \x01(\bR\bprogress\x12\x17\n" +
-	"\await_ms\x18\v \x01(\rR\x06waitMsB\a\n" +
+	"\await_ms\x18\v \x01(\rR\x06waitMs\x12\x15\n" +
+	"\x06lag_ms\x18\f \x01(\rR\x05lagMsB\a\n" +
 	"\x05frameJ\x04\b\t\x10\n" +
 	"\"\x8a\x03\n" +
 	"\vServerFrame\x121\n" +
@@ -2228,12 +2248,14 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12&\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x12.rsqld.sql.v1.RoleR\x04role\x12\x14\n" +
 	"\x05token\x18\x03 \x01(\fR\x05token\x12\x16\n" +
-	"\x06issued\x18\x04 \x01(\x04R\x06issued\"`\n" +
+	"\x06issued\x18\x04 \x01(\x04R\x06issued\"\x85\x01\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x18\n" +
-	"\alearner\x18\x04 \x01(\bR\alearner\"\x9c\x02\n" +
+	"\alearner\x18\x04 \x01(\bR\alearner\x12\x19\n" +
+	"\x05ready\x18\x05 \x01(\bH\x00R\x05ready\x88\x01\x01B\b\n" +
+	"\x06_ready\"\x9c\x02\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\x04R\x04node\x12\x18\n" +
@@ -2499,6 +2521,7 @@ func file_transport_wire_sql_proto_init() {
 		(*ServerFrame_Pong)(nil),
 		(*ServerFrame_Progress)(nil),
 	}
+	file_transport_wire_sql_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

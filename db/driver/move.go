@@ -1,0 +1,133 @@
+package driver
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/rsqld/rsqld/db/driver/internal/balance"
+)
+
+// A session that has a stream keeps it until another node has answered, so a move that fails changes nothing. The id, the write
+// numbers and the values of the session belong to the Conn, and the log index to the Connector, so a move is invisible.
+
+// connect opens a session on a node, with the id of the existing session if there is one. It tries the last node's
+// address last.
+func (c *Conn) connect(ctx context.Context) error {
+	if c.mayBeExpired() {
+		c.session = nil
+	}
+	routes := c.connector.routes
+	addresses, reserved := routes.plan(c.address)
+	g, err := c.connector.search(ctx, ConnectTimeout, addresses, c.session)
+	if err == nil {
+		c.adopt(g)
+	}
+	routes.release(reserved)
+	if err != nil {
+		return err
+	}
+	c.move(ctx, routes.better(c.node)...)
+	c.connector.startProbes()
+	return nil
+}
+
+// adopt replaces the stream by one that was just opened.
+func (c *Conn) adopt(g *greeting) {
+	c.closeStream()
+	c.stream, c.address = g.stream, g.address
+	if !bytes.Equal(c.session, g.welcome.Session) {
+		c.session, c.storedAt = g.welcome.Session, time.Now()
+	}
+	c.node, c.product = g.welcome.Node, g.welcome.Product
+	c.recount(c.position())
+}
+
+// position returns the current node of the session, or the last one.
+func (c *Conn) position() balance.Session { return balance.Session{Node: c.node, Address: c.address} }
+
+// recount tells a Connector that balances its sessions the new state of this one.
+func (c *Conn) recount(now balance.Session) {
+	if c.connector.routes.spreads {
+		c.connector.routes.update(c.counted, now, c.reads)
+	}
+	c.counted, c.reads = now, 0
+}
+
+// setIdle records whether the session is in its pool.
+func (c *Conn) setIdle(idle bool) {
+	now := c.counted
+	now.Idle = idle
+	c.recount(now)
+}
+
+// move moves the session to the first of some addresses that answers, and reports whether it succeeded. It leaves half of the time
+// before a deadline to the request.
+func (c *Conn) move(ctx context.Context, addresses ...string) bool {
+	if len(addresses) == 0 {
+		return false
+	}
+	if deadline, has := ctx.Deadline(); has {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
+	g, err := c.connector.search(ctx, GreetTimeout, addresses, c.session)
+	if err == nil {
+		c.adopt(g)
+	}
+	return err == nil
+}
+
+// moveTo moves the session to a member, even if that is avoided, and reports whether it succeeded.
+func (c *Conn) moveTo(ctx context.Context, node uint64) bool {
+	address, _ := c.connector.routes.address(node)
+	return address != "" && c.move(ctx, address)
+}
+
+// moveToVoter moves the session to another voter, preferably the leader. The known leader may be outdated.
+func (c *Conn) moveToVoter(ctx context.Context) bool {
+	from, leader := c.node, c.connector.Leader()
+	return leader != from && c.moveTo(ctx, leader) || slices.ContainsFunc(c.connector.Members(), func(m Member) bool {
+		return !m.Learner && m.ID != from && m.ID != leader && c.moveTo(ctx, m.ID)
+	})
+}
+
+// followLeader moves the session to the leader if the target is TargetLeader and another node leads, unless that is avoided.
+func (c *Conn) followLeader(ctx context.Context) {
+	if c.connector.config.Target != TargetLeader {
+		return
+	}
+	if leader := c.connector.Leader(); leader != 0 && leader != c.node {
+		if address, usable := c.connector.routes.address(leader); usable {
+			c.move(ctx, address)
+		}
+	}
+}
+
+// rebalance moves a session that leaves its pool, if another node should have it.
+func (c *Conn) rebalance(ctx context.Context) {
+	routes := c.connector.routes
+	if !routes.spreads || c.stream == nil || c.streaming != nil || c.mayBeExpired() {
+		return
+	}
+	if address, reserved := routes.destination(c.position()); address != "" {
+		c.move(ctx, address)
+		routes.release(reserved)
+	}
+}
+
+// avoid keeps sessions away from the node of this one until a probe finds it ready.
+func (c *Conn) avoid(fault balance.Fault) { c.connector.routes.failed(c.address, c.node, fault) }
+
+// canLeave reports whether leave has an address to try.
+func (c *Conn) canLeave() bool {
+	return !c.connector.local && c.connector.routes.hasElsewhere(c.position())
+}
+
+// leave moves the session away from a node that has refused a request, and reports whether it succeeded.
+func (c *Conn) leave(ctx context.Context) bool {
+	c.avoid(balance.Refuses)
+	return !c.connector.local && c.move(ctx, c.connector.routes.elsewhere(c.position())...)
+}

@@ -1,0 +1,149 @@
+package driver
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// refuses returns a fakeNode.serve that refuses all statements and commands.
+func refuses(class sqlpb.Class) func(*fakeSession, *sqlpb.ClientFrame) {
+	return func(s *fakeSession, frame *sqlpb.ClientFrame) {
+		if id := max(frame.GetExecute().GetId(), frame.GetControl().GetId()); id != 0 {
+			refusal := failed(id, class, sqlpb.Retry_RETRY_SAME, "refused")
+			refusal.GetError().Transaction = s.tx
+			s.send(refusal)
+		} else {
+			s.answer(frame)
+		}
+	}
+}
+
+// TestDetour proves that a refused request is repeated unchanged at another node, and that new sessions avoid the first one until
+// a probe has succeeded.
+func TestDetour(t *testing.T) {
+	for _, class := range []sqlpb.Class{sqlpb.Class_CLASS_STALE, sqlpb.Class_CLASS_NO_QUORUM} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFake(3)
+			f.nodes[0].serve = refuses(class)
+			c := f.open(t, Config{})
+			run(t, c, "insert")
+			if got := f.nodes[1].executed(); len(got) != 1 || got[0].Seq != 1 || string(f.nodes[1].hellos[0].Session) != "session n1:1/1  " {
+				t.Errorf("%v: n2 got %v", class, got)
+			}
+			for _, want := range []uint64{2, 2, 1} { // the second one starts the probe
+				if other, err := c.connector.Open(t.Context()); err != nil || other.Node() != want {
+					t.Errorf("%v: a new session is at node %d, want %d: %v", class, other.Node(), want, err)
+				}
+				time.Sleep(time.Second)
+			}
+		})
+	}
+}
+
+// TestDetourInTransaction proves that a transaction moves with its first statement, and with no later one.
+func TestDetourInTransaction(t *testing.T) {
+	f := newFake(3)
+	f.nodes[0].serve = refuses(sqlpb.Class_CLASS_NO_QUORUM)
+	c := f.open(t, Config{})
+	run(t, c, "begin")
+	run(t, c, "insert")
+	if got := f.nodes[1].executed(); c.Transaction() != TxOpen || len(got) != 1 || !got[0].InTransaction {
+		t.Fatalf("n2 got %v, and the transaction is %v", got, c.Transaction())
+	}
+	f.set(func() { f.nodes[1].serve = refuses(sqlpb.Class_CLASS_NO_QUORUM) })
+	if _, err := c.Execute(t.Context(), Request{SQL: "insert"}); !errors.Is(err, ErrNoQuorum) || c.Node() != 2 {
+		t.Errorf("the second statement: %v at node %d", err, c.Node())
+	}
+}
+
+// TestAllNodesLag proves that a read waits briefly while there is another node, and without this limit at the last one.
+func TestAllNodesLag(t *testing.T) {
+	for _, down := range []bool{false, true} {
+		f := newFake(2)
+		c := f.open(t, Config{})
+		run(t, c, "insert")
+		var limits []uint32
+		serve := func(s *fakeSession, frame *sqlpb.ClientFrame) {
+			f.set(func() { limits = append(limits, frame.LagMs) })
+			refuses(sqlpb.Class_CLASS_STALE)(s, frame)
+		}
+		f.set(func() { f.nodes[0].serve, f.nodes[1].serve, f.nodes[1].down = serve, serve, down })
+		if _, err := c.Execute(t.Context(), Request{SQL: "select 1"}); !errors.Is(err, ErrStale) || len(limits) != 2 || limits[0] != 100 || limits[1] != 0 {
+			t.Errorf("n2 is down: %v: %v after the limits %v", down, err, limits)
+		}
+	}
+}
+
+// TestSilentLearner proves that only the first session waits for a learner that does not answer.
+func TestSilentLearner(t *testing.T) {
+	for _, hanging := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFake(4)
+			learner := f.nodes[3]
+			learner.learner, learner.silent, learner.hanging = true, true, hanging
+			connector := f.open(t, Config{Target: TargetLearner}).connector
+			for range 20 {
+				begun := time.Now()
+				if _, err := connector.Open(t.Context()); err != nil || time.Since(begun) != 0 {
+					t.Fatalf("%v after %v", err, time.Since(begun))
+				}
+				time.Sleep(time.Second)
+			}
+		})
+	}
+}
+
+// TestProbeOfOlderNode proves that a node which does not report its readiness gets sessions only if it is healthy.
+func TestProbeOfOlderNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake(3)
+		for _, n := range f.nodes {
+			n.ready = nil
+		}
+		f.nodes[2].serve = refuses(sqlpb.Class_CLASS_STALE)
+		connector := f.open(t, Config{Spread: true}).connector
+		sessions := map[uint64]int{1: 1}
+		for range 5 {
+			synctest.Wait()
+			c, err := connector.Open(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			sessions[c.Node()]++
+		}
+		if sessions[1] != 3 || sessions[2] != 3 {
+			t.Errorf("the sessions are at %v", sessions)
+		}
+	})
+}
+
+// TestUnreachableMembers proves that no request of a client behind NAT waits for an advertised address, and that an idle Connector
+// does not probe.
+func TestUnreachableMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake(3)
+		f.nodes[1].hanging, f.nodes[2].hanging = true, true
+		connector := f.connector(t, Config{Spread: true})
+		for range 20 {
+			begun := time.Now()
+			c, err := connector.Open(t.Context())
+			if err == nil {
+				err = c.ResetSession(t.Context())
+			}
+			if err != nil || time.Since(begun) != 0 {
+				t.Fatalf("%v after %v", err, time.Since(begun))
+			}
+			time.Sleep(time.Second)
+		}
+		var before, after int
+		f.set(func() { before = f.nodes[1].dials })
+		time.Sleep(time.Hour)
+		if f.set(func() { after = f.nodes[1].dials }); before < 2 || before > 4 || after != before {
+			t.Errorf("%d probes in 20 s, and %d after an idle hour", before, after)
+		}
+	})
+}
