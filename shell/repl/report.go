@@ -174,7 +174,7 @@ var advice = map[driver.Class]string{
 	driver.ClassNoQuorum:       "nothing was executed; .nodes shows which nodes are reachable, and reads at .level local still work",
 	driver.ClassOutcomeUnknown: "the write may have been executed: check that before you repeat it",
 	driver.ClassExecuted:       "the statement was executed, and only its rows are missing: do not repeat it",
-	driver.ClassStale:          "no node that was tried has applied all that the session has seen; try again, or read older data with .level local",
+	driver.ClassStale:          "this node has not applied all that the session has seen; try again, or read older data with .level local",
 	driver.ClassTooLarge:       "split the statement into smaller ones",
 	driver.ClassDenied:         "",
 	driver.ClassDiskFull:       "nothing was executed; free space on the disks, or delete rows: DELETE and DROP still work",
