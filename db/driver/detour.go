@@ -37,17 +37,22 @@ func (r *call) hurry(frame *sqlpb.ClientFrame) {
 // takeDetour prepares another attempt after an error that concerns only its node, and reports whether there is one.
 func (r *call) takeDetour(ctx context.Context, refused *Error) bool {
 	d := &r.detour
-	if d.left == 0 || refused == nil || refused.Retry != RetrySame || r.streamLost || r.unknown != nil ||
-		refused.Class != ClassStale && refused.Class != ClassNoQuorum || r.within && d.begin == nil {
+	if d.left == 0 || refused == nil || refused.Retry != RetrySame || r.streamLost || r.unknown != nil || r.within && d.begin == nil {
 		return false
 	}
-	if causeOf(ctx) != nil { // the next request begins at another node
+	switch {
+	case refused.Class == ClassDenied && r.transacts: // cluster.learner_role forbids the write
+		if !r.conn.moveToVoter(ctx) {
+			return false
+		}
+	case refused.Class != ClassStale && refused.Class != ClassNoQuorum:
+		return false
+	case causeOf(ctx) != nil: // the next request begins at another node
 		if r.conn.avoid(balance.Refuses); !r.within && r.conn.canLeave() {
 			r.conn.closeStream()
 		}
 		return false
-	}
-	if !r.conn.leave(ctx) {
+	case !r.conn.leave(ctx):
 		d.left = 0
 		return d.hurried && refused.Class == ClassStale && !r.within // now it waits for this node
 	}

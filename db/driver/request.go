@@ -134,9 +134,9 @@ var longVerbs = map[string]bool{"backup": true, "dump": true, "restore": true, "
 // Control sends an administrative command to the node. Its results are rows, like those of a statement. Arguments are
 // text in UTF-8, except for the content of a file.
 func (c *Conn) Control(ctx context.Context, verb string, args ...string) (*Results, error) {
-	ask := func() (*Results, error) {
+	ask := func(detours bool) (*Results, error) {
 		call := &call{conn: c, single: true, reads: idempotentVerbs[verb]}
-		if !localVerbs[verb] && c.tx.state == TxNone {
+		if detours {
 			call.detour.left = maxMoves
 		}
 		call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame {
@@ -149,11 +149,11 @@ func (c *Conn) Control(ctx context.Context, verb string, args ...string) (*Resul
 		}
 		return call.run(ctx)
 	}
-	results, err := ask()
+	results, err := ask(!localVerbs[verb] && c.tx.state == TxNone)
 	// A learner refuses some commands that a voter executes.
 	if refused := (*Error)(nil); errors.As(err, &refused) && refused.Class == ClassDenied && refused.Retry == RetrySame &&
 		c.tx.state == TxNone && c.moveToVoter(ctx) {
-		return ask()
+		return ask(false) // a detour could end at a learner again
 	}
 	return results, err
 }

@@ -90,6 +90,22 @@ func TestLearnerFails(t *testing.T) {
 	})
 }
 
+// TestWritesAvoidRestrictedLearner proves that a program which has found a learner by itself can write although the cluster accepts
+// no writes through learners.
+func TestWritesAvoidRestrictedLearner(t *testing.T) {
+	Run(t, Options{Nodes: 2, Configure: func(node int, config *db.Config) { config.Learner = node == 2 }}, func(c *Cluster) {
+		c.must(c.Client(1).Control("set", "cluster.learner_role=read"))
+		c.catchUp(c.Node(2))
+		for _, kind := range []Kind{Single, Script, Transaction, Concurrent} {
+			client := c.ClientWith(driver.Config{Target: driver.TargetLearner}, 1)
+			from := client.conn.Node()
+			if err := client.Do(kind, patience); from != 2 || err != nil {
+				c.Errorf("%s at node %d: %v", kind, from, err)
+			}
+		}
+	})
+}
+
 // TestClientsLeaveCutOffNode proves that a session without any option continues at another node if its own one is cut off from a
 // healthy cluster, whatever it sends, and that it stays with discover=false.
 func TestClientsLeaveCutOffNode(t *testing.T) {

@@ -77,10 +77,16 @@ func (s *Session) Role() identity.Role {
 
 // MayWrite implements store.Owner.
 func (s *Session) MayWrite() *fault.Error {
-	if role := s.Role(); role < identity.RoleWrite {
-		return fault.ReadOnly("role %s of %s may not write", role, s.Account.Name)
+	role := s.Role()
+	if role >= identity.RoleWrite {
+		return nil
 	}
-	return nil
+	refused := fault.ReadOnly("role %s of %s may not write", role, s.Account.Name)
+	if user, err := s.server.access.UserRole(&s.Account); err == nil && user >= identity.RoleWrite {
+		refused.Message += " through a learner (cluster.learner_role): connect to a voter"
+		refused.Retry = sqlpb.Retry_RETRY_SAME
+	}
+	return refused
 }
 
 // authenticate determines the account of the session. A node whose log is behind may not contain a new user or token
