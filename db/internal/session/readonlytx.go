@@ -49,6 +49,9 @@ func (t *readOnlyTx) run(ctx context.Context, e *execution) *fault.Error {
 
 func (t *readOnlyTx) runStatement(ctx context.Context, e *execution, all *statements) *fault.Error {
 	if all.piece.Class == engine.Write {
+		if refused := t.session.MayWrite(); refused != nil && refused.Retry == sqlpb.Retry_RETRY_SAME {
+			return refused // only this learner has made the transaction read-only
+		}
 		return fault.ReadOnly("the transaction is read-only")
 	}
 	row, err := all.arguments()
