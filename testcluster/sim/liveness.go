@@ -238,6 +238,9 @@ func (w *World) missing(core []*node, written []int) string {
 	if members := leader.shadow.configuration().Configuration; members.Joint() {
 		return fmt.Sprintf("configuration %v is still joint", members)
 	}
+	if to := leader.handler.Status().Transferring; to != 0 { // for example because its disk was full
+		return fmt.Sprintf("node %d is transferring its leadership to node %d", leader.id, to)
+	}
 	return ""
 }
 
