@@ -45,6 +45,8 @@ type Report struct {
 	Log      int64     `json:"log"`      // bytes
 	Free     int64     `json:"free"`     // bytes on the disk, 0: not known
 	Problems []Problem `json:"problems,omitempty"`
+	// Reads is the number of read requests per second. It is nil in the reports of earlier programs.
+	Reads *int64 `json:"reads,omitempty"`
 	// Now is the node's clock in Unix milliseconds. Events contains what is new since the last report.
 	Now    int64   `json:"now"`
 	Events []Event `json:"events,omitempty"`

@@ -53,6 +53,7 @@ type servedDemo struct {
 	entry *db.Node
 
 	running sync.Mutex // held while a command of the page runs
+	reads   demoReads
 }
 
 // serveDemo serves the web console of a cluster. It closes the cluster if it returns an error.
@@ -129,7 +130,9 @@ func (d *servedDemo) Close() error {
 	d.close()
 	ctx, cancel := context.WithTimeout(context.Background(), httpCloseTimeout)
 	defer cancel()
-	return errors.Join(d.server.Close(ctx), d.api.Close(), d.Cluster.Close()) // without a server, nothing replaces d.api
+	err := d.server.Close(ctx)
+	d.reads.running.Wait()
+	return errors.Join(err, d.api.Close(), d.Cluster.Close()) // without a server, nothing replaces d.api
 }
 
 // consoleLine returns a line with the address of the web console of a demo.
@@ -146,6 +149,7 @@ func (d *servedDemo) pages() http.Handler {
 	mux.Handle("GET /", console.Handler())
 	mux.HandleFunc("POST /console/demo/login", d.login)
 	mux.HandleFunc("POST /console/demo/run", d.run)
+	mux.HandleFunc("POST /console/demo/read", d.read)
 	mux.HandleFunc("GET /console/demo/watch", func(w http.ResponseWriter, r *http.Request) {
 		if !d.permits(w, r) {
 			return
@@ -234,6 +238,18 @@ func (d *servedDemo) run(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	writeJSON(w, http.StatusOK, map[string]string{"text": strings.ReplaceAll(told.String(), "-- ", "")})
+}
+
+// read starts the program that reads during a lesson.
+func (d *servedDemo) read(w http.ResponseWriter, r *http.Request) {
+	if !d.permits(w, r) {
+		return
+	}
+	if err := d.reads.start(d.closing, demoTarget(d), d.logger); err != nil {
+		answer(w, http.StatusServiceUnavailable, err.Error())
+		return
+	}
+	writeJSON(w, http.StatusOK, map[string]string{"text": fmt.Sprintf("A program reads on %d connections for %.0f minutes.", demoReaders, demoReadTime.Minutes())})
 }
 
 func decodeBody(w http.ResponseWriter, r *http.Request, into any) bool {

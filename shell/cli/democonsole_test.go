@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -61,8 +62,8 @@ func TestDemoConsole(t *testing.T) {
 		t.Errorf("a used code: %s", r.Status)
 	}
 	const kill = `{"commands":[["kill","n1"]]}`
-	for _, path := range []string{"/console/demo/run", "/console/demo/watch"} {
-		if r := send(map[bool]string{true: "POST", false: "GET"}[strings.HasSuffix(path, "run")], path, "guess", kill); r.StatusCode != http.StatusUnauthorized {
+	for _, path := range []string{"/console/demo/run", "/console/demo/read", "/console/demo/watch"} {
+		if r := send(map[bool]string{true: "GET", false: "POST"}[strings.HasSuffix(path, "watch")], path, "guess", kill); r.StatusCode != http.StatusUnauthorized {
 			t.Errorf("%s without the token: %s", path, r.Status)
 		}
 	}
@@ -70,6 +71,16 @@ func TestDemoConsole(t *testing.T) {
 	lines.Buffer(nil, 1<<20)
 	if !lines.Scan() || !strings.Contains(lines.Text(), `"role":"leader"`) {
 		t.Fatalf("the first message: %s", lines.Text())
+	}
+	for range 2 { // the second request extends the first
+		if r := send("POST", "/console/demo/read", answer.Token, "{}"); r.StatusCode != http.StatusOK {
+			t.Fatalf("starting the reads: %s", r.Status)
+		}
+	}
+	for reads := regexp.MustCompile(`"reads":[1-9]`); !reads.MatchString(lines.Text()); {
+		if !lines.Scan() {
+			t.Fatalf("the stream shows no reads: %v", lines.Err())
+		}
 	}
 	run := send("POST", "/console/demo/run", answer.Token, kill)
 	if text, err := io.ReadAll(run.Body); err != nil || run.StatusCode != http.StatusOK || !strings.Contains(string(text), "n1 is dead") {

@@ -77,6 +77,9 @@ func TestLessons(t *testing.T) {
 		})()`) {
 			b.until(`document.querySelector(".complete") || document.querySelector(".steps .now button:enabled")`)
 		}
+		if i == 3 { // the learner answers reads
+			b.until(`parseInt(document.querySelector(".node.learner .reads").textContent) > 0`)
+		}
 		t.Logf("lesson %d is complete", i+1)
 	}
 	b.checkAccessibility("after the lessons")

@@ -114,7 +114,7 @@ func TestPreferredLeaderReturns(t *testing.T) {
 	})
 }
 
-// A preferred node that crashes every 5 s does not attract the leadership, although it is back before any check misses it.
+// A preferred node that crashes every 5 s does not attract the leadership.
 func TestPreferredLeaderCrashes(t *testing.T) {
 	for _, leaders := range []string{"n1", "n1,n2"} {
 		t.Run(leaders, func(t *testing.T) {

@@ -112,7 +112,7 @@ func (rp *Reporter) current(known uint64) (r watch.Report, events uint64) {
 		Silence: int((time.Duration(status.ContactTicks) * replica.Tick).Milliseconds()),
 		Voters:  []uint64{}, Links: []watch.Link{}, Problems: rp.problems(),
 	}
-	r.HTTP = rp.HTTPAddress()
+	r.HTTP, r.Reads = rp.HTTPAddress(), new(m.ReadsPerSecond())
 	if space := rp.disk.SpaceOf(rp.self.Node); space != disk.UnknownSpace {
 		r.Free = int64(space.Free)
 	}

@@ -32,10 +32,15 @@ const equal = (state) => {
   const head = leader(state);
   return head && up(state).length === state.members.length && up(state).every((m) => state.nodes[m.id].term === head.term && state.nodes[m.id].applied >= head.commit);
 };
+/** shared reports whether the newest member answers at least half as many reads as the busiest one. @param {any} state */
+const shared = (state) => {
+  const newest = state.nodes[state.members.at(-1).id]?.reads;
+  return newest > 0 && up(state).every((m) => state.nodes[m.id].reads <= 2 * newest);
+};
 const restart = { text: "Restart it. It has kept its log, its term and its vote.", label: "Restart the node", run: (_, m) => [["restart", m.leader]], done: equal };
 const insert = (text) => `create table if not exists lesson(text);\ninsert into lesson values('${text}') returning rowid, text;`;
 
-// Each step has a text, an optional action (commands or SQL), and a condition on the real state. m remembers the state at the start.
+// Each step has a text, optional actions (reads, and commands or SQL), and a condition on the real state. m remembers the state at the start.
 const lessons = [
   { title: "The leader fails", steps: [
     { text: "The node with the thick ring leads. All writes go through it. Stop it as kill -9 would.", label: "Kill the leader", run: (_, m) => [["kill", m.leader]], done: (s, m) => s.lost[m.id] },
@@ -56,9 +61,10 @@ const lessons = [
     { text: "Connect them again. The old leader follows the newer term and receives what it has missed.", label: "Heal the partition", run: () => [["heal"]], done: equal },
   ] },
   { title: "A new learner", steps: [
-    { text: "Add a node without a vote. It receives the log, but no write waits for it.", label: "Add a learner", run: () => [["learner"]], done: (s, m) => s.members.length > m.members },
+    { text: "Start a program whose address contains spread=true. Each node shows how many of its reads it answers.", label: "Start reading", reads: true, done: (s, m) => m.reading && up(s).some((x) => s.nodes[x.id].reads) },
+    { text: "Add a node without a vote. It receives the log, but no write waits for it.", label: "Add a learner", reads: true, run: () => [["learner"]], done: (s, m) => s.members.length > m.members },
     { text: "The small disc is the learner. It has all entries as soon as its row in the log is full.", done: equal },
-    { text: "Learners answer reads too.", label: "Read", sql: "select count(*) as tables from sqlite_schema;" },
+    { text: "Nobody has told the program about the learner. Its driver finds it and moves connections there, and the others answer fewer reads.", done: shared },
   ] },
   { title: "A node catches up", steps: [
     { text: "Stop a follower. The leader keeps the log for it.", label: "Kill a follower", run: (s, m) => [["kill", (m.victim = others(s, m.id)[0])]], done: (s, m) => m.victim && s.members.some((x) => x.name === m.victim && s.lost[x.id]) },
@@ -92,7 +98,8 @@ async function act(step) {
       if (!(await runSQL(step.sql, true))) throw new Error("The statement failed: try again.");
       own.at++;
     } else {
-      own.answer = await command(...step.run(states.current, own.memory));
+      if (step.reads) own.answer = own.memory.reading = (await (await request("/console/demo/read", { body: {} })).json()).text;
+      if (step.run) own.answer = await command(...step.run(states.current, own.memory));
       own.acted = step; // its condition becomes true soon
     }
   } catch (error) {

@@ -56,6 +56,8 @@ function newNode(member, select) {
     name: svg("text", { class: "name", "text-anchor": "middle" }),
     label: svg("text", { class: "label", "text-anchor": "middle" }),
     full: svg("text", { class: "label full", "text-anchor": "middle" }),
+    reads: svg("text", { class: "label reads", y: -2 }),
+    unit: svg("text", { class: "label", y: 14 }),
   };
   const activate = (event) => {
     if (event.type === "keydown" && event.key !== "Enter" && event.key !== " ") return;
@@ -63,7 +65,7 @@ function newNode(member, select) {
     select(member.id, parts.group);
   };
   parts.group = svg("g", { class: "node", role: "button", tabindex: 0, onclick: activate, onkeydown: activate },
-    parts.disc, parts.timer, parts.name, parts.full, parts.label);
+    parts.disc, parts.timer, parts.name, parts.full, parts.label, parts.reads, parts.unit);
   layers.nodes.append(parts.group);
   return parts;
 }
@@ -82,6 +84,12 @@ function drawNode(parts, m, at) {
   write(parts.name, room ? String(m.id) : m.name);
   write(parts.full, !room ? "" : m.name.length > 24 ? `${m.name.slice(0, 23)}…` : m.name);
   write(parts.label, m.role + (m.voter ? term : ""));
+  // The reads are beside the disc, on its outer side if the picture has room there.
+  const side = (at.x < center.x - 1) === (Math.abs(at.x - center.x) + at.r < 165) ? -1 : 1;
+  const reads = !m.lost && r?.reads;
+  for (const part of [parts.reads, parts.unit]) set(part, { x: side * (at.r + 11), "text-anchor": side < 0 ? "end" : "start" });
+  write(parts.reads, reads ? String(reads) : "");
+  write(parts.unit, reads ? "reads/s" : "");
 }
 
 /** draw shows a state. before is the previous one, whose difference tells which messages were sent. */
