@@ -40,8 +40,7 @@ type generation struct {
 
 // open opens a connection to the database of the generation.
 func (g generation) open(o sqlite.Options) (*sqlite.Conn, error) {
-	o.Library = g.version.Library
-	return sqlite.Open(g.file(), o)
+	return sqlite.Open(g.file(), g.version.options(o))
 }
 
 func (g generation) name() string { return strconv.Itoa(g.number) }

@@ -256,6 +256,9 @@ func (f *facts) checkFunction(name string) *PolicyError {
 	if name == "load_extension" {
 		return &PolicyError{"load_extension", "every node would need the same library; fts5, rtree, geopoly and json are built in"}
 	}
+	if name == "vector_top_k" && f.readOnly == nil {
+		f.readOnly = &PolicyError{"vector_top_k in a write", "sql.max_steps could not end its scan; use ORDER BY vector_distance_cos(...) LIMIT k"}
+	}
 	if localFunctions[name] && f.readOnly == nil {
 		f.readOnly = &PolicyError{"the function " + name + " in a write", "its value may differ between nodes; read it first and write the value"}
 	}

@@ -23,7 +23,7 @@ const (
 // statement fails if the memory of the node is exhausted (memory.ErrExhausted) or if its temporary files become too
 // large (ErrTempSpace). The connection uses the node's directory for temporary files.
 func (e *Engine) limited(o sqlite.Options) sqlite.Options {
-	o.Library = e.generation.Load().version.Library
+	o = e.generation.Load().version.options(o)
 	o.Memory, o.TempDir, o.TempSpace = &e.config.Memory.Requests, e.tempDir(), &e.temp
 	o.CacheBytes = min(o.CacheBytes, int(e.config.Memory.Limit()/readerCacheShare))
 	return o

@@ -106,12 +106,12 @@ func (r *Restorable) checkContent(conn *sqlite.Conn, check integrityCheck) error
 // checkRestorable returns an error if PrepareRestore cannot have created a file, or if the SQLite in use cannot read it. It
 // is used for files that clients have prepared, and reads the whole file. Errors that are caused by the file wrap
 // ErrNotRestorable.
-func checkRestorable(ctx context.Context, path string, library *sqlite.Library) error {
+func checkRestorable(ctx context.Context, path string, v Version) error {
 	if err := checkHeader(path); err != nil {
 		return err
 	}
-	options := scratchOptionsFor(path)
-	options.Library, options.ReadOnly = library, true
+	options := v.options(scratchOptionsFor(path))
+	options.ReadOnly = true
 	conn, err := sqlite.Open(path, options)
 	if err != nil {
 		return fmt.Errorf("%w: opening %s: %w", ErrNotRestorable, path, err)

@@ -17,7 +17,7 @@ func TestCheckRestorable(t *testing.T) {
 	if err != nil || r.Tables < 4 {
 		t.Fatal(r, err)
 	}
-	if err := checkRestorable(t.Context(), r.Path, sqlite.Newest); err != nil {
+	if err := checkRestorable(t.Context(), r.Path, Newest()); err != nil {
 		t.Error(err)
 	}
 	ours := []sqlite.Pragma{{Name: "page_size", Value: "4096"}, {Name: "auto_vacuum", Value: "2"}}
@@ -42,7 +42,7 @@ func TestCheckRestorable(t *testing.T) {
 		"it begins with \"\"": empty,
 		"malformed":           broken,
 	} {
-		err := checkRestorable(t.Context(), path, sqlite.Newest)
+		err := checkRestorable(t.Context(), path, Newest())
 		if !errors.Is(err, ErrNotRestorable) || !strings.Contains(err.Error(), want) {
 			t.Errorf("want %q: %v", want, err)
 		}

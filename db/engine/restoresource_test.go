@@ -17,7 +17,7 @@ func restored(t *testing.T, o RestoreOptions, path string) (*Engine, string) {
 	t.Helper()
 	r, err := o.Prepare(t.Context(), path, filepath.Join(t.TempDir(), "prepared"))
 	if err == nil {
-		err = checkRestorable(t.Context(), r.Path, sqlite.Newest)
+		err = checkRestorable(t.Context(), r.Path, Newest())
 	}
 	if err != nil {
 		t.Fatal(err)

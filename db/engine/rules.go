@@ -35,6 +35,8 @@ const (
 	longValues rule = 3
 	// preferredLeaders: the nodes that should lead are a setting.
 	preferredLeaders rule = 3
+	// vectorSearch: the functions for vectors exist.
+	vectorSearch rule = 3
 )
 
 // settingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database

@@ -64,7 +64,7 @@ func (e *Engine) CheckUpload(ctx context.Context, u Upload) error {
 	if sum != u.SHA256 || size != u.Size {
 		return fmt.Errorf("%w: it was damaged during the upload", ErrNotRestorable)
 	}
-	return checkRestorable(ctx, path, next.version.Library)
+	return checkRestorable(ctx, path, next.version)
 }
 
 // RoomForUpload returns an error if the disk of this node has no room for a file.

@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/vector"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -68,8 +70,21 @@ func Versions(named []Version) []Version {
 // Execution returns the number of the version and a hash of results that it computes.
 func (v Version) Execution() *sqlpb.Execution {
 	library := v.Library.Fingerprint()
-	sum := sha256.Sum256(binary.BigEndian.AppendUint32(library[:], v.Number))
+	results := binary.BigEndian.AppendUint32(library[:], v.Number)
+	if vectorSearch.in(v.Number) {
+		vectors := vectorFingerprint()
+		results = append(results, vectors[:]...)
+	}
+	sum := sha256.Sum256(results)
 	return &sqlpb.Execution{Version: v.Number, Fingerprint: sum[:]}
+}
+
+var vectorFingerprint = sync.OnceValue(vector.Fingerprint)
+
+// options returns o with the SQLite and the functions of the version.
+func (v Version) options(o sqlite.Options) sqlite.Options {
+	o.Library, o.NoVectors = v.Library, !vectorSearch.in(v.Number)
+	return o
 }
 
 var (

@@ -32,7 +32,7 @@ func (e *Engine) CheckSchema(ctx context.Context, v Version) error {
 	}
 	for i, o := range objects {
 		if inUse[i] == nil && other[i] != nil {
-			return fmt.Errorf("%w: SQLite %s cannot compile %s %s: %w", ErrIncompatible, v.Library.Version, o.kind, o.name, other[i])
+			return fmt.Errorf("%w: version %d with SQLite %s cannot compile %s %s: %w", ErrIncompatible, v.Number, v.Library.Version, o.kind, o.name, other[i])
 		}
 	}
 	return nil
@@ -40,7 +40,7 @@ func (e *Engine) CheckSchema(ctx context.Context, v Version) error {
 
 // compileSchema creates and compiles objects, and returns the error of each.
 func (e *Engine) compileSchema(ctx context.Context, v Version, objects []schemaObject) (failures []error, err error) {
-	conn, err := sqlite.Open(":memory:", sqlite.Options{Library: v.Library, Create: true, BoundedText: true, Memory: &e.config.Memory.Requests})
+	conn, err := sqlite.Open(":memory:", v.options(sqlite.Options{Create: true, BoundedText: true, Memory: &e.config.Memory.Requests}))
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +48,10 @@ func (e *Engine) compileSchema(ctx context.Context, v Version, objects []schemaO
 	defer context.AfterFunc(ctx, conn.Interrupt)()
 	failures = make([]error, len(objects))
 	for i, o := range objects {
-		failures[i] = conn.Exec(o.sql)
+		// Only an INSERT compiles the defaults of a table. There are no triggers yet, whose errors it would include.
+		if failures[i] = conn.Exec(o.sql); failures[i] == nil && o.kind == "table" {
+			failures[i] = conn.Exec("EXPLAIN INSERT INTO " + sqltext.QuoteName(o.name) + " DEFAULT VALUES")
+		}
 	}
 	for i, o := range objects {
 		if failures[i] == nil {

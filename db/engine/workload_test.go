@@ -269,6 +269,9 @@ func (w *workload) log(t testing.TB, count int) *log {
 	for i := range count {
 		w.still = i/50%2 == 1
 		l.session, l.budget = w.session(), w.budget()
+		if i%40 == 20 {
+			l.script(vectors(i))
+		}
 		switch kind := w.IntN(100); {
 		case i%100 == 99:
 			l.budget = UnlimitedBudget()
@@ -315,17 +318,24 @@ func (w *workload) argument() argument {
 // Replicas that apply a random workload differ in nothing. make equal runs it with many seeds.
 func TestEqualRandom(t *testing.T) {
 	w := &workload{Rand: rand.New(rand.NewPCG(*workloadSeed, 0))}
-	o := w.log(t, *workloadEntries).mustBeEqual(t)
+	l := w.log(t, *workloadEntries)
+	o := l.mustBeEqual(t)
 	if schema := o.results[1]; schema.Err != nil {
 		t.Fatal(schema.Err)
 	}
 	failed, codes := o.powers()
 	t.Logf("equal: seed=%d entries=%d failed=%d codes=%v chain=%016x content=%.16s unequal=0", *workloadSeed, len(o.results), failed, codes, o.chain.Hash, o.content)
-	heavy := 0
-	for _, r := range o.results {
+	heavy, distances := 0, 0
+	for i, r := range o.results {
 		if r != nil && errors.Is(r.Err, ErrHeavy) {
 			heavy++
 		}
+		if r != nil && r.Err == nil && strings.Contains(l.text(i), "vector_distance") {
+			distances++
+		}
+	}
+	if distances < len(o.results)/200 {
+		t.Errorf("%d of %d entries have stored distances: the workload proves little", distances, len(o.results))
 	}
 	if heavy < len(o.results)/50 || heavy > len(o.results)/5 {
 		t.Errorf("%d of %d entries were heavy: the workload proves little", heavy, len(o.results))

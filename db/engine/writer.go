@@ -60,10 +60,10 @@ type writer struct {
 // internal tables in the write-ahead log. The database file does not change before finish.
 func (e *Engine) openWriter(g generation, isNew bool) (*writer, error) {
 	w := &writer{clock: sqlite.NewClock(), written: &e.written, activity: &e.activity, incoming: uploadFile{g.upload(), e.config.Files, e.RoomForUpload}}
-	options := e.reserved(sqlite.WriterOptions(w.clock))
+	options := e.reserved(g.version.options(sqlite.WriterOptions(w.clock)))
 	w.changes.log = e.changes
 	w.onInsert = func(u sqlite.Update) { e.reservedIDs.noteInsert(u, e.speculation.resident.Load()) }
-	options.Library, options.Create = g.version.Library, isNew
+	options.Create = isNew
 	options.Fault, options.Operations = e.config.Fault, &e.activity.operations
 	options.Pragmas = append(options.Pragmas, e.keptLog())
 	options.Configs = append(options.Configs, sqlite.ConfigValue{Config: sqlite.ConfigNoCheckpointOnClose, On: isNew})

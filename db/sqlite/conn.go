@@ -39,6 +39,9 @@ type Conn struct {
 	patch [2]functionCall
 	// expressions is used by REGEXP.
 	expressions expressions
+	vectors     vectors
+	// nestedLimit is Error.Limit of a statement that a function has run, until the calling statement fails with it.
+	nestedLimit error
 
 	// calling is true while lib compiles or runs a statement, and remains true after a panic. See Panicked.
 	calling bool
@@ -65,7 +68,9 @@ const (
 	globPattern = 56 // sqlite3's compareInfo of GLOB
 	scratch     = 64 // copies of names, texts and blobs that are passed to SQLite
 	scratchSize = 16 << 10
-	blockSize   = scratch + scratchSize
+
+	searchModule = scratch + scratchSize // the sqlite3_module of vector_top_k()
+	blockSize    = searchModule + 256
 )
 
 // openConns contains all open connections. SQLite has the addresses of their closures, which must therefore remain
@@ -121,6 +126,11 @@ func (c *Conn) open(path string, o Options) error {
 	}
 	if err := c.installRegexp(); err != nil {
 		return err
+	}
+	if !o.NoVectors {
+		if err := c.installVectors(); err != nil {
+			return err
+		}
 	}
 	if o.BoundedText {
 		if err := c.installText(); err != nil {
@@ -388,11 +398,13 @@ func (c *Conn) exceeded(rc int32) error {
 	if c.vfs != nil {
 		space, c.vfs.noSpace = c.vfs.noSpace, nil
 	}
+	nested := c.nestedLimit
+	c.nestedLimit = nil
 	switch {
 	case rc&0xff == CodeNoMem, rc == codeIOErrNoMem:
-		return memory
+		return cmp.Or(memory, nested)
 	case rc&0xff == CodeFull:
-		return space
+		return cmp.Or(space, nested)
 	}
 	return nil
 }

@@ -59,6 +59,6 @@
 // # What it does not do
 //
 // Apart from its [Options] it applies no policy. The program uses three sets of options: [WriterOptions],
-// [ReaderOptions] and [CheckpointOptions]. The package does not retry, pool connections, parse SQL or convert values.
+// [ReaderOptions] and [CheckpointOptions]. The package does not retry, pool connections or convert values.
 // It does not detect concurrent use of a connection; the race detector does.
 package sqlite

@@ -36,7 +36,8 @@ var newest = Table{
 	ValueOpcodes: []byte{
 		lib.OP_Function, lib.OP_PureFunc, lib.OP_Concat, lib.OP_Cast, lib.OP_Eq, lib.OP_Ne, lib.OP_Lt, lib.OP_Le, lib.OP_Gt, lib.OP_Ge,
 	},
-	ScanOpcodes: ScanOpcodes{Open: []byte{lib.OP_OpenRead, lib.OP_OpenWrite}, Start: []byte{lib.OP_Rewind, lib.OP_Last}, Clear: lib.OP_Clear},
+	ScanOpcodes:  ScanOpcodes{Open: []byte{lib.OP_OpenRead, lib.OP_OpenWrite}, Start: []byte{lib.OP_Rewind, lib.OP_Last}, Clear: lib.OP_Clear},
+	IndexOpcodes: IndexOpcodes{OpenWrite: lib.OP_OpenWrite, MakeRecord: lib.OP_MakeRecord, Insert: lib.OP_IdxInsert},
 	Handle: Handle{
 		LastRowID: FieldOf(&handle, &handle.FlastRowid), NChange: FieldOf(&handle, &handle.FnChange), NTotalChange: FieldOf(&handle, &handle.FnTotalChange),
 		NDeferredCons: FieldOf(&handle, &handle.FnDeferredCons), NDeferredImmCons: FieldOf(&handle, &handle.FnDeferredImmCons),
@@ -85,6 +86,7 @@ var newest = Table{
 	CreateModuleV2:     lib.Xsqlite3_create_module_v2,
 	DBCacheFlush:       lib.Xsqlite3_db_cacheflush,
 	DBConfig:           lib.Xsqlite3_db_config,
+	DeclareVTab:        lib.Xsqlite3_declare_vtab,
 	ErrMsg:             lib.Xsqlite3_errmsg,
 	ErrorOffset:        lib.Xsqlite3_error_offset,
 	ErrStr:             lib.Xsqlite3_errstr,
@@ -109,6 +111,7 @@ var newest = Table{
 	ReleaseMemory:      lib.Xsqlite3_release_memory,
 	Reset:              lib.Xsqlite3_reset,
 	ResultBlob64:       lib.Xsqlite3_result_blob64,
+	ResultDouble:       lib.Xsqlite3_result_double,
 	ResultError:        lib.Xsqlite3_result_error,
 	ResultErrorCode:    lib.Xsqlite3_result_error_code,
 	ResultErrorNoMem:   lib.Xsqlite3_result_error_nomem,
@@ -116,6 +119,7 @@ var newest = Table{
 	ResultInt:          lib.Xsqlite3_result_int,
 	ResultInt64:        lib.Xsqlite3_result_int64,
 	ResultText64:       lib.Xsqlite3_result_text64,
+	ResultValue:        lib.Xsqlite3_result_value,
 	SetAuthorizer:      lib.Xsqlite3_set_authorizer,
 	SetAuxData:         lib.Xsqlite3_set_auxdata,
 	SourceID:           lib.Xsqlite3_sourceid,
@@ -139,6 +143,7 @@ var newest = Table{
 	VFSFind:            lib.Xsqlite3_vfs_find,
 	VFSRegister:        lib.Xsqlite3_vfs_register,
 	VFSUnregister:      lib.Xsqlite3_vfs_unregister,
+	VTabConfig:         lib.Xsqlite3_vtab_config,
 	WALCheckpointV2:    lib.Xsqlite3_wal_checkpoint_v2,
 	WALHook:            lib.Xsqlite3_wal_hook,
 }

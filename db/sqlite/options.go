@@ -39,6 +39,9 @@ type Options struct {
 	// time.
 	BoundedText bool
 
+	// NoVectors omits the functions for vector search.
+	NoVectors bool
+
 	// View makes the connection use a private view instead of the file at the path; nil uses the file.
 	View *View
 	// Memory counts and limits the memory that SQLite allocates for the connection. nil means no limit.

@@ -64,7 +64,7 @@ type operation struct {
 	_      int8   // p4type
 	_      uint16 // p5
 	p1     int32
-	_      [2]int32 // p2, p3
+	p2, p3 int32
 	p4     uintptr
 }
 

@@ -19,6 +19,7 @@ type Table struct {
 	// ValueOpcodes are the opcodes that read or write whole texts and blobs in one step.
 	ValueOpcodes []byte
 	ScanOpcodes  ScanOpcodes
+	IndexOpcodes IndexOpcodes
 
 	Handle
 	Statement
@@ -58,6 +59,7 @@ type Table struct {
 	CreateModuleV2     func(tls *libc.TLS, db, name, module, aux, destructor uintptr) int32
 	DBCacheFlush       func(tls *libc.TLS, db uintptr) int32
 	DBConfig           func(tls *libc.TLS, db uintptr, op int32, args uintptr) int32
+	DeclareVTab        func(tls *libc.TLS, db, sql uintptr) int32
 	ErrMsg             func(tls *libc.TLS, db uintptr) uintptr
 	ErrorOffset        func(tls *libc.TLS, db uintptr) int32
 	ErrStr             func(tls *libc.TLS, rc int32) uintptr
@@ -82,6 +84,7 @@ type Table struct {
 	ReleaseMemory      func(tls *libc.TLS, n int32) int32
 	Reset              func(tls *libc.TLS, stmt uintptr) int32
 	ResultBlob64       func(tls *libc.TLS, ctx, data uintptr, n uint64, destructor uintptr)
+	ResultDouble       func(tls *libc.TLS, ctx uintptr, v float64)
 	ResultError        func(tls *libc.TLS, ctx, data uintptr, n int32)
 	ResultErrorCode    func(tls *libc.TLS, ctx uintptr, code int32)
 	ResultErrorNoMem   func(tls *libc.TLS, ctx uintptr)
@@ -89,6 +92,7 @@ type Table struct {
 	ResultInt          func(tls *libc.TLS, ctx uintptr, v int32)
 	ResultInt64        func(tls *libc.TLS, ctx uintptr, v int64)
 	ResultText64       func(tls *libc.TLS, ctx, data uintptr, n uint64, destructor uintptr, encoding uint8)
+	ResultValue        func(tls *libc.TLS, ctx, value uintptr)
 	SetAuthorizer      func(tls *libc.TLS, db, callback, arg uintptr) int32
 	SetAuxData         func(tls *libc.TLS, ctx uintptr, i int32, aux, destructor uintptr)
 	SourceID           func(tls *libc.TLS) uintptr
@@ -112,6 +116,7 @@ type Table struct {
 	VFSFind            func(tls *libc.TLS, vfs uintptr) uintptr
 	VFSRegister        func(tls *libc.TLS, vfs uintptr, isDefault int32) int32
 	VFSUnregister      func(tls *libc.TLS, vfs uintptr) int32
+	VTabConfig         func(tls *libc.TLS, db uintptr, op int32, args uintptr) int32
 	WALCheckpointV2    func(tls *libc.TLS, db, database uintptr, mode int32, log, done uintptr) int32
 	WALHook            func(tls *libc.TLS, db, callback, arg uintptr) uintptr
 }

@@ -38,6 +38,7 @@ var previous = Table{
 	ValueOpcodes: []byte{
 		lib.OP_Function, lib.OP_PureFunc, lib.OP_Concat, lib.OP_Cast, lib.OP_Eq, lib.OP_Ne, lib.OP_Lt, lib.OP_Le, lib.OP_Gt, lib.OP_Ge,
 	},
+	IndexOpcodes: IndexOpcodes{OpenWrite: lib.OP_OpenWrite, MakeRecord: lib.OP_MakeRecord, Insert: lib.OP_IdxInsert},
 	Handle: Handle{
 		LastRowID: FieldOf(&handle, &handle.FlastRowid), NChange: FieldOf(&handle, &handle.FnChange), NTotalChange: FieldOf(&handle, &handle.FnTotalChange),
 		NDeferredCons: FieldOf(&handle, &handle.FnDeferredCons), NDeferredImmCons: FieldOf(&handle, &handle.FnDeferredImmCons),
@@ -86,6 +87,7 @@ var previous = Table{
 	CreateModuleV2:     lib.Xsqlite3_create_module_v2,
 	DBCacheFlush:       lib.Xsqlite3_db_cacheflush,
 	DBConfig:           lib.Xsqlite3_db_config,
+	DeclareVTab:        lib.Xsqlite3_declare_vtab,
 	ErrMsg:             lib.Xsqlite3_errmsg,
 	ErrorOffset:        lib.Xsqlite3_error_offset,
 	ErrStr:             lib.Xsqlite3_errstr,
@@ -110,6 +112,7 @@ var previous = Table{
 	ReleaseMemory:      lib.Xsqlite3_release_memory,
 	Reset:              lib.Xsqlite3_reset,
 	ResultBlob64:       lib.Xsqlite3_result_blob64,
+	ResultDouble:       lib.Xsqlite3_result_double,
 	ResultError:        lib.Xsqlite3_result_error,
 	ResultErrorCode:    lib.Xsqlite3_result_error_code,
 	ResultErrorNoMem:   lib.Xsqlite3_result_error_nomem,
@@ -117,6 +120,7 @@ var previous = Table{
 	ResultInt:          lib.Xsqlite3_result_int,
 	ResultInt64:        lib.Xsqlite3_result_int64,
 	ResultText64:       lib.Xsqlite3_result_text64,
+	ResultValue:        lib.Xsqlite3_result_value,
 	SetAuthorizer:      lib.Xsqlite3_set_authorizer,
 	SetAuxData:         lib.Xsqlite3_set_auxdata,
 	SourceID:           lib.Xsqlite3_sourceid,
@@ -140,6 +144,7 @@ var previous = Table{
 	VFSFind:            lib.Xsqlite3_vfs_find,
 	VFSRegister:        lib.Xsqlite3_vfs_register,
 	VFSUnregister:      lib.Xsqlite3_vfs_unregister,
+	VTabConfig:         lib.Xsqlite3_vtab_config,
 	WALCheckpointV2:    lib.Xsqlite3_wal_checkpoint_v2,
 	WALHook:            lib.Xsqlite3_wal_hook,
 }

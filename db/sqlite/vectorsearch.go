@@ -1,0 +1,250 @@
+package sqlite
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"unsafe"
+
+	"modernc.org/libc"
+	lib "modernc.org/sqlite/lib"
+
+	"github.com/rsqld/rsqld/db/sqltext"
+)
+
+// vector_top_k(index, vector, k) is a virtual table (https://sqlite.org/vtab.html#table_valued_functions). Its cursor is
+// a query that sorts the rows of the indexed table by their distance. SQLite keeps only k rows while it sorts.
+
+const (
+	searchName = "vector_top_k"
+	// searchTable has a hidden column for each of the searchArguments. id is the rowid, or the primary key of a table without one.
+	searchTable     = "CREATE TABLE x(idx HIDDEN, vector HIDDEN, k HIDDEN, id)"
+	searchArguments = 3
+)
+
+// search is a cursor of vector_top_k().
+type search struct {
+	// query returns the id and the rowid of the nearest rows. It is nil after the last one.
+	query *Stmt
+}
+
+func (c *Conn) installSearch() error {
+	*at[lib.Tsqlite3_module](c.mem + searchModule) = lib.Tsqlite3_module{
+		FxConnect: pointer(searchConnect), FxDisconnect: pointer(searchDisconnect), FxBestIndex: pointer(searchBestIndex),
+		FxOpen: pointer(searchOpen), FxClose: pointer(searchClose), FxFilter: pointer(searchFilter), FxNext: pointer(searchNext),
+		FxEof: pointer(searchEOF), FxColumn: pointer(searchColumn), FxRowid: pointer(searchRowID),
+	}
+	c.vectors.searches = make(map[uintptr]*search)
+	name, done := c.lend(searchName)
+	defer done()
+	if rc := c.lib.CreateModuleV2(c.tls, c.db, name, c.mem+searchModule, 0, 0); rc != lib.SQLITE_OK {
+		return c.failure(rc)
+	}
+	return nil
+}
+
+// connOf returns the connection for which SQLite calls a method.
+func connOf(tls *libc.TLS) *Conn {
+	c, _ := openConns.Load(tls)
+	return c.(*Conn)
+}
+
+func searchConnect(tls *libc.TLS, db, _ uintptr, _ int32, _, table, _ uintptr) int32 {
+	l, definition := connOf(tls).lib, allocString(tls, searchTable)
+	if definition == 0 {
+		return lib.SQLITE_NOMEM
+	}
+	defer release(tls, definition)
+	if rc := cmp.Or(l.DeclareVTab(tls, db, definition), l.VTabConfig(tls, db, lib.SQLITE_VTAB_INNOCUOUS, 0)); rc != lib.SQLITE_OK {
+		return rc
+	}
+	if *at[uintptr](table) = alloc(tls, int(unsafe.Sizeof(lib.Tsqlite3_vtab{}))); *at[uintptr](table) == 0 {
+		return lib.SQLITE_NOMEM
+	}
+	return lib.SQLITE_OK
+}
+
+func searchDisconnect(tls *libc.TLS, table uintptr) int32 {
+	release(tls, table)
+	return lib.SQLITE_OK
+}
+
+// searchBestIndex passes the arguments to searchFilter. It reports the table to the authorizer as a function, because a
+// read of it cannot be distinguished from that of a stored table with the same name.
+func searchBestIndex(tls *libc.TLS, table, plan uintptr) int32 {
+	c, info := connOf(tls), at[lib.Tsqlite3_index_info](plan)
+	if c.authorizer.check(int32(OpFunction), 0, c.module(searchName).FzName, 0, 0) != lib.SQLITE_OK {
+		return lib.SQLITE_AUTH
+	}
+	usage := unsafe.Slice(at[lib.Tsqlite3_index_constraint_usage](info.FaConstraintUsage), info.FnConstraint)
+	var given, usable [searchArguments]bool
+	for i, constraint := range unsafe.Slice(at[lib.Tsqlite3_index_constraint](info.FaConstraint), info.FnConstraint) {
+		column := constraint.FiColumn
+		if column < 0 || column >= searchArguments || constraint.Fop != lib.SQLITE_INDEX_CONSTRAINT_EQ {
+			continue
+		}
+		if given[column] = true; constraint.Fusable != 0 && !usable[column] {
+			usable[column], usage[i].FargvIndex, usage[i].Fomit = true, column+1, 1
+		}
+	}
+	switch {
+	case given != [searchArguments]bool{true, true, true}:
+		return c.searchResult(table, errors.New("it needs three arguments: the name of a vector index, a vector and a number of rows"))
+	case usable != given:
+		return lib.SQLITE_CONSTRAINT // SQLite tries another order of the tables
+	}
+	// The high cost makes the search the outer loop of a join. It then runs once, and its order is that of the result.
+	info.FestimatedCost, info.FestimatedRows = 1e9, 10
+	return lib.SQLITE_OK
+}
+
+func searchOpen(tls *libc.TLS, _, cursor uintptr) int32 {
+	p := alloc(tls, int(unsafe.Sizeof(lib.Tsqlite3_vtab_cursor{})))
+	if p == 0 {
+		return lib.SQLITE_NOMEM
+	}
+	*at[uintptr](cursor), connOf(tls).vectors.searches[p] = p, new(search)
+	return lib.SQLITE_OK
+}
+
+func searchClose(tls *libc.TLS, cursor uintptr) int32 {
+	c := connOf(tls)
+	defer c.nest()()
+	c.vectors.searches[cursor].end()
+	delete(c.vectors.searches, cursor)
+	release(tls, cursor)
+	return lib.SQLITE_OK
+}
+
+func searchFilter(tls *libc.TLS, cursor uintptr, _ int32, _ uintptr, _ int32, argv uintptr) int32 {
+	c := connOf(tls)
+	effort, err := c.vectors.searches[cursor].begin(c, argv)
+	if err == nil {
+		err = c.charge(effort)
+	}
+	return c.searchResult(at[lib.Tsqlite3_vtab_cursor](cursor).FpVtab, err)
+}
+
+func searchNext(tls *libc.TLS, cursor uintptr) int32 {
+	c := connOf(tls)
+	defer c.nest()()
+	return c.searchResult(at[lib.Tsqlite3_vtab_cursor](cursor).FpVtab, c.vectors.searches[cursor].next())
+}
+
+func searchEOF(tls *libc.TLS, cursor uintptr) int32 {
+	return libc.BoolInt32(connOf(tls).vectors.searches[cursor].query == nil)
+}
+
+func searchColumn(tls *libc.TLS, cursor, ctx uintptr, column int32) int32 {
+	if c := connOf(tls); column == searchArguments {
+		c.lib.ResultValue(tls, ctx, *c.lib.ResultRow.of(c.vectors.searches[cursor].query.handle))
+	}
+	return lib.SQLITE_OK
+}
+
+func searchRowID(tls *libc.TLS, cursor, rowid uintptr) int32 {
+	*at[int64](rowid) = connOf(tls).vectors.searches[cursor].query.ColumnInt64(1)
+	return lib.SQLITE_OK
+}
+
+// searchResult returns the result code of a method, and stores the message of an error in the table.
+func (c *Conn) searchResult(table uintptr, err error) int32 {
+	if err == nil {
+		return lib.SQLITE_OK
+	}
+	message, code := c.report(searchName, err)
+	if p := c.lib.Malloc64(c.tls, uint64(len(message)+1)); p != 0 {
+		copy(view(p, len(message)+1), message+"\x00")
+		c.lib.Free(c.tls, at[lib.Tsqlite3_vtab](table).FzErrMsg)
+		at[lib.Tsqlite3_vtab](table).FzErrMsg = p
+	}
+	return code
+}
+
+// begin scans the table and moves to the nearest row. It returns the effort of the scan.
+func (s *search) begin(c *Conn, argv uintptr) (effort int, err error) {
+	v, _, err := c.vectorValue(argument(argv, 1))
+	if err != nil {
+		return 0, err
+	}
+	// Clients in JavaScript send whole numbers as floats.
+	t, k := Type(c.lib.ValueType(c.tls, argument(argv, 2))), c.lib.ValueDouble(c.tls, argument(argv, 2))
+	if t != Integer && t != Float || k < 0 || k != math.Trunc(k) {
+		return 0, errors.New("the third argument must be a whole number of rows that is not negative")
+	}
+	defer c.nest()()
+	s.end()
+	schema, column, err := c.searchedColumn(goString(c.lib.ValueText(c.tls, argument(argv, 0))))
+	if err != nil {
+		return 0, err
+	}
+	if err := cmp.Or(v.Check(), column.check(v)); err != nil {
+		return 0, err
+	}
+	sql, err := c.searchQuery(schema, column)
+	if err != nil {
+		return 0, err
+	}
+	if s.query, err = c.bound(sql, Value{Type: Blob, Bytes: v}, Value{Type: Integer, Int: int64(min(k, 1<<62))}); err != nil {
+		return 0, err
+	}
+	if err := s.next(); err != nil || s.query == nil {
+		return 0, err
+	}
+	const rowSteps = 8 // approximately
+	return int(s.query.Steps()) * (stepEffort + v.Dimensions()/rowSteps), nil
+}
+
+func (s *search) next() error {
+	row, err := s.query.Step()
+	if !row {
+		s.end()
+	}
+	return err
+}
+
+func (s *search) end() {
+	if s.query != nil {
+		s.query.Release()
+		s.query = nil
+	}
+}
+
+// searchedColumn returns the database and the column of the vector index with a name.
+func (c *Conn) searchedColumn(name string) (schema string, column vectorColumn, err error) {
+	schemas := []string{"main"}
+	if c.HasTemporary() {
+		schemas = []string{"temp", "main"}
+	}
+	for _, schema := range schemas {
+		index, found, err := c.findIndex(schema, "name = ? COLLATE NOCASE", Value{Type: Text, Bytes: []byte(name)})
+		if found && err == nil {
+			column, err = c.columnOf(schema, index)
+		}
+		if found || err != nil {
+			return schema, column, err
+		}
+	}
+	return "", column, fmt.Errorf("there is no vector index %+.100q: create it with CREATE INDEX name ON table (libsql_vector_idx(column))", name)
+}
+
+// searchQuery returns the query of a search. Its arguments are the vector and the number of rows.
+func (c *Conn) searchQuery(schema string, column vectorColumn) (string, error) {
+	table := sqltext.QuoteName(column.Table)
+	var key []string // of a table without a rowid
+	err := c.eachRow("PRAGMA "+schema+".index_info("+table+")", func(row *Stmt) { key = append(key, sqltext.QuoteName(row.ColumnText(2))) })
+	if err != nil {
+		return "", err
+	}
+	id, rowid := "_rowid_", "_rowid_"
+	switch {
+	case len(key) > 1:
+		return "", fmt.Errorf("the table %s needs a rowid, or a primary key with one column", column.Table)
+	case len(key) == 1:
+		id, rowid = key[0], "row_number() OVER ()"
+	}
+	distance, err := column.Distance()
+	return fmt.Sprintf("SELECT %[1]s, %[2]s FROM %[3]s.%[4]s WHERE typeof(%[5]s) <> 'null' AND (%[6]s\n) ORDER BY %[7]s(%[5]s, ?1) NULLS LAST, 1 LIMIT ?2",
+		id, rowid, schema, table, sqltext.QuoteName(column.Column), cmp.Or(column.Condition, "1"), distance), err
+}
