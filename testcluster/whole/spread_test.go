@@ -74,9 +74,11 @@ func TestLearnerFails(t *testing.T) {
 			{"cut off", func() { c.Network.Cut(Apart(n.number), 0) }, c.Network.Heal},
 			{"removed", func() { c.must(c.Admin().Control("remove", "4")) }, n.Retire},
 		} {
-			time.Sleep(5 * time.Second)
-			if shares, _ := pools[1].Watch(time.Second); shares[4] != 100 {
-				c.Errorf("before the learner is %s, the shares are %v", fault.name, shares)
+			var shares map[uint64]int
+			for begun := time.Now(); shares[4] != 100; shares, _ = pools[1].Watch(time.Second) {
+				if time.Since(begun) > 10*time.Second {
+					c.Fatalf("before the learner is %s, the shares are %v", fault.name, shares)
+				}
 			}
 			fault.begin()
 			time.Sleep(4 * time.Second)

@@ -38,7 +38,7 @@ func TestFigureScale(t *testing.T) {
 	pool.SetMaxIdleConns(scaleReaders + 1)
 
 	first.Throttle(scaleShare)
-	one := scanRate(t, pool)
+	one, oneCores := scanRate(t, pool, first)
 	nodes := []*process.Process{first}
 	for i, args := range [][]string{nil, nil, {"--learner"}, {"--learner"}} {
 		nodes = append(nodes, process.New(t, fmt.Sprint("n", i+2), args...).Joins(first, first).Start())
@@ -47,15 +47,22 @@ func TestFigureScale(t *testing.T) {
 	for _, p := range nodes[1:] {
 		p.Throttle(scaleShare)
 	}
-	five := scanRate(t, pool)
-	fmt.Printf("figure=scale core_share=%v scans_one_node=%.1f scans_five_nodes=%.1f ratio=%.2f\n", scaleShare, one, five, five/one)
+	five, fiveCores := scanRate(t, pool, nodes...)
+	fmt.Printf("figure=scale scans_one_node=%.1f cores=%.2f scans_five_nodes=%.1f cores=%.2f ratio=%.2f\n", one, oneCores, five, fiveCores, five/one)
 	if five < 4*one {
 		t.Errorf("five nodes answer %.2f times the scans of one, want at least 4", five/one)
 	}
 }
 
 // scanRate returns the scans per second of readers next to a writer of two rows a second, after the pool has had time to spread.
-func scanRate(t *testing.T, pool *sql.DB) float64 {
+// cores is what the nodes have used meanwhile. It is below their limits if the machine is busy, or if the reads are not balanced.
+func scanRate(t *testing.T, pool *sql.DB, nodes ...*process.Process) (rate, cores float64) {
+	used := func() (sum time.Duration) {
+		for _, p := range nodes {
+			sum += process.CPU(t, p)
+		}
+		return sum
+	}
 	var scans atomic.Int64
 	var over atomic.Bool
 	var clients sync.WaitGroup
@@ -82,7 +89,7 @@ func scanRate(t *testing.T, pool *sql.DB) float64 {
 		}
 	})
 	<-time.After(5 * time.Second)
-	before := scans.Load()
+	before, usedBefore := scans.Load(), used()
 	<-time.After(scaleTime)
-	return float64(scans.Load()-before) / scaleTime.Seconds()
+	return float64(scans.Load()-before) / scaleTime.Seconds(), float64(used()-usedBefore) / float64(scaleTime)
 }
