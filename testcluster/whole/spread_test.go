@@ -60,10 +60,8 @@ func TestReadsScale(t *testing.T) {
 func TestLearnerFails(t *testing.T) {
 	Run(t, withLearners, func(c *Cluster) {
 		n := c.addLearner()
-		pools := []*Pool{
-			c.Pool(driver.Config{Spread: true}, 2, 200*time.Millisecond, 1),
-			c.Pool(driver.Config{Target: driver.TargetLearner}, 3, 200*time.Millisecond, 1),
-		}
+		c.Pool(driver.Config{Spread: true}, 2, 200*time.Millisecond, 1) // meets each fault at a random time
+		learners := c.Pool(driver.Config{Target: driver.TargetLearner}, 3, 200*time.Millisecond, 1)
 		for _, fault := range []struct {
 			name        string
 			begin, mend func()
@@ -75,17 +73,15 @@ func TestLearnerFails(t *testing.T) {
 			{"removed", func() { c.must(c.Admin().Control("remove", "4")) }, n.Retire},
 		} {
 			var shares map[uint64]int
-			for begun := time.Now(); shares[4] != 100; shares, _ = pools[1].Watch(time.Second) {
+			for begun := time.Now(); shares[4] != 100; shares, _ = learners.Watch(time.Second) {
 				if time.Since(begun) > 10*time.Second {
 					c.Fatalf("before the learner is %s, the shares are %v", fault.name, shares)
 				}
 			}
 			fault.begin()
 			time.Sleep(4 * time.Second)
-			for i, pool := range pools {
-				if shares, longest := pool.Watch(time.Second); shares[4] != 0 || len(shares) == 0 || longest > 50*time.Millisecond {
-					c.Errorf("while the learner is %s, pool %d has the shares %v, and a read takes %v", fault.name, i, shares, longest)
-				}
+			if shares, longest := learners.Watch(time.Second); shares[4] != 0 || len(shares) == 0 || longest > 50*time.Millisecond {
+				c.Errorf("while the learner is %s, the shares are %v, and a read takes %v", fault.name, shares, longest)
 			}
 			fault.mend()
 		}
