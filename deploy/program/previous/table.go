@@ -38,14 +38,15 @@ var previous = Table{
 	ValueOpcodes: []byte{
 		lib.OP_Function, lib.OP_PureFunc, lib.OP_Concat, lib.OP_Cast, lib.OP_Eq, lib.OP_Ne, lib.OP_Lt, lib.OP_Le, lib.OP_Gt, lib.OP_Ge,
 	},
+	ScanOpcodes:  ScanOpcodes{Open: []byte{lib.OP_OpenRead, lib.OP_OpenWrite}, Start: []byte{lib.OP_Rewind, lib.OP_Last}, Clear: lib.OP_Clear},
 	IndexOpcodes: IndexOpcodes{OpenWrite: lib.OP_OpenWrite, MakeRecord: lib.OP_MakeRecord, Insert: lib.OP_IdxInsert},
 	Handle: Handle{
 		LastRowID: FieldOf(&handle, &handle.FlastRowid), NChange: FieldOf(&handle, &handle.FnChange), NTotalChange: FieldOf(&handle, &handle.FnTotalChange),
 		NDeferredCons: FieldOf(&handle, &handle.FnDeferredCons), NDeferredImmCons: FieldOf(&handle, &handle.FnDeferredImmCons),
 		Flags: FieldOf(&handle, &handle.Fflags), NVdbeExec: FieldOf(&handle, &handle.FnVdbeExec), NVTrans: FieldOf(&handle, &handle.FnVTrans),
 		IsInterrupted: FieldOf(&handle, &handle.Fu1.FisInterrupted), Databases: FieldOf(&handle, &handle.FaDb), Parse: FieldOf(&handle, &handle.FpParse),
-		PreUpdate: FieldOf(&handle, &handle.FpPreUpdate),
-		Modules:   FieldOf(&handle, &handle.FaModule.Ffirst), Functions: FieldOf(&handle, &handle.FaFunc.Ffirst),
+		PreUpdate: FieldOf(&handle, &handle.FpPreUpdate), AnalysisLimit: FieldOf(&handle, &handle.FnAnalysisLimit),
+		Modules: FieldOf(&handle, &handle.FaModule.Ffirst), Functions: FieldOf(&handle, &handle.FaFunc.Ffirst),
 	},
 	Statement: Statement{
 		Registers: FieldOf(&statement, &statement.FaMem), NRegisters: FieldOf(&statement, &statement.FnMem), ErrorAction: FieldOf(&statement, &statement.FerrorAction),
