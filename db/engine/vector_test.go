@@ -185,10 +185,17 @@ func TestVersion2HasNoVectors(t *testing.T) {
 	}
 }
 
-// A backup with its integrity check, a restore and a verification keep a vector index.
+// A trial, a backup with its integrity check, a restore and a verification work with a vector index.
 func TestVectorIndexInCopies(t *testing.T) {
 	l, e := openAt(t, NewestVersion)
 	l.must(e, vectorSchema)
+	if pieces, err := e.Classify(t.Context(), "select * from vector_top_k('i', '[0,1]', 2)"); err != nil || fmt.Sprint(pieces[0].Class) != "read" {
+		t.Errorf("classifying: %v, %v", pieces, err)
+	}
+	trial, err := l.try(t.Context(), e, "update t set v = '[1,2]'", "update t set v = '[1]'")
+	if err != nil || !strings.Contains(fmt.Sprint(trial.Result.Err), "1 != 2") {
+		t.Errorf("trying: %+v, %v", trial, err)
+	}
 	path := backupFile(t, e)
 	l.must(e, "drop table t")
 	prepared, err := PrepareRestore(t.Context(), path, path+".prepared")
@@ -237,8 +244,8 @@ func TestVectorManual(t *testing.T) {
 	}
 }
 
-// BenchmarkVectorSearch finds the nearest 10 of vectors with 768 dimensions. It reports the processor time, and the peak of
-// the memory of SQLite, which must not grow with the rows.
+// BenchmarkVectorSearch finds the nearest 10 of vectors with 768 dimensions. It reports the processor time, and the memory of
+// SQLite during the search. This is the page cache of the reader, as in the scan without distances.
 func BenchmarkVectorSearch(b *testing.B) {
 	for _, count := range []int{20_000, 200_000} {
 		b.Run(fmt.Sprint(count), func(b *testing.B) {
@@ -267,17 +274,22 @@ func BenchmarkVectorSearch(b *testing.B) {
 			}
 			wanted := random()
 			for _, query := range [][2]string{
+				{"scan", "select count(*) from t where v = ?"},
 				{"order", "select rowid from t order by vector_distance_cos(v, ?) limit 10"}, {"top_k", "select id from vector_top_k('i', ?, 10)"},
 			} {
 				b.Run(query[0], func(b *testing.B) {
 					var peak int64
 					nearest := rows{onRow: func() error { peak = max(peak, e.config.Memory.Requests.Used()); return nil }}
-					began := cpuTime(b)
-					for b.Loop() {
+					search := func() {
 						nearest.rows = nil
 						if _, err := e.Query(b.Context(), e.NewSessionValues(), query[1], row(wanted), &nearest); err != nil {
 							b.Fatal(err)
 						}
+					}
+					search() // maps the pages
+					began := cpuTime(b)
+					for b.Loop() {
+						search()
 					}
 					b.ReportMetric((cpuTime(b)-began).Seconds()*1000/float64(b.N), "cpu-ms/op")
 					b.ReportMetric(float64(peak>>10), "sqlite-KiB")
