@@ -42,7 +42,7 @@ func (w *World) checkLiveness() {
 		n.proposals = slices.DeleteFunc(n.proposals, func(p *replica.Proposal) bool { return p.Membership != nil })
 	}
 	for _, n := range core {
-		n.paused = 0
+		n.paused = min(n.paused, w.now) // a leader gets time to notice its silence after a pause
 		n.disk.SetFaults(Faults{})
 		n.disk.SetCapacity(0)
 		n.disk.latency.stalled = 0

@@ -27,7 +27,7 @@ import (
 //	the text in its place
 //
 // A mutant can have several edits. Lines that begin with # are comments. The line "test" is for errors above the
-// consensus core: it contains the test of package testcluster/whole that must fail, and optional flags. Without this
+// consensus core, and those that no seed detects: it contains the test of package testcluster/whole that must fail, and optional flags. Without this
 // line, the seeds of this package's simulator must detect the error. A line "seed" names the one to try first, which saves the
 // search for an error that few seeds detect.
 //

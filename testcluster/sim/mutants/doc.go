@@ -17,7 +17,7 @@
 //	the lines that replace them
 //
 // Without the line "test", the error belongs to the consensus core: the simulator of package sim runs from seed 1 until
-// it detects the error or has run all seeds. A line "seed" names one to try first. With the line "test", the error is above the core, and the given test of package
+// it detects the error or has run all seeds. A line "seed" names one to try first. With the line "test", the error is above the core or too rare for the seeds, and the given test of package
 // whole must fail. Flags may follow its name, as in "TestWhole -seeds=20". `go run -tags mutants
 // ./testcluster/sim/mutants -run NAME` runs one mutant.
 //
