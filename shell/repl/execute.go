@@ -119,18 +119,20 @@ func (s *Shell) printOne(ctx context.Context, results Results, sql string) error
 	out, layout := s.sink(), s.outputLayout()
 	layout.beginsFile = out.isEmptyFile()
 	renderer, rows := layout.renderer(out.Writer, sql), 0
+	var vectors vectorColumns
 	for ; results.Next(); rows++ {
 		if ctx.Err() != nil {
 			continue
 		}
 		if rows == 0 {
 			renderer.begin(results.Columns())
+			vectors = layout.vectorColumns(results.Columns())
 		}
 		if table, is := renderer.(*tableRows); is && s.maxBytes > 0 && table.total > s.maxBytes {
 			table.end()
 			return errors.Join(answerTooLong(s.mode, s.maxBytes), out.Flush())
 		}
-		renderer.row(results.Row())
+		renderer.row(vectors.readable(results.Row()))
 		if err := out.flush(); err != nil {
 			return err
 		}

@@ -18,9 +18,10 @@ const pageRows = 100;
 const typingTime = 250; // milliseconds after the last key before a filter applies
 const filterHelp = "text   = 5   != 5   > 5   <= 5   null   not null";
 
-/** @param {Value} value */
-function cell(value) {
-  const shown = show(value), long = value.type === "text" && [...shown].length > queries.previewLength;
+/** @param {Value} value @param {Column} column */
+function cell(value, column) {
+  if (value.type === "blob") value = { ...value, base64: btoa(atob(value.base64).slice(0, queries.previewLength)) }; // whole elements of a vector
+  const shown = show(value, column.type), long = value.type === "text" && [...shown].length > queries.previewLength;
   // The node has cut long values, so the size of a blob is not known.
   const text = value.type === "blob" ? shown.replace(/ \(.*/, "") : long ? `${[...shown].slice(0, -1).join("")}…` : shown;
   return html("td", { class: value.type }, text.replace(/\r\n|[\r\n]/g, "↵"));
@@ -191,9 +192,10 @@ export class Grid {
 
   /** @param {Value[]} values @param {Value[]} order */
   #row(values, order) {
-    if (!order.length) return html("tr", {}, values.map(cell));
+    const cells = values.map((value, i) => cell(value, this.#selection.table.columns[i]));
+    if (!order.length) return html("tr", {}, cells);
     const open = () => this.#open(order.slice(-this.#selection.table.key.length));
-    return html("tr", { ondblclick: open }, html("td", { class: "open" }, html("button", { type: "button", onclick: open }, this.#mayWrite ? "Edit" : "Open")), values.map(cell));
+    return html("tr", { ondblclick: open }, html("td", { class: "open" }, html("button", { type: "button", onclick: open }, this.#mayWrite ? "Edit" : "Open")), cells);
   }
 
   /** @param {Value[] | null} key */

@@ -14,7 +14,7 @@ const shownRows = 500;
 export function table(result, again) {
   const body = html("tbody"), notice = html("div", { class: "notice" });
   let rows = result.rows, order = "";
-  const draw = () => fill(body, rows.slice(0, shownRows).map((row) => html("tr", {}, row.map((v) => html("td", { class: v.type }, show(v))))));
+  const draw = () => fill(body, rows.slice(0, shownRows).map((row) => html("tr", {}, row.map((v, i) => html("td", { class: v.type }, show(v, result.types[i]))))));
   const sort = async (column) => {
     const down = headers[column].getAttribute("aria-sort") === "ascending", wanted = `ORDER BY ${column + 1}${down ? " DESC" : ""}`;
     try {

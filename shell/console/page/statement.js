@@ -9,6 +9,7 @@ import { parts, request } from "./api.js";
  * @typedef {{message: string, code?: string, offset?: number}} Failure
  * @typedef {object} Result
  * @property {string[]} columns
+ * @property {(string | null)[]} types the declared types of the columns
  * @property {Value[][]} rows
  * @property {number} changed the number of changed rows
  * @property {boolean} wrote
@@ -70,7 +71,7 @@ export class Session {
     const response = await request(path, { body: { baton: this.baton, batch: { steps } }, signal, headers: { "X-Rsqld-Level": level, "X-Rsqld-Index": String(seen) } });
     seen = Math.max(seen, Number(response.headers.get("X-Rsqld-Index")));
     /** @type {Result} */
-    const result = { columns: [], rows: [], changed: 0, wrote: false, cut: false, began, ended: began, index: seen };
+    const result = { columns: [], types: [], rows: [], changed: 0, wrote: false, cut: false, began, ended: began, index: seen };
     let current = false, complete = false; // the lines belong to the statement, and its last one has arrived
     for await (const text of parts(response, "\n")) {
       const line = JSON.parse(text);
@@ -78,7 +79,9 @@ export class Session {
       else if (line.type === "step_begin") current = line.step === (own ? 1 : 0);
       else if (line.type === "step_error") result.error ??= line.error;
       if (!current) continue;
-      if (line.type === "step_begin") result.columns = line.cols.map((/** @type {{name: string}} */ c) => c.name);
+      /** @type {{name: string, decltype: string | null}[]} */
+      const cols = line.cols;
+      if (line.type === "step_begin") [result.columns, result.types] = [cols.map((c) => c.name), cols.map((c) => c.decltype)];
       else if (line.type === "step_end") [result.changed, result.wrote, complete] = [line.affected_row_count, line.last_insert_rowid !== null, true];
       else if (line.type !== "row") continue;
       else if (receive) receive(line.row, result.columns);

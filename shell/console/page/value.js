@@ -27,13 +27,24 @@ export function realText(number) {
   return (Math.abs(number) >= 1e15 ? number.toExponential() : String(number)).replace(/^(-?\d+)(e|$)/, "$1.0$2");
 }
 
-/** show returns a value as text. It shortens a blob. @param {Value} value @returns {string} */
-export function show(value) {
+/** vectorText returns the first elements of a vector, or null if the bytes are none. @param {string} base64 */
+function vectorText(base64) {
+  const bytes = Uint8Array.from(atob(base64), (c) => c.charCodeAt(0)), view = new DataView(bytes.buffer);
+  const all = Array.from({ length: bytes.length >> 2 }, (_, i) => view.getFloat32(4 * i, true));
+  if (!all.length || bytes.length % 4 || !all.every(Number.isFinite)) return null;
+  const shown = all.slice(0, shownBytes / 4).map((x) => [6, 7, 8, 9].map((digits) => Number(x.toPrecision(digits))).find((y) => Math.fround(y) === x));
+  return `[${shown}${all.length > shown.length ? `,…] (${all.length} dimensions)` : "]"}`;
+}
+
+/** show returns a value as text. It shortens a blob. @param {Value} value @param {string?} [declared] the type of its column @returns {string} */
+export function show(value, declared) {
   switch (value.type) {
     case "null": return "NULL";
     case "float": return realText(value.value);
     case "large": return `(${value.bytes} bytes)`;
     case "blob": {
+      const vector = /^(F32_BLOB|FLOAT32)\s*(\(|$)/i.test(declared ?? "") && vectorText(value.base64);
+      if (vector) return vector;
       const bytes = Math.floor((value.base64.replace(/=+$/, "").length * 3) / 4);
       return `x'${hexOf(value.base64.slice(0, (shownBytes / 3) * 4))}${bytes > shownBytes ? `…' (${bytes} bytes)` : "'"}`;
     }
