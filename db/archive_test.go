@@ -39,6 +39,12 @@ func archivedUpTo(t *testing.T, store archive.Store, index raft.Index) *archive.
 // restored returns the result of a query on the database as of a target.
 func restored(t *testing.T, store archive.Store, h *archive.History, dir string, target archive.Target, query string) string {
 	t.Helper()
+	return queryFile(t, restoredFile(t, store, h, dir, target), query)[0]
+}
+
+// restoredFile returns the database as of a target.
+func restoredFile(t *testing.T, store archive.Store, h *archive.History, dir string, target archive.Target) []byte {
+	t.Helper()
 	r := archive.Restorer{Store: store, Program: db.ArchiveProgram(nil), Dir: dir}
 	e, err := r.Restore(t.Context(), h, target)
 	if err != nil {
@@ -54,7 +60,7 @@ func restored(t *testing.T, store archive.Store, h *archive.History, dir string,
 	if err != nil {
 		t.Fatal(err)
 	}
-	return queryFile(t, content, query)[0]
+	return content
 }
 
 // TestArchive proves that every moment of a cluster can be restored, also after another node has become the leader, and that

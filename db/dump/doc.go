@@ -6,7 +6,7 @@
 // A [Schema] describes everything except the rows: tables, each with a SELECT for all values that an INSERT needs,
 // indexes, views and triggers. [Read] reads it from a connection. [Write] writes the schema and the rows as a script.
 // [Copy] writes them to another database. [ModuleAdvice] and [ReplaceCollations] tell a user how to convert what a
-// cluster cannot store.
+// cluster cannot store. [DropVectorGraphs] and [WithoutVectorGraphs] remove what only libSQL needs for a vector index.
 //
 // The script has the form of sqlite3's .dump (sqlite.org/cli.html#converting_an_entire_database_to_a_text_file):
 // foreign keys off, one transaction. It differs where sqlite3 would lose information or needs a writable schema:
@@ -29,5 +29,5 @@
 //
 // # Limits
 //
-// The package does not read scripts; SQLite does. It creates virtual tables of unknown modules without their rows.
+// The package does not execute scripts; SQLite does. It creates virtual tables of unknown modules without their rows.
 package dump

@@ -28,7 +28,8 @@ func PrepareRestore(ctx context.Context, source, target string) (Restorable, err
 
 // Prepare creates the file target, which can replace the database of a cluster, from any SQLite database: a backup of rsqld or a
 // database of another program, in WAL mode or not, with any page size and text encoding. Rowids are preserved. Internal tables
-// of rsqld and fts5vocab tables are omitted. Errors that are caused by the source wrap ErrNotRestorable.
+// of rsqld and of libSQL's vector indexes, and fts5vocab tables are omitted. Errors that are caused by the source wrap
+// ErrNotRestorable.
 //
 // Prepare also reads the -wal file of the source and changes neither. No process may write to the source meanwhile. It does
 // not compare indexes with their tables, because the leader does; see [Engine.CheckUpload].
@@ -73,8 +74,15 @@ func (r *Restorable) inspect(conn *sqlite.Conn, o RestoreOptions) error {
 	return r.addWarnings(conn, o)
 }
 
-// dropOmitted drops the internal tables of another cluster, and fts5vocab tables.
+// dropOmitted drops the internal tables of another cluster, fts5vocab tables, and the graphs of libSQL's vector indexes.
 func (r *Restorable) dropOmitted(conn *sqlite.Conn) error {
+	message, err := dump.DropVectorGraphs(conn)
+	if err != nil {
+		return err
+	}
+	if message != "" {
+		r.warn("%s", message)
+	}
 	objects, err := readObjects(conn)
 	for _, o := range objects {
 		switch {

@@ -91,6 +91,13 @@ func (l *staging) send(ctx context.Context) error {
 // prepare determines the tables and their rows. It returns an error if the dump contains something that cannot be loaded.
 func (x *sending) prepare(ctx context.Context) (err error) {
 	x.progress.updateStage("reading the tables")
+	message, err := dump.DropVectorGraphs(x.conn)
+	if err != nil {
+		return err
+	}
+	if message != "" {
+		x.progress.warn("%s", message)
+	}
 	if x.schema, err = dump.Read(x.conn); err != nil {
 		return err
 	}

@@ -2,11 +2,13 @@ package repl
 
 import (
 	"bytes"
+	"os"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // TestVectorColumns proves that the modes for people show the vectors of vector columns as numbers, and that the declared type
@@ -46,4 +48,35 @@ func TestVectorColumns(t *testing.T) {
 			t.Errorf("mode %s, another type:\n%s\nwant\n%s", mode, got, want)
 		}
 	}
+}
+
+// TestLoadLibSQL proves that a script and a restore load a dump of libSQL with its vector index, but without the index's tables.
+func TestLoadLibSQL(t *testing.T) {
+	const path, warning = "../../db/dump/testdata/libsql.sql", "searches exactly without them: movie_idx_shadow, libsql_vector_meta_shadow"
+	check := func(c *plainCluster, told string, err error) {
+		t.Helper()
+		if err != nil || !strings.Contains(told, warning) {
+			t.Fatalf("%v: %s", err, told)
+		}
+		got := c.answer("SELECT name FROM sqlite_schema; SELECT id FROM vector_top_k('movie_idx', '[3,0.5]', 3); PRAGMA integrity_check")
+		if want := c.answer("VALUES('movie'), ('movie_idx'), (1), (2), (3), ('ok')"); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+	script, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, dir := newCluster(t), t.TempDir()
+	told, err := c.load(string(script), Options{})
+	check(c, told, err)
+
+	r := &receiver{}
+	told, err = restoreShell(t, r, nil, ".restore --yes "+path)
+	conn, opened := sqlite.Open(writeFile(t, dir, "restored.sqlite", r.file.String()), sqlite.Options{})
+	if opened != nil {
+		t.Fatal(opened)
+	}
+	defer conn.Close()
+	check(&plainCluster{t: t, conn: conn}, told, err)
 }

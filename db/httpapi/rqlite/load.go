@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/dump"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/restore"
 	"github.com/rsqld/rsqld/db/userfile"
@@ -45,6 +46,7 @@ func (c *call) load() error {
 	if err != nil {
 		return badRequest(err)
 	}
+	script = dump.WithoutVectorGraphs(script)
 	if x.statements = []driver.Statement{{SQL: script}}; !hasStatement(script) {
 		return badRequest(errNoStatements)
 	}
