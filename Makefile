@@ -130,7 +130,7 @@ suites: ## Run the tests of well-known tools against a cluster whose leader move
 	@$(GO) run ./testcluster/suites
 
 clients: ## Run clients of libSQL and rqlite, and the examples of their pages in docs (downloads them; needs Node.js, Python, PHP and curl)
-	@cd testcluster/clients/node && npm ci --silent
+	@cd testcluster/clients/node && npm ci --silent && npx tsc
 	@mkdir -p bin; $(GO) test -tags clients -timeout 600s -count=1 -v -run '^TestClients$$' ./db/httpapi/hrana >bin/clients.out 2>&1; \
 	status=$$?; grep -E '^ *(--- |✔|✖|written:|FAIL|ok|panic)' bin/clients.out; exit $$status
 	@$(GO) test -tags clients -timeout 300s -count=1 -run '^TestExamples$$' -v $(PROCESS) | $(call show,^ *(examples=|--- |FAIL|ok|panic|[a-z_]*_test.go))

@@ -28,8 +28,8 @@ func TestClients(t *testing.T) {
 			for _, server := range s.http {
 				urls = append(urls, server.URL)
 			}
-			env := []string{"RSQLD_URLS=" + strings.Join(urls, ","), "RSQLD_SECONDS=8"}
-			runProgram(t, env, "node", "node", "--test", "--test-reporter=spec")
+			env := []string{"RSQLD_URLS=" + strings.Join(urls, ","), "RSQLD_SECONDS=8", "MASTRA_TELEMETRY_DISABLED=1", "LANGSMITH_TRACING=false"}
+			runProgram(t, env, "node", "node", "--test", "--test-concurrency=1", "--test-reporter=spec")
 			runProgram(t, env, "golang", "go", "test", "-count=1", "-v", ".")
 		})
 	}
