@@ -10,7 +10,7 @@ func TestFileThatIsNoDatabase(t *testing.T) {
 		`[{"a": 1}]`:                          "`.import ",
 		"\ufeff-- schema\nCREATE TABLE t(a);": "`rsqld sql -f FILE`",
 		".mode csv\nselect 1;":                "`.read ",
-		"\xff\xfea\x00,\x00":                  "save it as UTF-8",
+		"\xff\xfea\x00,\x00":                  "`.import ",
 		"\x01\x02\x03\x04\x00\x05":            "no text",
 	} {
 		newWorld(writeFile(t, t.TempDir(), "file", content)).expect(t, 1, "", hint)

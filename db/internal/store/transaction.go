@@ -40,6 +40,9 @@ func (st *Store) Begin(ctx context.Context, term raft.Term, owner Owner, o Begin
 	pipelines := st.engine.Pipelines() // otherwise align confirms the leader
 	if o.Confirm && pipelines && !st.gate.isCrowded() {
 		if failed := t.confirmLeader(ctx); failed != nil {
+			if holder := st.gate.currentHolder(); holder != nil && ctx.Err() != nil { // it would have waited anyway
+				return nil, lockError(ctx, holder.describe())
+			}
 			return nil, failed
 		}
 	}
