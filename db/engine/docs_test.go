@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"os"
 	"regexp"
 	"strings"
@@ -46,7 +47,7 @@ func TestManualTellsTheTruth(t *testing.T) {
 		t.Errorf("the table has %d rows", count)
 	}
 	for name, fallback := range settingDefaults {
-		if !strings.Contains(string(limits), "| `"+name+"` | "+fallback+" |") {
+		if !strings.Contains(string(limits), "| `"+name+"` | "+cmp.Or(fallback, "empty")+" |") {
 			t.Errorf("setting %s with its default %s is not in the manual", name, fallback)
 		}
 	}
