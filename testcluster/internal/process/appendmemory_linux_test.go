@@ -8,12 +8,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/raft/wal"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
@@ -30,6 +32,10 @@ func TestDrillTransactionsMemory(t *testing.T) {
 	nodes[0].Exec("create table account(id integer primary key, balance); create table recent(id integer primary key, client, text)",
 		"create index recent_client on recent(client)",
 		"insert into account with recursive n(i) as (select 0 union all select i + 1 from n where i < 99) select i, 0 from n")
+	// The load alone would need 20,000 commits to fill the cache of the log, which a busy machine reaches late.
+	const fillBytes = 96 << 10
+	fill := "update account set balance = 0 where id = length('" + strings.Repeat("x", fillBytes) + "')"
+	nodes[0].Exec(slices.Repeat([]string{fill}, 2*wal.DefaultCacheBytes/fillBytes)...)
 	stop := make(chan struct{})
 	var group sync.WaitGroup
 	var committed atomic.Int64
@@ -63,7 +69,7 @@ func TestDrillTransactionsMemory(t *testing.T) {
 	group.Wait()
 	line := fmt.Sprintf("seconds=%.0f committed=%d", transactionsLast.Seconds(), committed.Load())
 	for i, p := range nodes {
-		// Caches fill in the first quarter.
+		// The other caches fill in the first quarter.
 		early, late := middle(kib[i][samples/4:samples/2]), middle(kib[i][samples*3/4:])
 		if early == 0 || late > early+early/10+slackKiB {
 			t.Errorf("%s has %d KiB in the second quarter and %d KiB in the last one: %v", p.Name, early, late, kib[i])

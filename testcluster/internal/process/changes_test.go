@@ -191,7 +191,7 @@ func TestDrillChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodes[0].Exec(changesSchema...)
-	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Hour) // against a hang: the rate depends on the drills beside it
 	defer cancel()
 	writing, stop := context.WithCancel(ctx)
 	defer stop()
