@@ -20,12 +20,27 @@ const (
 )
 
 // LeastVersion returns the lowest format that has all fields of a command. A leader writes this one, so that earlier programs
-// can execute all commands that do not need a later one. Format 2 adds SessionValues.legacy_alter_table and Transaction.chain.
+// can execute all commands that do not need a later one. Format 2 adds SessionValues.legacy_alter_table, Transaction.chain and
+// databases.
 func LeastVersion(c *commandpb.Command) uint32 {
-	if t := c.GetTransaction(); t != nil && t.Chain != nil || c.GetSessionValues().GetLegacyAlterTable() {
+	if t := c.GetTransaction(); t != nil && t.Chain != nil || c.GetSessionValues().GetLegacyAlterTable() || UsesDatabases(c) {
 		return 2
 	}
 	return FirstVersion
+}
+
+// UsesDatabases reports whether a command changes a named database or the catalog of databases.
+func UsesDatabases(c *commandpb.Command) bool { return c.GetDatabase() != 0 || ChangesCatalog(c) }
+
+// ChangesCatalog reports whether a command creates, drops or limits a database, or binds a user to one.
+func ChangesCatalog(c *commandpb.Command) bool {
+	switch body := c.GetBody().(type) {
+	case *commandpb.Command_CreateDatabase, *commandpb.Command_DropDatabase, *commandpb.Command_LimitDatabase:
+		return true
+	case *commandpb.Command_SetUser:
+		return body.SetUser.GetUser().GetDatabase() != ""
+	}
+	return false
 }
 
 // ErrMalformed is wrapped by errors of Encode and Decode about the structure of a command.

@@ -58,9 +58,16 @@ func check(c *commandpb.Command) error {
 	if len(c.Session) != 0 && len(c.Session) != SessionBytes {
 		return length("session", len(c.Session), SessionBytes)
 	}
+	if c.Database != 0 && !changesOneDatabase(c) {
+		return fmt.Errorf("%w: it names database %d and concerns the whole cluster", ErrMalformed, c.Database)
+	}
 	switch body := c.Body.(type) {
 	case *commandpb.Command_Script:
 		return checkScript(body.Script)
+	case *commandpb.Command_CreateDatabase:
+		return cmp.Or(checkDatabaseName(body.CreateDatabase.GetName()), checkMaxBytes(body.CreateDatabase.GetMaxBytes()))
+	case *commandpb.Command_LimitDatabase:
+		return checkMaxBytes(body.LimitDatabase.GetMaxBytes())
 	case *commandpb.Command_Bootstrap:
 		return checkBootstrap(body.Bootstrap)
 	case *commandpb.Command_MintToken:
@@ -79,7 +86,7 @@ func check(c *commandpb.Command) error {
 		return checkTransaction(body.Transaction)
 	case *commandpb.Command_UploadPart:
 		return checkUploadPart(body.UploadPart)
-	case *commandpb.Command_DropUpload, *commandpb.Command_Restore, *commandpb.Command_SetTime:
+	case *commandpb.Command_DropUpload, *commandpb.Command_Restore, *commandpb.Command_SetTime, *commandpb.Command_DropDatabase:
 		return nil
 	case *commandpb.Command_SetUser:
 		return checkUser(body.SetUser)
@@ -98,6 +105,30 @@ func check(c *commandpb.Command) error {
 		return nil
 	}
 	return fmt.Errorf("%w: it has no body of version %d", ErrMalformed, c.Version)
+}
+
+// changesOneDatabase reports whether the body of a command may name a database.
+func changesOneDatabase(c *commandpb.Command) bool {
+	switch c.Body.(type) {
+	case *commandpb.Command_Script, *commandpb.Command_Transaction, *commandpb.Command_Abandon,
+		*commandpb.Command_UploadPart, *commandpb.Command_DropUpload, *commandpb.Command_Restore:
+		return true
+	}
+	return false
+}
+
+func checkDatabaseName(name string) error {
+	if len(name) > MaxNameBytes {
+		return tooLarge("bytes of a database's name", len(name), MaxNameBytes)
+	}
+	return nil
+}
+
+func checkMaxBytes(bytes int64) error {
+	if bytes < 0 {
+		return fmt.Errorf("%w: %d is not a size", ErrMalformed, bytes)
+	}
+	return nil
 }
 
 func checkLength(what string, b []byte, want int) error {
@@ -234,6 +265,8 @@ func checkUser(s *commandpb.SetUser) error {
 		return fmt.Errorf("%w: the user has no name", ErrMalformed)
 	case len(u.Name) > MaxNameBytes:
 		return tooLarge("bytes of a user's name", len(u.Name), MaxNameBytes)
+	case len(u.Database) > MaxNameBytes:
+		return checkDatabaseName(u.Database)
 	case changes && (u.Role < 1 || u.Role > 3):
 		return fmt.Errorf("%w: %d is not a role", ErrMalformed, u.Role)
 	case s.Token == nil:

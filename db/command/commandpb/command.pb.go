@@ -80,7 +80,7 @@ func (x SetUser_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetUser_Action.Descriptor instead.
 func (SetUser_Action) EnumDescriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{20, 0}
+	return file_db_command_command_proto_rawDescGZIP(), []int{23, 0}
 }
 
 type StoredError_Kind int32
@@ -135,7 +135,7 @@ func (x StoredError_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StoredError_Kind.Descriptor instead.
 func (StoredError_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{29, 0}
+	return file_db_command_command_proto_rawDescGZIP(), []int{32, 0}
 }
 
 type Command struct {
@@ -149,6 +149,7 @@ type Command struct {
 	Digest        uint64                 `protobuf:"fixed64,7,opt,name=digest,proto3" json:"digest,omitempty"`                                  // hash of the request: another one under its number is refused
 	SessionValues *sqlpb.SessionValues   `protobuf:"bytes,8,opt,name=session_values,json=sessionValues,proto3" json:"session_values,omitempty"` // before this entry; missing: those of a new session
 	Budget        *Budget                `protobuf:"bytes,9,opt,name=budget,proto3" json:"budget,omitempty"`                                    // of a Script that the leader has tried before; missing: the settings have it
+	Database      uint64                 `protobuf:"varint,32,opt,name=database,proto3" json:"database,omitempty"`                              // id of the database that the body changes; zero: default, which also describes the cluster
 	// Types that are valid to be assigned to Body:
 	//
 	//	*Command_Script
@@ -170,6 +171,9 @@ type Command struct {
 	//	*Command_SetExecution
 	//	*Command_UploadPart
 	//	*Command_DropUpload
+	//	*Command_CreateDatabase
+	//	*Command_DropDatabase
+	//	*Command_LimitDatabase
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -266,6 +270,13 @@ func (x *Command) GetBudget() *Budget {
 		return x.Budget
 	}
 	return nil
+}
+
+func (x *Command) GetDatabase() uint64 {
+	if x != nil {
+		return x.Database
+	}
+	return 0
 }
 
 func (x *Command) GetBody() isCommand_Body {
@@ -446,6 +457,33 @@ func (x *Command) GetDropUpload() *DropUpload {
 	return nil
 }
 
+func (x *Command) GetCreateDatabase() *CreateDatabase {
+	if x != nil {
+		if x, ok := x.Body.(*Command_CreateDatabase); ok {
+			return x.CreateDatabase
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetDropDatabase() *DropDatabase {
+	if x != nil {
+		if x, ok := x.Body.(*Command_DropDatabase); ok {
+			return x.DropDatabase
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetLimitDatabase() *LimitDatabase {
+	if x != nil {
+		if x, ok := x.Body.(*Command_LimitDatabase); ok {
+			return x.LimitDatabase
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -526,6 +564,18 @@ type Command_DropUpload struct {
 	DropUpload *DropUpload `protobuf:"bytes,31,opt,name=drop_upload,json=dropUpload,proto3,oneof"`
 }
 
+type Command_CreateDatabase struct {
+	CreateDatabase *CreateDatabase `protobuf:"bytes,33,opt,name=create_database,json=createDatabase,proto3,oneof"`
+}
+
+type Command_DropDatabase struct {
+	DropDatabase *DropDatabase `protobuf:"bytes,34,opt,name=drop_database,json=dropDatabase,proto3,oneof"`
+}
+
+type Command_LimitDatabase struct {
+	LimitDatabase *LimitDatabase `protobuf:"bytes,35,opt,name=limit_database,json=limitDatabase,proto3,oneof"`
+}
+
 func (*Command_Script) isCommand_Body() {}
 
 func (*Command_MintToken) isCommand_Body() {}
@@ -563,6 +613,12 @@ func (*Command_SetExecution) isCommand_Body() {}
 func (*Command_UploadPart) isCommand_Body() {}
 
 func (*Command_DropUpload) isCommand_Body() {}
+
+func (*Command_CreateDatabase) isCommand_Body() {}
+
+func (*Command_DropDatabase) isCommand_Body() {}
+
+func (*Command_LimitDatabase) isCommand_Body() {}
 
 // Script is SQL that is executed whole or not at all.
 type Script struct {
@@ -1086,6 +1142,157 @@ func (x *Restore) GetFirst() uint64 {
 	return 0
 }
 
+// CreateDatabase creates an empty database. Its id is the index of this entry.
+type CreateDatabase struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	MaxBytes      int64                  `protobuf:"varint,2,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"` // zero: the setting databases.max_bytes applies
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateDatabase) Reset() {
+	*x = CreateDatabase{}
+	mi := &file_db_command_command_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateDatabase) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateDatabase) ProtoMessage() {}
+
+func (x *CreateDatabase) ProtoReflect() protoreflect.Message {
+	mi := &file_db_command_command_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateDatabase.ProtoReflect.Descriptor instead.
+func (*CreateDatabase) Descriptor() ([]byte, []int) {
+	return file_db_command_command_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *CreateDatabase) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *CreateDatabase) GetMaxBytes() int64 {
+	if x != nil {
+		return x.MaxBytes
+	}
+	return 0
+}
+
+// DropDatabase deletes a named database, and the users that are bound to it.
+type DropDatabase struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DropDatabase) Reset() {
+	*x = DropDatabase{}
+	mi := &file_db_command_command_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DropDatabase) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DropDatabase) ProtoMessage() {}
+
+func (x *DropDatabase) ProtoReflect() protoreflect.Message {
+	mi := &file_db_command_command_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DropDatabase.ProtoReflect.Descriptor instead.
+func (*DropDatabase) Descriptor() ([]byte, []int) {
+	return file_db_command_command_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *DropDatabase) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+// LimitDatabase changes the maximum size of a database.
+type LimitDatabase struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	MaxBytes      int64                  `protobuf:"varint,2,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"` // as in CreateDatabase
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LimitDatabase) Reset() {
+	*x = LimitDatabase{}
+	mi := &file_db_command_command_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LimitDatabase) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LimitDatabase) ProtoMessage() {}
+
+func (x *LimitDatabase) ProtoReflect() protoreflect.Message {
+	mi := &file_db_command_command_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LimitDatabase.ProtoReflect.Descriptor instead.
+func (*LimitDatabase) Descriptor() ([]byte, []int) {
+	return file_db_command_command_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *LimitDatabase) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *LimitDatabase) GetMaxBytes() int64 {
+	if x != nil {
+		return x.MaxBytes
+	}
+	return 0
+}
+
 // Bootstrap is the first command of a cluster.
 type Bootstrap struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1101,7 +1308,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_db_command_command_proto_msgTypes[9]
+	mi := &file_db_command_command_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1113,7 +1320,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[9]
+	mi := &file_db_command_command_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1126,7 +1333,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{9}
+	return file_db_command_command_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Bootstrap) GetCluster() []byte {
@@ -1184,7 +1391,7 @@ type Authority struct {
 
 func (x *Authority) Reset() {
 	*x = Authority{}
-	mi := &file_db_command_command_proto_msgTypes[10]
+	mi := &file_db_command_command_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1196,7 +1403,7 @@ func (x *Authority) String() string {
 func (*Authority) ProtoMessage() {}
 
 func (x *Authority) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[10]
+	mi := &file_db_command_command_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1209,7 +1416,7 @@ func (x *Authority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authority.ProtoReflect.Descriptor instead.
 func (*Authority) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{10}
+	return file_db_command_command_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Authority) GetNumber() uint64 {
@@ -1251,7 +1458,7 @@ type TrustAuthority struct {
 
 func (x *TrustAuthority) Reset() {
 	*x = TrustAuthority{}
-	mi := &file_db_command_command_proto_msgTypes[11]
+	mi := &file_db_command_command_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1263,7 +1470,7 @@ func (x *TrustAuthority) String() string {
 func (*TrustAuthority) ProtoMessage() {}
 
 func (x *TrustAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[11]
+	mi := &file_db_command_command_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1276,7 +1483,7 @@ func (x *TrustAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustAuthority.ProtoReflect.Descriptor instead.
 func (*TrustAuthority) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{11}
+	return file_db_command_command_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TrustAuthority) GetAuthority() *Authority {
@@ -1297,7 +1504,7 @@ type RetireAuthority struct {
 
 func (x *RetireAuthority) Reset() {
 	*x = RetireAuthority{}
-	mi := &file_db_command_command_proto_msgTypes[12]
+	mi := &file_db_command_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1309,7 +1516,7 @@ func (x *RetireAuthority) String() string {
 func (*RetireAuthority) ProtoMessage() {}
 
 func (x *RetireAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[12]
+	mi := &file_db_command_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1322,7 +1529,7 @@ func (x *RetireAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireAuthority.ProtoReflect.Descriptor instead.
 func (*RetireAuthority) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{12}
+	return file_db_command_command_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RetireAuthority) GetSuccessor() uint64 {
@@ -1349,7 +1556,7 @@ type ChangeSettings struct {
 
 func (x *ChangeSettings) Reset() {
 	*x = ChangeSettings{}
-	mi := &file_db_command_command_proto_msgTypes[13]
+	mi := &file_db_command_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1361,7 +1568,7 @@ func (x *ChangeSettings) String() string {
 func (*ChangeSettings) ProtoMessage() {}
 
 func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[13]
+	mi := &file_db_command_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1374,7 +1581,7 @@ func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettings.ProtoReflect.Descriptor instead.
 func (*ChangeSettings) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{13}
+	return file_db_command_command_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ChangeSettings) GetSettings() map[string]string {
@@ -1394,7 +1601,7 @@ type Verify struct {
 
 func (x *Verify) Reset() {
 	*x = Verify{}
-	mi := &file_db_command_command_proto_msgTypes[14]
+	mi := &file_db_command_command_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1406,7 +1613,7 @@ func (x *Verify) String() string {
 func (*Verify) ProtoMessage() {}
 
 func (x *Verify) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[14]
+	mi := &file_db_command_command_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1419,7 +1626,7 @@ func (x *Verify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verify.ProtoReflect.Descriptor instead.
 func (*Verify) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{14}
+	return file_db_command_command_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Verify) GetId() []byte {
@@ -1442,7 +1649,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_db_command_command_proto_msgTypes[15]
+	mi := &file_db_command_command_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1454,7 +1661,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[15]
+	mi := &file_db_command_command_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1467,7 +1674,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{15}
+	return file_db_command_command_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Member) GetId() uint64 {
@@ -1521,7 +1728,7 @@ type MintToken struct {
 
 func (x *MintToken) Reset() {
 	*x = MintToken{}
-	mi := &file_db_command_command_proto_msgTypes[16]
+	mi := &file_db_command_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1533,7 +1740,7 @@ func (x *MintToken) String() string {
 func (*MintToken) ProtoMessage() {}
 
 func (x *MintToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[16]
+	mi := &file_db_command_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1546,7 +1753,7 @@ func (x *MintToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MintToken.ProtoReflect.Descriptor instead.
 func (*MintToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{16}
+	return file_db_command_command_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *MintToken) GetId() []byte {
@@ -1608,7 +1815,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_db_command_command_proto_msgTypes[17]
+	mi := &file_db_command_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1620,7 +1827,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[17]
+	mi := &file_db_command_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1633,7 +1840,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{17}
+	return file_db_command_command_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RevokeToken) GetId() []byte {
@@ -1655,7 +1862,7 @@ type UseToken struct {
 
 func (x *UseToken) Reset() {
 	*x = UseToken{}
-	mi := &file_db_command_command_proto_msgTypes[18]
+	mi := &file_db_command_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1667,7 +1874,7 @@ func (x *UseToken) String() string {
 func (*UseToken) ProtoMessage() {}
 
 func (x *UseToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[18]
+	mi := &file_db_command_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1680,7 +1887,7 @@ func (x *UseToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseToken.ProtoReflect.Descriptor instead.
 func (*UseToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{18}
+	return file_db_command_command_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *UseToken) GetId() []byte {
@@ -1715,7 +1922,7 @@ type SetMember struct {
 
 func (x *SetMember) Reset() {
 	*x = SetMember{}
-	mi := &file_db_command_command_proto_msgTypes[19]
+	mi := &file_db_command_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1727,7 +1934,7 @@ func (x *SetMember) String() string {
 func (*SetMember) ProtoMessage() {}
 
 func (x *SetMember) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[19]
+	mi := &file_db_command_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1740,7 +1947,7 @@ func (x *SetMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMember.ProtoReflect.Descriptor instead.
 func (*SetMember) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{19}
+	return file_db_command_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SetMember) GetMember() *Member {
@@ -1770,7 +1977,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_db_command_command_proto_msgTypes[20]
+	mi := &file_db_command_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1782,7 +1989,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[20]
+	mi := &file_db_command_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1795,7 +2002,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{20}
+	return file_db_command_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SetUser) GetAction() SetUser_Action {
@@ -1831,14 +2038,15 @@ type User struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Role          uint32                 `protobuf:"varint,2,opt,name=role,proto3" json:"role,omitempty"` // 1 read, 2 write, 3 admin
 	Disabled      bool                   `protobuf:"varint,3,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	Expires       int64                  `protobuf:"varint,4,opt,name=expires,proto3" json:"expires,omitempty"` // Unix nanoseconds of entry time; zero: never
+	Expires       int64                  `protobuf:"varint,4,opt,name=expires,proto3" json:"expires,omitempty"`  // Unix nanoseconds of entry time; zero: never
+	Database      string                 `protobuf:"bytes,5,opt,name=database,proto3" json:"database,omitempty"` // for Create: the name of the only database that the user may use; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_db_command_command_proto_msgTypes[21]
+	mi := &file_db_command_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1850,7 +2058,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[21]
+	mi := &file_db_command_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1863,7 +2071,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{21}
+	return file_db_command_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *User) GetName() string {
@@ -1894,6 +2102,13 @@ func (x *User) GetExpires() int64 {
 	return 0
 }
 
+func (x *User) GetDatabase() string {
+	if x != nil {
+		return x.Database
+	}
+	return ""
+}
+
 // UserToken contains the values that verify a token, never the token itself.
 type UserToken struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1907,7 +2122,7 @@ type UserToken struct {
 
 func (x *UserToken) Reset() {
 	*x = UserToken{}
-	mi := &file_db_command_command_proto_msgTypes[22]
+	mi := &file_db_command_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1919,7 +2134,7 @@ func (x *UserToken) String() string {
 func (*UserToken) ProtoMessage() {}
 
 func (x *UserToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[22]
+	mi := &file_db_command_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1932,7 +2147,7 @@ func (x *UserToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserToken.ProtoReflect.Descriptor instead.
 func (*UserToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{22}
+	return file_db_command_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *UserToken) GetHash() []byte {
@@ -1974,7 +2189,7 @@ type Recover struct {
 
 func (x *Recover) Reset() {
 	*x = Recover{}
-	mi := &file_db_command_command_proto_msgTypes[23]
+	mi := &file_db_command_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1986,7 +2201,7 @@ func (x *Recover) String() string {
 func (*Recover) ProtoMessage() {}
 
 func (x *Recover) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[23]
+	mi := &file_db_command_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1999,7 +2214,7 @@ func (x *Recover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recover.ProtoReflect.Descriptor instead.
 func (*Recover) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{23}
+	return file_db_command_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Recover) GetEpoch() string {
@@ -2026,7 +2241,7 @@ type SetExecution struct {
 
 func (x *SetExecution) Reset() {
 	*x = SetExecution{}
-	mi := &file_db_command_command_proto_msgTypes[24]
+	mi := &file_db_command_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2038,7 +2253,7 @@ func (x *SetExecution) String() string {
 func (*SetExecution) ProtoMessage() {}
 
 func (x *SetExecution) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[24]
+	mi := &file_db_command_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2051,7 +2266,7 @@ func (x *SetExecution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExecution.ProtoReflect.Descriptor instead.
 func (*SetExecution) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{24}
+	return file_db_command_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SetExecution) GetExecution() *sqlpb.Execution {
@@ -2070,7 +2285,7 @@ type SetTime struct {
 
 func (x *SetTime) Reset() {
 	*x = SetTime{}
-	mi := &file_db_command_command_proto_msgTypes[25]
+	mi := &file_db_command_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2082,7 +2297,7 @@ func (x *SetTime) String() string {
 func (*SetTime) ProtoMessage() {}
 
 func (x *SetTime) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[25]
+	mi := &file_db_command_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2095,7 +2310,7 @@ func (x *SetTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTime.ProtoReflect.Descriptor instead.
 func (*SetTime) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{25}
+	return file_db_command_command_proto_rawDescGZIP(), []int{28}
 }
 
 // StoredResult is the stored result of the last write of a session, for a client that repeats the request.
@@ -2110,7 +2325,7 @@ type StoredResult struct {
 
 func (x *StoredResult) Reset() {
 	*x = StoredResult{}
-	mi := &file_db_command_command_proto_msgTypes[26]
+	mi := &file_db_command_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2122,7 +2337,7 @@ func (x *StoredResult) String() string {
 func (*StoredResult) ProtoMessage() {}
 
 func (x *StoredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[26]
+	mi := &file_db_command_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2135,7 +2350,7 @@ func (x *StoredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredResult.ProtoReflect.Descriptor instead.
 func (*StoredResult) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{26}
+	return file_db_command_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *StoredResult) GetStatements() []*StoredStatement {
@@ -2173,7 +2388,7 @@ type StoredStatement struct {
 
 func (x *StoredStatement) Reset() {
 	*x = StoredStatement{}
-	mi := &file_db_command_command_proto_msgTypes[27]
+	mi := &file_db_command_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2185,7 +2400,7 @@ func (x *StoredStatement) String() string {
 func (*StoredStatement) ProtoMessage() {}
 
 func (x *StoredStatement) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[27]
+	mi := &file_db_command_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2198,7 +2413,7 @@ func (x *StoredStatement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredStatement.ProtoReflect.Descriptor instead.
 func (*StoredStatement) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{27}
+	return file_db_command_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *StoredStatement) GetRowsAffected() int64 {
@@ -2253,7 +2468,7 @@ type StoredColumn struct {
 
 func (x *StoredColumn) Reset() {
 	*x = StoredColumn{}
-	mi := &file_db_command_command_proto_msgTypes[28]
+	mi := &file_db_command_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2265,7 +2480,7 @@ func (x *StoredColumn) String() string {
 func (*StoredColumn) ProtoMessage() {}
 
 func (x *StoredColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[28]
+	mi := &file_db_command_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2278,7 +2493,7 @@ func (x *StoredColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredColumn.ProtoReflect.Descriptor instead.
 func (*StoredColumn) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{28}
+	return file_db_command_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *StoredColumn) GetName() string {
@@ -2311,7 +2526,7 @@ type StoredError struct {
 
 func (x *StoredError) Reset() {
 	*x = StoredError{}
-	mi := &file_db_command_command_proto_msgTypes[29]
+	mi := &file_db_command_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2323,7 +2538,7 @@ func (x *StoredError) String() string {
 func (*StoredError) ProtoMessage() {}
 
 func (x *StoredError) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[29]
+	mi := &file_db_command_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2336,7 +2551,7 @@ func (x *StoredError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredError.ProtoReflect.Descriptor instead.
 func (*StoredError) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{29}
+	return file_db_command_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *StoredError) GetKind() StoredError_Kind {
@@ -2392,7 +2607,7 @@ var File_db_command_command_proto protoreflect.FileDescriptor
 
 const file_db_command_command_proto_rawDesc = "" +
 	"\n" +
-	"\x18db/command/command.proto\x12\x10rsqld.command.v1\x1a\x1etransport/wire/statement.proto\"\xcc\v\n" +
+	"\x18db/command/command.proto\x12\x10rsqld.command.v1\x1a\x1etransport/wire/statement.proto\"\xc6\r\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12\x12\n" +
@@ -2402,7 +2617,8 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\x04part\x18\x06 \x01(\rR\x04part\x12\x16\n" +
 	"\x06digest\x18\a \x01(\x06R\x06digest\x12B\n" +
 	"\x0esession_values\x18\b \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\x120\n" +
-	"\x06budget\x18\t \x01(\v2\x18.rsqld.command.v1.BudgetR\x06budget\x122\n" +
+	"\x06budget\x18\t \x01(\v2\x18.rsqld.command.v1.BudgetR\x06budget\x12\x1a\n" +
+	"\bdatabase\x18  \x01(\x04R\bdatabase\x122\n" +
 	"\x06script\x18\n" +
 	" \x01(\v2\x18.rsqld.command.v1.ScriptH\x00R\x06script\x12<\n" +
 	"\n" +
@@ -2426,7 +2642,10 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\vupload_part\x18\x1e \x01(\v2\x1c.rsqld.command.v1.UploadPartH\x00R\n" +
 	"uploadPart\x12?\n" +
 	"\vdrop_upload\x18\x1f \x01(\v2\x1c.rsqld.command.v1.DropUploadH\x00R\n" +
-	"dropUploadB\x06\n" +
+	"dropUpload\x12K\n" +
+	"\x0fcreate_database\x18! \x01(\v2 .rsqld.command.v1.CreateDatabaseH\x00R\x0ecreateDatabase\x12E\n" +
+	"\rdrop_database\x18\" \x01(\v2\x1e.rsqld.command.v1.DropDatabaseH\x00R\fdropDatabase\x12H\n" +
+	"\x0elimit_database\x18# \x01(\v2\x1f.rsqld.command.v1.LimitDatabaseH\x00R\rlimitDatabaseB\x06\n" +
 	"\x04body\"A\n" +
 	"\x06Script\x127\n" +
 	"\n" +
@@ -2464,7 +2683,15 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04have\x18\x02 \x01(\x04R\x04have\"\x1f\n" +
 	"\aRestore\x12\x14\n" +
-	"\x05first\x18\x01 \x01(\x04R\x05first\"\x80\x03\n" +
+	"\x05first\x18\x01 \x01(\x04R\x05first\"A\n" +
+	"\x0eCreateDatabase\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
+	"\tmax_bytes\x18\x02 \x01(\x03R\bmaxBytes\"\x1e\n" +
+	"\fDropDatabase\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\"<\n" +
+	"\rLimitDatabase\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
+	"\tmax_bytes\x18\x02 \x01(\x03R\bmaxBytes\"\x80\x03\n" +
 	"\tBootstrap\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x120\n" +
 	"\x06member\x18\x02 \x01(\v2\x18.rsqld.command.v1.MemberR\x06member\x12E\n" +
@@ -2527,12 +2754,13 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\rACTION_CHANGE\x10\x02\x12\x11\n" +
 	"\rACTION_REMOVE\x10\x03\x12\x10\n" +
 	"\fACTION_TOKEN\x10\x04\x12\x11\n" +
-	"\rACTION_REVOKE\x10\x05\"d\n" +
+	"\rACTION_REVOKE\x10\x05\"\x80\x01\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\rR\x04role\x12\x1a\n" +
 	"\bdisabled\x18\x03 \x01(\bR\bdisabled\x12\x18\n" +
-	"\aexpires\x18\x04 \x01(\x03R\aexpires\"c\n" +
+	"\aexpires\x18\x04 \x01(\x03R\aexpires\x12\x1a\n" +
+	"\bdatabase\x18\x05 \x01(\tR\bdatabase\"c\n" +
 	"\tUserToken\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x12\n" +
@@ -2589,7 +2817,7 @@ func file_db_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_db_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_db_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_db_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_db_command_command_proto_goTypes = []any{
 	(SetUser_Action)(0),         // 0: rsqld.command.v1.SetUser.Action
 	(StoredError_Kind)(0),       // 1: rsqld.command.v1.StoredError.Kind
@@ -2602,82 +2830,88 @@ var file_db_command_command_proto_goTypes = []any{
 	(*UploadPart)(nil),          // 8: rsqld.command.v1.UploadPart
 	(*DropUpload)(nil),          // 9: rsqld.command.v1.DropUpload
 	(*Restore)(nil),             // 10: rsqld.command.v1.Restore
-	(*Bootstrap)(nil),           // 11: rsqld.command.v1.Bootstrap
-	(*Authority)(nil),           // 12: rsqld.command.v1.Authority
-	(*TrustAuthority)(nil),      // 13: rsqld.command.v1.TrustAuthority
-	(*RetireAuthority)(nil),     // 14: rsqld.command.v1.RetireAuthority
-	(*ChangeSettings)(nil),      // 15: rsqld.command.v1.ChangeSettings
-	(*Verify)(nil),              // 16: rsqld.command.v1.Verify
-	(*Member)(nil),              // 17: rsqld.command.v1.Member
-	(*MintToken)(nil),           // 18: rsqld.command.v1.MintToken
-	(*RevokeToken)(nil),         // 19: rsqld.command.v1.RevokeToken
-	(*UseToken)(nil),            // 20: rsqld.command.v1.UseToken
-	(*SetMember)(nil),           // 21: rsqld.command.v1.SetMember
-	(*SetUser)(nil),             // 22: rsqld.command.v1.SetUser
-	(*User)(nil),                // 23: rsqld.command.v1.User
-	(*UserToken)(nil),           // 24: rsqld.command.v1.UserToken
-	(*Recover)(nil),             // 25: rsqld.command.v1.Recover
-	(*SetExecution)(nil),        // 26: rsqld.command.v1.SetExecution
-	(*SetTime)(nil),             // 27: rsqld.command.v1.SetTime
-	(*StoredResult)(nil),        // 28: rsqld.command.v1.StoredResult
-	(*StoredStatement)(nil),     // 29: rsqld.command.v1.StoredStatement
-	(*StoredColumn)(nil),        // 30: rsqld.command.v1.StoredColumn
-	(*StoredError)(nil),         // 31: rsqld.command.v1.StoredError
-	nil,                         // 32: rsqld.command.v1.Bootstrap.SettingsEntry
-	nil,                         // 33: rsqld.command.v1.ChangeSettings.SettingsEntry
-	(*sqlpb.SessionValues)(nil), // 34: rsqld.sql.v1.SessionValues
-	(*sqlpb.Statement)(nil),     // 35: rsqld.sql.v1.Statement
-	(*sqlpb.Execution)(nil),     // 36: rsqld.sql.v1.Execution
+	(*CreateDatabase)(nil),      // 11: rsqld.command.v1.CreateDatabase
+	(*DropDatabase)(nil),        // 12: rsqld.command.v1.DropDatabase
+	(*LimitDatabase)(nil),       // 13: rsqld.command.v1.LimitDatabase
+	(*Bootstrap)(nil),           // 14: rsqld.command.v1.Bootstrap
+	(*Authority)(nil),           // 15: rsqld.command.v1.Authority
+	(*TrustAuthority)(nil),      // 16: rsqld.command.v1.TrustAuthority
+	(*RetireAuthority)(nil),     // 17: rsqld.command.v1.RetireAuthority
+	(*ChangeSettings)(nil),      // 18: rsqld.command.v1.ChangeSettings
+	(*Verify)(nil),              // 19: rsqld.command.v1.Verify
+	(*Member)(nil),              // 20: rsqld.command.v1.Member
+	(*MintToken)(nil),           // 21: rsqld.command.v1.MintToken
+	(*RevokeToken)(nil),         // 22: rsqld.command.v1.RevokeToken
+	(*UseToken)(nil),            // 23: rsqld.command.v1.UseToken
+	(*SetMember)(nil),           // 24: rsqld.command.v1.SetMember
+	(*SetUser)(nil),             // 25: rsqld.command.v1.SetUser
+	(*User)(nil),                // 26: rsqld.command.v1.User
+	(*UserToken)(nil),           // 27: rsqld.command.v1.UserToken
+	(*Recover)(nil),             // 28: rsqld.command.v1.Recover
+	(*SetExecution)(nil),        // 29: rsqld.command.v1.SetExecution
+	(*SetTime)(nil),             // 30: rsqld.command.v1.SetTime
+	(*StoredResult)(nil),        // 31: rsqld.command.v1.StoredResult
+	(*StoredStatement)(nil),     // 32: rsqld.command.v1.StoredStatement
+	(*StoredColumn)(nil),        // 33: rsqld.command.v1.StoredColumn
+	(*StoredError)(nil),         // 34: rsqld.command.v1.StoredError
+	nil,                         // 35: rsqld.command.v1.Bootstrap.SettingsEntry
+	nil,                         // 36: rsqld.command.v1.ChangeSettings.SettingsEntry
+	(*sqlpb.SessionValues)(nil), // 37: rsqld.sql.v1.SessionValues
+	(*sqlpb.Statement)(nil),     // 38: rsqld.sql.v1.Statement
+	(*sqlpb.Execution)(nil),     // 39: rsqld.sql.v1.Execution
 }
 var file_db_command_command_proto_depIdxs = []int32{
-	34, // 0: rsqld.command.v1.Command.session_values:type_name -> rsqld.sql.v1.SessionValues
+	37, // 0: rsqld.command.v1.Command.session_values:type_name -> rsqld.sql.v1.SessionValues
 	4,  // 1: rsqld.command.v1.Command.budget:type_name -> rsqld.command.v1.Budget
 	3,  // 2: rsqld.command.v1.Command.script:type_name -> rsqld.command.v1.Script
-	18, // 3: rsqld.command.v1.Command.mint_token:type_name -> rsqld.command.v1.MintToken
-	20, // 4: rsqld.command.v1.Command.use_token:type_name -> rsqld.command.v1.UseToken
-	21, // 5: rsqld.command.v1.Command.set_member:type_name -> rsqld.command.v1.SetMember
-	11, // 6: rsqld.command.v1.Command.bootstrap:type_name -> rsqld.command.v1.Bootstrap
-	15, // 7: rsqld.command.v1.Command.change_settings:type_name -> rsqld.command.v1.ChangeSettings
-	16, // 8: rsqld.command.v1.Command.verify:type_name -> rsqld.command.v1.Verify
+	21, // 3: rsqld.command.v1.Command.mint_token:type_name -> rsqld.command.v1.MintToken
+	23, // 4: rsqld.command.v1.Command.use_token:type_name -> rsqld.command.v1.UseToken
+	24, // 5: rsqld.command.v1.Command.set_member:type_name -> rsqld.command.v1.SetMember
+	14, // 6: rsqld.command.v1.Command.bootstrap:type_name -> rsqld.command.v1.Bootstrap
+	18, // 7: rsqld.command.v1.Command.change_settings:type_name -> rsqld.command.v1.ChangeSettings
+	19, // 8: rsqld.command.v1.Command.verify:type_name -> rsqld.command.v1.Verify
 	5,  // 9: rsqld.command.v1.Command.transaction:type_name -> rsqld.command.v1.Transaction
 	7,  // 10: rsqld.command.v1.Command.abandon:type_name -> rsqld.command.v1.Abandon
 	10, // 11: rsqld.command.v1.Command.restore:type_name -> rsqld.command.v1.Restore
-	25, // 12: rsqld.command.v1.Command.recover:type_name -> rsqld.command.v1.Recover
-	22, // 13: rsqld.command.v1.Command.set_user:type_name -> rsqld.command.v1.SetUser
-	19, // 14: rsqld.command.v1.Command.revoke_token:type_name -> rsqld.command.v1.RevokeToken
-	27, // 15: rsqld.command.v1.Command.set_time:type_name -> rsqld.command.v1.SetTime
-	13, // 16: rsqld.command.v1.Command.trust_authority:type_name -> rsqld.command.v1.TrustAuthority
-	14, // 17: rsqld.command.v1.Command.retire_authority:type_name -> rsqld.command.v1.RetireAuthority
-	26, // 18: rsqld.command.v1.Command.set_execution:type_name -> rsqld.command.v1.SetExecution
+	28, // 12: rsqld.command.v1.Command.recover:type_name -> rsqld.command.v1.Recover
+	25, // 13: rsqld.command.v1.Command.set_user:type_name -> rsqld.command.v1.SetUser
+	22, // 14: rsqld.command.v1.Command.revoke_token:type_name -> rsqld.command.v1.RevokeToken
+	30, // 15: rsqld.command.v1.Command.set_time:type_name -> rsqld.command.v1.SetTime
+	16, // 16: rsqld.command.v1.Command.trust_authority:type_name -> rsqld.command.v1.TrustAuthority
+	17, // 17: rsqld.command.v1.Command.retire_authority:type_name -> rsqld.command.v1.RetireAuthority
+	29, // 18: rsqld.command.v1.Command.set_execution:type_name -> rsqld.command.v1.SetExecution
 	8,  // 19: rsqld.command.v1.Command.upload_part:type_name -> rsqld.command.v1.UploadPart
 	9,  // 20: rsqld.command.v1.Command.drop_upload:type_name -> rsqld.command.v1.DropUpload
-	35, // 21: rsqld.command.v1.Script.statements:type_name -> rsqld.sql.v1.Statement
-	6,  // 22: rsqld.command.v1.Transaction.steps:type_name -> rsqld.command.v1.Step
-	35, // 23: rsqld.command.v1.Step.statement:type_name -> rsqld.sql.v1.Statement
-	17, // 24: rsqld.command.v1.Bootstrap.member:type_name -> rsqld.command.v1.Member
-	32, // 25: rsqld.command.v1.Bootstrap.settings:type_name -> rsqld.command.v1.Bootstrap.SettingsEntry
-	18, // 26: rsqld.command.v1.Bootstrap.token:type_name -> rsqld.command.v1.MintToken
-	12, // 27: rsqld.command.v1.Bootstrap.authority:type_name -> rsqld.command.v1.Authority
-	36, // 28: rsqld.command.v1.Bootstrap.execution:type_name -> rsqld.sql.v1.Execution
-	12, // 29: rsqld.command.v1.TrustAuthority.authority:type_name -> rsqld.command.v1.Authority
-	33, // 30: rsqld.command.v1.ChangeSettings.settings:type_name -> rsqld.command.v1.ChangeSettings.SettingsEntry
-	17, // 31: rsqld.command.v1.UseToken.member:type_name -> rsqld.command.v1.Member
-	17, // 32: rsqld.command.v1.SetMember.member:type_name -> rsqld.command.v1.Member
-	0,  // 33: rsqld.command.v1.SetUser.action:type_name -> rsqld.command.v1.SetUser.Action
-	23, // 34: rsqld.command.v1.SetUser.user:type_name -> rsqld.command.v1.User
-	24, // 35: rsqld.command.v1.SetUser.token:type_name -> rsqld.command.v1.UserToken
-	17, // 36: rsqld.command.v1.Recover.survivor:type_name -> rsqld.command.v1.Member
-	36, // 37: rsqld.command.v1.SetExecution.execution:type_name -> rsqld.sql.v1.Execution
-	29, // 38: rsqld.command.v1.StoredResult.statements:type_name -> rsqld.command.v1.StoredStatement
-	31, // 39: rsqld.command.v1.StoredResult.error:type_name -> rsqld.command.v1.StoredError
-	34, // 40: rsqld.command.v1.StoredResult.session_values:type_name -> rsqld.sql.v1.SessionValues
-	30, // 41: rsqld.command.v1.StoredStatement.columns:type_name -> rsqld.command.v1.StoredColumn
-	1,  // 42: rsqld.command.v1.StoredError.kind:type_name -> rsqld.command.v1.StoredError.Kind
-	43, // [43:43] is the sub-list for method output_type
-	43, // [43:43] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	11, // 21: rsqld.command.v1.Command.create_database:type_name -> rsqld.command.v1.CreateDatabase
+	12, // 22: rsqld.command.v1.Command.drop_database:type_name -> rsqld.command.v1.DropDatabase
+	13, // 23: rsqld.command.v1.Command.limit_database:type_name -> rsqld.command.v1.LimitDatabase
+	38, // 24: rsqld.command.v1.Script.statements:type_name -> rsqld.sql.v1.Statement
+	6,  // 25: rsqld.command.v1.Transaction.steps:type_name -> rsqld.command.v1.Step
+	38, // 26: rsqld.command.v1.Step.statement:type_name -> rsqld.sql.v1.Statement
+	20, // 27: rsqld.command.v1.Bootstrap.member:type_name -> rsqld.command.v1.Member
+	35, // 28: rsqld.command.v1.Bootstrap.settings:type_name -> rsqld.command.v1.Bootstrap.SettingsEntry
+	21, // 29: rsqld.command.v1.Bootstrap.token:type_name -> rsqld.command.v1.MintToken
+	15, // 30: rsqld.command.v1.Bootstrap.authority:type_name -> rsqld.command.v1.Authority
+	39, // 31: rsqld.command.v1.Bootstrap.execution:type_name -> rsqld.sql.v1.Execution
+	15, // 32: rsqld.command.v1.TrustAuthority.authority:type_name -> rsqld.command.v1.Authority
+	36, // 33: rsqld.command.v1.ChangeSettings.settings:type_name -> rsqld.command.v1.ChangeSettings.SettingsEntry
+	20, // 34: rsqld.command.v1.UseToken.member:type_name -> rsqld.command.v1.Member
+	20, // 35: rsqld.command.v1.SetMember.member:type_name -> rsqld.command.v1.Member
+	0,  // 36: rsqld.command.v1.SetUser.action:type_name -> rsqld.command.v1.SetUser.Action
+	26, // 37: rsqld.command.v1.SetUser.user:type_name -> rsqld.command.v1.User
+	27, // 38: rsqld.command.v1.SetUser.token:type_name -> rsqld.command.v1.UserToken
+	20, // 39: rsqld.command.v1.Recover.survivor:type_name -> rsqld.command.v1.Member
+	39, // 40: rsqld.command.v1.SetExecution.execution:type_name -> rsqld.sql.v1.Execution
+	32, // 41: rsqld.command.v1.StoredResult.statements:type_name -> rsqld.command.v1.StoredStatement
+	34, // 42: rsqld.command.v1.StoredResult.error:type_name -> rsqld.command.v1.StoredError
+	37, // 43: rsqld.command.v1.StoredResult.session_values:type_name -> rsqld.sql.v1.SessionValues
+	33, // 44: rsqld.command.v1.StoredStatement.columns:type_name -> rsqld.command.v1.StoredColumn
+	1,  // 45: rsqld.command.v1.StoredError.kind:type_name -> rsqld.command.v1.StoredError.Kind
+	46, // [46:46] is the sub-list for method output_type
+	46, // [46:46] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_db_command_command_proto_init() }
@@ -2705,6 +2939,9 @@ func file_db_command_command_proto_init() {
 		(*Command_SetExecution)(nil),
 		(*Command_UploadPart)(nil),
 		(*Command_DropUpload)(nil),
+		(*Command_CreateDatabase)(nil),
+		(*Command_DropDatabase)(nil),
+		(*Command_LimitDatabase)(nil),
 	}
 	file_db_command_command_proto_msgTypes[3].OneofWrappers = []any{}
 	file_db_command_command_proto_msgTypes[4].OneofWrappers = []any{
@@ -2719,7 +2956,7 @@ func file_db_command_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_db_command_command_proto_rawDesc), len(file_db_command_command_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   32,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -200,6 +200,7 @@ const (
 	Class_CLASS_SESSION         Class = 11 // this attempt was not executed, because its session has expired or used the number: open a new one
 	Class_CLASS_DISK_FULL       Class = 12 // too few voters have free disk space; nothing was changed
 	Class_CLASS_GONE            Class = 13 // the node does not have the requested changes; copy the tables as of Error.index or later
+	Class_CLASS_NO_DATABASE     Class = 14 // the database of the session does not exist, or was dropped
 )
 
 // Enum value maps for Class.
@@ -219,6 +220,7 @@ var (
 		11: "CLASS_SESSION",
 		12: "CLASS_DISK_FULL",
 		13: "CLASS_GONE",
+		14: "CLASS_NO_DATABASE",
 	}
 	Class_value = map[string]int32{
 		"CLASS_UNSPECIFIED":     0,
@@ -235,6 +237,7 @@ var (
 		"CLASS_SESSION":         11,
 		"CLASS_DISK_FULL":       12,
 		"CLASS_GONE":            13,
+		"CLASS_NO_DATABASE":     14,
 	}
 )
 
@@ -699,13 +702,17 @@ func (*ServerFrame_Pong) isServerFrame_Frame() {}
 func (*ServerFrame_Progress) isServerFrame_Frame() {}
 
 type Hello struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // protocol version, currently 1
-	Session       []byte                 `protobuf:"bytes,2,opt,name=session,proto3" json:"session,omitempty"`  // 16 bytes; empty: the server creates one
-	Level         Level                  `protobuf:"varint,3,opt,name=level,proto3,enum=rsqld.sql.v1.Level" json:"level,omitempty"`
-	Client        string                 `protobuf:"bytes,4,opt,name=client,proto3" json:"client,omitempty"`                     // name of the program, for lists of sessions
-	OnBehalf      *Principal             `protobuf:"bytes,5,opt,name=on_behalf,json=onBehalf,proto3" json:"on_behalf,omitempty"` // only from a member: the user whose session is relayed; missing: the session belongs to the member
-	Token         []byte                 `protobuf:"bytes,6,opt,name=token,proto3" json:"token,omitempty"`                       // secret of a user's token, if the client has sent no certificate
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Version  uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // protocol version, currently 1
+	Session  []byte                 `protobuf:"bytes,2,opt,name=session,proto3" json:"session,omitempty"`  // 16 bytes; empty: the server creates one
+	Level    Level                  `protobuf:"varint,3,opt,name=level,proto3,enum=rsqld.sql.v1.Level" json:"level,omitempty"`
+	Client   string                 `protobuf:"bytes,4,opt,name=client,proto3" json:"client,omitempty"`                     // name of the program, for lists of sessions
+	OnBehalf *Principal             `protobuf:"bytes,5,opt,name=on_behalf,json=onBehalf,proto3" json:"on_behalf,omitempty"` // only from a member: the user whose session is relayed; missing: the session belongs to the member
+	Token    []byte                 `protobuf:"bytes,6,opt,name=token,proto3" json:"token,omitempty"`                       // secret of a user's token, if the client has sent no certificate
+	Database string                 `protobuf:"bytes,7,opt,name=database,proto3" json:"database,omitempty"`                 // empty: that to which the user is bound, or else "default"
+	// Of an earlier Welcome, if the session is resumed or relayed. The session is refused if the name has another id now, because
+	// the database was dropped and created again.
+	DatabaseId    *uint64 `protobuf:"varint,8,opt,name=database_id,json=databaseId,proto3,oneof" json:"database_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -780,6 +787,20 @@ func (x *Hello) GetToken() []byte {
 		return x.Token
 	}
 	return nil
+}
+
+func (x *Hello) GetDatabase() string {
+	if x != nil {
+		return x.Database
+	}
+	return ""
+}
+
+func (x *Hello) GetDatabaseId() uint64 {
+	if x != nil && x.DatabaseId != nil {
+		return *x.DatabaseId
+	}
+	return 0
 }
 
 // Principal is the user of a relayed session. The node that executes a request checks the permissions of the user.
@@ -937,10 +958,12 @@ type Welcome struct {
 	Session       []byte                 `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"` // zero if it is not known
 	Leader        uint64                 `protobuf:"varint,5,opt,name=leader,proto3" json:"leader,omitempty"`  // zero: not known
 	Members       []*Member              `protobuf:"bytes,6,rep,name=members,proto3" json:"members,omitempty"`
-	ClusterTime   int64                  `protobuf:"varint,7,opt,name=cluster_time,json=clusterTime,proto3" json:"cluster_time,omitempty"` // applied index of this node
+	ClusterTime   int64                  `protobuf:"varint,7,opt,name=cluster_time,json=clusterTime,proto3" json:"cluster_time,omitempty"` // Unix nanoseconds
 	Index         uint64                 `protobuf:"varint,8,opt,name=index,proto3" json:"index,omitempty"`                                // applied here
-	Product       string                 `protobuf:"bytes,9,opt,name=product,proto3" json:"product,omitempty"`                             // changes with each recovery, which invalidates indexes of other epochs; empty: the first epoch
+	Product       string                 `protobuf:"bytes,9,opt,name=product,proto3" json:"product,omitempty"`                             // name and version of the program
 	Epoch         string                 `protobuf:"bytes,10,opt,name=epoch,proto3" json:"epoch,omitempty"`                                // of the cluster, changed by a recovery: indexes of another one mean nothing; empty: the first one
+	Database      string                 `protobuf:"bytes,11,opt,name=database,proto3" json:"database,omitempty"`                          // of the session; empty: this node has only "default", and has ignored the name in Hello
+	DatabaseId    uint64                 `protobuf:"varint,12,opt,name=database_id,json=databaseId,proto3" json:"database_id,omitempty"`   // zero for "default"
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1043,6 +1066,20 @@ func (x *Welcome) GetEpoch() string {
 		return x.Epoch
 	}
 	return ""
+}
+
+func (x *Welcome) GetDatabase() string {
+	if x != nil {
+		return x.Database
+	}
+	return ""
+}
+
+func (x *Welcome) GetDatabaseId() uint64 {
+	if x != nil {
+		return x.DatabaseId
+	}
+	return 0
 }
 
 type Execute struct {
@@ -2236,14 +2273,18 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x05moved\x18\x06 \x01(\v2\x13.rsqld.sql.v1.MovedH\x00R\x05moved\x12(\n" +
 	"\x04pong\x18\a \x01(\v2\x12.rsqld.sql.v1.PongH\x00R\x04pong\x124\n" +
 	"\bprogress\x18\b \x01(\v2\x16.rsqld.sql.v1.ProgressH\x00R\bprogressB\a\n" +
-	"\x05frame\"\xca\x01\n" +
+	"\x05frame\"\x9c\x02\n" +
 	"\x05Hello\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12)\n" +
 	"\x05level\x18\x03 \x01(\x0e2\x13.rsqld.sql.v1.LevelR\x05level\x12\x16\n" +
 	"\x06client\x18\x04 \x01(\tR\x06client\x124\n" +
 	"\ton_behalf\x18\x05 \x01(\v2\x17.rsqld.sql.v1.PrincipalR\bonBehalf\x12\x14\n" +
-	"\x05token\x18\x06 \x01(\fR\x05token\"u\n" +
+	"\x05token\x18\x06 \x01(\fR\x05token\x12\x1a\n" +
+	"\bdatabase\x18\a \x01(\tR\bdatabase\x12$\n" +
+	"\vdatabase_id\x18\b \x01(\x04H\x00R\n" +
+	"databaseId\x88\x01\x01B\x0e\n" +
+	"\f_database_id\"u\n" +
 	"\tPrincipal\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12&\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x12.rsqld.sql.v1.RoleR\x04role\x12\x14\n" +
@@ -2255,7 +2296,7 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x18\n" +
 	"\alearner\x18\x04 \x01(\bR\alearner\x12\x19\n" +
 	"\x05ready\x18\x05 \x01(\bH\x00R\x05ready\x88\x01\x01B\b\n" +
-	"\x06_ready\"\x9c\x02\n" +
+	"\x06_ready\"\xd9\x02\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\x04R\x04node\x12\x18\n" +
@@ -2267,7 +2308,10 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x05index\x18\b \x01(\x04R\x05index\x12\x18\n" +
 	"\aproduct\x18\t \x01(\tR\aproduct\x12\x14\n" +
 	"\x05epoch\x18\n" +
-	" \x01(\tR\x05epoch\"\xfd\x03\n" +
+	" \x01(\tR\x05epoch\x12\x1a\n" +
+	"\bdatabase\x18\v \x01(\tR\bdatabase\x12\x1f\n" +
+	"\vdatabase_id\x18\f \x01(\x04R\n" +
+	"databaseId\"\xfd\x03\n" +
 	"\aExecute\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x127\n" +
 	"\n" +
@@ -2385,7 +2429,7 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\vTransaction\x12\x14\n" +
 	"\x10TRANSACTION_NONE\x10\x00\x12\x14\n" +
 	"\x10TRANSACTION_OPEN\x10\x01\x12\x16\n" +
-	"\x12TRANSACTION_FAILED\x10\x02*\x9f\x02\n" +
+	"\x12TRANSACTION_FAILED\x10\x02*\xb6\x02\n" +
 	"\x05Class\x12\x15\n" +
 	"\x11CLASS_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tCLASS_SQL\x10\x01\x12\x0e\n" +
@@ -2403,7 +2447,8 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\rCLASS_SESSION\x10\v\x12\x13\n" +
 	"\x0fCLASS_DISK_FULL\x10\f\x12\x0e\n" +
 	"\n" +
-	"CLASS_GONE\x10\r*?\n" +
+	"CLASS_GONE\x10\r\x12\x15\n" +
+	"\x11CLASS_NO_DATABASE\x10\x0e*?\n" +
 	"\x05Retry\x12\x0f\n" +
 	"\vRETRY_NEVER\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -2521,6 +2566,7 @@ func file_transport_wire_sql_proto_init() {
 		(*ServerFrame_Pong)(nil),
 		(*ServerFrame_Progress)(nil),
 	}
+	file_transport_wire_sql_proto_msgTypes[2].OneofWrappers = []any{}
 	file_transport_wire_sql_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
