@@ -28,6 +28,7 @@ type target struct {
 	token      string               // token of a user, or @FILE; empty if not given
 	held       *identity.Credential // takes precedence over both; may be nil
 	data       string               // data directory of a node on this machine; empty if not given
+	database   string               // of --database; empty if not given
 	level      string               // of reads; empty if not given
 	leader     bool                 // prefer the leader
 }
@@ -37,6 +38,11 @@ func (t *target) flags(flags *pflag.FlagSet) {
 	flags.StringVar(&t.address, "addr", defaultAddress, "address of a node, `HOST:PORT`, or several separated by commas")
 	flags.StringVar(&t.credential, "cred", "", "`FILE` with the credential (default ./"+defaultCredential+")")
 	flags.StringVar(&t.token, "token", "", "`TOKEN` of a user instead of a credential, or @FILE to read it from a file")
+}
+
+// databaseFlag defines --database for a command that does something with one database, such as "back up".
+func (t *target) databaseFlag(flags *pflag.FlagSet, does string) {
+	flags.StringVar(&t.database, "database", "", does+" the database `NAME` (default: that of the DSN or of a bound user, else default)")
 }
 
 // findCredential returns the path of the given credential, or of that in the default data directory.
