@@ -55,7 +55,7 @@ const ChangesPause = 200 * time.Millisecond
 //
 // If the node is lost, stale or lacks changes, the iterator continues at another node. It ends with an error of [ErrGone] if no node
 // has the changes, and with the first other error that a repetition does not solve. A program that stores the index of the last
-// change with Last set can continue after it with the next index.
+// change with Last set can continue after it with the next index. If the database is dropped, the error is [ErrNoDatabase].
 func (c *Connector) Changes(ctx context.Context, from uint64, tables ...string) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		f := follower{next: from}

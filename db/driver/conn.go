@@ -37,10 +37,11 @@ type Conn struct {
 	connector *Connector
 
 	// stream is nil after a loss, until the next request.
-	stream  Stream
-	address string // of the current node, or of the last one
-	node    uint64
-	product string
+	stream   Stream
+	address  string // of the current node, or of the last one
+	node     uint64
+	product  string
+	database database
 	// counted is the state in which the Connector counts the session, and reads the number of reads that it has not counted yet.
 	counted balance.Session
 	reads   int

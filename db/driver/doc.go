@@ -3,7 +3,7 @@
 //
 // # Model
 //
-// A [Connector] represents a cluster. It knows the members and the leader from the reports of nodes.
+// A [Connector] represents one database of a cluster. It knows the members and the leader from the reports of nodes.
 // [Connector.Open] opens a session, a [Conn], at one node. [Conn.Execute]
 // sends a [Request], which contains one or several statements with their arguments, and returns [Results], which are
 // received while they are read. database/sql uses the same types: sql.Open("rsqld", "rsqld://host/?cred=FILE"), see
@@ -46,6 +46,8 @@
 //	lost before the first statement after BEGIN     begins the transaction on another node
 //	lost in a transaction                           an error with RetryTransaction, until Rollback or Commit
 //	lost while committing                           requests the result with the same number, from any node
+//	the database was dropped, nothing was executed  ErrNoDatabase; a Conn from a pool tries the name again
+//	the database was dropped, an answer was lost    ErrOutcomeUnknown; the write is never sent to a new database
 //	the context ends                                cancels the request, waits for the answer for CancelGrace at most
 //	the deadline of the context passes              the same, but waits for 300 ms at most
 //

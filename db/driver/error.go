@@ -47,6 +47,9 @@ const (
 	ClassSession Class = "session"
 	// ClassGone means that the requested changes are not available, see [Connector.Changes].
 	ClassGone Class = "gone"
+	// ClassNoDatabase means that the database does not exist. After a drop, all requests of a Conn fail with it until the Conn
+	// returns to its pool, even if another database has got the name.
+	ClassNoDatabase Class = "no_database"
 )
 
 var classes = map[sqlpb.Class]Class{
@@ -55,7 +58,7 @@ var classes = map[sqlpb.Class]Class{
 	sqlpb.Class_CLASS_TOO_LARGE: ClassTooLarge, sqlpb.Class_CLASS_DENIED: ClassDenied,
 	sqlpb.Class_CLASS_CANCELLED: ClassCancelled, sqlpb.Class_CLASS_SHUTTING_DOWN: ClassShuttingDown,
 	sqlpb.Class_CLASS_PROTOCOL: ClassProtocol, sqlpb.Class_CLASS_SESSION: ClassSession, sqlpb.Class_CLASS_GONE: ClassGone,
-	sqlpb.Class_CLASS_DISK_FULL: ClassDiskFull,
+	sqlpb.Class_CLASS_DISK_FULL: ClassDiskFull, sqlpb.Class_CLASS_NO_DATABASE: ClassNoDatabase,
 }
 
 // Retry tells whether a request may be repeated after an [Error].
@@ -107,9 +110,9 @@ func (e *Error) markExecuted() {
 }
 
 // isFinal reports whether e determines the result of a write that was sent before: the write was executed and failed,
-// or it will never be executed.
+// or it will never be executed. The result of an earlier attempt is lost with a dropped database.
 func (e *Error) isFinal() bool {
-	return e != nil && (e.index != 0 || e.Applied || e.Retry == RetryTransaction)
+	return e != nil && e.Class != ClassNoDatabase && (e.index != 0 || e.Applied || e.Retry == RetryTransaction)
 }
 
 // Unwrap returns the cause of an error that the driver created: the failure of the connection, or the end of the
@@ -167,6 +170,7 @@ var (
 	ErrShuttingDown   = ofClass("shutting down", ClassShuttingDown)
 	ErrProtocol       = ofClass("protocol error", ClassProtocol)
 	ErrGone           = ofClass("changes gone", ClassGone)
+	ErrNoDatabase     = ofClass("no such database", ClassNoDatabase)
 
 	// ErrConflict means that a transaction was rolled back in favor of other writers, and may be run again: they have changed a
 	// result of a concurrent transaction, or it has held the write lock for too long. It also matches ErrBusy.

@@ -24,7 +24,9 @@ type fakeCluster struct {
 	mu     sync.Mutex
 	nodes  []*fakeNode
 	leader uint64
-	tasks  sync.WaitGroup
+	// shop is the id of the only named database, or zero while it does not exist.
+	shop  uint64
+	tasks sync.WaitGroup
 }
 
 // fakeNode is a simulated node. Its address is its name.
@@ -42,6 +44,7 @@ type fakeNode struct {
 	silent   bool               // dialling works, but no session is opened
 	hanging  bool               // dialling does not return before its context ends
 	ready    *bool              // what all nodes report about it
+	old      bool               // it ignores the database in a hello
 	epoch    string             // epoch of the cluster
 	refusal  *sqlpb.ServerFrame // answers a hello
 	dials    int
@@ -206,6 +209,7 @@ type fakeSession struct {
 	ctx     context.Context
 	cut     context.CancelFunc
 	id      []byte
+	shop    uint64            // the id of its database
 	tx      sqlpb.Transaction // belongs to the goroutine of run
 }
 
@@ -253,6 +257,12 @@ func (s *fakeSession) hello(h *sqlpb.Hello) {
 	n.hellos = append(n.hellos, h)
 	silent, leader, refusal, epoch := n.silent, f.leader, n.refusal, n.epoch
 	members := f.members()
+	var database string
+	if h.Database != "" && !n.old {
+		if database, s.shop = h.Database, f.shop; s.shop == 0 || h.DatabaseId != nil && *h.DatabaseId != s.shop {
+			refusal = noShop(0)
+		}
+	}
 	f.mu.Unlock()
 	if silent {
 		return
@@ -265,7 +275,8 @@ func (s *fakeSession) hello(h *sqlpb.Hello) {
 		s.id = fmt.Appendf(nil, "%-16s", fmt.Sprintf("session %s/%d", n.name, len(n.hellos)))
 	}
 	s.send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Welcome{Welcome: &sqlpb.Welcome{
-		Version: 1, Node: n.id, Session: s.id, Leader: leader, Members: members, Product: "rsqld test", Epoch: epoch}}})
+		Version: 1, Node: n.id, Session: s.id, Leader: leader, Members: members, Product: "rsqld test", Epoch: epoch,
+		Database: database, DatabaseId: s.shop}}})
 }
 
 // send sends frames, and reports whether the session is still open.

@@ -2,6 +2,7 @@ package driver
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -20,7 +21,10 @@ func (c *Conn) connect(ctx context.Context) error {
 	}
 	routes := c.connector.routes
 	addresses, reserved := routes.plan(c.address)
-	g, err := c.connector.search(ctx, ConnectTimeout, addresses, c.session)
+	g, err := c.connector.search(ctx, ConnectTimeout, addresses, c.resumption())
+	if c.leaveDropped(err) {
+		g, err = c.connector.search(ctx, ConnectTimeout, addresses, c.resumption())
+	}
 	if err == nil {
 		c.adopt(g)
 	}
@@ -41,6 +45,7 @@ func (c *Conn) adopt(g *greeting) {
 		c.session, c.storedAt = g.welcome.Session, time.Now()
 	}
 	c.node, c.product = g.welcome.Node, g.welcome.Product
+	c.database.name, c.database.id, c.database.pinned = cmp.Or(g.welcome.Database, DefaultDatabase), g.welcome.DatabaseId, true
 	c.recount(c.position())
 }
 
@@ -73,7 +78,7 @@ func (c *Conn) move(ctx context.Context, addresses ...string) bool {
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 		defer cancel()
 	}
-	g, err := c.connector.search(ctx, GreetTimeout, addresses, c.session)
+	g, err := c.connector.search(ctx, GreetTimeout, addresses, c.resumption())
 	if err == nil {
 		c.adopt(g)
 	}

@@ -42,7 +42,7 @@ func (c *Connector) probe(address string) error {
 	if err != nil {
 		return err
 	}
-	g, err := c.greet(ctx, s, address, nil)
+	g, err := c.greet(ctx, s, address, resumption{})
 	if err != nil {
 		return err
 	}

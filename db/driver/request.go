@@ -212,7 +212,7 @@ func (r *call) run(ctx context.Context) (*Results, error) {
 	if ctx.Err() != nil {
 		return nil, r.finalError(ctx, contextEnded(ctx), nil)
 	}
-	defer func() { r.conn.outcomePending = false }()
+	defer func() { r.conn.outcomePending, r.conn.database.replaceable = false, false }()
 	for begun := time.Now(); ; {
 		frame, err := r.attempt(ctx)
 		if err == nil {
@@ -227,7 +227,7 @@ func (r *call) run(ctx context.Context) (*Results, error) {
 				r.lostAt = time.Now()
 			}
 		}
-		if r.takeDetour(ctx, refused) {
+		if r.takeDetour(ctx, refused) || r.leaveDropped(err) {
 			continue
 		}
 		if ctx.Err() != nil || !r.shouldRepeat(refused, begun) || r.prepareRepeat(ctx, refused) != nil {
@@ -289,6 +289,8 @@ func (r *call) finalError(ctx context.Context, err error, refused *Error) error 
 		return err
 	case causeOf(ctx) != nil:
 		r.unknown.cause = causeOf(ctx)
+	case refused != nil && refused.Class == ClassNoDatabase:
+		r.unknown.Message += "; " + refused.Message
 	}
 	return r.unknown
 }

@@ -13,14 +13,13 @@ import (
 	"github.com/rsqld/rsqld/db/driver/internal/balance"
 )
 
-// search opens a session at the first of some addresses that answers within limit, and records which ones have failed. If
-// session is empty, the session is new.
+// search opens a session at the first of some addresses that answers within limit, and records which ones have failed.
 //
 // It connects to several addresses in parallel (see dialAll), but exchanges Hello and Welcome with one node at a time:
 // two nodes must never open the same session.
 //
 // If the caller's context ends first, the error has ClassCancelled. It also wraps ErrUnreachable, since no node has answered.
-func (c *Connector) search(caller context.Context, limit time.Duration, addresses []string, session []byte) (*greeting, error) {
+func (c *Connector) search(caller context.Context, limit time.Duration, addresses []string, earlier resumption) (*greeting, error) {
 	ctx, cancel := context.WithTimeout(caller, limit)
 	defer cancel()
 	var failures []error
@@ -29,7 +28,7 @@ func (c *Connector) search(caller context.Context, limit time.Duration, addresse
 		var g *greeting
 		late, err := ctx.Err() != nil, a.err
 		if err == nil {
-			g, err = c.greet(ctx, a.stream, a.address, session)
+			g, err = c.greet(ctx, a.stream, a.address, earlier)
 		}
 		at := slices.Index(waiting, a.address)
 		switch cause := causeOf(caller); {
@@ -38,6 +37,8 @@ func (c *Connector) search(caller context.Context, limit time.Duration, addresse
 				c.routes.failed(overtaken, 0, balance.Lost)
 			}
 			return g, nil
+		case errors.Is(err, ErrNoDatabase): // the node has asked the leader, so all others would say the same
+			return nil, err
 		case cause != nil: // err tells nothing about the node, which may be healthy
 			c.routes.doubt(waiting[:at+1]...)
 			return nil, interruptedConnect(cause, a.address, failures)

@@ -137,7 +137,8 @@ func (c *Conn) CheckNamedValue(arg *driver.NamedValue) error {
 }
 
 // ResetSession implements [driver.SessionResetter]. It rolls back an open transaction, and may move the session to
-// another node (see [Config.Spread]). The value of PRAGMA foreign_keys stays, as in other SQLite drivers.
+// another node (see [Config.Spread]). The value of PRAGMA foreign_keys stays, as in other SQLite drivers. If the database
+// was dropped, the next request uses the one that has its name now.
 func (c *Conn) ResetSession(ctx context.Context) error {
 	if c.closed {
 		return driver.ErrBadConn // nothing was sent: database/sql uses another Conn
@@ -146,6 +147,7 @@ func (c *Conn) ResetSession(ctx context.Context) error {
 	if c.tx.state != TxNone { // begun by the text BEGIN, which database/sql does not notice
 		_ = c.Rollback(ctx) // it always ends the transaction, and nobody is left to act on its results
 	}
+	c.database.replaceable = true
 	c.setIdle(false)
 	c.rebalance(ctx)
 	return nil

@@ -265,12 +265,14 @@ func (r *call) commitFrame(ctx context.Context, id uint64) *sqlpb.ClientFrame {
 type CommitID struct {
 	Session [16]byte
 	Seq     uint64
+	// Database is the id of the database, which is zero for DefaultDatabase.
+	Database uint64
 }
 
 // NextCommit returns the id of the open transaction's commit.
 func (c *Conn) NextCommit() (id CommitID) {
 	copy(id.Session[:], c.session)
-	id.Seq = c.seq + 1
+	id.Seq, id.Database = c.seq+1, c.database.id
 	return id
 }
 
@@ -280,6 +282,7 @@ func (c *Conn) NextCommit() (id CommitID) {
 func (c *Conn) ResolveCommit(ctx context.Context, id CommitID) error {
 	c.closeStream()
 	c.session, c.seq, c.storedAt, c.outcomePending = id.Session[:], id.Seq-1, time.Now(), true
+	c.database.id, c.database.pinned = id.Database, true
 	call := &call{conn: c, single: true, transacts: true, numbered: true}
 	// The other Conn may have sent the commit, so only a final answer proves a rollback.
 	call.unknown = &Error{Class: ClassOutcomeUnknown, Retry: RetryNever, Offset: -1,
