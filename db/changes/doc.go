@@ -15,11 +15,15 @@
 //
 // # Contract
 //
-// The changes in the log are always those of a range of indexes without gaps, which ends with the last applied entry. The
+// The changes in the log are always those of one range of indexes, which ends with the last applied entry. The
 // frames of a batch are written before the database commits it, and become readable with [Log.Publish] after the commit.
 // Publish also compares the log with the database: it removes changes that were recorded but not committed, and begins
 // again after entries that were not recorded here, because they arrived in a snapshot or the files were lost. [Reader.Next]
 // then returns a [GoneError].
+//
+// Each database has its own Log. The indexes of its entries need not be consecutive, because those of other databases lie
+// between them. Such indexes belong to the range, and have no changes. A Log keeps one descriptor, and none after [Log.Rest].
+// It opens its files by their paths, so its directory must not move.
 //
 // A reader of [Log.ReadInParts] verifies a large frame without keeping it, and reads its events when they are needed. Its
 // memory does not depend on their size.

@@ -2,6 +2,7 @@ package changes
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -58,6 +59,8 @@ type Log struct {
 	failed  error  // the first error of the current batch that was not undone; no events are added after it
 	written int64  // the greatest end since the last Publish, which includes undone frames
 	warned  bool   // begin has logged its error
+	// handle is the newest file from a write until Rest, and otherwise nil. It is the only descriptor that the log keeps.
+	handle *os.File
 
 	mu sync.Mutex // guards the following fields
 	// files contains the files, oldest first. It is replaced and never modified.
@@ -65,16 +68,9 @@ type Log struct {
 	// changed is closed and replaced when more can be read.
 	changed chan struct{}
 	// era counts the times when readable frames were removed from the end.
-	era  int
-	gaps int
-}
-
-type file struct {
-	*os.File
-	first uint64    // the first index
-	size  int64     // of the readable frames; guarded by Log.mu
-	since time.Time // its creation, or that of the Log
-	until time.Time // the last write before the next file was created
+	era    int
+	gaps   int
+	closed bool
 }
 
 // position is the place of a frame of the current batch: the size of the events before it, and its offset in the file.
@@ -99,39 +95,50 @@ func Open(config Config) (*Log, error) {
 		if err != nil {
 			continue
 		}
-		if err := l.openFile(first, 0); err != nil {
-			return nil, errors.Join(err, l.Close())
+		info, err := entry.Info()
+		if err != nil {
+			return nil, fmt.Errorf("searching for recorded changes: %w", err)
 		}
+		l.files = append(l.files, &file{path: l.path(first), first: first, size: info.Size(), since: time.Now(), until: info.ModTime()})
 	}
 	return l, nil
 }
 
-// openFile opens or creates the file after the newest one.
-func (l *Log) openFile(first uint64, flag int) error {
-	handle, err := os.OpenFile(filepath.Join(l.config.Dir, fmt.Sprintf("%020d%s", first, suffix)), os.O_RDWR|flag, 0o600)
-	if err != nil {
-		return fmt.Errorf("opening a file of changes: %w", err)
-	}
-	info, err := handle.Stat()
-	if err != nil {
-		return errors.Join(err, handle.Close())
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.files = append(slices.Clone(l.files), &file{File: handle, first: first, size: info.Size(), since: time.Now(), until: info.ModTime()})
-	return nil
+// path returns the path of the file that begins with an index.
+func (l *Log) path(first uint64) string {
+	return filepath.Join(l.config.Dir, fmt.Sprintf("%020d%s", first, suffix))
 }
 
-// Close closes the files.
+// Rest releases the descriptor and the buffers of the log until it records again. Readers are not affected.
+func (l *Log) Rest() {
+	l.release()
+	if l.frame = nil; len(l.batch) == 0 {
+		l.batch = nil
+	}
+}
+
+// release closes the newest file if it is open.
+func (l *Log) release() {
+	if err := l.closeNewest(); err != nil {
+		l.config.Logger.Warn("closing a file of changes", "err", err)
+	}
+}
+
+func (l *Log) closeNewest() error {
+	handle := l.handle
+	if l.handle = nil; handle == nil {
+		return nil
+	}
+	return handle.Close()
+}
+
+// Close closes the log. Its readers end with ErrClosed.
 func (l *Log) Close() error {
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	var errs []error
-	for _, f := range l.files {
-		errs = append(errs, f.Close())
-	}
-	l.files = nil
-	return errors.Join(errs...)
+	l.closed = true
+	l.mu.Unlock()
+	l.forget(l.files, nil)
+	return l.closeNewest()
 }
 
 func (l *Log) newest() *file {
@@ -205,6 +212,13 @@ func (l *Log) write(last uint64) {
 		l.Fail(errors.New("there is no file for the changes"))
 		return
 	}
+	if l.handle == nil {
+		var err error
+		if l.handle, err = os.OpenFile(newest.path, os.O_WRONLY, 0); err != nil {
+			l.Fail(fmt.Errorf("writing changes: %w", err))
+			return
+		}
+	}
 	l.frame = Frame{Last: last, Events: l.batch}.append(l.frame[:0])
 	end := l.end + int64(len(l.frame))
 	if end > l.config.MaxBytes {
@@ -212,7 +226,7 @@ func (l *Log) write(last uint64) {
 		return
 	}
 	l.written = max(l.written, end)
-	if _, err := newest.WriteAt(l.frame, l.end); err != nil {
+	if _, err := l.handle.WriteAt(l.frame, l.end); err != nil {
 		l.Fail(fmt.Errorf("writing changes: %w", err))
 		return
 	}
@@ -230,7 +244,7 @@ func (l *Log) Fail(err error) {
 }
 
 // Publish makes the recorded changes readable that the database has committed. applied is the index of its last entry. keep
-// is how long changes are kept, or 0 if none are recorded.
+// is how long changes are kept, or 0 if none are recorded. It leaves a log that rests without a descriptor.
 func (l *Log) Publish(applied uint64, keep time.Duration) {
 	defer func() { l.batch, l.base, l.spilled, l.failed, l.written = l.batch[:0], 0, l.spilled[:0], nil, 0 }()
 	if keep == 0 {
@@ -245,7 +259,7 @@ func (l *Log) Publish(applied uint64, keep time.Duration) {
 		return // there was an error, and the next Publish tries again
 	}
 	if l.written > l.end {
-		if err := newest.Truncate(l.end); err != nil {
+		if err := os.Truncate(newest.path, l.end); err != nil {
 			l.config.Logger.Warn("removing undone changes", "err", err)
 		}
 	}
@@ -276,12 +290,17 @@ func (l *Log) rotate(newest *file, keep time.Duration) {
 func (l *Log) begin() {
 	err := createDirectory(l.config.Dir)
 	if newest := l.newest(); newest != nil && err == nil {
-		err = newest.Truncate(l.end)
+		err = os.Truncate(newest.path, l.end)
+	}
+	next := &file{path: l.path(l.last + 1), first: l.last + 1, since: time.Now()}
+	if err == nil {
+		err = os.WriteFile(next.path, nil, 0o600)
 	}
 	if err == nil {
-		err = l.openFile(l.last+1, os.O_CREATE|os.O_TRUNC)
-	}
-	if err == nil {
+		l.release()
+		l.mu.Lock()
+		l.files = append(slices.Clone(l.files), next)
+		l.mu.Unlock()
 		l.done, l.end = 0, 0
 	} else if !l.warned {
 		l.config.Logger.Warn("no file for changes can be created", "err", err)
@@ -291,19 +310,21 @@ func (l *Log) begin() {
 
 // align makes the log end with the last entry of the database. If it does not contain this entry, it begins again.
 func (l *Log) align(applied uint64) {
-	recorded := len(l.files) > 0
+	recorded, why := len(l.files) > 0, l.failed
 	for len(l.files) > 0 && l.newest().first > applied+1 {
 		l.removeLast()
 	}
 	if f := l.newest(); f != nil {
-		if end, found := f.find(applied); found {
+		end, err := f.find(applied)
+		if err == nil {
 			l.last, l.done, l.end = applied, end, end
 			l.truncate(f)
 			return
 		}
+		why = cmp.Or(why, err)
 	}
 	if recorded {
-		l.config.Logger.Warn("the recorded changes have a gap: clients continue at another node", "index", applied+1, "err", l.failed)
+		l.config.Logger.Warn("the recorded changes have a gap: clients continue at another node", "index", applied+1, "err", why)
 		l.mu.Lock()
 		l.gaps++
 		l.mu.Unlock()
@@ -320,23 +341,6 @@ func (l *Log) truncate(f *file) {
 	if f.size != l.end {
 		f.size = l.end
 		l.era++
-	}
-}
-
-// find returns the end of the batch that ends with an index.
-func (f *file) find(index uint64) (end int64, found bool) {
-	if index+1 == f.first {
-		return 0, true
-	}
-	r := bufio.NewReaderSize(io.NewSectionReader(f, 0, 1<<62), frameBytes)
-	for {
-		frame, size, err := readFrame(r)
-		if err != nil || frame.Last > index {
-			return 0, false
-		}
-		if end += size; frame.Last == index {
-			return end, true
-		}
 	}
 }
 
@@ -362,16 +366,27 @@ func (l *Log) removeAll() {
 func (l *Log) removeLast() { l.remove(l.files[len(l.files)-1:], l.files[:len(l.files)-1]) }
 
 func (l *Log) remove(files, remaining []*file) {
-	l.mu.Lock()
-	l.files = remaining
-	close(l.changed) // readers of the files must not wait
-	l.changed = make(chan struct{})
-	l.mu.Unlock()
+	if slices.Contains(files, l.newest()) {
+		l.release()
+	}
+	l.forget(files, remaining)
 	for _, f := range files {
-		if err := errors.Join(f.Close(), os.Remove(f.Name())); err != nil {
+		if err := os.Remove(f.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			l.config.Logger.Warn("removing old changes", "err", err)
 		}
 	}
+}
+
+// forget makes files unreadable.
+func (l *Log) forget(files, remaining []*file) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, f := range files {
+		f.gone.Store(true)
+	}
+	l.files = remaining
+	close(l.changed) // readers of the files must not wait
+	l.changed = make(chan struct{})
 }
 
 // Status describes a Log.

@@ -205,7 +205,7 @@ func TestLimit(t *testing.T) {
 	l.record(101, strings.Repeat("x", 70<<10))
 	expect(t, l, 101, (&GoneError{102}).Error())
 	l.record(102, "a")
-	if err := l.newest().Close(); err != nil {
+	if err := l.handle.Close(); err != nil {
 		t.Fatal(err)
 	}
 	l.record(103, "b")

@@ -15,6 +15,9 @@ var ErrOff = errors.New("the cluster records no changes: enable it with `rsqld s
 // ErrInterrupted reports that the node has to apply entries again. The client can continue at the same index.
 var ErrInterrupted = errors.New("the node applies log entries again: continue at the same index")
 
+// ErrClosed reports that the log was closed.
+var ErrClosed = errors.New("the node has closed the database")
+
 // GoneError reports that the changes from an index on are not available.
 type GoneError struct {
 	// First is the first available index.
@@ -26,7 +29,7 @@ func (e *GoneError) Error() string {
 		e.First, e.First-1)
 }
 
-// Reader reads frames. Its methods must be called by one goroutine at a time.
+// Reader reads frames. Its methods must be called by one goroutine at a time. It holds no descriptor between them.
 type Reader struct {
 	log     *Log
 	next    uint64 // the first index that was not read completely
@@ -42,7 +45,7 @@ type Reader struct {
 func (l *Log) Read(from uint64) (*Reader, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	r := &Reader{log: l, next: from, era: l.era, frames: bufio.NewReader(nil)}
+	r := &Reader{log: l, next: from, era: l.era, frames: bufio.NewReaderSize(nil, readBytes)}
 	if err := r.check(); err != nil {
 		return nil, err
 	}
@@ -67,6 +70,8 @@ func (l *Log) ReadInParts(from uint64) (*Reader, error) {
 // check returns an error if the next index is not available. The caller holds the lock of the Log.
 func (r *Reader) check() error {
 	switch l := r.log; {
+	case l.closed:
+		return ErrClosed
 	case len(l.files) == 0:
 		return ErrOff
 	case r.next < l.files[0].first:

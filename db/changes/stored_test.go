@@ -71,7 +71,7 @@ func TestDamagedLargeFrame(t *testing.T) {
 	l := open(t, Config{})
 	l.Publish(1, time.Hour)
 	l.record(2, strings.Repeat("a", 2*partBytes))
-	if _, err := l.newest().WriteAt([]byte("b"), partBytes); err != nil {
+	if _, err := l.handle.WriteAt([]byte("b"), partBytes); err != nil {
 		t.Fatal(err)
 	}
 	r, err := l.ReadInParts(2)
