@@ -209,6 +209,7 @@ func (c *Cluster) abort(n *Node) {
 		c.History.Note(n.String(), "aborted: %v", err)
 	}
 	n.db = nil
+	c.must(n.files.forget())
 }
 
 // end stops all remaining clients and nodes, also after a failure, because no goroutine may outlive the bubble.

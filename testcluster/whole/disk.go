@@ -2,7 +2,6 @@ package whole
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"maps"
@@ -13,12 +12,11 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft/wal"
 )
 
 // disk stores what each write since the last sync of a file has replaced, so that a power failure can undo the writes.
-// It is the [wal.Files] of a node's log, and its method sqlite is the [sqlite.FaultFunc] of the database. Changes of
+// It is the [wal.Files] of a node's log, and [databaseFiles] reports the operations of SQLite to it. Changes of
 // file names, and files of snapshots, are always durable.
 type disk struct {
 	wal.Files
@@ -93,65 +91,26 @@ func (d *disk) within(path string) string {
 	return name
 }
 
-// replace stores n bytes at offset before they are replaced.
-func (d *disk) replace(path string, offset, n int64) error {
-	f, err := os.Open(path)
+// replace stores n bytes at offset before they are replaced. name is the key of the file in undo.
+func (d *disk) replace(name string, f wal.File, offset, n int64) error {
+	size, err := f.Size()
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	old := make([]byte, max(0, min(n, info.Size()-offset)))
+	old := make([]byte, max(0, min(n, size-offset)))
 	if _, err := f.ReadAt(old, offset); err != nil && err != io.EOF {
 		return err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	name := d.within(path)
-	d.undo[name] = append(d.undo[name], replaced{offset, old, info.Size()})
+	d.undo[name] = append(d.undo[name], replaced{offset, old, size})
 	return nil
 }
 
-func (d *disk) synced(path string) {
+func (d *disk) synced(name string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	delete(d.undo, d.within(path))
-}
-
-// sqlite is the [sqlite.FaultFunc] of the database. SQLite passes the name of a file without its directory. Therefore
-// writes count as durable while there are two generations of the database.
-func (d *disk) sqlite(op sqlite.FaultOp, file string, offset int64, n int) (code int) {
-	if file == "" || op != sqlite.FaultWrite && op != sqlite.FaultSync && op != sqlite.FaultTruncate {
-		return 0
-	}
-	if full, _ := d.begin(); full && op == sqlite.FaultWrite {
-		return sqlite.CodeFull
-	}
-	paths, err := filepath.Glob(filepath.Join(d.dir, "db", "*", file))
-	if err != nil {
-		panic(err) // only a bad pattern is an error
-	}
-	if op == sqlite.FaultSync {
-		for _, path := range paths {
-			d.synced(path)
-		}
-	}
-	if len(paths) != 1 {
-		return 0
-	}
-	switch op {
-	case sqlite.FaultWrite:
-		err = d.replace(paths[0], offset, int64(n))
-	case sqlite.FaultTruncate:
-		err = d.replace(paths[0], int64(n), 1<<40)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		panic(fmt.Sprintf("remembering a write to %s: %v", paths[0], err))
-	}
-	return 0
+	delete(d.undo, name)
 }
 
 // lose undoes a random number of the newest writes to each file in dir, a copy of the directory. It returns the number
@@ -185,7 +144,7 @@ func (d *disk) Open(name string, flag int) (wal.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &diskFile{f, d, name}, nil
+	return &diskFile{f, d, d.within(name)}, nil
 }
 
 // Rename implements [wal.Files].
@@ -205,15 +164,18 @@ func (d *disk) Rename(old, name string) error {
 // Remove implements [wal.Files].
 func (d *disk) Remove(name string) error {
 	d.begin()
-	d.synced(name)
+	d.synced(d.within(name))
 	return d.Files.Remove(name)
 }
+
+// SyncDir implements [wal.Files].
+func (d *disk) SyncDir(string) error { return nil }
 
 // diskFile is a file of the log.
 type diskFile struct {
 	wal.File
 	disk *disk
-	name string
+	name string // the key in undo
 }
 
 // WriteAt implements [wal.File].
@@ -221,7 +183,7 @@ func (f *diskFile) WriteAt(b []byte, offset int64) (int, error) {
 	if full, _ := f.disk.begin(); full {
 		return 0, syscall.ENOSPC
 	}
-	if err := f.disk.replace(f.name, offset, int64(len(b))); err != nil {
+	if err := f.disk.replace(f.name, f.File, offset, int64(len(b))); err != nil {
 		return 0, err
 	}
 	return f.File.WriteAt(b, offset)
@@ -230,13 +192,13 @@ func (f *diskFile) WriteAt(b []byte, offset int64) (int, error) {
 // Truncate implements [wal.File].
 func (f *diskFile) Truncate(size int64) error {
 	f.disk.begin()
-	if err := f.disk.replace(f.name, size, 1<<40); err != nil {
+	if err := f.disk.replace(f.name, f.File, size, 1<<40); err != nil {
 		return err
 	}
 	return f.File.Truncate(size)
 }
 
-// Sync implements [wal.File].
+// Sync implements [wal.File]. It does not sync the real file, because only undo decides what a power failure loses.
 func (f *diskFile) Sync() error {
 	if _, broken := f.disk.begin(); broken {
 		return syscall.EIO
@@ -246,9 +208,6 @@ func (f *diskFile) Sync() error {
 	f.disk.mu.Unlock()
 	if hung != nil {
 		<-hung
-	}
-	if err := f.File.Sync(); err != nil {
-		return err
 	}
 	f.disk.synced(f.name)
 	return nil

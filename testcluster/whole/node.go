@@ -26,6 +26,7 @@ type Node struct {
 	// life is the number of the current copy of the data directory. A killed process continues with the previous copy.
 	life  int
 	disk  *disk
+	files *databaseFiles
 	clock atomic.Int64 // nanoseconds that the wall clock is ahead
 	db    *db.Node     // nil while the node is down
 	// learner reports that the node is a permanent learner.
@@ -59,9 +60,10 @@ func (n *Node) SetClock(ahead time.Duration) {
 func (n *Node) Open() error {
 	c := n.cluster
 	n.disk = newDisk(n.dir())
+	n.files = newDatabaseFiles(n.disk)
 	config := db.Config{
 		Data: n.dir(), PacketConn: c.Network.open(n.number), Listener: c.Network.listen(n.number), DialSocket: c.Network.Socket,
-		LogFiles: n.disk, SQLFault: n.disk.sqlite, LogSegmentBytes: 1 << 20,
+		LogFiles: n.disk, SQLFault: n.files.fault, LogSegmentBytes: 1 << 20,
 		Clock:     func() time.Time { return time.Now().Add(time.Duration(n.clock.Load())) },
 		DiskSpace: n.disk.space,
 		Logger:    slog.New(slog.NewTextHandler(c.History.writer(n.String()), &slog.HandlerOptions{ReplaceAttr: withoutTime})),
@@ -80,7 +82,7 @@ func (n *Node) Open() error {
 	n.learner = config.Learner
 	node, err := db.Open(c.Context(), config)
 	if err != nil {
-		return fmt.Errorf("starting %v: %w", n, err)
+		return fmt.Errorf("starting %v: %w", n, errors.Join(err, n.files.forget()))
 	}
 	n.db = node
 	c.started = append(c.started, n)
@@ -202,7 +204,7 @@ func (n *Node) settle() {
 func (n *Node) Stop() {
 	n.cluster.Helper()
 	n.settle()
-	n.cluster.must(n.db.Close(context.Background()))
+	n.cluster.must(errors.Join(n.db.Close(context.Background()), n.files.forget()))
 	n.db = nil
 }
 

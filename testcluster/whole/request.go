@@ -237,11 +237,18 @@ func (r *request) savepoint(ctx context.Context) error {
 }
 
 // rebuild rebuilds a table like migration tools. If foreign keys were on, dropping the old table would delete the row
-// that refers to it.
+// that refers to it. It first drops the tables of the client's earlier rebuilds, because every connection reads the whole
+// schema after each change.
 func (r *request) rebuild(ctx context.Context) error {
 	parent, child := r.name+"_parent", r.name+"_child"
+	var drops string
+	for _, table := range r.rebuilt {
+		drops += "drop table if exists " + table + "; "
+	}
+	tables := []string{child, parent, parent + "_new"}
+	r.rebuilt = append(r.rebuilt, tables...)
 	for _, text := range []string{
-		fmt.Sprintf("create table %s(id integer primary key); create table %s(p references %[1]s on delete cascade); insert into %[1]s values(1); insert into %[2]s values(1)", parent, child),
+		drops + fmt.Sprintf("create table %s(id integer primary key); create table %s(p references %[1]s on delete cascade); insert into %[1]s values(1); insert into %[2]s values(1)", parent, child),
 		"pragma foreign_keys=off",
 		fmt.Sprintf("create table %s_new(id integer primary key); insert into %[1]s_new select id from %[1]s", parent),
 		"drop table " + parent,
@@ -251,6 +258,7 @@ func (r *request) rebuild(ctx context.Context) error {
 		if _, err := r.execute(ctx, driver.Request{SQL: text, Atomic: true}); err != nil {
 			return err
 		}
+		r.rebuilt = tables
 	}
 	results, err := r.execute(ctx, driver.Request{SQL: "select count(*) from " + child, Level: driver.LevelLinearizable})
 	if err == nil && (len(results) != 1 || len(results[0].rows) != 1 || results[0].rows[0][0] != int64(1)) {
