@@ -119,8 +119,24 @@ func (in *Incoming) gather(ctx context.Context, conn *sqlite.Conn) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, conn.Exec("COMMIT")) }()
+	return eachChunk(ctx, conn, in.gatherer(ctx))
+}
+
+// GatherFrom is Gather for content that write produces in the layout of the snapshot, see Compose.
+func (in *Incoming) GatherFrom(ctx context.Context, write func(io.Writer) error) error {
+	if in.lacks == 0 {
+		return nil
+	}
+	if err := inChunks(ctx, write, in.gatherer(ctx)); err != nil {
+		return fmt.Errorf("searching the databases for chunks of a snapshot: %w", err)
+	}
+	return nil
+}
+
+// gatherer returns a function that receives the chunks of this node's content in order.
+func (in *Incoming) gatherer(ctx context.Context) func(chunk []byte) error {
 	at := -1
-	return eachChunk(ctx, conn, func(chunk []byte) error {
+	return func(chunk []byte) error {
 		if at++; in.lacks == 0 {
 			return nil
 		}
@@ -133,7 +149,7 @@ func (in *Incoming) gather(ctx context.Context, conn *sqlite.Conn) (err error) {
 		}
 		_, length := in.manifest.Extent(at)
 		return in.write(ctx, at, hash, chunk[:min(length, len(chunk))])
-	})
+	}
 }
 
 // read returns the content at the position of a chunk. The result is valid until the next call.

@@ -66,6 +66,8 @@ func check(c *commandpb.Command) error {
 		return checkScript(body.Script)
 	case *commandpb.Command_CreateDatabase:
 		return cmp.Or(checkDatabaseName(body.CreateDatabase.GetName()), checkMaxBytes(body.CreateDatabase.GetMaxBytes()))
+	case *commandpb.Command_DropDatabase:
+		return checkDatabaseName(body.DropDatabase.GetName())
 	case *commandpb.Command_LimitDatabase:
 		return checkMaxBytes(body.LimitDatabase.GetMaxBytes())
 	case *commandpb.Command_Bootstrap:
@@ -86,7 +88,7 @@ func check(c *commandpb.Command) error {
 		return checkTransaction(body.Transaction)
 	case *commandpb.Command_UploadPart:
 		return checkUploadPart(body.UploadPart)
-	case *commandpb.Command_DropUpload, *commandpb.Command_Restore, *commandpb.Command_SetTime, *commandpb.Command_DropDatabase:
+	case *commandpb.Command_DropUpload, *commandpb.Command_Restore, *commandpb.Command_SetTime:
 		return nil
 	case *commandpb.Command_SetUser:
 		return checkUser(body.SetUser)

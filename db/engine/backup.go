@@ -247,12 +247,20 @@ func (check integrityCheck) run(conn *sqlite.Conn) (warnings []string, err error
 	return warnings, err
 }
 
-// Check reads the whole database in a directory, which must not be open, and returns an error if it is damaged.
+// Check reads all databases in a directory, which must not be open, and returns an error if one is damaged.
 func Check(dir string) error {
 	g, isNew, err := findGeneration(dir)
 	if err != nil || isNew {
 		return err
 	}
+	if err := g.check(); err != nil {
+		return err
+	}
+	return g.namedFiles().eachStored(func(_ DatabaseID, named generation) error { return named.check() })
+}
+
+// check reads the whole database of a generation.
+func (g generation) check() error {
 	conn, err := g.open(sqlite.CheckpointOptions())
 	if err != nil {
 		return err

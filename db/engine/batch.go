@@ -67,7 +67,7 @@ func (w *writer) applyAborted(committed *state, before []decodedEntry, aborting 
 		return none, fmt.Errorf("executing the entries before %v again gave other results: this node is not deterministic", aborting.ID)
 	}
 	b.results = first.results
-	w.state.pass(aborting.command.Time) // the rollback has also reset the time
+	w.state.passEntry(aborting) // the rollback has also reset the time
 	if err := b.record(aborting, r); err != nil {
 		return none, fmt.Errorf("recording entry %v: %w", aborting.ID, err)
 	}
@@ -111,7 +111,7 @@ func (w *writer) redo(committed *state, entries []decodedEntry) (*batch, error) 
 // advance updates the state after an entry and stores the result for its session. r is nil for an entry that is not a
 // command.
 func (w *writer) advance(entry decodedEntry, r *Result) error {
-	if err := w.makeRoom(entry.ID.Index); err != nil {
+	if err := w.makeRoom(); err != nil {
 		return err
 	}
 	if r != nil {
@@ -119,7 +119,7 @@ func (w *writer) advance(entry decodedEntry, r *Result) error {
 			return err
 		}
 	}
-	if err := w.sweep(entry.ID.Index); err != nil {
+	if err := w.sweep(); err != nil {
 		return err
 	}
 	w.state.noteApplied(entry, r)
@@ -145,7 +145,7 @@ func (b *batch) apply(entry decodedEntry) (*Result, error) {
 	b.entry = entry.ID
 	switch {
 	case entry.command != nil:
-		return b.command(entry.ID.Index, entry.command)
+		return b.command(entry)
 	case entry.Kind == raft.EntryConfiguration:
 		if err := b.configure(entry.ID.Index, entry.configuration); err != nil {
 			return nil, err

@@ -2,7 +2,7 @@ package engine
 
 import "github.com/rsqld/rsqld/raft"
 
-// Chain is a running hash of all results since the first entry: H = mix(H, index, code, changes and last rowid of each
+// Chain is a running hash of all results since the first entry: H = mix(H, number, code, changes and last rowid of each
 // statement, seed). Two replicas with the same Hash at the same Index had the same results for the same entries. If the
 // hashes differ, the replicas have diverged.
 //
@@ -19,9 +19,10 @@ const chainWindow = 64 << 10
 // chainPart is the number of hashes that are allocated at once.
 const chainPart = 1 << 10
 
-// next returns the chain after the entry with the given index and result. r is nil for an entry that is not a command.
-func (c Chain) next(index raft.Index, r *Result) Chain {
-	h := mix(c.Hash, uint64(index))
+// next returns the chain after the entry with the given index, number in its database, and result. r is nil for an entry that is
+// not a command.
+func (c Chain) next(index raft.Index, number uint64, r *Result) Chain {
+	h := mix(c.Hash, number)
 	if r != nil {
 		h = mix(h, uint64(r.Extended))
 		h = mix(h, uint64(r.Node))
@@ -37,7 +38,8 @@ func (c Chain) next(index raft.Index, r *Result) Chain {
 // UPDATEs in another order, so that the chain identifies the rows that a transaction has seen.
 func (s *state) noteApplied(entry decodedEntry, r *Result) {
 	s.base.Applied = entry.ID
-	s.chain = s.chain.next(entry.ID.Index, r)
+	s.entries++
+	s.chain = s.chain.next(entry.ID.Index, s.entries, r)
 	if c := entry.command; c != nil && s.execution.version >= uint32(pipelinedCommits) {
 		s.chain.Hash = mix(s.chain.Hash, c.Seed)
 	}

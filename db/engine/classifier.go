@@ -58,7 +58,7 @@ const (
 )
 
 func newClassifier(e *Engine) *classifier {
-	return &classifier{engine: e, short: make(chan struct{}, 2*cores()), long: make(chan struct{}, max(1, cores()-1)), busy: make(map[*compiler]bool)}
+	return &classifier{engine: e, short: e.shortPlaces, long: e.longPlaces, busy: make(map[*compiler]bool)}
 }
 
 // Expensive reports whether SQLite may need more than 0.1 s to compile a statement of a text: it is long, or it is an
@@ -195,6 +195,7 @@ func (c *classifier) tryCompile(ctx context.Context, text string) (piece Piece, 
 
 // acquire returns a connection, which the caller must release.
 func (c *classifier) acquire() (*compiler, error) {
+	c.engine.touch()
 	for {
 		conn, resumed, err := c.reuse()
 		if resumed == nil {
@@ -259,7 +260,8 @@ func (c *classifier) release(conn *compiler) error {
 	conn.users.conn.ClearInterrupt()
 	c.mu.Lock()
 	delete(c.busy, conn)
-	keep := !c.closed && c.resumed == nil && !conn.users.conn.Panicked() && conn.generation == c.engine.generation.Load()
+	keep := !c.closed && c.resumed == nil && !conn.users.conn.Panicked() && conn.generation == c.engine.generation.Load() &&
+		c.engine.keepsIdle(len(c.idle))
 	if keep {
 		c.idle = append(c.idle, conn)
 	}

@@ -1,105 +1,35 @@
 package engine
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/changes"
-	"github.com/rsqld/rsqld/db/memory"
-	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
 	"github.com/rsqld/rsqld/snapshot"
 )
 
-// Defaults of a Config.
-const (
-	// DefaultMaxReaders is the default of Config.MaxReaders (sql.max_readers).
-	DefaultMaxReaders = 64
-	// DefaultReaderTimeout is the default of Config.ReaderTimeout (sql.reader_timeout).
-	DefaultReaderTimeout = 30 * time.Second
-	// DefaultReserve is the default of Config.Reserve (disk.reserve).
-	DefaultReserve = 256 << 20
-)
-
-// Config contains the options of Open. Options that change the results of entries are replicated settings instead.
-type Config struct {
-	// Dir is the directory of the database. It is created if it does not exist.
-	Dir string
-	// MaxReaders is the maximum number of open reads (sql.max_readers). Further reads wait. Each open read uses up to 8
-	// MiB for its page cache. The default is DefaultMaxReaders.
-	MaxReaders int
-	// ReaderTimeout is the maximum duration of a read unless sql.reader_timeout is set. The default is DefaultReaderTimeout.
-	ReaderTimeout time.Duration
-	// BatchTime is the time after which Apply starts no further entry and returns its results, so that clients do not
-	// wait for the whole batch. 0 means no limit.
-	BatchTime time.Duration
-	// Memory is the memory budget of the node. The default is one with the limit memory.Default.
-	Memory *memory.Budget
-	// MaxTempBytes is the maximum total size of temporary files of reads and transactions (--temp-max-bytes). The
-	// default is DefaultMaxTempBytes.
-	MaxTempBytes int64
-	// SnapshotDir is the directory for snapshots and backups. It must be on the same file system as Dir. The default is
-	// Dir.
-	SnapshotDir string
-	// Reserve is the number of bytes that copies of the database and restored files leave free on the disk
-	// (disk.reserve). The default is DefaultReserve.
-	Reserve int64
-	// KeptLogBytes is the size to which SQLite's write-ahead log is truncated after all its pages are in the database.
-	// The default is sqlite.WALSizeLimitBytes.
-	KeptLogBytes int64
-	// MaxChangesBytes is the maximum size of the recorded changes (--changes-max-bytes). The default is
-	// changes.DefaultMaxBytes.
-	MaxChangesBytes int64
-	// Versions are the execution versions of the program, in increasing order. The function Versions completes them.
-	Versions []Version
-	// executions are those of Versions.
-	executions []execution
-	// Files writes the files of uploads. The default is the operating system.
-	Files wal.Files
-	// Logger logs changes of state. The default is slog.Default.
-	Logger *slog.Logger
-	// Fault makes file operations of the writer and the checkpointer fail. It is used in tests.
-	Fault sqlite.FaultFunc
-}
-
-func (c Config) withDefaults() Config {
-	c.MaxReaders = cmp.Or(c.MaxReaders, DefaultMaxReaders)
-	c.ReaderTimeout = cmp.Or(c.ReaderTimeout, DefaultReaderTimeout)
-	c.MaxTempBytes = cmp.Or(c.MaxTempBytes, DefaultMaxTempBytes)
-	c.SnapshotDir = cmp.Or(c.SnapshotDir, c.Dir)
-	c.Reserve = cmp.Or(c.Reserve, DefaultReserve)
-	c.KeptLogBytes = cmp.Or(c.KeptLogBytes, sqlite.WALSizeLimitBytes)
-	c.Logger = cmp.Or(c.Logger, slog.Default())
-	c.Files = cmp.Or(c.Files, wal.OS())
-	if c.Memory == nil {
-		c.Memory = memory.New(memory.Default())
-	}
-	c.Versions = Versions(c.Versions)
-	return c
-}
-
-// Engine is the database of one node. See the package documentation for its contract.
+// Engine is one database on one node. See the package documentation for its contract.
 type Engine struct {
+	*host
+	membership
 	config Config
 	log    *slog.Logger
 	// generation is the current generation. Restore replaces it.
 	generation atomic.Pointer[generation]
 
-	// applying is held by Apply, Base and Close. It guards writer, decoded and writes to history.
+	// applying is held by Apply, Base and Close. It guards writer, decoder and writes to history.
 	applying sync.Mutex
-	// decoded contains the entries of the running Apply. The memory is reused.
-	decoded []decodedEntry
-	// writer is nil after an error of the environment and after Close. Apply and Base open it again.
+	decoder  entryDecoder
+	// writer is nil after an error of the environment, while the engine rests, and after Close. Apply and Base open it again.
 	writer *writer
 	// panicErr is the error of a panic in Apply, or nil. It is guarded by applying.
 	panicErr *PanicError
@@ -122,51 +52,41 @@ type Engine struct {
 	readers      *readers
 	classifier   *classifier
 	checkpointer *checkpointer
-	// trials contains a token for each running trial.
-	trials chan struct{}
 
-	closed atomic.Bool
-	// quarantined is the reason why the engine rejects entries and reads, or nil.
-	quarantined   atomic.Pointer[error]
+	closed        atomic.Bool
 	verifications verifications
 	lifetime      atomic.Pointer[lifetime]
 	// connecting is held for reading while a connection is opened outside of the applier and the readers, and while a
 	// snapshot or backup is created.
 	connecting sync.RWMutex
-	temp       tempSpace
 	guard      spaceGuard
-	// freeSpace returns the free disk space. Tests replace it.
-	freeSpace func(dir string) (int64, error)
 	// written is the number of bytes of pages that were committed since the start.
-	written  atomic.Int64
-	activity activity
+	written atomic.Int64
 	// unlimitedReads is the number of running reads and trials to which sql.reader_timeout does not apply.
 	unlimitedReads atomic.Int64
 }
 
 // Open creates or opens the database in a directory. First it tests SQLite, because replicas would diverge if its
-// behavior differed. The caller must close the Engine.
-func Open(config Config) (*Engine, error) {
+// behavior differed. It refuses a directory with several databases, which needs OpenSet. The caller must close the Engine.
+func Open(config Config) (*Engine, error) { return openDefault(config, nil) }
+
+// openDefault opens the database "default" of a Set, or a single database if set is nil.
+func openDefault(config Config, set *Set) (*Engine, error) {
 	config = config.withDefaults()
-	e := &Engine{config: config, log: config.Logger, freeSpace: freeSpace, trials: make(chan struct{}, maxTrials)}
-	e.temp.engine = e
-	e.begin()
 	for _, v := range config.Versions {
 		if err := v.Library.SelfTest(); err != nil {
 			return nil, fmt.Errorf("testing SQLite %s: %w", v.Library.Version, err)
 		}
-		e.config.executions = append(e.config.executions, executionOf(v.Execution()))
+		config.executions = append(config.executions, executionOf(v.Execution()))
 	}
+	e := &Engine{host: newHost(config), membership: membership{set: set}, config: config, log: config.Logger}
+	e.temp.engine = e
 	found, isNew, err := e.find()
+	if err == nil {
+		err = e.open(found, isNew, filepath.Join(config.Dir, changesName))
+	}
 	if err != nil {
 		return nil, fmt.Errorf("opening the database in %s: %w", config.Dir, err)
-	}
-	e.changes, err = changes.Open(changes.Config{Dir: filepath.Join(config.Dir, "changes"), MaxBytes: config.MaxChangesBytes, Logger: config.Logger})
-	if err != nil {
-		return nil, err
-	}
-	if err := e.open(found, isNew); err != nil {
-		return nil, errors.Join(fmt.Errorf("opening the database in %s: %w", config.Dir, err), e.changes.Close())
 	}
 	return e, nil
 }
@@ -183,20 +103,34 @@ func (e *Engine) find() (found generation, isNew bool, err error) {
 	if err != nil {
 		return found, false, err
 	}
-	var required execution
+	stored := new(state)
 	if !isNew {
-		if required, err = e.config.storedExecution(found.file()); err != nil {
+		if stored, err = e.config.storedMeta(found.file()); err != nil {
 			return found, false, err
 		}
 	}
-	if found.version, err = e.config.version(required); err != nil {
+	if stored.hasCatalog() && e.set == nil {
+		return found, false, errNeedsSet
+	}
+	if found.version, err = e.config.version(stored.execution); err != nil {
 		e.log.Error("this node applies no entries", "err", err)
 	}
 	return found, isNew, nil
 }
 
-func (e *Engine) open(found generation, isNew bool) (err error) {
+// open opens a generation, and the recorded changes in a directory.
+func (e *Engine) open(found generation, isNew bool, changesDir string) (err error) {
+	e.begin()
 	e.generation.Store(&found)
+	e.changes, err = changes.Open(changes.Config{Dir: changesDir, MaxBytes: e.config.MaxChangesBytes, Logger: e.log})
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, e.changes.Close())
+		}
+	}()
 	if isNew {
 		if err := e.create(found); err != nil {
 			return err
@@ -237,100 +171,6 @@ func (e *Engine) create(g generation) error {
 	return nil
 }
 
-// Apply executes committed entries in order, see raft.Machine. The result of a command is a *Result, that of other
-// entries is nil. The first entry must follow the last applied one.
-//
-// An error means that this node cannot continue now: its disk or memory failed, or the program is too old for an entry.
-// Nothing is stored for the entries without results. The next call opens the database again and may succeed. Until
-// then, Applied may be less than the index of the last result.
-//
-// A transaction that keeps the lock ends, unless the entries were pending when it began. A long statement runs again.
-func (e *Engine) Apply(entries []raft.Entry) (results []raft.Result, err error) {
-	e.preempt()
-	defer e.applying.Unlock()
-	defer func() {
-		if value := recover(); value != nil {
-			err = e.panicked(value)
-		}
-		e.guard.starved = err != nil && Full(err)
-	}()
-	results = make([]raft.Result, 0, len(entries))
-	began := time.Now()
-	e.activity.begin(began)
-	defer e.activity.end()
-	expired := func() bool {
-		return e.writer.returned > maxReturned || e.config.BatchTime > 0 && time.Since(began) > e.config.BatchTime
-	}
-	if err := errors.Join(e.Quarantined(), e.guard.suspension(), e.reopen()); err != nil {
-		return results, err
-	}
-	e.writer.returned = 0
-	decoded, stop := e.decodeEntries(e.committed.Load().base.Applied.Index, entries)
-	defer e.releaseEntries()
-	for len(results) < len(decoded) {
-		if len(results) > 0 && expired() {
-			return results, nil
-		}
-		applied, err := e.applyNext(decoded[len(results):], expired)
-		results = append(results, applied...)
-		if err != nil {
-			return results, err
-		}
-	}
-	return results, stop
-}
-
-// applyNext applies a restore or a batch at the beginning of entries. Its results are committed, also if it returns an error.
-// The caller must hold e.applying.
-func (e *Engine) applyNext(entries []decodedEntry, expired func() bool) ([]raft.Result, error) {
-	first := &entries[0]
-	if err := e.checkVersion(first); err != nil {
-		return nil, fmt.Errorf("entry %v cannot be applied: %w", first.ID, err)
-	}
-	before := e.committed.Load().upload
-	if before.Whole() && first.restores() == before.First {
-		r, err := e.restore(*first)
-		if err != nil {
-			return nil, err
-		}
-		return []raft.Result{r}, nil
-	}
-	e.checkpointer.beforeBatch(e.writer)
-	e.guardSpace()
-	b, err := e.writer.applyBatch(e.executable(entries), expired)
-	if err != nil {
-		e.abandon()
-		return nil, err
-	}
-	if err := b.settle(); err != nil {
-		e.abandon()
-		return b.results, err
-	}
-	e.beginVerification(b.writer) // before Applied includes its entry
-	e.publish(&b.writer.state, b.chain)
-	e.pending.applied(entries, b.chain)
-	if err := e.removeDropped(before); err != nil {
-		e.abandon()
-		return b.results, err
-	}
-	if err := e.followVersion(); err != nil {
-		return b.results, err
-	}
-	e.checkpointer.afterBatch(e.writer)
-	return b.results, nil
-}
-
-// panicked handles a panic in Apply. The engine applies no more entries, because this one would panic again.
-func (e *Engine) panicked(value any) error {
-	e.panicErr = &PanicError{Value: value}
-	if e.writer != nil {
-		e.panicErr.Entry = e.writer.entry
-		e.abandon()
-	}
-	e.log.Error("applying an entry panicked", "index", e.panicErr.Entry.Index, "term", e.panicErr.Entry.Term, "panic", value, "stack", string(debug.Stack()))
-	return e.panicErr
-}
-
 // Base returns the position of the database in the log, see raft.Machine.
 func (e *Engine) Base() (raft.Base, error) {
 	e.applying.Lock()
@@ -341,7 +181,7 @@ func (e *Engine) Base() (raft.Base, error) {
 	return e.committed.Load().base, nil
 }
 
-// reopen opens the writer again after an error of the environment.
+// reopen opens the writer again after an error of the environment, or after the engine has rested.
 func (e *Engine) reopen() error {
 	if e.closed.Load() {
 		return ErrClosed
@@ -352,6 +192,7 @@ func (e *Engine) reopen() error {
 	if e.writer != nil {
 		return nil
 	}
+	e.touch()
 	w, err := e.openWriter(*e.generation.Load(), false)
 	if err != nil {
 		return err
@@ -375,9 +216,11 @@ func (e *Engine) abandon() {
 // publish makes a committed state visible to all goroutines. chain contains the chains of the entries that were
 // committed with it.
 func (e *Engine) publish(s *state, chain []Chain) {
-	e.chains.Lock()
-	e.history.add(chain)
-	e.chains.Unlock()
+	if !s.hasCatalog() { // otherwise the Set has the history
+		e.chains.Lock()
+		e.history.add(chain)
+		e.chains.Unlock()
+	}
 	e.publishChanges(s)
 	published := *s
 	before := e.committed.Swap(&published)
@@ -396,8 +239,15 @@ func (e *Engine) Changes() *changes.Log { return e.changes }
 
 // Close waits for a running Apply, interrupts reads, moves SQLite's write-ahead log to the database and closes the
 // files. A read whose sink waits for a client ends only when the sink returns, so the caller must disconnect the
-// clients first. Further calls have no effect.
+// clients first. Further calls have no effect. Closing the database "default" of a Set closes the Set.
 func (e *Engine) Close() error {
+	if e.set != nil && e.id == DefaultID {
+		return e.set.Close()
+	}
+	return e.close()
+}
+
+func (e *Engine) close() error {
 	if e.closed.Swap(true) {
 		return nil
 	}
@@ -437,6 +287,11 @@ func (e *Engine) ChainAt(index raft.Index) (Chain, bool) {
 	if current := e.Chain(); current.Index == index {
 		return current, true
 	}
+	return e.earlierChain(index)
+}
+
+// earlierChain returns a result chain from the history.
+func (e *Engine) earlierChain(index raft.Index) (Chain, bool) {
 	e.chains.Lock()
 	defer e.chains.Unlock()
 	hash, kept := e.history.lookup(index)
@@ -483,20 +338,11 @@ func (e *Engine) ManualUpgrade() bool { return e.committed.Load().limits.manualU
 // LastTime returns the time of the cluster after the last applied entry, in Unix nanoseconds.
 func (e *Engine) LastTime() int64 { return e.committed.Load().time }
 
-// Age returns the age of the cluster after the last applied entry. Session IDs begin with it.
-func (e *Engine) Age() int64 { return e.committed.Load().age }
+// Age returns the age of the cluster after the last entry that the node has applied. Session IDs begin with it.
+func (e *Engine) Age() int64 { return max(e.committed.Load().age, e.nodeAge(0)) }
 
 // Size returns the size of the database file and its write-ahead log in bytes.
-func (e *Engine) Size() int64 {
-	var size int64
-	for _, suffix := range []string{"", "-wal"} {
-		// A missing file has no bytes. Other errors are reported by the next use of the file.
-		if file, err := os.Stat(e.file() + suffix); err == nil {
-			size += file.Size()
-		}
-	}
-	return size
-}
+func (e *Engine) Size() int64 { return e.generation.Load().size() }
 
 // Generation returns the name of the current generation. A snapshot or a restore replaces it.
 func (e *Engine) Generation() string { return e.generation.Load().name() }

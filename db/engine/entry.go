@@ -15,34 +15,44 @@ type decodedEntry struct {
 	raft.Entry
 	command       *commandpb.Command // nil unless the kind is command
 	configuration raft.Configuration
+	// age is the age of the cluster after the entry if a Set has derived it from the entries of all databases, or 0.
+	age int64
 }
 
-// maxKeptEntries is the maximum capacity of Engine.decoded between two calls of Apply.
+// database returns the database that the entry changes.
+func (d *decodedEntry) database() DatabaseID { return DatabaseID(d.command.GetDatabase()) }
+
+// maxKeptEntries is the maximum capacity of an entryDecoder between two calls of Apply.
 const maxKeptEntries = 4096
 
-// decodeEntries decodes the entries after the last applied one. If this program cannot execute an entry, it returns an
-// error and the entries before it, which may be applied. The caller must call releaseEntries after using them.
-func (e *Engine) decodeEntries(applied raft.Index, entries []raft.Entry) ([]decodedEntry, error) {
-	decoded := e.decoded[:0]
-	defer func() { e.decoded = decoded }()
+// entryDecoder contains the entries of the running Apply. Its memory is reused.
+type entryDecoder struct{ decoded []decodedEntry }
+
+// decode decodes the entries after the last applied one. If this program cannot execute an entry, or if check is not nil and refuses it,
+// decode returns an error and the entries before it, which may be applied. The caller must call release after using them.
+func (x *entryDecoder) decode(applied raft.Index, entries []raft.Entry, check func(*commandpb.Command) error) ([]decodedEntry, error) {
+	x.decoded = x.decoded[:0]
 	for i, entry := range entries {
 		if want := applied + 1 + raft.Index(i); entry.ID.Index != want {
-			return decoded, fmt.Errorf("entry %v cannot be applied: the next index is %d", entry.ID, want)
+			return x.decoded, fmt.Errorf("entry %v cannot be applied: the next index is %d", entry.ID, want)
 		}
 		d, err := decodeEntry(entry)
-		if err != nil {
-			return decoded, fmt.Errorf("entry %v cannot be applied and nothing after it: %w", entry.ID, err)
+		if err == nil && check != nil {
+			err = check(d.command)
 		}
-		decoded = append(decoded, d)
+		if err != nil {
+			return x.decoded, fmt.Errorf("entry %v cannot be applied and nothing after it: %w", entry.ID, err)
+		}
+		x.decoded = append(x.decoded, d)
 	}
-	return decoded, nil
+	return x.decoded, nil
 }
 
-// releaseEntries makes the memory of the decoded entries available for the next ones.
-func (e *Engine) releaseEntries() {
-	clear(e.decoded)
-	if cap(e.decoded) > maxKeptEntries {
-		e.decoded = nil
+// release makes the memory of the decoded entries available for the next ones.
+func (x *entryDecoder) release() {
+	clear(x.decoded)
+	if cap(x.decoded) > maxKeptEntries {
+		x.decoded = nil
 	}
 }
 
@@ -64,8 +74,12 @@ func decodeEntry(entry raft.Entry) (d decodedEntry, err error) {
 var errMissingError = errors.New("SQLite rolled the transaction back without an error")
 
 // command executes a command and rolls it back if it fails. A repeated write returns the stored result.
-func (w *writer) command(index raft.Index, c *commandpb.Command) (*Result, error) {
-	w.state.pass(c.Time)
+func (w *writer) command(entry decodedEntry) (*Result, error) {
+	index, c := entry.ID.Index, entry.command
+	w.state.passEntry(entry)
+	if entry.database() != w.member.id { // no database was ever created
+		return refusedResult(index, ErrNoDatabase), nil
+	}
 	if r, err := w.recall(index, c); r != nil || err != nil {
 		return r, err
 	}
@@ -90,6 +104,10 @@ func (w *writer) run(index raft.Index, c *commandpb.Command, b budget) (*Result,
 			return nil, err
 		}
 	}
+	used, err := w.limitedBytes()
+	if err != nil {
+		return nil, err
+	}
 	w.setContext(w.state.time, c.Seed, decodeSessionValues(c.SessionValues, w.state.limits.sessionValues()))
 	w.meter.beginEntry(b)
 	r := &Result{Index: index}
@@ -97,6 +115,9 @@ func (w *writer) run(index raft.Index, c *commandpb.Command, b budget) (*Result,
 	r.Steps = w.meter.done.steps
 	if r.Err == nil || r.Partial {
 		err := w.checkForeignKeys()
+		if err == nil && (c.GetScript() != nil || c.GetTransaction() != nil) {
+			err = w.checkGrowth(used)
+		}
 		if err == nil {
 			err = w.release()
 		}
@@ -159,7 +180,7 @@ func (w *writer) body(c *commandpb.Command, r *Result) (err error) {
 		return w.retireAuthority(body.RetireAuthority)
 	case *commandpb.Command_SetTime:
 		w.changed = true
-		return w.setTime()
+		return w.setTime(r.Index)
 	case *commandpb.Command_SetExecution:
 		w.changed = true
 		return w.setExecution(body.SetExecution)
@@ -172,6 +193,12 @@ func (w *writer) body(c *commandpb.Command, r *Result) (err error) {
 	case *commandpb.Command_Recover:
 		w.changed = true
 		return w.recover(body.Recover)
+	case *commandpb.Command_CreateDatabase:
+		return w.createDatabase(r.Index, body.CreateDatabase)
+	case *commandpb.Command_DropDatabase:
+		return w.dropDatabase(body.DropDatabase)
+	case *commandpb.Command_LimitDatabase:
+		return w.limitDatabase(body.LimitDatabase)
 	}
 	return fmt.Errorf("command %T is not executed by this program", c.Body)
 }

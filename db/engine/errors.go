@@ -49,6 +49,10 @@ var (
 	ErrUserExists = errors.New("there is a user of this name")
 	// ErrUserUnknown rejects a change of a user that does not exist.
 	ErrUserUnknown = errors.New("there is no such user")
+	// ErrNoDatabase rejects a command for a database that does not exist, or was dropped.
+	ErrNoDatabase = errors.New("there is no such database")
+	// ErrDatabaseExists rejects the creation of an existing database.
+	ErrDatabaseExists = errors.New("there is a database of this name")
 	// ErrRotating rejects a new authority of the cluster before the previous replacement is finished.
 	ErrRotating = errors.New("another replacement of the cluster's authority is not finished: replace the credentials that `rsqld user list` " +
 		"marks, then run `rsqld ca rotate --finish`")
@@ -90,6 +94,10 @@ type LimitError struct {
 }
 
 func (e *LimitError) Error() string {
+	if e.Setting == SettingDatabaseBytes {
+		return fmt.Sprintf("too_large: more than %d %s, its limit: delete rows, or let an administrator raise it with `rsqld database limit` "+
+			"or the setting %s", e.Limit, e.Unit, e.Setting)
+	}
 	of := "limit"
 	if _, set := settingDefaults[e.Setting]; set {
 		of = "limit of the setting"
@@ -168,7 +176,7 @@ func (r *refusal) Unwrap() error { return r.error }
 var refusals = []error{
 	ErrBootstrapped, ErrNotBootstrapped, ErrTokenUnknown, ErrTokenExpired, ErrTokenUsed, ErrTokenLearner, ErrTokenExists, ErrTooManyTokens, ErrMemberUnknown,
 	ErrMemberRemoved, ErrMemberName, ErrMemberKey, ErrRotating, ErrAuthority, ErrUserExists, ErrUserUnknown, ErrStepDiffers, ErrAbandoned,
-	ErrUploading, ErrNoUpload, ErrHeavy,
+	ErrUploading, ErrNoUpload, ErrHeavy, ErrNoDatabase, ErrDatabaseExists,
 }
 
 // deterministic reports whether err depends only on the entry and the rows, and is therefore the result of the entry.
@@ -202,6 +210,11 @@ func interrupted(err error) bool { return sqliteCode(err) == sqlite.CodeInterrup
 func Damaged(err error) bool {
 	code := sqliteCode(err)
 	return code == sqlite.CodeCorrupt || code == sqlite.CodeNotADB
+}
+
+// damagef returns an error for which Damaged is true.
+func damagef(format string, args ...any) error {
+	return &sqlite.Error{Code: sqlite.CodeCorrupt, Extended: sqlite.CodeCorrupt, Offset: -1, Message: fmt.Sprintf(format, args...)}
 }
 
 // fullErrors contains the errors of a full disk that do not come from SQLite.
@@ -238,5 +251,8 @@ func (e *Engine) noteDamage(in *generation, err error) {
 		return
 	}
 	e.damage.Store(&damage{in, fmt.Errorf("a read found that the database is damaged: %w", err)})
+	if e.id != DefaultID {
+		e.set.damaged.Store(e.id, e.Damage)
+	}
 	e.log.Error("a read found that the database is damaged", "file", in.file(), "err", err)
 }

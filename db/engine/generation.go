@@ -18,6 +18,7 @@ import (
 //
 //	<dir>/current          the number of the current generation, as text
 //	<dir>/<n>/main.sqlite  the database of a generation, with main.sqlite-wal while it is open
+//	<dir>/<n>/family       the number of the directory of named databases that belongs to it; missing: 0
 //
 // A new generation (the first one, or one from a snapshot) is complete and durable before the pointer is changed. The
 // pointer is replaced by a rename and a sync of the directory, so that after a crash either the old or the new
@@ -25,6 +26,8 @@ import (
 const (
 	currentName    = "current"
 	fileName       = "main.sqlite"
+	familyName     = "family"
+	changesName    = "changes"
 	firstNumber    = 1
 	directoryPerm  = 0o700
 	currentMaxSize = 32
@@ -36,6 +39,8 @@ type generation struct {
 	number int
 	// version is the execution version of all connections to the file.
 	version Version
+	// family selects the files of the named databases, see setfiles.go. A snapshot replaces them together with the generation.
+	family int
 }
 
 // open opens a connection to the database of the generation.
@@ -46,6 +51,17 @@ func (g generation) open(o sqlite.Options) (*sqlite.Conn, error) {
 func (g generation) name() string { return strconv.Itoa(g.number) }
 func (g generation) path() string { return filepath.Join(g.dir, g.name()) }
 func (g generation) file() string { return filepath.Join(g.path(), fileName) }
+
+// size returns the size of the database file and its write-ahead log in bytes.
+func (g generation) size() (size int64) {
+	for _, suffix := range []string{"", "-wal"} {
+		// A missing file has no bytes. Other errors are reported by the next use of the file.
+		if file, err := os.Stat(g.file() + suffix); err == nil {
+			size += file.Size()
+		}
+	}
+	return size
+}
 
 // findGeneration returns the current generation. If there is no pointer, isNew is true and g is the first generation,
 // which may be missing or incomplete. The caller must then create it and call commit.
@@ -61,11 +77,33 @@ func findGeneration(dir string) (g generation, isNew bool, err error) {
 		if _, err := os.Stat(g.file()); err != nil {
 			return g, false, fmt.Errorf("opening generation %d, which %s names: %w", g.number, currentName, err)
 		}
-		return g, false, nil
+		err = g.readFamily()
+		return g, false, err
 	case !errors.Is(err, fs.ErrNotExist):
 		return g, false, fmt.Errorf("reading which generation is in use: %w", err)
 	}
 	return g, true, g.checkFirst()
+}
+
+// readFamily sets g.family.
+func (g *generation) readFamily() error {
+	path := filepath.Join(g.path(), familyName)
+	text, err := readCurrent(path)
+	if err == nil {
+		g.family, err = parseCurrent(text)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("reading %s: %w", path, err)
+	}
+	return nil
+}
+
+// writeFamily stores g.family.
+func (g generation) writeFamily(files wal.Files) error {
+	if g.family == 0 {
+		return nil
+	}
+	return writeSynced(files, filepath.Join(g.path(), familyName), os.O_CREATE|os.O_TRUNC, []byte(strconv.Itoa(g.family)+"\n"), 0)
 }
 
 // checkFirst returns an error if there are other generations than the first one: then the pointer was lost.
@@ -106,10 +144,10 @@ func parseCurrent(text string) (int, error) {
 }
 
 // next returns the generation that a snapshot creates while g is in use.
-func (g generation) next() generation { return generation{g.dir, g.number + 1, g.version} }
+func (g generation) next() generation { return generation{g.dir, g.number + 1, g.version, g.family} }
 
 // upload returns the generation that an uploaded file creates while g is in use.
-func (g generation) upload() generation { return generation{g.dir, g.number + 2, g.version} }
+func (g generation) upload() generation { return generation{g.dir, g.number + 2, g.version, g.family} }
 
 // salvage moves the file of the next generation, which a crash left incomplete, to a path in the directory of
 // snapshots, so that the received part is not transferred again.
@@ -152,6 +190,7 @@ func (g generation) begin() error {
 func (g generation) commit(files wal.Files) error {
 	steps := []func() error{
 		func() error { return syncFile(files, g.file()) },
+		func() error { return g.writeFamily(files) },
 		func() error { return files.SyncDir(g.path()) },
 		func() error { return files.SyncDir(g.dir) },
 		func() error { return g.writeCurrent(files) },
@@ -175,8 +214,8 @@ func (g generation) writeCurrent(files wal.Files) error {
 	return files.Rename(path+".new", path)
 }
 
-// Duplicate replaces the database in directory to by a copy of the one in directory from. Neither may be open. After a
-// crash the database in directory to is either the old or the new one.
+// Duplicate replaces the databases in directory to by copies of those in directory from. None may be open. After a
+// crash, directory to has either the old or the new ones.
 func Duplicate(from, to string) error {
 	source, isNew, err := findGeneration(from)
 	if err != nil {
@@ -194,6 +233,9 @@ func Duplicate(from, to string) error {
 		if number, err := strconv.Atoi(entry.Name()); err == nil {
 			target.number = max(target.number, number+1)
 		}
+	}
+	if err := target.copyFamily(source); err != nil {
+		return err
 	}
 	return target.copyFrom(source) // the next Open removes the others
 }

@@ -62,12 +62,7 @@ type reader struct {
 func cores() int { return min(runtime.GOMAXPROCS(0), runtime.NumCPU()) }
 
 func newReaders(e *Engine) *readers {
-	return &readers{
-		engine: e,
-		slots:  make(chan struct{}, e.config.MaxReaders),
-		turns:  make(chan struct{}, max(1, cores()-1)),
-		busy:   make(map[*reader]bool),
-	}
+	return &readers{engine: e, slots: e.readSlots, turns: e.readTurns, busy: make(map[*reader]bool)}
 }
 
 // openReader opens a read-only connection.
@@ -173,6 +168,7 @@ func (r *readers) checkNoReads() {
 // openOrReuse returns an idle reader or a new one. If new reads are blocked, it returns the channel to wait for
 // instead. The caller must have a slot.
 func (r *readers) openOrReuse() (_ *reader, blocked <-chan struct{}, _ error) {
+	r.engine.touch()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed {
@@ -230,7 +226,7 @@ func (r *readers) release(used *reader) error {
 	})
 	r.mu.Lock()
 	began := used.began
-	keep := !r.closed && used.age == r.age
+	keep := !r.closed && used.age == r.age && r.engine.keepsIdle(len(r.idle))
 	var err error
 	if !keep {
 		r.mu.Unlock()

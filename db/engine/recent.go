@@ -12,7 +12,7 @@ import (
 )
 
 // A row of _rsqld_sessions for each write would take a third of the time of a small entry. Therefore the results of the
-// newest entries are in a ring of records, one for each log index. Most sessions write again before their record is
+// newest entries are in a ring of records, one for each entry of the database. Most sessions write again before their record is
 // overwritten. Otherwise the result moves to _rsqld_sessions at that entry.
 //
 // The table _rsqld_results contains the ring in groups of records. A batch writes the groups that it has changed, in its
@@ -73,6 +73,9 @@ func (r record) set(session []byte, row sessionRow) {
 		r[resultOffset-1] = byte(copy(r[resultOffset:], row.result))
 	}
 }
+
+// nextPlace returns the place of the next entry in the ring.
+func (s *state) nextPlace() int { return int((s.entries + 1) % recentEntries) }
 
 // recentResults is the ring as of the open transaction.
 type recentResults struct {
@@ -170,8 +173,7 @@ func (s *recentResults) edit(place int, session [16]byte) record {
 }
 
 // put stores the result of an entry, whose record must be empty.
-func (s *recentResults) put(session []byte, row sessionRow) record {
-	place := int(row.entry % recentEntries)
+func (s *recentResults) put(place int, session []byte, row sessionRow) record {
 	r := s.edit(place, [16]byte(session))
 	s.newest[[16]byte(session)] = place
 	r.set(session, row)

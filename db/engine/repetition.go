@@ -223,7 +223,7 @@ func (t *Transaction) AwaitEntries(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("waiting for the commits before the transaction: %w", context.Cause(ctx))
 	}
-	if t.basis.chain != t.base {
+	if t.basis.chain.Hash != t.base {
 		return ErrOvertaken
 	}
 	t.basis = nil

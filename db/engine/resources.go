@@ -19,6 +19,9 @@ const (
 	readerCacheShare = 64
 )
 
+// namedCacheBytes is the maximum size of the writer's page cache for a named database, because many can be open.
+const namedCacheBytes = 4 << 20
+
 // limited returns the options of a connection that executes requests of clients, including trials of statements. A
 // statement fails if the memory of the node is exhausted (memory.ErrExhausted) or if its temporary files become too
 // large (ErrTempSpace). The connection uses the node's directory for temporary files.
@@ -34,6 +37,9 @@ func (e *Engine) limited(o sqlite.Options) sqlite.Options {
 func (e *Engine) reserved(o sqlite.Options) sqlite.Options {
 	o.Memory, o.TempDir = &e.config.Memory.Writer, e.tempDir()
 	o.CacheBytes = min(o.CacheBytes, int(e.config.Memory.Limit()/writerCacheShare))
+	if e.id != DefaultID {
+		o.CacheBytes = min(o.CacheBytes, namedCacheBytes)
+	}
 	return o
 }
 

@@ -81,6 +81,12 @@ func (w *writer) beginAs(from *writer, tables []string) error {
 	if err := w.begin(); err != nil {
 		return err
 	}
+	if from.state.hasCatalog() {
+		if err := w.conn.Exec(stripComments(catalogSQL)); err != nil {
+			return fmt.Errorf("creating the catalog: %w", err)
+		}
+		tables = append(slices.Clone(tables), "databases")
+	}
 	for _, table := range tables {
 		if err := copyRows(w.conn, from.conn, internalPrefix+"_"+table); err != nil {
 			return fmt.Errorf("copying table %s_%s: %w", internalPrefix, table, err)
@@ -100,7 +106,7 @@ func (w *writer) inherit(from *writer, entry decodedEntry, r *Result) error {
 		return err
 	}
 	s := &w.state
-	s.pass(entry.command.Time)
+	s.passEntry(entry)
 	s.noteApplied(entry, r)
 	if w.changes.on = from.changes.on; w.changes.on {
 		w.changes.begin(entry.ID.Index)

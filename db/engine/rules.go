@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
@@ -37,6 +38,8 @@ const (
 	preferredLeaders rule = 3
 	// vectorSearch: the functions for vectors exist.
 	vectorSearch rule = 3
+	// namedDatabases: a cluster can have further databases.
+	namedDatabases rule = 3
 )
 
 // settingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database
@@ -47,6 +50,8 @@ var settingRules = map[string]rule{
 	SettingTransactionTime: transactionSettings,
 	SettingReaderTimeout:   transactionSettings,
 	SettingLeaders:         preferredLeaders,
+	SettingMaxDatabases:    namedDatabases,
+	SettingDatabaseBytes:   namedDatabases,
 }
 
 // in reports whether an execution version follows the rule. Version 0, before Bootstrap, follows all rules.
@@ -75,6 +80,9 @@ func checkCommandRules(c *commandpb.Command, version uint32) error {
 	if c.GetSessionValues().GetLegacyAlterTable() && !migrationPragmas.in(version) {
 		return migrationPragmas.needs("pragma legacy_alter_table=on", version)
 	}
+	if command.UsesDatabases(c) && !namedDatabases.in(version) {
+		return namedDatabases.needs("a named database", version)
+	}
 	return checkSettingRules(c.GetChangeSettings().GetSettings(), version)
 }
 
@@ -84,6 +92,10 @@ func (e *Engine) Admit(c *commandpb.Command) error { return checkCommandRules(c,
 
 // checkReturn returns a refusal if the database contains something that an earlier execution version does not have.
 func (w *writer) checkReturn(version uint32) error {
+	if w.state.hasCatalog() && !namedDatabases.in(version) {
+		return &refusal{fmt.Errorf("execution version %d cannot open a cluster that has had named databases: back up each database, "+
+			"and restore it in a cluster of that version", version)}
+	}
 	return queryInternal(w.conn, "SELECT name FROM _rsqld_settings ORDER BY name", func(stmt *sqlite.Stmt) error {
 		name := stmt.ColumnText(0)
 		if r, isNew := settingRules[name]; isNew && !r.in(version) {

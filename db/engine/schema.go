@@ -7,8 +7,13 @@ import (
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
-// FormatVersion is the version of the internal tables that this program supports.
-const FormatVersion = 10
+// The versions of the internal tables that this program supports.
+const (
+	// FormatVersion is that of a new cluster.
+	FormatVersion = 10
+	// CatalogFormat is that of all files of a cluster from its first entry about databases on.
+	CatalogFormat = 11
+)
 
 // The internal tables are in the database itself, so that they change in the same transaction as the rows.
 //
@@ -112,13 +117,34 @@ CREATE TABLE _rsqld_upload (              -- at most one row, see upload.go
 ) STRICT;
 `
 
+// catalogSQL converts FormatVersion to CatalogFormat. Only the catalog of the database "default" has rows.
+const catalogSQL = `
+ALTER TABLE _rsqld_meta ADD COLUMN entries INTEGER;  -- number of entries that this file has applied
+ALTER TABLE _rsqld_meta ADD COLUMN time_set INTEGER; -- index of the newest SetTime
+ALTER TABLE _rsqld_users ADD COLUMN bound_to TEXT DEFAULT ''; -- name of the user's only database; empty: all
+
+CREATE TABLE _rsqld_databases (
+	id        INTEGER PRIMARY KEY,        -- index of the entry that created it; 0: default
+	name      TEXT NOT NULL,              -- unique
+	max_bytes INTEGER NOT NULL            -- 0: the setting databases.max_bytes
+) STRICT;
+
+UPDATE _rsqld_meta SET format = 11`
+
 var internalTables = map[string]bool{
 	"_rsqld_meta": true, "_rsqld_settings": true, "_rsqld_members": true, "_rsqld_tokens": true, "_rsqld_sessions": true,
 	"_rsqld_results": true, "_rsqld_authorities": true, "_rsqld_users": true, "_rsqld_user_tokens": true, "_rsqld_upload": true,
 }
 
-// sqlComments matches the comments of schemaSQL. They are removed because SQLite would store them in the schema.
+// isInternal reports whether the file has an internal table with the name.
+func (s *state) isInternal(table string) bool {
+	return internalTables[table] || s.hasCatalog() && table == "_rsqld_databases"
+}
+
 var sqlComments = regexp.MustCompile(` *--[^\n]*`)
+
+// stripComments removes the comments of the definitions above, because SQLite would store them in the schema.
+func stripComments(sql string) string { return sqlComments.ReplaceAllString(sql, "") }
 
 // createSchema creates the internal tables in one transaction if they do not exist.
 func createSchema(conn *sqlite.Conn) error {
@@ -126,7 +152,7 @@ func createSchema(conn *sqlite.Conn) error {
 	if err != nil || exists > 0 {
 		return err
 	}
-	if err := conn.Exec("BEGIN IMMEDIATE;" + sqlComments.ReplaceAllString(schemaSQL, "") + "COMMIT"); err != nil {
+	if err := conn.Exec("BEGIN IMMEDIATE;" + stripComments(schemaSQL) + "COMMIT"); err != nil {
 		return fmt.Errorf("creating the internal tables: %w", err)
 	}
 	return nil

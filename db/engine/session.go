@@ -222,20 +222,20 @@ func (w *writer) storeResult(c *commandpb.Command, r *Result) error {
 	}
 	w.own.session.encoded = encoded
 	row := sessionRow{newestWrite{c.Seq, c.Part, c.Digest}, r.Index, w.state.age, encoded}
-	if isLarge := w.own.recent.put(c.Session, row).isLarge(); !isLarge {
+	if isLarge := w.own.recent.put(w.state.nextPlace(), c.Session, row).isLarge(); !isLarge {
 		return nil
 	}
 	return w.storeRow(c.Session, row)
 }
 
-// makeRoom empties the record of an entry in the ring of recent results. The old result moves to _rsqld_sessions if it is
+// makeRoom empties the record of the next entry in the ring of recent results. The old result moves to _rsqld_sessions if it is
 // still the newest of its session.
-func (w *writer) makeRoom(index raft.Index) error {
+func (w *writer) makeRoom() error {
 	recent := &w.own.recent
 	if err := recent.load(); err != nil {
 		return fmt.Errorf("reading recent results: %w", err)
 	}
-	place := int(index % recentEntries)
+	place := w.state.nextPlace()
 	old := recent.recordAt(place)
 	if old.row().entry == 0 {
 		return nil
@@ -269,8 +269,8 @@ func (w *writer) storeRow(session []byte, row sessionRow) error {
 }
 
 // sweep removes expired results. It does so at the same entries on every replica.
-func (w *writer) sweep(index raft.Index) error {
-	if index%sweepInterval != 0 {
+func (w *writer) sweep() error {
+	if (w.state.entries+1)%sweepInterval != 0 {
 		return nil
 	}
 	oldest := w.state.age - int64(SessionLifetime)

@@ -77,6 +77,11 @@ const (
 	// record the changes of the entries after the one that enables it.
 	SettingKeepChanges = "changes.keep"
 
+	// SettingMaxDatabases is the maximum number of named databases. The default is 1,000.
+	SettingMaxDatabases = "databases.max"
+	// SettingDatabaseBytes is the maximum size in bytes of each database that has no limit of its own, or off (default).
+	SettingDatabaseBytes = "databases.max_bytes"
+
 	upgradeAuto, upgradeManual = "auto", "manual"
 
 	transactionsExclusive, transactionsConcurrent = "exclusive", "concurrent"
@@ -109,6 +114,9 @@ type settings struct {
 	// keepChanges is 0 if no changes are recorded.
 	keepChanges time.Duration
 
+	// databaseBytes is 0 if there is no limit.
+	maxDatabases, databaseBytes int64
+
 	concurrentTransactions bool
 	// transactionTime and readerTimeout are 0 if each node uses its own limit.
 	transactionTime, readerTimeout time.Duration
@@ -137,6 +145,8 @@ var settingDefaults = map[string]string{
 	SettingLeaders:           "",
 	SettingUpgrade:           upgradeAuto,
 	SettingKeepChanges:       "off",
+	SettingMaxDatabases:      "1000",
+	SettingDatabaseBytes:     "off",
 }
 
 // Minimum and maximum values of the limits. The minimums leave room for the engine's own rows and statements. The
@@ -151,6 +161,8 @@ const (
 	leastReplaceAfter                  = time.Second
 	leastTimeLimit                     = 100 * time.Millisecond
 	leastKeepChanges                   = time.Minute
+	mostDatabases                      = 10_000
+	leastDatabaseBytes                 = 1 << 20
 	unbounded                          = 1<<63 - 1
 )
 
@@ -233,6 +245,12 @@ func (s *settings) parse(name, value string) (err error) {
 		}
 	case SettingKeepChanges:
 		s.keepChanges, err = parseDurationOr("off", value, leastKeepChanges)
+	case SettingMaxDatabases:
+		s.maxDatabases, err = parseLimit(value, 0, mostDatabases)
+	case SettingDatabaseBytes:
+		if value != "off" {
+			s.databaseBytes, err = parseLimit(value, leastDatabaseBytes, unbounded)
+		}
 	default:
 		known := strings.Join(slices.Sorted(maps.Keys(settingDefaults)), ", ")
 		err = fmt.Errorf("there is no such setting; known are %s", known)

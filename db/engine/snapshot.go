@@ -33,7 +33,10 @@ func (e *Engine) Snapshot() (raft.SnapshotReader, error) {
 	}
 	image, err := snapshot.Take(e.lifetime.Load(), conn, e.config.SnapshotDir, e.Cluster(), func() (raft.Base, error) {
 		size, err := databaseSize(conn)
-		return s.base, errors.Join(err, e.roomFor(size), s.loadMeta(conn), s.loadUpload(conn))
+		if err = errors.Join(err, e.roomFor(size), s.loadMeta(conn), s.loadUpload(conn)); s.hasCatalog() {
+			err = errNeedsSet
+		}
+		return s.base, err
 	})
 	if err == nil && s.upload.First != 0 {
 		err = e.appendUpload(image, g, s.upload)
@@ -79,37 +82,53 @@ func (e *Engine) Restore(meta raft.SnapshotMeta, content io.ReaderAt) error {
 		return ErrClosed
 	}
 	next := e.generation.Load().next()
-	installed, err := e.install(next, meta, content)
+	var installed *state
+	err := next.receive(meta.Size, content)
+	if err == nil {
+		installed, err = e.installSingle(next, meta)
+	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("installing a snapshot of %v: %w", meta.Applied, err), os.RemoveAll(next.path()), os.RemoveAll(next.upload().path()))
+		return next.abandonSnapshot(meta, err)
 	}
 	e.use(next, installed)
 	return nil
 }
 
-// install creates a generation from the content of a snapshot and makes it the current one for the next Open.
-func (e *Engine) install(g generation, meta raft.SnapshotMeta, content io.ReaderAt) (*state, error) {
+// receive makes the content of a snapshot the file of the generation.
+func (g generation) receive(size int64, content io.ReaderAt) error {
 	if err := os.RemoveAll(g.path()); err != nil {
-		return nil, err
+		return err
 	}
 	if err := g.begin(); err != nil {
-		return nil, err
+		return err
 	}
-	if err := writeContent(g.file(), meta.Size, content); err != nil {
-		return nil, err
-	}
+	return writeContent(g.file(), size, content)
+}
+
+// abandonSnapshot removes the generation of a snapshot that cannot be installed, and returns the error.
+func (g generation) abandonSnapshot(meta raft.SnapshotMeta, why error) error {
+	return errors.Join(fmt.Errorf("installing a snapshot of %v: %w", meta.Applied, why), os.RemoveAll(g.path()), os.RemoveAll(g.upload().path()))
+}
+
+// installSingle checks a received snapshot of one database, and makes its generation the current one for the next Open.
+func (e *Engine) installSingle(g generation, meta raft.SnapshotMeta) (*state, error) {
 	uploaded, err := splitUpload(g, meta.Size)
 	if err != nil {
 		return nil, fmt.Errorf("extracting the file of a restore from the snapshot: %w", err)
 	}
-	installed, err := e.validate(g, meta)
-	if err != nil {
+	s, err := e.validate(g)
+	switch {
+	case err != nil:
 		return nil, err
+	case s.hasCatalog():
+		return nil, errNeedsSet
+	case s.base.Applied != meta.Applied || s.base.ConfigurationIndex != meta.ConfigurationIndex:
+		return nil, fmt.Errorf("the content ends at %v with configuration %d, and the snapshot is of %v with configuration %d",
+			s.base.Applied, s.base.ConfigurationIndex, meta.Applied, meta.ConfigurationIndex)
+	case uploaded != s.upload.Have:
+		return nil, fmt.Errorf("the snapshot has %d bytes of the file of a restore instead of %d", uploaded, s.upload.Have)
 	}
-	if uploaded != installed.upload.Have {
-		return nil, fmt.Errorf("the snapshot has %d bytes of the file of a restore instead of %d", uploaded, installed.upload.Have)
-	}
-	return installed, g.commit(wal.OS())
+	return s, g.commit(wal.OS())
 }
 
 func writeContent(path string, size int64, content io.ReaderAt) error {
@@ -127,38 +146,36 @@ func writeContent(path string, size int64, content io.ReaderAt) error {
 	return errors.Join(err, file.Close())
 }
 
-// validate returns an error if the content is not a database of this cluster with the expected last entry.
-func (e *Engine) validate(g generation, meta raft.SnapshotMeta) (*state, error) {
-	required, err := e.config.storedExecution(g.file())
+// validate returns the state of a received database, or an error if it is not a database of this cluster.
+func (e *Engine) validate(g generation) (*state, error) {
+	stored, err := e.config.storedMeta(g.file())
 	if err != nil {
 		return nil, err
 	}
-	if g.version, err = e.config.version(required); err != nil {
+	if g.version, err = e.config.version(stored.execution); err != nil {
 		return nil, err
 	}
+	s, err := e.stateOf(g)
+	if own := e.Cluster(); err == nil && own != [16]byte{} && s.cluster != own {
+		return nil, fmt.Errorf("the content is of cluster %x, and this is cluster %x", s.cluster, own)
+	}
+	return s, err
+}
+
+// stateOf reads the state of a generation that is not in use.
+func (e *Engine) stateOf(g generation) (*state, error) {
 	w, err := e.openWriter(g, false)
 	if err != nil {
 		return nil, err
 	}
-	s, own := w.state, e.Cluster()
-	if err := w.close(); err != nil {
-		return nil, err
-	}
-	switch {
-	case s.base.Applied != meta.Applied || s.base.ConfigurationIndex != meta.ConfigurationIndex:
-		return nil, fmt.Errorf("the content ends at %v with configuration %d, and the snapshot is of %v with configuration %d",
-			s.base.Applied, s.base.ConfigurationIndex, meta.Applied, meta.ConfigurationIndex)
-	case own != [16]byte{} && s.cluster != own:
-		return nil, fmt.Errorf("the content is of cluster %x, and this is cluster %x", s.cluster, own)
-	}
-	return &s, nil
+	s := w.state
+	return &s, w.close()
 }
 
 // use switches to a complete generation, which ends a quarantine and a suspension.
 func (e *Engine) use(next generation, installed *state) {
 	e.switchTo(next, installed)
-	e.guard.suspended.Store(nil)
-	e.quarantined.Store(nil)
+	e.resume()
 }
 
 // switchTo switches to a generation that is already the current one for the next Open. It cannot fail. The next Apply opens

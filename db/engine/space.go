@@ -15,9 +15,15 @@ func freeSpace(dir string) (int64, error) {
 // Written returns the number of bytes that commits have written since the start.
 func (e *Engine) Written() int64 { return e.written.Load() }
 
+// countWritten adds the bytes of a commit to those of the database and of the node.
+func (e *Engine) countWritten(bytes int64) {
+	e.written.Add(bytes)
+	e.writtenByAll.Add(bytes)
+}
+
 // Unused returns how many bytes rows can take before the database file grows beyond its current size. Deleted rows leave
 // such space until PRAGMA incremental_vacuum returns it. The result is negative if SQLite's write-ahead log contains pages
-// for which the file must still grow. ok is false during an Apply and after an error of the environment.
+// for which the file must still grow. ok is false during an Apply, while the engine rests, and after an error of the environment.
 func (e *Engine) Unused() (bytes int64, ok bool) {
 	if !e.applying.TryLock() {
 		return 0, false

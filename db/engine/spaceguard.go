@@ -3,7 +3,6 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/sqlite"
 )
@@ -21,14 +20,12 @@ const (
 	guardGraceMillis = 250
 )
 
-// spaceGuard is the state of guardSpace and Suspend.
+// spaceGuard is the state of guardSpace.
 type spaceGuard struct {
 	// checked is the value of Engine.Written at the last check, and starved reports whether a batch has failed since then
 	// because the disk was full. Both are guarded by Engine.applying.
 	checked int64
 	starved bool
-	// suspended is the error of Apply while it is suspended.
-	suspended atomic.Pointer[error]
 }
 
 // interruption is the cause with which the engine closes all connections and opens them again. What it has ended can be
@@ -57,6 +54,9 @@ func (e *Engine) guardSpace() {
 	err := errors.Join(e.checkpointer.disconnect(), e.writer.emptyLog(guardGraceMillis))
 	if sqliteCode(err) == sqlite.CodeBusy {
 		e.log.Warn("ending the reads of this node: they keep the write-ahead log of SQLite, for which the disk has no more space")
+		if e.set != nil {
+			e.set.cuts.cancel(errCrowded)
+		}
 		err = e.alone(errCrowded, func() error { return e.writer.emptyLog(guardGraceMillis) })
 	}
 	e.checkpointer.report(err)
@@ -96,16 +96,16 @@ func (w *writer) emptyLog(waitMillis int) error {
 func (e *Engine) Suspend(why error) (resume func()) {
 	e.evict()
 	defer e.applying.Unlock()
-	e.guard.suspended.Store(&why)
+	e.suspended.Store(&why)
 	if e.reopen() == nil { // otherwise the next Apply returns the error
 		e.guardSpace()
 	}
-	return func() { e.guard.suspended.CompareAndSwap(&why, nil) }
+	return func() { e.suspended.CompareAndSwap(&why, nil) }
 }
 
 // suspension returns the argument of Suspend, or nil.
-func (g *spaceGuard) suspension() error {
-	if why := g.suspended.Load(); why != nil {
+func (h *host) suspension() error {
+	if why := h.suspended.Load(); why != nil {
 		return *why
 	}
 	return nil

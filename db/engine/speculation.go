@@ -96,6 +96,7 @@ func (e *Engine) openSpeculation() error {
 	if err := errors.Join(e.Quarantined(), e.reopen()); err != nil {
 		return err
 	}
+	e.touch()
 	e.checkpointer.beforeBatch(e.writer)
 	if err := e.writer.begin(); err != nil {
 		e.abandon()
@@ -125,7 +126,8 @@ func (e *Engine) executePending(p *Pending) bool {
 	return true
 }
 
-// speculateOn executes an entry with the next index. It does not record changed rows.
+// speculateOn executes an entry. Its index is not known if there are several databases, but no result depends on it. speculateOn
+// does not record changed rows.
 func (w *writer) speculateOn(p *Pending) (err error) {
 	if p.command == nil {
 		if p.command, err = command.Decode(p.data); err != nil {
@@ -136,8 +138,8 @@ func (w *writer) speculateOn(p *Pending) (err error) {
 	defer func() { w.changes.muted = false }()
 	id := w.state.base.Applied
 	id.Index++
-	entry := decodedEntry{Entry: raft.Entry{ID: id, Kind: raft.EntryCommand}, command: p.command}
-	r, err := w.command(id.Index, p.command)
+	entry := decodedEntry{Entry: raft.Entry{ID: id, Kind: raft.EntryCommand}, command: p.command, age: w.member.nodeAge(p.command.Time)}
+	r, err := w.command(entry)
 	if err != nil || w.conn.Autocommit() {
 		return err
 	}

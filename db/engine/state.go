@@ -26,11 +26,18 @@ type Member struct {
 type state struct {
 	base    raft.Base
 	cluster [16]byte
-	// time is the cluster time and clock is the leader's clock in the newest entry, both in Unix nanoseconds. age is
-	// the age of the cluster in nanoseconds. Only SetTime decreases time. age never decreases.
-	time, clock, age int64
-	chain            Chain
-	execution        execution
+	format  int64
+	// entries is the number of entries that the file has applied. It equals the applied index until the cluster has named databases.
+	entries uint64
+	times
+	// timeSet is the index of the newest SetTime. It is stored only with a catalog.
+	timeSet   raft.Index
+	chain     Chain
+	execution execution
+	// catalog is nil unless the file has one. That of a named database is empty.
+	catalog *catalog
+	// maxSize is the maximum size of this database in bytes, or 0.
+	maxSize int64
 	// limits contains the parsed values of settings.
 	limits   settings
 	settings map[string]string
@@ -54,7 +61,7 @@ type state struct {
 // loadState reads the whole state from the database.
 func loadState(conn *sqlite.Conn) (*state, error) {
 	s := new(state)
-	for _, load := range []func(*sqlite.Conn) error{s.loadMeta, s.loadSchema, s.loadSettings, s.loadMembers, s.loadAuthorities, s.loadTokens, s.loadUsers, s.loadUpload} {
+	for _, load := range []func(*sqlite.Conn) error{s.loadMeta, s.loadSchema, s.loadSettings, s.loadMembers, s.loadAuthorities, s.loadTokens, s.loadUsers, s.loadUpload, s.loadCatalog} {
 		if err := load(conn); err != nil {
 			return nil, fmt.Errorf("reading the internal tables: %w", err)
 		}
@@ -62,7 +69,7 @@ func loadState(conn *sqlite.Conn) (*state, error) {
 	return s, nil
 }
 
-// FormatError reports that the internal tables of a database have another format than FormatVersion.
+// FormatError reports that the internal tables of a database have another format than FormatVersion and CatalogFormat.
 type FormatError struct{ Format int64 }
 
 func (e *FormatError) Error() string {
@@ -71,25 +78,26 @@ func (e *FormatError) Error() string {
 		way = "`rsqld migrate` converts that of the first release; for any other, run `rsqld backup` with the version that wrote it, " +
 			"and `rsqld restore` in a new cluster"
 	}
-	return fmt.Sprintf("the database has format %d, and this program reads format %d: %s", e.Format, FormatVersion, way)
+	return fmt.Sprintf("the database has format %d, and this program reads format %d and %d: %s", e.Format, FormatVersion, CatalogFormat, way)
 }
 
-func (s *state) loadMeta(conn *sqlite.Conn) error {
+func (s *state) loadMeta(conn *sqlite.Conn) (err error) {
 	// Other formats have other columns.
-	if format, err := queryInt(conn, "SELECT format FROM _rsqld_meta"); err != nil {
+	if s.format, err = queryInt(conn, "SELECT format FROM _rsqld_meta"); err != nil {
 		return err
-	} else if format != FormatVersion {
-		return &FormatError{format}
+	} else if s.format != FormatVersion && !s.hasCatalog() {
+		return &FormatError{s.format}
 	}
 	const sql = `SELECT cluster, applied_index, applied_term, entry_time, configuration_index, configuration, chain, clock, age, execution, fingerprint
 		FROM _rsqld_meta`
 	rows := 0
-	err := queryInternal(conn, sql, func(stmt *sqlite.Stmt) error {
+	err = queryInternal(conn, sql, func(stmt *sqlite.Stmt) error {
 		rows++
 		copy(s.cluster[:], stmt.ColumnRaw(0))
 		s.base.Applied = raft.EntryID{Index: raft.Index(stmt.ColumnInt64(1)), Term: raft.Term(stmt.ColumnInt64(2))}
 		s.time, s.clock, s.age = stmt.ColumnInt64(3), stmt.ColumnInt64(7), stmt.ColumnInt64(8)
 		s.chain = Chain{s.base.Applied.Index, uint64(stmt.ColumnInt64(6))}
+		s.entries = uint64(s.base.Applied.Index)
 		s.execution.version = uint32(stmt.ColumnInt64(9))
 		copy(s.execution.fingerprint[:], stmt.ColumnRaw(10))
 		s.base.ConfigurationIndex = raft.Index(stmt.ColumnInt64(4))
@@ -168,21 +176,31 @@ func (s *state) loadMembers(conn *sqlite.Conn) error {
 // ahead ages the sessions, and how much sessions age while there are no entries.
 const maxGap = time.Minute
 
+// times contains the cluster time and the leader's clock in the newest entry, both in Unix nanoseconds, and the age of the cluster
+// in nanoseconds. Only SetTime decreases time. age never decreases.
+type times struct{ time, clock, age int64 }
+
 // pass updates the times for an entry with the given clock.
-func (s *state) pass(clock int64) {
-	if s.clock != 0 && clock > s.clock {
-		s.age += min(clock-s.clock, int64(maxGap))
+func (t *times) pass(clock int64) {
+	if t.clock != 0 && clock > t.clock {
+		t.age += min(clock-t.clock, int64(maxGap))
 	}
-	s.clock, s.time = clock, max(s.time, clock)
+	t.clock, t.time = clock, max(t.time, clock)
+}
+
+// passEntry is pass for a command. The entries of other databases have aged the cluster too.
+func (t *times) passEntry(entry decodedEntry) {
+	t.pass(entry.command.Time)
+	t.age = max(t.age, entry.age)
 }
 
 // setTime sets the cluster time to the entry's clock. If an expiration time was set by a clock that was ahead of it,
 // the lifetime starts again now.
-func (w *writer) setTime() error {
+func (w *writer) setTime(index raft.Index) error {
 	if w.state.cluster == [16]byte{} {
 		return ErrNotBootstrapped
 	}
-	w.state.time = w.state.clock
+	w.state.time, w.state.timeSet = w.state.clock, index
 	for _, table := range []string{"_rsqld_tokens", "_rsqld_users", "_rsqld_user_tokens"} {
 		sql := "UPDATE " + table + " SET expires = iif(expires = 0, 0, expires - made + ?1), made = ?1 WHERE made > ?1"
 		if err := execInternal(w.conn, sql, w.state.clock); err != nil {

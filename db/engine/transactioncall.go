@@ -130,7 +130,7 @@ func (t *Transaction) enter(w *writer) error {
 	switch {
 	case !t.hasBase:
 		t.history.origin = e.origin()
-	case t.base == w.state.chain: // the same rows as before
+	case t.base == w.state.chain.Hash: // the same rows as before
 		err = t.replaySteps(w)
 	case t.keepsLock:
 		err = ErrOvertaken
@@ -142,7 +142,7 @@ func (t *Transaction) enter(w *writer) error {
 		err = t.history.repeat(w)
 	}
 	if err == nil {
-		t.hasBase, t.base, t.basis = true, w.state.chain, last(e.speculation.entries)
+		t.hasBase, t.base, t.basis = true, w.state.chain.Hash, last(e.speculation.entries)
 	}
 	return err
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
@@ -100,7 +99,7 @@ func (e *Engine) tryOn(ctx context.Context, snapshot *sqlite.Conn, c *commandpb.
 		return nil, fmt.Errorf("taking a snapshot: %w", err)
 	}
 	defer view.Close()
-	w := &writer{clock: sqlite.NewClock(), written: new(atomic.Int64), countsRows: true}
+	w := &writer{clock: sqlite.NewClock(), member: &e.membership, wrote: func(int64) {}, countsRows: true}
 	if err := w.open(file.Name(), e.limited(sqlite.ViewOptions(w.clock, view))); err != nil {
 		return nil, err
 	}
@@ -159,7 +158,7 @@ func (e *Engine) runTrial(ctx context.Context, w *writer, c *commandpb.Command) 
 	if err := w.begin(); err != nil {
 		return nil, err
 	}
-	w.state.pass(c.Time)
+	w.state.passEntry(decodedEntry{command: c, age: e.nodeAge(c.Time)})
 	index := w.state.base.Applied.Index
 	if r, err := w.recall(index, c); r != nil || err != nil {
 		return &Trial{Result: r}, err

@@ -35,6 +35,8 @@ type User struct {
 	Tokens int
 	// Certified is the index of the newest entry that issued a certificate for the user, or 0 if there is none.
 	Certified raft.Index
+	// Database is the name of the only database that the user may use, or empty.
+	Database string
 }
 
 // UserToken is the stored part of a user's token. It is sufficient to recognize the token, but not to create it.
@@ -94,9 +96,10 @@ func (e *Engine) Users() *Users { return e.committed.Load().users }
 func (s *state) loadUsers(conn *sqlite.Conn) error {
 	users := &Users{byName: make(map[string]User), tokens: make(map[[32]byte]UserToken)}
 	s.users = users
-	err := queryInternal(conn, "SELECT name, role, disabled, expires, since, certified FROM _rsqld_users", func(stmt *sqlite.Stmt) error {
+	err := queryInternal(conn, "SELECT name, role, disabled, expires, since, certified, "+s.bindingColumn()+" FROM _rsqld_users", func(stmt *sqlite.Stmt) error {
 		u := User{Name: stmt.ColumnText(0), Role: uint8(stmt.ColumnInt64(1)), Disabled: stmt.ColumnInt64(2) != 0,
-			Expires: stmt.ColumnInt64(3), Since: raft.Index(stmt.ColumnInt64(4)), Certified: raft.Index(stmt.ColumnInt64(5))}
+			Expires: stmt.ColumnInt64(3), Since: raft.Index(stmt.ColumnInt64(4)), Certified: raft.Index(stmt.ColumnInt64(5)),
+			Database: stmt.ColumnText(6)}
 		users.byName[u.Name] = u
 		return nil
 	})
@@ -132,7 +135,9 @@ func (w *writer) setUser(index raft.Index, s *commandpb.SetUser) error {
 	}
 	switch s.Action {
 	case commandpb.SetUser_ACTION_CREATE:
-		err = w.insertUser(index, s.User)
+		if err = w.insertUser(index, s.User); err == nil && s.User.Database != "" {
+			err = w.bindUser(s.User)
+		}
 	case commandpb.SetUser_ACTION_CHANGE:
 		err = execInternal(w.conn, `UPDATE _rsqld_users SET role = ?, disabled = ?, expires = ?3,
 				made = CASE expires WHEN ?3 THEN made ELSE ? END WHERE name = ?`,

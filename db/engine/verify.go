@@ -20,7 +20,7 @@ import (
 // later writes. It includes the schema and the rows of all tables in the order of their keys, including the internal
 // tables. It does not include pages, because their unused parts can differ between replicas. It does not include
 // virtual generated columns: they depend only on other columns, and an error in computing one for some row would hide
-// the remaining rows.
+// the remaining rows. The named databases are hashed one after the other, as of the same entry, see type cut.
 
 const (
 	// maxVerifications is the number of newest outcomes that are kept. They are kept in memory only.
@@ -88,10 +88,20 @@ func (e *Engine) beginVerification(w *writer) {
 		v.finish(err)
 		return
 	}
+	var named *cut
+	if w.state.hasCatalog() {
+		named = e.set.beginCut(ctx, DefaultID+1)
+	}
 	e.verifications.working.Go(func() {
 		began := time.Now()
 		var err error
 		v.result.Hash, err = e.hashContent(ctx, conn, &v.rows)
+		if named != nil {
+			if err == nil {
+				v.result.Hash, err = e.hashNamed(named, v.result.Hash, &v.rows)
+			}
+			err = errors.Join(err, named.close())
+		}
 		v.result.Index, v.result.Rows, v.result.Took = v.index, v.rows.Load(), time.Since(began)
 		v.finish(errors.Join(err, conn.Close()))
 	})
@@ -144,7 +154,12 @@ func openSnapshotReader(g generation) (*sqlite.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = conn.Exec("BEGIN")
+	return holdSnapshot(conn)
+}
+
+// holdSnapshot begins a read transaction. It closes the connection after an error.
+func holdSnapshot(conn *sqlite.Conn) (*sqlite.Conn, error) {
+	err := conn.Exec("BEGIN")
 	if err == nil {
 		_, err = conn.SchemaVersion() // the first read creates the snapshot
 	}
@@ -203,6 +218,18 @@ func (e *Engine) hashContent(ctx context.Context, conn *sqlite.Conn, rows *atomi
 	}
 	h.sum.Sum(sum[:0])
 	return sum, nil
+}
+
+// hashNamed returns a hash of the hash of default and of the content of each database of a cut.
+func (e *Engine) hashNamed(named *cut, first [sha256.Size]byte, rows *atomic.Int64) ([sha256.Size]byte, error) {
+	all := sha256.New()
+	all.Write(first[:])
+	err := named.each(func(f *heldFile) error {
+		sum, err := e.hashContent(named.ctx, f.conn, rows)
+		all.Write(sum[:])
+		return err
+	})
+	return [sha256.Size]byte(all.Sum(nil)), err
 }
 
 // contentHasher hashes rows in batches, so that other readers can run between them.

@@ -237,17 +237,16 @@ func (e *Engine) useVersion(version Version) error {
 	})
 }
 
-// storedExecution returns the execution version of a database that no connection has open. Every SQLite can read
+// storedMeta returns the row of _rsqld_meta of a database that no connection has open. Every SQLite can read
 // databases of earlier versions.
-func (c *Config) storedExecution(path string) (x execution, err error) {
+func (c *Config) storedMeta(path string) (*state, error) {
 	o := sqlite.CheckpointOptions()
 	o.Library = c.Versions[len(c.Versions)-1].Library
 	o.Configs = append(o.Configs, sqlite.ConfigValue{Config: sqlite.ConfigNoCheckpointOnClose, On: true})
 	conn, err := sqlite.Open(path, o)
 	if err != nil {
-		return x, err
+		return nil, err
 	}
 	s := new(state)
-	err = s.loadMeta(conn)
-	return s.execution, errors.Join(err, conn.Close())
+	return s, errors.Join(s.loadMeta(conn), conn.Close())
 }

@@ -120,7 +120,7 @@ func TestSetExecutionFails(t *testing.T) {
 	l.bootstrap(nil)
 	l.apply(e)
 	l.setExecution(versions()[1])
-	decoded, err := e.decodeEntries(1, l.entries[1:])
+	decoded, err := e.decoder.decode(1, l.entries[1:], nil)
 	if err == nil {
 		_, err = e.writer.applyBatch(decoded, func() bool { return false })
 	}

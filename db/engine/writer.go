@@ -3,7 +3,6 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
@@ -38,8 +37,10 @@ type writer struct {
 	frames int
 	// pages is the last result of Engine.extent, or zero.
 	pages pageCounts
-	// written is Engine.written.
-	written *atomic.Int64
+	// wrote counts the bytes of a commit.
+	wrote func(bytes int64)
+	// member is that of the Engine.
+	member *membership
 	// activity is that of the Engine, or nil in a trial.
 	activity *activity
 	// verify is the verification that the last entry of the batch requests, or zero. The batch ends with this entry.
@@ -59,7 +60,7 @@ type writer struct {
 // openWriter opens the writer of a generation. It reads the settings from the database. If isNew is set, it creates the
 // internal tables in the write-ahead log. The database file does not change before finish.
 func (e *Engine) openWriter(g generation, isNew bool) (*writer, error) {
-	w := &writer{clock: sqlite.NewClock(), written: &e.written, activity: &e.activity, incoming: uploadFile{g.upload(), e.config.Files, e.RoomForUpload}}
+	w := &writer{clock: sqlite.NewClock(), member: &e.membership, wrote: e.countWritten, activity: &e.activity, incoming: uploadFile{g.upload(), e.config.Files, e.RoomForUpload}}
 	options := e.reserved(g.version.options(sqlite.WriterOptions(w.clock)))
 	w.changes.log = e.changes
 	w.onInsert = func(u sqlite.Update) { e.reservedIDs.noteInsert(u, e.speculation.resident.Load()) }
@@ -111,7 +112,7 @@ func (w *writer) prepare(isNew bool) error {
 		if grown < 0 { // the log was reset
 			grown = frames
 		}
-		w.written.Add(int64(grown) * frameBytes)
+		w.wrote(int64(grown) * frameBytes)
 		w.frames = frames
 	})
 	w.conn.SetCommitGuard(func() bool { return w.committing })
@@ -131,6 +132,7 @@ func (w *writer) load() error {
 	if err != nil {
 		return err
 	}
+	w.member.complete(s)
 	w.state, w.changed = *s, false
 	w.own.session.clearKnown()
 	w.own.recent.forget()
@@ -196,7 +198,7 @@ func (w *writer) begin() error {
 // even if SQLite has ignored it. After an error the writer must be opened again to find out whether the transaction was
 // committed.
 func (w *writer) commit() error {
-	if err := errors.Join(w.own.recent.flush(), w.own.meta.store(&w.state)); err != nil {
+	if err := errors.Join(w.own.recent.flush(), w.own.meta.store(&w.state), w.storeCounts()); err != nil {
 		return fmt.Errorf("storing the state of the batch: %w", err)
 	}
 	w.changes.finish(w.state.base.Applied.Index)

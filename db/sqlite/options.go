@@ -157,6 +157,9 @@ func guards() ([]ConfigValue, []LimitValue) {
 		}
 }
 
+// busyTimeout precedes the pragmas that read the file, because the last connection locks it while it closes.
+var busyTimeout = Pragma{Name: "busy_timeout", Value: strconv.Itoa(BusyMillis), Want: strconv.Itoa(BusyMillis)}
+
 // WriterOptions returns the options of the connection that applies the log. clock is set from the entries. The
 // connection creates the database if it does not exist. The caller adds the settings of the cluster: foreign_keys,
 // recursive_triggers and limits.
@@ -174,6 +177,7 @@ func WriterOptions(clock *Clock) Options {
 		Configs:     configs,
 		Limits:      limits,
 		Pragmas: []Pragma{
+			busyTimeout,
 			{Name: "page_size", Value: strconv.Itoa(PageSize), Creation: true},
 			{Name: "auto_vacuum", Value: autoVacuum, Creation: true},
 			{Name: "journal_mode", Value: walMode, Want: walMode},
@@ -185,7 +189,6 @@ func WriterOptions(clock *Clock) Options {
 			{Name: "journal_size_limit", Value: strconv.Itoa(WALSizeLimitBytes)},
 			{Name: "secure_delete", Value: "0", Want: "0"},
 			{Name: "analysis_limit", Value: strconv.Itoa(analysisLimit)},
-			{Name: "busy_timeout", Value: strconv.Itoa(BusyMillis), Want: strconv.Itoa(BusyMillis)},
 		},
 	}
 }
@@ -220,10 +223,10 @@ func ReaderOptions() Options {
 		Configs:     configs,
 		Limits:      limits,
 		Pragmas: []Pragma{
+			busyTimeout,
 			{Name: "query_only", Value: "1", Want: "1"},
 			{Name: "temp_store", Value: tempStore, Want: "1"},
 			{Name: "mmap_size", Value: strconv.Itoa(ReaderMapBytes)},
-			{Name: "busy_timeout", Value: strconv.Itoa(BusyMillis), Want: strconv.Itoa(BusyMillis)},
 		},
 	}
 }
@@ -236,13 +239,13 @@ func CheckpointOptions() Options {
 		Configs:    configs,
 		Limits:     limits,
 		Pragmas: []Pragma{
+			busyTimeout,
 			{Name: "synchronous", Value: writerSync, Want: "1"},
 			fullSync, fullCheckpointSync,
 			{Name: "temp_store", Value: tempStore, Want: "1"},
 			{Name: "mmap_size", Value: "0"},
 			{Name: "wal_autocheckpoint", Value: "0", Want: "0"},
 			{Name: "journal_size_limit", Value: strconv.Itoa(WALSizeLimitBytes)},
-			{Name: "busy_timeout", Value: strconv.Itoa(BusyMillis), Want: strconv.Itoa(BusyMillis)},
 		},
 	}
 }

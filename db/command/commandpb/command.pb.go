@@ -1199,6 +1199,7 @@ func (x *CreateDatabase) GetMaxBytes() int64 {
 type DropDatabase struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"` // for readers of the log, which may lack the creation; unless it is empty, it must be right
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1238,6 +1239,13 @@ func (x *DropDatabase) GetId() uint64 {
 		return x.Id
 	}
 	return 0
+}
+
+func (x *DropDatabase) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
 }
 
 // LimitDatabase changes the maximum size of a database.
@@ -2603,6 +2611,192 @@ func (x *StoredError) GetSql() []byte {
 	return nil
 }
 
+// StoredPosition is the position of a node that has several databases. It is the content of the file "position", and the end
+// of a snapshot.
+type StoredPosition struct {
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Version            uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // 1
+	AppliedIndex       uint64                 `protobuf:"varint,2,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
+	AppliedTerm        uint64                 `protobuf:"varint,3,opt,name=applied_term,json=appliedTerm,proto3" json:"applied_term,omitempty"`
+	ConfigurationIndex uint64                 `protobuf:"varint,4,opt,name=configuration_index,json=configurationIndex,proto3" json:"configuration_index,omitempty"`
+	Configuration      []byte                 `protobuf:"bytes,5,opt,name=configuration,proto3" json:"configuration,omitempty"` // raft.Configuration, empty before the first
+	Time               int64                  `protobuf:"varint,6,opt,name=time,proto3" json:"time,omitempty"`                  // the cluster time, Unix nanoseconds
+	Clock              int64                  `protobuf:"varint,7,opt,name=clock,proto3" json:"clock,omitempty"`                // leader's clock in the newest command
+	Age                int64                  `protobuf:"varint,8,opt,name=age,proto3" json:"age,omitempty"`                    // of the cluster, nanoseconds
+	Databases          []*StoredDatabase      `protobuf:"bytes,9,rep,name=databases,proto3" json:"databases,omitempty"`         // by increasing id, beginning with default
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
+}
+
+func (x *StoredPosition) Reset() {
+	*x = StoredPosition{}
+	mi := &file_db_command_command_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredPosition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredPosition) ProtoMessage() {}
+
+func (x *StoredPosition) ProtoReflect() protoreflect.Message {
+	mi := &file_db_command_command_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredPosition.ProtoReflect.Descriptor instead.
+func (*StoredPosition) Descriptor() ([]byte, []int) {
+	return file_db_command_command_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *StoredPosition) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *StoredPosition) GetAppliedIndex() uint64 {
+	if x != nil {
+		return x.AppliedIndex
+	}
+	return 0
+}
+
+func (x *StoredPosition) GetAppliedTerm() uint64 {
+	if x != nil {
+		return x.AppliedTerm
+	}
+	return 0
+}
+
+func (x *StoredPosition) GetConfigurationIndex() uint64 {
+	if x != nil {
+		return x.ConfigurationIndex
+	}
+	return 0
+}
+
+func (x *StoredPosition) GetConfiguration() []byte {
+	if x != nil {
+		return x.Configuration
+	}
+	return nil
+}
+
+func (x *StoredPosition) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *StoredPosition) GetClock() int64 {
+	if x != nil {
+		return x.Clock
+	}
+	return 0
+}
+
+func (x *StoredPosition) GetAge() int64 {
+	if x != nil {
+		return x.Age
+	}
+	return 0
+}
+
+func (x *StoredPosition) GetDatabases() []*StoredDatabase {
+	if x != nil {
+		return x.Databases
+	}
+	return nil
+}
+
+type StoredDatabase struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`                                // of its newest entry; in the file, it may be after applied_index
+	Chain         uint64                 `protobuf:"fixed64,3,opt,name=chain,proto3" json:"chain,omitempty"`                               // its result chain after that entry
+	Bytes         int64                  `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`                                // of its pages in a snapshot
+	UploadBytes   int64                  `protobuf:"varint,5,opt,name=upload_bytes,json=uploadBytes,proto3" json:"upload_bytes,omitempty"` // of the file of its unfinished restore in a snapshot
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredDatabase) Reset() {
+	*x = StoredDatabase{}
+	mi := &file_db_command_command_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredDatabase) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredDatabase) ProtoMessage() {}
+
+func (x *StoredDatabase) ProtoReflect() protoreflect.Message {
+	mi := &file_db_command_command_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredDatabase.ProtoReflect.Descriptor instead.
+func (*StoredDatabase) Descriptor() ([]byte, []int) {
+	return file_db_command_command_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *StoredDatabase) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *StoredDatabase) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *StoredDatabase) GetChain() uint64 {
+	if x != nil {
+		return x.Chain
+	}
+	return 0
+}
+
+func (x *StoredDatabase) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *StoredDatabase) GetUploadBytes() int64 {
+	if x != nil {
+		return x.UploadBytes
+	}
+	return 0
+}
+
 var File_db_command_command_proto protoreflect.FileDescriptor
 
 const file_db_command_command_proto_rawDesc = "" +
@@ -2686,9 +2880,10 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\"A\n" +
 	"\x0eCreateDatabase\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
-	"\tmax_bytes\x18\x02 \x01(\x03R\bmaxBytes\"\x1e\n" +
+	"\tmax_bytes\x18\x02 \x01(\x03R\bmaxBytes\"2\n" +
 	"\fDropDatabase\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x04R\x02id\"<\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"<\n" +
 	"\rLimitDatabase\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tmax_bytes\x18\x02 \x01(\x03R\bmaxBytes\"\x80\x03\n" +
@@ -2802,7 +2997,23 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\vKIND_POLICY\x10\x02\x12\x0e\n" +
 	"\n" +
 	"KIND_LIMIT\x10\x03\x12\x11\n" +
-	"\rKIND_ARGUMENT\x10\x04B-Z+github.com/rsqld/rsqld/db/command/commandpbb\x06proto3"
+	"\rKIND_ARGUMENT\x10\x04\"\xc5\x02\n" +
+	"\x0eStoredPosition\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\x12#\n" +
+	"\rapplied_index\x18\x02 \x01(\x04R\fappliedIndex\x12!\n" +
+	"\fapplied_term\x18\x03 \x01(\x04R\vappliedTerm\x12/\n" +
+	"\x13configuration_index\x18\x04 \x01(\x04R\x12configurationIndex\x12$\n" +
+	"\rconfiguration\x18\x05 \x01(\fR\rconfiguration\x12\x12\n" +
+	"\x04time\x18\x06 \x01(\x03R\x04time\x12\x14\n" +
+	"\x05clock\x18\a \x01(\x03R\x05clock\x12\x10\n" +
+	"\x03age\x18\b \x01(\x03R\x03age\x12>\n" +
+	"\tdatabases\x18\t \x03(\v2 .rsqld.command.v1.StoredDatabaseR\tdatabases\"\x85\x01\n" +
+	"\x0eStoredDatabase\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x14\n" +
+	"\x05chain\x18\x03 \x01(\x06R\x05chain\x12\x14\n" +
+	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\x12!\n" +
+	"\fupload_bytes\x18\x05 \x01(\x03R\vuploadBytesB-Z+github.com/rsqld/rsqld/db/command/commandpbb\x06proto3"
 
 var (
 	file_db_command_command_proto_rawDescOnce sync.Once
@@ -2817,7 +3028,7 @@ func file_db_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_db_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_db_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_db_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_db_command_command_proto_goTypes = []any{
 	(SetUser_Action)(0),         // 0: rsqld.command.v1.SetUser.Action
 	(StoredError_Kind)(0),       // 1: rsqld.command.v1.StoredError.Kind
@@ -2854,14 +3065,16 @@ var file_db_command_command_proto_goTypes = []any{
 	(*StoredStatement)(nil),     // 32: rsqld.command.v1.StoredStatement
 	(*StoredColumn)(nil),        // 33: rsqld.command.v1.StoredColumn
 	(*StoredError)(nil),         // 34: rsqld.command.v1.StoredError
-	nil,                         // 35: rsqld.command.v1.Bootstrap.SettingsEntry
-	nil,                         // 36: rsqld.command.v1.ChangeSettings.SettingsEntry
-	(*sqlpb.SessionValues)(nil), // 37: rsqld.sql.v1.SessionValues
-	(*sqlpb.Statement)(nil),     // 38: rsqld.sql.v1.Statement
-	(*sqlpb.Execution)(nil),     // 39: rsqld.sql.v1.Execution
+	(*StoredPosition)(nil),      // 35: rsqld.command.v1.StoredPosition
+	(*StoredDatabase)(nil),      // 36: rsqld.command.v1.StoredDatabase
+	nil,                         // 37: rsqld.command.v1.Bootstrap.SettingsEntry
+	nil,                         // 38: rsqld.command.v1.ChangeSettings.SettingsEntry
+	(*sqlpb.SessionValues)(nil), // 39: rsqld.sql.v1.SessionValues
+	(*sqlpb.Statement)(nil),     // 40: rsqld.sql.v1.Statement
+	(*sqlpb.Execution)(nil),     // 41: rsqld.sql.v1.Execution
 }
 var file_db_command_command_proto_depIdxs = []int32{
-	37, // 0: rsqld.command.v1.Command.session_values:type_name -> rsqld.sql.v1.SessionValues
+	39, // 0: rsqld.command.v1.Command.session_values:type_name -> rsqld.sql.v1.SessionValues
 	4,  // 1: rsqld.command.v1.Command.budget:type_name -> rsqld.command.v1.Budget
 	3,  // 2: rsqld.command.v1.Command.script:type_name -> rsqld.command.v1.Script
 	21, // 3: rsqld.command.v1.Command.mint_token:type_name -> rsqld.command.v1.MintToken
@@ -2885,33 +3098,34 @@ var file_db_command_command_proto_depIdxs = []int32{
 	11, // 21: rsqld.command.v1.Command.create_database:type_name -> rsqld.command.v1.CreateDatabase
 	12, // 22: rsqld.command.v1.Command.drop_database:type_name -> rsqld.command.v1.DropDatabase
 	13, // 23: rsqld.command.v1.Command.limit_database:type_name -> rsqld.command.v1.LimitDatabase
-	38, // 24: rsqld.command.v1.Script.statements:type_name -> rsqld.sql.v1.Statement
+	40, // 24: rsqld.command.v1.Script.statements:type_name -> rsqld.sql.v1.Statement
 	6,  // 25: rsqld.command.v1.Transaction.steps:type_name -> rsqld.command.v1.Step
-	38, // 26: rsqld.command.v1.Step.statement:type_name -> rsqld.sql.v1.Statement
+	40, // 26: rsqld.command.v1.Step.statement:type_name -> rsqld.sql.v1.Statement
 	20, // 27: rsqld.command.v1.Bootstrap.member:type_name -> rsqld.command.v1.Member
-	35, // 28: rsqld.command.v1.Bootstrap.settings:type_name -> rsqld.command.v1.Bootstrap.SettingsEntry
+	37, // 28: rsqld.command.v1.Bootstrap.settings:type_name -> rsqld.command.v1.Bootstrap.SettingsEntry
 	21, // 29: rsqld.command.v1.Bootstrap.token:type_name -> rsqld.command.v1.MintToken
 	15, // 30: rsqld.command.v1.Bootstrap.authority:type_name -> rsqld.command.v1.Authority
-	39, // 31: rsqld.command.v1.Bootstrap.execution:type_name -> rsqld.sql.v1.Execution
+	41, // 31: rsqld.command.v1.Bootstrap.execution:type_name -> rsqld.sql.v1.Execution
 	15, // 32: rsqld.command.v1.TrustAuthority.authority:type_name -> rsqld.command.v1.Authority
-	36, // 33: rsqld.command.v1.ChangeSettings.settings:type_name -> rsqld.command.v1.ChangeSettings.SettingsEntry
+	38, // 33: rsqld.command.v1.ChangeSettings.settings:type_name -> rsqld.command.v1.ChangeSettings.SettingsEntry
 	20, // 34: rsqld.command.v1.UseToken.member:type_name -> rsqld.command.v1.Member
 	20, // 35: rsqld.command.v1.SetMember.member:type_name -> rsqld.command.v1.Member
 	0,  // 36: rsqld.command.v1.SetUser.action:type_name -> rsqld.command.v1.SetUser.Action
 	26, // 37: rsqld.command.v1.SetUser.user:type_name -> rsqld.command.v1.User
 	27, // 38: rsqld.command.v1.SetUser.token:type_name -> rsqld.command.v1.UserToken
 	20, // 39: rsqld.command.v1.Recover.survivor:type_name -> rsqld.command.v1.Member
-	39, // 40: rsqld.command.v1.SetExecution.execution:type_name -> rsqld.sql.v1.Execution
+	41, // 40: rsqld.command.v1.SetExecution.execution:type_name -> rsqld.sql.v1.Execution
 	32, // 41: rsqld.command.v1.StoredResult.statements:type_name -> rsqld.command.v1.StoredStatement
 	34, // 42: rsqld.command.v1.StoredResult.error:type_name -> rsqld.command.v1.StoredError
-	37, // 43: rsqld.command.v1.StoredResult.session_values:type_name -> rsqld.sql.v1.SessionValues
+	39, // 43: rsqld.command.v1.StoredResult.session_values:type_name -> rsqld.sql.v1.SessionValues
 	33, // 44: rsqld.command.v1.StoredStatement.columns:type_name -> rsqld.command.v1.StoredColumn
 	1,  // 45: rsqld.command.v1.StoredError.kind:type_name -> rsqld.command.v1.StoredError.Kind
-	46, // [46:46] is the sub-list for method output_type
-	46, // [46:46] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	36, // 46: rsqld.command.v1.StoredPosition.databases:type_name -> rsqld.command.v1.StoredDatabase
+	47, // [47:47] is the sub-list for method output_type
+	47, // [47:47] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_db_command_command_proto_init() }
@@ -2956,7 +3170,7 @@ func file_db_command_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_db_command_command_proto_rawDesc), len(file_db_command_command_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   35,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -119,11 +119,12 @@ func (n *Node) readDatabase() (err error) {
 	}
 	defer func() { err = errors.Join(err, conn.Close()) }()
 	format, err := queryInt(conn, "SELECT format FROM _rsqld_meta")
-	n.foreign = err == nil && format != engine.FormatVersion
+	isCurrent := format == engine.FormatVersion || format == engine.CatalogFormat
+	n.foreign = err == nil && !isCurrent
 	switch {
 	case err != nil:
 		return fmt.Errorf("reading the format of %s: %w", n.database, err)
-	case format == engine.FormatVersion:
+	case isCurrent:
 		return ErrCurrent
 	case format != oldFormat:
 		return &engine.FormatError{Format: format}

@@ -1,0 +1,203 @@
+package engine
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math/bits"
+	"os"
+	"slices"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/raft/wal"
+	"github.com/rsqld/rsqld/snapshot"
+)
+
+// A snapshot of several databases is one image:
+//
+//	the pages of each database, by increasing ID, each in a slot
+//	the uploaded bytes of each unfinished restore, in the same order, each in a slot
+//	commandpb.StoredPosition with its checksum, and their length in 4 bytes, little-endian
+//
+// It begins with default, whose format tells that the rest follows. A slot is larger than its content and filled with zeros,
+// so that it seldom moves when an earlier database grows: receivers and the archive compare blocks by their offsets.
+
+const (
+	leastSlot = 256 << 10
+	// A slot is a power of two up to roundSlot. A larger one is a multiple of a quarter of a power of two.
+	roundSlot = 16 << 20
+	// lengthBytes is the size of the length at the end, and maxPositionBytes is its maximum.
+	lengthBytes      = 4
+	maxPositionBytes = 16 << 20
+)
+
+// slotAfter returns the place of content of a size if the preceding slot ends at an offset. Content that fills a chunk begins one.
+func slotAfter(offset, size int64) (begin, end int64) {
+	if size == 0 {
+		return offset, offset
+	}
+	slot := max(leastSlot, int64(1)<<bits.Len64(uint64(size-1)))
+	if slot > roundSlot {
+		step := slot / 8
+		slot = (size + step - 1) / step * step
+	}
+	if slot >= snapshot.ChunkSize {
+		offset = snapshot.Behind(offset)
+	}
+	return offset, offset + slot
+}
+
+// imageWriter writes the slots of an image.
+type imageWriter struct {
+	to     io.Writer
+	offset int64
+}
+
+var zeros [64 << 10]byte
+
+// add writes a slot. write must write size bytes.
+func (w *imageWriter) add(size int64, write func(io.Writer) error) error {
+	begin, end := slotAfter(w.offset, size)
+	if err := w.padTo(begin); err != nil {
+		return err
+	}
+	if err := write(w); err != nil {
+		return err
+	}
+	if w.offset != begin+size {
+		return fmt.Errorf("a file has %d bytes instead of %d", w.offset-begin, size)
+	}
+	return w.padTo(end)
+}
+
+// addPages writes the slot of a database.
+func (w *imageWriter) addPages(f *heldFile) error {
+	return w.add(f.bytes, func(to io.Writer) error { return snapshot.WritePages(f.conn, to) })
+}
+
+// finish writes the end of the image.
+func (w *imageWriter) finish(m *commandpb.StoredPosition) error {
+	b, err := encodePosition(m)
+	if err == nil {
+		_, err = w.Write(binary.LittleEndian.AppendUint32(b, uint32(len(b))))
+	}
+	return err
+}
+
+func (w *imageWriter) Write(b []byte) (int, error) {
+	n, err := w.to.Write(b)
+	w.offset += int64(n)
+	return n, err
+}
+
+func (w *imageWriter) padTo(offset int64) (err error) {
+	for w.offset < offset && err == nil {
+		_, err = w.Write(zeros[:min(offset-w.offset, int64(len(zeros)))])
+	}
+	return err
+}
+
+// imagePart is a database or its upload in an image.
+type imagePart struct {
+	id           DatabaseID
+	isUpload     bool
+	offset, size int64
+}
+
+// readImage returns the ledger of an image, and its parts in their order.
+func readImage(image io.ReaderAt, size int64) (*ledger, []imagePart, error) {
+	var length [lengthBytes]byte
+	if _, err := image.ReadAt(length[:], size-lengthBytes); err != nil {
+		return nil, nil, err
+	}
+	n := int64(binary.LittleEndian.Uint32(length[:]))
+	slotsEnd := size - lengthBytes - n
+	if slotsEnd < 0 || n > maxPositionBytes {
+		return nil, nil, fmt.Errorf("its list of databases has %d of %d bytes", n, size)
+	}
+	b := make([]byte, n)
+	if _, err := image.ReadAt(b, slotsEnd); err != nil {
+		return nil, nil, err
+	}
+	m, l, err := decodePosition(b)
+	if err != nil {
+		return nil, nil, fmt.Errorf("reading its list of databases: %w", err)
+	}
+	var parts, uploads []imagePart
+	for _, d := range m.Databases {
+		parts = append(parts, imagePart{id: DatabaseID(d.Id), size: d.Bytes})
+		if d.UploadBytes != 0 {
+			uploads = append(uploads, imagePart{id: DatabaseID(d.Id), isUpload: true, size: d.UploadBytes})
+		}
+	}
+	parts, end := append(parts, uploads...), int64(0)
+	for i, p := range parts {
+		if p.size <= 0 || p.size > slotsEnd-end {
+			return nil, nil, fmt.Errorf("a file of database %d has %d bytes, and %d remain", p.id, p.size, slotsEnd-end)
+		}
+		parts[i].offset, end = slotAfter(end, p.size)
+	}
+	if end != slotsEnd {
+		return nil, nil, fmt.Errorf("its files end at %d instead of %d", end, slotsEnd)
+	}
+	return l, parts, nil
+}
+
+// unpack divides the image of size bytes that is the file of a generation of default. It leaves the pages of default in that
+// file, creates the family, and returns its ledger. It works from the end and truncates the image, so it needs little further space.
+func (g generation) unpack(size int64) (_ *ledger, err error) {
+	image, err := os.OpenFile(g.file(), os.O_RDWR, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, image.Close()) }()
+	l, parts, err := readImage(image, size)
+	if err != nil {
+		return nil, err
+	}
+	files := g.namedFiles()
+	if err := files.begin(); err != nil {
+		return nil, err
+	}
+	for _, p := range slices.Backward(parts[1:]) {
+		target := files.first(p.id)
+		if p.id == DefaultID {
+			target = g
+		}
+		if p.isUpload {
+			target = target.upload()
+		}
+		if err := p.moveTo(target, image); err != nil {
+			return nil, fmt.Errorf("extracting a file of database %d: %w", p.id, err)
+		}
+	}
+	return l, errors.Join(image.Truncate(parts[0].size), files.writeLedger(wal.OS(), l))
+}
+
+// moveStep is the number of bytes that exist twice while a part is moved.
+const moveStep = 32 << 20
+
+// moveTo durably makes the last part of an image the file of a generation.
+func (p imagePart) moveTo(g generation, image *os.File) error {
+	if err := g.begin(); err != nil {
+		return err
+	}
+	file, err := os.OpenFile(g.file(), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	for end := p.size; end > 0 && err == nil; end -= moveStep {
+		begin := max(0, end-moveStep)
+		if _, err = io.CopyN(io.NewOffsetWriter(file, begin), io.NewSectionReader(image, p.offset+begin, end-begin), end-begin); err == nil {
+			err = image.Truncate(p.offset + begin)
+		}
+	}
+	if err := errors.Join(err, file.Close()); err != nil {
+		return err
+	}
+	if p.isUpload {
+		return errors.Join(syncFile(wal.OS(), g.file()), wal.OS().SyncDir(g.path()))
+	}
+	return g.commit(wal.OS())
+}

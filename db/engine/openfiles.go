@@ -1,0 +1,178 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// restAfter is the time without use after which the files of a named database are closed.
+const restAfter = 30 * time.Second
+
+// openFiles limits the named databases whose files are open. The others rest: their engines have no connections, and open them
+// again when they are used. Results do not depend on this, as they do not depend on restarts.
+type openFiles struct {
+	limit int
+	// began is the origin of membership.used.
+	began time.Time
+	// grown holds a signal when an engine has woken.
+	grown chan struct{}
+	// count is the length of awake.
+	count atomic.Int64
+
+	mu    sync.Mutex // guards the fields below, and changes of membership.isAwake
+	awake map[DatabaseID]*Engine
+	// sizes contains the size of each named database when it last rested.
+	sizes map[DatabaseID]int64
+}
+
+func newOpenFiles(limit int) *openFiles {
+	return &openFiles{limit: limit, began: time.Now(), grown: make(chan struct{}, 1), awake: make(map[DatabaseID]*Engine), sizes: make(map[DatabaseID]int64)}
+}
+
+// touch records a use of the engine, before which it may open connections. The caller may hold no lock but e.applying.
+func (e *Engine) touch() {
+	if e.id == DefaultID {
+		return
+	}
+	o := e.set.open
+	e.used.Store(int64(time.Since(o.began)))
+	if e.isAwake.Load() || e.closed.Load() {
+		return
+	}
+	o.setAwake(e, true)
+	notify(o.grown)
+	// Usually run closes files. But it waits for the disk, and must not fall behind until the process has no descriptors left.
+	if most := o.limit + o.limit/4; int(o.count.Load()) > most {
+		o.trim(most, e)
+	}
+}
+
+// keepsIdle reports whether a pool that has so many idle connections may keep another one. The open databases share the readers.
+func (e *Engine) keepsIdle(idle int) bool {
+	return e.id == DefaultID || e.isAwake.Load() && idle*int(e.set.open.count.Load()) < e.config.MaxReaders
+}
+
+func (o *openFiles) setAwake(e *Engine, is bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if e.isAwake.Store(is); is {
+		o.awake[e.id] = e
+	} else {
+		delete(o.awake, e.id)
+	}
+	o.count.Store(int64(len(o.awake)))
+}
+
+// engines returns the engines that are awake.
+func (o *openFiles) engines() []*Engine {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Collect(maps.Values(o.awake))
+}
+
+func (o *openFiles) setSize(id DatabaseID, bytes int64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.sizes[id] = bytes
+}
+
+// forget removes a database that was dropped.
+func (o *openFiles) forget(id DatabaseID) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	delete(o.sizes, id)
+	delete(o.awake, id)
+	o.count.Store(int64(len(o.awake)))
+}
+
+// sizeOf returns the size of the files of a named database.
+func (o *openFiles) sizeOf(id DatabaseID) int64 {
+	o.mu.Lock()
+	e, size := o.awake[id], o.sizes[id]
+	o.mu.Unlock()
+	if e != nil {
+		return e.Size()
+	}
+	return size
+}
+
+// run lets engines rest until stop is closed. It has no timer while all of them rest.
+func (o *openFiles) run(stop <-chan struct{}) {
+	var check <-chan time.Time
+	for {
+		select {
+		case <-o.grown:
+		case <-check:
+			check = nil
+		case <-stop:
+			return
+		}
+		o.trim(o.limit, nil)
+		if check == nil && o.count.Load() > 0 {
+			check = time.After(restAfter / 3)
+		}
+	}
+}
+
+// trim lets the least recently used engines rest until most are awake, and all that were not used for restAfter. It spares one.
+func (o *openFiles) trim(most int, spared *Engine) {
+	type candidate struct {
+		engine *Engine
+		used   int64
+	}
+	var all []candidate
+	for _, e := range o.engines() {
+		all = append(all, candidate{e, e.used.Load()})
+	}
+	slices.SortFunc(all, func(a, b candidate) int { return cmp.Compare(a.used, b.used) })
+	for _, c := range all {
+		if int(o.count.Load()) <= most && time.Since(o.began)-time.Duration(c.used) < restAfter {
+			return
+		}
+		if c.engine != spared {
+			c.engine.rest()
+		}
+	}
+}
+
+// rest closes the files of a named database, unless it applies entries, has a transaction that keeps the lock, or runs a
+// checkpoint. Running reads close their connections when they end.
+func (e *Engine) rest() {
+	if !e.applying.TryLock() {
+		return
+	}
+	defer e.applying.Unlock()
+	if e.closed.Load() || e.transaction.Load() != nil || e.checkpointer.running.Load() {
+		return
+	}
+	e.dropSpeculation()
+	e.closeFiles()
+}
+
+// closeFiles closes all idle connections of a named database. The caller must hold e.applying.
+func (e *Engine) closeFiles() {
+	o := e.set.open
+	o.setAwake(e, false)
+	e.readers.renew()
+	if err := errors.Join(e.classifier.abandon(), e.checkpointer.disconnect()); err != nil {
+		e.log.Warn("closing a database that is not in use", "err", err)
+	}
+	if e.writer != nil {
+		e.abandon() // the last connection moves the write-ahead log to the database
+	}
+	e.changes.Rest()
+	o.setSize(e.id, e.Size())
+}
+
+// notify sends a signal to a channel with a buffer, unless it holds one.
+func notify(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

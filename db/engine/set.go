@@ -1,0 +1,276 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/rsqld/rsqld/raft"
+)
+
+// Set contains all databases of a node, each with its own Engine, and applies the one log to them. It implements
+// raft.Snapshotter. Until the first entry about databases, it only passes calls to the engine of default.
+//
+// Methods that Engine has too describe or change the whole node. Entries, snapshots and the quarantine must reach the engines
+// only through the Set. The rules for concurrent calls are those of Engine.
+type Set struct {
+	// root is the engine of default.
+	root *Engine
+
+	// applying is held while entries or a snapshot change the databases. syncing is held while the stored ledger is replaced, and
+	// loading while engines are added, removed or informed of a change. They are acquired in this order.
+	applying, syncing, loading lock
+	applier                    applier
+	// durable is the position in the stored ledger. It is guarded by syncing.
+	durable raft.Base
+
+	// mu guards history and changes of ledger, which also need applying. ledger is nil while default has no catalog.
+	mu      sync.Mutex
+	ledger  *ledger
+	history chainHistory
+	// published is the position of the ledger, or nil if there is none.
+	published atomic.Pointer[position]
+	// catalog contains the databases whose files exist.
+	catalog atomic.Pointer[catalog]
+
+	// engines contains the *Engine of each named database that was used, by DatabaseID.
+	engines sync.Map
+	// damaged contains, by DatabaseID, a func() error that returns the damage of a named database.
+	damaged sync.Map
+	open    *openFiles
+	cuts    cuts
+
+	// advanced holds a signal when the ledger is not durable.
+	advanced chan struct{}
+	closed   atomic.Bool
+	stop     chan struct{}
+	working  sync.WaitGroup
+}
+
+// lock is a mutex for which a goroutine can stop waiting. Waiters acquire it in the order of their arrival.
+type lock chan struct{}
+
+func newLock() lock { return make(lock, 1) }
+
+func (l lock) acquire() { l <- struct{}{} }
+func (l lock) release() { <-l }
+
+func (l lock) acquireWithin(ctx context.Context) error {
+	select {
+	case l <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// OpenSet creates or opens the databases in a directory, see Open. It opens only the file of default. The caller must close the Set.
+func OpenSet(config Config) (_ *Set, err error) {
+	s := &Set{applying: newLock(), syncing: newLock(), loading: newLock(), advanced: make(chan struct{}, 1), stop: make(chan struct{})}
+	if s.root, err = openDefault(config, s); err != nil {
+		return nil, err
+	}
+	s.open = newOpenFiles(s.root.config.MaxOpen)
+	var l *ledger
+	if s.root.committed.Load().hasCatalog() {
+		if l, err = s.files().readLedger(); err != nil {
+			return nil, errors.Join(fmt.Errorf("%w; restore that file, or replace this node", err), s.root.close())
+		}
+	}
+	if err := s.files().removeOthers(l); err != nil {
+		return nil, errors.Join(err, s.root.close())
+	}
+	s.useLedger(l)
+	s.working.Go(func() { s.open.run(s.stop) })
+	s.working.Go(s.keepDurable)
+	return s, nil
+}
+
+// useLedger continues with a stored ledger, or without one, and looks for the files that it names.
+func (s *Set) useLedger(l *ledger) {
+	s.mu.Lock()
+	s.ledger, s.history = l, chainHistory{}
+	s.mu.Unlock()
+	s.damaged.Clear()
+	if l == nil {
+		s.catalog.Store(onlyDefault)
+		s.published.Store(nil)
+		return
+	}
+	for _, id := range l.ids()[1:] {
+		g, err := s.files().find(id)
+		s.noteDamage(id, err)
+		s.open.setSize(id, g.size())
+	}
+	s.durable = l.base
+	s.catalog.Store(s.root.committed.Load().databases().restrict(l.marks))
+	s.publish()
+}
+
+// publish makes the position of the ledger visible. The caller must hold s.applying.
+func (s *Set) publish() { s.published.Store(new(s.ledger.position)) }
+
+// files locates the files of the named databases.
+func (s *Set) files() namedFiles { return s.root.generation.Load().namedFiles() }
+
+// Close waits for a running Apply, and closes all databases, see Engine.Close. Further calls have no effect.
+func (s *Set) Close() error {
+	if s.closed.Swap(true) {
+		return nil
+	}
+	close(s.stop)
+	s.applying.acquire()
+	defer s.applying.release()
+	if _, err := s.sync(); err != nil {
+		s.root.log.Warn("the next start applies the newest entries again", "err", err)
+	}
+	errs := []error{s.root.close()}
+	s.loading.acquire()
+	defer s.loading.release()
+	for _, e := range s.loaded() {
+		errs = append(errs, e.Close())
+	}
+	s.working.Wait()
+	return errors.Join(errs...)
+}
+
+// Default returns the engine of the database "default", which also describes the cluster.
+func (s *Set) Default() *Engine { return s.root }
+
+// Databases returns default, followed by the named databases in the order of their names.
+func (s *Set) Databases() []Database { return slices.Clone(s.catalog.Load().all) }
+
+// Lookup returns the database with a name.
+func (s *Set) Lookup(name string) (Database, bool) {
+	d, exists := s.catalog.Load().byName[name]
+	return d, exists
+}
+
+// Engine returns the engine of a database, or ErrNoDatabase. It is the same one until the database is dropped. The Set closes it.
+func (s *Set) Engine(id DatabaseID) (*Engine, error) {
+	if e := s.engine(id); e != nil {
+		return e, nil
+	}
+	s.loading.acquire()
+	defer s.loading.release()
+	_, exists := s.catalog.Load().byID[id]
+	switch e := s.engine(id); {
+	case e != nil:
+		return e, nil
+	case s.closed.Load():
+		return nil, ErrClosed
+	case !exists:
+		return nil, ErrNoDatabase
+	case s.Quarantined() != nil: // it may have dropped its files
+		return nil, s.Quarantined()
+	}
+	e, err := s.openNamed(id)
+	if err != nil {
+		s.noteDamage(id, err)
+		return nil, err
+	}
+	s.engines.Store(id, e)
+	return e, nil
+}
+
+// engine returns the engine of a database if it is loaded, or nil.
+func (s *Set) engine(id DatabaseID) *Engine {
+	if id == DefaultID {
+		return s.root
+	}
+	found, _ := s.engines.Load(id)
+	e, _ := found.(*Engine)
+	return e
+}
+
+// loaded returns the engines of the named databases that were used.
+func (s *Set) loaded() (all []*Engine) {
+	for _, e := range s.engines.Range {
+		all = append(all, e.(*Engine))
+	}
+	return all
+}
+
+// Awake returns the engines whose files are open, beginning with default.
+func (s *Set) Awake() []*Engine { return append([]*Engine{s.root}, s.open.engines()...) }
+
+// retire forgets a database that is no longer in the catalog. Its engine is closed in the background, because that waits for
+// reads. Afterwards its files are deleted if remove is set. The caller must hold s.loading.
+func (s *Set) retire(id DatabaseID, remove bool) {
+	e, files := s.engine(id), s.files()
+	s.engines.Delete(id)
+	s.damaged.Delete(id)
+	if e != nil {
+		close(e.dropped)
+	}
+	s.working.Go(func() {
+		var err error
+		if e != nil {
+			err = e.Close()
+		}
+		if s.open.forget(id); remove {
+			err = errors.Join(err, files.remove(id))
+		}
+		if err != nil {
+			s.root.log.Warn("closing a database that was dropped", "database", uint64(id), "err", err)
+		}
+	})
+}
+
+// noteDamage records an error if it shows that the file of a named database is missing or corrupt.
+func (s *Set) noteDamage(id DatabaseID, err error) {
+	if !Damaged(err) {
+		return
+	}
+	if _, known := s.damaged.Swap(id, func() error { return err }); !known && s.Quarantined() == nil {
+		s.root.log.Error("a database is damaged", "database", uint64(id), "err", err)
+	}
+}
+
+// Damage returns an error if any database is known to be damaged or missing, see Engine.Damage.
+func (s *Set) Damage() error {
+	err := s.root.Damage()
+	for _, damage := range s.damaged.Range {
+		if err = cmp.Or(err, damage.(func() error)()); err != nil {
+			break
+		}
+	}
+	return err
+}
+
+// Quarantine stops the use of all databases, see Engine.Quarantine.
+func (s *Set) Quarantine(found Chain, why error) bool {
+	s.applying.acquire()
+	defer s.applying.release()
+	if now, kept := s.ChainAt(found.Index); found != (Chain{}) && (!kept || now != found) {
+		return false
+	}
+	for _, e := range s.Awake() {
+		e.Quarantine(Chain{}, why) // it ends the open transaction
+	}
+	return true
+}
+
+// Quarantined returns the reason why the databases are quarantined, wrapped in ErrQuarantined, or nil.
+func (s *Set) Quarantined() error { return s.root.Quarantined() }
+
+// Generation returns the name of the current generation of default, which a snapshot replaces.
+func (s *Set) Generation() string { return s.root.Generation() }
+
+// Applying reports whether an entry of any database is being applied, and describes the work.
+func (s *Set) Applying() (_ Work, applies bool) { return s.root.Applying() }
+
+// Base returns the position of the node in the log, see raft.Machine. After a crash, files may be ahead of it.
+func (s *Set) Base() (raft.Base, error) {
+	if s.closed.Load() {
+		return raft.Base{}, ErrClosed
+	}
+	if p := s.published.Load(); p != nil {
+		return p.base, nil
+	}
+	return s.root.Base()
+}

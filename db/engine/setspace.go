@@ -1,0 +1,94 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/raft"
+)
+
+// SizeOf returns the size of the files of a database in bytes. It does not open them.
+func (s *Set) SizeOf(id DatabaseID) int64 {
+	if id == DefaultID {
+		return s.root.Size()
+	}
+	return s.open.sizeOf(id)
+}
+
+// Size returns the size of the files of all databases in bytes.
+func (s *Set) Size() (bytes int64) {
+	for _, d := range s.catalog.Load().all {
+		bytes += s.SizeOf(d.ID)
+	}
+	return bytes
+}
+
+// Written returns the number of bytes that commits of all databases have written since the start.
+func (s *Set) Written() int64 { return s.root.writtenByAll.Load() }
+
+// Shrink calls Engine.Shrink for each open database. Closing has shrunk the others.
+func (s *Set) Shrink() (err error) {
+	for _, e := range s.Awake() {
+		err = errors.Join(err, e.Shrink())
+	}
+	return err
+}
+
+// Trim calls Engine.Trim for each open database.
+func (s *Set) Trim() {
+	for _, e := range s.Awake() {
+		e.Trim()
+	}
+}
+
+// Suspend makes Apply return why, see Engine.Suspend.
+func (s *Set) Suspend(why error) (resume func()) {
+	s.applying.acquire()
+	defer s.applying.release()
+	for _, e := range s.Awake() {
+		resume = e.Suspend(why) // each frees its own space, and replaces the suspension of the node
+	}
+	return resume
+}
+
+// DropRows makes room for a snapshot, see Engine.DropRows. It also deletes the files of the named databases. They may have entries
+// after through, which the log keeps until the position has reached them.
+func (s *Set) DropRows(through raft.Index, why error, note func(generation string) error) error {
+	s.applying.acquire()
+	defer s.applying.release()
+	if s.ledger == nil {
+		return s.root.DropRows(through, why, note)
+	}
+	if applied := s.Applied(); applied > through {
+		return fmt.Errorf("this node has meanwhile applied the entries up to %d", applied)
+	}
+	err := s.root.DropRows(math.MaxUint64, why, note)
+	if err != nil {
+		return err
+	}
+	s.loading.acquire()
+	defer s.loading.release()
+	for _, e := range s.loaded() {
+		err = errors.Join(err, e.disconnect())
+	}
+	for _, id := range s.ledger.ids()[1:] {
+		err = errors.Join(err, removeTree(s.files().first(id).dir))
+		s.open.setSize(id, 0)
+	}
+	return err
+}
+
+// disconnect closes all connections of a named database whose files are about to be deleted, because an open file keeps its space.
+func (e *Engine) disconnect() error {
+	e.evict()
+	defer e.applying.Unlock()
+	return e.alone(errRowsDropped, func() (err error) {
+		if e.writer != nil {
+			err = e.writer.conn.Config(sqlite.ConfigNoCheckpointOnClose, true)
+		}
+		e.closeFiles()
+		return err
+	})
+}
