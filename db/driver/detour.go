@@ -2,7 +2,6 @@ package driver
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver/internal/balance"
@@ -42,8 +41,7 @@ func (r *call) takeDetour(ctx context.Context, refused *Error) bool {
 		return false
 	}
 	switch {
-	// cluster.learner_role forbids a write, or a command at a learner that the driver has chosen and not the user.
-	case refused.Class == ClassDenied && (r.transacts || !slices.Contains(r.conn.connector.config.Addresses, r.conn.address)):
+	case refused.Class == ClassDenied && r.transacts: // cluster.learner_role forbids the write
 		if !r.conn.moveToVoter(ctx) {
 			return false
 		}

@@ -97,7 +97,7 @@ func (t *Table) place(address string) *place {
 
 // leadsTo reports whether a node is expected at a place: it has answered there, or it advertises the address.
 func (t *Table) leadsTo(p *place, node uint64) bool {
-	if p.shared {
+	if p.shared || node == 0 { // zero is an unknown leader, and also the node of a place that has not answered
 		return false
 	}
 	m, known := t.Member(node)

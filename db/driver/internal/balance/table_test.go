@@ -130,6 +130,15 @@ func TestNewSessions(t *testing.T) {
 	}
 }
 
+// TestUnknownLeaderHasNoAddress proves that a session which looks for the leader during an election is not sent to just any member.
+func TestUnknownLeaderHasNoAddress(t *testing.T) {
+	w := newWorld(Policy{Seeds: []string{"n1"}}, 5)
+	w.Answered("n1", Report{From: 1, Members: w.members}, w.now)
+	if address, _ := w.Address(w.Leader()); address != "" {
+		t.Errorf("the address of the unknown leader is %s", address)
+	}
+}
+
 // TestMoves proves that a pool follows a new member with one move in MoveInterval, and then rests.
 func TestMoves(t *testing.T) {
 	w := newWorld(Policy{Seeds: []string{"n1"}, Spread: true}, 3)
