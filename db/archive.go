@@ -17,15 +17,15 @@ type archived struct{ *Node }
 func (a archived) Leading() bool { return a.replica.Status().Role == raft.Leader }
 
 func (a archived) Applied() (engine.Chain, time.Time) {
-	chain := a.engine.Chain()
-	return chain, time.Unix(0, a.engine.LastTime()).UTC() // read after the chain, so it is not before it
+	chain := a.databases.Chain()
+	return chain, time.Unix(0, a.databases.LastTime()).UTC() // read after the chain, so it is not before it
 }
 
 func (a archived) Entries(first, last raft.Index, maxBytes int) ([]raft.Entry, error) {
 	return a.wal.Entries(first, last, maxBytes)
 }
 
-func (a archived) Snapshot() (raft.SnapshotReader, error) { return a.engine.Snapshot() }
+func (a archived) Snapshot() (raft.SnapshotReader, error) { return a.databases.Snapshot() }
 
 func (a archived) Execution() uint32 { return a.engine.Execution() }
 
@@ -34,7 +34,7 @@ func (a archived) Executed() time.Duration { return a.measured.Applies.Time() }
 // now is archive.Config.Now. An entry that is not applied yet may have an earlier time than the clock.
 func (a archived) now() time.Time {
 	now := a.config.Clock()
-	if s := a.replica.Status(); s.Role != raft.Leader || s.Last.Index > a.engine.Chain().Index {
+	if s := a.replica.Status(); s.Role != raft.Leader || s.Last.Index > a.databases.Chain().Index {
 		return time.Time{}
 	}
 	return now.UTC()

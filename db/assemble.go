@@ -48,7 +48,7 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 		OnCloned:   n.stopClone,
 		Now:        n.config.Clock,
 		OnClock:    n.clocks.Receive,
-		Age:        n.engine.Age,
+		Age:        n.databases.Age,
 		OnAge:      n.onAge,
 		Space:      n.space.Local,
 		OnSpace:    n.space.SetPeer,
@@ -64,7 +64,7 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 	n.replica, err = replica.Open(replica.Config{
 		Archived: archivedIndex,
 		ID:       n.self.Node, Seed: rand.Uint64(), WAL: measure.TraceLog(log, n.tracer), Recovered: recovered,
-		Machine: n.measured.Machine(n.engine, n.tracer), Transport: measure.TraceTransport(n.endpoint, n.tracer),
+		Machine: n.measured.Machine(n.databases, n.tracer), Transport: measure.TraceTransport(n.endpoint, n.tracer),
 		Snapshots:       snapshotSender{n},
 		OnApplied:       n.onApplied,
 		ElectionTimeout: n.config.ElectionTimeout, RoundTrip: n.endpoint.RoundTrip, Logger: n.log,
@@ -88,11 +88,11 @@ func (n *Node) assemble() {
 // assembleView creates the parts that observe the disks and the cluster.
 func (n *Node) assembleView() {
 	n.disk = disk.New(disk.Config{
-		Endpoint: n.endpoint, Engine: n.engine, Log: n.log, Replica: n.replica, Self: n.self,
+		Endpoint: n.endpoint, Databases: n.databases, Log: n.log, Replica: n.replica, Self: n.self,
 		Space: n.space, UpdateFitness: n.updateFitness, Volume: n.volume, DiskReserve: n.config.DiskReserve,
 	})
 	n.cluster = cluster.New(cluster.Config{
-		Disk: n.disk, Endpoint: n.endpoint, Engine: n.engine, Life: n.life, Measured: n.measured, Replica: n.replica,
+		Disk: n.disk, Endpoint: n.endpoint, Databases: n.databases, Life: n.life, Measured: n.measured, Replica: n.replica,
 		Self: n.self, Version: Version, NoLeaderWait: n.config.NoLeaderWait, Timeout: n.config.Timeout,
 	})
 	n.peers = cluster.NewPeers(cluster.PeersConfig{
@@ -100,7 +100,7 @@ func (n *Node) assembleView() {
 		Join: n.config.Join,
 	})
 	n.clock = cluster.NewClock(cluster.ClockConfig{
-		Clocks: n.clocks, Cluster: n.cluster, Engine: n.engine, Log: n.log, Replica: n.replica, Self: n.self,
+		Clocks: n.clocks, Cluster: n.cluster, Databases: n.databases, Log: n.log, Replica: n.replica, Self: n.self,
 		UpdateFitness: n.updateFitness, MaxClockAhead: n.config.MaxClockAhead,
 	})
 	n.progress = cluster.NewProgress(cluster.ProgressConfig{
@@ -111,63 +111,59 @@ func (n *Node) assembleView() {
 // assembleChanges creates the parts that change the database, the certificates and the members.
 func (n *Node) assembleChanges() {
 	n.healer = heal.New(heal.Config{
-		Arrivals: n.arrivals, Cluster: n.cluster, ClusterID: n.clusterID, Endpoint: n.endpoint, Engine: n.engine,
+		Arrivals: n.arrivals, Cluster: n.cluster, ClusterID: n.clusterID, Endpoint: n.endpoint, Databases: n.databases,
 		Life: n.life, Log: n.log, Quarantine: n.quarantine, Replica: n.replica, Self: n.self,
 		UpdateFitness: n.updateFitness, Versions: n.versions, Volume: n.volume, DiskReserve: n.config.DiskReserve,
 	})
-	n.store = store.New(store.Config{
-		Clock: n.clock, Cluster: n.cluster, Disk: n.disk, Engine: n.engine, Life: n.life, Log: n.log,
+	n.stores = store.New(store.Config{
+		Clock: n.clock, Cluster: n.cluster, Disk: n.disk, Databases: n.databases, Life: n.life, Log: n.log,
 		Measured: n.measured, Quarantine: n.quarantine, Replica: n.replica, Self: n.self,
 		UpdateFitness: n.updateFitness, Volume: n.volume,
 		TransactionIdle: n.config.TransactionIdle, TransactionTime: n.config.TransactionTime,
 	})
-	n.uploads = store.NewUploads(store.UploadsConfig{
-		Cluster: n.cluster, Disk: n.disk, Engine: n.engine, Log: n.log, Replica: n.replica, Self: n.self,
-		Store: n.store,
-	})
 	n.upgrader = store.NewUpgrader(store.UpgraderConfig{
-		Cluster: n.cluster, Endpoint: n.endpoint, Engine: n.engine, Log: n.log, Replica: n.replica, Self: n.self,
-		Store: n.store, Versions: n.versions,
+		Cluster: n.cluster, Endpoint: n.endpoint, Databases: n.databases, Log: n.log, Replica: n.replica, Self: n.self,
+		Stores: n.stores, Versions: n.versions,
 	})
 	n.trust = trust.New(trust.Config{
 		Address: n.address, Cluster: n.cluster, ClusterID: n.clusterID, Dir: n.dir, Endpoint: n.endpoint,
 		Engine: n.engine, Keyring: n.keyring, Log: n.log, Peers: n.peers, Replica: n.replica, Self: n.self,
-		Store: n.store, DialSocket: n.config.DialSocket, Join: n.config.Join,
+		Stores: n.stores, DialSocket: n.config.DialSocket, Join: n.config.Join,
 	})
 	n.access = access.New(access.Config{
 		Clock: n.clock, Cluster: n.cluster, Engine: n.engine, Log: n.log, Replica: n.replica, Self: n.self,
 	})
 	n.members = member.New(member.Config{
 		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Endpoint: n.endpoint,
-		Engine: n.engine, Log: n.log, Replica: n.replica, Secret: n.secret, Self: n.self, Store: n.store,
+		Engine: n.engine, Log: n.log, Replica: n.replica, Secret: n.secret, Self: n.self, Stores: n.stores,
 		Trust: n.trust, Upgrader: n.upgrader,
 	})
 	n.verifier = verify.New(verify.Config{
-		Cluster: n.cluster, Endpoint: n.endpoint, Engine: n.engine, Log: n.log, Replica: n.replica, Self: n.self,
-		Store: n.store,
+		Cluster: n.cluster, Endpoint: n.endpoint, Databases: n.databases, Log: n.log, Replica: n.replica, Self: n.self,
+		Stores: n.stores,
 	})
 }
 
 // assembleService creates the parts that answer clients.
 func (n *Node) assembleService() {
 	n.sessions = session.New(session.Config{
-		Access: n.access, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Disk: n.disk, Engine: n.engine,
+		Access: n.access, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Disk: n.disk, Databases: n.databases,
 		Life: n.life, Log: n.log, Measured: n.measured, Memory: n.memory, OnControl: n.onControl, Progress: n.progress,
-		Replica: n.replica, Self: n.self, Store: n.store, Tracer: n.tracer, Version: Version,
+		Replica: n.replica, Self: n.self, Stores: n.stores, Tracer: n.tracer, Version: Version,
 		MaxReaders: n.config.MaxReaders, MaxStatements: n.config.MaxStatements,
 		SlowStatement: n.config.SlowStatement,
 	})
 	n.report = report.New(report.Config{
 		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Disk: n.disk,
-		Endpoint: n.endpoint, Engine: n.engine, Journal: n.journal, Keyring: n.keyring, Life: n.life,
+		Endpoint: n.endpoint, Databases: n.databases, Journal: n.journal, Keyring: n.keyring, Life: n.life,
 		Measured: n.measured, Progress: n.progress, Replica: n.replica, Self: n.self, Sessions: n.sessions,
 		Space: n.space, Tracer: n.tracer, Version: Version, Volume: n.volume, WAL: n.wal,
 	})
 	n.admin = admin.New(admin.Config{
 		Access: n.access, Address: n.address, Clock: n.clock, Cluster: n.cluster, Disk: n.disk, Endpoint: n.endpoint,
-		Engine: n.engine, Healer: n.healer, Keyring: n.keyring, Log: n.log, Measured: n.measured, Members: n.members,
+		Databases: n.databases, Healer: n.healer, Keyring: n.keyring, Log: n.log, Measured: n.measured, Members: n.members,
 		Memory: n.memory, Peers: n.peers, Progress: n.progress, Replica: n.replica, Report: n.report, Self: n.self,
-		Sessions: n.sessions, Store: n.store, Trust: n.trust, Upgrader: n.upgrader, Uploads: n.uploads,
+		Sessions: n.sessions, Stores: n.stores, Trust: n.trust, Upgrader: n.upgrader,
 		Verifier: n.verifier, Version: Version, ChangesClients: n.config.ChangesClients,
 		MaxClockAhead: n.config.MaxClockAhead,
 	})
@@ -180,8 +176,8 @@ func (n *Node) start() {
 	n.peers.Update()
 	for _, loop := range []func(context.Context){
 		n.followMembers, n.members.Run, n.peers.Seek, n.followLeader, n.clock.Monitor,
-		n.progress.Monitor, n.store.MaintainSpace, n.trust.Run, n.sessions.MonitorUsers,
-		n.healer.Run, n.uploads.RemoveAbandoned, n.healer.MonitorChains, n.upgrader.Run,
+		n.progress.Monitor, n.stores.MaintainSpace, n.trust.Run, n.sessions.MonitorUsers,
+		n.healer.Run, n.stores.RemoveAbandoned, n.healer.MonitorChains, n.upgrader.Run,
 	} {
 		n.life.Go(func() { loop(n.life.Context()) })
 	}
@@ -211,7 +207,7 @@ func (n *Node) updateFitness() {
 	n.fitness.Lock()
 	defer n.fitness.Unlock()
 	wrong, _ := n.clock.State()
-	if unfit := wrong || n.engine.Quarantined() != nil || n.disk.OutOfSpace(); unfit != n.unfit {
+	if unfit := wrong || n.databases.Quarantined() != nil || n.disk.OutOfSpace(); unfit != n.unfit {
 		n.unfit = unfit
 		n.replica.SetFit(!unfit) // wakes the replica
 	}

@@ -53,9 +53,9 @@ func (n *Node) transferLeadership(ctx context.Context) (led bool) {
 		return false
 	}
 	preferred := n.members.Successor(ctx)
-	// Wait briefly for the end of an open transaction.
+	// Wait briefly for the end of open transactions.
 	quiet, cancel := context.WithTimeout(ctx, closeWait)
-	release, failed := n.store.Quiesce(quiet)
+	release, failed := n.stores.Quiesce(quiet)
 	cancel()
 	if failed == nil {
 		defer release()
@@ -80,8 +80,8 @@ func (n *Node) closeParts() error {
 	if n.replica != nil {
 		errs = append(errs, n.replica.Close())
 	}
-	if n.engine != nil {
-		errs = append(errs, n.engine.Close())
+	if n.databases != nil {
+		errs = append(errs, n.databases.Close())
 	}
 	errs = append(errs, n.dir.Close())
 	return errors.Join(errs...)

@@ -50,7 +50,7 @@ func TestWhatDoesNotPrepareIsTheLeadersToJudge(t *testing.T) {
 	if err := do(leader.Execute(ctx, driver.Request{SQL: "create view hides as select * from _rsqld_tokens"})); err != nil {
 		t.Fatal(err)
 	}
-	if err := second.replica.WaitApplied(ctx, first.engine.Applied()); err != nil {
+	if err := second.replica.WaitApplied(ctx, first.databases.Applied()); err != nil {
 		t.Fatal(err)
 	}
 
@@ -58,7 +58,7 @@ func TestWhatDoesNotPrepareIsTheLeadersToJudge(t *testing.T) {
 	over := make(chan struct{})
 	go func() { // blocks the second node's engine until the test ends
 		defer close(over)
-		if err := second.engine.Restore(raft.SnapshotMeta{Size: 1}, content); err == nil {
+		if err := second.databases.Restore(raft.SnapshotMeta{Size: 1}, content); err == nil {
 			t.Error("a snapshot without content was installed")
 		}
 	}()

@@ -24,7 +24,7 @@ func TestHashing(t *testing.T) {
 		}
 		return progress{hash: h[0].(string), rows: h[1].(int64), applied: h[2].(int64), why: h[4].(string)}
 	}
-	applied := n.engine.Applied()
+	applied := n.databases.Applied()
 	if h := ask("0102030405060708", applied); !strings.Contains(h.why, "verify again") || h.hash != "" {
 		t.Errorf("a verification from before the start: %+v", h)
 	}
@@ -34,7 +34,7 @@ func TestHashing(t *testing.T) {
 	if _, failed := n.verifier.Progress(t.Context(), "no digits", 1); failed == nil {
 		t.Error("an invalid ID is accepted")
 	}
-	n.engine.Quarantine(n.engine.Chain(), datadir.Quarantine{Index: 1, Mine: "0a"})
+	n.databases.Quarantine(n.databases.Chain(), datadir.Quarantine{Index: 1, Mine: "0a"})
 	if h := ask("0102030405060708", applied+100); !strings.Contains(h.why, "quarantined") || !strings.Contains(h.why, "unknown which node is right") {
 		t.Errorf("a quarantined node: %+v", h)
 	}

@@ -46,10 +46,11 @@ type Node struct {
 	address   string          // the address that peers and clients connect to
 	secret    identity.Secret // zero if the node was started without one
 
-	engine   *engine.Engine
-	endpoint *transport.Endpoint
-	replica  *replica.Replica
-	wal      *wal.WAL // owned and closed by the replica
+	databases *engine.Set
+	engine    *engine.Engine // of the database default, which also describes the cluster
+	endpoint  *transport.Endpoint
+	replica   *replica.Replica
+	wal       *wal.WAL // owned and closed by the replica
 
 	// These exist before the endpoint and the replica, which use them.
 	volume     *disk.Volume
@@ -70,8 +71,7 @@ type Node struct {
 	clock    *cluster.Clock
 	progress *cluster.Progress
 	healer   *heal.Healer
-	store    *store.Store
-	uploads  *store.Uploads
+	stores   *store.Stores
 	upgrader *store.Upgrader
 	trust    *trust.Keeper
 	access   *access.Checker

@@ -30,10 +30,10 @@ func (n *Node) openLog(ctx context.Context) (*wal.WAL, wal.Recovered, error) {
 	if err != nil && !damaged {
 		return nil, wal.Recovered{}, n.logError(err)
 	}
-	if err := n.openEngine(ctx); err != nil {
+	if err := n.openDatabases(ctx); err != nil {
 		return nil, wal.Recovered{}, errors.Join(err, closeLog(log))
 	}
-	base, err := n.engine.Base()
+	base, err := n.databases.Base()
 	if err != nil {
 		return nil, wal.Recovered{}, errors.Join(fmt.Errorf("reading the applied index of the database: %w", err), closeLog(log))
 	}
@@ -66,7 +66,7 @@ func closeLog(log *wal.WAL) error {
 // batchTime limits the duration of a batch of entries, and thereby how long a client waits for the entries after its own.
 const batchTime = 5 * time.Millisecond
 
-func (n *Node) openEngine(ctx context.Context) (err error) {
+func (n *Node) openDatabases(ctx context.Context) (err error) {
 	copies := n.dir.File(snapshotDir)
 	if err := snapshot.Clean(copies); err != nil {
 		return err
@@ -75,7 +75,7 @@ func (n *Node) openEngine(ctx context.Context) (err error) {
 		MaxReaders: n.config.MaxReaders, ReaderTimeout: n.config.ReaderTimeout, Reserve: n.config.DiskReserve, KeptLogBytes: n.config.keptLogBytes,
 		Versions: n.config.Versions, BatchTime: batchTime, Memory: n.memory, MaxTempBytes: n.config.MaxTempBytes, MaxChangesBytes: n.config.ChangesMaxBytes}
 	for {
-		if n.engine, err = engine.Open(config); err == nil {
+		if n.databases, err = engine.OpenSet(config); err == nil {
 			break
 		}
 		if !n.volume.LacksSpace(err) {
@@ -86,6 +86,7 @@ func (n *Node) openEngine(ctx context.Context) (err error) {
 			return fmt.Errorf("opening the database: %w", err)
 		}
 	}
+	n.engine = n.databases.Default()
 	if n.arrivals, err = snapshot.OpenArrivals(wal.OS(), copies); err != nil {
 		return err
 	}
@@ -97,7 +98,7 @@ func (n *Node) openEngine(ctx context.Context) (err error) {
 		return err
 	}
 	n.quarantine = heal.NewQuarantine(heal.QuarantineConfig{
-		Dir: n.dir, Engine: n.engine, Log: n.log, Self: n.self, Volume: n.volume,
+		Dir: n.dir, Databases: n.databases, Log: n.log, Self: n.self, Volume: n.volume,
 	})
 	n.quarantine.Restore()
 	return nil
@@ -119,7 +120,7 @@ func (n *Node) checkEpoch() error {
 // repairLog removes the damaged part of the log. This also removes entries that only the database contains, so the
 // database is made durable first.
 func (n *Node) repairLog() error {
-	base, err := n.engine.Durable()
+	base, err := n.databases.Durable()
 	if err != nil {
 		return fmt.Errorf("repairing the log: %w", err)
 	}
@@ -144,9 +145,6 @@ func (n *Node) repairLog() error {
 		append(keys, "lost", fmt.Sprintf("%d to %d", done.Last.Index+1, done.Lost.Index))...)
 	return nil
 }
-
-// A Healer connects the replica, which determines who needs a snapshot, with the transport, which transfers it, and
-// package snapshot, which defines its content.
 
 // snapshotDir is the name of the directory for incoming snapshots and temporary copies.
 const snapshotDir = "snapshots"

@@ -104,6 +104,7 @@ var floors = map[string]int{
 	"/db/internal/fault":   61,
 
 	"/db/internal/filecopy": 5,
+	"/db/internal/spelling": 5,
 	"/db/internal/vector":   6,
 }
 

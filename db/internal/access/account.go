@@ -25,6 +25,8 @@ type Account struct {
 	// the requests are the member's own and not those of a client.
 	Member raft.ID
 	Own    bool
+	// database is the result of Checker.Bound. Resolve sets it.
+	database string
 }
 
 // Shown returns the name of the account for messages and logs.

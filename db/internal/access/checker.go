@@ -97,7 +97,7 @@ func (ch *Checker) UserRole(a *Account) (identity.Role, error) {
 		return 0, errUnknownUser
 	case user.Disabled || over(user.Expires):
 		return 0, errDisabledUser
-	case a.Token == [32]byte{} && a.Issued < user.Since:
+	case a.Token == [32]byte{} && a.Issued < user.Since, user.Database != a.database: // the name belongs to another user now
 		return 0, errRevoked
 	}
 	return min(identity.Role(user.Role), most), nil
@@ -119,7 +119,8 @@ func (ch *Checker) peerRole(id raft.ID) (identity.Role, error) {
 	return identity.Role(ch.engine.LearnerRole()), nil
 }
 
-// Resolve sets the account's name to the user of its token. It returns the reason why the account has no rights.
+// Resolve sets the account's name to the user of its token, and binds it to the user's database. It returns the reason why the
+// account has no rights.
 func (ch *Checker) Resolve(a *Account) error {
 	if a.Name == "" {
 		token, known := ch.engine.Users().Token(a.Token)
@@ -128,9 +129,16 @@ func (ch *Checker) Resolve(a *Account) error {
 		}
 		a.Name = token.User
 	}
+	if user, known := ch.engine.Users().Get(a.Name); known && a.Fixed == 0 {
+		a.database = user.Database
+	}
 	_, err := ch.Role(a)
 	return err
 }
+
+// Bound returns the name of the only database that a resolved account may use, or "" if it may use all. The result does not change
+// when the user is removed.
+func (ch *Checker) Bound(a *Account) string { return a.database }
 
 // MayRead returns an error if an account has no right to read. If the user has the right, the node that relays the
 // session was removed from the cluster. The error then tells the client to retry on another node.

@@ -34,31 +34,30 @@ import (
 
 // Config contains what an Admin depends on.
 type Config struct {
-	Access   *access.Checker
-	Address  string
-	Clock    *cluster.Clock
-	Cluster  *cluster.Cluster
-	Disk     *disk.Monitor
-	Endpoint *transport.Endpoint
-	Engine   *engine.Engine
-	Healer   *heal.Healer
-	Keyring  *trust.Keyring
-	Log      *slog.Logger
-	Measured *measure.Counters
-	Members  *member.Manager
-	Memory   *memory.Budget
-	Peers    *cluster.Peers
-	Progress *cluster.Progress
-	Replica  *replica.Replica
-	Report   *report.Reporter
-	Self     datadir.Node
-	Sessions *session.Server
-	Store    *store.Store
-	Trust    *trust.Keeper
-	Upgrader *store.Upgrader
-	Uploads  *store.Uploads
-	Verifier *verify.Verifier
-	Version  string
+	Access    *access.Checker
+	Address   string
+	Clock     *cluster.Clock
+	Cluster   *cluster.Cluster
+	Disk      *disk.Monitor
+	Endpoint  *transport.Endpoint
+	Databases *engine.Set
+	Healer    *heal.Healer
+	Keyring   *trust.Keyring
+	Log       *slog.Logger
+	Measured  *measure.Counters
+	Members   *member.Manager
+	Memory    *memory.Budget
+	Peers     *cluster.Peers
+	Progress  *cluster.Progress
+	Replica   *replica.Replica
+	Report    *report.Reporter
+	Self      datadir.Node
+	Sessions  *session.Server
+	Stores    *store.Stores
+	Trust     *trust.Keeper
+	Upgrader  *store.Upgrader
+	Verifier  *verify.Verifier
+	Version   string
 
 	// The options are those of db.Config.
 	ChangesClients int
@@ -67,31 +66,31 @@ type Config struct {
 
 // Admin executes the control verbs of a node.
 type Admin struct {
-	access   *access.Checker
-	address  string
-	clock    *cluster.Clock
-	cluster  *cluster.Cluster
-	disk     *disk.Monitor
-	endpoint *transport.Endpoint
-	engine   *engine.Engine
-	healer   *heal.Healer
-	keyring  *trust.Keyring
-	log      *slog.Logger
-	measured *measure.Counters
-	members  *member.Manager
-	memory   *memory.Budget
-	peers    *cluster.Peers
-	progress *cluster.Progress
-	replica  *replica.Replica
-	report   *report.Reporter
-	self     datadir.Node
-	sessions *session.Server
-	store    *store.Store
-	trust    *trust.Keeper
-	upgrader *store.Upgrader
-	uploads  *store.Uploads
-	verifier *verify.Verifier
-	version  string
+	access    *access.Checker
+	address   string
+	clock     *cluster.Clock
+	cluster   *cluster.Cluster
+	disk      *disk.Monitor
+	endpoint  *transport.Endpoint
+	databases *engine.Set
+	engine    *engine.Engine // of the database default
+	healer    *heal.Healer
+	keyring   *trust.Keyring
+	log       *slog.Logger
+	measured  *measure.Counters
+	members   *member.Manager
+	memory    *memory.Budget
+	peers     *cluster.Peers
+	progress  *cluster.Progress
+	replica   *replica.Replica
+	report    *report.Reporter
+	self      datadir.Node
+	sessions  *session.Server
+	stores    *store.Stores
+	trust     *trust.Keeper
+	upgrader  *store.Upgrader
+	verifier  *verify.Verifier
+	version   string
 
 	changesClients int
 	maxClockAhead  time.Duration
@@ -104,9 +103,9 @@ type Admin struct {
 func New(c Config) *Admin {
 	return &Admin{
 		access: c.Access, address: c.Address, clock: c.Clock, cluster: c.Cluster, disk: c.Disk, endpoint: c.Endpoint,
-		engine: c.Engine, healer: c.Healer, keyring: c.Keyring, log: c.Log, measured: c.Measured, members: c.Members,
+		databases: c.Databases, engine: c.Databases.Default(), healer: c.Healer, keyring: c.Keyring, log: c.Log, measured: c.Measured, members: c.Members,
 		memory: c.Memory, peers: c.Peers, progress: c.Progress, replica: c.Replica, report: c.Report, self: c.Self,
-		sessions: c.Sessions, store: c.Store, trust: c.Trust, upgrader: c.Upgrader, uploads: c.Uploads,
+		sessions: c.Sessions, stores: c.Stores, trust: c.Trust, upgrader: c.Upgrader,
 		verifier: c.Verifier, version: c.Version, changesClients: c.ChangesClients, maxClockAhead: c.MaxClockAhead,
 	}
 }
@@ -189,7 +188,7 @@ func (c *caller) runOnLeader(ctx context.Context, v verb, request *sqlpb.Control
 	if failed := c.admin.cluster.CatchUp(ctx); failed != nil {
 		return nil, failed
 	}
-	defer c.admin.store.BeginJob()()
+	defer c.admin.stores.BeginJob()()
 	args := wire.ControlArgs(request)
 	t, failed := v.run(c, ctx, term, args)
 	if failed != nil {

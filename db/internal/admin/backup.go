@@ -61,12 +61,12 @@ type export struct {
 
 // backup implements the verb that sends the pages of the database without the internal tables.
 func (c *caller) backup(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
-	take := c.admin.engine.Backup
+	take := c.session.Engine().Backup
 	if len(args) > 1 {
 		if args[1] != checkQuick {
 			return fault.Frame(id, fault.Protocol("the check must be %q, not %.64q", checkQuick, args[1]))
 		}
-		take = c.admin.engine.QuickBackup
+		take = c.session.Engine().QuickBackup
 	}
 	return c.export(ctx, id, args, "backup", take, func(x *export) error {
 		return x.sendPieces(ctx, io.NewSectionReader(x.copied, 0, x.copied.Bytes))
@@ -231,7 +231,7 @@ const maxDumpPatterns = 64
 // dump implements the verb that sends the database as SQL text. Its arguments are the level and patterns of table
 // names.
 func (c *caller) dump(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
-	return c.export(ctx, id, args, "dump", c.admin.engine.Copy, func(x *export) error {
+	return c.export(ctx, id, args, "dump", c.session.Engine().Copy, func(x *export) error {
 		return x.sendScript(ctx, args[min(len(args), 1):])
 	})
 }

@@ -45,11 +45,11 @@ func (c *caller) changes(ctx context.Context, id uint64, args []string) *sqlpb.S
 	if failed != nil {
 		return fault.Frame(id, failed)
 	}
-	reader, err := c.admin.engine.Changes().ReadInParts(from)
+	reader, err := c.session.Engine().Changes().ReadInParts(from)
 	if err != nil {
 		return fault.Frame(id, changesError(err))
 	}
-	if from > uint64(c.admin.engine.Applied()) {
+	if from > uint64(c.admin.databases.Applied()) {
 		if stale := c.admin.checkFeed(ctx); stale != nil {
 			return fault.Frame(id, stale)
 		}
@@ -68,7 +68,7 @@ func (c *caller) changes(ctx context.Context, id uint64, args []string) *sqlpb.S
 // firstChange returns the index from which the client wants changes. The node may be behind, but an index after the newest entry
 // of the cluster is one of another history.
 func (c *caller) firstChange(ctx context.Context, args []string) (uint64, *fault.Error) {
-	next, from := uint64(c.admin.engine.Applied())+1, uint64(0)
+	next, from := uint64(c.admin.databases.Applied())+1, uint64(0)
 	if len(args) > 0 {
 		var err error
 		if from, err = strconv.ParseUint(args[0], 10, 63); err != nil {
@@ -82,7 +82,7 @@ func (c *caller) firstChange(ctx context.Context, args []string) (uint64, *fault
 		if failed := c.admin.progress.AwaitNewest(ctx); failed != nil {
 			return 0, failed
 		}
-		if last := c.admin.engine.Applied(); from > uint64(last)+1 {
+		if last := c.admin.databases.Applied(); from > uint64(last)+1 {
 			return 0, &fault.Error{Class: sqlpb.Class_CLASS_GONE, Index: last, Message: fmt.Sprintf("the newest log entry is %d: index %d belongs to another "+
 				"cluster, or was lost in a recovery; copy the tables as of index %[1]d or later and continue after that index", last, from)}
 		}

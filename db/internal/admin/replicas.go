@@ -44,7 +44,7 @@ func (c *caller) chain(_ context.Context, _ raft.Term, args []string) (*session.
 		return nil, fault.Protocol("%q is not an index", args[0])
 	}
 	t := &session.Table{Columns: []string{"chain"}}
-	if chain, kept := c.admin.engine.ChainAt(raft.Index(at)); kept {
+	if chain, kept := c.admin.databases.ChainAt(raft.Index(at)); kept {
 		t.Rows = [][]any{{int64(chain.Hash)}}
 	}
 	return t, nil
@@ -63,11 +63,11 @@ func (c *caller) snapshot(_ context.Context, _ raft.Term, args []string) (*sessi
 // extent implements the verb by which a peer requests this node's replicaExtent.
 func (c *caller) extent(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
 	ad := c.admin
-	applied := ad.engine.Applied() // before the quarantine is read, which begins before the rows are dropped
-	if err := cmp.Or(ad.engine.Quarantined(), ad.engine.Damage()); err != nil {
+	applied := ad.databases.Applied() // before the quarantine is read, which begins before the rows are dropped
+	if err := cmp.Or(ad.databases.Quarantined(), ad.databases.Damage()); err != nil {
 		return nil, fault.Busy(fmt.Sprintf("this node has no usable database: %v", err))
 	}
-	bytes, fits, err := ad.engine.SnapshotSize()
+	bytes, fits, err := ad.databases.SnapshotSize()
 	if err != nil {
 		return nil, fault.FromEngine(err)
 	}

@@ -75,12 +75,12 @@ func (c *caller) restoreStep(ctx context.Context, id uint64, args []string) *sql
 
 // leadRestore executes a step on this node, which is the leader.
 func (c *caller) leadRestore(ctx context.Context, id uint64, term raft.Term, args []string) (*sqlpb.ServerFrame, *fault.Error) {
-	ad := c.admin
+	ad, uploads := c.admin, c.session.Store().Uploads()
 	f, failed := store.ParseFile(args[0], args[1])
 	if failed != nil {
 		return nil, failed
 	}
-	release, failed := ad.uploads.Claim()
+	release, failed := uploads.Claim()
 	if failed != nil {
 		return nil, failed
 	}
@@ -88,7 +88,7 @@ func (c *caller) leadRestore(ctx context.Context, id uint64, term raft.Term, arg
 	if failed := ad.cluster.CatchUp(ctx); failed != nil {
 		return nil, failed
 	}
-	u := ad.engine.Upload()
+	u := c.session.Engine().Upload()
 	if !f.Matches(u) || !u.Whole() {
 		failed := fault.Protocol("%v", engine.ErrNoUpload)
 		failed.Unchanged = true
@@ -98,13 +98,13 @@ func (c *caller) leadRestore(ctx context.Context, id uint64, term raft.Term, arg
 	if err := out.SendColumns("stage"); err != nil {
 		return nil, out.Err.AfterRows("nothing was replaced")
 	}
-	checks := !ad.uploads.IsChecked(u)
+	checks := !uploads.IsChecked(u)
 	panicErr, _ := c.withProgress(ctx, func(ctx context.Context) error { // a failed report only cancels the work
 		if checks {
-			failed = ad.uploads.Check(ctx, term, u)
+			failed = uploads.Check(ctx, term, u)
 		}
 		if failed == nil && args[2] == restoreEnter {
-			failed = ad.uploads.Restore(ctx, term, u, done)
+			failed = uploads.Restore(ctx, term, u, done)
 		}
 		return nil
 	}, func() error {
@@ -134,14 +134,14 @@ func (c *caller) upload(ctx context.Context, term raft.Term, args []string) (*se
 	if failed != nil {
 		return nil, failed
 	}
-	ad := c.admin
+	uploads := c.session.Store().Uploads()
 	if len(args) > 2 {
 		offset, piece, failed := f.ParsePiece(args[2:])
 		if failed == nil {
-			failed = ad.uploads.Prepare(ctx, term, f)
+			failed = uploads.Prepare(ctx, term, f)
 		}
 		if failed == nil {
-			failed = ad.uploads.ProposePart(ctx, term, &commandpb.UploadPart{
+			failed = uploads.ProposePart(ctx, term, &commandpb.UploadPart{
 				Sha256: f.Sum[:], Size: uint64(f.Size), Offset: uint64(offset), Content: piece})
 		}
 		if failed != nil {
@@ -149,7 +149,7 @@ func (c *caller) upload(ctx context.Context, term raft.Term, args []string) (*se
 		}
 	}
 	have := int64(0)
-	if u := ad.engine.Upload(); f.Matches(u) {
+	if u := c.session.Engine().Upload(); f.Matches(u) {
 		have = u.Have
 	}
 	return &session.Table{Columns: []string{"have"}, Rows: [][]any{{have}}}, nil

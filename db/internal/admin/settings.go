@@ -27,7 +27,7 @@ func (c *caller) set(ctx context.Context, term raft.Term, args []string) (*sessi
 	if err := engine.CheckSettings(settings); err != nil {
 		return nil, fault.Protocol("%v", err)
 	}
-	failed := c.admin.store.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_ChangeSettings{
+	failed := c.admin.stores.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_ChangeSettings{
 		ChangeSettings: &commandpb.ChangeSettings{Settings: settings}}})
 	if failed != nil {
 		return nil, failed
@@ -49,7 +49,7 @@ func (c *caller) time(context.Context, raft.Term, []string) (*session.Table, *fa
 	if ad.clock.Warning() != "" {
 		t.Rows[0][2] = fmt.Sprintf("%v ahead; .time now sets it", ad.clock.TimeAhead().Round(time.Second))
 	}
-	if last := ad.engine.LastTime(); last != 0 { // an entry was applied
+	if last := ad.databases.LastTime(); last != 0 { // an entry was applied
 		t.Rows[0][1] = text(last)
 	}
 	for _, m := range ad.cluster.Members() {
@@ -68,7 +68,7 @@ func (c *caller) setTime(ctx context.Context, term raft.Term, _ []string) (*sess
 	ad := c.admin
 	ctx, cancel := ad.cluster.Bounded(ctx)
 	defer cancel()
-	release, failed := ad.store.Quiesce(ctx)
+	release, failed := ad.stores.Quiesce(ctx)
 	if failed != nil {
 		return nil, failed
 	}
@@ -77,12 +77,12 @@ func (c *caller) setTime(ctx context.Context, term raft.Term, _ []string) (*sess
 		return nil, fault.Protocol("the clock of the leader, node %d, is %v behind the voters' median: correct it, or transfer the leadership (rsqld transfer)",
 			ad.self.Node, -lead.Round(time.Millisecond))
 	}
-	before := ad.engine.LastTime()
-	_, failed = fault.Succeeded(ad.store.Submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetTime{SetTime: &commandpb.SetTime{}}}))
+	before := ad.databases.LastTime()
+	_, failed = fault.Succeeded(ad.stores.Submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetTime{SetTime: &commandpb.SetTime{}}}))
 	if failed != nil {
 		return nil, failed
 	}
-	ad.log.Warn("the cluster's time was set", "node", ad.self.Node, "from", time.Unix(0, before).UTC(), "to", time.Unix(0, ad.engine.LastTime()).UTC())
+	ad.log.Warn("the cluster's time was set", "node", ad.self.Node, "from", time.Unix(0, before).UTC(), "to", time.Unix(0, ad.databases.LastTime()).UTC())
 	return c.time(ctx, term, nil)
 }
 

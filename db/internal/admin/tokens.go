@@ -96,7 +96,7 @@ func (c *caller) mintToken(ctx context.Context, term raft.Term, minted *commandp
 	token := identity.NewToken(known.Trusted[0])
 	id, key := token.ID(), token.Key()
 	minted.Id, minted.Key = id[:], key[:]
-	failed := c.admin.store.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_MintToken{MintToken: minted}})
+	failed := c.admin.stores.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_MintToken{MintToken: minted}})
 	return &session.Table{Columns: []string{"token"}, Rows: [][]any{{token.String()}}}, failed
 }
 
@@ -111,7 +111,7 @@ func (c *caller) revokeToken(ctx context.Context, term raft.Term, prefix string)
 	case 0:
 		return nil, fault.Protocol("there is no join token %.64q: `rsqld token list` shows the tokens", prefix)
 	case 1:
-		return &session.Table{}, c.admin.store.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_RevokeToken{
+		return &session.Table{}, c.admin.stores.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_RevokeToken{
 			RevokeToken: &commandpb.RevokeToken{Id: found[0].ID[:]}}})
 	}
 	return nil, fault.Protocol("%d join tokens begin with %.64q: use more digits", len(found), prefix)

@@ -33,7 +33,7 @@ func (c *caller) transfer(ctx context.Context, _ raft.Term, args []string) (*ses
 	if failed != nil {
 		return nil, failed
 	}
-	release, failed := c.admin.store.Quiesce(ctx)
+	release, failed := c.admin.stores.Quiesce(ctx)
 	if failed != nil {
 		return nil, failed
 	}

@@ -105,7 +105,7 @@ func (c *caller) user(ctx context.Context, term raft.Term, args []string) (*sess
 }
 
 func (c *caller) proposeUser(ctx context.Context, term raft.Term, change *commandpb.SetUser) (*engine.Result, *fault.Error) {
-	return fault.Succeeded(c.admin.store.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: change}}))
+	return fault.Succeeded(c.admin.stores.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: change}}))
 }
 
 // issueCredential creates a credential for a user: a token or a certificate. The cluster does not store it, so the

@@ -1,13 +1,14 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
@@ -114,7 +115,7 @@ func (cl *Cluster) OpenRelay(ctx context.Context, peer raft.ID, hello *sqlpb.Hel
 	return stream, nil
 }
 
-// Greet sends hello and waits for the Welcome.
+// Greet sends hello and waits for the Welcome. If the node refuses the session, the error is a *fault.Error.
 func Greet(stream Frames, hello *sqlpb.Hello) error {
 	if err := SendAndFlush(stream, &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Hello{Hello: hello}}); err != nil {
 		return err
@@ -123,11 +124,13 @@ func Greet(stream Frames, hello *sqlpb.Hello) error {
 	if err := stream.Recv(&answer); err != nil {
 		return err
 	}
-	if refused := answer.GetError(); refused != nil {
-		return errors.New(refused.Message)
-	}
-	if answer.GetWelcome() == nil {
+	switch refused, welcome := answer.GetError(), answer.GetWelcome(); {
+	case refused != nil:
+		return &fault.Error{Class: refused.Class, Retry: refused.Retry, Message: refused.Message}
+	case welcome == nil:
 		return fmt.Errorf("the answer to Hello is a %T", answer.Frame)
+	case hello.Database != "" && hello.Database != cmp.Or(welcome.Database, engine.DefaultDatabase):
+		return fmt.Errorf("its program does not know named databases such as %q: upgrade it", hello.Database)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ import (
 type ClockConfig struct {
 	Clocks        *Clocks
 	Cluster       *Cluster
-	Engine        *engine.Engine
+	Databases     *engine.Set
 	Log           *slog.Logger
 	Replica       *replica.Replica
 	Self          datadir.Node
@@ -34,7 +34,7 @@ type ClockConfig struct {
 type Clock struct {
 	clocks        *Clocks
 	cluster       *Cluster
-	engine        *engine.Engine
+	databases     *engine.Set
 	log           *slog.Logger
 	replica       *replica.Replica
 	self          datadir.Node
@@ -48,7 +48,7 @@ type Clock struct {
 // NewClock returns a Clock. It starts no goroutine.
 func NewClock(c ClockConfig) *Clock {
 	return &Clock{
-		clocks: c.Clocks, cluster: c.Cluster, engine: c.Engine, log: c.Log, replica: c.Replica, self: c.Self,
+		clocks: c.Clocks, cluster: c.Cluster, databases: c.Databases, log: c.Log, replica: c.Replica, self: c.Self,
 		updateFitness: c.UpdateFitness, maxClockAhead: c.MaxClockAhead,
 	}
 }
@@ -127,7 +127,7 @@ func (ck *Clock) NotReady() *fault.Error {
 // there have been no writes for some time.
 func (ck *Clock) TimeAhead() time.Duration {
 	_, lead := ck.clocks.state()
-	return time.Duration(ck.engine.LastTime()-ck.clocks.now().UnixNano()) + lead
+	return time.Duration(ck.databases.LastTime()-ck.clocks.now().UnixNano()) + lead
 }
 
 // Warning returns a warning with the remedy if the cluster's time stands still, or else "".
@@ -157,7 +157,7 @@ func (ck *Clock) TokenTime() int64 {
 }
 
 // Age returns the age of the cluster. A node that has applied few entries uses the age that the voters report.
-func (ck *Clock) Age() int64 { return max(ck.engine.Age(), ck.reportedAge.Load()) }
+func (ck *Clock) Age() int64 { return max(ck.databases.Age(), ck.reportedAge.Load()) }
 
 // UpdateAge raises the cluster's age to the one that a voter reports. Reports of other nodes are ignored, because a
 // wrong one would persist: the age never decreases, and sessions with a creation time in the future would not expire. A

@@ -16,14 +16,14 @@ import (
 
 // Config contains what a Cluster depends on.
 type Config struct {
-	Disk     *disk.Monitor
-	Endpoint *transport.Endpoint
-	Engine   *engine.Engine
-	Life     *task.Lifetime
-	Measured *measure.Counters
-	Replica  *replica.Replica
-	Self     datadir.Node
-	Version  string
+	Disk      *disk.Monitor
+	Endpoint  *transport.Endpoint
+	Databases *engine.Set
+	Life      *task.Lifetime
+	Measured  *measure.Counters
+	Replica   *replica.Replica
+	Self      datadir.Node
+	Version   string
 
 	// The options are those of db.Config.
 	NoLeaderWait time.Duration
@@ -32,14 +32,15 @@ type Config struct {
 
 // Cluster is the view that one node has of the members and their leader.
 type Cluster struct {
-	disk     *disk.Monitor
-	endpoint *transport.Endpoint
-	engine   *engine.Engine
-	life     *task.Lifetime
-	measured *measure.Counters
-	replica  *replica.Replica
-	self     datadir.Node
-	version  string
+	disk      *disk.Monitor
+	endpoint  *transport.Endpoint
+	databases *engine.Set
+	engine    *engine.Engine // of the database default
+	life      *task.Lifetime
+	measured  *measure.Counters
+	replica   *replica.Replica
+	self      datadir.Node
+	version   string
 
 	noLeaderWait time.Duration
 	timeout      time.Duration
@@ -51,7 +52,7 @@ type Cluster struct {
 // New returns a Cluster. It starts no goroutine.
 func New(c Config) *Cluster {
 	return &Cluster{
-		disk: c.Disk, endpoint: c.Endpoint, engine: c.Engine, life: c.Life, measured: c.Measured, replica: c.Replica,
+		disk: c.Disk, endpoint: c.Endpoint, databases: c.Databases, engine: c.Databases.Default(), life: c.Life, measured: c.Measured, replica: c.Replica,
 		self: c.Self, version: c.Version, noLeaderWait: c.NoLeaderWait, timeout: c.Timeout,
 	}
 }

@@ -180,9 +180,10 @@ var (
 
 // cancelReason returns the reason why this node cannot answer its pending proposals, or nil.
 func (cl *Cluster) cancelReason(leader raft.ID) error {
-	switch err := cl.replica.ApplyErr(); {
-	case leader != 0 && leader != cl.self.Node && err != nil: // the new leader knows the results
-		return fmt.Errorf("%w, and this node cannot apply entries: %w", raft.ErrNotLeader, err)
+	switch {
+	case leader != 0 && leader != cl.self.Node && cl.replica.ApplyErr() != nil: // the new leader knows the results
+		// The cause may concern another database than that of the client.
+		return fmt.Errorf("%w, and this node cannot apply entries", raft.ErrNotLeader)
 	case leader != 0:
 		return nil
 	case cl.disk.Starved():

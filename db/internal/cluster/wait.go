@@ -48,7 +48,7 @@ func (cl *Cluster) Bounded(ctx context.Context) (context.Context, context.Cancel
 // the node executes entries or sends a large one.
 func (cl *Cluster) WhileProgress(ctx context.Context) (context.Context, context.CancelFunc) {
 	return cl.boundedWhile(ctx, func() bool {
-		work, applies := cl.engine.Applying()
+		work, applies := cl.databases.Applying()
 		return applies && !work.Stalled || slices.ContainsFunc(cl.replica.Status().Configuration.Voters, cl.endpoint.Sending)
 	})
 }
@@ -73,7 +73,7 @@ func (cl *Cluster) boundedWhile(ctx context.Context, while func() bool) (context
 
 // LongEntry reports whether this node has executed its current entry for a long time.
 func (cl *Cluster) LongEntry() (work engine.Work, long bool) {
-	work, applies := cl.engine.Applying()
+	work, applies := cl.databases.Applying()
 	return work, applies && time.Since(work.Began) >= LongEntryTime
 }
 
@@ -106,7 +106,7 @@ func (cl *Cluster) awaitLongEntry(ctx context.Context, bound func(context.Contex
 // although it may lack committed ones. It acknowledges its own entries after it has applied them.
 func (cl *Cluster) HasAcknowledged(ctx context.Context) bool {
 	leader, term, changed := cl.replica.Leader()
-	if leader != cl.self.Node || cl.engine.AppliedTerm() != term {
+	if leader != cl.self.Node || cl.databases.AppliedTerm() != term {
 		return false
 	}
 	ctx, cancel := cl.Bounded(ctx)

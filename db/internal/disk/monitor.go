@@ -16,7 +16,7 @@ import (
 // Config contains what a Monitor depends on.
 type Config struct {
 	Endpoint      *transport.Endpoint
-	Engine        *engine.Engine
+	Databases     *engine.Set
 	Log           *slog.Logger
 	Replica       *replica.Replica
 	Self          datadir.Node
@@ -31,7 +31,7 @@ type Config struct {
 // Monitor checks the disk of this node, and decides whether the voters have space for a write.
 type Monitor struct {
 	endpoint      *transport.Endpoint
-	engine        *engine.Engine
+	databases     *engine.Set
 	log           *slog.Logger
 	replica       *replica.Replica
 	self          datadir.Node
@@ -45,7 +45,7 @@ type Monitor struct {
 // New returns a Monitor. It starts no goroutine.
 func New(c Config) *Monitor {
 	return &Monitor{
-		endpoint: c.Endpoint, engine: c.Engine, log: c.Log, replica: c.Replica, self: c.Self,
+		endpoint: c.Endpoint, databases: c.Databases, log: c.Log, replica: c.Replica, self: c.Self,
 		space: c.Space, updateFitness: c.UpdateFitness, volume: c.Volume, diskReserve: c.DiskReserve,
 	}
 }
@@ -74,7 +74,7 @@ func (m *Monitor) Check() wire.Space {
 	s.checking.Lock()
 	defer s.checking.Unlock()
 	now := UnknownSpace
-	applied, written := m.engine.Applied(), m.engine.Written() // before the space that these entries have used
+	applied, written := m.databases.Applied(), m.databases.Written() // before the space that these entries have used
 	free, _, err := m.volume.Space()
 	if err == nil {
 		now = m.spaceWith(free)
@@ -98,20 +98,18 @@ func (m *Monitor) Check() wire.Space {
 	return now
 }
 
-// spaceWith returns the space of this node, whose disk has free bytes. The database file still has to grow for pages in
-// SQLite's write-ahead log, which are therefore not free.
+// spaceWith returns the space of this node, whose disk has free bytes. The database files still have to grow for pages in
+// SQLite's write-ahead logs, which are therefore not free.
 //
-// Unused pages of the database file are room for rows while the node has little space, and while half of the reserve is free:
-// the write-ahead log needs free space even if the database file does not grow.
+// Unused pages of the database files are room for rows while the node has little space, and while half of the reserve is free:
+// a write-ahead log needs free space even if its database file does not grow.
 func (m *Monitor) spaceWith(free int64) wire.Space {
-	if unused, ok := m.engine.Unused(); ok {
-		m.space.unused = unused
-	}
-	free += min(0, m.space.unused)
+	owed, reusable := m.space.unused.measure(m.databases.Awake(), m.space.level != enoughSpace)
+	free -= owed
 	s := wire.Space{Free: uint64(max(free, 1)), Reserve: uint64(m.diskReserve)}
 	room := free - m.diskReserve
 	if IsShort(s) && s.Free >= s.Reserve/2 {
-		room += max(0, m.space.unused)
+		room += reusable
 	}
 	s.Room = uint64(max(0, room))
 	return s
@@ -121,7 +119,7 @@ func (m *Monitor) spaceWith(free int64) wire.Space {
 // batch.
 func (m *Monitor) NoteApplied(index raft.Index) {
 	s := m.space
-	written := m.engine.Written()
+	written := m.databases.Written()
 	size := written - s.written
 	s.written = written
 	s.largest.Store(max(size, s.largest.Load()-s.largest.Load()/64))

@@ -63,13 +63,13 @@ type Reports struct {
 	// Only the applier uses them.
 	written, checked int64
 
-	checking sync.Mutex // held during a check of the disk
-	mu       sync.Mutex // guards the fields below
-	own      wire.Space
-	level    spaceLevel
-	peers    map[raft.ID]wire.Space // the newest reports
-	// unused is the newest known value of engine.Unused.
-	unused int64
+	checking sync.Mutex // held during a check of the disk, and guards unused
+	unused   unusedPages
+
+	mu    sync.Mutex // guards the fields below
+	own   wire.Space
+	level spaceLevel
+	peers map[raft.ID]wire.Space // the newest reports
 	// published is the room that this node has reported to the peers, and publishedWritten the value of engine.Written then.
 	published        uint64
 	publishedWritten int64

@@ -92,7 +92,7 @@ func (m *Monitor) haveSpace(d demand) bool {
 
 // HaveSpaceAhead reports whether many writes fit, so that they may run at the same time. bytes is the space that this needs.
 func (m *Monitor) HaveSpaceAhead() (bytes uint64, enough bool) {
-	bytes = writesAhead*uint64(m.space.largest.Load()) + pageCopies*m.engine.LightBytes()
+	bytes = writesAhead*uint64(m.space.largest.Load()) + pageCopies*m.databases.Default().LightBytes()
 	return bytes, m.haveSpace(demand{bytes: bytes})
 }
 

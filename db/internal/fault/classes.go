@@ -14,6 +14,7 @@ import (
 // Result codes of SQLite for errors that rsqld itself detects (sqlite.org/rescode.html).
 const (
 	codeError        = 1
+	codePerm         = 3
 	codeBusy         = 5
 	codeBusySnapshot = 517
 	codeReadOnly     = 8
@@ -41,6 +42,18 @@ func Panicked() *Error {
 // Denied returns the error of a request for which the user has no right.
 func Denied(format string, args ...any) *Error {
 	return &Error{Class: sqlpb.Class_CLASS_DENIED, Message: fmt.Sprintf(format, args...)}
+}
+
+// Forbidden is Denied for a login whose credential is valid.
+func Forbidden(format string, args ...any) *Error {
+	e := Denied(format, args...)
+	e.Code, e.Extended = codePerm, codePerm
+	return e
+}
+
+// NoDatabase returns the error of a request that changed nothing because its database does not exist or was dropped.
+func NoDatabase(format string, args ...any) *Error {
+	return &Error{Class: sqlpb.Class_CLASS_NO_DATABASE, Message: fmt.Sprintf(format, args...)}
 }
 
 // TooLarge returns the error of a request that exceeds a limit.
@@ -115,6 +128,8 @@ func Ended(ctx context.Context) *Error {
 	switch cause := context.Cause(ctx); {
 	case errors.Is(cause, ErrClosing), errors.Is(cause, transport.ErrClosed): // the latter if the endpoint closed first
 		return ShuttingDown()
+	case errors.Is(cause, engine.ErrNoDatabase):
+		return NoDatabase("%v", cause)
 	case errors.Is(cause, engine.ErrReaderTimeout):
 		e.Message = interruptedText + cause.Error()
 	case errors.Is(cause, context.DeadlineExceeded):

@@ -54,6 +54,10 @@ func FromEngine(err error) *Error {
 		e.Code, e.Extended = codeRange, codeRange
 	case errors.Is(err, engine.ErrSwitched):
 		return Busy(err.Error())
+	case errors.Is(err, engine.ErrNoDatabase):
+		return NoDatabase("%v", err)
+	case errors.Is(err, engine.ErrReplaying):
+		return Stale("%v", err)
 	case errors.Is(err, engine.ErrClosed):
 		return ShuttingDown()
 	case errors.Is(err, engine.ErrQuarantined):

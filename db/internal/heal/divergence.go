@@ -64,12 +64,12 @@ func (hl *Healer) MonitorChains(ctx context.Context) {
 	for task.Sleep(ctx, transport.UntilNext(chainInterval)) {
 		// The other nodes have applied this index by now, or will soon.
 		at := last
-		last = hl.engine.Applied()
+		last = hl.databases.Applied()
 		if at == judged && last == at {
 			_ = hl.replica.WaitApplied(ctx, last+1) // after an error, sleep ends the loop
 			continue
 		}
-		if at == 0 || at == judged || hl.engine.Quarantined() != nil {
+		if at == 0 || at == judged || hl.databases.Quarantined() != nil {
 			continue
 		}
 		if hl.compareChains(ctx, at) {
@@ -81,7 +81,7 @@ func (hl *Healer) MonitorChains(ctx context.Context) {
 // compareChains compares this node's chain at an index with those of the voters. It reports whether the comparison had
 // a result.
 func (hl *Healer) compareChains(ctx context.Context, at raft.Index) (conclusive bool) {
-	mine, kept := hl.engine.ChainAt(at)
+	mine, kept := hl.databases.ChainAt(at)
 	if !kept {
 		return true
 	}

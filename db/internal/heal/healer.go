@@ -31,7 +31,7 @@ type Config struct {
 	Cluster       *cluster.Cluster
 	ClusterID     identity.Cluster
 	Endpoint      *transport.Endpoint
-	Engine        *engine.Engine
+	Databases     *engine.Set
 	Life          *task.Lifetime
 	Log           *slog.Logger
 	Quarantine    *Quarantine
@@ -51,7 +51,7 @@ type Healer struct {
 	cluster       *cluster.Cluster
 	clusterID     identity.Cluster
 	endpoint      *transport.Endpoint
-	engine        *engine.Engine
+	databases     *engine.Set
 	life          *task.Lifetime
 	log           *slog.Logger
 	quarantine    *Quarantine
@@ -69,7 +69,7 @@ type Healer struct {
 // New returns a Healer. It starts no goroutine.
 func New(c Config) *Healer {
 	return &Healer{
-		arrivals: c.Arrivals, cluster: c.Cluster, clusterID: c.ClusterID, endpoint: c.Endpoint, engine: c.Engine,
+		arrivals: c.Arrivals, cluster: c.Cluster, clusterID: c.ClusterID, endpoint: c.Endpoint, databases: c.Databases,
 		life: c.Life, log: c.Log, quarantine: c.Quarantine, replica: c.Replica, self: c.Self,
 		updateFitness: c.UpdateFitness, versions: c.Versions, volume: c.Volume, diskReserve: c.DiskReserve,
 	}
@@ -123,8 +123,8 @@ func (hl *Healer) Run(ctx context.Context) {
 func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
 	h := &hl.requests
 	hl.discardObsolete()
-	quarantined := hl.engine.Quarantined()
-	failed := cmp.Or(quarantined, hl.engine.Damage(), hl.replica.ApplyErr())
+	quarantined := hl.databases.Quarantined()
+	failed := cmp.Or(quarantined, hl.databases.Damage(), hl.replica.ApplyErr())
 	if panicked := (*engine.PanicError)(nil); errors.As(failed, &panicked) {
 		hl.replica.Fail(panicked)
 		return
@@ -171,7 +171,7 @@ func (hl *Healer) requestSnapshot(ctx context.Context, now time.Time, failed err
 	for _, donor := range donors {
 		h.asked.Store(uint64(donor))
 		bounded, cancel := context.WithTimeout(ctx, snapshotRequestTimeout)
-		_, refused := hl.cluster.Ask(bounded, donor, "snapshot", strconv.FormatUint(uint64(hl.engine.Applied()), 10))
+		_, refused := hl.cluster.Ask(bounded, donor, "snapshot", strconv.FormatUint(uint64(hl.databases.Applied()), 10))
 		cancel()
 		if refused == nil {
 			hl.log.Warn("this node's database cannot follow the log: requested a snapshot", "node", hl.self.Node, "peer", donor, "err", failed)
@@ -185,7 +185,7 @@ func (hl *Healer) requestSnapshot(ctx context.Context, now time.Time, failed err
 func (hl *Healer) donors() []raft.ID {
 	status := hl.replica.Status()
 	donors := slices.Clone(status.Configuration.Voters)
-	if q := (datadir.Quarantine{}); errors.As(hl.engine.Quarantined(), &q) {
+	if q := (datadir.Quarantine{}); errors.As(hl.databases.Quarantined(), &q) {
 		donors = q.Donors(donors)
 	}
 	donors = slices.DeleteFunc(donors, func(id raft.ID) bool { return id == hl.self.Node || !hl.endpoint.Connected(id) })
@@ -197,7 +197,7 @@ func (hl *Healer) donors() []raft.ID {
 
 // OfferSnapshot begins to send a snapshot of an index or a later one to a peer that has requested it.
 func (hl *Healer) OfferSnapshot(peer raft.ID, index raft.Index) *fault.Error {
-	if err := cmp.Or(hl.engine.Quarantined(), hl.engine.Damage(), hl.replica.ApplyErr()); err != nil {
+	if err := cmp.Or(hl.databases.Quarantined(), hl.databases.Damage(), hl.replica.ApplyErr()); err != nil {
 		return fault.Busy(fmt.Sprintf("this node cannot send a snapshot: %v", err))
 	}
 	if !hl.requests.sending.TryLock() {
@@ -219,7 +219,7 @@ func (hl *Healer) sendRequestedSnapshot(to raft.ID, index raft.Index) error {
 	if err := hl.replica.WaitApplied(ctx, index); err != nil {
 		return err
 	}
-	image, err := hl.engine.Snapshot()
+	image, err := hl.databases.Snapshot()
 	if err != nil {
 		return err
 	}

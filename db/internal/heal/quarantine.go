@@ -18,20 +18,20 @@ import (
 
 // QuarantineConfig contains what a Quarantine depends on.
 type QuarantineConfig struct {
-	Dir    *datadir.Dir
-	Engine *engine.Engine
-	Log    *slog.Logger
-	Self   datadir.Node
-	Volume *disk.Volume
+	Dir       *datadir.Dir
+	Databases *engine.Set
+	Log       *slog.Logger
+	Self      datadir.Node
+	Volume    *disk.Volume
 }
 
 // Quarantine prevents the use of a database that is wrong or incomplete, also after a restart, until a snapshot replaces it.
 type Quarantine struct {
-	dir    *datadir.Dir
-	engine *engine.Engine
-	log    *slog.Logger
-	self   datadir.Node
-	volume *disk.Volume
+	dir       *datadir.Dir
+	databases *engine.Set
+	log       *slog.Logger
+	self      datadir.Node
+	volume    *disk.Volume
 
 	noted quarantineNote
 }
@@ -39,7 +39,7 @@ type Quarantine struct {
 // NewQuarantine returns a Quarantine. It starts no goroutine.
 func NewQuarantine(c QuarantineConfig) *Quarantine {
 	return &Quarantine{
-		dir: c.Dir, engine: c.Engine, log: c.Log, self: c.Self, volume: c.Volume,
+		dir: c.Dir, databases: c.Databases, log: c.Log, self: c.Self, volume: c.Volume,
 	}
 }
 
@@ -62,13 +62,13 @@ func (qt *Quarantine) Restore() {
 	qt.noted.mu.Lock()
 	defer qt.noted.mu.Unlock()
 	qt.noted.written = true
-	if !q.About(qt.engine.Generation()) {
+	if !q.About(qt.databases.Generation()) {
 		// The node stopped after a snapshot had replaced the database, and before the file was removed.
 		qt.log.Info("the quarantine is obsolete: a snapshot has replaced the database", "node", qt.self.Node, "err", q)
 		qt.deleteQuarantineFile()
 		return
 	}
-	qt.engine.Quarantine(engine.Chain{}, q)
+	qt.databases.Quarantine(engine.Chain{}, q)
 	keys := []any{"node", qt.self.Node, "err", q}
 	if q.Unread != nil {
 		keys = append(keys, "hint", "the node requests a snapshot from the voters; "+
@@ -85,8 +85,8 @@ func hexChain(hash uint64) string { return fmt.Sprintf("%016x", hash) }
 func (qt *Quarantine) enter(found engine.Chain, q datadir.Quarantine) bool {
 	qt.noted.mu.Lock()
 	defer qt.noted.mu.Unlock()
-	q.Generation = qt.engine.Generation()
-	if !qt.engine.Quarantine(found, q) {
+	q.Generation = qt.databases.Generation()
+	if !qt.databases.Quarantine(found, q) {
 		return false
 	}
 	qt.log.Error("this node has diverged: it serves no requests until a snapshot has replaced its database",
@@ -113,15 +113,15 @@ func (qt *Quarantine) dropRows(through raft.Index) error {
 	qt.noted.mu.Lock()
 	defer qt.noted.mu.Unlock()
 	var q datadir.Quarantine
-	earlier := errors.As(qt.engine.Quarantined(), &q)
-	chain := hexChain(qt.engine.Chain().Hash)
+	earlier := errors.As(qt.databases.Quarantined(), &q)
+	chain := hexChain(qt.databases.Chain().Hash)
 	q.Index, q.Mine, q.Others = cmp.Or(q.Index, through), cmp.Or(q.Mine, chain), cmp.Or(q.Others, chain)
 	q.Dropped, q.Generation, q.Unread = true, "", nil
 	if err := qt.volume.DropBallast(); err != nil {
 		return err
 	}
-	bytes := qt.engine.Size()
-	err := qt.engine.DropRows(through, q, func(generation string) error {
+	bytes := qt.databases.Size()
+	err := qt.databases.DropRows(through, q, func(generation string) error {
 		if !earlier { // an earlier quarantine must also cover the old generation
 			q.Generation = generation
 		}
@@ -146,7 +146,7 @@ func (qt *Quarantine) KeepBallast(free uint64) error {
 
 // hasDroppedRows reports whether this node waits for a snapshot after dropRows.
 func (qt *Quarantine) hasDroppedRows() bool {
-	q, _ := errors.AsType[datadir.Quarantine](qt.engine.Quarantined())
+	q, _ := errors.AsType[datadir.Quarantine](qt.databases.Quarantined())
 	return q.Dropped
 }
 
@@ -154,7 +154,7 @@ func (qt *Quarantine) hasDroppedRows() bool {
 func (qt *Quarantine) removeQuarantineFile() bool {
 	qt.noted.mu.Lock()
 	defer qt.noted.mu.Unlock()
-	if !qt.noted.written || qt.engine.Quarantined() != nil {
+	if !qt.noted.written || qt.databases.Quarantined() != nil {
 		return false
 	}
 	qt.deleteQuarantineFile()

@@ -23,11 +23,11 @@ func noteNode(t *testing.T, path string) *Quarantine {
 		t.Fatal(err)
 	}
 	qt := &Quarantine{dir: dir, log: slog.New(slog.NewTextHandler(t.Output(), nil))}
-	if qt.engine, err = engine.Open(engine.Config{Dir: dir.File("db"), Logger: qt.log}); err != nil {
+	if qt.databases, err = engine.OpenSet(engine.Config{Dir: dir.File("db"), Logger: qt.log}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := errors.Join(qt.engine.Close(), qt.dir.Close()); err != nil {
+		if err := errors.Join(qt.databases.Close(), qt.dir.Close()); err != nil {
 			t.Error(err)
 		}
 	})
@@ -43,7 +43,7 @@ func (qt *Quarantine) hasNote(t *testing.T) bool {
 // apply applies entries, which extend the result chain.
 func apply(t *testing.T, qt *Quarantine, entries ...raft.Entry) {
 	t.Helper()
-	if _, err := qt.engine.Apply(entries); err != nil {
+	if _, err := qt.databases.Apply(entries); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -63,20 +63,20 @@ func TestQuarantineIsRecalled(t *testing.T) {
 			t.Error("a quarantine ended although none existed")
 		}
 		apply(t, qt, empty(1))
-		if !qt.enter(qt.engine.Chain(), q) || qt.removeQuarantineFile() || !qt.hasNote(t) {
+		if !qt.enter(qt.databases.Chain(), q) || qt.removeQuarantineFile() || !qt.hasNote(t) {
 			t.Error("the quarantine file is missing")
 		}
 	})
 	qt := noteNode(t, path)
 	qt.Restore()
 	var got datadir.Quarantine
-	if !errors.As(qt.engine.Quarantined(), &got) || !reflect.DeepEqual(got, q) {
+	if !errors.As(qt.databases.Quarantined(), &got) || !reflect.DeepEqual(got, q) {
 		t.Errorf("recalled %+v, it was %+v", got, q)
 	}
 	if qt.removeQuarantineFile() || !qt.hasNote(t) {
 		t.Error("the file was removed, but the database is quarantined")
 	}
-	if _, err := qt.engine.Apply([]raft.Entry{empty(2)}); !errors.Is(err, engine.ErrQuarantined) {
+	if _, err := qt.databases.Apply([]raft.Entry{empty(2)}); !errors.Is(err, engine.ErrQuarantined) {
 		t.Errorf("applying ended with %v", err)
 	}
 }
@@ -86,12 +86,12 @@ func TestQuarantineIsRecalled(t *testing.T) {
 func TestQuarantineOfAReplacedDatabase(t *testing.T) {
 	qt := noteNode(t, t.TempDir())
 	apply(t, qt, empty(1), empty(2))
-	for _, found := range []engine.Chain{{Index: 2, Hash: qt.engine.Chain().Hash + 1}, {Index: 3, Hash: 1}} {
-		if qt.enter(found, datadir.Quarantine{Index: found.Index}) || qt.engine.Quarantined() != nil || qt.hasNote(t) {
-			t.Errorf("quarantined for %+v, the chain is %+v", found, qt.engine.Chain())
+	for _, found := range []engine.Chain{{Index: 2, Hash: qt.databases.Chain().Hash + 1}, {Index: 3, Hash: 1}} {
+		if qt.enter(found, datadir.Quarantine{Index: found.Index}) || qt.databases.Quarantined() != nil || qt.hasNote(t) {
+			t.Errorf("quarantined for %+v, the chain is %+v", found, qt.databases.Chain())
 		}
 	}
-	before, _ := qt.engine.ChainAt(1)
+	before, _ := qt.databases.ChainAt(1)
 	if !qt.enter(before, datadir.Quarantine{Index: 1}) {
 		t.Error("an earlier chain of this database does not quarantine it")
 	}
@@ -114,7 +114,7 @@ func TestUnreadableNote(t *testing.T) {
 			}
 			qt.Restore()
 			var q datadir.Quarantine
-			if err := qt.engine.Quarantined(); !errors.As(err, &q) || !strings.Contains(err.Error(), "cannot be read") {
+			if err := qt.databases.Quarantined(); !errors.As(err, &q) || !strings.Contains(err.Error(), "cannot be read") {
 				t.Fatalf("quarantined: %v", err)
 			}
 			if donors := q.Donors([]raft.ID{1, 2, 3}); len(donors) != 3 {
@@ -131,7 +131,7 @@ func TestUnreadableNote(t *testing.T) {
 		t.Fatal(err)
 	}
 	qt.Restore()
-	if err := qt.engine.Quarantined(); err != nil {
+	if err := qt.databases.Quarantined(); err != nil {
 		t.Error(err)
 	}
 }
@@ -141,11 +141,11 @@ func replaceDatabase(t *testing.T, qt *Quarantine, entries ...raft.Entry) {
 	t.Helper()
 	source := noteNode(t, t.TempDir())
 	apply(t, source, entries...)
-	image, err := source.engine.Snapshot()
+	image, err := source.databases.Snapshot()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(qt.engine.Restore(image.Meta(), image), image.Close()); err != nil {
+	if err := errors.Join(qt.databases.Restore(image.Meta(), image), image.Close()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -156,15 +156,15 @@ func TestNewQuarantineKeepsItsNote(t *testing.T) {
 	qt := noteNode(t, t.TempDir())
 	apply(t, qt, empty(1))
 	for round := range 5 {
-		if !qt.enter(qt.engine.Chain(), datadir.Quarantine{Index: 1, Mine: "0a"}) {
+		if !qt.enter(qt.databases.Chain(), datadir.Quarantine{Index: 1, Mine: "0a"}) {
 			t.Fatal("the database is not quarantined")
 		}
 		replaceDatabase(t, qt, empty(1), empty(2), empty(3)) // the file of the first quarantine still exists
-		chain := qt.engine.Chain()
+		chain := qt.databases.Chain()
 		content := &blockedImage{began: make(chan struct{}), free: make(chan struct{})}
 		var all sync.WaitGroup
 		all.Go(func() { // delays the quarantine in the engine
-			if err := qt.engine.Restore(raft.SnapshotMeta{Size: 1}, content); err == nil {
+			if err := qt.databases.Restore(raft.SnapshotMeta{Size: 1}, content); err == nil {
 				t.Error("a snapshot without content was installed")
 			}
 		})
@@ -189,8 +189,8 @@ func TestNewQuarantineKeepsItsNote(t *testing.T) {
 		}
 		close(content.free)
 		all.Wait()
-		if qt.engine.Quarantined() == nil || !qt.hasNote(t) {
-			t.Fatalf("round %d: quarantined: %v; the file exists: %v", round, qt.engine.Quarantined(), qt.hasNote(t))
+		if qt.databases.Quarantined() == nil || !qt.hasNote(t) {
+			t.Fatalf("round %d: quarantined: %v; the file exists: %v", round, qt.databases.Quarantined(), qt.hasNote(t))
 		}
 		replaceDatabase(t, qt, empty(1))
 		if !qt.removeQuarantineFile() || qt.hasNote(t) {
@@ -206,7 +206,7 @@ func TestNoteOfAReplacedDatabase(t *testing.T) {
 	t.Run("first run", func(t *testing.T) {
 		qt := noteNode(t, path)
 		apply(t, qt, empty(1))
-		if !qt.enter(qt.engine.Chain(), datadir.Quarantine{Index: 1, Mine: "0a"}) {
+		if !qt.enter(qt.databases.Chain(), datadir.Quarantine{Index: 1, Mine: "0a"}) {
 			t.Fatal("the database is not quarantined")
 		}
 		replaceDatabase(t, qt, empty(1), empty(2))
@@ -216,7 +216,7 @@ func TestNoteOfAReplacedDatabase(t *testing.T) {
 		t.Fatal("the file is missing before the check")
 	}
 	qt.Restore()
-	if err := qt.engine.Quarantined(); err != nil || qt.hasNote(t) {
+	if err := qt.databases.Quarantined(); err != nil || qt.hasNote(t) {
 		t.Errorf("quarantined: %v; the file exists: %v", err, qt.hasNote(t))
 	}
 }

@@ -82,7 +82,7 @@ func (hl *Healer) fitOf(bytes int64) snapshotFit {
 	switch free, _, unknown := hl.volume.Space(); {
 	case unknown != nil, free >= bytes+disk.DeleteBytes:
 		return fitsBeside
-	case free+hl.engine.Size() >= bytes+max(disk.DeleteBytes, hl.diskReserve/2):
+	case free+hl.databases.Size() >= bytes+max(disk.DeleteBytes, hl.diskReserve/2):
 		return fitsInstead
 	}
 	return fitsNot
@@ -92,7 +92,7 @@ func (hl *Healer) fitOf(bytes int64) snapshotFit {
 func (hl *Healer) fittingDonors(ctx context.Context, donors []raft.ID) []raft.ID {
 	c := hl.replica.Status().Configuration
 	extents := hl.askExtents(ctx, c)
-	mayDrop := mayDropRows(hl.self.Node, hl.engine.Applied(), c, extents)
+	mayDrop := mayDropRows(hl.self.Node, hl.databases.Applied(), c, extents)
 	return slices.DeleteFunc(donors, func(id raft.ID) bool {
 		i := slices.IndexFunc(extents, func(x replicaExtent) bool { return x.node == id })
 		if i < 0 || !extents[i].sends {
@@ -116,7 +116,7 @@ func (hl *Healer) makeRoom(ctx context.Context, bytes int64) error {
 		return fmt.Errorf("the disk of node %d has no space for %s of a snapshot; delete rows, or free space on the disk",
 			hl.self.Node, disk.SizeText(uint64(bytes)))
 	}
-	applied, c := hl.engine.Applied(), hl.replica.Status().Configuration
+	applied, c := hl.databases.Applied(), hl.replica.Status().Configuration
 	if !mayDropRows(hl.self.Node, applied, c, hl.askExtents(ctx, c)) {
 		return errRowsNeeded
 	}

@@ -20,7 +20,7 @@ func (hl *Healer) SendSnapshot(ctx context.Context, to raft.ID, content raft.Sna
 	if !is {
 		return fmt.Errorf("sending a snapshot to node %d: unexpected type %T", to, content)
 	}
-	manifest, err := encodeManifest(image.Manifest(), hl.engine.Execution())
+	manifest, err := encodeManifest(image.Manifest(), hl.databases.Default().Execution())
 	if err != nil {
 		return err
 	}
@@ -33,7 +33,7 @@ func (hl *Healer) SendSnapshot(ctx context.Context, to raft.ID, content raft.Sna
 
 // discardObsolete removes the received parts of a snapshot if this node has applied the log beyond it.
 func (hl *Healer) discardObsolete() {
-	if err := hl.arrivals.Discard(hl.engine.Applied()); err != nil {
+	if err := hl.arrivals.Discard(hl.databases.Applied()); err != nil {
 		hl.log.Warn("cannot remove an obsolete snapshot", "node", hl.self.Node, "err", err)
 	}
 }
@@ -51,7 +51,7 @@ func (hl *Healer) ReceiveSnapshot(from raft.ID, encoded *peerpb.SnapshotManifest
 		return nil, err
 	}
 	manifest.Cluster = hl.clusterID
-	if has := hl.engine.Applied(); manifest.Applied.Index < has || manifest.Applied.Index == has && !hl.requests.needs.Load() {
+	if has := hl.databases.Applied(); manifest.Applied.Index < has || manifest.Applied.Index == has && !hl.requests.needs.Load() {
 		return nil, nil
 	}
 	in, err := hl.arrivals.Receive(manifest)
@@ -82,7 +82,7 @@ type sink struct {
 // the peer sends all chunks.
 func (s *sink) Prepare(ctx context.Context) error {
 	if failed := s.healer.replica.ApplyErr(); engine.Full(failed) {
-		s.resume = s.healer.engine.Suspend(errAwaitsSnapshot)
+		s.resume = s.healer.databases.Suspend(errAwaitsSnapshot)
 	}
 	if err := s.Recall(ctx); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (s *sink) Prepare(ctx context.Context) error {
 	if err := s.healer.makeRoom(ctx, s.Unwritten()); err != nil {
 		return err
 	}
-	err := s.healer.engine.Gather(ctx, s.Incoming)
+	err := s.healer.databases.Gather(ctx, s.Incoming)
 	if err != nil && ctx.Err() == nil {
 		s.healer.log.Warn("the complete snapshot must be transferred", "node", s.healer.self.Node, "peer", s.from, "err", err)
 		return nil

@@ -26,7 +26,7 @@ var RequestNames = [requestKinds]string{"read", "write", "transaction", "control
 
 const (
 	LevelCount  = int(sqlpb.Level_LEVEL_STRONG) + 1
-	ResultCount = int(sqlpb.Class_CLASS_GONE) + 1
+	ResultCount = int(sqlpb.Class_CLASS_NO_DATABASE) + 1
 )
 
 // Counters counts and measures the work of a node since its start.
@@ -77,16 +77,16 @@ func (m *Counters) SampleReads() { m.reads.sample(m.Total(ReadRequest), time.Now
 // ReadsPerSecond returns the rate of read requests in the last few seconds.
 func (m *Counters) ReadsPerSecond() int64 { return m.reads.perSecond(m.Total(ReadRequest), time.Now()) }
 
-// measuredMachine measures how long the engine applies entries.
+// measuredMachine measures how long the databases apply entries.
 type measuredMachine struct {
-	*engine.Engine
+	*engine.Set
 	measured *Counters
 }
 
 // Apply implements raft.Machine.
 func (m measuredMachine) Apply(entries []raft.Entry) ([]raft.Result, error) {
 	began := time.Now()
-	results, err := m.Engine.Apply(entries)
+	results, err := m.Set.Apply(entries)
 	m.measured.Applies.Since(began)
 	m.measured.Batches.Add(len(results))
 	return results, err

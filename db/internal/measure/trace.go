@@ -103,7 +103,7 @@ func (m tracedMachine) Apply(entries []raft.Entry) ([]raft.Result, error) {
 	return results, err
 }
 
-// Machine returns the state machine of an engine whose work is measured and traced.
-func (m *Counters) Machine(e *engine.Engine, tracer *watch.Tracer) raft.Machine {
-	return tracedMachine{measuredMachine{e, m}, tracer}
+// Machine returns the state machine of the databases, whose work is measured and traced.
+func (m *Counters) Machine(databases *engine.Set, tracer *watch.Tracer) raft.Machine {
+	return tracedMachine{measuredMachine{databases, m}, tracer}
 }

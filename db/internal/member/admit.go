@@ -102,7 +102,7 @@ func (mg *Manager) Admit(ctx context.Context, term raft.Term, request *joinpb.Jo
 	if id := mg.predecessor(request, key); id != 0 && (id == mg.self.Node || mg.endpoint.Connected(id)) {
 		return &joinpb.JoinAnswer{Error: fmt.Sprintf("node %d has the same name and address and is still connected", id), Retry: true}, nil
 	}
-	result, failed := mg.store.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_UseToken{UseToken: &commandpb.UseToken{
+	result, failed := mg.stores.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_UseToken{UseToken: &commandpb.UseToken{
 		Id: request.TokenId, DefaultName: request.DefaultName,
 		Member: &commandpb.Member{Name: request.Name, Address: request.Address, Learner: request.Learner, PublicKey: key},
 	}}})

@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/cluster"
@@ -24,7 +25,9 @@ func (mg *Manager) addLearner(ctx context.Context, id raft.ID) *fault.Error {
 func (mg *Manager) change(ctx context.Context, wanted func(raft.Configuration) (raft.Membership, bool)) *fault.Error {
 	ctx, cancel := mg.cluster.Bounded(ctx)
 	defer cancel()
-	leave, failed := mg.store.BetweenTransactions(ctx)
+	planned, _ := wanted(mg.replica.Status().Configuration)
+	deposes := slices.Contains(planned.Demote, mg.self.Node) || slices.Contains(planned.Remove, mg.self.Node)
+	leave, failed := mg.stores.BetweenTransactions(ctx, deposes)
 	if failed != nil {
 		return failed
 	}
@@ -168,7 +171,7 @@ func (mg *Manager) setLearner(ctx context.Context, term raft.Term, id raft.ID, l
 		return nil
 	}
 	member.Learner = learner
-	return mg.store.Change(ctx, term, setMember(member, false))
+	return mg.stores.Change(ctx, term, setMember(member, false))
 }
 
 // finishRemoval deletes the row of a node that is no longer in the configuration. The node is removed even if this fails,
@@ -202,7 +205,7 @@ func (mg *Manager) deleteMember(ctx context.Context, term raft.Term, id raft.ID)
 	if !known {
 		return nil
 	}
-	return mg.store.Change(ctx, term, setMember(member, true))
+	return mg.stores.Change(ctx, term, setMember(member, true))
 }
 
 // setMember returns the command that changes or removes a member.

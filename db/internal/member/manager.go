@@ -32,7 +32,7 @@ type Config struct {
 	Replica   *replica.Replica
 	Secret    identity.Secret
 	Self      datadir.Node
-	Store     *store.Store
+	Stores    *store.Stores
 	Trust     *trust.Keeper
 	Upgrader  *store.Upgrader
 }
@@ -49,7 +49,7 @@ type Manager struct {
 	replica   *replica.Replica
 	secret    identity.Secret
 	self      datadir.Node
-	store     *store.Store
+	stores    *store.Stores
 	trust     *trust.Keeper
 	upgrader  *store.Upgrader
 
@@ -62,7 +62,7 @@ type Manager struct {
 func New(c Config) *Manager {
 	return &Manager{
 		address: c.Address, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, endpoint: c.Endpoint,
-		engine: c.Engine, log: c.Log, replica: c.Replica, secret: c.Secret, self: c.Self, store: c.Store,
+		engine: c.Engine, log: c.Log, replica: c.Replica, secret: c.Secret, self: c.Self, stores: c.Stores,
 		trust: c.Trust, upgrader: c.Upgrader,
 	}
 }
@@ -144,5 +144,5 @@ func (mg *Manager) SetAddress(ctx context.Context, term raft.Term, id raft.ID, a
 		return nil // a repeated request whose first answer was lost
 	}
 	member.Address = address
-	return mg.store.Change(ctx, term, setMember(member, false))
+	return mg.stores.Change(ctx, term, setMember(member, false))
 }

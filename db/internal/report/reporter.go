@@ -26,7 +26,7 @@ type Config struct {
 	ClusterID identity.Cluster
 	Disk      *disk.Monitor
 	Endpoint  *transport.Endpoint
-	Engine    *engine.Engine
+	Databases *engine.Set
 	Journal   *watch.Journal
 	Keyring   *trust.Keyring
 	Life      *task.Lifetime
@@ -50,7 +50,8 @@ type Reporter struct {
 	clusterID identity.Cluster
 	disk      *disk.Monitor
 	endpoint  *transport.Endpoint
-	engine    *engine.Engine
+	databases *engine.Set
+	engine    *engine.Engine // of the database default
 	journal   *watch.Journal
 	keyring   *trust.Keyring
 	life      *task.Lifetime
@@ -74,7 +75,7 @@ type Reporter struct {
 func New(c Config) *Reporter {
 	rp := &Reporter{
 		address: c.Address, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, disk: c.Disk,
-		endpoint: c.Endpoint, engine: c.Engine, journal: c.Journal, keyring: c.Keyring, life: c.Life,
+		endpoint: c.Endpoint, databases: c.Databases, engine: c.Databases.Default(), journal: c.Journal, keyring: c.Keyring, life: c.Life,
 		measured: c.Measured, progress: c.Progress, replica: c.Replica, self: c.Self, sessions: c.Sessions,
 		space: c.Space, tracer: c.Tracer, version: c.Version, volume: c.Volume, wal: c.WAL,
 	}

@@ -99,7 +99,7 @@ func (e *execution) run(ctx context.Context) *fault.Error {
 	if err := e.check(); err != nil {
 		return err
 	}
-	if refused := e.server.store.RefuseQuarantined(); refused != nil {
+	if refused := e.session.store.RefuseQuarantined(); refused != nil {
 		return refused
 	}
 	e.out = Output{session: e.session, request: e.request.Id}
@@ -215,7 +215,7 @@ func (e *execution) runAsLeader(ctx context.Context, term raft.Term, write bool,
 		return behind
 	}
 	if e.request.Seq != 0 {
-		result, err := e.server.engine.Recall(e.owner, e.request.Seq, e.digest())
+		result, err := e.session.engine.Recall(e.owner, e.request.Seq, e.digest())
 		switch {
 		case err != nil:
 			return fault.FromEngine(err)

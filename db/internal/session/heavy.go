@@ -35,30 +35,39 @@ const (
 	heavyTextBytes = 4 << 10
 )
 
-// textSet is a bounded set of statements. It is emptied when it is full.
-type textSet struct {
-	mu    sync.Mutex                      // held while texts is replaced
-	texts atomic.Pointer[map[string]bool] // nil until there is one
+// textKey is a statement in a database. The same text may be cheap in one database and expensive in another.
+type textKey struct {
+	database engine.DatabaseID
+	text     string
 }
 
-func (h *textSet) has(text string) bool {
+// textKey returns the key of a text in the database of the request.
+func (e *execution) textKey(text string) textKey { return textKey{e.session.database.ID, text} }
+
+// textSet is a bounded set of statements. It is emptied when it is full.
+type textSet struct {
+	mu    sync.Mutex                       // held while texts is replaced
+	texts atomic.Pointer[map[textKey]bool] // nil until there is one
+}
+
+func (h *textSet) has(key textKey) bool {
 	texts := h.texts.Load()
-	return texts != nil && (*texts)[text]
+	return texts != nil && (*texts)[key]
 }
 
 // set adds or removes a statement. It replaces the map, because has reads it without the lock.
-func (h *textSet) set(text string, member bool) {
-	if len(text) > heavyTextBytes || h.has(text) == member {
+func (h *textSet) set(key textKey, member bool) {
+	if len(key.text) > heavyTextBytes || h.has(key) == member {
 		return
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	next := make(map[string]bool)
+	next := make(map[textKey]bool)
 	if texts := h.texts.Load(); texts != nil && len(*texts) < heavyTexts {
 		next = maps.Clone(*texts)
 	}
-	if next[text] = member; !member {
-		delete(next, text)
+	if next[key] = member; !member {
+		delete(next, key)
 	}
 	h.texts.Store(&next)
 }
@@ -69,11 +78,11 @@ func (e *execution) probablyHeavy(script *commandpb.Script) bool {
 		return true
 	}
 	for _, statement := range script.Statements {
-		if engine.Expensive(statement.Sql) || e.server.heavy.has(statement.Sql) {
+		if engine.Expensive(statement.Sql) || e.server.heavy.has(e.textKey(statement.Sql)) {
 			return true
 		}
 		// Steps do not show the time that reading a large table from the disk takes, for which all writers would wait.
-		if (e.scans || changesSchema(statement.Sql)) && e.server.engine.Size() >= largeDatabase && !e.isLightScan(statement.Sql) {
+		if (e.scans || changesSchema(statement.Sql)) && e.session.engine.Size() >= largeDatabase && !e.isLightScan(statement.Sql) {
 			return true
 		}
 	}
@@ -82,13 +91,13 @@ func (e *execution) probablyHeavy(script *commandpb.Script) bool {
 
 // isLightScan reports whether a trial has shown that a text scans only small tables.
 func (e *execution) isLightScan(text string) bool {
-	return e.scans && !changesSchema(text) && e.server.lightScans.has(scanKey(text))
+	return e.scans && !changesSchema(text) && e.server.lightScans.has(e.scanKey(text))
 }
 
 // scanKey returns the key of a text in Server.lightScans. The values of a statement do not change which tables it scans.
-func scanKey(text string) string {
+func (e *execution) scanKey(text string) textKey {
 	key := metric.Normalize(text)
-	return key[:min(len(key), heavyTextBytes)]
+	return e.textKey(key[:min(len(key), heavyTextBytes)])
 }
 
 // remember stores the result of a trial for the next scripts with these statements.
@@ -96,10 +105,10 @@ func (e *execution) remember(script *commandpb.Script, light bool) {
 	e.session.heavy = !light
 	for _, statement := range script.Statements {
 		if light {
-			e.server.heavy.set(statement.Sql, false)
+			e.server.heavy.set(e.textKey(statement.Sql), false)
 		}
 		if e.scans {
-			e.server.lightScans.set(scanKey(statement.Sql), light)
+			e.server.lightScans.set(e.scanKey(statement.Sql), light)
 		}
 	}
 }
@@ -108,7 +117,7 @@ func (e *execution) remember(script *commandpb.Script, light bool) {
 func (e *execution) proposeScript(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *fault.Error) {
 	script := c.GetScript()
 	if !e.probablyHeavy(script) {
-		result, waited, failed := e.server.store.ProposeChanges(ctx, term, c, e.server.engine.LightBytes())
+		result, waited, failed := e.session.store.ProposeChanges(ctx, term, c, e.session.engine.LightBytes())
 		e.waited += waited
 		switch {
 		case failed != nil && failed.NoSpace: // for the largest ordinary script: the trial shows how much this one needs
@@ -116,7 +125,7 @@ func (e *execution) proposeScript(ctx context.Context, term raft.Term, c *comman
 			return result, failed
 		default:
 			e.session.heavy = true
-			e.server.heavy.set(script.Statements[result.Statement].Sql, true)
+			e.server.heavy.set(e.textKey(script.Statements[result.Statement].Sql), true)
 		}
 	}
 	for attempt := 1; ; attempt++ {
@@ -129,7 +138,7 @@ func (e *execution) proposeScript(ctx context.Context, term raft.Term, c *comman
 
 // proposeTried tries a script and, if it succeeds, executes it as an entry with a budget of its own.
 func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *commandpb.Command, unlimited bool) (*engine.Result, *fault.Error) {
-	defer e.server.store.BeginJob()()
+	defer e.session.store.BeginJob()()
 	if !e.request.Repeated { // the trial finds the result of an earlier attempt
 		if _, failed := e.server.disk.CheckSpace(c, 0); failed != nil {
 			return nil, failed
@@ -153,7 +162,7 @@ func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *command
 	defer e.session.Enter(e.server.entryStage("executing on all nodes", tried.Result.Steps))()
 	// Deleted rows may soon leave some space. Another trial would be a read that prevents this (Engine.Shrink).
 	for since := time.Now(); ; {
-		result, waited, failed := e.server.store.ProposeChanges(ctx, term, c, uint64(tried.Bytes))
+		result, waited, failed := e.session.store.ProposeChanges(ctx, term, c, uint64(tried.Bytes))
 		e.waited += waited
 		if failed == nil || !failed.NoSpace || time.Since(since) > e.server.cluster.NoLeaderWait() {
 			return result, failed
@@ -202,7 +211,7 @@ func (e *execution) runTrial(ctx context.Context, c *commandpb.Command) (*engine
 	job := engine.WithJob(ctx, e.job)
 	e.server.life.Go(func() {
 		done <- e.session.RecoverPanic(func() (err error) {
-			tried, err = e.server.engine.Try(job, c)
+			tried, err = e.session.engine.Try(job, c)
 			return err
 		})
 	})

@@ -88,5 +88,5 @@ func (e *execution) readLimit() time.Duration {
 	if e.job != nil && e.job.Unlimited {
 		return unlimited
 	}
-	return e.server.engine.ReaderTimeout()
+	return e.session.engine.ReaderTimeout()
 }

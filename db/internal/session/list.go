@@ -63,7 +63,7 @@ func (sv *Server) List() (rows [][]any) {
 	for _, o := range sv.open.all() {
 		state, statement := o.activity()
 		gate, relayed := "", int64(0)
-		if sv.store.HoldsLock(o) {
+		if o.store.HoldsLock(o) {
 			gate = "holds"
 		}
 		if o.Relayed {
@@ -125,7 +125,7 @@ func (sv *Server) Cancel(id string, asking *Session) (count int) {
 		if shownID(o.id) != id || o == asking {
 			continue
 		}
-		if tx := sv.store.TransactionOf(o); tx != nil {
+		if tx := o.store.TransactionOf(o); tx != nil {
 			tx.Kill(store.ErrCancelled)
 		}
 		o.mu.Lock()

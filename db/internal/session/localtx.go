@@ -102,7 +102,7 @@ func (t *localTx) runTexts(ctx context.Context, e *execution) (failed *fault.Err
 // runStatement executes the first statement of a text in the transaction, sends its result and returns the rest of the
 // text. If isLast is set, the request needs no lock after this text, so that others do not wait while the result is confirmed and sent.
 func (t *localTx) runStatement(ctx context.Context, e *execution, text string, args *engine.Arguments, isLast bool) (rest string, failed *fault.Error) {
-	options, failed := e.server.store.StepOptions()
+	options, failed := e.session.store.StepOptions()
 	if failed != nil {
 		return "", failed
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/access"
@@ -48,7 +49,7 @@ func (s *Session) readHello() (*sqlpb.Hello, *fault.Error) {
 }
 
 // initialize authenticates the client and sets the properties of the session from hello.
-func (s *Session) initialize(ctx context.Context, hello *sqlpb.Hello) *fault.Error {
+func (s *Session) initialize(ctx context.Context, hello *sqlpb.Hello) (refused *fault.Error) {
 	if refused := s.authenticate(ctx, hello); refused != nil {
 		return refused
 	}
@@ -66,7 +67,8 @@ func (s *Session) initialize(ctx context.Context, hello *sqlpb.Hello) *fault.Err
 		return fault.Protocol("a session id has 16 bytes, not %d", len(hello.Session))
 	}
 	s.level, s.client = cmp.Or(hello.Level, sqlpb.Level_LEVEL_SESSION), hello.Client
-	return nil
+	s.binding, refused = s.server.bind(ctx, &s.Account, hello)
+	return refused
 }
 
 // Role returns the session's current role, or 0 if it has none.
@@ -116,7 +118,8 @@ func (s *Session) authenticate(ctx context.Context, hello *sqlpb.Hello) *fault.E
 		s.auditLogin(err)
 		return fault.Denied("access denied for %s: %v", s.Account.Shown(), err)
 	}
-	if err := s.limits.Admit(s.Account.Name, s.Role() == identity.RoleAdmin); err != nil {
+	administers := s.Role() == identity.RoleAdmin && s.server.access.Bound(&s.Account) == ""
+	if err := s.limits.Admit(s.Account.Name, administers); err != nil {
 		return fault.Busy(err.Error())
 	}
 	return nil
@@ -162,7 +165,7 @@ func (sv *Server) MonitorUsers(ctx context.Context) {
 	var judged *engine.Users
 	expires := int64(0)
 	sv.cluster.Poll(ctx, func() bool {
-		users, now := sv.engine.Users(), sv.clock.Now().UnixNano()
+		users, now := sv.databases.Default().Users(), sv.clock.Now().UnixNano()
 		if users != judged || now >= expires {
 			judged, expires = users, users.NextExpiry(now)
 			sv.endRevoked()
@@ -171,16 +174,26 @@ func (sv *Server) MonitorUsers(ctx context.Context) {
 	})
 }
 
+// droppedGrace is how long a session remains open after its user was removed together with its database. It executes nothing
+// meanwhile, and tells its client the reason.
+const droppedGrace = 10 * time.Second
+
 // endRevoked ends the sessions whose users have a lower role than at their start, and those that a removed member
 // relays.
 func (sv *Server) endRevoked() {
 	for _, s := range sv.open.all() {
 		role, err := sv.access.UserRole(&s.Account)
-		if err != nil || role < identity.Role(s.lastRole.Load()) || s.Role() == 0 {
+		before := identity.Role(s.lastRole.Swap(uint32(role)))
+		end := func() {
 			s.stop(errRightLost)
 			s.stream.Cancel(revokedCode)
-			continue
 		}
-		s.lastRole.Store(uint32(role))
+		switch {
+		case err == nil && role >= before && s.Role() != 0:
+		case !s.store.IsDropped():
+			end()
+		case before != 0:
+			time.AfterFunc(droppedGrace, end)
+		}
 	}
 }

@@ -25,7 +25,7 @@ func (s *Session) prepareOutside(ctx context.Context, id uint64, text string) *s
 	answer := func(first *engine.Piece, failed *fault.Error) *sqlpb.ServerFrame {
 		return s.Answer(id)(description(first), failed)
 	}
-	first, failed := checkText(ctx, s.server.engine, text)
+	first, failed := checkText(ctx, s.engine, text)
 	switch {
 	case failed == nil:
 		return answer(first, nil)
@@ -33,7 +33,7 @@ func (s *Session) prepareOutside(ctx context.Context, id uint64, text string) *s
 		if behind := s.server.cluster.CatchUp(ctx); behind != nil {
 			return answer(nil, behind)
 		}
-		return answer(checkText(ctx, s.server.engine, text))
+		return answer(checkText(ctx, s.engine, text))
 	}
 	// This node may be behind, so the leader decides if there is one.
 	var last *sqlpb.ServerFrame
@@ -42,7 +42,7 @@ func (s *Session) prepareOutside(ctx context.Context, id uint64, text string) *s
 			if behind := s.server.cluster.CatchUp(ctx); behind != nil {
 				return behind
 			}
-			last = answer(checkText(ctx, s.server.engine, text))
+			last = answer(checkText(ctx, s.engine, text))
 			return nil
 		}
 		call := relayCall{session: s, id: id, frame: cluster.ControlFrame(id, "prepare", text)}

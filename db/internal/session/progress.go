@@ -103,13 +103,13 @@ func countedStage(name string, steps func() int64) Stage {
 // transactionStage returns the stage of a statement in a transaction. It runs on the writer if this node holds the write lock
 // for it, and on a reader if it is a check in a read-only transaction.
 func (e *execution) transactionStage() Stage {
-	steps, job := e.server.engine.WriterSteps, e.job
+	steps, job := e.session.engine.WriterSteps, e.job
 	if _, reads := e.session.tx.(*readOnlyTx); reads && job != nil {
 		return countedStage("checking", job.Steps.Load)
 	}
 	executing := countedStage("executing", steps)
 	return func() *sqlpb.Progress {
-		if e.server.store.TransactionOf(e.session) == nil {
+		if e.session.store.TransactionOf(e.session) == nil {
 			return nil
 		}
 		return executing()

@@ -18,7 +18,10 @@ import (
 //
 // The session must not run another request at the same time. quick may run on the client's own goroutine.
 func (s *Session) quick(x *sqlpb.Execute) []*sqlpb.ServerFrame {
-	if !isShort(x) || x.Id == 0 || x.InTransaction || x.MaxStalenessMs != 0 || s.Role() < identity.RoleRead || s.server.store.RefuseQuarantined() != nil {
+	if !isShort(x) || x.Id == 0 || x.InTransaction || x.MaxStalenessMs != 0 {
+		return nil
+	}
+	if s.Role() < identity.RoleRead || s.store.IsDropped() || s.store.RefuseQuarantined() != nil {
 		return nil
 	}
 	level := cmp.Or(x.Level, s.level)
@@ -32,18 +35,18 @@ func (s *Session) quick(x *sqlpb.Execute) []*sqlpb.ServerFrame {
 		return nil
 	}
 	statement := x.Statements[0]
-	piece, rest, err := s.server.engine.NextNow(statement.Sql)
+	piece, rest, err := s.engine.NextNow(statement.Sql)
 	if err != nil || rest != "" || piece.Class != engine.Read || piece.SetsSession() || !s.noteQuick(statement.Sql) {
 		return nil
 	}
 	began := time.Now()
-	answer, values := &quickAnswer{request: x.Id}, s.server.engine.DecodeSessionValues(x.SessionValues)
+	answer, values := &quickAnswer{request: x.Id}, s.engine.DecodeSessionValues(x.SessionValues)
 	args := engine.NewArguments(statement)
 	row, err := args.Take(piece.Parameters, true)
 	if err != nil {
 		return nil
 	}
-	done, err := s.server.engine.Quick(values, piece.SQL, row, answer)
+	done, err := s.engine.Quick(values, piece.SQL, row, answer)
 	if err != nil {
 		return nil
 	}

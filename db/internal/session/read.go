@@ -81,7 +81,7 @@ func (e *execution) read(ctx context.Context, sql string, args []byte) *fault.Er
 	if e.request.Atomic && !isSingleStatement(e.request.Statements) {
 		if e.pin == nil {
 			var failed *fault.Error
-			if e.pin, failed = e.server.takePin(ctx, e.sessionValues()); failed != nil {
+			if e.pin, failed = e.session.takePin(ctx, e.sessionValues()); failed != nil {
 				return failed
 			}
 		}
@@ -91,11 +91,11 @@ func (e *execution) read(ctx context.Context, sql string, args []byte) *fault.Er
 	defer e.out.begin(ctx, e.readLimit())()
 	return e.runQuery(ctx, func() (engine.QueryDone, error) {
 		if e.level == sqlpb.Level_LEVEL_LINEARIZABLE { // other short reads have tried Session.quick
-			if done, err := e.server.engine.Quick(e.sessionValues(), sql, args, &e.out); !errors.Is(err, engine.ErrLingers) {
+			if done, err := e.session.engine.Quick(e.sessionValues(), sql, args, &e.out); !errors.Is(err, engine.ErrLingers) {
 				return done, err
 			}
 		}
-		return e.server.engine.Query(ctx, e.sessionValues(), sql, args, &e.out)
+		return e.session.engine.Query(ctx, e.sessionValues(), sql, args, &e.out)
 	})
 }
 

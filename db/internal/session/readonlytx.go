@@ -67,8 +67,8 @@ func (t *readOnlyTx) runStatement(ctx context.Context, e *execution, all *statem
 }
 
 // takePin takes a snapshot of the entries that this node has applied. The caller releases it with closePin.
-func (sv *Server) takePin(ctx context.Context, values engine.SessionValues) (*engine.Pin, *fault.Error) {
-	pin, err := sv.engine.Pin(ctx, values)
+func (b *binding) takePin(ctx context.Context, values engine.SessionValues) (*engine.Pin, *fault.Error) {
+	pin, err := b.engine.Pin(ctx, values)
 	switch {
 	case err == nil:
 		return pin, nil

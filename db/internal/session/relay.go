@@ -13,8 +13,8 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// relay is a session of this node on the leader on behalf of a client of this node, with the same session ID and the
-// same user.
+// relay is a session of this node on the leader on behalf of a client of this node, with the same session ID, user
+// and database.
 type relay struct {
 	leader raft.ID
 	stream *transport.Stream
@@ -58,7 +58,7 @@ func (s *Session) relayTo(ctx context.Context, leader raft.ID) (*relay, error) {
 	defer cancel()
 	stream, err := s.server.cluster.OpenRelay(ctx, leader, &sqlpb.Hello{
 		Version: cluster.ProtocolVersion, Session: s.id[:], Level: s.level, Client: s.client,
-		OnBehalf: s.Account.Wire(),
+		OnBehalf: s.Account.Wire(), Database: s.database.Name, DatabaseId: new(uint64(s.database.ID)),
 	})
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -91,6 +92,9 @@ func (c *relayCall) run(ctx context.Context, leader raft.ID) *fault.Error {
 		if ctx.Err() != nil {
 			return fault.Ended(ctx)
 		}
+		if refused, is := errors.AsType[*fault.Error](err); is && refused.Class == sqlpb.Class_CLASS_NO_DATABASE {
+			return refused // this node has not applied the drop yet
+		}
 		return c.session.server.cluster.LeaderLost(leader, err)
 	}
 	c.relay, c.ended = to, false
@@ -126,8 +130,8 @@ func (c *relayCall) receive(ctx context.Context, answer *sqlpb.ServerFrame) erro
 	return c.relay.stream.Recv(answer)
 }
 
-// cancel requests the leader to cancel the request, unless the deadline has passed, which the leader enforces itself. It
-// closes the relay if the leader does not answer.
+// cancel requests the leader to cancel the request, unless the leader ends it by itself, at its deadline or after the drop of its
+// database. It closes the relay if the leader does not answer.
 func (c *relayCall) cancel(ctx context.Context) {
 	c.mu.Lock()
 	if c.ended {
@@ -136,7 +140,7 @@ func (c *relayCall) cancel(ctx context.Context) {
 	}
 	c.grace = time.AfterFunc(c.session.server.cluster.AnswerTimeout(relayGrace), func() { c.relay.abandon(errSilent) })
 	c.mu.Unlock()
-	if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+	if why := context.Cause(ctx); errors.Is(why, context.DeadlineExceeded) || errors.Is(why, engine.ErrNoDatabase) {
 		return
 	}
 	// The Cancel contains the id of the request, so the leader ignores it after the end of the request.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
@@ -29,6 +30,10 @@ type request struct {
 	patient bool
 	// mayBeFollowed is set if the client may send another request without waiting for the answer to this one.
 	mayBeFollowed bool
+	// outlivesDrop reports that the drop of the session's database does not cancel the request, because it may be the cause.
+	outlivesDrop bool
+	// rollsBack reports that the request is a Rollback, which succeeds after a drop.
+	rollsBack bool
 	// serve executes the request and returns its last frame.
 	serve func(context.Context) *sqlpb.ServerFrame
 
@@ -61,6 +66,7 @@ func (s *Session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (*reques
 		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.execute(ctx, f.Execute, job) }
 	case *sqlpb.ClientFrame_Control:
 		r = request{id: f.Control.Id, kind: measure.ControlRequest, timeoutMs: f.Control.TimeoutMs, patient: frame.WaitMs != 0}
+		r.outlivesDrop = f.Control.Verb == "database"
 		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.server.onControl(ctx, s, f.Control) }
 	case *sqlpb.ClientFrame_Begin:
 		r = request{id: f.Begin.Id, kind: measure.TransactionRequest, timeoutMs: f.Begin.TimeoutMs, mayBeFollowed: true}
@@ -69,7 +75,7 @@ func (s *Session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (*reques
 		r = request{id: f.Commit.Id, kind: measure.TransactionRequest, timeoutMs: f.Commit.TimeoutMs}
 		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.commitTransaction(ctx, f.Commit) }
 	case *sqlpb.ClientFrame_Rollback:
-		r = request{id: f.Rollback.Id, kind: measure.TransactionRequest, timeoutMs: f.Rollback.TimeoutMs}
+		r = request{id: f.Rollback.Id, kind: measure.TransactionRequest, timeoutMs: f.Rollback.TimeoutMs, rollsBack: true}
 		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.rollbackTransaction(ctx, f.Rollback) }
 	case *sqlpb.ClientFrame_Hello:
 		return nil, fault.Protocol("a session has one hello")
@@ -94,6 +100,9 @@ func (s *Session) startRequest(ctx context.Context, r request) (*request, *fault
 	}
 	if s.running() && !followsBegin {
 		return nil, fault.Protocol("request %d arrived while request %d runs: a session runs one at a time", r.id, s.accepted[0].id)
+	}
+	if !r.outlivesDrop {
+		ctx = s.whileExists
 	}
 	r.arrived = time.Now()
 	r.ctx, r.cancel = r.limit(ctx)
@@ -149,9 +158,27 @@ func (s *Session) runRequest(r *request) *sqlpb.ServerFrame {
 		defer s.reporter.stop()
 		s.reporter.swap(s.server.entryStage("the node executes a long write", 0))
 	}
-	last := r.serve(r.ctx)
+	last := r.answer(s)
 	s.measure(last, time.Since(r.arrived))
 	return last
+}
+
+// answer executes the request unless the session's database was dropped. A drop causes errors of many kinds, such as a closed
+// engine or a missing user. The client receives only the cause, unless its write may have preceded the drop.
+func (r *request) answer(s *Session) *sqlpb.ServerFrame {
+	if !s.store.IsDropped() {
+		last := r.serve(r.ctx)
+		failed := last.GetError()
+		mayHaveWritten := failed.GetApplied() || failed.GetClass() == sqlpb.Class_CLASS_OUTCOME_UNKNOWN
+		if failed == nil || mayHaveWritten || r.outlivesDrop || !s.store.IsDropped() {
+			return last
+		}
+	}
+	s.endTransaction(engine.ErrNoDatabase)
+	if r.rollsBack {
+		return s.doneTransaction(r.id, s.server.replica.Applied())
+	}
+	return s.ErrorFrame(r.id, droppedError(s.database.Name))
 }
 
 // endRequest ends the first of the accepted requests.

@@ -31,8 +31,8 @@ type Config struct {
 	Clock     *cluster.Clock
 	Cluster   *cluster.Cluster
 	ClusterID identity.Cluster
+	Databases *engine.Set
 	Disk      *disk.Monitor
-	Engine    *engine.Engine
 	Life      *task.Lifetime
 	Log       *slog.Logger
 	Measured  *measure.Counters
@@ -41,7 +41,7 @@ type Config struct {
 	Progress  Progress
 	Replica   *replica.Replica
 	Self      datadir.Node
-	Store     *store.Store
+	Stores    *store.Stores
 	Tracer    *watch.Tracer
 	Version   string
 
@@ -57,8 +57,8 @@ type Server struct {
 	clock     *cluster.Clock
 	cluster   *cluster.Cluster
 	clusterID identity.Cluster
+	databases *engine.Set
 	disk      *disk.Monitor
-	engine    *engine.Engine
 	life      *task.Lifetime
 	log       *slog.Logger
 	measured  *measure.Counters
@@ -67,7 +67,7 @@ type Server struct {
 	progress  Progress
 	replica   *replica.Replica
 	self      datadir.Node
-	store     *store.Store
+	stores    *store.Stores
 	tracer    *watch.Tracer
 	version   string
 
@@ -86,9 +86,9 @@ type Server struct {
 // New returns a Server. It starts no goroutine.
 func New(c Config) *Server {
 	return &Server{
-		access: c.Access, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, disk: c.Disk, engine: c.Engine,
+		access: c.Access, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, databases: c.Databases, disk: c.Disk,
 		life: c.Life, log: c.Log, measured: c.Measured, memory: c.Memory, onControl: c.OnControl, progress: c.Progress,
-		replica: c.Replica, self: c.Self, store: c.Store, tracer: c.Tracer, version: c.Version,
+		replica: c.Replica, self: c.Self, stores: c.Stores, tracer: c.Tracer, version: c.Version,
 		maxReaders: c.MaxReaders, maxStatements: c.MaxStatements,
 		slowStatement: c.SlowStatement,
 	}
@@ -119,6 +119,9 @@ func (sv *Server) serve(ctx context.Context, s *Session) {
 	}
 	ctx, s.stop = context.WithCancelCause(ctx)
 	defer s.stop(nil)
+	var unbind context.CancelFunc
+	s.whileExists, unbind = s.store.WhileExists(ctx)
+	defer unbind()
 	// The session is added before the Welcome is sent, so that its client is informed of each later change of the cluster.
 	sv.open.add(s)
 	s.auditLogin(nil)
@@ -126,7 +129,7 @@ func (sv *Server) serve(ctx context.Context, s *Session) {
 	if own, is := s.stream.(*pipe.NodeEnd); is {
 		own.SetQuick(s.quickHere) // the client sends no request before it receives the Welcome
 	}
-	s.Send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Welcome{Welcome: sv.welcome(s.id)}})
+	s.Send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Welcome{Welcome: sv.welcome(s)}})
 	go s.readFrames(ctx)
 	s.executeRequests()
 	s.endTransaction(errSessionEnded)
@@ -140,13 +143,13 @@ func (sv *Server) serve(ctx context.Context, s *Session) {
 	}
 }
 
-func (sv *Server) welcome(session [16]byte) *sqlpb.Welcome {
+func (sv *Server) welcome(s *Session) *sqlpb.Welcome {
 	leader, _, _ := sv.replica.Leader()
 	return &sqlpb.Welcome{
-		Version: cluster.ProtocolVersion, Node: uint64(sv.self.Node), Cluster: sv.clusterID[:], Session: session[:],
-		Leader: uint64(leader), Members: sv.progress.Roster(), ClusterTime: sv.engine.LastTime(),
+		Version: cluster.ProtocolVersion, Node: uint64(sv.self.Node), Cluster: sv.clusterID[:], Session: s.id[:],
+		Leader: uint64(leader), Members: sv.progress.Roster(), ClusterTime: sv.databases.LastTime(),
 		Index: uint64(sv.replica.Applied()), Product: "rsqld " + sv.version,
-		Epoch: sv.self.Epoch.String(),
+		Epoch: sv.self.Epoch.String(), Database: s.database.Name, DatabaseId: uint64(s.database.ID),
 	}
 }
 

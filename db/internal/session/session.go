@@ -87,6 +87,7 @@ func (unlimited) Free(int) {}
 // One goroutine reads the stream and answers what needs no waiting. Another one executes the requests, and informs the
 // client of changes of the cluster between them.
 type Session struct {
+	binding
 	server    *Server
 	stream    Stream
 	principal identity.Principal // identity of the client or the peer that opened the connection
@@ -101,6 +102,8 @@ type Session struct {
 	remote    string // address of the client, or of the peer that relays the session
 	started   time.Time
 	stop      context.CancelCauseFunc
+	// whileExists ends with the session, or when its database is dropped.
+	whileExists context.Context
 	// tx is the session's transaction, or nil. deferred is instead the Begin of one that has executed no statement, and holds
 	// neither the write lock nor a snapshot. stopProbes ends the probes of a client that holds the write lock. heldBytes is the
 	// part of the user's memory that the current answer occupies. Only the goroutine that executes the requests uses them.

@@ -88,7 +88,7 @@ func (s *statements) arguments() ([]byte, error) {
 
 // statements returns an iterator over the statements of the request.
 func (e *execution) statements() statements {
-	return statements{in: e.server.engine, texts: e.request.Statements, of: e}
+	return statements{in: e.session.engine, texts: e.request.Statements, of: e}
 }
 
 // onlyReads reports whether the role, the request or its transaction forbids writes.

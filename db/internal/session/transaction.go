@@ -79,7 +79,7 @@ func (s *Session) enterTransaction(ctx context.Context, b *sqlpb.Begin) (index r
 	if b.Immediate && (b.ReadOnly || s.Role() < identity.RoleWrite) {
 		return 0, fault.ReadOnly("BEGIN IMMEDIATE takes the write lock")
 	}
-	if refused := s.server.store.RefuseQuarantined(); refused != nil {
+	if refused := s.store.RefuseQuarantined(); refused != nil {
 		return 0, refused
 	}
 	if failed := checkLevel(b.Level); failed != nil {
@@ -96,7 +96,7 @@ func (s *Session) enterTransaction(ctx context.Context, b *sqlpb.Begin) (index r
 		return index, failed
 	}
 	// The client can still replace an expired session now, but not after its first statement.
-	if failed := s.server.store.RefuseExpired(s.id); failed != nil {
+	if failed := s.store.RefuseExpired(s.id); failed != nil {
 		return 0, failed
 	}
 	s.deferred = b
@@ -104,7 +104,7 @@ func (s *Session) enterTransaction(ctx context.Context, b *sqlpb.Begin) (index r
 	return s.server.replica.Applied(), nil
 }
 
-// takeLock takes the write lock of the cluster for a read-write transaction, and begins it on the leader.
+// takeLock takes the write lock of the database for a read-write transaction, and begins it on the leader.
 func (s *Session) takeLock(ctx context.Context, b *sqlpb.Begin) (index raft.Index, failed *fault.Error) {
 	if b.TimeoutMs > 0 {
 		var cancel context.CancelFunc
@@ -121,8 +121,8 @@ func (s *Session) takeLock(ctx context.Context, b *sqlpb.Begin) (index raft.Inde
 // beginAtLeader begins a read-write transaction on the leader.
 func (s *Session) beginAtLeader(ctx context.Context, b *sqlpb.Begin, leader raft.ID, term raft.Term) (raft.Index, *fault.Error) {
 	if leader == s.server.self.Node {
-		t, failed := s.server.store.Begin(ctx, term, s, store.BeginOptions{
-			Values: s.server.engine.DecodeSessionValues(b.SessionValues), Concurrent: b.Concurrent, Confirm: !b.WritesFirst,
+		t, failed := s.store.Begin(ctx, term, s, store.BeginOptions{
+			Values: s.engine.DecodeSessionValues(b.SessionValues), Concurrent: b.Concurrent, Confirm: !b.WritesFirst,
 		})
 		if failed != nil {
 			return 0, failed
@@ -152,7 +152,7 @@ func (s *Session) pinSnapshot(ctx context.Context, b *sqlpb.Begin) (raft.Index, 
 	if failed != nil {
 		return 0, failed
 	}
-	pin, failed := s.server.takePin(ctx, s.server.engine.DecodeSessionValues(b.SessionValues))
+	pin, failed := s.takePin(ctx, s.engine.DecodeSessionValues(b.SessionValues))
 	if failed != nil {
 		return 0, failed
 	}
@@ -236,7 +236,7 @@ func (s *Session) commitAtLeader(
 			s.open(nil)
 			index, failed = send(leader)
 		case leader == s.server.self.Node:
-			index, failed = s.server.store.RecallCommit(ctx, term, s.id, c.Seq)
+			index, failed = s.store.RecallCommit(ctx, term, s.id, c.Seq)
 		default:
 			index, failed = commitCall(s, c, nil).commit(ctx, leader)
 		}
@@ -258,7 +258,7 @@ func (e *execution) transact(ctx context.Context) *fault.Error {
 			enter = s.pinSnapshot
 		}
 		b := s.deferred
-		b.Concurrent = b.Concurrent || e.server.engine.ConcurrentTransactions()
+		b.Concurrent = b.Concurrent || e.session.engine.ConcurrentTransactions()
 		b.WritesFirst = b.Provisional && acceptsProvisional(e.level) && changesRows(e.request.Statements[0].Sql)
 		if _, failed := enter(ctx, b); failed != nil {
 			if failed.Class == sqlpb.Class_CLASS_SESSION {

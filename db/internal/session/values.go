@@ -9,7 +9,7 @@ import (
 func (e *execution) setValues(changed *sqlpb.SessionValues) {
 	e.values = nil
 	if changed != nil {
-		values := e.server.engine.DecodeSessionValues(changed)
+		values := e.session.engine.DecodeSessionValues(changed)
 		e.values = &values
 	}
 }
@@ -19,7 +19,7 @@ func (e *execution) sessionValues() engine.SessionValues {
 	if e.values != nil {
 		return *e.values
 	}
-	return e.server.engine.DecodeSessionValues(e.request.SessionValues)
+	return e.session.engine.DecodeSessionValues(e.request.SessionValues)
 }
 
 // updateValues updates the session values after a statement outside of a transaction.

@@ -18,7 +18,7 @@ import (
 func (e *execution) write(ctx context.Context, term raft.Term, values *engine.SessionValues, script *commandpb.Script) *fault.Error {
 	before := values
 	if before == nil {
-		given := e.server.engine.DecodeSessionValues(e.request.SessionValues)
+		given := e.session.engine.DecodeSessionValues(e.request.SessionValues)
 		before = &given
 	}
 	command := &commandpb.Command{SessionValues: before.Message(), Body: &commandpb.Command_Script{Script: script}}
@@ -63,7 +63,7 @@ func (e *execution) isVacuum() bool {
 
 // vacuum executes a VACUUM and sends its result.
 func (e *execution) vacuum(ctx context.Context, term raft.Term) *fault.Error {
-	index, failed := e.server.store.Vacuum(ctx, term)
+	index, failed := e.session.store.Vacuum(ctx, term)
 	if failed != nil {
 		return failed
 	}
@@ -157,7 +157,7 @@ func (e *execution) answerRepeated(ctx context.Context, term raft.Term, failed *
 // if no attempt was executed. An earlier attempt may still reach the log. Therefore resolveRepeated first proposes an
 // entry that prevents its execution.
 func (e *execution) resolveRepeated(ctx context.Context, term raft.Term, failed *fault.Error) (*engine.Result, *fault.Error) {
-	result, refused := e.server.store.Abandon(ctx, term, e.owner, e.request.Seq)
+	result, refused := e.session.store.Abandon(ctx, term, e.owner, e.request.Seq)
 	switch {
 	case refused != nil:
 		return nil, refused

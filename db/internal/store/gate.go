@@ -50,6 +50,8 @@ type gateWaiter struct {
 	urgent bool
 	since  time.Time
 	ready  chan struct{}
+	// withdrawn reports that withdraw was called. It is guarded by gate.mu.
+	withdrawn bool
 }
 
 // presses reports whether the waiter makes the time limits of the holder apply.
@@ -88,13 +90,16 @@ func (g *gate) leave() {
 }
 
 // acquire acquires the gate for a transaction, which calls release afterwards, or for a single write if t is nil.
-func (g *gate) acquire(ctx context.Context, t *Tx) *fault.Error {
+func (g *gate) acquire(ctx context.Context, t *Tx) *fault.Error { return g.wait(ctx, g.enqueue(t)) }
+
+// enqueue is the first half of acquire: it takes the last place in the queue.
+func (g *gate) enqueue(t *Tx) *gateWaiter {
 	g.mu.Lock()
+	defer g.mu.Unlock()
 	w := &gateWaiter{wants: t, since: time.Now(), ready: make(chan struct{})}
 	g.queue = append(g.queue, w)
 	g.admit()
-	g.mu.Unlock()
-	return g.wait(ctx, w)
+	return w
 }
 
 // release releases the gate if the transaction t holds it.
@@ -179,21 +184,29 @@ func (g *gate) endIdleHolder(w *gateWaiter) time.Duration {
 
 // cancelWait removes a waiter whose context has ended.
 func (g *gate) cancelWait(ctx context.Context, w *gateWaiter) *fault.Error {
+	if holder := g.withdraw(w); holder != nil {
+		return lockError(ctx, holder.describe())
+	}
+	return lockError(ctx, "other transactions are ahead in the queue")
+}
+
+// withdraw removes a waiter from the queue, or releases the gate if it was granted. It returns the transaction that the waiter was
+// behind, or nil. A second call has no effect.
+func (g *gate) withdraw(w *gateWaiter) (holder *Tx) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if i := slices.Index(g.queue, w); i >= 0 {
+	switch i := slices.Index(g.queue, w); {
+	case w.withdrawn:
+	case i >= 0:
 		g.queue = slices.Delete(g.queue, i, i+1)
-	} else if w.wants == nil {
+	case w.wants == nil:
 		g.passing--
-	} else {
+	default:
 		g.holder = nil
 	}
-	holder := g.holder
+	w.withdrawn, holder = true, g.holder
 	g.admit()
-	if holder == nil {
-		return lockError(ctx, "other transactions are ahead in the queue")
-	}
-	return lockError(ctx, holder.describe())
+	return holder
 }
 
 // lockError returns the error of a writer whose context has ended while it waited for others.

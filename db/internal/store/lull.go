@@ -8,77 +8,73 @@ import (
 	"github.com/rsqld/rsqld/db/internal/task"
 )
 
-// A change of the leader that nobody has requested can wait. It ends no transaction, and makes the next leader repeat
-// little work.
+// The transfer to a preferred leader is not urgent. It waits for a lull: a moment at which no transaction is open and no long job
+// runs. Then no transaction is rolled back, and the next leader has little work to repeat.
 
-// briefTime is the age up to which a job is expected to end soon, and the longest time for which AwaitLull delays a
-// transaction that could begin.
+// briefTime is the age above which a job counts as long, and the longest time for which AwaitLull delays a writer.
 const briefTime = time.Second
 
 // The errors of AwaitLull.
 var (
-	// ErrNoLull reports that no writer has waited because of the call. It may be repeated at any time.
+	// ErrNoLull reports that there was no lull. The call has delayed nobody, so it may be repeated at any time.
 	ErrNoLull = errors.New("a long transaction or job is running")
-	// ErrDelayed reports that transactions have waited in vain. A repetition would delay them again.
+	// ErrDelayed reports that the call gave up because it delayed writers. A repetition would delay them again.
 	ErrDelayed = errors.New("the open transactions did not end in time")
 )
 
-// BeginJob notes work that is bound to this leader although it does not hold the write lock, until end is called.
-func (st *Store) BeginJob() (end func()) {
+// BeginJob registers work that runs without the write lock, and that another leader would have to repeat. The caller calls end when
+// the work is done.
+func (sh *shared) BeginJob() (end func()) {
 	begun := new(time.Now())
-	st.jobs.Store(begun, nil)
-	return func() { st.jobs.Delete(begun) }
+	sh.jobs.Store(begun, nil)
+	return func() { sh.jobs.Delete(begun) }
 }
 
 // hasLongJob reports whether a job is older than limit.
-func (st *Store) hasLongJob(limit time.Duration) (has bool) {
-	for begun := range st.jobs.Range {
+func (sh *shared) hasLongJob(limit time.Duration) (has bool) {
+	for begun := range sh.jobs.Range {
 		has = has || time.Since(*begun.(*time.Time)) > limit
 	}
 	return has
 }
 
-// AwaitLull is Quiesce for a change that can wait. It takes its place in the queue of the write lock, which delays nobody:
-// those behind it wait for the same transactions. But new concurrent transactions must wait until the open ones have ended,
-// so it gives up if that takes long.
-func (st *Store) AwaitLull(ctx context.Context) (release func(), err error) {
-	brief := st.cluster.AnswerTimeout(briefTime)
-	if st.hasLongJob(brief) {
+// AwaitLull is Quiesce for a change that is not urgent. It ends no transaction, and gives up when it has delayed a writer for
+// briefTime.
+func (ss *Stores) AwaitLull(ctx context.Context) (release func(), err error) {
+	brief := ss.cluster.AnswerTimeout(briefTime)
+	if ss.hasLongJob(brief) {
 		return nil, ErrNoLull
 	}
-	closer := &Tx{store: st, purpose: "a change of the leader", begun: time.Now(), patient: true}
+	closer := holderFor("a change of the leader")
+	closer.patient = true
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	st.life.Go(func() {
+	ss.life.Go(func() {
 		for task.Sleep(ctx, overtimeCheck) {
-			if st.entrance.longestWait(closer) >= brief {
+			if ss.longestDelay(closer) >= brief {
 				cancel(ErrDelayed)
 			}
 		}
 	})
-	if st.entrance.acquire(ctx, closer) != nil {
-		return nil, lullError(ctx)
-	}
-	leave, failed := st.enterAs(ctx, closer)
-	if failed != nil {
-		st.entrance.release(closer)
-		return nil, lullError(ctx)
-	}
-	release = func() {
-		leave()
-		st.entrance.release(closer)
-	}
-	if st.hasLongJob(brief) { // it has begun during the wait
+	release, failed := ss.quiesce(ctx, ctx, closer)
+	switch {
+	case failed != nil && errors.Is(context.Cause(ctx), ErrDelayed):
+		return nil, ErrDelayed
+	case failed != nil:
+		return nil, ErrNoLull
+	case ss.hasLongJob(brief): // it has begun during the wait
 		release()
 		return nil, ErrNoLull
 	}
 	return release, nil
 }
 
-// lullError returns the error for a wait of AwaitLull that ctx has ended.
-func lullError(ctx context.Context) error {
-	if errors.Is(context.Cause(ctx), ErrDelayed) {
-		return ErrDelayed
+// longestDelay returns the longest time that a writer has waited only because of closer. At an entrance that is all of its wait. At
+// a write lock it is the time since closer has held the lock: before that, the writer would have waited for the holder anyway.
+func (ss *Stores) longestDelay(closer *Tx) (delay time.Duration) {
+	for _, st := range ss.all() {
+		held, _ := st.gate.heldBy(closer)
+		delay = max(delay, st.entrance.longestWait(closer), min(held, st.gate.longestWait(closer)))
 	}
-	return ErrNoLull
+	return delay
 }

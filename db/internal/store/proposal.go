@@ -23,8 +23,10 @@ type submission struct {
 	// changed is the size in bytes of the pages that it may change. free is the disk space in bytes that enough voters are
 	// known to have, or 0.
 	changed, free uint64
-	// alone reports that the caller holds the gate exclusively until the entry is applied.
+	// alone reports that the caller keeps transactions out until the entry is applied.
 	alone bool
+	// lost is called if the outcome of the entry is unknown. It may be nil, and must not block.
+	lost func()
 }
 
 // proposal is a command that has its place in the order of the log.
@@ -37,6 +39,8 @@ type proposal struct {
 // submit proposes a command and returns its result. The caller has entered the gate, and submit calls leave once: when the command
 // has its place in the order, or if it needs the gate alone, when it is applied, even if ctx ends before.
 func (st *Store) submit(ctx context.Context, s submission, leave func()) (*engine.Result, *fault.Error) {
+	st.submitting.Add(1)
+	defer st.submitting.Add(-1)
 	p, failed := st.queue(ctx, s)
 	switch {
 	case failed != nil:
@@ -50,13 +54,17 @@ func (st *Store) submit(ctx context.Context, s submission, leave func()) (*engin
 	return st.await(ctx, p)
 }
 
-// queue adds the time and the seed to a command, checks that there is room for it, and gives it its place in the order.
+// queue adds the database, the time and the seed to a command, checks that there is room for it, and gives it its place in the order.
 func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Error) {
+	if st.IsDropped() {
+		return proposal{}, fault.FromEngine(engine.ErrNoDatabase)
+	}
 	c := s.command
 	stamp, failed := st.clock.Stamp()
 	if failed != nil {
 		return proposal{}, failed
 	}
+	c.Database = uint64(st.engine.ID())
 	if err := st.engine.Admit(c); err != nil {
 		return proposal{}, fault.Denied("%v", err)
 	}
@@ -88,6 +96,9 @@ func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Erro
 				st.confirmations.add(begun)
 			} else if errors.Is(err, replica.ErrOutcomeUnknown) {
 				st.aligned.Store(0) // the log may contain the entry
+				if s.lost != nil {
+					s.lost()
+				}
 			}
 			pending.Drop()
 		},
@@ -144,7 +155,7 @@ func (st *Store) drain(ctx context.Context) *fault.Error {
 	return nil
 }
 
-// align ensures that the log has no entries but the applied and the pending ones. It may have others after an election, a change of
+// align ensures that the log has no entries of the database but the applied and the pending ones. It may have others after an election, a change of
 // the members and a proposal with an unknown outcome. Then align waits until all are applied, and confirmed reports that a
 // quorum has confirmed the leader. The caller holds the gate exclusively.
 func (st *Store) align(ctx context.Context, term raft.Term) (confirmed bool, failed *fault.Error) {

@@ -161,7 +161,10 @@ func (t *Tx) Commit(ctx context.Context, seq uint64) (raft.Index, *fault.Error) 
 			Session: t.owner.ID(), Seq: seq, Digest: Digest(steps), SessionValues: t.values.Message(),
 			Body: &commandpb.Command_Transaction{Transaction: steps},
 		},
-	}, func() { st.gate.release(t) })
+	}, func() {
+		st.rights.leave()
+		st.gate.release(t)
+	})
 	switch {
 	case failed != nil:
 		return 0, failed.WholeTransaction()
@@ -174,7 +177,8 @@ func (t *Tx) Commit(ctx context.Context, seq uint64) (raft.Index, *fault.Error) 
 	return result.Index, nil
 }
 
-// finish ends the transaction and returns its steps, or nil if it has only read. If there are steps, the caller releases the gate.
+// finish ends the transaction and returns its steps, or nil if it has only read. If there are steps, the caller releases the gate
+// and leaves shared.rights.
 func (t *Tx) finish(ctx context.Context) (steps *commandpb.Transaction, failed *fault.Error) {
 	defer t.Work()()
 	if t.Body.Err() == nil && t.Body.Writes() {
@@ -185,7 +189,7 @@ func (t *Tx) finish(ctx context.Context) (steps *commandpb.Transaction, failed *
 	t.setCommitting(true)
 	steps, err := t.Body.Finish(ctx)
 	if err == nil && steps != nil {
-		if failed = t.mayCommit(); failed == nil {
+		if failed = t.enterCommit(ctx); failed == nil {
 			t.isLocked = false
 			return steps, nil
 		}
@@ -205,13 +209,24 @@ func (t *Tx) finish(ctx context.Context) (steps *commandpb.Transaction, failed *
 	return nil, RolledBackError(err).WholeTransaction()
 }
 
-// mayCommit returns an error if the user has lost the right to write, or the log may have an entry that the transaction has not seen.
-// A revocation is a barrier, for which the transaction has waited.
-func (t *Tx) mayCommit() *fault.Error {
-	if t.store.aligned.Load() != uint64(t.term) {
-		return RolledBackError(fmt.Errorf("%w: %w", engine.ErrTransactionOver, engine.ErrOvertaken))
+// enterCommit enters shared.rights. It returns an error instead if the user has lost the right to write, or the log may have an
+// entry that the transaction has not seen.
+func (t *Tx) enterCommit(ctx context.Context) (failed *fault.Error) {
+	st := t.store
+	if !st.rights.tryEnter() {
+		if failed := st.rights.enter(ctx); failed != nil {
+			return failed
+		}
 	}
-	return t.owner.MayWrite()
+	if st.aligned.Load() != uint64(t.term) {
+		failed = RolledBackError(fmt.Errorf("%w: %w", engine.ErrTransactionOver, engine.ErrOvertaken))
+	} else {
+		failed = t.owner.MayWrite()
+	}
+	if failed != nil {
+		st.rights.leave()
+	}
+	return failed
 }
 
 // Abandon proposes an entry that prevents a session's request from being executed later. If the request was executed

@@ -38,7 +38,7 @@ type Tx struct {
 	begun   time.Time
 	// patient reports that its wait for the gate ends no transaction.
 	patient bool
-	// number counts the transactions of the store.
+	// number counts the transactions of the node.
 	number uint64
 
 	// Only the session's goroutine uses the following fields.
@@ -150,12 +150,13 @@ func (t *Tx) describe() string {
 	return fmt.Sprintf("the transaction of %s, begun %v ago, has not ended: %s", t.owner.Describe(), age, lockRemedy)
 }
 
-// supervise ends the transaction if its leader is replaced, the node closes, or it exceeds its maximum duration. It
-// releases the gate when the transaction has ended, unless commit does.
+// supervise ends the transaction if its leader is replaced, its database is dropped, the node closes, or it exceeds its maximum
+// duration. It releases the gate when the transaction has ended, unless commit does.
 func (t *Tx) supervise() {
 	st := t.store
 	long := time.NewTimer(st.timeLimit())
 	defer long.Stop()
+	dropped := st.engine.Dropped()
 	for {
 		leader, term, changed := st.replica.Leader()
 		if leader != st.self.Node || term != t.term {
@@ -174,6 +175,9 @@ func (t *Tx) supervise() {
 		case <-changed:
 		case <-long.C:
 			long.Reset(t.checkTime())
+		case <-dropped:
+			t.Kill(engine.ErrNoDatabase)
+			dropped = nil
 		case <-st.life.Context().Done():
 			t.Kill(fault.ErrClosing)
 		}

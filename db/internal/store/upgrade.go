@@ -24,33 +24,34 @@ import (
 
 // UpgraderConfig contains what an Upgrader depends on.
 type UpgraderConfig struct {
-	Cluster  *cluster.Cluster
-	Endpoint *transport.Endpoint
-	Engine   *engine.Engine
-	Log      *slog.Logger
-	Replica  *replica.Replica
-	Self     datadir.Node
-	Store    *Store
-	Versions cluster.Versions
+	Cluster   *cluster.Cluster
+	Endpoint  *transport.Endpoint
+	Databases *engine.Set
+	Log       *slog.Logger
+	Replica   *replica.Replica
+	Self      datadir.Node
+	Stores    *Stores
+	Versions  cluster.Versions
 }
 
-// Upgrader changes the execution version of the database when all members contain the next one.
+// Upgrader changes the execution version of the databases when all members contain the next one.
 type Upgrader struct {
-	cluster  *cluster.Cluster
-	endpoint *transport.Endpoint
-	engine   *engine.Engine
-	log      *slog.Logger
-	replica  *replica.Replica
-	self     datadir.Node
-	store    *Store
-	versions cluster.Versions
+	cluster   *cluster.Cluster
+	endpoint  *transport.Endpoint
+	databases *engine.Set
+	engine    *engine.Engine
+	log       *slog.Logger
+	replica   *replica.Replica
+	self      datadir.Node
+	stores    *Stores
+	versions  cluster.Versions
 }
 
 // NewUpgrader returns an Upgrader. It starts no goroutine.
 func NewUpgrader(c UpgraderConfig) *Upgrader {
 	return &Upgrader{
-		cluster: c.Cluster, endpoint: c.Endpoint, engine: c.Engine, log: c.Log, replica: c.Replica, self: c.Self,
-		store: c.Store, versions: c.Versions,
+		cluster: c.Cluster, endpoint: c.Endpoint, databases: c.Databases, engine: c.Databases.Default(), log: c.Log,
+		replica: c.Replica, self: c.Self, stores: c.Stores, versions: c.Versions,
 	}
 }
 
@@ -162,22 +163,40 @@ func (ug *Upgrader) Change(ctx context.Context, term raft.Term, back bool) (engi
 	return v, ug.setExecution(ctx, term, v)
 }
 
-// setExecution proposes another execution version after the end of the open transaction. Before a change to an earlier
-// version it checks that this version can read the schema.
+// setExecution proposes another execution version after the end of the open transactions. Before a change to an earlier
+// version it checks that this version can read the schemas.
 func (ug *Upgrader) setExecution(ctx context.Context, term raft.Term, v engine.Version) *fault.Error {
 	ctx, cancel := ug.cluster.Bounded(ctx)
 	defer cancel()
-	release, failed := ug.store.Quiesce(ctx)
+	release, failed := ug.stores.Quiesce(ctx)
 	if failed != nil {
 		return failed
 	}
 	defer release()
 	if v.Number < ug.engine.Execution() {
-		if err := ug.engine.CheckSchema(ctx, v); err != nil {
-			return fault.Protocol("%v; change or drop it first", err)
+		if failed := ug.checkSchemas(ctx, v); failed != nil {
+			return failed
 		}
 	}
-	_, failed = fault.Succeeded(ug.store.Submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetExecution{
+	_, failed = fault.Succeeded(ug.stores.Submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetExecution{
 		SetExecution: &commandpb.SetExecution{Execution: v.Execution()}}}))
 	return failed
+}
+
+// checkSchemas returns an error if a version cannot read the schema of a database.
+func (ug *Upgrader) checkSchemas(ctx context.Context, v engine.Version) *fault.Error {
+	for _, d := range ug.databases.Databases() {
+		e, err := ug.databases.Engine(d.ID)
+		if err == nil {
+			err = e.CheckSchema(ctx, v)
+		}
+		switch {
+		case err == nil:
+		case d.ID == engine.DefaultID:
+			return fault.Protocol("%v; change or drop it first", err)
+		default:
+			return fault.Protocol("database %q: %v; change or drop it first", d.Name, err)
+		}
+	}
+	return nil
 }

@@ -6,55 +6,28 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/restore"
 	"github.com/rsqld/rsqld/raft"
-	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// UploadsConfig contains what an Uploads depends on.
-type UploadsConfig struct {
-	Cluster *cluster.Cluster
-	Disk    *disk.Monitor
-	Engine  *engine.Engine
-	Log     *slog.Logger
-	Replica *replica.Replica
-	Self    datadir.Node
-	Store   *Store
-}
-
-// Uploads distributes a file through the log, and replaces the content of the database with it.
+// Uploads distributes a file through the log, and replaces the content of a database with it.
 type Uploads struct {
-	cluster *cluster.Cluster
-	disk    *disk.Monitor
-	engine  *engine.Engine
-	log     *slog.Logger
-	replica *replica.Replica
-	self    datadir.Node
-	store   *Store
+	*shared
+	engine *engine.Engine
+	store  *Store
 
 	file fileState
-}
-
-// NewUploads returns an Uploads. It starts no goroutine.
-func NewUploads(c UploadsConfig) *Uploads {
-	return &Uploads{
-		cluster: c.Cluster, disk: c.Disk, engine: c.Engine, log: c.Log, replica: c.Replica, self: c.Self,
-		store: c.Store,
-	}
 }
 
 const (
@@ -66,7 +39,7 @@ const (
 	uploadInterval = time.Second
 )
 
-// fileState is the state of a node for the file that is uploaded to the cluster.
+// fileState is the state of a node for the file that is uploaded to a database.
 type fileState struct {
 	// using is held while this node, as the leader, checks, restores or removes the file.
 	using sync.Mutex
@@ -88,20 +61,40 @@ func (r *fileState) idle(u engine.Upload, now time.Time) time.Duration {
 	return now.Sub(r.since)
 }
 
-// RemoveAbandoned removes abandoned uploads while this node is the leader.
-func (us *Uploads) RemoveAbandoned(ctx context.Context) {
+// RemoveAbandoned removes abandoned uploads while this node is the leader. It finds an upload while the files of its database are
+// open, and watches it from then on.
+func (ss *Stores) RemoveAbandoned(ctx context.Context) {
+	watched := make(map[*Store]bool)
 	for {
-		u := us.engine.Upload()
-		leader, term, _ := us.replica.Leader()
-		if idle := us.file.idle(u, time.Now()); u.First != 0 && idle >= uploadLifetime && leader == us.self.Node {
-			if failed := us.drop(ctx, term, u); failed != nil && ctx.Err() == nil {
-				us.log.Info("cannot remove the file of an unfinished restore yet", "node", us.self.Node, "err", failed)
+		for _, e := range ss.databases.Awake() {
+			if e.Upload().First == 0 {
+				continue
+			}
+			if st, failed := ss.Of(e.ID()); failed == nil { // otherwise it was dropped
+				watched[st] = true
+			}
+		}
+		for st := range watched {
+			if st.IsDropped() || !st.uploads.expire(ctx) {
+				delete(watched, st)
 			}
 		}
 		if !task.Sleep(ctx, transport.UntilNext(uploadInterval)) {
 			return
 		}
 	}
+}
+
+// expire removes the upload if it is abandoned and this node is the leader. It reports whether there was an upload.
+func (us *Uploads) expire(ctx context.Context) (exists bool) {
+	u := us.engine.Upload()
+	leader, term, _ := us.replica.Leader()
+	if idle := us.file.idle(u, time.Now()); u.First != 0 && idle >= uploadLifetime && leader == us.self.Node {
+		if failed := us.drop(ctx, term, u); failed != nil && ctx.Err() == nil {
+			us.log.Info("cannot remove the file of an unfinished restore yet", "node", us.self.Node, "err", failed)
+		}
+	}
+	return u.First != 0
 }
 
 // drop removes an upload from all nodes, unless a new piece is committed first. It refuses if the file is being restored.
@@ -116,8 +109,9 @@ func (us *Uploads) drop(ctx context.Context, term raft.Term, u engine.Upload) *f
 
 // proposeDrop is drop for a caller that has claimed the file.
 func (us *Uploads) proposeDrop(ctx context.Context, term raft.Term, u engine.Upload) *fault.Error {
-	return us.store.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_DropUpload{
-		DropUpload: &commandpb.DropUpload{First: uint64(u.First), Have: uint64(u.Have)}}})
+	_, failed := fault.Succeeded(us.store.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_DropUpload{
+		DropUpload: &commandpb.DropUpload{First: uint64(u.First), Have: uint64(u.Have)}}}))
+	return failed
 }
 
 // file identifies a file by its content.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/fault"
@@ -78,42 +79,75 @@ func (st *Store) Vacuum(ctx context.Context, term raft.Term) (raft.Index, *fault
 	return index, failed
 }
 
+// restingBytes is the size from which the leader opens a database to look for unused pages.
+const restingBytes = 4 << 20
+
+// shortage is a period in which this node is the leader and a member has little space. The zero value is none.
+type shortage struct {
+	hasBegun bool
+	// unexamined contains named databases that may have unused pages. Only an open database knows, so each gets one entry.
+	unexamined []engine.Database
+}
+
+// next returns a database that may have unused pages.
+func (s *shortage) next(databases *engine.Set) (id engine.DatabaseID, found bool) {
+	if !s.hasBegun {
+		isSmall := func(d engine.Database) bool { return d.ID == engine.DefaultID || databases.SizeOf(d.ID) < restingBytes }
+		s.hasBegun, s.unexamined = true, slices.DeleteFunc(databases.Databases(), isSmall)
+	}
+	for _, e := range databases.Awake() {
+		if unused, ok := e.Unused(); ok && unused > 0 {
+			return e.ID(), true
+		}
+	}
+	if len(s.unexamined) == 0 {
+		return 0, false
+	}
+	id, s.unexamined = s.unexamined[0].ID, s.unexamined[1:]
+	return id, true
+}
+
 // vacuumShort returns unused pages to the file system if this node is the leader and a member has little space. more
 // reports whether there may be further pages.
-func (st *Store) vacuumShort(ctx context.Context, v *vacuumer) (more bool) {
-	leader, term, _ := st.replica.Leader()
-	if leader != st.self.Node || !slices.ContainsFunc(st.cluster.Members(), func(m cluster.Member) bool { return disk.IsShort(st.disk.SpaceOf(m.ID)) }) {
+func (ss *Stores) vacuumShort(ctx context.Context, s *shortage) (more bool) {
+	leader, term, _ := ss.replica.Leader()
+	if leader != ss.self.Node || !slices.ContainsFunc(ss.cluster.Members(), func(m cluster.Member) bool { return disk.IsShort(ss.disk.SpaceOf(m.ID)) }) {
+		*s = shortage{}
 		return false
 	}
-	if unused, ok := st.engine.Unused(); !ok || unused <= 0 {
+	id, found := s.next(ss.databases)
+	if !found {
 		return false
 	}
-	_, _, failed := v.step(ctx, st, term)
+	st, failed := ss.Of(id)
+	if failed == nil {
+		_, _, failed = st.vacuumer.step(ctx, st, term)
+	}
 	if failed != nil && ctx.Err() == nil {
-		st.log.Debug("cannot return unused pages to the file system", "node", st.self.Node, "err", failed)
+		ss.log.Debug("cannot return unused pages to the file system", "node", ss.self.Node, "err", failed)
 	}
 	return failed == nil
 }
 
-// MaintainSpace checks the disk until the node closes, and truncates the database file after a VACUUM. While the node has little
+// MaintainSpace checks the disk until the node closes, and truncates the database files after a VACUUM. While the node has little
 // space, it returns the pages of deleted rows to the file system.
-func (st *Store) MaintainSpace(ctx context.Context) {
-	var v vacuumer
+func (ss *Stores) MaintainSpace(ctx context.Context) {
+	var short shortage
 	for {
 		rest := transport.UntilNext(disk.SpaceInterval)
-		now := st.disk.Check()
-		st.updateFitness()
-		if err := st.quarantine.KeepBallast(now.Free); err != nil {
-			st.log.Debug("cannot create the ballast", "node", st.self.Node, "err", err)
+		now := ss.disk.Check()
+		ss.updateFitness()
+		if err := ss.quarantine.KeepBallast(now.Free); err != nil {
+			ss.log.Debug("cannot create the ballast", "node", ss.self.Node, "err", err)
 		}
 		if disk.IsShort(now) {
-			if err := st.engine.Shrink(); err != nil && ctx.Err() == nil {
-				st.log.Debug("SQLite's write-ahead log cannot be moved into the database", "node", st.self.Node, "err", err)
+			if err := ss.databases.Shrink(); err != nil && ctx.Err() == nil {
+				ss.log.Debug("SQLite's write-ahead log cannot be moved into the database", "node", ss.self.Node, "err", err)
 			}
 		} else {
-			st.engine.Trim()
+			ss.databases.Trim()
 		}
-		if st.vacuumShort(ctx, &v) {
+		if ss.vacuumShort(ctx, &short) {
 			rest = vacuumPause
 		}
 		if !task.Sleep(ctx, rest) {

@@ -16,7 +16,7 @@ import (
 	"github.com/rsqld/rsqld/transport/wire"
 )
 
-// Propose adds the time and the seed to a command, proposes it in term, and returns its result after this node has
+// Propose adds the database, the time and the seed to a command, proposes it in term, and returns its result after this node has
 // applied it. Errors are those of ProposalError. The error of an applied command is in its result.
 func (st *Store) Propose(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *fault.Error) {
 	result, _, failed := st.ProposeChanges(ctx, term, c, 0)
@@ -44,11 +44,6 @@ func (st *Store) ProposeChanges(ctx context.Context, term raft.Term, c *commandp
 	return result, waited, failed
 }
 
-// Submit is Propose for the caller of Quiesce.
-func (st *Store) Submit(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *fault.Error) {
-	return st.submit(ctx, submission{term: term, command: c}, func() {})
-}
-
 // Digest returns a hash of a request as its client sent it, never zero. It detects a second request with a used number.
 func Digest(request proto.Message) uint64 {
 	const usualRequest = 256 // bytes
@@ -58,12 +53,6 @@ func Digest(request proto.Message) uint64 {
 	}
 	sum := sha256.Sum256(encoded)
 	return max(binary.LittleEndian.Uint64(sum[:]), 1)
-}
-
-// Change is propose for a command about the cluster. It also returns the error of the applied command.
-func (st *Store) Change(ctx context.Context, term raft.Term, c *commandpb.Command) *fault.Error {
-	_, failed := fault.Succeeded(st.Propose(ctx, term, c))
-	return failed
 }
 
 // A script is long if its budget, which is twice its work in the trial, has so many steps, or if it changes so many bytes. Each
@@ -77,9 +66,6 @@ const (
 // writers wait unproposed and can fail without an unknown outcome. So does every command on a disk that is nearly full.
 func (st *Store) enterWrite(ctx context.Context, s *submission) (leave func(), failed *fault.Error) {
 	c := s.command
-	if st.removesRight(c.GetSetUser()) {
-		return st.gate.leave, st.gate.enterFirst(ctx)
-	}
 	ahead, enough := st.disk.HaveSpaceAhead()
 	switch {
 	case c.Budget != nil && (c.Budget.Steps >= longSteps || s.changed >= longBytes):
@@ -93,17 +79,4 @@ func (st *Store) enterWrite(ctx context.Context, s *submission) (leave func(), f
 		return st.gate.leave, nil
 	}
 	return st.gate.leave, st.gate.enter(ctx)
-}
-
-// removesRight reports whether a change removes a right that a user has now. Such a change does not wait for the open
-// transaction, which may be that of the user.
-func (st *Store) removesRight(change *commandpb.SetUser) bool {
-	switch change.GetAction() {
-	case commandpb.SetUser_ACTION_REVOKE, commandpb.SetUser_ACTION_REMOVE:
-		return true
-	case commandpb.SetUser_ACTION_CHANGE:
-		user, _ := st.engine.Users().Get(change.User.Name)
-		return change.User.Role < uint32(user.Role) || change.User.Disabled && !user.Disabled
-	}
-	return false
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// recheck is the longest time after which an extended patience checks its reasons again.
+// recheck is the longest time by which an expired deadline is postponed before the conditions are checked again.
 const recheck = time.Second
 
 // patience is a context with a deadline that Extend can postpone.
@@ -19,15 +19,15 @@ type patience struct {
 	mu       sync.Mutex // guards the fields below
 	timer    *time.Timer
 	deadline time.Time
-	// reasons are those of the running calls of Extend. overdue reports that one of them has postponed the deadline.
-	reasons []*func() bool
-	overdue bool
+	// conditions contains the function of each Extend that has not ended. overdue reports that one of them has postponed the deadline.
+	conditions []*func() bool
+	overdue    bool
 }
 
 type patienceKey struct{}
 
-// WithPatience is context.WithTimeout for a limit that nobody has set for this work in particular, such as a default. It
-// should end waiting, but not work that makes progress: see Extend. parent must have no deadline.
+// WithPatience is context.WithTimeout for a default timeout. Such a timeout should end a request that is stuck, but not one
+// that makes progress, so Extend can postpone it. parent must have no deadline.
 func WithPatience(parent context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	p := &patience{length: d, deadline: time.Now().Add(d)}
 	p.Context, p.cancel = context.WithCancelCause(parent)
@@ -37,8 +37,8 @@ func WithPatience(parent context.Context, d time.Duration) (context.Context, con
 	return p, p.stop
 }
 
-// Extend postpones the deadline of WithPatience for as long as while returns true, until end is called. If the deadline was
-// postponed, the whole time begins again at the end. Extend has no effect on other deadlines.
+// Extend keeps a context of WithPatience from expiring while the function returns true, until end is called. If the context would
+// have expired meanwhile, its full timeout starts again after end. Extend has no effect on other contexts.
 func Extend(ctx context.Context, while func() bool) (end func()) {
 	p, has := ctx.Value(patienceKey{}).(*patience)
 	if !has {
@@ -46,13 +46,13 @@ func Extend(ctx context.Context, while func() bool) (end func()) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	reason := &while
-	p.reasons = append(p.reasons, reason)
+	condition := &while
+	p.conditions = append(p.conditions, condition)
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.reasons = slices.DeleteFunc(p.reasons, func(r *func() bool) bool { return r == reason })
-		if p.overdue && len(p.reasons) == 0 {
+		p.conditions = slices.DeleteFunc(p.conditions, func(c *func() bool) bool { return c == condition })
+		if p.overdue && len(p.conditions) == 0 {
 			p.overdue = false
 			p.postpone(p.length)
 		}
@@ -64,7 +64,7 @@ func (p *patience) expire() {
 	defer p.mu.Unlock()
 	switch {
 	case time.Now().Before(p.deadline): // it was postponed while this call waited for the lock
-	case slices.ContainsFunc(p.reasons, func(while *func() bool) bool { return (*while)() }):
+	case slices.ContainsFunc(p.conditions, func(while *func() bool) bool { return (*while)() }):
 		p.overdue = true
 		p.postpone(min(p.length, recheck))
 	default:

@@ -150,7 +150,7 @@ func (kp *Keeper) BeginRotation(ctx context.Context, term raft.Term, request []b
 		return failed
 	}
 	kp.log.Info("replacing the cluster's authority", "node", kp.self.Node, "authority", trusted.Newest())
-	return kp.store.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_TrustAuthority{TrustAuthority: &commandpb.TrustAuthority{
+	return kp.stores.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_TrustAuthority{TrustAuthority: &commandpb.TrustAuthority{
 		Authority: &commandpb.Authority{Number: trusted.Newest(), Certificate: next.Certificate.Raw, Bridge: trusted.Bridge.Raw, Request: request}}}})
 }
 
@@ -187,6 +187,6 @@ func (kp *Keeper) FinishRotation(ctx context.Context, term raft.Term, force bool
 	if len(list) < 2 {
 		return nil // finished, possibly by an earlier attempt of the same request
 	}
-	return kp.store.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_RetireAuthority{RetireAuthority: &commandpb.RetireAuthority{
+	return kp.stores.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_RetireAuthority{RetireAuthority: &commandpb.RetireAuthority{
 		Successor: list[0].Number, Force: force}}})
 }

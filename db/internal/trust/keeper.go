@@ -35,7 +35,7 @@ type Config struct {
 	Peers     *cluster.Peers
 	Replica   *replica.Replica
 	Self      datadir.Node
-	Store     *store.Store
+	Stores    *store.Stores
 
 	// The options are those of db.Config.
 	DialSocket func() (net.PacketConn, error)
@@ -55,7 +55,7 @@ type Keeper struct {
 	peers     *cluster.Peers
 	replica   *replica.Replica
 	self      datadir.Node
-	store     *store.Store
+	stores    *store.Stores
 
 	dialSocket func() (net.PacketConn, error)
 	join       []string
@@ -69,7 +69,7 @@ func New(c Config) *Keeper {
 	kp := &Keeper{
 		address: c.Address, cluster: c.Cluster, clusterID: c.ClusterID, dir: c.Dir, endpoint: c.Endpoint,
 		engine: c.Engine, keyring: c.Keyring, log: c.Log, peers: c.Peers, replica: c.Replica, self: c.Self,
-		store: c.Store, dialSocket: c.DialSocket, join: c.Join,
+		stores: c.Stores, dialSocket: c.DialSocket, join: c.Join,
 	}
 	kp.renewal = make(chan struct{}, 1)
 	kp.followed.Store(new(string))

@@ -27,31 +27,31 @@ import (
 
 // Config contains what a Verifier depends on.
 type Config struct {
-	Cluster  *cluster.Cluster
-	Endpoint *transport.Endpoint
-	Engine   *engine.Engine
-	Log      *slog.Logger
-	Replica  *replica.Replica
-	Self     datadir.Node
-	Store    *store.Store
+	Cluster   *cluster.Cluster
+	Endpoint  *transport.Endpoint
+	Databases *engine.Set
+	Log       *slog.Logger
+	Replica   *replica.Replica
+	Self      datadir.Node
+	Stores    *store.Stores
 }
 
 // Verifier compares the content of the members.
 type Verifier struct {
-	cluster  *cluster.Cluster
-	endpoint *transport.Endpoint
-	engine   *engine.Engine
-	log      *slog.Logger
-	replica  *replica.Replica
-	self     datadir.Node
-	store    *store.Store
+	cluster   *cluster.Cluster
+	endpoint  *transport.Endpoint
+	databases *engine.Set
+	log       *slog.Logger
+	replica   *replica.Replica
+	self      datadir.Node
+	stores    *store.Stores
 }
 
 // New returns a Verifier. It starts no goroutine.
 func New(c Config) *Verifier {
 	return &Verifier{
-		cluster: c.Cluster, endpoint: c.Endpoint, engine: c.Engine, log: c.Log, replica: c.Replica, self: c.Self,
-		store: c.Store,
+		cluster: c.Cluster, endpoint: c.Endpoint, databases: c.Databases, log: c.Log, replica: c.Replica, self: c.Self,
+		stores: c.Stores,
 	}
 }
 
@@ -77,7 +77,7 @@ func (vf *Verifier) Run(ctx context.Context, term raft.Term, hashed *atomic.Int6
 	id := binary.BigEndian.AppendUint64(nil, rand.Uint64()|1)
 	hexID := hex.EncodeToString(id)
 	entry := &commandpb.Command{Body: &commandpb.Command_Verify{Verify: &commandpb.Verify{Id: id}}}
-	result, failed := vf.store.Propose(ctx, term, entry)
+	result, failed := vf.stores.Propose(ctx, term, entry)
 	if failed != nil {
 		return nil, failed
 	}
@@ -237,12 +237,12 @@ func (vf *Verifier) hashing(ctx context.Context, hexID string, index raft.Index)
 	}
 	ctx, cancel := context.WithTimeout(ctx, hashWait)
 	defer cancel()
-	h := hashing{rows: -1, applied: int64(vf.engine.Applied())} // read before the result, so that it is not newer
-	if why := vf.engine.Quarantined(); why != nil {
+	h := hashing{rows: -1, applied: int64(vf.databases.Applied())} // read before the result, so that it is not newer
+	if why := vf.databases.Quarantined(); why != nil {
 		h.why = why.Error()
 		return h, nil
 	}
-	v, err := vf.engine.Verification(ctx, id)
+	v, err := vf.databases.Default().Verification(ctx, id)
 	switch {
 	case err == nil:
 		h.hash, h.rows, h.seconds = hex.EncodeToString(v.Hash[:]), v.Rows, v.Took.Seconds()

@@ -1,0 +1,97 @@
+package store
+
+import (
+	"context"
+	"slices"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/raft"
+)
+
+// A command about the cluster is an entry of the database default. The transactions of other databases neither see it among their
+// pending entries nor wait for it. A command that affects them therefore holds their gates until it is applied.
+
+// Propose is Store.Propose for a command about the cluster.
+func (ss *Stores) Propose(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *fault.Error) {
+	ctx, cancel := ss.cluster.Bounded(ctx)
+	defer cancel()
+	var leave func()
+	var failed *fault.Error
+	switch {
+	case c.GetChangeSettings() != nil:
+		leave, failed = ss.claim(holderFor("a change of the settings"), writeLock).acquire(ctx)
+	case c.GetLimitDatabase() != nil:
+		leave, failed = ss.enterLimit(ctx, engine.DatabaseID(c.GetLimitDatabase().Id))
+	case ss.removesRight(c.GetSetUser()):
+		leave, failed = ss.enterRevocation(ctx)
+	default:
+		return ss.first.Propose(ctx, term, c)
+	}
+	if failed != nil {
+		return nil, failed
+	}
+	if failed := ss.cluster.AwaitLongEntry(ctx); failed != nil {
+		leave()
+		return nil, failed
+	}
+	return ss.first.submit(ctx, submission{term: term, command: c, alone: true, lost: ss.misalign}, leave)
+}
+
+// Change is Propose for a caller that needs no result. It also returns the error of the applied command.
+func (ss *Stores) Change(ctx context.Context, term raft.Term, c *commandpb.Command) *fault.Error {
+	_, failed := fault.Succeeded(ss.Propose(ctx, term, c))
+	return failed
+}
+
+// Submit is Propose for the caller of Quiesce.
+func (ss *Stores) Submit(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *fault.Error) {
+	return ss.first.submit(ctx, submission{term: term, command: c, lost: ss.misalign}, func() {})
+}
+
+// misalign makes the next transaction of each database wait until the whole log is applied. See align.
+func (ss *Stores) misalign() {
+	for _, st := range ss.all() {
+		st.aligned.Store(0)
+	}
+}
+
+// enterLimit acquires the gates for a change of the maximum size of a database.
+func (ss *Stores) enterLimit(ctx context.Context, id engine.DatabaseID) (leave func(), failed *fault.Error) {
+	limited, failed := ss.Of(id)
+	if failed != nil {
+		return nil, failed
+	}
+	both := slices.Compact([]*Store{ss.first, limited})
+	return ss.claim(holderFor("a change of a database's limit"), writeLock, both...).acquire(ctx)
+}
+
+// removesRight reports whether a change removes a right that a user has now.
+func (ss *Stores) removesRight(change *commandpb.SetUser) bool {
+	switch change.GetAction() {
+	case commandpb.SetUser_ACTION_REVOKE, commandpb.SetUser_ACTION_REMOVE:
+		return true
+	case commandpb.SetUser_ACTION_CHANGE:
+		user, _ := ss.first.engine.Users().Get(change.User.Name)
+		return change.User.Role < uint32(user.Role) || change.User.Disabled && !user.Disabled
+	}
+	return false
+}
+
+// enterRevocation acquires the gates for the removal of a right. It ends the open transaction of default, which may be that of the
+// user. The transactions of other databases continue, and only their commits wait.
+func (ss *Stores) enterRevocation(ctx context.Context) (leave func(), failed *fault.Error) {
+	if failed := ss.first.gate.enterFirst(ctx); failed != nil {
+		return nil, failed
+	}
+	revocation := holderFor("a change of a user")
+	if failed := ss.rights.acquire(ctx, revocation); failed != nil {
+		ss.first.gate.leave()
+		return nil, failed
+	}
+	return func() {
+		ss.rights.release(revocation)
+		ss.first.gate.leave()
+	}, nil
+}

@@ -1,0 +1,137 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/disk"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/heal"
+	"github.com/rsqld/rsqld/db/internal/measure"
+	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/raft/replica"
+)
+
+// Config contains what the stores depend on.
+type Config struct {
+	Clock         *cluster.Clock
+	Cluster       *cluster.Cluster
+	Databases     *engine.Set
+	Disk          *disk.Monitor
+	Life          *task.Lifetime
+	Log           *slog.Logger
+	Measured      *measure.Counters
+	Quarantine    *heal.Quarantine
+	Replica       *replica.Replica
+	Self          datadir.Node
+	UpdateFitness func()
+	Volume        *disk.Volume
+
+	// The options are those of db.Config.
+	TransactionIdle time.Duration
+	TransactionTime time.Duration
+}
+
+// shared contains what the stores of a node have in common.
+type shared struct {
+	clock    *cluster.Clock
+	cluster  *cluster.Cluster
+	disk     *disk.Monitor
+	life     *task.Lifetime
+	log      *slog.Logger
+	measured *measure.Counters
+	replica  *replica.Replica
+	self     datadir.Node
+	volume   *disk.Volume
+
+	transactionIdle, transactionTime time.Duration
+
+	// jobs contains the start of all work that the next leader would have to repeat, as keys of type *time.Time. See BeginJob.
+	jobs          sync.Map
+	confirmations confirmations
+	// rights is shared by the commits from the check of their user until they have their place in the log. A revocation holds it
+	// alone until it is applied. Therefore no commit of a user follows the user's revocation, in any database.
+	rights gate
+}
+
+// Stores contains the Store of each database that this node has used since its start.
+type Stores struct {
+	*shared
+	databases     *engine.Set
+	quarantine    *heal.Quarantine
+	updateFitness func()
+	// first is the Store of the database default.
+	first *Store
+
+	mu   sync.Mutex // guards the fields below, and the places of all claims
+	byID map[engine.DatabaseID]*Store
+	// claims are the claims on all databases, in the order of their places.
+	claims []*claim
+}
+
+// New returns the stores of a node. It starts no goroutine.
+func New(c Config) *Stores {
+	sh := &shared{
+		clock: c.Clock, cluster: c.Cluster, disk: c.Disk, life: c.Life, log: c.Log, measured: c.Measured,
+		replica: c.Replica, self: c.Self, volume: c.Volume,
+		transactionIdle: c.TransactionIdle, transactionTime: c.TransactionTime, rights: gate{idle: c.TransactionIdle},
+	}
+	first := newStore(context.Background(), sh, c.Databases.Default())
+	return &Stores{
+		shared: sh, databases: c.Databases, quarantine: c.Quarantine, updateFitness: c.UpdateFitness,
+		first: first, byID: map[engine.DatabaseID]*Store{engine.DefaultID: first},
+	}
+}
+
+// Default returns the Store of the database default.
+func (ss *Stores) Default() *Store { return ss.first }
+
+// Of returns the Store of a database. It is the same one until the database is dropped.
+func (ss *Stores) Of(id engine.DatabaseID) (*Store, *fault.Error) {
+	e, err := ss.databases.Engine(id)
+	switch {
+	case errors.Is(err, engine.ErrNoDatabase), errors.Is(err, engine.ErrClosed):
+		return nil, fault.FromEngine(err)
+	case err != nil: // the file of another node may be intact
+		return nil, fault.Quarantined(err)
+	}
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	if st := ss.byID[id]; st != nil {
+		return st, nil
+	}
+	exists, dropped := context.WithCancel(context.Background())
+	st := newStore(exists, ss.shared, e)
+	for _, c := range ss.claims {
+		c.enqueue(st)
+	}
+	ss.byID[id] = st
+	ss.life.Go(func() {
+		if st.awaitDrop() {
+			dropped()
+			ss.forget(id)
+		}
+	})
+	return st, nil
+}
+
+func (ss *Stores) forget(id engine.DatabaseID) {
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	delete(ss.byID, id)
+}
+
+// all returns the stores in no order.
+func (ss *Stores) all() []*Store {
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	return slices.Collect(maps.Values(ss.byID))
+}
