@@ -158,7 +158,7 @@ equal: ## Apply logs of ENTRIES (100,000) random entries, as many plain ones and
 	@mkdir -p bin; $(GO) test -c -o bin/engine.test ./db/engine
 	@logs=$$((($(ENTRIES) + 4999) / 5000)); cd db/engine; seq $(SEED) $$(($(SEED) + logs - 1)) | \
 		xargs -P $$((2 * $$(getconf _NPROCESSORS_ONLN))) -I{} ../../bin/engine.test -test.timeout 0 -test.v -equal.seed {} -equal.entries $$(($(ENTRIES) / logs)) \
-		-test.run '^TestEqual(Random|WithoutSavepoints|Transactions)$$' >../../bin/equal.out 2>&1; status=$$?; \
+		-test.run '^TestEqual(Random|WithoutSavepoints|Transactions|Databases)$$' >../../bin/equal.out 2>&1; status=$$?; \
 	awk '/ equal: seed=/ {logs++; split($$4, n, "="); entries += n[2]} /FAIL|panic|_test.go.*(replica|proves)/ {print substr($$0, 1, 1000)} \
 		END {print "equal: logs=" logs " entries=" entries}' ../../bin/equal.out; exit $$status
 

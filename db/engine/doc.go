@@ -55,11 +55,19 @@
 // A [Transaction] runs on the leader's writer, on top of the entries that are proposed and not applied yet ([Pending]), and
 // becomes one entry. See speculation.go, and repetition.go for transactions that are open at the same time.
 //
+// # Several databases
+//
+// A [Set] has an Engine for each database of a cluster, and is what a node applies its log to. A file is written only by its own
+// entries, so its indexes have gaps. It takes the settings and the execution version from the database "default", which also has
+// the members, the users and the catalog. See setapply.go for the order of entries, type ledger for crashes, type cut for snapshots and
+// verifications, and type openFiles for the limit on open files.
+//
 // # Files
 //
 //	<dir>/current            the number of the generation in use
 //	<dir>/1/main.sqlite      a plain SQLite file, with a -wal file while it is open
 //	<dir>/3/main.sqlite      an upload that will replace generation 1 when it is complete, see upload.go
+//	<dir>/databases/         the named databases, see setfiles.go
 //
 // SQLite's write-ahead log is checkpointed in steps that do not block the writer, see type checkpointer. Commits are
 // not synced individually: writes are durable in the Raft log, which is replayed from the applied index of the file.

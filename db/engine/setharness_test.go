@@ -2,8 +2,11 @@ package engine
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"log/slog"
 	"path/filepath"
 	"testing"
@@ -120,4 +123,20 @@ func wantIs(t testing.TB, err, want error) {
 	if !errors.Is(err, want) {
 		t.Fatalf("got the error %v, want %v", err, want)
 	}
+}
+
+func partIn(id DatabaseID, file []byte, from, to int) *commandpb.Command {
+	sum := sha256.Sum256(file)
+	return &commandpb.Command{Database: uint64(id), Body: &commandpb.Command_UploadPart{UploadPart: &commandpb.UploadPart{
+		Sha256: sum[:], Size: uint64(len(file)), Offset: uint64(from), Content: file[from:to]}}}
+}
+
+func restoreIn(id DatabaseID, first raft.Index) *commandpb.Command {
+	return &commandpb.Command{Database: uint64(id), Body: &commandpb.Command_Restore{Restore: &commandpb.Restore{First: uint64(first)}}}
+}
+
+// imageEndingWith returns so many zeros, followed by a message with the right checksum and length.
+func imageEndingWith(message []byte, zeros int) []byte {
+	image := binary.LittleEndian.AppendUint32(append(make([]byte, zeros), message...), crc32.Checksum(message, castagnoli))
+	return binary.LittleEndian.AppendUint32(image, uint32(len(message)+crc32.Size))
 }

@@ -34,3 +34,6 @@ func (e *Engine) Leaders() []string {
 	}
 	return nil
 }
+
+// DatabaseMaxBytes returns the setting databases.max_bytes, or 0 if it is off.
+func (e *Engine) DatabaseMaxBytes() int64 { return e.committed.Load().limits.databaseBytes }

@@ -45,6 +45,22 @@ func TestInternalTablesAreHidden(t *testing.T) {
 	}
 }
 
+// The list of tables omits the internal ones also as the first statement of a connection.
+func TestTableListOfNewConnections(t *testing.T) {
+	const sql, want = "select name from PRAGMA_table_list where schema = 'main' order by 1", "sqlite_schema t"
+	e := openEngine(t, Config{})
+	l := newLog(t)
+	l.must(e, "create table t(a)")
+	if got := rowsOf(t, e, sql); got != want {
+		t.Errorf("a read returns %q", got)
+	}
+	tx := l.begin(e)
+	defer tx.finish()
+	if got, err := tx.try(sql); err != nil || got != want {
+		t.Errorf("a transaction returns %q (%v)", got, err)
+	}
+}
+
 // A reader that has read an old schema answers by the new one: PRAGMAs, and errors that SQLite finds before it reads.
 func TestReadersFollowTheSchema(t *testing.T) {
 	e := openEngine(t, Config{})
