@@ -10,7 +10,7 @@ import (
 func TestAddressArgument(t *testing.T) {
 	t.Chdir(t.TempDir())
 	others := map[string]string{"promote": "n2", "demote": "n2", "remove": "n2", "replace": "n1 n2", "cancel": "1", "set": "a=127.0.0.1:4005",
-		"backup": "at-12:30", "restore": "--yes file", "user": "list", "ca": "rotate"}
+		"backup": "at-12:30", "restore": "--yes file", "user": "list", "database": "list", "ca": "rotate"}
 	for _, c := range commands() {
 		if flags, _ := c.flags(); flags.Lookup("addr") == nil || c.name == "archive" { // it needs an archive before it connects
 			continue

@@ -11,12 +11,13 @@ const localUsage = "use the state of the node without asking a quorum; it may be
 
 func backupCommand() command {
 	return command{
-		name: "backup", args: "FILE|-", most: 1, summary: "write the database to a plain SQLite file, or to stdout",
+		name: "backup", args: "FILE|-", most: 1, summary: "write a database to a plain SQLite file, or to stdout",
 		define: func(flags *pflag.FlagSet) action {
 			var t target
 			force := flags.Bool("force", false, "replace FILE if it exists, when the new file is complete")
 			quick := flags.Bool("quick", false, "check the copy with quick_check, which does not compare indexes with their tables")
 			local := flags.Bool("local", false, localUsage)
+			t.databaseFlag(flags, "back up")
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
 				if len(args) == 0 {

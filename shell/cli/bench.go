@@ -43,6 +43,8 @@ type benchOptions struct {
 	batch    int
 	txlock   driver.TxLock
 	json     bool
+	// databases are used by the clients in turn. There is at least one; an empty name selects the user's own one.
+	databases []string
 }
 
 func benchCommand() command {
@@ -58,6 +60,7 @@ func benchCommand() command {
 			level := choose(flags, "level", "", levelUsage, repl.Levels)
 			flags.IntVar(&o.batch, "batch", 0, "rows in one request or transaction, `N` (default 1, and 1000 for bulk)")
 			flags.BoolVar(&o.json, "json", false, "print the results as one JSON object")
+			flags.Var((*nonEmpty)(&t.database), "database", "use the database `NAME`, or spread the clients over several, separated by commas (default: that of the DSN or of a bound user, else default)")
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
 				if len(args) == 1 {
@@ -68,19 +71,44 @@ func benchCommand() command {
 				if !flags.Changed("batch") {
 					o.batch = workloads[o.workload]
 				}
+				var err error
+				if o.databases, err = benchDatabases(t); err != nil {
+					return err
+				}
 				if err := o.check(); err != nil {
 					return err
 				}
+				t.database = o.databases[0]
 				return e.bench(ctx, t, o)
 			}
 		},
 	}
 }
 
+// benchDatabases returns the databases that a target selects, whose flag may have several.
+func benchDatabases(t target) (names []string, err error) {
+	list := strings.Split(t.database, ",")
+	for _, t.database = range list {
+		name, err := t.selected()
+		switch {
+		case err != nil:
+			return nil, err
+		case t.database == "" && len(list) > 1:
+			return nil, usageError("--database contains an empty name")
+		case slices.Contains(names, name):
+			return nil, usageError("--database contains %s twice", name)
+		}
+		names = append(names, name)
+	}
+	return names, nil
+}
+
 func (o benchOptions) check() error {
 	switch {
 	case o.clients < 1 || o.clients > maxBenchClients:
 		return usageError("--clients %d is not from 1 to %d", o.clients, maxBenchClients)
+	case o.clients < len(o.databases):
+		return usageError("--clients %d is less than the %d databases", o.clients, len(o.databases))
 	case o.batch < 1 || o.batch > maxBenchBatch:
 		return usageError("--batch %d is not from 1 to %d", o.batch, maxBenchBatch)
 	case o.batch != 1 && o.workload == "tpcb":
@@ -93,7 +121,7 @@ func (o benchOptions) check() error {
 	return nil
 }
 
-// bench creates its table, measures, drops the table, and prints the results.
+// bench creates its tables, measures, drops the tables, and prints the results.
 func (e *Environment) bench(ctx context.Context, t target, o benchOptions) (err error) {
 	cluster, client, err := e.dial(ctx, t)
 	if err != nil {
@@ -135,6 +163,7 @@ var errStopped = errors.New("interrupted")
 type benchResult struct {
 	Workload      string           `json:"workload"`
 	Clients       int              `json:"clients"`
+	Databases     int              `json:"databases,omitempty"` // if there are several
 	Batch         int              `json:"batch"`
 	Level         string           `json:"level"`
 	Seconds       float64          `json:"seconds"`
@@ -167,6 +196,9 @@ func (r *benchResult) line(asJSON bool) string {
 	}
 	if len(classes) > 0 {
 		line += " (" + strings.Join(classes, " ") + ")"
+	}
+	if r.Databases > 0 {
+		line += fmt.Sprintf(" databases=%d", r.Databases)
 	}
 	if r.Conflicts > 0 {
 		line += fmt.Sprintf(" conflicts=%d", r.Conflicts)

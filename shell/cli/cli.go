@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -69,9 +70,9 @@ func commands() []command {
 		clusterCommand("sessions", "", 0, "list the sessions of the cluster, what they execute, and which of them block writers"),
 		clusterCommand("top", "", 0, "list the statements that took the most time since the nodes started"),
 		clusterCommand("cancel", "SESSION", 1, "end the statement or the transaction of a session"),
-		clusterCommand("verify", "", 0, "compare a hash of the database on all nodes at the same log index"),
+		clusterCommand("verify", "", 0, "compare a hash of the databases on all nodes at the same log index"),
 		clusterCommand("set", "NAME=VALUE …", 64, "change settings of the cluster"),
-		backupCommand(), restoreCommand(), archiveCommand(), dumpCommand(), tokenCommand(), userCommand(), caCommand(), healthCommand(), inspectCommand(), recoverCommand(), migrateCommand(), upgradeCommand(), versionCommand(), helpCommand(),
+		databaseCommand(), backupCommand(), restoreCommand(), archiveCommand(), dumpCommand(), tokenCommand(), userCommand(), caCommand(), healthCommand(), inspectCommand(), recoverCommand(), migrateCommand(), upgradeCommand(), versionCommand(), helpCommand(),
 	}
 }
 
@@ -114,6 +115,20 @@ func findCommand(name string) (command, error) {
 		return command{}, usageError("there is no file %q; rsqld demo opens a shell with an empty database", name)
 	}
 	return command{}, usageError("unknown command %q; rsqld help lists the commands", name)
+}
+
+// checkAction returns an error unless the first argument of a command is one of its actions.
+func checkAction(args []string, usage string, actions []string) error {
+	switch {
+	case len(args) == 0:
+		return usageError("no action given; usage: %s; the actions are %s", usage, strings.Join(actions, ", "))
+	case slices.Contains(actions, args[0]):
+		return nil
+	}
+	if near := repl.Nearest(args[0], actions); near != "" {
+		return usageError("unknown action %q; did you mean %s?", args[0], near)
+	}
+	return usageError("unknown action %q; the actions are %s", args[0], strings.Join(actions, ", "))
 }
 
 // run parses the arguments of a command and runs it.

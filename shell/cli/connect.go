@@ -3,18 +3,26 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/transport/identity"
 )
 
 // waitTimeout bounds the waits of a request, unless the data source name sets a timeout. The nodes limit its execution, and
 // their errors name the setting.
 const waitTimeout = 30 * time.Second
 
-// driverCluster opens sessions with a Connector of the driver.
-type driverCluster struct{ *driver.Connector }
+// driverCluster opens sessions with the driver. It keeps the Connector of each database, so that a session that returns to one
+// sees the writes of the earlier ones. It must be used by one goroutine at a time.
+type driverCluster struct {
+	config     driver.Config
+	connectors map[string]*driver.Connector // by the name of the database
+	last       *driver.Connector            // opened the last session; nil before the first one
+}
 
 // connect returns the cluster of a target. It does not open a connection.
 func connect(t target) (cluster, error) {
@@ -33,11 +41,12 @@ func connect(t target) (cluster, error) {
 	if config.Client = "rsqld"; config.Data == "" && config.Credential == "" {
 		config.Data = cmp.Or(t.data, defaultData) // the driver uses its socket only for the address of its node
 	}
-	connector, err := driver.NewConnector(config)
-	if err != nil {
-		return nil, err
+	if config.Cred == nil && config.Token == "" { // once, because it may be stdin, and .cd changes the meaning of its path
+		if config.Cred, err = identity.LoadCredential(config.Credential); err != nil {
+			return nil, err
+		}
 	}
-	return driverCluster{connector}, nil
+	return &driverCluster{config: config, connectors: map[string]*driver.Connector{}}, nil
 }
 
 // identify sets the credential. The flags of the command take precedence over the data source name, and this over the
@@ -68,11 +77,46 @@ func (t target) readLevel() string {
 	return string(config.Level)
 }
 
-// Open opens a session.
-func (c driverCluster) Open(ctx context.Context) (repl.Client, error) {
-	conn, err := c.Connector.Open(ctx)
+// connector returns the Connector of a database. A new one also gets the members that are known by now, because the nodes that the
+// user has named may have failed.
+func (c *driverCluster) connector(database string) (*driver.Connector, error) {
+	if connector := c.connectors[database]; connector != nil {
+		return connector, nil
+	}
+	config := c.config
+	config.Database, config.Addresses = database, slices.Clone(config.Addresses)
+	if c.last != nil && !config.NoDiscovery {
+		for _, member := range c.last.Members() {
+			if !slices.Contains(config.Addresses, member.Address) {
+				config.Addresses = append(config.Addresses, member.Address)
+			}
+		}
+	}
+	connector, err := driver.NewConnector(config)
+	if err == nil {
+		c.connectors[database] = connector
+	}
+	return connector, err
+}
+
+// Open implements cluster.
+func (c *driverCluster) Open(ctx context.Context, database string) (repl.Client, error) {
+	connector, err := c.connector(database)
 	if err != nil {
 		return nil, err
 	}
+	conn, err := connector.Open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c.last = connector
 	return repl.Session{Conn: conn}, nil
+}
+
+// Close closes all sessions.
+func (c *driverCluster) Close() (err error) {
+	for _, connector := range c.connectors {
+		err = errors.Join(err, connector.Close())
+	}
+	return err
 }

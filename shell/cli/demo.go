@@ -204,13 +204,8 @@ func (e *Environment) waitDemo(c demoCluster, interrupts, terminated <-chan os.S
 	return nil
 }
 
-func (e *Environment) demoShell(ctx context.Context, c demoCluster, dir string, stdin io.Reader, interrupts <-chan os.Signal) (err error) {
-	cluster, client, err := e.dial(ctx, demoTarget(c))
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, client.Close(), cluster.Close()) }()
-	shell, err := e.newShell(client, repl.Options{
+func (e *Environment) demoShell(ctx context.Context, c demoCluster, dir string, stdin io.Reader, interrupts <-chan os.Signal) error {
+	options := repl.Options{
 		Interrupts: interrupts,
 		Commands: []repl.Command{{
 			Name: ".demo", Usage: demoUsage,
@@ -221,19 +216,18 @@ func (e *Environment) demoShell(ctx context.Context, c demoCluster, dir string, 
 					n.out = s.Out() // a script gets only rows
 				}
 				err := n.run(ctx, args)
-				leaveKilledNode(ctx, client)
+				leaveKilledNode(ctx, s.Client)
 				return err
 			},
 		}},
+	}
+	return e.withShell(ctx, demoTarget(c), options, func(shell *repl.Shell) error {
+		if e.interactive(nil) {
+			e.welcome(c, dir)
+			return e.interact(ctx, shell)
+		}
+		return shell.Script(ctx, "stdin", stdin)
 	})
-	if err != nil {
-		return err
-	}
-	if e.interactive(nil) {
-		e.welcome(c, dir)
-		return shellExit(ctx, shell, e.interact(ctx, shell))
-	}
-	return shellExit(ctx, shell, shell.Script(ctx, "stdin", stdin))
 }
 
 // leaveKilledNode moves a session to another node if its node was just killed. Otherwise the outcome of its next write

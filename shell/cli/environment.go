@@ -48,7 +48,8 @@ type Environment struct {
 
 // cluster opens sessions.
 type cluster interface {
-	Open(context.Context) (repl.Client, error)
+	// Open opens a session in a database. An empty name selects that of a bound user, or else default.
+	Open(ctx context.Context, database string) (repl.Client, error)
 	Close() error
 }
 

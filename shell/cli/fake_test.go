@@ -154,7 +154,7 @@ type fakeCluster struct {
 	transaction driver.TxState
 }
 
-func (c *fakeCluster) Open(context.Context) (repl.Client, error) {
+func (c *fakeCluster) Open(context.Context, string) (repl.Client, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.refuse != nil {

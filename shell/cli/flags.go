@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"slices"
 	"strconv"
@@ -12,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/rsqld/rsqld/db/userfile"
+	"github.com/rsqld/rsqld/shell/internal/size"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
@@ -92,6 +92,9 @@ func (e *Environment) warnVisible(flags *pflag.FlagSet, names []string) {
 // immediate flags belong to one call; neither the environment nor a configuration file sets them.
 var immediate = []string{"command", "file", "config"}
 
+// commandLineOnly is the annotation of a flag whose variable has another meaning in other commands.
+const commandLineOnly = "command line only"
+
 // rivals are flags of which the environment sets none if the command line has the other: both identify the user.
 var rivals = map[string]string{"cred": "token", "token": "cred"}
 
@@ -102,7 +105,7 @@ func fillFlags(flags *pflag.FlagSet, lookup func(string) (string, bool), config 
 	flags.Visit(func(flag *pflag.Flag) { given[flag.Name] = true })
 	flags.VisitAll(func(flag *pflag.Flag) {
 		name := "RSQLD_" + strings.ReplaceAll(strings.ToUpper(flag.Name), "-", "_")
-		if flag.Changed || slices.Contains(immediate, flag.Name) && flag.Name != "config" {
+		if _, only := flag.Annotations[commandLineOnly]; only || flag.Changed || slices.Contains(immediate, flag.Name) && flag.Name != "config" {
 			return
 		}
 		value, ok := lookup(name)
@@ -198,28 +201,31 @@ func (c *choice) Set(value string) error {
 	return fmt.Errorf("use one of %s", strings.Join(c.words, ", "))
 }
 
+// nonEmpty is the value of a flag for which an unset variable of a script must not select the default.
+type nonEmpty string
+
+func (v *nonEmpty) String() string { return string(*v) }
+func (v *nonEmpty) Type() string   { return "string" }
+
+// Set implements [pflag.Value].
+func (v *nonEmpty) Set(value string) error {
+	if value == "" {
+		return errors.New("it must not be empty")
+	}
+	*v = nonEmpty(value)
+	return nil
+}
+
 // byteSize is the value of a flag in bytes, for example 512MB. Units are powers of 1,024; MiB is the same as MB.
 type byteSize int64
 
-// units are the letters of the units, each 1,024 times the one before.
-const units = "KMGT"
-
 // Set implements pflag.Value.
 func (s *byteSize) Set(text string) error {
-	number := strings.TrimSuffix(strings.ToUpper(strings.TrimSpace(text)), "B")
-	number = strings.TrimSuffix(number, "I")
-	unit := int64(1)
-	if n := len(number); n > 0 {
-		if i := strings.IndexByte(units, number[n-1]); i >= 0 {
-			number, unit = strings.TrimSpace(number[:n-1]), 1<<(10*(i+1))
-		}
+	n, err := size.Parse(text)
+	if err == nil {
+		*s = byteSize(n)
 	}
-	n, err := strconv.ParseInt(number, 10, 64)
-	if err != nil || n < 0 || n > math.MaxInt64/unit {
-		return fmt.Errorf("%q is not a size like 512MB or 2GB", text)
-	}
-	*s = byteSize(n * unit)
-	return nil
+	return err
 }
 
 // String implements pflag.Value.

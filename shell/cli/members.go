@@ -17,6 +17,9 @@ func clusterCommand(name, args string, most int, summary string) command {
 		name: name, args: args, most: most, summary: summary,
 		define: func(flags *pflag.FlagSet) action {
 			var t target
+			if name == "top" {
+				t.databaseFlag(flags, "list the statements of")
+			}
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
 				switch {

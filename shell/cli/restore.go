@@ -3,19 +3,22 @@ package cli
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/pflag"
 
+	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
 func restoreCommand() command {
 	return command{
-		name: "restore", args: "FILE|-", most: 1, summary: "replace the whole database of the cluster by a SQLite file or a dump",
+		name: "restore", args: "FILE|-", most: 1, summary: "replace the whole content of a database by a SQLite file or a dump",
 		define: func(flags *pflag.FlagSet) action {
 			t := target{leader: true} // avoids that another node relays the file
 			yes := flags.Bool("yes", false, "do not ask")
+			t.databaseFlag(flags, "replace")
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
 				switch {
@@ -24,7 +27,7 @@ func restoreCommand() command {
 				case args[0] == "-" && e.StdinTerminal:
 					return usageError("cannot read a database from a terminal: give a file name, or redirect stdin")
 				case !*yes && !(e.StdinTerminal && e.StderrTerminal):
-					return usageError("a restore replaces the whole database of the cluster: confirm it with --yes")
+					return usageError("a restore replaces the whole content of a database: confirm it with --yes")
 				}
 				return e.restore(ctx, t, args[0], *yes)
 			}
@@ -32,13 +35,17 @@ func restoreCommand() command {
 	}
 }
 
-// restore replaces the database of a cluster by a SQLite file. It asks the user unless yes is set.
+// restore replaces a database by a SQLite file. It asks the user unless yes is set.
 func (e *Environment) restore(ctx context.Context, t target, file string, yes bool) error {
 	line := []string{".restore"}
 	if yes {
 		line = append(line, "--yes")
 	}
-	return e.runLine(ctx, t, repl.Options{Confirm: e.confirm, Stdin: e.Stdin}, append(line, file))
+	err := e.runLine(ctx, t, repl.Options{Confirm: e.confirm, Stdin: e.Stdin}, append(line, file))
+	if name, _ := t.selected(); name != "" && errors.Is(err, driver.ErrNoDatabase) {
+		return usageError("a restore creates no database, `rsqld database create %s` does: %w", name, err)
+	}
+	return err
 }
 
 // confirm asks the user at the terminal. Any answer except yes means no.

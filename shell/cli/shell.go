@@ -13,6 +13,28 @@ import (
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
+// withShell opens a session and runs a shell with it. It returns the exit error of the program.
+func (e *Environment) withShell(ctx context.Context, t target, options repl.Options, run func(*repl.Shell) error) error {
+	selected, err := t.selected()
+	if err != nil {
+		return err
+	}
+	cluster, client, err := e.dial(ctx, t)
+	if err != nil {
+		return err
+	}
+	options.Selected = selected != ""
+	options.Open = func(ctx context.Context, database string) (repl.Client, error) {
+		return openSession(ctx, cluster, database)
+	}
+	shell, err := e.newShell(client, options)
+	if err == nil {
+		err = shellExit(ctx, shell, run(shell))
+		client = shell.Client // .use replaces it
+	}
+	return errors.Join(err, client.Close(), cluster.Close())
+}
+
 // newShell returns a shell that uses the session and the streams of the environment.
 func (e *Environment) newShell(client repl.Client, options repl.Options) (*repl.Shell, error) {
 	options.Client, options.Stdout, options.Stderr = client, e.Stdout, e.Stderr

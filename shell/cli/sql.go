@@ -56,6 +56,7 @@ func sqlCommand() command {
 			mode := choose(flags, "format", "", "output mode (default box on a terminal, else csv)", repl.Modes)
 			level := choose(flags, "level", "", levelUsage, repl.Levels)
 			flags.BoolVar(&options.KeepGoing, "keep-going", false, "continue after an error; the exit code is still 1")
+			t.databaseFlag(flags, "use")
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
 				for i, arg := range args {
@@ -75,7 +76,7 @@ func sqlCommand() command {
 }
 
 // sql opens a session and runs the input in a shell.
-func (e *Environment) sql(ctx context.Context, t target, options repl.Options, list []input) (err error) {
+func (e *Environment) sql(ctx context.Context, t target, options repl.Options, list []input) error {
 	scripted := len(list) == 0 || slices.Contains(list, input{file: true, text: userfile.StdinName})
 	switch secret := t.token == "@"+userfile.StdinName || t.credential == userfile.StdinName; {
 	case scripted && secret:
@@ -83,23 +84,16 @@ func (e *Environment) sql(ctx context.Context, t target, options repl.Options, l
 	case !scripted && !secret:
 		options.Stdin = e.Stdin
 	}
-	cluster, client, err := e.dial(ctx, t)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, client.Close(), cluster.Close()) }()
 	signals := []os.Signal{os.Interrupt}
 	if !e.interactive(list) {
 		signals = append(signals, syscall.SIGTERM) // a load or a backup cleans up when it is interrupted
 	}
-	interrupts, stop := e.Notify(signals...)
-	defer stop()
-	options.Interrupts = interrupts
-	shell, err := e.newShell(client, options)
-	if err != nil {
-		return err
-	}
-	return shellExit(ctx, shell, e.feed(ctx, shell, list))
+	stop := func() {}
+	defer func() { stop() }()
+	return e.withShell(ctx, t, options, func(shell *repl.Shell) error {
+		shell.Interrupts, stop = e.Notify(signals...) // not earlier: a signal ends the wait for a session
+		return e.feed(ctx, shell, list)
+	})
 }
 
 // interactive reports whether a user types the input.

@@ -127,7 +127,7 @@ func TestStartFile(t *testing.T) {
 	t.Setenv("HOME", home)
 	t.Setenv("USERPROFILE", home)
 	w := newWorld()
-	client, err := w.cluster.Open(t.Context())
+	client, err := w.cluster.Open(t.Context(), "")
 	if err != nil {
 		t.Fatal(err)
 	}

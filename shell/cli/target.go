@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -29,6 +31,7 @@ type target struct {
 	held       *identity.Credential // takes precedence over both; may be nil
 	data       string               // data directory of a node on this machine; empty if not given
 	database   string               // of --database; empty if not given
+	whole      bool                 // the command is about the cluster, and ignores the database in a DSN
 	level      string               // of reads; empty if not given
 	leader     bool                 // prefer the leader
 }
@@ -42,7 +45,29 @@ func (t *target) flags(flags *pflag.FlagSet) {
 
 // databaseFlag defines --database for a command that does something with one database, such as "back up".
 func (t *target) databaseFlag(flags *pflag.FlagSet, does string) {
-	flags.StringVar(&t.database, "database", "", does+" the database `NAME` (default: that of the DSN or of a bound user, else default)")
+	flags.Var((*nonEmpty)(&t.database), "database", does+" the database `NAME` (default: that of the DSN or of a bound user, else default)")
+}
+
+// ofCluster returns the target for a command that works whether a certain database exists or not.
+func (t target) ofCluster() target {
+	t.database, t.whole = "", true
+	return t
+}
+
+// selected returns the database of --database or of the data source name. It is empty if neither has one.
+func (t target) selected() (string, error) {
+	config, _ := driver.ParseDSN(t.address) // connect reports the error
+	name := cmp.Or(t.database, config.Database)
+	if name == "" || t.whole {
+		return "", nil
+	}
+	if err := repl.CheckDatabaseName(name); err != nil {
+		return "", asUsage(err)
+	}
+	if config.Database != "" && config.Database != name {
+		return "", usageError("--database or RSQLD_DATABASE selects %s, but the address selects %q: give one of them", name, config.Database)
+	}
+	return name, nil
 }
 
 // findCredential returns the path of the given credential, or of that in the default data directory.
@@ -59,22 +84,39 @@ func (t target) findCredential() (string, error) {
 
 // dial connects to the cluster and opens a session. The caller must close both.
 func (e *Environment) dial(ctx context.Context, t target) (cluster, repl.Client, error) {
+	database, err := t.selected()
+	if err != nil {
+		return nil, nil, err
+	}
 	cluster, err := e.connect(t)
 	if err != nil {
 		return nil, nil, asUsage(err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
-	defer cancel()
-	client, err := cluster.Open(ctx)
+	client, err := openSession(ctx, cluster, database)
 	switch {
 	case errors.Is(err, driver.ErrCancelled) && errors.Is(err, context.DeadlineExceeded):
 		return nil, nil, errors.Join(usageError("%w within %v: is rsqld running there? (%w)", driver.ErrUnreachable, connectTimeout, err), cluster.Close())
-	case errors.Is(err, driver.ErrUnreachable): // the error names the addresses
+	case errors.Is(err, driver.ErrUnreachable), errors.Is(err, driver.ErrNoDatabase), errors.Is(err, driver.ErrConfig): // the error says it all
 		return nil, nil, errors.Join(usageError("%w", err), cluster.Close())
 	case err != nil:
-		return nil, nil, errors.Join(usageError("cannot connect to %s: %w", t.address, err), cluster.Close())
+		return nil, nil, errors.Join(usageError("cannot connect to %s: %w", t.withoutToken(), err), cluster.Close())
 	}
 	return cluster, client, nil
+}
+
+// openSession opens a session within connectTimeout.
+func openSession(ctx context.Context, c cluster, database string) (repl.Client, error) {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	return c.Open(ctx, database)
+}
+
+// withoutToken returns the address for messages.
+func (t target) withoutToken() string {
+	if config, err := driver.ParseDSN(t.address); err == nil && config.Token != "" {
+		return strings.Join(config.Addresses, ",")
+	}
+	return t.address
 }
 
 // asUsage gives an error the exit code of a usage error, unless it has an exit code.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/userfile"
 	"github.com/rsqld/rsqld/shell/repl"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -22,8 +24,8 @@ var userActions = []string{"list", "add", "set", "token", "revoke", "remove"}
 
 // userOptions contains the flags of the subcommand user.
 type userOptions struct {
-	role, ttl, label, output, data string
-	disable, enable                bool
+	role, ttl, label, output, data, database string
+	disable, enable                          bool
 }
 
 func userCommand() command {
@@ -34,6 +36,8 @@ func userCommand() command {
 			var o userOptions
 			t.flags(flags)
 			flags.StringVar(&o.role, "role", "", "permissions of the user, `ROLE`: read, write or admin (default of add: write)")
+			flags.Var((*nonEmpty)(&o.database), "database", "with add: bind the user to the database `NAME`, which its token then selects (default: the user may use all)")
+			flags.Lookup("database").Annotations = map[string][]string{commandLineOnly: nil}
 			flags.StringVar(&o.ttl, "ttl", "", "lifetime of the token, or with set of the user, `DURATION` such as 90d, or never (the default)")
 			flags.StringVar(&o.label, "label", "", "description of the token in lists, `TEXT`")
 			flags.StringVarP(&o.output, "output", "o", "", "write a certificate to `FILE` instead of printing a token")
@@ -41,24 +45,25 @@ func userCommand() command {
 			flags.BoolVar(&o.enable, "enable", false, "with set: accept the user again")
 			flags.StringVar(&o.data, "data", "", "use the keys in `DIR`, the data directory of a voter on this machine, instead of a credential")
 			return func(ctx context.Context, e *Environment, args []string) error {
-				return e.user(ctx, t, o, args)
+				return e.user(ctx, t.ofCluster(), o, args)
 			}
 		},
 	}
 }
 
 func (e *Environment) user(ctx context.Context, t target, o userOptions, args []string) error {
-	if len(args) == 0 {
-		return usageError("no action given; usage: rsqld user ACTION [NAME]; the actions are %s", strings.Join(userActions, ", "))
-	}
-	if !slices.Contains(userActions, args[0]) {
-		if near := repl.Nearest(args[0], userActions); near != "" {
-			return usageError("unknown action %q; did you mean %s?", args[0], near)
-		}
-		return usageError("unknown action %q; the actions are %s", args[0], strings.Join(userActions, ", "))
+	if err := checkAction(args, "rsqld user ACTION [NAME]", userActions); err != nil {
+		return err
 	}
 	if args[0] != "list" && len(args) < 2 {
 		return usageError("no user given; usage: rsqld user %s NAME", args[0])
+	}
+	inAddress, _ := driver.ParseDSN(t.address) // connect reports the error
+	switch selected := cmp.Or(e.env("RSQLD_DATABASE"), inAddress.Database); {
+	case args[0] != "add" && o.database != "":
+		return usageError("--database applies to add: a user stays bound to its database, and `rsqld user list` shows it")
+	case args[0] == "add" && o.database == "" && selected != "":
+		return usageError("RSQLD_DATABASE or the address selects %q, which binds no user: give --database, or select none for a user of all databases", selected)
 	}
 	options, err := o.arguments()
 	if err != nil {
@@ -86,6 +91,12 @@ func (o userOptions) arguments() (list []string, err error) {
 			return nil, usageError("--role: %v", err)
 		}
 		list = append(list, "role="+o.role)
+	}
+	if o.database != "" {
+		if err := repl.CheckDatabaseName(o.database); err != nil {
+			return nil, usageError("--database: %v", err)
+		}
+		list = append(list, "database="+o.database)
 	}
 	if o.ttl != "" {
 		ttl, err := parseTTL("ttl", o.ttl)

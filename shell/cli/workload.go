@@ -36,7 +36,7 @@ const (
 type benchmark struct {
 	benchOptions
 	cluster cluster
-	client  repl.Client // creates and drops the tables
+	client  repl.Client // creates and drops the tables in the first database
 	e       *Environment
 	table   string
 	insert  string
@@ -79,13 +79,15 @@ func (b *benchmark) tables() []benchTable {
 
 // run returns the results, or nil if the measurement did not begin. It always drops the tables.
 func (b *benchmark) run(ctx context.Context) (result *benchResult, err error) {
-	for _, table := range b.tables() {
-		if err := b.createTable(ctx, table); err != nil {
-			return nil, fmt.Errorf("creating the table of the bench: %w", err)
-		}
-		defer func() { err = errors.Join(err, b.drop(ctx, table.name)) }()
-		if err := b.fill(ctx, table); err != nil {
-			return nil, fmt.Errorf("filling the table of the bench: %w", err)
+	for i := range b.databases {
+		for _, table := range b.tables() {
+			if err := b.inDatabase(ctx, i, func(c repl.Client) error { return createTable(ctx, c, table) }); err != nil {
+				return nil, fmt.Errorf("creating the table of the bench: %w", err)
+			}
+			defer func() { err = errors.Join(err, b.drop(ctx, i, table.name)) }()
+			if err := b.inDatabase(ctx, i, func(c repl.Client) error { return b.fill(ctx, c, table) }); err != nil {
+				return nil, fmt.Errorf("filling the table of the bench: %w", err)
+			}
 		}
 	}
 	workers, err := b.openWorkers(ctx)
@@ -96,22 +98,38 @@ func (b *benchmark) run(ctx context.Context) (result *benchResult, err error) {
 	return result, b.dismiss(workers)
 }
 
-func (b *benchmark) createTable(ctx context.Context, table benchTable) error {
-	return execute(ctx, b.client, driver.Request{SQL: "CREATE TABLE " + table.name + "(" + table.columns + ")"})
+// inDatabase calls f with a session in the database at position i.
+func (b *benchmark) inDatabase(ctx context.Context, i int, f func(repl.Client) error) error {
+	if i == 0 {
+		return f(b.client)
+	}
+	client, err := openSession(ctx, b.cluster, b.databases[i])
+	if err == nil {
+		err = errors.Join(f(client), client.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("in database %s: %w", b.databases[i], err)
+	}
+	return nil
 }
 
-func (b *benchmark) drop(ctx context.Context, table string) error {
+func createTable(ctx context.Context, client repl.Client, table benchTable) error {
+	return execute(ctx, client, driver.Request{SQL: "CREATE TABLE " + table.name + "(" + table.columns + ")"})
+}
+
+func (b *benchmark) drop(ctx context.Context, database int, table string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), benchPatience)
 	defer cancel()
-	if err := execute(ctx, b.client, driver.Request{SQL: "DROP TABLE " + table}); err != nil {
+	err := b.inDatabase(ctx, database, func(c repl.Client) error { return execute(ctx, c, driver.Request{SQL: "DROP TABLE " + table}) })
+	if err != nil {
 		return fmt.Errorf("dropping table %s of the bench: %w", table, err)
 	}
 	return nil
 }
 
-func (b *benchmark) fill(ctx context.Context, table benchTable) error {
+func (b *benchmark) fill(ctx context.Context, client repl.Client, table benchTable) error {
 	if table.fill != "" {
-		return execute(ctx, b.client, driver.Request{SQL: "INSERT INTO " + table.name + " " + table.fill})
+		return execute(ctx, client, driver.Request{SQL: "INSERT INTO " + table.name + " " + table.fill})
 	}
 	if !slices.Contains([]string{"read", "mixed", "tx"}, b.workload) {
 		return nil
@@ -119,7 +137,7 @@ func (b *benchmark) fill(ctx context.Context, table benchTable) error {
 	const chunk = 500
 	for left := b.rows; left > 0; left -= chunk {
 		n := min(left, chunk)
-		if err := execute(ctx, b.client, driver.Request{SQL: b.insertSQL(n), Args: values(n)}); err != nil {
+		if err := execute(ctx, client, driver.Request{SQL: b.insertSQL(n), Args: values(n)}); err != nil {
 			return err
 		}
 	}
@@ -133,10 +151,8 @@ func values(n int) []any {
 // openWorkers opens the sessions. Each one reads at level session before the measurement, so that its node has the
 // table.
 func (b *benchmark) openWorkers(ctx context.Context) (workers []*worker, err error) {
-	for range b.clients {
-		opening, cancel := context.WithTimeout(ctx, connectTimeout)
-		client, err := b.cluster.Open(opening)
-		cancel()
+	for i := range b.clients {
+		client, err := openSession(ctx, b.cluster, b.databases[i%len(b.databases)])
 		if err == nil {
 			workers = append(workers, &worker{client: client, byClass: map[string]int64{}})
 			err = execute(ctx, client, driver.Request{SQL: "SELECT count(*) FROM " + b.table, Level: "session"})
@@ -170,6 +186,9 @@ func (b *benchmark) measure(ctx context.Context, workers []*worker) *benchResult
 	seconds := time.Since(warm).Seconds() // until the end of the last request, which counts too
 	result := &benchResult{Workload: b.workload, Clients: b.clients, Batch: b.batch, Level: b.level, Seconds: max(seconds, 1e-3),
 		ByClass: map[string]int64{}}
+	if len(b.databases) > 1 {
+		result.Databases = len(b.databases)
+	}
 	var times histogram
 	for _, w := range workers {
 		times.merge(&w.times)

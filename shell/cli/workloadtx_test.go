@@ -58,11 +58,10 @@ func TestBenchTransactionsOnNode(t *testing.T) {
 		b := newBenchmark(benchOptions{workload: workload, batch: 1}, nil, nil, nil)
 		for _, table := range b.tables() {
 			session(func(client repl.Client) error {
-				b.client = client
-				if err := b.createTable(t.Context(), table); err != nil {
+				if err := createTable(t.Context(), client, table); err != nil {
 					return err
 				}
-				return b.fill(t.Context(), table)
+				return b.fill(t.Context(), client, table)
 			})
 		}
 		var group sync.WaitGroup

@@ -100,8 +100,9 @@ func (x *export) run(ctx context.Context, to string, w io.Writer, finish func() 
 	}
 	stop()
 	if err == nil {
-		did := fmt.Sprintf("%s as of index %d from %s to %s", x.did, x.index, nodeName(s.Client), to)
+		did := fmt.Sprintf("%s%s as of index %d from %s to %s", x.did, s.namedDatabase(" database "), x.index, nodeName(s.Client), to)
 		x.progress.closeBytes(did, x.written)
+		s.sayOmitted(ctx, x.verb)
 	}
 	return err
 }

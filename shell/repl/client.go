@@ -9,7 +9,7 @@ import (
 )
 
 // Client is a session with a cluster: a [Session], or the fake of a test. The shell uses it from one goroutine at a
-// time. The methods are those of [driver.Conn].
+// time. The methods are those of [driver.Conn]. A Client without its method Database uses the database default.
 type Client interface {
 	Execute(ctx context.Context, request driver.Request) (Results, error)
 	Control(ctx context.Context, verb string, args ...string) (Results, error)

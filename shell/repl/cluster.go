@@ -27,11 +27,11 @@ func clusterCommands() []Command {
 		{".user", "ACTION [NAME] [OPTION=VALUE …]", "list, add, set, token, revoke or remove a user", 1, 8, dotUser},
 		{".ca", "rotate [--finish [--force]]", "replace the key that signs all certificates; --finish ends the trust in the old one", 1, 3, dotCA},
 		{".set", "NAME=VALUE …", "change settings of the cluster; an empty value is the default", 1, 64, dotControl("set")},
-		{".sessions", "", "list the sessions of the cluster; what they execute, and which of them block writers", 0, 0, dotControl("sessions", "level", "address")},
-		{".top", "", "list the statements that took the most time since the nodes started", 0, 0, dotControl("statements", "steps", "waited", "longest")},
+		{".sessions", "", "list the sessions of the cluster; what they execute, and which of them block writers", 0, 0, dotControl("sessions", "level", "address", "database")},
+		{".top", "", "list the statements that took the most time since the nodes started", 0, 0, dotControl("statements", "steps", "waited", "longest", "database")},
 		{".cancel", "SESSION", "end the statement or the transaction of a session", 1, 1, dotControl("cancel")},
 		{".upgrade", "[back]", "make all nodes execute writes with the next version; back: the previous one", 0, 1, dotControl("upgrade")},
-		{".verify", "", "compare a hash of the database on all nodes at the same log index", 0, 0, dotVerify},
+		{".verify", "", "compare a hash of the databases on all nodes at the same log index", 0, 0, dotVerify},
 		{".level", "[LEVEL]", "show or set the consistency level of reads; local, session, linearizable or strong", 0, 1, dotLevel},
 	}
 }

@@ -46,7 +46,7 @@ func builtins() []Command {
 		{".shell", "COMMAND", "run a command of the operating system", 1, restOfLine, dotShell},
 		{".edit", "", "change the last statement with $EDITOR, and run it", 0, 0, dotEdit},
 	}
-	return slices.Concat(commands, parameterCommands(), outputCommands(), schemaCommands(), clusterCommands(), watchCommands(), importCommands(), exportCommands(), restoreCommands())
+	return slices.Concat(commands, parameterCommands(), outputCommands(), schemaCommands(), databaseCommands(), clusterCommands(), watchCommands(), importCommands(), exportCommands(), restoreCommands())
 }
 
 // isCommand reports whether a line that does not continue a statement is a dot command, or means one.
@@ -270,7 +270,7 @@ func dotRead(ctx context.Context, s *Shell, args []string) error {
 func dotShow(_ context.Context, s *Shell, _ []string) error {
 	null := fmt.Sprintf("%q", s.nullText())
 	for _, setting := range [][2]string{
-		{"bail", switchName(!s.KeepGoing)}, {"changes", s.changes}, {"echo", switchName(s.echo)}, {"eqp", switchName(s.plans)},
+		{"bail", switchName(!s.KeepGoing)}, {"changes", s.changes}, {"database", s.database()}, {"echo", switchName(s.echo)}, {"eqp", switchName(s.plans)},
 		{"headers", s.headers}, {"level", s.level}, {"maxbytes", limitName(s.maxBytes)}, {"mode", s.mode},
 		{"node", nodeOf(s.Client)}, {"nullvalue", null}, {"output", s.sink().name}, {"pager", cmp.Or(s.pager, "off")},
 		{"records", s.records}, {"separator", strconv.Quote(s.separator)}, {"timer", switchName(s.timer)},

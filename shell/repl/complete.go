@@ -138,6 +138,14 @@ func (s *Shell) completeCommand(before, tail string) (string, []string, string) 
 		known = s.schema.tables()
 	case ".user":
 		known = userActions
+	case ".use":
+		known = s.completeDatabases()
+	case ".database":
+		if words := strings.Fields(head); len(words) == 1 {
+			known = databaseActions
+		} else if len(words) == 2 && (words[1] == "drop" || words[1] == "limit") {
+			known = s.completeDatabases()
+		}
 	case ".read", ".output", ".once", ".cd", ".backup", ".restore":
 		known = files(word)
 	case ".import":

@@ -7,6 +7,8 @@
 // begins with a dot and does not continue a statement is a Command. A renderer prints results; there is one for each of
 // the Modes. Interact reads from an Editor, Script from a file or a pipe. Both run the same statements and commands.
 //
+// A session has one database. .use therefore replaces the Client, and with it all that the shell knows about the database.
+//
 // # Contract
 //
 // Results are written to Stdout, everything else to Stderr: errors, hints, warnings, progress. Rows are printed when

@@ -85,7 +85,7 @@ func TestTerminal(t *testing.T) {
 		p.Send(step.send)
 		p.Await(step.name, step.want)
 		if strings.HasSuffix(step.send, "\r") && step.want != `["wait;"]` {
-			p.Await(step.name, pasteModeOn+promptFirst)
+			p.Await(step.name, pasteModeOn+"rsqld> ")
 		}
 	}
 }
@@ -98,7 +98,7 @@ func TestPasteMode(t *testing.T) {
 	p.Await("a statement", pasteModeOff)
 	p.Await("a statement", `["wait;"]`)
 	p.Send("select")
-	p.Await("the next prompt", pasteModeOn+promptFirst+"\x1b")
+	p.Await("the next prompt", pasteModeOn+"rsqld> \x1b")
 	p.Send("\x1a")
 	p.Await("a suspension", pasteModeOff)
 	p.Await("its end", pasteModeOn)
@@ -120,7 +120,7 @@ func TestInterruptFlood(t *testing.T) {
 		p.Send("flood;\r")
 		p.Await("output", "flood\r\nflood\r\n")
 		p.Send("\x03")
-		p.Await("the prompt after Ctrl-C", pasteModeOn+promptFirst)
+		p.Await("the prompt after Ctrl-C", pasteModeOn+"rsqld> ")
 	}
 }
 
@@ -130,6 +130,6 @@ func startTerminal(t *testing.T, program string) *terminal.Terminal {
 	command := exec.Command(os.Args[0])
 	command.Env = append(os.Environ(), "RSQLD_TEST_PROGRAM="+program, "TERM=xterm")
 	p := terminal.Start(t, command, 200)
-	p.Await("the start", promptFirst)
+	p.Await("the start", "rsqld> ")
 	return p
 }

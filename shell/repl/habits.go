@@ -15,10 +15,9 @@ type habit struct {
 
 // Advice that several habits have.
 const (
-	oneDatabase = "a cluster has one database, and .tables lists its tables"
-	editUsers   = "use .user add NAME role=read|write|admin"
-	changeFeed  = "programs receive changed rows over HTTP: docs/changes.md describes the change feed"
-	plans       = "use .eqp on: in a query plan, SCAN means that no index is used"
+	editUsers  = "use .user add NAME role=read|write|admin"
+	changeFeed = "programs receive changed rows over HTTP: docs/changes.md describes the change feed"
+	plans      = "use .eqp on: in a query plan, SCAN means that no index is used"
 )
 
 // habits are the inputs of sqlite3, psql, mysql and rqlite that the shell accepts. None of them can begin an SQL statement of
@@ -43,18 +42,18 @@ var habits = []habit{
 	{typed: "show columns from", means: ".schema"},
 	{typed: "show index from", means: ".indexes"},
 	{typed: "show processlist", means: ".sessions"},
-	{typed: "show databases", advice: oneDatabase},
-	{typed: "show", advice: "use .tables, .schema, .sessions or .status"},
+	{typed: "show databases", means: ".databases"},
+	{typed: "show", advice: "use .tables, .schema, .databases, .sessions or .status"},
 	{typed: "describe", means: ".schema"},
 	{typed: "desc", means: ".schema"},
-	{typed: `\l`, advice: oneDatabase},
-	{typed: `\dn`, advice: oneDatabase},
-	{typed: ".databases", advice: oneDatabase},
-	{typed: "use", advice: oneDatabase},
-	{typed: "create database", advice: oneDatabase},
-	{typed: ".open", advice: "the shell uses the database of a cluster: .restore FILE replaces it by a SQLite file, and .import FILE TABLE loads a table"},
-	{typed: `\c`, advice: "rsqld sql HOST:PORT opens a shell at another cluster"},
-	{typed: `\connect`, advice: "rsqld sql HOST:PORT opens a shell at another cluster"},
+	{typed: `\l`, means: ".databases"},
+	{typed: `\dn`, advice: "a database has no schemas: .databases lists the databases, and .tables the tables of this one"},
+	{typed: "use", means: ".use"},
+	{typed: `\c`, means: ".use"},
+	{typed: `\connect`, means: ".use"},
+	{typed: "create database", means: ".database create"},
+	{typed: "drop database", means: ".database drop"},
+	{typed: ".open", advice: "the shell uses a database of a cluster: .use NAME selects another one, .restore FILE replaces it by a SQLite file, and .import FILE TABLE loads a table"},
 
 	{typed: `\x`, means: ".records"},
 	{typed: `\i`, means: ".read"},

@@ -12,28 +12,22 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 )
 
-// The prompts. The first prompt of a statement shows whether a transaction is open or has failed, and whether the
-// outcome of the last statement is unknown.
-const (
-	promptFirst   = "rsqld> "
-	promptOpen    = "rsqld*> "
-	promptFailed  = "rsqld!> "
-	promptUnknown = "rsqld?> "
-	promptMore    = "  ...> "
-)
+// promptMore is the prompt for further lines of a statement.
+const promptMore = "  ...> "
 
-// prompt returns the prompt for the first line of a statement.
+// prompt returns the prompt for the first line of a statement. It shows a named database, whether a transaction is open or has
+// failed, and whether the outcome of the last statement is unknown.
 func (s *Shell) prompt() string {
-	switch s.Client.Transaction() {
-	case driver.TxOpen:
-		return promptOpen
-	case driver.TxFailed:
-		return promptFailed
+	prompt := "rsqld" + s.namedDatabase(":")
+	switch state := s.Client.Transaction(); {
+	case state == driver.TxOpen:
+		prompt += "*"
+	case state == driver.TxFailed:
+		prompt += "!"
+	case s.unknown:
+		prompt += "?"
 	}
-	if s.unknown {
-		return promptUnknown
-	}
-	return promptFirst
+	return prompt + "> "
 }
 
 // ErrAborted is returned by an Editor when the user pressed Ctrl-C.

@@ -192,6 +192,9 @@ var equivalents = map[string]string{
 
 // hint returns what the user can do about an error, or an empty string.
 func (s *Shell) hint(err *driver.Error) string {
+	if err.Class == driver.ClassNoDatabase && s.typed {
+		return ".databases lists the databases, and .use NAME selects one"
+	}
 	if err.Class != driver.ClassSQL {
 		return advice[err.Class]
 	}

@@ -15,7 +15,7 @@ import (
 
 func restoreCommands() []Command {
 	return []Command{{".restore", "[--yes] FILE",
-		"replace the whole database of the cluster by a SQLite file; FILE may also be a dump, or compressed with gzip", 1, 2, dotRestore}}
+		"replace the whole database by a SQLite file; FILE may also be a dump, or compressed with gzip", 1, 2, dotRestore}}
 }
 
 // dotRestore prepares the file locally, asks the user, uploads the file and makes the cluster replace its database.
@@ -25,7 +25,7 @@ func dotRestore(ctx context.Context, s *Shell, args []string) error {
 		return err
 	}
 	if !yes && s.Confirm == nil {
-		return errors.New("a restore replaces the whole database of the cluster: confirm it with --yes")
+		return fmt.Errorf("a restore replaces the whole database %s: confirm it with --yes", s.database())
 	}
 	dir, err := os.MkdirTemp("", "rsqld-restore-")
 	if err != nil {
@@ -50,10 +50,11 @@ func (r *restore) run(ctx context.Context, yes bool) error {
 	if err := r.prepare(ctx); err != nil {
 		return err
 	}
+	s := r.shell
+	s.sayOmitted(ctx, "restore")
 	if err := r.confirm(ctx, yes); err != nil {
 		return err
 	}
-	s := r.shell
 	progress := newProgress(s.Stderr, s.Live, s.Now, "restore", r.prepared.Size)
 	progress.updateBytes(0)
 	stop := progress.keepShowing()
@@ -65,7 +66,7 @@ func (r *restore) run(ctx context.Context, yes bool) error {
 		return err
 	}
 	s.schema.stale = true
-	progress.closeBytes(fmt.Sprintf("restored %s as of index %d, %s", r.name(), index, counted(r.prepared.Tables, "table")), r.prepared.Size)
+	progress.closeBytes(fmt.Sprintf("restored %s%s as of index %d, %s", r.name(), s.namedDatabase(" into database "), index, counted(r.prepared.Tables, "table")), r.prepared.Size)
 	return nil
 }
 
@@ -134,14 +135,10 @@ func (r *restore) confirm(ctx context.Context, yes bool) error {
 	if yes {
 		return nil
 	}
-	agreed, err := s.Confirm(ctx, "replace it? [y/N] ")
-	if err == nil && !agreed {
-		err = errors.New("nothing was changed")
-	}
-	return err
+	return s.requireYes(ctx, "replace database "+s.database())
 }
 
-// holds describes the content of the cluster. It is empty if there is no table.
+// holds describes the content of the database. It is empty if there is no table.
 func (r *restore) holds(ctx context.Context) (string, error) {
 	s := r.shell
 	if r.statusErr != nil {
@@ -159,7 +156,7 @@ func (r *restore) holds(ctx context.Context) (string, error) {
 	if count == 0 {
 		return "", err
 	}
-	return fmt.Sprintf("cluster %s holds %s, %s", cluster, counted(count, "table"), byteSize(size)), err
+	return fmt.Sprintf("database %s of cluster %s holds %s, %s", s.database(), cluster, counted(count, "table"), byteSize(size)), err
 }
 
 // controlRows implements [dbrestore.Sender.Control].

@@ -99,8 +99,8 @@ func TestRestore(t *testing.T) {
 	path := largeFile(t)
 	r, asked := &receiver{}, ""
 	told, err := restoreShell(t, r, func(question string) bool { asked = question; return true }, ".restore "+path)
-	const holds = "cluster c1 holds 3 tables, 4.0 KiB: all of it will be replaced\n"
-	if err != nil || asked != "replace it? [y/N] " || !strings.HasPrefix(told, holds+path+" brings 2 tables, 2.9 MiB\n") ||
+	const holds = "database default of cluster c1 holds 3 tables, 4.0 KiB: all of it will be replaced\n"
+	if err != nil || asked != "replace database default? [y/N] " || !strings.HasPrefix(told, holds+path+" brings 2 tables, 2.9 MiB\n") ||
 		!strings.Contains(told, "restored "+path+" as of index 0, 2 tables, 2.9 MiB in ") {
 		t.Errorf("%v, it asks %q and says\n%s", err, asked, told)
 	}

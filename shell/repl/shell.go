@@ -24,6 +24,13 @@ type Options struct {
 	// Stdin is the file - of .import, .read and .restore. It must be nil if the shell reads its commands from there.
 	Stdin io.Reader
 
+	// Open opens another session with the cluster, in the database with a name, or in the user's own one if it is empty. .use
+	// closes Client and replaces it by such a session, so the caller must close the Client that the Shell has at the end. If
+	// Open is nil, .use fails.
+	Open func(ctx context.Context, database string) (Client, error)
+	// Selected is set if the user has named the database of Client. Otherwise backups, dumps and restores name the other ones.
+	Selected bool
+
 	// Terminal is set if Stdout is a terminal. The default mode is then box instead of csv.
 	Terminal bool
 	// Color is set if Stdout and Stderr support ANSI escape sequences.
@@ -64,7 +71,7 @@ type Shell struct {
 	level       string
 	timer       bool
 	changes     string         // "on", "off", or "auto", which prints the number of rows below tables on a terminal
-	total       int64          // rows changed by this shell, for .changes
+	total       int64          // rows changed by the session, for .changes
 	plans       bool           // print the plan of each statement
 	echo        bool           // print the source of scripts
 	last        string         // last statement that the user typed

@@ -1,0 +1,177 @@
+package repl
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/engine"
+)
+
+// A session has one database for its lifetime, so the shell changes the database by opening another session.
+
+// listPatience bounds the wait for the list of databases if only a note depends on it.
+const listPatience = 5 * time.Second
+
+func databaseCommands() []Command {
+	return []Command{
+		{".use", "[NAME]", "continue in another database; this begins a new session. Without NAME, show the current one", 0, 1, dotUse},
+		{".databases", "", "list the databases of the cluster", 0, 0, dotDatabases},
+		{".database", "list | create NAME [--max-size SIZE] | drop NAME [--yes] | limit NAME SIZE|off",
+			"create or drop a database, or limit its size; off selects the setting databases.max_bytes", 0, 4, dotDatabase},
+	}
+}
+
+// CheckDatabaseName returns an error if no database can have a name. The error suggests the name in lower case.
+func CheckDatabaseName(name string) error {
+	err := engine.CheckDatabaseName(name)
+	if lower := strings.ToLower(name); err != nil && engine.CheckDatabaseName(lower) == nil {
+		return fmt.Errorf("%w; did you mean %s?", err, lower)
+	}
+	return err
+}
+
+// database returns the name of the session's database.
+func (s *Shell) database() string {
+	if named, is := s.Client.(interface{ Database() string }); is {
+		return cmp.Or(visibleText(named.Database(), ""), driver.DefaultDatabase)
+	}
+	return driver.DefaultDatabase
+}
+
+// namedDatabase returns a text followed by the name of the session's database, or nothing in the default one.
+func (s *Shell) namedDatabase(before string) string {
+	if s.database() == driver.DefaultDatabase {
+		return ""
+	}
+	return before + s.database()
+}
+
+func dotUse(ctx context.Context, s *Shell, args []string) error {
+	if len(args) == 0 {
+		fmt.Fprintln(s.Out(), s.database())
+		return nil
+	}
+	name := args[0]
+	if err := CheckDatabaseName(name); err != nil {
+		return err
+	}
+	switch {
+	case s.Open == nil:
+		return errors.New("this shell cannot open another session")
+	case s.Client.Transaction() != driver.TxNone:
+		return errors.New("a transaction cannot span databases: end it with COMMIT or ROLLBACK first")
+	}
+	client, err := s.Open(ctx, name)
+	if err != nil {
+		return fmt.Errorf("the shell stays in database %s: %w", s.database(), err)
+	}
+	old := s.Client
+	s.Client, s.Selected = client, true
+	s.schema, s.total, s.unknown = schema{stale: true}, 0, false
+	return old.Close()
+}
+
+// administer calls f with a session for commands about databases. That of the shell may belong to one that is dropped, before or
+// by the command.
+func (s *Shell) administer(ctx context.Context, f func(Client) error) error {
+	if s.Open == nil || s.database() == driver.DefaultDatabase {
+		return f(s.Client)
+	}
+	client, err := s.Open(ctx, "")
+	if err != nil {
+		return err
+	}
+	return errors.Join(f(client), client.Close())
+}
+
+func dotDatabases(ctx context.Context, s *Shell, _ []string) error {
+	return s.administer(ctx, func(c Client) error {
+		results, err := c.Control(ctx, "databases")
+		if err != nil {
+			return err
+		}
+		return s.print(ctx, results, "")
+	})
+}
+
+// listedDatabase is a row of the verb databases.
+type listedDatabase struct {
+	name      string
+	id, bytes int64
+}
+
+// listDatabases returns the databases that the user of a session may see.
+func listDatabases(ctx context.Context, c Client) (list []listedDatabase, err error) {
+	var malformed error
+	err = Control(ctx, c, "databases", nil, func(row []any) {
+		if len(row) >= 3 {
+			id, hasID := row[1].(int64)
+			bytes, hasSize := row[2].(int64)
+			if hasID && hasSize {
+				list = append(list, listedDatabase{visibleText(row[0], ""), id, bytes})
+				return
+			}
+		}
+		malformed = fmt.Errorf("the node describes a database as %v, not by its name, id and size", row)
+	})
+	return list, cmp.Or(err, malformed)
+}
+
+func namesOf(list []listedDatabase) (names []string) {
+	for _, database := range list {
+		names = append(names, database.name)
+	}
+	return names
+}
+
+// completeDatabases returns the names of the databases, or none if the cluster does not answer.
+func (s *Shell) completeDatabases() (names []string) {
+	ctx, cancel := context.WithTimeout(context.Background(), schemaPatience)
+	defer cancel()
+	_ = s.administer(ctx, func(c Client) error { // a key has no place for an error
+		list, err := listDatabases(ctx, c)
+		names = namesOf(list)
+		return err
+	})
+	return names
+}
+
+// sayOmitted names the other databases if the user has selected none, and may expect that a backup, a dump or a restore covers the
+// whole cluster.
+func (s *Shell) sayOmitted(ctx context.Context, what string) {
+	if _, named := s.Client.(interface{ Database() string }); !named || s.Selected {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, listPatience)
+	defer cancel()
+	list, err := listDatabases(ctx, s.Client)
+	others := slices.DeleteFunc(namesOf(list), func(name string) bool { return name == s.database() })
+	selector := "--database NAME"
+	if s.typed {
+		selector = ".use NAME"
+	}
+	switch {
+	case errors.Is(err, driver.ErrProtocol): // the node does not know the verb, so the cluster has no other databases
+	case err != nil:
+		fmt.Fprintf(s.Stderr, "warning: this %s covers only the database %s, and the cluster may have others: %s\n", what, s.database(), visibleText(err.Error(), ""))
+	case len(others) > 0:
+		fmt.Fprintf(s.Stderr, "note: this %s covers only the database %s, not %s; %s selects another one\n", what, s.database(), SomeNames(others), selector)
+	}
+}
+
+// maxNames is the maximum number of names in a message.
+const maxNames = 10
+
+// SomeNames returns names as a part of a message. Of a long list it returns the first ones and the number of the others.
+func SomeNames(names []string) string {
+	if len(names) <= maxNames {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %s more", strings.Join(names[:maxNames], ", "), thousands(int64(len(names)-maxNames)))
+}

@@ -1,0 +1,163 @@
+package repl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/shell/internal/size"
+)
+
+// databaseActions are the first arguments of .database.
+var databaseActions = []string{"create", "drop", "limit", "list"}
+
+// databaseOrder contains the arguments of .database.
+type databaseOrder struct {
+	action, name string
+	maxBytes     int64 // 0: no limit of its own
+	yes          bool
+}
+
+// parseDatabaseOrder parses the arguments of .database, which lists the databases without any, as in sqlite3.
+func parseDatabaseOrder(args []string) (o databaseOrder, err error) {
+	if len(args) == 0 {
+		return databaseOrder{action: "list"}, nil
+	}
+	if err := oneOf("action", args[0], databaseActions); err != nil {
+		return o, err
+	}
+	o.action = args[0]
+	var words, sizes []string
+	for rest := args[1:]; len(rest) > 0; rest = rest[1:] {
+		switch option, value, valued := strings.Cut(rest[0], "="); {
+		case o.action == "drop" && rest[0] == "--yes":
+			o.yes = true
+		case o.action == "create" && option == "--max-size" && valued:
+			sizes = append(sizes, value)
+		case o.action == "create" && option == "--max-size" && len(rest) > 1:
+			sizes, rest = append(sizes, rest[1]), rest[1:]
+		default:
+			words = append(words, rest[0])
+		}
+	}
+	if o.action == "list" && len(words) == 0 {
+		return o, nil
+	}
+	if o.action == "limit" && len(words) == 2 {
+		words, sizes = words[:1], words[1:]
+	}
+	if o.action == "list" || len(words) != 1 || len(sizes) > 1 || o.action == "limit" && sizes == nil {
+		return o, fmt.Errorf("usage: %s", databaseCommands()[2].synopsis())
+	}
+	o.name = words[0]
+	if err = CheckDatabaseName(o.name); err == nil && sizes != nil {
+		o.maxBytes, err = size.ParseLimit(sizes[0])
+	}
+	return o, err
+}
+
+func dotDatabase(ctx context.Context, s *Shell, args []string) error {
+	o, err := parseDatabaseOrder(args)
+	switch {
+	case err != nil:
+		return err
+	case o.action == "list":
+		return dotDatabases(ctx, s, nil)
+	case s.Client.Transaction() != driver.TxNone: // the command could wait for its write lock
+		return fmt.Errorf("cannot %s a database in a transaction: end it with COMMIT or ROLLBACK first", o.action)
+	}
+	return s.administer(ctx, func(c Client) error {
+		verb, limit := []string{o.action, o.name}, strconv.FormatInt(o.maxBytes, 10)
+		switch {
+		case o.action == "drop":
+			return s.dropDatabase(ctx, c, o)
+		case o.action == "limit":
+			verb = append(verb, limit)
+		case o.maxBytes > 0:
+			verb = append(verb, "max_bytes="+limit)
+		}
+		return Control(ctx, c, "database", verb, nil)
+	})
+}
+
+// dropDatabase prints what will be deleted, and asks unless o.yes is set. The cluster refuses the drop if the name belongs to
+// another database by then.
+func (s *Shell) dropDatabase(ctx context.Context, c Client, o databaseOrder) error {
+	switch {
+	case o.name == driver.DefaultDatabase:
+		return errors.New("the database default cannot be dropped: drop its tables instead")
+	case !o.yes && s.Confirm == nil:
+		return errors.New("a drop deletes the database and its users: confirm it with --yes")
+	}
+	users, err := boundUsers(ctx, c, o.name) // first, because only those who may drop a database may list users
+	if err != nil {
+		return err
+	}
+	database, err := findDatabase(ctx, c, o.name)
+	if err != nil {
+		return err
+	}
+	with := ""
+	if len(users) > 0 {
+		with = fmt.Sprintf(", with its %s: %s", counted(len(users), "user"), SomeNames(users))
+	}
+	fmt.Fprintf(s.Stderr, "database %s holds %s: all of it will be deleted%s\n", o.name, byteSize(database.bytes), with)
+	if !o.yes {
+		if err := s.requireYes(ctx, "drop database "+o.name); err != nil {
+			return err
+		}
+	}
+	if err := Control(ctx, c, "database", []string{"drop", o.name, fmt.Sprint("id=", database.id)}, nil); err != nil {
+		return err
+	}
+	if o.name == s.database() {
+		fmt.Fprintln(s.Stderr, "-- this was the database of the shell: .use NAME selects another one")
+	}
+	return nil
+}
+
+// requireYes asks whether to do something, and returns an error unless the user agrees.
+func (s *Shell) requireYes(ctx context.Context, action string) error {
+	agreed, err := s.Confirm(ctx, action+"? [y/N] ")
+	if err == nil && !agreed {
+		return errors.New("nothing was changed")
+	}
+	return err
+}
+
+// findDatabase returns the database with a name. It waits until the node has all acknowledged entries.
+func findDatabase(ctx context.Context, c Client, name string) (listedDatabase, error) {
+	if err := Execute(ctx, c, driver.Request{SQL: "SELECT 1", Level: driver.LevelLinearizable, ReadOnly: true}, nil); err != nil {
+		return listedDatabase{}, err
+	}
+	list, err := listDatabases(ctx, c)
+	if err != nil {
+		return listedDatabase{}, err
+	}
+	if i := slices.Index(namesOf(list), name); i >= 0 {
+		return list[i], nil
+	}
+	if near := Nearest(name, namesOf(list)); near != "" {
+		return listedDatabase{}, fmt.Errorf("there is no database %q; did you mean %s?", name, near)
+	}
+	return listedDatabase{}, fmt.Errorf("there is no database %q; `rsqld database list` shows the names", name)
+}
+
+// boundUsers returns the names of the users that are bound to a database.
+func boundUsers(ctx context.Context, c Client, database string) (names []string, err error) {
+	results, err := c.Control(ctx, "user", "list")
+	if err != nil {
+		return nil, err
+	}
+	err = eachRow(results, func(row []any) {
+		column := slices.IndexFunc(results.Columns(), func(c driver.Column) bool { return c.Name == "database" })
+		if column >= 0 && row[column] == database {
+			names = append(names, visibleText(row[0], ""))
+		}
+	})
+	return names, err
+}
