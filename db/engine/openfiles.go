@@ -147,11 +147,13 @@ func (e *Engine) rest() {
 		return
 	}
 	defer e.applying.Unlock()
-	if e.closed.Load() || e.transaction.Load() != nil || e.checkpointer.running.Load() {
-		return
+	switch {
+	case e.closed.Load(): // it was used while it was dropped
+		e.set.open.forget(e.id)
+	case e.transaction.Load() == nil && !e.checkpointer.running.Load():
+		e.dropSpeculation()
+		e.closeFiles()
 	}
-	e.dropSpeculation()
-	e.closeFiles()
 }
 
 // closeFiles closes all idle connections of a named database. The caller must hold e.applying.
