@@ -14,8 +14,8 @@ import (
 )
 
 // assemble installs a snapshot. The first one of the lineage is complete, and the others change its content.
-func (r *Restorer) assemble(ctx context.Context, e *engine.Engine, lineage []Snapshot, done *Progress) (err error) {
-	path := filepath.Join(r.Dir, "snapshot.sqlite")
+func (r *Restorer) assemble(ctx context.Context, set *engine.Set, lineage []Snapshot, done *Progress) (err error) {
+	path := filepath.Join(r.Dir, "snapshot")
 	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
@@ -36,7 +36,7 @@ func (r *Restorer) assemble(ctx context.Context, e *engine.Engine, lineage []Sna
 	if err := verify(file, &m); err != nil {
 		return assemblyError(lineage[len(lineage)-1], err)
 	}
-	return older(e.Restore(m.SnapshotMeta, assembled{file}), origin)
+	return older(set.Restore(m.SnapshotMeta, assembled{file}), origin)
 }
 
 // assemblyError attributes damage to the snapshot if no single object is known as its cause.
@@ -55,7 +55,7 @@ func older(err error, o *archivepb.Origin) error {
 	return err
 }
 
-// assembled is the file of a complete snapshot. The engine renames it instead of copying it.
+// assembled is the file of a complete snapshot. The engine may rename it instead of copying it.
 type assembled struct{ *os.File }
 
 func (a assembled) MoveTo(path string) error {

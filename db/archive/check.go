@@ -172,7 +172,7 @@ func (r *Restorer) CheckFrom(ctx context.Context, first raft.Index) error {
 	}
 	var done Progress
 	for i := range histories {
-		done.Total += len(histories[i].Log) + len(histories[i].files)
+		done.Total += len(histories[i].Log) + len(histories[i].excerpts) + len(histories[i].files)
 	}
 	c := newChecker(r.Store, &r.Program)
 	c.skip = func(name string) bool {
@@ -184,11 +184,11 @@ func (r *Restorer) CheckFrom(ctx context.Context, first raft.Index) error {
 	var found []error
 	for i := range histories {
 		h := &histories[i]
-		outlines, err := c.history(ctx, h)
+		aids, err := c.history(ctx, h)
 		if err != nil {
 			return errors.Join(append(found, err)...)
 		}
-		found = slices.Concat(found, h.damage(), outlines)
+		found = slices.Concat(found, h.damage(), aids)
 		for _, g := range h.Gaps() {
 			if g.Last >= first {
 				found = append(found, fmt.Errorf("%w in epoch %s: %v", ErrGap, h.Epoch, g))
@@ -198,17 +198,17 @@ func (r *Restorer) CheckFrom(ctx context.Context, first raft.Index) error {
 	return errors.Join(found...)
 }
 
-// history checks all objects of a history and excludes the unusable ones. It returns the errors of damaged outlines, which no
-// restore needs. If the leader merges or deletes objects meanwhile, it continues with a new listing.
-func (c *checker) history(ctx context.Context, h *History) (outlines []error, err error) {
+// history checks all objects of a history and excludes the unusable ones. It returns the errors of damaged aids: outlines and
+// excerpts, which no restore needs. If the leader merges or deletes objects meanwhile, it lists them again.
+func (c *checker) history(ctx context.Context, h *History) (aids []error, err error) {
 	for {
 		before := len(h.unusable)
-		if outlines, err = c.listed(ctx, h); err != nil {
+		if aids, err = c.listed(ctx, h); err != nil {
 			return nil, err
 		}
 		vanished := slices.ContainsFunc(h.damage(), func(err error) bool { return errors.Is(err, fs.ErrNotExist) })
 		if !vanished || len(h.unusable) == before {
-			return outlines, nil
+			return aids, nil
 		}
 		if err := h.refresh(ctx, c.store); err != nil {
 			return nil, err
@@ -216,7 +216,7 @@ func (c *checker) history(ctx context.Context, h *History) (outlines []error, er
 	}
 }
 
-func (c *checker) listed(ctx context.Context, h *History) (outlines []error, err error) {
+func (c *checker) listed(ctx context.Context, h *History) (aids []error, err error) {
 	if err := h.Inspect(ctx, c.store); err != nil {
 		return nil, err
 	}
@@ -228,9 +228,16 @@ func (c *checker) listed(ctx context.Context, h *History) (outlines []error, err
 		}
 		switch err := c.file(ctx, name); {
 		case isOutline && errors.Is(err, ErrDamaged):
-			outlines = append(outlines, err)
+			aids = append(aids, err)
 		case isOutline && errors.Is(err, fs.ErrNotExist):
 		case err != nil && !h.exclude(err):
+			return nil, err
+		}
+	}
+	for _, s := range h.excerpts {
+		if err := c.span(ctx, s); errors.Is(err, ErrDamaged) {
+			aids = append(aids, err)
+		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
 	}
@@ -239,5 +246,5 @@ func (c *checker) listed(ctx context.Context, h *History) (outlines []error, err
 			return nil, err
 		}
 	}
-	return outlines, nil
+	return aids, nil
 }

@@ -27,10 +27,10 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// node is a Source with a real database. Tests set its clock.
+// node is a Source with real databases. Tests set its clock.
 type node struct {
 	testing.TB
-	*engine.Engine
+	*engine.Set
 	log []raft.Entry // from the first one on
 	// compacted is the last entry that has left the log.
 	compacted raft.Index
@@ -41,7 +41,7 @@ type node struct {
 // emptyNode returns a node without entries.
 func emptyNode(t testing.TB, now time.Time, versions ...engine.Version) *node {
 	t.Helper()
-	e, err := engine.Open(engine.Config{Dir: filepath.Join(t.TempDir(), "db"), Versions: versions, Logger: slog.New(slog.DiscardHandler)})
+	e, err := engine.OpenSet(engine.Config{Dir: filepath.Join(t.TempDir(), "db"), Versions: versions, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func emptyNode(t testing.TB, now time.Time, versions ...engine.Version) *node {
 			t.Error(err)
 		}
 	})
-	return &node{TB: t, Engine: e, now: now}
+	return &node{TB: t, Set: e, now: now}
 }
 
 // newNode returns a node with the empty table t.
@@ -75,8 +75,16 @@ func (n *node) found(versions ...engine.Version) *node {
 	return n
 }
 
-// apply appends a command to the log and executes it.
+// apply appends a command to the log and executes it. It must succeed.
 func (n *node) apply(c *commandpb.Command) {
+	n.Helper()
+	if err := n.attempt(c); err != nil {
+		n.Fatal(err)
+	}
+}
+
+// attempt is like apply, but returns the error of the command.
+func (n *node) attempt(c *commandpb.Command) error {
 	n.Helper()
 	index := raft.Index(len(n.log) + 1)
 	c.Version, c.Time, c.Seed = command.Version, n.now.UnixNano(), uint64(index)
@@ -85,18 +93,29 @@ func (n *node) apply(c *commandpb.Command) {
 		n.Fatal(err)
 	}
 	n.log = append(n.log, raft.Entry{ID: raft.EntryID{Term: 1, Index: index}, Data: data})
-	results, err := n.Engine.Apply(n.log[index-1:])
-	if err == nil {
-		err = results[0].(*engine.Result).Err
-	}
+	results, err := n.Set.Apply(n.log[index-1:])
 	if err != nil {
 		n.Fatal(err)
 	}
+	return results[0].(*engine.Result).Err
+}
+
+func creation(name string) *commandpb.Command {
+	return &commandpb.Command{Body: &commandpb.Command_CreateDatabase{CreateDatabase: &commandpb.CreateDatabase{Name: name}}}
+}
+
+func drop(name string, id engine.DatabaseID) *commandpb.Command {
+	return &commandpb.Command{Body: &commandpb.Command_DropDatabase{DropDatabase: &commandpb.DropDatabase{Id: uint64(id), Name: name}}}
 }
 
 func (n *node) run(text string, args ...any) {
 	n.Helper()
-	n.apply(&commandpb.Command{Body: &commandpb.Command_Script{Script: &commandpb.Script{
+	n.runIn(engine.DefaultID, text, args...)
+}
+
+func (n *node) runIn(id engine.DatabaseID, text string, args ...any) {
+	n.Helper()
+	n.apply(&commandpb.Command{Database: uint64(id), Body: &commandpb.Command_Script{Script: &commandpb.Script{
 		Statements: []*sqlpb.Statement{{Sql: text, Args: wire.AppendRow(nil, args)}}}}})
 }
 
@@ -115,6 +134,7 @@ func (n *node) Entries(first, last raft.Index, maxBytes int) (entries []raft.Ent
 	return entries, nil
 }
 
+func (n *node) Execution() uint32       { return n.Default().Execution() }
 func (n *node) Executed() time.Duration { return n.executed }
 
 // archive uploads what the node has executed, and then does what is due every hour.
@@ -183,7 +203,7 @@ func TestKeep(t *testing.T) {
 		n.now, n.executed = n.now.Add(5*time.Hour), n.executed+longestReplay
 		n.run("insert into t(b) with recursive c(i) as (select 1 union all select i + 1 from c limit 50) select hex(randomblob(50)) from c")
 		n.run("delete from t where a % 7 = ?", int64(i%7))
-		moments = append(moments, moment{Target{Index: n.Engine.Applied()}, content(t, n.Engine)}, moment{Target{Time: n.now}, content(t, n.Engine)})
+		moments = append(moments, moment{Target{Index: n.Set.Applied()}, content(t, n.Default())}, moment{Target{Time: n.now}, content(t, n.Default())})
 		n.now = n.now.Add(time.Minute)
 		n.run("update t set b = b || 'x' where a % 5 = 0")
 		n.archive(u)
@@ -228,7 +248,7 @@ func TestSwitch(t *testing.T) {
 	u.config.Program = Program{Version: "1.2.3", Executions: []engine.Version{engine.Newest(), next}}
 	n.archive(u)
 	n.run("insert into t values (1, 'x')")
-	before, old := n.Engine.Applied(), content(t, n.Engine)
+	before, old := n.Set.Applied(), content(t, n.Default())
 	n.apply(&commandpb.Command{Body: &commandpb.Command_SetExecution{SetExecution: &commandpb.SetExecution{Execution: next.Execution()}}})
 	n.run("insert into t values (2, 'y')")
 	n.do(u.keeper.step) // is not due otherwise
@@ -238,7 +258,7 @@ func TestSwitch(t *testing.T) {
 		t.Errorf("before the switch: got %v, %v; want %v", got, err, old)
 	}
 	u.config.Program = Program{Version: "1.3.0", Executions: []engine.Version{next}}
-	if got, err := restore(t, u, historyOf(t, u), Target{}, t.TempDir()); got != content(t, n.Engine) {
+	if got, err := restore(t, u, historyOf(t, u), Target{}, t.TempDir()); got != content(t, n.Default()) {
 		t.Errorf("the newest state with the next program: got %v, %v", got, err)
 	}
 	if _, err := restore(t, u, historyOf(t, u), Target{Index: before}, t.TempDir()); err == nil || !strings.Contains(err.Error(), "use rsqld 1.2.3") {
@@ -263,8 +283,8 @@ func TestInterrupted(t *testing.T) {
 		t.Errorf("a damaged object: %v", err)
 	}
 	store[last][3] ^= 1
-	if got, err := restore(t, u, historyOf(t, u), Target{}, dir); got != content(t, n.Engine) {
-		t.Errorf("the rows are %v, %v; want %v", got, err, content(t, n.Engine))
+	if got, err := restore(t, u, historyOf(t, u), Target{}, dir); got != content(t, n.Default()) {
+		t.Errorf("the rows are %v, %v; want %v", got, err, content(t, n.Default()))
 	}
 }
 
@@ -308,13 +328,13 @@ func TestAfterGap(t *testing.T) {
 	n.archive(u)
 	n.now = n.now.Add(10 * time.Hour) // the clock is wrong
 	n.run("insert into t values (1, 'lost')")
-	n.compacted = n.Engine.Applied()
+	n.compacted = n.Set.Applied()
 	n.do(u.shipper.step, u.keeper.step)
 	n.run("insert into t values (2, 'x')")
 	n.now = n.now.Add(-9 * time.Hour)
 	n.apply(&commandpb.Command{Body: &commandpb.Command_SetTime{SetTime: new(commandpb.SetTime)}})
 	n.run("insert into t values (3, 'y')")
-	want, at := content(t, n.Engine), n.now.Add(time.Minute)
+	want, at := content(t, n.Default()), n.now.Add(time.Minute)
 	n.archive(u)
 	n.now = n.now.Add(10 * time.Hour)
 	n.run("insert into t values (4, 'z')")

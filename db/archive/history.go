@@ -16,6 +16,7 @@ import (
 //
 //	cluster, whose content is CLUSTER
 //	CLUSTER/EPOCH/log/FIRST-LAST-TIME
+//	CLUSTER/EPOCH/catalog/FIRST-LAST-TIME  an excerpt of the log, see catalog.go
 //	CLUSTER/EPOCH/snapshot/INDEX-PARENT-TIME/manifest, outline-N and part-N
 //	CLUSTER/EPOCH/begin/INDEX-0-TIME       the first: where the history began; the last: earlier moments have expired
 //	CLUSTER/EPOCH/current/INDEX-0-TIME     INDEX was the newest entry at TIME
@@ -27,6 +28,7 @@ import (
 
 const (
 	logDir      = "/log/"
+	catalogDir  = "/catalog/"
 	snapshotDir = "/snapshot/"
 	beginDir    = "/begin/"
 	currentDir  = "/current/"
@@ -43,7 +45,7 @@ type Span struct {
 	size        int64
 }
 
-// Snapshot is a copy of the database.
+// Snapshot is a copy of all databases.
 type Snapshot struct {
 	Index raft.Index
 	// Parent is the index of the snapshot whose content this one changes, or 0.
@@ -72,6 +74,8 @@ type History struct {
 	// Verified is the last time at which a complete restore has succeeded, or zero.
 	Verified time.Time
 
+	// excerpts are the spans in catalogDir.
+	excerpts []Span
 	// The markers are sorted by index and time.
 	begins, currents, verifications []marker
 	// incomplete contains the names of snapshots without a manifest, and their times. Their upload was interrupted, or is not
@@ -173,6 +177,8 @@ func (h *History) add(o Object, kind, rest string) {
 	switch {
 	case kind == "log" && file == "":
 		h.Log = append(h.Log, Span{a, b, at, o.Name, o.Size})
+	case kind == "catalog" && file == "":
+		h.excerpts = append(h.excerpts, Span{a, b, at, o.Name, o.Size})
 	case kind == "begin":
 		h.begins = append(h.begins, marker{a, at, o.Name})
 	case kind == "current":

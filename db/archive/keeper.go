@@ -2,11 +2,13 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/snapshot"
 )
@@ -51,6 +53,10 @@ func (k *keeper) step(ctx context.Context) error {
 	k.execution = execution
 	longest := k.config.SnapshotInterval / 12
 	h, earlier, err := k.secure(ctx, nil)
+	if errors.Is(err, engine.ErrReplaying) { // the store has not failed, and the next step tries again
+		k.due, k.err = time.Time{}, nil
+		return nil
+	}
 	if err == nil {
 		longest = k.config.SnapshotInterval
 		err = k.tidy(ctx, h, earlier)

@@ -46,8 +46,10 @@ func currentKey(ctx context.Context, store Store) (keyRecord, error) {
 	return keyRecord{}, nil
 }
 
-// hasData reports whether an object belongs to the log or to a snapshot.
-func hasData(name string) bool { return kindOf(name) == "log" || kindOf(name) == "snapshot" }
+// hasData reports whether an object belongs to the log, to an excerpt of it or to a snapshot.
+func hasData(name string) bool {
+	return slices.Contains([]string{"log", "catalog", "snapshot"}, kindOf(name))
+}
 
 // keyOfObjects returns the key of the newest intact object, or initial for a new archive. It replaces records that are lost, for
 // example by a rule of the bucket that deletes old objects.

@@ -96,6 +96,10 @@ func copyField(to *bytes.Buffer, r *bufio.Reader) error {
 	return err
 }
 
+func encodeEntry(e raft.Entry) *archivepb.Entry {
+	return &archivepb.Entry{Term: uint64(e.ID.Term), Kind: uint32(e.Kind), Data: e.Data}
+}
+
 func entriesOf(m *archivepb.Log) []raft.Entry {
 	entries := make([]raft.Entry, len(m.Entries))
 	for i, e := range m.Entries {

@@ -16,18 +16,18 @@ import (
 var errDiverged = errors.New("the results differ from those of the cluster: the archive or this program is damaged")
 
 // replay executes the entries of a plan and compares the results with those of the cluster.
-func (r *Restorer) replay(ctx context.Context, e *engine.Engine, p plan, done *Progress) error {
+func (r *Restorer) replay(ctx context.Context, set *engine.Set, p plan, done *Progress) error {
 	for _, span := range p.log {
-		if min(span.Last, p.last) > e.Applied() {
-			err := r.readLog(ctx, span, func(piece *archivepb.Log) error { return execute(ctx, e, piece, p.last) })
+		if min(span.Last, p.last) > set.Applied() {
+			err := r.readLog(ctx, span, func(piece *archivepb.Log) error { return execute(ctx, set, piece, p.last) })
 			if err != nil {
 				return fmt.Errorf("executing entries %d to %d again: %w", span.First, span.Last, err)
 			}
 		}
-		r.advance(done, e.Applied())
+		r.advance(done, set.Applied())
 	}
-	if e.Applied() != p.last {
-		return fmt.Errorf("the restore ended at entry %d instead of %d", e.Applied(), p.last)
+	if set.Applied() != p.last {
+		return fmt.Errorf("the restore ended at entry %d instead of %d", set.Applied(), p.last)
 	}
 	return nil
 }
@@ -36,22 +36,22 @@ func (r *Restorer) readLog(ctx context.Context, span Span, f func(*archivepb.Log
 	return r.use(ctx, span.name, func(content []byte) error { return readLog(content, span, &r.Program, f) })
 }
 
-// execute executes the entries of a piece that the engine lacks, up to the index last.
-func execute(ctx context.Context, e *engine.Engine, piece *archivepb.Log, last raft.Index) error {
-	applied := e.Applied()
+// execute executes the entries of a piece that the databases lack, up to the index last.
+func execute(ctx context.Context, set *engine.Set, piece *archivepb.Log, last raft.Index) error {
+	applied := set.Applied()
 	entries := slices.DeleteFunc(entriesOf(piece), func(entry raft.Entry) bool { return entry.ID.Index <= applied || entry.ID.Index > last })
 	for len(entries) > 0 {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		const batch = 1000
-		results, err := e.Apply(entries[:min(len(entries), batch)])
+		results, err := set.Apply(entries[:min(len(entries), batch)])
 		if err != nil {
 			return older(err, piece.Origin)
 		}
 		entries = entries[len(results):]
 	}
-	if chain := e.Chain(); uint64(chain.Index)+1 == piece.First+uint64(len(piece.Entries)) && piece.Chain != 0 && chain.Hash != piece.Chain {
+	if chain := set.Chain(); uint64(chain.Index)+1 == piece.First+uint64(len(piece.Entries)) && piece.Chain != 0 && chain.Hash != piece.Chain {
 		return errDiverged
 	}
 	return nil

@@ -17,7 +17,7 @@ import (
 	"github.com/rsqld/rsqld/raft"
 )
 
-// Restorer restores the database as of any moment of a History: it assembles the newest snapshot before the moment and
+// Restorer restores the databases as of any moment of a History: it assembles the newest snapshot before the moment and
 // executes the entries after it. All files are in Dir. If a restore is interrupted, the next one with the same Dir continues
 // it.
 type Restorer struct {
@@ -38,9 +38,18 @@ type Progress struct {
 	Index raft.Index
 }
 
-// Restore returns the database as of a target, and never another state. The caller must close it. If an object is damaged or
-// missing, Restore uses others that lead to the same state, such as an earlier snapshot.
+// Restore is like RestoreSet, but returns only the database default. The caller must close it.
 func (r *Restorer) Restore(ctx context.Context, h *History, t Target) (*engine.Engine, error) {
+	set, err := r.RestoreSet(ctx, h, t)
+	if err != nil {
+		return nil, err
+	}
+	return set.Default(), nil
+}
+
+// RestoreSet returns all databases as of a target, and never another state. The caller must close the Set. If an object is
+// damaged or missing, RestoreSet uses others that lead to the same state, such as an earlier snapshot.
+func (r *Restorer) RestoreSet(ctx context.Context, h *History, t Target) (*engine.Set, error) {
 	view := *h
 	view.unusable = maps.Clone(h.unusable)
 	var causes []error
@@ -49,9 +58,9 @@ func (r *Restorer) Restore(ctx context.Context, h *History, t Target) (*engine.E
 		if err != nil {
 			return nil, errors.Join(append(causes, err)...)
 		}
-		e, err := r.restore(ctx, p, t)
+		set, err := r.restore(ctx, p, t)
 		if !view.exclude(err) {
-			return e, err
+			return set, err
 		}
 		causes = append(causes, err)
 		if errors.Is(err, fs.ErrNotExist) { // the leader may have merged objects since h was read
@@ -64,7 +73,7 @@ func (r *Restorer) Restore(ctx context.Context, h *History, t Target) (*engine.E
 	}
 }
 
-func (r *Restorer) restore(ctx context.Context, p plan, t Target) (e *engine.Engine, err error) {
+func (r *Restorer) restore(ctx context.Context, p plan, t Target) (set *engine.Set, err error) {
 	for _, dir := range []string{r.objects(), r.temporary()} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return nil, err
@@ -77,21 +86,21 @@ func (r *Restorer) restore(ctx context.Context, p plan, t Target) (e *engine.Eng
 		}
 		p = p.upTo(last)
 	}
-	if e, err = r.open(p); err != nil {
+	if set, err = r.open(p); err != nil {
 		return nil, err
 	}
 	done := Progress{Total: len(p.snapshots) + len(p.log)}
-	if e.Applied() == 0 {
-		err = r.assemble(ctx, e, p.snapshots, &done)
+	if set.Applied() == 0 {
+		err = r.assemble(ctx, set, p.snapshots, &done)
 	}
 	if err == nil {
 		done.Objects = len(p.snapshots)
-		err = r.replay(ctx, e, p, &done)
+		err = r.replay(ctx, set, p, &done)
 	}
 	if err == nil {
-		return e, nil
+		return set, nil
 	}
-	if err = errors.Join(err, e.Close()); errors.Is(err, errDiverged) { // no restore may continue with this database
+	if err = errors.Join(err, set.Close()); errors.Is(err, errDiverged) { // no restore may continue with these databases
 		err = errors.Join(err, os.RemoveAll(r.database()))
 	}
 	return nil, err
@@ -101,18 +110,22 @@ func (r *Restorer) objects() string   { return filepath.Join(r.Dir, "objects") }
 func (r *Restorer) temporary() string { return filepath.Join(r.Dir, "temporary") }
 func (r *Restorer) database() string  { return filepath.Join(r.Dir, "db") }
 
-// open opens the database of an interrupted restore if the target is reachable from there, or else an empty one.
-func (r *Restorer) open(p plan) (*engine.Engine, error) {
+// open opens the databases of an interrupted restore if the target is reachable from each of them, or else an empty Set.
+func (r *Restorer) open(p plan) (*engine.Set, error) {
 	config := engine.Config{Dir: r.database(), SnapshotDir: r.temporary(), Versions: r.Program.Executions, Logger: r.Logger}
 	for {
-		e, err := engine.Open(config)
+		set, err := engine.OpenSet(config)
 		if err != nil {
 			return nil, err
 		}
-		if applied := e.Applied(); applied == 0 || applied >= p.base().Index && applied <= p.last {
-			return e, nil
+		newest, err := set.Newest()
+		if err != nil {
+			return nil, errors.Join(err, set.Close())
 		}
-		if err := errors.Join(e.Close(), os.RemoveAll(r.database())); err != nil {
+		if newest.Index == 0 || set.Applied() >= p.base().Index && newest.Index <= p.last {
+			return set, nil
+		}
+		if err := errors.Join(set.Close(), os.RemoveAll(r.database())); err != nil {
 			return nil, err
 		}
 	}

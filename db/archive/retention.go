@@ -117,7 +117,7 @@ func (r *retention) sweep(ctx context.Context, h *History) error {
 	}
 	if floor := h.floor(); slices.ContainsFunc(h.usable(), func(s Snapshot) bool { return s.Index == floor }) {
 		names = append(names, namesOf(h.unneeded(func(s Snapshot) bool { return s.Index >= floor }))...)
-		for _, s := range h.Log {
+		for _, s := range slices.Concat(h.excerpts, h.Log) {
 			if s.Last < floor {
 				names = append(names, s.name)
 			}
@@ -188,7 +188,7 @@ func (r *retention) drop(ctx context.Context, old, h *History) error {
 		}
 	}
 	var names []string
-	for _, dir := range []string{snapshotDir, logDir, currentDir, verifiedDir, beginDir} {
+	for _, dir := range []string{snapshotDir, catalogDir, logDir, currentDir, verifiedDir, beginDir} {
 		names = append(names, old.prefix()+dir)
 	}
 	return old.remove(ctx, r.store, names)
@@ -206,6 +206,7 @@ func (h *History) remove(ctx context.Context, store Store, names []string) error
 	}
 	h.Snapshots = slices.DeleteFunc(h.Snapshots, func(s Snapshot) bool { return gone[s.name] })
 	h.Log = slices.DeleteFunc(h.Log, func(s Span) bool { return gone[s.name] })
+	h.excerpts = slices.DeleteFunc(h.excerpts, func(s Span) bool { return gone[s.name] })
 	for _, markers := range []*[]marker{&h.begins, &h.currents, &h.verifications} {
 		*markers = slices.DeleteFunc(*markers, func(m marker) bool { return gone[m.name] })
 	}

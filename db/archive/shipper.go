@@ -202,9 +202,12 @@ func (s *shipper) put(ctx context.Context, entries []raft.Entry, chain engine.Ch
 	if err := s.claim(ctx); err != nil { // the store may be a directory that was emptied or unmounted
 		return err
 	}
+	if err := s.putExcerpt(ctx, entries, at); err != nil { // first, because the next leader continues after the span
+		return err
+	}
 	m := &archivepb.Log{Origin: s.config.Program.origin(), First: uint64(entries[0].ID.Index)}
 	for _, e := range entries {
-		m.Entries = append(m.Entries, &archivepb.Entry{Term: uint64(e.ID.Term), Kind: uint32(e.Kind), Data: e.Data})
+		m.Entries = append(m.Entries, encodeEntry(e))
 	}
 	last := entries[len(entries)-1].ID.Index
 	if last == chain.Index {
@@ -215,6 +218,22 @@ func (s *shipper) put(ctx context.Context, entries []raft.Entry, chain engine.Ch
 		s.written, s.marked = time.Now(), time.Now()
 		s.update(func(s *Status) { s.Archived, s.Uploaded = last, s.Uploaded+int64(n) })
 	}
+	return err
+}
+
+// putExcerpt stores the entries that have created or dropped a database, if there are any.
+func (s *shipper) putExcerpt(ctx context.Context, entries []raft.Entry, at time.Time) error {
+	if s.config.Databases == nil {
+		return nil
+	}
+	m := excerptOf(entries, s.config.Databases)
+	if m == nil {
+		return nil
+	}
+	m.Origin = s.config.Program.origin()
+	first := raft.Index(m.First)
+	n, err := put(ctx, s.store, objectName(s.prefix(), catalogDir, first, first+raft.Index(len(m.Entries)-1), at), m)
+	s.update(func(s *Status) { s.Uploaded += int64(n) })
 	return err
 }
 

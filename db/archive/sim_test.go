@@ -35,8 +35,9 @@ const (
 	simLasting   = 21 * day
 )
 
-// TestSim runs the Uploaders of a cluster for weeks of virtual time, and compares restores with a model of the rows. A third of
-// the seeds has a faultless store, a third one that fails, and a third one that also loses and damages objects.
+// TestSim runs the Uploaders of a cluster for weeks of virtual time, and compares restores with a model of three databases, of
+// which two are dropped and created again. A third of the seeds has a faultless store, a third one that fails, and a third
+// one that also loses and damages objects.
 func TestSim(t *testing.T) {
 	t.Parallel()
 	content, err := encode(new(archivepb.Log)) // the shared encoder and decoder have channels, which must not belong to a bubble
@@ -54,14 +55,20 @@ func TestSim(t *testing.T) {
 	}
 }
 
-// state is the content of the table after an entry, according to the model.
+// state is the content of the databases after an entry, according to the model.
 type state struct {
-	index raft.Index
-	time  time.Time
-	rows  map[int64]string
+	index  raft.Index
+	time   time.Time
+	tables map[string]table // by the name of the database
 }
 
-// era is an epoch of the simulated cluster. All its members share one database.
+// table is the content of a database. rows is nil until the table is created.
+type table struct {
+	database engine.DatabaseID
+	rows     map[int64]string
+}
+
+// era is an epoch of the simulated cluster. All its members share one Set.
 type era struct {
 	*node
 	name   string
@@ -92,7 +99,9 @@ func newWorld(t *testing.T, seed int) *world {
 		fails: seed%3 > 0, losing: seed%3 > 1, first: map[string]Snapshot{}}
 	w.keep = 3*day + w.upTo(5*day)
 	n := emptyNode(t, time.Now()).found()
-	w.eras = []*era{{n, "0", time.Now(), []state{{n.Engine.Applied(), time.Now(), map[int64]string{}}}}}
+	w.eras = []*era{{n, "0", time.Now(), []state{{n.Set.Applied(), time.Now(), map[string]table{engine.DefaultDatabase: {rows: map[int64]string{}}}}}}}
+	w.create("a")
+	w.create("b")
 	w.startAll()
 	return w
 }
@@ -123,7 +132,7 @@ func (w *world) run() {
 		do      func()
 	}{
 		{30, true, w.write}, {6, true, w.burst}, {8, true, w.elect}, {4, true, w.replace}, {4, true, w.restart}, {8, true, w.compact},
-		{1, true, w.recover}, {3, true, w.probe}, {8, w.fails, w.changeWeather}, {2, w.losing, w.overflow}, {3, w.losing, w.harm},
+		{3, true, w.recreate}, {1, true, w.recover}, {3, true, w.probe}, {8, w.fails, w.changeWeather}, {2, w.losing, w.overflow}, {3, w.losing, w.harm},
 	}
 	var choices []func()
 	for _, a := range actions {
@@ -142,21 +151,67 @@ func (w *world) run() {
 	}
 }
 
-// write changes a row in the database and in the model. Large values are compressible.
-func (w *world) write() {
+// change executes one entry, and adds the state after it to the model.
+func (w *world) change(f func(e *era, tables map[string]table)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	e := w.era()
-	rows, key := maps.Clone(e.states[len(e.states)-1].rows), w.random.Int64N(12)
-	if e.now = time.Now(); w.random.IntN(6) == 0 {
-		delete(rows, key)
-		e.run("delete from t where a = ?", key)
-	} else {
-		rows[key] = fmt.Sprint(w.random.Uint32(), strings.Repeat("x", 1500*w.random.IntN(2)))
-		e.run("replace into t values (?, ?)", key, rows[key])
-	}
-	e.states = append(e.states, state{e.Engine.Applied(), e.now, rows})
+	tables := maps.Clone(e.states[len(e.states)-1].tables)
+	e.now = time.Now()
+	f(e, tables)
+	e.states = append(e.states, state{raft.Index(len(e.log)), e.now, tables})
 	e.executed += longestReplay / 6
+}
+
+// write changes a row of a database. Large values are compressible.
+func (w *world) write() {
+	w.change(func(e *era, tables map[string]table) {
+		name := slices.Sorted(maps.Keys(tables))[w.random.IntN(len(tables))]
+		id, rows, key := tables[name].database, maps.Clone(tables[name].rows), w.random.Int64N(12)
+		switch {
+		case rows == nil:
+			rows = make(map[int64]string)
+			e.runIn(id, "create table t(a integer primary key, b)")
+		case w.random.IntN(6) == 0:
+			delete(rows, key)
+			e.runIn(id, "delete from t where a = ?", key)
+		default:
+			rows[key] = fmt.Sprint(w.random.Uint32(), strings.Repeat("x", 1500*w.random.IntN(2)))
+			e.runIn(id, "replace into t values (?, ?)", key, rows[key])
+		}
+		tables[name] = table{id, rows}
+	})
+}
+
+// create creates a database. The entry fails if it exists.
+func (w *world) create(name string) {
+	w.change(func(e *era, tables map[string]table) {
+		_, exists := tables[name]
+		if err := e.attempt(creation(name)); exists != (err != nil) {
+			w.Fatalf("creating %s: %v", name, err)
+		}
+		if !exists {
+			tables[name] = table{database: engine.DatabaseID(len(e.log))}
+		}
+	})
+}
+
+// recreate creates a database again. It drops it before, or tries that twice, or not at all.
+func (w *world) recreate() {
+	name := []string{"a", "b"}[w.random.IntN(2)]
+	states := w.era().states
+	old, exists := states[len(states)-1].tables[name]
+	for attempts := []int{0, 1, 1, 2}[w.random.IntN(4)]; exists && attempts > 0; attempts-- {
+		w.change(func(e *era, tables map[string]table) {
+			_, still := tables[name]
+			if err := e.attempt(drop(name, old.database)); still != (err == nil) {
+				w.Fatalf("dropping %s: %v", name, err)
+			}
+			delete(tables, name)
+		})
+		w.sleep(time.Second + w.upTo([]time.Duration{time.Minute, 2 * simCheck}[w.random.IntN(2)]))
+	}
+	w.create(name)
 }
 
 // burst writes enough for a merge, and sometimes more than a span holds between two uploads.
@@ -206,7 +261,7 @@ func (w *world) start(i int, compacted raft.Index) {
 		return time.Now()
 	}
 	m.uploader = NewUploader(Config{Store: observed{remote{w.bucket, time.Second}, w}, Source: m, Cluster: "c", Epoch: w.era().name,
-		Interval: simInterval, SnapshotInterval: simCheck, Keep: w.keep, Now: now})
+		Interval: simInterval, SnapshotInterval: simCheck, Keep: w.keep, Now: now, Databases: m.Databases})
 	m.uploader.spanBytes = simSpanBytes
 	ctx, cancel := context.WithCancel(w.Context())
 	var running sync.WaitGroup
@@ -244,7 +299,7 @@ func (w *world) replace() {
 	i := slices.IndexFunc(w.members[:], func(m *member) bool { return !m.Leading() })
 	w.members[i].stop()
 	w.write()
-	w.start(i, w.era().Engine.Applied())
+	w.start(i, w.era().Set.Applied())
 	w.sleep(3 * simInterval)
 	w.write()
 	w.lead(w.members[i])
@@ -274,7 +329,7 @@ func (w *world) overflow() {
 	w.harmed = true
 	w.locked(func() {
 		for _, m := range w.members {
-			m.compacted = m.Engine.Applied()
+			m.compacted = m.Set.Applied()
 		}
 	})
 }
@@ -287,14 +342,14 @@ func (w *world) recover() {
 	states := slices.Clone(old.states[:max(1, len(old.states)-w.random.IntN(4))])
 	last := states[len(states)-1]
 	e := &era{node: emptyNode(w.T, time.Now()), name: fmt.Sprintf("%d-%016x", len(w.eras), w.random.Uint64()), began: time.Now()}
-	for e.log = slices.Clone(old.log[:last.index]); e.Engine.Applied() < last.index; {
-		if _, err := e.Apply(e.log[e.Engine.Applied():]); err != nil {
+	for e.log = slices.Clone(old.log[:last.index]); e.Set.Applied() < last.index; {
+		if _, err := e.Apply(e.log[e.Set.Applied():]); err != nil {
 			w.Fatal(err)
 		}
 	}
 	e.apply(&commandpb.Command{Body: &commandpb.Command_Recover{Recover: &commandpb.Recover{Epoch: e.name,
 		Survivor: &commandpb.Member{Id: 1, Name: "n1", Address: "127.0.0.1:4001", PublicKey: []byte("key")}}}})
-	e.states = append(states, state{e.Engine.Applied(), e.began, last.rows})
+	e.states = append(states, state{e.Set.Applied(), e.began, last.tables})
 	w.locked(func() { w.eras = append(w.eras, e) })
 	w.startAll()
 }
@@ -331,14 +386,33 @@ func (o observed) Put(ctx context.Context, name string, content []byte) error {
 	return err
 }
 
-// rowsOf returns the rows of the table in the form of state.String.
-func rowsOf(t *testing.T, e *engine.Engine) any {
-	return value(t, e, "select coalesce(group_concat(a || '=' || rtrim(b, 'x') || '/' || length(b) || ' ', '' order by a), '') from t")
+// rowsOf returns the content of all databases in the form of state.String.
+func rowsOf(t *testing.T, set *engine.Set) string {
+	var lines []string
+	for _, d := range set.Databases() {
+		e, err := set.Engine(d.ID)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var rows any = "no table"
+		if value(t, e, "select count(*) from sqlite_schema where name = 't'") == int64(1) {
+			rows = value(t, e, "select coalesce(group_concat(a || '=' || rtrim(b, 'x') || '/' || length(b) || ' ', '' order by a), '') from t")
+		}
+		lines = append(lines, fmt.Sprintf("\n%s %d: %v", d.Name, d.ID, rows))
+	}
+	slices.Sort(lines)
+	return strings.Join(lines, "")
 }
 
 func (s state) String() (text string) {
-	for _, key := range slices.Sorted(maps.Keys(s.rows)) {
-		text += fmt.Sprintf("%d=%s/%d ", key, strings.TrimRight(s.rows[key], "x"), len(s.rows[key]))
+	for _, name := range slices.Sorted(maps.Keys(s.tables)) {
+		rows := s.tables[name].rows
+		if text += fmt.Sprintf("\n%s %d: ", name, s.tables[name].database); rows == nil {
+			text += "no table"
+		}
+		for _, key := range slices.Sorted(maps.Keys(rows)) {
+			text += fmt.Sprintf("%d=%s/%d ", key, strings.TrimRight(rows[key], "x"), len(rows[key]))
+		}
 	}
 	return text
 }

@@ -56,7 +56,7 @@ func (w *world) restore(store Store, only *era, t Target) error {
 	if err != nil {
 		return err
 	}
-	restored, err := w.restorer(store).Restore(w.Context(), h, t)
+	restored, err := w.restorer(store).RestoreSet(w.Context(), h, t)
 	if err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func (w *world) finish() {
 	w.write()
 	w.sleep(4 * simCheck)
 	e := w.era()
-	if err := w.restore(w.bucket, e, Target{Index: e.Engine.Applied()}); err != nil {
+	if err := w.restore(w.bucket, e, Target{Index: e.Set.Applied()}); err != nil {
 		w.Errorf("the newest entry is not restored a day after the last fault: %v", err)
 	}
 	for i, m := range w.members {
@@ -189,8 +189,58 @@ func (w *world) finish() {
 			w.Errorf("epoch %s has expired, but %v remain", old.name, left)
 		}
 	}
+	for _, e := range w.eras {
+		w.checkEvents(e)
+	}
 	if !w.harmed {
 		w.demandAll()
+	}
+}
+
+// events returns the creations and drops according to the model.
+func (e *era) events() (events []Event) {
+	for i, after := range e.states[1:] {
+		for _, name := range []string{"a", "b"} {
+			if old, now := e.states[i].tables[name].database, after.tables[name].database; old != now {
+				events = append(events, Event{after.index, after.time.UTC(), now == 0, max(old, now), name})
+			}
+		}
+	}
+	return events
+}
+
+// checkEvents demands that the archive lists only events that have happened, and all drops before which a moment remains.
+func (w *world) checkEvents(e *era) {
+	h, err := readEpoch(w.Context(), w.bucket, "c", e.name)
+	if err != nil {
+		w.Fatal(err)
+	}
+	listed, err := h.Events(w.Context(), w.bucket)
+	if err != nil {
+		w.Fatal(err)
+	}
+	happened := e.events()
+	for _, event := range listed {
+		repeated := w.harmed && event.Drop && slices.ContainsFunc(happened, func(h Event) bool { // the first attempt is in a gap
+			return h.Drop && h.Database == event.Database && h.Index < event.Index
+		})
+		if !slices.Contains(happened, event) && !repeated {
+			w.Errorf("epoch %s lists %+v, which has not happened", e.name, event)
+		}
+	}
+	if w.harmed {
+		return
+	}
+	floor := w.highest(e, beginDir)
+	for _, event := range happened {
+		if event.Drop && floor > 0 && event.Index > floor && event.Index <= w.highest(e, logDir) && !slices.Contains(listed, event) {
+			w.Errorf("epoch %s does not list %+v", e.name, event)
+		}
+	}
+	for _, name := range w.bucket.names("c/" + e.name + catalogDir) {
+		if _, last, _ := w.numbers(name); last < floor {
+			w.Errorf("%s has expired, but remains", name)
+		}
 	}
 }
 

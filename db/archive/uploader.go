@@ -19,6 +19,7 @@ type Source interface {
 	// Leading reports whether this node is the leader. Only the leader uploads.
 	Leading() bool
 	// Applied returns the result chain after the newest applied entry, and a cluster time that is not before it.
+	// If the chain is not known, as during a replay after a crash, its Hash is zero. Its Index must not be an earlier one.
 	Applied() (engine.Chain, time.Time)
 	// Execution returns the execution version in use.
 	Execution() uint32
@@ -26,7 +27,7 @@ type Source interface {
 	Executed() time.Duration
 	// Entries returns applied entries from first on, as [wal.WAL.Entries] does.
 	Entries(first, last raft.Index, maxBytes int) ([]raft.Entry, error)
-	// Snapshot returns a copy of the database.
+	// Snapshot returns a copy of all databases.
 	Snapshot() (raft.SnapshotReader, error)
 }
 
@@ -43,8 +44,10 @@ type Config struct {
 	Keep time.Duration
 	// Now, if not nil, returns the time if this node is the leader and has applied its whole log, and zero otherwise. With it,
 	// the archive records until when it is complete, so that times after the newest entry can be restored.
-	Now    func() time.Time
-	Logger *slog.Logger
+	Now func() time.Time
+	// Databases, if not nil, returns the databases after all applied entries. With it, the archive records its Events.
+	Databases func() []engine.Database
+	Logger    *slog.Logger
 }
 
 const (

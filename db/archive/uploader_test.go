@@ -103,7 +103,7 @@ func TestExpiryReadsBack(t *testing.T) {
 	}
 	write(fullInterval)
 	write(time.Hour)
-	moment, want := Target{Index: n.Engine.Applied()}, content(t, n.Engine)
+	moment, want := Target{Index: n.Set.Applied()}, content(t, n.Default())
 	damaged := partName(historyOf(t, u).Snapshots[1].name, 0)
 	store[damaged] = store[damaged][1:]
 	write(23*time.Hour + time.Minute)
@@ -142,7 +142,7 @@ func TestEmptied(t *testing.T) {
 	clear(store)
 	n.run("delete from t where a = 3")
 	n.do(u.shipper.step, u.keeper.step)
-	if got, err := restore(t, u, historyOf(t, u), Target{}, t.TempDir()); got != content(t, n.Engine) || u.Status().Gaps != 1 {
+	if got, err := restore(t, u, historyOf(t, u), Target{}, t.TempDir()); got != content(t, n.Default()) || u.Status().Gaps != 1 {
 		t.Errorf("got %v, %v, and the status %+v", got, err, u.Status())
 	}
 }
