@@ -25,6 +25,9 @@ type Choice struct {
 	Rows *Copy
 	// Skip is an entry that no node can execute. The recovered cluster skips it. Zero is none.
 	Skip raft.Index
+
+	// copies are all that Choose has compared.
+	copies []Copy
 }
 
 // Choose returns the copy with the most advanced log. If every choice loses entries or rows of a copy, it returns an
@@ -36,7 +39,7 @@ func Choose(copies []Copy) (Choice, error) {
 	var best Choice
 	var useless []error
 	for i := range copies {
-		c := Choice{Copy: copies[i], Rows: copies[i].donor(copies)}
+		c := Choice{Copy: copies[i], Rows: copies[i].donor(copies), copies: copies}
 		switch why := c.unusable(); {
 		case why != nil:
 			useless = append(useless, fmt.Errorf("%s: %w", c.Dir, why))
@@ -79,8 +82,8 @@ func checkRelated(copies []Copy) error {
 // rowsError returns why the database of the copy should be replaced, or nil if it is correct.
 func (c *Copy) rowsError() error { return cmp.Or(c.BadRows, c.Quarantined) }
 
-// donor returns the copy whose database may replace that of c: the most advanced correct one that has applied an entry
-// of c's log. It returns nil if there is none, or if the database of c is correct.
+// donor returns the copy whose database may replace that of c: the most advanced correct one whose files have all
+// applied an entry of c's log. It returns nil if there is none, or if the databases of c are correct.
 func (c *Copy) donor(copies []Copy) (donor *Copy) {
 	if c.rowsError() == nil || c.Unusable != nil || c.Last != c.log.Last {
 		return nil
@@ -91,7 +94,7 @@ func (c *Copy) donor(copies []Copy) (donor *Copy) {
 	for i := range copies {
 		d := &copies[i]
 		switch {
-		case d.Node == c.Node || d.Epoch != c.Epoch || d.rowsError() != nil || !c.holds(d.Applied):
+		case d.Node == c.Node || d.Epoch != c.Epoch || d.rowsError() != nil || !levels(c.held(), d.Applied, d.Newest):
 		case quarantined && !slices.Contains(sound, d.Node):
 		case donor == nil || cmp.Or(cmp.Compare(d.Applied.Index, donor.Applied.Index), cmp.Compare(donor.Node, d.Node)) > 0:
 			donor = d
@@ -221,9 +224,8 @@ func (c *Copy) held() raft.Log {
 	return c.log
 }
 
-// holds reports whether an entry is in the log of c, or is the one before the log.
-func (c *Copy) holds(id raft.EntryID) bool {
-	log := c.held()
+// holds reports whether an entry is in a log, or is the one before it.
+func holds(log raft.Log, id raft.EntryID) bool {
 	return log.Base.Index <= id.Index && id.Index <= log.Last.Index && log.TermAt(id.Index) == id.Term
 }
 

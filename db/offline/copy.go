@@ -3,9 +3,6 @@ package offline
 import (
 	"errors"
 	"fmt"
-	"io/fs"
-	"log/slog"
-	"os"
 	"slices"
 
 	"github.com/rsqld/rsqld/db/datadir"
@@ -24,13 +21,16 @@ type Copy struct {
 	Node    raft.ID
 	Name    string
 	Address string
-	// Last is the newest entry of this copy, committed or not. Applied is the newest entry that its database has
-	// executed. The log begins after Base.
+	// Last is the newest entry of this copy, committed or not. All its databases have executed the entries up to
+	// Applied. The log begins after Base.
 	Base, Last, Applied raft.EntryID
-	HardState           raft.HardState
+	// Newest is the newest entry that any of its databases has executed. After a crash it can be later than Applied, because
+	// each file loses other entries. The databases are then of no common moment until the log is executed up to Newest.
+	Newest    raft.EntryID
+	HardState raft.HardState
 	// Configuration is the newest configuration of this copy, committed or not.
 	Configuration raft.ConfigurationAt
-	// Members are the members as of Applied.
+	// Members are the members as of an entry from Applied to Newest.
 	Members []engine.Member
 	// HasKey is set if the copy has the private key of the authority, without which no node can join.
 	HasKey bool
@@ -51,6 +51,8 @@ type Copy struct {
 	// id is the certificate of the node. authority is nil unless HasKey is set.
 	id        *identity.Identity
 	authority *identity.Authority
+	// files is set if Newest is after Applied.
+	files []File
 	// generation is the generation of the database.
 	generation string
 	// log and hard have the values in the files. If the log is damaged, log begins after the damage.
@@ -59,7 +61,7 @@ type Copy struct {
 	damaged bool
 }
 
-// Survey reads the data directory of a stopped node, including the whole database. It does not change the state of the
+// Survey reads the data directory of a stopped node, including all databases. It does not change the state of the
 // node. The error wraps datadir.ErrInUse if the node is running.
 func Survey(path string) (c Copy, err error) {
 	d, self, err := datadir.OpenExisting(path)
@@ -96,11 +98,11 @@ func survey(d *datadir.Dir, self datadir.Node, files wal.Files) (c Copy, err err
 			c.BadRows = q // no recovery may continue with this database
 		}
 	}
-	c.Applied = c.base.Applied
+	c.Applied, c.Newest = c.base.Applied, newer(c.base.Applied, c.Newest)
 	c.Configuration = raft.ConfigurationAt{Index: c.base.ConfigurationIndex, Configuration: c.base.Configuration}
 	i, err := wal.Inspect(files, d.File("wal"))
 	if err != nil {
-		c.Unusable, c.EndUnknown, c.Reached = fmt.Errorf("its log cannot be read: %w", err), true, c.Applied
+		c.Unusable, c.EndUnknown, c.Reached = fmt.Errorf("its log cannot be read: %w", err), true, c.Newest
 		return c, nil
 	}
 	if i.Node != 0 && (i.Node != self.Node || i.Cluster != c.Cluster) {
@@ -111,31 +113,35 @@ func survey(d *datadir.Dir, self datadir.Node, files wal.Files) (c Copy, err err
 	return c, nil
 }
 
-// readDatabase reads the applied entry and the members from the database.
+// readDatabase reads the applied entries and the members from the databases.
 func (c *Copy) readDatabase(d *datadir.Dir) (err error) {
-	if _, err := os.Stat(d.File("db")); errors.Is(err, fs.ErrNotExist) {
-		return nil // nothing was applied yet; opening would create files
+	if !hasDatabases(d) {
+		return nil
 	}
-	e, err := engine.Open(engine.Config{Dir: d.File("db"), Logger: slog.New(slog.DiscardHandler)})
+	set, err := openDatabases(d)
 	if err != nil {
-		return fmt.Errorf("opening the database: %w", err)
-	}
-	defer func() { err = errors.Join(err, e.Close()) }()
-	// The applied entry must be durable, because the log may begin after it from now on.
-	if c.base, err = e.Durable(); err != nil {
 		return err
 	}
+	defer func() { err = errors.Join(err, set.Close()) }()
+	// The applied entry must be durable, because the log may begin after it from now on.
+	if c.base, err = set.Durable(); err != nil {
+		return err
+	}
+	e := set.Default()
 	if cluster := e.Cluster(); cluster != (identity.Cluster{}) && cluster != c.Cluster {
 		return fmt.Errorf("the database in %s is of cluster %x", d.Path, cluster)
 	}
-	c.generation = e.Generation()
+	c.generation = set.Generation()
 	for _, m := range e.Members() {
 		c.Members = append(c.Members, m)
 		if m.ID == c.Node {
 			c.Name, c.Address = m.Name, m.Address
 		}
 	}
-	return nil
+	if c.Newest, err = set.Newest(); c.Newest.Index > c.base.Applied.Index {
+		c.files = filesOf(set)
+	}
+	return err
 }
 
 // readLog sets the fields that depend on the log, with the rules of a start: a log that does not continue the database
@@ -147,7 +153,7 @@ func (c *Copy) readLog(i *wal.Inspection) {
 		c.Configuration = i.Configuration
 	}
 	c.EndUnknown = i.EndUnknown != nil
-	c.Reached = newer(c.Applied, i.HardState.Acked)
+	c.Reached = newer(c.Newest, i.HardState.Acked)
 	if len(i.Parts) > 0 {
 		c.Reached = newer(c.Reached, i.Parts[len(i.Parts)-1].Last)
 	}
@@ -157,6 +163,9 @@ func (c *Copy) readLog(i *wal.Inspection) {
 	if (c.damaged || len(i.Parts) != 1) && !repairable {
 		c.Unusable = fmt.Errorf("its log is damaged: `rsqld inspect %s` shows the damage, and --accept-loss "+
 			"repairs the log without the missing entries", c.Dir)
+		if err := checkLevels(i, c.Applied, c.Newest); err != nil && c.BadRows == nil {
+			c.Unusable = fmt.Errorf("its log is damaged: %w", err)
+		}
 		return
 	}
 	p := i.Parts[len(i.Parts)-1]
@@ -173,6 +182,8 @@ func (c *Copy) readLog(i *wal.Inspection) {
 	switch {
 	case !c.joined():
 		c.Unusable = fmt.Errorf("node %d joined and has not received the entries up to its admission", c.Node)
+	case c.Newest != c.Applied && c.Newest.Index >= c.Base.Index && !reaches(c.held(), c.Newest):
+		c.Unusable = unevenError(c.Applied, c.Newest)
 	case c.HardState.Acked.Compare(c.Last) > 0:
 		c.Unusable = fmt.Errorf("its log was damaged, and entries up to %d that it acknowledged are missing: "+
 			"`rsqld inspect --accept-loss %s` accepts their loss",

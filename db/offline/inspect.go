@@ -3,11 +3,9 @@ package offline
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft/wal"
 )
 
@@ -37,7 +35,8 @@ func Inspect(path string) (i wal.Inspection, err error) {
 }
 
 // AcceptLoss repairs the damaged log of a stopped node so that the node can start; see [wal.AcceptLoss] for the
-// consequences. The error wraps datadir.ErrInUse if the node is running.
+// consequences. It refuses to give up an entry that a database has executed. The error wraps datadir.ErrInUse if the node
+// is running.
 func AcceptLoss(path string) (done wal.Repaired, err error) {
 	d, self, err := datadir.OpenExisting(path)
 	if err != nil {
@@ -48,14 +47,27 @@ func AcceptLoss(path string) (done wal.Repaired, err error) {
 	if err != nil {
 		return done, err
 	}
-	e, err := engine.Open(engine.Config{Dir: d.File("db"), Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		return done, fmt.Errorf("opening the database: %w", err)
-	}
-	defer func() { err = errors.Join(err, e.Close()) }()
-	base, err := e.Durable()
+	set, err := openDatabases(d)
 	if err != nil {
 		return done, err
+	}
+	defer func() { err = errors.Join(err, set.Close()) }()
+	base, err := set.Durable()
+	if err != nil {
+		return done, err
+	}
+	newest, err := set.Newest()
+	if err != nil {
+		return done, err
+	}
+	if newest != base.Applied {
+		i, err := wal.Inspect(wal.OS(), d.File("wal"))
+		if err == nil {
+			err = checkLevels(&i, base.Applied, newest)
+		}
+		if err != nil {
+			return done, fmt.Errorf("the loss cannot be accepted: %w", err)
+		}
 	}
 	return wal.AcceptLoss(wal.Options{Dir: d.File("wal"), Cluster: cluster, Node: self.Node, Seed: rand.Uint64()}, base)
 }

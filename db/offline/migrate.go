@@ -57,8 +57,8 @@ func Migrate(ctx context.Context, dirs []string, confirm func([]Copy, Choice) er
 // oldCopy describes a node of the first release for Choose. It has no terms of a log, so no other database replaces its own.
 func oldCopy(path string, n *migrate.Node) Copy {
 	c := Copy{Dir: path, Cluster: n.Cluster, Epoch: n.Self.Epoch, Node: n.Self.Node, Name: n.Self.Name, Address: n.Self.Address,
-		Base: n.Base, Last: n.Last, Applied: n.Applied, HardState: n.HardState, Configuration: n.Configuration, Members: n.Members,
-		HasKey: n.Authority != nil, Reached: n.Reached, EndUnknown: n.EndUnknown, Quarantined: n.Quarantined, Unusable: n.Unusable}
+		Base: n.Base, Last: n.Last, Applied: n.Applied, Newest: n.Applied, HardState: n.HardState, Configuration: n.Configuration,
+		Members: n.Members, HasKey: n.Authority != nil, Reached: n.Reached, EndUnknown: n.EndUnknown, Quarantined: n.Quarantined, Unusable: n.Unusable}
 	for _, m := range n.Members {
 		if m.ID == c.Node {
 			c.Name, c.Address = m.Name, m.Address

@@ -72,7 +72,7 @@ func Recover(c Choice) (done Recovered, err error) {
 		return done, fmt.Errorf("%s: %w", c.Dir, err)
 	}
 	if c.Skip != 0 {
-		if err := current.Skips(c.Skip); err != nil {
+		if err := checkSkip(d, &current, c.Skip, c.copies, files); err != nil {
 			return done, err
 		}
 	}
@@ -100,8 +100,7 @@ func repair(d *datadir.Dir, c *Copy, rows *Copy, files wal.Files) (repaired Copy
 		}
 	}
 	if repaired.damaged && repaired.unusable() == nil {
-		options := wal.Options{Files: files, Dir: d.File("wal"), Cluster: c.Cluster, Node: c.Node, Seed: rand.Uint64()}
-		if _, err := wal.Repair(options, repaired.base); err != nil {
+		if _, err := wal.Repair(c.logOptions(d, files), repaired.base); err != nil {
 			return repaired, fmt.Errorf("repairing the log: %w", err)
 		}
 		if repaired, err = survey(d, c.self, files); err != nil {
@@ -111,7 +110,7 @@ func repair(d *datadir.Dir, c *Copy, rows *Copy, files wal.Files) (repaired Copy
 	return repaired, repaired.unusable()
 }
 
-// copyDatabase replaces the database of the directory by a copy of that of another one.
+// copyDatabase replaces the databases of the directory by copies of those of another one.
 func copyDatabase(d *datadir.Dir, from *Copy) (err error) {
 	source, self, err := datadir.OpenExisting(from.Dir)
 	if err != nil {
@@ -122,8 +121,8 @@ func copyDatabase(d *datadir.Dir, from *Copy) (err error) {
 	if err := now.readDatabase(source); err != nil {
 		return err
 	}
-	if self.Node != from.Node || now.base.Applied != from.Applied {
-		return fmt.Errorf("it has changed since it was read: its newest applied entry was %v and is now %v", from.Applied, now.base.Applied)
+	if self.Node != from.Node || now.base.Applied != from.Applied || now.Newest != from.Newest {
+		return fmt.Errorf("it has changed since it was read: its newest applied entry was %v and is now %v", from.Newest, now.Newest)
 	}
 	return engine.Duplicate(source.File("db"), d.File("db"))
 }
@@ -219,9 +218,13 @@ func recoveryRecord(c *Copy) (*raft.Write, error) {
 	}, nil
 }
 
+func (c *Copy) logOptions(d *datadir.Dir, files wal.Files) wal.Options {
+	return wal.Options{Files: files, Dir: d.File("wal"), Cluster: c.Cluster, Node: c.Node, Seed: rand.Uint64()}
+}
+
 // appendRecovery appends the record to the log and makes it durable.
 func appendRecovery(d *datadir.Dir, c *Copy, files wal.Files, record *raft.Write) error {
-	log, _, err := wal.Open(wal.Options{Files: files, Dir: d.File("wal"), Cluster: c.Cluster, Node: c.Node, Seed: rand.Uint64()})
+	log, _, err := wal.Open(c.logOptions(d, files))
 	if err != nil {
 		return fmt.Errorf("opening the log: %w", err)
 	}
