@@ -113,6 +113,9 @@ func (g generation) checkFirst() error {
 		return fmt.Errorf("searching for a database: %w", err)
 	}
 	for _, entry := range entries {
+		if entry.Name() == databasesName { // a new default would have them deleted
+			return fmt.Errorf("%s holds named databases and no file %q for the database default: restore that file", g.dir, currentName)
+		}
 		if number, err := strconv.Atoi(entry.Name()); err == nil && number != firstNumber {
 			return fmt.Errorf("%s holds generation %d and no file %q that says which one is in use: restore that file", g.dir, number, currentName)
 		}
