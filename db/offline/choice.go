@@ -94,7 +94,7 @@ func (c *Copy) donor(copies []Copy) (donor *Copy) {
 	for i := range copies {
 		d := &copies[i]
 		switch {
-		case d.Node == c.Node || d.Epoch != c.Epoch || d.rowsError() != nil || !levels(c.held(), d.Applied, d.Newest):
+		case d.Node == c.Node || d.Epoch != c.Epoch || d.rowsError() != nil || !holds(c.held(), d.Applied) || !holds(c.held(), newer(d.Applied, d.Newest)):
 		case quarantined && !slices.Contains(sound, d.Node):
 		case donor == nil || cmp.Or(cmp.Compare(d.Applied.Index, donor.Applied.Index), cmp.Compare(donor.Node, d.Node)) > 0:
 			donor = d

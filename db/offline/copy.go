@@ -182,7 +182,7 @@ func (c *Copy) readLog(i *wal.Inspection) {
 	switch {
 	case !c.joined():
 		c.Unusable = fmt.Errorf("node %d joined and has not received the entries up to its admission", c.Node)
-	case c.Newest != c.Applied && c.Newest.Index >= c.Base.Index && !reaches(c.held(), c.Newest):
+	case c.Newest != c.Applied && c.Newest.Index >= c.Base.Index && !holds(c.held(), c.Newest):
 		c.Unusable = unevenError(c.Applied, c.Newest)
 	case c.HardState.Acked.Compare(c.Last) > 0:
 		c.Unusable = fmt.Errorf("its log was damaged, and entries up to %d that it acknowledged are missing: "+

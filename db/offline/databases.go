@@ -91,25 +91,15 @@ func openDatabases(d *datadir.Dir) (*engine.Set, error) {
 	return set, nil
 }
 
-// levels reports whether a log brings databases to one moment, if each has executed the entries up to one from applied to newest.
-func levels(log raft.Log, applied, newest raft.EntryID) bool {
-	return holds(log, applied) && (newest.Index <= applied.Index || reaches(log, newest))
-}
-
-// reaches is like holds for an entry that a single database has executed. The log can have it in a later term, after a skip.
-func reaches(log raft.Log, id raft.EntryID) bool {
-	return log.Base.Index <= id.Index && id.Index <= log.Last.Index && log.TermAt(id.Index) >= id.Term
-}
-
-// checkLevels returns an error unless a log levels databases, also after its repair.
-// A repair keeps the rest of the last part that contains applied.
+// checkLevels returns an error unless a log, also after its repair, has all entries from applied to newest. Only they bring the
+// databases to one moment. A repair keeps the rest of the last part that contains applied.
 func checkLevels(i *wal.Inspection, applied, newest raft.EntryID) error {
 	if newest.Index <= applied.Index {
 		return nil
 	}
 	for _, p := range slices.Backward(i.Parts) {
 		if part := (raft.Log{Base: p.Base, Last: p.Last, Runs: p.Terms}); holds(part, applied) {
-			if reaches(part, newest) && i.Parts[len(i.Parts)-1].Last.Index >= newest.Index {
+			if holds(part, newest) && i.Parts[len(i.Parts)-1].Last.Index >= newest.Index {
 				return nil
 			}
 			break

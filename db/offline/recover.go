@@ -232,7 +232,7 @@ func appendRecovery(d *datadir.Dir, c *Copy, files wal.Files, record *raft.Write
 		err = log.Append(rebase)
 	}
 	if recovery := c.self.Recovery; err == nil && recovery.Skip != 0 {
-		err = skip(log, recovery.Skip, recovery.Last.Index, record)
+		err = skip(log, recovery.Skip, c.Newest.Index, recovery.Last.Index, record)
 	}
 	if err == nil {
 		err = log.Append(record)

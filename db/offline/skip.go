@@ -18,7 +18,8 @@ import (
 // entries.
 //
 // Other databases than that of the entry may have executed later entries. These keep their effect, because databases do not
-// affect each other, and because the replacement has the database and the time of the entry.
+// affect each other, and because the replacement has the database and the time of the entry. The entries up to the newest
+// executed one also keep their terms, which the files contain. No node with the former entry is in the new epoch.
 
 // Skips returns an error if a recovery from this copy cannot skip the entry. Recover also checks the content of the entry.
 func (c *Copy) Skips(index raft.Index) error {
@@ -57,11 +58,13 @@ func checkSkip(d *datadir.Dir, survivor *Copy, index raft.Index, copies []Copy, 
 	return nil
 }
 
-// skip extends the record of a recovery so that it replaces the entry at index.
-func skip(log *wal.WAL, index, last raft.Index, record *raft.Write) error {
+// skip extends the record of a recovery so that it replaces the entry at index. newest is Copy.Newest.
+func skip(log *wal.WAL, index, newest, last raft.Index, record *raft.Write) error {
 	again, _, err := replacement(log, index, last)
 	for i := range again {
-		again[i].ID.Term = record.HardState.Term
+		if again[i].ID.Index > newest {
+			again[i].ID.Term = record.HardState.Term
+		}
 	}
 	record.TruncateFrom, record.Entries = index, append(again, record.Entries...)
 	return err
@@ -132,5 +135,8 @@ func skipped(entry raft.Entry) (*commandpb.Command, error) {
 		return nil, fmt.Errorf("it changes the cluster and not its content (%T)", c.Body)
 	}
 	c.Budget, c.Body = nil, &commandpb.Command_Abandon{Abandon: new(commandpb.Abandon)}
+	if len(c.Session) == 0 {
+		c.Body = &commandpb.Command_Script{Script: new(commandpb.Script)}
+	}
 	return c, nil
 }
