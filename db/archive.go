@@ -17,7 +17,10 @@ type archived struct{ *Node }
 func (a archived) Leading() bool { return a.replica.Status().Role == raft.Leader }
 
 func (a archived) Applied() (engine.Chain, time.Time) {
-	chain := a.databases.Chain()
+	applied, chain := a.databases.Applied(), a.databases.Chain()
+	if chain.Index < applied { // after a crash; with the newer time, the archive would claim that nothing followed the chain's entry
+		chain = engine.Chain{Index: applied}
+	}
 	return chain, time.Unix(0, a.databases.LastTime()).UTC() // read after the chain, so it is not before it
 }
 
@@ -52,7 +55,7 @@ func (n *Node) startArchive() {
 	}
 	u := archive.NewUploader(archive.Config{Store: n.config.Archive, Source: archived{n}, Cluster: n.self.Cluster,
 		Epoch: n.self.Epoch.String(), Program: ArchiveProgram(n.config.Versions), Keep: n.config.ArchiveKeep,
-		Now: archived{n}.now, Logger: n.log})
+		Now: archived{n}.now, Databases: n.databases.Databases, Logger: n.log})
 	n.archive.Store(u)
 	n.life.Go(func() { u.Run(n.life.Context()) })
 }

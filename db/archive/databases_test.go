@@ -1,0 +1,167 @@
+package archive
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/rsqld/rsqld/db/command"
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/raft"
+)
+
+// withDatabases returns a node with named databases that have the empty table t, and their ids after that of default.
+func withDatabases(t testing.TB, count int) (*node, *Uploader, []engine.DatabaseID) {
+	n, ids := newNode(t), []engine.DatabaseID{engine.DefaultID}
+	for i := range count {
+		n.apply(creation(fmt.Sprint("db", i)))
+		ids = append(ids, engine.DatabaseID(len(n.log)))
+		n.runIn(ids[i+1], "create table t(a integer primary key, b)")
+	}
+	u := newTestUploader(n)
+	u.config.Databases = n.Databases
+	n.archive(u)
+	return n, u, ids
+}
+
+func restorerIn(u *Uploader, dir string) *Restorer {
+	return &Restorer{Store: u.config.Store, Dir: dir, Logger: slog.New(slog.DiscardHandler)}
+}
+
+// TestKilledRestore proves that a restore continues after a crash in which files were ahead of the stored position, unless one of
+// them is after the target.
+func TestKilledRestore(t *testing.T) {
+	t.Parallel()
+	n, u, ids := withDatabases(t, 2)
+	states := make(map[raft.Index]string)
+	for i := range 9 {
+		n.runIn(ids[i%3], "insert into t(b) values ('x')")
+		states[n.Set.Applied()] = rowsOf(t, n.Set)
+		n.do(u.shipper.step)
+	}
+	h, last, running := historyOf(t, u), n.Set.Applied(), t.TempDir()
+	set, err := restorerIn(u, running).RestoreSet(t.Context(), h, Target{Index: last - 2})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer set.Close()
+	for _, target := range []raft.Index{last - 4, last - 2, last} {
+		killed := t.TempDir()
+		if err := os.CopyFS(killed, os.DirFS(running)); err != nil {
+			t.Fatal(err)
+		}
+		continued, err := restorerIn(u, killed).RestoreSet(t.Context(), h, Target{Index: target})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := rowsOf(t, continued); got != states[target] || continued.Chain().Index != target {
+			t.Errorf("entry %d: got %s at %+v, want %s", target, got, continued.Chain(), states[target])
+		}
+		if err := continued.Close(); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// TestDamagedExcerpt proves that a damaged excerpt is reported, and affects neither other events nor a restore.
+func TestDamagedExcerpt(t *testing.T) {
+	t.Parallel()
+	n, u, ids := withDatabases(t, 2)
+	for i, id := range ids[1:] {
+		n.apply(drop(fmt.Sprint("db", i), id))
+		n.do(u.shipper.step)
+	}
+	h, store := historyOf(t, u), u.config.Store.(memory)
+	store[h.excerpts[0].name][3] ^= 1
+	if events, err := h.Events(t.Context(), store); !errors.Is(err, ErrDamaged) || len(events) != 1 || events[0].Name != "db1" {
+		t.Errorf("the events are %+v, %v", events, err)
+	}
+	if err := restorerIn(u, t.TempDir()).Check(t.Context()); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), catalogDir) {
+		t.Errorf("the check returns %v", err)
+	}
+	if got, err := restore(t, u, h, Target{}, t.TempDir()); got != content(t, n.Default()) {
+		t.Errorf("the restore returns %v, %v", got, err)
+	}
+}
+
+// replaying is a node that cannot take a snapshot yet.
+type replaying struct {
+	*node
+	over bool
+}
+
+func (r *replaying) Snapshot() (raft.SnapshotReader, error) {
+	if !r.over {
+		return nil, engine.ErrReplaying
+	}
+	return r.node.Snapshot()
+}
+
+// TestSnapshotAfterReplay proves that a replay after a crash is no failure of the archive, and that a snapshot follows it at once.
+func TestSnapshotAfterReplay(t *testing.T) {
+	t.Parallel()
+	r := &replaying{node: newNode(t)}
+	u := newTestUploader(r)
+	r.do(u.shipper.step, u.keeper.step)
+	r.over = true
+	if r.do(u.keeper.step); len(historyOf(t, u).Snapshots) != 1 {
+		t.Error("the archive has no snapshot")
+	}
+}
+
+// FuzzEventOf proves that the search for events finds the same commands as their decoder.
+func FuzzEventOf(f *testing.F) {
+	for _, c := range []*commandpb.Command{creation("a"), drop("a", 7), {Body: &commandpb.Command_Script{Script: new(commandpb.Script)}}} {
+		c.Version = command.Version
+		data, err := command.Encode(c)
+		if err != nil {
+			f.Fatal(err)
+		}
+		f.Add(data)
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		c, _ := command.Decode(data) // c is nil after an error
+		_, found := eventOf(raft.Entry{ID: raft.EntryID{Index: 9}, Data: data})
+		if want := c.GetCreateDatabase() != nil || c.GetDropDatabase().GetId() != 0; found != want {
+			t.Errorf("found is %v for %v", found, c)
+		}
+	})
+}
+
+// BenchmarkReplay restores a snapshot and 20,000 inserts that are spread over databases.
+func BenchmarkReplay(b *testing.B) {
+	for _, count := range []int{1, 8, 300} {
+		b.Run(fmt.Sprint("databases=", count), func(b *testing.B) {
+			n, u, ids := withDatabases(b, count-1)
+			n.run("insert into t(b) values ('x')")
+			c, err := command.Decode(n.log[len(n.log)-1].Data)
+			for i := 0; i < 20_000 && err == nil; i++ {
+				entry := raft.Entry{ID: raft.EntryID{Term: 1, Index: raft.Index(len(n.log) + 1)}}
+				c.Database = uint64(ids[i%count])
+				entry.Data, err = command.Encode(c)
+				n.log = append(n.log, entry)
+			}
+			for err == nil && int(n.Set.Applied()) < len(n.log) {
+				_, err = n.Apply(n.log[n.Set.Applied():])
+			}
+			n.do(u.shipper.step)
+			h, failed := readEpoch(b.Context(), u.config.Store, "c", "0")
+			if err := errors.Join(err, failed); err != nil {
+				b.Fatal(err)
+			}
+			for b.Loop() {
+				set, err := restorerIn(u, b.TempDir()).RestoreSet(b.Context(), h, Target{})
+				if err == nil {
+					err = set.Close()
+				}
+				if err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}
