@@ -17,8 +17,8 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/archive"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/shell/repl"
 )
 
 // archiveActions are the values of the argument ACTION.
@@ -51,6 +51,7 @@ func archiveCommand() command {
 			flags.BoolVar(&o.yes, "yes", false, "do not ask before a running cluster is restored")
 			o.store.flags(flags)
 			t.flags(flags)
+			flags.Var((*nonEmpty)(&t.database), "database", "restore the database `NAME` (default: default, and all of them with --data)")
 			return func(ctx context.Context, e *Environment, args []string) error { return e.archive(ctx, t, &o, args) }
 		},
 	}
@@ -84,13 +85,14 @@ func (e *Environment) archive(ctx context.Context, t target, o *restoreOptions, 
 	case args[0] == "list":
 		return e.listArchive(ctx, store, histories, progress)
 	}
-	history, err := o.find(ctx, store, histories, moment, progress)
+	histories, history, err := o.find(ctx, store, histories, moment, progress)
 	if errors.Is(err, archive.ErrNoSuchMoment) && args[0] == "verify" {
 		return fmt.Errorf("the newest state cannot be restored: %w", err)
 	} else if err != nil {
 		return err
 	}
-	return e.useArchive(ctx, args[0], &archiveJob{options: o, cluster: t, history: history, moment: moment, progress: progress}, store)
+	j := archiveJob{options: o, address: args[1], cluster: t, histories: histories, history: history, moment: moment, progress: progress}
+	return e.useArchive(ctx, args[0], &j, store)
 }
 
 // read returns the histories of an archive, or the one that --epoch selects.
@@ -105,34 +107,38 @@ func (o *restoreOptions) read(ctx context.Context, store archive.Store) ([]archi
 	return histories, nil
 }
 
-// find returns the history with a moment. For a time of the last seconds, it waits until a running leader has archived it.
-func (o *restoreOptions) find(ctx context.Context, store archive.Store, histories []archive.History, moment archive.Target, progress *archiveProgress) (*archive.History, error) {
+// find returns the history with a moment, and all histories as it has last read them. For a time of the last seconds, it waits
+// until a running leader has archived it.
+func (o *restoreOptions) find(ctx context.Context, store archive.Store, histories []archive.History, moment archive.Target, progress *archiveProgress) ([]archive.History, *archive.History, error) {
 	const pause, longest = 2 * time.Second, 70 * time.Second
 	for began := time.Now(); ; {
 		history, err := archive.Find(histories, moment)
 		if err == nil || len(histories) == 0 || time.Since(began) > longest || time.Now().After(histories[len(histories)-1].Expected(moment)) {
-			return history, err
+			return histories, history, err
 		}
 		progress.set("waiting until the leader has archived this time")
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
-			return nil, context.Cause(ctx)
+			return nil, nil, context.Cause(ctx)
 		}
 		if histories, err = o.read(ctx, store); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 }
 
 // archiveJob is a restore or a verification.
 type archiveJob struct {
-	options  *restoreOptions
-	cluster  target
-	history  *archive.History
-	moment   archive.Target
-	restorer *archive.Restorer
-	progress *archiveProgress
+	options *restoreOptions
+	address string // of the archive
+	cluster target
+	// history is the one of histories that contains moment.
+	histories []archive.History
+	history   *archive.History
+	moment    archive.Target
+	restorer  *archive.Restorer
+	progress  *archiveProgress
 }
 
 // useArchive executes verify or restore in a directory for temporary files.
@@ -189,15 +195,19 @@ func (o *restoreOptions) target() (t archive.Target, err error) {
 	return t, usageError("--time %q is not a time such as 2026-12-17T14:02:00Z or \"2026-12-17 14:02\" (UTC)", o.time)
 }
 
-// listArchive prints what can be restored, and the gaps as warnings.
+// listArchive prints what can be restored, when databases were created and dropped, and the gaps as warnings.
 func (e *Environment) listArchive(ctx context.Context, store archive.Store, histories []archive.History, progress *archiveProgress) error {
 	for i := range histories {
 		if err := histories[i].Inspect(ctx, store); err != nil {
 			return err
 		}
 	}
+	events, err := e.readEvents(ctx, store, histories)
+	if err != nil {
+		return err
+	}
 	progress.stop()
-	if err := printHistories(e.Stdout, histories); err != nil {
+	if err := errors.Join(printHistories(e.Stdout, histories), printEvents(e.Stdout, events)); err != nil {
 		return err
 	}
 	for i := range histories {
@@ -230,17 +240,12 @@ func printHistories(w io.Writer, histories []archive.History) error {
 	return table.Flush()
 }
 
-// verifyArchive restores the newest state, checks the objects for all other moments, and records that in the archive.
+// verifyArchive restores and checks the newest state of all databases, checks the objects for all other moments, and records that in the archive.
 func (e *Environment) verifyArchive(ctx context.Context, j *archiveJob) error {
 	j.progress.set("reading the snapshot")
-	restored, err := j.restorer.Restore(ctx, j.history, archive.Target{})
+	restored, err := j.restorer.RestoreSet(ctx, j.history, archive.Target{})
 	if err == nil {
-		var backup *engine.Backup
-		backup, err = restored.Backup(ctx, j.progress.backup) // checks the database
-		if err == nil {
-			err = backup.Close()
-		}
-		err = errors.Join(err, restored.Close())
+		err = errors.Join(checkDatabases(ctx, restored, j.progress), restored.Close())
 	}
 	if err == nil || errors.Is(err, archive.ErrDamaged) {
 		if found := j.restorer.CheckFrom(ctx, raft.Index(j.options.from)); found != nil {
@@ -254,6 +259,9 @@ func (e *Environment) verifyArchive(ctx context.Context, j *archiveJob) error {
 	err = archive.RecordVerification(ctx, j.restorer.Store, j.history, index)
 	j.progress.stop()
 	fmt.Fprintf(e.Stdout, "the archive can be restored up to entry %d (%s)\n", index, time.Unix(0, restored.LastTime()).UTC().Format(time.DateTime))
+	if databases := restored.Databases(); len(databases) > 1 {
+		fmt.Fprintf(e.Stdout, "checked the databases %s\n", repl.SomeNames(namesOf(databases)))
+	}
 	if err != nil {
 		fmt.Fprintf(e.Stderr, "warning: this result is not recorded, so the metrics of the nodes do not show it: %v\n", err)
 	}

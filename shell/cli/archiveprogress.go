@@ -53,10 +53,10 @@ func (p *archiveProgress) objects(done archive.Progress) {
 	p.set(stage)
 }
 
-func (p *archiveProgress) backup(s engine.BackupState) {
+func (p *archiveProgress) backup(database string, s engine.BackupState) {
 	if s.Stage == engine.BackupReady {
-		p.set("the database is checked")
+		p.set("the database " + database + " is checked")
 	} else {
-		p.set(string(s.Stage) + " the database")
+		p.set(string(s.Stage) + " the database " + database)
 	}
 }

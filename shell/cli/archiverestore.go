@@ -10,45 +10,56 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/shell/repl"
 )
 
 // restoreArchive restores a moment to a file, to a new cluster or to a running one.
-func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) error {
+func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err error) {
 	o := j.options
-	for _, path := range []string{o.output, o.data} {
-		if _, err := os.Lstat(path); path != "" && !errors.Is(err, fs.ErrNotExist) {
-			return usageError("%s exists already: choose another path", path)
-		}
-	}
-	if o.output == "" && o.data == "" && !o.yes && !(e.StdinTerminal && e.StderrTerminal) {
-		return usageError("this replaces the whole database of the cluster at %s: confirm it with --yes, or use -o FILE or --data DIR", j.cluster.address)
-	}
-	j.progress.set("reading the snapshot")
-	restored, err := j.restorer.Restore(ctx, j.history, j.moment)
+	named, err := j.cluster.selected()
 	if err != nil {
 		return err
 	}
-	index, at := restored.Applied(), time.Unix(0, restored.LastTime()).UTC()
-	old := formerCluster{restored.ChangedSettings(), restored.Users().All(), restored.Members()}
-	file := cmp.Or(o.output, filepath.Join(j.restorer.Dir, "restored.sqlite"))
-	if err := errors.Join(saveBackup(ctx, restored, file, j.progress), restored.Close()); err != nil {
+	// The database of a bound user must not receive the content of default, so the target always has a name.
+	j.cluster.database = cmp.Or(named, engine.DefaultDatabase)
+	if err := e.checkDestination(j); err != nil {
 		return err
 	}
+	j.progress.set("reading the snapshot")
+	set, err := j.restorer.RestoreSet(ctx, j.history, j.moment)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, set.Close()) }()
+	d, err := e.chooseDatabase(ctx, j, set, j.cluster.database)
+	if err != nil {
+		return err
+	}
+	file := cmp.Or(o.output, filepath.Join(j.restorer.Dir, "restored.sqlite"))
+	if o.data == "" {
+		if err := saveBackup(ctx, set, d, file, j.progress); err != nil {
+			return err
+		}
+	}
 	j.progress.stop() // the restore of a file reports its own
-	fmt.Fprintf(e.Stdout, "restored the state after entry %d, of %s, in epoch %s\n", index, at.Format(time.RFC3339Nano), j.history.Epoch)
+	e.printRestored(j, set, named)
+	old := formerCluster{set.Default().ChangedSettings(), set.Default().Users().All(), set.Default().Members()}
 	switch {
 	case o.output != "":
-		old.printSettings(e.Stdout, "a file has no settings; the cluster had")
+		if old.printSettings(e.Stdout, "a file has no settings; the cluster had"); d.ID != engine.DefaultID {
+			old.printReturn(e.Stdout, d, file)
+		}
 	case o.data != "":
-		if err = e.foundFrom(ctx, o.data, file, old.settings); err == nil {
-			old.printSteps(e.Stdout, o.data)
+		f := founding{set: set, databases: set.Databases(), settings: old.settings, file: file, progress: j.progress}
+		if named != "" {
+			f.databases = []engine.Database{d}
+		}
+		if err = e.foundFrom(ctx, o.data, &f); err == nil {
+			old.printSteps(e.Stdout, o.data, f.databases)
 		}
 	default:
 		if err = e.restore(ctx, j.cluster, file, o.yes); err == nil {
@@ -58,9 +69,37 @@ func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) error {
 	return err
 }
 
+// checkDestination returns an error if a restore would replace something without the user's consent.
+func (e *Environment) checkDestination(j *archiveJob) error {
+	o := j.options
+	for _, path := range []string{o.output, o.data} {
+		if _, err := os.Lstat(path); path != "" && !errors.Is(err, fs.ErrNotExist) {
+			return usageError("%s exists already: choose another path", path)
+		}
+	}
+	if o.output == "" && o.data == "" && !o.yes && !(e.StdinTerminal && e.StderrTerminal) {
+		return usageError("this replaces the whole database %s of the cluster at %s: confirm it with --yes, or use -o FILE or --data DIR",
+			j.cluster.database, j.cluster.address)
+	}
+	return nil
+}
+
+// printRestored prints the moment of a restore, and the databases that it omits although the user has named none.
+func (e *Environment) printRestored(j *archiveJob, set *engine.Set, named string) {
+	what := "the state"
+	if named != "" {
+		what += " of database " + named
+	}
+	at := time.Unix(0, set.LastTime()).UTC()
+	fmt.Fprintf(e.Stdout, "restored %s after entry %d, of %s, in epoch %s\n", what, set.Applied(), at.Format(time.RFC3339Nano), j.history.Epoch)
+	if others := set.Databases()[1:]; named == "" && j.options.data == "" && len(others) > 0 {
+		fmt.Fprintf(e.Stderr, "note: this is only the database default, without %s; --database NAME restores another one\n", repl.SomeNames(namesOf(others)))
+	}
+}
+
 // saveBackup writes a plain SQLite file with the content of a database. Only its owner can read it.
-func saveBackup(ctx context.Context, restored *engine.Engine, path string, progress *archiveProgress) (err error) {
-	backup, err := restored.Backup(ctx, progress.backup)
+func saveBackup(ctx context.Context, set *engine.Set, d engine.Database, path string, progress *archiveProgress) (err error) {
+	backup, err := backUp(ctx, set, d, progress)
 	if err != nil {
 		return err
 	}
@@ -85,62 +124,60 @@ func saveBackup(ctx context.Context, restored *engine.Engine, path string, progr
 	return nil
 }
 
-// foundFrom founds a new cluster in a data directory with the content of a file. The directory appears when it is complete.
-func (e *Environment) foundFrom(ctx context.Context, dir, file string, settings map[string]string) error {
+// founding is the content of a new cluster.
+type founding struct {
+	set       *engine.Set
+	databases []engine.Database
+	settings  map[string]string
+	// file is a path for the copy of one database.
+	file     string
+	progress *archiveProgress
+}
+
+// foundFrom founds a new cluster in a data directory. The directory appears when it is complete.
+func (e *Environment) foundFrom(ctx context.Context, dir string, f *founding) error {
 	outer := filepath.Clean(dir) + ".part"
 	if err := os.RemoveAll(outer); err != nil { // of an interrupted restore
 		return err
 	}
+	// A limit may have been lowered below what exists, so the limits are set last.
+	initial := maps.Clone(f.settings)
+	var limits []string
+	for name, highest := range map[string]string{engine.SettingMaxDatabases: "10000", engine.SettingDatabaseBytes: "off"} {
+		if value, changed := initial[name]; changed {
+			initial[name], limits = highest, append(limits, name+"="+value)
+		}
+	}
 	part := filepath.Join(outer, filepath.Base(dir)) // the last element is the name of the node
-	n, err := e.open(ctx, db.Config{Data: part, Listen: "127.0.0.1:0", Settings: settings})
+	n, err := e.open(ctx, db.Config{Data: part, Listen: "127.0.0.1:0", Settings: initial})
 	if err != nil {
 		return err
 	}
 	t := target{address: n.Address(), credential: filepath.Join(part, "admin.pem"), leader: true}
-	err = e.restore(ctx, t, file, true)
+	for i := 0; i < len(f.databases) && err == nil; i++ {
+		err = e.copyDatabase(ctx, t, f, f.databases[i])
+	}
+	if err == nil && limits != nil {
+		err = e.runDot(ctx, t, append([]string{".set"}, limits...)...)
+	}
 	if err = errors.Join(err, n.Close(ctx)); err == nil {
 		err = errors.Join(os.Rename(part, dir), os.Remove(outer))
 	}
 	return err
 }
 
-// formerCluster is what the archived cluster had besides its tables.
-type formerCluster struct {
-	settings map[string]string // those that are not the defaults
-	users    []engine.User
-	members  []engine.Member
-}
-
-func (c formerCluster) printSettings(w io.Writer, what string) {
-	var pairs []string
-	for _, name := range slices.Sorted(maps.Keys(c.settings)) {
-		pairs = append(pairs, name+"="+c.settings[name])
+// copyDatabase gives a new cluster a database with its content and its limit.
+func (e *Environment) copyDatabase(ctx context.Context, cluster target, f *founding, d engine.Database) error {
+	err := saveBackup(ctx, f.set, d, f.file, f.progress)
+	if err == nil && d.ID != engine.DefaultID {
+		err = e.runDot(ctx, cluster, ".database", "create", d.Name)
 	}
-	if pairs != nil {
-		fmt.Fprintf(w, "%s: %s\n", what, strings.Join(pairs, " "))
+	if t := cluster; err == nil {
+		t.database = d.Name
+		err = e.restore(ctx, t, f.file, true)
 	}
-}
-
-// printSteps prints what the operator must do until the new cluster replaces the former one.
-func (c formerCluster) printSteps(w io.Writer, dir string) {
-	c.printSettings(w, "restored the settings")
-	fmt.Fprintf(w, "start the new cluster: rsqld --data %s --listen HOST:PORT --archive NEW-ADDRESS\n", dir)
-	fmt.Fprintln(w, "members, users, tokens and certificates are not restored, and must be added again:")
-	fmt.Fprintf(w, "  clients need the new certificate authority; the administrator's credential is %s\n", filepath.Join(dir, "admin.pem"))
-	if len(c.members) > 1 {
-		fmt.Fprintf(w, "  the cluster had %d members: join the others with empty directories and a new join token\n", len(c.members))
+	if err == nil && d.MaxBytes != 0 {
+		err = e.runDot(ctx, cluster, ".database", "limit", d.Name, fmt.Sprint(d.MaxBytes))
 	}
-	for _, u := range c.users {
-		switch {
-		case u.Disabled:
-			fmt.Fprintf(w, "  the user %s was disabled\n", u.Name)
-		case u.Expires != 0:
-			fmt.Fprintf(w, "  rsqld user add %s --role %v   # was valid until %s\n", u.Name, identity.Role(u.Role), time.Unix(0, u.Expires).UTC().Format(time.RFC3339))
-		default:
-			fmt.Fprintf(w, "  rsqld user add %s --role %v\n", u.Name, identity.Role(u.Role))
-		}
-	}
-	if c.settings[engine.SettingKeepChanges] != "" {
-		fmt.Fprintln(w, "  the change feed begins again: its clients need a new copy of their tables")
-	}
+	return err
 }

@@ -28,6 +28,20 @@ func (o *archiveStore) flags(flags *pflag.FlagSet) {
 	flags.StringVar(&o.Encryption, "archive-encryption", "", "encryption by the object store: aes256, or kms:`KEY`")
 }
 
+// arguments returns the flags with which another command reads the same store. They contain no secret.
+func (o *archiveStore) arguments() (words []string) {
+	key := o.key.text
+	if key != "" && key[0] != '@' {
+		key = "@FILE"
+	}
+	for _, flag := range [][]string{{"--archive-key", key}, {"--archive-credentials", o.CredentialsFile}, {"--archive-addressing", o.Addressing}} {
+		if flag[1] != "" {
+			words = append(words, flag...)
+		}
+	}
+	return words
+}
+
 // open returns the store at an address for a command.
 func (o *archiveStore) open(address string) (archive.Store, error) {
 	store, err := o.locate(address)

@@ -16,7 +16,7 @@ import (
 
 func inspectCommand() command {
 	return command{
-		name: "inspect", args: "DIR", most: 1, summary: "check the log of a stopped node",
+		name: "inspect", args: "DIR", most: 1, summary: "check the log and the databases of a stopped node",
 		define: func(flags *pflag.FlagSet) action {
 			accept := flags.Bool("accept-loss", false, "repair a damaged log by giving up the missing entries")
 			yes := flags.Bool("yes", false, "with --accept-loss: do not ask")
@@ -33,7 +33,7 @@ func inspectCommand() command {
 	}
 }
 
-// inspect prints the content of the log. If the log is damaged, the exit code is 1, unless accept is set.
+// inspect prints the content of the log and the databases. If one of them is damaged, the exit code is 1, unless accept is set.
 func (e *Environment) inspect(dir string, accept, yes bool) error {
 	i, err := offline.Inspect(dir)
 	if err != nil {
@@ -42,10 +42,18 @@ func (e *Environment) inspect(dir string, accept, yes bool) error {
 	if err := printInspection(e.Stdout, &i); err != nil {
 		return err
 	}
+	databases, err := offline.InspectDatabases(dir)
+	if err != nil {
+		return err
+	}
+	uneven := databases.Uneven(&i)
+	if err := printDatabases(e.Stdout, &databases, uneven); err != nil {
+		return err
+	}
 	if accept {
 		return e.acceptLoss(dir, yes)
 	}
-	if i.Damage != nil {
+	if i.Damage != nil || databases.Damage != nil || uneven != nil {
 		return &exit{code: exitFailed}
 	}
 	return nil
@@ -119,6 +127,30 @@ func printInspection(w io.Writer, i *wal.Inspection) error {
 	}
 	_, err := fmt.Fprintf(w, "\n%s\n", outcome(i))
 	return err
+}
+
+func printDatabases(w io.Writer, d *offline.Databases, uneven error) error {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	if len(d.Files) > 0 {
+		fmt.Fprintln(table, "\nDATABASE\tID\tLAST ENTRY\tBYTES\tSTATE")
+	}
+	for _, f := range d.Files {
+		last, state := fmt.Sprint(f.Applied), "readable"
+		if f.Err != nil {
+			last, state = "unknown", f.Err.Error()
+		}
+		fmt.Fprintf(table, "%s\t%d\t%s\t%d\t%s\n", f.Name, f.ID, last, f.Bytes, state)
+	}
+	switch {
+	case d.Damage != nil:
+		fmt.Fprintf(table, "\nThe databases cannot be used: %v\nIn a cluster, remove the node and join a new one. "+
+			"Otherwise see `rsqld recover`, or restore an archive or backups.\n", d.Damage)
+	case uneven != nil:
+		fmt.Fprintf(table, "\nThe node cannot continue without other nodes: %v.\n", uneven)
+	default:
+		fmt.Fprintf(table, "\nNo database is damaged. Applied entries: %s.\n", appliedLine(d.Applied, d.Newest))
+	}
+	return table.Flush()
 }
 
 func indexes(first, last raft.Index) string {

@@ -183,6 +183,14 @@ func rowsAdvice(c *offline.Choice) string {
 	return fmt.Sprintf("its database may differ from those of the other nodes, and is used as it is:\n%v\n", why)
 }
 
+// appliedLine describes how far the databases of a node have executed its log.
+func appliedLine(all, newest raft.EntryID) string {
+	if newest.Index > all.Index {
+		return fmt.Sprintf("%d in all databases, up to %d in some", all.Index, newest.Index)
+	}
+	return fmt.Sprint(all.Index)
+}
+
 func printCopies(w io.Writer, copies []offline.Copy) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for i := range copies {
@@ -195,7 +203,7 @@ func printCopies(w io.Writer, copies []offline.Copy) error {
 		fmt.Fprintf(table, "node\t%d, %s, %s, %s\n", c.Node, c.Name, c.Address, c.Part())
 		fmt.Fprintf(table, "hard state\t%s\n", hardState(c.HardState))
 		fmt.Fprintf(table, "entries\t%s, the newest of term %d\n", indexes(c.Base.Index+1, c.Last.Index), c.Last.Term)
-		fmt.Fprintf(table, "applied\t%d\n", c.Applied.Index)
+		fmt.Fprintf(table, "applied\t%s\n", appliedLine(c.Applied, c.Newest))
 		fmt.Fprintf(table, "members\t%v, by entry %d\n", c.Configuration.Configuration, c.Configuration.Index)
 		for _, m := range c.Members {
 			fmt.Fprintf(table, "\tnode %d, %s, %s\n", m.ID, m.Name, m.Address)

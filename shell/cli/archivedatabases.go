@@ -1,0 +1,153 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/rsqld/rsqld/db/archive"
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/shell/repl"
+)
+
+// archivedEvent is an event and the history that contains it.
+type archivedEvent struct {
+	archive.Event
+	history *archive.History
+}
+
+// readEvents returns the events of all histories. No restore needs them, so damage is only a warning.
+func (e *Environment) readEvents(ctx context.Context, store archive.Store, histories []archive.History) (all []archivedEvent, err error) {
+	for i := range histories {
+		events, err := histories[i].Events(ctx, store)
+		if errors.Is(err, archive.ErrDamaged) {
+			fmt.Fprintf(e.Stderr, "warning: some creations and drops of databases are not shown: %v\n", err)
+		} else if err != nil {
+			return nil, err
+		}
+		for _, event := range events {
+			all = append(all, archivedEvent{event, &histories[i]})
+		}
+	}
+	return all, nil
+}
+
+func printEvents(w io.Writer, events []archivedEvent) error {
+	if len(events) == 0 {
+		return nil
+	}
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "\ndatabase\tid\tepoch\ttime\tentry\tevent")
+	for _, e := range events {
+		what := "created"
+		if e.Drop {
+			what = fmt.Sprintf("dropped; its last state is at --index %d", e.Index-1)
+		}
+		fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%d\t%s\n", e.Name, e.Database, e.history.Epoch, e.Time.Format(time.DateTime), e.Index, what)
+	}
+	return table.Flush()
+}
+
+// chooseDatabase returns the database that has a name at a restored moment. The error, or a note, leads to the other databases
+// that have had the name.
+func (e *Environment) chooseDatabase(ctx context.Context, j *archiveJob, set *engine.Set, name string) (engine.Database, error) {
+	d, exists := set.Lookup(name)
+	if name == engine.DefaultDatabase {
+		return d, nil
+	}
+	events, err := e.readEvents(ctx, j.restorer.Store, j.histories)
+	if err != nil {
+		return d, err
+	}
+	var others []string
+	for _, event := range slices.Backward(events) {
+		switch {
+		case event.Name != name || exists && event.Database == d.ID:
+		case event.Drop:
+			others = append(others, j.describeDrop(event))
+		case !exists && event.history == j.history && event.Index > set.Applied():
+			others = append(others, fmt.Sprintf("a database %s was created later, by entry %d at %s", name, event.Index, event.Time.Format(time.RFC3339)))
+		}
+	}
+	const most = 5
+	if len(others) > most {
+		others = append(others[:most], "`rsqld archive list` shows the earlier ones")
+	}
+	if exists {
+		if others != nil {
+			fmt.Fprintf(e.Stderr, "note: this restores the database %s that entry %d created, and others have had its name:\n%s\n", name, d.ID, strings.Join(others, "\n"))
+		}
+		return d, nil
+	}
+	names := namesOf(set.Databases())
+	text := fmt.Sprintf("there is no database %s after entry %d, only %s", name, set.Applied(), repl.SomeNames(names))
+	if similar := repl.Nearest(name, names); others == nil && similar != "" {
+		text += fmt.Sprintf("; did you mean %s?", similar)
+	}
+	return d, errors.New(strings.Join(append([]string{text}, others...), "\n"))
+}
+
+func namesOf(databases []engine.Database) (names []string) {
+	for _, d := range databases {
+		names = append(names, d.Name)
+	}
+	return names
+}
+
+// describeDrop tells when a database was dropped, and how its last state is restored.
+func (j *archiveJob) describeDrop(drop archivedEvent) string {
+	text := fmt.Sprintf("the database %s that entry %d created was dropped by entry %d at %s", drop.Name, drop.Database, drop.Index, drop.Time.Format(time.RFC3339))
+	last := archive.Target{Index: drop.Index - 1}
+	if _, err := archive.Find([]archive.History{*drop.history}, last); err != nil {
+		return fmt.Sprintf("%s; its last state, after entry %d, cannot be restored: %v", text, last.Index, err)
+	}
+	words := append([]string{"rsqld", "archive", "restore", j.address}, j.options.store.arguments()...)
+	if len(j.histories) > 1 || j.options.epoch != "" {
+		words = append(words, "--epoch", drop.history.Epoch)
+	}
+	words = append(words, "--database", drop.Name, "--index", fmt.Sprint(last.Index), "-o", drop.Name+".sqlite")
+	return text + "; this restores its last state:\n  " + commandLine(words...)
+}
+
+// commandLine returns words as a line for a POSIX shell.
+func commandLine(words ...string) string {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789@%+=:,./_-"
+	quoted := slices.Clone(words)
+	for i, word := range words {
+		if word == "" || strings.Trim(word, plain) != "" {
+			quoted[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+		}
+	}
+	return strings.Join(quoted, " ")
+}
+
+// checkDatabases checks the content of all databases.
+func checkDatabases(ctx context.Context, set *engine.Set, progress *archiveProgress) error {
+	for _, d := range set.Databases() {
+		backup, err := backUp(ctx, set, d, progress)
+		if err == nil {
+			err = backup.Close()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// backUp returns a checked copy of a database. The caller must close it.
+func backUp(ctx context.Context, set *engine.Set, d engine.Database, progress *archiveProgress) (backup *engine.Backup, err error) {
+	database, err := set.Engine(d.ID)
+	if err == nil {
+		backup, err = database.Backup(ctx, func(s engine.BackupState) { progress.backup(d.Name, s) })
+	}
+	if err != nil {
+		return nil, fmt.Errorf("database %s: %w", d.Name, err)
+	}
+	return backup, nil
+}
