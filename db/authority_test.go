@@ -83,7 +83,7 @@ func TestRotation(t *testing.T) {
 	does(admin, "begin", requestA)
 	does(admin, "begin", requestA)
 	refuses(t, admin, "another replacement of the cluster's authority is not finished", "rotate", "begin", requestB)
-	marks("[[admin admin enabled <nil> 0 certificate] [shop write enabled <nil> 1 token]]")
+	marks("[[admin admin enabled <nil> 0 certificate <nil>] [shop write enabled <nil> 1 token <nil>]]")
 	refuses(t, admin, "admin: certificate; shop: token; replace each", "rotate", "finish")
 
 	newToken := only(t, admin, "user", "token", "shop")
@@ -114,7 +114,7 @@ func TestRotation(t *testing.T) {
 		return nil
 	})
 
-	marks("[[admin admin enabled <nil> 0 certificate] [shop write enabled <nil> 2 <nil>]]")
+	marks("[[admin admin enabled <nil> 0 certificate <nil>] [shop write enabled <nil> 2 <nil> <nil>]]")
 	renewed := openAs(t, n, driver.Config{Credential: filepath.Join(dir, "admin.pem")})
 	if rows, err := control(t, renewed, "rotate", "finish", "force"); err != nil || len(rows) != 2 || strings.Count(fmt.Sprint(rows), "ready") != 2 {
 		t.Fatalf("rotate finish force: %v, %v", rows, err)

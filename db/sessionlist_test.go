@@ -42,7 +42,7 @@ func TestSessions(t *testing.T) {
 			t.Errorf("an idle session is listed as %q", row)
 		}
 		r.begin(&sqlpb.Begin{Immediate: true}).well(t, isOpen)
-		if row := rowOf(t, list(), r.session); !strings.Contains(row, "idle in a transaction") || !strings.HasSuffix(row, " holds]") {
+		if row := rowOf(t, list(), r.session); !strings.Contains(row, "idle in a transaction") || !strings.HasSuffix(row, " holds default]") {
 			t.Errorf("a session with a transaction is listed as %q", row)
 		}
 		if _, err := control(t, asker, "cancel", id[:6]); err != nil {

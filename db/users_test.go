@@ -56,7 +56,7 @@ func TestUsers(t *testing.T) {
 	refused("a disabled user", shop, "select 1")
 	change("set", "shop", "disabled=false")
 	mustRun(t, shop, "insert into t values(3)")
-	if got, err := control(t, admin, "user", "list"); err != nil || fmt.Sprint(got) != "[[admin admin enabled <nil> 0 <nil>] [shop write enabled <nil> 2 <nil>]]" {
+	if got, err := control(t, admin, "user", "list"); err != nil || fmt.Sprint(got) != "[[admin admin enabled <nil> 0 <nil> <nil>] [shop write enabled <nil> 2 <nil> <nil>]]" {
 		t.Errorf("users %v, %v", got, err)
 	}
 	change("revoke", "shop")

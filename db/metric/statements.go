@@ -29,12 +29,15 @@ type Use struct {
 	Rows   int64 // returned or changed
 	Steps  int64 // of SQLite's virtual machine
 	Failed bool
+	// Database is the id of the database. The statements of different databases are counted separately.
+	Database uint64
 }
 
 // Statement is the sum of all executions of a statement.
 type Statement struct {
 	// Text is the result of Normalize.
-	Text string
+	Text     string
+	database uint64
 
 	count, failed, duration, longest, waited, rows, steps atomic.Int64
 }
@@ -47,23 +50,31 @@ type Total struct {
 	Longest       time.Duration
 	Waited        time.Duration
 	Rows, Steps   int64
+	Database      uint64
 }
 
-// Statements contains the statements that were executed, with a bounded size.
+// statementKey is a text in a database.
+type statementKey struct {
+	database uint64
+	text     string
+}
+
+// Statements contains the statements that were executed, with a size that is bounded for all databases together.
 type Statements struct {
 	mu sync.RWMutex // guards the maps; the values are atomic
 	// byText contains the Statement of texts as clients have sent them, so that frequent texts are not normalized again.
-	byText     map[string]*Statement
-	normalized map[string]*Statement
+	byText     map[statementKey]*Statement
+	normalized map[statementKey]*Statement
 }
 
 // Add adds an execution of the statements in text.
 func (s *Statements) Add(text string, u Use) {
+	key := statementKey{u.Database, text}
 	s.mu.RLock()
-	found := s.byText[text]
+	found := s.byText[key]
 	s.mu.RUnlock()
 	if found == nil {
-		found = s.find(text)
+		found = s.find(key)
 	}
 	found.count.Add(1)
 	found.duration.Add(int64(u.Duration))
@@ -81,26 +92,26 @@ func (s *Statements) Add(text string, u Use) {
 }
 
 // find returns the Statement of a text and remembers it.
-func (s *Statements) find(text string) *Statement {
-	normalized := Normalize(text)
+func (s *Statements) find(key statementKey) *Statement {
+	normalized := statementKey{key.database, Normalize(key.text)}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.byText == nil || len(s.byText) >= maxTexts {
-		s.byText = make(map[string]*Statement)
+		s.byText = make(map[statementKey]*Statement)
 	}
 	if s.normalized == nil {
-		s.normalized = make(map[string]*Statement)
+		s.normalized = make(map[statementKey]*Statement)
 	}
 	found := s.normalized[normalized]
 	if found == nil {
 		if len(s.normalized) >= MaxStatements {
 			s.shrink()
 		}
-		found = &Statement{Text: normalized}
+		found = &Statement{Text: normalized.text, database: key.database}
 		s.normalized[normalized] = found
 	}
-	if len(text) <= MaxStatementBytes {
-		s.byText[text] = found
+	if len(key.text) <= MaxStatementBytes {
+		s.byText[key] = found
 	}
 	return found
 }
@@ -109,22 +120,30 @@ func (s *Statements) find(text string) *Statement {
 func (s *Statements) shrink() {
 	all := slices.SortedFunc(maps.Values(s.normalized), func(a, b *Statement) int { return cmp.Compare(a.duration.Load(), b.duration.Load()) })
 	for _, one := range all[:len(all)/2] {
-		delete(s.normalized, one.Text)
+		delete(s.normalized, statementKey{one.database, one.Text})
 	}
 	clear(s.byText)
 }
 
 // Top returns the statements with the largest total duration, at most limit.
 func (s *Statements) Top(limit int) []Total {
+	return s.TopOf(limit, func(uint64) bool { return true })
+}
+
+// TopOf is Top for the databases whose ids are selected.
+func (s *Statements) TopOf(limit int, selected func(database uint64) bool) []Total {
 	s.mu.RLock()
 	all := make([]Total, 0, len(s.normalized))
 	for _, one := range s.normalized {
-		all = append(all, Total{Text: one.Text, Count: one.count.Load(), Failed: one.failed.Load(), Duration: time.Duration(one.duration.Load()),
+		if !selected(one.database) {
+			continue
+		}
+		all = append(all, Total{Text: one.Text, Database: one.database, Count: one.count.Load(), Failed: one.failed.Load(), Duration: time.Duration(one.duration.Load()),
 			Longest: time.Duration(one.longest.Load()), Waited: time.Duration(one.waited.Load()), Rows: one.rows.Load(), Steps: one.steps.Load()})
 	}
 	s.mu.RUnlock()
 	slices.SortFunc(all, func(a, b Total) int {
-		return cmp.Or(cmp.Compare(b.Duration, a.Duration), strings.Compare(a.Text, b.Text))
+		return cmp.Or(cmp.Compare(b.Duration, a.Duration), strings.Compare(a.Text, b.Text), cmp.Compare(a.Database, b.Database))
 	})
 	return all[:min(limit, len(all))]
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
@@ -13,11 +14,14 @@ import (
 
 // Audit logs an action that must be traceable to a user: logins, changes of users, tokens, settings, members and the
 // schema, and copies of the database. Each line has the key audit. It contains only names, never values, SQL text or
-// secrets.
-func (ch *Checker) Audit(a *Account, remote, action, subject string, index raft.Index, why error) {
+// secrets. database is that of the session, if it is known. The default one is omitted.
+func (ch *Checker) Audit(a *Account, remote, database, action, subject string, index raft.Index, why error) {
 	attributes := []any{"audit", action, "user", a.Shown(), "credential", a.credential(), "address", remote, "node", ch.self.Node}
 	if subject != "" {
 		attributes = append(attributes, "subject", fault.ValidText(subject, fault.MaxLogged))
+	}
+	if database != "" && database != engine.DefaultDatabase {
+		attributes = append(attributes, "database", database)
 	}
 	if index != 0 {
 		attributes = append(attributes, "index", index)
@@ -78,6 +82,6 @@ func (ch *Checker) AuditLogin(a *Account, remote string, why error) {
 		seen.user, seen.credential = "", "" // one line for all of the host's logins
 	}
 	if ch.logins.shouldLog(seen, time.Now()) {
-		ch.Audit(a, remote, "login", "", 0, why)
+		ch.Audit(a, remote, "", "login", "", 0, why)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
@@ -95,8 +96,9 @@ type Admin struct {
 	changesClients int
 	maxClockAhead  time.Duration
 
-	exporting exportSlots
-	feeds     atomic.Int64 // number of clients that receive changes
+	changingUsers sync.Mutex // held from the check that an administrator remains until the change is applied
+	exporting     exportSlots
+	feeds         atomic.Int64 // number of clients that receive changes
 }
 
 // New returns an Admin. It starts no goroutine.
@@ -112,13 +114,16 @@ func New(c Config) *Admin {
 
 // Run executes a Control of a session and returns its last frame.
 func (ad *Admin) Run(ctx context.Context, s *session.Session, request *sqlpb.Control) *sqlpb.ServerFrame {
-	return (&caller{admin: ad, session: s}).control(ctx, request)
+	// A removed user has no binding. It is read before the role, so that such a user has no role either.
+	c := &caller{admin: ad, session: s, bound: ad.access.Bound(&s.Account) != ""}
+	return c.control(ctx, request)
 }
 
 // caller executes one verb for a session.
 type caller struct {
 	admin   *Admin
 	session *session.Session
+	bound   bool // the user is bound to the session's database
 }
 
 // control executes a Control and returns its last frame.
@@ -128,6 +133,9 @@ func (c *caller) control(ctx context.Context, request *sqlpb.Control) *sqlpb.Ser
 	switch {
 	case !known || v.peers && !c.session.Relayed:
 		return fault.Frame(request.Id, fault.Protocol("%.64q is not a command of this node", request.Verb))
+	case c.bound && !v.bound:
+		return fault.Frame(request.Id, fault.Denied("%s concerns the whole cluster, but %s is bound to the database %q: use a user without a database",
+			request.Verb, c.session.Account.Name, c.session.Database().Name))
 	case c.session.Role() < v.Role && !(v.Learner && c.session.Account.Own && c.session.Role() > 0):
 		return fault.Frame(request.Id, c.roleError(request.Verb, v))
 	case len(args) < v.Minimum || len(args) > v.maximum:
@@ -206,7 +214,13 @@ func subjectOf(verb string, args []string) string {
 	case "rotate":
 		return args[0]
 	case "user":
-		return strings.Join(args[:min(2, len(args))], " ")
+		names := slices.Clone(args[:min(2, len(args))])
+		for _, option := range args[len(names):] {
+			if strings.HasPrefix(option, "database=") {
+				names = append(names, option)
+			}
+		}
+		return strings.Join(names, " ")
 	case "set":
 		names := slices.Clone(args)
 		for i, arg := range names {

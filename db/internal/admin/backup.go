@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,7 +17,7 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// The verbs "backup" and "dump" send the whole database to a client, as pages or as SQL text. The node makes a copy on
+// The verbs "backup" and "dump" send the session's database to a client, as pages or as SQL text. The node makes a copy on
 // its own disk and sends it from there, so that no read transaction waits for the network. With the argument "local",
 // the copy contains the entries that this node has applied. Without it, the node first waits until it has applied all
 // entries that were committed when the request arrived. The answer consists of two results: the progress of the copy
@@ -39,17 +38,6 @@ const levelLocal = "local"
 
 // checkQuick is the second argument of a backup that is checked with PRAGMA quick_check.
 const checkQuick = "quick"
-
-// exportSlots limits the backups and dumps of a node, because each needs as much disk space as the database. Administrators
-// have a slot of their own, so that no other user can prevent a backup.
-type exportSlots struct{ admins, others sync.Mutex }
-
-func (e *exportSlots) of(role identity.Role) *sync.Mutex {
-	if role >= identity.RoleAdmin {
-		return &e.admins
-	}
-	return &e.others
-}
 
 // export is the state of one backup or dump.
 type export struct {
@@ -84,11 +72,11 @@ func (c *caller) export(
 	if failed := x.fresh(ctx, args[:min(len(args), 1)]); failed != nil {
 		return fault.Frame(id, failed)
 	}
-	slot := c.admin.exporting.of(c.session.Role())
-	if !slot.TryLock() {
-		return fault.Frame(id, fault.Busy("this node is making a backup or a dump for another client: retry later"))
+	release, failed := c.admin.exporting.take(exportSlot{c.session.Database().ID, c.session.Role() >= identity.RoleAdmin, c.bound})
+	if failed != nil {
+		return fault.Frame(id, failed)
 	}
-	defer slot.Unlock()
+	defer release()
 	began := time.Now()
 	if err := x.prepare(ctx, take); err != nil {
 		return fault.Frame(id, x.clientError(ctx, what, err))
@@ -100,7 +88,7 @@ func (c *caller) export(
 	if err := errors.Join(err, x.copied.Close()); err != nil {
 		return fault.Frame(id, x.clientError(ctx, what, err))
 	}
-	c.admin.log.Info("the database was copied for a client", "node", c.admin.self.Node, "as", what,
+	c.admin.log.Info("the database was copied for a client", "node", c.admin.self.Node, "database", c.session.Database().Name, "as", what,
 		"client", c.session.Account.Name, "index", x.copied.Index, "bytes", x.copied.Bytes, "dur", time.Since(began).Round(time.Millisecond))
 	return &sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Done{Done: &sqlpb.Done{Id: id, Index: uint64(x.copied.Index)}}}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// changesInterval is the time after which a client without changes receives the index that the node has applied.
+// changesInterval is the time after which a client without changes receives its position.
 const changesInterval = 5 * time.Second
 
 // eventCopies is the number of copies of a large event in memory: read from its file, in a frame, and decoded by the HTTP API.
@@ -34,7 +34,8 @@ var changesColumns = []string{"index", "operation", "table", "columns", "key", "
 //
 // A row with the operation "restore" and a table follows a rename that gives a selected name to rows that were not sent.
 //
-// A row with the operation "position" reports that all changes up to its index were sent.
+// A row with the operation "position" reports that all changes up to its index were sent. The entries of other
+// databases do not advance it.
 func (c *caller) changes(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
 	if c.admin.feeds.Add(1) > int64(c.admin.changesClients) {
 		c.admin.feeds.Add(-1)
@@ -49,7 +50,7 @@ func (c *caller) changes(ctx context.Context, id uint64, args []string) *sqlpb.S
 	if err != nil {
 		return fault.Frame(id, changesError(err))
 	}
-	if from > uint64(c.admin.databases.Applied()) {
+	if from > uint64(c.session.Engine().Applied()) {
 		if stale := c.admin.checkFeed(ctx); stale != nil {
 			return fault.Frame(id, stale)
 		}
@@ -65,27 +66,34 @@ func (c *caller) changes(ctx context.Context, id uint64, args []string) *sqlpb.S
 	return fault.Frame(id, changesError(err))
 }
 
-// firstChange returns the index from which the client wants changes. The node may be behind, but an index after the newest entry
-// of the cluster is one of another history.
-func (c *caller) firstChange(ctx context.Context, args []string) (uint64, *fault.Error) {
-	next, from := uint64(c.admin.databases.Applied())+1, uint64(0)
+// firstChange returns the index from which the client wants changes. It may be that of an entry of another database, and the node
+// may be behind. But an index after the newest entry of the cluster is one of another history, and one before the creation of the
+// database may be a position in a dropped database with the same name.
+func (c *caller) firstChange(ctx context.Context, args []string) (from uint64, failed *fault.Error) {
 	if len(args) > 0 {
 		var err error
 		if from, err = strconv.ParseUint(args[0], 10, 63); err != nil {
 			return 0, fault.Protocol("%.64q is not a log index", args[0])
 		}
 	}
-	if from == 0 {
-		return next, nil
-	}
-	if from > next {
+	d, e := c.session.Database(), c.session.Engine()
+	// A file is ahead of its node during a replay.
+	beyond := func() bool { return from > uint64(max(c.admin.databases.Applied(), e.Applied()))+1 }
+	switch {
+	case from == 0:
+		return uint64(e.Applied()) + 1, nil
+	case from <= uint64(d.ID):
+		return 0, &fault.Error{Class: sqlpb.Class_CLASS_GONE, Index: raft.Index(d.ID), Message: fmt.Sprintf("the database %q was created at index %d: index %d "+
+			"may belong to a dropped database with this name; copy the tables as of index %[2]d or later and continue after that index", d.Name, d.ID, from)}
+	case beyond():
 		if failed := c.admin.progress.AwaitNewest(ctx); failed != nil {
 			return 0, failed
 		}
-		if last := c.admin.databases.Applied(); from > uint64(last)+1 {
-			return 0, &fault.Error{Class: sqlpb.Class_CLASS_GONE, Index: last, Message: fmt.Sprintf("the newest log entry is %d: index %d belongs to another "+
-				"cluster, or was lost in a recovery; copy the tables as of index %[1]d or later and continue after that index", last, from)}
-		}
+	}
+	if beyond() {
+		last := e.Applied()
+		return 0, &fault.Error{Class: sqlpb.Class_CLASS_GONE, Index: last, Message: fmt.Sprintf("the newest log entry is %d: index %d belongs to another "+
+			"cluster, or was lost in a recovery; copy the tables as of index %[1]d or later and continue after that index", last, from)}
 	}
 	return from, nil
 }
@@ -260,13 +268,13 @@ func (f *feed) sendPosition(index uint64) error {
 	return f.out.SendRow(int64(index), "position", nil, nil, nil, nil, nil, nil, int64(1))
 }
 
-// Metrics returns the metrics of the change feed.
+// Metrics returns the metrics of the change feed. Those of the recorded changes concern the default database.
 func (ad *Admin) Metrics() []metric.Family {
 	status := ad.engine.Changes().Status()
 	return []metric.Family{
-		measure.Gauge("rsqld_changes_size_bytes", "Size of the recorded changes (--changes-max-bytes).", float64(status.Bytes)),
-		measure.Gauge("rsqld_changes_first_index", "First log index whose changes this node has, or 0 if it records none.", float64(status.First)),
-		measure.Counter("rsqld_changes_gaps_total", "Times that this node lost its recorded changes and began again.", float64(status.Gaps)),
+		measure.Gauge("rsqld_changes_size_bytes", "Size of the recorded changes of the default database (--changes-max-bytes).", float64(status.Bytes)),
+		measure.Gauge("rsqld_changes_first_index", "First log index whose changes of the default database this node has, or 0 if it records none.", float64(status.First)),
+		measure.Counter("rsqld_changes_gaps_total", "Times that this node lost the recorded changes of the default database and began again.", float64(status.Gaps)),
 		measure.Gauge("rsqld_changes_clients", "Clients that receive changes from this node.", float64(ad.feeds.Load())),
 	}
 }

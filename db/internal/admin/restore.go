@@ -13,7 +13,7 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// A restore replaces the content of the cluster with that of a file. The log distributes the file:
+// A restore replaces the content of the session's database with that of a file. The log distributes the file:
 //
 //	client   prepares the file (db.PrepareRestore) and sends it in pieces (upload)
 //	leader   proposes each piece as an entry, which every replica writes to a file (package db/engine)
@@ -28,7 +28,7 @@ const (
 	restoreEnter = "enter" // check it and apply the entry
 )
 
-// restore implements the verb that replaces the content of the cluster with an uploaded file. The arguments are the
+// restore implements the verb that replaces the content of the session's database with an uploaded file. The arguments are the
 // SHA-256 hash and the size of the file. Between members, the third argument is the step. Each step returns its
 // progress as a result with one row per second. The last Done contains the index of the entry.
 func (c *caller) restore(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {

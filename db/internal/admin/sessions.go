@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/session"
@@ -16,35 +17,68 @@ import (
 // minSessionPrefix is the minimum number of digits that identify a session.
 const minSessionPrefix = 4
 
-// sessionColumns are the columns of the verb sessions. The verb sessions_here adds the column relayed.
-var sessionColumns = []string{"id", "client", "address", "node", "level", "state", "age", "statement", "gate"}
+// sessionColumns are the columns of the verb sessions.
+var sessionColumns = []string{"id", "client", "address", "node", "level", "state", "age", "statement", "gate", "database"}
 
-// listSessions implements the verb that lists the sessions of the cluster. A relayed session is listed once, with the
-// node to which its client is connected.
-func (c *caller) listSessions(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
-	var all [][]any
-	for id, rows := range c.queryAll(ctx, c.sessionsHere, "sessions_here") {
+// hereColumns are the columns of the verb sessions_here, see session.Server.List.
+var hereColumns = slices.Insert(slices.Clone(sessionColumns), 9, "relayed")
+
+// allDatabases is the argument with which sessions_here and top_here add the column database. Earlier programs refuse the argument
+// and the column. They are members only while there is no named database.
+const allDatabases = "*"
+
+// queryDatabases is queryAll for a verb whose rows have a number of columns, of which database is the last. The argument
+// selects the databases.
+func (c *caller) queryDatabases(ctx context.Context, local localVerb, verb, arg string, columns int) map[raft.ID][][]any {
+	var args []string
+	if len(c.admin.databases.Databases()) > 1 {
+		args = []string{arg}
+	}
+	answers := make(map[raft.ID][][]any)
+	for id, rows := range c.queryAll(ctx, local, verb, args...) {
 		for _, row := range rows {
-			if len(row) == len(sessionColumns)+1 {
-				all = append(all, append(row[:3:3], append([]any{int64(id)}, row[4:]...)...))
+			if args == nil {
+				row = append(row, engine.DefaultDatabase)
+			}
+			if len(row) == columns {
+				answers[id] = append(answers[id], row)
 			}
 		}
 	}
-	holder := ""
-	for _, row := range all {
-		if gate, _ := row[8].(string); gate != "" {
-			holder, _ = row[0].(string)
+	return answers
+}
+
+// withoutDatabase removes the last column of a table.
+func withoutDatabase(t *session.Table) *session.Table {
+	last := len(t.Columns) - 1
+	t.Columns = t.Columns[:last]
+	for i, row := range t.Rows {
+		t.Rows[i] = row[:last]
+	}
+	return t
+}
+
+// listSessions implements the verb that lists the sessions of all databases. A relayed session is listed once, with the
+// node to which its client is connected.
+func (c *caller) listSessions(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
+	t := &session.Table{Columns: sessionColumns}
+	holders := make(map[string]bool)
+	for node, rows := range c.queryDatabases(ctx, c.sessionsHere, "sessions_here", allDatabases, len(hereColumns)) {
+		for _, row := range rows {
+			id, _ := row[0].(string)
+			if gate, _ := row[8].(string); gate != "" {
+				holders[id] = true
+			}
+			if relayed, _ := row[9].(int64); relayed == 0 { // otherwise the client's node lists it
+				row[0], row[3] = id, int64(node)
+				t.Rows = append(t.Rows, slices.Delete(row, 9, 10))
+			}
 		}
 	}
-	t := &session.Table{Columns: sessionColumns}
-	for _, row := range all {
-		if relayed, _ := row[9].(int64); relayed != 0 {
-			continue // the client's node lists it
-		}
-		if id, _ := row[0].(string); id == holder {
+	for _, row := range t.Rows {
+		if holders[row[0].(string)] {
 			row[8] = "holds"
 		}
-		t.Rows = append(t.Rows, row[:9])
 	}
 	slices.SortFunc(t.Rows, func(a, b []any) int {
 		return cmp.Or(cmp.Compare(a[3].(int64), b[3].(int64)), strings.Compare(a[0].(string), b[0].(string)))
@@ -52,12 +86,11 @@ func (c *caller) listSessions(ctx context.Context, _ raft.Term, _ []string) (*se
 	return t, nil
 }
 
-// queryAll executes a verb on all members and returns the rows of those that answer in time. local executes it on this
-// node.
-func (c *caller) queryAll(
-	ctx context.Context, local func(context.Context, raft.Term, []string) (*session.Table, *fault.Error),
-	verb string, args ...string,
-) map[raft.ID][][]any {
+// localVerb executes a verb on this node.
+type localVerb func(context.Context, raft.Term, []string) (*session.Table, *fault.Error)
+
+// queryAll executes a verb on all members and returns the rows of those that answer in time.
+func (c *caller) queryAll(ctx context.Context, local localVerb, verb string, args ...string) map[raft.ID][][]any {
 	ctx, cancel := context.WithTimeout(ctx, c.admin.cluster.AnswerTimeout(cluster.QueryTimeout))
 	defer cancel()
 	members := c.admin.cluster.Members()
@@ -77,8 +110,12 @@ func (c *caller) queryAll(
 }
 
 // sessionsHere implements the verb that lists the sessions of this node.
-func (c *caller) sessionsHere(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
-	return &session.Table{Columns: append(slices.Clone(sessionColumns), "relayed"), Rows: c.admin.sessions.List()}, nil
+func (c *caller) sessionsHere(_ context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
+	t := &session.Table{Columns: hereColumns, Rows: c.admin.sessions.List()}
+	if len(args) == 0 {
+		return withoutDatabase(t), nil
+	}
+	return t, nil
 }
 
 // cancelSession implements the verb that cancels the running request or the open transaction of a session on any node.

@@ -49,7 +49,11 @@ func (c *caller) time(context.Context, raft.Term, []string) (*session.Table, *fa
 	if ad.clock.Warning() != "" {
 		t.Rows[0][2] = fmt.Sprintf("%v ahead; .time now sets it", ad.clock.TimeAhead().Round(time.Second))
 	}
-	if last := ad.databases.LastTime(); last != 0 { // an entry was applied
+	last := ad.databases.LastTime()
+	if c.bound {
+		last = c.session.Engine().LastTime() // the cluster's time is that of the newest write to any database
+	}
+	if last != 0 { // an entry was applied
 		t.Rows[0][1] = text(last)
 	}
 	for _, m := range ad.cluster.Members() {

@@ -20,47 +20,59 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
+// status implements the verb that describes this node and the session's database. For a bound user, the indexes are those of its
+// database, and the warnings and the values that depend on other databases are missing.
 func (c *caller) status(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
-	status := c.admin.report.Status()
+	ad := c.admin
+	status := ad.report.Status()
 	t := &session.Table{Columns: []string{"key", "value"}}
 	add := func(key string, value any) { t.Rows = append(t.Rows, []any{key, fmt.Sprint(value)}) }
+	addUnbound := func(key string, value any) {
+		if !c.bound && value != "" {
+			add(key, value)
+		}
+	}
 	add("cluster", hex.EncodeToString(status.Cluster[:]))
-	add("epoch", c.admin.self.Epoch)
+	add("epoch", ad.self.Epoch)
 	add("node", uint64(status.Node))
 	add("role", status.Role())
 	add("term", uint64(status.Raft.Term))
 	add("leader", uint64(status.Raft.Leader))
-	add("commit", uint64(status.Raft.Commit))
-	add("execution", c.admin.engine.Execution())
-	if text := c.admin.upgrader.Warning(); text != "" {
-		add("upgrade", text)
-	}
-	add("applied", uint64(c.admin.replica.Applied()))
-	add("data_age", c.admin.progress.DataAge())
+	add("commit", c.shownIndex(int64(status.Raft.Commit)))
+	add("execution", ad.engine.Execution())
+	addUnbound("upgrade", ad.upgrader.Warning())
+	add("applied", c.shownIndex(int64(ad.replica.Applied())))
+	add("data_age", ad.progress.DataAge())
 	add("voters", len(status.Raft.Configuration.Voters))
 	add("learners", len(status.Raft.Configuration.Learners))
 	add("clock_ahead", status.ClockAhead.Round(time.Millisecond))
-	if text := c.admin.keyring.Warning(); text != "" {
-		add("certificate", text)
+	addUnbound("certificate", ad.keyring.Warning())
+	addUnbound("time", ad.clock.Warning())
+	addUnbound("leaders", ad.members.LeadersWarning())
+	space := ad.disk.SpaceOf(ad.self.Node)
+	addUnbound("disk_free", space.Free)
+	addUnbound("disk_reserve", space.Reserve)
+	addUnbound("disk", ad.disk.Warning())
+	add("database", c.session.Database().Name)
+	add("db_bytes", ad.databases.SizeOf(c.session.Database().ID))
+	if d, known := ad.databases.Lookup(c.session.Database().Name); known && ad.report.MaxBytes(d) > 0 {
+		add("db_max_bytes", ad.report.MaxBytes(d))
 	}
-	if text := c.admin.clock.Warning(); text != "" {
-		add("time", text)
-	}
-	if text := c.admin.members.LeadersWarning(); text != "" {
-		add("leaders", text)
-	}
-	space := c.admin.disk.SpaceOf(c.admin.self.Node)
-	add("disk_free", space.Free)
-	add("disk_reserve", space.Reserve)
-	if text := c.admin.disk.Warning(); text != "" {
-		add("disk", text)
-	}
-	add("db_bytes", status.DBBytes)
-	add("log_bytes", status.LogBytes)
+	addUnbound("databases", len(ad.databases.Databases()))
+	addUnbound("databases_bytes", status.DBBytes)
+	addUnbound("log_bytes", status.LogBytes)
 	for _, name := range slices.Sorted(maps.Keys(status.Settings)) {
 		add("setting."+name, status.Settings[name])
 	}
 	return t, nil
+}
+
+// shownIndex returns an index of the node, but for a bound user that of the newest entry of its database.
+func (c *caller) shownIndex(index int64) int64 {
+	if c.bound {
+		return int64(c.session.Engine().Applied())
+	}
+	return index
 }
 
 func (c *caller) leader(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
@@ -75,9 +87,12 @@ func (c *caller) leader(context.Context, raft.Term, []string) (*session.Table, *
 }
 
 // health implements the verb that reports whether this node is ready (see CheckReady). The first row is "ok". Further rows
-// are warnings.
+// are warnings. A bound user receives neither warnings nor reasons, which may concern other databases.
 func (c *caller) health(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
 	if failed := c.admin.report.CheckReady(ctx, cluster.ReadyAge, c.admin.cluster.AnswerTimeout(cluster.ReadyWait)); failed != nil {
+		if c.bound && failed.Class != sqlpb.Class_CLASS_NO_QUORUM {
+			failed.Message = "not ready: `rsqld health --ready` shows the reason to a user without a database"
+		}
 		return nil, failed
 	}
 	t := &session.Table{Columns: []string{"health"}, Rows: [][]any{{"ok"}}}
@@ -85,7 +100,7 @@ func (c *caller) health(ctx context.Context, _ raft.Term, _ []string) (*session.
 		c.admin.keyring.Warning(), c.admin.clock.Warning(), c.admin.disk.Warning(), c.admin.upgrader.Warning(),
 		c.admin.members.LeadersWarning(),
 	} {
-		if text != "" {
+		if text != "" && !c.bound {
 			t.Rows = append(t.Rows, []any{text})
 		}
 	}
@@ -94,11 +109,13 @@ func (c *caller) health(ctx context.Context, _ raft.Term, _ []string) (*session.
 
 // self implements the verb by which a peer queries the state of this node for its own list of nodes.
 func (c *caller) self(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
-	return &session.Table{Columns: []string{"role", "term", "applied", "commit", "version"}, Rows: [][]any{c.admin.cluster.QueryState(ctx, c.admin.self.Node)}}, nil
+	row := c.admin.cluster.QueryState(ctx, c.admin.self.Node)
+	row[2], row[3] = c.shownIndex(row[2].(int64)), c.shownIndex(row[3].(int64))
+	return &session.Table{Columns: []string{"role", "term", "applied", "commit", "version"}, Rows: [][]any{row}}, nil
 }
 
 // nodes implements the verb that lists the members. It queries all peers in parallel. A peer that does not answer in
-// time is unreachable. No quorum is required.
+// time is unreachable. No quorum is required. For a bound user, the values that depend on other databases are NULL.
 func (c *caller) nodes(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
 	ctx, cancel := context.WithTimeout(ctx, c.admin.cluster.AnswerTimeout(cluster.QueryTimeout))
 	defer cancel()
@@ -121,8 +138,10 @@ func (c *caller) nodes(ctx context.Context, _ raft.Term, _ []string) (*session.T
 	for i, m := range members {
 		row := []any{int64(m.ID), m.Name, "unreachable", m.Address, nil, nil, nil, nil, nil, nil, nil}
 		if a := answers[i]; a != nil {
-			row = []any{int64(m.ID), m.Name, a[0], m.Address, a[1], a[2], newest - a[2].(int64),
-				c.admin.rtt(m.ID), c.admin.upgrader.ProgramVersion(m.ID, a[4]), c.admin.disk.FreeText(m.ID), reads[i]}
+			row[2], row[4], row[7], row[8] = a[0], a[1], c.admin.rtt(m.ID), c.admin.upgrader.ProgramVersion(m.ID, a[4])
+			if !c.bound {
+				row[5], row[6], row[9], row[10] = a[2], newest-a[2].(int64), c.admin.disk.FreeText(m.ID), reads[i]
+			}
 		}
 		t.Rows = append(t.Rows, row)
 	}
@@ -160,9 +179,13 @@ func (c *caller) http(context.Context, raft.Term, []string) (*session.Table, *fa
 	return &session.Table{Columns: []string{"url"}, Rows: [][]any{{c.admin.report.HTTPAddress()}}}, nil
 }
 
-// whoami implements the verb that returns the user and the role of the session.
+// whoami implements the verb that returns the user and the role of the session, and the database to which the user is bound.
 func (c *caller) whoami(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
-	return &session.Table{Columns: []string{"user", "role"}, Rows: [][]any{{c.session.Account.Name, c.session.Role().String()}}}, nil
+	row := []any{c.session.Account.Name, c.session.Role().String(), nil}
+	if c.bound {
+		row[2] = c.session.Database().Name
+	}
+	return &session.Table{Columns: []string{"user", "role", "database"}, Rows: [][]any{row}}, nil
 }
 
 // watch implements the verb that sends the reports of this node to a peer.

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,6 +20,7 @@ type userOptions struct {
 	role        identity.Role // 0: not specified
 	ttl         time.Duration // 0: not specified; negative: unlimited
 	label       string
+	database    *string
 	certificate bool
 	disabled    *bool
 }
@@ -39,6 +41,8 @@ func parseUserOptions(args []string) (o userOptions, failed *fault.Error) {
 			}
 		case "label":
 			o.label = value
+		case "database":
+			o.database, err = &value, engine.CheckDatabaseName(value)
 		case "credential":
 			o.certificate = value == "certificate"
 		case "disabled":
@@ -80,11 +84,20 @@ func (c *caller) user(ctx context.Context, term raft.Term, args []string) (*sess
 	if failed != nil {
 		return nil, failed
 	}
+	if o.database != nil && args[0] != "add" {
+		return nil, fault.Protocol("the database of a user cannot be changed: remove %s, and add the user again", name)
+	}
 	change := &commandpb.SetUser{User: &commandpb.User{Name: name}}
 	switch args[0] {
 	case "add":
 		if o.role == 0 {
 			o.role = identity.RoleWrite
+		}
+		if o.database != nil {
+			if _, failed := c.admin.sessions.Find(ctx, *o.database); failed != nil {
+				return nil, failed
+			}
+			change.User.Database = *o.database
 		}
 		change.Action, change.User.Role = commandpb.SetUser_ACTION_CREATE, uint32(o.role)
 		return c.issueCredential(ctx, term, change, o)
@@ -105,7 +118,32 @@ func (c *caller) user(ctx context.Context, term raft.Term, args []string) (*sess
 }
 
 func (c *caller) proposeUser(ctx context.Context, term raft.Term, change *commandpb.SetUser) (*engine.Result, *fault.Error) {
+	// Whoever has the files of a voter remains an administrator without a user.
+	if endsAdministration(change) && c.session.Account.Fixed == 0 {
+		c.admin.changingUsers.Lock()
+		defer c.admin.changingUsers.Unlock()
+		if name := change.User.Name; slices.Equal(c.admin.administrators(), []string{name}) {
+			return nil, fault.Protocol("%s is the last administrator of the whole cluster: first add another one with `rsqld user add NAME --role admin`", name)
+		}
+	}
 	return fault.Succeeded(c.admin.stores.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: change}}))
+}
+
+// endsAdministration reports whether an existing user is no administrator after a change.
+func endsAdministration(change *commandpb.SetUser) bool {
+	return change.Action == commandpb.SetUser_ACTION_REMOVE ||
+		change.Action == commandpb.SetUser_ACTION_CHANGE && (change.User.Disabled || change.User.Role < engine.RoleAdmin)
+}
+
+// administrators returns the names of the unbound users who have the role admin now.
+func (ad *Admin) administrators() (names []string) {
+	now := ad.clock.Now().UnixNano()
+	for _, u := range ad.engine.Users().All() {
+		if u.Role == engine.RoleAdmin && u.Database == "" && !u.Disabled && (u.Expires == 0 || now < u.Expires) {
+			names = append(names, u.Name)
+		}
+	}
+	return names
 }
 
 // issueCredential creates a credential for a user: a token or a certificate. The cluster does not store it, so the
@@ -189,7 +227,7 @@ func (c *caller) changeUser(ctx context.Context, term raft.Term, change *command
 // listUsers returns a row for each user. During a rotation of the authority, the column old_authority contains the
 // user's credentials that depend on the old one.
 func (c *caller) listUsers() *session.Table {
-	t := &session.Table{Columns: []string{"name", "role", "state", "expires", "tokens", "old_authority"}}
+	t := &session.Table{Columns: []string{"name", "role", "state", "expires", "tokens", "old_authority", "database"}}
 	now := c.admin.clock.Now()
 	var old map[string][]string
 	if list := c.admin.engine.Authorities(); len(list) > 1 {
@@ -206,11 +244,8 @@ func (c *caller) listUsers() *session.Table {
 		if u.Disabled {
 			state = "disabled"
 		}
-		bound := any(nil)
-		if credentials := old[u.Name]; len(credentials) > 0 {
-			bound = strings.Join(credentials, ", ")
-		}
-		t.Rows = append(t.Rows, []any{u.Name, identity.Role(u.Role).String(), state, expires, int64(u.Tokens), bound})
+		t.Rows = append(t.Rows, []any{u.Name, identity.Role(u.Role).String(), state, expires, int64(u.Tokens),
+			orNull(strings.Join(old[u.Name], ", ")), orNull(u.Database)})
 	}
 	return t
 }

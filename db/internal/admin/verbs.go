@@ -14,6 +14,7 @@ import (
 // verb is a command of the control protocol.
 type verb struct {
 	Role    identity.Role // minimum role
+	bound   bool          // bound users may use it; it must show and change nothing of other databases
 	leader  bool          // runs on the leader; other nodes relay it
 	peers   bool          // only members may use it
 	Learner bool          // learners may use it for themselves with any role
@@ -28,17 +29,17 @@ type verb struct {
 }
 
 var Verbs = map[string]verb{
-	"nodes":         {Role: identity.RoleRead, run: (*caller).nodes},
-	"status":        {Role: identity.RoleRead, run: (*caller).status},
-	"time":          {Role: identity.RoleRead, run: (*caller).time},
+	"nodes":         {Role: identity.RoleRead, bound: true, run: (*caller).nodes},
+	"status":        {Role: identity.RoleRead, bound: true, run: (*caller).status},
+	"time":          {Role: identity.RoleRead, bound: true, run: (*caller).time},
 	"settime":       {audited: true, Role: identity.RoleAdmin, leader: true, run: (*caller).setTime},
-	"leader":        {Role: identity.RoleRead, run: (*caller).leader},
-	"health":        {Role: identity.RoleRead, run: (*caller).health},
+	"leader":        {Role: identity.RoleRead, bound: true, run: (*caller).leader},
+	"health":        {Role: identity.RoleRead, bound: true, run: (*caller).health},
 	"http":          {Role: identity.RoleRead, peers: true, run: (*caller).http},
 	"reads":         {Role: identity.RoleRead, peers: true, Learner: true, run: (*caller).reads},
-	"whoami":        {Role: identity.RoleRead, run: (*caller).whoami},
-	"statements":    {Role: identity.RoleAdmin, run: (*caller).listStatements},
-	"self":          {Role: identity.RoleRead, run: (*caller).self},
+	"whoami":        {Role: identity.RoleRead, bound: true, run: (*caller).whoami},
+	"statements":    {Role: identity.RoleAdmin, bound: true, run: (*caller).listStatements},
+	"self":          {Role: identity.RoleRead, bound: true, run: (*caller).self},
 	"transfer":      {audited: true, Role: identity.RoleAdmin, leader: true, maximum: 1, run: (*caller).transfer},
 	"promote":       {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: 1, run: (*caller).promote},
 	"demote":        {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: 1, run: (*caller).demote},
@@ -49,6 +50,8 @@ var Verbs = map[string]verb{
 	"set":           {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: command.MaxSettings, run: (*caller).set},
 	"token":         {audited: true, Role: identity.RoleAdmin, leader: true, maximum: 3, run: (*caller).token},
 	"user":          {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: 8, run: (*caller).user},
+	"databases":     {Role: identity.RoleRead, bound: true, run: (*caller).listDatabases},
+	"database":      {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: 3, run: (*caller).database},
 	"rotate":        {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: 2, run: (*caller).rotate},
 	"authority":     {Role: identity.RoleRead, peers: true, Learner: true, run: (*caller).authority},
 	"authority_key": {Role: identity.RoleAdmin, peers: true, run: (*caller).authorityKey},
@@ -56,17 +59,17 @@ var Verbs = map[string]verb{
 	"sessions":      {Role: identity.RoleAdmin, run: (*caller).listSessions},
 	"cancel":        {audited: true, Role: identity.RoleAdmin, Minimum: 1, maximum: 1, run: (*caller).cancelSession},
 	"chain":         {Role: identity.RoleRead, peers: true, Minimum: 1, maximum: 1, run: (*caller).chain},
-	"sessions_here": {Role: identity.RoleAdmin, peers: true, run: (*caller).sessionsHere},
-	"top_here":      {Role: identity.RoleAdmin, peers: true, run: (*caller).statementsHere},
+	"sessions_here": {Role: identity.RoleAdmin, peers: true, maximum: 1, run: (*caller).sessionsHere},
+	"top_here":      {Role: identity.RoleAdmin, peers: true, maximum: 1, run: (*caller).statementsHere},
 	"cancel_here":   {Role: identity.RoleAdmin, peers: true, Minimum: 1, maximum: 1, run: (*caller).cancelHere},
 	"snapshot":      {Role: identity.RoleAdmin, peers: true, Learner: true, Minimum: 1, maximum: 1, run: (*caller).snapshot},
 	"extent":        {Role: identity.RoleAdmin, peers: true, Learner: true, run: (*caller).extent},
-	"backup":        {audited: true, Role: identity.RoleAdmin, maximum: 2, stream: (*caller).backup},
-	"prepare":       {Role: identity.RoleRead, Minimum: 1, maximum: 1, stream: (*caller).prepare},
-	"dump":          {audited: true, Role: identity.RoleRead, maximum: 1 + maxDumpPatterns, stream: (*caller).dump},
-	"changes":       {Role: identity.RoleRead, maximum: 1 + maxDumpPatterns, stream: (*caller).changes},
-	"upload":        {bytes: true, Role: identity.RoleAdmin, leader: true, repeats: true, Minimum: 2, maximum: 4, run: (*caller).upload},
-	"restore":       {audited: true, Role: identity.RoleAdmin, Minimum: 2, maximum: 3, stream: (*caller).restore},
+	"backup":        {audited: true, Role: identity.RoleAdmin, bound: true, maximum: 2, stream: (*caller).backup},
+	"prepare":       {Role: identity.RoleRead, bound: true, Minimum: 1, maximum: 1, stream: (*caller).prepare},
+	"dump":          {audited: true, Role: identity.RoleRead, bound: true, maximum: 1 + maxDumpPatterns, stream: (*caller).dump},
+	"changes":       {Role: identity.RoleRead, bound: true, maximum: 1 + maxDumpPatterns, stream: (*caller).changes},
+	"upload":        {bytes: true, Role: identity.RoleAdmin, bound: true, leader: true, repeats: true, Minimum: 2, maximum: 4, run: (*caller).upload},
+	"restore":       {audited: true, Role: identity.RoleAdmin, bound: true, Minimum: 2, maximum: 3, stream: (*caller).restore},
 	"address-hints": {Role: identity.RoleRead, peers: true, Minimum: 1, maximum: 1, run: (*caller).addressHints},
 	"watch":         {Role: identity.RoleRead, peers: true, Learner: true, stream: (*caller).watch},
 	"trace":         {Role: identity.RoleRead, peers: true, Learner: true, Minimum: 1, maximum: 1, run: (*caller).trace},

@@ -21,9 +21,11 @@ const (
 	codeInterrupt    = 9
 	CodeFull         = 13
 	codeTooBig       = 18
+	codeConstraint   = 19
 	codeAuth         = 23
 	codeRange        = 25
 	CodeForeignKey   = 787
+	codeUnique       = 2067
 )
 
 // FullText begins the message of an error with CodeFull.
@@ -54,6 +56,11 @@ func Forbidden(format string, args ...any) *Error {
 // NoDatabase returns the error of a request that changed nothing because its database does not exist or was dropped.
 func NoDatabase(format string, args ...any) *Error {
 	return &Error{Class: sqlpb.Class_CLASS_NO_DATABASE, Message: fmt.Sprintf(format, args...)}
+}
+
+// Exists returns the error of a request that would create something whose name is in use.
+func Exists(format string, args ...any) *Error {
+	return &Error{Class: sqlpb.Class_CLASS_SQL, Code: codeConstraint, Extended: codeUnique, Offset: -1, Message: fmt.Sprintf(format, args...)}
 }
 
 // TooLarge returns the error of a request that exceeds a limit.

@@ -13,7 +13,7 @@ import (
 
 // Metrics returns the metrics of requests, the log and the storage.
 func (rp *Reporter) Metrics() []metric.Family {
-	return slices.Concat(rp.workMetrics(), rp.raftMetrics(), rp.storageMetrics())
+	return slices.Concat(rp.workMetrics(), rp.raftMetrics(), rp.storageMetrics(), rp.databaseMetrics())
 }
 
 // workMetrics returns the metrics of requests and sessions.
@@ -98,7 +98,7 @@ func (rp *Reporter) storageMetrics() []metric.Family {
 		free.Values = nil
 	}
 	return []metric.Family{
-		measure.Gauge("rsqld_database_size_bytes", "Size of the database.", float64(status.DBBytes)),
+		measure.Gauge("rsqld_database_size_bytes", "Size of all databases together.", float64(status.DBBytes)),
 		measure.Gauge("rsqld_log_size_bytes", "Size of the log.", float64(status.LogBytes)),
 		free,
 		measure.Gauge("rsqld_disk_reserve_bytes", "Free space that only deletions and administration may use (--disk-reserve).", float64(space.Reserve)),

@@ -58,7 +58,7 @@ func (o *registry) all() []*Session {
 // Count returns the number of open sessions, including those that other nodes relay.
 func (sv *Server) Count() int { return len(sv.open.all()) }
 
-// List returns a row for each session: id, client, address, node, level, state, age, statement, gate and relayed.
+// List returns a row for each session: id, client, address, node, level, state, age, statement, gate, relayed and database.
 func (sv *Server) List() (rows [][]any) {
 	for _, o := range sv.open.all() {
 		state, statement := o.activity()
@@ -70,7 +70,7 @@ func (sv *Server) List() (rows [][]any) {
 			relayed = 1
 		}
 		rows = append(rows, []any{shownID(o.id), o.Account.Name, o.remote, int64(sv.self.Node), LevelName(o.level), state,
-			time.Since(o.started).Round(time.Millisecond).String(), statement, gate, relayed})
+			time.Since(o.started).Round(time.Millisecond).String(), statement, gate, relayed, o.Database().Name})
 	}
 	return rows
 }

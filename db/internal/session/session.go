@@ -275,7 +275,7 @@ func (s *Session) AtLeader(ctx context.Context, attempt func(leader raft.ID, ter
 
 // Audit logs an action of the session's user that has succeeded.
 func (s *Session) Audit(action, subject string, index raft.Index) {
-	s.server.access.Audit(&s.Account, s.remote, action, subject, index, nil)
+	s.server.access.Audit(&s.Account, s.remote, s.Database().Name, action, subject, index, nil)
 }
 
 // Committed implements store.Owner. It logs the statements of a text that change the schema, by their first two words.
@@ -313,6 +313,7 @@ func (s *Session) measureStatement(x *sqlpb.Execute, use metric.Use) {
 		return
 	}
 	sv, text := s.server, x.Statements[0].Sql
+	use.Database = uint64(s.Database().ID)
 	sv.measured.Statements.Add(text, use)
 	if sv.slowStatement == 0 || use.Duration < sv.slowStatement {
 		return
@@ -322,6 +323,6 @@ func (s *Session) measureStatement(x *sqlpb.Execute, use metric.Use) {
 	if len(text) > maxShownSQL {
 		text = strings.ToValidUTF8(text[:maxShownSQL], "")
 	}
-	sv.log.Info("slow statement", "node", sv.self.Node, "user", s.Account.Name, "session", shownID(s.id), "dur", use.Duration.Round(time.Microsecond),
+	sv.log.Info("slow statement", "node", sv.self.Node, "database", s.Database().Name, "user", s.Account.Name, "session", shownID(s.id), "dur", use.Duration.Round(time.Microsecond),
 		"waited", use.Waited.Round(time.Microsecond), "rows", use.Rows, "steps", use.Steps, "statements", len(x.Statements), "sql", text)
 }

@@ -1,0 +1,34 @@
+package report
+
+import (
+	"cmp"
+
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/measure"
+	"github.com/rsqld/rsqld/db/metric"
+)
+
+// MaxBytes returns the maximum size that applies to a database, or 0 if it has none.
+func (rp *Reporter) MaxBytes(d engine.Database) int64 {
+	return cmp.Or(d.MaxBytes, rp.engine.DatabaseMaxBytes())
+}
+
+// databaseMetrics returns the metrics of the databases. It opens no file.
+func (rp *Reporter) databaseMetrics() []metric.Family {
+	sizes := metric.Family{Name: "rsqld_database_bytes", Kind: metric.Gauge, Labels: []string{"database"},
+		Help: "Size of each database, including its write-ahead log."}
+	limits := metric.Family{Name: "rsqld_database_max_bytes", Kind: metric.Gauge, Labels: []string{"database"},
+		Help: "Maximum size of each database that has one."}
+	all := rp.databases.Databases()
+	for _, d := range all {
+		sizes.Values = append(sizes.Values, metric.Value{Labels: []string{d.Name}, Number: float64(rp.databases.SizeOf(d.ID))})
+		if most := rp.MaxBytes(d); most > 0 {
+			limits.Values = append(limits.Values, metric.Value{Labels: []string{d.Name}, Number: float64(most)})
+		}
+	}
+	return []metric.Family{
+		measure.Gauge("rsqld_databases", "Databases of the cluster, including default.", float64(len(all))),
+		measure.Gauge("rsqld_open_databases", "Databases whose files are open on this node.", float64(len(rp.databases.Awake()))),
+		sizes, limits,
+	}
+}
