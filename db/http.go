@@ -39,3 +39,10 @@ func (n *Node) FreeMemory(client string, bytes int) { n.endpoint.FreeText(client
 
 // MaxStatements returns the maximum number of statements of a request, so that other protocols can apply it before they decode one.
 func (n *Node) MaxStatements() int { return n.config.MaxStatements }
+
+// HasDatabase reports whether the database with a name has an id at this node, so that other protocols can discard the idle sessions
+// of a dropped one.
+func (n *Node) HasDatabase(name string, id uint64) bool {
+	d, exists := n.databases.Lookup(name)
+	return exists && uint64(d.ID) == id
+}

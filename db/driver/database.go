@@ -32,6 +32,9 @@ type database struct {
 // the same after the database was dropped.
 func (c *Conn) Database() string { return c.database.name }
 
+// DatabaseID returns the id of the session's database, which no other database of the cluster has had. That of DefaultDatabase is zero.
+func (c *Conn) DatabaseID() uint64 { return c.database.id }
+
 // resumption is what a Hello says about an earlier session. The zero value begins a new one.
 type resumption struct {
 	session  []byte

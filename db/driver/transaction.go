@@ -265,7 +265,7 @@ func (r *call) commitFrame(ctx context.Context, id uint64) *sqlpb.ClientFrame {
 type CommitID struct {
 	Session [16]byte
 	Seq     uint64
-	// Database is the id of the database, which is zero for DefaultDatabase.
+	// Database is the value of [Conn.DatabaseID].
 	Database uint64
 }
 

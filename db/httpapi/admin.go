@@ -14,12 +14,12 @@ import (
 
 // control executes a command of the node in the session of a request's user, and returns each row as a map by column. The node
 // checks the role of the user.
-func (a *API) control(r *http.Request, verb string) (rows []map[string]any, err error) {
+func (a *API) control(r *http.Request, verb string, args ...string) (rows []map[string]any, err error) {
 	conn, release, err := a.session(r)
 	if err != nil {
 		return nil, err
 	}
-	results, err := conn.Control(r.Context(), verb)
+	results, err := conn.Control(r.Context(), verb, args...)
 	if err == nil {
 		rows, err = read(results)
 	}
@@ -46,8 +46,17 @@ func commandError(err error) error {
 	if err == nil {
 		return nil
 	}
-	if errors.Is(err, driver.ErrDenied) {
-		return refuse(http.StatusForbidden, "FORBIDDEN", "%v", err)
+	if failed, is := errors.AsType[*driver.Error](err); is {
+		switch failed.Class {
+		case driver.ClassDenied:
+			return refuse(http.StatusForbidden, "FORBIDDEN", "%v", err)
+		case driver.ClassNoDatabase:
+			return refuse(http.StatusNotFound, codeNoDatabase, "%v", err)
+		case driver.ClassProtocol, driver.ClassSQL, driver.ClassTooLarge:
+			return badRequest("%v", err)
+		case driver.ClassOutcomeUnknown:
+			return refuse(http.StatusInternalServerError, "OUTCOME_UNKNOWN", "%v", err)
+		}
 	}
 	return refuse(http.StatusServiceUnavailable, "UNAVAILABLE", "%v", err)
 }
@@ -62,32 +71,51 @@ func (a *API) statements(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, map[string]any{"statements": rows})
 }
 
-// user answers with the role of the user, so that the web console offers only what the user may do.
-func (a *API) user(w http.ResponseWriter, r *http.Request) {
+// account describes the user of a request.
+type account struct {
+	Role string `json:"role"`
+	// Database is that to which the user is bound, or empty.
+	Database string `json:"database,omitempty"`
+}
+
+func (a *API) account(r *http.Request) (user account, err error) {
 	rows, err := a.control(r, "whoami")
-	if err == nil && len(rows) != 1 {
-		err = fmt.Errorf("the node has described the user in %d rows", len(rows))
+	if err != nil {
+		return user, err
 	}
+	if len(rows) != 1 {
+		return user, fmt.Errorf("the node has described the user in %d rows", len(rows))
+	}
+	user.Role, _ = rows[0]["role"].(string)
+	user.Database, _ = rows[0]["database"].(string) // it may be NULL
+	return user, nil
+}
+
+// user answers with the account of the user, so that the web console offers only what the user may do.
+func (a *API) user(w http.ResponseWriter, r *http.Request) {
+	user, err := a.account(r)
 	if err != nil {
 		writeError(w, err)
 		return
 	}
-	writeJSON(w, http.StatusOK, map[string]any{"role": rows[0]["role"]})
+	writeJSON(w, http.StatusOK, user)
 }
 
-// requireAdmin returns a handler for administrators.
-func (a *API) requireAdmin(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		rows, err := a.control(r, "whoami")
-		if err == nil && (len(rows) != 1 || rows[0]["role"] != identity.RoleAdmin.String()) {
-			err = refuse(http.StatusForbidden, "FORBIDDEN", "this request needs the role admin")
-		}
-		if err != nil {
+// forCluster is requireUser for a path that concerns all databases. It refuses bound users, and with RoleAdmin all other roles.
+func (a *API) forCluster(role identity.Role, next http.Handler, accepted bodies) http.Handler {
+	return ignoreSelection(a.requireUser(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch user, err := a.account(r); {
+		case err != nil:
 			writeError(w, err)
-			return
+		case user.Database != "":
+			writeError(w, refuse(http.StatusForbidden, "FORBIDDEN",
+				"this request concerns the whole cluster, and the user is bound to the database %s: use a token without a database", user.Database))
+		case role == identity.RoleAdmin && user.Role != role.String():
+			writeError(w, refuse(http.StatusForbidden, "FORBIDDEN", "this request needs the role admin"))
+		default:
+			next.ServeHTTP(w, r)
 		}
-		next.ServeHTTP(w, r)
-	})
+	}), accepted))
 }
 
 // profiles returns the handlers of package pprof, which registers them only in the server that programs share.
@@ -136,7 +164,7 @@ func untilClosing(r *http.Request) (ctx context.Context, end func()) {
 func (a *API) path(w http.ResponseWriter, r *http.Request) {
 	index, err := strconv.ParseUint(r.FormValue("index"), 10, 64)
 	if err != nil {
-		writeError(w, refuse(http.StatusBadRequest, "BAD_REQUEST", "%.64q is not a log index: send index=N with the X-Rsqld-Index of a write", r.FormValue("index")))
+		writeError(w, badRequest("%.64q is not a log index: send index=N with the X-Rsqld-Index of a write", r.FormValue("index")))
 		return
 	}
 	writeJSON(w, http.StatusOK, a.node.Watch().Path(r.Context(), index))

@@ -18,6 +18,7 @@ import (
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/identity"
 )
 
 // DefaultReadyLag is the default of Options.ReadyLag.
@@ -91,22 +92,24 @@ func New(node Node, o Options) (*API, error) {
 	return a, err
 }
 
-// routes registers all handlers. requireUser protects all paths with data.
+// routes registers all handlers. requireUser protects all paths with data. Those whose data do not come from the session of the
+// user, and so may concern all databases, need forCluster.
 func (a *API) routes() {
 	a.mux.HandleFunc("GET /healthz", a.health)
 	a.mux.HandleFunc("GET /health", a.health) // the path of sqld
-	a.mux.HandleFunc("GET /readyz", a.ready)
-	a.mux.Handle("GET /metrics", a.requireUser(metricsHandler(a.node), bodies{}))
+	a.mux.Handle("GET /readyz", ignoreSelection(http.HandlerFunc(a.ready)))
+	a.mux.Handle("GET /metrics", a.forCluster(identity.RoleRead, metricsHandler(a.node), bodies{}))
 	a.mux.Handle("GET /v1/statements", a.requireUser(http.HandlerFunc(a.statements), bodies{}))
 	a.mux.Handle("GET /v1/changes", a.requireUser(http.HandlerFunc(a.changes), bodies{}))
-	a.mux.Handle("GET /v1/watch", a.requireUser(http.HandlerFunc(a.watch), bodies{}))
+	a.mux.Handle("GET /v1/watch", a.forCluster(identity.RoleRead, http.HandlerFunc(a.watch), bodies{}))
 	a.mux.Handle("GET /v1/user", a.requireUser(http.HandlerFunc(a.user), bodies{}))
-	a.mux.Handle("GET /v1/path", a.requireUser(http.HandlerFunc(a.path), bodies{}))
+	a.mux.Handle("GET /v1/path", a.forCluster(identity.RoleRead, http.HandlerFunc(a.path), bodies{}))
+	a.mux.Handle("GET /v1/databases", ignoreSelection(a.requireUser(http.HandlerFunc(a.databases), bodies{})))
 	if a.options.Console != nil {
 		a.mux.Handle("GET /{$}", a.options.Console)
 		a.mux.Handle("/console/", a.options.Console)
 	}
-	a.mux.Handle("GET /debug/pprof/", a.requireUser(a.requireAdmin(profiles()), bodies{}))
+	a.mux.Handle("GET /debug/pprof/", a.forCluster(identity.RoleAdmin, profiles(), bodies{}))
 	a.libsqlRoutes()
 	a.rqliteRoutes()
 }
@@ -118,13 +121,15 @@ var jsonBody = bodies{types: []string{"application/json", "text/plain", ""}, max
 // libsqlRoutes registers the protocol of libSQL clients.
 func (a *API) libsqlRoutes() {
 	protocol := hrana.New(hrana.Options{
-		Session: a.session, User: userOf, Hold: holdAnswer, Node: uint64(a.node.ID()), Peer: a.member, Logger: a.log})
+		Session: a.session, User: userOf, Database: databaseOf, Hold: holdAnswer, Node: uint64(a.node.ID()), Peer: a.member, Logger: a.log})
 	for _, path := range []string{"POST /v1/execute", "POST /v1/batch", "POST /v2/pipeline", "POST /v3/pipeline", "POST /v3/cursor"} {
 		a.mux.Handle(path, hrana.KeepIndex(a.requireUser(protocol, jsonBody)))
 	}
 	a.mux.Handle("GET /v1", protocol)
 	a.mux.Handle("GET /v2", protocol)
 	a.mux.Handle("GET /v3", protocol)
+	a.mux.Handle("POST /v1/namespaces/{name}/create", a.forCluster(identity.RoleAdmin, a.changeDatabase("create", createArguments), optionsBody))
+	a.mux.Handle("DELETE /v1/namespaces/{name}", a.forCluster(identity.RoleAdmin, a.changeDatabase("drop", dropArguments), optionsBody))
 }
 
 // rqliteRoutes registers the API of rqlite.
@@ -147,7 +152,8 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.handler.Serv
 // Close ends all idle sessions. Later requests that need a session fail.
 func (a *API) Close() error {
 	a.members.closeIdle()
-	return a.sessions.close()
+	a.sessions.close()
+	return nil
 }
 
 // statusError is an error with the status of its response.
@@ -164,6 +170,13 @@ func refuse(status int, code, format string, args ...any) error {
 	return &statusError{status: status, code: code, text: fmt.Sprintf(format, args...)}
 }
 
+func badRequest(format string, args ...any) error {
+	return refuse(http.StatusBadRequest, "BAD_REQUEST", format, args...)
+}
+
+// codePermission is SQLite's result code SQLITE_PERM. The node sets it if it has accepted the credential, but not the database.
+const codePermission = 3
+
 // loginError returns the error of a session that could not be opened.
 func loginError(err error) error {
 	failed, is := errors.AsType[*driver.Error](err)
@@ -171,7 +184,12 @@ func loginError(err error) error {
 		return refuse(http.StatusServiceUnavailable, "UNAVAILABLE", "%v", err)
 	}
 	switch failed.Class {
+	case driver.ClassNoDatabase:
+		return refuse(http.StatusNotFound, codeNoDatabase, "%s", failed.Message)
 	case driver.ClassDenied:
+		if failed.Code == codePermission {
+			return refuse(http.StatusForbidden, "FORBIDDEN", "%s", failed.Message)
+		}
 		return refuse(http.StatusUnauthorized, "UNAUTHORIZED", "%s", failed.Message)
 	case driver.ClassBusy:
 		return refuse(http.StatusTooManyRequests, "TOO_MANY_REQUESTS", "%s", failed.Message)

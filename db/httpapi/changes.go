@@ -57,14 +57,14 @@ func beginEvents(header http.Header) {
 func selectedChanges(r *http.Request) (from uint64, tables []string, err error) {
 	for name := range r.URL.Query() {
 		if name != "from" && name != "tables" {
-			return 0, nil, refuse(http.StatusBadRequest, "BAD_REQUEST", "there is no parameter %.64q: use from=INDEX and tables=a,b", name)
+			return 0, nil, badRequest("there is no parameter %.64q: use from=INDEX and tables=a,b", name)
 		}
 	}
 	if list := r.FormValue("tables"); list != "" {
 		tables = strings.Split(list, ",")
 	}
 	if slices.Contains(tables, "") {
-		return 0, nil, refuse(http.StatusBadRequest, "BAD_REQUEST", "tables is %.64q and contains an empty name", r.FormValue("tables"))
+		return 0, nil, badRequest("tables is %.64q and contains an empty name", r.FormValue("tables"))
 	}
 	from, err = firstChange(r)
 	return from, tables, err
@@ -82,7 +82,7 @@ func firstChange(r *http.Request) (uint64, error) {
 	}
 	index, err := strconv.ParseUint(text, 10, 63)
 	if err != nil {
-		return 0, refuse(http.StatusBadRequest, "BAD_REQUEST", "%s is %.64q and not a log index", name, text)
+		return 0, badRequest("%s is %.64q and not a log index", name, text)
 	}
 	if last != "" {
 		index++
@@ -99,7 +99,7 @@ func changesError(err error) error {
 		return refuse(http.StatusServiceUnavailable, "STALE", "%v", err)
 	}
 	if failed, is := errors.AsType[*driver.Error](err); is && failed.Class == driver.ClassProtocol {
-		return refuse(http.StatusBadRequest, "BAD_REQUEST", "%s", failed.Message)
+		return badRequest("%s", failed.Message)
 	}
 	return loginError(err)
 }

@@ -24,3 +24,13 @@ func (a *API) Member(ctx context.Context, id uint64) (*url.URL, http.RoundTrippe
 
 // MemberTransport returns the transport for requests to a member.
 func (a *API) MemberTransport(id raft.ID) *http.Transport { return a.members.transport(id) }
+
+// MaxIdleTotal is the maximum of IdleSessions.
+const MaxIdleTotal = maxIdleTotal
+
+// IdleSessions returns the number of idle sessions, and that of the clients that have any session.
+func (a *API) IdleSessions() (sessions, clients int) {
+	a.sessions.mu.Lock()
+	defer a.sessions.mu.Unlock()
+	return a.sessions.idle.Len(), len(a.sessions.clients)
+}

@@ -20,7 +20,8 @@ const readyFor = 100 * time.Millisecond
 // health reports that the process responds.
 func (a *API) health(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") }
 
-// ready reports whether the node can serve clients. Only clients with a valid token learn the reason if it cannot.
+// ready reports whether the node can serve clients. Only users of the whole cluster learn the reason if it cannot, because it may
+// concern any database.
 func (a *API) ready(w http.ResponseWriter, r *http.Request) {
 	err := a.readiness.check(func() error {
 		// The result is shared, so it must not depend on the client of this request.
@@ -32,13 +33,14 @@ func (a *API) ready(w http.ResponseWriter, r *http.Request) {
 	}
 	reason := "not ready"
 	if r.Header.Get("Authorization") != "" {
-		_, release, denied := a.session(r)
+		user, denied := a.account(r)
 		if denied != nil {
 			writeError(w, denied)
 			return
 		}
-		release(true)
-		reason = err.Error()
+		if user.Database == "" {
+			reason = err.Error()
+		}
 	}
 	w.WriteHeader(http.StatusServiceUnavailable)
 	fmt.Fprintln(w, reason)

@@ -23,7 +23,7 @@ func TestMetricsManual(t *testing.T) {
 		t.Fatal(err)
 	}
 	listed := make(map[string]bool)
-	for _, line := range regexp.MustCompile("(?m)^\\| `rsqld_.*$").FindAllString(string(manual), -1) {
+	for _, line := range regexp.MustCompile("(?m)^\\| `rsqld_\\S*` .*$").FindAllString(string(manual), -1) {
 		listed[line] = true
 	}
 	kinds := map[metric.Kind]string{metric.Counter: "counter", metric.Gauge: "gauge", metric.Distributed: "histogram"}

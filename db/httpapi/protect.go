@@ -31,7 +31,7 @@ var protectiveHeaders = map[string]string{
 	"Cache-Control":          "no-store",
 }
 
-// protect returns a handler that checks the host, the origin and the namespace of each request before next.
+// protect returns a handler that checks the host and the origin of each request before next.
 func (a *API) protect(next http.Handler) (http.Handler, error) {
 	crossOrigin := http.NewCrossOriginProtection()
 	if a.options.Origin != "" {
@@ -56,25 +56,10 @@ func (a *API) protect(next http.Handler) (http.Handler, error) {
 		if a.allowOrigin(w, r) {
 			return
 		}
-		if err := checkNamespace(r.Header); err != nil {
-			writeError(w, err)
-			return
-		}
 		progress, r := newProgress(w, r)
 		defer progress.end()
 		next.ServeHTTP(progress, r)
 	}), nil
-}
-
-// checkNamespace refuses a request for another database than the only one. Clients of sqld select a database by this header.
-func checkNamespace(header http.Header) error {
-	for _, name := range header.Values("X-Namespace") {
-		if name != "default" {
-			return refuse(http.StatusNotFound, "NAMESPACE_NOT_FOUND",
-				"the namespace %.100q does not exist: a cluster has one database; leave out the header x-namespace, or send default", name)
-		}
-	}
-	return nil
 }
 
 // isOwnHost reports whether the Host header of a request is a name of this node. Otherwise a web page could use a name of
@@ -105,11 +90,11 @@ func (a *API) allowOrigin(w http.ResponseWriter, r *http.Request) (answered bool
 		return false
 	}
 	header.Set("Access-Control-Allow-Origin", a.options.Origin)
-	header.Set("Access-Control-Expose-Headers", "X-Rsqld-Index")
+	header.Set("Access-Control-Expose-Headers", "X-Rsqld-Index, X-Rsqld-Omitted-Databases")
 	if r.Method != http.MethodOptions || r.Header.Get("Access-Control-Request-Method") == "" {
 		return false
 	}
-	header.Set("Access-Control-Allow-Methods", "GET, POST")
+	header.Set("Access-Control-Allow-Methods", "GET, POST, DELETE")
 	header.Set("Access-Control-Allow-Headers", "Authorization, Content-Type, Idempotency-Key, X-Namespace, X-Rsqld-Index, X-Rsqld-Level")
 	header.Set("Access-Control-Max-Age", "3600")
 	w.WriteHeader(http.StatusNoContent)

@@ -165,11 +165,11 @@ func TestHTTPAddresses(t *testing.T) {
 	}
 }
 
-// No route serves the only database under the name of another one. The probes of sqld need no token.
+// No route serves the default database under the name of another one. The probes of sqld need no token.
 func TestPathsOfSqld(t *testing.T) {
 	s := serve(t, db.Config{}, httpapi.Options{})
 	token := s.control("user", "add", "app", "role=write")
-	for _, path := range []string{"/health", "/v1", "/db/query?q=SELECT+1", "/db/backup", "/v1/changes", "/status"} {
+	for _, path := range []string{"/db/query?q=SELECT+1", "/db/backup", "/v1/changes", "/status"} {
 		s.expect("GET", path, headers("Authorization", "Bearer "+token, "x-namespace", "shop"), http.StatusNotFound, "NAMESPACE_NOT_FOUND")
 	}
 	const create = `{"stmt":{"sql":"create table t(a)"}}`

@@ -1,9 +1,9 @@
 package httpapi
 
 import (
+	"container/list"
 	"context"
 	"encoding/hex"
-	"errors"
 	"net"
 	"net/http"
 	"net/netip"
@@ -20,14 +20,17 @@ const (
 	// maxIdle is the maximum number of idle sessions of one client, and idleTime their maximum age.
 	maxIdle  = 32
 	idleTime = time.Minute
+	// maxIdleTotal is the maximum number of idle sessions of all clients. They count for the limits of the node, which one user with
+	// many databases would otherwise reach.
+	maxIdleTotal = 1024
 	// resetTime bounds the preparation of a session for its next request.
 	resetTime = 2 * time.Second
 )
 
 var errClosed = refuse(http.StatusServiceUnavailable, "UNAVAILABLE", "this node is closing")
 
-// sessions contains the idle sessions of all clients. Requests of the same user from the same address share them. The node
-// ends a session when its user loses a right, and checks the rights again for each statement.
+// sessions contains the idle sessions of all clients. Requests of the same user from the same address for the same database
+// share them. The node ends a session when its user loses a right, and checks the rights again for each statement.
 type sessions struct {
 	node Node
 	// working is the number of requests that have memory and do not wait for more.
@@ -36,24 +39,28 @@ type sessions struct {
 	mu      sync.Mutex // guards the fields below
 	closed  bool
 	clients map[clientKey]*client
+	idle    list.List   // of *idleSession, oldest first
 	sweep   *time.Timer // nil while there are no clients
 }
 
-// clientKey identifies a user's token and the address of the program that uses it.
+// clientKey identifies a user's token, the address of the program that uses it, and the database that it names.
 type clientKey struct {
-	token  [32]byte
-	remote netip.Addr
+	token    [32]byte
+	remote   netip.Addr
+	database string // empty if the token selects it
 }
 
 type client struct {
+	key       clientKey
 	connector *driver.Connector
-	active    int           // number of sessions in use
-	idle      []idleSession // oldest first
+	active    int             // number of sessions in use
+	idle      []*list.Element // its elements of sessions.idle, oldest first
 }
 
 type idleSession struct {
-	conn  *driver.Conn
-	since time.Time
+	client *client
+	conn   *driver.Conn
+	since  time.Time
 }
 
 // credential returns the token of a request: Bearer TOKEN, or Basic with the user's name and the token as password. The
@@ -95,10 +102,11 @@ type sessionKey struct{}
 
 // openedSession is a session that requireUser has opened before the handler of the request runs.
 type openedSession struct {
-	mu      sync.Mutex
-	conn    *driver.Conn // nil if the handler has taken it
-	release func(reuse bool)
-	memory  memory // used by the goroutine of the request
+	database string // the name of the session's database
+	mu       sync.Mutex
+	conn     *driver.Conn // nil if the handler has taken it
+	release  func(reuse bool)
+	memory   memory // used by the goroutine of the request
 }
 
 func (o *openedSession) claim() (*driver.Conn, func(bool)) {
@@ -137,6 +145,11 @@ func userOf(r *http.Request) string {
 	return r.Context().Value(sessionKey{}).(*openedSession).memory.client
 }
 
+// databaseOf returns the name of the database of a request that requireUser has accepted.
+func databaseOf(r *http.Request) string {
+	return r.Context().Value(sessionKey{}).(*openedSession).database
+}
+
 // holdAnswer takes memory for a size in bytes: that of a decoded body, and of an answer that is complete before it is sent. The
 // end of the request releases it. requireUser must have accepted the request.
 func holdAnswer(r *http.Request, size int) error {
@@ -154,12 +167,17 @@ func (s *sessions) open(r *http.Request) (*openedSession, error) {
 	if err != nil {
 		return nil, refuse(http.StatusInternalServerError, "INTERNAL", "the address of the client is unknown: %v", err)
 	}
-	key := clientKey{identity.UserTokenHash(token.Secret()), remote.Addr().Unmap()}
+	database, err := selectedDatabase(r.Header)
+	if err != nil {
+		return nil, err
+	}
+	key := clientKey{identity.UserTokenHash(token.Secret()), remote.Addr().Unmap(), database}
 	conn, release, err := s.acquire(r.Context(), key, token, remote)
 	if err != nil {
 		return nil, err
 	}
-	return &openedSession{conn: conn, release: release, memory: memory{node: s.node, working: &s.working, client: hex.EncodeToString(key.token[:])}}, nil
+	return &openedSession{database: conn.Database(), conn: conn, release: release,
+		memory: memory{node: s.node, working: &s.working, client: hex.EncodeToString(key.token[:])}}, nil
 }
 
 func (s *sessions) acquire(ctx context.Context, key clientKey, token identity.UserToken, remote netip.AddrPort) (*driver.Conn, func(bool), error) {
@@ -169,7 +187,7 @@ func (s *sessions) acquire(ctx context.Context, key clientKey, token identity.Us
 	}
 	if conn == nil {
 		if conn, err = c.connector.Open(ctx); err != nil {
-			s.leave(key, c, nil)
+			s.leave(c, nil)
 			return nil, nil, loginError(err)
 		}
 	}
@@ -180,7 +198,7 @@ func (s *sessions) acquire(ctx context.Context, key clientKey, token identity.Us
 				conn.Close()
 				conn = nil
 			}
-			s.leave(key, c, conn)
+			s.leave(c, conn)
 		})
 	}, nil
 }
@@ -200,11 +218,11 @@ func (s *sessions) enter(key clientKey, token identity.UserToken, remote netip.A
 		return nil, nil, errClosed
 	}
 	if c = s.clients[key]; c == nil {
-		connector, err := s.node.ClientConnector(net.TCPAddrFromAddrPort(remote), driver.Config{Token: token.String(), Client: "http"})
+		connector, err := s.node.ClientConnector(net.TCPAddrFromAddrPort(remote), driver.Config{Token: token.String(), Database: key.database, Client: "http"})
 		if err != nil {
 			return nil, nil, loginError(err)
 		}
-		c = &client{connector: connector}
+		c = &client{key: key, connector: connector}
 		if s.clients == nil {
 			s.clients = make(map[clientKey]*client)
 		}
@@ -213,8 +231,8 @@ func (s *sessions) enter(key clientKey, token identity.UserToken, remote netip.A
 	c.active++
 	for conn == nil && len(c.idle) > 0 {
 		last := len(c.idle) - 1
-		conn, c.idle = c.idle[last].conn, c.idle[:last]
-		if !conn.Connected() { // the node has ended it
+		conn, c.idle = s.idle.Remove(c.idle[last]).(*idleSession).conn, c.idle[:last]
+		if !s.isUsable(conn) {
 			conn.Close()
 			conn = nil
 		}
@@ -222,8 +240,15 @@ func (s *sessions) enter(key clientKey, token identity.UserToken, remote netip.A
 	return c, conn, nil
 }
 
+// isUsable reports whether an idle session can serve a request. The node may have ended it, or dropped its database. A new session
+// then gives the request the right status.
+func (s *sessions) isUsable(conn *driver.Conn) bool {
+	node, knows := s.node.(interface{ HasDatabase(string, uint64) bool })
+	return conn.Connected() && (!knows || node.HasDatabase(conn.Database(), conn.DatabaseID()))
+}
+
 // leave ends the use of a session. conn is the session if it can be used again, or nil.
-func (s *sessions) leave(key clientKey, c *client, conn *driver.Conn) {
+func (s *sessions) leave(c *client, conn *driver.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c.active--
@@ -232,32 +257,39 @@ func (s *sessions) leave(key clientKey, c *client, conn *driver.Conn) {
 	case s.closed || len(c.idle) >= maxIdle:
 		conn.Close()
 	default:
-		c.idle = append(c.idle, idleSession{conn, time.Now()})
+		c.idle = append(c.idle, s.idle.PushBack(&idleSession{c, conn, time.Now()}))
 	}
-	s.remove(key, c)
+	s.remove(c)
+	if s.idle.Len() > maxIdleTotal {
+		s.closeOldest()
+	}
 	if len(s.clients) > 0 && s.sweep == nil && !s.closed {
 		s.sweep = time.AfterFunc(idleTime, s.closeOld)
 	}
 }
 
 // remove removes a client without sessions. The caller holds s.mu.
-func (s *sessions) remove(key clientKey, c *client) {
+func (s *sessions) remove(c *client) {
 	if c.active == 0 && len(c.idle) == 0 {
-		delete(s.clients, key)
+		delete(s.clients, c.key)
 		c.connector.Close()
 	}
+}
+
+// closeOldest closes the session that has been idle for the longest time. The caller holds s.mu.
+func (s *sessions) closeOldest() {
+	oldest := s.idle.Remove(s.idle.Front()).(*idleSession)
+	oldest.conn.Close()
+	oldest.client.idle = oldest.client.idle[1:]
+	s.remove(oldest.client)
 }
 
 // closeOld closes sessions that have been idle for idleTime.
 func (s *sessions) closeOld() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for key, c := range s.clients {
-		for len(c.idle) > 0 && time.Since(c.idle[0].since) >= idleTime {
-			c.idle[0].conn.Close()
-			c.idle = c.idle[1:]
-		}
-		s.remove(key, c)
+	for s.idle.Len() > 0 && time.Since(s.idle.Front().Value.(*idleSession).since) >= idleTime {
+		s.closeOldest()
 	}
 	if s.sweep = nil; len(s.clients) > 0 && !s.closed {
 		s.sweep = time.AfterFunc(idleTime, s.closeOld)
@@ -265,20 +297,14 @@ func (s *sessions) closeOld() {
 }
 
 // close closes all idle sessions. Active ones are closed when their requests end.
-func (s *sessions) close() error {
+func (s *sessions) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
 	if s.sweep != nil {
 		s.sweep.Stop()
 	}
-	var errs []error
-	for key, c := range s.clients {
-		for _, idle := range c.idle {
-			errs = append(errs, idle.conn.Close())
-		}
-		c.idle = nil
-		s.remove(key, c)
+	for s.idle.Len() > 0 {
+		s.closeOldest()
 	}
-	return errors.Join(errs...)
 }

@@ -18,7 +18,7 @@
 // A batch with BEGIN, statements that depend on each other, and COMMIT is one atomic request, and thereby at most one
 // log entry. Its results are the same as if the steps were executed singly.
 //
-// A stream token is valid for one request of the user who opened the stream. A stream without a request for
+// A stream token is valid for one request of the user who opened the stream, in its database. A stream without a request for
 // Options.StreamIdle ends, and its transaction is rolled back.
 //
 // An error means that its request or step has changed nothing, unless its code is OUTCOME_UNKNOWN or RESPONSE_TOO_LARGE.

@@ -37,8 +37,11 @@ func shorten(message string, size int) string {
 // refusal returns the failure as that of a whole request. Status 400 would say that nothing was executed.
 func (f *failure) refusal() *refusal {
 	status := http.StatusBadRequest
-	if f.Code == codeResponseLarge || f.Code == codeUnknown {
+	switch f.Code {
+	case codeResponseLarge, codeUnknown:
 		status = http.StatusInternalServerError
+	case codeNoDatabase:
+		status = http.StatusNotFound
 	}
 	return &refusal{status: status, code: f.Code, message: f.Message}
 }
@@ -50,6 +53,7 @@ const (
 	codeInput          = "SQL_INPUT_ERROR"
 	codeRange          = "SQLITE_RANGE"
 	codeTooLarge       = "SQLITE_TOOBIG"
+	codeNoDatabase     = "NAMESPACE_NOT_FOUND"
 	// codeResponseLarge means that the statement was executed, and codeUnknown that it may have been. After any other code
 	// the statement has changed nothing.
 	codeResponseLarge = "RESPONSE_TOO_LARGE"
@@ -62,6 +66,7 @@ var classCodes = map[driver.Class]string{
 	driver.ClassStale: "STALE", driver.ClassTooLarge: codeTooLarge,
 	driver.ClassDenied: "SQLITE_AUTH", driver.ClassDiskFull: "SQLITE_FULL", driver.ClassCancelled: "SQLITE_INTERRUPT",
 	driver.ClassShuttingDown: "SHUTTING_DOWN", driver.ClassProtocol: codeInput, driver.ClassSession: "SQLITE_BUSY",
+	driver.ClassNoDatabase: codeNoDatabase,
 }
 
 // failureOf converts an error of the driver.
@@ -81,7 +86,7 @@ func failureOf(err error) *failure {
 		return &failure{Message: failed.Message, Code: codeUnknown}
 	}
 	f := &failure{Message: shorten(failed.Message, maxMessage), Code: classCodes[failed.Class]}
-	if name, known := resultCodes[failed.Code]; known {
+	if name, known := resultCodes[failed.Code]; known && failed.Class != driver.ClassNoDatabase {
 		f.Code = name
 	}
 	if failed.Offset >= 0 && failed.Class == driver.ClassSQL {

@@ -36,6 +36,9 @@ type Options struct {
 	Session func(r *http.Request) (conn *driver.Conn, release func(reuse bool), err error)
 	// User returns the name of the authenticated user of a request. A stream belongs to the user who has opened it.
 	User func(r *http.Request) string
+	// Database returns the name of the database of a request. A stream refuses requests for another one than its first. The default
+	// suits a server with one database.
+	Database func(r *http.Request) string
 	// Hold takes memory for the decoded body and the response of a request, which have grown to a size in bytes, until the
 	// request ends. The default takes none.
 	Hold func(r *http.Request, size int) error
@@ -62,6 +65,9 @@ func New(o Options) http.Handler {
 	o.StreamIdle = cmp.Or(o.StreamIdle, DefaultStreamIdle)
 	if o.Hold == nil {
 		o.Hold = func(*http.Request, int) error { return nil }
+	}
+	if o.Database == nil {
+		o.Database = func(*http.Request) string { return driver.DefaultDatabase }
 	}
 	h := &handler{Options: o, streams: newStreams(o.Node, o.StreamIdle), stored: storedSizes{bytes: make(map[string]int)}}
 	mux := http.NewServeMux()
@@ -150,7 +156,7 @@ func (h *handler) open(r *http.Request) (*stream, *refusal) {
 	if err != nil {
 		return nil, &refusal{status: http.StatusServiceUnavailable, code: failureOf(err).Code, message: err.Error()}
 	}
-	return &stream{user: h.User(r), conn: conn, release: release, all: &h.stored}, nil
+	return &stream{user: h.User(r), database: h.Database(r), conn: conn, release: release, all: &h.stored}, nil
 }
 
 // resume returns the stream of a token, or nil after it has forwarded the request.
@@ -166,7 +172,7 @@ func (h *handler) resume(w http.ResponseWriter, r *http.Request, text string, bo
 		failed = h.forward(w, r, b.node, body)
 	case signed:
 		h.streams.awaitCursor(r.Context(), b)
-		s, failed = h.streams.acquire(b, h.User(r), o.onlyCommits())
+		s, failed = h.streams.acquire(b, h.User(r), h.Database(r), o.onlyCommits())
 	default:
 		failed = gone()
 	}

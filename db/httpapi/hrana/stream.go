@@ -28,9 +28,10 @@ const (
 
 // stream is a session of the driver that a client uses for several HTTP requests.
 type stream struct {
-	user    string
-	conn    *driver.Conn
-	release func(reuse bool)
+	user     string
+	database string
+	conn     *driver.Conn
+	release  func(reuse bool)
 	// sql contains the texts of store_sql, and stored is their size.
 	sql    map[int32]string
 	stored int

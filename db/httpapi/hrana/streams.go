@@ -97,7 +97,7 @@ func (l *streams) awaitCursor(ctx context.Context, b streamToken) {
 
 // acquire returns the stream of a token for one request. The token is then no longer valid, except for the repetition of a
 // request that only commits.
-func (l *streams) acquire(b streamToken, user string, onlyCommits bool) (*stream, *refusal) {
+func (l *streams) acquire(b streamToken, user, database string, onlyCommits bool) (*stream, *refusal) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.open[b.stream]
@@ -109,6 +109,9 @@ func (l *streams) acquire(b streamToken, user string, onlyCommits bool) (*stream
 		return nil, gone()
 	case s.user != user:
 		return nil, notFound()
+	case s.database != database:
+		return nil, invalid(fmt.Errorf("the stream belongs to the database %s, and the request selects %s: send the same x-namespace with all its requests",
+			s.database, database))
 	case s.busy && s.turn <= b.turn+1:
 		return nil, &refusal{status: http.StatusConflict, code: "STREAM_BUSY", message: "a request with this stream token is still being executed: repeat this one later"}
 	case s.turn == b.turn:

@@ -18,7 +18,8 @@ import (
 //	16–23  number of the stream
 //	24–31  turn: the number of requests that the stream has had
 //	32–55  session and number of the commit that ends the open transaction; zero if none is known to be open
-//	56–71  HMAC-SHA256 of the bytes before, with a key that only this process knows
+//	56–63  id of the database of this commit; missing if it is zero, which keeps the form that all versions can forward
+//	last   16 bytes of the HMAC-SHA256 of the bytes before, with a key that only this process knows
 //
 // Other nodes need no key: they send the request to the node that the stream token names, which checks it. If that node has
 // stopped, any node can find the result of the commit. The cluster permits this only to the user of the session.
@@ -35,8 +36,9 @@ func (b streamToken) inTransaction() bool { return b.commit.Seq != 0 }
 const statePrefix = "state."
 
 const (
-	tokenContent = 56
-	tokenSize    = tokenContent + 16
+	tokenContent = 56 // without the id of a database
+	databaseSize = 8
+	macSize      = 16
 )
 
 func stateToken(conn *driver.Conn) string {
@@ -71,15 +73,18 @@ func newSigner() *signer {
 func (s *signer) mac(content []byte) []byte {
 	mac := hmac.New(sha256.New, s.key[:])
 	mac.Write(content)
-	return mac.Sum(nil)[:tokenSize-tokenContent]
+	return mac.Sum(nil)[:macSize]
 }
 
 func (s *signer) encode(b streamToken) string {
-	content := make([]byte, 0, tokenSize)
+	content := make([]byte, 0, tokenContent+databaseSize+macSize)
 	for _, number := range []uint64{b.node, s.process, b.stream, b.turn} {
 		content = binary.BigEndian.AppendUint64(content, number)
 	}
 	content = binary.BigEndian.AppendUint64(append(content, b.commit.Session[:]...), b.commit.Seq)
+	if b.commit.Database != 0 {
+		content = binary.BigEndian.AppendUint64(content, b.commit.Database)
+	}
 	return base64.RawURLEncoding.EncodeToString(append(content, s.mac(content)...))
 }
 
@@ -87,7 +92,8 @@ func (s *signer) encode(b streamToken) string {
 // text is no stream token.
 func (s *signer) decode(text string) (b streamToken, signed, ok bool) {
 	decoded, err := base64.RawURLEncoding.DecodeString(text)
-	if err != nil || len(decoded) != tokenSize {
+	size := len(decoded) - macSize
+	if err != nil || size != tokenContent && size != tokenContent+databaseSize {
 		return b, false, false
 	}
 	b.node = binary.BigEndian.Uint64(decoded)
@@ -95,5 +101,8 @@ func (s *signer) decode(text string) (b streamToken, signed, ok bool) {
 	b.stream = binary.BigEndian.Uint64(decoded[16:])
 	b.turn = binary.BigEndian.Uint64(decoded[24:])
 	b.commit = driver.CommitID{Session: [16]byte(decoded[32:]), Seq: binary.BigEndian.Uint64(decoded[48:])}
-	return b, hmac.Equal(decoded[tokenContent:], s.mac(decoded[:tokenContent])), true
+	if size > tokenContent {
+		b.commit.Database = binary.BigEndian.Uint64(decoded[tokenContent:])
+	}
+	return b, hmac.Equal(decoded[size:], s.mac(decoded[:size])), true
 }

@@ -8,10 +8,15 @@ import (
 	"net/http"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/rsqld/rsqld/db/driver"
 )
 
 // maxTables is the number of patterns that the command dump takes.
 const maxTables = 64
+
+// maxOmitted is the number of names in the header of a backup. Proxies limit a header to as little as 4 KiB.
+const maxOmitted = 20
 
 // backup sends the database as of one log index: as a SQLite file, or as SQL text.
 func (c *call) backup() error {
@@ -44,6 +49,9 @@ func (c *call) backup() error {
 		}
 		args = append(args, escape.Replace(table))
 	}
+	if err := c.nameOmitted(); err != nil {
+		return err
+	}
 	results, err := c.conn.Control(c.ctx, verb, args...)
 	if err != nil {
 		return err
@@ -72,6 +80,30 @@ func (c *call) backup() error {
 	if err != nil {
 		c.Logger.Warn("sending a backup over HTTP", "err", err)
 		panic(http.ErrAbortHandler) // the client must notice that the backup is incomplete
+	}
+	return nil
+}
+
+// nameOmitted tells a client that has selected no database which ones its backup does not contain.
+func (c *call) nameOmitted() error {
+	if c.request.Header.Get("X-Namespace") != "" || c.conn.Database() != driver.DefaultDatabase {
+		return nil
+	}
+	rows, err := c.ask("databases")
+	if err != nil {
+		return fmt.Errorf("listing the databases: %w", err)
+	}
+	var names []string
+	for _, row := range rows {
+		if name := fmt.Sprint(row[0]); name != driver.DefaultDatabase {
+			names = append(names, name)
+		}
+	}
+	if more := len(names) - maxOmitted; more > 0 {
+		names = append(names[:maxOmitted], fmt.Sprintf("and %d more", more))
+	}
+	if len(names) > 0 {
+		c.Header().Set("X-Rsqld-Omitted-Databases", strings.Join(names, ", "))
 	}
 	return nil
 }

@@ -259,7 +259,7 @@ func (x *execution) end() error {
 	}
 	failed := ""
 	if x.failed != nil {
-		if !x.answered && !x.out.started && isUnavailable(x.failed) {
+		if !x.answered && !x.out.started && (isUnavailable(x.failed) || lacksDatabase(x.failed)) {
 			return x.failed
 		}
 		failed = x.text(x.failed)

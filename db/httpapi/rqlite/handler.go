@@ -159,6 +159,8 @@ func (h *handler) refuse(w http.ResponseWriter, err error) {
 		}
 	case errors.As(err, &refused) && refused.Class == driver.ClassDenied:
 		status = http.StatusForbidden
+	case lacksDatabase(err):
+		status = http.StatusNotFound
 	}
 	w.Header().Del("X-Rqlite-Served-By")
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
@@ -177,6 +179,12 @@ func isUnavailable(err error) bool {
 		return refused.Retry == driver.RetrySame
 	}
 	return false
+}
+
+// lacksDatabase reports whether nothing of a request was executed because its database was dropped.
+func lacksDatabase(err error) bool {
+	refused, is := errors.AsType[*driver.Error](err)
+	return is && refused.Class == driver.ClassNoDatabase
 }
 
 // ask executes an administrative command and returns its rows.

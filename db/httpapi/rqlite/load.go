@@ -75,7 +75,7 @@ func mistaken(err error) error {
 	return err
 }
 
-// restore replaces the database of the cluster by the file that a body contains.
+// restore replaces the database of the session by the file that a body contains.
 func (c *call) restore(body io.Reader) error {
 	// Ask for the state of an upload first: only an administrator may do that, and make the node store a large file.
 	if _, err := c.ask("upload", strings.Repeat("0", 2*sha256.Size), "1"); err != nil {

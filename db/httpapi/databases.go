@@ -1,0 +1,163 @@
+package httpapi
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"net/http"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/dustin/go-humanize"
+)
+
+// Clients of libSQL call a database a namespace. The second header contains the name in base64.
+const (
+	namespaceHeader       = "X-Namespace"
+	binaryNamespaceHeader = "X-Namespace-Bin"
+)
+
+// codeNoDatabase is the code of an error that says that a database does not exist.
+const codeNoDatabase = "NAMESPACE_NOT_FOUND"
+
+// selectedDatabase returns the name of the database in a request, or an empty one if the token selects it. Only the node that
+// has authenticated the user says whether it exists.
+func selectedDatabase(header http.Header) (string, error) {
+	names := slices.Clone(header.Values(namespaceHeader))
+	for _, encoded := range header.Values(binaryNamespaceHeader) {
+		name, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(encoded, "="))
+		if err != nil {
+			return "", badRequest("the header x-namespace-bin is not base64: send the name as x-namespace")
+		}
+		names = append(names, string(name))
+	}
+	switch names = slices.Compact(names); len(names) {
+	case 0:
+		return "", nil
+	case 1:
+		return names[0], checkName(names[0])
+	}
+	return "", badRequest("the request selects both %.100q and %.100q: send one header x-namespace", names[0], names[1])
+}
+
+// checkName refuses a text that cannot be sent to the node as a name. The node checks the rest.
+func checkName(name string) error {
+	if name == "" || strings.Contains(name, "/") || !utf8.ValidString(name) {
+		return badRequest("%.100q is not the name of a database: `rsqld database list` shows the names", name)
+	}
+	return nil
+}
+
+// ignoreSelection returns a handler for a path that does not concern one database.
+func ignoreSelection(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r = r.Clone(r.Context())
+		r.Header.Del(namespaceHeader)
+		r.Header.Del(binaryNamespaceHeader)
+		next.ServeHTTP(w, r)
+	})
+}
+
+// databases answers with the databases that the user may use.
+func (a *API) databases(w http.ResponseWriter, r *http.Request) {
+	rows, err := a.control(r, "databases")
+	if err != nil {
+		writeError(w, err)
+		return
+	}
+	writeJSON(w, http.StatusOK, map[string]any{"databases": rows})
+}
+
+// optionsBody describes the bodies with the options of a namespace.
+var optionsBody = bodies{types: jsonBody.types, max: 64 << 10}
+
+// changeDatabase returns the handler of a path of libSQL's admin API. It executes an action of the command "database", whose
+// further arguments come from the options in the body.
+func (a *API) changeDatabase(action string, arguments func(namespaceOptions) ([]string, error)) http.Handler {
+	change := func(r *http.Request) error {
+		name := r.PathValue("name")
+		if err := checkName(name); err != nil {
+			return err
+		}
+		options, err := readOptions(r.Body)
+		if err != nil {
+			return err
+		}
+		args, err := arguments(options)
+		if err != nil {
+			return err
+		}
+		_, err = a.control(r, "database", append([]string{action, name}, args...)...)
+		return err
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := change(r); err != nil {
+			writeError(w, err)
+		}
+	})
+}
+
+// namespaceOptions contains the JSON of each option that is not null.
+type namespaceOptions map[string]json.RawMessage
+
+// readOptions reads a body with options, which may be empty.
+func readOptions(body io.Reader) (options namespaceOptions, err error) {
+	text, err := io.ReadAll(body)
+	if err != nil {
+		return nil, badRequest("reading the body: %v", err)
+	}
+	if len(text) > 0 && json.Unmarshal(text, &options) != nil {
+		return nil, badRequest("the body is not a JSON object: send {} if there are no options")
+	}
+	maps.DeleteFunc(options, func(_ string, value json.RawMessage) bool { return string(value) == "null" })
+	return options, nil
+}
+
+// createArguments converts the options of a new namespace. Some clients send all options, with their defaults.
+func createArguments(options namespaceOptions) (args []string, err error) {
+	for _, name := range slices.Sorted(maps.Keys(options)) {
+		switch value := options[name]; {
+		case name == "max_db_size":
+			size, err := parseSize(value)
+			if err != nil {
+				return nil, err
+			}
+			args = append(args, fmt.Sprintf("max_bytes=%d", size))
+		case (name == "shared_schema" || name == "allow_attach") && string(value) == "false":
+		default:
+			return nil, badRequest("the option %.64q is not supported, and nothing was created: the only option is max_db_size", name)
+		}
+	}
+	return args, nil
+}
+
+// parseSize parses a number of bytes, or a text with a unit.
+func parseSize(value json.RawMessage) (size uint64, err error) {
+	var text string
+	if err = json.Unmarshal(value, &text); err == nil {
+		size, err = humanize.ParseBytes(text)
+	} else {
+		err = json.Unmarshal(value, &size)
+	}
+	if err != nil || size == 0 || size > math.MaxInt64 {
+		return 0, badRequest(`max_db_size is %.64s: send a positive number of bytes, or a text such as "100MB" or "1GiB"`, value)
+	}
+	return size, nil
+}
+
+// dropArguments checks the options for the deletion of a namespace.
+func dropArguments(options namespaceOptions) ([]string, error) {
+	for _, name := range slices.Sorted(maps.Keys(options)) {
+		if name != "keep_backup" {
+			return nil, badRequest("the option %.64q is not supported, and nothing was dropped: the only option is keep_backup", name)
+		}
+		if string(options[name]) != "true" {
+			return nil, badRequest("keep_backup must be true, and nothing was dropped: an archive keeps a dropped database for as long as all other data")
+		}
+	}
+	return nil, nil
+}
