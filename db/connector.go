@@ -12,7 +12,7 @@ import (
 const localClient = "embedded"
 
 // Connector returns a Connector for [database/sql.OpenDB] whose sessions are connected to this node without a network.
-// Its sessions have the role admin and support all levels; writes are sent to the leader, whichever node that is. Each
+// Its sessions use the default database, have the role admin and support all levels; writes are sent to the leader, whichever node that is. Each
 // call returns a new Connector. The caller closes it, directly or with [database/sql.DB.Close]. It works until the node
 // is closed.
 func (n *Node) Connector() *driver.Connector {

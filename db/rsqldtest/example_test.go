@@ -19,3 +19,15 @@ func ExampleNew() {
 		t.Errorf("got %d moons and %v, want 2", moons, err)
 	}
 }
+
+// The databases of two customers are in one cluster.
+func ExampleNewDatabase() {
+	node := rsqldtest.NewNode(t)
+	ann, bob := rsqldtest.NewDatabase(t, node, "ann"), rsqldtest.NewDatabase(t, node, "bob")
+	if _, err := ann.Exec("CREATE TABLE note(text)"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := bob.Exec("DELETE FROM note"); err == nil {
+		t.Error("bob has the table of ann")
+	}
+}
