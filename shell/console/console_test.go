@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	maxBytes = 150_000
+	maxBytes = 155_000
 	maxLines = 3000
 )
 

@@ -1,14 +1,21 @@
 // Requests to the node that serves the page.
 
-const tokenKey = "rsqld-token";
+const tokenKey = "rsqld-token", databaseKey = "rsqld-database";
 
 /** token returns the user's token. It stays in this tab: a cookie would be sent to all ports of the machine. */
 export const token = () => sessionStorage.getItem(tokenKey);
 
 export function setToken(text) {
+  sessionStorage.removeItem(databaseKey);
   if (text) sessionStorage.setItem(tokenKey, text);
   else sessionStorage.removeItem(tokenKey);
 }
+
+/** database returns the name of the database in which the page executes SQL. */
+export const database = () => sessionStorage.getItem(databaseKey) ?? "default";
+
+/** @param {string} name */
+export const setDatabase = (name) => sessionStorage.setItem(databaseKey, name);
 
 /** Refused is the error of a request that the node has answered with an error. */
 export class Refused extends Error {
@@ -32,7 +39,9 @@ export async function request(path, { body, headers, signal } = {}) {
     const text = await response.text();
     let message = text;
     try {
-      message = JSON.parse(text).message ?? text;
+      const answer = JSON.parse(text);
+      message = answer.message ?? text;
+      if (answer.code === "NAMESPACE_NOT_FOUND") dispatchEvent(new Event("nodatabase"));
     } catch {} // a proxy has answered
     throw new Refused(response.status, message || response.statusText);
   }

@@ -1,7 +1,7 @@
 // @ts-check
 // The view of the data: the list of tables, and the rows or the structure of one.
 
-import { request } from "./api.js";
+import { database, request } from "./api.js";
 import { byId, fill, html, set, tableLink, write } from "./dom.js";
 import { Grid } from "./grid.js";
 import { failure } from "./results.js";
@@ -20,6 +20,11 @@ let turn = 0; // the answers of earlier calls of show are dropped
 /** show shows the table with a name, or else the one from before, or the first. It keeps the filters and the page of an open table. @param {string} [name] */
 export async function show(name) {
   const own = ++turn, place = byId("table");
+  if (place.dataset.database !== database()) {
+    place.dataset.database = database();
+    replace();
+    fill(byId("catalog"));
+  }
   /** @type {Entry | undefined} */
   let entry;
   try {

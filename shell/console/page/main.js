@@ -1,6 +1,7 @@
 // The page: it connects the stream of states with the parts that show them.
 
-import { Refused, request, setToken, token, watch } from "./api.js";
+import { Refused, database, setToken, token, watch } from "./api.js";
+import * as databases from "./databases.js";
 import * as demo from "./demo.js";
 import { byId, duration, fill, html, set, size, write } from "./dom.js";
 import * as events from "./events.js";
@@ -70,10 +71,17 @@ function showDetails(id, disc) {
   box.focus();
 }
 
-/** follow reads the stream, and connects again after an error. */
+/** follow opens the view and reads the stream, and connects again after an error. A bound user has no stream. */
 async function follow() {
-  for (;;) {
+  for (let identified = false; ; ) {
     try {
+      if (!identified) {
+        await databases.identify();
+        identified = true;
+        sql.reset();
+        navigate();
+      }
+      if (databases.isBound()) return write(byId("summary"), `Database ${database()}`);
       await watch(demo.isDemo() ? "/console/demo/watch" : "/v1/watch", (message) => {
         states.receive(message);
         draw();
@@ -114,10 +122,11 @@ function account() {
 
 /** navigate shows the view that the address names: none, #sql, #data or #data/TABLE. */
 async function navigate() {
-  const [, view = "overview", table] = location.hash.match(/^#(sql|data)(?:\/(.*))?$/) ?? [];
+  const [, view = databases.isBound() ? "sql" : "overview", table] = location.hash.match(/^#(sql|data)(?:\/(.*))?$/) ?? [];
   document.body.dataset.view = view;
   for (const link of byId("views").children) set(link, { "aria-current": link.hash === `#${view}` && "page" });
   if (!token()) return;
+  databases.refresh();
   if (view !== "data") return sql.tables();
   const name = table === undefined ? undefined : new URLSearchParams(`name=${table}`).get("name"); // it also decodes a damaged address
   (await import("./data.js")).show(name);
@@ -125,12 +134,19 @@ async function navigate() {
 addEventListener("hashchange", navigate);
 
 async function begin() {
-  navigate();
-  if (!token()) return signIn();
+  if (!token()) {
+    navigate();
+    return signIn();
+  }
   account();
   follow();
 }
 
+databases.start(() => {
+  sql.reset();
+  if (location.hash.startsWith("#data/")) history.replaceState(null, "", "#data"); // the table belongs to the other database
+  navigate();
+});
 events.start(states, draw);
 sql.start({ state: () => states.current, replay: (path) => picture.trace(path, states.current) });
 let refused;

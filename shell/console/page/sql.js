@@ -1,6 +1,7 @@
 // The SQL editor.
 
-import { Refused, request } from "./api.js";
+import { Refused, database, request } from "./api.js";
+import { isBound } from "./databases.js";
 import { byId, count, duration, fill, html, set, tableLink, write } from "./dom.js";
 import { view } from "./path.js";
 import { failure, plan, table } from "./results.js";
@@ -12,7 +13,7 @@ import { colored, keywords } from "./words.js";
 const common = "select from where insert into values update set delete create table".split(" "); // they are completed first
 const maxRows = 10000; // of a query. The rows of other statements are all read, because they cannot be executed again.
 const maxHistory = 50;
-const earlier = "rsqld-history";
+const earlier = () => `rsqld-history/${database()}`;
 
 const text = byId("text"), results = byId("results");
 const session = new Session();
@@ -20,10 +21,10 @@ let running = null; // the AbortController of the running request
 let names = []; // of tables and columns
 let options; // {state: the current state, replay: shows the way of a write}
 
-const past = () => JSON.parse(sessionStorage.getItem(earlier) ?? "[]");
+const past = () => JSON.parse(sessionStorage.getItem(earlier()) ?? "[]");
 
 function remember(sql) {
-  sessionStorage.setItem(earlier, JSON.stringify([sql, ...past().filter((s) => s !== sql)].slice(0, maxHistory)));
+  sessionStorage.setItem(earlier(), JSON.stringify([sql, ...past().filter((s) => s !== sql)].slice(0, maxHistory)));
   fillHistory();
 }
 
@@ -72,7 +73,7 @@ export async function run(sql = chosen(), explain = false) {
   stopClock();
   byId("open").hidden = !session.baton;
   if (wrote && /\b(create|drop|alter)\b/i.test(sql)) tables();
-  if (wrote && !session.baton) await showPath(wrote);
+  if (wrote && !session.baton && !isBound()) await showPath(wrote);
   running = null;
   busy(false);
   return !failed;
@@ -134,18 +135,29 @@ async function showPath({ index, began }) {
 function busy(on) {
   byId("run").disabled = byId("explain").disabled = on;
   byId("stop").disabled = !on;
+  byId("database").disabled = on || !byId("open").hidden; // statements and transactions stay in their database
   set(results, { "aria-busy": on });
 }
 
 /** tables reads the names for completions, and shows a link to each table. */
 export async function tables() {
+  const asked = database();
   try {
     const pairs = await columnNames();
+    if (asked !== database()) return;
     names = [...new Set(pairs.flat())];
     fill(byId("tables"), [...new Set(pairs.map(([table]) => table))].map(tableLink));
   } catch (error) {
-    fill(byId("tables"), html("span", { class: "quiet" }, error.message));
+    if (asked === database()) fill(byId("tables"), html("span", { class: "quiet" }, error.message));
   }
+}
+
+/** reset removes all that belongs to another database. The text of the editor stays. */
+export function reset() {
+  names = [];
+  fill(results);
+  fill(byId("tables"));
+  fillHistory();
 }
 
 /** paint repeats the text in colors, behind the transparent text of the editor. */

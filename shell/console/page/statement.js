@@ -1,7 +1,7 @@
 // @ts-check
 // Execution of SQL through the protocol of libSQL clients.
 
-import { parts, request } from "./api.js";
+import { database, parts, request } from "./api.js";
 
 /** @import { Value } from "./value.js" */
 /**
@@ -61,6 +61,7 @@ export async function query({ sql, args }, options) {
 export class Session {
   /** @type {string | null} */
   baton = null;
+  #database = ""; // of the stream
 
   /** execute executes one statement. It throws an error if the answer is incomplete. @param {string} sql @param {Options} [options] */
   async execute(sql, { args, level = "session", readOnly = false, signal, limit = Infinity, receive } = {}) {
@@ -68,7 +69,9 @@ export class Session {
     const mayStay = this.baton || (!own && /^(begin|savepoint|pragma)\b/i.test(sql)); // a long answer has a stream also without a transaction
     const steps = (own ? [{ sql: "BEGIN TRANSACTION READONLY" }, { sql, args }, { sql: "ROLLBACK" }] : [{ sql, args }]).map((stmt) => ({ stmt }));
     const began = performance.now();
-    const response = await request(path, { body: { baton: this.baton, batch: { steps } }, signal, headers: { "X-Rsqld-Level": level, "X-Rsqld-Index": String(seen) } });
+    if (!this.baton) this.#database = database();
+    const headers = { "X-Namespace": this.#database, "X-Rsqld-Level": level, "X-Rsqld-Index": String(seen) };
+    const response = await request(path, { body: { baton: this.baton, batch: { steps } }, signal, headers });
     seen = Math.max(seen, Number(response.headers.get("X-Rsqld-Index")));
     /** @type {Result} */
     const result = { columns: [], types: [], rows: [], changed: 0, wrote: false, cut: false, began, ended: began, index: seen };
@@ -99,6 +102,6 @@ export class Session {
   async close() {
     const baton = this.baton;
     this.baton = null;
-    if (baton) await request("/v3/pipeline", { body: { baton, requests: [{ type: "close" }] } });
+    if (baton) await request("/v3/pipeline", { body: { baton, requests: [{ type: "close" }] }, headers: { "X-Namespace": this.#database } });
   }
 }
