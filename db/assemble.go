@@ -88,12 +88,13 @@ func (n *Node) assemble() {
 // assembleView creates the parts that observe the disks and the cluster.
 func (n *Node) assembleView() {
 	n.disk = disk.New(disk.Config{
-		Endpoint: n.endpoint, Databases: n.databases, Log: n.log, Replica: n.replica, Self: n.self,
-		Space: n.space, UpdateFitness: n.updateFitness, Volume: n.volume, DiskReserve: n.config.DiskReserve,
+		Databases: n.databases, Endpoint: n.endpoint, Log: n.log, Replica: n.replica, Self: n.self, Space: n.space,
+		UpdateFitness: n.updateFitness, Volume: n.volume, DiskReserve: n.config.DiskReserve,
 	})
 	n.cluster = cluster.New(cluster.Config{
-		Disk: n.disk, Endpoint: n.endpoint, Databases: n.databases, Life: n.life, Measured: n.measured, Replica: n.replica,
-		Self: n.self, Version: Version, NoLeaderWait: n.config.NoLeaderWait, Timeout: n.config.Timeout,
+		Databases: n.databases, Disk: n.disk, Endpoint: n.endpoint, Life: n.life, Measured: n.measured,
+		Replica: n.replica, Self: n.self, Version: Version, NoLeaderWait: n.config.NoLeaderWait,
+		Timeout: n.config.Timeout,
 	})
 	n.peers = cluster.NewPeers(cluster.PeersConfig{
 		Address: n.address, Cluster: n.cluster, Endpoint: n.endpoint, Log: n.log, Replica: n.replica, Self: n.self,
@@ -111,18 +112,18 @@ func (n *Node) assembleView() {
 // assembleChanges creates the parts that change the database, the certificates and the members.
 func (n *Node) assembleChanges() {
 	n.healer = heal.New(heal.Config{
-		Arrivals: n.arrivals, Cluster: n.cluster, ClusterID: n.clusterID, Endpoint: n.endpoint, Databases: n.databases,
+		Arrivals: n.arrivals, Cluster: n.cluster, ClusterID: n.clusterID, Databases: n.databases, Endpoint: n.endpoint,
 		Life: n.life, Log: n.log, Quarantine: n.quarantine, Replica: n.replica, Self: n.self,
 		UpdateFitness: n.updateFitness, Versions: n.versions, Volume: n.volume, DiskReserve: n.config.DiskReserve,
 	})
 	n.stores = store.New(store.Config{
-		Clock: n.clock, Cluster: n.cluster, Disk: n.disk, Databases: n.databases, Life: n.life, Log: n.log,
+		Clock: n.clock, Cluster: n.cluster, Databases: n.databases, Disk: n.disk, Life: n.life, Log: n.log,
 		Measured: n.measured, Quarantine: n.quarantine, Replica: n.replica, Self: n.self,
-		UpdateFitness: n.updateFitness, Volume: n.volume,
-		TransactionIdle: n.config.TransactionIdle, TransactionTime: n.config.TransactionTime,
+		UpdateFitness: n.updateFitness, Volume: n.volume, TransactionIdle: n.config.TransactionIdle,
+		TransactionTime: n.config.TransactionTime,
 	})
 	n.upgrader = store.NewUpgrader(store.UpgraderConfig{
-		Cluster: n.cluster, Endpoint: n.endpoint, Databases: n.databases, Log: n.log, Replica: n.replica, Self: n.self,
+		Cluster: n.cluster, Databases: n.databases, Endpoint: n.endpoint, Log: n.log, Replica: n.replica, Self: n.self,
 		Stores: n.stores, Versions: n.versions,
 	})
 	n.trust = trust.New(trust.Config{
@@ -139,7 +140,7 @@ func (n *Node) assembleChanges() {
 		Trust: n.trust, Upgrader: n.upgrader,
 	})
 	n.verifier = verify.New(verify.Config{
-		Cluster: n.cluster, Endpoint: n.endpoint, Databases: n.databases, Log: n.log, Replica: n.replica, Self: n.self,
+		Cluster: n.cluster, Databases: n.databases, Endpoint: n.endpoint, Log: n.log, Replica: n.replica, Self: n.self,
 		Stores: n.stores,
 	})
 }
@@ -147,23 +148,22 @@ func (n *Node) assembleChanges() {
 // assembleService creates the parts that answer clients.
 func (n *Node) assembleService() {
 	n.sessions = session.New(session.Config{
-		Access: n.access, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Disk: n.disk, Databases: n.databases,
-		Life: n.life, Log: n.log, Measured: n.measured, Memory: n.memory, OnControl: n.onControl, Progress: n.progress,
-		Replica: n.replica, Self: n.self, Stores: n.stores, Tracer: n.tracer, Version: Version,
-		MaxReaders: n.config.MaxReaders, MaxStatements: n.config.MaxStatements,
-		SlowStatement: n.config.SlowStatement,
+		Access: n.access, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Databases: n.databases,
+		Disk: n.disk, Life: n.life, Log: n.log, Measured: n.measured, Memory: n.memory, OnControl: n.onControl,
+		Progress: n.progress, Replica: n.replica, Self: n.self, Stores: n.stores, Tracer: n.tracer, Version: Version,
+		MaxReaders: n.config.MaxReaders, MaxStatements: n.config.MaxStatements, SlowStatement: n.config.SlowStatement,
 	})
 	n.report = report.New(report.Config{
-		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Disk: n.disk,
-		Endpoint: n.endpoint, Databases: n.databases, Journal: n.journal, Keyring: n.keyring, Life: n.life,
-		Measured: n.measured, Progress: n.progress, Replica: n.replica, Self: n.self, Sessions: n.sessions,
-		Space: n.space, Tracer: n.tracer, Version: Version, Volume: n.volume, WAL: n.wal,
+		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Databases: n.databases,
+		Disk: n.disk, Endpoint: n.endpoint, Journal: n.journal, Keyring: n.keyring, Life: n.life, Measured: n.measured,
+		Progress: n.progress, Replica: n.replica, Self: n.self, Sessions: n.sessions, Space: n.space, Tracer: n.tracer,
+		Version: Version, Volume: n.volume, WAL: n.wal,
 	})
 	n.admin = admin.New(admin.Config{
-		Access: n.access, Address: n.address, Clock: n.clock, Cluster: n.cluster, Disk: n.disk, Endpoint: n.endpoint,
-		Databases: n.databases, Healer: n.healer, Keyring: n.keyring, Log: n.log, Measured: n.measured, Members: n.members,
-		Memory: n.memory, Peers: n.peers, Progress: n.progress, Replica: n.replica, Report: n.report, Self: n.self,
-		Sessions: n.sessions, Stores: n.stores, Trust: n.trust, Upgrader: n.upgrader,
+		Access: n.access, Address: n.address, Clock: n.clock, Cluster: n.cluster, Databases: n.databases, Disk: n.disk,
+		Endpoint: n.endpoint, Healer: n.healer, Keyring: n.keyring, Log: n.log, Measured: n.measured,
+		Members: n.members, Memory: n.memory, Peers: n.peers, Progress: n.progress, Replica: n.replica,
+		Report: n.report, Self: n.self, Sessions: n.sessions, Stores: n.stores, Trust: n.trust, Upgrader: n.upgrader,
 		Verifier: n.verifier, Version: Version, ChangesClients: n.config.ChangesClients,
 		MaxClockAhead: n.config.MaxClockAhead,
 	})

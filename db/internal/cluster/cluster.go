@@ -52,8 +52,9 @@ type Cluster struct {
 // New returns a Cluster. It starts no goroutine.
 func New(c Config) *Cluster {
 	return &Cluster{
-		disk: c.Disk, endpoint: c.Endpoint, databases: c.Databases, engine: c.Databases.Default(), life: c.Life, measured: c.Measured, replica: c.Replica,
-		self: c.Self, version: c.Version, noLeaderWait: c.NoLeaderWait, timeout: c.Timeout,
+		databases: c.Databases, disk: c.Disk, endpoint: c.Endpoint, engine: c.Databases.Default(), life: c.Life,
+		measured: c.Measured, replica: c.Replica, self: c.Self, version: c.Version, noLeaderWait: c.NoLeaderWait,
+		timeout: c.Timeout,
 	}
 }
 

@@ -45,8 +45,8 @@ type Monitor struct {
 // New returns a Monitor. It starts no goroutine.
 func New(c Config) *Monitor {
 	return &Monitor{
-		endpoint: c.Endpoint, databases: c.Databases, log: c.Log, replica: c.Replica, self: c.Self,
-		space: c.Space, updateFitness: c.UpdateFitness, volume: c.Volume, diskReserve: c.DiskReserve,
+		databases: c.Databases, endpoint: c.Endpoint, log: c.Log, replica: c.Replica, self: c.Self, space: c.Space,
+		updateFitness: c.UpdateFitness, volume: c.Volume, diskReserve: c.DiskReserve,
 	}
 }
 

@@ -69,7 +69,7 @@ type Healer struct {
 // New returns a Healer. It starts no goroutine.
 func New(c Config) *Healer {
 	return &Healer{
-		arrivals: c.Arrivals, cluster: c.Cluster, clusterID: c.ClusterID, endpoint: c.Endpoint, databases: c.Databases,
+		arrivals: c.Arrivals, cluster: c.Cluster, clusterID: c.ClusterID, databases: c.Databases, endpoint: c.Endpoint,
 		life: c.Life, log: c.Log, quarantine: c.Quarantine, replica: c.Replica, self: c.Self,
 		updateFitness: c.UpdateFitness, versions: c.Versions, volume: c.Volume, diskReserve: c.DiskReserve,
 	}

@@ -174,7 +174,9 @@ func (r *request) answer(s *Session) *sqlpb.ServerFrame {
 			return last
 		}
 	}
-	s.endTransaction(engine.ErrNoDatabase)
+	if r.kind == measure.TransactionRequest { // after a statement, the client still has to roll back
+		s.endTransaction(engine.ErrNoDatabase)
+	}
 	if r.rollsBack {
 		return s.doneTransaction(r.id, s.server.replica.Applied())
 	}

@@ -86,11 +86,10 @@ type Server struct {
 // New returns a Server. It starts no goroutine.
 func New(c Config) *Server {
 	return &Server{
-		access: c.Access, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, databases: c.Databases, disk: c.Disk,
-		life: c.Life, log: c.Log, measured: c.Measured, memory: c.Memory, onControl: c.OnControl, progress: c.Progress,
-		replica: c.Replica, self: c.Self, stores: c.Stores, tracer: c.Tracer, version: c.Version,
-		maxReaders: c.MaxReaders, maxStatements: c.MaxStatements,
-		slowStatement: c.SlowStatement,
+		access: c.Access, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, databases: c.Databases,
+		disk: c.Disk, life: c.Life, log: c.Log, measured: c.Measured, memory: c.Memory, onControl: c.OnControl,
+		progress: c.Progress, replica: c.Replica, self: c.Self, stores: c.Stores, tracer: c.Tracer, version: c.Version,
+		maxReaders: c.MaxReaders, maxStatements: c.MaxStatements, slowStatement: c.SlowStatement,
 	}
 }
 

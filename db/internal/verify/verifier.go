@@ -50,7 +50,7 @@ type Verifier struct {
 // New returns a Verifier. It starts no goroutine.
 func New(c Config) *Verifier {
 	return &Verifier{
-		cluster: c.Cluster, endpoint: c.Endpoint, databases: c.Databases, log: c.Log, replica: c.Replica, self: c.Self,
+		cluster: c.Cluster, databases: c.Databases, endpoint: c.Endpoint, log: c.Log, replica: c.Replica, self: c.Self,
 		stores: c.Stores,
 	}
 }
