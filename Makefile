@@ -156,6 +156,7 @@ equal: ENTRIES ?= 100000
 equal: SEED ?= 1
 equal: ## Apply logs of ENTRIES (100,000) random entries, as many plain ones and half as many transactions on four replicas, and compare
 	@mkdir -p bin; $(GO) test -c -o bin/engine.test ./db/engine
+	@cd db/engine; ../../bin/engine.test -test.run '^TestOutageAtEveryOperation$$' -outage.stride 1
 	@logs=$$((($(ENTRIES) + 4999) / 5000)); cd db/engine; seq $(SEED) $$(($(SEED) + logs - 1)) | \
 		xargs -P $$((2 * $$(getconf _NPROCESSORS_ONLN))) -I{} ../../bin/engine.test -test.timeout 0 -test.v -equal.seed {} -equal.entries $$(($(ENTRIES) / logs)) \
 		-test.run '^TestEqual(Random|WithoutSavepoints|Transactions|Databases)$$' >../../bin/equal.out 2>&1; status=$$?; \

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -70,11 +71,13 @@ func outages() map[string]*outage {
 	}
 }
 
-// apply passes the next entries of the log to e until no operation fails. In each attempt, the outage begins one
-// operation later. It returns the results and the number of failed attempts.
+var outageStride = flag.Int64("outage.stride", 4, "TestOutageAtEveryOperation makes every n-th operation fail; make equal sets 1")
+
+// apply passes the next entries of the log to e until no operation fails. In each attempt, the outage begins
+// outageStride operations later. It returns the results and the number of failed attempts.
 func (o *outage) apply(t *testing.T, l *log, e *Engine, batch int, cachePages int) (results []*Result, failures int) {
 	t.Helper()
-	for at := int64(1); ; at++ {
+	for at := 1 + int64(batch)%*outageStride; ; at += *outageStride {
 		base := mustBase(t, e) // opens the database again without faults
 		if err := e.writer.conn.Exec(fmt.Sprintf("PRAGMA cache_size=%d; PRAGMA shrink_memory", cachePages)); err != nil {
 			t.Fatal(err)
