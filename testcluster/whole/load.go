@@ -2,6 +2,7 @@ package whole
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -76,6 +77,20 @@ func (l *load) end(failed bool) {
 	l.clients.Wait()
 }
 
+// anyKind returns the kind of a random request. Those that change the schema have a third of the weight of the others,
+// because every connection then reads the schema again.
+func anyKind(random *rand.Rand) Kind {
+	if random.IntN(4) == 0 {
+		return Lists
+	}
+	for {
+		kind := Kinds[random.IntN(len(Kinds))]
+		if kind != Table && kind != Drop && kind != Rebuild || random.IntN(3) == 0 {
+			return kind
+		}
+	}
+}
+
 // work executes requests of all kinds. Sometimes it interrupts its own stream at a random frame.
 func (c *Client) work() {
 	load, random := &c.cluster.load, generator(c.cluster.options.Seed, c.name)
@@ -83,10 +98,7 @@ func (c *Client) work() {
 		if random.IntN(10) == 0 {
 			c.tap.Cut(Direction(random.IntN(2)), random.IntN(4), nil)
 		}
-		kind := Kinds[random.IntN(len(Kinds))]
-		if random.IntN(4) == 0 {
-			kind = Lists
-		}
+		kind := anyKind(random)
 		// The ledger records failures.
 		_ = c.Do(kind, 200*time.Millisecond+time.Duration(random.Int64N(4e9)))
 		if kind != Read && random.IntN(3) == 0 { // before the other nodes have applied the write
