@@ -108,7 +108,11 @@ func (e *Environment) dial(ctx context.Context, t target) (cluster, repl.Client,
 func openSession(ctx context.Context, c cluster, database string) (repl.Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	return c.Open(ctx, database)
+	client, err := c.Open(ctx, database)
+	if refusal, is := errors.AsType[*driver.Error](err); is && refusal.Class == driver.ClassDenied && database != "" {
+		return nil, refusal // the driver calls the cluster unreachable, although the user may only have named the wrong database
+	}
+	return client, err
 }
 
 // withoutToken returns the address for messages.

@@ -142,9 +142,9 @@ func findDatabase(ctx context.Context, c Client, name string) (listedDatabase, e
 		return list[i], nil
 	}
 	if near := Nearest(name, namesOf(list)); near != "" {
-		return listedDatabase{}, fmt.Errorf("there is no database %q; did you mean %s?", name, near)
+		return listedDatabase{}, fmt.Errorf("there is no database %q: did you mean %q?", name, near)
 	}
-	return listedDatabase{}, fmt.Errorf("there is no database %q; `rsqld database list` shows the names", name)
+	return listedDatabase{}, fmt.Errorf("there is no database %q: `rsqld database list` shows the names", name)
 }
 
 // boundUsers returns the names of the users that are bound to a database.
