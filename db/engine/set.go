@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -75,19 +76,32 @@ func OpenSet(config Config) (_ *Set, err error) {
 		return nil, err
 	}
 	s.open = newOpenFiles(s.root.config.MaxOpen)
-	var l *ledger
-	if s.root.committed.Load().hasCatalog() {
-		if l, err = s.files().readLedger(); err != nil {
-			return nil, errors.Join(fmt.Errorf("%w; restore that file, or replace this node", err), s.root.close())
-		}
+	l, err := s.storedLedger()
+	if err == nil {
+		err = s.files().removeOthers(l)
 	}
-	if err := s.files().removeOthers(l); err != nil {
+	if err != nil {
 		return nil, errors.Join(err, s.root.close())
 	}
 	s.useLedger(l)
 	s.working.Go(func() { s.open.run(s.stop) })
 	s.working.Go(s.keepDurable)
 	return s, nil
+}
+
+// storedLedger returns the ledger that belongs to default, or nil if default has no catalog. A crash during the first entry about
+// databases can leave a ledger without a catalog, but none with a named database.
+func (s *Set) storedLedger() (*ledger, error) {
+	l, err := s.files().readLedger()
+	switch hasCatalog := s.root.committed.Load().hasCatalog(); {
+	case err != nil && (hasCatalog || !errors.Is(err, fs.ErrNotExist)):
+		return nil, fmt.Errorf("%w; restore that file, or replace this node", err)
+	case hasCatalog:
+		return l, nil
+	case l != nil && len(l.marks) > 1:
+		return nil, fmt.Errorf("%s is older than the databases in %s: restore that file, or replace this node", s.root.file(), s.files().dir())
+	}
+	return nil, nil
 }
 
 // useLedger continues with a stored ledger, or without one, and looks for the files that it names.

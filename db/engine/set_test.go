@@ -254,3 +254,19 @@ func TestLostFileIsDamage(t *testing.T) {
 		t.Errorf("opening without the position: %v", err)
 	}
 }
+
+// A copy of default from before the first named database must not make the node delete the others.
+func TestOldDefaultIsRefused(t *testing.T) {
+	s, l := openSet(t, Config{}), newLog(t)
+	l.bootstrap(nil)
+	l.mustSet(s)
+	old := copyFiles(t, s.root)
+	a := l.create("a")
+	l.mustSet(s)
+	noError(t, errors.Join(s.Close(), os.Rename(s.files().top(), filepath.Join(old.Dir, databasesName))))
+	if _, err := OpenSet(old); err == nil || !strings.Contains(err.Error(), "is older than the databases") {
+		t.Errorf("opening: %v", err)
+	}
+	_, err := generation{dir: old.Dir}.namedFiles().find(a)
+	noError(t, err)
+}
