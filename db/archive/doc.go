@@ -2,8 +2,9 @@
 //
 // # Model
 //
-// An archive contains snapshots of the database and all entries of the log after them. Entries always produce the same rows,
-// so a snapshot and the following entries restore every later moment (Restorer).
+// An archive contains snapshots of all databases and all entries of the log after them. Entries always produce the same rows,
+// so a snapshot and the following entries restore every later moment (Restorer). A restore always executes the entries of all
+// databases. History.Events tells when databases were created and dropped.
 //
 //	leader ── applied entries, every 2 s ──> log/…            snapshot/… <── at most every hour, changed blocks of 4 KiB ── leader
 //	                                             └──────── Restorer: assemble, execute again ────────┘

@@ -2,9 +2,7 @@ package archive
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/rsqld/rsqld/db/archive/archivepb"
@@ -13,18 +11,19 @@ import (
 	"github.com/rsqld/rsqld/raft"
 )
 
-var errDiverged = errors.New("the results differ from those of the cluster: the archive or this program is damaged")
-
 // replay executes the entries of a plan and compares the results with those of the cluster.
 func (r *Restorer) replay(ctx context.Context, set *engine.Set, p plan, done *Progress) error {
+	x := executor{set: set, last: p.last}
 	for _, span := range p.log {
-		if min(span.Last, p.last) > set.Applied() {
-			err := r.readLog(ctx, span, func(piece *archivepb.Log) error { return execute(ctx, set, piece, p.last) })
-			if err != nil {
-				return fmt.Errorf("executing entries %d to %d again: %w", span.First, span.Last, err)
+		if min(span.Last, p.last) > x.end() {
+			if err := r.readLog(ctx, span, func(piece *archivepb.Log) error { return x.add(ctx, piece) }); err != nil {
+				return err
 			}
 		}
 		r.advance(done, set.Applied())
+	}
+	if err := x.flush(ctx); err != nil {
+		return err
 	}
 	if set.Applied() != p.last {
 		return fmt.Errorf("the restore ended at entry %d instead of %d", set.Applied(), p.last)
@@ -34,27 +33,6 @@ func (r *Restorer) replay(ctx context.Context, set *engine.Set, p plan, done *Pr
 
 func (r *Restorer) readLog(ctx context.Context, span Span, f func(*archivepb.Log) error) error {
 	return r.use(ctx, span.name, func(content []byte) error { return readLog(content, span, &r.Program, f) })
-}
-
-// execute executes the entries of a piece that the databases lack, up to the index last.
-func execute(ctx context.Context, set *engine.Set, piece *archivepb.Log, last raft.Index) error {
-	applied := set.Applied()
-	entries := slices.DeleteFunc(entriesOf(piece), func(entry raft.Entry) bool { return entry.ID.Index <= applied || entry.ID.Index > last })
-	for len(entries) > 0 {
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		const batch = 1000
-		results, err := set.Apply(entries[:min(len(entries), batch)])
-		if err != nil {
-			return older(err, piece.Origin)
-		}
-		entries = entries[len(results):]
-	}
-	if chain := set.Chain(); uint64(chain.Index)+1 == piece.First+uint64(len(piece.Entries)) && piece.Chain != 0 && chain.Hash != piece.Chain {
-		return errDiverged
-	}
-	return nil
 }
 
 // lastEntry returns the index of the last entry of a plan that is not after a time. The time of a span is only an upper bound,

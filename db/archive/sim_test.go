@@ -23,7 +23,7 @@ import (
 )
 
 var (
-	seeds     = flag.Int("seeds", 9, "number of seeds of TestSim")
+	seeds     = flag.Int("seeds", 6, "number of seeds of TestSim")
 	firstSeed = flag.Int("seed", 1, "first seed of TestSim")
 )
 
@@ -35,9 +35,9 @@ const (
 	simLasting   = 21 * day
 )
 
-// TestSim runs the Uploaders of a cluster for weeks of virtual time, and compares restores with a model of three databases, of
-// which two are dropped and created again. A third of the seeds has a faultless store, a third one that fails, and a third
-// one that also loses and damages objects.
+// TestSim runs the Uploaders of a cluster for weeks of virtual time, and compares restores with a model of the rows. A third of
+// the seeds has a faultless store, a third one that fails, and a third one that also loses and damages objects. Even seeds have
+// three databases, of which two are dropped and created again. The others have only default, whose snapshots have another form.
 func TestSim(t *testing.T) {
 	t.Parallel()
 	content, err := encode(new(archivepb.Log)) // the shared encoder and decoder have channels, which must not belong to a bubble
@@ -83,6 +83,7 @@ type world struct {
 	bucket        *bucket
 	keep          time.Duration
 	fails, losing bool
+	several       bool // it has named databases
 	members       [3]*member
 	// harmed reports that moments may be lost without a fault of the archive.
 	harmed bool
@@ -96,12 +97,14 @@ type world struct {
 
 func newWorld(t *testing.T, seed int) *world {
 	w := &world{T: t, random: rand.New(rand.NewPCG(uint64(seed), 0)), bucket: &bucket{objects: memory{}, flipped: map[string]bool{}},
-		fails: seed%3 > 0, losing: seed%3 > 1, first: map[string]Snapshot{}}
+		fails: seed%3 > 0, losing: seed%3 > 1, several: seed%2 == 0, first: map[string]Snapshot{}}
 	w.keep = 3*day + w.upTo(5*day)
 	n := emptyNode(t, time.Now()).found()
 	w.eras = []*era{{n, "0", time.Now(), []state{{n.Set.Applied(), time.Now(), map[string]table{engine.DefaultDatabase: {rows: map[int64]string{}}}}}}}
-	w.create("a")
-	w.create("b")
+	if w.several {
+		w.create("a")
+		w.create("b")
+	}
 	w.startAll()
 	return w
 }
@@ -132,7 +135,7 @@ func (w *world) run() {
 		do      func()
 	}{
 		{30, true, w.write}, {6, true, w.burst}, {8, true, w.elect}, {4, true, w.replace}, {4, true, w.restart}, {8, true, w.compact},
-		{3, true, w.recreate}, {1, true, w.recover}, {3, true, w.probe}, {8, w.fails, w.changeWeather}, {2, w.losing, w.overflow}, {3, w.losing, w.harm},
+		{3, w.several, w.recreate}, {1, true, w.recover}, {3, true, w.probe}, {8, w.fails, w.changeWeather}, {2, w.losing, w.overflow}, {3, w.losing, w.harm},
 	}
 	var choices []func()
 	for _, a := range actions {
