@@ -19,13 +19,13 @@ func (a *appenders) finish() {
 	a.group.Wait()
 }
 
-// final reads all lists that are in use, at LevelLinearizable.
-func (a *appenders) final(config driver.Config) {
+// final reads all lists that are in use, at LevelLinearizable. The clients must have ended.
+func (a *appenders) final() {
 	a.t.Helper()
 	r := a.record("final read")
 	ctx, cancel := context.WithTimeout(context.Background(), harness.Patience)
 	defer cancel()
-	rows, err := harness.QueryAt(ctx, config, driver.LevelLinearizable, allLists)
+	rows, err := harness.QueryAt(ctx, a.config, driver.LevelLinearizable, allLists)
 	if err != nil {
 		a.t.Fatal(err)
 	}

@@ -5,9 +5,6 @@ package process
 import (
 	"flag"
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 )
@@ -22,8 +19,18 @@ var (
 func TestDrillTransactions(t *testing.T) {
 	t.Parallel()
 	f := startFaults(t, *transactionsSeed)
-	a := startAppenders(t, *transactionsSeed, 12, f.config())
-	f.changed = func() { a.use(f.config()) }
+	databases := drillDatabases(t, f.config())
+	committed := make(progress, len(databases))
+	var all []*appenders // each database has its own history
+	for i, database := range databases {
+		seed := *transactionsSeed + uint64(i)<<32
+		all = append(all, startAppenders(t, seed, max(4, 12/len(databases)), within(database, f.config()), &committed[i]))
+	}
+	f.changed = func() {
+		for _, a := range all {
+			a.use(f.config())
+		}
+	}
 	for end := time.Now().Add(*transactionsLast); time.Now().Before(end) && !t.Failed(); {
 		heal := f.harm()
 		beside := make(chan struct{})
@@ -33,39 +40,39 @@ func TestDrillTransactions(t *testing.T) {
 			case 0:
 				f.change()
 			case 1:
-				a.restore(f)
+				all[f.draw(len(all))].restore(f)
 			}
 		}()
 		<-time.After(time.Duration(f.draw(1500)) * time.Millisecond)
 		heal()
 		<-beside
-		a.await(50)
+		committed.await(t, 50, "transactions")
 	}
 	if soaking {
 		f.recover()
-		a.await(1000)
+		committed.await(t, 1000, "transactions")
 	}
-	a.finish()
-	a.final(f.config())
-	anomalies := a.check()
-	for _, anomaly := range anomalies[:min(len(anomalies), 5)] {
-		t.Error(anomaly)
+	for _, a := range all {
+		a.finish()
 	}
-	if soaking && a.errors["conflict"] == 0 {
-		t.Error("no concurrent transaction had a conflict")
+	anomalies, transactions, failures := 0, 0, make(map[string]int)
+	for _, a := range all {
+		a.final()
+		found := a.check()
+		for _, anomaly := range found[:min(len(found), 5)] {
+			t.Errorf("%s: %v", a.database, anomaly)
+		}
+		if soaking && a.errors["conflict"] == 0 {
+			t.Errorf("%s: no concurrent transaction had a conflict", a.database)
+		}
+		anomalies, transactions = anomalies+len(found), transactions+len(a.records)
+		for class, n := range a.errors {
+			failures[class] += n
+		}
 	}
 	verified(t, f.nodes()...)
-	line := fmt.Sprintf("seed=%d anomalies=%d transactions=%d committed=%d%s%s", *transactionsSeed, len(anomalies), len(a.records), a.committed.Load(),
-		counted(f.counts), counted(a.errors))
+	line := fmt.Sprintf("seed=%d anomalies=%d transactions=%d committed=%d%s%s", *transactionsSeed, anomalies, transactions, committed.total(),
+		counted(f.counts), counted(failures))
 	t.Log(line)
 	report("transactions seconds=%.0f %s", transactionsLast.Seconds(), line)
-}
-
-// counted formats counts in the order of their names.
-func counted(counts map[string]int) string {
-	var b strings.Builder
-	for _, what := range slices.Sorted(maps.Keys(counts)) {
-		fmt.Fprintf(&b, " %s=%d", what, counts[what])
-	}
-	return b.String()
 }

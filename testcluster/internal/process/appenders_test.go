@@ -17,18 +17,20 @@ import (
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
-// appenders are clients that append to lists and read them in all kinds of transactions, and record the results.
+// appenders are clients that append to the lists of one database and read them in all kinds of transactions, and record the
+// results.
 type appenders struct {
-	t     *testing.T
-	seed  uint64
-	begun time.Time
-	stop  chan struct{}
-	group sync.WaitGroup
+	t        *testing.T
+	database string
+	seed     uint64
+	begun    time.Time
+	stop     chan struct{}
+	group    sync.WaitGroup
 	// values contains the last number that was appended to the lists of each form.
 	values   [3]atomic.Int64
 	sessions atomic.Int64
 	// committed is the number of successful transactions.
-	committed atomic.Int64
+	committed *atomic.Int64
 	restores  int
 
 	mu      sync.Mutex // guards the fields below
@@ -45,9 +47,10 @@ type record struct {
 }
 
 // startAppenders creates the tables and starts count clients.
-func startAppenders(t *testing.T, seed uint64, count int, config driver.Config) *appenders {
+func startAppenders(t *testing.T, seed uint64, count int, config driver.Config, committed *atomic.Int64) *appenders {
 	t.Helper()
-	a := &appenders{t: t, seed: seed, begun: time.Now(), stop: make(chan struct{}), config: config, errors: make(map[string]int)}
+	a := &appenders{t: t, database: config.Database, seed: seed, begun: time.Now(), stop: make(chan struct{}), committed: committed,
+		config: config, errors: make(map[string]int)}
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	defer cancel()
 	if err := harness.WithConn(ctx, config, func(c *driver.Conn) error {
@@ -73,7 +76,7 @@ func startAppenders(t *testing.T, seed uint64, count int, config driver.Config) 
 func (a *appenders) use(config driver.Config) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.config = config
+	a.config = within(a.database, config)
 }
 
 func (a *appenders) now() int64 { return int64(time.Since(a.begun)) }
@@ -116,12 +119,6 @@ func (a *appenders) outcome(err error) history.Outcome {
 		return history.Unknown
 	}
 	return history.Aborted
-}
-
-// await waits until the given number of further transactions has succeeded.
-func (a *appenders) await(more int64) {
-	a.t.Helper()
-	harness.AwaitMore(a.t, more, "transactions", a.committed.Load)
 }
 
 // appender is a client: a session, and a pool of database/sql that shares the last seen index with it.

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -29,19 +28,23 @@ func TestDrillTransactionsMemory(t *testing.T) {
 		slackKiB = 4 << 10
 	)
 	nodes := Trio(t)
-	nodes[0].Exec("create table account(id integer primary key, balance); create table recent(id integer primary key, client, text)",
-		"create index recent_client on recent(client)",
-		"insert into account with recursive n(i) as (select 0 union all select i + 1 from n where i < 99) select i, 0 from n")
+	databases := drillDatabases(t, nodes[0].Config())
+	for _, database := range databases {
+		nodes[0].In(database).Exec("create table account(id integer primary key, balance); create table recent(id integer primary key, client, text)",
+			"create index recent_client on recent(client)",
+			"insert into account with recursive n(i) as (select 0 union all select i + 1 from n where i < 99) select i, 0 from n")
+	}
 	// The load alone would need 20,000 commits to fill the cache of the log, which a busy machine reaches late.
 	const fillBytes = 96 << 10
 	fill := "update account set balance = 0 where id = length('" + strings.Repeat("x", fillBytes) + "')"
 	nodes[0].Exec(slices.Repeat([]string{fill}, 2*wal.DefaultCacheBytes/fillBytes)...)
 	stop := make(chan struct{})
 	var group sync.WaitGroup
-	var committed atomic.Int64
+	committed := make(progress, len(databases))
 	for client := range clients {
-		config := configFor(nodes...)
-		if client%2 == 0 {
+		database := client % len(databases)
+		config := within(databases[database], configFor(nodes...))
+		if client/len(databases)%2 == 0 {
 			config.TxLock = driver.TxLockConcurrent
 		}
 		connector, err := driver.NewConnector(config)
@@ -54,7 +57,7 @@ func TestDrillTransactionsMemory(t *testing.T) {
 					t.Errorf("client %d: %v", client, err)
 					return
 				}
-				committed.Add(1)
+				committed[database].Add(1)
 			}
 		})
 	}
@@ -67,7 +70,7 @@ func TestDrillTransactionsMemory(t *testing.T) {
 	}
 	close(stop)
 	group.Wait()
-	line := fmt.Sprintf("seconds=%.0f committed=%d", transactionsLast.Seconds(), committed.Load())
+	line := fmt.Sprintf("seconds=%.0f committed=%d", transactionsLast.Seconds(), committed.total())
 	for i, p := range nodes {
 		// The other caches fill in the first quarter.
 		early, late := middle(kib[i][samples/4:samples/2]), middle(kib[i][samples*3/4:])
@@ -77,8 +80,11 @@ func TestDrillTransactionsMemory(t *testing.T) {
 		line += fmt.Sprintf(" %s_kib=%d..%d", p.Name, early, late)
 	}
 	for _, p := range nodes {
-		p.EventuallyValue(committed.Load(), "select sum(balance) from account")
+		for i, database := range databases {
+			p.In(database).EventuallyValue(committed[i].Load(), "select sum(balance) from account")
+		}
 	}
+	verified(t, nodes...)
 	report("transactions_memory %s", line)
 }
 

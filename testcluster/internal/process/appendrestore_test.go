@@ -19,7 +19,7 @@ import (
 func (a *appenders) restore(f *faults) {
 	path := filepath.Join(f.t.TempDir(), "backup.sqlite")
 	backup := a.record("backup")
-	if printed, code := f.pick().subcommand("backup", path); code != 0 {
+	if printed, code := f.pick().subcommand("backup", "--database", a.database, path); code != 0 {
 		f.t.Logf("backup: %s", printed)
 		backup.Outcome = history.Aborted
 		return
@@ -41,7 +41,7 @@ func (a *appenders) restore(f *faults) {
 			}
 		}
 	}
-	printed, code := f.pick().subcommand("restore", "--yes", path)
+	printed, code := f.pick().subcommand("restore", "--database", a.database, "--yes", path)
 	if code != 0 {
 		f.t.Logf("restore: %s", printed)
 		r.Outcome = history.Unknown

@@ -22,10 +22,11 @@ func TestDrillCancelRelayed(t *testing.T) {
 	nodes := Trio(t)
 	leader := LeaderOf(t, nodes...)
 	follower := Except(nodes, leader)[0]
+	databases := drillDatabases(t, leader.Config())
 	const rounds, most = 9, 100 * time.Millisecond
 	var late []time.Duration
 	ctx := harness.Timeout(t, harness.Patience)
-	err := harness.WithConn(ctx, follower.Config(), func(c *driver.Conn) error {
+	err := harness.WithConn(ctx, follower.In(databases[len(databases)-1]).Config(), func(c *driver.Conn) error {
 		for range rounds {
 			before := CPU(t, leader)
 			ended, stop := context.WithTimeout(ctx, 300*time.Millisecond)

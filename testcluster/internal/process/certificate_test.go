@@ -31,12 +31,12 @@ func TestDrillCertificates(t *testing.T) {
 	all := append(nodes, learner)
 
 	begun := time.Now()
-	w, c := startWriters(t, 4, nodes...), startCallers(t, all...)
+	w, c := startDrillWriters(t, 4, configFor(nodes...)), startCallers(t, all...)
 	time.AfterFunc(*certificateTime, c.finish)
 	c.group.Wait()
 	took := time.Since(begun)
 	w.finish()
-	writes, attempts := w.acked.Load(), w.next.Load()
+	writes, attempts := w.acked.total(), w.next.Load()
 	if attempts != writes || c.failed.Load() > 0 {
 		t.Errorf("%d of %d writes were not acknowledged, %d of %d clients were rejected", attempts-writes, attempts, c.failed.Load(), c.served.Load()+c.failed.Load())
 	}
@@ -45,10 +45,13 @@ func TestDrillCertificates(t *testing.T) {
 	away := Except(nodes, LeaderOf(t, nodes...))[0]
 	stopFor(t, off, away)
 	stopFor(t, off, all...)
-	founder.Exec("insert into written values(-1, 0)")
-	for _, p := range all {
-		p.EventuallyValue(int64(1), "select count(*) from written where k = -1")
+	for _, database := range w.databases {
+		founder.In(database).Exec("insert into written values(-1, 0)")
+		for _, p := range all {
+			p.In(database).EventuallyValue(int64(1), "select count(*) from written where k = -1")
+		}
 	}
+	verified(t, all...)
 	report("certificates lifetime=%v load=%v writes=%d failed_writes=%d clients=%d rejected=%d one_off=%v all_off=%v",
 		lifetime, took.Round(time.Second), writes, attempts-writes, c.served.Load(), c.failed.Load(), off, off)
 }

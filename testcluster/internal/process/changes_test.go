@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -83,6 +82,7 @@ func changesWriter(ctx context.Context, config driver.Config, seed uint64) {
 
 // replicaOfChanges is a copy of tables that changes are applied to. It counts the changes that do not fit.
 type replicaOfChanges struct {
+	database                               string
 	rows                                   map[string][]any // by table and key
 	last                                   uint64
 	count, missing, duplicated, disordered int
@@ -128,7 +128,7 @@ func (r *replicaOfChanges) apply(c driver.Change) {
 // follow applies changes until one of table done, and connects again at another node after a random number of them.
 func (r *replicaOfChanges) follow(ctx context.Context, nodes []*Process, from uint64, random *rand.Rand, applied func(int)) error {
 	for visits := 0; ; visits++ {
-		config := nodes[random.IntN(len(nodes))].Config()
+		config := nodes[random.IntN(len(nodes))].In(r.database).Config()
 		connector, err := driver.NewConnector(config)
 		if err != nil {
 			return err
@@ -152,8 +152,8 @@ func (r *replicaOfChanges) follow(ctx context.Context, nodes []*Process, from ui
 	}
 }
 
-// changedTables returns the rows of the tables of a node in the form of replicaOfChanges.rows.
-func changedTables(t *testing.T, p *Process) map[string][]any {
+// changedTables returns the rows of the tables of a database in the form of replicaOfChanges.rows.
+func changedTables(t *testing.T, d Database) map[string][]any {
 	t.Helper()
 	rows := make(map[string][]any)
 	for query, key := range map[string]func([]any) string{
@@ -163,8 +163,8 @@ func changedTables(t *testing.T, p *Process) map[string][]any {
 		"select id, a from d":       func(r []any) string { return fmt.Sprintf("d|%v", r[0]) },
 		"select rowid, x from done": func(r []any) string { return fmt.Sprintf("done|%v", r[0]) },
 	} {
-		p.eventually("to return its rows", func(ctx context.Context) error {
-			found, err := p.local(ctx, query)
+		harness.Eventually(t, fmt.Sprint(d, " to return its rows"), func(ctx context.Context) error {
+			found, err := d.local(ctx, query)
 			for _, row := range found {
 				rows[key(row)] = row
 			}
@@ -174,47 +174,56 @@ func changedTables(t *testing.T, p *Process) map[string][]any {
 	return rows
 }
 
-// TestDrillChanges proves that a reader that changes its node receives each change of random transactions once and in order,
-// while leaders are killed, and that a copy to which it applies them has the same rows.
-func TestDrillChanges(t *testing.T) {
-	t.Parallel()
-	nodes, target := Trio(t), cmp.Or(*changesCount, 100_000)
-	var from uint64
-	if err := harness.WithConn(t.Context(), nodes[0].Config(), func(c *driver.Conn) error {
-		_, err := harness.Control(t.Context(), c, "set", "changes.keep=1h")
-		for change, refused := range c.Changes(t.Context(), 0) {
+// nextChange returns an index from which the feed of a database has all later changes.
+func nextChange(t *testing.T, d Database) (from uint64) {
+	t.Helper()
+	d.Value("select count(*) from sqlite_schema") // the node has applied all earlier entries
+	harness.Must(t, harness.WithConn(t.Context(), d.Config(), func(c *driver.Conn) error {
+		for change, err := range c.Changes(t.Context(), 0) {
 			from = change.Index + 1
-			return errors.Join(err, refused)
+			return err
 		}
-		return err
-	}); err != nil {
-		t.Fatal(err)
-	}
-	nodes[0].Exec(changesSchema...)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Hour) // against a hang: the rate depends on the drills beside it
+		return nil
+	}))
+	return from
+}
+
+// TestDrillChanges proves that a reader that changes its node receives each change of random transactions in its database once
+// and in order, while leaders are killed, and that a copy to which it applies them has the same rows. It takes all processors, so
+// it does not run beside other drills.
+func TestDrillChanges(t *testing.T) {
+	nodes, target := Trio(t), cmp.Or(*changesCount, 100_000)
+	databases := drillDatabases(t, nodes[0].Config())
+	harness.Must(t, harness.Manage(t.Context(), nodes[0].Config(), "set", "changes.keep=1h"))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Hour) // against a hang
 	defer cancel()
 	writing, stop := context.WithCancel(ctx)
 	defer stop()
 	var writers sync.WaitGroup
-	for i := range 4 {
-		config := nodes[0].Config()
+	var replicas []*replicaOfChanges
+	received, followed := make(progress, len(databases)), make(chan error, len(databases))
+	for i, database := range databases {
+		from := nextChange(t, nodes[0].In(database))
+		nodes[0].In(database).Exec(changesSchema...)
+		r := &replicaOfChanges{database: database, rows: make(map[string][]any)}
+		replicas = append(replicas, r)
+		go func() {
+			followed <- r.follow(ctx, nodes, from, rand.New(rand.NewPCG(2, uint64(i))), func(count int) { received[i].Store(int64(count)) })
+		}()
+	}
+	for i := range max(4, 2*len(databases)) {
+		config := nodes[0].In(databases[i/2%len(databases)]).Config()
 		config.Addresses = []string{nodes[i%len(nodes)].Address, nodes[(i+1)%len(nodes)].Address}
 		writers.Go(func() { changesWriter(writing, config, uint64(i)) })
 	}
-	r := &replicaOfChanges{rows: make(map[string][]any)}
-	var received atomic.Int64
-	followed := make(chan error, 1)
-	go func() {
-		followed <- r.follow(ctx, nodes, from, rand.New(rand.NewPCG(2, 2)), func(count int) { received.Store(int64(count)) })
-	}()
 	await := func(count int) {
 		harness.EventuallyWithin(t, 10*time.Minute, fmt.Sprintf("%d changes", count), func(context.Context) error {
 			select {
 			case err := <-followed:
-				t.Fatalf("the reader ended: %v", err)
+				t.Fatalf("a reader ended: %v", err)
 			default:
 			}
-			if have := int(received.Load()); have < count {
+			if have := int(received.total()); have < count {
 				return fmt.Errorf("there are %d", have)
 			}
 			return nil
@@ -230,22 +239,27 @@ func TestDrillChanges(t *testing.T) {
 	await(target)
 	stop()
 	writers.Wait()
-	nodes[0].Exec("insert into done values(1)")
-	if err := <-followed; err != nil {
-		t.Fatal(err)
+	for _, database := range databases {
+		nodes[0].In(database).Exec("insert into done values(1)")
+		harness.Must(t, <-followed)
 	}
-	equal := 0
-	for _, p := range nodes {
-		p.EventuallyValue(int64(1), "select count(*) from done")
-		if reflect.DeepEqual(changedTables(t, p), r.rows) {
-			equal++
+	total := make(map[string]int)
+	for _, r := range replicas {
+		figures := map[string]int{"changes": r.count, "missing": r.missing, "duplicated": r.duplicated, "disordered": r.disordered, "rows": len(r.rows)}
+		for _, p := range nodes {
+			p.In(r.database).EventuallyValue(int64(1), "select count(*) from done")
+			if reflect.DeepEqual(changedTables(t, p.In(r.database)), r.rows) {
+				figures["equal_copies"]++
+			}
+		}
+		// The databases have equal loads, so one with few changes was stuck.
+		if r.missing+r.duplicated+r.disordered > 0 || figures["equal_copies"] < len(nodes) || r.count < target/len(databases)/10 {
+			t.Errorf("%s:%s", r.database, counted(figures))
+		}
+		for name, n := range figures {
+			total[name] += n
 		}
 	}
-	line := fmt.Sprintf("changes=%d missing=%d duplicated=%d disordered=%d equal_copies=%d kills=%d rows=%d",
-		r.count, r.missing, r.duplicated, r.disordered, equal, kills, len(r.rows))
-	if r.missing+r.duplicated+r.disordered > 0 || equal < len(nodes) {
-		t.Error(line)
-	}
-	t.Log(line)
-	report("changes %s", line)
+	verified(t, nodes...)
+	report("changes kills=%d%s", kills, counted(total))
 }

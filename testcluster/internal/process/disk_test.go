@@ -29,6 +29,7 @@ func checkAll(t *testing.T, c *testcluster.Cluster, w *writers) {
 		})
 		w.checkAt(fmt.Sprintf("node %d", i), harness.NodeConfig(c, i))
 	}
+	verifiedAt(t, harness.ConfigOf(c), c.Size())
 }
 
 // TestDrillStalledDisk proves that a leader with a stalled disk loses the leadership to another voter, that writes
@@ -36,7 +37,7 @@ func checkAll(t *testing.T, c *testcluster.Cluster, w *writers) {
 func TestDrillStalledDisk(t *testing.T) {
 	c := harness.StartCluster(t, 3)
 	ctx := harness.Timeout(t, 2*harness.Patience)
-	w := startWritersAt(t, 4, harness.ConfigOf(c))
+	w := startDrillWriters(t, 4, harness.ConfigOf(c))
 	w.awaitAcks(100)
 	old := harness.AwaitLeader(t, ctx, c)
 	begun := time.Now()
@@ -78,7 +79,7 @@ func awaitSpare(t *testing.T, c *testcluster.Cluster, node int) {
 func TestDrillFullDisk(t *testing.T) {
 	c := harness.StartCluster(t, 3)
 	ctx := harness.Timeout(t, 2*harness.Patience)
-	w := startWritersAt(t, 4, harness.ConfigOf(c))
+	w := startDrillWriters(t, 4, harness.ConfigOf(c))
 	old := harness.AwaitLeader(t, ctx, c)
 	harness.MustAsk(t, ctx, c, old, "create table big(x)")
 	w.awaitAcks(50)
@@ -152,7 +153,7 @@ func TestOnlyNodeWithFullDisk(t *testing.T) {
 func TestDrillBrokenDisk(t *testing.T) {
 	c := harness.StartCluster(t, 3)
 	ctx := harness.Timeout(t, harness.Patience)
-	w := startWritersAt(t, 4, harness.ConfigOf(c))
+	w := startDrillWriters(t, 4, harness.ConfigOf(c))
 	w.awaitAcks(100)
 	old := harness.AwaitLeader(t, ctx, c)
 	node := c.Node(old)

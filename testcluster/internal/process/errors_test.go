@@ -102,14 +102,14 @@ func TestGarbage(t *testing.T) {
 	knockAsStranger(t, leader)
 	w.awaitAcks(100)
 	w.finish()
-	if failed := w.next.Load() - w.acked.Load(); failed != 0 {
+	if failed := w.next.Load() - w.acked.total(); failed != 0 {
 		t.Errorf("%d of %d writes failed during the attack", failed, w.next.Load())
 	}
 	if after := TermOf(t, leader); after != before {
 		t.Errorf("the term changed from %d to %d", before, after)
 	}
 	grown := (Memory(t, leader, "VmRSS") - resident) << 10
-	t.Logf("garbage: %d packets in %v, %d writes, memory of the leader grew by %d KiB", sent, duration, w.acked.Load(), grown>>10)
+	t.Logf("garbage: %d packets in %v, %d writes, memory of the leader grew by %d KiB", sent, duration, w.acked.total(), grown>>10)
 	if grown > 50<<20 {
 		t.Errorf("memory grew by %d MiB", grown>>20)
 	}

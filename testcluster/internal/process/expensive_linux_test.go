@@ -27,13 +27,15 @@ const (
 // also proves that the statements cause no election, and reports the latency of another client's writes. Half of the
 // statements come from a user who may only read.
 func TestDrillExpensive(t *testing.T) {
-	statements := 24
-	if soaking {
-		statements = 1000
-	}
 	nodes := Trio(t, "--memory", expensiveMemory)
 	n1 := nodes[0]
-	n1.Exec(expensiveSchema()...)
+	statements, databases := 24, onlyDefault
+	if soaking {
+		statements, databases = 1000, drillDatabases(t, n1.Config())
+	}
+	for _, database := range databases {
+		n1.In(database).Exec(expensiveSchema()...)
+	}
 	term := TermOf(t, n1)
 
 	ctx, cancel := context.WithCancel(t.Context())
@@ -51,7 +53,7 @@ func TestDrillExpensive(t *testing.T) {
 		}
 	})
 	reader, writer := driver.Config{Token: n1.NewUser("reader", "read")}, driver.Config{Token: n1.NewUser("writer", "write")}
-	outcomes := runExpensive(t, statements, nodes, reader, writer)
+	outcomes := runExpensive(t, statements, nodes, databases, reader, writer)
 	cancel()
 	others.Wait()
 
@@ -73,12 +75,15 @@ func TestDrillExpensive(t *testing.T) {
 	if len(all) == 0 {
 		t.Fatal("the other client has written nothing")
 	}
+	if soaking {
+		verified(t, nodes...)
+	}
 	report("expensive statements=%d elections=%d peak_mib=%d writes=%d failed=%d p50=%v p99=%v max=%v outcomes=%v", statements, elections, peak,
 		len(all), failed, Quantile(all, 0.5), Quantile(all, 0.99), all[len(all)-1], outcomes)
 }
 
 // runExpensive executes generated statements with several clients and counts their outcomes.
-func runExpensive(t *testing.T, statements int, nodes []*Process, reader, writer driver.Config) map[string]int {
+func runExpensive(t *testing.T, statements int, nodes []*Process, databases []string, reader, writer driver.Config) map[string]int {
 	var next atomic.Int64
 	var mu sync.Mutex // guards outcomes
 	outcomes := make(map[string]int)
@@ -92,7 +97,7 @@ func runExpensive(t *testing.T, statements int, nodes []*Process, reader, writer
 					config, sql = writer, random.write()
 				}
 				config.Addresses = []string{nodes[random.IntN(len(nodes))].Address}
-				outcome := outcomeOf(config, sql)
+				outcome := outcomeOf(within(databases[int(i)%len(databases)], config), sql)
 				t.Logf("%d: %s: %.150s", i, outcome, sql)
 				mu.Lock()
 				outcomes[outcome]++

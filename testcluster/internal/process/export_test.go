@@ -50,7 +50,7 @@ func fileRows(t *testing.T, path, sql string) (rows []string) {
 func (w *writers) acknowledged() (keys []int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for key, outcome := range w.outcome {
+	for key, outcome := range w.outcomes[0] {
 		if outcome == "acked" {
 			keys = append(keys, key)
 		}

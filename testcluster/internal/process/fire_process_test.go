@@ -21,7 +21,7 @@ func TestDrillFire(t *testing.T) {
 	nodes := Trio(t)
 	config := configFor(nodes...)
 	config.Spread = true
-	f := startFire(t, config, nodes[0].Config(), nodes[1].Config(), nodes[2].Config())
+	f := startFires(t, config, nodes[0].Config(), nodes[1].Config(), nodes[2].Config())
 	kills, pauses, moves := 0, 0, 0
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
@@ -48,9 +48,9 @@ func TestDrillFire(t *testing.T) {
 			}
 		}
 	}
-	f.finish()
-	f.worked()
-	report("fire_processes seconds=%.0f kills=%d pauses=%d transfers_of_leadership=%d %s", fireLasts.Seconds(), kills, pauses, moves, f.check())
+	line := f.finish()
+	verified(t, nodes...)
+	report("fire_processes seconds=%.0f kills=%d pauses=%d transfers_of_leadership=%d %s", fireLasts.Seconds(), kills, pauses, moves, line)
 }
 
 // handOver transfers the leadership to another node.

@@ -32,7 +32,45 @@ create table reg(k text primary key, v integer);
 create table applied(id integer primary key, v integer);
 create table own(worker integer primary key, n integer)`
 
-// fire is a load that checks every result while faults are injected into a cluster.
+// fires are the loads of all databases.
+type fires []*fire
+
+// startFires creates the databases of a drill and starts a load in each. Each of the nodes gets a reader at LevelLocal in one
+// of the databases.
+func startFires(t *testing.T, config driver.Config, nodes ...driver.Config) (all fires) {
+	t.Helper()
+	databases := drillDatabases(t, config)
+	for i, database := range databases {
+		var readers []driver.Config
+		for n := i % len(nodes); n < len(nodes); n += len(databases) {
+			readers = append(readers, within(database, nodes[n]))
+		}
+		all = append(all, startFire(t, within(database, config), max(2, 4/len(databases)), readers...))
+	}
+	return all
+}
+
+// finish ends the loads and checks each database. It returns the summary line.
+func (all fires) finish() string {
+	for _, f := range all {
+		close(f.stop)
+	}
+	for _, f := range all {
+		f.group.Wait()
+	}
+	total := make(map[string]int)
+	for _, f := range all {
+		f.t.Helper()
+		figures := f.check()
+		f.t.Logf("%s:%s", f.config.Database, counted(figures))
+		for name, n := range figures {
+			total[name] += n
+		}
+	}
+	return fmt.Sprintf("linearizable=%t%s", total["wrong_histories"] == 0, counted(total))
+}
+
+// fire is a load in one database that checks every result while faults are injected into a cluster.
 type fire struct {
 	t      *testing.T
 	config driver.Config // all addresses
@@ -56,8 +94,8 @@ type fire struct {
 	operations int
 }
 
-// startFire creates the tables and starts the load.
-func startFire(t *testing.T, config driver.Config, each ...driver.Config) *fire {
+// startFire creates the tables and starts the load, with a number of clients of each kind.
+func startFire(t *testing.T, config driver.Config, clients int, each ...driver.Config) *fire {
 	t.Helper()
 	f := &fire{t: t, config: config, stop: make(chan struct{})}
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
@@ -75,22 +113,18 @@ func startFire(t *testing.T, config driver.Config, each ...driver.Config) *fire 
 	for _, one := range each {
 		f.arrived(ctx, one)
 	}
-	for i := range 16 {
-		switch i % 4 {
-		case 0, 1:
-			f.loop("", f.insert)
-		case 2:
-			f.loop("", f.transfer)
-		case 3:
-			f.loop([]driver.Level{driver.LevelStrong, driver.LevelLinearizable}[i/4%2], f.register(i))
-		}
+	for i := range clients {
+		f.loop("", f.insert)
+		f.loop("", f.insert)
+		f.loop("", f.transfer)
+		f.loop([]driver.Level{driver.LevelStrong, driver.LevelLinearizable}[i%2], f.register(i))
 	}
 	for _, level := range []driver.Level{driver.LevelLocal, driver.LevelSession, driver.LevelLinearizable, driver.LevelStrong} {
 		f.loop(level, f.sum(level))
 	}
 	shared := f.open(driver.LevelSession)
 	t.Cleanup(func() { shared.Close() })
-	for i := range 16 {
+	for i := range 4 * clients {
 		f.on(shared, f.own(i))
 	}
 	for _, one := range each {
@@ -316,12 +350,6 @@ func (f *fire) local(config driver.Config) {
 	}
 }
 
-// finish ends the load.
-func (f *fire) finish() {
-	close(f.stop)
-	f.group.Wait()
-}
-
 // column reads a column of integers at LevelLinearizable.
 func (f *fire) column(query string) (values []int64) {
 	f.t.Helper()
@@ -368,13 +396,13 @@ func (f *fire) found(table string, acked, open *sync.Map) (lost, doubled int) {
 		}
 	}
 	if lost+doubled > 0 {
-		f.t.Errorf("%s: %d keys lost, %d repeated or written although refused", table, lost, doubled)
+		f.t.Errorf("%s in %s: %d keys lost, %d repeated or written although refused", table, f.config.Database, lost, doubled)
 	}
 	return lost, doubled
 }
 
-// check compares the content of the database with the results of the writes. It returns the summary line.
-func (f *fire) check() string {
+// check compares the content of the database with the results of the writes. It returns the figures of the summary line.
+func (f *fire) check() map[string]int {
 	f.t.Helper()
 	lost, doubled := f.found("once", &f.acked, &f.unsure)
 	movedLost, movedDoubled := f.found("moved", &f.movedAcked, &f.movedOpen)
@@ -385,29 +413,24 @@ func (f *fire) check() string {
 	for _, v := range f.column("select v from applied order by id") {
 		applied = append(applied, uint64(v))
 	}
-	linearizable := true
-	for _, err := range []error{f.history.CheckOnce(applied), f.history.CheckLinearizable(applied)} {
-		if err != nil {
-			linearizable = false
-			f.t.Error(err)
+	wrongHistories := 0
+	if err := errors.Join(f.history.CheckOnce(applied), f.history.CheckLinearizable(applied)); err != nil {
+		wrongHistories++
+		f.t.Errorf("%s: %v", f.config.Database, err)
+	}
+	figures := map[string]int{"lost": lost, "doubled": doubled, "lost_or_doubled_transfers": movedLost + movedDoubled, "wrong_histories": wrongHistories}
+	f.acked.Range(func(any, any) bool { figures["acked"]++; return true })
+	for name, n := range map[string]*atomic.Int64{"transfers": &f.transfers, "undone": &f.undone, "sums": &f.sums, "wrong_sums": &f.wrongSums,
+		"registers": &f.registers, "own_reads": &f.ownReads, "missed": &f.ownMissed, "local_reads": &f.localReads, "backwards": &f.backwards,
+		"unknown": &f.unknown, "refused": &f.refused, "unreadable": &f.unreadables} {
+		figures[name] = int(n.Load())
+	}
+	for _, name := range []string{"acked", "transfers", "sums", "registers", "own_reads", "local_reads"} {
+		if figures[name] == 0 {
+			f.t.Errorf("%s: the load has had no effect: %s=0", f.config.Database, name)
 		}
 	}
-	acked := 0
-	f.acked.Range(func(any, any) bool { acked++; return true })
-	return fmt.Sprintf("acked=%d lost=%d doubled=%d transfers=%d undone=%d lost_or_doubled_transfers=%d sums=%d wrong_sums=%d registers=%d linearizable=%t own_reads=%d missed=%d local_reads=%d backwards=%d unknown=%d refused=%d unreadable=%d",
-		acked, lost, doubled, f.transfers.Load(), f.undone.Load(), movedLost+movedDoubled, f.sums.Load(), f.wrongSums.Load(), f.registers.Load(), linearizable,
-		f.ownReads.Load(), f.ownMissed.Load(), f.localReads.Load(), f.backwards.Load(), f.unknown.Load(), f.refused.Load(), f.unreadables.Load())
-}
-
-// worked checks that each part of the load has executed operations.
-func (f *fire) worked() {
-	f.t.Helper()
-	for name, n := range map[string]int64{"transfers": f.transfers.Load(), "sums": f.sums.Load(), "registers": f.registers.Load(),
-		"own reads": f.ownReads.Load(), "local reads": f.localReads.Load()} {
-		if n == 0 {
-			f.t.Errorf("no %s were executed", name)
-		}
-	}
+	return figures
 }
 
 // All results remain correct under all kinds of faults: acknowledged writes are executed once, transactions are atomic,
@@ -417,14 +440,12 @@ func TestTransfersUnderFire(t *testing.T) {
 	c := harness.StartCluster(t, 3)
 	config := harness.ConfigOf(c)
 	config.Spread = true
-	f := startFire(t, config, harness.NodeConfig(c, 1), harness.NodeConfig(c, 2), harness.NodeConfig(c, 3))
+	f := startFires(t, config, harness.NodeConfig(c, 1), harness.NodeConfig(c, 2), harness.NodeConfig(c, 3))
 	ctx := harness.Timeout(t, 10*time.Minute)
 	kills, cuts, moves := hurt(ctx, t, c, time.Now().Add(lasting(5*time.Second, 5*time.Minute)))
-	f.finish()
-	f.worked()
-	line := f.check()
+	line := f.finish()
+	verifiedAt(t, config, c.Size())
 	report("fire_network kills=%d partitions=%d transfers_of_leadership=%d %s", kills, cuts, moves, line)
-	t.Log(line)
 }
 
 // hurt kills, disconnects and replaces leaders until a time.

@@ -22,7 +22,7 @@ func TestDrillGrowAndShrink(t *testing.T) {
 	founder := New(t, "n1").Start()
 	nodes := []*Process{founder}
 	begun, next := time.Now(), 2
-	l := openLedger(t, writers, nodes...)
+	l := openLedger(t, writers, drillDatabases(t, founder.Config()), nodes...)
 	for _, size := range sizes {
 		for len(nodes) < size {
 			fresh := New(t, fmt.Sprint("n", next)).Joins(founder, nodes[len(nodes)-1]).Start()
@@ -71,7 +71,7 @@ func (p *Process) awaitExit(code int) {
 func TestDrillReplaceInOneStep(t *testing.T) {
 	t.Parallel()
 	nodes := Trio(t)
-	l := openLedger(t, 4, nodes...)
+	l := openLedger(t, 4, drillDatabases(t, nodes[0].Config()), nodes...)
 	fresh := New(t, "n4", "--learner").Joins(nodes[0], nodes[0]).Start()
 	old := LeaderOf(t, nodes...)
 	remaining := append(Except(nodes, old), fresh)
@@ -96,7 +96,7 @@ func TestDrillReplaceInOneStep(t *testing.T) {
 func TestDrillAddressesChange(t *testing.T) {
 	t.Parallel()
 	nodes := Trio(t)
-	w := startWriters(t, 4, nodes...)
+	w := startDrillWriters(t, 4, configFor(nodes...))
 	w.awaitAcks(100)
 	w.finish()
 	var before []string
@@ -130,5 +130,7 @@ func TestDrillAddressesChange(t *testing.T) {
 	}
 	Settle(t, nodes...)
 	w.check(nodes...)
-	report("addresses_change nodes=%d seconds=%.1f rows=%d lost=0", len(nodes), time.Since(begun).Seconds(), w.acked.Load())
+	took := time.Since(begun)
+	verified(t, nodes...)
+	report("addresses_change nodes=%d seconds=%.1f rows=%d lost=0", len(nodes), took.Seconds(), w.acked.total())
 }

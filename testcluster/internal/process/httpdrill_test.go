@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
@@ -77,10 +76,10 @@ func (b *breaker) connect(client net.Conn) {
 	copying.Wait()
 }
 
-// keyed inserts numbers over HTTP, each with its own Idempotency-Key.
+// keyed inserts numbers over HTTP, into one database after the other. An Idempotency-Key is used once in each database.
 type keyed struct {
 	*testing.T
-	urls            []string
+	urls, databases []string
 	token           string
 	next, confirmed atomic.Int64
 	attempts        atomic.Int64
@@ -118,8 +117,10 @@ func (k *keyed) insert(ctx context.Context, client *http.Client, url string, n i
 	}
 	r.Header.Set("Authorization", "Bearer "+k.token)
 	r.Header.Set("Content-Type", "application/json")
+	count := int64(len(k.databases))
+	r.Header.Set("X-Namespace", k.databases[n%count])
 	// Go's client repeats requests with this header itself after some errors. So does the loop in write.
-	r.Header.Set("Idempotency-Key", fmt.Sprintf("number %d", n))
+	r.Header.Set("Idempotency-Key", fmt.Sprintf("number %d", n/count))
 	response, err := client.Do(r)
 	if err != nil {
 		return err
@@ -153,8 +154,11 @@ func TestDrillKeys(t *testing.T) {
 	}
 	nodes := Trio(t, "--http", "127.0.0.1:0")
 	n1 := nodes[0]
-	n1.Exec("create table once(n)")
-	k, broken := &keyed{T: t, token: n1.NewUser("shop", "write")}, new(atomic.Int64)
+	databases := drillDatabases(t, n1.Config())
+	for _, database := range databases {
+		n1.In(database).Exec("create table once(n)")
+	}
+	k, broken := &keyed{T: t, databases: databases, token: n1.NewUser("shop", "write")}, new(atomic.Int64)
 	for _, p := range nodes {
 		k.urls = append(k.urls, "http://"+startBreaker(t, p, broken).socket.Addr().String())
 	}
@@ -179,14 +183,15 @@ func TestDrillKeys(t *testing.T) {
 	}
 	writing.Wait()
 	took := time.Since(begun)
-	var total, distinct any
-	rows, err := harness.QueryAt(ctx, n1.Config(), driver.LevelStrong, "select count(*), count(distinct n) from once")
-	if err == nil {
-		total, distinct = rows[0][0], rows[0][1]
+	var total, distinct int64
+	for i, database := range databases {
+		total += n1.In(database).Value("select count(*) from once").(int64)
+		distinct += n1.In(database).Value(fmt.Sprintf("select count(distinct n) from once where n %% %d = %d", len(databases), i)).(int64)
 	}
-	if err != nil || total != writes || distinct != writes {
-		t.Errorf("%d writes were confirmed, and there are %v rows with %v numbers: %v", writes, total, distinct, err)
+	if total != writes || distinct != writes {
+		t.Errorf("%d writes were confirmed, and there are %d rows with %d numbers in the right database", writes, total, distinct)
 	}
+	verified(t, nodes...)
 	if broken.Load() == 0 || k.attempts.Load() == writes {
 		t.Errorf("%d connections were broken, and no write was repeated", broken.Load())
 	}

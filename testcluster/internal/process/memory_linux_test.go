@@ -174,6 +174,9 @@ func otherExpanding() []expanding {
 // No request takes a node to twice its --memory. A refusal is quick and names its limit.
 func TestDrillExpandingInput(t *testing.T) {
 	c := startCapped(t, cappedMemory)
+	for _, database := range drillDatabases(t, c.Config()) {
+		c.In(database).Exec("create table other(x)", "insert into other values(randomblob(100000))")
+	}
 	for _, e := range append(libsqlExpanding(), otherExpanding()...) {
 		what := fmt.Sprintf("%.30s %.70s", e.path, e.body)
 		c.measure(t, what, e.refused(), func() {

@@ -12,7 +12,7 @@ import (
 // continues, it follows the leader without causing an election.
 func TestDrillPausedNode(t *testing.T) {
 	nodes := Trio(t)
-	w := startWriters(t, 6, nodes...)
+	w := startDrillWriters(t, 6, configFor(nodes...))
 	for _, role := range []string{"follower", "leader"} {
 		w.awaitAcks(100)
 		paused := LeaderOf(t, nodes...)
@@ -26,10 +26,10 @@ func TestDrillPausedNode(t *testing.T) {
 		pause := lasting(time.Second, 10*time.Second)
 		deadline := time.After(pause)
 		LeaderOf(t, others...)
-		acked := w.acked.Load()
+		acked := w.acked.total()
 		w.awaitAcks(50)
 		<-deadline
-		during := w.acked.Load() - acked
+		during := w.acked.total() - acked
 		term := TermOf(t, others[0])
 		if role == "follower" && term != before {
 			t.Errorf("a paused follower caused an election: term %d became %d", before, term)
@@ -50,6 +50,7 @@ func TestDrillPausedNode(t *testing.T) {
 	w.finish()
 	Settle(t, nodes...)
 	w.check(nodes...)
+	verified(t, nodes...)
 }
 
 func (p *Process) signal(s syscall.Signal) {

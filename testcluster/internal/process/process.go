@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -153,54 +152,26 @@ func (p *Process) eventually(what string, try func(context.Context) error) {
 	harness.Eventually(p.t, p.Name+" "+what, try)
 }
 
-// Exec executes statements on the node.
+// Exec executes statements in the default database of the node.
 func (p *Process) Exec(statements ...string) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), harness.Patience)
-	defer cancel()
-	err := harness.WithConn(ctx, p.Config(), func(c *driver.Conn) error {
-		for _, sql := range statements {
-			if _, err := harness.Query(ctx, c, driver.LevelSession, sql); err != nil {
-				return fmt.Errorf("%s: %w", sql, err)
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	p.In(driver.DefaultDatabase).Exec(statements...)
 }
 
-// Value returns the only value of a query on the node. The read is linearizable: a command that was given the address of
-// this node may have sent its writes to the leader.
+// Value is [Database.Value] in the default database.
 func (p *Process) Value(sql string) any {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), harness.Patience)
-	defer cancel()
-	rows, err := harness.QueryAt(ctx, p.Config(), driver.LevelLinearizable, sql)
-	if err != nil || len(rows) != 1 || len(rows[0]) != 1 {
-		p.t.Fatalf("%s on %s: %v, %v", sql, p.Name, rows, err)
-	}
-	return rows[0][0]
+	return p.In(driver.DefaultDatabase).Value(sql)
 }
 
 func (p *Process) local(ctx context.Context, sql string) ([][]any, error) {
-	return harness.QueryAt(ctx, p.Config(), driver.LevelLocal, sql)
+	return p.In(driver.DefaultDatabase).local(ctx, sql)
 }
 
-// EventuallyValue waits until the result of a query at LevelLocal is want.
+// EventuallyValue is [Database.EventuallyValue] in the default database.
 func (p *Process) EventuallyValue(want any, sql string) {
 	p.t.Helper()
-	p.eventually(fmt.Sprintf("to return %v for %s", want, sql), func(ctx context.Context) error {
-		rows, err := p.local(ctx, sql)
-		if err != nil {
-			return err
-		}
-		if len(rows) != 1 || fmt.Sprint(rows[0]) != fmt.Sprint([]any{want}) {
-			return fmt.Errorf("it returns %v", rows)
-		}
-		return nil
-	})
+	p.In(driver.DefaultDatabase).EventuallyValue(want, sql)
 }
 
 // status returns a value of the node's status.

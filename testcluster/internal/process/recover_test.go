@@ -17,7 +17,7 @@ import (
 func TestDrillRecovery(t *testing.T) {
 	t.Parallel()
 	nodes := Trio(t)
-	w := startWriters(t, 4, nodes...)
+	w := startDrillWriters(t, 4, configFor(nodes...))
 	w.awaitAcks(100)
 	w.finish()
 	Settle(t, nodes...)
@@ -71,7 +71,8 @@ func TestDrillRecovery(t *testing.T) {
 	back.args = []string{"--join", survivor.Address, "--token", mintToken(t, survivor)}
 	nodes = append(nodes, back.Start())
 	AwaitVoters(t, 4, nodes...)
-	report("recovery rows=%d lost=0 voters=%d", w.acked.Load(), len(nodes))
+	verified(t, nodes...)
+	report("recovery rows=%d lost=0 voters=%d", w.acked.total(), len(nodes))
 }
 
 // mintToken creates a join token with the program.

@@ -14,14 +14,15 @@ import (
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
-// ledger is a table with writers that repeat each row until it is acknowledged. The table has no unique key, so that
+// ledger is a table in each database, with writers that repeat each row until it is acknowledged. The table has no unique key, so that
 // repeated writes are detected.
 type ledger struct {
-	t     *testing.T
-	stop  chan struct{}
-	group sync.WaitGroup
+	t         *testing.T
+	databases []string
+	stop      chan struct{}
+	group     sync.WaitGroup
 
-	rows   atomic.Int64 // number of acknowledged rows
+	rows   progress     // acknowledged rows
 	failed atomic.Int64 // number of errors that the writers have received
 	// acked is the time of the newest acknowledgement, and pause the longest time between two, in nanoseconds.
 	acked, pause atomic.Int64
@@ -32,13 +33,15 @@ type ledger struct {
 	config driver.Config
 }
 
-// openLedger starts count writers.
-func openLedger(t *testing.T, count int, nodes ...*Process) *ledger {
+// openLedger starts count writers that are spread over the databases.
+func openLedger(t *testing.T, count int, databases []string, nodes ...*Process) *ledger {
 	t.Helper()
-	nodes[0].Exec("create table ledger(writer integer, row integer)", "create index ledger_row on ledger(writer, row)")
-	l := &ledger{t: t, stop: make(chan struct{})}
+	for _, database := range databases {
+		nodes[0].In(database).Exec("create table ledger(writer integer, row integer)", "create index ledger_row on ledger(writer, row)")
+	}
+	l := &ledger{t: t, databases: databases, stop: make(chan struct{}), rows: make(progress, len(databases))}
 	l.use(nodes)
-	for i := range count {
+	for i := range max(count, len(databases)) {
 		l.group.Go(func() { l.write(i) })
 	}
 	return l
@@ -53,11 +56,11 @@ func (l *ledger) use(nodes []*Process) {
 
 // write writes the rows of a writer in one session after another.
 func (l *ledger) write(writer int) {
-	row := 1
+	row, database := 1, writer%len(l.databases)
 	var since time.Time // time of the first failure of the row
 	for session := 0; ; session++ {
 		l.mu.Lock()
-		config := l.config
+		config := within(l.databases[database], l.config)
 		l.mu.Unlock()
 		first := (writer + session) % len(config.Addresses)
 		config.Addresses = slices.Concat(config.Addresses[first:], config.Addresses[:first])
@@ -67,7 +70,7 @@ func (l *ledger) write(writer int) {
 					return err
 				}
 				row, since = row+1, time.Time{}
-				l.rows.Add(1)
+				l.rows[database].Add(1)
 				l.noteAck(time.Now().UnixNano())
 			}
 			return nil
@@ -111,30 +114,38 @@ func (l *ledger) longestPause() time.Duration {
 // await waits for more rows.
 func (l *ledger) await(more int64) {
 	l.t.Helper()
-	harness.AwaitMore(l.t, more, "rows", l.rows.Load)
+	l.rows.await(l.t, more, "rows")
 }
 
 // String returns the figures of a closed ledger.
 func (l *ledger) String() string {
-	return fmt.Sprintf("rows=%d failed=%d lost=%d doubled=%d longest_pause=%v", l.rows.Load(), l.failed.Load(), l.lost, l.doubled, l.longestPause())
+	return fmt.Sprintf("rows=%d failed=%d lost=%d doubled=%d longest_pause=%v", l.rows.total(), l.failed.Load(), l.lost, l.doubled, l.longestPause())
 }
 
-// close stops the writers and proves on each node that every acknowledged row exists once.
+// close stops the writers, and proves that every acknowledged row exists once on each node and that the nodes are equal.
 func (l *ledger) close(nodes []*Process) {
 	l.t.Helper()
 	close(l.stop)
 	l.group.Wait()
 	Settle(l.t, nodes...)
 	for _, p := range nodes {
-		rows := p.Value("select count(*) from ledger").(int64)
-		distinct := p.Value("select count(*) from (select distinct writer, row from ledger)").(int64)
-		if acked := l.rows.Load(); rows != acked || distinct != acked {
-			l.t.Errorf("%s has %d rows and %d different ones, but %d were acknowledged", p.Name, rows, distinct, acked)
-			l.lost, l.doubled = max(l.lost, acked-distinct), max(l.doubled, rows-distinct)
+		for i, database := range l.databases {
+			l.check(p.In(database), l.rows[i].Load())
 		}
-		if gaps := p.Value("select count(*) from (select max(row) - count(*) as g from ledger group by writer having g <> 0)"); gaps != int64(0) {
-			l.t.Errorf("%s has gaps in the rows of %v writers", p.Name, gaps)
-		}
+	}
+	verified(l.t, nodes...)
+}
+
+func (l *ledger) check(d Database, acked int64) {
+	l.t.Helper()
+	rows := d.Value("select count(*) from ledger").(int64)
+	distinct := d.Value("select count(*) from (select distinct writer, row from ledger)").(int64)
+	if rows != acked || distinct != acked {
+		l.t.Errorf("%v has %d rows and %d different ones, but %d were acknowledged", d, rows, distinct, acked)
+		l.lost, l.doubled = max(l.lost, acked-distinct), max(l.doubled, rows-distinct)
+	}
+	if gaps := d.Value("select count(*) from (select max(row) - count(*) as g from ledger group by writer having g <> 0)"); gaps != int64(0) {
+		l.t.Errorf("%v has gaps in the rows of %v writers", d, gaps)
 	}
 }
 
@@ -153,7 +164,7 @@ func TestDrillRollingReplacement(t *testing.T) {
 	}
 	AwaitVoters(t, size, nodes...)
 	begun := time.Now()
-	l := openLedger(t, writers, nodes...)
+	l := openLedger(t, writers, drillDatabases(t, founder.Config()), nodes...)
 	// The leader is replaced first, and then always the oldest node, so that all initial nodes are replaced.
 	nodes = replace(t, l, nodes, LeaderOf(t, nodes...), founder)
 	for range rounds - 1 {

@@ -145,17 +145,6 @@ func (p *Process) restore(path string) uint64 {
 	return index
 }
 
-// verified proves with rsqld verify that all nodes have the same content.
-func verified(t *testing.T, nodes ...*Process) {
-	t.Helper()
-	harness.Eventually(t, "rsqld verify to report equal nodes", func(context.Context) error {
-		if printed, code := nodes[0].subcommand("verify"); code != 0 || strings.Count(printed, ",equal") != len(nodes) {
-			return fmt.Errorf("exit %d: %s", code, printed)
-		}
-		return nil
-	})
-}
-
 // foreignDatabase creates a database of another program that is in use: its newest rows are only in the write-ahead
 // log.
 func foreignDatabase(t *testing.T, pageSize int) string {

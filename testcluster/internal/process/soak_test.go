@@ -18,21 +18,23 @@ const soaking = true
 // TestDrillBenchWithoutElection proves that a full load of 64 writers causes no election.
 func TestDrillBenchWithoutElection(t *testing.T) {
 	nodes := Trio(t)
+	databases := drillDatabases(t, nodes[0].Config())
 	leader := LeaderOf(t, nodes...)
 	before := TermOf(t, leader)
-	line := bench(t, nodes[0], leader, "64", time.Minute)
+	line := bench(t, leader, databases, "64", time.Minute)
 	after := TermOf(t, leader)
 	if after != before {
 		t.Errorf("the term changed from %d to %d under load\n%s", before, after, line)
 	}
+	verified(t, nodes...)
 	report("bench_64 elections=%d term=%d %s", after-before, before, line)
 }
 
 // bench runs `rsqld bench` and returns its summary line.
-func bench(t *testing.T, founder, leader *Process, clients string, duration time.Duration) string {
+func bench(t *testing.T, leader *Process, databases []string, clients string, duration time.Duration) string {
 	t.Helper()
-	out, code := RunWithin(t, duration+harness.Patience, "", "bench", leader.Address, "--cred", AdminOf(founder),
-		"--workload", "write", "--clients", clients, "--duration", duration.String())
+	out, code := RunWithin(t, duration+harness.Patience, "", "bench", leader.Address, "--cred", AdminOf(leader),
+		"--database", strings.Join(databases, ","), "--workload", "write", "--clients", clients, "--duration", duration.String())
 	out = strings.TrimSpace(out)
 	if code != 0 {
 		t.Fatalf("bench exits with %d\n%s", code, out)
@@ -44,12 +46,12 @@ func bench(t *testing.T, founder, leader *Process, clients string, duration time
 // election.
 func TestDrillBesideLargeFile(t *testing.T) {
 	nodes := Trio(t)
-	w := startWriters(t, 4, nodes...)
+	w := startDrillWriters(t, 4, configFor(nodes...))
 	w.awaitAcks(50)
 	leader := LeaderOf(t, nodes...)
 	before := TermOf(t, leader)
 	const size, least = 1 << 30, time.Minute
-	acked, begun, files := w.acked.Load(), time.Now(), 0
+	acked, begun, files := w.acked.total(), time.Now(), 0
 	for time.Since(begun) < least {
 		writeLarge(t, filepath.Join(filepath.Dir(leader.Data), "large"), size)
 		files++
@@ -61,8 +63,10 @@ func TestDrillBesideLargeFile(t *testing.T) {
 		t.Errorf("the term changed from %d to %d beside a large file", before, after)
 	}
 	w.finish()
+	w.check(nodes...)
+	verified(t, nodes...)
 	report("beside_large_file elections=%d seconds=%.0f files=%d bytes_each=%d acked=%d",
-		after-before, took.Seconds(), files, size, w.acked.Load()-acked)
+		after-before, took.Seconds(), files, size, w.acked.total()-acked)
 }
 
 // writeLarge writes a file at full speed, syncs it and removes it.

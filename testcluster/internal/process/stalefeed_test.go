@@ -17,6 +17,7 @@ import (
 func TestDrillStaleFeed(t *testing.T) {
 	nodes := Trio(t, "--http", "127.0.0.1:0")
 	last := nodes[0]
+	databases := drillDatabases(t, last.Config())
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	defer cancel()
 	if err := harness.Manage(ctx, last.Config(), "set", "changes.keep=1h"); err != nil {
@@ -30,7 +31,7 @@ func TestDrillStaleFeed(t *testing.T) {
 		ended <- events
 	}()
 	last.expectHTTP("/metrics", token, http.StatusOK, "rsqld_changes_clients 1")
-	err := harness.WithConn(ctx, last.Config(), func(c *driver.Conn) error {
+	err := harness.WithConn(ctx, last.In(databases[len(databases)-1]).Config(), func(c *driver.Conn) error {
 		for _, err := range c.Changes(ctx, 0) {
 			if err != nil {
 				return err

@@ -33,7 +33,7 @@ func TestUpgrade(t *testing.T) {
 	defer func(current string) { Binary = current }(Binary)
 	Binary = older
 	u := &upgrade{t: t, nodes: Trio(t), chance: rand.New(rand.NewPCG(1, 1))}
-	u.ledger = openLedger(t, 6, u.nodes...)
+	u.ledger = openLedger(t, 6, onlyDefault, u.nodes...)
 	begun := time.Now()
 	for _, step := range []struct {
 		name    string
@@ -68,9 +68,6 @@ func TestUpgrade(t *testing.T) {
 	}
 	u.checkNoReturn(u.nodes[0])
 	u.ledger.close(u.nodes)
-	if printed, code := u.nodes[0].subcommand("verify"); code != 0 || strings.Count(printed, ",equal") != len(u.nodes) {
-		t.Errorf("verify: %d, %s", code, printed)
-	}
 	if failed := u.ledger.failed.Load(); failed > 0 {
 		t.Errorf("%d writes failed", failed)
 	}

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
@@ -15,42 +14,56 @@ import (
 
 // writers insert unique keys and record the outcome of each insert.
 type writers struct {
-	t      *testing.T
-	config driver.Config // all nodes' addresses
-	stop   chan struct{}
-	group  sync.WaitGroup
+	t         *testing.T
+	config    driver.Config // all nodes' addresses
+	databases []string
+	each      int // number of writers in a database
+	stop      chan struct{}
+	group     sync.WaitGroup
 
-	next    atomic.Int64
-	acked   atomic.Int64
-	mu      sync.Mutex
-	outcome map[int64]string // "acked" or "unknown"; missing if the insert was not executed
+	next  atomic.Int64
+	acked progress
+	mu    sync.Mutex
+	// outcomes has for each database the outcome of each key: "acked" or "unknown". It is missing if the insert was not executed.
+	outcomes []map[int64]string
 }
 
 const writersTable = "create table if not exists written(k integer primary key, writer int) strict"
 
-// startWriters starts count writers with sessions to all nodes. Each begins with another node.
+// startWriters starts count writers in the default database with sessions to all nodes. Each begins with another node.
 func startWriters(t *testing.T, count int, nodes ...*Process) *writers {
 	t.Helper()
-	return startWritersAt(t, count, configFor(nodes...))
+	return startWritersIn(t, count, configFor(nodes...), onlyDefault)
 }
 
-func startWritersAt(t *testing.T, count int, config driver.Config) *writers {
+// startDrillWriters creates the databases of a drill, and starts count writers that are spread over them.
+func startDrillWriters(t *testing.T, count int, config driver.Config) *writers {
+	t.Helper()
+	return startWritersIn(t, count, config, drillDatabases(t, config))
+}
+
+func startWritersIn(t *testing.T, count int, config driver.Config, databases []string) *writers {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	defer cancel()
-	if err := harness.Execute(ctx, config, writersTable); err != nil {
-		t.Fatal(err)
+	w := &writers{t: t, config: config, databases: databases, stop: make(chan struct{}), acked: make(progress, len(databases))}
+	w.each = (count + len(databases) - 1) / len(databases)
+	for _, database := range databases {
+		harness.Must(t, harness.Execute(ctx, within(database, config), writersTable))
+		w.outcomes = append(w.outcomes, make(map[int64]string))
 	}
-	w := &writers{t: t, config: config, stop: make(chan struct{}), outcome: make(map[int64]string)}
-	for i := range count {
+	for i := range w.each * len(databases) {
 		w.group.Go(func() { w.write(i) })
 	}
 	return w
 }
 
+// databaseOf returns the number of the database of a writer. Neighbors share one, so that it does not depend on a single node.
+func (w *writers) databaseOf(writer int) int { return writer / w.each }
+
 func (w *writers) write(writer int) {
 	for !harness.IsClosed(w.stop) {
-		config := w.config
+		config := within(w.databases[w.databaseOf(writer)], w.config)
 		first := writer % len(config.Addresses)
 		config.Addresses = slices.Concat(w.config.Addresses[first:], w.config.Addresses[:first])
 		// An error of withConn means that a node is down. The loop tries again.
@@ -67,44 +80,33 @@ func (w *writers) session(c *driver.Conn, writer int) error {
 		cancel()
 		switch {
 		case err == nil:
-			w.record(key, "acked")
-			w.acked.Add(1)
+			w.record(writer, key, "acked")
+			w.acked[w.databaseOf(writer)].Add(1)
 		case errors.Is(err, driver.ErrNoQuorum):
 		case errors.Is(err, driver.ErrOutcomeUnknown):
-			w.record(key, "unknown")
+			w.record(writer, key, "unknown")
 		default:
 			var sql *driver.Error
 			if errors.As(err, &sql) && sql.Class == driver.ClassSQL {
 				w.t.Errorf("insert of %d: %v", key, err)
 			}
-			w.record(key, "unknown")
+			w.record(writer, key, "unknown")
 			return err
 		}
 	}
 	return nil
 }
 
-func (w *writers) record(key int64, outcome string) {
+func (w *writers) record(writer int, key int64, outcome string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.outcome[key] = outcome
+	w.outcomes[w.databaseOf(writer)][key] = outcome
 }
 
 // awaitAcks waits until a number of further writes was acknowledged.
 func (w *writers) awaitAcks(more int64) {
 	w.t.Helper()
-	target := w.acked.Load() + more
-	deadline := time.NewTimer(harness.Patience)
-	defer deadline.Stop()
-	ticker := time.NewTicker(5 * time.Millisecond)
-	defer ticker.Stop()
-	for w.acked.Load() < target {
-		select {
-		case <-ticker.C:
-		case <-deadline.C:
-			w.t.Fatalf("waited %v for %d more acknowledged writes, have %d", harness.Patience, more, w.acked.Load()-target+more)
-		}
-	}
+	w.acked.await(w.t, more, "acknowledged writes")
 }
 
 func (w *writers) finish() {
@@ -122,11 +124,24 @@ func (w *writers) check(nodes ...*Process) {
 
 func (w *writers) checkAt(name string, node driver.Config) {
 	w.t.Helper()
+	// A node that has a write of one database may still be applying earlier writes of the others.
+	level := driver.LevelLocal
+	if len(w.databases) > 1 {
+		level = driver.LevelLinearizable
+	}
+	for i, database := range w.databases {
+		w.checkDatabase(i, database+" on "+name, within(database, node), level)
+	}
+}
+
+func (w *writers) checkDatabase(number int, name string, node driver.Config, level driver.Level) {
+	w.t.Helper()
+	outcomes, acked := w.outcomes[number], w.acked[number].Load()
 	ctx, cancel := context.WithTimeout(context.Background(), harness.Patience)
 	defer cancel()
-	rows, err := harness.QueryAt(ctx, node, driver.LevelLocal, "select k, count(*) from written group by k")
+	rows, err := harness.QueryAt(ctx, node, level, "select k, count(*) from written group by k")
 	if err != nil {
-		w.t.Fatalf("reading the keys on %s: %v", name, err)
+		w.t.Fatalf("reading the keys of %s: %v", name, err)
 	}
 	present := make(map[int64]bool)
 	for _, row := range rows {
@@ -135,18 +150,18 @@ func (w *writers) checkAt(name string, node driver.Config) {
 		if count != 1 {
 			w.t.Errorf("%s: key %d exists %d times", name, key, count)
 		}
-		if w.outcome[key] == "" {
+		if outcomes[key] == "" {
 			w.t.Errorf("%s: key %d exists although its write was refused", name, key)
 		}
 	}
 	lost := 0
-	for key, outcome := range w.outcome {
+	for key, outcome := range outcomes {
 		if outcome == "acked" && !present[key] {
 			lost++
 		}
 	}
 	if lost > 0 {
-		w.t.Errorf("%s: %d of %d acknowledged writes are lost", name, lost, w.acked.Load())
+		w.t.Errorf("%s: %d of %d acknowledged writes are lost", name, lost, acked)
 	}
-	w.t.Logf("%s: %d acknowledged, %d present", name, w.acked.Load(), len(present))
+	w.t.Logf("%s: %d acknowledged, %d present", name, acked, len(present))
 }
