@@ -10,23 +10,11 @@ import (
 func TestRecoverDatabases(t *testing.T) {
 	t.Parallel()
 	o, nodes := operator{t}, Trio(t)
-	loads := make(map[string]*writers)
-	for _, name := range []string{"a", "b", "default"} {
-		if name != "default" {
-			o.at(nodes[0], "database", "create", name)
-		}
-		config := configFor(nodes...)
-		config.Database = name
-		loads[name] = startWritersAt(t, 2, config)
-	}
-	for _, w := range loads {
-		w.awaitAcks(100)
-	}
-	for _, w := range loads {
-		close(w.stop) // the last writes are still running
-	}
+	w := startWritersIn(t, 6, configFor(nodes...), CreateDatabases(t, nodes[0].Config(), 3))
+	w.awaitAcks(300)
+	close(w.stop) // the last writes are still running
 	KillAll(nodes)
-	o.run(0, []string{"inspect", nodes[1].Data}, "\na ", "\nb ", "No database is damaged")
+	o.run(0, []string{"inspect", nodes[1].Data}, "\ndb1 ", "\ndb2 ", "No database is damaged")
 	out := o.run(0, []string{"recover", "--yes", nodes[1].Data, nodes[2].Data}, "every acknowledged write is in this one", "in all databases, up to")
 	survivor := nodes[1]
 	if strings.Contains(out, "most advanced: "+nodes[2].Data) {
@@ -37,16 +25,8 @@ func TestRecoverDatabases(t *testing.T) {
 	fresh := New(t, "n4", "--join", survivor.Address, "--token", mintToken(t, survivor))
 	founders.Store(fresh, survivor)
 	fresh.Start()
-	for _, w := range loads {
-		w.group.Wait()
-	}
+	w.group.Wait()
 	Settle(t, survivor, fresh)
-	for name, w := range loads {
-		for _, p := range []*Process{survivor, fresh} {
-			config := p.Config()
-			config.Database = name
-			w.checkAt(name+" on "+p.Name, config)
-		}
-	}
+	w.check(survivor, fresh)
 	o.at(survivor, "verify")
 }
