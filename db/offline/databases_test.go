@@ -277,3 +277,16 @@ func TestUnevenDatabases(t *testing.T) {
 		})
 	}
 }
+
+// TestUnchained proves that a skip changes no commit of another database, which may have been executed with its chain.
+func TestUnchained(t *testing.T) {
+	data, err := command.Encode(&commandpb.Command{Version: command.Version, Database: uint64(idB),
+		Body: &commandpb.Command_Transaction{Transaction: &commandpb.Transaction{Chain: new(uint64(7))}}})
+	must(t, err)
+	for _, skipped := range []engine.DatabaseID{idA, idB} {
+		got, err := unchained(raft.Entry{Data: data}, uint64(skipped))
+		if must(t, err); bytes.Equal(got, data) != (skipped != idB) {
+			t.Errorf("after a skip in database %d, the commit is %x", skipped, got)
+		}
+	}
+}
