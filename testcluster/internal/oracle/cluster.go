@@ -5,33 +5,33 @@ import (
 	"errors"
 	"fmt"
 	"net/http/httptest"
+	"sync"
 	"time"
 
-	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/httpapi"
 	"github.com/rsqld/rsqld/testcluster"
 )
 
-const nodes = 3
+const nodes, databases = 3, 3
 
 // electionTimeout is so long that a busy machine causes no election, which would end a transaction. A longer one would
 // delay each restart, because the node waits for a heartbeat.
 const electionTimeout = 2 * time.Second
 
-// cluster is a cluster in this process that serves one script after the other.
+// cluster is a cluster in this process. Each of its databases serves one script after the other.
 type cluster struct {
 	*testcluster.Cluster
-	token string // of a user who may write
+	databases [databases]*database
+	// steady is held for reading by each script that cannot bear a restart now, and for writing by a restart.
+	steady sync.RWMutex
 	// entrances has an element for each node, at its number.
 	entrances [nodes + 1]entrance
 }
 
-// entrance leads to one node.
+// entrance is the HTTP API of one node.
 type entrance struct {
-	// connector opens sessions at this node. They move to another one if it stops.
-	connector *driver.Connector
-	api       *httpapi.API
-	server    *httptest.Server
+	api    *httpapi.API
+	server *httptest.Server
 }
 
 // startCluster starts a cluster in a directory.
@@ -47,25 +47,20 @@ func startCluster(ctx context.Context, dir string) (*cluster, error) {
 	return c, nil
 }
 
-func (c *cluster) prepare(ctx context.Context) (err error) {
+func (c *cluster) prepare(ctx context.Context) error {
 	for node := 1; node <= nodes; node++ {
-		addresses := []string{c.Address(node), c.Address(node%nodes + 1)}
-		if c.entrances[node].connector, err = driver.NewConnector(driver.Config{Addresses: addresses, Credential: c.Credential()}); err != nil {
-			return err
-		}
 		if err := c.serveHTTP(node); err != nil {
 			return err
 		}
 	}
-	if _, err := c.control(ctx, "set", fmt.Sprint("sql.max_value_bytes=", maxValue)); err != nil {
-		return err
+	for i, name := range [databases]string{"default", "second", "third"} {
+		c.databases[i] = &database{cluster: c, name: name}
+		if err := c.databases[i].create(ctx); err != nil {
+			return err
+		}
 	}
-	user, err := c.control(ctx, "user", "add", "oracle")
-	if err != nil {
-		return err
-	}
-	c.token = user[0][0].(string)
-	return nil
+	_, err := c.control(ctx, "set", fmt.Sprint("sql.max_value_bytes=", maxValue))
+	return err
 }
 
 func (c *cluster) serveHTTP(node int) (err error) {
@@ -86,10 +81,13 @@ func (e *entrance) stopHTTP() error {
 }
 
 func (c *cluster) close() (err error) {
-	for _, e := range c.entrances {
-		if e.connector != nil {
-			err = errors.Join(err, e.connector.Close(), e.stopHTTP())
+	for _, d := range c.databases {
+		if d != nil {
+			err = errors.Join(err, d.disconnect())
 		}
+	}
+	for _, e := range c.entrances {
+		err = errors.Join(err, e.stopHTTP())
 	}
 	return errors.Join(err, c.Close())
 }
@@ -125,19 +123,9 @@ func (c *cluster) killLeader(ctx context.Context) error {
 	return c.serveHTTP(node)
 }
 
-// session calls f with a session in the process of a node.
-func (c *cluster) session(ctx context.Context, node int, f func(driverDoor) error) error {
-	connector := c.Node(node).Connector()
-	conn, err := connector.Open(ctx)
-	if err == nil {
-		err = f(driverDoor{conn})
-	}
-	return errors.Join(err, connector.Close())
-}
-
 // control executes an administrative command and returns its rows.
 func (c *cluster) control(ctx context.Context, verb string, args ...string) (rows [][]any, err error) {
-	err = c.session(ctx, 1, func(d driverDoor) error {
+	err = c.databases[0].session(ctx, 1, func(d driverDoor) error {
 		results, err := d.conn.Control(ctx, verb, args...)
 		if err != nil {
 			return err
@@ -149,36 +137,4 @@ func (c *cluster) control(ctx context.Context, verb string, args ...string) (row
 		return err
 	})
 	return rows, err
-}
-
-// read executes queries on the replica of a node, when it contains all acknowledged writes.
-func (c *cluster) read(ctx context.Context, node int, queries request) (a answer, err error) {
-	err = c.session(ctx, node, func(d driverDoor) error {
-		if err = d.conn.SetLevel(driver.LevelLinearizable); err == nil {
-			a, err = d.send(ctx, queries)
-		}
-		return err
-	})
-	return a, err
-}
-
-// reset drops all objects of users, executes a text, and returns the log index of this write.
-func (c *cluster) reset(ctx context.Context, node int, setup string) (index uint64, err error) {
-	objects, err := c.read(ctx, node, single("select 'drop ' || type || ' ' || name "+scriptObjects+" and type in ('table', 'view')"))
-	if err != nil || objects.failure() != nil {
-		return 0, errors.Join(err, fmt.Errorf("listing the tables: %v", objects))
-	}
-	texts := []string{"pragma foreign_keys=0", "pragma user_version=0"}
-	for _, row := range objects[0].rows {
-		texts = append(texts, row[0].(string))
-	}
-	err = c.session(ctx, node, func(d driverDoor) error {
-		if _, err := must(ctx, d, newRequest(atomic, append(texts, setup)...)); err != nil {
-			return err
-		}
-		index = d.conn.Index()
-		_, err := must(ctx, d, single("select count(*) from sqlite_schema")) // waits until the node has applied the write
-		return err
-	})
-	return index, err
 }

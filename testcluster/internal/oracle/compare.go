@@ -30,30 +30,29 @@ func compareAnswers(subject string, r request, got, want answer) error {
 // comparison is a run of a script on the cluster and on the model.
 type comparison struct {
 	options
-	cluster *cluster
-	door    door
-	model   *model
-	others  *noise
-	tally   *tally
+	database *database
+	door     door
+	model    *model
+	others   *noise
+	tally    *tally
 	// createdVirtual reports that the open transaction has executed CREATE VIRTUAL TABLE.
 	createdVirtual bool
 	// concurrent reports that the open transaction is a concurrent one.
 	concurrent bool
 }
 
-// compare runs a script on an empty database. It returns the first *difference, or another error that has ended the run.
-func (c *cluster) compare(ctx context.Context, s script, t *tally) (err error) {
-	start, err := c.configure(ctx, s.options)
-	if err != nil {
-		return err
-	}
-	run := &comparison{options: s.options, cluster: c, tally: t, others: &noise{connector: c.entrances[s.node].connector}}
+// compare runs a script on a database that configure has emptied up to the log index start. It returns the first *difference, or
+// another error that has ended the run.
+func (db *database) compare(ctx context.Context, s script, start uint64, t *tally) (err error) {
+	db.steady.RLock()
+	defer db.steady.RUnlock()
+	run := &comparison{options: s.options, database: db, tally: t, others: &noise{connector: db.connectors[s.node]}}
 	if run.model, err = openModel(commonTables + "; pragma foreign_keys=1"); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(run.model.close(), err) }()
 	run.accept(foreignKeysOn)
-	if run.door, err = c.open(ctx, s.route, s.node); err != nil {
+	if run.door, err = db.open(ctx, s.route, s.node); err != nil {
 		return err
 	}
 	if err := errors.Join(run.all(ctx, s), run.door.close(ctx), run.others.close()); err != nil {
@@ -66,21 +65,6 @@ func (c *cluster) compare(ctx context.Context, s script, t *tally) (err error) {
 		return err
 	}
 	return run.compareFeed(ctx, start)
-}
-
-// configure empties the database and applies the options. It returns the log index after which the changes of the script begin.
-func (c *cluster) configure(ctx context.Context, o options) (start uint64, err error) {
-	keep := "changes.keep=off"
-	if o.feed {
-		keep = "changes.keep=1h"
-	}
-	if _, err := c.control(ctx, "set", "sql.light_rows=", "sql.light_bytes=", keep); err != nil {
-		return 0, err
-	}
-	if start, err = c.reset(ctx, o.node, commonTables); err == nil && o.light != "" {
-		_, err = c.control(ctx, "set", o.light)
-	}
-	return start, err
 }
 
 // all sends the requests of a script, and compares the states after the schema and after each other request.
@@ -126,19 +110,35 @@ func (c *comparison) next(ctx context.Context, r request) error {
 
 // disturb restarts a node and starts other writers before a request, as far as the script asks for that.
 func (c *comparison) disturb(ctx context.Context, r request, within bool) error {
-	if r.restart != 0 && !within {
-		c.tally.restarts++
-		if err := errors.Join(c.others.wait(), c.cluster.restart(ctx, r.restart)); err != nil {
+	if !within {
+		if err := c.allowRestarts(ctx, r.restart); err != nil {
 			return err
 		}
 	}
-	if !c.cluster.leads(c.node) {
+	if !c.database.leads(c.node) {
 		c.tally.atFollowers++
 	}
 	if c.noise && !within {
 		return c.others.write(ctx)
 	}
 	return nil
+}
+
+// allowRestarts lets the restarts of other scripts happen now. Unless node is 0, it also restarts this node.
+func (c *comparison) allowRestarts(ctx context.Context, node int) error {
+	if err := c.others.wait(); err != nil {
+		return err
+	}
+	steady := &c.database.steady
+	steady.RUnlock()
+	defer steady.RLock()
+	if node == 0 {
+		return nil
+	}
+	steady.Lock()
+	defer steady.Unlock()
+	c.tally.restarts++
+	return c.database.restart(ctx, node)
 }
 
 // step sends a request to which the model has answered want, and compares the answers. within reports whether a
@@ -195,7 +195,7 @@ func (c *comparison) compareReplicas(ctx context.Context) error {
 	want := append(answer{{rows: [][]any{{c.others.acknowledged}}}}, c.model.run(r)...)
 	r.statements = slices.Insert(r.statements, 0, statement{sql: "select count(*) from noise"})
 	for node := 1; node <= nodes; node++ {
-		got, err := c.cluster.read(ctx, node, r)
+		got, err := c.database.read(ctx, node, r)
 		if err == nil {
 			err = compareAnswers("replica", r, got, want)
 		}

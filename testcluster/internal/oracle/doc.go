@@ -12,6 +12,8 @@
 // replica must have the rows of the model, and so must a database that is built from the change feed. A script with a difference
 // is reduced to the requests that cause it.
 //
+// The cluster has three databases. Three consecutive seeds run at the same time, each in another database and with its own model.
+//
 // Transactions are pipelined or concurrent. A concurrent one that runs alone must get the IDs that SQLite gives.
 //
 // In an interleaving, several clients run transactions of both kinds at the same time, and the leader may be killed. The model then

@@ -47,15 +47,15 @@ func (r route) groupings() []grouping {
 }
 
 // open returns a door to a node.
-func (c *cluster) open(ctx context.Context, r route, node int) (door, error) {
+func (db *database) open(ctx context.Context, r route, node int) (door, error) {
 	switch r {
 	case viaDriver:
-		conn, err := c.entrances[node].connector.Open(ctx)
+		conn, err := db.connectors[node].Open(ctx)
 		return driverDoor{conn}, err
 	case viaLibSQL:
-		return &libsqlDoor{post: c.poster(node)}, nil
+		return &libsqlDoor{post: db.poster(node)}, nil
 	}
-	return rqliteDoor{post: c.poster(node), path: string(r)}, nil
+	return rqliteDoor{post: db.poster(node), path: string(r)}, nil
 }
 
 // must sends a request that cannot fail.
@@ -86,10 +86,10 @@ type statusError struct {
 func (e *statusError) Error() string { return fmt.Sprintf("status %d: %s", e.status, e.body) }
 
 // poster returns a poster for a node. It remains valid if the node restarts.
-func (c *cluster) poster(node int) poster {
+func (db *database) poster(node int) poster {
 	return func(ctx context.Context, path string, body, response any) error {
-		server := c.entrances[node].server
-		return post(ctx, server.Client(), server.URL+path, bearer(c.token), body, response)
+		server := db.entrances[node].server
+		return post(ctx, server.Client(), server.URL+path, bearer(db.token), body, response)
 	}
 }
 

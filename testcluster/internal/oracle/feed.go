@@ -17,7 +17,7 @@ func (c *comparison) compareFeed(ctx context.Context, start uint64) (err error) 
 		return err
 	}
 	defer func() { err = errors.Join(copied.close(), err) }()
-	err = c.cluster.session(ctx, c.node, func(d driverDoor) error {
+	err = c.database.session(ctx, c.node, func(d driverDoor) error {
 		if _, err := must(ctx, d, single("insert into noise(n) values(null)")); err != nil { // marks the end
 			return err
 		}

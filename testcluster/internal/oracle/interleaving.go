@@ -36,7 +36,7 @@ const (
 // generateInterleaving returns the interleaving of a seed.
 func generateInterleaving(seed uint64) interleaving {
 	g := generator{expander: expander{Rand: rand.New(rand.NewPCG(seed, 1)), rules: maps.Clone(grammar)}}
-	g.options = options{features: features(seed % 4), node: 1}
+	g.options = options{features: features(seed % 4), database: databaseOf(seed), node: 1}
 	g.addRules()
 	// All other inserts name their IDs, and no statement ends its transaction because of a virtual table.
 	g.rules["TABLE"] = []string{"(id integer primary key{|$ON| autoincrement}, $COLUMNS){| strict}", "(id int primary key, $COLUMNS) without rowid"}

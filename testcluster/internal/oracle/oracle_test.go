@@ -43,9 +43,9 @@ func start(t *testing.T) *cluster {
 func TestSameAsSQLite(t *testing.T) {
 	t.Parallel()
 	tallies := make([]*tally, *clusters)
-	queue := make(chan uint64, *seeds)
-	for i := range *seeds {
-		queue <- *firstSeed + i
+	queue := make(chan []uint64, *seeds)
+	for _, round := range rounds(*firstSeed, *seeds) {
+		queue <- round
 	}
 	close(queue)
 	t.Run("cluster", func(t *testing.T) {
@@ -54,12 +54,18 @@ func TestSameAsSQLite(t *testing.T) {
 			t.Run(fmt.Sprint(i+1), func(t *testing.T) {
 				t.Parallel()
 				c := start(t)
-				for seed := range queue {
+				for round := range queue {
 					if t.Failed() && !*keepGoing {
 						return
 					}
-					if err := c.compare(t.Context(), generate(seed), tallies[i]); err != nil {
-						report(t, c, seed, err)
+					var scripts []script
+					for _, seed := range round {
+						scripts = append(scripts, generate(seed))
+					}
+					for n, err := range c.compare(t.Context(), tallies[i], scripts...) {
+						if err != nil {
+							report(t, c, round[n], err)
+						}
 					}
 				}
 			})
@@ -69,7 +75,7 @@ func TestSameAsSQLite(t *testing.T) {
 	for _, part := range tallies {
 		total.add(part)
 	}
-	t.Logf("oracle: seeds=%d requests=%d failed_part_way=%d restarts=%d", *seeds, total.requests, total.partWay, total.restarts)
+	t.Logf("oracle: seeds=%d databases=%d requests=%d failed_part_way=%d restarts=%d", *seeds, databases, total.requests, total.partWay, total.restarts)
 	for _, e := range exceptions {
 		t.Logf("oracle: accepted %d times: %s", total.accepted[e], e)
 	}
@@ -78,7 +84,8 @@ func TestSameAsSQLite(t *testing.T) {
 	}
 }
 
-// report fails the test with the shortest script that it finds for a difference.
+// report fails the test with the shortest script that it finds for a difference. The script stays whole if the difference needs
+// the other scripts of its round.
 func report(t *testing.T, c *cluster, seed uint64, err error) {
 	s := generate(seed)
 	first, differs := errors.AsType[*difference](err)
@@ -87,7 +94,7 @@ func report(t *testing.T, c *cluster, seed uint64, err error) {
 		return
 	}
 	s = reduce(s, func(shorter script) bool {
-		again := c.compare(t.Context(), shorter, newTally())
+		again := c.compare(t.Context(), newTally(), shorter)[0]
 		d, differs := errors.AsType[*difference](again)
 		if differs = differs && d.subject == first.subject; differs {
 			err = again
@@ -168,10 +175,13 @@ const scriptsPerInterleaving = 14
 func TestInterleavedSameAsSQLite(t *testing.T) {
 	t.Parallel()
 	c, total := start(t), interleavingTally{}
-	for i := range max(1, *seeds/scriptsPerInterleaving) {
-		seed := *firstSeed + i
-		if err := c.interleave(t.Context(), generateInterleaving(seed), &total); err != nil {
-			if t.Errorf("seed %d: %v", seed, err); !*keepGoing {
+	for _, seeds := range rounds(*firstSeed, max(1, *seeds/scriptsPerInterleaving)) {
+		var round []interleaving
+		for _, seed := range seeds {
+			round = append(round, generateInterleaving(seed))
+		}
+		if err := c.interleave(t.Context(), round, &total); err != nil {
+			if t.Errorf("seeds %d: %v", seeds, err); !*keepGoing {
 				return
 			}
 		}

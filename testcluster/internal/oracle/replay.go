@@ -29,59 +29,85 @@ type attempt struct {
 // ending returns the failure that has ended the transaction, or nil if it has committed.
 func (a *attempt) ending() *failure { return a.answers[len(a.answers)-1].failure() }
 
-// interleaver runs an interleaving on the cluster.
+// interleaver runs an interleaving on a database.
 type interleaver struct {
-	cluster *cluster
+	interleaving
+	database *database
+	model    *model
 	// attempts has an element for each transaction of each client.
 	attempts [interleavedClients][]attempt
 	// halfway is closed when the first client has run half of its transactions.
 	halfway chan struct{}
 }
 
-// interleave runs an interleaving on an empty database, and replays it on the model. It returns the first *difference, or another
-// error that has ended the run.
-func (c *cluster) interleave(ctx context.Context, v interleaving, t *interleavingTally) (err error) {
-	if _, err := c.configure(ctx, v.start.options); err != nil {
+// interleave runs the interleavings of a round on empty databases, and replays each on its model. It returns the first
+// *difference, or the other errors that have ended the run. A kill hits the clients of all of them.
+func (c *cluster) interleave(ctx context.Context, round []interleaving, t *interleavingTally) (err error) {
+	var starts []script
+	for _, v := range round {
+		starts = append(starts, v.start)
+	}
+	if _, err := c.configure(ctx, starts); err != nil {
 		return err
 	}
-	run := &comparison{options: v.start.options, cluster: c, tally: newTally(), others: &noise{}}
-	if run.model, err = openModel(commonTables + "; pragma foreign_keys=1"); err != nil {
+	var all []*interleaver
+	for _, v := range round {
+		in := &interleaver{interleaving: v, database: c.databases[v.start.database], halfway: make(chan struct{})}
+		if in.model, err = openModel(commonTables + "; pragma foreign_keys=1"); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(in.model.close(), err) }()
+		if err := in.createSchema(ctx); err != nil {
+			return err
+		}
+		all = append(all, in)
+	}
+	if err := errors.Join(atOnce(len(all), func(i int) error { return all[i].run(ctx) })...); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(run.model.close(), err) }()
-	if run.door, err = c.open(ctx, viaDriver, v.start.node); err != nil {
+	for _, in := range all {
+		if err := in.compare(ctx, t); err != nil {
+			return fmt.Errorf("database %s: %w", in.database.name, err)
+		}
+	}
+	return nil
+}
+
+// createSchema executes the start of the interleaving in the database and in the model.
+func (in *interleaver) createSchema(ctx context.Context) error {
+	door, err := in.database.open(ctx, viaDriver, in.start.node)
+	if err != nil {
 		return err
 	}
-	for _, r := range v.start.schema {
-		_, sent := run.door.send(ctx, r)
+	for _, r := range in.start.schema {
+		_, sent := door.send(ctx, r)
 		err = errors.Join(err, sent)
-		run.model.run(r)
+		in.model.run(r)
 	}
-	if err = errors.Join(err, run.door.close(ctx)); err != nil {
-		return err
-	}
-	in := &interleaver{cluster: c, halfway: make(chan struct{})}
-	if err := in.run(ctx, v); err != nil {
-		return err
-	}
-	if v.kill {
+	return errors.Join(err, door.close(ctx))
+}
+
+// compare compares the answers of the clients and the rows of all replicas with the model.
+func (in *interleaver) compare(ctx context.Context, t *interleavingTally) error {
+	if in.kill {
 		t.kills++
 	}
-	if err := in.replay(ctx, run.model, t); err != nil {
+	if err := in.replay(ctx, t); err != nil {
 		return err
 	}
+	run := &comparison{options: in.start.options, database: in.database, model: in.model, tally: newTally(), others: &noise{}}
 	return run.compareReplicas(ctx)
 }
 
 // run runs all clients, and kills the leader if the interleaving asks for that.
-func (in *interleaver) run(ctx context.Context, v interleaving) error {
+func (in *interleaver) run(ctx context.Context) error {
 	var group sync.WaitGroup
 	var errs [interleavedClients + 1]error
-	for client, transactions := range v.clients {
+	for client, transactions := range in.clients {
 		group.Go(func() { errs[client] = in.runClient(ctx, client, transactions) })
 	}
-	if <-in.halfway; v.kill {
-		errs[interleavedClients] = in.cluster.killLeader(ctx)
+	if <-in.halfway; in.kill {
+		errs[interleavedClients] = in.database.killLeader(ctx)
 	}
 	group.Wait()
 	return errors.Join(errs[:]...)
@@ -93,7 +119,7 @@ func (in *interleaver) runClient(ctx context.Context, client int, transactions [
 		reached = sync.OnceFunc(func() { close(in.halfway) })
 	}
 	defer reached()
-	conn, err := in.cluster.entrances[client%nodes+1].connector.Open(ctx)
+	conn, err := in.database.connectors[client%nodes+1].Open(ctx)
 	if err != nil {
 		return err
 	}
@@ -131,8 +157,8 @@ func (t transaction) try(ctx context.Context, d driverDoor) (a attempt, err erro
 }
 
 // replay executes the committed transactions on the model in the order of their commits, and compares the answers.
-func (in *interleaver) replay(ctx context.Context, m *model, t *interleavingTally) error {
-	turns, err := in.cluster.read(ctx, 1, single("select client, number from turn order by n"))
+func (in *interleaver) replay(ctx context.Context, t *interleavingTally) error {
+	turns, err := in.database.read(ctx, 1, single("select client, number from turn order by n"))
 	if err != nil || turns.failure() != nil {
 		return errors.Join(err, fmt.Errorf("reading the order of the commits: %v", turns))
 	}
@@ -143,7 +169,7 @@ func (in *interleaver) replay(ctx context.Context, m *model, t *interleavingTall
 			return &difference{"commit", fmt.Sprintf("%v is stored although it was stored before or has failed: %v", a.transaction, a.answers)}
 		}
 		stored[a] = true
-		if err := a.replay(m); err != nil {
+		if err := a.replay(in.model); err != nil {
 			return fmt.Errorf("commit %d, %v: %w", turn, a.transaction, err)
 		}
 		t.count(a)

@@ -108,7 +108,7 @@ var ruleCases = []ruleCase{
 // outcome is unknown or that the request was executed. Without an error, the client has all rows and the write was executed once.
 func TestErrorMeansNoChange(t *testing.T) {
 	t.Parallel()
-	c := start(t)
+	c := start(t).databases[0]
 	if _, err := c.control(t.Context(), "set", "sql.max_rows=2000", "sql.max_steps=200000"); err != nil {
 		t.Fatal(err)
 	}
@@ -177,7 +177,7 @@ func (test ruleCase) truth(t *testing.T) (truth truth) {
 	return truth
 }
 
-func (test ruleCase) check(t *testing.T, c *cluster, client client, truth truth) {
+func (test ruleCase) check(t *testing.T, c *database, client client, truth truth) {
 	if _, err := c.reset(t.Context(), ruleNode, test.tables()); err != nil {
 		t.Fatal(err)
 	}
@@ -188,7 +188,7 @@ func (test ruleCase) check(t *testing.T, c *cluster, client client, truth truth)
 		}
 		return compareAnswers("state", truth.queries, got, want)
 	}
-	relay := startRelay(t, client.address(c), func() bool { return test.lost && holds(truth.before) != nil })
+	relay := startRelay(t, client.address(c.cluster), func() bool { return test.lost && holds(truth.before) != nil })
 	got, err := client.run(t.Context(), relay.address(), c.token, test.requests(client.notAtomic))
 	if err != nil {
 		t.Fatal(err)

@@ -18,10 +18,13 @@ type script struct {
 type options struct {
 	features features
 	route    route
-	node     int    // the node that receives the requests
-	light    string // a low setting sql.light_*, which makes more requests heavy, or empty
-	noise    bool   // other clients write at the same time
-	feed     bool   // the cluster records changes
+	database int  // the number of the database
+	node     int  // the node that receives the requests
+	noise    bool // other clients write at the same time
+
+	// These are equal in all scripts of a round.
+	light string // a low setting sql.light_*, which makes more requests heavy, or empty
+	feed  bool   // the cluster records changes
 }
 
 // features are the parts of SQL that a schema uses. Each level includes those before it. The engine takes shorter paths
@@ -55,13 +58,13 @@ type generator struct {
 
 // generate returns the script of a seed. Consecutive seeds go through all combinations of features, routes and nodes.
 func generate(seed uint64) script {
-	random := rand.New(rand.NewPCG(seed, 0))
+	random, shared := rand.New(rand.NewPCG(seed, 0)), rand.New(rand.NewPCG(roundOf(seed), 2))
 	routes := []route{viaDriver, viaLibSQL, viaDriver, viaRequest, viaDriver, viaLibSQL, viaExecute}
 	g := generator{expander: expander{Rand: random, rules: maps.Clone(grammar)}}
 	g.options = options{
-		features: features(seed % 4), route: routes[seed%7], node: int(seed%nodes) + 1,
-		light: pick(random, "", "", "", "", "sql.light_rows=2", "sql.light_bytes=1000000"),
-		noise: random.IntN(3) == 0, feed: random.IntN(2) == 0,
+		features: features(seed % 4), route: routes[seed%7], database: databaseOf(seed), node: int(seed%nodes) + 1,
+		light: pick(shared, "", "", "", "", "sql.light_rows=2", "sql.light_bytes=1000000"),
+		noise: random.IntN(3) == 0, feed: shared.IntN(2) == 0,
 	}
 	g.addRules()
 	g.addSchema()
