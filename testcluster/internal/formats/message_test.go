@@ -107,9 +107,9 @@ func TestCommands(t *testing.T) {
 	}
 }
 
-// TestMessages covers the protocols, and the messages of which results and archives consist.
+// TestMessages covers the protocols, and the messages of which results, positions and archives consist.
 func TestMessages(t *testing.T) {
-	patterns := []string{"results-*", "archive-*"}
+	patterns := []string{"results-*", "position-*", "archive-*"}
 	for _, protocol := range []string{identity.ProtocolSQL, identity.ProtocolPeer, identity.ProtocolJoin} {
 		patterns = append(patterns, strings.ReplaceAll(protocol, "/", "-"))
 	}
