@@ -75,7 +75,7 @@ cross: ## Build for every supported platform, and vet the tests of every system
 race: ## Run the tests under the race detector (needs a C compiler)
 	@CGO_ENABLED=1 $(GO) test -race -timeout 1200s $(PACKAGES)
 
-figures: ## Measure start, failover, distances, imports, long readers, snapshots, restores and the web console on real processes
+figures: ## Measure start, failover, distances, imports, long readers, snapshots, restores, many databases and the web console on real processes
 	@$(GO) test -tags figures -timeout 3600s -count=1 -v -run 'TestFigure([^B]|B[^e])' $(FIGURES) ./db ./db/rsqldtest | $(call show,^(figure|FAIL|ok|panic))
 
 bench: ## Measure all workloads on three processes, and reads in one (RSQLD_FLOOR names a program to write beside)
@@ -112,7 +112,7 @@ program: ## Build bin/rsqld as it is released, with the previous version of SQLi
 	@cd deploy/program && $(GO) vet ./... && $(GO) test ./... && $(GO) build -trimpath -o ../../$(BINARY) .
 
 upgrade: ## Upgrade three nodes under load, forward and back, while random ones are killed; leave a mixed cluster idle
-	@$(GO) test -tags upgrade -timeout 1200s -count=1 -v -run '^TestUpgrade' $(PROCESS) | $(call show,^ *(upgrade:|--- FAIL|FAIL|ok|panic)|upgrade_test.go|mixed_test.go)
+	@$(GO) test -tags upgrade -timeout 1200s -count=1 -v -run '^TestUpgrade' $(PROCESS) | $(call show,^ *(upgrade:|--- FAIL|FAIL|ok|panic)|upgrade_test.go|mixed_test.go|upgradedatabases_test.go)
 
 soak: ## Drills on whole clusters: transactions, fire, pauses, stalled, full and broken disks, load, replacement (an hour)
 	@mkdir -p bin; $(GO) test -tags soak -timeout 5400s -count=1 -v -run 'TestDrill|TestTransfersUnderFire' $(PROCESS) | tee bin/soak.out | \

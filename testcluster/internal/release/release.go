@@ -23,8 +23,11 @@ type Release struct {
 // All lists the releases, oldest first.
 var All = []Release{
 	{Commit: "72cd5932f63a950e261e11e29acda062d4fef879", StoresOnly: true},
-	{Commit: "d47e74e1b1482b0962bb5c0e91ee5fa7da9c4eef"},
+	BeforeDatabases,
 }
+
+// BeforeDatabases is the last release without named databases.
+var BeforeDatabases = Release{Commit: "d47e74e1b1482b0962bb5c0e91ee5fa7da9c4eef"}
 
 // String returns the abbreviated hash.
 func (r Release) String() string { return r.Commit[:7] }
