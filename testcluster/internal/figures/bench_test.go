@@ -33,6 +33,7 @@ type bencher struct {
 	*testing.T
 	nodes []*process.Process
 	tcp   bool            // use TCP instead of the Unix sockets of the nodes
+	proxy *delayProxy     // through which the clients connect; nil: none
 	line  strings.Builder // the summary line
 }
 
@@ -62,7 +63,11 @@ func (b *bencher) bench(node *process.Process, args string) (r benchRun) {
 	if b.tcp {
 		data = b.TempDir()
 	}
-	command := exec.Command(process.Binary, "bench", node.Address+"/?data="+data, "--cred", process.AdminOf(b.nodes[0]), "--json", "--duration", "4s")
+	address := node.Address + "/?data=" + data
+	if b.proxy != nil {
+		address = b.proxy.address + "/?discover=false&data=" + data
+	}
+	command := exec.Command(process.Binary, "bench", address, "--cred", process.AdminOf(b.nodes[0]), "--json", "--duration", "4s")
 	command.Args, command.Stderr = append(command.Args, strings.Fields(args)...), os.Stderr
 	var before time.Duration
 	if runtime.GOOS == "linux" {
