@@ -269,13 +269,14 @@ func (c *checkpointer) repeatFirstStep() error {
 func (c *checkpointer) firstStep() (remaining int, err error) {
 	if c.conn.Load() == nil {
 		options := c.engine.reserved(sqlite.CheckpointOptions())
-		options.Fault = c.engine.config.Fault
 		options.Pragmas = append(options.Pragmas, c.engine.keptLog())
 		options.Pace = &sqlite.Pace{Bytes: paceBytes, Pause: c.pause}
 		if !c.engine.connecting.TryRLock() { // the engine is about to close this connection
 			return 0, errDisconnected
 		}
-		conn, err := c.engine.generation.Load().open(options)
+		g := c.engine.generation.Load()
+		options.Fault = c.engine.faultIn(*g)
+		conn, err := g.open(options)
 		c.engine.connecting.RUnlock()
 		if err != nil {
 			return 0, err

@@ -61,7 +61,8 @@ type Config struct {
 	Files wal.Files
 	// Logger logs changes of state. The default is slog.Default.
 	Logger *slog.Logger
-	// Fault makes file operations of the writer and the checkpointer fail. It is used in tests.
+	// Fault makes file operations of the writer and the checkpointer fail. It is used in tests. For the files of named
+	// databases, it receives the path instead of the base name.
 	Fault sqlite.FaultFunc
 }
 

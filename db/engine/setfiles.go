@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft/wal"
 )
 
@@ -44,6 +45,20 @@ func (f namedFiles) changesDir(id DatabaseID) string {
 // first returns the first generation of a named database.
 func (f namedFiles) first(id DatabaseID) generation {
 	return generation{dir: filepath.Join(f.dir(), id.fileName()), number: firstNumber, version: f.root.version}
+}
+
+// faultIn returns Config.Fault for the files of a generation. All databases have the same base names, so named ones report paths.
+func (e *Engine) faultIn(g generation) sqlite.FaultFunc {
+	fault := e.config.Fault
+	if fault == nil || g.dir == e.config.Dir {
+		return fault
+	}
+	return func(op sqlite.FaultOp, file string, offset int64, n int) int {
+		if file != "" {
+			file = filepath.Join(g.path(), file)
+		}
+		return fault(op, file, offset, n)
+	}
 }
 
 // find returns the current generation of a database, which may be default. A missing file is damage, never an empty database.

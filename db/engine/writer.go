@@ -65,7 +65,7 @@ func (e *Engine) openWriter(g generation, isNew bool) (*writer, error) {
 	w.changes.log = e.changes
 	w.onInsert = func(u sqlite.Update) { e.reservedIDs.noteInsert(u, e.speculation.resident.Load()) }
 	options.Create = isNew
-	options.Fault, options.Operations = e.config.Fault, &e.activity.operations
+	options.Fault, options.Operations = e.faultIn(g), &e.activity.operations
 	options.Pragmas = append(options.Pragmas, e.keptLog())
 	options.Configs = append(options.Configs, sqlite.ConfigValue{Config: sqlite.ConfigNoCheckpointOnClose, On: isNew})
 	return w, w.open(g.file(), options)
