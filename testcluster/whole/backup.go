@@ -32,14 +32,14 @@ func (c *Client) Backup() (*Backup, error) {
 	for _, row := range results[1].rows {
 		pages = append(pages, row[0].([]byte)...)
 	}
-	c.cluster.images++
-	path := filepath.Join(c.cluster.dir, fmt.Sprintf("backup%d", c.cluster.images))
+	c.requests++
+	path := filepath.Join(c.cluster.dir, fmt.Sprintf("backup_%s_%d", c.name, c.requests))
 	if err := os.WriteFile(path, pages, 0o600); err != nil {
 		return nil, err
 	}
 	b, err := OpenBackup(ctx, path)
 	if err == nil {
-		b.taken = c.cluster.Ledger.mark()
+		b.taken = c.ledger.mark()
 	}
 	return b, err
 }
@@ -88,10 +88,6 @@ func (c *Client) Restore(b *Backup, between func(left int)) error {
 	if err := c.control(ctx, "restore", b.args...); err != nil {
 		return err
 	}
-	c.cluster.Ledger.undo(b.taken)
-	for _, each := range c.cluster.clients {
-		each.last = ""
-		each.seen.Store(0)
-	}
+	c.ledger.undo(b.taken)
 	return nil
 }

@@ -11,12 +11,13 @@ import (
 )
 
 // schema creates the tables that clients write to. Nothing is ever deleted from them.
-const schema = "create table t(id integer primary key, name text not null);" + listSchema
+const schema = "create table if not exists t(id integer primary key, name text not null);" + listSchema
 
 // Client is an application with one session. The Ledger records its requests. Its methods must be called from one
 // goroutine.
 type Client struct {
 	cluster   *Cluster
+	ledger    *Ledger
 	name      string
 	connector *driver.Connector
 	conn      *driver.Conn
@@ -37,21 +38,34 @@ func (c *Cluster) Client(nodes ...int) *Client { return c.ClientWith(driver.Conf
 
 // ClientWith is Client with a configuration. It replaces Addresses, Dial and the credential.
 func (c *Cluster) ClientWith(config driver.Config, nodes ...int) *Client {
+	client := c.newClient(config, nodes...)
+	client.open()
+	return client
+}
+
+// newClient is ClientWith, but the client has no session yet.
+func (c *Cluster) newClient(config driver.Config, nodes ...int) *Client {
 	if len(nodes) == 0 {
 		for _, n := range c.nodes {
 			nodes = append(nodes, n.number)
 		}
 	}
 	tap := &Tap{sent: make(map[string]uint64), tally: c.Tally}
-	client := &Client{cluster: c, name: c.Ledger.newClient(), connector: c.connector(tap, config, nodes...), tap: tap, seen: new(atomic.Int64)}
-	client.open()
-	return client
+	program := Client{cluster: c, connector: c.connector(tap, config, nodes...), tap: tap, seen: new(atomic.Int64)}
+	return program.newSibling(c.ledgerOf(config.Database))
 }
 
 // Sibling opens another session of the same Connector.
 func (c *Client) Sibling() *Client {
-	s := &Client{cluster: c.cluster, name: c.cluster.Ledger.newClient(), connector: c.connector, tap: c.tap, seen: c.seen}
+	s := c.newSibling(c.ledger)
 	s.open()
+	return s
+}
+
+// newSibling returns a client of the same Connector that has no session yet.
+func (c *Client) newSibling(ledger *Ledger) *Client {
+	s := &Client{cluster: c.cluster, ledger: ledger, name: c.cluster.Ledger.newClient(), connector: c.connector, tap: c.tap, seen: c.seen}
+	ledger.addSession(s)
 	return s
 }
 
@@ -61,11 +75,22 @@ func (c *Cluster) Admin() *Client { return c.ClientWith(driver.Config{Level: dri
 func (c *Client) open() {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	var err error
-	if c.conn, err = c.connector.Open(ctx); err != nil {
+	if err := c.connect(ctx); err != nil {
 		c.cluster.Errorf("opening the session of %s: %v", c.name, err)
 	}
-	c.cluster.clients = append(c.cluster.clients, c)
+}
+
+// connect opens the session. The creation of its database must have been acknowledged.
+func (c *Client) connect(ctx context.Context) (err error) {
+	if c.conn, err = c.connector.Open(ctx); errors.Is(err, driver.ErrNoDatabase) {
+		c.violation("a database that was created is missing: %v", err)
+	}
+	return err
+}
+
+// violation reports a wrong result of the client's latest step.
+func (c *Client) violation(format string, args ...any) {
+	c.ledger.wrong(c.cluster.T, c.name, time.Now(), fmt.Sprintf(format, args...))
 }
 
 // Tap returns the Tap that interrupts the client's streams.
@@ -166,7 +191,7 @@ func (c *Client) Do(kind Kind, within time.Duration) error {
 	c.cluster.History.Note(c.name, "%s %s begins at node %d", kind, r.name, c.conn.Node())
 	err := kinds[kind](r, ctx)
 	c.cluster.History.Note(c.name, "%s %s ends: %v", kind, r.name, err)
-	c.cluster.Ledger.add(r.writes)
+	c.ledger.add(r.writes)
 	c.judge(r, err)
 	return err
 }
@@ -191,7 +216,7 @@ func (c *Client) judge(r *request, err error) {
 		return
 	}
 	switch failed.Class {
-	case driver.ClassSQL, driver.ClassProtocol, driver.ClassDenied, driver.ClassTooLarge:
+	case driver.ClassSQL, driver.ClassProtocol, driver.ClassDenied, driver.ClassTooLarge, driver.ClassNoDatabase:
 		r.wrong("a valid request returns %v", err)
 	}
 }

@@ -27,6 +27,10 @@ type Options struct {
 	Seed uint64
 	// Nodes is the initial number of nodes. Default: 3.
 	Nodes int
+	// Databases contains the names of further databases for the clients of Load. Each has its own Ledger.
+	Databases []string
+	// Late leaves the creation of Databases to the clients of Load, so that it happens during the faults.
+	Late bool
 	// Configure may change the configuration of a node before it starts.
 	Configure func(node int, config *db.Config)
 	// Tally counts events. It may be nil.
@@ -40,6 +44,7 @@ type Options struct {
 type Cluster struct {
 	*testing.T
 	Network *Network
+	// Ledger is that of the database "default".
 	Ledger  *Ledger
 	History *History
 	Tally   *Tally
@@ -47,6 +52,8 @@ type Cluster struct {
 	options    Options
 	dir        string
 	random     *rand.Rand // for the faults
+	survive    survivors
+	databases  []*database // default, followed by Options.Databases
 	nodes      []*Node
 	started    []*Node                             // all nodes that were ever started, including clones
 	credential atomic.Pointer[identity.Credential] // of the first administrator
@@ -54,7 +61,6 @@ type Cluster struct {
 	images     int // number of calls of Image
 	load       load
 	connectors []*driver.Connector
-	clients    []*Client
 }
 
 // patience limits, in virtual time, every wait for a cluster without faults.
@@ -74,7 +80,11 @@ func Run(t *testing.T, o Options, test func(*Cluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &Cluster{T: t, options: o, dir: dir, Tally: o.Tally, random: generator(o.Seed, "faults"),
 			Network: newNetwork(generator(o.Seed, "network")), History: &History{begun: time.Now()}}
-		c.Ledger = &Ledger{history: c.History, tally: o.Tally}
+		c.survive = func(_ string, unsynced int) int { return c.random.IntN(unsynced + 1) }
+		for _, name := range append([]string{driver.DefaultDatabase}, o.Databases...) {
+			c.databases = append(c.databases, &database{name: name, ledger: c.newLedger()})
+		}
+		c.Ledger = c.databases[0].ledger
 		defer c.end()
 		c.found()
 		test(c)
@@ -106,8 +116,19 @@ func (c *Cluster) found() {
 	admin := c.Admin()
 	defer admin.Close()
 	c.must(admin.Exec(schema))
-	// A snapshot of another session contains only the tables that its node has.
+	c.databases[0].ready.Store(true)
 	created := admin.conn.Index()
+	if !c.options.Late {
+		for _, d := range c.databases[1:] {
+			client := c.newClient(driver.Config{Database: d.name})
+			if !d.create(admin, client) {
+				c.FailNow()
+			}
+			created = client.conn.Index()
+			client.Close()
+		}
+	}
+	// A snapshot of another session contains only the tables that its node has.
 	for _, n := range c.nodes {
 		c.Eventually("tables on every node", func() bool { return uint64(n.db.Status().Raft.Applied) >= created })
 	}
@@ -199,6 +220,14 @@ func (c *Cluster) finish() {
 	admin := c.Admin()
 	defer admin.Close()
 	c.Ledger.check(c.T, admin)
+	for _, d := range c.readyDatabases()[1:] {
+		reader := c.ClientWith(driver.Config{Database: d.name, Level: driver.LevelStrong})
+		if reader.conn == nil {
+			c.FailNow()
+		}
+		d.ledger.check(c.T, reader)
+		reader.Close()
+	}
 	c.compare(admin)
 }
 

@@ -10,9 +10,11 @@ import (
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
-// compare stops all nodes and compares their databases: the schema and the rows of every table, including internal ones
+// compare stops all nodes and compares all their databases: the schema and the rows of every table, including internal ones
 // and those of virtual tables.
 func (c *Cluster) compare(admin *Client) {
+	named, err := admin.namedDatabases()
+	c.must(err)
 	// The network is cut so that no entry is committed while the nodes stop one after another. If one was committed in
 	// the last moment, for example the new address of a node, some nodes may lack it.
 	c.Eventually("equal progress", func() bool {
@@ -35,7 +37,7 @@ func (c *Cluster) compare(admin *Client) {
 	var first []string
 	for _, n := range c.running() {
 		n.Stop()
-		content, err := n.content()
+		content, err := n.content(named)
 		c.must(err)
 		if first == nil {
 			first = content
@@ -58,13 +60,34 @@ func difference(a, b []string) string {
 	return fmt.Sprintf("%q\n%q", a[i:min(i+3, len(a))], b[i:min(i+3, len(b))])
 }
 
-// content returns the rows of all tables of a stopped node, one per line.
-func (n *Node) content() (lines []string, err error) {
-	files, err := filepath.Glob(filepath.Join(n.dir(), "db", "*", "main.sqlite"))
-	if err != nil || len(files) != 1 {
-		return nil, fmt.Errorf("%v has the databases %v, want one: %w", n, files, err)
+// databaseName is the name of the SQLite file of each database.
+const databaseName = "main.sqlite"
+
+// content returns the rows of all tables of a stopped node, one per line: those of default, and of the databases with the given IDs.
+func (n *Node) content(named []int64) (lines []string, err error) {
+	patterns := []string{filepath.Join("*", databaseName)}
+	for _, id := range named {
+		patterns = append(patterns, filepath.Join("databases", "*", fmt.Sprint(id), "*", databaseName))
 	}
-	conn, err := sqlite.Open(files[0], sqlite.Options{})
+	for _, pattern := range patterns {
+		files, err := filepath.Glob(filepath.Join(n.dir(), "db", pattern))
+		if err != nil || len(files) != 1 {
+			return nil, fmt.Errorf("%v has the files %v for %s, want one: %w", n, files, pattern, err)
+		}
+		rows, err := fileContent(files[0])
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", files[0], err)
+		}
+		for _, row := range rows {
+			lines = append(lines, pattern+": "+row)
+		}
+	}
+	return lines, nil
+}
+
+// fileContent returns the schema and the rows of a database, one per line.
+func fileContent(path string) (lines []string, err error) {
+	conn, err := sqlite.Open(path, sqlite.Options{})
 	if err != nil {
 		return nil, err
 	}

@@ -5,10 +5,10 @@ import (
 	"io"
 	"io/fs"
 	"maps"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 
@@ -113,12 +113,21 @@ func (d *disk) synced(name string) {
 	delete(d.undo, name)
 }
 
-// lose undoes a random number of the newest writes to each file in dir, a copy of the directory. It returns the number
-// of undone writes. The caller holds mu.
-func (d *disk) lose(dir string, random *rand.Rand) (lost int, err error) {
+// survivors returns how many of the unsynced writes to a file survive a power failure. name is a key of disk.undo.
+type survivors func(name string, unsynced int) int
+
+// isNamed reports whether a key of disk.undo is an SQLite file of a named database.
+func isNamed(name string) bool {
+	return strings.HasPrefix(name, filepath.Join("db", "databases")) && strings.HasPrefix(filepath.Base(name), databaseName)
+}
+
+// lose undoes the newest writes to each file in dir, a copy of the directory. It returns the number of undone writes by the key
+// of the file. The caller holds mu.
+func (d *disk) lose(dir string, survive survivors) (lost map[string]int, err error) {
+	lost = make(map[string]int)
 	for _, name := range slices.Sorted(maps.Keys(d.undo)) {
 		writes := d.undo[name]
-		kept := random.IntN(len(writes) + 1)
+		kept := survive(name, len(writes))
 		f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // it was removed in the meantime
@@ -129,7 +138,7 @@ func (d *disk) lose(dir string, random *rand.Rand) (lost int, err error) {
 		for _, r := range slices.Backward(writes[kept:]) {
 			_, failed := f.WriteAt(r.old, r.offset)
 			err = errors.Join(err, failed, f.Truncate(r.size))
-			lost++
+			lost[name]++
 		}
 		if err = errors.Join(err, f.Close()); err != nil {
 			return lost, err

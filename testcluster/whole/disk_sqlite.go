@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"sync"
 
@@ -11,9 +12,8 @@ import (
 	"github.com/rsqld/rsqld/raft/wal"
 )
 
-// databaseFiles reports the operations of SQLite's writer to a disk. SQLite passes the name of a file without its
-// directory. Therefore writes count as durable while the name is ambiguous, because there are two generations of the
-// database.
+// databaseFiles reports the operations of SQLite's writer to a disk. The files of named databases have paths, and those
+// of default only base names. Therefore writes to default count as durable while it has two generations.
 type databaseFiles struct {
 	disk *disk
 
@@ -40,7 +40,7 @@ func (d *databaseFiles) fault(op sqlite.FaultOp, file string, offset int64, n in
 	}
 	var err error
 	if op == sqlite.FaultOpen {
-		err = d.forget()
+		err = d.opening(file)
 	} else if full, _ := d.disk.begin(); full && op == sqlite.FaultWrite {
 		return sqlite.CodeFull
 	} else {
@@ -52,13 +52,31 @@ func (d *databaseFiles) fault(op sqlite.FaultOp, file string, offset int64, n in
 	return 0
 }
 
+// paths returns the files that a name may refer to.
+func (d *databaseFiles) paths(file string) ([]string, error) {
+	if filepath.IsAbs(file) {
+		return []string{file}, nil
+	}
+	return filepath.Glob(filepath.Join(d.disk.dir, "db", "*", file))
+}
+
+// opening is called before SQLite opens a file. A new file does not inherit the writes to a deleted one with its path.
+func (d *databaseFiles) opening(file string) error {
+	if filepath.IsAbs(file) {
+		if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) {
+			d.disk.synced(d.disk.within(file))
+		}
+	}
+	return d.forget()
+}
+
 // record reports a write, a truncation or a sync to the disk.
 func (d *databaseFiles) record(op sqlite.FaultOp, file string, offset, n int64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	f, known := d.known[file]
 	if !known {
-		paths, err := filepath.Glob(filepath.Join(d.disk.dir, "db", "*", file))
+		paths, err := d.paths(file)
 		if len(paths) != 1 {
 			for _, path := range paths {
 				d.disk.synced(d.disk.within(path))

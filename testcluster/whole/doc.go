@@ -8,12 +8,13 @@
 // lose its power (unsynced writes are undone, in the log and in SQLite), get an older disk, run twice, and have a wrong
 // clock. The [Network] drops the packets of any [Way], or those above a size. A [Tap] interrupts a client's stream
 // after any frame. [Cluster.Harm] injects these faults at random, and [Cluster.Load] runs clients meanwhile.
-// Most of them spread their sessions. [Cluster.Pool] runs an application with database/sql,
+// Most of them spread their sessions, and each program uses one of the databases. [Cluster.Churn] creates, restores and drops
+// a further database. [Cluster.Pool] runs an application with database/sql,
 // [Cluster.Crowd] runs clients without pauses, and [Network.Place] sets distances.
 //
 // # Checks
 //
-// A [Client] sends requests of every [Kind], and the [Ledger] records the answers. When the test returns, Run ends all
+// A [Client] sends requests of every [Kind], and the [Ledger] of its database records the answers. When the test returns, Run ends all
 // faults and checks:
 //
 //   - An acknowledged write was executed once, a refused one never, and one with an unknown outcome at most once.
@@ -24,6 +25,7 @@
 //     linearizable read sees every acknowledged row.
 //   - One order of all transactions, pipelined and concurrent, explains all reads (package history). This includes the reads
 //     of transactions that did not commit, unless they were provisional.
+//   - A database exists from its creation until its drop, and has nothing of an earlier one with its name.
 //   - Each client can write again.
 //   - The databases of all nodes, including the internal tables, are equal and undamaged.
 //

@@ -45,6 +45,8 @@ var faults = []fault{
 // Harm injects random faults, one after another with pauses, for a duration.
 func (c *Cluster) Harm(span time.Duration) {
 	c.Helper()
+	c.load.harmed.Store(true)
+	defer c.load.harmed.Store(false)
 	var list []fault
 	for _, f := range faults {
 		list = append(list, slices.Repeat([]fault{f}, f.weight)...)
@@ -134,12 +136,14 @@ func (c *Cluster) interrupt(way Way, spared int) {
 	c.Network.Heal()
 }
 
-// losePending disconnects or kills a distant leader while transactions of both kinds follow each other closely.
+// losePending disconnects or kills a distant leader while transactions of both kinds follow each other closely, in
+// one or several databases.
 func (c *Cluster) losePending() {
 	const clients = 6
 	c.Network.Place(10*time.Millisecond, 0)
 	defer c.Network.Place(0, 0)
-	stop := c.Crowd(clients, func(_ int, client *Client) {
+	ready := c.readyDatabases()
+	stop := c.crowdIn(ready[c.random.IntN(len(ready)):], clients, func(_ int, client *Client) {
 		if client.Do(Lists, 2*time.Second) != nil { // the ledger records failures
 			time.Sleep(10 * time.Millisecond)
 		}

@@ -21,6 +21,10 @@ type Counts struct {
 	Moves int
 	// Kills is the number of killed nodes, and PowerLosses of those that also lost writes.
 	Kills, PowerLosses int
+	// NamedLosses is the number of writes to the files of named databases that power failures have undone.
+	NamedLosses int
+	// Restores and Drops count the restored and the dropped databases of Cluster.Churn.
+	Restores, Drops int
 	// Snapshots is the number of chunks of snapshots that nodes have sent.
 	Snapshots int
 	// Faults is the number of other faults.
@@ -28,8 +32,10 @@ type Counts struct {
 }
 
 func (c Counts) String() string {
-	return fmt.Sprintf("requests=%d unknown=%d refused=%d conflicts=%d retries=%d relays=%d cuts=%d moves=%d kills=%d power_losses=%d snapshot_chunks=%d faults=%d",
-		c.Requests, c.Unknown, c.Refused, c.Conflicts, c.Retries, c.Relays, c.Cuts, c.Moves, c.Kills, c.PowerLosses, c.Snapshots, c.Faults)
+	return fmt.Sprintf("requests=%d unknown=%d refused=%d conflicts=%d retries=%d relays=%d cuts=%d moves=%d kills=%d power_losses=%d "+
+		"named_losses=%d restores=%d drops=%d snapshot_chunks=%d faults=%d",
+		c.Requests, c.Unknown, c.Refused, c.Conflicts, c.Retries, c.Relays, c.Cuts, c.Moves, c.Kills, c.PowerLosses,
+		c.NamedLosses, c.Restores, c.Drops, c.Snapshots, c.Faults)
 }
 
 // Tally counts events. It is safe for concurrent use.

@@ -47,7 +47,7 @@ func (c *Cluster) boundTo(database, user string, n *Node) *Client {
 	connector, err := n.db.ClientConnector(tcpAddress(clientPorts), driver.Config{Token: added[0].rows[0][0].(string)})
 	c.must(err)
 	c.connectors = append(c.connectors, connector)
-	client := &Client{cluster: c, name: c.Ledger.newClient(), connector: connector}
+	client := &Client{cluster: c, ledger: c.Ledger, name: c.Ledger.newClient(), connector: connector}
 	client.open()
 	return client
 }

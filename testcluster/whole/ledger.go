@@ -13,7 +13,7 @@ import (
 	"github.com/rsqld/rsqld/testcluster/history"
 )
 
-// Ledger records the results of the clients' writes. An acknowledged write must exist once, a refused one must not
+// Ledger records the results of the clients' writes to one database. An acknowledged write must exist once, a refused one must not
 // exist, and one with an unknown outcome may exist once. A write of a script may exist only if the previous one exists.
 type Ledger struct {
 	history *History
@@ -21,8 +21,10 @@ type Ledger struct {
 
 	mu      sync.Mutex // guards the fields below
 	clients int
-	writes  []*write
-	rows    int64 // number of acknowledged rows of table t
+	// sessions contains the clients that write to the database.
+	sessions []*Client
+	writes   []*write
+	rows     int64 // number of acknowledged rows of table t
 	// transactions contains the transactions on lists. values is the last value that was appended to a list.
 	transactions []*history.Transaction
 	values       int64
@@ -58,6 +60,12 @@ func (l *Ledger) newClient() string {
 	defer l.mu.Unlock()
 	l.clients++
 	return fmt.Sprintf("client%d", l.clients)
+}
+
+func (l *Ledger) addSession(c *Client) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.sessions = append(l.sessions, c)
 }
 
 // Rows returns the number of acknowledged rows in table t.
@@ -106,6 +114,10 @@ var errUndone = errors.New("a restore has undone the write")
 func (l *Ledger) undo(to mark) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	for _, c := range l.sessions {
+		c.last = ""
+		c.seen.Store(0)
+	}
 	l.transactions = l.transactions[:to.transactions]
 	for _, w := range l.writes[to.writes:] {
 		if w.err == nil && w.kind != Table && w.kind != Drop {
@@ -132,12 +144,19 @@ type found struct {
 
 // check compares the content of the database with the results of the clients' writes.
 func (l *Ledger) check(t *testing.T, admin *Client) {
-	there := make(map[string]found)
-	rows, err := admin.Query("select name, count(*), min(id) from t group by name union all select name, 1, 0 from sqlite_schema")
-	if err != nil {
+	if rows, err := admin.Query(inventory); err != nil {
 		t.Errorf("violation: the database cannot be read: %v", err)
-		return
+	} else {
+		l.checkInventory(t, rows)
 	}
+}
+
+// inventory lists the rows and tables of a database.
+const inventory = "select name, count(*), min(id) from t group by name union all select name, 1, 0 from sqlite_schema"
+
+// checkInventory is check for the result of inventory.
+func (l *Ledger) checkInventory(t *testing.T, rows [][]any) {
+	there := make(map[string]found)
 	for _, row := range rows {
 		there[row[0].(string)] = found{int(row[1].(int64)), row[2].(int64)}
 	}

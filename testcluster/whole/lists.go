@@ -16,9 +16,9 @@ const (
 	// listSchema creates the tables of the lists that package history checks. A list is either rows or a text. Rows have a
 	// place, because the IDs of concurrent transactions are not in the order of their commits. An append to a text has the
 	// same result after any other append.
-	listSchema = `create table element(id integer primary key, list integer not null, value integer not null, place integer not null);
-		create index element_place on element(list, place);
-		create table text(list integer primary key, value text not null) without rowid`
+	listSchema = `create table if not exists element(id integer primary key, list integer not null, value integer not null, place integer not null);
+		create index if not exists element_place on element(list, place);
+		create table if not exists text(list integer primary key, value text not null) without rowid`
 	// listCount is the number of lists. It is small, so that transactions conflict.
 	listCount = 4
 	// longThought is the maximum time that a client is idle in a transaction. The cluster ends an idle transaction if
@@ -57,7 +57,7 @@ func (r *request) listSteps() (steps []listStep) {
 	for range 1 + r.random.IntN(4) {
 		step := listRead
 		if r.random.IntN(2) == 0 {
-			step = r.cluster.Ledger.listAppend
+			step = r.ledger.listAppend
 		}
 		steps = append(steps, step(r.random.IntN(listCount)))
 	}
@@ -84,7 +84,7 @@ func (r *request) endList(t *history.Transaction, err error) error {
 			t.Outcome = history.Unknown
 		}
 	}
-	r.cluster.Ledger.addTransaction(t)
+	r.ledger.addTransaction(t)
 	return err
 }
 

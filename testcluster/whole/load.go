@@ -1,7 +1,7 @@
 package whole
 
 import (
-	"fmt"
+	"context"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -18,37 +18,89 @@ const (
 
 // load is the state of the clients of Load.
 type load struct {
-	over, aborted atomic.Bool
-	clients       sync.WaitGroup
+	// harmed is set during Cluster.Harm.
+	over, aborted, harmed atomic.Bool
+	clients               sync.WaitGroup
 	// crowds contains the results of Crowd.
 	crowds []func()
 }
 
 // Load executes random requests until the test ends. Then the cluster has no faults, and each client must be able to
-// write again.
+// write again. The programs are spread over the databases.
 func (c *Cluster) Load() {
 	for i := range Programs {
+		d := c.databases[(c.options.Seed+uint64(i))%uint64(len(c.databases))]
 		// The last program stays at its node while that works. The others follow the readiness of the nodes.
-		first := c.ClientWith(driver.Config{Spread: i < Programs-1}, 1+i%len(c.nodes), 1+(i+1)%len(c.nodes))
-		sessions := []*Client{first}
-		for range Sessions - 1 {
-			sessions = append(sessions, first.Sibling())
+		first := c.newClient(driver.Config{Database: d.name, Spread: i < Programs-1}, 1+i%len(c.nodes), 1+(i+1)%len(c.nodes))
+		if d.ready.Load() {
+			first.open()
+			first.run()
+			continue
 		}
-		for _, s := range sessions {
-			s.thinks = true
-			c.load.clients.Go(s.work)
+		admin := c.Admin()
+		c.load.clients.Go(func() {
+			time.Sleep(time.Duration(generator(c.options.Seed, d.name).Int64N(int64(latestCreation))))
+			created := d.create(admin, first)
+			if admin.Close(); created {
+				first.run()
+			}
+		})
+	}
+}
+
+// latestCreation limits the time until Load begins to create a database, see Options.Late.
+const latestCreation = 5 * time.Second
+
+// run starts the sessions of a program, of which c is the first.
+func (c *Client) run() {
+	for range Sessions - 1 {
+		s := c.newSibling(c.ledger)
+		c.cluster.load.clients.Go(func() {
+			if s.insist("connecting", s.connect) {
+				s.work()
+			}
+		})
+	}
+	c.cluster.load.clients.Go(c.work)
+}
+
+// attemptTime limits an attempt of insist.
+const attemptTime = 3 * time.Second
+
+// insist repeats a step that faults may prevent, and reports whether it has succeeded. Without faults it must succeed.
+func (c *Client) insist(what string, step func(context.Context) error) bool {
+	load := &c.cluster.load
+	for calm := time.Now(); !load.aborted.Load(); time.Sleep(100 * time.Millisecond) {
+		ctx, cancel := context.WithTimeout(context.Background(), attemptTime)
+		err := step(ctx)
+		cancel()
+		c.cluster.History.Note(c.name, "%s ends: %v", what, err)
+		switch {
+		case err == nil:
+			return true
+		case load.harmed.Load():
+			calm = time.Now()
+		case time.Since(calm) > patience:
+			c.violation("%s fails although there are no faults: %v", what, err)
+			return false
 		}
 	}
+	return false
 }
 
 // Crowd starts clients of the leader that call work without pauses, each with its number, so that their transactions follow
 // each other's pending entries. The result stops them and waits for them.
 func (c *Cluster) Crowd(clients int, work func(number int, client *Client)) (stop func()) {
+	return c.crowdIn(c.databases[:1], clients, work)
+}
+
+// crowdIn is Crowd with clients that are spread over databases.
+func (c *Cluster) crowdIn(databases []*database, clients int, work func(number int, client *Client)) (stop func()) {
 	var over atomic.Bool
 	var group sync.WaitGroup
 	leader := c.Leader().number
 	for number := range clients {
-		client := c.Client(leader, 1+leader%len(c.nodes))
+		client := c.ClientWith(driver.Config{Database: databases[number%len(databases)].name}, leader, 1+leader%len(c.nodes))
 		group.Go(func() {
 			defer client.Close()
 			for !over.Load() {
@@ -94,6 +146,7 @@ func anyKind(random *rand.Rand) Kind {
 // work executes requests of all kinds. Sometimes it interrupts its own stream at a random frame.
 func (c *Client) work() {
 	load, random := &c.cluster.load, generator(c.cluster.options.Seed, c.name)
+	c.thinks = true
 	for !load.over.Load() {
 		if random.IntN(10) == 0 {
 			c.tap.Cut(Direction(random.IntN(2)), random.IntN(4), nil)
@@ -113,6 +166,6 @@ func (c *Client) work() {
 		return
 	}
 	if err := c.Do(Single, patience); err != nil {
-		c.cluster.Ledger.wrong(c.cluster.T, c.name, time.Now(), fmt.Sprintf("a write fails although there are no faults: %v", err))
+		c.violation("a write fails although there are no faults: %v", err)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -152,33 +151,20 @@ func (n *Node) DieWithin(operations int, power bool) {
 func (n *Node) fall(power bool) error {
 	c := n.cluster
 	next := n.copyOf(n.life + 1)
-	if err := copyDir(next, n.dir()); err != nil || !power {
+	if err := copyStill(next, n.dir()); err != nil || !power {
 		return err
 	}
-	lost, err := n.disk.lose(next, c.random)
-	c.History.Note("fault", "power failure of %v, %d writes to files are lost", n, lost)
-	c.Tally.add(func(t *Counts) { t.PowerLosses++ })
-	return err
-}
-
-// copyDir copies a directory. It ignores files that are removed at the same time.
-func copyDir(to, from string) error {
-	return filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
-		name, within := filepath.Rel(from, path)
-		switch {
-		case errors.Is(err, fs.ErrNotExist):
-			return nil
-		case err != nil || within != nil:
-			return errors.Join(err, within)
-		case d.IsDir():
-			return os.MkdirAll(filepath.Join(to, name), 0o700)
+	lost, err := n.disk.lose(next, c.survive)
+	c.History.Note("fault", "power failure of %v, lost writes: %v", n, lost)
+	c.Tally.add(func(t *Counts) {
+		t.PowerLosses++
+		for name, writes := range lost {
+			if isNamed(name) {
+				t.NamedLosses += writes
+			}
 		}
-		content, err := os.ReadFile(path)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-		return errors.Join(err, os.WriteFile(filepath.Join(to, name), content, 0o600))
 	})
+	return err
 }
 
 // bury stops the old process after fall.

@@ -379,7 +379,7 @@ func (c *Cluster) user(n *Node, admin *Client, name, role string) *Client {
 	connector, err := n.db.ClientConnector(tcpAddress(clientPorts), driver.Config{Token: fmt.Sprint(added[0].rows[0][0])})
 	c.must(err)
 	c.connectors = append(c.connectors, connector)
-	client := &Client{cluster: c, name: c.Ledger.newClient(), connector: connector}
+	client := &Client{cluster: c, ledger: c.Ledger, name: c.Ledger.newClient(), connector: connector}
 	client.open()
 	return client
 }

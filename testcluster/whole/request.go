@@ -304,7 +304,7 @@ func (r *request) read(ctx context.Context) error {
 }
 
 func (r *request) latest(ctx context.Context) error {
-	least := r.cluster.Ledger.Rows()
+	least := r.ledger.Rows()
 	rows, own, err := r.count(ctx, driver.LevelLinearizable)
 	if err == nil {
 		r.see(rows, own, least)

@@ -37,7 +37,9 @@ func TestWhole(t *testing.T) {
 			o := variety(seed)
 			o.Tally, o.Explain = &total, *explain
 			Run(t, o, func(c *Cluster) {
-				c.Load()
+				if c.Load(); len(o.Databases) > 0 {
+					c.Churn()
+				}
 				c.Harm(time.Duration(*seconds) * time.Second)
 			})
 		})
@@ -45,6 +47,7 @@ func TestWhole(t *testing.T) {
 }
 
 // variety returns clusters of different sizes. Some have such short logs that a node that was stopped needs a snapshot.
+// Four of five have three databases, and half of these get the named ones during the faults.
 func variety(seed uint64) Options {
 	random := generator(seed, "variety")
 	o := Options{Seed: seed, Nodes: 3}
@@ -55,6 +58,9 @@ func variety(seed uint64) Options {
 		o.Configure = func(_ int, config *db.Config) {
 			config.LogSegmentBytes, config.LogKeepBytes, config.LogMaxBytes = 16<<10, 16<<10, db.MinLogMaxBytes
 		}
+	}
+	if seed%5 != 0 {
+		o.Databases, o.Late = []string{"a", "b"}, seed%2 == 0
 	}
 	return o
 }
