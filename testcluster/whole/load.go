@@ -31,12 +31,16 @@ func (c *Cluster) Load() {
 	for i := range Programs {
 		d := c.databases[(c.options.Seed+uint64(i))%uint64(len(c.databases))]
 		// The last program stays at its node while that works. The others follow the readiness of the nodes.
-		first := c.newClient(driver.Config{Database: d.name, Spread: i < Programs-1}, 1+i%len(c.nodes), 1+(i+1)%len(c.nodes))
+		config := driver.Config{Database: d.name, Spread: i < Programs-1}
+		var nodes []int
+		for j := range c.nodes {
+			nodes = append(nodes, 1+(i+j)%len(c.nodes))
+		}
 		if d.ready.Load() {
-			first.open()
-			first.run()
+			c.ClientWith(config, nodes[:min(2, len(nodes))]...).run()
 			continue
 		}
+		first := c.newClient(config, nodes...) // some may be replaced before its first session learns the members
 		admin := c.Admin()
 		c.load.clients.Go(func() {
 			time.Sleep(time.Duration(generator(c.options.Seed, d.name).Int64N(int64(latestCreation))))
