@@ -156,6 +156,7 @@ func TestSettingBounds(t *testing.T) {
 		SettingMaxStatement: {leastStatement, largestStatement}, SettingMaxParameters: {leastParameters, largestParameters},
 		SettingTargetVoters: {0, largestTarget}, SettingMaxBytes: {largestValue, math.MaxInt64}, SettingLightSteps: {leastLightSteps, math.MaxInt64},
 		SettingLightRows: {1, math.MaxInt64}, SettingLightBytes: {1, math.MaxInt64}, SettingMaxResult: {MaxResultBytes, largestValue},
+		SettingMaxDatabases: {0, mostDatabases}, SettingDatabaseBytes: {leastDatabaseBytes, math.MaxInt64},
 	}
 	for value, good := range map[string]bool{"read": true, "admin": true, "": true, "king": false, "3": false} {
 		if err := CheckSettings(map[string]string{SettingLearnerRole: value}); (err == nil) != good {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -269,4 +270,31 @@ func TestOldDefaultIsRefused(t *testing.T) {
 	}
 	_, err := generation{dir: old.Dir}.namedFiles().find(a)
 	noError(t, err)
+}
+
+// Reads, snapshots and entries succeed while the files of their database are being closed.
+func TestDatabasesRestWhileUsed(t *testing.T) {
+	s, l, a, b := twoDatabases(t, Config{MaxOpen: 1})
+	stop := make(chan struct{})
+	var group sync.WaitGroup
+	for _, e := range []*Engine{engineOf(t, s, a), engineOf(t, s, b)} {
+		group.Go(func() {
+			for !isDone(stop) {
+				_, read := e.Query(t.Context(), SessionValues{}, "select count(*) from t", nil, new(rows))
+				_, classified := e.Classify(t.Context(), "insert into t values(1)")
+				_, held := s.Newest()
+				if err := errors.Join(read, classified, held); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	defer group.Wait()
+	defer close(stop)
+	for range 30 {
+		l.in(a, "insert into t values(1)")
+		l.in(b, "insert into t values(1)")
+		l.mustSet(s)
+	}
 }

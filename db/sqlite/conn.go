@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -196,12 +195,7 @@ func (c *Conn) configure(o Options) error {
 	for _, v := range o.Limits {
 		c.Limit(v.Limit, v.Value)
 	}
-	if o.CacheBytes > 0 {
-		if err := c.Exec("PRAGMA cache_size=-" + strconv.Itoa(o.CacheBytes>>10)); err != nil { // negative: in KiB
-			return fmt.Errorf("setting the size of the page cache: %w", err)
-		}
-	}
-	for _, p := range o.Pragmas {
+	for _, p := range o.orderedPragmas() {
 		if p.Creation && !o.Create {
 			continue
 		}

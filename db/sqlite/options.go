@@ -157,8 +157,20 @@ func guards() ([]ConfigValue, []LimitValue) {
 		}
 }
 
-// busyTimeout precedes the pragmas that read the file, because the last connection locks it while it closes.
 var busyTimeout = Pragma{Name: "busy_timeout", Value: strconv.Itoa(BusyMillis), Want: strconv.Itoa(BusyMillis)}
+
+// orderedPragmas returns all pragmas of a new connection. The busy timeout is the first, because the others read the file, which the
+// last connection locks while it closes.
+func (o Options) orderedPragmas() (all []Pragma) {
+	others := o.Pragmas
+	if len(others) > 0 && others[0] == busyTimeout {
+		all, others = append(all, busyTimeout), others[1:]
+	}
+	if o.CacheBytes > 0 {
+		all = append(all, Pragma{Name: "cache_size", Value: strconv.Itoa(-(o.CacheBytes >> 10))}) // negative: in KiB
+	}
+	return append(all, others...)
+}
 
 // WriterOptions returns the options of the connection that applies the log. clock is set from the entries. The
 // connection creates the database if it does not exist. The caller adds the settings of the cluster: foreign_keys,

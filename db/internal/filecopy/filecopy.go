@@ -1,4 +1,3 @@
-// Package filecopy copies files.
 package filecopy
 
 import (

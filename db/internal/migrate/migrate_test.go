@@ -82,7 +82,7 @@ func TestMemberIsRefused(t *testing.T) {
 }
 
 func TestUnknownFormatIsRefused(t *testing.T) {
-	for format, says := range map[string]string{"7": "`rsqld backup` with the version that wrote it", "11": "start a newer rsqld"} {
+	for format, says := range map[string]string{"7": "`rsqld backup` with the version that wrote it", "12": "start a newer rsqld"} {
 		dir, _ := behind(t)
 		conn, err := sqlite.Open(databaseFile(filepath.Join(dir, "db"), "1"), sqlite.Options{})
 		check(t, err)
