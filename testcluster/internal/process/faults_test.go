@@ -114,7 +114,8 @@ func (f *faults) add(args ...string) *Process {
 func (f *faults) join(p *Process) {
 	f.t.Helper()
 	p.Launch()
-	p.eventually("to join", func(ctx context.Context) error {
+	// The node may have to apply the whole log, while the clients extend it as fast as they can.
+	harness.EventuallyWithin(f.t, 5*harness.Patience, p.Name+" to join", func(ctx context.Context) error {
 		if harness.IsClosed(p.exited) { // it could not reach the member in --join
 			p.Launch()
 		}
