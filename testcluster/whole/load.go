@@ -151,6 +151,10 @@ func anyKind(random *rand.Rand) Kind {
 func (c *Client) work() {
 	load, random := &c.cluster.load, generator(c.cluster.options.Seed, c.name)
 	c.thinks = true
+	longestRest := 200 * time.Millisecond
+	if len(c.cluster.databases) > 1 {
+		longestRest = 350 * time.Millisecond // Churn needs the processor time
+	}
 	for !load.over.Load() {
 		if random.IntN(10) == 0 {
 			c.tap.Cut(Direction(random.IntN(2)), random.IntN(4), nil)
@@ -162,7 +166,7 @@ func (c *Client) work() {
 			c.recycle()
 			_ = c.Do(Read, 200*time.Millisecond+time.Duration(random.Int64N(4e9)))
 		}
-		time.Sleep(time.Duration(random.Int64N(2e8)))
+		time.Sleep(time.Duration(random.Int64N(int64(longestRest))))
 		c.recycle()
 	}
 	c.tap.Leave()
