@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -81,13 +82,34 @@ func dotUse(ctx context.Context, s *Shell, args []string) error {
 // by the command.
 func (s *Shell) administer(ctx context.Context, f func(Client) error) error {
 	if s.Open == nil || s.database() == driver.DefaultDatabase {
-		return f(s.Client)
+		return withUpgradeHint(ctx, s.Client, f(s.Client))
 	}
 	client, err := s.Open(ctx, "")
 	if err != nil {
 		return err
 	}
 	return errors.Join(f(client), client.Close())
+}
+
+// firstWithDatabases is the first execution version that has named databases.
+const firstWithDatabases = 3
+
+// withUpgradeHint adds the remedy to the error of a node whose program does not know the commands about databases.
+func withUpgradeHint(ctx context.Context, c Client, err error) error {
+	if !errors.Is(err, driver.ErrProtocol) {
+		return err
+	}
+	isOld := false
+	unknown := Control(ctx, c, "status", nil, func(row []any) {
+		if len(row) >= 2 && row[0] == "execution" {
+			version, malformed := strconv.Atoi(fmt.Sprint(row[1]))
+			isOld = malformed == nil && version < firstWithDatabases
+		}
+	})
+	if unknown != nil || !isOld {
+		return err
+	}
+	return fmt.Errorf("%w; named databases need execution version %d: upgrade all nodes, see `rsqld upgrade`", err, firstWithDatabases)
 }
 
 func dotDatabases(ctx context.Context, s *Shell, _ []string) error {

@@ -24,14 +24,11 @@ func TestUpgradeDatabases(t *testing.T) {
 		leader.lead()
 		for _, p := range u.nodes {
 			p.eventually("to know the leader", func(ctx context.Context) error { return harness.Execute(ctx, p.Config(), "delete from t where 0") })
-			creation, write := `"database" is not a command of this node`, `has no named databases and cannot open "shop": upgrade it`
+			write := `has no named databases and cannot open "shop": upgrade it`
 			if p == upgraded {
 				write = `there is no database "shop"`
-				if leader == upgraded {
-					creation = "upgrade all nodes"
-				}
 			}
-			p.refuses(creation, "database", "create", "shop")
+			p.refuses("upgrade all nodes", "database", "create", "shop")
 			p.refuses(write, "sql", "--database", "shop", "-c", "insert into t values('for shop')")
 		}
 	}
