@@ -12,6 +12,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
@@ -194,6 +195,9 @@ var equivalents = map[string]string{
 func (s *Shell) hint(err *driver.Error) string {
 	if err.Class == driver.ClassNoDatabase && s.typed {
 		return ".databases lists the databases, and .use NAME selects one"
+	}
+	if err.Class == driver.ClassTooLarge && strings.Contains(err.Message, engine.SettingDatabaseBytes) {
+		return "" // smaller statements do not help, and the message has the remedy
 	}
 	if err.Class != driver.ClassSQL {
 		return advice[err.Class]
