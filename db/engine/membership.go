@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
 )
@@ -101,7 +102,10 @@ func (s *Set) openNamed(id DatabaseID) (*Engine, error) {
 		host: root.host, membership: membership{set: s, id: id, dropped: make(chan struct{})},
 		config: root.config, log: root.log.With("database", uint64(id)),
 	}
-	if err := e.open(g, false, s.files().changesDir(id)); err != nil {
+	switch err := e.open(g, false, s.files().changesDir(id)); {
+	case sqliteCode(err) == sqlite.CodeError: // it lacks the internal tables, for example because it is empty
+		return nil, damagef("%v", err)
+	case err != nil:
 		return nil, fmt.Errorf("opening the database in %s: %w", g.dir, err)
 	}
 	e.touch()

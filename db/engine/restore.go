@@ -48,7 +48,7 @@ func (e *Engine) succeed(g generation, entry decodedEntry, r *Result) (*writer, 
 	}
 	err = w.inherit(e.writer, entry, r)
 	if err == nil {
-		err = syncFile(wal.OS(), g.file()+"-wal")
+		err = syncFile(e.config.Files, g.file()+"-wal")
 	}
 	if err == nil {
 		err = g.commit(wal.OS())

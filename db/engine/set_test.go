@@ -298,3 +298,12 @@ func TestDatabasesRestWhileUsed(t *testing.T) {
 		l.mustSet(s)
 	}
 }
+
+func TestEmptyFileIsDamage(t *testing.T) {
+	s, _, a, _ := twoDatabases(t, Config{})
+	noError(t, errors.Join(s.Close(), os.Truncate(s.files().first(a).file(), 0)))
+	s = openSet(t, Config{Dir: s.root.config.Dir})
+	if _, err := s.Engine(a); !Damaged(err) || s.Damage() == nil {
+		t.Errorf("opening returns %v, and the damage is %v", err, s.Damage())
+	}
+}

@@ -32,6 +32,11 @@ func (c *Cluster) compare(admin *Client) {
 		}
 		c.Network.Cut(func(int, int) bool { return true }, 0)
 		time.Sleep(time.Second) // packets and entries that were on their way have arrived
+		for _, n := range c.running() {
+			if s := n.db.Status(); s.Raft.Applied != last {
+				c.Logf("%v has applied %d instead of %d; its log ends at %v; it is unfit because of: %v", n, s.Raft.Applied, last, s.Raft.Last, s.Unfit)
+			}
+		}
 		return equal()
 	})
 	var first []string
