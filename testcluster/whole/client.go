@@ -27,8 +27,8 @@ type Client struct {
 	thinks bool
 	// last is the name of a row that the client knows to exist, or "".
 	last string
-	// rebuilt contains the tables that requests of the kind Rebuild may have left.
-	rebuilt []string
+	// drops contains the statements that drop the tables which requests of the kind Rebuild may have left.
+	drops string
 	// seen is the largest number of rows that a session of the connector has seen.
 	seen *atomic.Int64
 }

@@ -241,12 +241,8 @@ func (r *request) savepoint(ctx context.Context) error {
 // schema after each change.
 func (r *request) rebuild(ctx context.Context) error {
 	parent, child := r.name+"_parent", r.name+"_child"
-	var drops string
-	for _, table := range r.rebuilt {
-		drops += "drop table if exists " + table + "; "
-	}
-	tables := []string{child, parent, parent + "_new"}
-	r.rebuilt = append(r.rebuilt, tables...)
+	drops, ownDrops := r.drops, fmt.Sprintf("drop table if exists %s; drop table if exists %s; drop table if exists %[2]s_new; ", child, parent)
+	r.drops += ownDrops
 	for _, text := range []string{
 		drops + fmt.Sprintf("create table %s(id integer primary key); create table %s(p references %[1]s on delete cascade); insert into %[1]s values(1); insert into %[2]s values(1)", parent, child),
 		"pragma foreign_keys=off",
@@ -258,7 +254,7 @@ func (r *request) rebuild(ctx context.Context) error {
 		if _, err := r.execute(ctx, driver.Request{SQL: text, Atomic: true}); err != nil {
 			return err
 		}
-		r.rebuilt = tables
+		r.drops = ownDrops
 	}
 	results, err := r.execute(ctx, driver.Request{SQL: "select count(*) from " + child, Level: driver.LevelLinearizable})
 	if err == nil && (len(results) != 1 || len(results[0].rows) != 1 || results[0].rows[0][0] != int64(1)) {
