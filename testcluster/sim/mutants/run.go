@@ -96,9 +96,9 @@ func (r *runner) build(ctx context.Context, m *sim.Mutant, dir string) (string, 
 // simulators contains the packages of the simulators. The key is true for package whole.
 var simulators = map[bool]string{false: "./testcluster/sim", true: "./testcluster/whole"}
 
-// compile compiles a simulator.
+// compile compiles a simulator. It omits vet and the symbols, which no mutant needs.
 func (r *runner) compile(ctx context.Context, binary, simulator string, flags ...string) error {
-	args := append([]string{"test", "-c", "-o", binary}, flags...)
+	args := append([]string{"test", "-c", "-vet=off", "-ldflags=-s -w", "-o", binary}, flags...)
 	build := exec.CommandContext(ctx, "go", append(args, simulator)...)
 	build.Dir = r.root
 	if out, err := build.CombinedOutput(); err != nil {
