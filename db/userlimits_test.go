@@ -85,7 +85,7 @@ func TestUserSessions(t *testing.T) {
 // The memory for large answers to one user is limited. A request that waits too long for memory fails with an error.
 // Small requests and those of other users are not affected.
 func TestUserBytes(t *testing.T) {
-	n, admin, shop := limited(t, db.Config{Limits: transport.Limits{UserBytes: 1 << 20, UserBytesWait: 200 * time.Millisecond}})
+	n, admin, shop := limited(t, db.Config{ReaderTimeout: time.Hour, Limits: transport.Limits{UserBytes: 1 << 20, UserBytesWait: 200 * time.Millisecond}})
 	token, err := identity.ParseUserToken(shop)
 	if err != nil {
 		t.Fatal(err)

@@ -19,6 +19,10 @@ func (c *Cluster) compare(admin *Client) {
 	// the last moment, for example the new address of a node, some nodes may lack it.
 	c.Eventually("equal progress", func() bool {
 		c.Network.Heal()
+		// After the cut of an earlier round, a node refuses writes until it knows the next leader.
+		c.Eventually("leader known to all", func() bool {
+			return !slices.ContainsFunc(c.running(), func(n *Node) bool { return n.db.Status().Raft.Leader == 0 })
+		})
 		// The last entry is a write, so that all nodes have stored their applied index.
 		c.must(admin.Exec(insert("last")))
 		last := c.Leader().db.Status().Raft.Applied // Commit may not include the write yet

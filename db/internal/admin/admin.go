@@ -114,7 +114,6 @@ func New(c Config) *Admin {
 
 // Run executes a Control of a session and returns its last frame.
 func (ad *Admin) Run(ctx context.Context, s *session.Session, request *sqlpb.Control) *sqlpb.ServerFrame {
-	// A removed user has no binding. It is read before the role, so that such a user has no role either.
 	c := &caller{admin: ad, session: s, bound: ad.access.Bound(&s.Account) != ""}
 	return c.control(ctx, request)
 }

@@ -102,6 +102,10 @@ func (t *Tx) lock(ctx context.Context) *fault.Error {
 	if failed != nil {
 		return failed
 	}
+	if st.IsDropped() { // the drop has ended the holder, and may not have ended ctx yet
+		st.gate.release(t)
+		return fault.FromEngine(engine.ErrNoDatabase)
+	}
 	confirmed, failed := st.align(ctx, t.term)
 	if failed != nil {
 		st.gate.release(t)
