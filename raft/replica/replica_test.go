@@ -261,6 +261,7 @@ func TestExpect(t *testing.T) {
 		done()
 		if got := delay(func() replica.Applied {
 			applied := c.propose(m, "expected later")
+			synctest.Wait() // an acknowledgement that still waits for the disk says that nobody waits, which costs a tick
 			follower.Expect()
 			return applied
 		}); got != 0 {
