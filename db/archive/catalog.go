@@ -88,6 +88,7 @@ func excerptOf(entries []raft.Entry, databases func() []engine.Database) (excerp
 }
 
 // Events returns the creations and drops of databases that have not expired, the oldest first. Those in a Gap may be missing.
+// The log has no results, so a second drop of a database, which has failed, is listed if the first one is missing or has expired.
 // If objects cannot be read, it returns their errors and the events of the others.
 func (h *History) Events(ctx context.Context, store Store) ([]Event, error) {
 	const readers = 16 // there can be an object for each of thousands of databases

@@ -219,10 +219,10 @@ func (w *world) checkEvents(e *era) {
 	if err != nil {
 		w.Fatal(err)
 	}
-	happened := e.events()
+	happened, floor := e.events(), w.highest(e, beginDir)
 	for _, event := range listed {
-		repeated := w.harmed && event.Drop && slices.ContainsFunc(happened, func(h Event) bool { // the first attempt is in a gap
-			return h.Drop && h.Database == event.Database && h.Index < event.Index
+		repeated := event.Drop && slices.ContainsFunc(happened, func(h Event) bool { // the first attempt is in a gap, or has expired
+			return h.Drop && h.Database == event.Database && h.Index < event.Index && (w.harmed || h.Index <= floor)
 		})
 		if !slices.Contains(happened, event) && !repeated {
 			w.Errorf("epoch %s lists %+v, which has not happened", e.name, event)
@@ -231,7 +231,6 @@ func (w *world) checkEvents(e *era) {
 	if w.harmed {
 		return
 	}
-	floor := w.highest(e, beginDir)
 	for _, event := range happened {
 		if event.Drop && floor > 0 && event.Index > floor && event.Index <= w.highest(e, logDir) && !slices.Contains(listed, event) {
 			w.Errorf("epoch %s does not list %+v", e.name, event)
