@@ -42,7 +42,8 @@ func TestPreferredLeaderWithoutMajority(t *testing.T) {
 		c.Network.Cut(func(from, to int) bool { return Apart(1)(from, to) && from != 2 && to != 2 }, 0)
 		c.must(admin.Control("set", "cluster.leaders=n1,n2"))
 		time.Sleep(time.Duration(30+*seconds) * time.Second)
-		c.leadsWithin(2, 0)
+		// A node that has not seen the attempt concludes that n2 has lost the leadership during its trial, and makes it pause for 30 s.
+		c.leadsWithin(2, 31*time.Second)
 		c.staysStable(2 * time.Second)
 		toFirst := strings.Count(c.History.String(), `preferred node" peer=1`)
 		if toFirst == 0 || toFirst > 1+*seconds/30 {
