@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/engine"
@@ -44,6 +43,7 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 				r.Unreachable(id)
 			}
 		},
+		Seed:       n.config.seed(),
 		JoinSecret: n.secret,
 		OnCloned:   n.stopClone,
 		Now:        n.config.Clock,
@@ -63,7 +63,7 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 	}
 	n.replica, err = replica.Open(replica.Config{
 		Archived: archivedIndex,
-		ID:       n.self.Node, Seed: rand.Uint64(), WAL: measure.TraceLog(log, n.tracer), Recovered: recovered,
+		ID:       n.self.Node, Seed: n.config.seed(), WAL: measure.TraceLog(log, n.tracer), Recovered: recovered,
 		Machine: n.measured.Machine(n.databases, n.tracer), Transport: measure.TraceTransport(n.endpoint, n.tracer),
 		Snapshots:       snapshotSender{n},
 		OnApplied:       n.onApplied,

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"path/filepath"
 	"time"
 
@@ -160,6 +159,6 @@ func (n *Node) logError(err error) error {
 }
 
 func (n *Node) walOptions(cluster identity.Cluster, node raft.ID) wal.Options {
-	return wal.Options{Files: n.measured.TimeSyncs(n.config.LogFiles), Dir: n.dir.File("wal"), Cluster: cluster, Node: node, Seed: rand.Uint64(),
+	return wal.Options{Files: n.measured.TimeSyncs(n.config.LogFiles), Dir: n.dir.File("wal"), Cluster: cluster, Node: node, Seed: n.config.seed(),
 		SegmentSize: n.config.LogSegmentBytes}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"net"
 	"time"
 
@@ -86,6 +87,8 @@ type Config struct {
 	Age func() int64
 	// Space returns the free space on this node's disk for the peers. The default is zero.
 	Space func() wire.Space
+	// Seed determines the pauses between attempts to connect. Zero selects a random seed.
+	Seed uint64
 
 	// maxDatagram is largestDatagram, except in tests.
 	maxDatagram int
@@ -102,6 +105,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if err := c.Limits.check(); err != nil {
 		return c, fmt.Errorf("opening an endpoint: %w", err)
+	}
+	if c.Seed == 0 {
+		c.Seed = rand.Uint64()
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

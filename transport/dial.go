@@ -34,12 +34,13 @@ const (
 
 // dialLoop keeps a connection with a member until ctx ends.
 func (e *Endpoint) dialLoop(ctx context.Context, p *peer) {
-	pause := e.dialDelay(p)
+	random := rand.New(rand.NewPCG(e.config.Seed, uint64(p.id)))
+	pause := e.dialDelay(p, random)
 	for attempt := 0; ; attempt++ {
 		if l := e.linkTo(p.id); l != nil {
 			select {
 			case <-l.done:
-				attempt, pause = 0, e.dialDelay(p)
+				attempt, pause = 0, e.dialDelay(p, random)
 				p.clearLinked()
 			case <-ctx.Done():
 				return
@@ -54,13 +55,13 @@ func (e *Endpoint) dialLoop(ctx context.Context, p *peer) {
 		up, err := e.dialPeer(ctx, p, attempt)
 		switch {
 		case up:
-			attempt, pause = 0, e.dialDelay(p)
+			attempt, pause = 0, e.dialDelay(p, random)
 			p.clearLinked()
 		case errors.As(err, new(*mismatch)), errors.Is(err, ErrRefused) && !errors.Is(err, errContested),
 			errors.Is(err, identity.ErrUntrusted):
-			pause = refusedPause + rand.N(dialJitter)
+			pause = refusedPause + below(random, dialJitter)
 		default:
-			pause = min(dialBackoff<<min(attempt, 10), dialBackoffMax-dialJitter) + rand.N(dialJitter)
+			pause = min(dialBackoff<<min(attempt, 10), dialBackoffMax-dialJitter) + below(random, dialJitter)
 		}
 	}
 }
@@ -75,12 +76,17 @@ func (p *peer) clearLinked() {
 
 // dialDelay returns the delay of the first attempt. If both nodes dial, the connection of the node with the lower id
 // remains, so this node dials first. This avoids most duplicate connections.
-func (e *Endpoint) dialDelay(p *peer) time.Duration {
+func (e *Endpoint) dialDelay(p *peer, random *rand.Rand) time.Duration {
 	const first = dialJitter / 5
 	if e.self < p.id {
-		return rand.N(first)
+		return below(random, first)
 	}
-	return first + rand.N(dialJitter-first)
+	return first + below(random, dialJitter-first)
+}
+
+// below returns a random duration that is less than limit.
+func below(random *rand.Rand, limit time.Duration) time.Duration {
+	return time.Duration(random.Int64N(int64(limit)))
 }
 
 // pause waits for d or until the peer is connected. It returns false if ctx has ended.
