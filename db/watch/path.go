@@ -89,7 +89,8 @@ func combine(traces map[uint64][]Moment, index uint64) Path {
 		}
 		sent, acknowledged := timeOf(leader, Sent, id), timeOf(leader, Acknowledged, id)
 		add(id, "acknowledged", acknowledged, shift)
-		if received, answered := timeOf(moments, Received, 0), timeOf(moments, Answered, 0); min(sent, acknowledged, received, answered) > 0 {
+		received, answered := timeOf(moments, Received, 0), timeOf(moments, Answered, 0)
+		if !slices.Contains([]int64{sent, acknowledged, received, answered}, 0) {
 			own := shift + (received+answered-sent-acknowledged)/2
 			add(id, "stored", timeOf(moments, Stored, 0), own)
 			add(id, "applied", timeOf(moments, Applied, 0), own)
