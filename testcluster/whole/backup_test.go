@@ -28,7 +28,7 @@ func TestRestore(t *testing.T) {
 	Run(t, Options{Seed: 1}, func(c *Cluster) {
 		client, other := c.Client(1, 2, 3), c.Client(2, 3, 1)
 		c.work(client, other)
-		for _, harm := range []struct {
+		for i, harm := range []struct {
 			name string
 			left int // remaining pieces
 			do   func()
@@ -45,6 +45,9 @@ func TestRestore(t *testing.T) {
 				c.Eventually("fourth voter", func() bool { return len(c.Leader().db.Status().Raft.Configuration.Voters) == 4 })
 			}},
 		} {
+			if testing.Short() && i%3 != 1 {
+				continue
+			}
 			backup, err := client.Backup()
 			c.must(err)
 			c.work(client, other)
@@ -73,7 +76,7 @@ func TestRestore(t *testing.T) {
 func TestRestoreUnderFaults(t *testing.T) {
 	Run(t, Options{Seed: 1}, func(c *Cluster) {
 		client := c.Client()
-		for range 3 {
+		for range sized(1, 3) {
 			c.work(client)
 			backup, err := client.Backup()
 			c.must(err)
@@ -102,7 +105,7 @@ func TestRestoreUnderFaults(t *testing.T) {
 // uploads returns the number of incomplete files on the disks of all nodes.
 func (c *Cluster) uploads() (count int) {
 	for _, n := range c.running() {
-		files, err := filepath.Glob(filepath.Join(n.dir(), "db", "*", "main.sqlite"))
+		files, err := filepath.Glob(filepath.Join(n.Dir(), "db", "*", "main.sqlite"))
 		c.must(err)
 		count += len(files) - 1
 	}

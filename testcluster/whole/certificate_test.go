@@ -24,7 +24,7 @@ func TestCertificates(t *testing.T) {
 				}
 			}
 		}
-		work(5*lifetime, 1, 2, 3, 4)
+		work(sized(2*lifetime, 5*lifetime), 1, 2, 3, 4)
 		for _, n := range []int{c.Follower().number, 4} {
 			c.Node(n).Stop()
 			time.Sleep(off)

@@ -9,7 +9,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -17,16 +19,22 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
 // Options contains the parameters of a Cluster.
 type Options struct {
-	// Seed is the seed of all random choices of the simulator.
+	// Seed is the seed of all random choices of the simulator, and of the timeouts and pauses of the nodes.
 	Seed uint64
 	// Nodes is the initial number of nodes. Default: 3.
 	Nodes int
+	// Learners is the number of permanent learners among them. They have the highest numbers.
+	Learners int
+	// RealTime runs the cluster outside of a bubble, with an election timeout that a busy machine does not reach. It is
+	// for tests that act while a statement computes, because virtual time stops meanwhile.
+	RealTime bool
 	// Databases contains the names of further databases for the clients of Load. Each has its own Ledger.
 	Databases []string
 	// Late leaves the creation of Databases to the clients of Load, so that it happens during the faults.
@@ -60,15 +68,17 @@ type Cluster struct {
 	token      string
 	images     int // number of calls of Image
 	load       load
+
+	mu         sync.Mutex // guards connectors
 	connectors []*driver.Connector
 }
 
 // patience limits, in virtual time, every wait for a cluster without faults.
 const patience = time.Minute
 
-// Run starts a cluster in virtual time and runs a test on it. Then it ends all faults, checks the clients' results, and
-// compares the contents of all nodes.
-func Run(t *testing.T, o Options, test func(*Cluster)) {
+// Start starts a cluster and runs a test on it. The nodes have the default settings and an empty database. They stop
+// after the cleanup functions of the test.
+func Start(t *testing.T, o Options, test func(*Cluster)) {
 	t.Helper()
 	if o.Nodes == 0 {
 		o.Nodes = 3
@@ -77,7 +87,7 @@ func Run(t *testing.T, o Options, test func(*Cluster)) {
 		o.Tally = new(Tally)
 	}
 	dir := t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
+	run := func(t *testing.T) {
 		c := &Cluster{T: t, options: o, dir: dir, Tally: o.Tally, random: generator(o.Seed, "faults"),
 			Network: newNetwork(generator(o.Seed, "network")), History: &History{begun: time.Now()}}
 		c.survive = func(_ string, unsynced int) int { return c.random.IntN(unsynced + 1) }
@@ -85,8 +95,32 @@ func Run(t *testing.T, o Options, test func(*Cluster)) {
 			c.databases = append(c.databases, &database{name: name, ledger: c.newLedger()})
 		}
 		c.Ledger = c.databases[0].ledger
-		defer c.end()
+		t.Cleanup(c.end)
 		c.found()
+		test(c)
+	}
+	if o.RealTime {
+		run(t)
+	} else {
+		synctest.Test(t, run)
+	}
+}
+
+// Run is Start with the tables that a Client writes to. After the test it ends all faults, checks the clients' results,
+// and compares the contents of all nodes.
+func Run(t *testing.T, o Options, test func(*Cluster)) {
+	t.Helper()
+	configure := o.Configure
+	o.Configure = func(node int, config *db.Config) {
+		if node == 1 {
+			config.Settings = map[string]string{engine.SettingLightSteps: strconv.Itoa(lightSteps)}
+		}
+		if configure != nil {
+			configure(node, config)
+		}
+	}
+	Start(t, o, func(c *Cluster) {
+		c.createTables()
 		test(c)
 		c.finish()
 	})
@@ -99,11 +133,12 @@ func generator(seed uint64, part string) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, h.Sum64()))
 }
 
-// found starts all nodes and creates the tables that clients write to.
+// found starts all nodes and waits until each of them knows the voters and the leader.
 func (c *Cluster) found() {
 	voters := 0
 	for i := range c.options.Nodes {
 		n := c.AddNode()
+		n.learner = i >= c.options.Nodes-c.options.Learners
 		n.Start()
 		if !n.learner {
 			voters++
@@ -112,7 +147,16 @@ func (c *Cluster) found() {
 			c.learnSecrets()
 		}
 	}
-	c.Eventually("voters", func() bool { return len(c.Leader().db.Status().Raft.Configuration.Voters) == voters })
+	for _, n := range c.nodes {
+		c.Eventually("voters", func() bool {
+			s := n.db.Status().Raft
+			return len(s.Configuration.Voters) == voters && s.Leader != 0
+		})
+	}
+}
+
+// createTables creates the databases and tables that clients write to.
+func (c *Cluster) createTables() {
 	admin := c.Admin()
 	defer admin.Close()
 	c.must(admin.Exec(schema))
@@ -136,10 +180,10 @@ func (c *Cluster) found() {
 
 // learnSecrets reads the first node's credential and join token.
 func (c *Cluster) learnSecrets() {
-	credential, err := identity.LoadCredential(filepath.Join(c.nodes[0].dir(), "admin.pem"))
+	credential, err := identity.LoadCredential(filepath.Join(c.nodes[0].Dir(), "admin.pem"))
 	c.must(err)
 	c.credential.Store(credential)
-	token, err := os.ReadFile(filepath.Join(c.nodes[0].dir(), "join-token"))
+	token, err := os.ReadFile(filepath.Join(c.nodes[0].Dir(), "join-token"))
 	c.must(err)
 	c.token = strings.TrimSpace(string(token))
 }
@@ -158,6 +202,9 @@ func (c *Cluster) running() []*Node {
 
 // Node returns a node by its number.
 func (c *Cluster) Node(number int) *Node { return c.nodes[number-1] }
+
+// Nodes returns all nodes in the order of their numbers.
+func (c *Cluster) Nodes() []*Node { return slices.Clone(c.nodes) }
 
 // Leader waits for a leader and returns it. If several nodes consider themselves the leader, it returns the one with
 // the latest term.
@@ -196,6 +243,29 @@ func (c *Cluster) Eventually(what string, condition func() bool) {
 		if time.Since(begun) > patience {
 			c.Fatalf("no %s after %v\n%s", what, patience, c.History.Around(time.Since(c.History.begun), ""))
 		}
+	}
+}
+
+// Until repeats try, with growing pauses, until it succeeds. After 20 seconds it fails the test with the last error.
+func (c *Cluster) Until(what string, try func() error) {
+	c.Helper()
+	const limit, longestPause = 20 * time.Second, 160 * time.Millisecond
+	for begun, pause := time.Now(), 5*time.Millisecond; ; pause = min(2*pause, longestPause) {
+		err := try()
+		if err == nil {
+			return
+		}
+		if time.Since(begun) > limit {
+			c.must(fmt.Errorf("waited %v for %s: %w", limit, what, err))
+		}
+		time.Sleep(pause)
+	}
+}
+
+// quiet waits until all other goroutines of the bubble wait. In real time it returns at once.
+func (c *Cluster) quiet() {
+	if !c.options.RealTime {
+		synctest.Wait()
 	}
 }
 
@@ -257,7 +327,9 @@ func (c *Cluster) end() {
 			c.abort(n)
 		}
 	}
-	<-time.After(time.Second) // a shared connection waits for its node after its last session
+	if !c.options.RealTime {
+		time.Sleep(time.Second) // a shared connection waits for its node after its last session
+	}
 }
 
 // Transfer transfers the leadership to another node and returns when that is the leader.
@@ -281,11 +353,8 @@ func (c *Cluster) Transfer() {
 // connector returns a Connector for the given nodes.
 func (c *Cluster) connector(tap *Tap, config driver.Config, nodes ...int) *driver.Connector {
 	for _, n := range nodes {
-		config.Addresses = append(config.Addresses, addressOf(n))
+		config.Addresses = append(config.Addresses, c.Node(n).Address())
 	}
 	config.Dial = c.Network.dialer(c.credential.Load, tap)
-	connector, err := driver.NewConnector(config)
-	c.must(err)
-	c.connectors = append(c.connectors, connector)
-	return connector
+	return c.newConnector(config)
 }

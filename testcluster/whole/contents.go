@@ -79,7 +79,7 @@ func (n *Node) content(named []int64) (lines []string, err error) {
 		patterns = append(patterns, filepath.Join("databases", "*", fmt.Sprint(id), "*", databaseName))
 	}
 	for _, pattern := range patterns {
-		files, err := filepath.Glob(filepath.Join(n.dir(), "db", pattern))
+		files, err := filepath.Glob(filepath.Join(n.Dir(), "db", pattern))
 		if err != nil || len(files) != 1 {
 			return nil, fmt.Errorf("%v has the files %v for %s, want one: %w", n, files, pattern, err)
 		}

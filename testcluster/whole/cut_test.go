@@ -14,6 +14,9 @@ func TestCutAfterEveryFrame(t *testing.T) {
 	for _, relayed := range []bool{false, true} {
 		for _, moves := range []bool{false, true} {
 			t.Run(fmt.Sprintf("relayed=%v,moves=%v", relayed, moves), func(t *testing.T) {
+				if testing.Short() && !(relayed && moves) {
+					t.Skip("too long for -short")
+				}
 				Run(t, Options{Seed: 1}, func(c *Cluster) {
 					for _, kind := range Kinds {
 						for _, direction := range []Direction{ToNode, ToClient} {
@@ -71,6 +74,9 @@ func TestSilenceAfterEveryPacket(t *testing.T) {
 		"relayed requests": func(leader, follower int) Way { return Between(follower, leader) },
 	} {
 		t.Run(name, func(t *testing.T) {
+			if testing.Short() && name != "relayed answers" {
+				t.Skip("too long for -short")
+			}
 			Run(t, Options{Seed: 1}, func(c *Cluster) {
 				for _, kind := range Kinds {
 					leader, follower := c.Leader().number, c.Follower().number

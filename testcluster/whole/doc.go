@@ -4,7 +4,10 @@
 //
 // # Model
 //
-// [Run] starts a [Cluster] and runs a test on it. A [Node] can be killed, between or within operations on its files,
+// [Start] starts a [Cluster] and runs a test on it. The test talks to the nodes with [Node.Query], [Cluster.Connector],
+// [Cluster.HTTPTransport] or [Network.Dial]. [Run] adds tables for a [Client] and the checks below.
+//
+// A [Node] can be killed, between or within operations on its files,
 // lose its power (unsynced writes are undone, in the log and in SQLite), get an older disk, run twice, and have a wrong
 // clock. The [Network] drops the packets of any [Way], or those above a size. A [Tap] interrupts a client's stream
 // after any frame. [Cluster.Harm] injects these faults at random, and [Cluster.Load] runs clients meanwhile.
@@ -45,11 +48,12 @@
 //
 // Report failures with the methods of the Cluster, not with those of the outer t. Time passes only while all goroutines
 // wait, so time.Sleep is exact and costs nothing. Time stops permanently if a goroutine waits for a mutex whose holder
-// waits for time or packets.
+// waits for time or packets. It also stops while a statement computes, so a test that interrupts one sets
+// [Options.RealTime]. A bubble permits no subtests.
 //
 // # Limits
 //
-// A seed reproduces the faults, but not the whole run, because the scheduling of goroutines is random. Therefore a
-// failure prints the events around it. All nodes share one monotonic clock. Computation takes no time, so overload is
+// A seed reproduces the faults and the timeouts of the nodes, but not the whole run, because the scheduling of
+// goroutines is random. Therefore a failure prints the events around it. All nodes share one monotonic clock. Computation takes no time, so overload is
 // not simulated.
 package whole

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -44,7 +45,7 @@ func (c *Cluster) boundTo(database, user string, n *Node) *Client {
 	c.Helper()
 	added, err := collect(c.Admin().conn.Control(c.Context(), "user", "add", user, "database="+database))
 	c.must(err)
-	connector, err := n.db.ClientConnector(tcpAddress(clientPorts), driver.Config{Token: added[0].rows[0][0].(string)})
+	connector, err := n.db.ClientConnector(&net.TCPAddr{IP: clientHost, Port: clientPorts}, driver.Config{Token: added[0].rows[0][0].(string)})
 	c.must(err)
 	c.connectors = append(c.connectors, connector)
 	client := &Client{cluster: c, ledger: c.Ledger, name: c.Ledger.newClient(), connector: connector}

@@ -13,7 +13,7 @@ import (
 
 // logBytes returns the size of all files of the node's log.
 func (n *Node) logBytes() (sum int64) {
-	files, err := filepath.Glob(filepath.Join(n.dir(), "wal", "*"))
+	files, err := filepath.Glob(filepath.Join(n.Dir(), "wal", "*"))
 	n.cluster.must(err)
 	for _, name := range files {
 		if info, err := os.Stat(name); err == nil { // the file may have been removed

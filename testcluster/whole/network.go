@@ -2,7 +2,6 @@ package whole
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"net"
 	"sync"
@@ -21,6 +20,9 @@ const (
 	firstPort   = 4000
 	clientPorts = 5000
 )
+
+// clientHost is the host of all clients.
+var clientHost = net.IPv4(127, 0, 0, 1)
 
 // The latency of a packet is leastLatency plus a random part of latencyRange.
 const (
@@ -63,8 +65,8 @@ type Network struct {
 	random  *rand.Rand
 	sockets map[int]*simnet.SimConn // connected sockets by port
 	clients int                     // number of sockets that clients have opened
-	// listeners accept the clients of each node.
-	listeners map[int]*clients
+	// listeners accept the clients of the nodes, by address.
+	listeners map[string]*clients
 	// way selects the packets that can be lost. Of these, the first spared ones arrive, and the others are lost with
 	// the probability share.
 	way    Way
@@ -85,7 +87,7 @@ type Network struct {
 }
 
 func newNetwork(random *rand.Rand) *Network {
-	return &Network{random: random, sockets: make(map[int]*simnet.SimConn), listeners: make(map[int]*clients)}
+	return &Network{random: random, sockets: make(map[int]*simnet.SimConn), listeners: make(map[string]*clients)}
 }
 
 // Cut drops all packets of a way except the first spared ones, until Heal.
@@ -143,20 +145,23 @@ func (n *Network) fault(way Way, spared int, share float64, delay time.Duration)
 	n.way, n.spared, n.share, n.delay, n.largest, n.rate = way, spared, share, delay, 0, 0
 }
 
-// open opens the socket of a node, or of a client if node is 0.
-func (n *Network) open(node int) *simnet.SimConn {
+// open opens a socket.
+func (n *Network) open(address *net.UDPAddr) *simnet.SimConn {
+	return simnet.NewBlockingSimConn(address, n)
+}
+
+// clientPort returns an unused port for a client.
+func (n *Network) clientPort() int {
 	n.mu.Lock()
-	port := firstPort + node
-	if node == 0 {
-		n.clients++
-		port = clientPorts + n.clients
-	}
-	n.mu.Unlock()
-	return simnet.NewBlockingSimConn(&net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port}, n)
+	defer n.mu.Unlock()
+	n.clients++
+	return clientPorts + n.clients
 }
 
 // Socket opens the socket of a joining node.
-func (n *Network) Socket() (net.PacketConn, error) { return n.open(0), nil }
+func (n *Network) Socket() (net.PacketConn, error) {
+	return n.open(&net.UDPAddr{IP: clientHost, Port: n.clientPort()}), nil
+}
 
 // disconnect removes a node from the network permanently.
 func (n *Network) disconnect(node int) {
@@ -179,6 +184,9 @@ func (n *Network) SendPacket(p simnet.Packet) error {
 	from, to := p.From.(*net.UDPAddr).Port, p.To.(*net.UDPAddr).Port
 	n.packets++
 	target := n.sockets[to]
+	if target != nil && !target.LocalAddr().(*net.UDPAddr).IP.Equal(p.To.(*net.UDPAddr).IP) {
+		target = nil // the node has moved
+	}
 	delay, fits := n.admit(from, to, len(p.Data))
 	if n.sockets[from] == nil || target == nil || !fits || n.loses(numberOf(from), numberOf(to)) {
 		n.lost++
@@ -226,8 +234,6 @@ func numberOf(port int) int {
 	return port - firstPort
 }
 
-func addressOf(node int) string { return fmt.Sprintf("127.0.0.1:%d", firstPort+node) }
-
 // dialer returns the [driver.Config.Dial] of a client whose streams pass through a Tap. It reads the credential again
 // for each session. The sessions of every second client are on channels of shared connections.
 func (n *Network) dialer(credential func() *identity.Credential, tap *Tap) func(context.Context, string) (driver.Stream, error) {
@@ -237,7 +243,7 @@ func (n *Network) dialer(credential func() *identity.Credential, tap *Tap) func(
 		tap.mu.Lock()
 		then, current := tap.then, credential()
 		if tap.then = nil; dialers[current] == nil {
-			dialers[current] = transport.NewDialer(current, transport.SessionOptions{Dial: n.dial}, own)
+			dialers[current] = transport.NewDialer(current, transport.SessionOptions{Dial: n.Dial}, own)
 		}
 		dialer := dialers[current]
 		tap.mu.Unlock()

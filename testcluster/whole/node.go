@@ -5,23 +5,26 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
-	"strconv"
 	"sync/atomic"
-	"testing/synctest"
 	"time"
 
 	"github.com/rsqld/rsqld/db"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/transport"
 )
 
 // Node is a machine of a Cluster: a data directory, a clock, an address, and possibly a running process. Its methods
 // must be called from the goroutine of the test or of its faults.
 type Node struct {
+	// Configure may change the configuration of the node at each start, after Options.Configure.
+	Configure func(*db.Config)
+
 	cluster *Cluster
 	number  int
+	// starts and moves count the calls of Open and Move.
+	starts, moves int
 	// life is the number of the current copy of the data directory. A killed process continues with the previous copy.
 	life  int
 	disk  *disk
@@ -36,8 +39,21 @@ type Node struct {
 
 func (n *Node) String() string { return fmt.Sprintf("node %d", n.number) }
 
-// dir returns the current data directory.
-func (n *Node) dir() string { return n.copyOf(n.life) }
+// Number returns the number of the node in its Cluster.
+func (n *Node) Number() int { return n.number }
+
+// Address returns the address of the node in the Network.
+func (n *Node) Address() string { return n.socket().String() }
+
+func (n *Node) socket() *net.UDPAddr {
+	return &net.UDPAddr{IP: net.IPv4(127, 0, 0, byte(1+n.moves)), Port: firstPort + n.number}
+}
+
+// Move gives a stopped node another address. Nothing arrives at the previous one.
+func (n *Node) Move() { n.moves++ }
+
+// Dir returns the current data directory. It changes when the node is killed.
+func (n *Node) Dir() string { return n.copyOf(n.life) }
 
 func (n *Node) copyOf(life int) string {
 	return filepath.Join(n.cluster.dir, fmt.Sprintf("n%d.%d", n.number, life))
@@ -55,28 +71,38 @@ func (n *Node) SetClock(ahead time.Duration) {
 	n.clock.Store(int64(ahead))
 }
 
+// realElectionTimeout is the election timeout in real time.
+const realElectionTimeout = 2 * time.Second
+
 // Open starts the node with its data directory.
 func (n *Node) Open() error {
 	c := n.cluster
-	n.disk = newDisk(n.dir())
+	n.starts++
+	n.disk = newDisk(n.Dir())
 	n.files = newDatabaseFiles(n.disk)
 	config := db.Config{
-		Data: n.dir(), PacketConn: c.Network.open(n.number), Listener: c.Network.listen(n.number), DialSocket: c.Network.Socket,
+		Data: n.Dir(), DefaultName: fmt.Sprint("n", n.number), Learner: n.learner,
+		Seed:       generator(c.options.Seed, fmt.Sprint(n, ", start ", n.starts)).Uint64(),
+		PacketConn: c.Network.open(n.socket()), Listener: c.Network.listen(n.socket()), DialSocket: c.Network.Socket,
 		LogFiles: n.disk, SQLFault: n.files.fault, LogSegmentBytes: 1 << 20,
 		Clock:     func() time.Time { return time.Now().Add(time.Duration(n.clock.Load())) },
 		DiskSpace: n.disk.space,
 		Logger:    slog.New(slog.NewTextHandler(c.History.writer(n.String()), &slog.HandlerOptions{ReplaceAttr: withoutTime})),
 	}
-	if n.number == 1 {
-		config.Settings = map[string]string{engine.SettingLightSteps: strconv.Itoa(lightSteps)}
-	} else {
+	if c.options.RealTime {
+		config.ElectionTimeout = realElectionTimeout
+	}
+	if n.number > 1 {
 		config.Token = c.token
 		for _, other := range c.running() {
-			config.Join = append(config.Join, addressOf(other.number))
+			config.Join = append(config.Join, other.Address())
 		}
 	}
 	if c.options.Configure != nil {
 		c.options.Configure(n.number, &config)
+	}
+	if n.Configure != nil {
+		n.Configure(&config)
 	}
 	n.learner = config.Learner
 	node, err := db.Open(c.Context(), config)
@@ -112,7 +138,7 @@ func (n *Node) CutPower() { n.die(true) }
 // die stops the process when all its goroutines wait.
 func (n *Node) die(power bool) {
 	n.cluster.Network.disconnect(n.number)
-	synctest.Wait()
+	n.cluster.quiet()
 	n.disk.mu.Lock()
 	err := n.fall(power)
 	n.disk.mu.Unlock()
@@ -151,7 +177,7 @@ func (n *Node) DieWithin(operations int, power bool) {
 func (n *Node) fall(power bool) error {
 	c := n.cluster
 	next := n.copyOf(n.life + 1)
-	if err := copyStill(next, n.dir()); err != nil || !power {
+	if err := copyStill(next, n.Dir()); err != nil || !power {
 		return err
 	}
 	lost, err := n.disk.lose(next, c.survive)
@@ -172,7 +198,7 @@ func (n *Node) bury(err error) {
 	c := n.cluster
 	c.Helper()
 	c.must(err)
-	old := n.dir()
+	old := n.Dir()
 	n.life++
 	c.History.Note("fault", "%v has crashed", n)
 	c.Tally.add(func(t *Counts) { t.Kills++ })
@@ -207,10 +233,10 @@ func (n *Node) Retire() {
 func (n *Node) Image() string {
 	c := n.cluster
 	c.Helper()
-	synctest.Wait()
+	c.quiet()
 	c.images++
 	image := filepath.Join(c.dir, fmt.Sprintf("image%d", c.images))
-	c.must(os.CopyFS(image, os.DirFS(n.dir())))
+	c.must(os.CopyFS(image, os.DirFS(n.Dir())))
 	return image
 }
 
@@ -220,7 +246,7 @@ func (n *Node) Clone() *Node {
 	c := n.cluster
 	c.Helper()
 	image, clone := n.Image(), c.AddNode()
-	c.must(os.Rename(image, clone.dir()))
+	c.must(os.Rename(image, clone.Dir()))
 	c.History.Note("fault", "%v is a clone of %v", clone, n)
 	return clone
 }
@@ -248,5 +274,5 @@ func (n *Node) Revert(image string) {
 	c := n.cluster
 	c.Helper()
 	c.History.Note("fault", "%v gets an older disk", n)
-	c.must(errors.Join(os.RemoveAll(n.dir()), os.CopyFS(n.dir(), os.DirFS(image))))
+	c.must(errors.Join(os.RemoveAll(n.Dir()), os.CopyFS(n.Dir(), os.DirFS(image))))
 }

@@ -82,7 +82,7 @@ func TestOldDisk(t *testing.T) {
 				c.Leader()
 				c.fill(client, 1)
 				for _, part := range test.parts {
-					path := filepath.Join(n.dir(), part)
+					path := filepath.Join(n.Dir(), part)
 					c.must(errors.Join(os.RemoveAll(path), os.CopyFS(path, os.DirFS(filepath.Join(image, part)))))
 				}
 				n.Start()

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"testing"
@@ -181,8 +182,8 @@ func TestFinalResults(t *testing.T) {
 	t.Parallel()
 	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		c.must(c.Admin().Exec(itemSchema))
-		for _, test := range finalResults {
-			for _, begin := range begins {
+		for i, test := range finalResults {
+			for _, begin := range sized([]string{begins[i%len(begins)]}, begins) {
 				for _, f := range []fate{late, lost} {
 					test.run(c.preparePending(f), begin)
 				}
@@ -376,7 +377,7 @@ func (c *Cluster) user(n *Node, admin *Client, name, role string) *Client {
 	added, err := collect(admin.conn.Control(c.Context(), "user", "add", name, "role="+role))
 	c.must(err)
 	c.catchUp(n)
-	connector, err := n.db.ClientConnector(tcpAddress(clientPorts), driver.Config{Token: fmt.Sprint(added[0].rows[0][0])})
+	connector, err := n.db.ClientConnector(&net.TCPAddr{IP: clientHost, Port: clientPorts}, driver.Config{Token: fmt.Sprint(added[0].rows[0][0])})
 	c.must(err)
 	c.connectors = append(c.connectors, connector)
 	client := &Client{cluster: c, ledger: c.Ledger, name: c.Ledger.newClient(), connector: connector}

@@ -272,7 +272,7 @@ func TestWriterIsAlwaysInTransaction(t *testing.T) {
 
 // fileBytes returns the size of a file of the database.
 func (n *Node) fileBytes(name string) int64 {
-	files, err := filepath.Glob(filepath.Join(n.dir(), "db", "*", name))
+	files, err := filepath.Glob(filepath.Join(n.Dir(), "db", "*", name))
 	n.cluster.must(err)
 	info, err := os.Stat(files[0])
 	n.cluster.must(err)

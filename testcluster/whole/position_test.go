@@ -53,7 +53,7 @@ func TestDatabaseLosesWrites(t *testing.T) {
 
 // namedBytes returns the size of the write-ahead log of the only named database.
 func (n *Node) namedBytes() int64 {
-	logs, err := filepath.Glob(filepath.Join(n.dir(), "db", "databases", "*", "*", "*", databaseName+"-wal"))
+	logs, err := filepath.Glob(filepath.Join(n.Dir(), "db", "databases", "*", "*", "*", databaseName+"-wal"))
 	if err != nil || len(logs) != 1 {
 		n.cluster.Fatalf("%v has the logs %v, want one: %v", n, logs, err)
 	}

@@ -28,11 +28,11 @@ func TestRecover(t *testing.T) {
 		ahead.Kill()
 		lost.Kill()
 		lost.Retire()
-		c.must(os.WriteFile(filepath.Join(ahead.dir(), "quarantine"), []byte("differs\n"), 0o600))
+		c.must(os.WriteFile(filepath.Join(ahead.Dir(), "quarantine"), []byte("differs\n"), 0o600))
 
 		var copies []offline.Copy
 		for _, n := range []*Node{behind, ahead} {
-			found, err := offline.Survey(n.dir())
+			found, err := offline.Survey(n.Dir())
 			c.must(err)
 			copies = append(copies, found)
 		}
@@ -41,7 +41,7 @@ func TestRecover(t *testing.T) {
 		_, err = offline.Recover(choice)
 		c.must(err)
 		survivor, other := ahead, behind
-		if choice.Dir == behind.dir() {
+		if choice.Dir == behind.Dir() {
 			survivor, other = behind, ahead
 		}
 		other.Retire()

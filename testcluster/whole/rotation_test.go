@@ -62,7 +62,7 @@ func (c *Cluster) connects(credential *identity.Credential, node int) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	dial := c.Network.dialer(func() *identity.Credential { return credential }, &Tap{sent: make(map[string]uint64), tally: c.Tally})
-	connector, err := driver.NewConnector(driver.Config{Addresses: []string{addressOf(node)}, Dial: dial})
+	connector, err := driver.NewConnector(driver.Config{Addresses: []string{c.Node(node).Address()}, Dial: dial})
 	if err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func TestRotation(t *testing.T) {
 		config.CertificateLifetime, config.Learner = lifetime, node >= 4
 	}
 	Run(t, Options{Nodes: 5, Configure: configure}, func(c *Cluster) {
-		tls := filepath.Join(c.Node(1).dir(), "tls")
+		tls := filepath.Join(c.Node(1).Dir(), "tls")
 		oldID, err := identity.Load(tls)
 		c.must(err)
 		oldAuthority, err := oldID.LoadAuthority(tls)
@@ -186,7 +186,7 @@ func (c *Cluster) haveKey(number int) bool {
 		return false
 	}
 	for _, n := range c.nodes {
-		tls := filepath.Join(n.dir(), "tls")
+		tls := filepath.Join(n.Dir(), "tls")
 		id, err := identity.Load(tls)
 		c.must(err)
 		keys, err := identity.LoadKeys(tls)

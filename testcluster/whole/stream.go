@@ -3,9 +3,10 @@ package whole
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"net/netip"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 )
@@ -32,19 +33,18 @@ func (e *end) Close() error {
 
 // clients is the listener of a node for its clients.
 type clients struct {
-	network *Network
-	node    int
+	address *net.TCPAddr
 	arrived chan net.Conn
 	closing sync.Once
 	closed  chan struct{}
 }
 
 // listen opens the listener of a node.
-func (n *Network) listen(node int) *clients {
-	l := &clients{network: n, node: node, arrived: make(chan net.Conn), closed: make(chan struct{})}
+func (n *Network) listen(address *net.UDPAddr) *clients {
+	l := &clients{address: (*net.TCPAddr)(address), arrived: make(chan net.Conn), closed: make(chan struct{})}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.listeners[node] = l
+	n.listeners[address.String()] = l
 	return l
 }
 
@@ -59,7 +59,7 @@ func (l *clients) Accept() (net.Conn, error) {
 }
 
 // Addr implements [net.Listener].
-func (l *clients) Addr() net.Addr { return tcpAddress(firstPort + l.node) }
+func (l *clients) Addr() net.Addr { return l.address }
 
 // Close implements [net.Listener].
 func (l *clients) Close() error {
@@ -67,19 +67,14 @@ func (l *clients) Close() error {
 	return nil
 }
 
-func tcpAddress(port int) *net.TCPAddr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port} }
-
-// dial connects a client with the node at an address. A node that is down does not answer.
-func (n *Network) dial(ctx context.Context, address string) (net.Conn, error) {
-	_, text, _ := net.SplitHostPort(address)
-	port, err := strconv.Atoi(text)
+// Dial connects a client with the node at an address. A node that was killed does not answer.
+func (n *Network) Dial(ctx context.Context, address string) (net.Conn, error) {
+	target, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return nil, err
 	}
-	n.mu.Lock()
-	n.clients++
-	from, to, node := tcpAddress(clientPorts+n.clients), tcpAddress(port), port-firstPort
-	n.mu.Unlock()
+	from, to := &net.TCPAddr{IP: clientHost, Port: n.clientPort()}, net.TCPAddrFromAddrPort(target)
+	node := numberOf(to.Port)
 	for !n.pass(0, node) || !n.pass(node, 0) {
 		select {
 		case <-time.After(retransmission):
@@ -88,8 +83,11 @@ func (n *Network) dial(ctx context.Context, address string) (net.Conn, error) {
 		}
 	}
 	n.mu.Lock()
-	l := n.listeners[node]
+	l := n.listeners[address]
 	n.mu.Unlock()
+	if l == nil {
+		return nil, fmt.Errorf("no node listens at %s", address)
+	}
 	near, toNode := net.Pipe()
 	toClient, far := net.Pipe()
 	client := &end{Conn: near, from: from, to: to, closed: make(chan struct{})}

@@ -18,7 +18,7 @@ import (
 
 // namedFiles returns the files of the node's named databases.
 func (n *Node) namedFiles() []string {
-	files, err := filepath.Glob(filepath.Join(n.dir(), "db", "databases", "*", "*", "*", "main.sqlite"))
+	files, err := filepath.Glob(filepath.Join(n.Dir(), "db", "databases", "*", "*", "*", "main.sqlite"))
 	n.cluster.must(err)
 	return files
 }

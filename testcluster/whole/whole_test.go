@@ -13,7 +13,7 @@ import (
 // The flags of TestWhole.
 var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed of TestWhole")
-	seedCount = flag.Uint64("seeds", 3, "number of seeds that TestWhole runs")
+	seedCount = flag.Uint64("seeds", 5, "number of seeds that TestWhole runs without -short")
 	explain   = flag.Bool("explain", false, "print all events of a seed that fails")
 	seconds   = flag.Int("seconds", 6, "the virtual time of the faults of each seed")
 )
@@ -21,12 +21,13 @@ var (
 // TestWhole proves that the results of all requests are correct under random faults of nodes and the network, and that
 // all nodes have the same content at the end.
 func TestWhole(t *testing.T) {
+	seeds := sized(1, *seedCount)
 	var total Tally
 	var violations atomic.Int64
 	t.Cleanup(func() {
-		fmt.Printf("whole nodes: seeds=%d %v violations=%d\n", *seedCount, total.Counts(), violations.Load())
+		fmt.Printf("whole nodes: seeds=%d %v violations=%d\n", seeds, total.Counts(), violations.Load())
 	})
-	for seed := *firstSeed; seed < *firstSeed+*seedCount; seed++ {
+	for seed := *firstSeed; seed < *firstSeed+seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			t.Cleanup(func() {
