@@ -51,7 +51,7 @@ func moveLeader(t *testing.T, s *servers) (stop func()) {
 	ended := make(chan int)
 	go func() {
 		moves := 0
-		connector := s.cluster.Node(1).Connector()
+		connector := s.cluster.Node(1).DB().Connector()
 		defer connector.Close()
 		for ticker := time.NewTicker(time.Second); ; {
 			select {

@@ -11,33 +11,29 @@ import (
 // TestOwnWrites proves that a client without the headers of rsqld reads its writes at a node that lags, whichever stream has
 // written them, and that replication_index is returned and observed.
 func TestOwnWrites(t *testing.T) {
-	s := start(t, 3)
-	leader, err := s.cluster.Leader(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	late := leader%3 + 1
-	s.pipeline(t, leader, executeBody("create table t(a)"))
-	older := anyToken.FindStringSubmatch(s.post(t, late, "/v3/cursor", cursorOf("", "select * from t")).body)[1]
-	if err := s.cluster.Slow(late, 20*time.Millisecond); err != nil {
-		t.Fatal(err)
-	}
-	const count = `{"sql":"select count(*) from t"`
-	for i, read := range []struct{ path, body, level string }{
-		{"/v2/pipeline", executeBody("select count(*) from t"), ""},
-		{"/v2/pipeline", continued(older, "select count(*) from t"), ""},
-		{"/v2/pipeline", executeBody("begin transaction readonly", "select count(*) from t", "commit"), ""},
-		{"/v3/cursor", cursorOf("", "select count(*) from t"), ""},
-		{"/v1/execute", `{"stmt":` + count + `}}`, ""},
-		{"/v1/execute", `{"stmt":` + count + `,"replication_index":INDEX}}`, "session"},
-		{"/v1/batch", `{"batch":{"steps":[{"stmt":` + count + `}}],"replication_index":"INDEX"}}`, "session"},
-	} {
-		written := s.pipeline(t, leader, executeBody("insert into t values(1)"))
-		index := written.header.Get("X-Rsqld-Index")
-		written.expect(t, http.StatusOK, `"replication_index":"`+index+`"`)
-		s.post(t, late, read.path, strings.Replace(read.body, "INDEX", index, 1), "X-Rsqld-Level", read.level).
-			expect(t, http.StatusOK, fmt.Sprintf(`"value":"%d"`, i+1))
-	}
-	s.pipeline(t, leader, executeBody("alter table t add column added"))
-	s.pipeline(t, late, `{"requests":[{"type":"describe","sql":"select * from t"}]}`).expect(t, http.StatusOK, `"name":"added"`)
+	withServers(t, 3, func(t *testing.T, s *servers) {
+		leader := s.cluster.Leader().Number()
+		late := leader%3 + 1
+		s.pipeline(t, leader, executeBody("create table t(a)"))
+		older := anyToken.FindStringSubmatch(s.post(t, late, "/v3/cursor", cursorOf("", "select * from t")).body)[1]
+		s.cluster.Network.Slow(func(from, to int) bool { return from == late && to != 0 }, 20*time.Millisecond)
+		const count = `{"sql":"select count(*) from t"`
+		for i, read := range []struct{ path, body, level string }{
+			{"/v2/pipeline", executeBody("select count(*) from t"), ""},
+			{"/v2/pipeline", continued(older, "select count(*) from t"), ""},
+			{"/v2/pipeline", executeBody("begin transaction readonly", "select count(*) from t", "commit"), ""},
+			{"/v3/cursor", cursorOf("", "select count(*) from t"), ""},
+			{"/v1/execute", `{"stmt":` + count + `}}`, ""},
+			{"/v1/execute", `{"stmt":` + count + `,"replication_index":INDEX}}`, "session"},
+			{"/v1/batch", `{"batch":{"steps":[{"stmt":` + count + `}}],"replication_index":"INDEX"}}`, "session"},
+		} {
+			written := s.pipeline(t, leader, executeBody("insert into t values(1)"))
+			index := written.header.Get("X-Rsqld-Index")
+			written.expect(t, http.StatusOK, `"replication_index":"`+index+`"`)
+			s.post(t, late, read.path, strings.Replace(read.body, "INDEX", index, 1), "X-Rsqld-Level", read.level).
+				expect(t, http.StatusOK, fmt.Sprintf(`"value":"%d"`, i+1))
+		}
+		s.pipeline(t, leader, executeBody("alter table t add column added"))
+		s.pipeline(t, late, `{"requests":[{"type":"describe","sql":"select * from t"}]}`).expect(t, http.StatusOK, `"name":"added"`)
+	})
 }

@@ -99,30 +99,31 @@ func TestKeyAndSavepoints(t *testing.T) {
 // TestKey proves that requests with the same Idempotency-Key write once, whichever node receives them, and that the
 // response is the same.
 func TestKey(t *testing.T) {
-	s := start(t, 3)
-	s.pipeline(t, 1, executeBody("create table t(a)"))
-	for name, body := range map[string]string{
-		"executions": executeBody("insert into t values(1) returning a", "create table u(a)", "insert into u values(1)", "insert into missing values(1)"),
-		"batch":      atomicBody("insert into t values(2)", "create table v(a)", "insert into v values(3) returning a"),
-		"failure":    atomicBody("insert into t values(2)", "insert into missing values(1)"),
-		"sequence":   `{"requests":[{"type":"sequence","sql":"insert into t values(3); begin; insert into t values(4); create table w(a); commit"},{"type":"close"}]}`,
-	} {
-		first := s.pipeline(t, 1, body, "Idempotency-Key", name)
-		for i := 1; i <= 3; i++ {
-			again := s.pipeline(t, i, body, "Idempotency-Key", name)
-			if got, want := stable(again), stable(first); got != want {
-				t.Errorf("%s: node %d answers\n%s\nthe first response was\n%s", name, i, got, want)
+	withServers(t, 3, func(t *testing.T, s *servers) {
+		s.pipeline(t, 1, executeBody("create table t(a)"))
+		for name, body := range map[string]string{
+			"executions": executeBody("insert into t values(1) returning a", "create table u(a)", "insert into u values(1)", "insert into missing values(1)"),
+			"batch":      atomicBody("insert into t values(2)", "create table v(a)", "insert into v values(3) returning a"),
+			"failure":    atomicBody("insert into t values(2)", "insert into missing values(1)"),
+			"sequence":   `{"requests":[{"type":"sequence","sql":"insert into t values(3); begin; insert into t values(4); create table w(a); commit"},{"type":"close"}]}`,
+		} {
+			first := s.pipeline(t, 1, body, "Idempotency-Key", name)
+			for i := 1; i <= 3; i++ {
+				again := s.pipeline(t, i, body, "Idempotency-Key", name)
+				if got, want := stable(again), stable(first); got != want {
+					t.Errorf("%s: node %d answers\n%s\nthe first response was\n%s", name, i, got, want)
+				}
 			}
 		}
-	}
-	s.pipeline(t, 2, executeBody("select group_concat(a order by a) from t"), "X-Rsqld-Level", "strong").expect(t, http.StatusOK, `"value":"1,2,3,4"`)
-	s.pipeline(t, 1, executeBody("create table missing(a)"))
-	// A request that could succeed now.
-	s.pipeline(t, 2, atomicBody("insert into t values(2)", "insert into missing values(1)"), "Idempotency-Key", "failure").expect(t, http.StatusOK, "an earlier request with this idempotency key has failed")
-	// Another request with a used key.
-	s.pipeline(t, 2, executeBody("insert into t values(9)"), "Idempotency-Key", "executions").expect(t, http.StatusOK, "the idempotency key was used for another request")
-	// A transaction in several requests of a pipeline.
-	s.pipeline(t, 2, executeBody("begin", "insert into t values(9)", "commit"), "Idempotency-Key", "transaction").expect(t, http.StatusOK, "must be one batch")
-	// A long key.
-	s.pipeline(t, 2, executeBody("insert into t values(9)"), "Idempotency-Key", strings.Repeat("x", driver.MaxKey)).expect(t, http.StatusBadRequest, "")
+		s.pipeline(t, 2, executeBody("select group_concat(a order by a) from t"), "X-Rsqld-Level", "strong").expect(t, http.StatusOK, `"value":"1,2,3,4"`)
+		s.pipeline(t, 1, executeBody("create table missing(a)"))
+		// A request that could succeed now.
+		s.pipeline(t, 2, atomicBody("insert into t values(2)", "insert into missing values(1)"), "Idempotency-Key", "failure").expect(t, http.StatusOK, "an earlier request with this idempotency key has failed")
+		// Another request with a used key.
+		s.pipeline(t, 2, executeBody("insert into t values(9)"), "Idempotency-Key", "executions").expect(t, http.StatusOK, "the idempotency key was used for another request")
+		// A transaction in several requests of a pipeline.
+		s.pipeline(t, 2, executeBody("begin", "insert into t values(9)", "commit"), "Idempotency-Key", "transaction").expect(t, http.StatusOK, "must be one batch")
+		// A long key.
+		s.pipeline(t, 2, executeBody("insert into t values(9)"), "Idempotency-Key", strings.Repeat("x", driver.MaxKey)).expect(t, http.StatusBadRequest, "")
+	})
 }

@@ -20,7 +20,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/httpapi/hrana"
-	"github.com/rsqld/rsqld/testcluster"
+	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -33,49 +33,48 @@ const roomHeader = "Test-Room"
 
 // servers are the HTTP servers of a cluster.
 type servers struct {
-	cluster *testcluster.Cluster
+	cluster *whole.Cluster
 	http    []*httptest.Server
 	client  *http.Client
 	// sessions is the number of sessions that the handlers have not returned.
 	sessions atomic.Int64
 }
 
-// start starts a cluster with an HTTP server for each node.
-func start(t testing.TB, nodes int) *servers { return startWith(t, nodes, 0) }
+// withServers runs a test in virtual time on a cluster with an HTTP server for each node.
+func withServers(t *testing.T, nodes int, test func(*testing.T, *servers)) {
+	t.Helper()
+	whole.Start(t, whole.Options{Nodes: nodes}, func(c *whole.Cluster) {
+		s := &servers{cluster: c, client: &http.Client{Transport: c.HTTPTransport()}}
+		for _, n := range c.Nodes() {
+			s.http = append(s.http, n.Serve(s.handler(n, 0)))
+		}
+		test(c.T, s)
+	})
+}
+
+// start starts a cluster in real time, whose HTTP servers have real sockets.
+func start(t *testing.T, nodes int) *servers { return startWith(t, nodes, 0) }
 
 // startWith is start with a duration after which idle streams end.
-func startWith(t testing.TB, nodes int, idle time.Duration) *servers {
+func startWith(t *testing.T, nodes int, idle time.Duration) *servers {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	cluster, err := testcluster.Start(ctx, testcluster.Config{Nodes: nodes, Dir: t.TempDir(), Seed: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &servers{cluster: cluster, client: &http.Client{Transport: &http.Transport{}}}
-	for i := 1; i <= nodes; i++ {
-		s.http = append(s.http, httptest.NewServer(s.handler(t, i, idle)))
-	}
-	t.Cleanup(func() {
-		s.client.CloseIdleConnections()
-		for _, server := range s.http {
-			server.Close()
-		}
-		if err := cluster.Close(); err != nil {
-			t.Error(err)
+	s := &servers{client: &http.Client{Transport: &http.Transport{}}}
+	t.Cleanup(s.client.CloseIdleConnections)
+	whole.Start(t, whole.Options{Nodes: nodes, RealTime: true}, func(c *whole.Cluster) {
+		s.cluster = c
+		for _, n := range c.Nodes() {
+			server := httptest.NewServer(s.handler(n, idle))
+			t.Cleanup(server.Close)
+			s.http = append(s.http, server)
 		}
 	})
 	return s
 }
 
-// handler returns the handler of the i-th node. The header Authorization is the name of the user.
-func (s *servers) handler(t testing.TB, i int, streamIdle time.Duration) http.Handler {
-	connector := s.cluster.Node(i).Connector()
-	transport := &http.Transport{}
-	t.Cleanup(func() {
-		transport.CloseIdleConnections()
-		connector.Close()
-	})
+// handler returns the handler of a node. The header Authorization is the name of the user.
+func (s *servers) handler(n *whole.Node, streamIdle time.Duration) http.Handler {
+	connector := n.DB().Connector()
+	s.cluster.Cleanup(func() { connector.Close() })
 	idle := make(chan *driver.Conn, 8)
 	return hrana.New(hrana.Options{
 		Session: func(r *http.Request) (*driver.Conn, func(bool), error) {
@@ -111,12 +110,12 @@ func (s *servers) handler(t testing.TB, i int, streamIdle time.Duration) http.Ha
 			}
 			return nil
 		},
-		Node: uint64(s.cluster.Node(i).ID()),
+		Node: uint64(n.DB().ID()),
 		Peer: func(_ context.Context, node uint64) (*url.URL, http.RoundTripper) {
 			for i, server := range s.http {
-				if n := s.cluster.Node(i + 1); n != nil && uint64(n.ID()) == node {
+				if n := s.cluster.Node(i + 1).DB(); n != nil && uint64(n.ID()) == node {
 					u, _ := url.Parse(server.URL)
-					return u, transport
+					return u, s.client.Transport
 				}
 			}
 			return nil, nil

@@ -14,36 +14,32 @@ import (
 // them at other nodes, and the leader is killed.
 func TestRepeatedWrites(t *testing.T) {
 	const writers, writes = 6, 25
-	s := start(t, 3)
-	s.pipeline(t, 1, executeBody("create table t(writer, number)"))
-	var working sync.WaitGroup
-	half := make(chan struct{}, writers)
-	for writer := range writers {
-		working.Go(func() {
-			for number := range writes {
-				if number == writes/2 {
-					half <- struct{}{}
+	withServers(t, 3, func(t *testing.T, s *servers) {
+		s.pipeline(t, 1, executeBody("create table t(writer, number)"))
+		var working sync.WaitGroup
+		half := make(chan struct{}, writers)
+		for writer := range writers {
+			working.Go(func() {
+				for number := range writes {
+					if number == writes/2 {
+						half <- struct{}{}
+					}
+					s.writeOnce(t, writer, number)
 				}
-				s.writeOnce(t, writer, number)
-			}
-		})
-	}
-	for range writers {
-		<-half
-	}
-	leader, err := s.cluster.Leader(t.Context())
-	if err == nil {
-		err = s.cluster.Kill(leader)
-	}
-	if err != nil {
-		t.Error(err)
-	}
-	working.Wait()
-	a := s.pipeline(t, leader%3+1, executeBody("select count(*), count(distinct writer * 1000 + number) from t"), "X-Rsqld-Level", "linearizable")
-	want := fmt.Sprintf(`"rows":[[{"type":"integer","value":"%d"},{"type":"integer","value":"%[1]d"}]]`, writers*writes)
-	if !strings.Contains(a.body, want) {
-		t.Errorf("got %s, want %s", a.body, want)
-	}
+			})
+		}
+		for range writers {
+			<-half
+		}
+		leader := s.cluster.Leader().Number()
+		s.cluster.Node(leader).Kill()
+		working.Wait()
+		a := s.pipeline(t, leader%3+1, executeBody("select count(*), count(distinct writer * 1000 + number) from t"), "X-Rsqld-Level", "linearizable")
+		want := fmt.Sprintf(`"rows":[[{"type":"integer","value":"%d"},{"type":"integer","value":"%[1]d"}]]`, writers*writes)
+		if !strings.Contains(a.body, want) {
+			t.Errorf("got %s, want %s", a.body, want)
+		}
+	})
 }
 
 // writeOnce sends a write with the same key to one node after the other, and waits longer each time, until one of them

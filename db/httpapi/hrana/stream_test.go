@@ -32,81 +32,82 @@ const beginBody = `{"requests":[{"type":"execute","stmt":{"sql":"begin immediate
 
 // TestStreamTokens proves that each node accepts a stream token, that it is valid once, and only for the user who opened the stream.
 func TestStreamTokens(t *testing.T) {
-	s := start(t, 3)
-	s.pipeline(t, 1, executeBody("create table t(a)"))
-	first := tokenOf(t, s.pipeline(t, 1, beginBody, "Authorization", "ann"))
-	for name, request := range map[string]answer{
-		"another user":                 s.pipeline(t, 1, continued(first, "select 1"), "Authorization", "bob"),
-		"another user at another node": s.pipeline(t, 2, continued(first, "select 1"), "Authorization", "bob"),
-		"forged":                       s.pipeline(t, 1, continued(first[:len(first)-1]+"-", "select 1"), "Authorization", "ann"),
-		"unknown node":                 s.pipeline(t, 2, continued("Z"+first[1:], "select 1"), "Authorization", "ann"),
-	} {
-		if request.status != http.StatusNotFound || !strings.Contains(request.body, "STREAM_NOT_FOUND") {
-			t.Errorf("%s: %d %s", name, request.status, request.body)
+	withServers(t, 3, func(t *testing.T, s *servers) {
+		s.pipeline(t, 1, executeBody("create table t(a)"))
+		first := tokenOf(t, s.pipeline(t, 1, beginBody, "Authorization", "ann"))
+		for name, request := range map[string]answer{
+			"another user":                 s.pipeline(t, 1, continued(first, "select 1"), "Authorization", "bob"),
+			"another user at another node": s.pipeline(t, 2, continued(first, "select 1"), "Authorization", "bob"),
+			"forged":                       s.pipeline(t, 1, continued(first[:len(first)-1]+"-", "select 1"), "Authorization", "ann"),
+			"unknown node":                 s.pipeline(t, 2, continued("Z"+first[1:], "select 1"), "Authorization", "ann"),
+		} {
+			if request.status != http.StatusNotFound || !strings.Contains(request.body, "STREAM_NOT_FOUND") {
+				t.Errorf("%s: %d %s", name, request.status, request.body)
+			}
 		}
-	}
-	second := tokenOf(t, s.pipeline(t, 2, `{"baton":"`+first+`","requests":[{"type":"execute","stmt":{"sql":"insert into t values(2)"}}]}`, "Authorization", "ann"))
-	// A used stream token.
-	s.pipeline(t, 3, continued(first, "commit"), "Authorization", "ann").expect(t, http.StatusNotFound, "")
-	last := s.pipeline(t, 3, continued(second, "commit"), "Authorization", "ann")
-	if last.status != http.StatusOK || strings.Contains(last.body, `"error"`) {
-		t.Fatalf("commit through another node: %d %s", last.status, last.body)
-	}
-	index := last.header.Get("X-Rsqld-Index")
-	s.pipeline(t, 2, executeBody("select count(*) from t"), "X-Rsqld-Index", index).expect(t, http.StatusOK, `"value":"2"`)
-	lost := tokenOf(t, s.pipeline(t, 1, beginBody, "Authorization", "ann"))
-	s.http[0].Close()
-	// A node that cannot be reached.
-	s.pipeline(t, 2, continued(lost, "select 1"), "Authorization", "ann").expect(t, http.StatusBadGateway, "STREAM_UNREACHABLE")
+		second := tokenOf(t, s.pipeline(t, 2, `{"baton":"`+first+`","requests":[{"type":"execute","stmt":{"sql":"insert into t values(2)"}}]}`, "Authorization", "ann"))
+		// A used stream token.
+		s.pipeline(t, 3, continued(first, "commit"), "Authorization", "ann").expect(t, http.StatusNotFound, "")
+		last := s.pipeline(t, 3, continued(second, "commit"), "Authorization", "ann")
+		if last.status != http.StatusOK || strings.Contains(last.body, `"error"`) {
+			t.Fatalf("commit through another node: %d %s", last.status, last.body)
+		}
+		index := last.header.Get("X-Rsqld-Index")
+		s.pipeline(t, 2, executeBody("select count(*) from t"), "X-Rsqld-Index", index).expect(t, http.StatusOK, `"value":"2"`)
+		lost := tokenOf(t, s.pipeline(t, 1, beginBody, "Authorization", "ann"))
+		s.http[0].Close()
+		// A node that cannot be reached.
+		s.pipeline(t, 2, continued(lost, "select 1"), "Authorization", "ann").expect(t, http.StatusBadGateway, "STREAM_UNREACHABLE")
+	})
 }
 
 // TestStateToken proves that a client can continue a stream that it has not closed at any node, also after the first one has
 // stopped, and that the session's values are preserved. The stream needs no session between the requests.
 func TestStateToken(t *testing.T) {
-	s := start(t, 3)
-	open := func(token, sql string) string {
-		return fmt.Sprintf(`{"baton":%q,"requests":[{"type":"execute","stmt":{"sql":%q}}]}`, token, sql)
-	}
-	s.pipeline(t, 1, executeBody("create table t(a)"))
-	state := regexp.MustCompile(`"baton":"(state[^"]+)"`)
-	found := state.FindStringSubmatch(s.pipeline(t, 1, open("", "insert into t values(1), (2)")).body)
-	if found == nil || s.sessions.Load() != 0 {
-		t.Fatalf("the stream token is %v, and %d sessions are in use", found, s.sessions.Load())
-	}
-	s.http[0].Close()
-	for i := 2; i <= 3; i++ {
-		s.pipeline(t, i, open(found[1], "select last_insert_rowid() + (select count(*) from t)")).expect(t, http.StatusOK, `"value":"4"`)
-	}
-	// An invalid state.
-	s.pipeline(t, 2, open("state.gICA", "select 1")).expect(t, http.StatusBadRequest, "")
-	if n := s.sessions.Load(); n != 0 {
-		t.Errorf("%d sessions are in use", n)
-	}
+	withServers(t, 3, func(t *testing.T, s *servers) {
+		open := func(token, sql string) string {
+			return fmt.Sprintf(`{"baton":%q,"requests":[{"type":"execute","stmt":{"sql":%q}}]}`, token, sql)
+		}
+		s.pipeline(t, 1, executeBody("create table t(a)"))
+		state := regexp.MustCompile(`"baton":"(state[^"]+)"`)
+		found := state.FindStringSubmatch(s.pipeline(t, 1, open("", "insert into t values(1), (2)")).body)
+		if found == nil || s.sessions.Load() != 0 {
+			t.Fatalf("the stream token is %v, and %d sessions are in use", found, s.sessions.Load())
+		}
+		s.http[0].Close()
+		for i := 2; i <= 3; i++ {
+			s.pipeline(t, i, open(found[1], "select last_insert_rowid() + (select count(*) from t)")).expect(t, http.StatusOK, `"value":"4"`)
+		}
+		// An invalid state.
+		s.pipeline(t, 2, open("state.gICA", "select 1")).expect(t, http.StatusBadRequest, "")
+		if n := s.sessions.Load(); n != 0 {
+			t.Errorf("%d sessions are in use", n)
+		}
+	})
 }
 
 // TestRepeatedCommit proves that each node returns the result of a commit again, also when the node that had the
 // transaction has stopped. A transaction that was lost with its node is not committed.
 func TestRepeatedCommit(t *testing.T) {
-	s := start(t, 3)
-	s.pipeline(t, 1, executeBody("create table t(a)"))
-	committed := continued(tokenOf(t, s.pipeline(t, 1, beginBody)), "commit")
-	repeat := func(i int, body, want string) {
-		t.Helper()
-		s.pipeline(t, i, body, "Idempotency-Key", "commit").expect(t, http.StatusOK, want)
-	}
-	const success = `"affected_row_count":0`
-	for i := 1; i <= 3; i++ {
-		repeat(i, committed, success)
-	}
-	lost := continued(tokenOf(t, s.pipeline(t, 1, beginBody)), "commit")
-	s.http[0].Close()
-	if err := s.cluster.Kill(1); err != nil {
-		t.Fatal(err)
-	}
-	repeat(2, committed, success)
-	repeat(3, lost, "the transaction was not committed")
-	repeat(2, lost, "the transaction was not committed")
-	s.pipeline(t, 2, executeBody("select count(*) from t"), "X-Rsqld-Level", "linearizable").expect(t, http.StatusOK, `"value":"1"`)
+	withServers(t, 3, func(t *testing.T, s *servers) {
+		s.pipeline(t, 1, executeBody("create table t(a)"))
+		committed := continued(tokenOf(t, s.pipeline(t, 1, beginBody)), "commit")
+		repeat := func(i int, body, want string) {
+			t.Helper()
+			s.pipeline(t, i, body, "Idempotency-Key", "commit").expect(t, http.StatusOK, want)
+		}
+		const success = `"affected_row_count":0`
+		for i := 1; i <= 3; i++ {
+			repeat(i, committed, success)
+		}
+		lost := continued(tokenOf(t, s.pipeline(t, 1, beginBody)), "commit")
+		s.http[0].Close()
+		s.cluster.Node(1).Kill()
+		repeat(2, committed, success)
+		repeat(3, lost, "the transaction was not committed")
+		repeat(2, lost, "the transaction was not committed")
+		s.pipeline(t, 2, executeBody("select count(*) from t"), "X-Rsqld-Level", "linearizable").expect(t, http.StatusOK, `"value":"1"`)
+	})
 }
 
 // TestRepeatedCommitForms proves that each form of a lone COMMIT can be repeated, whether its stream is still open or not.
@@ -139,33 +140,34 @@ func TestRepeatedCommitForms(t *testing.T) {
 // TestLostAnswer proves that the repetition of a request that has changed the database never receives an error which denies
 // that: not while its stream is open, after its end, or when its node cannot be reached.
 func TestLostAnswer(t *testing.T) {
-	s := start(t, 2)
-	s.pipeline(t, 1, executeBody("create table t(a unique)", "insert into t values('used')"))
-	const store, insert = `{"type":"store_sql","sql_id":1,"sql":"commit"}`, "insert into t values(null)"
-	sequence := func(sql string) string { return fmt.Sprintf(`{"type":"sequence","sql":%q}`, sql) }
-	var sent []string
-	for i, requests := range [][2]string{
-		{sequence("begin"), sequence(insert + "; commit")},
-		{store + "," + sequence("begin"), sequence(insert + "; commit")},
-		{store + "," + sequence("begin;"+insert), `{"type":"execute","stmt":{"sql_id":1}}`},
-		{sequence("savepoint s;" + insert), sequence("release s")},
-		{sequence("begin"), sequence("rollback;" + insert)},
-		{sequence("begin"), sequence("insert or rollback into t values('used')") + "," + sequence(insert)},
-		{store, sequence(insert)},
-	} {
-		token := tokenOf(t, s.pipeline(t, 1, `{"requests":[`+requests[0]+`]}`))
-		body := `{"baton":"` + token + `","requests":[` + requests[1] + `]}`
-		s.pipeline(t, 1, body).expect(t, http.StatusOK, "")
-		s.pipeline(t, 2, body).expect(t, http.StatusInternalServerError, "OUTCOME_UNKNOWN")
-		s.expectRows(t, 1, i+2)
-		sent = append(sent, body)
-	}
-	open := tokenOf(t, s.pipeline(t, 1, beginBody))
-	s.http[0].Close()
-	for _, body := range sent {
-		s.pipeline(t, 2, body).expect(t, http.StatusInternalServerError, "OUTCOME_UNKNOWN")
-	}
-	s.pipeline(t, 2, continued(open, insert)).expect(t, http.StatusBadGateway, "this request has changed nothing")
+	withServers(t, 2, func(t *testing.T, s *servers) {
+		s.pipeline(t, 1, executeBody("create table t(a unique)", "insert into t values('used')"))
+		const store, insert = `{"type":"store_sql","sql_id":1,"sql":"commit"}`, "insert into t values(null)"
+		sequence := func(sql string) string { return fmt.Sprintf(`{"type":"sequence","sql":%q}`, sql) }
+		var sent []string
+		for i, requests := range [][2]string{
+			{sequence("begin"), sequence(insert + "; commit")},
+			{store + "," + sequence("begin"), sequence(insert + "; commit")},
+			{store + "," + sequence("begin;"+insert), `{"type":"execute","stmt":{"sql_id":1}}`},
+			{sequence("savepoint s;" + insert), sequence("release s")},
+			{sequence("begin"), sequence("rollback;" + insert)},
+			{sequence("begin"), sequence("insert or rollback into t values('used')") + "," + sequence(insert)},
+			{store, sequence(insert)},
+		} {
+			token := tokenOf(t, s.pipeline(t, 1, `{"requests":[`+requests[0]+`]}`))
+			body := `{"baton":"` + token + `","requests":[` + requests[1] + `]}`
+			s.pipeline(t, 1, body).expect(t, http.StatusOK, "")
+			s.pipeline(t, 2, body).expect(t, http.StatusInternalServerError, "OUTCOME_UNKNOWN")
+			s.expectRows(t, 1, i+2)
+			sent = append(sent, body)
+		}
+		open := tokenOf(t, s.pipeline(t, 1, beginBody))
+		s.http[0].Close()
+		for _, body := range sent {
+			s.pipeline(t, 2, body).expect(t, http.StatusInternalServerError, "OUTCOME_UNKNOWN")
+		}
+		s.pipeline(t, 2, continued(open, insert)).expect(t, http.StatusBadGateway, "this request has changed nothing")
+	})
 }
 
 // TestIdleStream proves that an idle stream ends together with its transaction.

@@ -5,16 +5,16 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/testcluster"
+	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
 // step is a request and the answer that it must have. An answer in plain text may continue with details.
@@ -24,10 +24,10 @@ type step struct {
 	answer             string
 }
 
-func run(t *testing.T, ctx context.Context, address string, steps []step) {
+func run(t *testing.T, api site, steps []step) {
 	t.Helper()
 	for _, s := range steps {
-		got := send(t, ctx, address, s.method, s.path, s.body)
+		got := send(t, api, s.method, s.path, s.body)
 		if got.status != s.status || !strings.HasPrefix(got.body, s.answer) {
 			t.Errorf("%s %s %.200s:\n got %d %.500s\nwant %d %s", s.method, s.path, s.body, got.status, got.body, s.status, s.answer)
 		}
@@ -36,7 +36,7 @@ func run(t *testing.T, ctx context.Context, address string, steps []step) {
 
 func TestRequests(t *testing.T) {
 	const notKept = `{"results":[{"error":"pragma foreign_keys lasts only until the end of its request`
-	ctx, c := start(t, 1)
+	api := start(t)
 	for name, steps := range map[string][]step{
 		"a transaction of statements": {
 			{"POST", "/db/execute", `["CREATE TABLE a(x)"]`, 200, `{"results":[{}]}`},
@@ -110,16 +110,16 @@ func TestRequests(t *testing.T) {
 			{"PUT", "/db/execute", "", 405, ""},
 		},
 	} {
-		t.Run(name, func(t *testing.T) { run(t, ctx, c.Address(1), steps) })
+		t.Run(name, func(t *testing.T) { run(t, api, steps) })
 	}
 }
 
 // Without the parameter transaction, deferred foreign keys are checked after each statement, as in SQLite and rqlite.
 func TestDeferredKeys(t *testing.T) {
-	ctx, c := start(t, 1)
+	api := start(t)
 	const violated = `{"error":"FOREIGN KEY constraint failed`
 	for _, path := range []string{"/db/execute", "/db/request"} {
-		run(t, ctx, c.Address(1), []step{
+		run(t, api, []step{
 			{"POST", path, `["CREATE TABLE p(id INTEGER PRIMARY KEY)", "CREATE TABLE c(p REFERENCES p DEFERRABLE INITIALLY DEFERRED)",
 				"INSERT INTO c VALUES(1)", "INSERT INTO p VALUES(1)"]`, 200, `{"results":[{},{},` + violated},
 			{"POST", path, `["INSERT INTO p VALUES(2)", "INSERT INTO c VALUES(2)", "SELECT 1"]`, 200,
@@ -135,15 +135,14 @@ func TestDeferredKeys(t *testing.T) {
 
 // A dump and a backup contain the whole database, and can be loaded again.
 func TestBackup(t *testing.T) {
-	ctx, c := start(t, 1)
-	address := c.Address(1)
+	api := start(t)
 	const rows = `["SELECT p.id, name, parent FROM p JOIN k ON parent = p.id"]`
-	run(t, ctx, address, []step{{"POST", "/db/execute", `["CREATE TABLE k(parent REFERENCES p(id))", "CREATE TABLE p(id INTEGER PRIMARY KEY, name TEXT)",
+	run(t, api, []step{{"POST", "/db/execute", `["CREATE TABLE k(parent REFERENCES p(id))", "CREATE TABLE p(id INTEGER PRIMARY KEY, name TEXT)",
 		"INSERT INTO p VALUES(7, 'a;b')", "INSERT INTO k VALUES(7)"]`, 200, `{"results":[{},{},{"last_insert_id":7,"rows_affected":1},`}})
-	want := send(t, ctx, address, "POST", "/db/query", rows).body
-	dump := send(t, ctx, address, "GET", "/db/backup?fmt=sql", "").body
-	file := send(t, ctx, address, "GET", "/db/backup", "").body
-	packed, err := gzip.NewReader(strings.NewReader(send(t, ctx, address, "GET", "/db/backup?compress", "").body))
+	want := send(t, api, "POST", "/db/query", rows).body
+	dump := send(t, api, "GET", "/db/backup?fmt=sql", "").body
+	file := send(t, api, "GET", "/db/backup", "").body
+	packed, err := gzip.NewReader(strings.NewReader(send(t, api, "GET", "/db/backup?compress", "").body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,14 +153,14 @@ func TestBackup(t *testing.T) {
 	for name, content := range map[string]string{
 		"dump": dump, "file": file, "dump with CR": "\ufeff-- a comment\r" + strings.ReplaceAll(dump, "\n", "\r"),
 		"dump in UTF-16":  "\xff\xfe" + strings.Join(strings.Split(dump, ""), "\x00") + "\x00",
-		"compressed dump": send(t, ctx, address, "GET", "/db/backup?fmt=sql&compress", "").body,
-		"compressed file": send(t, ctx, address, "GET", "/db/backup?compress&quick", "").body,
+		"compressed dump": send(t, api, "GET", "/db/backup?fmt=sql&compress", "").body,
+		"compressed file": send(t, api, "GET", "/db/backup?compress&quick", "").body,
 	} {
-		run(t, ctx, address, []step{
+		run(t, api, []step{
 			{"POST", "/db/execute", `["DROP TABLE k", "DROP TABLE p"]`, 200, `{"results":[{},{}]}`},
 			{"POST", "/db/load", content, 200, `{"results":[`},
 		})
-		if got := send(t, ctx, address, "POST", "/db/query", rows).body; got != want || !strings.Contains(got, `[7,"a;b",7]`) {
+		if got := send(t, api, "POST", "/db/query", rows).body; got != want || !strings.Contains(got, `[7,"a;b",7]`) {
 			t.Errorf("after loading the %s:\n got %s\nwant %s", name, got, want)
 		}
 	}
@@ -169,46 +168,32 @@ func TestBackup(t *testing.T) {
 
 // A user who may only read can neither write nor copy or replace the database.
 func TestRoles(t *testing.T) {
-	ctx, c := start(t, 1)
-	admin := c.Node(1).Connector()
-	defer admin.Close()
-	conn, err := admin.Open(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	added, err := conn.Control(ctx, "user", "add", "reader", "role=read")
-	if err != nil || !added.NextResult() || !added.Next() {
-		t.Fatalf("no token: %v", err)
-	}
-	reader, err := driver.NewConnector(driver.Config{Addresses: []string{c.Address(1)}, Token: added.Row()[0].(string)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	serve(t, reader, listener)
-	run(t, ctx, listener.Addr().String(), []step{
-		{"POST", "/db/query", `["SELECT 1"]`, 200, `{"results":[{"columns":["1"],"types":["integer"],"values":[[1]]}]}`},
-		{"POST", "/db/execute", `["CREATE TABLE t(x)"]`, 200, `{"results":[{"error":"attempt to write a readonly database: role read of reader may not write"}]}`},
-		{"GET", "/db/backup", "", 403, "backup needs role admin"},
-		{"POST", "/db/load", "SQLite format 3\x00", 403, "upload needs role admin"},
+	whole.Start(t, whole.Options{Nodes: 1}, func(c *whole.Cluster) {
+		t := c.T
+		added, err := c.Node(1).Control("user", "add", "reader", "role=read")
+		if err != nil {
+			t.Fatal(err)
+		}
+		run(t, serve(c, c.Node(1), c.Connector(driver.Config{Token: added[0][0].(string)})), []step{
+			{"POST", "/db/query", `["SELECT 1"]`, 200, `{"results":[{"columns":["1"],"types":["integer"],"values":[[1]]}]}`},
+			{"POST", "/db/execute", `["CREATE TABLE t(x)"]`, 200, `{"results":[{"error":"attempt to write a readonly database: role read of reader may not write"}]}`},
+			{"GET", "/db/backup", "", 403, "backup needs role admin"},
+			{"POST", "/db/load", "SQLite format 3\x00", 403, "upload needs role admin"},
+		})
 	})
 }
 
 // The rows of a result arrive while the statement runs, and the statement ends when the client goes.
 func TestStreaming(t *testing.T) {
-	ctx, c := start(t, 1)
-	ctx, cancel := context.WithCancel(ctx)
+	api := start(t)
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	const endless = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) SELECT x FROM c"
-	request, err := http.NewRequestWithContext(ctx, "POST", "http://"+c.Address(1)+"/db/query", strings.NewReader(fmt.Sprintf("[%q]", endless)))
+	request, err := http.NewRequestWithContext(ctx, "POST", "http://"+api.address+"/db/query", strings.NewReader(fmt.Sprintf("[%q]", endless)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	response, err := http.DefaultTransport.RoundTrip(request)
+	response, err := api.transport.RoundTrip(request)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -222,47 +207,49 @@ func TestStreaming(t *testing.T) {
 
 // A learner without a leader answers reads at level auto from its own state.
 func TestLevelAuto(t *testing.T) {
-	ctx, c := startWith(t, testcluster.Config{Nodes: 1, Learners: 1})
-	if err := c.Kill(1); err != nil {
-		t.Fatal(err)
-	}
-	run(t, ctx, c.Address(2), []step{
-		{"GET", "/db/query?level=auto&q=SELECT+1", "", 200, `{"results":[{"columns":["1"],`},
-		{"GET", "/db/query?q=SELECT+1+FROM+sqlite_schema", "", 503, "leader not found"},
+	withSites(t, whole.Options{Nodes: 2, Learners: 1}, func(t *testing.T, c *whole.Cluster, sites []site) {
+		c.Node(1).Kill()
+		run(t, sites[2], []step{
+			{"GET", "/db/query?level=auto&q=SELECT+1", "", 200, `{"results":[{"columns":["1"],`},
+			{"GET", "/db/query?q=SELECT+1+FROM+sqlite_schema", "", 503, "leader not found"},
+		})
 	})
 }
 
 // Every acknowledged write is executed once, through any node, while the leader changes.
 func TestLeaderChanges(t *testing.T) {
-	ctx, c := start(t, 3)
-	run(t, ctx, c.Address(1), []step{{"POST", "/db/execute", `["CREATE TABLE log(n INTEGER)"]`, 200, `{"results":[{}]}`}})
-	const writers, duration = 3, 2 * time.Second
-	var writes [writers]int
-	stop := c.MoveLeader(ctx, duration/10)
-	var running sync.WaitGroup
-	for w := range writers {
-		running.Go(func() {
-			for begun := time.Now(); time.Since(begun) < duration; writes[w]++ {
-				got := send(t, ctx, c.Address(w+1), "POST", "/db/execute", `["INSERT INTO log VALUES(1)", "INSERT INTO log VALUES(2)"]`)
-				if got.status != 200 || strings.Contains(got.body, "error") {
-					t.Errorf("write %d of %d: %d %s", writes[w], w, got.status, got.body)
-					return
+	withSites(t, whole.Options{}, func(t *testing.T, c *whole.Cluster, sites []site) {
+		run(t, sites[1], []step{{"POST", "/db/execute", `["CREATE TABLE log(n INTEGER)"]`, 200, `{"results":[{}]}`}})
+		const writers, transfers = 3, 10
+		var done atomic.Bool
+		var writes [writers]int
+		var running sync.WaitGroup
+		for w := range writers {
+			running.Go(func() {
+				for ; !done.Load(); writes[w]++ {
+					got := send(t, sites[w+1], "POST", "/db/execute", `["INSERT INTO log VALUES(1)", "INSERT INTO log VALUES(2)"]`)
+					if got.status != 200 || strings.Contains(got.body, "error") {
+						t.Errorf("write %d of %d: %d %s", writes[w], w, got.status, got.body)
+						return
+					}
 				}
-			}
-		})
-	}
-	running.Wait()
-	if stop() == 0 {
-		t.Error("the leader did not change")
-	}
-	total := 0
-	for _, n := range writes {
-		total += 2 * n
-	}
-	want := fmt.Sprintf(`"values":[[%d]]`, total)
-	for i := range writers {
-		if got := send(t, ctx, c.Address(i+1), "POST", "/db/query", `["SELECT count(*) FROM log"]`).body; !strings.Contains(got, want) || slices.Contains(writes[:], 0) {
-			t.Errorf("node %d: %s after writes %v", i+1, got, writes)
+			})
 		}
-	}
+		for range transfers {
+			time.Sleep(20 * time.Millisecond)
+			c.Transfer()
+		}
+		done.Store(true)
+		running.Wait()
+		total := 0
+		for _, n := range writes {
+			total += 2 * n
+		}
+		want := fmt.Sprintf(`"values":[[%d]]`, total)
+		for i := range writers {
+			if got := send(t, sites[i+1], "POST", "/db/query", `["SELECT count(*) FROM log"]`).body; !strings.Contains(got, want) || slices.Contains(writes[:], 0) {
+				t.Errorf("node %d: %s after writes %v", i+1, got, writes)
+			}
+		}
+	})
 }

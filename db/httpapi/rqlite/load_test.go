@@ -7,7 +7,7 @@ import (
 
 // The dump and the file of a libSQL database load without the tables of its vector index, and a search has libSQL's result.
 func TestLoadLibSQL(t *testing.T) {
-	ctx, c := start(t, 1)
+	api := start(t)
 	for _, name := range []string{"libsql.sql", "libsql.sqlite.gz"} {
 		content, err := os.ReadFile("../../dump/testdata/" + name)
 		if err != nil {
@@ -17,7 +17,7 @@ func TestLoadLibSQL(t *testing.T) {
 			return step{"POST", "/db/query", `["SELECT group_concat(x) AS x FROM (` + sql + `)"]`, 200,
 				`{"results":[{"columns":["x"],"types":["text"],"values":[["` + want + `"]]}]}`}
 		}
-		run(t, ctx, c.Address(1), []step{
+		run(t, api, []step{
 			{"POST", "/db/load", string(content), 200, `{"results":[`},
 			query("SELECT name AS x FROM sqlite_schema WHERE name NOT LIKE '%rsqld%'", "movie,movie_idx"),
 			query("SELECT id AS x FROM vector_top_k('movie_idx', '[3,0.5]', 3)", "1,2,3"),

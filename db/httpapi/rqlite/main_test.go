@@ -1,71 +1,57 @@
 package rqlite_test
 
 import (
-	"context"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/httpapi/rqlite"
-	"github.com/rsqld/rsqld/testcluster"
+	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience limits each test. It is much longer than any of them takes.
-const patience = time.Minute
-
-// start starts a cluster with a server of the API for each node.
-func start(t testing.TB, nodes int) (context.Context, *testcluster.Cluster) {
-	t.Helper()
-	return startWith(t, testcluster.Config{Nodes: nodes})
+// site is the API of one node.
+type site struct {
+	address   string
+	transport http.RoundTripper
 }
 
-func startWith(t testing.TB, config testcluster.Config) (context.Context, *testcluster.Cluster) {
+// withSites runs a test on a cluster. sites has the API of each node at its number.
+func withSites(t *testing.T, o whole.Options, test func(t *testing.T, c *whole.Cluster, sites []site)) {
 	t.Helper()
-	config.Dir, config.Seed = t.TempDir(), 1
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	t.Cleanup(cancel)
-	c, err := testcluster.Start(ctx, config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Error(err)
+	whole.Start(t, o, func(c *whole.Cluster) {
+		sites := []site{{}}
+		for _, n := range c.Nodes() {
+			sites = append(sites, serve(c, n, n.DB().Connector()))
 		}
+		test(c.T, c, sites)
 	})
-	for i := 1; i <= c.Size(); i++ {
-		serve(t, c.Node(i).Connector(), c.Node(i).HTTPListener())
-	}
-	return ctx, c
 }
 
-// serve starts a server. Each request has a new session of a connector, which the end of the test closes.
-func serve(t testing.TB, connector *driver.Connector, listener net.Listener) {
+// start starts a single node in real time.
+func start(t *testing.T) (api site) {
 	t.Helper()
-	server := httptest.NewUnstartedServer(rqlite.New(rqlite.Options{
-		Logger: slog.New(slog.DiscardHandler), TempDir: t.TempDir(),
+	withSites(t, whole.Options{Nodes: 1, RealTime: true}, func(_ *testing.T, _ *whole.Cluster, sites []site) { api = sites[1] })
+	return api
+}
+
+// serve serves the API at a node. Each request has a new session of a connector, which the end of the test closes.
+func serve(c *whole.Cluster, n *whole.Node, connector *driver.Connector) site {
+	c.Cleanup(func() { connector.Close() })
+	n.Serve(rqlite.New(rqlite.Options{
+		Logger: slog.New(slog.DiscardHandler), TempDir: c.TempDir(),
 		Session: func(r *http.Request) (*driver.Conn, func(bool), error) {
 			conn, err := connector.Open(r.Context())
 			return conn, func(bool) { conn.Close() }, err
 		},
 	}))
-	server.Listener.Close()
-	server.Listener = listener
-	server.Start()
-	t.Cleanup(func() {
-		server.Close()
-		connector.Close()
-	})
+	return site{n.Address(), c.HTTPTransport()}
 }
 
 // answer is what a client receives.
@@ -76,9 +62,9 @@ type answer struct {
 }
 
 // send sends a request to a node. A body that is not JSON is sent as text. Redirects are not followed.
-func send(t testing.TB, ctx context.Context, address, method, path, body string) answer {
+func send(t testing.TB, api site, method, path, body string) answer {
 	t.Helper()
-	request, err := http.NewRequestWithContext(ctx, method, "http://"+address+path, strings.NewReader(body))
+	request, err := http.NewRequestWithContext(t.Context(), method, "http://"+api.address+path, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +72,7 @@ func send(t testing.TB, ctx context.Context, address, method, path, body string)
 	if strings.HasPrefix(body, "[") || strings.HasPrefix(body, "{") {
 		request.Header.Set("Content-Type", "application/json")
 	}
-	response, err := new(http.Transport).RoundTrip(request)
+	response, err := api.transport.RoundTrip(request)
 	if err != nil {
 		t.Fatalf("%s %s: %v", method, path, err)
 	}

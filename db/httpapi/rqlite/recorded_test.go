@@ -1,15 +1,13 @@
 package rqlite_test
 
 import (
-	"context"
 	"encoding/json"
 	"os"
 	"reflect"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/rsqld/rsqld/testcluster"
+	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
 // exchange is a request with the answer of rqlite. Header names are those of the file.
@@ -74,63 +72,56 @@ const (
 
 // Requests that rqlite has answered get the same status, headers and values, or the documentation explains why not.
 func TestRecorded(t *testing.T) {
-	ctx, c := start(t, 3)
-	text, err := os.ReadFile("testdata/recorded.jsonl")
-	if err != nil {
-		t.Fatal(err)
-	}
-	docs, err := os.ReadFile("../../../docs/rqlite.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	const leader, follower = 1, 2
-	line := 0
-	for object := range strings.Lines(string(text)) {
-		line++
-		var x exchange
-		if err := json.Unmarshal([]byte(object), &x); err != nil {
+	t.Parallel()
+	// Two requests have a timeout while they compute.
+	withSites(t, whole.Options{RealTime: true}, func(t *testing.T, c *whole.Cluster, sites []site) {
+		text, err := os.ReadFile("testdata/recorded.jsonl")
+		if err != nil {
 			t.Fatal(err)
 		}
-		node := leader
-		if line >= firstAtFollower && line <= lastAtFollower {
-			node = follower
+		docs, err := os.ReadFile("../../../docs/rqlite.md")
+		if err != nil {
+			t.Fatal(err)
 		}
-		if line == firstWithoutQuorum {
-			loseQuorum(t, ctx, c)
+		const leader, follower = 1, 2
+		line := 0
+		for object := range strings.Lines(string(text)) {
+			line++
+			var x exchange
+			if err := json.Unmarshal([]byte(object), &x); err != nil {
+				t.Fatal(err)
+			}
+			node := leader
+			if line >= firstAtFollower && line <= lastAtFollower {
+				node = follower
+			}
+			if line == firstWithoutQuorum {
+				loseQuorum(c)
+			}
+			got := send(t, sites[node], x.Method, x.Path, x.Body)
+			d, differs := differences[line]
+			switch {
+			case !differs:
+				x.check(t, line, got)
+			case got.status != d.status || !strings.Contains(got.body, d.contains):
+				t.Errorf("line %d, %s %s:\n got %d %s\nwant %d and a part %s", line, x.Method, x.Path, got.status, got.body, d.status, d.contains)
+			case d.name != "" && !strings.Contains(string(docs), "\n| "+d.name+" |"):
+				t.Errorf("line %d: docs/rqlite.md does not explain the difference %q", line, d.name)
+			}
 		}
-		got := send(t, ctx, c.Address(node), x.Method, x.Path, x.Body)
-		d, differs := differences[line]
-		switch {
-		case !differs:
-			x.check(t, line, got)
-		case got.status != d.status || !strings.Contains(got.body, d.contains):
-			t.Errorf("line %d, %s %s:\n got %d %s\nwant %d and a part %s", line, x.Method, x.Path, got.status, got.body, d.status, d.contains)
-		case d.name != "" && !strings.Contains(string(docs), "\n| "+d.name+" |"):
-			t.Errorf("line %d: docs/rqlite.md does not explain the difference %q", line, d.name)
+		if line < firstWithoutQuorum {
+			t.Errorf("only %d requests", line)
 		}
-	}
-	if line < firstWithoutQuorum {
-		t.Errorf("only %d requests", line)
-	}
+	})
 }
 
 // loseQuorum kills all nodes except the first one, and waits until it knows that it does not lead.
-func loseQuorum(t *testing.T, ctx context.Context, c *testcluster.Cluster) {
-	t.Helper()
-	for i := 2; i <= c.Size(); i++ {
-		if err := c.Kill(i); err != nil {
-			t.Fatal(err)
-		}
+func loseQuorum(c *whole.Cluster) {
+	c.Helper()
+	for _, n := range c.Nodes()[1:] {
+		n.Kill()
 	}
-	ticker := time.NewTicker(10 * time.Millisecond)
-	defer ticker.Stop()
-	for c.Node(1).Status().Raft.Leader != 0 {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			t.Fatal("the node still has a leader")
-		}
-	}
+	c.Eventually("loss of the leadership", func() bool { return c.Node(1).DB().Status().Raft.Leader == 0 })
 }
 
 // check compares an answer with the recorded one. An error in plain text may continue with details.
