@@ -372,9 +372,6 @@ func (w *world) serves() bool {
 // random events. After each event it checks the properties of paper fig. 3, that promises are durable before they are
 // sent, and that no read is stale. At the end the cluster must recover. A failure prints its seed, which reproduces it.
 func TestRandom(t *testing.T) {
-	if testing.Short() {
-		t.Skip("too long for -short")
-	}
 	total := map[string]int{}
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		w := newWorld(t, seed)

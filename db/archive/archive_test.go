@@ -184,7 +184,11 @@ func TestExpiry(t *testing.T) {
 		t.Fatal(err)
 	}
 	h := &History{Cluster: "c", Epoch: "0"}
-	for hour := range 60 * 24 {
+	days := 60
+	if testing.Short() {
+		days = 40 // the oldest objects have expired
+	}
+	for hour := range days * 24 {
 		now := epoch0.Add(time.Duration(hour) * time.Hour)
 		index := raft.Index(hour+1) * 10
 		h.Log = append(h.Log, Span{First: index - 9, Last: index, Time: now, name: fmt.Sprint("log ", index)})

@@ -19,6 +19,7 @@ func blob(v []byte) argument { return argument{value: v} }
 // An argument is stored, returned and read as it was given, bit by bit: the extremes of each type, text that is no UTF-8,
 // and nothing of a kind where nothing is not NULL. SQLite has no NaN and takes NULL for it.
 func TestArgumentTypes(t *testing.T) {
+	t.Parallel()
 	megabyte := bytes.Repeat([]byte{0, 255, 'x'}, 1<<20/3)
 	tests := map[string]struct {
 		arg  argument
@@ -93,6 +94,7 @@ func (s *packedRows) Row(packed []byte) error {
 // Positional arguments are used up in order by the statements of one text, named ones serve by name, and a wrong number
 // is an error that says how many were expected and given.
 func TestArguments(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(a, b)")
@@ -176,6 +178,7 @@ func checkSplit(t *testing.T, e *Engine, sql string, given []argument, want stri
 
 // An entry with malformed arguments fails, with the same result on all replicas, and the entries after it are applied. So do reads.
 func TestMalformedArguments(t *testing.T) {
+	t.Parallel()
 	var chains []Chain
 	for range 2 {
 		e := openEngine(t, Config{})

@@ -43,6 +43,7 @@ func numbers(e *Engine) (list []uint64) {
 
 // Two successive authorities are trusted until the older one is retired. Each step can be repeated.
 func TestAuthorities(t *testing.T) {
+	t.Parallel()
 	e, l := founded(t)
 	expect := func(what string, r *Result, refusal error, trusted string) {
 		t.Helper()
@@ -68,6 +69,7 @@ func TestAuthorities(t *testing.T) {
 // The old authority cannot be retired while it has issued credentials that were not replaced. Its retirement
 // invalidates all of its credentials.
 func TestStaleCredentials(t *testing.T) {
+	t.Parallel()
 	e, l := founded(t)
 	l.issue(e, commandpb.SetUser_ACTION_CREATE, "shop", "old", "")
 	l.issue(e, commandpb.SetUser_ACTION_TOKEN, "shop", "old ci", "ci")
@@ -102,6 +104,7 @@ func TestStaleCredentials(t *testing.T) {
 
 // An expired token does not prevent the retirement, and --force discards the remaining credentials.
 func TestForcedRetirement(t *testing.T) {
+	t.Parallel()
 	e, l := founded(t)
 	l.issue(e, commandpb.SetUser_ACTION_CREATE, "ann", "", "")
 	l.trust(e, 2, "a")
@@ -120,6 +123,7 @@ func TestForcedRetirement(t *testing.T) {
 // Members returns the index of the last configuration in which each node was a voter. The keys of removed nodes are
 // kept.
 func TestVoted(t *testing.T) {
+	t.Parallel()
 	e, l := founded(t)
 	l.mint(e, "token--1", nil)
 	two := l.use(e, "token--1", "key of n2", false).Node

@@ -77,6 +77,7 @@ func pragmaOf(t testing.TB, conn *sqlite.Conn, name string) (answer string) {
 // A backup of any content is one plain file with equal rows and rowids, as of the index that it names, which is sound
 // and has neither free pages nor a write-ahead log; and the engine goes on.
 func TestBackup(t *testing.T) {
+	t.Parallel()
 	l := hostileLog(t, 300, nil)
 	e := openEngine(t, Config{})
 	l.apply(e)
@@ -105,6 +106,7 @@ func TestBackup(t *testing.T) {
 
 // A backup holds no byte of the engine's tables, of which the pages of a snapshot are full.
 func TestBackupWithoutSecrets(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	e := openEngine(t, Config{})
 	l.bootstrap(nil)
@@ -138,6 +140,7 @@ func TestBackupWithoutSecrets(t *testing.T) {
 
 // A backup that is cancelled, or whose engine closes, leaves no file; one of a closed engine is refused.
 func TestBackupCancelled(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	e := openEngine(t, Config{})
 	l.bootstrap(nil)
@@ -172,6 +175,7 @@ func TestBackupCancelled(t *testing.T) {
 
 // A file that is damaged makes no backup; rows that break a CHECK are warned of.
 func TestBackupChecks(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	e := openEngine(t, Config{})
 	l.bootstrap(nil)
@@ -203,6 +207,7 @@ func TestBackupChecks(t *testing.T) {
 
 // A copy that would fill the disk is refused before its first page, with figures.
 func TestBackupSpace(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	e := openEngine(t, Config{})
 	l.bootstrap(nil)
@@ -226,6 +231,7 @@ func TestBackupSpace(t *testing.T) {
 
 // A database that is known to be damaged makes no backup, and is copied all the same where a dump is wanted.
 func TestCopyDamaged(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	e := openEngine(t, Config{})
 	l.bootstrap(nil)

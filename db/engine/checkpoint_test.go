@@ -25,6 +25,7 @@ func fill(l *log, e *Engine, megabytes int) {
 // The write-ahead log is copied into the database when it exceeds its threshold, and is then reused. Its size does not
 // depend on the amount of written data.
 func TestCheckpointsBoundTheLog(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(a)")
@@ -52,6 +53,7 @@ func TestCheckpointsBoundTheLog(t *testing.T) {
 // While a long read prevents a complete checkpoint, the checkpointer does not repeat it continuously. After the read,
 // the checkpoint is completed.
 func TestCheckpointWaitsForTheOldestRead(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(a); create table r(a); insert into r values(zeroblob(40000)), (1)")
@@ -105,6 +107,7 @@ func noop(t *testing.T, e *Engine) (frames, done int) {
 
 // Close copies the whole write-ahead log into the database, so that only one file remains.
 func TestCloseLeavesOneFile(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	newLog(t).must(e, "create table t(a); insert into t values(1)")
 	if err := e.Close(); err != nil {
@@ -126,6 +129,7 @@ func TestCloseLeavesOneFile(t *testing.T) {
 // The log is reused even if there is always a running read, and each read is longer than the time in which the log
 // exceeds its threshold.
 func TestLogIsBegunAnewBetweenReads(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -175,6 +179,7 @@ func TestLogIsBegunAnewBetweenReads(t *testing.T) {
 
 // Shrink truncates the write-ahead log although no write follows, which may be refused until there is space.
 func TestShrinkTruncatesTheLog(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(a)")
@@ -202,6 +207,7 @@ func TestShrinkTruncatesTheLog(t *testing.T) {
 
 // The log is written to the disk in parts, long before a checkpoint syncs it.
 func TestWriteback(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(a)")

@@ -10,6 +10,7 @@ import (
 // Long texts wait for each other, and a cancelled one stops waiting. Short texts, and the reads of others, do not wait
 // for them.
 func TestLongTextsDelayNoOthers(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	newLog(t).must(e, "create table t(a)")
 	for range cap(e.classifier.long) {
@@ -50,6 +51,7 @@ func TestLongTextsDelayNoOthers(t *testing.T) {
 // More statements are compiled at the same time than there are connections at the beginning, and none is lost when the
 // engine closes.
 func TestClassifiersAreClosed(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	conn, err := e.classifier.acquire()
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 
 // Each statement has the class that its effect gives it, whatever form it is written in.
 func TestClassify(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, `create table t(a, b); create view v as select a from t; create trigger there after insert on t begin select 1; end;
@@ -60,6 +61,7 @@ func TestClassify(t *testing.T) {
 
 // A class that was found is not kept beyond a change of the schema.
 func TestClassifyFollowsTheSchema(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	if _, err := e.Classify(t.Context(), "select * from t"); err == nil {
@@ -77,6 +79,7 @@ func TestClassifyFollowsTheSchema(t *testing.T) {
 
 // The statements of a long script run one after the other up to the first that fails, which is named.
 func TestSplitLongScripts(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.budget = UnlimitedBudget()

@@ -7,6 +7,7 @@ import (
 
 // A column has the declared type of the table column from which its values come, also through max and min.
 func TestDeclaredTypes(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, `create table t(id integer primary key, at datetime, day date, text varchar(9)); create view v as select max(at) as newest from t;

@@ -183,6 +183,7 @@ func (c corpus) rewrite(t *testing.T, results []*Result) {
 
 // Every entry of the corpus has the result that its file contains, on all replicas.
 func TestEqualCorpus(t *testing.T) {
+	t.Parallel()
 	count, refused := 0, 0
 	for _, c := range readCorpus(t) {
 		t.Run(c.path, func(t *testing.T) {

@@ -81,6 +81,7 @@ var covered = map[string]struct {
 // For each rule of determinism and of the policy, the corpus contains entries with the expected outcome.
 // TestEqualCorpus applies them on all replicas.
 func TestCorpusCoversEveryRule(t *testing.T) {
+	t.Parallel()
 	entries := map[string][]string{}
 	for _, c := range readCorpus(t) {
 		for _, entry := range c.entries {
@@ -105,6 +106,7 @@ func TestCorpusCoversEveryRule(t *testing.T) {
 
 // The policy lists every PRAGMA of this SQLite. A new version cannot add one that is ignored by mistake.
 func TestEveryPragmaIsJudged(t *testing.T) {
+	t.Parallel()
 	names := strings.Fields(rowsOf(t, openEngine(t, Config{}), "pragma pragma_list"))
 	if len(names) < 50 {
 		t.Errorf("SQLite has %d pragmas", len(names))

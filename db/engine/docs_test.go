@@ -13,6 +13,7 @@ const sqlManual, limitsManual = "../../docs/sql.md", "../../docs/limits.md"
 // The manual's table of refused statements contains the exact error messages, and that of the settings contains each one with
 // its default. With -rewrite, the messages are updated.
 func TestManualTellsTheTruth(t *testing.T) {
+	t.Parallel()
 	text, err := os.ReadFile(sqlManual)
 	if err != nil {
 		t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 
 // A write is applied, its result says what it did, and a read sees it; after a restart all is as before.
 func TestApplyAndQuery(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.add(raft.EntryNoop, nil)
@@ -77,6 +78,7 @@ func mustBase(t testing.TB, e *Engine) raft.Base {
 
 // The last configuration applied is in the base, with its index, also after a restart.
 func TestConfigurationOutlivesRestart(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	configuration := raft.Configuration{Voters: []raft.ID{1, 2}, Learners: []raft.ID{9}}
@@ -103,6 +105,7 @@ func TestConfigurationOutlivesRestart(t *testing.T) {
 // An entry out of order, of an unknown kind, of a newer version or undecodable stops applying with a sentence that names
 // it; what precedes it is applied, and applying goes on once the program can.
 func TestEntriesThatStop(t *testing.T) {
+	t.Parallel()
 	future := []byte{8, 3} // version 3
 	tests := []struct {
 		name  string
@@ -133,6 +136,7 @@ func TestEntriesThatStop(t *testing.T) {
 // A copy of the files of a running engine, as a kill leaves them, opens at an entry boundary: the rows are exactly those
 // of the entries up to the applied index.
 func TestCrashLeavesAnExactPrefix(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(i integer primary key, pad text)")
@@ -160,6 +164,7 @@ func TestCrashLeavesAnExactPrefix(t *testing.T) {
 
 // A database whose pointer was lost is not taken for a new one, and a pointer that makes no sense is an error.
 func TestGenerations(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	dir := e.config.Dir
 	newLog(t).must(e, "create table t(a)")
@@ -195,6 +200,7 @@ func TestGenerations(t *testing.T) {
 // An error of the disk, wherever it strikes in a batch, is returned and records nothing; once the disk works, the same
 // entries apply with the results that they would have had.
 func TestEnvironmentErrors(t *testing.T) {
+	t.Parallel()
 	const full, ioWrite, ioSync = 13, 778, 1034
 	tests := []struct {
 		name string
@@ -246,6 +252,7 @@ func TestEnvironmentErrors(t *testing.T) {
 // A full disk that strikes within a statement, and undoes the transaction with it, is not taken for a full sequence: the
 // code is the same. Not even if another table's sequence is full.
 func TestDiskFullInAStatement(t *testing.T) {
+	t.Parallel()
 	broken := false
 	e := openEngine(t, Config{Fault: func(op sqlite.FaultOp, file string, offset int64, n int) int {
 		if broken && op == sqlite.FaultWrite {
@@ -278,6 +285,7 @@ func TestDiskFullInAStatement(t *testing.T) {
 
 // Calls on a closed engine say so.
 func TestClosed(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
@@ -299,6 +307,7 @@ func TestClosed(t *testing.T) {
 // What Apply returned and wrote does not depend on the entries any more, nor on what is applied next: the memory of both
 // is used again.
 func TestApplyKeepsNothingOfTheEntries(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(id integer primary key, a text unique)")
@@ -335,6 +344,7 @@ func TestApplyKeepsNothingOfTheEntries(t *testing.T) {
 
 // Execution version 2 drops the rows of an entry beyond the limit, reports it, and executes the statement completely.
 func TestRowsDropped(t *testing.T) {
+	t.Parallel()
 	l, e := openAt(t, 2)
 	l.must(e, "create table t(a, b)")
 	r := l.must(e, "insert into t values(1, zeroblob(900000)) returning b", "insert into t select value, zeroblob(20000) from json_each('[1,2,3,4,5,6,7,8]') returning b", "select 1")
@@ -354,6 +364,7 @@ func TestRowsDropped(t *testing.T) {
 
 // The history contains the hashes of the newest chainWindow entries after the last gap.
 func TestChainHistory(t *testing.T) {
+	t.Parallel()
 	var h chainHistory
 	for _, step := range []struct{ from, to, oldest raft.Index }{
 		{5, 7, 5}, {8, chainWindow + 4, 5}, {chainWindow + 5, 2*chainWindow + chainPart, chainWindow + chainPart + 1}, {1 << 20, 1 << 20, 1 << 20},
@@ -372,6 +383,7 @@ func TestChainHistory(t *testing.T) {
 
 // Unused follows the entries, although it does not count the pages at each call.
 func TestUnused(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)

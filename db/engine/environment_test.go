@@ -2,7 +2,6 @@ package engine
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -71,13 +70,19 @@ func outages() map[string]*outage {
 	}
 }
 
-var outageStride = flag.Int64("outage.stride", 4, "TestOutageAtEveryOperation makes every n-th operation fail; make equal sets 1")
+// outageStride returns n if TestOutageAtEveryOperation makes every n-th operation fail.
+func outageStride() int64 {
+	if testing.Short() {
+		return 8
+	}
+	return 1
+}
 
 // apply passes the next entries of the log to e until no operation fails. In each attempt, the outage begins
 // outageStride operations later. It returns the results and the number of failed attempts.
 func (o *outage) apply(t *testing.T, l *log, e *Engine, batch int, cachePages int) (results []*Result, failures int) {
 	t.Helper()
-	for at := 1 + int64(batch)%*outageStride; ; at += *outageStride {
+	for at := 1 + int64(batch)%outageStride(); ; at += outageStride() {
 		base := mustBase(t, e) // opens the database again without faults
 		if err := e.writer.conn.Exec(fmt.Sprintf("PRAGMA cache_size=%d; PRAGMA shrink_memory", cachePages)); err != nil {
 			t.Fatal(err)
@@ -112,6 +117,7 @@ func (o *outage) apply(t *testing.T, l *log, e *Engine, batch int, cachePages in
 // permanently, nothing is stored of the failed entries. When the disk works again, the same entries produce the
 // results, the chain, the rows and the recorded changes of a replica without faults.
 func TestOutageAtEveryOperation(t *testing.T) {
+	t.Parallel()
 	l := hostileLog(t, 100, map[string]string{SettingKeepChanges: "1h"})
 	want := replicas[0].run(t, l)
 	if want.err != nil {
@@ -162,6 +168,7 @@ func churn(l *log, e *Engine, megabytes int) error {
 // TestCheckpointOutage: if checkpoints of the write-ahead log fail, entries are still applied and none is lost. The log
 // grows and is copied into the database when the disk works again. The rows are then those of a replica without faults.
 func TestCheckpointOutage(t *testing.T) {
+	t.Parallel()
 	const database = ".sqlite"
 	for name, o := range map[string]*outage{
 		"no room in the database":   {op: sqlite.FaultWrite, file: database, code: sqlite.CodeFull, lasting: true},
@@ -214,6 +221,7 @@ func TestCheckpointOutage(t *testing.T) {
 // TestOpenWritesNothing: a database can be opened and read on a disk on which all writes fail. Only entries need to
 // write.
 func TestOpenWritesNothing(t *testing.T) {
+	t.Parallel()
 	e, l := openEngine(t, Config{}), newLog(t)
 	l.must(e, "create table t(id integer primary key, a)")
 	if err := churn(l, e, 6); err != nil { // more than SQLite's automatic checkpoint threshold

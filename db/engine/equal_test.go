@@ -277,6 +277,7 @@ func (o outcome) powers() (failed int, codes []int) {
 // Replicas that apply the same adverse entries with different batches, cache sizes and restarts have equal results,
 // chains and rows.
 func TestEqualHostile(t *testing.T) {
+	t.Parallel()
 	o := hostileLog(t, 600, nil).mustBeEqual(t)
 	if failed, codes := o.powers(); failed < 100 || failed > 450 || len(codes) < 6 {
 		t.Errorf("%d of %d entries failed, with codes %v: the workload proves little", failed, len(o.results), codes)
@@ -286,6 +287,7 @@ func TestEqualHostile(t *testing.T) {
 // If one source of determinism is disabled, the replicas differ, or one of them detects it. This shows that the tests
 // of equality can detect each kind of error.
 func TestEqualFailsWithout(t *testing.T) {
+	t.Parallel()
 	l := hostileLog(t, 300, nil)
 	l.script(strings.Repeat("insert into t(a, at) values('late', strftime('%f'));", 3))
 	staleStatistics(l)

@@ -14,6 +14,7 @@ import (
 // Only errors that are known to depend on the entry and the rows become results. All others are errors of the
 // environment.
 func TestDeterministic(t *testing.T) {
+	t.Parallel()
 	own := []error{&PolicyError{}, &LimitError{}, &ArgumentError{}, &VetoError{}, &refusal{errors.New("x")}, ErrTokenUsed, ErrMemberKey}
 	for _, err := range own {
 		if !deterministic(err) || !deterministic(fmt.Errorf("wrapped: %w", err)) {
@@ -38,6 +39,7 @@ func TestDeterministic(t *testing.T) {
 
 // The error for a configurable limit contains the word "setting"; that for a fixed limit does not.
 func TestLimitErrorNamesSettings(t *testing.T) {
+	t.Parallel()
 	for name, want := range map[string]string{SettingMaxRows: "the limit of the setting sql.max_rows:", "sql.max_spool": "the limit sql.max_spool:"} {
 		if err := (&LimitError{Setting: name, Limit: 7, Unit: "rows"}); !strings.Contains(err.Error(), "more than 7 rows, "+want) {
 			t.Errorf("%v does not say %q", err, want)
@@ -69,6 +71,7 @@ func corrupt(t *testing.T, e *Engine, table string) {
 // TestDamageFoundByARead: after a read has found that the database is damaged, Damage returns the error and Snapshot
 // fails, until a snapshot replaces the database. Errors that statements can cause are not considered damage.
 func TestDamageFoundByARead(t *testing.T) {
+	t.Parallel()
 	e, l := openEngine(t, Config{}), newLog(t)
 	l.must(e, "create table t(a); insert into t values(1); create table whole(a)",
 		"create virtual table f using fts5(b, content='whole', content_rowid='a'); insert into f(rowid, b) values(1, 'x')")

@@ -23,6 +23,7 @@ func doubling(name string, levels int) string {
 // A statement that takes SQLite too long to compile is refused before SQLite begins, by the classifier and in an entry
 // alike. A smaller one of the same form is executed.
 func TestExpansion(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.budget = UnlimitedBudget()
@@ -88,6 +89,7 @@ func TestExpansion(t *testing.T) {
 // The size of a definition does not depend on which statement asks first, also if views name each other in a circle.
 // Otherwise a node that was restarted would refuse other entries.
 func TestExpansionIsDeterministic(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(a, b)", "create view z as select a as y, b as x from t; create view y as select y.y, z.* from z, z as y; "+
@@ -113,6 +115,7 @@ func TestExpansionIsDeterministic(t *testing.T) {
 }
 
 func TestExpensive(t *testing.T) {
+	t.Parallel()
 	long := "insert into t values('" + strings.Repeat("x", shortText) + "')"
 	for text, want := range map[string]bool{"": false, "select 1; select 2": false, long: true, "select 1; " + long: true,
 		"select 1; alter table t rename to u": true, strings.Repeat("select 1; ", shortText): false} {
@@ -125,6 +128,7 @@ func TestExpensive(t *testing.T) {
 // Definitions that have seen earlier schemas find the same as new ones. Otherwise a node that was restarted would refuse other
 // entries.
 func TestExpandsAfterChanges(t *testing.T) {
+	t.Parallel()
 	conn, err := sqlite.Open(filepath.Join(t.TempDir(), "plain"), sqlite.Options{Create: true, Pragmas: []sqlite.Pragma{{Name: "synchronous", Value: "off"}}})
 	if err != nil {
 		t.Fatal(err)

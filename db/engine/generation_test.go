@@ -46,6 +46,7 @@ func (j *journal) SyncDir(dir string) error {
 // The pointer is renamed only after the generation's file, the directory entries and the content of the pointer are
 // durable. When commit returns, the pointer is durable too, because the log is truncated afterwards.
 func TestGenerationIsDurableBeforeItIsNamed(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "db")
 	g := generation{dir: dir, number: 7}
 	mustWrite(t, g.file(), []byte("content"))

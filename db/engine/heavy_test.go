@@ -22,6 +22,7 @@ func numbersTo(n int) string {
 // A script that exceeds a part of its budget is heavy, has changed nothing, and leaves its number to the next attempt. One that does
 // not is an ordinary one.
 func TestBudget(t *testing.T) {
+	t.Parallel()
 	light := map[string]string{SettingLightSteps: "100000", SettingLightRows: "50", SettingLightBytes: "2000000"}
 	tests := map[string]bool{
 		"insert into t values(1)":                                                                                  false,
@@ -70,6 +71,7 @@ func TestBudget(t *testing.T) {
 
 // A script that exceeds its budget has no effect, also if only its last steps exceed it.
 func TestBudgetAtTheEnd(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -97,6 +99,7 @@ func TestBudgetAtTheEnd(t *testing.T) {
 
 // A heavy result uses up no number of a session: the same write with a budget of its own is executed, and once.
 func TestHeavyUsesNoNumber(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(map[string]string{SettingLightRows: "5"})
@@ -134,6 +137,7 @@ func (l *log) try(ctx context.Context, e *Engine, texts ...string) (*Trial, erro
 
 // A trial has the result of an entry and changes nothing; the budget that it gives is enough for the entry.
 func TestTry(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(map[string]string{SettingLightRows: "5"})
@@ -177,6 +181,7 @@ func TestTry(t *testing.T) {
 
 // A trial ends with its context, and entries are applied meanwhile.
 func TestTryIsCancelled(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(a)")
@@ -204,6 +209,7 @@ func TestTryIsCancelled(t *testing.T) {
 
 // A trial waits while others run, and ends when the engine is closed.
 func TestTryWaitsAndEnds(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(a)")
@@ -234,6 +240,7 @@ func TestTryWaitsAndEnds(t *testing.T) {
 
 // The limits of the cluster and the disk of the node end a trial with an error that names them.
 func TestTryIsLimited(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(map[string]string{SettingMaxSteps: "3000000", SettingMaxBytes: "1000000000"})

@@ -22,6 +22,7 @@ func listOf(item string, count int, separator string) string {
 // Each limit of a statement is exact: the maximum is accepted, and one more is refused, with an error that names the
 // limit. This holds for entries and for reads.
 func TestLimits(t *testing.T) {
+	t.Parallel()
 	const value = 2 << 20
 	tests := []struct {
 		name  string
@@ -93,6 +94,7 @@ func TestLimits(t *testing.T) {
 
 // The time of a long LIKE or GLOB counts as steps, so that an entry with one ends on all nodes alike.
 func TestLongPatternsCountAsSteps(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(map[string]string{SettingMaxSteps: "1000000"})
@@ -109,6 +111,7 @@ func TestLongPatternsCountAsSteps(t *testing.T) {
 
 // An argument may be as large as a value, but not larger.
 func TestLimitOfArguments(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(map[string]string{SettingMaxValue: strconv.Itoa(leastValue)})
@@ -130,6 +133,7 @@ func TestLimitOfArguments(t *testing.T) {
 
 // Execution version 2 keeps the rows that an entry returns if they have at most MaxResultBytes.
 func TestLimitOfResults(t *testing.T) {
+	t.Parallel()
 	l, e := openAt(t, 2)
 	const header = 1 + 3 // the tag of a blob and its length
 	for n, dropped := range map[int]bool{MaxResultBytes - header: false, MaxResultBytes - header + 1: true} {
@@ -142,6 +146,7 @@ func TestLimitOfResults(t *testing.T) {
 
 // A duration needs a unit and has a minimum.
 func TestSettingOfDuration(t *testing.T) {
+	t.Parallel()
 	for value, good := range map[string]bool{"1s": true, "1h30m": true, "": true, "999ms": false, "-1h": false, "10": false, "soon": false} {
 		if err := CheckSettings(map[string]string{SettingReplaceAfter: value}); (err == nil) != good || err != nil && !strings.Contains(err.Error(), "at least 1s") {
 			t.Errorf("%q: %v", value, err)
@@ -151,6 +156,7 @@ func TestSettingOfDuration(t *testing.T) {
 
 // Every setting accepts values within its bounds and refuses others, with an error that contains the bounds.
 func TestSettingBounds(t *testing.T) {
+	t.Parallel()
 	bounds := map[string]struct{ least, largest int64 }{
 		SettingMaxRows: {1, math.MaxInt64}, SettingMaxSteps: {1000, math.MaxInt64}, SettingMaxValue: {leastValue, largestValue},
 		SettingMaxStatement: {leastStatement, largestStatement}, SettingMaxParameters: {leastParameters, largestParameters},

@@ -277,6 +277,7 @@ func (x *logicRun) place(r *logicRecord) string {
 // where the file does not say in so many words that rsqld differs. With -rewrite the files are written with what plain
 // SQLite gives, to be read by whoever changed them.
 func TestLogic(t *testing.T) {
+	t.Parallel()
 	paths, err := filepath.Glob("testdata/sqllogic/*.test")
 	if err != nil || len(paths) < 12 {
 		t.Fatalf("%d files: %v", len(paths), err)
@@ -305,6 +306,7 @@ func TestLogic(t *testing.T) {
 // The runner notices what it is there for: an error and a row that the file does not have, rows in another order, and an
 // engine that does something else than plain SQLite.
 func TestLogicNotices(t *testing.T) {
+	t.Parallel()
 	tests := []struct {
 		text                   string
 		differences, surprises int

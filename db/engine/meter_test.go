@@ -11,6 +11,7 @@ import (
 // sql.max_steps stops an endless write with an error that names the setting. The entry has no effect, and the other
 // entries of its batch are applied. The result is the same on a replica with other batches.
 func TestEndlessWriteIsTooLarge(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	l.bootstrap(map[string]string{SettingMaxSteps: "100000"})
 	l.script("create table t(a); create virtual table ft using fts5(body)")
@@ -51,6 +52,7 @@ func TestEndlessWriteIsTooLarge(t *testing.T) {
 // The budget of steps is exhausted at the same statement, regardless of whether the statement was already prepared and
 // of what FTS5 has cached. The smallest sufficient budget is also sufficient after a restart, and a smaller one is not.
 func TestStepsAreCountedAlike(t *testing.T) {
+	t.Parallel()
 	const insert = "insert into ft(body) with recursive n(i) as (select 1 union all select i + 1 from n where i < 400) select 'word' || i from n"
 	run := func(budget int64, restart bool) bool {
 		e := openEngine(t, Config{})
@@ -83,6 +85,7 @@ func TestStepsAreCountedAlike(t *testing.T) {
 
 // Statements that FTS5 executes inside a statement do not use its budget.
 func TestNestedStepsDoNotCount(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create virtual table ft using fts5(body)",
@@ -93,6 +96,7 @@ func TestNestedStepsDoNotCount(t *testing.T) {
 
 // An entry that changes more than sql.max_rows rows fails, regardless of how it changes them.
 func TestMaxRows(t *testing.T) {
+	t.Parallel()
 	const ten = "with recursive n(i) as (select 1 union all select i + 1 from n where i < 10) select i from n"
 	tests := map[string]bool{
 		"insert into t " + ten:                                       true,
@@ -122,6 +126,7 @@ func TestMaxRows(t *testing.T) {
 // An exhausted AUTOINCREMENT sequence is a deterministic error, even if it ends the transaction of a batch. It has the
 // same code as a full disk, but is distinguished from it.
 func TestFullSequence(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table auto(id integer primary key autoincrement, v); insert into auto values(1, 0); create table t(a)")

@@ -15,6 +15,7 @@ const (
 
 // PRAGMA optimize gathers the statistics that it gathers in plain SQLite if it examines all tables, and only when they are due.
 func TestOptimize(t *testing.T) {
+	t.Parallel()
 	const statistics = "select group_concat(tbl || ' ' || idx || ' ' || stat, ', ' order by tbl, idx) from sqlite_stat1"
 	for argument, plainArgument := range map[string]string{"": "=0x1fffe", "=0x10002": "=0x10002", "(2)": "=0x10002"} {
 		plain, err := sqlite.Open(":memory:", sqlite.Options{Create: true})
@@ -43,6 +44,7 @@ func TestOptimize(t *testing.T) {
 }
 
 func TestOptimizeWithoutEffect(t *testing.T) {
+	t.Parallel()
 	for text, version := range map[string]uint32{"pragma optimize": 2, "pragma optimize(-1)": 3, "pragma optimize=0x10000": 3, "pragma optimize=x": 3} {
 		l, e := openAt(t, version)
 		l.must(e, optimizedSchema, fmt.Sprintf(optimizedRows, 100), text)
@@ -55,6 +57,7 @@ func TestOptimizeWithoutEffect(t *testing.T) {
 
 // Piece.Scans agrees with the plans that SQLite documents.
 func TestScans(t *testing.T) {
+	t.Parallel()
 	l, e := openAt(t, 3)
 	l.must(e, "create table t(id integer primary key autoincrement, indexed, other); create index i on t(indexed)")
 	for text, want := range map[string]bool{

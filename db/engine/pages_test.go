@@ -13,6 +13,7 @@ import (
 // and restarts. Therefore a replica that is behind needs only the changed pages. In this test, SQLite overwrites
 // deleted data, which could differ. The change counters in the header are ignored because they count batches.
 func TestEqualPages(t *testing.T) {
+	t.Parallel()
 	w := &workload{Rand: rand.New(rand.NewPCG(11, 0))}
 	l := w.log(t, 600)
 	var want []byte

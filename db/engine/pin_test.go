@@ -20,6 +20,7 @@ func pin(t *testing.T, e *Engine) *Pin {
 
 // All reads on a pinned snapshot return the rows as of its creation, and they cannot write.
 func TestPin(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{MaxReaders: 2})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -63,6 +64,7 @@ func TestPin(t *testing.T) {
 
 // A snapshot that is open for too long is released automatically, also during a read, and returns ErrPinTimeout.
 func TestPinEnds(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{MaxReaders: 1, ReaderTimeout: 50 * time.Millisecond})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -97,6 +99,7 @@ func TestPinEnds(t *testing.T) {
 // A snapshot can be taken of a schema that SQLite needs long to read, by a new reader and by one that has already
 // served a read.
 func TestPinReadsSchema(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{MaxReaders: 1})
 	l := newLog(t)
 	l.bootstrap(nil)

@@ -53,6 +53,7 @@ var refused = []struct{ sql, says string }{
 // Every refusal is a PolicyError that names what is refused and says what to do instead, on the way to the log
 // (Classify), in an entry (Apply) and on a reader (Query), and leaves nothing behind.
 func TestPolicyRefusals(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -90,6 +91,7 @@ func TestPolicyRefusals(t *testing.T) {
 
 // What the policy cannot see when a statement is prepared is found when it has run, and undone.
 func TestPolicyAfterwards(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(a); create table full(id integer primary key autoincrement)")
@@ -112,6 +114,7 @@ func TestPolicyAfterwards(t *testing.T) {
 // What is allowed works in an entry, in ways that need the policy to look away: ALTER TABLE reads the temporary schema
 // and pragma_quick_check, FTS5 and R-tree run PRAGMAs, ANALYZE names the internal tables.
 func TestPolicyAllows(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	for _, sql := range []string{

@@ -18,6 +18,7 @@ const endless = "with recursive n(i) as (select 1 union all select i + 1 from n)
 
 // A read that is cancelled ends promptly with the cause, wherever it is, and its reader serves the next read.
 func TestQueryCancel(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{MaxReaders: 1})
 	for _, sql := range []string{endless + "count(*) from n", endless + "i from n"} {
 		ctx, cancel := context.WithCancelCause(t.Context())
@@ -54,6 +55,7 @@ func TestQueryCancel(t *testing.T) {
 
 // An interrupt that comes too late for its read does not strike the next one on the same reader.
 func TestLateInterrupt(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{MaxReaders: 1})
 	ctx, cancel := context.WithCancel(t.Context())
 	s := &rows{onRow: func() error { // nothing steps: the interrupt finds no statement to strike
@@ -75,6 +77,7 @@ func TestLateInterrupt(t *testing.T) {
 
 // A read that runs longer than it may ends with an error that names the setting.
 func TestReaderTimeout(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{ReaderTimeout: time.Millisecond})
 	_, err := e.Query(t.Context(), SessionValues{}, endless+"count(*) from n", nil, new(rows))
 	if !errors.Is(err, ErrReaderTimeout) || !strings.Contains(err.Error(), "sql.reader_timeout") {
@@ -85,6 +88,7 @@ func TestReaderTimeout(t *testing.T) {
 // A client that does not take its rows holds a reader and no turn to step: others read on, as many as there are
 // readers, and one more waits and says for what.
 func TestSlowClientsDoNotStopOthers(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{MaxReaders: 6})
 	release := make(chan struct{})
 	var slow, inSink sync.WaitGroup
@@ -120,6 +124,7 @@ func TestSlowClientsDoNotStopOthers(t *testing.T) {
 
 // A client that does not take the rows of a short read holds no reader: the read has ended before its rows leave.
 func TestShortReadHoldsNoReader(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{MaxReaders: 1})
 	s := &rows{onRow: func() error {
 		if got := rowsOf(t, e, "select 2"); got != "2" {
@@ -135,6 +140,7 @@ func TestShortReadHoldsNoReader(t *testing.T) {
 // Quick answers as Query does what is over in a moment. Of anything else it leaves no trace: neither at the sink nor on the
 // reader.
 func TestQuick(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{MaxReaders: 1})
 	newLog(t).must(e, "create table t(a)", "insert into t values(1), (2)")
 	for _, sql := range []string{"select a from t", "select a from t where a = ?", "select 1 where 0", "pragma table_info(t)", "explain select 1"} {
@@ -199,6 +205,7 @@ func counting(n int) string {
 
 // Query runs one read and nothing else, and returns its sink's errors as they are.
 func TestQueryRefuses(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	newLog(t).must(e, "create table t(a)")
 	for _, sql := range []string{"insert into t values(1)", "insert into t values(1) returning a", "drop table if exists absent", "pragma user_version=1"} {
@@ -220,6 +227,7 @@ func TestQueryRefuses(t *testing.T) {
 
 // Reads beside Apply each see the rows of some whole batch, and never go back; accessors may be called all the while.
 func TestReadersBesideApply(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -262,6 +270,7 @@ func TestReadersBesideApply(t *testing.T) {
 
 // Closing ends a read that runs, with an error that says so.
 func TestCloseEndsReads(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	finished, running := make(chan error, 1), make(chan struct{})
 	var once sync.Once
@@ -281,6 +290,7 @@ func TestCloseEndsReads(t *testing.T) {
 // Statements that compute for long share the turns to step with others: a short read is answered beside as many of them
 // as there are turns.
 func TestLongReadsShareTheirTurns(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{MaxReaders: 10})
 	var long sync.WaitGroup
 	ctx, cancel := context.WithCancelCause(t.Context())
@@ -309,6 +319,7 @@ func TestLongReadsShareTheirTurns(t *testing.T) {
 // A read whose client does not take its rows gives up its snapshot when its time is over: the write-ahead log is not held
 // back by it. The read ends with that error when the sink returns.
 func TestSnapshotOfASlowClient(t *testing.T) {
+	t.Parallel()
 	for _, sql := range []string{"select a from t", "select a, name from t join sqlite_schema"} {
 		t.Run(sql, func(t *testing.T) { testSlowClient(t, sql) })
 	}

@@ -9,6 +9,7 @@ import (
 // The newest result of each session is kept, regardless of its size and of how many entries follow, also after a restart and
 // after a batch was rolled back.
 func TestRecentResults(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)

@@ -82,6 +82,7 @@ func eventText(events [][]any) string {
 
 // The events of an entry are the rows that it has changed, in their order.
 func TestChanges(t *testing.T) {
+	t.Parallel()
 	e, l := openEngine(t, Config{}), newLog(t)
 	l.bootstrap(map[string]string{SettingKeepChanges: "1h"})
 	l.must(e, `create table t(id integer primary key, a);
@@ -133,6 +134,7 @@ func TestChanges(t *testing.T) {
 
 // The events of a transaction are those that its savepoints and failed statements have left.
 func TestChangesOfTransaction(t *testing.T) {
+	t.Parallel()
 	e, l := openEngine(t, Config{}), newLog(t)
 	l.bootstrap(map[string]string{SettingKeepChanges: "1h"})
 	l.must(e, "create table t(id integer primary key)")
@@ -153,6 +155,7 @@ func TestChangesOfTransaction(t *testing.T) {
 // Events have the columns that their table had at this moment, also after a change of the schema that was undone, and after a
 // snapshot has replaced the database. SQLite often stores the new definition of a table where the old one was.
 func TestChangesOfSchema(t *testing.T) {
+	t.Parallel()
 	e, behind, l := openEngine(t, Config{}), openEngine(t, Config{}), newLog(t)
 	l.bootstrap(map[string]string{SettingKeepChanges: "1h"})
 	l.must(e, "create table t(a, b); insert into t values(1, 2)")
@@ -252,6 +255,7 @@ func applyEvents(t testing.TB, conn *sqlite.Conn, events [][]any) {
 // Replicas that apply the same log in different batches, with restarts and transactions in between, record the same events,
 // and a copy to which they are applied has the same rows.
 func TestEqualChanges(t *testing.T) {
+	t.Parallel()
 	l := hostileLog(t, 400, map[string]string{SettingKeepChanges: "1h"})
 	var first outcome
 	want := ""
@@ -305,6 +309,7 @@ func mustEqualCopy(t testing.TB, file string, events [][]any) {
 // With the setting, SQLite deletes all rows of a table one by one. All replicas begin with it at the same entry, also those
 // that have compiled the statement before, and in trials. Otherwise some would exceed the budget of the entry.
 func TestChangesBeginEverywhere(t *testing.T) {
+	t.Parallel()
 	e, l := openEngine(t, Config{}), newLog(t)
 	l.bootstrap(nil)
 	fill := "insert into t select value from json_each('[' || replace(hex(zeroblob(2000)), '0000', '1,') || '1]')"
@@ -332,6 +337,7 @@ func TestChangesBeginEverywhere(t *testing.T) {
 
 // A snapshot leaves a gap, after which the changes continue. A restore is an event, and the setting outlives it.
 func TestChangesAfterReplacement(t *testing.T) {
+	t.Parallel()
 	e, behind, l := openEngine(t, Config{}), openEngine(t, Config{}), newLog(t)
 	l.bootstrap(map[string]string{SettingKeepChanges: "1h"})
 	l.must(e, "create table t(a)")

@@ -50,6 +50,7 @@ func randomStatement(r *rand.Rand) string {
 // A plain SQLite database to which the events are applied has the rows of the database after each write. The row before each
 // change is the one that the copy has, with the same types.
 func TestChangesMakeCopy(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r, e, l := rand.New(rand.NewPCG(seed, 0)), openEngine(t, Config{}), newLog(t)

@@ -7,6 +7,7 @@ import (
 )
 
 func TestConflicts(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name, first, other string
 		conflicts          bool
@@ -48,6 +49,7 @@ func TestConflicts(t *testing.T) {
 }
 
 func TestInterleavedInserts(t *testing.T) {
+	t.Parallel()
 	e, l := openWithTable(t, nil)
 	a, b := l.beginConcurrent(e), l.beginConcurrent(e)
 	ids := a.must("insert into t(n) values('a') returning id") + b.must("insert into t(n) values('b') returning id")
@@ -62,6 +64,7 @@ func TestInterleavedInserts(t *testing.T) {
 
 // A queue of jobs deletes its rows soon.
 func TestAutoincrementUsesNoIDTwice(t *testing.T) {
+	t.Parallel()
 	e, l := openWithTable(t, nil)
 	l.must(e, "create table job(id integer primary key autoincrement, name)")
 	a, b := l.beginConcurrent(e), l.beginConcurrent(e)
@@ -78,6 +81,7 @@ func TestAutoincrementUsesNoIDTwice(t *testing.T) {
 }
 
 func TestLongTransactionKeepsLock(t *testing.T) {
+	t.Parallel()
 	const count = "with recursive n(i) as (select 1 union all select i + 1 from n where i < %d) select count(*) from n"
 	for _, c := range []struct {
 		statement string

@@ -130,6 +130,7 @@ func (l *log) text(i int) string { return strings.ToValidUTF8(string(l.entries[i
 // Data that FTS5 keeps in memory after one entry and writes later does not affect the counters that the next entry
 // reads.
 func TestPendingWritesOfFTS5(t *testing.T) {
+	t.Parallel()
 	var seen []string
 	for _, size := range []int{1, 10} {
 		e := openEngine(t, Config{})
@@ -155,6 +156,7 @@ func TestPendingWritesOfFTS5(t *testing.T) {
 // If an entry aborts the batch and the entries before it have other results when they are repeated, Apply returns an
 // error and stores nothing.
 func TestRedoFindsNondeterminism(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(id integer primary key); insert into t values(1)")
@@ -172,6 +174,7 @@ func TestRedoFindsNondeterminism(t *testing.T) {
 // If a batch is repeated, its entries see the statistics that they saw the first time, and not those of a rolled-back
 // ANALYZE.
 func TestRedoWithoutStatistics(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(id integer primary key, a, b); create table chosen(id)",
@@ -195,6 +198,7 @@ func TestRedoWithoutStatistics(t *testing.T) {
 // and chooses the same rows with and without a restart. In SQLite alone, a rolled back ANALYZE and a dropped index
 // violate this.
 func TestStatisticsAreThoseOfARestart(t *testing.T) {
+	t.Parallel()
 	const choose = "insert into chosen select id from t where a = 1 and b = 1 limit 5"
 	for _, analyze := range []string{"analyze; insert into absent values(1)", "analyze", "analyze; drop index t_b; create index t_b on t(b)", ""} {
 		var chosen []string

@@ -70,6 +70,7 @@ func outcomeOf(t testing.TB, conn *sqlite.Conn, s *sqlpb.Statement) string {
 
 // A lone transaction has the results of plain SQLite, whether its statement gets reserved ids or not.
 func TestReservedIDsAreThoseOfSQLite(t *testing.T) {
+	t.Parallel()
 	const (
 		keyed   = "create table t(a, id integer primary key, b default 'b'); insert into t values(0, 7, 0);"
 		hidden  = "create table t(a, g as (a + 1), b); insert into t(rowid) values(7);"
@@ -175,6 +176,7 @@ func TestReservedIDsAreThoseOfSQLite(t *testing.T) {
 
 // Open transactions get distinct ids in each table, with the same text.
 func TestReservedIDsAreDistinct(t *testing.T) {
+	t.Parallel()
 	x := newReserving(t, "create table t(id integer primary key); create table u(id integer primary key); insert into t values(7)")
 	a, b, c := new(Transaction), new(Transaction), new(Transaction)
 	expect := func(owner *Transaction, text string, ids ...argument) {

@@ -29,6 +29,7 @@ func withTable(t *testing.T, c Config) (*Engine, *log) {
 // A read that needs more memory than the node has ends with an error that names --memory. An entry that needs as much
 // is applied, because every replica must do so.
 func TestMemoryOfReads(t *testing.T) {
+	t.Parallel()
 	e, l := withTable(t, Config{Memory: memory.New(memory.Least)})
 	for range 3 {
 		_, err := e.Query(t.Context(), SessionValues{}, needsMemory, nil, new(rows))
@@ -47,6 +48,7 @@ func TestMemoryOfReads(t *testing.T) {
 
 // The memory and the temporary files of trials are limited as those of reads.
 func TestResourcesOfTrials(t *testing.T) {
+	t.Parallel()
 	e, l := withTable(t, Config{Memory: memory.New(memory.Least), MaxTempBytes: 10 << 20})
 	if _, err := l.try(t.Context(), e, "insert into t "+needsMemory); !errors.Is(err, memory.ErrExhausted) {
 		t.Errorf("got error %v, want that the memory is exhausted", err)
@@ -62,6 +64,7 @@ func TestResourcesOfTrials(t *testing.T) {
 
 // The memory of a transaction is limited as that of reads, and the next one works.
 func TestMemoryOfTransactions(t *testing.T) {
+	t.Parallel()
 	e, l := withTable(t, Config{Memory: memory.New(memory.Least)})
 	for _, test := range []struct {
 		sql  string
@@ -81,6 +84,7 @@ func TestMemoryOfTransactions(t *testing.T) {
 
 // The temporary files of reads have a limit, which the error names, and leave room on the disk. Entries have neither.
 func TestTemporaryFilesOfReads(t *testing.T) {
+	t.Parallel()
 	e, l := withTable(t, Config{Memory: memory.New(memory.Least), MaxTempBytes: 10 << 20})
 	query := func() error {
 		_, err := e.Query(t.Context(), SessionValues{}, needsFiles, nil, new(rows))
@@ -107,6 +111,7 @@ func TestTemporaryFilesOfReads(t *testing.T) {
 
 // A sink that panics ends its read, and neither the slot nor the turn of the read is lost.
 func TestReadPanics(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{MaxReaders: 1})
 	for range 5 {
 		for _, sql := range []string{manyRows, "select 1"} {
@@ -138,6 +143,7 @@ func (f *failing) fault(op sqlite.FaultOp, _ string, _ int64, _ int) int {
 
 // A panic while an entry is applied is an error that names the entry, and nothing is applied after it.
 func TestApplyPanics(t *testing.T) {
+	t.Parallel()
 	f := new(failing)
 	e, l := withTable(t, Config{Fault: f.fault})
 	f.armed = true
@@ -153,6 +159,7 @@ func TestApplyPanics(t *testing.T) {
 
 // A panic in a statement of a transaction ends the transaction, and entries are applied after it.
 func TestTransactionPanics(t *testing.T) {
+	t.Parallel()
 	f := new(failing)
 	e := openEngine(t, Config{Fault: f.fault, Memory: memory.New(memory.Least)})
 	l := newLog(t)

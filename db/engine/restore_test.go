@@ -112,6 +112,7 @@ func (l *log) drop(first raft.Index, have int) {
 // A restore keeps the content of the file, including rowids, for every page size. It also keeps the internal tables of
 // the cluster. Later statements have the same effect as on the original file.
 func TestRestore(t *testing.T) {
+	t.Parallel()
 	for name, options := range map[string][]sqlite.Pragma{
 		"small pages": {{Name: "page_size", Value: "1024"}},
 		"large pages": {{Name: "page_size", Value: "65536"}},
@@ -156,6 +157,7 @@ func TestRestore(t *testing.T) {
 
 // A backup can be restored after later changes.
 func TestRestoreBackup(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -173,6 +175,7 @@ func TestRestoreBackup(t *testing.T) {
 
 // Files that cannot be restored are refused with a reason and are not changed.
 func TestNotRestorable(t *testing.T) {
+	t.Parallel()
 	corrupt := foreign(t, nil, "create table t(a)", "insert into t with recursive n(i) as (select 1 union all select i + 1 from n where i < 2000) select i from n", "create index t_a on t(a)")
 	content, err := os.ReadFile(corrupt)
 	if err != nil {
@@ -244,6 +247,7 @@ const oddWrites = `insert into named(a) values(5); insert into last default valu
 
 // Replicas that restored unusual content have equal results for every write, and none of them stops.
 func TestEqualOddRestore(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	l.bootstrap(map[string]string{SettingMaxValue: fmt.Sprint(leastValue)})
 	l.restore(prepare(t, foreign(t, nil, oddRows...)))
@@ -264,6 +268,7 @@ func TestEqualOddRestore(t *testing.T) {
 // Replicas are equal even if the restore is at different positions of their batches and they restart at different
 // times.
 func TestEqualRestore(t *testing.T) {
+	t.Parallel()
 	source := openEngine(t, Config{})
 	first := newLog(t)
 	first.bootstrap(nil)

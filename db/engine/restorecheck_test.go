@@ -13,6 +13,7 @@ import (
 // checkRestorable accepts the file that PrepareRestore creates. It refuses a database that was not prepared, and a
 // prepared one that was modified.
 func TestCheckRestorable(t *testing.T) {
+	t.Parallel()
 	r, err := PrepareRestore(t.Context(), foreign(t, []sqlite.Pragma{{Name: "page_size", Value: "1024"}}, foreignRows...), filepath.Join(t.TempDir(), "prepared"))
 	if err != nil || r.Tables < 4 {
 		t.Fatal(r, err)

@@ -38,6 +38,7 @@ func restored(t *testing.T, o RestoreOptions, path string) (*Engine, string) {
 
 // A database in UTF-16 is restored with its rows, rowids, counters and full-text indexes. An fts5vocab table is left out.
 func TestRestoreUTF16(t *testing.T) {
+	t.Parallel()
 	for _, encoding := range []string{"'UTF-16le'", "'UTF-16be'"} {
 		options := []sqlite.Pragma{{Name: "encoding", Value: encoding}}
 		e, _ := restored(t, RestoreOptions{}, foreign(t, options, foreignRows...))
@@ -59,6 +60,7 @@ func TestRestoreUTF16(t *testing.T) {
 
 // The write-ahead log of a symbolic link is next to its target.
 func TestRestoreLink(t *testing.T) {
+	t.Parallel()
 	path, link := filepath.Join(t.TempDir(), "live"), filepath.Join(t.TempDir(), "link")
 	conn, err := sqlite.Open(path, sqlite.Options{Create: true, Pragmas: []sqlite.Pragma{{Name: "journal_mode", Value: "wal"}}})
 	if err != nil {
@@ -75,6 +77,7 @@ func TestRestoreLink(t *testing.T) {
 
 // The warnings name exactly the objects with which statements fail.
 func TestRestoreWarnings(t *testing.T) {
+	t.Parallel()
 	_, warnings := restored(t, RestoreOptions{MaxValue: leastValue}, foreign(t, nil,
 		"create table bad_rows(a, b); insert into bad_rows values(zeroblob(1500000), zeroblob(1500000))",
 		"create table good(a, b as (a)); insert into good values(zeroblob(1000000)), (zeroblob(1000000)), (zeroblob(1000000))",
@@ -88,6 +91,7 @@ func TestRestoreWarnings(t *testing.T) {
 
 // The statements in a refusal, executed by the installed sqlite3, give a file that is restored with its data.
 func TestRestoreAdvice(t *testing.T) {
+	t.Parallel()
 	shell, err := exec.LookPath("sqlite3")
 	if err != nil {
 		machine.Lacks(t, "the program sqlite3")

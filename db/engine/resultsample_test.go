@@ -12,6 +12,7 @@ import (
 // TestResultSamples compares stored results with those of earlier programs. They are part of the replicated database, so a change
 // needs a new execution version.
 func TestResultSamples(t *testing.T) {
+	t.Parallel()
 	session := &SessionValues{ForeignKeys: true, Counters: sqlite.Counters{LastInsertRowID: -7, Changes: 2, TotalChanges: 300}}
 	rows := StatementResult{RowsAffected: 1, Columns: []Column{{"a", "TEXT"}, {"1", ""}}, Rows: []byte{0, 0}, RowCount: 1}
 	unique := &sqlite.Error{Code: 19, Extended: 2067, Message: "UNIQUE \xff", Offset: 4}

@@ -11,6 +11,7 @@ import (
 
 // The largest rowid is found for all depths of the b-tree and page sizes, on page 1, and for all column names.
 func TestLargestRowID(t *testing.T) {
+	t.Parallel()
 	const fill = "insert into t with recursive n(i) as (select 1 union all select i + 1 from n where i < 3000) select i, i, 'x' from n"
 	for _, size := range []string{"512", "4096", "65536"} {
 		for rowid, more := range map[int64]string{
@@ -33,6 +34,7 @@ func TestLargestRowID(t *testing.T) {
 
 // There is no largest rowid in a table without rows and in a b-tree of an index. A page of another type is an error.
 func TestLargestRowIDOfNone(t *testing.T) {
+	t.Parallel()
 	conn := plainConn(t, foreign(t, []sqlite.Pragma{{Name: "page_size", Value: "4096"}}, "create table t(a)", "create table w(k primary key) without rowid",
 		"insert into w values(1)", "create table blob(a)", "insert into blob values(zeroblob(9000))"))
 	for root := range int64(2) {
@@ -61,6 +63,7 @@ func FuzzLastOfPage(f *testing.F) {
 // No statement can assign a rowid after which SQLite would choose a random one: neither the maximum in a user's table,
 // nor a value near it in a table to which SQLite itself adds rows.
 func TestRowIDVeto(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(rowid, a); create table auto(id integer primary key autoincrement); insert into auto values(1); create table next(id integer primary key autoincrement)")

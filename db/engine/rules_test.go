@@ -49,6 +49,7 @@ func plainValue(t *testing.T, schema, failing, query string) (value string) {
 // A failed statement leaves what it leaves in plain SQLite, also between other entries of its batch. Version 2 keeps the
 // results that the release d47e74e has, which are wrong.
 func TestFailedStatement(t *testing.T) {
+	t.Parallel()
 	const query = "select coalesce(group_concat(a), 'none') from t"
 	for _, test := range []struct{ name, schema, failing, version2 string }{
 		{"type", "create table t(a integer) strict", "insert into t values (1), (2), ('x')", "1,2"},
@@ -87,6 +88,7 @@ func TestFailedStatement(t *testing.T) {
 
 // A statement that exceeds the budget at its second row is executed once, with the larger budget.
 func TestHeavyAttemptLeavesNothing(t *testing.T) {
+	t.Parallel()
 	l, e := openAt(t, NewestVersion)
 	l.budget = UnlimitedBudget()
 	l.must(e, "create table d(n, v); insert into d values (0, ''), (0, printf('%20000000s', ''))")
@@ -102,6 +104,7 @@ func TestHeavyAttemptLeavesNothing(t *testing.T) {
 }
 
 func TestNoIncidentalRows(t *testing.T) {
+	t.Parallel()
 	for version, want := range map[uint32]bool{2: true, 3: false} {
 		l, e := openAt(t, version)
 		l.must(e, "create table p(a primary key); create table c(a references p); insert into p values (1); analyze")
@@ -123,6 +126,7 @@ func TestNoIncidentalRows(t *testing.T) {
 
 // A write returns all its rows or changes nothing. Only its repetition lacks rows.
 func TestWholeResults(t *testing.T) {
+	t.Parallel()
 	l, e := openAt(t, NewestVersion)
 	l.command(&commandpb.Command{Body: &commandpb.Command_ChangeSettings{ChangeSettings: &commandpb.ChangeSettings{
 		Settings: map[string]string{SettingMaxResult: "2500000"}}}})
@@ -146,6 +150,7 @@ func TestWholeResults(t *testing.T) {
 
 // A row that no frame can carry fails before the commit.
 func TestResultRowTooLarge(t *testing.T) {
+	t.Parallel()
 	l, e := openAt(t, NewestVersion)
 	l.budget = UnlimitedBudget()
 	l.must(e, "create table t(a)")
@@ -157,6 +162,7 @@ func TestResultRowTooLarge(t *testing.T) {
 
 // PRAGMA legacy_alter_table lasts for the session of an entry, and for no other one.
 func TestLegacyAlterTable(t *testing.T) {
+	t.Parallel()
 	l, e := openAt(t, NewestVersion)
 	l.must(e, "create table a(x); create table b(x); create view v as select * from a, b")
 	r := l.must(e, "pragma legacy_alter_table=on; create table other(x)")
@@ -173,6 +179,7 @@ func TestLegacyAlterTable(t *testing.T) {
 
 // Version 2 refuses what its programs do not have, with their texts.
 func TestVersion2Refuses(t *testing.T) {
+	t.Parallel()
 	l, e := openAt(t, 2)
 	for _, name := range []string{"legacy_alter_table", "writable_schema"} {
 		want := "pragma " + name + "=on is not supported: it would change the results of statements on one node only; leave it out"
@@ -200,6 +207,7 @@ func TestVersion2Refuses(t *testing.T) {
 
 // A cluster returns to version 2 only without the settings of version 3.
 func TestReturnNeedsDefaults(t *testing.T) {
+	t.Parallel()
 	l, e := openAt(t, NewestVersion)
 	for _, step := range []struct {
 		value string
@@ -215,6 +223,7 @@ func TestReturnNeedsDefaults(t *testing.T) {
 }
 
 func TestVersions(t *testing.T) {
+	t.Parallel()
 	earlier := new(sqlite.Library)
 	for _, test := range []struct{ named, want []Version }{
 		{nil, []Version{{2, sqlite.Newest}, Newest()}},
@@ -232,6 +241,7 @@ func TestVersions(t *testing.T) {
 
 // The change feed contains the rows that SQLite keeps after a failed statement in a transaction, and no others.
 func TestFeedHasKeptRows(t *testing.T) {
+	t.Parallel()
 	l, e := newLog(t), openEngine(t, Config{})
 	l.bootstrap(map[string]string{SettingKeepChanges: "1h"})
 	l.must(e, "create table kept(a integer) strict; create table undone(a unique)")

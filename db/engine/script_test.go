@@ -7,6 +7,7 @@ import (
 
 // Only OR FAIL and RAISE(FAIL) keep changes. SQLite counts the changes of triggers also if it undoes them.
 func TestPartial(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -28,6 +29,7 @@ func TestPartial(t *testing.T) {
 // An entry with one statement needs no savepoint unless the schema contains triggers or virtual tables. If it fails after
 // its statement, it aborts the batch, and the other entries of the batch remain.
 func TestSavepoints(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.session = &SessionValues{ForeignKeys: true}

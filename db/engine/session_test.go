@@ -69,6 +69,7 @@ func same(t *testing.T, again, first *Result) {
 // or error. This also holds after a restart, after installing a snapshot, and if the write ended the transaction of its
 // batch.
 func TestWriteHappensOnce(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(map[string]string{"sql.max_steps": "100000"})
@@ -119,6 +120,7 @@ func TestWriteHappensOnce(t *testing.T) {
 
 // The numbers of a session's writes increase. A write with a lower number than the newest one is refused.
 func TestSessionOrder(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -155,6 +157,7 @@ func TestSessionOrder(t *testing.T) {
 // The writes of a request that is not atomic are separate entries with the same number. Each is executed once. Only the
 // result of the newest one is stored.
 func TestWritesOfOneRequest(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -202,6 +205,7 @@ func TestWritesOfOneRequest(t *testing.T) {
 // A session without writes expires. Later writes of it are refused, because it is unknown whether they were executed
 // before. No write is executed twice, even near the limits of age.
 func TestSessionsExpire(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -258,6 +262,7 @@ func TestSessionsExpire(t *testing.T) {
 // A write whose session ID is the hash of a key is executed at any age of the cluster. Its repetition is executed only
 // after the row was removed.
 func TestHashedSession(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -280,6 +285,7 @@ func TestHashedSession(t *testing.T) {
 // Replicas with different batches and restarts have equal results for repeated writes, and keep the same rows of
 // sessions.
 func TestEqualSessions(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	l.bootstrap(nil)
 	l.script("create table t(id integer primary key, a unique)")
@@ -321,6 +327,7 @@ func TestEqualSessions(t *testing.T) {
 
 // Results are stored in the database, so appendResult must encode them exactly like package proto in older versions.
 func TestAppendResult(t *testing.T) {
+	t.Parallel()
 	results := []*Result{{}, {Err: errors.New("failed")}, {Session: new(SessionValues), Statements: make([]StatementResult, 2)}}
 	for _, s := range []StatementResult{
 		{RowsAffected: 300, LastInsertID: -1 << 63}, {Columns: []Column{{Name: "a"}}}, {Rows: []byte{0}}, {RowCount: 1}, {RowsDropped: true},

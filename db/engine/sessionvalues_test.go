@@ -21,6 +21,7 @@ const (
 // Each entry is executed with the values of its own session, whatever the entry before it was, in whatever batch, also when
 // the batch is repeated because of an entry that ends it.
 func TestSessionOfEntry(t *testing.T) {
+	t.Parallel()
 	for _, size := range []int{1, 100} {
 		e := openEngine(t, Config{})
 		l := newLog(t)
@@ -60,6 +61,7 @@ func TestSessionOfEntry(t *testing.T) {
 // PRAGMA foreign_keys acts within a script, from the next statement on, and the result has the new values of the session: also if a
 // later statement fails, and when the same write comes again.
 func TestForeignKeysInScript(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -93,6 +95,7 @@ func TestForeignKeysInScript(t *testing.T) {
 // A transaction and a pinned snapshot have the values of their session; PRAGMA foreign_keys does nothing in them, without an
 // error, also behind a savepoint. What is committed does what it did.
 func TestForeignKeysInTransaction(t *testing.T) {
+	t.Parallel()
 	for _, on := range []bool{true, false} {
 		e := openEngine(t, Config{})
 		l := newLog(t)
@@ -138,6 +141,7 @@ func TestForeignKeysInTransaction(t *testing.T) {
 
 // A reader shows each session its own value, however they take turns on one connection.
 func TestForeignKeysOnReader(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{MaxReaders: 1})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -167,6 +171,7 @@ var spellings = []string{
 // PRAGMA foreign_keys means in each spelling what it means to SQLite, in an entry and in a text that is classified, and what
 // SQLite refuses is refused.
 func TestForeignKeysSpelling(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)

@@ -29,6 +29,7 @@ func twoDatabases(t *testing.T, config Config) (s *Set, l *log, a, b DatabaseID)
 }
 
 func TestDatabasesAreSeparate(t *testing.T) {
+	t.Parallel()
 	s, l, a, b := twoDatabases(t, Config{})
 	before := s.Default().Chain()
 	for i := range 6 {
@@ -59,6 +60,7 @@ func TestDatabasesAreSeparate(t *testing.T) {
 }
 
 func TestRefusedCreationLeavesNoFiles(t *testing.T) {
+	t.Parallel()
 	s, l := openSet(t, Config{}), newLog(t)
 	l.bootstrap(nil)
 	for _, name := range []string{"", "../a", "a/b", "A", "-a", "a\n", "ä", strings.Repeat("a", 64), DefaultDatabase} {
@@ -77,6 +79,7 @@ func TestRefusedCreationLeavesNoFiles(t *testing.T) {
 }
 
 func TestDropDatabase(t *testing.T) {
+	t.Parallel()
 	s, l, a, _ := twoDatabases(t, Config{})
 	l.command(&commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: &commandpb.SetUser{
 		Action: commandpb.SetUser_ACTION_CREATE, User: &commandpb.User{Name: "u", Role: RoleWrite, Database: "a"}, Token: &commandpb.UserToken{Hash: make([]byte, 32)}}}})
@@ -108,6 +111,7 @@ func TestDropDatabase(t *testing.T) {
 }
 
 func TestLimitsOfDatabases(t *testing.T) {
+	t.Parallel()
 	s, l, a, b := twoDatabases(t, Config{})
 	l.changeSetting(SettingMaxDatabases, "2")
 	if l.create("c"); !strings.Contains(fmt.Sprint(l.applySet(s).Err), SettingMaxDatabases) {
@@ -140,6 +144,7 @@ func TestLimitsOfDatabases(t *testing.T) {
 
 // A database that is open, one that rests and one that is not loaded take the settings and the time from default alike.
 func TestDatabasesInherit(t *testing.T) {
+	t.Parallel()
 	s, l, a, b := twoDatabases(t, Config{})
 	c := l.create("c")
 	l.time += int64(1000 * time.Hour)
@@ -168,6 +173,7 @@ func TestDatabasesInherit(t *testing.T) {
 
 // A session is as old as the cluster, also for a database without entries in between.
 func TestSessionsOfDatabases(t *testing.T) {
+	t.Parallel()
 	s, l, a, b := twoDatabases(t, Config{})
 	write := func(born int64, seq uint64) *commandpb.Command {
 		c := scriptIn(a, "insert into t values(1)")
@@ -201,6 +207,7 @@ func TestSessionsOfDatabases(t *testing.T) {
 }
 
 func TestIdleDatabasesRest(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, l, a, _ := twoDatabases(t, Config{MaxOpen: 1})
 		rowsOf(t, engineOf(t, s, a), "select * from t")
@@ -222,6 +229,7 @@ func TestIdleDatabasesRest(t *testing.T) {
 
 // A file that is missing, or older than the position, is never used as the database.
 func TestLostFileIsDamage(t *testing.T) {
+	t.Parallel()
 	s, l, a, b := twoDatabases(t, Config{})
 	noError(t, s.Close())
 	old := filepath.Join(t.TempDir(), "b")
@@ -258,6 +266,7 @@ func TestLostFileIsDamage(t *testing.T) {
 
 // A copy of default from before the first named database must not make the node delete the others.
 func TestOldDefaultIsRefused(t *testing.T) {
+	t.Parallel()
 	s, l := openSet(t, Config{}), newLog(t)
 	l.bootstrap(nil)
 	l.mustSet(s)
@@ -274,6 +283,7 @@ func TestOldDefaultIsRefused(t *testing.T) {
 
 // Reads, snapshots and entries succeed while the files of their database are being closed.
 func TestDatabasesRestWhileUsed(t *testing.T) {
+	t.Parallel()
 	s, l, a, b := twoDatabases(t, Config{MaxOpen: 1})
 	stop := make(chan struct{})
 	var group sync.WaitGroup
@@ -300,6 +310,7 @@ func TestDatabasesRestWhileUsed(t *testing.T) {
 }
 
 func TestEmptyFileIsDamage(t *testing.T) {
+	t.Parallel()
 	s, _, a, _ := twoDatabases(t, Config{})
 	noError(t, errors.Join(s.Close(), os.Truncate(s.files().first(a).file(), 0)))
 	s = openSet(t, Config{Dir: s.root.config.Dir})

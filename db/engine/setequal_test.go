@@ -56,6 +56,7 @@ func scriptsOnly(from *log) *log {
 // Each database of a Set has the results that it has as the only database of a cluster. Which files are open, and how the log is divided
 // into batches, changes no page.
 func TestEqualDatabases(t *testing.T) {
+	t.Parallel()
 	w := &workload{Rand: rand.New(rand.NewPCG(*workloadSeed, 3))}
 	var logs []*log
 	var alone [][]*Result
@@ -168,6 +169,7 @@ func logSize(t testing.TB, e *Engine) int64 {
 
 // After a power failure in which eight files lose different numbers of entries, the replay executes each entry exactly once.
 func TestCrashLeavesExactPrefixes(t *testing.T) {
+	t.Parallel()
 	c, s := newIndexLog(t, 1, 8), openSet(t, Config{})
 	refusals := 0
 	for round := range 6 {
@@ -221,6 +223,7 @@ func TestCrashLeavesExactPrefixes(t *testing.T) {
 
 // A failure of the disk at any operation, also within a barrier, only delays entries.
 func TestDatabasesWithFailingDisk(t *testing.T) {
+	t.Parallel()
 	c := newIndexLog(t, 2, 3)
 	for i := range 3 {
 		c.write(10)
@@ -259,6 +262,7 @@ func TestDatabasesWithFailingDisk(t *testing.T) {
 
 // A snapshot is as of its position, although every database is written, restored or dropped before it is copied.
 func TestSnapshotOfChangingDatabases(t *testing.T) {
+	t.Parallel()
 	c, s := newIndexLog(t, 3, maxPinned+4), openSet(t, Config{MaxOpen: 8})
 	uploading, file := c.ids[2], prepare(t, foreign(t, nil, "create table t(v)"))
 	first := c.next()
@@ -306,6 +310,7 @@ func TestSnapshotOfChangingDatabases(t *testing.T) {
 
 // The engines of a node continue with the files of a snapshot, also after it has dropped its rows. It reuses the pages that it has.
 func TestSnapshotReplacesDatabases(t *testing.T) {
+	t.Parallel()
 	c, s, late := newIndexLog(t, 4, 4), openSet(t, Config{}), openSet(t, Config{SnapshotDir: t.TempDir()})
 	c.in(c.ids[2], "create table big as with recursive n(i) as (select 1 union all select i+1 from n limit 30) select randomblob(100000) from n")
 	c.mustSet(s)
@@ -344,6 +349,7 @@ func TestSnapshotReplacesDatabases(t *testing.T) {
 
 // A verification notices a changed row in any database.
 func TestVerifyCoversDatabases(t *testing.T) {
+	t.Parallel()
 	c, s, other := newIndexLog(t, 5, 3), openSet(t, Config{}), openSet(t, Config{})
 	c.write(20)
 	c.mustSet(s)

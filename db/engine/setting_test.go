@@ -11,6 +11,7 @@ import (
 // The setting for foreign keys holds from the entry after Bootstrap on, whatever the batch, and the PRAGMA that equals
 // it is accepted.
 func TestForeignKeySetting(t *testing.T) {
+	t.Parallel()
 	for _, value := range []string{"on", "off"} {
 		e := openEngine(t, Config{})
 		l := newLog(t)
@@ -34,6 +35,7 @@ func TestForeignKeySetting(t *testing.T) {
 
 // A Bootstrap with a setting that is not known or has no sense is refused, with the reason, and so is it by CheckSettings.
 func TestBadSettings(t *testing.T) {
+	t.Parallel()
 	for name, value := range map[string]string{"sql.nonsense": "1", SettingForeignKeys: "maybe", SettingMaxRows: "0", SettingMaxSteps: "999",
 		SettingMaxValue: "1000000001", SettingMaxStatement: "1", SettingMaxParameters: "99", SettingRecursiveTriggers: "ON"} {
 		e := openEngine(t, Config{})
@@ -66,6 +68,7 @@ func (l *log) changeSettings(settings map[string]string) {
 // Settings are changed through the log: all of one command or none, from the next entry on, in whatever batch, also after
 // a restart. An empty value is the default again.
 func TestChangeSettings(t *testing.T) {
+	t.Parallel()
 	var chains []Chain
 	hundred := make([]argument, 101)
 	for i := range hundred {
@@ -119,6 +122,7 @@ func TestChangeSettings(t *testing.T) {
 
 // A connection that was open before a setting changed keeps the new one: a reader, and the one that classifies.
 func TestChangedSettingsReachReaders(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -147,6 +151,7 @@ func TestChangedSettingsReachReaders(t *testing.T) {
 // of them than it makes: SQLite refuses such a transaction at its COMMIT, and each entry is refused as SQLite would
 // refuse it, whatever its batch. What adds up to nothing leaves nothing to the next entry either.
 func TestMendingOldViolations(t *testing.T) {
+	t.Parallel()
 	var chains []Chain
 	for _, size := range []int{1, 3, 100} {
 		e := openEngine(t, Config{})

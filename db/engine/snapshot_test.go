@@ -97,6 +97,7 @@ func bring(t testing.TB, image *snapshot.Image, in *snapshot.Incoming) (sent int
 // A replica that installs snapshots of another one, at any position of an adverse log and with any previous content,
 // has the same results, chain and rows as one that applied every entry. Existing content is not transferred.
 func TestEqualAfterSnapshot(t *testing.T) {
+	t.Parallel()
 	l := hostileLog(t, 300, nil)
 	staleStatistics(l)
 	whole := openEngine(t, Config{})
@@ -162,6 +163,7 @@ func generations(t testing.TB, dir string) (names []string) {
 // A snapshot contains the state as of one entry, although entries are applied meanwhile. A running read continues on
 // the replaced database, and later reads use the new one.
 func TestSnapshotBesideWritesAndReads(t *testing.T) {
+	t.Parallel()
 	source, target := openEngine(t, Config{}), openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -206,6 +208,7 @@ func TestSnapshotBesideWritesAndReads(t *testing.T) {
 // If a snapshot does not match its metadata or cannot be stored, nothing changes: the database remains usable, also
 // after a restart, and no files are left.
 func TestRestoreRefused(t *testing.T) {
+	t.Parallel()
 	source := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -265,6 +268,7 @@ func TestRestoreRefused(t *testing.T) {
 // After a crash during the installation, either the old or the new generation is in use and complete. The received part
 // of an unfinished generation is kept for the next snapshot.
 func TestRestoreCrash(t *testing.T) {
+	t.Parallel()
 	source := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -329,6 +333,7 @@ func mustWrite(t testing.TB, path string, content []byte) {
 
 // Closing the engine ends a running snapshot without waiting for the pacing of its writes.
 func TestSnapshotEndsWithTheEngine(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -357,6 +362,7 @@ func TestSnapshotEndsWithTheEngine(t *testing.T) {
 // Every call of Durable syncs the write-ahead log after its last frame was written, and does not change the database.
 // Apply does not sync.
 func TestDurable(t *testing.T) {
+	t.Parallel()
 	var syncs, writes atomic.Int64 // writes to the log since its last sync
 	var broken atomic.Bool
 	e := openEngine(t, Config{Fault: func(op sqlite.FaultOp, file string, offset int64, n int) int {

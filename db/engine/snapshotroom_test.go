@@ -9,6 +9,7 @@ import (
 // DropRows frees the space of the rows and keeps the state of the cluster. A kill before its note is written leaves the whole
 // database, nothing can read the database without rows, and a snapshot replaces it.
 func TestDropRows(t *testing.T) {
+	t.Parallel()
 	e, donor := openEngine(t, Config{}), openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -59,6 +60,7 @@ func TestDropRows(t *testing.T) {
 
 // DropRows changes nothing if its note fails, or if the node has entries that others may lack.
 func TestDropRowsRefused(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)

@@ -12,6 +12,7 @@ import (
 
 // A read that keeps the write-ahead log is ended before the files outgrow a small disk, and is not ended on a large one.
 func TestReadsEndBeforeTheDiskIsFull(t *testing.T) {
+	t.Parallel()
 	const reserve, inserts = 2 << 20, 18
 	for _, disk := range []int64{16 << 20, 1 << 30} {
 		t.Run(fmt.Sprint(disk>>20, " MiB"), func(t *testing.T) {
@@ -47,6 +48,7 @@ func TestReadsEndBeforeTheDiskIsFull(t *testing.T) {
 
 // Written counts a commit fully after the write-ahead log was truncated.
 func TestWrittenAfterTruncation(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(a); insert into t values(zeroblob(1000000))")
@@ -61,6 +63,7 @@ func TestWrittenAfterTruncation(t *testing.T) {
 }
 
 func TestSuspend(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(a)")

@@ -55,6 +55,7 @@ func openWithTable(t testing.TB, settings map[string]string) (*Engine, *log) {
 }
 
 func TestSpeculation(t *testing.T) {
+	t.Parallel()
 	e, l := openWithTable(t, map[string]string{SettingKeepChanges: "1h"})
 	l.expect(e, l.script("update t set n = 10 where id = 1"))
 	l.expect(e, l.script("update t set n = n + 1 where id = 1"))
@@ -88,6 +89,7 @@ func TestSpeculation(t *testing.T) {
 
 // Both entries change one row, so that only the seed tells them apart.
 func TestLostPredecessor(t *testing.T) {
+	t.Parallel()
 	start := func(t *testing.T) (e *Engine, l *log, x *interactive, replace func()) {
 		e, l = openWithTable(t, nil)
 		lost := l.expect(e, l.script("update t set n = 10 where id = 1"))
@@ -134,6 +136,7 @@ func TestLostPredecessor(t *testing.T) {
 }
 
 func TestBarriers(t *testing.T) {
+	t.Parallel()
 	for _, script := range []string{
 		"create index i on t(n)", "create temp table u(a); drop table u", "insert or rollback into t values(3, 3), (4, 1)", "analyze",
 	} {
@@ -153,6 +156,7 @@ func TestBarriers(t *testing.T) {
 
 // The statement ends only by an interrupt, so Apply returns only if it interrupts it.
 func TestApplyInterruptsStatement(t *testing.T) {
+	t.Parallel()
 	e, l := openWithTable(t, nil)
 	l.expect(e, l.script("insert into t values(3, 3)"))
 	x := l.begin(e)
@@ -182,6 +186,7 @@ func TestApplyInterruptsStatement(t *testing.T) {
 // TestEqualSpeculation runs each transaction on a leader that applies entries late, between any two statements, and on one that has applied
 // all of them. Their results and files must be equal.
 func TestEqualSpeculation(t *testing.T) {
+	t.Parallel()
 	w := &workload{Rand: rand.New(rand.NewPCG(*workloadSeed, 7))}
 	l := newLog(t)
 	late, prompt := openEngine(t, Config{}), openEngine(t, Config{})

@@ -9,6 +9,7 @@ import (
 // What splitting a script costs grows with its length and not with its square: SQLite is given each byte a bounded
 // number of times, on the way to the log and in an entry, whatever follows the statement that is split off.
 func TestSplittingIsLinear(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.budget = UnlimitedBudget()
@@ -80,6 +81,7 @@ func TestSplittingArgumentsIsLinear(t *testing.T) {
 // A NUL byte is refused where SQLite would come to it, whatever is before it; one that belongs to a later statement is
 // refused there.
 func TestNULInScripts(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(a)")
@@ -97,6 +99,7 @@ func TestNULInScripts(t *testing.T) {
 // A statement that is longer than sql.max_statement_bytes is refused, and a text of several that are not is not, however
 // it is given.
 func TestMaxStatement(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(map[string]string{SettingMaxStatement: "9000"})

@@ -28,6 +28,7 @@ func (l *log) sweep() {
 // TestWrongClock: sessions and tokens do not expire early because of a leader whose clock is ten years ahead. This
 // holds during its term, under the next leader, and after the cluster time is set.
 func TestWrongClock(t *testing.T) {
+	t.Parallel()
 	e, l := founded(t)
 	l.must(e, "create table t(a)")
 	session := sessionID(l.passed.age, 1)
@@ -83,6 +84,7 @@ func TestWrongClock(t *testing.T) {
 
 // TestAge: sessions expire by the time between entries, also while the cluster time does not advance.
 func TestAge(t *testing.T) {
+	t.Parallel()
 	e, l := founded(t)
 	l.must(e, "create table t(a)")
 	session := sessionID(l.passed.age, 1)
@@ -103,6 +105,7 @@ func TestAge(t *testing.T) {
 
 // TestEqualTime: replicas with different batches and restarts are equal while clocks jump and the time is set.
 func TestEqualTime(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	l.bootstrap(nil)
 	l.script("create table t(id integer primary key, at default (strftime('%f %s', 'now')))")

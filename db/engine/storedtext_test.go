@@ -9,6 +9,7 @@ import (
 
 // The texts are those that earlier programs have stored. This program must store the same ones and recognize them.
 func TestStoredTexts(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		err       error
 		kind      commandpb.StoredError_Kind

@@ -22,6 +22,7 @@ func founded(t *testing.T) (*Engine, *log) {
 
 // Bootstrap succeeds only once. Its effects persist after a restart.
 func TestBootstrap(t *testing.T) {
+	t.Parallel()
 	e, l := founded(t)
 	l.bootstrap(nil)
 	if r := l.apply(e)[0]; !errors.Is(r.Err, ErrBootstrapped) || r.Code != sqlite.CodeError {
@@ -52,6 +53,7 @@ func (e *Engine) cluster() []byte {
 
 // SetMember updates or removes a member. The ID and the key of a removed member cannot be used again.
 func TestSetMember(t *testing.T) {
+	t.Parallel()
 	e, l := founded(t)
 	id := l.use(e, "standing", "key", false).Node
 	set := func(m *commandpb.SetMember) *Result {
@@ -81,6 +83,7 @@ func TestSetMember(t *testing.T) {
 // Recover begins an epoch with one member, even if that was removed before. The epoch persists after a change of
 // settings and a restart. All other members are removed, and their IDs and keys cannot be used again.
 func TestRecover(t *testing.T) {
+	t.Parallel()
 	e, l := founded(t)
 	lost := l.use(e, "standing", "lost", false).Node
 	survivor := l.use(e, "standing", "survivor", true).Node
@@ -116,6 +119,7 @@ func TestRecover(t *testing.T) {
 
 // The cluster time does not decrease if an entry has an older time.
 func TestTimeNeverGoesBack(t *testing.T) {
+	t.Parallel()
 	e, l := founded(t)
 	l.must(e, "create table t(at)")
 	l.must(e, "insert into t values(unixepoch('now'))")
@@ -130,6 +134,7 @@ func TestTimeNeverGoesBack(t *testing.T) {
 
 // The cluster time includes the times of entries that failed, also if they rolled back the whole transaction.
 func TestTimeOfFailedEntries(t *testing.T) {
+	t.Parallel()
 	for _, failing := range []string{"insert into absent values(1)", "insert or rollback into t values(1), (1)"} {
 		e, l := founded(t)
 		l.must(e, "create table t(at unique)")

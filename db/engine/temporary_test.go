@@ -13,6 +13,7 @@ const temporaryObjects = `create temp table t(id integer primary key autoincreme
 
 // A transaction uses its temporary objects, and a rollback to a savepoint removes those that were created after it.
 func TestTemporaryInTransaction(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(a); insert into t values(1)")
@@ -43,6 +44,7 @@ func TestTemporaryInTransaction(t *testing.T) {
 // However a transaction or an entry ends, its temporary objects and their memory are released, and the next one does not
 // see them.
 func TestTemporaryObjectsEnd(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(a unique); insert into t values(1)")
@@ -79,6 +81,7 @@ func TestTemporaryObjectsEnd(t *testing.T) {
 
 // A prepared statement does not refer to a table that a temporary one hides, and the other way round.
 func TestTemporaryObjectsOfPreparedStatements(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(a); insert into t values('main')")
@@ -101,6 +104,7 @@ func TestTemporaryObjectsOfPreparedStatements(t *testing.T) {
 
 // Views in the temporary database count for the limit of a statement's size.
 func TestTemporaryViewsExpand(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	text := "create temp view v0 as select 1 as a;"

@@ -29,6 +29,7 @@ func (l *log) use(e *Engine, id, key string, learner bool) *Result {
 
 // UseToken assigns the next node ID to a new key. Later uses return the same ID and are not counted.
 func TestUseTokenIsIdempotent(t *testing.T) {
+	t.Parallel()
 	e, l := founded(t)
 	l.mint(e, "token--1", nil)
 	first := l.use(e, "token--1", "key of n2", false)
@@ -71,6 +72,7 @@ func (l *log) remove(e *Engine, id raft.ID) {
 // The ID of a new member is higher than all IDs that were ever used, even if the table lacks a member of the
 // configuration because a recovery has skipped its entry.
 func TestMemberIDs(t *testing.T) {
+	t.Parallel()
 	e, l := founded(t)
 	for _, want := range []raft.ID{2, 3, 4} {
 		if r := l.admit(e, fmt.Sprint("n", want), "a:1", false); r.Err != nil || r.Node != want {
@@ -94,6 +96,7 @@ func TestMemberIDs(t *testing.T) {
 // A chosen name that another member has is refused, and a default name gets a number. A node with the name and the
 // address of a member replaces it, and that member is renamed. The name of a removed member is free.
 func TestMemberNames(t *testing.T) {
+	t.Parallel()
 	e, l := founded(t)
 	for _, step := range []struct {
 		name, address string
@@ -125,6 +128,7 @@ func TestMemberNames(t *testing.T) {
 
 // A token admits only the permitted nodes until it expires.
 func TestTokenLimits(t *testing.T) {
+	t.Parallel()
 	e, l := founded(t)
 	l.mint(e, "learner-", func(m *commandpb.MintToken) { m.Learner = true })
 	l.mint(e, "expires-", func(m *commandpb.MintToken) { m.Expires, m.Uses = l.time+7_000_000_000, 0 })
@@ -174,6 +178,7 @@ func (l *log) configuration(voters int) {
 // The third voter sets the expiration time of the standing token once. If the clock was wrong then, SetTime corrects
 // it. Neither Recover nor an entry that ends the transaction of its batch changes the time.
 func TestStandingToken(t *testing.T) {
+	t.Parallel()
 	e, l := founded(t)
 	l.must(e, "create table t(a unique)")
 	expires := func() int64 {
@@ -217,6 +222,7 @@ func TestStandingToken(t *testing.T) {
 }
 
 func TestRevokeToken(t *testing.T) {
+	t.Parallel()
 	e, l := founded(t)
 	l.mint(e, "revoked-", nil)
 	for _, want := range []error{nil, ErrTokenUnknown} {
@@ -233,6 +239,7 @@ func TestRevokeToken(t *testing.T) {
 // If there are MaxTokens, a new token replaces those that are used up or expired. It is refused if all can still be
 // used. A standing token replaces all others.
 func TestMaxTokens(t *testing.T) {
+	t.Parallel()
 	e, l := founded(t)
 	for i := range MaxTokens - 1 {
 		if r := l.mint(e, fmt.Sprintf("token%03d", i), nil); r.Err != nil {

@@ -11,6 +11,7 @@ import (
 
 // A list of more tokens than a write may have is inserted, except in execution version 2.
 func TestLongValues(t *testing.T) {
+	t.Parallel()
 	const rows = 40_000
 	sql := "insert into t values" + strings.Repeat("(1,'a',-2,x'00',3.5,'c',NULL),\n", rows-1) + "(1,2,3,4,5,6,7)"
 	for version, want := range map[uint32]string{2: "0", 3: fmt.Sprint(rows)} {
@@ -31,6 +32,7 @@ func TestLongValues(t *testing.T) {
 }
 
 func TestValuesLimits(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		before, row string
 		bytes       int

@@ -90,6 +90,7 @@ func (x *interactive) finish() {
 
 // A transaction sees what it did and nobody else does, until it is applied as one entry; then all see what it saw.
 func TestTransaction(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -125,6 +126,7 @@ func TestTransaction(t *testing.T) {
 
 // Nothing of a transaction that ends in any other way stays, and why it ended is told.
 func TestTransactionOver(t *testing.T) {
+	t.Parallel()
 	endless := "insert into t(a) with recursive n(i) as (select 1 union all select i + 1 from n) select i from n"
 	for name, c := range map[string]struct {
 		end  func(l *log, e *Engine, x *interactive) error
@@ -208,6 +210,7 @@ func TestTransactionOver(t *testing.T) {
 
 // A read that is cancelled leaves its transaction as it was; so does a statement that is refused.
 func TestTransactionGoesOn(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -243,6 +246,7 @@ func TestTransactionGoesOn(t *testing.T) {
 
 // Deferred foreign keys are checked before anything is proposed. The transaction remains open after a violation.
 func TestTransactionForeignKeys(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -261,6 +265,7 @@ func TestTransactionForeignKeys(t *testing.T) {
 
 // The sooner half of a request of the caller can be undone alone.
 func TestTransactionOwnSavepoint(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -285,6 +290,7 @@ func TestTransactionOwnSavepoint(t *testing.T) {
 
 // An entry one of whose steps does not come to what it came to for the client is undone whole, everywhere alike.
 func TestStepDiffers(t *testing.T) {
+	t.Parallel()
 	for name, change := range map[string]func(*commandpb.Step){
 		"rows": func(s *commandpb.Step) { s.RowsAffected++ },
 		"id":   func(s *commandpb.Step) { s.LastInsertId++ },
@@ -315,6 +321,7 @@ func TestStepDiffers(t *testing.T) {
 
 // Whoever asks what became of a commit gets its result if it happened; if it did not, it never will.
 func TestAbandon(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -351,6 +358,7 @@ func TestAbandon(t *testing.T) {
 
 // Rows that memory has no room for go to a file, which goes with them.
 func TestTransactionSpools(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
@@ -401,6 +409,7 @@ const workloadContent = `select (select group_concat(quote(id) || quote(a) || qu
 // Random transactions, run for a client on one replica, do the same when they are applied on five: nothing differs from
 // what the client was told, and the replicas differ in nothing, the one that ran them included.
 func TestEqualTransactions(t *testing.T) {
+	t.Parallel()
 	w := &workload{Rand: rand.New(rand.NewPCG(*workloadSeed, 99))}
 	l := newLog(t)
 	leader := openEngine(t, Config{})

@@ -24,6 +24,7 @@ func uploadOf(t testing.TB, e *Engine) string {
 // Parts are taken in their order, once each, of one file at a time. A file is restored once it is whole, and one that is dropped
 // leaves nothing.
 func TestUpload(t *testing.T) {
+	t.Parallel()
 	e, l := openEngine(t, Config{}), newLog(t)
 	l.bootstrap(nil)
 	first := l.next()
@@ -66,6 +67,7 @@ func TestUpload(t *testing.T) {
 
 // A node without room for a part applies nothing until it has room.
 func TestUploadWithoutRoom(t *testing.T) {
+	t.Parallel()
 	e, l := openEngine(t, Config{}), newLog(t)
 	l.bootstrap(nil)
 	l.part([]byte("content"), 0, 7)
@@ -82,6 +84,7 @@ func TestUploadWithoutRoom(t *testing.T) {
 
 // A restore that fails, at any of its writes, changes no byte of the file that matters: it is applied again with the same result.
 func TestRestoreFails(t *testing.T) {
+	t.Parallel()
 	file := prepare(t, foreign(t, nil, foreignRows...))
 	l := newLog(t)
 	l.bootstrap(nil)

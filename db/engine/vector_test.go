@@ -32,6 +32,7 @@ func answerOf(t *testing.T, e *Engine, sql string) string {
 
 // libSQL 0.5.29 has the same rows, with distances rounded to 32 bits, and refuses the same queries. The exceptions are marked.
 func TestVectorQueries(t *testing.T) {
+	t.Parallel()
 	l, e := openAt(t, NewestVersion)
 	l.must(e, vectorSchema, `create table k(key text primary key, v F32_BLOB(2)) without rowid;
 		create index p on k(libsql_vector_idx(v, 'METRIC=L2')) where key > 'a' -- not all`,
@@ -83,6 +84,7 @@ func TestVectorQueries(t *testing.T) {
 
 // Each way to write an indexed column checks the dimensions of this column. The failed statement changes nothing.
 func TestVectorIndexChecksWrites(t *testing.T) {
+	t.Parallel()
 	l, e := openAt(t, NewestVersion)
 	l.must(e, vectorSchema, `create table feed(x); create trigger fed after insert on feed begin insert into t(v) values (new.x); end;
 		create table k(a, b, v F32_BLOB(2), primary key (a, b)) without rowid; create index p on k(libsql_vector_idx(v)) where a > 0;
@@ -127,6 +129,7 @@ func TestVectorIndexChecksWrites(t *testing.T) {
 
 // The dimensions count as steps, on a new connection as on one that has run the statement before.
 func TestVectorSearchEndsAtMaxSteps(t *testing.T) {
+	t.Parallel()
 	l, e := newLog(t), openEngine(t, Config{})
 	l.bootstrap(map[string]string{SettingMaxSteps: "200000"})
 	l.budget = UnlimitedBudget()
@@ -153,6 +156,7 @@ func TestVectorSearchEndsAtMaxSteps(t *testing.T) {
 }
 
 func TestVersion2HasNoVectors(t *testing.T) {
+	t.Parallel()
 	version2 := Version{2, sqlite.Newest}
 	library := sqlite.Newest.Fingerprint()
 	if released := sha256.Sum256(append(library[:], 0, 0, 0, 2)); string(version2.Execution().Fingerprint) != string(released[:]) {
@@ -187,6 +191,7 @@ func TestVersion2HasNoVectors(t *testing.T) {
 
 // A trial, a backup with its integrity check, a restore and a verification work with a vector index.
 func TestVectorIndexInCopies(t *testing.T) {
+	t.Parallel()
 	l, e := openAt(t, NewestVersion)
 	l.must(e, vectorSchema)
 	if pieces, err := e.Classify(t.Context(), "select * from vector_top_k('i', '[0,1]', 2)"); err != nil || fmt.Sprint(pieces[0].Class) != "read" {
@@ -225,6 +230,7 @@ func TestVectorIndexInCopies(t *testing.T) {
 
 // The examples of the manual return the rows in their last line.
 func TestVectorManual(t *testing.T) {
+	t.Parallel()
 	manual, err := os.ReadFile("../../docs/vectors.md")
 	if err != nil {
 		t.Fatal(err)

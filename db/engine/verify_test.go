@@ -30,6 +30,7 @@ func verified(t testing.TB, e *Engine, id string) Verification {
 // Replicas that have applied the same entries compute the same hash at the same entry, regardless of their batches and
 // of later entries. Any difference in the content results in another hash.
 func TestVerification(t *testing.T) {
+	t.Parallel()
 	l := hostileLog(t, 200, nil)
 	at := len(l.entries)
 	l.verify("verify 1")
@@ -60,6 +61,7 @@ func TestVerification(t *testing.T) {
 
 // A change of the database outside of the engine, in any table or in the schema, changes the hash.
 func TestVerificationFindsWhatDiffers(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	l.bootstrap(nil)
 	e := openEngine(t, Config{})
@@ -113,6 +115,7 @@ func TestVerificationFindsWhatDiffers(t *testing.T) {
 // Virtual generated columns are not hashed. Therefore an error in computing one for an existing row does not stop a
 // verification.
 func TestVerificationReadsNoComputedColumn(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	l.bootstrap(nil)
 	e := openEngine(t, Config{})
@@ -128,6 +131,7 @@ func TestVerificationReadsNoComputedColumn(t *testing.T) {
 // Only the outcomes of the newest verifications are kept. An older one is unknown. Waiting for an outcome ends when the
 // context is canceled.
 func TestVerificationsAreBounded(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	l.bootstrap(nil)
 	e := openEngine(t, Config{})
@@ -153,6 +157,7 @@ func TestVerificationsAreBounded(t *testing.T) {
 // At most maxHashing verifications run concurrently. A further one cancels the oldest, which returns
 // ErrVerificationReplaced and closes its snapshot.
 func TestNewerVerificationsEndOlderOnes(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	l.bootstrap(nil)
 	e := openEngine(t, Config{})
@@ -178,6 +183,7 @@ func TestNewerVerificationsEndOlderOnes(t *testing.T) {
 
 // Close waits for running verifications, including those that a concurrent Apply starts.
 func TestCloseEndsVerifications(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	l.bootstrap(nil)
 	e := openEngine(t, Config{})
@@ -214,6 +220,7 @@ func TestCloseEndsVerifications(t *testing.T) {
 // If the context is canceled before the verification is complete, Verification returns the number of rows hashed so
 // far.
 func TestVerificationOnItsWay(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	l.bootstrap(nil)
 	e := openEngine(t, Config{})
@@ -244,6 +251,7 @@ func TestVerificationOnItsWay(t *testing.T) {
 
 // A batch of hashed rows is limited by their number and by their size.
 func TestVerificationTurns(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	l.bootstrap(nil)
 	e := openEngine(t, Config{})
@@ -269,6 +277,7 @@ func TestVerificationTurns(t *testing.T) {
 // A verification is known before Applied returns the index of its entry. Therefore an ID that is unknown afterwards
 // remains unknown. A second verification with the same ID cancels the first one, and both count as one.
 func TestVerificationIsKnownBeforeApplied(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	l.bootstrap(nil)
 	e := openEngine(t, Config{})

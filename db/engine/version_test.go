@@ -52,6 +52,7 @@ func connections(e *Engine) []*sqlite.Conn {
 // SetExecution closes all connections: reads whose clients are slow end with ErrSwitched, and everything works
 // afterwards, also after a restart. To go back disables automatic upgrades.
 func TestSetExecution(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	config := Config{Dir: t.TempDir(), Versions: versions()}
 	e := openEngine(t, config)
@@ -115,6 +116,7 @@ func TestSetExecution(t *testing.T) {
 
 // If the database fails after SetExecution was committed, the next entry is executed with the new version.
 func TestSetExecutionFails(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	e := openEngine(t, Config{Versions: versions()})
 	l.bootstrap(nil)
@@ -139,6 +141,7 @@ func TestSetExecutionFails(t *testing.T) {
 // A program without the next version applies the entries before SetExecution and stops there. It continues when it
 // contains the version.
 func TestExecutionMissing(t *testing.T) {
+	t.Parallel()
 	l, config := newLog(t), Config{Dir: t.TempDir()}
 	e := openEngine(t, config)
 	l.bootstrap(nil)
@@ -171,6 +174,7 @@ func TestExecutionMissing(t *testing.T) {
 
 // A program that contains only the next version cannot execute SQL with the version in use, but it can change the version.
 func TestExecutionTooNew(t *testing.T) {
+	t.Parallel()
 	l, config := newLog(t), Config{Dir: t.TempDir()}
 	e := openEngine(t, config)
 	l.bootstrap(nil)
@@ -196,6 +200,7 @@ func TestExecutionTooNew(t *testing.T) {
 
 // An entry cannot skip a version.
 func TestExecutionSkipped(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	e := openEngine(t, Config{Dir: t.TempDir(), Versions: versions()})
 	l.bootstrap(nil)
@@ -208,6 +213,7 @@ func TestExecutionSkipped(t *testing.T) {
 // Every table, index, view and trigger is compiled, except the internal tables and the shadow tables. An object that the
 // version in use cannot compile either does not prevent a change.
 func TestCheckSchema(t *testing.T) {
+	t.Parallel()
 	l := newLog(t)
 	e := openEngine(t, Config{Versions: versions()})
 	l.bootstrap(nil)

@@ -10,6 +10,7 @@ import (
 // that was not restarted, on one that was restarted before each entry, and on one that rolled back a transaction before
 // each entry.
 func TestVirtualTablesAreThoseOfARestart(t *testing.T) {
+	t.Parallel()
 	const rank = "insert into f(f, rank) values('rank', 'bm25(0.01, 100.0)')"
 	const best = "insert into r select rowid from f where f match 'apple' order by rank limit 1"
 	const fruit = "insert into f(rowid, a, b) values(1, 'apple apple apple', 'x'), (2, 'y', 'apple apple apple'), (3, 'pear', 'plum')"
@@ -65,6 +66,7 @@ func TestVirtualTablesAreThoseOfARestart(t *testing.T) {
 // A full-text index that may not merge its segments is limited to 2,000 of them. Only the writes that exceed this limit
 // fail, and a command merges the segments.
 func TestFullTextIndexFull(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create virtual table f using fts5(a); insert into f(f, rank) values('automerge', 0), ('crisismerge', 1999); create table r(a)")

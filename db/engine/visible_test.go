@@ -24,6 +24,7 @@ var visibleQueries = []struct{ sql, want string }{
 
 // Reads and transactions do not see the internal tables, and writes do not copy their definitions.
 func TestInternalTablesAreHidden(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(a); create index i on t(a); create view v as select name from sqlite_schema")
@@ -47,6 +48,7 @@ func TestInternalTablesAreHidden(t *testing.T) {
 
 // The list of tables omits the internal ones also as the first statement of a connection.
 func TestTableListOfNewConnections(t *testing.T) {
+	t.Parallel()
 	const sql, want = "select name from PRAGMA_table_list where schema = 'main' order by 1", "sqlite_schema t"
 	e := openEngine(t, Config{})
 	l := newLog(t)
@@ -63,6 +65,7 @@ func TestTableListOfNewConnections(t *testing.T) {
 
 // A reader that has read an old schema answers by the new one: PRAGMAs, and errors that SQLite finds before it reads.
 func TestReadersFollowTheSchema(t *testing.T) {
+	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table p(id integer primary key); create table t(a)")

@@ -15,7 +15,7 @@ import (
 
 var (
 	workloadEntries = flag.Int("equal.entries", 1000, "how many entries a random workload has")
-	workloadSeed    = flag.Uint64("equal.seed", 1, "the seed of the random workload")
+	workloadSeed    = flag.Uint64("seed", 1, "the seed of the random workload")
 )
 
 // workload makes random entries. Names come from small sets, so that about a third of the entries fail because
@@ -317,6 +317,7 @@ func (w *workload) argument() argument {
 
 // Replicas that apply a random workload differ in nothing. make equal runs it with many seeds.
 func TestEqualRandom(t *testing.T) {
+	t.Parallel()
 	w := &workload{Rand: rand.New(rand.NewPCG(*workloadSeed, 0))}
 	l := w.log(t, *workloadEntries)
 	o := l.mustBeEqual(t)
@@ -347,6 +348,7 @@ func TestEqualRandom(t *testing.T) {
 
 // Replicas agree on entries without savepoints, also if the entry fails after its statement.
 func TestEqualWithoutSavepoints(t *testing.T) {
+	t.Parallel()
 	w := &workload{Rand: rand.New(rand.NewPCG(*workloadSeed, 1))}
 	l := beginWorkload(t)
 	l.script(plainSchema)
