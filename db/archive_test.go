@@ -14,6 +14,7 @@ import (
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
 // archivedUpTo waits until an archive contains the newest entry of a node, and returns its history.
@@ -68,47 +69,49 @@ func restoredFile(t *testing.T, store archive.Store, h *archive.History, dir str
 func TestArchive(t *testing.T) {
 	t.Parallel()
 	store := archive.Directory(t.TempDir())
-	c := &cluster{TB: t, root: t.TempDir(), election: 500 * time.Millisecond, archive: store}
-	c.start()
-	conn := c.open(0)
-	mustRun(t, conn, "create table t(a integer primary key, b)")
-	type moment struct {
-		archive.Target
-		rows string
-	}
-	var moments []moment
-	const query = "select count(*) || ' ' || coalesce(sum(a * b), 0) || ' ' || coalesce(max(b), 0) from t"
-	note := func() {
-		index := raft.Index(conn.Index())
-		rows := strings.Trim(mustRun(t, conn, query)[0], "[]")
-		moments = append(moments, moment{archive.Target{Index: index}, rows}, moment{archive.Target{Time: time.Now()}, rows})
-	}
-	for round := range 6 {
-		for i := range 20 {
-			mustRun(t, conn, "insert into t(b) values (random() % 1000), (?)", i*round)
+	configure := func(_ int, config *db.Config) { config.Archive = store }
+	// All archives of a process share an encoder, whose channel must not belong to a bubble.
+	withCluster(t, whole.Options{RealTime: true, Configure: configure}, func(t *testing.T, c *cluster) {
+		conn := c.open(0)
+		mustRun(t, conn, "create table t(a integer primary key, b)")
+		type moment struct {
+			archive.Target
+			rows string
 		}
-		mustRun(t, conn, "update t set b = b + ? where a % 3 = 0", round)
-		note()
-		mustRun(t, conn, "delete from t where a % 7 = ?", round)
-		if round == 2 {
-			archivedUpTo(t, store, moments[len(moments)-2].Index)
-			mustControl(t, conn, "transfer")
+		var moments []moment
+		const query = "select count(*) || ' ' || coalesce(sum(a * b), 0) || ' ' || coalesce(max(b), 0) from t"
+		note := func() {
+			index := raft.Index(conn.Index())
+			rows := strings.Trim(mustRun(t, conn, query)[0], "[]")
+			moments = append(moments, moment{archive.Target{Index: index}, rows}, moment{archive.Target{Time: time.Now()}, rows})
 		}
-	}
-	h := archivedUpTo(t, store, raft.Index(conn.Index()))
-	first := h.Ranges()[0].First
-	dir := t.TempDir()
-	for i, m := range moments {
-		if moments[i&^1].Index < first {
-			continue // before the archive began
+		for round := range 6 {
+			for i := range 20 {
+				mustRun(t, conn, "insert into t(b) values (random() % 1000), (?)", i*round)
+			}
+			mustRun(t, conn, "update t set b = b + ? where a % 3 = 0", round)
+			note()
+			mustRun(t, conn, "delete from t where a % 7 = ?", round)
+			if round == 2 {
+				archivedUpTo(t, store, moments[len(moments)-2].Index)
+				mustControl(t, conn, "transfer")
+			}
 		}
-		if got := restored(t, store, h, dir, m.Target, query); got != m.rows {
-			t.Errorf("at %+v: got %s, want %s", m.Target, got, m.rows)
+		h := archivedUpTo(t, store, raft.Index(conn.Index()))
+		first := h.Ranges()[0].First
+		dir := t.TempDir()
+		for i, m := range moments {
+			if moments[i&^1].Index < first {
+				continue // before the archive began
+			}
+			if got := restored(t, store, h, dir, m.Target, query); got != m.rows {
+				t.Errorf("at %+v: got %s, want %s", m.Target, got, m.rows)
+			}
 		}
-	}
-	if _, err := (&archive.Restorer{Store: store, Program: db.ArchiveProgram(nil), Dir: dir}).Restore(t.Context(), h, archive.Target{Index: 1 << 40}); !errors.Is(err, archive.ErrNoSuchMoment) {
-		t.Errorf("a moment in the future: %v", err)
-	}
+		if _, err := (&archive.Restorer{Store: store, Program: db.ArchiveProgram(nil), Dir: dir}).Restore(t.Context(), h, archive.Target{Index: 1 << 40}); !errors.Is(err, archive.ErrNoSuchMoment) {
+			t.Errorf("a moment in the future: %v", err)
+		}
+	})
 }
 
 // TestArchiveClock proves that a clock that was years ahead for a moment loses nothing: all indexes can be restored, and so can

@@ -9,7 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/testcluster/whole"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -27,11 +29,11 @@ func isLocked(t testing.TB, a answer, stands sqlpb.Transaction) {
 // remains open.
 func TestFirstStatementTakesLock(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, time.Second)
-	leader := c.leader()
-	mustRun(t, c.open(leader), "create table t(a)")
-	for i := range c.nodes {
-		t.Run(fmt.Sprintf("node %d", i+1), func(t *testing.T) {
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
+		leader := c.leader()
+		mustRun(t, c.open(leader), "create table t(a)")
+		for i := range c.nodes {
+			t.Logf("at node %d", i+1)
 			r, other, writer := c.raw(i), c.raw((i+1)%3), c.open((i+2)%3)
 			mustRun(t, writer, "delete from t")
 			r.begin(&sqlpb.Begin{}).well(t, isOpen)
@@ -54,8 +56,8 @@ func TestFirstStatementTakesLock(t *testing.T) {
 			other.in("insert into t values(6)").well(t, isOpen)
 			other.commit(3).well(t, isNone)
 			expect(t, writer, driver.Request{SQL: "select group_concat(a) from t", Level: driver.LevelLinearizable}, "[[1,5,6]]")
-		})
-	}
+		}
+	})
 }
 
 // A client may send the first request of a transaction without waiting for the answer to Begin, also if its user may only
@@ -87,26 +89,27 @@ func TestBeginIsFollowedAtOnce(t *testing.T) {
 // their context ends the wait.
 func TestBusyIsNotCancelled(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, time.Second)
-	leader := c.leader()
-	mustRun(t, c.open(leader), "create table t(a)")
-	holder := c.raw(leader)
-	holder.begin(&sqlpb.Begin{Immediate: true}).well(t, isOpen)
-	for i := range c.nodes {
-		conn := c.open(i)
-		for _, statement := range []string{"insert into t values(1)", "begin immediate"} {
-			for range 5 {
-				ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-				_, err := conn.Execute(ctx, driver.Request{SQL: statement})
-				cancel()
-				var failed *driver.Error
-				if !errors.As(err, &failed) || !errors.Is(err, driver.ErrBusy) || !errors.Is(err, context.DeadlineExceeded) || failed.Code != 5 ||
-					!strings.HasPrefix(err.Error(), "database is locked") {
-					t.Errorf("node %d, %s: %v", i+1, statement, err)
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
+		leader := c.leader()
+		mustRun(t, c.open(leader), "create table t(a)")
+		holder := c.raw(leader)
+		holder.begin(&sqlpb.Begin{Immediate: true}).well(t, isOpen)
+		for i := range c.nodes {
+			conn := c.open(i)
+			for _, statement := range []string{"insert into t values(1)", "begin immediate"} {
+				for range 5 {
+					ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+					_, err := conn.Execute(ctx, driver.Request{SQL: statement})
+					cancel()
+					var failed *driver.Error
+					if !errors.As(err, &failed) || !errors.Is(err, driver.ErrBusy) || !errors.Is(err, context.DeadlineExceeded) || failed.Code != 5 ||
+						!strings.HasPrefix(err.Error(), "database is locked") {
+						t.Errorf("node %d, %s: %v", i+1, statement, err)
+					}
 				}
 			}
 		}
-	}
+	})
 }
 
 // Another connection of a pool can write between Begin and the first statement of a transaction.
@@ -137,75 +140,78 @@ func TestWriteBetweenBeginAndStatement(t *testing.T) {
 // alone.
 func TestCommitFails(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, time.Second)
-	mustRun(t, c.open(c.leader()), "create table p(a primary key); create table c(a references p deferrable initially deferred)")
-	for i := range c.nodes {
-		conn, other := c.open(i), c.open((i+1)%3)
-		for _, ends := range [][2]string{{"begin", "commit"}, {"savepoint s", "release s"}} {
-			mustRun(t, conn, ends[0])
-			mustRun(t, conn, "insert into c values(1)")
-			for range 2 {
-				if _, err := run(t, conn, driver.Request{SQL: ends[1]}); !errors.Is(err, driver.ErrForeignKey) || conn.Transaction() != driver.TxOpen {
-					t.Errorf("node %d, %s: %v, transaction %d", i+1, ends[1], err, conn.Transaction())
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
+		mustRun(t, c.open(c.leader()), "create table p(a primary key); create table c(a references p deferrable initially deferred)")
+		for i := range c.nodes {
+			conn, other := c.open(i), c.open((i+1)%3)
+			for _, ends := range [][2]string{{"begin", "commit"}, {"savepoint s", "release s"}} {
+				mustRun(t, conn, ends[0])
+				mustRun(t, conn, "insert into c values(1)")
+				for range 2 {
+					if _, err := run(t, conn, driver.Request{SQL: ends[1]}); !errors.Is(err, driver.ErrForeignKey) || conn.Transaction() != driver.TxOpen {
+						t.Errorf("node %d, %s: %v, transaction %d", i+1, ends[1], err, conn.Transaction())
+					}
 				}
+				mustRun(t, conn, "insert into p values(1)")
+				expect(t, other, driver.Request{SQL: "select count(*) from p", Level: driver.LevelLinearizable}, "[[0]]")
+				mustRun(t, conn, ends[1])
+				mustRun(t, other, "delete from c")
+				mustRun(t, other, "delete from p")
 			}
-			mustRun(t, conn, "insert into p values(1)")
-			expect(t, other, driver.Request{SQL: "select count(*) from p", Level: driver.LevelLinearizable}, "[[0]]")
-			mustRun(t, conn, ends[1])
-			mustRun(t, other, "delete from c")
-			mustRun(t, other, "delete from p")
 		}
-	}
+	})
 }
 
 // The leader may change between BEGIN and the first statement, through a transfer and through a failure.
 func TestLeaderChangesAfterBegin(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, time.Second)
-	mustRun(t, c.open(c.leader()), "create table t(a)")
-	var sessions []*raw
-	for i := range c.nodes {
-		r := c.raw(i)
-		r.begin(&sqlpb.Begin{}).well(t, isOpen)
-		sessions = append(sessions, r)
-	}
-	former := c.leader()
-	mustControl(t, c.open(former), "transfer")
-	for i, r := range sessions {
-		r.in(fmt.Sprintf("insert into t values(%d)", i)).well(t, isOpen)
-		r.commit(1).well(t, isNone)
-		r.begin(&sqlpb.Begin{}).well(t, isOpen)
-	}
-	next := c.leader()
-	if next == former {
-		t.Error("the leader has not changed")
-	}
-	abortNode(t, c.nodes[next])
-	sessions[former].in("insert into t values(3)").well(t, isOpen)
-	sessions[former].commit(2).well(t, isNone)
-	expect(t, c.open(former), driver.Request{SQL: "select group_concat(a) from t"}, "[[0,1,2,3]]")
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
+		mustRun(t, c.open(c.leader()), "create table t(a)")
+		var sessions []*raw
+		for i := range c.nodes {
+			r := c.raw(i)
+			r.begin(&sqlpb.Begin{}).well(t, isOpen)
+			sessions = append(sessions, r)
+		}
+		former := c.leader()
+		mustControl(t, c.open(former), "transfer")
+		for i, r := range sessions {
+			r.in(fmt.Sprintf("insert into t values(%d)", i)).well(t, isOpen)
+			r.commit(1).well(t, isNone)
+			r.begin(&sqlpb.Begin{}).well(t, isOpen)
+		}
+		next := c.leader()
+		if next == former {
+			t.Error("the leader has not changed")
+		}
+		c.nodes[next].kill()
+		sessions[former].in("insert into t values(3)").well(t, isOpen)
+		sessions[former].commit(2).well(t, isNone)
+		expect(t, c.open(former), driver.Request{SQL: "select group_concat(a) from t"}, "[[0,1,2,3]]")
+	})
 }
 
 // A transaction of a client that disconnects or dies does not delay other writers until the idle limit.
 func TestClientDisappears(t *testing.T) {
 	t.Parallel()
-	c := &cluster{TB: t, root: t.TempDir(), election: time.Second, idle: time.Hour}
-	c.start()
-	leader := c.leader()
-	mustRun(t, c.open(leader), "create table t(a)")
-	for i := range c.nodes {
-		for _, killed := range []bool{false, true} {
-			r := c.raw(i)
-			r.begin(&sqlpb.Begin{}).well(t, isOpen)
-			r.in("insert into t values(1)").well(t, isOpen)
-			if killed { // without the answer, the kernel resets the connection
-				r.in("select * from t")
+	configure := func(_ int, config *db.Config) { config.TransactionIdle, config.TransactionTime = time.Hour, time.Hour }
+	withCluster(t, whole.Options{Configure: configure}, func(t *testing.T, c *cluster) {
+		leader := c.leader()
+		mustRun(t, c.open(leader), "create table t(a)")
+		for i := range c.nodes {
+			for _, killed := range []bool{false, true} {
+				r := c.raw(i)
+				r.begin(&sqlpb.Begin{}).well(t, isOpen)
+				r.in("insert into t values(1)").well(t, isOpen)
+				if killed { // without the answer, the kernel resets the connection
+					r.in("select * from t")
+				}
+				if err := r.Close(); err != nil {
+					t.Fatal(err)
+				}
+				mustRun(t, c.open((i+1)%3), "insert into t values(2)")
 			}
-			if err := r.Close(); err != nil {
-				t.Fatal(err)
-			}
-			mustRun(t, c.open((i+1)%3), "insert into t values(2)")
 		}
-	}
-	expect(t, c.open(leader), driver.Request{SQL: "select count(*) from t where a = 1"}, "[[0]]")
+		expect(t, c.open(leader), driver.Request{SQL: "select count(*) from t where a = 1"}, "[[0]]")
+	})
 }

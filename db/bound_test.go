@@ -9,10 +9,10 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/internal/admin"
+	"github.com/rsqld/rsqld/testcluster/whole"
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
@@ -81,86 +81,87 @@ func TestBoundUserLearnsNothing(t *testing.T) {
 	if got, want := slices.Sorted(maps.Keys(admin.Verbs)), slices.Sorted(maps.Keys(boundRoles)); !slices.Equal(got, want) {
 		t.Fatalf("the verbs are\n%v, but boundRoles has\n%v", got, want)
 	}
-	c := startCluster(t, time.Second)
-	nodes := []int{c.leader(), (c.leader() + 1) % 3}
-	root := c.open(nodes[0])
-	mustControl(t, root, "set", "changes.keep=1h")
-	mustControl(t, root, "database", "create", "shop")
-	mustRun(t, root, "create table telltale_default(a)")
-	type user struct {
-		*driver.Conn
-		role identity.Role
-		node int
-	}
-	var users []user
-	for _, role := range []identity.Role{identity.RoleRead, identity.RoleWrite, identity.RoleAdmin} {
-		token := only(t, root, "user", "add", "shop-"+role.String(), "role="+role.String(), "database=shop")
-		for _, node := range nodes {
-			users = append(users, user{openAs(t, c.nodes[node], driver.Config{Token: token}), role, node})
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
+		nodes := []int{c.leader(), (c.leader() + 1) % 3}
+		root := c.open(nodes[0])
+		mustControl(t, root, "set", "changes.keep=1h")
+		mustControl(t, root, "database", "create", "shop")
+		mustRun(t, root, "create table telltale_default(a)")
+		type user struct {
+			*driver.Conn
+			role identity.Role
+			node int
 		}
-	}
-	file := prepare(t, sqliteFile(t, "create table orders(a)"))
-	arguments := map[string][]string{"prepare": {"select * from orders"}, "upload": file.args, "restore": file.args}
-	owner := users[len(users)-1]
-	file.upload(t, owner.Conn)
-	mustControl(t, owner.Conn, "restore", file.args...)
-
-	callAll := func(verbs ...string) map[string]string {
-		answers := make(map[string]string)
-		for _, u := range users {
-			mustControl(t, u.Conn, "dump") // its node catches up
-			for _, verb := range verbs {
-				args, given := arguments[verb]
-				if !given {
-					args = slices.Repeat([]string{"1"}, admin.Verbs[verb].Minimum)
-				}
-				permitted := boundRoles[verb] != 0 && u.role >= boundRoles[verb]
-				if permitted && verb == "restore" {
-					file.upload(t, u.Conn)
-				}
-				text, err := boundAnswer(t, u.Conn, verb, args...)
-				call := fmt.Sprintf("%s with role %s at node %d", verb, u.role, u.node+1)
-				refused := isDenied(err) || err != nil && strings.Contains(err.Error(), "is not a command of this node")
-				if permitted && err != nil || !permitted && !refused {
-					t.Errorf("%s: %.200q, %v", call, text, err)
-				}
-				if answers[call] = fmt.Sprint(text, err); strings.Contains(answers[call], "telltale") {
-					t.Errorf("%s reveals another database: %.500q", call, answers[call])
-				}
+		var users []user
+		for _, role := range []identity.Role{identity.RoleRead, identity.RoleWrite, identity.RoleAdmin} {
+			token := only(t, root, "user", "add", "shop-"+role.String(), "role="+role.String(), "database=shop")
+			for _, node := range nodes {
+				users = append(users, user{openAs(t, c.nodes[node], driver.Config{Token: token}), role, node})
 			}
 		}
-		return answers
-	}
-	// A restore changes the own database, and the progress of a copy depends on time.
-	steady := slices.DeleteFunc(slices.Sorted(maps.Keys(admin.Verbs)), func(verb string) bool {
-		return verb == "restore" || verb == "backup" || verb == "dump" || verb == "statements"
-	})
-	before := callAll(steady...)
+		file := prepare(t, sqliteFile(t, "create table orders(a)"))
+		arguments := map[string][]string{"prepare": {"select * from orders"}, "upload": file.args, "restore": file.args}
+		owner := users[len(users)-1]
+		file.upload(t, owner.Conn)
+		mustControl(t, owner.Conn, "restore", file.args...)
 
-	mustControl(t, root, "database", "create", "telltale")
-	token := only(t, root, "user", "add", "telltale-user", "database=telltale")
-	for _, node := range nodes {
-		other := openAs(t, c.nodes[node], driver.Config{Token: token})
-		mustRun(t, other, "create table if not exists telltale_table(a); insert into telltale_table values('telltale' || zeroblob(1000000))")
-		mustRun(t, other, "select count(*) from telltale_table")
-	}
-	busy := openAs(t, c.nodes[nodes[1]], driver.Config{Credential: filepath.Join(c.dir(0), "admin.pem"), Database: "telltale"})
-	mustRun(t, busy, "begin immediate")
-	mustRun(t, busy, "delete from telltale_table")
-	for _, verb := range []string{"databases", "sessions", "statements"} {
-		eventually(t, verb+" of an unbound administrator", func() error {
-			if text, err := boundAnswer(t, root, verb); err != nil || !strings.Contains(text, " telltale]") && !strings.Contains(text, "[telltale ") {
-				return fmt.Errorf("%s, %v", text, err)
+		callAll := func(verbs ...string) map[string]string {
+			answers := make(map[string]string)
+			for _, u := range users {
+				mustControl(t, u.Conn, "dump") // its node catches up
+				for _, verb := range verbs {
+					args, given := arguments[verb]
+					if !given {
+						args = slices.Repeat([]string{"1"}, admin.Verbs[verb].Minimum)
+					}
+					permitted := boundRoles[verb] != 0 && u.role >= boundRoles[verb]
+					if permitted && verb == "restore" {
+						file.upload(t, u.Conn)
+					}
+					text, err := boundAnswer(t, u.Conn, verb, args...)
+					call := fmt.Sprintf("%s with role %s at node %d", verb, u.role, u.node+1)
+					refused := isDenied(err) || err != nil && strings.Contains(err.Error(), "is not a command of this node")
+					if permitted && err != nil || !permitted && !refused {
+						t.Errorf("%s: %.200q, %v", call, text, err)
+					}
+					if answers[call] = fmt.Sprint(text, err); strings.Contains(answers[call], "telltale") {
+						t.Errorf("%s reveals another database: %.500q", call, answers[call])
+					}
+				}
 			}
-			return nil
+			return answers
+		}
+		// A restore changes the own database, and the progress of a copy depends on time.
+		steady := slices.DeleteFunc(slices.Sorted(maps.Keys(admin.Verbs)), func(verb string) bool {
+			return verb == "restore" || verb == "backup" || verb == "dump" || verb == "statements"
 		})
-	}
-	for call, after := range callAll(steady...) {
-		if after != before[call] {
-			t.Errorf("%s depends on another database:\n%s\n%s", call, before[call], after)
+		before := callAll(steady...)
+
+		mustControl(t, root, "database", "create", "telltale")
+		token := only(t, root, "user", "add", "telltale-user", "database=telltale")
+		for _, node := range nodes {
+			other := openAs(t, c.nodes[node], driver.Config{Token: token})
+			mustRun(t, other, "create table if not exists telltale_table(a); insert into telltale_table values('telltale' || zeroblob(1000000))")
+			mustRun(t, other, "select count(*) from telltale_table")
 		}
-	}
-	callAll("backup", "dump", "statements", "restore")
+		busy := openAs(t, c.nodes[nodes[1]], driver.Config{Credential: filepath.Join(c.dir(0), "admin.pem"), Database: "telltale"})
+		mustRun(t, busy, "begin immediate")
+		mustRun(t, busy, "delete from telltale_table")
+		for _, verb := range []string{"databases", "sessions", "statements"} {
+			c.Until(verb+" of an unbound administrator", func() error {
+				if text, err := boundAnswer(t, root, verb); err != nil || !strings.Contains(text, " telltale]") && !strings.Contains(text, "[telltale ") {
+					return fmt.Errorf("%s, %v", text, err)
+				}
+				return nil
+			})
+		}
+		for call, after := range callAll(steady...) {
+			if after != before[call] {
+				t.Errorf("%s depends on another database:\n%s\n%s", call, before[call], after)
+			}
+		}
+		callAll("backup", "dump", "statements", "restore")
+	})
 }
 
 // The default database can have bound users too, and a certificate has the binding of its user.

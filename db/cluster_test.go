@@ -1,123 +1,62 @@
 package db_test
 
 import (
-	"errors"
 	"fmt"
-	"log/slog"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/rsqld/rsqld/db"
-	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/testcluster/whole"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
-
-// cluster is a cluster of three nodes in this process.
-type cluster struct {
-	testing.TB
-	root     string
-	election time.Duration
-	idle     time.Duration // the limit of idle and of open transactions
-	archive  archive.Store
-	versions []engine.Version
-	nodes    []*db.Node
-}
-
-// startCluster starts a cluster with an election timeout. 0 is the default, with which a machine under load may change
-// the leader occasionally.
-func startCluster(t *testing.T, election time.Duration) *cluster {
-	t.Helper()
-	c := &cluster{TB: t, root: t.TempDir(), election: election}
-	c.start()
-	return c
-}
-
-func (c *cluster) start() {
-	c.Helper()
-	for i := range 3 {
-		c.nodes = append(c.nodes, openWith(c, c.config(i)))
-	}
-	c.awaitVoters(3)
-}
-
-func (c *cluster) dir(i int) string { return filepath.Join(c.root, fmt.Sprintf("n%d", i+1)) }
-
-func (c *cluster) config(i int) db.Config {
-	config := db.Config{Data: c.dir(i), Name: fmt.Sprintf("n%d", i+1), ElectionTimeout: c.election, NoLeaderWait: 6 * c.election, Archive: c.archive,
-		Versions: c.versions, TransactionIdle: c.idle, TransactionTime: c.idle,
-		Logger: slog.New(slog.NewTextHandler(c.Output(), nil)).With("on", i+1)}
-	if i > 0 {
-		config.Join, config.Token = []string{c.nodes[0].Address()}, "@"+filepath.Join(c.dir(0), "join-token")
-	}
-	return config
-}
-
-func (c *cluster) awaitVoters(count int) {
-	c.Helper()
-	eventually(c, "waiting for the voters", func() error {
-		for _, n := range c.nodes {
-			if s := n.Status(); len(s.Raft.Configuration.Voters) != count || s.Raft.Leader == 0 {
-				return fmt.Errorf("node %d knows %v and leader %d", n.ID(), s.Raft.Configuration, s.Raft.Leader)
-			}
-		}
-		return nil
-	})
-}
-
-// leader returns the index of the node that leads.
-func (c *cluster) leader() (leader int) {
-	c.Helper()
-	eventually(c, "waiting for a leader", func() error {
-		for i, n := range c.nodes {
-			if n.Status().Raft.Role == raft.Leader {
-				leader = i
-				return nil
-			}
-		}
-		return errors.New("no node leads")
-	})
-	return leader
-}
-
-func (c *cluster) open(i int) *driver.Conn { return open(c, c.nodes[i], c.dir(0)) }
-
-func (c *cluster) raw(i int) *raw { return greeted(c, c.nodes[i], c.dir(0)) }
 
 // Three joined nodes form one database: each node reads what another one writes, at every level and with every role,
 // and followers relay requests that only the leader can execute.
 func TestCluster(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 500*time.Millisecond)
-	leader := c.leader()
-	follower := (leader + 1) % 3
-	mustRun(t, c.open(follower), "create table t(x)")
-	t.Run("session reads follow from node to node", func(t *testing.T) { c.testSession(t) })
-	t.Run("every level", func(t *testing.T) { c.testLevels(t) })
-	t.Run("cancel a relayed read", func(t *testing.T) { c.testCancelRelayed(t, follower) })
-	t.Run("large relayed result", func(t *testing.T) { c.testLargeRelayed(t, follower) })
-	t.Run("roles", func(t *testing.T) {
-		n := c.nodes[follower]
-		testRoles(t, openRole(t, n, c.dir(0), identity.RoleRead), openRole(t, n, c.dir(0), identity.RoleWrite))
-	})
-	t.Run("errors", func(t *testing.T) { c.testErrors(t, follower) })
-	t.Run("partly executed", func(t *testing.T) { c.testPartly(t, follower) })
-	t.Run("sent again", func(t *testing.T) { sentAgain(t, c.nodes[follower], c.dir(0)) })
-	t.Run("control", func(t *testing.T) { c.testControl(t, follower) })
-	t.Run("temporary objects", func(t *testing.T) { c.testTemporary(t, follower) })
-	t.Run("describe", func(t *testing.T) { c.testDescribe(t) })
-	t.Run("lost rights", func(t *testing.T) { c.testLostRights(t) })
-	t.Run("transfer", func(t *testing.T) { c.testTransfer(t) })
-	t.Run("another address", func(t *testing.T) { c.testAddress(t) })
-	t.Run("leader closes", func(t *testing.T) { c.testLeaderCloses(t) })
+	for _, test := range []struct {
+		name string
+		run  func(c *cluster, t *testing.T, follower int)
+		// computes reports that the test acts while a statement computes.
+		computes bool
+	}{
+		{name: "session reads follow from node to node", run: (*cluster).testSession},
+		{name: "every level", run: (*cluster).testLevels},
+		{name: "cancel a relayed read", run: (*cluster).testCancelRelayed, computes: true},
+		{name: "large relayed result", run: (*cluster).testLargeRelayed},
+		{name: "roles", run: (*cluster).testRoles},
+		{name: "errors", run: (*cluster).testErrors},
+		{name: "partly executed", run: (*cluster).testPartly, computes: true},
+		{name: "sent again", run: func(c *cluster, t *testing.T, i int) { sentAgain(t, c.nodes[i], c.dir(0)) }},
+		{name: "control", run: (*cluster).testControl},
+		{name: "temporary objects", run: (*cluster).testTemporary},
+		{name: "describe", run: (*cluster).testDescribe},
+		{name: "lost rights", run: (*cluster).testLostRights, computes: true},
+		{name: "transfer", run: (*cluster).testTransfer, computes: true},
+		{name: "another address", run: (*cluster).testAddress},
+		{name: "leader closes", run: (*cluster).testLeaderCloses},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
+			withCluster(t, whole.Options{RealTime: test.computes}, func(t *testing.T, c *cluster) {
+				follower := (c.leader() + 1) % 3
+				mustRun(t, c.open(follower), "create table t(x)")
+				test.run(c, t, follower)
+			})
+		})
+	}
 }
 
-func (c *cluster) testSession(t *testing.T) {
+func (c *cluster) testRoles(t *testing.T, follower int) {
+	n := c.nodes[follower]
+	testRoles(t, openRole(t, n, c.dir(0), identity.RoleRead), openRole(t, n, c.dir(0), identity.RoleWrite))
+}
+
+func (c *cluster) testSession(t *testing.T, _ int) {
 	conns := make([]*driver.Conn, 3)
 	for i := range conns {
 		conns[i] = c.open(i)
@@ -137,7 +76,7 @@ func (c *cluster) testSession(t *testing.T) {
 	}
 }
 
-func (c *cluster) testLevels(t *testing.T) {
+func (c *cluster) testLevels(t *testing.T, _ int) {
 	before := mustRun(t, c.open(0), "insert into t values('levels') returning (select count(*) from t)")
 	for i := range 3 {
 		for _, level := range []driver.Level{driver.LevelLinearizable, driver.LevelStrong} {
@@ -175,7 +114,13 @@ func (c *cluster) testCancelRelayed(t *testing.T, follower int) {
 	}
 	r.execute(&sqlpb.Execute{Level: sqlpb.Level_LEVEL_STRONG}, endless)
 	awaitRunning(r)
-	r.Close() // must also end the query on the leader, or the next test finds no free reader
+	r.Close()
+	c.Until("the end of the query on the leader", func() error {
+		if list := fmt.Sprint(mustControl(t, c.open(c.leader()), "sessions")); strings.Contains(list, endless) {
+			return fmt.Errorf("the sessions are %s", list)
+		}
+		return nil
+	})
 }
 
 func (c *cluster) testLargeRelayed(t *testing.T, follower int) {
@@ -232,7 +177,7 @@ func (c *cluster) testControl(t *testing.T, follower int) {
 }
 
 // The description of a statement in a transaction includes the transaction's changes of the schema, on each node.
-func (c *cluster) testDescribe(t *testing.T) {
+func (c *cluster) testDescribe(t *testing.T, _ int) {
 	for i := range c.nodes {
 		conn := c.open(i)
 		mustRun(t, conn, "begin")
@@ -257,7 +202,7 @@ func (c *cluster) testDescribe(t *testing.T) {
 
 // A user who loses rights also loses the open transaction at once, on each node. It executes an endless statement, so no
 // limit for idle transactions ends it.
-func (c *cluster) testLostRights(t *testing.T) {
+func (c *cluster) testLostRights(t *testing.T, _ int) {
 	for i, change := range [][]string{{"remove", "shop"}, {"revoke", "shop"}, {"set", "shop", "disabled=true"}} {
 		admin := c.open((i + 1) % 3)
 		control(t, admin, "user", "remove", "shop") // of the iteration before, if it exists
@@ -268,7 +213,7 @@ func (c *cluster) testLostRights(t *testing.T) {
 			_, err := run(t, shop, driver.Request{SQL: "with recursive c(x) as (select 1 union all select x + 1 from c) select count(*) from c"})
 			ended <- err
 		}()
-		eventually(t, "the statement to run", func() error {
+		c.Until("the statement to run", func() error {
 			if rows, err := control(t, admin, "sessions"); err != nil || !strings.Contains(fmt.Sprint(rows), "running in a transaction") {
 				return fmt.Errorf("sessions %v, %v", rows, err)
 			}
@@ -286,7 +231,7 @@ func (c *cluster) testLostRights(t *testing.T) {
 
 // testTransfer proves that a transfer changes the leader once and to the given node, that clients are notified, and
 // that a client that does not read delays no notification of others.
-func (c *cluster) testTransfer(t *testing.T) {
+func (c *cluster) testTransfer(t *testing.T, _ int) {
 	leader := c.leader()
 	target, other := (leader+1)%3, (leader+2)%3
 	deaf := c.raw(other)
@@ -323,18 +268,16 @@ func (c *cluster) testTransfer(t *testing.T) {
 
 // testAddress proves that a node that restarts with another address publishes it, and that the other members connect to
 // it. The nodes include the leader and the founder.
-func (c *cluster) testAddress(t *testing.T) {
+func (c *cluster) testAddress(t *testing.T, _ int) {
 	for i := range c.nodes {
 		old := c.nodes[i].Address()
-		closeNode(t, c.nodes[i])
-		config := c.config(i)
-		config.Join, config.Token = nil, ""
-		config.Listen = "127.0.0.2:0" // another port might be the same by chance
-		c.nodes[i] = openWith(c, config)
+		c.nodes[i].stop()
+		c.nodes[i].machine.Move()
+		c.nodes[i].restart(nil)
 		if c.nodes[i].Address() == old {
 			t.Fatalf("the node has the old address %s", old)
 		}
-		eventually(t, "waiting for the new address on all nodes", func() error {
+		c.Until("the new address on all nodes", func() error {
 			for j := range c.nodes {
 				rows, err := control(t, c.open(j), "nodes")
 				if err != nil {
@@ -350,8 +293,7 @@ func (c *cluster) testAddress(t *testing.T) {
 	}
 	c.awaitVoters(3)
 	// A node that joins now replays entries with addresses that are no longer valid.
-	learner := openWith(c, db.Config{Data: c.dir(3), Learner: true, ElectionTimeout: c.election,
-		Join: []string{c.nodes[2].Address()}, Token: "@" + filepath.Join(c.dir(0), "join-token")})
+	learner := c.addWith(func(config *db.Config) { config.Learner, config.Join = true, []string{c.nodes[2].Address()} })
 	expect(t, open(t, learner, c.dir(0)), driver.Request{SQL: "select count(*) > 0 from t", Level: driver.LevelLinearizable}, "[[1]]")
 	rows, err := control(t, open(t, learner, c.dir(0)), "nodes")
 	if err != nil || len(rows) != 4 {
@@ -361,14 +303,14 @@ func (c *cluster) testAddress(t *testing.T) {
 
 // testLeaderCloses proves that a follower accepts writes while the leader shuts down. Each write is executed exactly
 // once or fails with certainty.
-func (c *cluster) testLeaderCloses(t *testing.T) {
+func (c *cluster) testLeaderCloses(t *testing.T, _ int) {
 	leader := c.leader()
 	conn := c.open((leader + 1) % 3)
 	mustRun(t, conn, "create table w(k integer primary key)")
 	closed := make(chan struct{})
 	go func() {
 		defer close(closed)
-		closeNode(c, c.nodes[leader])
+		c.nodes[leader].stop()
 	}()
 	done := false
 	for k := 1; !done; k++ {
@@ -387,57 +329,61 @@ func (c *cluster) testLeaderCloses(t *testing.T) {
 // A session on a node without a quorum soon gets errors for writes, and can still read the node's data.
 func TestNoQuorum(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0)
-	mustRun(t, c.open(0), "create table t(x)")
-	eventually(t, "waiting for the table on all nodes", func() error {
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
+		mustRun(t, c.open(0), "create table t(x)")
+		c.Until("the table on all nodes", func() error {
+			for i := range c.nodes {
+				if _, err := run(t, c.open(i), driver.Request{SQL: "select * from t", Level: driver.LevelLocal}); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		leader := c.leader()
 		for i := range c.nodes {
-			if _, err := run(t, c.open(i), driver.Request{SQL: "select * from t", Level: driver.LevelLocal}); err != nil {
-				return err
+			if i != leader {
+				c.nodes[i].kill()
 			}
 		}
-		return nil
-	})
-	leader := c.leader()
-	for i := range c.nodes {
-		if i != leader {
-			abortNode(t, c.nodes[i])
+		r := c.raw(leader)
+		r.execute(&sqlpb.Execute{Seq: 1, TimeoutMs: 5000}, "insert into t values(1)")
+		if e := r.answer().err; e.GetClass() != sqlpb.Class_CLASS_OUTCOME_UNKNOWN && e.GetClass() != sqlpb.Class_CLASS_NO_QUORUM {
+			t.Errorf("the write ends with %v", e)
 		}
-	}
-	r := c.raw(leader)
-	r.execute(&sqlpb.Execute{Seq: 1, TimeoutMs: 5000}, "insert into t values(1)")
-	if e := r.answer().err; e.GetClass() != sqlpb.Class_CLASS_OUTCOME_UNKNOWN && e.GetClass() != sqlpb.Class_CLASS_NO_QUORUM {
-		t.Errorf("the write ends with %v", e)
-	}
-	for _, x := range []*sqlpb.Execute{
-		{Seq: 2}, {Level: sqlpb.Level_LEVEL_LINEARIZABLE}, {Level: sqlpb.Level_LEVEL_STRONG},
-	} {
-		sql := "select * from t"
-		if x.Seq != 0 {
-			sql = "insert into t values(2)"
+		c.Eventually("end of the connections with both peers", func() bool {
+			return strings.Count(c.History.String(), "no packets were received") == 2
+		})
+		for _, x := range []*sqlpb.Execute{
+			{Seq: 2}, {Level: sqlpb.Level_LEVEL_LINEARIZABLE}, {Level: sqlpb.Level_LEVEL_STRONG},
+		} {
+			sql := "select * from t"
+			if x.Seq != 0 {
+				sql = "insert into t values(2)"
+			}
+			r.execute(x, sql)
+			if e := r.answer().err; e.GetClass() != sqlpb.Class_CLASS_NO_QUORUM || e.Retry != sqlpb.Retry_RETRY_SAME ||
+				e.Message != "no quorum: this node can reach 1 of 3 voters; reads at level local still work" {
+				t.Errorf("%s at %v ends with %v", sql, x.Level, e)
+			}
 		}
-		r.execute(x, sql)
-		if e := r.answer().err; e.GetClass() != sqlpb.Class_CLASS_NO_QUORUM || e.Retry != sqlpb.Retry_RETRY_SAME ||
-			e.Message != "no quorum: this node can reach 1 of 3 voters; reads at level local still work" {
-			t.Errorf("%s at %v ends with %v", sql, x.Level, e)
+		r.execute(&sqlpb.Execute{Seq: 2, Level: sqlpb.Level_LEVEL_STRONG}, "pragma foreign_keys=off")
+		if a := r.answer(); a.err != nil || a.dones[0].SessionValues == nil || a.dones[0].SessionValues.ForeignKeys {
+			t.Errorf("a pragma that changes only the session returns %v, %v", a.err, a.dones)
 		}
-	}
-	r.execute(&sqlpb.Execute{Seq: 2, Level: sqlpb.Level_LEVEL_STRONG}, "pragma foreign_keys=off")
-	if a := r.answer(); a.err != nil || a.dones[0].SessionValues == nil || a.dones[0].SessionValues.ForeignKeys {
-		t.Errorf("a pragma that changes only the session returns %v, %v", a.err, a.dones)
-	}
-	r.execute(&sqlpb.Execute{Level: sqlpb.Level_LEVEL_LOCAL}, "select count(*) from t")
-	if a := r.answer(); a.err != nil {
-		t.Errorf("a local read ends with %v", a.err)
-	}
-	r.execute(&sqlpb.Execute{Level: sqlpb.Level_LEVEL_LOCAL, Seq: 3}, "selec 1")
-	if e := r.answer().err; e.GetClass() != sqlpb.Class_CLASS_SQL {
-		t.Errorf("a syntax error at level local returns %v", e)
-	}
-	eventually(t, "waiting for staleness", func() error {
-		r.execute(&sqlpb.Execute{Level: sqlpb.Level_LEVEL_LOCAL, MaxStalenessMs: 100}, "select count(*) from t")
-		if e := r.answer().err; e.GetClass() != sqlpb.Class_CLASS_STALE {
-			return fmt.Errorf("a local read with max_staleness ends with %v", e)
+		r.execute(&sqlpb.Execute{Level: sqlpb.Level_LEVEL_LOCAL}, "select count(*) from t")
+		if a := r.answer(); a.err != nil {
+			t.Errorf("a local read ends with %v", a.err)
 		}
-		return nil
+		r.execute(&sqlpb.Execute{Level: sqlpb.Level_LEVEL_LOCAL, Seq: 3}, "selec 1")
+		if e := r.answer().err; e.GetClass() != sqlpb.Class_CLASS_SQL {
+			t.Errorf("a syntax error at level local returns %v", e)
+		}
+		c.Until("staleness", func() error {
+			r.execute(&sqlpb.Execute{Level: sqlpb.Level_LEVEL_LOCAL, MaxStalenessMs: 100}, "select count(*) from t")
+			if e := r.answer().err; e.GetClass() != sqlpb.Class_CLASS_STALE {
+				return fmt.Errorf("a local read with max_staleness ends with %v", e)
+			}
+			return nil
+		})
 	})
 }

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/testcluster/whole"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -24,29 +24,30 @@ func insertRows(rows string) string {
 // it without effect.
 func TestCancelHeavy(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, time.Second)
-	mustRun(t, c.open(0), "create table t(a)")
-	for i := range c.nodes {
-		asker, heavy := c.open((i+1)%3), c.raw(i)
-		heavy.execute(&sqlpb.Execute{Seq: 1}, endlessInsert)
-		for row := range 50 {
-			mustRun(t, asker, "insert into t values(?)", -row)
-		}
-		eventually(t, "the request to be listed", func() error {
-			list, err := control(t, asker, "sessions")
-			if row := rowOf(t, list, heavy.session); err != nil || !strings.Contains(row, endlessInsert) {
-				return fmt.Errorf("listed as %q, %v", row, err)
+	withCluster(t, whole.Options{RealTime: true}, func(t *testing.T, c *cluster) {
+		mustRun(t, c.open(0), "create table t(a)")
+		for i := range c.nodes {
+			asker, heavy := c.open((i+1)%3), c.raw(i)
+			heavy.execute(&sqlpb.Execute{Seq: 1}, endlessInsert)
+			for row := range 50 {
+				mustRun(t, asker, "insert into t values(?)", -row)
 			}
-			return nil
-		})
-		if _, err := control(t, asker, "cancel", hex.EncodeToString(heavy.session[8:12])); err != nil {
-			t.Error(err)
+			c.Until("the request to be listed", func() error {
+				list, err := control(t, asker, "sessions")
+				if row := rowOf(t, list, heavy.session); err != nil || !strings.Contains(row, endlessInsert) {
+					return fmt.Errorf("listed as %q, %v", row, err)
+				}
+				return nil
+			})
+			if _, err := control(t, asker, "cancel", hex.EncodeToString(heavy.session[8:12])); err != nil {
+				t.Error(err)
+			}
+			if a := heavy.answer(); a.err == nil || a.err.Class != sqlpb.Class_CLASS_CANCELLED {
+				t.Errorf("the request ended with %v", a.told())
+			}
+			expect(t, asker, driver.Request{SQL: "select count(*) from t", Level: driver.LevelStrong}, fmt.Sprintf("[[%d]]", 50*(i+1)))
 		}
-		if a := heavy.answer(); a.err == nil || a.err.Class != sqlpb.Class_CLASS_CANCELLED {
-			t.Errorf("the request ended with %v", a.told())
-		}
-		expect(t, asker, driver.Request{SQL: "select count(*) from t", Level: driver.LevelStrong}, fmt.Sprintf("[[%d]]", 50*(i+1)))
-	}
+	})
 }
 
 // A transaction has no budget, and a statement in it can be cancelled.

@@ -69,8 +69,15 @@ func (l *lines) count(text string) int {
 // logger returns a logger that writes to l.
 func (l *lines) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
 
+// node is a node that a test talks to: a [db.Node] on real sockets, or a member of a cluster.
+type node interface {
+	ID() raft.ID
+	Address() string
+	Status() db.Status
+}
+
 // awaitRaft waits until the published status of a node satisfies a condition.
-func awaitRaft(t testing.TB, n *db.Node, what string, holds func(raft.Status) bool) {
+func awaitRaft(t testing.TB, n node, what string, holds func(raft.Status) bool) {
 	t.Helper()
 	eventually(t, what, func() error {
 		if s := n.Status().Raft; !holds(s) {
@@ -84,10 +91,16 @@ func awaitRaft(t testing.TB, n *db.Node, what string, holds func(raft.Status) bo
 func openNode(t testing.TB, dir string) *db.Node {
 	t.Helper()
 	n := openWith(t, db.Config{Data: dir})
+	awaitFounded(t, n)
+	return n
+}
+
+// awaitFounded waits until the only voter of a cluster leads and has applied its log.
+func awaitFounded(t testing.TB, n node) {
+	t.Helper()
 	awaitRaft(t, n, "waiting for the founding entries", func(s raft.Status) bool {
 		return s.Leader == n.ID() && s.Applied >= s.Last.Index
 	})
-	return n
 }
 
 // freeAddress returns a loopback address that a node can use again after a restart.
@@ -164,22 +177,25 @@ func credential(t testing.TB, dir string, role identity.Role) *identity.Credenti
 }
 
 // open opens a session of the first administrator.
-func open(t testing.TB, n *db.Node, dir string) *driver.Conn {
+func open(t testing.TB, n node, dir string) *driver.Conn {
 	t.Helper()
 	return openAs(t, n, driver.Config{Credential: filepath.Join(dir, "admin.pem")})
 }
 
 // openRole opens a session with a new credential for a role.
-func openRole(t testing.TB, n *db.Node, dir string, role identity.Role) *driver.Conn {
+func openRole(t testing.TB, n node, dir string, role identity.Role) *driver.Conn {
 	t.Helper()
 	return openAs(t, n, driver.Config{Cred: credential(t, dir, role)})
 }
 
 // newConnector returns a Connector that the test closes at its end. By default it connects to n.
-func newConnector(t testing.TB, n *db.Node, config driver.Config) *driver.Connector {
+func newConnector(t testing.TB, n node, config driver.Config) *driver.Connector {
 	t.Helper()
 	if config.Addresses == nil {
 		config.Addresses = []string{n.Address()}
+	}
+	if m, simulated := n.(*member); simulated {
+		return m.cluster.Connector(config)
 	}
 	connector, err := driver.NewConnector(config)
 	if err != nil {
@@ -190,13 +206,13 @@ func newConnector(t testing.TB, n *db.Node, config driver.Config) *driver.Connec
 }
 
 // connect opens a session that the node may refuse.
-func connect(t testing.TB, n *db.Node, config driver.Config) (*driver.Conn, error) {
+func connect(t testing.TB, n node, config driver.Config) (*driver.Conn, error) {
 	t.Helper()
 	return newConnector(t, n, config).Open(t.Context())
 }
 
 // openAs opens a session with a new Connector.
-func openAs(t testing.TB, n *db.Node, config driver.Config) *driver.Conn {
+func openAs(t testing.TB, n node, config driver.Config) *driver.Conn {
 	t.Helper()
 	conn, err := connect(t, n, config)
 	if err != nil {
@@ -294,9 +310,13 @@ type raw struct {
 }
 
 // dialRaw connects. It sends nothing.
-func dialRaw(t testing.TB, n *db.Node, credential *identity.Credential) *raw {
+func dialRaw(t testing.TB, n node, credential *identity.Credential) *raw {
 	t.Helper()
-	conn, err := transport.DialSQL(t.Context(), n.Address(), credential, transport.SessionOptions{})
+	var options transport.SessionOptions
+	if m, simulated := n.(*member); simulated {
+		options.Dial = m.cluster.Network.Dial
+	}
+	conn, err := transport.DialSQL(t.Context(), n.Address(), credential, options)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -305,13 +325,13 @@ func dialRaw(t testing.TB, n *db.Node, credential *identity.Credential) *raw {
 }
 
 // greeted opens a raw session with the role admin.
-func greeted(t testing.TB, n *db.Node, dir string) *raw {
+func greeted(t testing.TB, n node, dir string) *raw {
 	t.Helper()
 	return greetedAs(t, n, credential(t, dir, identity.RoleAdmin), good)
 }
 
 // greetedAs opens a raw session with a Hello that the node must accept.
-func greetedAs(t testing.TB, n *db.Node, credential *identity.Credential, hello *sqlpb.Hello) *raw {
+func greetedAs(t testing.TB, n node, credential *identity.Credential, hello *sqlpb.Hello) *raw {
 	t.Helper()
 	r := dialRaw(t, n, credential)
 	r.hello(hello)

@@ -10,13 +10,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/offline"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/testcluster/whole"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -39,83 +39,83 @@ func surveys(t *testing.T, dirs ...string) (copies []offline.Copy) {
 // in the new epoch.
 func TestRecover(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 500*time.Millisecond)
-	mustRun(t, c.open(0), "create table t(x)")
-	mustRun(t, c.open(0), "insert into t values('acknowledged')")
-	leader := c.leader()
-	others := []int{(leader + 1) % 3, (leader + 2) % 3}
-	if _, err := offline.Survey(c.dir(leader)); !errors.Is(err, db.ErrInUse) {
-		t.Errorf("a running node was surveyed: %v", err)
-	}
-	conn, address := c.open(leader), c.nodes[leader].Address()
-	for _, i := range others {
-		abortNode(t, c.nodes[i])
-	}
-	// The published status may be older than the last acknowledgement by one tick.
-	awaitRaft(t, c.nodes[leader], "waiting until the leader has committed all entries", func(s raft.Status) bool { return s.Last.Index == s.Commit })
-	ctx, cancel := context.WithCancel(t.Context())
-	written := make(chan error, 1)
-	go func() {
-		results, err := conn.Execute(ctx, driver.Request{SQL: "insert into t values('uncommitted')"})
-		if err == nil {
-			_, err = drain(results)
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
+		mustRun(t, c.open(0), "create table t(x)")
+		mustRun(t, c.open(0), "insert into t values('acknowledged')")
+		leader := c.leader()
+		others := []int{(leader + 1) % 3, (leader + 2) % 3}
+		if _, err := offline.Survey(c.dir(leader)); !errors.Is(err, db.ErrInUse) {
+			t.Errorf("a running node was surveyed: %v", err)
 		}
-		written <- err
-	}()
-	awaitRaft(t, c.nodes[leader], "waiting for an entry that cannot be committed", func(s raft.Status) bool { return s.Last.Index > s.Commit })
-	cancel()
-	if err := <-written; err == nil {
-		t.Fatal("one of three nodes acknowledged a write")
-	}
-	closeNode(t, c.nodes[leader])
+		conn := c.open(leader)
+		for _, i := range others {
+			c.nodes[i].kill()
+		}
+		// The published status may be older than the last acknowledgement by one tick.
+		awaitRaft(t, c.nodes[leader], "waiting until the leader has committed all entries", func(s raft.Status) bool { return s.Last.Index == s.Commit })
+		ctx, cancel := context.WithCancel(t.Context())
+		written := make(chan error, 1)
+		go func() {
+			results, err := conn.Execute(ctx, driver.Request{SQL: "insert into t values('uncommitted')"})
+			if err == nil {
+				_, err = drain(results)
+			}
+			written <- err
+		}()
+		awaitRaft(t, c.nodes[leader], "waiting for an entry that cannot be committed", func(s raft.Status) bool { return s.Last.Index > s.Commit })
+		cancel()
+		if err := <-written; err == nil {
+			t.Fatal("one of three nodes acknowledged a write")
+		}
+		c.nodes[leader].stop()
 
-	copies := surveys(t, c.dir(0), c.dir(1), c.dir(2))
-	best, err := offline.Choose(copies)
-	if err != nil || best.Dir != c.dir(leader) || best.Rows != nil {
-		t.Fatalf("the most advanced copy is %s with the database of %v, %v; want that of node %d", best.Dir, best.Rows, err, leader)
-	}
-	if v := best.Voters(copies[leader : leader+1]); len(v.Present) != 1 || len(v.Absent) != 2 || v.Majority || v.Complete {
-		t.Errorf("the voters according to one copy: %+v", v)
-	}
-	if v := best.Voters(copies); len(v.Present) != 3 || !v.Majority || !v.Able || !v.Complete {
-		t.Errorf("the voters according to three copies: %+v", v)
-	}
-	done, err := offline.Recover(best)
-	if err != nil || done.Epoch.Number != 1 || done.Kept != best.Last.Index {
-		t.Fatalf("recovering: %+v, %v", done, err)
-	}
-	if _, err := offline.Recover(best); err == nil || !strings.Contains(err.Error(), "has changed") {
-		t.Errorf("recovering from an outdated survey: %v", err)
-	}
+		copies := surveys(t, c.dir(0), c.dir(1), c.dir(2))
+		best, err := offline.Choose(copies)
+		if err != nil || best.Dir != c.dir(leader) || best.Rows != nil {
+			t.Fatalf("the most advanced copy is %s with the database of %v, %v; want that of node %d", best.Dir, best.Rows, err, leader)
+		}
+		if v := best.Voters(copies[leader : leader+1]); len(v.Present) != 1 || len(v.Absent) != 2 || v.Majority || v.Complete {
+			t.Errorf("the voters according to one copy: %+v", v)
+		}
+		if v := best.Voters(copies); len(v.Present) != 3 || !v.Majority || !v.Able || !v.Complete {
+			t.Errorf("the voters according to three copies: %+v", v)
+		}
+		done, err := offline.Recover(best)
+		if err != nil || done.Epoch.Number != 1 || done.Kept != best.Last.Index {
+			t.Fatalf("recovering: %+v, %v", done, err)
+		}
+		if _, err := offline.Recover(best); err == nil || !strings.Contains(err.Error(), "has changed") {
+			t.Errorf("recovering from an outdated survey: %v", err)
+		}
 
-	survivor := openWith(t, db.Config{Data: c.dir(leader), Listen: address})
-	awaitRaft(t, survivor, "waiting until the survivor is the leader", func(s raft.Status) bool {
-		return s.Role == raft.Leader && s.Applied >= s.Last.Index && len(s.Configuration.Voters) == 1
+		survivor := c.nodes[leader]
+		survivor.restart(nil)
+		awaitRaft(t, survivor, "waiting until the survivor is the leader", func(s raft.Status) bool {
+			return s.Role == raft.Leader && s.Applied >= s.Last.Index && len(s.Configuration.Voters) == 1
+		})
+		expect(t, open(t, survivor, c.dir(0)), driver.Request{SQL: "select group_concat(x) from t"}, "[[acknowledged,uncommitted]]")
+		mustRun(t, open(t, survivor, c.dir(0)), "insert into t values('after')")
+		if members, err := control(t, open(t, survivor, c.dir(0)), "nodes"); err != nil || len(members) != 1 {
+			t.Errorf("the members are %v, %v", members, err)
+		}
+		c.testLeftBehind(t, survivor, others)
+		c.testGrown(t, done)
 	})
-	expect(t, open(t, survivor, c.dir(0)), driver.Request{SQL: "select group_concat(x) from t"}, "[[acknowledged,uncommitted]]")
-	mustRun(t, open(t, survivor, c.dir(0)), "insert into t values('after')")
-	if members, err := control(t, open(t, survivor, c.dir(0)), "nodes"); err != nil || len(members) != 1 {
-		t.Errorf("the members are %v, %v", members, err)
-	}
-	c.testLeftBehind(t, survivor, others)
-	c.testGrown(t, survivor, done)
 }
 
 // testLeftBehind starts the nodes with the old disks, which together have a majority of the old configuration.
-func (c *cluster) testLeftBehind(t *testing.T, survivor *db.Node, others []int) {
+func (c *cluster) testLeftBehind(t *testing.T, survivor *member, others []int) {
 	t.Helper()
 	term := survivor.Status().Raft.Term
-	var old []*db.Node
+	var old []*member
 	var logs []*lines
 	for _, i := range others {
-		config := c.config(i)
 		log := new(lines)
-		config.Logger = log.logger()
-		config.Listen = c.nodes[i].Address()
-		old, logs = append(old, openWith(t, config)), append(logs, log)
+		c.nodes[i].restart(func(config *db.Config) { config.Logger = log.logger() })
+		old, logs = append(old, c.nodes[i]), append(logs, log)
 	}
 	for k, log := range logs {
-		eventually(t, "waiting for the refusal", func() error {
+		c.Until("the refusal", func() error {
 			const says = "was left behind when the cluster was recovered without it"
 			if log.count(says) == 0 || log.count("delete its data directory and join as a new node") == 0 {
 				return fmt.Errorf("node %d has not logged that it %s", old[k].ID(), says)
@@ -124,7 +124,7 @@ func (c *cluster) testLeftBehind(t *testing.T, survivor *db.Node, others []int) 
 		})
 	}
 	for _, n := range old {
-		closeNode(t, n)
+		n.stop()
 	}
 	mustRun(t, open(t, survivor, c.dir(0)), "insert into t values('undisturbed')")
 	if after := survivor.Status().Raft; after.Term != term || after.Role != raft.Leader {
@@ -133,16 +133,15 @@ func (c *cluster) testLeftBehind(t *testing.T, survivor *db.Node, others []int) 
 }
 
 // testGrown adds a node to the recovered cluster. The node gets the new epoch when it joins.
-func (c *cluster) testGrown(t *testing.T, survivor *db.Node, done offline.Recovered) {
+func (c *cluster) testGrown(t *testing.T, done offline.Recovered) {
 	t.Helper()
-	dir := filepath.Join(c.root, "fresh")
-	fresh := openWith(t, db.Config{Data: dir, Join: []string{survivor.Address()}, Token: "@" + filepath.Join(c.dir(0), "join-token")})
+	fresh := c.add(false)
 	awaitRaft(t, fresh, "waiting for the new voter", func(s raft.Status) bool {
 		return len(s.Configuration.Voters) == 2 && s.Configuration.Voter(fresh.ID())
 	})
 	expect(t, open(t, fresh, c.dir(0)), driver.Request{SQL: "select count(*) from t", Level: driver.LevelLinearizable}, "[[4]]")
-	closeNode(t, fresh)
-	if got := surveys(t, dir)[0]; got.Epoch != done.Epoch || slices.Contains(got.Configuration.Configuration.Removed, fresh.ID()) ||
+	fresh.stop()
+	if got := surveys(t, fresh.machine.Dir())[0]; got.Epoch != done.Epoch || slices.Contains(got.Configuration.Configuration.Removed, fresh.ID()) ||
 		len(got.Configuration.Configuration.Removed) != 2 {
 		t.Errorf("the new node has epoch %v and the configuration %+v; want epoch %v", got.Epoch, got.Configuration, done.Epoch)
 	}
@@ -205,35 +204,36 @@ func TestRecoverSkip(t *testing.T) {
 // stopped earlier replaces it, and the missing entries are applied to it.
 func TestRecoverWithRowsOfAnother(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 500*time.Millisecond)
-	leader := c.leader()
-	conn, behind := c.open(leader), (leader+1)%3
-	mustRun(t, conn, "create table t(x)")
-	mustRun(t, conn, "insert into t values('on all')")
-	closeNode(t, c.nodes[behind])
-	mustRun(t, conn, "insert into t values('on two')")
-	for _, i := range []int{(leader + 2) % 3, leader} {
-		abortNode(t, c.nodes[i])
-	}
-	for name, spoil := range map[string]func(dir, file string) error{
-		"a quarantined database": func(dir, _ string) error {
-			return os.WriteFile(filepath.Join(dir, "quarantine"), []byte(`{"index":1,"mine":"1","others":"2"}`), 0o600)
-		},
-		"no database": func(_, file string) error { return os.WriteFile(file, []byte("It was overwritten."), 0o600) },
-		"a damaged page": func(_, file string) error {
-			content, err := os.ReadFile(file)
-			if err != nil {
-				return err
-			}
-			copy(content[len(content)-4096:], "It was overwritten.") // contains the newest table
-			return os.WriteFile(file, content, 0o600)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
+		leader := c.leader()
+		conn, behind := c.open(leader), (leader+1)%3
+		mustRun(t, conn, "create table t(x)")
+		mustRun(t, conn, "insert into t values('on all')")
+		c.nodes[behind].stop()
+		mustRun(t, conn, "insert into t values('on two')")
+		for _, i := range []int{(leader + 2) % 3, leader} {
+			c.nodes[i].kill()
+		}
+		images := []string{c.nodes[behind].machine.Image(), c.nodes[leader].machine.Image()}
+		for name, spoil := range map[string]func(dir, file string) error{
+			"a quarantined database": func(dir, _ string) error {
+				return os.WriteFile(filepath.Join(dir, "quarantine"), []byte(`{"index":1,"mine":"1","others":"2"}`), 0o600)
+			},
+			"no database": func(_, file string) error { return os.WriteFile(file, []byte("It was overwritten."), 0o600) },
+			"a damaged page": func(_, file string) error {
+				content, err := os.ReadFile(file)
+				if err != nil {
+					return err
+				}
+				copy(content[len(content)-4096:], "It was overwritten.") // contains the newest table
+				return os.WriteFile(file, content, 0o600)
+			},
+		} {
+			t.Log("with", name)
 			var dirs []string
-			for _, i := range []int{behind, leader} {
+			for _, image := range images {
 				dirs = append(dirs, filepath.Join(t.TempDir(), "data"))
-				copyDir(t, dirs[len(dirs)-1], c.dir(i))
+				copyDir(t, dirs[len(dirs)-1], image)
 			}
 			file := filepath.Join(dirs[1], "db", "1", "main.sqlite")
 			conn, err := sqlite.Open(file, sqlite.Options{})
@@ -250,72 +250,77 @@ func TestRecoverWithRowsOfAnother(t *testing.T) {
 			if _, err := offline.Recover(best); err != nil {
 				t.Fatal(err)
 			}
-			n := openWith(t, db.Config{Data: dirs[1], Listen: "127.0.0.1:0"})
+			n := c.nodes[leader]
+			n.machine.Revert(dirs[1])
+			n.restart(nil)
 			expect(t, open(t, n, c.dir(0)), driver.Request{SQL: "select group_concat(x) from t", Level: driver.LevelLinearizable}, "[[on all,on two]]")
-			closeNode(t, n)
-		})
-	}
+			n.stop()
+		}
+	})
 }
 
 // Two copies that were recovered independently are different clusters: their nodes do not communicate, and Choose
 // refuses to select one of them.
 func TestRecoveredApart(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0)
-	mustRun(t, c.open(0), "create table t(x)")
-	var addresses []string
-	for _, n := range c.nodes {
-		addresses = append(addresses, n.Address())
-		closeNode(t, n)
-	}
-	for _, copied := range surveys(t, c.dir(0), c.dir(1)) {
-		if _, err := offline.Recover(offline.Choice{Copy: copied}); err != nil {
-			t.Fatal(err)
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
+		mustRun(t, c.open(0), "create table t(x)")
+		for _, n := range c.nodes {
+			n.stop()
 		}
-	}
-	if _, err := offline.Choose(surveys(t, c.dir(0), c.dir(1))); err == nil || !strings.Contains(err.Error(), "recovered apart") {
-		t.Errorf("one of two independently recovered copies was chosen: %v", err)
-	}
-	if best, err := offline.Choose(surveys(t, c.dir(2), c.dir(1))); err != nil || best.Dir != c.dir(1) {
-		t.Errorf("from an old and a recovered copy, %s is chosen: %v", best.Dir, err)
-	}
-	for i := range 2 {
-		n := openWith(t, db.Config{Data: c.dir(i), Listen: addresses[i]})
-		awaitRaft(t, n, "waiting until the node is the leader", func(s raft.Status) bool {
-			return s.Role == raft.Leader && len(s.Configuration.Voters) == 1
-		})
-		mustRun(t, open(t, n, c.dir(0)), fmt.Sprintf("insert into t values(%d)", i))
-		expect(t, open(t, n, c.dir(0)), driver.Request{SQL: "select count(*) from t"}, "[[1]]")
-	}
+		for _, copied := range surveys(t, c.dir(0), c.dir(1)) {
+			if _, err := offline.Recover(offline.Choice{Copy: copied}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := offline.Choose(surveys(t, c.dir(0), c.dir(1))); err == nil || !strings.Contains(err.Error(), "recovered apart") {
+			t.Errorf("one of two independently recovered copies was chosen: %v", err)
+		}
+		if best, err := offline.Choose(surveys(t, c.dir(2), c.dir(1))); err != nil || best.Dir != c.dir(1) {
+			t.Errorf("from an old and a recovered copy, %s is chosen: %v", best.Dir, err)
+		}
+		for i := range 2 {
+			n := c.nodes[i]
+			n.restart(nil)
+			awaitRaft(t, n, "waiting until the node is the leader", func(s raft.Status) bool {
+				return s.Role == raft.Leader && len(s.Configuration.Voters) == 1
+			})
+			mustRun(t, open(t, n, c.dir(0)), fmt.Sprintf("insert into t values(%d)", i))
+			expect(t, open(t, n, c.dir(0)), driver.Request{SQL: "select count(*) from t"}, "[[1]]")
+		}
+	})
 }
 
 // The recovery creates a credential if the directory has none. It cannot do so in the directory of a learner, which has
 // no authority's key.
 func TestRecoverWithoutCredential(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0)
-	learner := openWith(t, db.Config{Data: filepath.Join(c.root, "l"), Learner: true, Join: []string{c.nodes[0].Address()},
-		Token: "@" + filepath.Join(c.dir(0), "join-token")})
-	mustRun(t, open(t, learner, c.dir(0)), "create table t(x)")
-	for _, n := range append(slices.Clone(c.nodes), learner) {
-		closeNode(t, n)
-	}
-	copies := surveys(t, filepath.Join(c.root, "l"), c.dir(2))
-	if copies[0].HasKey || copies[0].Part() != "learner" || !copies[1].HasKey || copies[1].Part() != "voter" {
-		t.Errorf("the copies are %+v", copies)
-	}
-	for i, copied := range copies {
-		done, err := offline.Recover(offline.Choice{Copy: copied})
-		if err != nil {
-			t.Fatal(err)
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
+		learner := c.add(true)
+		mustRun(t, open(t, learner, c.dir(0)), "create table t(x)")
+		for _, n := range c.nodes {
+			n.stop()
 		}
-		_, missing := os.Stat(filepath.Join(copied.Dir, "admin.pem"))
-		if voter := i == 1; (done.Credential != "") != voter || (missing == nil) != voter {
-			t.Errorf("%s has the credential %q, %v", copied.Dir, done.Credential, missing)
+		copies := surveys(t, c.dir(3), c.dir(2))
+		if copies[0].HasKey || copies[0].Part() != "learner" || !copies[1].HasKey || copies[1].Part() != "voter" {
+			t.Errorf("the copies are %+v", copies)
 		}
-	}
-	n := openNode(t, c.dir(2))
-	expect(t, open(t, n, c.dir(2)), driver.Request{SQL: "select count(*) from t"}, "[[0]]")
-	closeNode(t, n)
-	openNode(t, filepath.Join(c.root, "l"))
+		for i, copied := range copies {
+			done, err := offline.Recover(offline.Choice{Copy: copied})
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, missing := os.Stat(filepath.Join(copied.Dir, "admin.pem"))
+			if voter := i == 1; (done.Credential != "") != voter || (missing == nil) != voter {
+				t.Errorf("%s has the credential %q, %v", copied.Dir, done.Credential, missing)
+			}
+		}
+		n := c.nodes[2]
+		n.restart(nil)
+		awaitFounded(t, n)
+		expect(t, open(t, n, c.dir(2)), driver.Request{SQL: "select count(*) from t"}, "[[0]]")
+		n.stop()
+		learner.restart(nil)
+		awaitFounded(t, learner)
+	})
 }

@@ -3,10 +3,10 @@ package db_test
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
 // rebuilds contains the requests with which migration tools rebuild a table on one connection.
@@ -187,10 +187,12 @@ func testTransactionTexts(t *testing.T, conn *driver.Conn) {
 // same effect as in SQLite. They remain in effect when the session moves to another node.
 func TestSessionValues(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 500*time.Millisecond)
-	leader := c.leader()
-	follower := (leader + 1) % 3
-	t.Run("rebuilt tables", func(t *testing.T) {
+	part := func(name string, test func(t *testing.T, c *cluster, leader, follower int)) {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) { test(t, c, c.leader(), (c.leader()+1)%3) })
+		})
+	}
+	part("rebuilt tables", func(t *testing.T, c *cluster, leader, follower int) {
 		for name, requests := range rebuilds {
 			want := plainRebuild(t, requests)
 			for _, conn := range []*driver.Conn{c.open(leader), c.open(follower)} {
@@ -205,16 +207,18 @@ func TestSessionValues(t *testing.T) {
 			}
 		}
 	})
-	t.Run("counters", func(t *testing.T) {
+	part("counters", func(t *testing.T, c *cluster, leader, follower int) {
 		testCounters(t, c.open(leader))
 		testCounters(t, c.open(follower))
 	})
-	t.Run("transactions in a text", func(t *testing.T) {
+	part("transactions in a text", func(t *testing.T, c *cluster, leader, follower int) {
 		testTransactionTexts(t, c.open(leader))
 		testTransactionTexts(t, c.open(follower))
 	})
-	t.Run("requests that fail", func(t *testing.T) { testForeignKeysAfterError(t, c.open(leader), c.open(follower)) })
-	t.Run("the setting is for new sessions", func(t *testing.T) {
+	part("requests that fail", func(t *testing.T, c *cluster, leader, follower int) {
+		testForeignKeysAfterError(t, c.open(leader), c.open(follower))
+	})
+	part("the setting is for new sessions", func(t *testing.T, c *cluster, leader, follower int) {
 		before := c.open(follower)
 		expect(t, before, driver.Request{SQL: "pragma foreign_keys"}, "[[1]]")
 		for value, want := range map[string]string{"off": "[[0]]", "on": "[[1]]"} {
@@ -224,7 +228,7 @@ func TestSessionValues(t *testing.T) {
 			expect(t, c.open(leader), driver.Request{SQL: "create table if not exists s(a); pragma foreign_keys"}, want)
 		}
 	})
-	t.Run("a node fails during the rebuild", func(t *testing.T) {
+	part("a node fails during the rebuild", func(t *testing.T, c *cluster, leader, follower int) {
 		// The session is connected to the leader. Its next requests are sent to another node and executed by another
 		// leader.
 		conn := c.open(leader)
@@ -232,7 +236,7 @@ func TestSessionValues(t *testing.T) {
 		mustRun(t, conn, "PRAGMA foreign_keys=off")
 		mustRun(t, conn, "CREATE TABLE n(id INTEGER PRIMARY KEY); INSERT INTO n SELECT id FROM p")
 		counters := fmt.Sprint(mustRun(t, conn, "SELECT last_insert_rowid(), changes()"))
-		abortNode(t, c.nodes[leader])
+		c.nodes[leader].kill()
 		mustRun(t, conn, "DROP TABLE p")
 		if conn.Node() == uint64(c.nodes[leader].ID()) {
 			t.Error("the session has not moved")

@@ -39,7 +39,7 @@ func TestSentAgain(t *testing.T) {
 }
 
 // sentAgain sends several requests repeatedly to a node, which may be the leader or a follower.
-func sentAgain(t *testing.T, n *db.Node, dir string) {
+func sentAgain(t *testing.T, n node, dir string) {
 	c := credential(t, dir, identity.RoleAdmin)
 	conn := open(t, n, dir)
 	requests := []*sqlpb.Execute{

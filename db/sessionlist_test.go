@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/rsqld/rsqld/testcluster/whole"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -30,51 +30,52 @@ func rowOf(t *testing.T, list []string, session []byte) string {
 // activity of each session.
 func TestSessions(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, time.Second)
-	leader := c.leader()
-	mustRun(t, c.open(leader), "create table t(a)")
-	for i := range c.nodes {
-		asker := c.open((i + 1) % 3)
-		r := c.raw(i)
-		id := hex.EncodeToString(r.session[8:12])
-		list := func() []string { return mustControl(t, asker, "sessions") }
-		if row := rowOf(t, list(), r.session); !strings.Contains(row, "tester 127.0.0.1:") || !strings.Contains(row, fmt.Sprintf(" %d session idle ", c.nodes[i].ID())) {
-			t.Errorf("an idle session is listed as %q", row)
-		}
-		r.begin(&sqlpb.Begin{Immediate: true}).well(t, isOpen)
-		if row := rowOf(t, list(), r.session); !strings.Contains(row, "idle in a transaction") || !strings.HasSuffix(row, " holds default]") {
-			t.Errorf("a session with a transaction is listed as %q", row)
-		}
-		if _, err := control(t, asker, "cancel", id[:6]); err != nil {
-			t.Error(err)
-		}
-		eventually(t, "the transaction to end", func() error {
-			if a := r.in("select 1"); a.err == nil {
-				return errors.New("the transaction is still open")
+	withCluster(t, whole.Options{RealTime: true}, func(t *testing.T, c *cluster) {
+		leader := c.leader()
+		mustRun(t, c.open(leader), "create table t(a)")
+		for i := range c.nodes {
+			asker := c.open((i + 1) % 3)
+			r := c.raw(i)
+			id := hex.EncodeToString(r.session[8:12])
+			list := func() []string { return mustControl(t, asker, "sessions") }
+			if row := rowOf(t, list(), r.session); !strings.Contains(row, "tester 127.0.0.1:") || !strings.Contains(row, fmt.Sprintf(" %d session idle ", c.nodes[i].ID())) {
+				t.Errorf("an idle session is listed as %q", row)
 			}
-			return nil
-		})
-		r.rollback().well(t, isNone)
-		endless := "with recursive n(i) as (select 1 union all select i + 1 from n) select count(*) from n"
-		r.execute(&sqlpb.Execute{Level: sqlpb.Level_LEVEL_STRONG}, endless)
-		eventually(t, "the statement to be listed", func() error {
-			if row := rowOf(t, list(), r.session); !strings.Contains(row, "running") || !strings.Contains(row, endless) {
-				return fmt.Errorf("listed as %q", row)
+			r.begin(&sqlpb.Begin{Immediate: true}).well(t, isOpen)
+			if row := rowOf(t, list(), r.session); !strings.Contains(row, "idle in a transaction") || !strings.HasSuffix(row, " holds default]") {
+				t.Errorf("a session with a transaction is listed as %q", row)
 			}
-			return nil
-		})
-		if _, err := control(t, asker, "cancel", id); err != nil {
-			t.Error(err)
-		}
-		if a := r.answer(); a.err == nil || a.err.Class != sqlpb.Class_CLASS_CANCELLED {
-			t.Errorf("the statement ended with %v", a)
-		}
-		r.execute(&sqlpb.Execute{}, "select 1")
-		r.answer().well(t, isNone)
-		for _, wrong := range []string{"abc", "xyzw", "00000000", ""} {
-			if _, err := control(t, asker, "cancel", wrong); err == nil {
-				t.Errorf("%q was cancelled", wrong)
+			if _, err := control(t, asker, "cancel", id[:6]); err != nil {
+				t.Error(err)
+			}
+			c.Until("the transaction to end", func() error {
+				if a := r.in("select 1"); a.err == nil {
+					return errors.New("the transaction is still open")
+				}
+				return nil
+			})
+			r.rollback().well(t, isNone)
+			endless := "with recursive n(i) as (select 1 union all select i + 1 from n) select count(*) from n"
+			r.execute(&sqlpb.Execute{Level: sqlpb.Level_LEVEL_STRONG}, endless)
+			c.Until("the statement to be listed", func() error {
+				if row := rowOf(t, list(), r.session); !strings.Contains(row, "running") || !strings.Contains(row, endless) {
+					return fmt.Errorf("listed as %q", row)
+				}
+				return nil
+			})
+			if _, err := control(t, asker, "cancel", id); err != nil {
+				t.Error(err)
+			}
+			if a := r.answer(); a.err == nil || a.err.Class != sqlpb.Class_CLASS_CANCELLED {
+				t.Errorf("the statement ended with %v", a)
+			}
+			r.execute(&sqlpb.Execute{}, "select 1")
+			r.answer().well(t, isNone)
+			for _, wrong := range []string{"abc", "xyzw", "00000000", ""} {
+				if _, err := control(t, asker, "cancel", wrong); err == nil {
+					t.Errorf("%q was cancelled", wrong)
+				}
 			}
 		}
-	}
+	})
 }

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
 // fakeDisk is a disk that has no space while it is full.
@@ -66,48 +66,46 @@ func TestReserve(t *testing.T) {
 // error names the full nodes, and rows can be deleted.
 func TestReserveOfMajority(t *testing.T) {
 	t.Parallel()
-	c := &cluster{TB: t, root: t.TempDir(), election: 500 * time.Millisecond}
 	disks := make([]fakeDisk, 3)
-	for i := range disks {
-		disks[i].free.Store(fakeDiskSize)
-		config := c.config(i)
-		config.DiskSpace = disks[i].space
-		c.nodes = append(c.nodes, openWith(t, config))
+	configure := func(node int, config *db.Config) {
+		disks[node-1].free.Store(fakeDiskSize)
+		config.DiskSpace = disks[node-1].space
 	}
-	c.awaitVoters(3)
-	first := c.leader()
-	conn := c.open(first)
-	mustRun(t, conn, "create table t(a)")
+	withCluster(t, whole.Options{Configure: configure}, func(t *testing.T, c *cluster) {
+		first := c.leader()
+		conn := c.open(first)
+		mustRun(t, conn, "create table t(a)")
 
-	disks[first].free.Store(db.DefaultDiskReserve)
-	eventually(t, "to change the leader", func() error {
-		if c.leader() == first {
-			return fmt.Errorf("node %d leads with a full disk", c.nodes[first].ID())
-		}
-		return nil
-	})
-	mustRun(t, conn, "insert into t values(1)")
-
-	second := c.leader()
-	disks[second].free.Store(db.DefaultDiskReserve)
-	eventually(t, "to refuse a row", func() error {
-		_, err := run(t, conn, driver.Request{SQL: "insert into t values(2)"})
-		if !errors.Is(err, driver.ErrDiskFull) {
-			return fmt.Errorf("inserting with two full disks: %v", err)
-		}
-		for _, full := range []int{first, second} {
-			if name := fmt.Sprintf("node %d has 256 MiB free", c.nodes[full].ID()); !strings.Contains(err.Error(), name) {
-				return fmt.Errorf("%q does not contain %q", err, name)
+		disks[first].free.Store(db.DefaultDiskReserve)
+		c.Until("another leader", func() error {
+			if c.leader() == first {
+				return fmt.Errorf("node %d leads with a full disk", c.nodes[first].ID())
 			}
-		}
-		return nil
-	})
-	mustRun(t, conn, "delete from t")
+			return nil
+		})
+		mustRun(t, conn, "insert into t values(1)")
 
-	disks[first].free.Store(fakeDiskSize)
-	eventually(t, "to write again", func() error {
-		_, err := run(t, conn, driver.Request{SQL: "insert into t values(3)"})
-		return err
+		second := c.leader()
+		disks[second].free.Store(db.DefaultDiskReserve)
+		c.Until("the refusal of a row", func() error {
+			_, err := run(t, conn, driver.Request{SQL: "insert into t values(2)"})
+			if !errors.Is(err, driver.ErrDiskFull) {
+				return fmt.Errorf("inserting with two full disks: %v", err)
+			}
+			for _, full := range []int{first, second} {
+				if name := fmt.Sprintf("node %d has 256 MiB free", c.nodes[full].ID()); !strings.Contains(err.Error(), name) {
+					return fmt.Errorf("%q does not contain %q", err, name)
+				}
+			}
+			return nil
+		})
+		mustRun(t, conn, "delete from t")
+
+		disks[first].free.Store(fakeDiskSize)
+		c.Until("a write", func() error {
+			_, err := run(t, conn, driver.Request{SQL: "insert into t values(3)"})
+			return err
+		})
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/testcluster/whole"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -75,11 +76,11 @@ func (a answer) fails(t testing.TB, class sqlpb.Class, retry sqlpb.Retry, stands
 // after the commit, and other writers wait for its end.
 func TestTransactionAnywhere(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, time.Second)
-	leader := c.leader()
-	mustRun(t, c.open(leader), "create table t(id integer primary key, a unique)")
-	for i := range c.nodes {
-		t.Run(fmt.Sprintf("node %d", i+1), func(t *testing.T) {
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
+		leader := c.leader()
+		mustRun(t, c.open(leader), "create table t(id integer primary key, a unique)")
+		for i := range c.nodes {
+			t.Logf("at node %d", i+1)
 			r, other := c.raw(i), c.open((i+1)%3)
 			mustRun(t, other, "delete from t")
 			r.begin(&sqlpb.Begin{}).well(t, isOpen)
@@ -108,8 +109,8 @@ func TestTransactionAnywhere(t *testing.T) {
 			}
 			r.execute(&sqlpb.Execute{}, "select 1")
 			r.answer().well(t, isNone)
-		})
-	}
+		}
+	})
 }
 
 // A transaction that is rolled back, abandoned or undone has no effect and releases the write lock.
@@ -180,25 +181,26 @@ func TestTransactionRefusals(t *testing.T) {
 // A read-only transaction reads one snapshot on any node and does not block writers.
 func TestReadOnlyTransaction(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, time.Second)
-	follower := (c.leader() + 1) % 3
-	writer := c.open(c.leader())
-	mustRun(t, writer, "create table t(a); insert into t values(1)")
-	r := c.raw(follower)
-	r.begin(&sqlpb.Begin{ReadOnly: true, Level: sqlpb.Level_LEVEL_LINEARIZABLE}).well(t, isOpen)
-	mustRun(t, writer, "insert into t values(2)")
-	for range 2 {
-		if got := r.in("select count(*) from t").well(t, isOpen); fmt.Sprint(got.rows) != "[[1]]" {
-			t.Errorf("the transaction reads %v", got.rows)
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
+		follower := (c.leader() + 1) % 3
+		writer := c.open(c.leader())
+		mustRun(t, writer, "create table t(a); insert into t values(1)")
+		r := c.raw(follower)
+		r.begin(&sqlpb.Begin{ReadOnly: true, Level: sqlpb.Level_LEVEL_LINEARIZABLE}).well(t, isOpen)
+		mustRun(t, writer, "insert into t values(2)")
+		for range 2 {
+			if got := r.in("select count(*) from t").well(t, isOpen); fmt.Sprint(got.rows) != "[[1]]" {
+				t.Errorf("the transaction reads %v", got.rows)
+			}
 		}
-	}
-	r.in("insert into t values(3)").fails(t, sqlpb.Class_CLASS_DENIED, sqlpb.Retry_RETRY_NEVER, isOpen, "attempt to write a readonly database")
-	r.commit(1).well(t, isNone)
-	r.begin(&sqlpb.Begin{ReadOnly: true, Level: sqlpb.Level_LEVEL_LINEARIZABLE}).well(t, isOpen)
-	if got := r.in("select count(*) from t").well(t, isOpen); fmt.Sprint(got.rows) != "[[2]]" {
-		t.Errorf("the next transaction reads %v", got.rows)
-	}
-	r.rollback().well(t, isNone)
+		r.in("insert into t values(3)").fails(t, sqlpb.Class_CLASS_DENIED, sqlpb.Retry_RETRY_NEVER, isOpen, "attempt to write a readonly database")
+		r.commit(1).well(t, isNone)
+		r.begin(&sqlpb.Begin{ReadOnly: true, Level: sqlpb.Level_LEVEL_LINEARIZABLE}).well(t, isOpen)
+		if got := r.in("select count(*) from t").well(t, isOpen); fmt.Sprint(got.rows) != "[[2]]" {
+			t.Errorf("the next transaction reads %v", got.rows)
+		}
+		r.rollback().well(t, isNone)
+	})
 }
 
 // A writer waits for a transaction until its deadline, and its error contains the holder. A transaction that is idle
@@ -234,123 +236,127 @@ func TestTransactionTurns(t *testing.T) {
 // result, or an error that guarantees that the transaction will never be committed.
 func TestCommitAskedAgain(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, time.Second)
-	leader := c.leader()
-	mustRun(t, c.open(leader), "create table t(a)")
-	r := c.raw(leader)
-	session := r.session
-	r.begin(&sqlpb.Begin{}).well(t, isOpen)
-	r.in("insert into t values(1)").well(t, isOpen)
-	r.commit(5).well(t, isNone)
-	for i := range 2 * len(c.nodes) {
-		asks := greetedAs(t, c.nodes[i%3], credential(t, c.dir(0), identity.RoleAdmin), &sqlpb.Hello{Version: 1, Session: session})
-		if i < len(c.nodes) {
-			asks.commit(5).well(t, isNone)
-			continue
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
+		leader := c.leader()
+		mustRun(t, c.open(leader), "create table t(a)")
+		r := c.raw(leader)
+		session := r.session
+		r.begin(&sqlpb.Begin{}).well(t, isOpen)
+		r.in("insert into t values(1)").well(t, isOpen)
+		r.commit(5).well(t, isNone)
+		for i := range 2 * len(c.nodes) {
+			asks := greetedAs(t, c.nodes[i%3], credential(t, c.dir(0), identity.RoleAdmin), &sqlpb.Hello{Version: 1, Session: session})
+			if i < len(c.nodes) {
+				asks.commit(5).well(t, isNone)
+				continue
+			}
+			asks.commit(uint64(6+i)).fails(t, sqlpb.Class_CLASS_NO_QUORUM, again, isNone, "not committed")
+			asks.commit(uint64(6+i)).fails(t, sqlpb.Class_CLASS_NO_QUORUM, again, isNone, "not committed")
 		}
-		asks.commit(uint64(6+i)).fails(t, sqlpb.Class_CLASS_NO_QUORUM, again, isNone, "not committed")
-		asks.commit(uint64(6+i)).fails(t, sqlpb.Class_CLASS_NO_QUORUM, again, isNone, "not committed")
-	}
-	expect(t, c.open(leader), driver.Request{SQL: "select count(*) from t"}, "[[1]]")
+		expect(t, c.open(leader), driver.Request{SQL: "select count(*) from t"}, "[[1]]")
+	})
 }
 
 // A transaction ends without effect when its leader fails. Its client gets an error that requests a repetition of the
 // whole transaction.
 func TestTransactionLosesItsLeader(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, time.Second)
-	mustRun(t, c.open(c.leader()), "create table t(a)")
-	leader := c.leader()
-	follower := (leader + 1) % 3
-	r := c.raw(follower)
-	r.begin(&sqlpb.Begin{}).well(t, isOpen)
-	r.in("insert into t values(1)").well(t, isOpen)
-	abortNode(t, c.nodes[leader])
-	eventually(t, "the transaction to end", func() error {
-		a := r.in("select count(*) from t")
-		if a.err == nil {
-			return errors.New("the transaction is still open")
-		}
-		if a.err.Retry != again || a.err.Transaction != isFailed {
-			t.Fatalf("the transaction ended with %v", a.err)
-		}
-		return nil
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
+		mustRun(t, c.open(c.leader()), "create table t(a)")
+		leader := c.leader()
+		follower := (leader + 1) % 3
+		r := c.raw(follower)
+		r.begin(&sqlpb.Begin{}).well(t, isOpen)
+		r.in("insert into t values(1)").well(t, isOpen)
+		c.nodes[leader].kill()
+		c.Until("the transaction to end", func() error {
+			a := r.in("select count(*) from t")
+			if a.err == nil {
+				return errors.New("the transaction is still open")
+			}
+			if a.err.Retry != again || a.err.Transaction != isFailed {
+				t.Fatalf("the transaction ended with %v", a.err)
+			}
+			return nil
+		})
+		r.commit(1).fails(t, sqlpb.Class_CLASS_NO_QUORUM, again, isNone, "not committed")
+		c.Until("the next transaction", func() error {
+			if a := r.begin(&sqlpb.Begin{}); a.err != nil {
+				return errors.New(a.err.Message)
+			}
+			return nil
+		})
+		r.in("insert into t values(2)").well(t, isOpen)
+		r.commit(2).well(t, isNone)
+		expect(t, c.open(follower), driver.Request{SQL: "select group_concat(a) from t"}, "[[2]]")
 	})
-	r.commit(1).fails(t, sqlpb.Class_CLASS_NO_QUORUM, again, isNone, "not committed")
-	eventually(t, "the next transaction", func() error {
-		if a := r.begin(&sqlpb.Begin{}); a.err != nil {
-			return errors.New(a.err.Message)
-		}
-		return nil
-	})
-	r.in("insert into t values(2)").well(t, isOpen)
-	r.commit(2).well(t, isNone)
-	expect(t, c.open(follower), driver.Request{SQL: "select group_concat(a) from t"}, "[[2]]")
 }
 
 // A requested transfer of the leadership waits for the end of an open transaction. Other writes continue on the next
 // leader.
 func TestTransferWaitsForTransaction(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, time.Second)
-	leader := c.leader()
-	mustRun(t, c.open(leader), "create table t(a)")
-	r := c.raw(leader)
-	r.begin(&sqlpb.Begin{Immediate: true}).well(t, isOpen)
-	moved, written := make(chan error, 1), make(chan error, 1)
-	asker, writer := c.open((leader+1)%3), c.open((leader+2)%3)
-	go func() {
-		_, err := control(t, asker, "transfer")
-		moved <- err
-	}()
-	eventually(t, "the transfer to wait", func() error {
-		list, err := control(t, c.open(leader), "sessions")
-		if err != nil {
-			return err
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
+		leader := c.leader()
+		mustRun(t, c.open(leader), "create table t(a)")
+		r := c.raw(leader)
+		r.begin(&sqlpb.Begin{Immediate: true}).well(t, isOpen)
+		moved, written := make(chan error, 1), make(chan error, 1)
+		asker, writer := c.open((leader+1)%3), c.open((leader+2)%3)
+		go func() {
+			_, err := control(t, asker, "transfer")
+			moved <- err
+		}()
+		c.Until("the transfer to wait", func() error {
+			list, err := control(t, c.open(leader), "sessions")
+			if err != nil {
+				return err
+			}
+			if len(list) < 4 {
+				return fmt.Errorf("%d sessions", len(list))
+			}
+			return nil
+		})
+		go func() {
+			_, err := run(t, writer, driver.Request{SQL: "insert into t values(2)"})
+			written <- err
+		}()
+		for i := range 20 {
+			r.in(fmt.Sprintf("insert into t values(%d)", 100+i)).well(t, isOpen)
 		}
-		if len(list) < 4 {
-			return fmt.Errorf("%d sessions", len(list))
+		r.commit(1).well(t, isNone)
+		if err := errors.Join(<-moved, <-written); err != nil {
+			t.Error(err)
 		}
-		return nil
+		if c.nodes[leader].Status().Raft.Role == raft.Leader {
+			t.Error("the old leader is still the leader")
+		}
+		expect(t, c.open(leader), driver.Request{SQL: "select count(*) from t", Level: driver.LevelLinearizable}, "[[21]]")
 	})
-	go func() {
-		_, err := run(t, writer, driver.Request{SQL: "insert into t values(2)"})
-		written <- err
-	}()
-	for i := range 20 {
-		r.in(fmt.Sprintf("insert into t values(%d)", 100+i)).well(t, isOpen)
-	}
-	r.commit(1).well(t, isNone)
-	if err := errors.Join(<-moved, <-written); err != nil {
-		t.Error(err)
-	}
-	if c.nodes[leader].Status().Raft.Role == raft.Leader {
-		t.Error("the old leader is still the leader")
-	}
-	expect(t, c.open(leader), driver.Request{SQL: "select count(*) from t", Level: driver.LevelLinearizable}, "[[21]]")
 }
 
 // When a client opens its session again on any node, its previous transaction is rolled back and does not block the
 // client.
 func TestSessionIsSuperseded(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, time.Second)
-	leader := c.leader()
-	mustRun(t, c.open(leader), "create table t(a)")
-	r := c.raw(leader)
-	r.begin(&sqlpb.Begin{}).well(t, isOpen)
-	r.in("insert into t values(1)").well(t, isOpen)
-	for i := range c.nodes {
-		next := greetedAs(t, c.nodes[(leader+i)%3], credential(t, c.dir(0), identity.RoleAdmin), &sqlpb.Hello{Version: 1, Session: r.session})
-		next.begin(&sqlpb.Begin{TimeoutMs: 4000}).well(t, isOpen)
-		next.in("insert into t values(2)").well(t, isOpen)
-		if i == 0 {
-			if _, err := r.receive(); err == nil {
-				t.Error("the old stream is still open")
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
+		leader := c.leader()
+		mustRun(t, c.open(leader), "create table t(a)")
+		r := c.raw(leader)
+		r.begin(&sqlpb.Begin{}).well(t, isOpen)
+		r.in("insert into t values(1)").well(t, isOpen)
+		for i := range c.nodes {
+			next := greetedAs(t, c.nodes[(leader+i)%3], credential(t, c.dir(0), identity.RoleAdmin), &sqlpb.Hello{Version: 1, Session: r.session})
+			next.begin(&sqlpb.Begin{TimeoutMs: 4000}).well(t, isOpen)
+			next.in("insert into t values(2)").well(t, isOpen)
+			if i == 0 {
+				if _, err := r.receive(); err == nil {
+					t.Error("the old stream is still open")
+				}
 			}
 		}
-	}
-	expect(t, c.open(leader), driver.Request{SQL: "select count(*) from t", Level: driver.LevelLocal}, "[[0]]")
+		expect(t, c.open(leader), driver.Request{SQL: "select count(*) from t", Level: driver.LevelLocal}, "[[0]]")
+	})
 }
 
 // A transaction that is sent as one request takes effect completely or not at all, also if it consists of one statement.

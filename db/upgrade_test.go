@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
 // Two programs: the old one contains one execution version, and the new one also the next.
@@ -22,10 +22,8 @@ var (
 // replace stops a node and starts it with another program.
 func (c *cluster) replace(i int, program []engine.Version) {
 	c.Helper()
-	closeNode(c, c.nodes[i])
-	config := c.config(i)
-	config.Listen, config.Join, config.Token, config.Versions = c.nodes[i].Address(), nil, "", program
-	c.nodes[i] = openWith(c, config)
+	c.nodes[i].stop()
+	c.nodes[i].restart(func(config *db.Config) { config.Versions = program })
 }
 
 // statusOf returns a value of the verb status.
@@ -42,7 +40,7 @@ func (c *cluster) statusOf(i int, key string) string {
 // awaitExecution waits until nodes use an execution version.
 func (c *cluster) awaitExecution(version int, nodes ...int) {
 	c.Helper()
-	eventually(c, fmt.Sprint("waiting for execution version ", version), func() error {
+	c.Until(fmt.Sprint("execution version ", version), func() error {
 		for _, i := range nodes {
 			if got := c.statusOf(i, "execution"); got != fmt.Sprint(version) {
 				return fmt.Errorf("node %d uses version %s", i+1, got)
@@ -56,78 +54,79 @@ func (c *cluster) awaitExecution(version int, nodes ...int) {
 // node with the old program then stops applying, and continues with the new one. An administrator goes back and forward.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	c := &cluster{TB: t, root: t.TempDir(), election: 500 * time.Millisecond, versions: oldProgram}
-	c.start()
-	mustRun(t, c.open(0), "create table t(a)")
-	for i := range 2 {
-		c.replace(i, newProgram)
-		c.awaitVoters(3)
-		mustRun(t, c.open(i), "insert into t values (1)")
-	}
-	want := "upgrade: 2 of 3 nodes contain execution version 3; missing: node "
-	for i := range 3 {
-		eventually(t, "waiting for the report of the upgrade", func() error {
-			if got := c.statusOf(i, "upgrade"); !strings.HasPrefix(got, want) {
-				return fmt.Errorf("node %d reports %q", i+1, got)
+	configure := func(_ int, config *db.Config) { config.Versions = oldProgram }
+	withCluster(t, whole.Options{Configure: configure}, func(t *testing.T, c *cluster) {
+		mustRun(t, c.open(0), "create table t(a)")
+		for i := range 2 {
+			c.replace(i, newProgram)
+			c.awaitVoters(3)
+			mustRun(t, c.open(i), "insert into t values (1)")
+		}
+		want := "upgrade: 2 of 3 nodes contain execution version 3; missing: node "
+		for i := range 3 {
+			c.Until("the report of the upgrade", func() error {
+				if got := c.statusOf(i, "upgrade"); !strings.HasPrefix(got, want) {
+					return fmt.Errorf("node %d reports %q", i+1, got)
+				}
+				return nil
+			})
+		}
+		if lines, err := control(t, c.open(0), "health"); err != nil || !slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(line, "["+want) }) {
+			t.Errorf("health: %q, %v", lines, err)
+		}
+		if lines, err := control(t, c.open(2), "nodes"); err != nil || strings.Count(fmt.Sprint(lines), db.Version+"+3 ") != 2 || strings.Count(fmt.Sprint(lines), db.Version+"+2 ") != 1 {
+			t.Errorf("nodes: %q, %v", lines, err)
+		}
+		refuses(t, c.open(0), "start the new program on node ", "upgrade")
+		refuses(t, c.open(0), "needs execution version 3", "set", "sql.max_result_bytes=2000000")
+		c.awaitExecution(2, 0, 1, 2)
+		c.replace(2, newProgram)
+		c.awaitExecution(3, 0, 1, 2)
+		if got := c.statusOf(0, "upgrade"); got != "" {
+			t.Errorf("after the upgrade, status reports %q", got)
+		}
+
+		c.replace(2, oldProgram)
+		c.Until("the old program to stop", func() error {
+			if err := c.nodes[2].Status().Unfit; !errors.Is(err, engine.ErrUpgrade) {
+				mustRun(t, c.open(0), "insert into t values (2)")
+				return fmt.Errorf("the state of node 3 is %v", err)
 			}
 			return nil
 		})
-	}
-	if lines, err := control(t, c.open(0), "health"); err != nil || !slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(line, "["+want) }) {
-		t.Errorf("health: %q, %v", lines, err)
-	}
-	if lines, err := control(t, c.open(2), "nodes"); err != nil || strings.Count(fmt.Sprint(lines), db.Version+"+3 ") != 2 || strings.Count(fmt.Sprint(lines), db.Version+"+2 ") != 1 {
-		t.Errorf("nodes: %q, %v", lines, err)
-	}
-	refuses(t, c.open(0), "start the new program on node ", "upgrade")
-	refuses(t, c.open(0), "needs execution version 3", "set", "sql.max_result_bytes=2000000")
-	c.awaitExecution(2, 0, 1, 2)
-	c.replace(2, newProgram)
-	c.awaitExecution(3, 0, 1, 2)
-	if got := c.statusOf(0, "upgrade"); got != "" {
-		t.Errorf("after the upgrade, status reports %q", got)
-	}
+		c.Until("the log of the old program", func() error {
+			if mine, last := c.nodes[2].Status().Raft, c.nodes[0].Status().Raft; mine.Last.Index < last.Commit {
+				return fmt.Errorf("it has entries up to %d of %d", mine.Last.Index, last.Commit)
+			}
+			return nil
+		})
+		c.replace(2, newProgram)
+		c.awaitExecution(3, 2)
 
-	c.replace(2, oldProgram)
-	eventually(t, "waiting for the old program to stop", func() error {
-		if err := c.nodes[2].Status().Unfit; !errors.Is(err, engine.ErrUpgrade) {
-			mustRun(t, c.open(0), "insert into t values (2)")
-			return fmt.Errorf("the state of node 3 is %v", err)
+		// The log begins with entries of a version that the program after the next does not contain.
+		c.addWith(func(config *db.Config) {
+			config.Learner, config.Versions = true, []engine.Version{newProgram[1], {Number: engine.NewestVersion + 1, Library: sqlite.Newest}}
+		})
+		c.awaitExecution(3, 3)
+		c.nodes[3].stop()
+		mustControl(t, c.open(0), "remove", "n4")
+		c.nodes = c.nodes[:3]
+
+		mustControl(t, c.open(0), "set", "sql.max_result_bytes=2000000")
+		refuses(t, c.open(0), "does not have the setting sql.max_result_bytes", "upgrade", "back")
+		mustControl(t, c.open(0), "set", "sql.max_result_bytes=")
+		for _, step := range []struct {
+			args    []string
+			version int
+		}{{[]string{"back"}, 2}, {nil, 3}} {
+			if lines, err := control(t, c.open(1), "upgrade", step.args...); err != nil || len(lines) != 1 {
+				t.Fatalf("upgrade %v: %q, %v", step.args, lines, err)
+			}
+			c.awaitExecution(step.version, 0, 1, 2)
+			mustRun(t, c.open(2), "insert into t values (3)")
 		}
-		return nil
+		if got := c.statusOf(0, "setting.cluster.upgrade"); got != "manual" {
+			t.Errorf("after going back, cluster.upgrade is %q", got)
+		}
 	})
-	eventually(t, "waiting for the log of the old program", func() error {
-		if mine, last := c.nodes[2].Status().Raft, c.nodes[0].Status().Raft; mine.Last.Index < last.Commit {
-			return fmt.Errorf("it has entries up to %d of %d", mine.Last.Index, last.Commit)
-		}
-		return nil
-	})
-	c.replace(2, newProgram)
-	c.awaitExecution(3, 2)
-
-	// The log begins with entries of a version that the program after the next does not contain.
-	config := c.config(3)
-	config.Learner, config.Versions = true, []engine.Version{newProgram[1], {Number: engine.NewestVersion + 1, Library: sqlite.Newest}}
-	c.nodes = append(c.nodes, openWith(t, config))
-	c.awaitExecution(3, 3)
-	closeNode(t, c.nodes[3])
-	mustControl(t, c.open(0), "remove", "n4")
-	c.nodes = c.nodes[:3]
-
-	mustControl(t, c.open(0), "set", "sql.max_result_bytes=2000000")
-	refuses(t, c.open(0), "does not have the setting sql.max_result_bytes", "upgrade", "back")
-	mustControl(t, c.open(0), "set", "sql.max_result_bytes=")
-	for _, step := range []struct {
-		args    []string
-		version int
-	}{{[]string{"back"}, 2}, {nil, 3}} {
-		if lines, err := control(t, c.open(1), "upgrade", step.args...); err != nil || len(lines) != 1 {
-			t.Fatalf("upgrade %v: %q, %v", step.args, lines, err)
-		}
-		c.awaitExecution(step.version, 0, 1, 2)
-		mustRun(t, c.open(2), "insert into t values (3)")
-	}
-	if got := c.statusOf(0, "setting.cluster.upgrade"); got != "manual" {
-		t.Errorf("after going back, cluster.upgrade is %q", got)
-	}
 }

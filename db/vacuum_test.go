@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
 var vacuumBytes = flag.Int("vacuum.bytes", 24<<20, "the size of the database in TestVacuum")
@@ -30,50 +31,51 @@ func (c *cluster) fileSize(i int) int64 {
 // VACUUM makes the file of every node smaller, while other clients write. The rows keep their rowids.
 func TestVacuum(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 2*time.Second)
-	follower := c.open((c.leader() + 1) % 3)
-	mustRun(t, follower, "create table t(a, b); create table u(a)")
-	rows := *vacuumBytes / 1000
-	for done := 0; done < rows; done += 20_000 {
-		mustRun(t, follower, fmt.Sprintf(`insert into t with recursive n(i) as (select %d union all select i + 1 from n where i < %d)
+	withCluster(t, whole.Options{RealTime: true}, func(t *testing.T, c *cluster) {
+		follower := c.open((c.leader() + 1) % 3)
+		mustRun(t, follower, "create table t(a, b); create table u(a)")
+		rows := *vacuumBytes / 1000
+		for done := 0; done < rows; done += 20_000 {
+			mustRun(t, follower, fmt.Sprintf(`insert into t with recursive n(i) as (select %d union all select i + 1 from n where i < %d)
 			select i, zeroblob(950) from n`, done+1, min(done+20_000, rows)))
-	}
-	for i := range c.nodes {
-		eventually(t, "a checkpoint", func() error {
-			if size := c.fileSize(i); size < int64(*vacuumBytes)/3 {
-				return fmt.Errorf("node %d has a file of %d bytes", i+1, size)
-			}
-			return nil
-		})
-	}
-	mustRun(t, follower, "delete from t where a % 10")
-	began := time.Now()
-	vacuumed := make(chan time.Duration)
-	go func() {
-		mustRun(t, follower, "VACUUM")
-		vacuumed <- time.Since(began)
-	}()
-	writer, writes, slowest := c.open(c.leader()), 0, time.Duration(0)
-	for took := time.Duration(0); took == 0; {
-		one := time.Now()
-		mustRun(t, writer, "insert into u values(1)")
-		writes, slowest = writes+1, max(slowest, time.Since(one))
-		select {
-		case took = <-vacuumed:
-			t.Logf("VACUUM took %v, and the slowest of %d other writes %v", took, writes, slowest)
-		default:
 		}
-	}
-	for i := range c.nodes {
-		eventually(t, "the file to become smaller", func() error {
-			if size := c.fileSize(i); size > int64(*vacuumBytes)/6 {
-				return fmt.Errorf("node %d has a file of %d bytes", i+1, size)
+		for i := range c.nodes {
+			c.Until("a checkpoint", func() error {
+				if size := c.fileSize(i); size < int64(*vacuumBytes)/3 {
+					return fmt.Errorf("node %d has a file of %d bytes", i+1, size)
+				}
+				return nil
+			})
+		}
+		mustRun(t, follower, "delete from t where a % 10")
+		began := time.Now()
+		vacuumed := make(chan time.Duration)
+		go func() {
+			mustRun(t, follower, "VACUUM")
+			vacuumed <- time.Since(began)
+		}()
+		writer, writes, slowest := c.open(c.leader()), 0, time.Duration(0)
+		for took := time.Duration(0); took == 0; {
+			one := time.Now()
+			mustRun(t, writer, "insert into u values(1)")
+			writes, slowest = writes+1, max(slowest, time.Since(one))
+			select {
+			case took = <-vacuumed:
+				t.Logf("VACUUM took %v, and the slowest of %d other writes %v", took, writes, slowest)
+			default:
 			}
-			return nil
-		})
-		t.Logf("%v after its beginning, the file of node %d has %d bytes", time.Since(began), i+1, c.fileSize(i))
-		expect(t, c.open(i), driver.Request{SQL: "select count(*), sum(rowid <> a) from t"}, fmt.Sprintf("[[%d 0]]", rows/10))
-	}
+		}
+		for i := range c.nodes {
+			c.Until("the file to become smaller", func() error {
+				if size := c.fileSize(i); size > int64(*vacuumBytes)/6 {
+					return fmt.Errorf("node %d has a file of %d bytes", i+1, size)
+				}
+				return nil
+			})
+			t.Logf("%v after its beginning, the file of node %d has %d bytes", time.Since(began), i+1, c.fileSize(i))
+			expect(t, c.open(i), driver.Request{SQL: "select count(*), sum(rowid <> a) from t"}, fmt.Sprintf("[[%d 0]]", rows/10))
+		}
+	})
 }
 
 // VACUUM is a statement of its own, as in SQLite.
