@@ -13,17 +13,25 @@ import (
 
 var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed")
-	seeds     = flag.Uint64("seeds", quickSeeds, "the number of seeds")
+	seeds     = flag.Uint64("seeds", 2*onePass, "the number of seeds without -short")
 	clusters  = flag.Uint64("clusters", 2, "the number of clusters that share the seeds")
 	keepGoing = flag.Bool("keep-going", false, "continue with the next seed after a difference")
 )
 
 const (
-	// quickSeeds go twice through the combinations of features and routes.
-	quickSeeds = 56
+	// onePass is the number of seeds that go through the combinations of features and routes.
+	onePass = 28
 	// manySeeds need each exception.
 	manySeeds = 1000
 )
+
+// seedCount returns the number of seeds of this run.
+func seedCount() uint64 {
+	if testing.Short() {
+		return onePass
+	}
+	return *seeds
+}
 
 func start(t *testing.T) *cluster {
 	t.Helper()
@@ -43,8 +51,8 @@ func start(t *testing.T) *cluster {
 func TestSameAsSQLite(t *testing.T) {
 	t.Parallel()
 	tallies := make([]*tally, *clusters)
-	queue := make(chan []uint64, *seeds)
-	for _, round := range rounds(*firstSeed, *seeds) {
+	queue := make(chan []uint64, seedCount())
+	for _, round := range rounds(*firstSeed, seedCount()) {
 		queue <- round
 	}
 	close(queue)
@@ -75,11 +83,11 @@ func TestSameAsSQLite(t *testing.T) {
 	for _, part := range tallies {
 		total.add(part)
 	}
-	t.Logf("oracle: seeds=%d databases=%d requests=%d failed_part_way=%d restarts=%d", *seeds, databases, total.requests, total.partWay, total.restarts)
+	t.Logf("oracle: seeds=%d databases=%d requests=%d failed_part_way=%d restarts=%d", seedCount(), databases, total.requests, total.partWay, total.restarts)
 	for _, e := range exceptions {
 		t.Logf("oracle: accepted %d times: %s", total.accepted[e], e)
 	}
-	if !t.Failed() && *seeds >= quickSeeds {
+	if !t.Failed() && seedCount() >= onePass {
 		checkCoverage(t, total)
 	}
 }
@@ -130,7 +138,7 @@ func checkCoverage(t *testing.T, total *tally) {
 		}
 	}
 	for _, e := range exceptions {
-		if *seeds >= manySeeds && total.accepted[e] == 0 {
+		if seedCount() >= manySeeds && total.accepted[e] == 0 {
 			t.Errorf("no script needs the exception %q: remove it", e)
 		}
 	}
@@ -175,7 +183,7 @@ const scriptsPerInterleaving = 14
 func TestInterleavedSameAsSQLite(t *testing.T) {
 	t.Parallel()
 	c, total := start(t), interleavingTally{}
-	for _, seeds := range rounds(*firstSeed, max(1, *seeds/scriptsPerInterleaving)) {
+	for _, seeds := range rounds(*firstSeed, max(1, seedCount()/scriptsPerInterleaving)) {
 		var round []interleaving
 		for _, seed := range seeds {
 			round = append(round, generateInterleaving(seed))
@@ -187,7 +195,7 @@ func TestInterleavedSameAsSQLite(t *testing.T) {
 		}
 	}
 	t.Logf("oracle: interleavings: %+v", total)
-	if *seeds >= quickSeeds && (total.pipelined == 0 || total.concurrent == 0 || total.conflicts == 0 || total.kills == 0) {
+	if seedCount() >= onePass && (total.pipelined == 0 || total.concurrent == 0 || total.conflicts == 0 || total.kills == 0) {
 		t.Errorf("the interleavings are too harmless to prove much: %+v", total)
 	}
 }

@@ -112,13 +112,17 @@ func TestErrorMeansNoChange(t *testing.T) {
 	if _, err := c.control(t.Context(), "set", "sql.max_rows=2000", "sql.max_steps=200000"); err != nil {
 		t.Fatal(err)
 	}
-	for _, test := range ruleCases {
+	for i, test := range ruleCases {
 		t.Run(test.name, func(t *testing.T) {
 			truth := test.truth(t)
-			for _, client := range clients {
-				if client.forms == nil || slices.Contains(client.forms, test.form) {
-					t.Run(client.name, func(t *testing.T) { test.check(t, c, client, truth) })
-				}
+			able := slices.DeleteFunc(slices.Clone(clients), func(c client) bool {
+				return c.forms != nil && !slices.Contains(c.forms, test.form)
+			})
+			if testing.Short() { // the clients take turns
+				able = able[i%len(able):][:1]
+			}
+			for _, client := range able {
+				t.Run(client.name, func(t *testing.T) { test.check(t, c, client, truth) })
 			}
 		})
 	}

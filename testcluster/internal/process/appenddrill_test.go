@@ -10,13 +10,14 @@ import (
 )
 
 var (
-	transactionsSeed = flag.Uint64("transactions.seed", 1, "seed of the transactions and faults of TestDrillTransactions")
+	transactionsSeed = flag.Uint64("seed", 1, "seed of the transactions and faults of TestDrillTransactions")
 	transactionsLast = flag.Duration("transactions.last", lasting(4*time.Second, 10*time.Minute), "how long TestDrillTransactions injects faults")
 )
 
 // TestDrillTransactions proves that the results of pipelined and concurrent transactions are strictly serializable while
 // processes are killed, paused and disconnected, members change, backups are restored, and finally all members but one are lost.
 func TestDrillTransactions(t *testing.T) {
+	long(t)
 	t.Parallel()
 	f := startFaults(t, *transactionsSeed)
 	databases := drillDatabases(t, f.config())

@@ -16,6 +16,7 @@ import (
 // TestArchiveRestoreKilled kills a restore before it has read the last object of an archive. The same command continues, and reads
 // only this object.
 func TestArchiveRestoreKilled(t *testing.T) {
+	long(t)
 	t.Parallel()
 	root := t.TempDir()
 	store := "file://" + root

@@ -38,6 +38,7 @@ func suggested(out string) (commands [][]string) {
 // TestArchiveReturnsDroppedDatabase follows the messages of the commands from the drop of a database to its return into the
 // running cluster. The other databases keep their later writes.
 func TestArchiveReturnsDroppedDatabase(t *testing.T) {
+	long(t)
 	t.Parallel()
 	o, dir, store := operator{t}, t.TempDir(), "file://"+filepath.ToSlash(t.TempDir())
 	p := New(t, "n1", "--archive", store).Start()

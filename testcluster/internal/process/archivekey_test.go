@@ -68,6 +68,7 @@ func (n *keyedNode) dumpOf(file string) string {
 
 // TestArchiveKey follows an encrypted archive through leaders with a wrong key and with none, and through a change of the key.
 func TestArchiveKey(t *testing.T) {
+	long(t)
 	t.Parallel()
 	n := &keyedNode{Process: New(t, "n1"), dir: t.TempDir()}
 	n.store = "file://" + filepath.ToSlash(n.dir)

@@ -19,6 +19,7 @@ const runaway = "with recursive n(i) as (select 1 union all select i + 1 from n)
 // TestDrillCancelRelayed proves that an endless read that a follower has relayed to the leader ends on both with its
 // context, and that the session remains usable. In the full drill it must end within 100 ms.
 func TestDrillCancelRelayed(t *testing.T) {
+	long(t)
 	nodes := Trio(t)
 	leader := LeaderOf(t, nodes...)
 	follower := Except(nodes, leader)[0]

@@ -45,6 +45,7 @@ func equalContent(ctx context.Context, t *testing.T, nodes []*Process) {
 // TestNoDifferences proves that statements which cause divergence in other databases are executed with the same result
 // on all nodes, or are refused with an error. The nodes are restarted in turn between the statements.
 func TestNoDifferences(t *testing.T) {
+	long(t)
 	nodes := Trio(t)
 	ctx := harness.Timeout(t, 4*harness.Patience)
 	nodes[0].Exec("create table t(id integer primary key, a, b default (random()), at default current_timestamp)",

@@ -35,6 +35,7 @@ func checkAll(t *testing.T, c *testcluster.Cluster, w *writers) {
 // TestDrillStalledDisk proves that a leader with a stalled disk loses the leadership to another voter, that writes
 // continue, and that the node catches up after its disk resumes.
 func TestDrillStalledDisk(t *testing.T) {
+	long(t)
 	c := harness.StartCluster(t, 3)
 	ctx := harness.Timeout(t, 2*harness.Patience)
 	w := startDrillWriters(t, 4, harness.ConfigOf(c))
@@ -77,6 +78,7 @@ func awaitSpare(t *testing.T, c *testcluster.Cluster, node int) {
 // TestDrillFullDisk proves that a leader with a full disk loses no writes that another leader can execute. It transfers
 // the leadership, is not ready, continues to answer and to follow, and is ready again when the disk has space.
 func TestDrillFullDisk(t *testing.T) {
+	long(t)
 	c := harness.StartCluster(t, 3)
 	ctx := harness.Timeout(t, 2*harness.Patience)
 	w := startDrillWriters(t, 4, harness.ConfigOf(c))
@@ -151,6 +153,7 @@ func TestOnlyNodeWithFullDisk(t *testing.T) {
 
 // TestDrillBrokenDisk proves that a node stops with an error when a sync fails, and that the other nodes continue.
 func TestDrillBrokenDisk(t *testing.T) {
+	long(t)
 	c := harness.StartCluster(t, 3)
 	ctx := harness.Timeout(t, harness.Patience)
 	w := startDrillWriters(t, 4, harness.ConfigOf(c))

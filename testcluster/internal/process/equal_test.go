@@ -94,6 +94,7 @@ func literal(t *testing.T, text string) any {
 // TestEqualOnProcesses proves that the corpus of SQL leaves the same schema and rows on three processes. The entries
 // are sent to the nodes in turn. One of the nodes is killed in the middle of each file and restarted at its end.
 func TestEqualOnProcesses(t *testing.T) {
+	long(t)
 	t.Parallel()
 	nodes, done := Trio(t), 0
 	for i, c := range readCorpora(t) {

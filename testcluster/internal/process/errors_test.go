@@ -85,6 +85,7 @@ func TestDirectoryOfAnotherCluster(t *testing.T) {
 // memory. `make garbage` runs the long version. The test does not run in parallel with others, because their load would
 // affect the results.
 func TestGarbage(t *testing.T) {
+	long(t)
 	t.Parallel()
 	duration := 3 * time.Second
 	if text := os.Getenv("RSQLD_GARBAGE"); text != "" {

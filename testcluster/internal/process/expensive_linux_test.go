@@ -27,6 +27,7 @@ const (
 // also proves that the statements cause no election, and reports the latency of another client's writes. Half of the
 // statements come from a user who may only read.
 func TestDrillExpensive(t *testing.T) {
+	long(t)
 	nodes := Trio(t, "--memory", expensiveMemory)
 	n1 := nodes[0]
 	statements, databases := 24, onlyDefault

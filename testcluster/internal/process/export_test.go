@@ -119,6 +119,7 @@ func TestBackupCommand(t *testing.T) {
 // TestBackupKilled proves that an interrupted backup leaves no file. If the node that makes the backup fails, another
 // node completes it, or no file remains. Without a quorum, --local still creates a backup.
 func TestBackupKilled(t *testing.T) {
+	long(t)
 	t.Parallel()
 	nodes := Trio(t)
 	nodes[0].Exec("create table t(x)", "insert into t with recursive n(i) as (select 1 union all select i + 1 from n where i < 40) select randomblob(500000) from n")

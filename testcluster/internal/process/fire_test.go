@@ -437,6 +437,7 @@ func (f *fire) check() map[string]int {
 // reads return no partial transactions, registers are linearizable, sessions read their own writes, and the content of
 // a node never goes back.
 func TestTransfersUnderFire(t *testing.T) {
+	long(t)
 	c := harness.StartCluster(t, 3)
 	config := harness.ConfigOf(c)
 	config.Spread = true

@@ -127,6 +127,7 @@ func (p *Process) namesDisk() {
 // has space, and the leader is one that has. Without a majority, errors and probes name the disk. All nodes continue by
 // themselves when there is space, also those that were killed and started meanwhile.
 func TestFullDisksOfOthers(t *testing.T) {
+	long(t)
 	t.Parallel()
 	nodes := smallTrio(t, 200)
 	ctx := harness.Timeout(t, 8*harness.Patience)
@@ -175,6 +176,7 @@ func TestFullDisksOfOthers(t *testing.T) {
 // TestSmallerDisk proves that a follower whose disk is too small for the database keeps its rows as long as no snapshot fits, and
 // continues after a deletion. The snapshot fits only instead of its database. It is killed after it has dropped its rows.
 func TestSmallerDisk(t *testing.T) {
+	long(t)
 	t.Parallel()
 	nodes := smallTrio(t, 600, 600, 64)
 	small, ctx := nodes[2], harness.Timeout(t, 4*harness.Patience)

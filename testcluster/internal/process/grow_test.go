@@ -14,6 +14,7 @@ import (
 // TestDrillGrowAndShrink proves that no write is lost or repeated while a cluster under load grows from 1 voter to 3
 // (and 5) and shrinks to 1. The removed nodes include the leader and the founder.
 func TestDrillGrowAndShrink(t *testing.T) {
+	long(t)
 	t.Parallel()
 	sizes, writers := []int{3, 1}, 4
 	if soaking {
@@ -69,6 +70,7 @@ func (p *Process) awaitExit(code int) {
 // TestDrillReplaceInOneStep proves that a learner replaces the leader as a voter in one step under load. The number of
 // voters remains three, and no write is lost or repeated.
 func TestDrillReplaceInOneStep(t *testing.T) {
+	long(t)
 	t.Parallel()
 	nodes := Trio(t)
 	l := openLedger(t, 4, drillDatabases(t, nodes[0].Config()), nodes...)
@@ -94,6 +96,7 @@ func TestDrillReplaceInOneStep(t *testing.T) {
 // TestDrillAddressesChange proves that the cluster continues after all its nodes were restarted with new addresses and
 // only one of these in --join.
 func TestDrillAddressesChange(t *testing.T) {
+	long(t)
 	t.Parallel()
 	nodes := Trio(t)
 	w := startDrillWriters(t, 4, configFor(nodes...))

@@ -147,6 +147,7 @@ func (k *keyed) insert(ctx context.Context, client *http.Client, url string, n i
 // TestDrillKeys proves that writes with an Idempotency-Key are executed exactly once, although a proxy breaks the connections of
 // their clients, the clients repeat them at other nodes, and leaders are killed.
 func TestDrillKeys(t *testing.T) {
+	long(t)
 	const writers = 8
 	writes, kills := int64(400), int64(1)
 	if soaking {

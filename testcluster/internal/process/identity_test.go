@@ -88,6 +88,7 @@ func listing(t *testing.T, dir string) string {
 // becomes a new node with a new ID. It first joins as a learner. The old ID is never reused, whether or not the old
 // node was removed before.
 func TestWipedDiskIsANewNode(t *testing.T) {
+	long(t)
 	t.Parallel()
 	nodes := Trio(t)
 	nodes[0].Exec("create table t(x)", "insert into t values(1)")

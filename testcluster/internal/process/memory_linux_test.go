@@ -173,6 +173,7 @@ func otherExpanding() []expanding {
 
 // No request takes a node to twice its --memory. A refusal is quick and names its limit.
 func TestDrillExpandingInput(t *testing.T) {
+	long(t)
 	c := startCapped(t, cappedMemory)
 	for _, database := range drillDatabases(t, c.Config()) {
 		c.In(database).Exec("create table other(x)", "insert into other values(randomblob(100000))")

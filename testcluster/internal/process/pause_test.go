@@ -11,6 +11,7 @@ import (
 // TestDrillPausedNode proves that a paused process, whether follower or leader, causes no lost write. When it
 // continues, it follows the leader without causing an election.
 func TestDrillPausedNode(t *testing.T) {
+	long(t)
 	nodes := Trio(t)
 	w := startDrillWriters(t, 6, configFor(nodes...))
 	for _, role := range []string{"follower", "leader"} {

@@ -13,6 +13,13 @@ var Binary string
 
 // RunTests builds the program, runs the tests of a package and returns their exit code.
 func RunTests(m *testing.M) int {
+	// `make test` keeps the files of other tests in memory.
+	if disk := os.Getenv("RSQLD_TEST_DISK"); disk != "" {
+		if err := os.Setenv("TMPDIR", disk); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			return 1
+		}
+	}
 	dir, err := os.MkdirTemp("", "rsqld-test-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

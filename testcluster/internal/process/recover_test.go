@@ -15,6 +15,7 @@ import (
 // the founder and another node were lost, and can then grow to three nodes again. If a lost node returns with its old
 // disk, it logs the remedy and does not affect the cluster.
 func TestDrillRecovery(t *testing.T) {
+	long(t)
 	t.Parallel()
 	nodes := Trio(t)
 	w := startDrillWriters(t, 4, configFor(nodes...))

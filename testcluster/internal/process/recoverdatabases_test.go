@@ -8,6 +8,7 @@ import (
 // TestRecoverDatabases kills all nodes while three databases are written, and recovers the cluster from two directories. Each
 // database has all acknowledged writes, also on a node that joins afterwards.
 func TestRecoverDatabases(t *testing.T) {
+	long(t)
 	t.Parallel()
 	o, nodes := operator{t}, Trio(t)
 	w := startWritersIn(t, 6, configFor(nodes...), CreateDatabases(t, nodes[0].Config(), 3))

@@ -152,6 +152,7 @@ func (l *ledger) check(d Database, acked int64) {
 // TestDrillRollingReplacement proves that every node of a cluster, including the leader, can be replaced by a new one
 // under load without a failed, lost or repeated write.
 func TestDrillRollingReplacement(t *testing.T) {
+	long(t)
 	t.Parallel()
 	size, rounds, writers := 3, 2, 6
 	if soaking {

@@ -327,6 +327,7 @@ func (p *Process) awaitUpload(before []string, bytes int64) {
 // If the leader or the connected node is killed during a restore, all nodes have either the old content or that of the
 // file afterwards. The exit code is 0 only if it is that of the file.
 func TestRestoreKilled(t *testing.T) {
+	long(t)
 	t.Parallel()
 	nodes := Trio(t)
 	nodes[0].restore(NumberedFile(t, 1, 1))
@@ -375,6 +376,7 @@ func settleAll(t *testing.T, round int, nodes ...*Process) {
 
 // An interrupted upload changes nothing, and the next one continues it.
 func TestRestoreInterrupted(t *testing.T) {
+	long(t)
 	t.Parallel()
 	n := New(t, "n1").Start()
 	n.Exec("create table kept(x)")

@@ -16,6 +16,7 @@ import (
 
 // A node that was stopped during a restore applies it after its restart. The restored content is durable on all nodes.
 func TestRestoreWhileDown(t *testing.T) {
+	long(t)
 	t.Parallel()
 	nodes := Trio(t)
 	down := Except(nodes, LeaderOf(t, nodes...))[0]
@@ -64,6 +65,7 @@ func prepareSmall(t *testing.T, source string) (prepared []byte, args []string) 
 // A node that was stopped during a restore gets a snapshot if the logs no longer contain the entry. A restore without a
 // quorum fails.
 func TestRestoreBySnapshot(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := harness.StartWith(t, harness.Patience, harness.ShortLog(3), t.Output())
 	ctx := harness.Timeout(t, 2*harness.Patience)

@@ -14,6 +14,7 @@ import (
 // A file that is too large for the disk of a member is refused before it is sent, and can be restored when the disk has
 // space.
 func TestRestoreWithoutRoom(t *testing.T) {
+	long(t)
 	t.Parallel()
 	n1 := New(t, "n1").Start()
 	small := New(t, "n2").Joins(n1, n1)

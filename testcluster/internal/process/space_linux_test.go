@@ -88,6 +88,7 @@ func starve(ctx context.Context, t *testing.T, nodes []*Process, starved *Proces
 // before the write that does not fit, is not ready, and catches up after it has space again. Writes on other nodes are
 // not affected.
 func TestFollowerWithoutSpace(t *testing.T) {
+	long(t)
 	t.Parallel()
 	nodes := Trio(t)
 	ctx := harness.Timeout(t, 4*harness.Patience)
@@ -146,6 +147,7 @@ func (p *Process) fillDisk() (free func()) {
 // TestFollowerOnFullDisk proves that a follower with a full disk is not ready, loses nothing, and continues
 // automatically when the disk has space. Writes on other nodes are not affected.
 func TestFollowerOnFullDisk(t *testing.T) {
+	long(t)
 	t.Parallel()
 	n1 := New(t, "n1").Start()
 	n2 := New(t, "n2").Joins(n1, n1).Start()
