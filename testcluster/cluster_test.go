@@ -2,62 +2,25 @@ package testcluster_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"testing"
 	"time"
 
-	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/testcluster"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
-// TestPartition proves that two nodes of five that are disconnected from the others, including the leader, refuse
-// writes with ErrNoQuorum and answer local reads, while the other three elect a leader and commit writes. After the
-// partition heals, all five nodes have the same content, without the uncommitted writes of the minority.
-func TestPartition(t *testing.T) {
-	c := harness.StartCluster(t, 5)
-	ctx := harness.Timeout(t, 2*harness.Patience)
-	old := harness.AwaitLeader(t, ctx, c)
-	harness.MustAsk(t, ctx, c, old, "create table t(x integer primary key)")
-	harness.MustAsk(t, ctx, c, old, "insert into t values(1)")
-	minority := []int{old, old%5 + 1}
-	majority := harness.Without(c, minority...)
-	for i := 1; i <= 5; i++ {
-		harness.Eventually(t, fmt.Sprintf("node %d to have the first row", i), func(ctx context.Context) error {
-			return harness.Want(ctx, c, i, "select group_concat(x) from t", "1")
-		})
-	}
-	// A write during the partition reaches the log of the old leader, but no majority.
-	harness.Must(t, c.Partition(minority, majority))
-	// The driver would repeat a single statement through the majority.
-	if _, err := harness.Ask(ctx, c, old, driver.LevelSession, "insert into t values(1000); select 1"); !errors.Is(err, driver.ErrOutcomeUnknown) && !errors.Is(err, driver.ErrNoQuorum) {
-		t.Errorf("a write on the disconnected leader returns %v", err)
-	}
-	leader := harness.AwaitLeader(t, ctx, c, majority...)
-	harness.MustAsk(t, ctx, c, leader, "insert into t values(2)")
-	for _, i := range minority {
-		begun := time.Now()
-		if _, err := harness.Ask(ctx, c, i, driver.LevelSession, "insert into t values(2000)"); !errors.Is(err, driver.ErrNoQuorum) {
-			t.Errorf("a write on node %d of the minority returns %v, want no quorum", i, err)
-		}
-		t.Logf("node %d refused a write after %v", i, time.Since(begun))
-		if err := harness.Want(ctx, c, i, "select group_concat(x) from t", "1"); err != nil {
-			t.Errorf("a local read on node %d of the minority: %v", i, err)
-		}
-	}
-	c.Heal()
-	harness.MustAsk(t, ctx, c, leader, "insert into t values(3)")
-	for i := 1; i <= 5; i++ {
-		harness.Eventually(t, fmt.Sprintf("node %d to have the writes of the majority", i), func(ctx context.Context) error {
-			return harness.Want(ctx, c, i, "select group_concat(x) from (select x from t order by x)", "1,2,3")
-		})
-	}
+// steady starts a cluster whose leader, node 1, remains although the machine is busy.
+func steady(t *testing.T, nodes int) *testcluster.Cluster {
+	t.Helper()
+	return harness.StartWith(t, harness.Patience, testcluster.Config{Nodes: nodes, ElectionTimeout: 2 * time.Second}, t.Output())
 }
 
 // TestKillAndRestart proves that a cluster in one process continues without a killed node, and that the node catches up
 // after its restart.
 func TestKillAndRestart(t *testing.T) {
-	c := harness.StartCluster(t, 3)
+	t.Parallel()
+	c := steady(t, 3)
 	ctx := harness.Timeout(t, harness.Patience)
 	old := harness.AwaitLeader(t, ctx, c)
 	harness.MustAsk(t, ctx, c, old, "create table t(x)")
@@ -70,23 +33,40 @@ func TestKillAndRestart(t *testing.T) {
 	})
 }
 
-// TestWriteAcrossFailover proves that a write through a follower that arrives when the leader has just failed waits for
-// the election and is executed by the next leader.
-func TestWriteAcrossFailover(t *testing.T) {
-	c := harness.StartCluster(t, 3)
+// TestFaults proves that each fault keeps a write from a learner until it ends, and that a wrong clock reaches its node.
+func TestFaults(t *testing.T) {
+	t.Parallel()
+	c := harness.StartWith(t, harness.Patience, testcluster.Config{Nodes: 1, Learners: 1}, t.Output())
 	ctx := harness.Timeout(t, harness.Patience)
-	old := harness.AwaitLeader(t, ctx, c)
-	harness.MustAsk(t, ctx, c, old, "create table t(x)")
-	for round := range 3 {
-		follower := old%3 + 1
-		harness.Must(t, c.Kill(old))
-		if _, err := harness.Ask(ctx, c, follower, driver.LevelSession, "insert into t values(?)", round); err != nil {
-			t.Errorf("round %d: a write through node %d after node %d failed: %v", round, follower, old, err)
+	harness.MustAsk(t, ctx, c, 1, "create table t(x)")
+	heal := func() error { c.Heal(); return nil }
+	for rows, fault := range []struct{ begin, end func() error }{
+		{func() error { return c.Partition([]int{1}, []int{2}) }, heal},
+		{func() error { return c.Cut(1, 2, true) }, func() error { return c.Cut(1, 2, false) }},
+		{func() error { return c.Slow(1, time.Hour) }, func() error { return c.Slow(1, 0) }},
+		{func() error { return c.Stop(ctx, 2) }, func() error { return c.Restart(ctx, 2) }},
+	} {
+		harness.Must(t, fault.begin())
+		harness.MustAsk(t, ctx, c, 1, "insert into t values(1)")
+		hasRow := func(ctx context.Context) error {
+			return harness.Want(ctx, c, 2, "select count(*) from t", fmt.Sprint(rows+1))
 		}
-		harness.Must(t, c.Restart(ctx, old))
-		harness.Eventually(t, "the restarted node to catch up", func(ctx context.Context) error {
-			return harness.Want(ctx, c, old, "select count(*) from t", fmt.Sprint(round+1))
-		})
-		old = harness.AwaitLeader(t, ctx, c)
+		if c.Node(2) != nil && hasRow(ctx) == nil {
+			t.Errorf("the write has passed fault %d", rows)
+		}
+		harness.Must(t, fault.end())
+		harness.Eventually(t, "the learner to catch up", hasRow)
+	}
+	harness.Must(t, c.SetClock(2, time.Hour))
+	harness.Eventually(t, "the learner to notice its clock", func(context.Context) error {
+		if ahead := c.Node(2).Status().ClockAhead; ahead < 59*time.Minute {
+			return fmt.Errorf("it is ahead by %v", ahead)
+		}
+		return nil
+	})
+	for _, err := range []error{c.Partition([]int{1, 1}), c.Partition([]int{3}), c.Cut(1, 3, true), c.Slow(3, 0), c.SetClock(0, 0)} {
+		if err == nil {
+			t.Error("a fault of a node that does not exist, or is in two groups, was accepted")
+		}
 	}
 }

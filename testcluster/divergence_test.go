@@ -6,265 +6,201 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
+	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/testcluster"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
-// journal collects the log lines of all nodes.
-type journal struct {
-	t  *testing.T
-	mu sync.Mutex // guards lines
-	// lines contains the lines in the order of writing.
-	lines []string
-}
+const countRows = "select count(*) from t"
 
-func (j *journal) Write(line []byte) (int, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.lines = append(j.lines, string(line))
-	return j.t.Output().Write(line)
-}
-
-// says reports whether a line contains text.
-func (j *journal) says(text string) bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return slices.ContainsFunc(j.lines, func(line string) bool { return strings.Contains(line, text) })
-}
-
-// diverged returns the names of the nodes that have detected their divergence.
-func (j *journal) diverged() (nodes []string) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	for _, line := range j.lines {
-		if _, attributes, is := strings.Cut(line, "this node has diverged"); is {
-			_, name, _ := strings.Cut(attributes, " name=")
-			nodes = append(nodes, strings.Fields(name)[0])
-		}
+// diverged returns the nodes that have detected their divergence, once for each time.
+func diverged(c *whole.Cluster) (nodes []string) {
+	for _, found := range regexp.MustCompile(`(node \d+) .*this node has diverged`).FindAllStringSubmatch(c.History.String(), -1) {
+		nodes = append(nodes, found[1])
 	}
 	return nodes
 }
 
-// diverge starts a cluster in which one node has different rows, which no node has detected yet. This node is a learner
-// if there is one, or else a voter that is not the leader.
-func diverge(t *testing.T, nodes, learners int) (c *testcluster.Cluster, logged *journal, leader, other int) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*harness.Patience)
-	defer cancel()
-	logged = &journal{t: t}
-	c = harness.StartWith(t, 2*harness.Patience, testcluster.Config{Nodes: nodes, Learners: learners}, logged)
-	leader = harness.AwaitLeader(t, ctx, c)
-	harness.MustAsk(t, ctx, c, leader, "create table t(id integer primary key, b)")
-	harness.MustAsk(t, ctx, c, leader, "insert into t(b) values('a'), ('b'), ('c')")
-	if other = leader%nodes + 1; learners > 0 {
-		other = nodes + learners
+// onlyDiverged checks that one node has detected a divergence, and no other.
+func onlyDiverged(c *whole.Cluster, n *whole.Node) {
+	c.Helper()
+	if stopped := diverged(c); !slices.Equal(stopped, []string{n.String()}) {
+		c.Errorf("%v were quarantined, but %v has diverged", stopped, n)
 	}
-	harness.Eventually(t, "the node to have the rows", func(ctx context.Context) error {
-		return harness.Want(ctx, c, other, "select count(*) from t", "3")
-	})
-	harness.Must(t, c.Stop(ctx, other))
-	harness.Tamper(t, harness.DataDir(c, other), "delete from t where b = 'b'")
-	harness.Must(t, c.Restart(ctx, other))
-	harness.Eventually(t, "the node to follow", func(ctx context.Context) error {
-		return harness.Want(ctx, c, other, "select count(*) from t", "2")
-	})
-	return c, logged, leader, other
 }
 
-// quarantined waits until a node is quarantined, and returns the reason.
-func quarantined(t *testing.T, c *testcluster.Cluster, i int) (why string) {
-	t.Helper()
-	harness.Eventually(t, "the node to stop", func(context.Context) error {
-		_, err := os.Stat(filepath.Join(harness.DataDir(c, i), "quarantine"))
-		return err
+// diverge gives a node different rows, which no node detects yet.
+func diverge(c *whole.Cluster, n *whole.Node) {
+	c.Helper()
+	c.Leader().Exec("create table t(id integer primary key, b)")
+	c.Leader().Exec("insert into t(b) values('a'), ('b'), ('c')")
+	awaitValue(c, countRows, "3", n)
+	n.Stop()
+	harness.Tamper(c.T, n.Dir(), "delete from t where b = 'b'")
+	n.Start()
+	awaitValue(c, countRows, "2", n)
+}
+
+func quarantineFile(n *whole.Node) string { return filepath.Join(n.Dir(), "quarantine") }
+
+// awaitHealed waits until a node is ready and has the rows of the others.
+func awaitHealed(c *whole.Cluster, n *whole.Node) {
+	c.Helper()
+	c.Until("the node to be ready", func() error {
+		if _, err := os.Stat(quarantineFile(n)); err == nil {
+			return errors.New("the quarantine file exists")
+		}
+		return errors.Join(n.DB().Status().Unfit, has(n, countRows, "3"))
 	})
-	if unfit := c.Node(i).Status().Unfit; unfit != nil {
-		return unfit.Error()
-	}
-	return ""
 }
 
 // A follower or learner with different rows is quarantined as soon as a statement has a different result on it. It then
 // gets the content of the majority. No other node is quarantined, and clients of the others are not affected.
 func TestDivergedFollowerHeals(t *testing.T) {
 	t.Parallel()
-	for name, learners := range map[string]int{"voter": 0, "learner": 1} {
+	for name, o := range map[string]whole.Options{"voter": {Nodes: 3}, "learner": {Nodes: 4, Learners: 1}} {
 		t.Run(name, func(t *testing.T) {
-			c, logged, leader, other := diverge(t, 3, learners)
-			stop := make(chan struct{})
-			written := writeBeside(c, leader, stop)
-			harness.Eventually(t, "the node to detect its divergence", func(context.Context) error {
-				if len(logged.diverged()) == 0 {
-					return errors.New("no node has diverged")
+			simulate(t, o, func(t *testing.T, c *whole.Cluster) {
+				other := c.Node(o.Nodes)
+				diverge(c, other)
+				stop := make(chan struct{})
+				written := writeBeside(sessionAt(c, c.Leader()), stop)
+				c.Eventually("divergence", func() bool { return len(diverged(c)) > 0 })
+				awaitValue(c, countRows, "3", other)
+				close(stop)
+				if err := <-written; err != nil {
+					t.Errorf("a write on another node failed: %v", err)
 				}
-				return nil
+				sameContent(c)
+				awaitHealed(c, other)
+				onlyDiverged(c, other)
 			})
-			harness.Eventually(t, "the node to have the content of the others", func(ctx context.Context) error {
-				return harness.Want(ctx, c, other, "select count(*) from t", "3")
-			})
-			close(stop)
-			if err := <-written; err != nil {
-				t.Errorf("a write on another node failed: %v", err)
-			}
-			for i := 1; i <= c.Size(); i++ {
-				harness.SameContent(t, c, leader, i)
-			}
-			harness.Eventually(t, "the node to be ready", func(context.Context) error {
-				if _, err := os.Stat(filepath.Join(harness.DataDir(c, other), "quarantine")); err == nil {
-					return errors.New("the quarantine file exists")
-				}
-				return c.Node(other).Status().Unfit
-			})
-			if stopped := logged.diverged(); len(stopped) != 1 || stopped[0] != fmt.Sprintf("n%d", other) {
-				t.Errorf("%v were quarantined, but node %d has diverged", stopped, other)
-			}
 		})
 	}
 }
 
-// writeBeside executes writes on a node until stop is closed, and then sends the first error. The result of each
+// writeBeside executes writes in a session until stop is closed, and then sends the first error. The result of each
 // statement depends on the number of rows in t.
-func writeBeside(c *testcluster.Cluster, node int, stop <-chan struct{}) <-chan error {
+func writeBeside(conn *driver.Conn, stop <-chan struct{}) <-chan error {
 	done := make(chan error, 1)
 	go func() {
-		done <- harness.WithConn(context.Background(), harness.NodeConfig(c, node), func(conn *driver.Conn) error {
-			for i := 0; !harness.IsClosed(stop); i++ {
-				ctx, cancel := context.WithTimeout(context.Background(), harness.Patience)
-				_, err := harness.Query(ctx, conn, driver.LevelSession, "update t set b = ?", i)
-				cancel()
-				if err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+		var err error
+		for i := 0; err == nil && !harness.IsClosed(stop); i++ {
+			_, err = harness.Query(context.Background(), conn, driver.LevelSession, "update t set b = ?", i)
+			time.Sleep(5 * time.Millisecond)
+		}
+		done <- err
 	}()
 	return done
 }
 
 // A leader that differs from the majority is quarantined too, and another node becomes the leader.
 func TestDivergedLeaderStops(t *testing.T) {
-	c, logged, leader, other := diverge(t, 3, 0)
-	ctx := harness.Timeout(t, 2*harness.Patience)
-	third := 6 - leader - other
-	harness.Eventually(t, "the other node to be the leader", func(ctx context.Context) error {
-		if now, err := c.Leader(ctx); err != nil || now == other {
-			return err
-		}
-		_, err := harness.ControlAt(ctx, harness.NodeConfig(c, leader), "transfer", fmt.Sprint(c.Node(other).ID()))
-		return errors.Join(err, errors.New("it is not the leader yet"))
-	})
-	harness.MustAsk(t, ctx, c, third, "update t set b = 'x'")
-	harness.Eventually(t, "another leader, and the rows of the majority on all nodes", func(ctx context.Context) error {
-		if _, err := harness.Ask(ctx, c, third, driver.LevelSession, "update t set b = 'again'"); err != nil {
-			return err
-		}
-		for i := 1; i <= 3; i++ {
-			if err := harness.Want(ctx, c, i, "select count(*) from t", "3"); err != nil {
-				return err
+	simulate(t, whole.Options{}, func(t *testing.T, c *whole.Cluster) {
+		leader, other := c.Leader(), c.Follower()
+		third := without(c, leader, other)[0]
+		diverge(c, other)
+		c.Until("the transfer", func() error { return transfer(leader, other) })
+		third.Exec("update t set b = 'x'")
+		c.Until("another leader, and the rows of the majority on all nodes", func() error {
+			_, err := third.Query(driver.LevelSession, "update t set b = 'again'")
+			for _, n := range c.Nodes() {
+				err = errors.Join(err, has(n, countRows, "3"))
 			}
-		}
-		return nil
+			return err
+		})
+		sameContent(c)
+		onlyDiverged(c, other)
 	})
-	harness.SameContent(t, c, third, 1, 2, 3)
-	if stopped := logged.diverged(); len(stopped) != 1 || stopped[0] != fmt.Sprintf("n%d", other) {
-		t.Errorf("%v were quarantined, but node %d has diverged", stopped, other)
-	}
 }
 
 // If two voters differ, neither has a majority. Both are quarantined with an error that tells this, also after a
 // restart.
 func TestTwoThatDifferStop(t *testing.T) {
-	c, _, leader, other := diverge(t, 2, 0)
-	ctx := harness.Timeout(t, 2*harness.Patience)
-	harness.MustAsk(t, ctx, c, leader, "update t set b = 'x'")
-	for _, i := range []int{leader, other} {
-		quarantined(t, c, i)
-		harness.Eventually(t, "the node to return the reason", func(ctx context.Context) error {
-			_, err := harness.Ask(ctx, c, i, driver.LevelLocal, "select count(*) from t")
-			if err == nil || !strings.Contains(err.Error(), "it is unknown which node is right") {
-				return fmt.Errorf("the error is %w", err)
-			}
-			return nil
-		})
-	}
-	harness.Must(t, errors.Join(c.Kill(other), c.Restart(ctx, other)))
-	if unfit := c.Node(other).Status().Unfit; unfit == nil || !strings.Contains(unfit.Error(), "quarantined") {
-		t.Errorf("after a restart: %v", unfit)
-	}
+	simulate(t, whole.Options{Nodes: 2}, func(t *testing.T, c *whole.Cluster) {
+		other := c.Follower()
+		diverge(c, other)
+		c.Leader().Exec("update t set b = 'x'")
+		for _, n := range c.Nodes() {
+			c.Until("the node to stop and return the reason", func() error {
+				if _, err := n.Query(driver.LevelLocal, countRows); err == nil || !strings.Contains(err.Error(), "it is unknown which node is right") {
+					return fmt.Errorf("the error is %w", err)
+				}
+				_, err := os.Stat(quarantineFile(n))
+				return err
+			})
+		}
+		other.Kill()
+		other.Start()
+		if unfit := other.DB().Status().Unfit; unfit == nil || !strings.Contains(unfit.Error(), "quarantined") {
+			t.Errorf("after a restart: %v", unfit)
+		}
+	})
 }
 
 // A node with an unreadable quarantine file starts, serves no requests, returns the reason, and gets its database from
 // the others.
 func TestUnreadableQuarantineHeals(t *testing.T) {
-	t.Parallel()
-	c, logged, leader, other := diverge(t, 3, 0)
-	ctx := harness.Timeout(t, 2*harness.Patience)
-	harness.Must(t, c.Kill(other))
-	note := filepath.Join(harness.DataDir(c, other), "quarantine")
-	harness.Must(t, os.WriteFile(note, []byte(`{"index":`), 0o600))
-	if err := c.Restart(ctx, other); err != nil {
-		t.Fatalf("the node does not start: %v", err)
-	}
-	harness.Eventually(t, "the node to have the content of the others", func(ctx context.Context) error {
-		if _, err := os.Stat(note); err == nil {
-			return errors.New("the quarantine file exists")
+	simulate(t, whole.Options{}, func(t *testing.T, c *whole.Cluster) {
+		other := c.Follower()
+		diverge(c, other)
+		other.Kill()
+		harness.Must(t, os.WriteFile(quarantineFile(other), []byte(`{"index":`), 0o600))
+		other.Start()
+		awaitHealed(c, other)
+		sameContent(c)
+		if !strings.Contains(c.History.String(), "cannot be read") || len(diverged(c)) > 0 {
+			t.Errorf("the unreadable file is not the only cause of a quarantine; diverged nodes: %v", diverged(c))
 		}
-		return errors.Join(c.Node(other).Status().Unfit, harness.Want(ctx, c, other, "select count(*) from t", "3"))
 	})
-	harness.SameContent(t, c, leader, 1, 2, 3)
-	if !logged.says("cannot be read") || len(logged.diverged()) > 0 {
-		t.Errorf("the unreadable file is not the only cause of a quarantine; diverged nodes: %v", logged.diverged())
-	}
 }
 
 // A verification ends although one member is quarantined and another is disconnected, and returns the reason for each
 // missing hash.
 func TestVerifySaysWhoHasNoHash(t *testing.T) {
-	t.Parallel()
-	c := harness.StartCluster(t, 5)
-	ctx := harness.Timeout(t, 2*harness.Patience)
-	leader := harness.AwaitLeader(t, ctx, c)
-	harness.MustAsk(t, ctx, c, leader, "create table t(a)")
-	apart, away := leader%5+1, (leader+1)%5+1
-	harness.Must(t, c.Kill(apart))
-	// Without the chain of a majority, no other node may send a snapshot.
-	harness.Must(t, os.WriteFile(filepath.Join(harness.DataDir(c, apart), "quarantine"), []byte(`{"index":1,"mine":"0a"}`), 0o600))
-	harness.Must(t, c.Restart(ctx, apart))
-	harness.Must(t, c.Partition([]int{away}, harness.Without(c, away)))
-	harness.Eventually(t, "a verification with both reasons", func(ctx context.Context) error {
-		rows, err := harness.ControlAt(ctx, harness.NodeConfig(c, leader), "verify")
-		if err != nil {
-			return err
-		}
-		equal := 0
-		for i, row := range rows {
-			state, hash := fmt.Sprint(row[6]), row[3]
-			switch i + 1 {
-			case apart:
-				if hash != nil || !strings.Contains(state, "quarantined") {
-					return fmt.Errorf("the quarantined node: %v", row)
-				}
-			case away:
-				if hash != nil || !strings.Contains(state, "not connected") {
-					return fmt.Errorf("the disconnected node: %v", row)
-				}
-			default:
-				if state != "equal" || hash == nil {
-					return fmt.Errorf("%v", row)
-				}
-				equal++
+	simulate(t, whole.Options{Nodes: 5}, func(t *testing.T, c *whole.Cluster) {
+		leader := c.Leader()
+		leader.Exec("create table t(a)")
+		apart, away := without(c, leader)[0], without(c, leader)[1]
+		apart.Kill()
+		// Without the chain of a majority, no other node may send a snapshot.
+		harness.Must(t, os.WriteFile(quarantineFile(apart), []byte(`{"index":1,"mine":"0a"}`), 0o600))
+		apart.Start()
+		c.Network.Cut(whole.Apart(away.Number()), 0)
+		c.Until("a verification with both reasons", func() error {
+			rows, err := leader.Control("verify")
+			if err != nil {
+				return err
 			}
-		}
-		if equal != 3 {
-			return fmt.Errorf("%v", rows)
-		}
-		return nil
+			equal := 0
+			for i, row := range rows {
+				state, hash := fmt.Sprint(row[6]), row[3]
+				switch c.Node(i + 1) {
+				case apart:
+					if hash != nil || !strings.Contains(state, "quarantined") {
+						return fmt.Errorf("the quarantined node: %v", row)
+					}
+				case away:
+					if hash != nil || !strings.Contains(state, "not connected") {
+						return fmt.Errorf("the disconnected node: %v", row)
+					}
+				default:
+					if state != "equal" || hash == nil {
+						return fmt.Errorf("%v", row)
+					}
+					equal++
+				}
+			}
+			if equal != 3 {
+				return fmt.Errorf("%v", rows)
+			}
+			return nil
+		})
 	})
 }

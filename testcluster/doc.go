@@ -1,6 +1,6 @@
 // Package testcluster runs whole clusters in one process: complete nodes with data directories and QUIC over loopback
-// sockets, connected by a Network that can drop, delay, duplicate and block packets per direction. Tests and `rsqld
-// demo` use it.
+// sockets, connected by a Network that can drop, delay, duplicate and block packets per direction. `rsqld demo`
+// uses it, and so do tests that need real sockets. Other tests of clusters use package whole.
 //
 // # Model
 //

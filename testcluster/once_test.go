@@ -7,40 +7,35 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/testcluster"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
 // inserter inserts keys into a table without a unique key, which shows repeated writes.
 type inserter struct {
-	t      *testing.T
-	config driver.Config
-	stop   chan struct{}
-	group  sync.WaitGroup
-	next   atomic.Int64
-	acked  sync.Map // of keys
+	t     *testing.T
+	stop  chan struct{}
+	group sync.WaitGroup
+	next  atomic.Int64
+	acked sync.Map // of keys
 	// unknown counts errors with an unknown outcome, and failed all others.
 	unknown, failed atomic.Int64
 }
 
-func startInserters(t *testing.T, c *testcluster.Cluster, count int) *inserter {
-	i := &inserter{t: t, stop: make(chan struct{}), config: harness.ConfigOf(c)}
+func startInserters(t *testing.T, c *whole.Cluster, count int) *inserter {
+	i := &inserter{t: t, stop: make(chan struct{})}
 	for range count {
-		i.group.Go(i.run)
+		connector := c.Connector(driver.Config{})
+		i.group.Go(func() { i.run(connector) })
 	}
 	return i
 }
 
 // run inserts with sessions of one Connector, like an application.
-func (i *inserter) run() {
-	connector, err := driver.NewConnector(i.config)
-	if err != nil {
-		i.t.Error(err)
-		return
-	}
-	defer connector.Close()
+func (i *inserter) run(connector *driver.Connector) {
 	for {
 		conn, err := connector.Open(context.Background())
 		if err != nil {
@@ -53,6 +48,7 @@ func (i *inserter) run() {
 				return
 			}
 			err = i.insert(conn)
+			time.Sleep(5 * time.Millisecond) // so that an election does not take thousands of inserts
 		}
 		conn.Close()
 	}
@@ -86,58 +82,55 @@ func (i *inserter) await(more int64) {
 // An application that only inserts is not affected by killed, replaced and disconnected leaders: each insert returns
 // its own row and is executed exactly once, because the driver and the nodes repeat it with the same number.
 func TestWritesHappenOnce(t *testing.T) {
-	c := harness.StartCluster(t, 3)
-	ctx := harness.Timeout(t, 3*harness.Patience)
-	leader := harness.AwaitLeader(t, ctx, c)
-	harness.MustAsk(t, ctx, c, leader, "create table once(k integer)")
-	i := startInserters(t, c, 8)
-	for round := range 6 {
+	simulate(t, whole.Options{}, func(t *testing.T, c *whole.Cluster) {
+		c.Leader().Exec("create table once(k integer)")
+		i := startInserters(t, c, 8)
+		for round := range 6 {
+			i.await(100)
+			leader := c.Leader()
+			switch round % 3 {
+			case 0:
+				leader.Kill()
+				c.Leader()
+				i.await(50)
+				leader.Start()
+			case 1:
+				c.Network.Cut(whole.Apart(leader.Number()), 0)
+				leaderAmong(c, without(c, leader)...)
+				i.await(50)
+				c.Network.Heal()
+			case 2:
+				c.Until("a transfer", func() error { return transfer(c.Leader(), c.Follower()) })
+			}
+		}
 		i.await(100)
-		leader = harness.AwaitLeader(t, ctx, c)
-		others := []int{leader%3 + 1, (leader+1)%3 + 1}
-		switch round % 3 {
-		case 0:
-			harness.Must(t, c.Kill(leader))
-			harness.AwaitLeader(t, ctx, c, others...)
-			i.await(50)
-			harness.Must(t, c.Restart(ctx, leader))
-		case 1:
-			harness.Must(t, c.Partition([]int{leader}, others))
-			harness.AwaitLeader(t, ctx, c, others...)
-			i.await(50)
-			c.Heal()
-		case 2:
-			// A transfer may fail without an effect during an election.
-			_, _ = harness.ControlAt(ctx, harness.NodeConfig(c, leader), "transfer")
-		}
-	}
-	i.await(100)
-	close(i.stop)
-	i.group.Wait()
+		close(i.stop)
+		i.group.Wait()
 
-	found := make(map[int64]int)
-	rows, err := harness.Ask(ctx, c, leader, driver.LevelStrong, "select k from once")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, row := range rows {
-		found[row[0].(int64)]++
-	}
-	acked := 0
-	i.acked.Range(func(key, _ any) bool {
-		acked++
-		if n := found[key.(int64)]; n != 1 {
-			t.Errorf("key %d was acknowledged but exists %d times", key, n)
+		found := make(map[int64]int)
+		rows, err := c.Leader().Query(driver.LevelStrong, "select k from once")
+		if err != nil {
+			t.Fatal(err)
 		}
-		return true
+		for _, row := range rows {
+			found[row[0].(int64)]++
+		}
+		acked := 0
+		i.acked.Range(func(key, _ any) bool {
+			acked++
+			if n := found[key.(int64)]; n != 1 {
+				t.Errorf("key %d was acknowledged but exists %d times", key, n)
+			}
+			return true
+		})
+		for key, n := range found {
+			if n > 1 {
+				t.Errorf("key %d exists %d times", key, n)
+			}
+		}
+		t.Logf("%d inserts acknowledged, %d unknown, %d failed", acked, i.unknown.Load(), i.failed.Load())
+		if n := i.failed.Load(); n > 0 {
+			t.Errorf("%d inserts failed", n)
+		}
 	})
-	for key, n := range found {
-		if n > 1 {
-			t.Errorf("key %d exists %d times", key, n)
-		}
-	}
-	t.Logf("%d inserts acknowledged, %d unknown, %d failed", acked, i.unknown.Load(), i.failed.Load())
-	if n := i.failed.Load(); n > 0 {
-		t.Errorf("%d inserts failed", n)
-	}
 }

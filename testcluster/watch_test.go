@@ -13,6 +13,7 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
 // picture is the state of a cluster as a page sees it.
@@ -57,27 +58,28 @@ func (p *picture) until(t *testing.T, within time.Duration, what string, there f
 
 // A page on a follower sees all nodes, the way of a write through them, the death of the leader, the election, and the return.
 func TestWatch(t *testing.T) {
-	c := harness.StartCluster(t, 3)
-	leader := harness.AwaitLeader(t, t.Context(), c)
-	at := leader%3 + 1
-	p := openPage(t, c.Node(at))
-	p.until(t, harness.Patience, "the first picture", func() bool { return len(p.nodes) == 3 })
-	old := uint64(c.Node(leader).ID())
-	if r := p.nodes[old]; r.Role != "leader" || len(r.Links) != 2 || len(r.Followers) != 2 {
-		t.Errorf("the leader reports %+v", r)
-	}
-	checkPath(t, c.Node(at), old)
-	harness.Must(t, c.Kill(leader))
-	p.until(t, harness.Patience, "the death of the leader", func() bool {
-		return p.lost[old] != "" && slices.ContainsFunc([]int{1, 2, 3}, func(i int) bool {
-			return i != leader && p.nodes[uint64(c.Node(i).ID())].Role == "leader"
+	simulate(t, whole.Options{}, func(t *testing.T, c *whole.Cluster) {
+		c.Network.Place(2*time.Millisecond, 0) // an election of less than 1 ms has a shorter sentence
+		leader, at := c.Leader(), c.Follower()
+		p := openPage(t, at.DB())
+		p.until(t, harness.Patience, "the first picture", func() bool { return len(p.nodes) == 3 })
+		old := uint64(leader.DB().ID())
+		if r := p.nodes[old]; r.Role != "leader" || len(r.Links) != 2 || len(r.Followers) != 2 {
+			t.Errorf("the leader reports %+v", r)
+		}
+		checkPath(t, at.DB(), old)
+		leader.Kill()
+		p.until(t, harness.Patience, "the death of the leader", func() bool {
+			return p.lost[old] != "" && slices.ContainsFunc(without(c, leader), func(n *whole.Node) bool {
+				return p.nodes[uint64(n.DB().ID())].Role == "leader"
+			})
 		})
+		if !strings.Contains(p.text, "has the votes of a majority and is the leader of term") || !strings.Contains(p.text, "does not answer") {
+			t.Errorf("the events are:\n%s", p.text)
+		}
+		leader.Start()
+		p.until(t, harness.Patience, "the return", func() bool { return p.lost[old] == "" && p.nodes[old].Role == "follower" })
 	})
-	if !strings.Contains(p.text, "has the votes of a majority and is the leader of term") || !strings.Contains(p.text, "does not answer") {
-		t.Errorf("the events are:\n%s", p.text)
-	}
-	harness.Must(t, c.Restart(t.Context(), leader))
-	p.until(t, harness.Patience, "the return", func() bool { return p.lost[old] == "" && p.nodes[old].Role == "follower" })
 }
 
 // checkPath proves that the way of a write through a follower contains the steps of all nodes, in the order of cause and effect.
