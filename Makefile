@@ -6,80 +6,121 @@ PACKAGES := ./...
 PROCESS  := ./testcluster/internal/process
 FIGURES  := ./testcluster/internal/figures
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
+GOTESTSUM := gotest.tools/gotestsum@v1.13.0
 NFPM     := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 PLATFORMS := linux/amd64 linux/arm64 darwin/arm64 windows/amd64
 export CGO_ENABLED = 0
+# With equal flags, the program, the tests and the static checks share one compiled SQLite.
+export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -trimpath)
 
 # show prints the lines of a verbose test run that match an expression. It fails unless the tests have passed, because the exit
 # status of a pipe is that of its last command.
 show = awk '/$(1)/; /^ok/ {passed=1} /^ *(--- )?FAIL/ {failed=1} END {exit failed || !passed}'
 
-.DEFAULT_GOAL := help
-.PHONY: help build install package run test verify tidy quick fmt vet lint unit cross race figures bench compare archive changes soak suites clients pocketbase conformance monitoring terminal mutants sim oracle crash equal garbage fuzz proto test-page pictures release packages program upgrade clean
+# suite runs `go test $(2)`, with a line for each package and a count at the end. bin/$(1).json receives all results. The files of
+# the tests are in memory if /dev/shm has 2 GiB free, except those of real processes.
+suite = mkdir -p bin; disk=$${TMPDIR:-/tmp}; files=$$disk; \
+	if df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 2097152 {room = 1} END {exit !room}'; then files=/dev/shm; fi; \
+	files=$$(mktemp -d "$$files/rsqld.XXXX") || exit 1; trap 'rm -rf "$$files"' EXIT; trap 'exit 130' INT TERM; \
+	RSQLD_TEST_DISK=$$disk $(GO) run $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --hide-summary skipped \
+		--jsonfile bin/$(1).json -- -exec "env 'TMPDIR=$$files'" -vet=off -count=1 $(2)
 
-help: ## List the targets
-	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+.DEFAULT_GOAL := help
+.PHONY: $(shell sed -n 's/^\([a-z-]*\):.*/\1/p' Makefile)
+
+help:
+	@awk -F':.*## ' '/^##@ /{print substr($$0, 5)} /^[a-z-]+:.*## /{printf "  make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+
+##@ Everyday
 
 build: ## Build bin/rsqld
 	@test -e $(BINARY) || echo "building $(BINARY): the first build takes a few minutes"
-	@$(GO) build -trimpath -o $(BINARY) .
+	@$(GO) build -o $(BINARY) .
 
 install: ## Install rsqld where `go install` does, or with PREFIX=/usr/local in /usr/local/bin
-	@$(if $(PREFIX),GOBIN="$(abspath $(DESTDIR)$(PREFIX))/bin") $(GO) install -trimpath .
+	@$(if $(PREFIX),GOBIN="$(abspath $(DESTDIR)$(PREFIX))/bin") $(GO) install .
 	@echo "installed $$($(if $(PREFIX),GOBIN="$(abspath $(DESTDIR)$(PREFIX))/bin") $(GO) list -f '{{.Target}}' .)"
 
 run: build ## Build, then run a cluster of three nodes with a shell in front of it
 	@$(BINARY) demo 3
 
-test: lint unit ## Run the static checks, and all unit and end-to-end tests
+test: lint unit ## Run the static checks and the short tests of all packages
+
+# Many tests wait for timeouts, so more of them run than there are processors. The longest packages begin first, so that none
+# runs alone at the end.
+LONGEST := ./db $(PROCESS) ./testcluster/whole ./db/engine ./transport ./testcluster/internal/oracle ./testcluster ./db/sqlite
+unit:
+	@echo "short tests (two to four minutes; make long runs those that are skipped)"
+	@$(call suite,test,-short -p 4 -parallel 4 -timeout 20m $(LONGEST) $(PACKAGES))
+	@echo "the ten slowest tests:"
+	@$(GO) run $(GOTESTSUM) tool slowest --jsonfile bin/test.json --num 10 | sed 's|^$(MODULE)/|  |'
 
 # Packages that start whole nodes or simulate, and the engine with its long comparisons, are left to `make test`.
 NOT_QUICK := /(db|db/archive|db/engine|db/httpapi(/hrana|/rqlite)?|nodetest|testcluster(/.*)?)$$
-quick: lint ## Run the static checks and the short tests, in less than a minute
-	@$(GO) test -short -p 4 -timeout 600s $$($(GO) list ./db/sqlite ./transport $(PACKAGES) | grep -vE '$(NOT_QUICK)')
-	@$(GO) test -run '^TestFloors$$' ./testcluster
-
-# One package at a time, because each one starts clusters or compilers.
-verify: ## Test the promises to earlier releases with their programs, and check all modules and build tags (needs the full git history)
-	@$(GO) test -tags verify -p 1 -timeout 60m -count=1 $$(git grep -l --untracked '^//go:build verify' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
-
-tidy: ## Run go mod tidy in every module
-	@for file in $$(git ls-files '*go.mod'); do $(GO) -C $$(dirname $$file) mod tidy || exit 1; done
+quick: lint ## Like make test, without whole nodes, simulators and the engine
+	@$(GO) test -vet=off -short -p 4 -timeout 600s $$($(GO) list ./db/sqlite ./transport $(PACKAGES) | grep -vE '$(NOT_QUICK)')
+	@$(GO) test -vet=off -run '^TestFloors$$' ./testcluster
 
 lint: fmt vet ## Check the format, and run vet and staticcheck
+	@echo "staticcheck (a minute or two the first time, to analyse the dependencies)"
 	@$(GO) run $(STATICCHECK) $(PACKAGES)
 
 fmt:
 	@unformatted=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); \
 	if [ -n "$$unformatted" ]; then echo "not gofmt-ed:"; echo "$$unformatted"; exit 1; fi
 
-# db/sqlite holds pointers into C memory as uintptr, which vet's unsafeptr check cannot follow.
-vet:
-	@$(GO) vet $$($(GO) list $(PACKAGES) | grep -v '/db/sqlite$$')
-	@$(GO) vet -unsafeptr=false ./db/sqlite
-	@$(GO) build ./docs/examples/...
+compile:
+	@echo "compile (a few minutes the first time, most of them for SQLite)"
+	@$(GO) build $(PACKAGES)
 
-# Many tests wait for timeouts, so more of them run than there are processors. The longest packages begin first, so that none
-# runs alone at the end. The tests of whole clusters come last: other work on the machine would cause elections.
-LONGEST := ./db ./db/engine ./db/archive ./testcluster/whole ./testcluster/sim ./testcluster/internal/oracle ./transport
-unit:
-	@$(GO) test -p 4 -timeout 1200s $$($(GO) list $(LONGEST) $(PACKAGES) | grep -vE '/testcluster(/internal/process)?$$')
-	@$(GO) test -p 2 -parallel 4 -timeout 1200s $(PROCESS) ./testcluster
+# db/sqlite holds pointers into C memory as uintptr, which vet's unsafeptr check cannot follow. These reports are filtered,
+# because a second run with other flags would analyse all dependencies again.
+vet: compile
+	@echo "vet (a minute the first time, to analyse the dependencies)"
+	@reports=$$($(GO) vet $(PACKAGES) 2>&1) || \
+		! echo "$$reports" | grep -vE '^(# |db/sqlite/[a-z0-9_]+\.go:[0-9:]+ possible misuse of unsafe.Pointer$$)'
 
-cross: ## Build for every supported platform, and vet the tests of every system
-	@for platform in $(PLATFORMS); do \
-		GOOS=$${platform%/*} GOARCH=$${platform#*/} $(GO) build -o /dev/null . && echo "built $$platform" || exit 1; done
-	@for system in linux darwin windows; do for tags in none soak figures crash clients upgrade; do \
-		GOOS=$$system $(GO) vet -unsafeptr=false -tags $$tags $(PACKAGES) && echo "vetted $$system, tag $$tags" || exit 1; done; done
+tidy: ## Run go mod tidy in every module
+	@for file in $$(git ls-files '*go.mod'); do $(GO) -C $$(dirname $$file) mod tidy || exit 1; done
 
-race: ## Run the tests under the race detector (needs a C compiler)
-	@CGO_ENABLED=1 $(GO) test -race -timeout 1200s $(PACKAGES)
+proto: ## Regenerate the protobuf code (needs protoc; installs the Go plugins)
+	@$(GO) install google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
+	@$(GO) install github.com/planetscale/vtprotobuf/cmd/protoc-gen-go-vtproto@v0.6.0
+	@PATH="$$($(GO) env GOPATH)/bin:$$PATH" protoc --go_out=. --go_opt=module=$(MODULE) \
+		transport/wire/statement.proto transport/wire/sql.proto transport/wire/peer.proto transport/wire/join.proto db/command/command.proto db/archive/archive.proto
+	@PATH="$$($(GO) env GOPATH)/bin:$$PATH" protoc --go-vtproto_out=. --go-vtproto_opt=module=$(MODULE),features=marshal+unmarshal+size \
+		transport/wire/statement.proto transport/wire/sql.proto transport/wire/peer.proto db/command/command.proto
 
-figures: ## Measure start, failover, distances, imports, long readers, snapshots, restores, many databases and the web console on real processes
-	@$(GO) test -tags figures -timeout 3600s -count=1 -v -run 'TestFigure([^B]|B[^e])' $(FIGURES) ./db ./db/rsqldtest | $(call show,^(figure|FAIL|ok|panic))
+clean: ## Remove what was built
+	@rm -rf bin
 
-bench: ## Measure all workloads on three processes, and reads in one (RSQLD_FLOOR names a program to write beside)
-	@$(GO) test -tags figures -timeout 1800s -count=1 -v -run TestFigureBench $(FIGURES) | $(call show,^(figure|FAIL|ok|panic|.*_test.go))
+##@ Long
+
+# tests lists the packages whose tests contain a text.
+tests = $(sort $(patsubst %/,./%,$(dir $(shell git grep -lF --untracked '$(1)' -- '*_test.go'))))
+SEARCHES = $(call tests,"seed"$(comma))
+comma := ,
+long: SEED ?= $(shell printf %d 0x$$(git rev-parse HEAD | cut -c1-7))
+long: ## Run the tests that make test shortens or skips, and search with a SEED that comes from the commit
+	@echo "long tests, one package at a time (about ten minutes); make long SEED=$(SEED) repeats this run"
+	@$(call suite,long,-p 1 -timeout 30m $(filter-out $(SEARCHES),$(call tests,testing.Short())))
+	@$(call suite,search,-p 1 -timeout 30m $(SEARCHES) -seed $(SEED))
+
+# SQLite and its C library are not instrumented: the detector cannot see their heap, and they would take minutes to compile.
+RACE_FLAGS := -race -gcflags=all=-d=checkptr=0 '-gcflags=modernc.org/...=-race=false -d=checkptr=0'
+CONCURRENT := ./testcluster/whole ./db ./db/engine ./testcluster ./transport/... ./db/httpapi/... ./db/archive/... ./db/driver/... \
+	./db/internal/... ./db/changes ./db/memory ./db/watch ./raft/replica ./snapshot
+race: export CGO_ENABLED = 1
+race: ## Run the short tests of the packages with goroutines under the race detector (needs a C compiler)
+	@echo "short tests under the race detector (about ten minutes)"
+	@$(call suite,race,-short -p 2 -timeout 30m $(RACE_FLAGS) $(CONCURRENT))
+
+# One package at a time, because each one starts clusters or compilers.
+verify: ## Test the promises to earlier releases with their programs, and check all modules and build tags (needs the full git history)
+	@$(GO) test -vet=off -tags verify -p 1 -timeout 60m -count=1 $$(git grep -l --untracked '^//go:build verify' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
+
+test-page: build ## Test the web console in a real browser (needs Chromium and npm)
+	@cd testcluster/page && npm ci --silent && npx tsc && $(GO) vet . && RSQLD=$(CURDIR)/$(BINARY) $(GO) test -timeout 600s -count=1 -v . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))
 
 SEEDS ?= 300
 ARCHIVE_SEEDS ?= 1000
@@ -90,29 +131,35 @@ sim: ## Simulate SEEDS (300) clusters of cores and a tenth of it of whole nodes,
 	$(GO) test -timeout 0 -count=1 -run '^TestSim$$' ./db/archive -seeds=$(ARCHIVE_SEEDS) || status=1; \
 	grep -hE '^(violation|panic|seeds=|whole nodes:|FAIL|#|.*\.go:[0-9]+:)' bin/sim.out bin/whole.out; exit $$status
 
-oracle: ## Compare three nodes with plain SQLite on SEEDS (300) random scripts, through the driver and HTTP
-	@$(GO) test -timeout 0 -count=1 -v -parallel 4 -run '^Test(Interleaved)?SameAsSQLite$$' ./testcluster/internal/oracle -seeds=$(SEEDS) -clusters=4
-
-monitoring: ## Test the alerts, and run the queries of deploy/monitoring on a real Prometheus and three nodes (needs prometheus and promtool)
-	@$(GO) test -tags monitoring -timeout 300s -count=1 -run '^TestMonitoring' $(PROCESS)
-
-terminal: ## Compare what the shell shows in tmux with testdata/terminal of the process tests (needs tmux)
-	@$(GO) test -timeout 300s -count=1 -run '^TestTerminal$$' $(PROCESS) -tmux
-
 mutants: ## Prove that the simulator finds faults: each mutant of the source must be caught
 	@$(GO) run -tags mutants ./testcluster/sim/mutants
 
-compare: ## Measure proposals a second beside etcd's core, in turns (a module of its own: downloads etcd's)
-	@cd testcluster/etcdbench && $(GO) vet . && $(GO) test . && $(GO) run .
+oracle: ## Compare three nodes with plain SQLite on SEEDS (300) random scripts, through the driver and HTTP
+	@$(GO) test -timeout 0 -count=1 -v -parallel 4 -run '^Test(Interleaved)?SameAsSQLite$$' ./testcluster/internal/oracle -seeds=$(SEEDS) -clusters=4
 
-archive: ## Restore 20 random moments of a cluster whose leaders and object store fail for TIME (10m), encrypted with KEY=1 (a module of its own: builds versitygw)
-	@cd testcluster/s3 && $(GO) vet . && $(GO) test -count=1 -timeout 0 -v . -lasting $(or $(TIME),10m) $(if $(filter-out 0 no off false,$(KEY)),-key) | $(call show,^ *(archive: |--- |FAIL|ok|panic|[a-z_]*_test.go))
+# Each process applies a log of at most 5,000 entries with a seed of its own. It waits for the disk half of the time.
+equal: ENTRIES ?= 100000
+equal: SEED ?= 1
+equal: ## Apply logs of ENTRIES (100,000) random entries, as many plain ones and half as many transactions on four replicas, and compare
+	@mkdir -p bin; $(GO) test -c -o bin/engine.test ./db/engine
+	@logs=$$((($(ENTRIES) + 4999) / 5000)); cd db/engine; seq $(SEED) $$(($(SEED) + logs - 1)) | \
+		xargs -P $$((2 * $$(getconf _NPROCESSORS_ONLN))) -I{} ../../bin/engine.test -test.timeout 0 -test.v -seed {} -equal.entries $$(($(ENTRIES) / logs)) \
+		-test.run '^TestEqual(Random|WithoutSavepoints|Transactions|Databases)$$' >../../bin/equal.out 2>&1; status=$$?; \
+	awk '/ equal: seed=/ {logs++; split($$4, n, "="); entries += n[2]} /FAIL|panic|_test.go.*(replica|proves)/ {print substr($$0, 1, 1000)} \
+		END {print "equal: logs=" logs " entries=" entries}' ../../bin/equal.out; exit $$status
 
-program: ## Build bin/rsqld as it is released, with the previous version of SQLite (a module of its own)
-	@cd deploy/program && $(GO) vet ./... && $(GO) test ./... && $(GO) build -trimpath -o ../../$(BINARY) .
+# Without a limit on minimizing, the fuzzer spends its time on making inputs shorter.
+fuzz: ## Run every fuzz target for TIME (10s) each
+	@count=0; for file in $$(git grep -l '^func Fuzz' -- '*_test.go'); do for name in $$(sed -n 's/^func \(Fuzz[A-Za-z]*\)(.*/\1/p' $$file); do \
+		out=$$($(GO) test ./$$(dirname $$file) -run '^$$' -fuzz "^$$name\$$" -fuzztime $(or $(TIME),10s) -fuzzminimizetime 10x 2>&1) || \
+			{ echo "$$out" | tail -20; echo "FAIL $$name in $$file"; exit 1; }; count=$$((count+1)); done; done; echo "fuzz targets=$$count failures=0"
 
-upgrade: ## Upgrade three nodes under load, forward and back, while random ones are killed; leave a mixed cluster idle
-	@$(GO) test -tags upgrade -timeout 1200s -count=1 -v -run '^TestUpgrade' $(PROCESS) | $(call show,^ *(upgrade:|--- FAIL|FAIL|ok|panic)|upgrade_test.go|mixed_test.go|upgradedatabases_test.go)
+crash: ## Kill all processes of a cluster N (50) times under load, and look for what was acknowledged
+	@mkdir -p bin; $(GO) test -tags crash -timeout 3600s -count=1 -v -run '^TestCrash$$' $(PROCESS) -crash.kills=$(or $(N),50) >bin/crash.out 2>&1; \
+	status=$$?; grep -E '^(kills=|panic|FAIL|#)|crash_test.go' bin/crash.out; exit $$status
+
+garbage: ## Throw a minute of garbage at a cluster
+	@RSQLD_GARBAGE=60s $(GO) test -timeout 300s -count=1 -v -run TestGarbage $(PROCESS) | $(call show,garbage:|^(---|FAIL|ok))
 
 soak: ## Drills on whole clusters: transactions, fire, pauses, stalled, full and broken disks, load, replacement (an hour)
 	@mkdir -p bin; $(GO) test -tags soak -timeout 5400s -count=1 -v -run 'TestDrill|TestTransfersUnderFire' $(PROCESS) | tee bin/soak.out | \
@@ -122,9 +169,11 @@ changes: ## Follow 100,000 random changes while leaders are killed and the reade
 	@$(GO) test -tags soak -timeout 900s -count=1 -v -run '^TestDrillChanges$$' $(PROCESS) | \
 		$(call show,^ *(drill=|--- FAIL|FAIL|ok|panic)|changes_test.go)
 
-crash: ## Kill all processes of a cluster N (50) times under load, and look for what was acknowledged
-	@mkdir -p bin; $(GO) test -tags crash -timeout 3600s -count=1 -v -run '^TestCrash$$' $(PROCESS) -crash.kills=$(or $(N),50) >bin/crash.out 2>&1; \
-	status=$$?; grep -E '^(kills=|panic|FAIL|#)|crash_test.go' bin/crash.out; exit $$status
+upgrade: ## Upgrade three nodes under load, forward and back, while random ones are killed; leave a mixed cluster idle
+	@$(GO) test -tags upgrade -timeout 1200s -count=1 -v -run '^TestUpgrade' $(PROCESS) | $(call show,^ *(upgrade:|--- FAIL|FAIL|ok|panic)|upgrade_test.go|mixed_test.go|upgradedatabases_test.go)
+
+archive: ## Restore 20 random moments of a cluster whose leaders and object store fail for TIME (10m), encrypted with KEY=1 (a module of its own: builds versitygw)
+	@cd testcluster/s3 && $(GO) vet . && $(GO) test -count=1 -timeout 0 -v . -lasting $(or $(TIME),10m) $(if $(filter-out 0 no off false,$(KEY)),-key) | $(call show,^ *(archive: |--- |FAIL|ok|panic|[a-z_]*_test.go))
 
 suites: ## Run the tests of well-known tools against a cluster whose leader moves (downloads them)
 	@$(GO) run ./testcluster/suites
@@ -136,46 +185,37 @@ clients: ## Run clients of libSQL and rqlite, and the examples of their pages in
 	@$(GO) test -tags clients -timeout 300s -count=1 -run '^TestExamples$$' -v $(PROCESS) | $(call show,^ *(examples=|--- |FAIL|ok|panic|[a-z_]*_test.go))
 	@$(GO) run ./testcluster/clients/rqlite
 
-test-page: build ## Test the web console in a real browser (needs Chromium and npm)
-	@cd testcluster/page && npm ci --silent && npx tsc && $(GO) vet . && RSQLD=$(CURDIR)/$(BINARY) $(GO) test -timeout 600s -count=1 -v . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))
-
-pictures: build ## Make the pictures of docs/images from the real web console (needs Chromium)
-	@mkdir -p docs/images; cd testcluster/page && RSQLD=$(CURDIR)/$(BINARY) $(GO) test -tags pictures -timeout 300s -count=1 -v -run '^TestPictures' . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))
-
 pocketbase: ## Run PocketBase on three nodes, create a record at one and read it at the others (downloads PocketBase)
 	@cd docs/examples/pocketbase && $(GO) vet . && $(GO) test -count=1 -v . | $(call show,pocketbase:|^ *(---|FAIL|panic)|_test.go)
 
 conformance: ## Run the public SQL tests below DIR beside plain SQLite, and compare the results
 	@$(GO) run ./testcluster/conformance -dir "$(DIR)"
 
-garbage: ## Throw a minute of garbage at a cluster
-	@RSQLD_GARBAGE=60s $(GO) test -timeout 300s -count=1 -v -run TestGarbage $(PROCESS) | $(call show,garbage:|^(---|FAIL|ok))
+monitoring: ## Test the alerts, and run the queries of deploy/monitoring on a real Prometheus and three nodes (needs prometheus and promtool)
+	@$(GO) test -tags monitoring -timeout 300s -count=1 -run '^TestMonitoring' $(PROCESS)
 
-# Each process applies a log of at most 5,000 entries with a seed of its own. It waits for the disk half of the time.
-equal: ENTRIES ?= 100000
-equal: SEED ?= 1
-equal: ## Apply logs of ENTRIES (100,000) random entries, as many plain ones and half as many transactions on four replicas, and compare
-	@mkdir -p bin; $(GO) test -c -o bin/engine.test ./db/engine
-	@cd db/engine; ../../bin/engine.test -test.run '^TestOutageAtEveryOperation$$' -outage.stride 1
-	@logs=$$((($(ENTRIES) + 4999) / 5000)); cd db/engine; seq $(SEED) $$(($(SEED) + logs - 1)) | \
-		xargs -P $$((2 * $$(getconf _NPROCESSORS_ONLN))) -I{} ../../bin/engine.test -test.timeout 0 -test.v -equal.seed {} -equal.entries $$(($(ENTRIES) / logs)) \
-		-test.run '^TestEqual(Random|WithoutSavepoints|Transactions|Databases)$$' >../../bin/equal.out 2>&1; status=$$?; \
-	awk '/ equal: seed=/ {logs++; split($$4, n, "="); entries += n[2]} /FAIL|panic|_test.go.*(replica|proves)/ {print substr($$0, 1, 1000)} \
-		END {print "equal: logs=" logs " entries=" entries}' ../../bin/equal.out; exit $$status
+terminal: ## Compare what the shell shows in tmux with testdata/terminal of the process tests (needs tmux)
+	@$(GO) test -timeout 300s -count=1 -run '^TestTerminal$$' $(PROCESS) -tmux
 
-# Without a limit on minimizing, the fuzzer spends its time on making inputs shorter.
-fuzz: ## Run every fuzz target for TIME (10s) each
-	@count=0; for file in $$(git grep -l '^func Fuzz' -- '*_test.go'); do for name in $$(sed -n 's/^func \(Fuzz[A-Za-z]*\)(.*/\1/p' $$file); do \
-		out=$$($(GO) test ./$$(dirname $$file) -run '^$$' -fuzz "^$$name\$$" -fuzztime $(or $(TIME),10s) -fuzzminimizetime 10x 2>&1) || \
-			{ echo "$$out" | tail -20; echo "FAIL $$name in $$file"; exit 1; }; count=$$((count+1)); done; done; echo "fuzz targets=$$count failures=0"
+figures: ## Measure start, failover, distances, imports, long readers, snapshots, restores, many databases and the web console on real processes
+	@$(GO) test -tags figures -timeout 3600s -count=1 -v -run 'TestFigure([^B]|B[^e])' $(FIGURES) ./db ./db/rsqldtest | $(call show,^(figure|FAIL|ok|panic))
 
-proto: ## Regenerate the protobuf code (needs protoc; installs the Go plugins)
-	@$(GO) install google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
-	@$(GO) install github.com/planetscale/vtprotobuf/cmd/protoc-gen-go-vtproto@v0.6.0
-	@PATH="$$($(GO) env GOPATH)/bin:$$PATH" protoc --go_out=. --go_opt=module=$(MODULE) \
-		transport/wire/statement.proto transport/wire/sql.proto transport/wire/peer.proto transport/wire/join.proto db/command/command.proto db/archive/archive.proto
-	@PATH="$$($(GO) env GOPATH)/bin:$$PATH" protoc --go-vtproto_out=. --go-vtproto_opt=module=$(MODULE),features=marshal+unmarshal+size \
-		transport/wire/statement.proto transport/wire/sql.proto transport/wire/peer.proto db/command/command.proto
+bench: ## Measure all workloads on three processes, and reads in one (RSQLD_FLOOR names a program to write beside)
+	@$(GO) test -tags figures -timeout 1800s -count=1 -v -run TestFigureBench $(FIGURES) | $(call show,^(figure|FAIL|ok|panic|.*_test.go))
+
+##@ Release
+
+program: ## Build bin/rsqld as it is released, with the previous version of SQLite (a module of its own)
+	@cd deploy/program && $(GO) vet ./... && $(GO) test ./... && $(GO) build -o ../../$(BINARY) .
+
+cross: ## Build for every supported platform, and vet the tests of every system
+	@for platform in $(PLATFORMS); do \
+		GOOS=$${platform%/*} GOARCH=$${platform#*/} $(GO) build -o /dev/null . && echo "built $$platform" || exit 1; done
+	@for system in linux darwin windows; do for tags in none soak figures crash clients upgrade; do \
+		GOOS=$$system $(GO) vet -unsafeptr=false -tags $$tags $(PACKAGES) && echo "vetted $$system, tag $$tags" || exit 1; done; done
+
+pictures: build ## Make the pictures of docs/images from the real web console (needs Chromium)
+	@mkdir -p docs/images; cd testcluster/page && RSQLD=$(CURDIR)/$(BINARY) $(GO) test -tags pictures -timeout 300s -count=1 -v -run '^TestPictures' . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))
 
 # PROGRAM is the directory of the main package of releases.
 PROGRAM ?= deploy/program
@@ -204,7 +244,7 @@ package: SYSTEM = $(shell $(GO) env GOOS)
 package: ARCH = $(shell $(GO) env GOARCH)
 package: ## Build an archive for this platform in bin/package, and on Linux a Debian package
 	@rm -rf $(PACKAGE); mkdir -p $(PACKAGE)/files/docs
-	@$(GO) build -C $(PROGRAM) -trimpath -ldflags '-s -w' -o "$(CURDIR)/$(PACKAGE)/files/rsqld$$($(GO) env GOEXE)" .
+	@$(GO) build -C $(PROGRAM) -ldflags '-s -w' -o "$(CURDIR)/$(PACKAGE)/files/rsqld$$($(GO) env GOEXE)" .
 	@cp LICENSE *.md $(PACKAGE)/files; cp -R docs/*.md docs/images $(PACKAGE)/files/docs
 	@cd $(PACKAGE)/files && tar -czf ../rsqld_$(VERSION)_$(SYSTEM)_$(ARCH).tar.gz *
 	@test $(SYSTEM) != linux || VERSION=$(VERSION) ARCH=$(ARCH) GOOS= GOARCH= $(GO) run $(NFPM) package --config deploy/packages/nfpm.yaml \
@@ -213,6 +253,3 @@ package: ## Build an archive for this platform in bin/package, and on Linux a De
 
 packages: ## Install and start what `make release` has built (needs Linux, root, and the programs that docs/testing.md names)
 	@cd deploy/check && $(GO) vet . && $(GO) test -count=1 -timeout 600s -v . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))
-
-clean: ## Remove what was built
-	@rm -rf bin
