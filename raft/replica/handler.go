@@ -70,6 +70,8 @@ type Handler struct {
 	queued, written raft.Seq
 	// held are the messages that wait for a write above written.
 	held []raft.AfterWrite
+	// expecting is the last argument of SetExpecting.
+	expecting bool
 	// err is the failure that stopped this handler, or nil. After it is set, events have no effect.
 	err error
 
@@ -122,9 +124,20 @@ func (h *Handler) Step(m raft.Message) error {
 
 // SetExpecting sets whether clients of this node wait for entries.
 func (h *Handler) SetExpecting(expecting bool) {
-	if h.err == nil {
-		h.node.SetExpecting(expecting)
+	if h.err != nil {
+		return
 	}
+	if expecting && !h.expecting {
+		// The core tells the leader at once. An acknowledgement that waits for the disk would revoke that later.
+		for i, m := range h.held {
+			if ack, is := m.Message.(raft.AppendAck); is {
+				ack.Expecting = true
+				h.held[i].Message = ack
+			}
+		}
+	}
+	h.expecting = expecting
+	h.node.SetExpecting(expecting)
 }
 
 // Unreachable reports that the transport lost the connection to a peer.

@@ -261,11 +261,31 @@ func TestExpect(t *testing.T) {
 		done()
 		if got := delay(func() replica.Applied {
 			applied := c.propose(m, "expected later")
-			synctest.Wait() // an acknowledgement that still waits for the disk says that nobody waits, which costs a tick
 			follower.Expect()
 			return applied
 		}); got != 0 {
 			t.Errorf("an entry that is expected after its commit is applied after %v", got)
+		}
+	})
+}
+
+// An acknowledgement that has waited for the disk does not revoke the notice that a client has begun to wait meanwhile.
+func TestExpectDuringWrite(t *testing.T) {
+	testCluster(t, 3, func(t *testing.T, c *cluster) {
+		m := c.leader()
+		follower := c.others(m)[0]
+		c.pass(5*replica.Tick + replica.Tick/2)
+		resume := follower.disk.stall()
+		index, began := c.propose(m, "expected during its write").ID.Index, time.Now()
+		synctest.Wait()
+		follower.Expect()
+		synctest.Wait()
+		resume()
+		if err := follower.WaitApplied(within(t, time.Second), index); err != nil {
+			t.Fatal(err)
+		}
+		if got := time.Since(began); got != 0 {
+			t.Errorf("the entry is applied after %v", got)
 		}
 	})
 }
