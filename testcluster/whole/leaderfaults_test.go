@@ -41,9 +41,11 @@ func TestPreferredLeaderWithoutMajority(t *testing.T) {
 		c.leadsWithin(2, 3*time.Second)
 		c.Network.Cut(func(from, to int) bool { return Apart(1)(from, to) && from != 2 && to != 2 }, 0)
 		c.must(admin.Control("set", "cluster.leaders=n1,n2"))
-		time.Sleep(time.Duration(30+*seconds) * time.Second)
-		// A node that has not seen the attempt concludes that n2 has lost the leadership during its trial, and makes it pause for 30 s.
-		c.leadsWithin(2, 31*time.Second)
+		for end := time.Now().Add(time.Duration(30+*seconds) * time.Second); time.Now().Before(end); {
+			c.leadsWithin(2, 3*time.Second) // whichever node wins the election after an attempt
+			time.Sleep(100 * time.Millisecond)
+		}
+		c.leadsWithin(2, 0)
 		c.staysStable(2 * time.Second)
 		toFirst := strings.Count(c.History.String(), `preferred node" peer=1`)
 		if toFirst == 0 || toFirst > 1+*seconds/30 {

@@ -13,6 +13,9 @@ const (
 	steadyTime = 30 * time.Second
 	// trialTime is how long a node must keep the leadership that it took over from a less preferred one.
 	trialTime = time.Minute
+	// shortTrialTime replaces trialTime for a node that is not the best one. It may yield after steadyTime, and if that
+	// transfer fails, the other nodes see only that it has lost the leadership. Its trial must be over by then.
+	shortTrialTime = steadyTime - 5*time.Second
 	// A node that fails its trial, or does not take over, is no target for a pause, which doubles from firstPause to longestPause.
 	firstPause, longestPause = 30 * time.Second, 10 * time.Minute
 )
@@ -31,13 +34,21 @@ func (r ranking) above(id raft.ID) ranking {
 // prefers reports whether a is preferred to b.
 func (r ranking) prefers(a, b raft.ID) bool { return slices.Contains(r.above(b), a) }
 
+// trial returns the duration of a node's trial.
+func (r ranking) trial(id raft.ID) time.Duration {
+	if len(r.above(id)) > 0 {
+		return shortTrialTime
+	}
+	return trialTime
+}
+
 // placement decides when the leader yields to a preferred node. It performs no I/O and reads no clock. Followers observe the
 // leaders too, so that a pause continues at whichever node is elected. The zero value is ready to use.
 type placement struct {
 	// leader is the newest known leader, or the target of a transfer. since is when it became that.
 	leader raft.ID
 	since  time.Time
-	// onTrial reports that leader has followed a less preferred node, and was not yet seen leading after trialTime.
+	// onTrial reports that leader has followed a less preferred node, and was not yet seen leading after its trial.
 	onTrial bool
 	// healthy contains since when the nodes have been healthy without interruption. It is emptied when the leader changes.
 	healthy map[raft.ID]time.Time
@@ -60,7 +71,7 @@ func (p *placement) observe(r ranking, leader raft.ID, now time.Time) {
 		}
 		p.onTrial = p.leader != 0 && r.prefers(leader, p.leader)
 		p.leader, p.since, p.healthy = leader, now, nil
-	case p.onTrial && now.Sub(p.since) >= trialTime:
+	case p.onTrial && now.Sub(p.since) >= r.trial(leader):
 		p.onTrial = false
 		delete(p.pauses, leader)
 	}

@@ -90,3 +90,22 @@ func TestPauses(t *testing.T) {
 	newScene(t, 3, 2, 1, 3).expect(2, 0, 2)
 	newScene(t, 1, 3).expect(1, 0, 1)
 }
+
+// A follower does not see a transfer that fails. It must not count it against the leader that has tried it.
+func TestTrialEndsBeforeTransfer(t *testing.T) {
+	for _, test := range []struct {
+		leader     raft.ID
+		led, pause time.Duration
+	}{
+		{2, 24 * time.Second, 30 * time.Second},
+		{2, 25 * time.Second, 0},
+		{1, 59 * time.Second, 30 * time.Second},
+		{1, 60 * time.Second, 0},
+	} {
+		s := newScene(t, 3, test.leader)
+		s.now = s.now.Add(test.led)
+		s.observe(firstTwo, test.leader, s.now)
+		s.lead(0, 3)
+		s.expect(test.leader, test.pause, test.leader)
+	}
+}
