@@ -88,6 +88,39 @@ func TestDamagedExcerpt(t *testing.T) {
 	}
 }
 
+// TestRepeatedDrop proves that a second drop, which has failed, is listed only if the first one is missing, and that the
+// state before it does not contain the database.
+func TestRepeatedDrop(t *testing.T) {
+	t.Parallel()
+	n, u, ids := withDatabases(t, 1)
+	n.apply(drop("db0", ids[1]))
+	n.do(u.shipper.step)
+	first := n.Set.Applied()
+	if err := n.attempt(drop("db0", ids[1])); !errors.Is(err, engine.ErrNoDatabase) {
+		t.Fatalf("the second drop returns %v", err)
+	}
+	n.do(u.shipper.step)
+	store := u.config.Store.(memory)
+	for _, want := range []raft.Index{first, first + 1} {
+		h := historyOf(t, u)
+		events, err := h.Events(t.Context(), store)
+		if err != nil || len(events) != 1 || !events[0].Drop || events[0].Index != want {
+			t.Fatalf("the events are %+v, %v, want the drop of entry %d", events, err, want)
+		}
+		set, err := restorerIn(u, t.TempDir()).RestoreSet(t.Context(), h, Target{Index: want - 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, exists := set.Lookup("db0"); exists != (want == first) {
+			t.Errorf("before entry %d, the databases are %v", want, set.Databases())
+		}
+		if err := set.Close(); err != nil {
+			t.Error(err)
+		}
+		delete(store, h.excerpts[0].name)
+	}
+}
+
 // replaying is a node that cannot take a snapshot yet.
 type replaying struct {
 	*node

@@ -91,6 +91,8 @@ type world struct {
 	members       [3]*member
 	// harmed reports that moments may be lost without a fault of the archive.
 	harmed bool
+	// repeated contains the drops that have failed, with the index of the one that had succeeded.
+	repeated map[Event]raft.Index
 
 	mu     sync.Mutex // guards the fields below, the logs of the eras, and the members
 	eras   []*era
@@ -102,6 +104,7 @@ type world struct {
 func newWorld(t *testing.T, seed int) *world {
 	w := &world{T: t, random: rand.New(rand.NewPCG(uint64(seed), 0)), bucket: &bucket{objects: memory{}, flipped: map[string]bool{}},
 		fails: seed%3 > 0, losing: seed%3 > 1, several: seed%2 == 0, first: map[string]Snapshot{}}
+	w.repeated = make(map[Event]raft.Index)
 	w.keep = 3*day + w.upTo(5*day)
 	n := emptyNode(t, time.Now()).found()
 	w.eras = []*era{{n, "0", time.Now(), []state{{n.Set.Applied(), time.Now(), map[string]table{engine.DefaultDatabase: {rows: map[int64]string{}}}}}}}
@@ -213,6 +216,9 @@ func (w *world) recreate() {
 			_, still := tables[name]
 			if err := e.attempt(drop(name, old.database)); still != (err == nil) {
 				w.Fatalf("dropping %s: %v", name, err)
+			}
+			if index := raft.Index(len(e.log)); !still {
+				w.repeated[Event{index, e.now.UTC(), true, old.database, name}] = index - 1
 			}
 			delete(tables, name)
 		})

@@ -209,6 +209,19 @@ func (e *era) events() (events []Event) {
 	return events
 }
 
+// standsIn reports whether an event is a failed second drop of a database, and the archive has lost the first one or let it
+// expire. Only then may it list an event that has not happened.
+func (w *world) standsIn(e *era, event Event) bool {
+	first, failed := w.repeated[event]
+	if !failed || !w.harmed && first > w.highest(e, beginDir) {
+		return false
+	}
+	return !slices.ContainsFunc(w.bucket.names("c/"+e.name+catalogDir), func(name string) bool {
+		from, to, _ := w.numbers(name)
+		return from <= first && first <= to
+	})
+}
+
 // checkEvents demands that the archive lists only events that have happened, and all drops before which a moment remains.
 func (w *world) checkEvents(e *era) {
 	h, err := readEpoch(w.Context(), w.bucket, "c", e.name)
@@ -219,18 +232,16 @@ func (w *world) checkEvents(e *era) {
 	if err != nil {
 		w.Fatal(err)
 	}
-	happened, floor := e.events(), w.highest(e, beginDir)
+	happened := e.events()
 	for _, event := range listed {
-		repeated := event.Drop && slices.ContainsFunc(happened, func(h Event) bool { // the first attempt is in a gap, or has expired
-			return h.Drop && h.Database == event.Database && h.Index < event.Index && (w.harmed || h.Index <= floor)
-		})
-		if !slices.Contains(happened, event) && !repeated {
+		if !slices.Contains(happened, event) && !w.standsIn(e, event) {
 			w.Errorf("epoch %s lists %+v, which has not happened", e.name, event)
 		}
 	}
 	if w.harmed {
 		return
 	}
+	floor := w.highest(e, beginDir)
 	for _, event := range happened {
 		if event.Drop && floor > 0 && event.Index > floor && event.Index <= w.highest(e, logDir) && !slices.Contains(listed, event) {
 			w.Errorf("epoch %s does not list %+v", e.name, event)
