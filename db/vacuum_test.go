@@ -5,19 +5,90 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
-var vacuumBytes = flag.Int("vacuum.bytes", 24<<20, "the size of the database in TestVacuum")
+var vacuumBytes = flag.Int("vacuum.bytes", 24<<20, "the size of the database in TestVacuum; -short uses a quarter")
 
-// fileSize returns the size of the database file of a node.
-func (c *cluster) fileSize(i int) int64 {
+// VACUUM makes the file of every node smaller, and other clients write between its entries. The rows keep their rowids.
+func TestVacuum(t *testing.T) {
+	t.Parallel()
+	size := int64(*vacuumBytes)
+	if testing.Short() {
+		size /= 4
+	}
+	dirs := make(map[int]string)
+	noteDir := func(node int, config *db.Config) { dirs[node] = config.Data }
+	whole.Run(t, whole.Options{Configure: noteDir}, func(c *whole.Cluster) {
+		admin := c.Admin()
+		queryOf(c, admin, "create table large(a, b); create table other(a)")
+		rows := size / 1000
+		for done := int64(0); done < rows; done += 20_000 {
+			queryOf(c, admin, fmt.Sprintf(`insert into large with recursive n(i) as
+				(select %d union all select i + 1 from n where i < %d) select i, zeroblob(950) from n`,
+				done+1, min(done+20_000, rows)))
+		}
+		for node := 1; node <= len(dirs); node++ {
+			if size < 20<<20 { // too little for a checkpoint of a running node
+				queryOf(c, c.ClientWith(driver.Config{Level: driver.LevelLinearizable}, node), "select 1 from large limit 1")
+				c.Node(node).Stop()
+				c.Node(node).Start()
+			}
+			c.Eventually("checkpoint", func() bool { return databaseFileSize(c, dirs[node]) >= size/3 })
+		}
+		follower, writer := c.Client(int(c.Follower().DB().ID())), c.Client(int(c.Leader().DB().ID()))
+		queryOf(c, follower, "delete from large where a % 10")
+
+		// Only VACUUM lowers the number of pages. A write is between two of its entries if the number has begun to fall
+		// before it, and falls further after it.
+		c.Network.Place(10*time.Millisecond, 100*time.Microsecond)
+		pages := func() int64 { return queryOf(c, writer, "pragma page_count")[0][0].(int64) }
+		queryOf(c, writer, "insert into other values(1)")
+		seen := []int64{pages()}
+		vacuumed := make(chan error, 1)
+		go func() { vacuumed <- follower.Exec("VACUUM") }()
+		for len(vacuumed) == 0 {
+			queryOf(c, writer, "insert into other values(1)")
+			seen = append(seen, pages())
+		}
+		if err := <-vacuumed; err != nil {
+			c.Fatal(err)
+		}
+		begun, last := slices.IndexFunc(seen, func(n int64) bool { return n < seen[0] }), pages()
+		if begun < 0 || begun+1 == len(seen) || seen[begun+1] <= last {
+			c.Errorf("no write is between two entries: after each there are %v pages, and finally %d", seen, last)
+		}
+
+		for node, dir := range dirs {
+			c.Eventually("smaller file", func() bool { return databaseFileSize(c, dir) <= size/6 })
+			got := queryOf(c, c.Client(node), "select count(*), sum(rowid <> a) from large")
+			if want := []any{rows / 10, int64(0)}; !slices.Equal(got[0], want) {
+				c.Errorf("node %d has %v, want %v", node, got[0], want)
+			}
+		}
+	})
+}
+
+// queryOf returns the rows of a statement that must succeed.
+func queryOf(c *whole.Cluster, client *whole.Client, sql string) [][]any {
 	c.Helper()
-	paths, err := filepath.Glob(filepath.Join(c.dir(i), "db", "*", "main.sqlite"))
+	rows, err := client.Query(sql)
+	if err != nil {
+		c.Fatal(err)
+	}
+	return rows
+}
+
+// databaseFileSize returns the size of the database file in a data directory.
+func databaseFileSize(c *whole.Cluster, dir string) int64 {
+	c.Helper()
+	paths, err := filepath.Glob(filepath.Join(dir, "db", "*", "main.sqlite"))
 	if err != nil || len(paths) != 1 {
 		c.Fatalf("database files %v, %v", paths, err)
 	}
@@ -26,56 +97,6 @@ func (c *cluster) fileSize(i int) int64 {
 		c.Fatal(err)
 	}
 	return file.Size()
-}
-
-// VACUUM makes the file of every node smaller, while other clients write. The rows keep their rowids.
-func TestVacuum(t *testing.T) {
-	t.Parallel()
-	withCluster(t, whole.Options{RealTime: true}, func(t *testing.T, c *cluster) {
-		follower := c.open((c.leader() + 1) % 3)
-		mustRun(t, follower, "create table t(a, b); create table u(a)")
-		rows := *vacuumBytes / 1000
-		for done := 0; done < rows; done += 20_000 {
-			mustRun(t, follower, fmt.Sprintf(`insert into t with recursive n(i) as (select %d union all select i + 1 from n where i < %d)
-			select i, zeroblob(950) from n`, done+1, min(done+20_000, rows)))
-		}
-		for i := range c.nodes {
-			c.Until("a checkpoint", func() error {
-				if size := c.fileSize(i); size < int64(*vacuumBytes)/3 {
-					return fmt.Errorf("node %d has a file of %d bytes", i+1, size)
-				}
-				return nil
-			})
-		}
-		mustRun(t, follower, "delete from t where a % 10")
-		began := time.Now()
-		vacuumed := make(chan time.Duration)
-		go func() {
-			mustRun(t, follower, "VACUUM")
-			vacuumed <- time.Since(began)
-		}()
-		writer, writes, slowest := c.open(c.leader()), 0, time.Duration(0)
-		for took := time.Duration(0); took == 0; {
-			one := time.Now()
-			mustRun(t, writer, "insert into u values(1)")
-			writes, slowest = writes+1, max(slowest, time.Since(one))
-			select {
-			case took = <-vacuumed:
-				t.Logf("VACUUM took %v, and the slowest of %d other writes %v", took, writes, slowest)
-			default:
-			}
-		}
-		for i := range c.nodes {
-			c.Until("the file to become smaller", func() error {
-				if size := c.fileSize(i); size > int64(*vacuumBytes)/6 {
-					return fmt.Errorf("node %d has a file of %d bytes", i+1, size)
-				}
-				return nil
-			})
-			t.Logf("%v after its beginning, the file of node %d has %d bytes", time.Since(began), i+1, c.fileSize(i))
-			expect(t, c.open(i), driver.Request{SQL: "select count(*), sum(rowid <> a) from t"}, fmt.Sprintf("[[%d 0]]", rows/10))
-		}
-	})
 }
 
 // VACUUM is a statement of its own, as in SQLite.
