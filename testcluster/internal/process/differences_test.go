@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
@@ -99,25 +99,31 @@ func TestEndlessWrite(t *testing.T) {
 		{"of rows", "i", "sql.max_rows"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			nodes := trioWith(t, "--set", "sql.max_rows=500000", "--set", "sql.max_steps=20000000")
+			// The write does not become heavy before its limit, so every node executes it until then.
+			nodes := trioWith(t, "--set", "sql.max_rows=500000", "--set", "sql.max_steps=20000000",
+				"--set", "sql.light_rows=1000000", "--set", "sql.light_steps=40000000", "--set", "sql.light_bytes=1000000000")
 			ctx := harness.Timeout(t, 4*harness.Patience)
 			nodes[0].Exec("create table t(a)")
 			followers := Except(nodes, LeaderOf(t, nodes...))
-			ended := make(chan error, 1)
-			began := time.Now()
-			go func() {
-				ended <- send(ctx, followers[0], driver.Request{SQL: "insert into t with recursive n(i) as (select 1 union all select i + 1 from n) select " + test.column + " from n"})
-			}()
-			// The other follower is killed before or while it applies the entry. It receives the entry again after the
-			// restart.
-			<-time.After(300 * time.Millisecond) // some moment while the statement runs
-			followers[1].Kill()
-			var refused *driver.Error
-			err := <-ended
-			t.Logf("the write ended after %v", time.Since(began))
-			if !errors.As(err, &refused) || refused.Class != driver.ClassTooLarge || !strings.Contains(refused.Message, test.limit) {
-				t.Errorf("the write returns %v", err)
+			endless := driver.Request{
+				SQL: "insert into t with recursive n(i) as (select 1 union all select i + 1 from n) select " + test.column + " from n",
 			}
+			expectLimit := func(err error) {
+				t.Helper()
+				refused, is := errors.AsType[*driver.Error](err)
+				if !is || refused.Class != driver.ClassTooLarge || !strings.Contains(refused.Message, test.limit) {
+					t.Errorf("the write returns %v", err)
+				}
+			}
+			followers[1].EventuallyValue(int64(0), "select count(*) from t")
+			ended := make(chan error, 1)
+			go func() { ended <- send(ctx, followers[0], endless) }()
+			// The other follower is killed while it applies the entry, and applies it again after the restart.
+			followers[1].awaitRunningEntry()
+			followers[1].Kill()
+			expectLimit(<-ended)
+			endless.Heavy = true // it ends in the leader's trial
+			expectLimit(send(ctx, followers[0], endless))
 			followers[1].Start()
 			if err := send(ctx, followers[0], driver.Request{SQL: "insert into t values('next')"}); err != nil {
 				t.Error(err)
@@ -129,4 +135,30 @@ func TestEndlessWrite(t *testing.T) {
 			}
 		})
 	}
+}
+
+// awaitRunningEntry waits until the node reports twice in a row that it applies the same committed entry.
+func (p *Process) awaitRunningEntry() {
+	p.t.Helper()
+	var before string
+	p.eventually("to apply an entry", func(ctx context.Context) error {
+		rows, err := harness.ControlAt(ctx, p.Config(), "status")
+		if err != nil {
+			return err
+		}
+		indexes := make(map[any]uint64)
+		for _, row := range rows {
+			if row[0] == "applied" || row[0] == "commit" {
+				if indexes[row[0]], err = strconv.ParseUint(row[1].(string), 10, 64); err != nil {
+					return err
+				}
+			}
+		}
+		now := fmt.Sprint(indexes)
+		if indexes["applied"] < indexes["commit"] && now == before {
+			return nil
+		}
+		before = now
+		return fmt.Errorf("it reports %s", now)
+	})
 }
