@@ -45,7 +45,7 @@ func TestDrillCancelRelayed(t *testing.T) {
 				return fmt.Errorf("the next read: %v, %w", rows, err)
 			}
 		}
-		return nil
+		return cancelRunning(ctx, t, c, leader, follower)
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -65,6 +65,36 @@ func TestDrillCancelRelayed(t *testing.T) {
 	if spent := CPU(t, leader) - before; spent > time.Since(began)/2 {
 		t.Errorf("in the %v after the last read the leader used %v of processor time", time.Since(began), spent)
 	}
+}
+
+// cancelRunning sends an endless read to a follower, waits until the leader computes it, and cancels it. The read must
+// end, and the session must remain usable.
+func cancelRunning(ctx context.Context, t *testing.T, c *driver.Conn, leader, follower *Process) error {
+	reading, cancel := context.WithCancel(ctx)
+	defer cancel()
+	excess := func() time.Duration { return CPU(t, leader) - 2*CPU(t, follower) } // an idle leader has two peers
+	before, ended := excess(), make(chan error, 1)
+	go func() {
+		_, err := harness.Query(reading, c, driver.LevelStrong, runaway)
+		ended <- err
+	}()
+	leader.eventually("to compute the read", func(context.Context) error {
+		if spent := excess() - before; spent < 200*time.Millisecond {
+			return fmt.Errorf("it has used %v of processor time for it", spent)
+		}
+		return nil
+	})
+	cancel()
+	select {
+	case err := <-ended:
+		if !errors.Is(err, context.Canceled) {
+			return fmt.Errorf("the cancelled read returns %w", err)
+		}
+	case <-ctx.Done():
+		return errors.New("the cancelled read does not end")
+	}
+	_, err := harness.Query(ctx, c, driver.LevelStrong, "select 7")
+	return err
 }
 
 // TestCancelledWrite proves that the error of a write whose context ended tells correctly whether the write was

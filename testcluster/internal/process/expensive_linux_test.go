@@ -76,9 +76,7 @@ func TestDrillExpensive(t *testing.T) {
 	if len(all) == 0 {
 		t.Fatal("the other client has written nothing")
 	}
-	if soaking {
-		verified(t, nodes...)
-	}
+	verified(t, nodes...)
 	report("expensive statements=%d elections=%d peak_mib=%d writes=%d failed=%d p50=%v p99=%v max=%v outcomes=%v", statements, elections, peak,
 		len(all), failed, Quantile(all, 0.5), Quantile(all, 0.99), all[len(all)-1], outcomes)
 }
