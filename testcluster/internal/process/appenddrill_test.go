@@ -25,7 +25,8 @@ func TestDrillTransactions(t *testing.T) {
 	var all []*appenders // each database has its own history
 	for i, database := range databases {
 		seed := *transactionsSeed + uint64(i)<<32
-		all = append(all, startAppenders(t, seed, max(4, 12/len(databases)), within(database, f.config()), &committed[i]))
+		config := within(database, f.config())
+		all = append(all, startAppenders(t, seed, max(4, 12/len(databases)), config, &committed[i], &f.paused))
 	}
 	f.changed = func() {
 		for _, a := range all {

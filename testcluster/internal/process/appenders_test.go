@@ -32,6 +32,8 @@ type appenders struct {
 	// committed is the number of successful transactions.
 	committed *atomic.Int64
 	restores  int
+	// paused is set while the clients must begin no transaction.
+	paused *atomic.Bool
 
 	mu      sync.Mutex // guards the fields below
 	config  driver.Config
@@ -47,10 +49,11 @@ type record struct {
 }
 
 // startAppenders creates the tables and starts count clients.
-func startAppenders(t *testing.T, seed uint64, count int, config driver.Config, committed *atomic.Int64) *appenders {
+func startAppenders(t *testing.T, seed uint64, count int, config driver.Config, committed *atomic.Int64,
+	paused *atomic.Bool) *appenders {
 	t.Helper()
 	a := &appenders{t: t, database: config.Database, seed: seed, begun: time.Now(), stop: make(chan struct{}), committed: committed,
-		config: config, errors: make(map[string]int)}
+		paused: paused, config: config, errors: make(map[string]int)}
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	defer cancel()
 	if err := harness.WithConn(ctx, config, func(c *driver.Conn) error {
@@ -168,6 +171,9 @@ func (c *appender) transactions() {
 	ways := []func(*appender, context.Context){(*appender).single, (*appender).atomic, (*appender).script, (*appender).failing,
 		(*appender).interactive, (*appender).pooled, (*appender).snapshot}
 	for range sessionLength {
+		for c.paused.Load() {
+			<-time.After(20 * time.Millisecond)
+		}
 		if harness.IsClosed(c.stop) {
 			return
 		}

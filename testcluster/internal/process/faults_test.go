@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -26,6 +27,8 @@ type faults struct {
 	founder *Process
 	// changed is called after each change of the members.
 	changed func()
+	// paused is set while the clients must begin no transaction.
+	paused atomic.Bool
 
 	mu     sync.Mutex // guards the fields below
 	random *rand.Rand
@@ -110,12 +113,20 @@ func (f *faults) add(args ...string) *Process {
 	return p
 }
 
+// joinUnderLoad is how long the clients continue while a node joins. The leader does not slow them down for it, so on a
+// busy machine the node may catch up only when they pause.
+const joinUnderLoad = 5 * time.Second
+
 // join starts a node that is not a member yet.
 func (f *faults) join(p *Process) {
 	f.t.Helper()
 	p.Launch()
-	// The node may have to apply the whole log, while the clients extend it as fast as they can.
-	harness.EventuallyWithin(f.t, 5*harness.Patience, p.Name+" to join", func(ctx context.Context) error {
+	begun := time.Now()
+	defer f.paused.Store(false)
+	p.eventually("to join", func(ctx context.Context) error {
+		if time.Since(begun) > joinUnderLoad && !f.paused.Swap(true) {
+			f.count("pauses_for_joins")
+		}
 		if harness.IsClosed(p.exited) { // it could not reach the member in --join
 			p.Launch()
 		}
