@@ -28,8 +28,8 @@ import (
 //
 // A mutant can have several edits. Lines that begin with # are comments. The line "test" is for errors above the
 // consensus core, and those that no seed detects: it contains the test of package testcluster/whole that must fail, and optional flags. Without this
-// line, the seeds of this package's simulator must detect the error. A line "seed" names the one to try first, which saves the
-// search for an error that few seeds detect.
+// line, the seeds of this package's simulator must detect the error. A line "seed" is for an error that few seeds detect.
+// It names one that must do so, and TestSeeds runs it without the error.
 //
 // An edit with the heading "-- given FILE --" is not a part of the error. It injects a fault that the test cannot cause, and
 // the test must pass with the given edits alone.
@@ -39,7 +39,7 @@ type Mutant struct {
 	Bug, Caught string
 	// Test is the test of package whole that must fail, with its flags. If it is empty, TestSim must fail.
 	Test []string
-	// Seed is a seed of TestSim that has detected the error, or 0.
+	// Seed is a seed of TestSim that detects the error, or 0.
 	Seed  int
 	Edits []Edit
 }

@@ -1,13 +1,11 @@
 package sim
 
 import (
-	"bufio"
+	"cmp"
 	"flag"
 	"fmt"
-	"os"
 	"runtime"
-	"strconv"
-	"strings"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,7 +16,7 @@ import (
 // "panic".
 var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed of TestSim")
-	seedCount = flag.Uint64("seeds", 200, "number of seeds that TestSim runs")
+	seedCount = flag.Uint64("seeds", 0, "number of seeds that TestSim runs (default 200, or 100 with -short)")
 	seconds   = flag.Int("seconds", 10, "the simulated time of the faults of each seed")
 	traced    = flag.Bool("explain", false, "print the last events before a violation, in the smallest world that has it")
 )
@@ -46,9 +44,13 @@ func sweep(first, count uint64, o Options, see func(o Options, r Result)) {
 // No world violates an invariant, and each recovers after its faults. Every hundredth world runs twice with the same
 // result.
 func TestSim(t *testing.T) {
+	seeds := cmp.Or(*seedCount, 200)
+	if testing.Short() {
+		seeds = cmp.Or(*seedCount, 100)
+	}
 	var total Counts
 	violations := 0
-	sweep(*firstSeed, *seedCount, Options{Duration: time.Duration(*seconds) * time.Second}, func(o Options, r Result) {
+	sweep(*firstSeed, seeds, Options{Duration: time.Duration(*seconds) * time.Second}, func(o Options, r Result) {
 		total.Add(r.Counts)
 		if o.Seed%100 == 0 && r.Violation == nil {
 			if again := Run(o); again.Hash != r.Hash {
@@ -61,7 +63,7 @@ func TestSim(t *testing.T) {
 		}
 	})
 	fmt.Printf("%v violations=%d\n", total, violations)
-	if *seedCount < 100 || *firstSeed != 1 {
+	if seeds < 100 || *firstSeed != 1 {
 		return
 	}
 	// If a count is zero, a part of the simulator has no effect.
@@ -88,31 +90,27 @@ func report(t *testing.T, o Options, r Result) {
 	fmt.Println(last.Violation.Text)
 }
 
-// Seeds that once violated an invariant no longer do so.
+// The seeds that mutants name violate no invariant without their errors. `make mutants` proves that each still detects
+// its error, which any new random choice in the simulator can change.
 func TestSeeds(t *testing.T) {
-	file, err := os.Open("testdata/seeds.txt")
+	mutants, err := Mutants("testdata/mutants")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer file.Close()
-	lines := bufio.NewScanner(file)
-	for lines.Scan() {
-		fields := strings.Fields(lines.Text())
-		if len(fields) == 0 || strings.HasPrefix(fields[0], "#") {
-			continue
-		}
-		seed, err := strconv.ParseUint(fields[0], 10, 64)
-		if err != nil {
-			t.Fatalf("seeds.txt: %v", err)
-		}
-		for _, duration := range []time.Duration{10 * time.Second, 60 * time.Second} {
-			if r := Run(Options{Seed: seed, Duration: duration}); r.Violation != nil {
-				t.Errorf("%v, as before: %s", r.Violation, strings.Join(fields[1:], " "))
+	mutants = slices.DeleteFunc(mutants, func(m Mutant) bool { return m.Seed == 0 })
+	if len(mutants) == 0 {
+		t.Fatal("no mutant names a seed")
+	}
+	durations := []time.Duration{10 * time.Second, 60 * time.Second}
+	if testing.Short() {
+		durations = durations[:1]
+	}
+	for _, m := range mutants {
+		for _, duration := range durations {
+			if r := Run(Options{Seed: uint64(m.Seed), Duration: duration}); r.Violation != nil {
+				t.Errorf("%v\nthe seed detects the mutant %s: %s", r.Violation, m.Name, m.Bug)
 			}
 		}
-	}
-	if err := lines.Err(); err != nil {
-		t.Fatal(err)
 	}
 }
 

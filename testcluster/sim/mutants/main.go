@@ -44,14 +44,14 @@ func (r *runner) unsound(seed int, invariant string, err error) {
 type runner struct {
 	root                    string
 	seeds, seconds, workers int
-	// sound is the simulator of package sim without a mutant, and soundWhole that of package whole. A seed or test that
-	// fails with them does not count for a mutant. faults is the number of such failures.
-	sound, soundWhole string
-	faults            atomic.Int64
+	builder                 *builder
+	// soundTests contains the runs of soundTest.
+	soundTests sync.Map
+	// faults is the number of seeds and tests that fail without a mutant, and of named seeds that do not kill theirs.
+	faults atomic.Int64
 }
 
-// run runs the mutants in parallel, so that one compiles while another runs. It prints the results in the order in
-// which they are available.
+// run runs the mutants in parallel. It prints the results in the order in which they are available.
 func (r *runner) run(only string) (killed, all int, err error) {
 	pattern, err := regexp.Compile(only)
 	if err != nil {
@@ -72,9 +72,7 @@ func (r *runner) run(only string) (killed, all int, err error) {
 
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
-	r.sound = filepath.Join(dir, "sound.exe")
-	r.soundWhole = filepath.Join(dir, "soundwhole.exe")
-	if err := errors.Join(r.compile(ctx, r.sound, simulators[false]), r.compile(ctx, r.soundWhole, simulators[true])); err != nil {
+	if r.builder, err = newBuilder(ctx, r.root, dir, mutants); err != nil {
 		return 0, 0, err
 	}
 	waiting := make(chan *sim.Mutant)
@@ -83,7 +81,7 @@ func (r *runner) run(only string) (killed, all int, err error) {
 	for range r.workers {
 		group.Go(func() {
 			for m := range waiting {
-				v, err := r.test(ctx, m, filepath.Join(dir, m.Name))
+				v, err := r.test(ctx, m)
 				if err != nil {
 					cancel(fmt.Errorf("%s: %w", m.Name, err))
 					continue

@@ -8,9 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -48,75 +45,52 @@ func (v verdict) String() string {
 	return fmt.Sprintf("survived seeds=%d panics=%d hung=%d", v.ran, v.panics, v.hung)
 }
 
-// test compiles and runs a mutant.
-func (r *runner) test(ctx context.Context, m *sim.Mutant, dir string) (v verdict, err error) {
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	binary, err := r.build(ctx, m, dir)
-	if err != nil {
+// test runs a mutant.
+func (r *runner) test(ctx context.Context, m *sim.Mutant) (v verdict, err error) {
+	simulator, control := coreSimulator, controlOf(*m)
+	if len(m.Test) > 0 {
+		simulator = wholeSimulator
+	}
+	var t trial
+	if t.mutant, err = r.builder.build(ctx, simulator, m); err != nil {
+		return v, err
+	}
+	if t.sound, err = r.builder.build(ctx, simulator, &control); err != nil {
 		return v, err
 	}
 	if len(m.Test) > 0 {
-		sound := r.soundWhole
-		if control := m.Control(); len(control.Edits) > 0 {
-			if sound, err = r.build(ctx, &control, filepath.Join(dir, "control")); err != nil {
-				return v, err
-			}
-		}
-		return r.tryTest(ctx, binary, sound, m.Test)
+		return r.tryTest(ctx, t, m.Test)
 	}
 	if m.Seed != 0 {
-		if _, err := v.advance(ctx, r, binary, m.Seed, 1); err != nil {
+		if _, err := v.advance(ctx, r, t, m.Seed, 1); err != nil {
 			return v, err
+		}
+		if v.seed == 0 {
+			r.faults.Add(1)
+			fmt.Printf("stale mutant=%s seed=%d: replace the seed by the one that the search finds\n", m.Name, m.Seed)
 		}
 	}
 	for next := 1; next <= r.seeds && v.seed == 0; {
-		if next, err = v.advance(ctx, r, binary, next, min(seedsPerProcess, r.seeds-next+1)); err != nil {
+		if next, err = v.advance(ctx, r, t, next, min(seedsPerProcess, r.seeds-next+1)); err != nil {
 			return v, err
 		}
 	}
 	return v, nil
 }
 
-// build compiles the simulator of a mutant in a directory, and returns the path of the program.
-func (r *runner) build(ctx context.Context, m *sim.Mutant, dir string) (string, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return "", err
-	}
-	overlay, err := m.Overlay(r.root, dir)
-	if err != nil {
-		return "", err
-	}
-	binary := filepath.Join(dir, "sim.exe")
-	if err := r.compile(ctx, binary, simulators[len(m.Test) > 0], "-overlay", overlay); err != nil {
-		return "", fmt.Errorf("%w: the source does not compile: %w", sim.ErrMutant, err)
-	}
-	return binary, nil
-}
-
-// simulators contains the packages of the simulators. The key is true for package whole.
-var simulators = map[bool]string{false: "./testcluster/sim", true: "./testcluster/whole"}
-
-// compile compiles a simulator. It omits vet and the symbols, which no mutant needs.
-func (r *runner) compile(ctx context.Context, binary, simulator string, flags ...string) error {
-	args := append([]string{"test", "-c", "-vet=off", "-ldflags=-s -w", "-o", binary}, flags...)
-	build := exec.CommandContext(ctx, "go", append(args, simulator)...)
-	build.Dir = r.root
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w:\n%s", err, out)
-	}
-	return nil
-}
+// trial is a simulator with an error and without it. A seed or test that fails in both does not count for the mutant.
+type trial struct{ mutant, sound program }
 
 // advance runs seeds in one process and returns the next seed. If the process dies without a result, advance repeats it
 // with fewer seeds to find the cause.
-func (v *verdict) advance(ctx context.Context, r *runner, binary string, from, count int) (next int, err error) {
-	out, err := r.process(ctx, binary, from, count)
+func (v *verdict) advance(ctx context.Context, r *runner, t trial, from, count int) (next int, err error) {
+	out, err := r.process(ctx, t.mutant, from, count)
 	switch {
 	case ctx.Err() != nil:
 		return 0, context.Cause(ctx)
 	case out.violated != 0:
 		v.panics += out.panics
-		sound, err := r.process(ctx, r.sound, out.violated, 1)
+		sound, err := r.process(ctx, t.sound, out.violated, 1)
 		if err != nil || !sound.complete {
 			// The seed also fails without the mutant, so the violation does not kill the mutant.
 			if ctx.Err() == nil {
@@ -128,7 +102,7 @@ func (v *verdict) advance(ctx context.Context, r *runner, binary string, from, c
 	case out.complete:
 		v.ran, v.panics = v.ran+count-out.panics, v.panics+out.panics
 	case count > 1:
-		return v.advance(ctx, r, binary, from, count/2)
+		return v.advance(ctx, r, t, from, count/2)
 	case errors.Is(err, context.DeadlineExceeded):
 		v.hung++
 	default:
@@ -149,13 +123,12 @@ type output struct {
 }
 
 // process runs seeds one after another until the first violation.
-func (r *runner) process(ctx context.Context, binary string, from, count int) (s output, err error) {
+func (r *runner) process(ctx context.Context, p program, from, count int) (s output, err error) {
 	ctx, cancel := context.WithTimeout(ctx, processTimeout)
 	defer cancel()
-	command := exec.CommandContext(ctx, binary, "-test.run", "^TestSim$", "-test.timeout", "0",
+	command := p.command(ctx, "-test.run", "^TestSim$", "-test.timeout", "0",
 		"-seed", fmt.Sprint(from), "-seeds", fmt.Sprint(count), "-seconds", fmt.Sprint(r.seconds))
-	command.Env = append(os.Environ(), "GOMAXPROCS=1") // otherwise the simulator runs several worlds in parallel
-	command.Dir = filepath.Join(r.root, "testcluster", "sim")
+	command.Env = append(command.Env, "GOMAXPROCS=1") // otherwise the simulator runs several worlds in parallel
 	out, err := command.StdoutPipe()
 	if err != nil {
 		return s, err

@@ -6,14 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"strings"
+	"sync"
 )
 
-// tryTest runs the test of package whole that must detect the mutant. It must pass in the program sound.
-func (r *runner) tryTest(ctx context.Context, binary, sound string, test []string) (v verdict, err error) {
-	failed, err := r.wholeTest(ctx, binary, test)
+// tryTest runs the test of package whole that must detect the mutant.
+func (r *runner) tryTest(ctx context.Context, t trial, test []string) (v verdict, err error) {
+	failed, err := wholeTest(ctx, t.mutant, test)
 	switch {
 	case ctx.Err() != nil:
 		return v, context.Cause(ctx)
@@ -26,7 +25,7 @@ func (r *runner) tryTest(ctx context.Context, binary, sound string, test []strin
 	case !failed:
 		v.ran++
 	default:
-		if failed, err := r.wholeTest(ctx, sound, test); failed || err != nil {
+		if failed, err := r.soundTest(ctx, t.sound, test); failed || err != nil {
 			r.faults.Add(1)
 			fmt.Printf("unsound test=%s err=%v\n", test[0], err)
 			return v, context.Cause(ctx)
@@ -36,17 +35,22 @@ func (r *runner) tryTest(ctx context.Context, binary, sound string, test []strin
 	return v, nil
 }
 
+// soundTest is wholeTest for a program without an error. Mutants with the same test share one run.
+func (r *runner) soundTest(ctx context.Context, p program, test []string) (failed bool, err error) {
+	run := sync.OnceValues(func() (bool, error) { return wholeTest(ctx, p, test) })
+	shared, _ := r.soundTests.LoadOrStore(fmt.Sprint(p, test), run)
+	return shared.(func() (bool, error))()
+}
+
 // errPanic reports that a test ended in a panic.
 var errPanic = errors.New("the test ended in a panic")
 
 // wholeTest runs a test of package whole with its flags, and reports whether it failed.
-func (r *runner) wholeTest(ctx context.Context, binary string, test []string) (failed bool, err error) {
+func wholeTest(ctx context.Context, p program, test []string) (failed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, processTimeout)
 	defer cancel()
-	args := append([]string{"-test.run", "^" + test[0] + "$", "-test.timeout", "0", "-test.v"}, test[1:]...)
-	command := exec.CommandContext(ctx, binary, args...)
-	command.Dir = filepath.Join(r.root, "testcluster", "whole")
-	out, err := command.CombinedOutput()
+	args := []string{"-test.run", "^" + test[0] + "$", "-test.timeout", "0", "-test.v", "-test.failfast"}
+	out, err := p.command(ctx, append(args, test[1:]...)...).CombinedOutput()
 	text := string(out)
 	switch {
 	case ctx.Err() != nil:
