@@ -36,7 +36,8 @@ func TestVacuum(t *testing.T) {
 		}
 		for node := 1; node <= len(dirs); node++ {
 			if size < 20<<20 { // too little for a checkpoint of a running node
-				queryOf(c, c.ClientWith(driver.Config{Level: driver.LevelLinearizable}, node), "select 1 from large limit 1")
+				reader := c.ClientWith(driver.Config{Level: driver.LevelLinearizable}, node)
+				queryOf(c, reader, "select 1 from large limit 1") // waits until the node has all rows
 				c.Node(node).Stop()
 				c.Node(node).Start()
 			}

@@ -88,8 +88,8 @@ func TestDamagedExcerpt(t *testing.T) {
 	}
 }
 
-// TestRepeatedDrop proves that a second drop, which has failed, is listed only if the first one is missing, and that the
-// state before it does not contain the database.
+// TestRepeatedDrop proves that a second drop, which has failed, is listed only if the first one is missing, and that
+// the state before it does not contain the database.
 func TestRepeatedDrop(t *testing.T) {
 	t.Parallel()
 	n, u, ids := withDatabases(t, 1)

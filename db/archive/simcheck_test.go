@@ -209,8 +209,8 @@ func (e *era) events() (events []Event) {
 	return events
 }
 
-// standsIn reports whether an event is a failed second drop of a database, and the archive has lost the first one or let it
-// expire. Only then may it list an event that has not happened.
+// standsIn reports whether an event is a failed second drop of a database, and the archive has lost the first one or
+// let it expire. Only then may it list an event that has not happened.
 func (w *world) standsIn(e *era, event Event) bool {
 	first, failed := w.repeated[event]
 	if !failed || !w.harmed && first > w.highest(e, beginDir) {

@@ -28,8 +28,8 @@ import (
 //
 // A mutant can have several edits. Lines that begin with # are comments. The line "test" is for errors above the
 // consensus core, and those that no seed detects: it contains the test of package testcluster/whole that must fail, and optional flags. Without this
-// line, the seeds of this package's simulator must detect the error. A line "seed" is for an error that few seeds detect.
-// It names one that must do so, and TestSeeds runs it without the error.
+// line, the seeds of this package's simulator must detect the error. A line "seed" is for an error that few seeds
+// detect. It names one that must do so, and TestSeeds runs it without the error.
 //
 // An edit with the heading "-- given FILE --" is not a part of the error. It injects a fault that the test cannot cause, and
 // the test must pass with the given edits alone.

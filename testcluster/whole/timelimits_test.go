@@ -35,8 +35,8 @@ func TestStalledLeaderIsReplaced(t *testing.T) {
 	})
 }
 
-// A read that a follower has relayed ends within 100 ms after its context, and the session remains usable. The read waits on the
-// leader, because virtual time stands still while a statement computes.
+// A read that a follower has relayed ends within 100 ms after its context, and the session remains usable. The
+// read waits on the leader, because virtual time stands still while a statement computes.
 func TestRelayedReadEndsWithContext(t *testing.T) {
 	t.Parallel()
 	Run(t, Options{Seed: *firstSeed}, func(c *Cluster) {
@@ -97,7 +97,8 @@ func TestNotReadyWithoutSpace(t *testing.T) {
 	})
 }
 
-// A node that joins by a snapshot is ready within a second while clients write to three databases. Only computation can delay it further.
+// A node that joins by a snapshot is ready within a second while clients write to three databases. Only
+// computation can delay it further.
 func TestJoinDuringWrites(t *testing.T) {
 	t.Parallel()
 	Run(t, Options{Seed: *firstSeed, Nodes: 1, Databases: []string{"a", "b"}}, func(c *Cluster) {

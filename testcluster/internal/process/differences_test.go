@@ -101,13 +101,13 @@ func TestEndlessWrite(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			// The write does not become heavy before its limit, so every node executes it until then.
 			nodes := trioWith(t, "--set", "sql.max_rows=500000", "--set", "sql.max_steps=20000000",
-				"--set", "sql.light_rows=1000000", "--set", "sql.light_steps=40000000", "--set", "sql.light_bytes=1000000000")
+				"--set", "sql.light_rows=1000000", "--set", "sql.light_steps=40000000",
+				"--set", "sql.light_bytes=1000000000")
 			ctx := harness.Timeout(t, 4*harness.Patience)
 			nodes[0].Exec("create table t(a)")
 			followers := Except(nodes, LeaderOf(t, nodes...))
-			endless := driver.Request{
-				SQL: "insert into t with recursive n(i) as (select 1 union all select i + 1 from n) select " + test.column + " from n",
-			}
+			const numbers = "with recursive n(i) as (select 1 union all select i + 1 from n)"
+			endless := driver.Request{SQL: "insert into t " + numbers + " select " + test.column + " from n"}
 			expectLimit := func(err error) {
 				t.Helper()
 				refused, is := errors.AsType[*driver.Error](err)

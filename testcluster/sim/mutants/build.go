@@ -48,7 +48,9 @@ func newBuilder(ctx context.Context, root, dir string, mutants []sim.Mutant) (*b
 	}
 	b := &builder{root: root, dir: dir, combined: combined, shared: make(map[string]func() (string, error))}
 	for _, simulator := range []string{coreSimulator, wholeSimulator} {
-		b.shared[simulator] = sync.OnceValues(func() (string, error) { return b.compile(ctx, simulator, combined.mutant()) })
+		b.shared[simulator] = sync.OnceValues(func() (string, error) {
+			return b.compile(ctx, simulator, combined.mutant())
+		})
 	}
 	return b, nil
 }

@@ -109,7 +109,9 @@ func (c *combination) add(m sim.Mutant) error {
 		}
 		for i, text := range bodies {
 			if text != oldBodies[i] {
-				additions = append(additions, func() { original.bodies[i] = append(original.bodies[i], body{m.Name, text}) })
+				additions = append(additions, func() {
+					original.bodies[i] = append(original.bodies[i], body{m.Name, text})
+				})
 			}
 		}
 	}
@@ -137,8 +139,8 @@ func (c *combination) original(name string) (*source, error) {
 func (c *combination) mutant() *sim.Mutant {
 	m := &sim.Mutant{Name: "all"}
 	for i, name := range slices.Sorted(maps.Keys(c.files)) {
-		s := c.files[name]
-		m.Edits = append(m.Edits, sim.Edit{File: name, Old: s.text, New: s.withBranches(fmt.Sprint("selectedMutant", i))})
+		s, variable := c.files[name], fmt.Sprint("selectedMutant", i)
+		m.Edits = append(m.Edits, sim.Edit{File: name, Old: s.text, New: s.withBranches(variable)})
 	}
 	return m
 }
