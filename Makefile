@@ -98,13 +98,15 @@ clean: ## Remove what was built
 
 # tests lists the packages whose tests contain a text.
 tests = $(sort $(patsubst %/,./%,$(dir $(shell git grep -lF --untracked '$(1)' -- '*_test.go'))))
-SEARCHES = $(call tests,"seed"$(comma))
 comma := ,
+# SEARCHES are the tests that use the flag -seed. With their own seeds they also check that they are not too harmless.
+SEARCHES := ^Test(Random.*|Sim|Whole|Search|(Interleaved)?SameAsSQLite|DrillTransactions|Equal(Random|WithoutSavepoints|Transactions|Speculation|Databases))$$
 long: SEED ?= $(shell printf %d 0x$$(git rev-parse HEAD | cut -c1-7))
 long: ## Run the tests that make test shortens or skips, and search with a SEED that comes from the commit
-	@echo "long tests, one package at a time (about ten minutes); make long SEED=$(SEED) repeats this run"
-	@$(call suite,long,-p 1 -timeout 30m $(filter-out $(SEARCHES),$(call tests,testing.Short())))
-	@$(call suite,search,-p 1 -timeout 30m $(SEARCHES) -seed $(SEED))
+	@echo "long tests, one package at a time (about ten minutes)"
+	@$(call suite,long,-p 1 -timeout 30m $(call tests,testing.Short()))
+	@echo "searches (a few minutes); make long SEED=$(SEED) repeats them"
+	@$(call suite,search,-p 1 -timeout 30m -run '$(SEARCHES)' $(call tests,"seed"$(comma)) -seed $(SEED))
 
 # SQLite and its C library are not instrumented: the detector cannot see their heap, and they would take minutes to compile.
 RACE_FLAGS := -race -gcflags=all=-d=checkptr=0 '-gcflags=modernc.org/...=-race=false -d=checkptr=0'

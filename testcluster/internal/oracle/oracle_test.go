@@ -33,6 +33,12 @@ func seedCount() uint64 {
 	return *seeds
 }
 
+// isRepresentative reports whether the seeds of this run must have every property that the generator promises. A few dozen
+// arbitrary ones may lack one by chance.
+func isRepresentative() bool {
+	return *firstSeed == 1 && seedCount() >= 2*onePass || seedCount() >= 10*onePass
+}
+
 func start(t *testing.T) *cluster {
 	t.Helper()
 	c, err := startCluster(t.Context(), t.TempDir())
@@ -87,7 +93,7 @@ func TestSameAsSQLite(t *testing.T) {
 	for _, e := range exceptions {
 		t.Logf("oracle: accepted %d times: %s", total.accepted[e], e)
 	}
-	if !t.Failed() && seedCount() >= onePass {
+	if !t.Failed() && isRepresentative() {
 		checkCoverage(t, total)
 	}
 }
@@ -195,7 +201,7 @@ func TestInterleavedSameAsSQLite(t *testing.T) {
 		}
 	}
 	t.Logf("oracle: interleavings: %+v", total)
-	if seedCount() >= onePass && (total.pipelined == 0 || total.concurrent == 0 || total.conflicts == 0 || total.kills == 0) {
+	if isRepresentative() && (total.pipelined == 0 || total.concurrent == 0 || total.conflicts == 0 || total.kills == 0) {
 		t.Errorf("the interleavings are too harmless to prove much: %+v", total)
 	}
 }
