@@ -18,16 +18,21 @@ type Release struct {
 	Commit string
 	// StoresOnly marks a release of which only the stored data must open. Its API, its clients and its peers need not work.
 	StoresOnly bool
+	// Execution is the newest execution version of the release, or 0 if it has none.
+	Execution int
+	// Databases and ArchiveKey report whether the release has named databases and encrypted archives.
+	Databases, ArchiveKey bool
 }
 
 // All lists the releases, oldest first.
 var All = []Release{
 	{Commit: "72cd5932f63a950e261e11e29acda062d4fef879", StoresOnly: true},
 	BeforeDatabases,
+	{Commit: "46308c21334e786c0ca9a22bfb790103e6b81252", Execution: 3, Databases: true, ArchiveKey: true},
 }
 
 // BeforeDatabases is the last release without named databases.
-var BeforeDatabases = Release{Commit: "d47e74e1b1482b0962bb5c0e91ee5fa7da9c4eef"}
+var BeforeDatabases = Release{Commit: "d47e74e1b1482b0962bb5c0e91ee5fa7da9c4eef", Execution: 2}
 
 // String returns the abbreviated hash.
 func (r Release) String() string { return r.Commit[:7] }
@@ -98,19 +103,23 @@ func Checkout() (string, error) {
 	return strings.TrimSpace(root), err
 }
 
-// Build compiles target, a main package or the path of a Go file, with the module in dir. It uses the options of `make build`,
-// so that all programs share the compiled dependencies.
+// Build compiles target, a main package or the path of a Go file, with the module in dir. The program has no
+// information for debuggers, which takes much of the time of the linker.
 func Build(dir, target, output string) error {
-	_, err := Run(dir, "go", "build", "-trimpath", "-buildvcs=false", "-o", output, target)
+	_, err := Run(dir, "go", "build", "-ldflags=-s -w", "-o", output, target)
 	return err
 }
 
 // Run runs a tool in dir and returns its standard output. An error contains all output.
+//
+// The go command gets the options of the Makefile, also if another tool starts it. With them, the checkout and all
+// releases share each compiled package that they have in common.
 func Run(dir, tool string, args ...string) (string, error) {
 	var stdout, stderr bytes.Buffer
 	command := exec.Command(tool, args...)
 	command.Dir, command.Stdout, command.Stderr = dir, &stdout, &stderr
-	command.Env = append(command.Environ(), "CGO_ENABLED=0", "GOWORK=off")
+	flags := os.Getenv("GOFLAGS") + " -trimpath -buildvcs=false"
+	command.Env = append(command.Environ(), "CGO_ENABLED=0", "GOWORK=off", "GOFLAGS="+flags)
 	if err := command.Run(); err != nil {
 		return stdout.String(), fmt.Errorf("%s %s: %w\n%s%s", filepath.Base(tool), strings.Join(args, " "), err, &stdout, &stderr)
 	}

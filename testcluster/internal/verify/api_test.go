@@ -18,6 +18,7 @@ var newVersion = regexp.MustCompile(`^- \S+\.\w*Version: value changed`)
 
 // TestAPI proves that no exported name of a release has changed incompatibly.
 func TestAPI(t *testing.T) {
+	t.Parallel()
 	tool := install(t, apidiff)
 	export := func(t *testing.T, source string) string {
 		path := filepath.Join(t.TempDir(), "api")

@@ -13,9 +13,39 @@ import (
 func TestDriver(t *testing.T) {
 	forReleases(t, withClients, func(t *testing.T, old, current programs) {
 		for name, p := range map[string]programs{"released": old, "rebuilt": current} {
-			t.Run(name, func(t *testing.T) { p.use(t, "client", dsn(startCluster(t, current.rsqld)...)) })
+			t.Run(name, func(t *testing.T) {
+				nodes := startCluster(t, newNode(t, current.rsqld))
+				p.use(t, "client", dsn(nodes...))
+				if old.Databases {
+					p.useDatabases(t, nodes[1])
+				}
+			})
 		}
 	})
+}
+
+// useDatabases checks that the path of a data source name and a bound user select a database. The program has already
+// filled default.
+func (p programs) useDatabases(t *testing.T, n *node) {
+	n.run(t, "database", "create", shop)
+	n.run(t, "database", "create", "blog", "--max-size", "1MB")
+	p.use(t, "client", dsn(n.in(shop))+concurrent)
+	author := userDSN(n.run(t, "user", "add", "author", "--database", "blog"), n)
+	p.use(t, "schema", author)
+	p.use(t, "fill", author, "author")
+	for database, round := range map[string]string{"": "client", shop: "client", "blog": "author"} {
+		n.in(database).expect(t, "SELECT DISTINCT k FROM pairs", round)
+	}
+	refused := func(class, dsn, statement string) {
+		t.Helper()
+		if got := strings.TrimSpace(p.use(t, "class", dsn, statement)); got != class {
+			t.Errorf("%s fails with the class %s, want %s", statement, got, class)
+		}
+	}
+	refused("too_large", author, "INSERT INTO vals(v) VALUES (zeroblob(2000000))")
+	refused("denied", strings.Replace(author, "/?", "/"+shop+"?", 1), "SELECT 'bound'")
+	n.run(t, "database", "drop", shop, "--yes")
+	refused("no_database", dsn(n.in(shop)), "SELECT 'dropped'")
 }
 
 // TestKeys proves that the driver knows the keys that data source names of a release can have.
@@ -51,7 +81,31 @@ func TestShell(t *testing.T) {
 		if got := n.run(t, "sql", "-c", "SELECT a FROM t"); got != "a\n7\n" {
 			t.Errorf("the table contains %q", got)
 		}
+		if old.Databases {
+			n.administerDatabases(t)
+		}
 	})
+}
+
+// administerDatabases uses the commands for named databases. The table t of default contains 7.
+func (n *node) administerDatabases(t *testing.T) {
+	n.run(t, "database", "create", shop, "--max-size", "2MB")
+	n.run(t, "database", "create", "blog")
+	n.run(t, "database", "limit", "blog", "3MB")
+	token := strings.TrimSpace(n.run(t, "user", "add", "clerk", "--database", shop))
+	n.checkDatabaseList(t, "blog,3145728,0,", "default,,0,", "shop,2097152,1,")
+	_, err := n.tryAs(token, "sql", "-c", "CREATE TABLE t(a); INSERT INTO t VALUES (8)")
+	check(t, err)
+	n.in(shop).run(t, "backup", "shop.sqlite")
+	n.in("blog").run(t, "restore", "shop.sqlite", "--yes")
+	n.in(shop).run(t, "top")
+	if dump := n.in("blog").run(t, "dump"); !strings.Contains(dump, "VALUES(1,8)") {
+		t.Errorf("the dump of the restored database is\n%s", dump)
+	}
+	n.expect(t, ".use blog\nSELECT a FROM t", "8")
+	n.expect(t, "SELECT a FROM t", "7")
+	n.run(t, "database", "drop", shop, "--yes")
+	n.checkDatabaseList(t, "blog,3145728,0,", "default,,0,")
 }
 
 // TestEnvironment proves that a service starts with variables instead of flags.

@@ -57,7 +57,7 @@ func TestCommandLine(t *testing.T) {
 	forReleases(t, withClients, func(t *testing.T, old, current programs) {
 		help, err := release.Run(scratch, old.rsqld, "help")
 		check(t, err)
-		flags, variables := 0, 0
+		variables, flags := 0, []string{}
 		for _, match := range commandLine.FindAllStringSubmatch(help, -1) {
 			command := match[1]
 			offered := options(t, current.rsqld, command)
@@ -65,7 +65,7 @@ func TestCommandLine(t *testing.T) {
 				t.Fatalf("%s --help ignores wrong flags, so this test proves nothing", command)
 			}
 			for _, o := range options(t, old.rsqld, command) {
-				flags++
+				flags = append(flags, command+" "+o.name)
 				// Another name of a flag would not be sufficient, because the name determines the variable.
 				if !slices.ContainsFunc(offered, func(other option) bool { return other.name == o.name }) {
 					t.Errorf("rsqld %s has no flag %s", command, o.name)
@@ -83,8 +83,14 @@ func TestCommandLine(t *testing.T) {
 				}
 			}
 		}
-		if flags < 100 || variables < 30 {
-			t.Errorf("the help has only %d flags and %d variables", flags, variables)
+		if len(flags) < 100 || variables < 30 {
+			t.Errorf("the help has only %d flags and %d variables", len(flags), variables)
+		}
+		features := map[string]bool{"database --max-size": old.Databases, "start --archive-key": old.ArchiveKey}
+		for flag, has := range features {
+			if slices.Contains(flags, flag) != has {
+				t.Errorf("the help and release.All disagree about %s", flag)
+			}
 		}
 	})
 }

@@ -3,6 +3,8 @@
 package verify
 
 import (
+	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -26,37 +28,62 @@ PRAGMA user_version;
 PRAGMA integrity_check;
 PRAGMA foreign_key_check;`
 
+// statistics selects what only the tests of data directories compare.
+const statistics = "PRAGMA application_id; SELECT * FROM sqlite_stat1 WHERE tbl NOT GLOB '_rsqld*' ORDER BY 1, 2"
+
 // lastingStatus matches the lines of .status that depend neither on the program nor on the moment.
-var lastingStatus = regexp.MustCompile(`(?m)^(cluster|epoch|node|setting\.(sql\.(max_rows|recursive_triggers)|cluster\.replace_after|changes\.keep)),.*$`)
+var lastingStatus = regexp.MustCompile(`(?m)^(cluster|epoch|node|setting\.(cluster\.replace_after|changes\.keep|` +
+	`databases\.max|sql\.(max_rows|max_result_bytes|recursive_triggers))),.*$`)
 
 // content is what a store contains.
 type content struct {
-	rows, changes string
-	// facts are the members, settings, users and tokens. A later program may have more of them.
+	// rows and changes have a text for each database. The key of default is empty.
+	rows, changes map[string]string
+	// facts are the members, settings, databases, users and tokens. A later program may have more of them.
 	facts []string
 }
 
-func (n *node) rows(t *testing.T) string {
+// rows returns the rows of the node's database.
+func (s *stores) rows(t *testing.T, n *node) string {
 	t.Helper()
-	return n.run(t, "sql", "--format", "csv", "--level", "strong", "-c", allRows)
+	queries := allRows
+	if s.old.Execution >= 3 {
+		queries += version3Rows
+	}
+	return n.run(t, "sql", "--format", "csv", "--level", "strong", "-c", queries)
 }
 
 // read returns the content of a node that was started with one of the stores.
 func (s *stores) read(t *testing.T, n *node) content {
 	t.Helper()
-	c := content{rows: n.rows(t), facts: lastingStatus.FindAllString(n.run(t, "sql", "-c", ".status"), -1)}
-	c.facts = append(c.facts, n.run(t, "sql", "-c", "PRAGMA application_id; SELECT * FROM sqlite_stat1 WHERE tbl NOT GLOB '_rsqld*' ORDER BY 1, 2"))
-	c.facts = append(c.facts, columns(n.run(t, "nodes"), 0, 1, 3)...)
-	if s.users {
-		c.facts = slices.Concat(c.facts, columns(n.run(t, "user", "list"), 0, 1, 2, 3, 4), columns(n.run(t, "token", "list"), 0, 1, 2, 5, 6))
-	}
-	n.run(t, "sql", "-c", "INSERT INTO last_change VALUES (1)")
-	if s.feed {
-		if c.changes = s.old.use(t, "feed", dsn(n), s.firstChange); c.changes == "" {
-			t.Fatal("the change feed is empty")
+	c := content{rows: map[string]string{}, changes: map[string]string{}, facts: s.facts(t, n)}
+	for _, name := range s.databases(t, n) {
+		n := n.in(name)
+		c.rows[name] = s.rows(t, n)
+		c.facts = append(c.facts, name+": "+n.run(t, "sql", "-c", statistics))
+		n.run(t, "sql", "-c", "INSERT INTO last_change VALUES (1)")
+		if s.feed && slices.Contains(s.lasting(), name) {
+			if c.changes[name] = s.old.use(t, "feed", dsn(n), s.firstChange); c.changes[name] == "" {
+				t.Fatalf("the change feed of the database %q is empty", name)
+			}
 		}
 	}
 	return c
+}
+
+func (s *stores) facts(t *testing.T, n *node) []string {
+	t.Helper()
+	facts := lastingStatus.FindAllString(n.run(t, "sql", "-c", ".status"), -1)
+	facts = append(facts, columns(n.run(t, "nodes"), 0, 1, 3)...)
+	if s.users {
+		facts = append(facts, columns(n.run(t, "user", "list"), 0, 1, 2, 3, 4)...)
+		facts = append(facts, columns(n.run(t, "token", "list"), 0, 1, 2, 5, 6)...)
+	}
+	if s.old.Databases {
+		facts = append(facts, columns(n.run(t, "database", "list"), 0, 1, 3, 4)...)
+		facts = append(facts, columns(n.run(t, "user", "list"), 0, 6)...)
+	}
+	return facts
 }
 
 // columns returns some columns of each row of a table in CSV, without its header.
@@ -73,12 +100,24 @@ func columns(table string, indexes ...int) (rows []string) {
 
 func (c content) compare(t *testing.T, want content) {
 	t.Helper()
-	sameLines(t, "rows", c.rows, want.rows)
-	sameLines(t, "changes", c.changes, want.changes)
+	sameTexts(t, "rows", c.rows, want.rows)
+	sameTexts(t, "changes", c.changes, want.changes)
 	for _, fact := range want.facts {
 		if !slices.Contains(c.facts, fact) {
 			t.Errorf("%q is not one of %q", fact, c.facts)
 		}
+	}
+}
+
+// sameTexts compares the texts of all databases.
+func sameTexts(t *testing.T, what string, got, want map[string]string) {
+	t.Helper()
+	names := slices.Sorted(maps.Keys(want))
+	if have := slices.Sorted(maps.Keys(got)); !slices.Equal(have, names) {
+		t.Errorf("there are %s of the databases %q, want %q", what, have, names)
+	}
+	for _, name := range names {
+		sameLines(t, fmt.Sprintf("%s of the database %q", what, name), got[name], want[name])
 	}
 }
 

@@ -16,28 +16,55 @@ func TestStores(t *testing.T) {
 		for _, state := range []string{stopped, killed, behind} {
 			n := s.open(t, old, state)
 			want[state] = s.read(t, n)
+			s.checkExecution(t, n)
+			s.checkFeatures(t, n, state)
 			n.kill(t)
 			t.Run(state, func(t *testing.T) {
 				n := s.open(t, current, state)
 				s.read(t, n).compare(t, want[state])
 				s.checkUsers(t, n)
+				s.checkFeatures(t, n, state)
 				if state == stopped {
 					s.checkJoins(t, n)
 				} else {
-					n.checkWrites(t, s.acknowledged)
+					for name, ids := range s.acknowledged {
+						n.in(name).checkWrites(t, ids)
+					}
 				}
 				if state == killed && s.archive {
-					s.awaitArchive(t, n)
-					n.run(t, "archive", "verify", archiveOf(n.dir))
+					n.verifyArchive(t)
 				}
 			})
 		}
-		sameLines(t, "rows that the release computes from its log", want[behind].rows, want[killed].rows)
+		sameTexts(t, "rows that the release computes from its log", want[behind].rows, want[killed].rows)
 		s.checkFiles(t, current, want[stopped].rows)
+		if s.old.Databases {
+			t.Run("archived cluster", func(t *testing.T) { s.checkArchivedDatabases(t, current, want[stopped].rows) })
+		}
 		if s.feed {
 			t.Run("back", func(t *testing.T) { s.checkReturn(t, current, want[stopped]) })
 		}
 	})
+}
+
+// checkFeatures checks what a state must have because of the features of the release. With the program of the release,
+// it proves that the samples have these features.
+func (s *stores) checkFeatures(t *testing.T, n *node, state string) {
+	t.Helper()
+	if s.old.Databases {
+		s.checkDatabases(t, n, state)
+	}
+	if s.old.ArchiveKey {
+		n.checkEncrypted(t)
+	}
+	if s.old.Execution >= 3 {
+		for _, name := range s.lasting() {
+			n.in(name).checkVersion3(t)
+		}
+		if got := n.status(t, "setting.sql.max_result_bytes"); got != maxResultBytes {
+			t.Errorf("sql.max_result_bytes is %s, want %s", got, maxResultBytes)
+		}
+	}
 }
 
 // checkUsers checks that old credentials permit what they did, and nothing more.
@@ -68,10 +95,13 @@ func (s *stores) checkJoins(t *testing.T, n *node) {
 }
 
 // checkFiles loads the backup, the dump and the archive into new clusters. A program that is built again finds its times in them.
-func (s *stores) checkFiles(t *testing.T, current programs, want string) {
-	commands := map[string][]string{"backup": {"restore", s.file("backup"), "--yes"}, "dump": {"sql", "-f", s.file("dump")}}
+func (s *stores) checkFiles(t *testing.T, current programs, want map[string]string) {
+	commands := map[string]func(database string) []string{
+		"backup": func(database string) []string { return []string{"restore", s.file(database + "backup"), "--yes"} },
+		"dump":   func(database string) []string { return []string{"sql", "-f", s.file(database + "dump")} },
+	}
 	if s.archive {
-		commands["archive"] = []string{"archive", "restore", archiveOf(s.file(stopped)), "--yes"}
+		commands["archive"] = func(string) []string { return s.stoppedArchive().after("archive", "--yes", "restore") }
 	}
 	timeFormat := ""
 	if !s.users { // the first release stored times with their zone
@@ -79,12 +109,23 @@ func (s *stores) checkFiles(t *testing.T, current programs, want string) {
 	}
 	for name, command := range commands {
 		t.Run(name, func(t *testing.T) {
-			n := newNode(t, current.rsqld).start(t)
-			n.run(t, command...)
-			sameLines(t, "rows", n.rows(t), want)
-			current.use(t, "time", dsn(n)+timeFormat)
+			started := newNode(t, current.rsqld).start(t)
+			for _, database := range s.lasting() {
+				if database != "" {
+					started.run(t, "database", "create", database)
+				}
+				n := started.in(database)
+				n.run(t, command(database)...)
+				sameLines(t, "rows of "+database+name, s.rows(t, n), want[database])
+				current.use(t, "time", dsn(n)+timeFormat)
+			}
 		})
 	}
+}
+
+// stoppedArchive returns the archive as the release has left it when it was stopped.
+func (s *stores) stoppedArchive() *archive {
+	return &archive{dir: s.file(stopped + ".archive"), key: s.node.archive.key}
 }
 
 // checkReturn checks that the release opens a directory in which the checkout has kept the execution version and has named the
@@ -94,6 +135,7 @@ func (s *stores) checkReturn(t *testing.T, current programs, want content) {
 	n.run(t, "set", "cluster.upgrade=manual")
 	n.stop(t)
 	n = s.start(t, current)
+	s.checkExecution(t, n)
 	s.read(t, n)
 	n.stop(t)
 	s.read(t, s.start(t, s.old)).compare(t, want)

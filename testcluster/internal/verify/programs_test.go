@@ -26,6 +26,8 @@ var (
 		}
 		return p, p.buildUser()
 	})
+	// released has a function for each release that returns its programs.
+	released = map[release.Release]func() (programs, error){}
 )
 
 func TestMain(m *testing.M) {
@@ -43,6 +45,9 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	defer os.RemoveAll(scratch)
+	for _, r := range release.All {
+		released[r] = sync.OnceValues(func() (programs, error) { return buildRelease(r) })
+	}
 	m.Run()
 }
 
@@ -54,14 +59,31 @@ func check(t *testing.T, err error) {
 }
 
 // programs contains the paths of what one commit provides. user is the command in ./user with the driver of this commit.
-type programs struct{ source, rsqld, user string }
+type programs struct {
+	// Release is zero for the checkout.
+	release.Release
+	source, rsqld, user string
+}
+
+func buildRelease(r release.Release) (p programs, err error) {
+	p = programs{Release: r, user: filepath.Join(scratch, "user-"+r.String())}
+	if p.source, err = r.Source(); err != nil {
+		return p, err
+	}
+	if p.rsqld, err = r.Program(); err != nil {
+		return p, err
+	}
+	return p, p.buildUser()
+}
 
 func (p programs) buildUser() error {
 	return release.Build(p.source, filepath.Join(root, "testcluster", "internal", "verify", "user", "main.go"), p.user)
 }
 
-// forReleases runs a test for each release that a condition selects.
+// forReleases runs a test for each release that a condition selects. The test mostly waits for nodes, so it runs
+// beside those that compute.
 func forReleases(t *testing.T, selects func(release.Release) bool, test func(t *testing.T, old, current programs)) {
+	t.Parallel()
 	for _, r := range release.All {
 		if !selects(r) {
 			continue
@@ -69,12 +91,8 @@ func forReleases(t *testing.T, selects func(release.Release) bool, test func(t *
 		t.Run(r.String(), func(t *testing.T) {
 			current, err := checkout()
 			check(t, err)
-			old := programs{user: filepath.Join(scratch, "user-"+r.String())}
-			old.source, err = r.Source()
+			old, err := released[r]()
 			check(t, err)
-			old.rsqld, err = r.Program()
-			check(t, err)
-			check(t, old.buildUser())
 			test(t, old, current)
 		})
 	}
@@ -83,13 +101,16 @@ func forReleases(t *testing.T, selects func(release.Release) bool, test func(t *
 // withClients selects the releases whose API, clients and peers must work.
 func withClients(r release.Release) bool { return !r.StoresOnly }
 
-// install builds a tool, given as PACKAGE@VERSION, and returns its path.
+// install builds a tool, given as PACKAGE@VERSION, and returns its path. It copies the program of `go run`, which the
+// Makefile uses. The program of `go install` has another build ID, so staticcheck would not find the results of
+// `make lint` in its cache.
 func install(t *testing.T, tool string) string {
 	t.Helper()
 	name, _, _ := strings.Cut(filepath.Base(tool), "@")
-	_, err := execute(scratch, []string{"GOBIN=" + scratch}, "go", "install", tool)
+	path := filepath.Join(t.TempDir(), name)
+	_, err := release.Run(scratch, "go", "run", "-exec", "cp", tool, path)
 	check(t, err)
-	return filepath.Join(scratch, name)
+	return path
 }
 
 // execute is [release.Run] with further environment variables.

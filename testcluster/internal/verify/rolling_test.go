@@ -9,26 +9,59 @@ import (
 )
 
 // TestRollingUpgrade upgrades three nodes one by one under writes. The mixed cluster works under an old and under a new leader.
+// If the release has them, a bound user also writes to a named database, and the leaders share an encrypted archive.
 func TestRollingUpgrade(t *testing.T) {
 	forReleases(t, withClients, func(t *testing.T, old, current programs) {
-		nodes := startCluster(t, old.rsqld)
-		old.use(t, "schema", dsn(nodes...))
-		old.use(t, "fill", dsn(nodes...), "first")
-		writer := startLoad(t, old, dsn(nodes...))
+		first := newNode(t, old.rsqld)
+		if old.ArchiveKey {
+			first.addArchive(t, old)
+		}
+		nodes := startCluster(t, first)
+		writers := startWriters(t, old, nodes)
+		awaitWrites := func(count int) {
+			for _, writer := range writers {
+				writer.awaitWrites(t, count)
+			}
+		}
 		for _, n := range slices.Backward(nodes) {
 			n.stop(t)
-			writer.awaitWrites(t, 10)
+			awaitWrites(10)
 			n.rsqld = current.rsqld
 			n.start(t)
-			writer.awaitWrites(t, 30)
+			awaitWrites(30)
 			n.awaitSuccess(t, "transfer", filepath.Base(n.dir))
-			writer.awaitWrites(t, 30)
+			awaitWrites(30)
 		}
-		check(t, writer.input.Close())
-		writer.wait(t)
-		for _, n := range nodes {
-			n.checkWrites(t, writer.acknowledged(t))
+		for database, writer := range writers {
+			check(t, writer.input.Close())
+			writer.wait(t)
+			for _, n := range nodes {
+				n.in(database).checkWrites(t, writer.acknowledged(t))
+			}
 		}
-		nodes[0].run(t, "verify")
+		first.run(t, "verify")
+		if old.Databases {
+			first.checkDatabaseList(t, "default,,0,", "shop,1073741824,1,")
+		}
+		if old.ArchiveKey {
+			first.verifyArchive(t)
+			first.checkEncrypted(t)
+		}
 	})
+}
+
+// startWriters fills the databases of a new cluster, and starts a load in each. The key of default is empty.
+func startWriters(t *testing.T, old programs, nodes []*node) map[string]load {
+	targets := map[string]string{"": dsn(nodes...)}
+	if old.Databases {
+		nodes[0].run(t, "database", "create", shop, "--max-size", "1GB")
+		targets[shop] = userDSN(nodes[0].run(t, "user", "add", "clerk", "--database", shop), nodes...) + concurrent
+	}
+	writers := map[string]load{}
+	for database, target := range targets {
+		old.use(t, "schema", target)
+		old.use(t, "fill", target, "first")
+		writers[database] = startLoad(t, old, target)
+	}
+	return writers
 }

@@ -21,8 +21,12 @@ const (
 	hranaPipeline  = `{"requests": [{"type": "execute", "stmt": {"sql": "SELECT 1 AS a"}}, {"type": "close"}]}`
 )
 
-// requests contains a valid request for each route, with its body.
-var requests = [][2]string{
+// request has a method with a path, a body, and the selection of a database: a name for the header x-namespace, or
+// boundUser.
+type request [3]string
+
+// requests contains a valid request for each route.
+var requests = []request{
 	{"GET /"}, {"GET /healthz"}, {"GET /readyz"}, {"GET /metrics"}, {"GET /debug/pprof/"}, {"GET /v1/statements"}, {"GET /v1/watch"},
 	{"GET /v1/path?index=1"}, {"GET /v1/changes"}, {"GET /v2"}, {"GET /v3"},
 	{"POST /v1/execute", hranaStatement}, {"POST /v1/batch", hranaBatch},
@@ -32,60 +36,107 @@ var requests = [][2]string{
 	{"GET /status"}, {"GET /nodes?ver=2"}, {"GET /leader"},
 }
 
-// registered matches the path of a route in the source of package httpapi.
-var registered = regexp.MustCompile(`"(?:GET|POST) (/[\w/]*)`)
+// databaseRequests are valid for releases with named databases. Only the database shop gets the table of_shop.
+var databaseRequests = []request{
+	{"GET /health"}, {"GET /v1"}, {"POST /v1/namespaces/blog/create", `{"max_db_size": "1GiB"}`}, {"GET /v1/databases"},
+	{"POST /db/load", "CREATE TABLE of_shop(a); INSERT INTO of_shop VALUES (1)", shop},
+	{"POST /v1/execute", `{"stmt": {"sql": "SELECT a FROM of_shop"}}`, shop},
+	{"POST /v1/execute", `{"stmt": {"sql": "SELECT a FROM of_shop"}}`, boundUser},
+	{"POST /db/query", `["SELECT a FROM of_shop"]`, boundUser}, {"GET /v1/user", "", boundUser},
+	{"GET /v1/changes", "", shop}, {"GET /db/backup", "", shop}, {"DELETE /v1/namespaces/blog"},
+}
+
+// boundUser selects the database shop by the token of a user who is bound to it.
+const boundUser = "(bound user)"
 
 // TestRoutes proves that each HTTP route of a release answers with the same status and type, and with all members of its JSON.
 func TestRoutes(t *testing.T) {
 	forReleases(t, withClients, func(t *testing.T, old, current programs) {
-		source, err := os.ReadFile(filepath.Join(old.source, "db", "httpapi", "api.go"))
-		check(t, err)
-		for _, route := range registered.FindAllStringSubmatch(string(source), -1) {
-			if !slices.ContainsFunc(requests, func(r [2]string) bool { return strings.HasSuffix(strings.Split(r[0], "?")[0], " "+route[1]) }) {
-				t.Errorf("add a request for %s to this test", route[1])
-			}
+		valid := requests
+		if old.Databases {
+			valid = slices.Concat(requests, databaseRequests)
 		}
-		want, got := answers(t, old), answers(t, current)
-		for _, r := range requests {
-			if !want[r[0]]["200 OK"] {
-				t.Errorf("%s is not valid for the release: %v", r[0], want[r[0]])
+		checkAllRoutes(t, old, valid)
+		want, got := answers(t, old, old.rsqld, valid), answers(t, old, current.rsqld, valid)
+		for i, r := range valid {
+			if !want[i]["200 OK"] {
+				t.Errorf("%q is not valid for the release: %v", r, want[i])
 			}
-			for _, property := range slices.Sorted(maps.Keys(want[r[0]])) {
-				if !got[r[0]][property] {
-					t.Errorf("the answer to %s lacks %s", r[0], property)
+			for _, property := range slices.Sorted(maps.Keys(want[i])) {
+				if !got[i][property] {
+					t.Errorf("the answer to %q lacks %s", r, property)
 				}
 			}
 		}
 	})
 }
 
-// answers sends all requests to a new node, and returns the properties of each answer.
-func answers(t *testing.T, p programs) map[string]map[string]bool {
-	n := newNode(t, p.rsqld).start(t, "--set", "changes.keep=1h")
-	token := strings.TrimSpace(n.run(t, "user", "add", "operator", "--role", "admin"))
-	all := map[string]map[string]bool{}
-	for _, r := range requests {
-		method, path, _ := strings.Cut(r[0], " ")
-		request, err := http.NewRequest(method, "http://"+n.address+path, strings.NewReader(r[1]))
-		check(t, err)
-		request.Header.Set("Authorization", "Bearer "+token)
-		if request.Header.Set("Content-Type", "text/plain"); json.Valid([]byte(r[1])) {
-			request.Header.Set("Content-Type", "application/json")
+// registered matches the pattern of a route in the source of package httpapi.
+var registered = regexp.MustCompile(`"((?:GET|POST|PUT|DELETE) /[^"]*)"`)
+
+// checkAllRoutes checks that there is a request for each route of a release.
+func checkAllRoutes(t *testing.T, old programs, valid []request) {
+	source, err := os.ReadFile(filepath.Join(old.source, "db", "httpapi", "api.go"))
+	check(t, err)
+	for _, route := range registered.FindAllStringSubmatch(string(source), -1) {
+		mux := http.NewServeMux()
+		mux.Handle(route[1], http.NotFoundHandler())
+		matches := func(r request) bool {
+			_, pattern := mux.Handler(r.to(t, "127.0.0.1"))
+			return pattern != ""
 		}
-		response, err := (&http.Client{Timeout: patience}).Do(request)
-		check(t, err)
-		kind, _, _ := strings.Cut(response.Header.Get("Content-Type"), ";")
-		all[r[0]] = map[string]bool{response.Status: true, "the type " + kind: true}
-		var body any
-		if kind == "application/json" {
-			if err := json.NewDecoder(response.Body).Decode(&body); err != io.EOF {
-				check(t, err)
-			}
+		if !slices.ContainsFunc(valid, matches) {
+			t.Errorf("add a request for %s to this test", route[1])
 		}
-		addMembers(all[r[0]], "the member ", body)
-		check(t, response.Body.Close())
+	}
+}
+
+// to returns the request for an address, without a credential and a database.
+func (r request) to(t *testing.T, address string) *http.Request {
+	method, path, _ := strings.Cut(r[0], " ")
+	built, err := http.NewRequest(method, "http://"+address+path, strings.NewReader(r[1]))
+	check(t, err)
+	if built.Header.Set("Content-Type", "text/plain"); json.Valid([]byte(r[1])) {
+		built.Header.Set("Content-Type", "application/json")
+	}
+	return built
+}
+
+// answers sends the requests of a release to a new node of a program, and returns the properties of each answer.
+func answers(t *testing.T, old programs, rsqld string, valid []request) (all []map[string]bool) {
+	n := newNode(t, rsqld).start(t, "--set", "changes.keep=1h")
+	operator, clerk := n.run(t, "user", "add", "operator", "--role", "admin"), ""
+	if old.Databases {
+		n.run(t, "database", "create", shop)
+		clerk = n.run(t, "user", "add", "clerk", "--database", shop)
+	}
+	for _, r := range valid {
+		sent, token := r.to(t, n.address), operator
+		if r[2] == boundUser {
+			token = clerk
+		} else if r[2] != "" {
+			sent.Header.Set("X-Namespace", r[2])
+		}
+		sent.Header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
+		all = append(all, answer(t, sent))
 	}
 	return all
+}
+
+func answer(t *testing.T, sent *http.Request) map[string]bool {
+	response, err := (&http.Client{Timeout: patience}).Do(sent)
+	check(t, err)
+	kind, _, _ := strings.Cut(response.Header.Get("Content-Type"), ";")
+	properties := map[string]bool{response.Status: true, "the type " + kind: true}
+	var body any
+	if kind == "application/json" {
+		if err := json.NewDecoder(response.Body).Decode(&body); err != io.EOF {
+			check(t, err)
+		}
+	}
+	addMembers(properties, "the member ", body)
+	check(t, response.Body.Close())
+	return properties
 }
 
 // addMembers adds the path of each member of a JSON value.

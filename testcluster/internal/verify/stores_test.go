@@ -3,13 +3,10 @@
 package verify
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 )
 
@@ -22,8 +19,10 @@ type stores struct {
 	node node
 	// firstChange is the index at which the change feed begins.
 	firstChange string
-	// acknowledged contains the writes of the load before the node was killed.
-	acknowledged []string
+	// acknowledged contains the writes of the load in each lasting database before the node was killed.
+	acknowledged map[string][]string
+	// beforeDrop is the index of the last state of the database gone, and dropped contains its rows.
+	beforeDrop, dropped string
 }
 
 // The states of the node.
@@ -41,6 +40,9 @@ func writeStores(t *testing.T, old programs) *stores {
 		return slices.ContainsFunc(flags, func(o option) bool { return o.name == name })
 	}
 	s := &stores{old: old, node: *newNode(t, old.rsqld), users: parse(old.rsqld, "user") == nil, archive: offers("--archive"), feed: offers("--changes-max-bytes")}
+	if s.archive {
+		s.node.addArchive(t, old)
+	}
 	s.writeStopped(t)
 	s.writeKilled(t)
 	copyDir(t, s.file(killed), s.file(behind))
@@ -53,30 +55,57 @@ func writeStores(t *testing.T, old programs) *stores {
 
 func (s *stores) file(name string) string { return s.node.beside(name) }
 
-// archiveOf returns the address of the archive of a data directory.
-func archiveOf(dir string) string { return "file://" + dir + ".archive" }
+func (s *stores) keep(t *testing.T, name, secret string) {
+	t.Helper()
+	check(t, os.WriteFile(s.file(name), []byte(secret), 0o600))
+}
+
+// fill writes rows to the node's database. Those of named databases come from concurrent transactions.
+func (s *stores) fill(t *testing.T, n *node, round string) {
+	t.Helper()
+	target := dsn(n)
+	if n.database != "" {
+		target += concurrent
+	}
+	s.old.use(t, "fill", target, round+n.database)
+	if s.old.Execution >= 3 {
+		n.writeVersion3(t)
+	}
+}
 
 func (s *stores) writeStopped(t *testing.T) {
 	n := s.start(t, s.old, "--set", "sql.recursive_triggers=on")
 	s.awaitArchive(t, n) // its snapshot comes first, so that all rows are in the archived log
 	n.run(t, "set", "sql.max_rows=123456", "cluster.replace_after=7m")
+	if s.old.Execution >= 3 {
+		n.run(t, "set", "sql.max_result_bytes="+maxResultBytes)
+	}
+	if s.old.Databases {
+		s.createDatabases(t, n)
+	}
 	if s.feed {
 		n.run(t, "set", "changes.keep=24h")
 		s.firstChange = strconv.Itoa(applied(t, n) + 1)
 	}
-	s.old.use(t, "schema", dsn(n))
-	s.old.use(t, "fill", dsn(n), "first")
-	keep := func(name, secret string) { check(t, os.WriteFile(s.file(name), []byte(secret), 0o600)) }
-	keep("learner.token", n.run(t, "token", "--learner"))
+	for _, name := range s.databases(t, n) {
+		s.old.use(t, "schema", dsn(n.in(name)))
+		s.fill(t, n.in(name), "first")
+	}
+	if s.old.Databases {
+		s.dropDatabase(t, n)
+	}
+	s.keep(t, "learner.token", n.run(t, "token", "--learner"))
 	if s.users {
 		for _, name := range []string{"reader", "revoked"} {
-			keep(name+".token", n.run(t, "user", "add", name, "--role", "read", "--ttl", "30d"))
+			s.keep(t, name+".token", n.run(t, "user", "add", name, "--role", "read", "--ttl", "30d"))
 		}
 		n.run(t, "user", "revoke", "revoked")
 		n.run(t, "user", "add", "certified", "-o", s.file("certified.pem"))
 	}
-	n.run(t, "backup", s.file("backup"))
-	n.run(t, "dump", s.file("dump"))
+	for _, name := range s.lasting() {
+		n.in(name).run(t, "backup", s.file(name+"backup"))
+		n.in(name).run(t, "dump", s.file(name+"dump"))
+	}
 	s.awaitArchive(t, n)
 	n.stop(t)
 	s.copy(t, n.dir, s.file(stopped))
@@ -84,26 +113,35 @@ func (s *stores) writeStopped(t *testing.T) {
 
 func (s *stores) writeKilled(t *testing.T) {
 	n := s.start(t, s.old)
-	s.old.use(t, "fill", dsn(n), "replaced")
-	n.run(t, "restore", s.file("backup"), "--yes")
-	s.old.use(t, "fill", dsn(n), "second")
+	for _, name := range s.lasting() {
+		s.fill(t, n.in(name), "replaced")
+		n.in(name).run(t, "restore", s.file(name+"backup"), "--yes")
+		s.fill(t, n.in(name), "second")
+	}
 	if s.users {
 		n.run(t, "user", "add", "late", "--role", "admin")
 	}
-	writer := startLoad(t, s.old, dsn(n))
-	writer.awaitWrites(t, 100)
+	writers := map[string]load{"": startLoad(t, s.old, dsn(n))}
+	if s.old.Databases {
+		s.changeDatabases(t, n)
+		writers[shop] = startLoad(t, s.old, dsn(n.in(shop))+concurrent)
+	}
+	for _, writer := range writers {
+		writer.awaitWrites(t, 100)
+	}
 	n.kill(t)
-	writer.kill(t)
-	s.acknowledged = writer.acknowledged(t)
+	s.acknowledged = map[string][]string{}
+	for name, writer := range writers {
+		writer.kill(t)
+		s.acknowledged[name] = writer.acknowledged(t)
+	}
 	s.copy(t, n.dir, s.file(killed))
 }
 
 func (s *stores) start(t *testing.T, p programs, flags ...string) *node {
 	t.Helper()
 	n := s.node
-	if n.rsqld = p.rsqld; s.archive {
-		flags = append(flags, "--archive", archiveOf(n.dir))
-	}
+	n.rsqld = p.rsqld
 	return n.start(t, flags...)
 }
 
@@ -137,23 +175,10 @@ func applied(t *testing.T, n *node) int {
 	return index
 }
 
-// lastArchived matches the last index in the output of `rsqld archive list`.
-var lastArchived = regexp.MustCompile(`(?s).* \d+ to (\d+) `)
-
-// awaitArchive waits until the archive contains all applied entries.
+// awaitArchive waits until the archive, if the release has one, contains all applied entries.
 func (s *stores) awaitArchive(t *testing.T, n *node) {
 	t.Helper()
-	if !s.archive {
-		return
+	if s.archive {
+		n.awaitArchive(t)
 	}
-	want := applied(t, n)
-	await(t, "the archive", func() error {
-		list, err := n.try("archive", "list", archiveOf(n.dir))
-		if match := lastArchived.FindStringSubmatch(list); match != nil {
-			if have, err := strconv.Atoi(match[1]); err == nil && have >= want {
-				return nil
-			}
-		}
-		return fmt.Errorf("it lacks entry %d: %s (%v)", want, strings.TrimSpace(list), err)
-	})
 }

@@ -72,6 +72,11 @@ func main() {
 		client(db)
 		typed(target)
 		keys(target)
+	case "class": // prints the class of the error of a statement
+		_, err := db.Exec(os.Args[3])
+		var failed *driver.Error
+		equal(fmt.Sprint("an error of the driver: ", err), errors.As(err, &failed), true)
+		fmt.Println(failed.Class)
 	case "time": // finds the rows of fill by their time
 		var missed int
 		check("time", db.QueryRow("SELECT count(*) FROM times WHERE at IS NOT ?", moment).Scan(&missed))
