@@ -5,5 +5,6 @@
 // without a build step. It contains no data. It reads the state of the cluster from /v1/watch and executes SQL through the
 // protocol of libSQL clients, both with the token of a user. Package httpapi serves them.
 //
-// Modules that begin with @ts-check have their types in comments. `make test-page` checks them with TypeScript.
+// `make test-page` checks all modules with TypeScript. Those that begin with @ts-check have their types in comments,
+// and pass its strict checks.
 package console

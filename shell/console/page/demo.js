@@ -134,6 +134,7 @@ function render() {
 /** actions returns the buttons for a node. */
 export function actions(member) {
   const name = member.name, rest = () => others(states.current, member.id);
+  /** @type {[string, () => string[][]][]} */
   const list = member.lost ? [["Restart", () => [["restart", name]]]]
     : [["Kill", () => [["kill", name]]], ["Isolate", () => [["partition", name, rest().join(",")]]], ["Delay 200 ms", () => [["slow", name, "200ms"]]], ["Heal the network", () => [["heal"]]]];
   const told = html("p", { role: "status" });

@@ -56,6 +56,7 @@ export function plan({ rows }) {
 
 /** failure returns an error with its position in the statement, and a hint. @param {import("./statement.js").Failure} error @param {string} [sql] */
 export function failure(error, sql) {
+  /** @type {HTMLElement[]} */
   const content = [html("p", {}, error.message)];
   if (sql && error.offset !== undefined) {
     const bytes = new TextEncoder().encode(sql), text = (from, to) => new TextDecoder().decode(bytes.slice(from, to));
