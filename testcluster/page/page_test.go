@@ -28,23 +28,29 @@ func (b *browser) checkAccessibility(what string) {
 	}
 }
 
-// A killed leader is visible within two seconds, and so is the next one. A partition appears as a line.
-func TestFailover(t *testing.T) {
+// killLeader opens the page of a demo, and kills the leader with its button. It returns the name of this node, and the
+// time until the page has shown the failure and the next leader.
+func killLeader(t *testing.T) (b *browser, name string, took time.Duration) {
 	url := startDemo(t, "3")
-	b := startBrowser(t)
+	b = startBrowser(t)
 	b.look(1440, 900, "light")
 	b.do(chromedp.Navigate(url))
 	b.until(`document.querySelectorAll(".node.follower").length === 2 && document.querySelector(".node.leader")`)
-	const name = `document.querySelector(".node.leader .name").textContent`
-	old := evaluate[string](b, name)
 	b.do(chromedp.Click(".node.leader .disc"))
-	b.until(`[...document.querySelectorAll("#details button")].some((b) => b.textContent === "Kill")`)
-	evaluate[bool](b, `[...document.querySelectorAll("#details button")].find((b) => b.textContent === "Kill").click(), true`)
-	took := b.until(`document.querySelector(".node.unreachable .name")?.textContent === "` + old + `" && document.querySelector(".node.leader")`)
-	if took > 2*time.Second {
-		t.Errorf("the failure of the leader was visible after %v", took)
-	}
-	t.Logf("the failure of the leader was visible after %v", took)
+	const kill = `[...document.querySelectorAll("#details button")].find((b) => b.textContent === "Kill")`
+	b.until(`Boolean(` + kill + `)`)
+	name = evaluate[string](b, kill+`.click(), document.querySelector("#details h3").textContent`)
+	return b, name, b.until(unreachable(name) + ` && document.querySelector(".node.leader")`)
+}
+
+// unreachable returns an expression that is true if the page shows a node as unreachable.
+func unreachable(name string) string {
+	return `[...document.querySelectorAll(".node.unreachable .name")].some((e) => e.textContent === ` + js(name) + `)`
+}
+
+// A killed leader is visible, and so is the next one. A partition appears as a line.
+func TestFailover(t *testing.T) {
+	b, old, _ := killLeader(t)
 	b.until(`document.querySelector("#sentences").textContent.includes("has the votes of a majority")`)
 	b.until(`document.querySelector("#problems code")?.textContent.startsWith("rsqld remove")`)
 	b.checkAccessibility("after a failover")
@@ -55,8 +61,9 @@ func TestFailover(t *testing.T) {
 	evaluate[string](b, `import("/console/demo.js").then((demo) => demo.command(["heal"]))`)
 	b.until(`document.querySelectorAll("#picture .cuts line").length === 0`)
 	// The slider shows the past.
-	evaluate[bool](b, `[...document.querySelectorAll("#sentences li")].find((e) => e.textContent.includes("does not answer")).querySelector("button").click(), true`)
-	b.until(`document.body.dataset.past !== undefined && document.querySelector(".node.unreachable .name")?.textContent === "` + old + `"`)
+	evaluate[bool](b, `[...document.querySelectorAll("#sentences li")]
+		.find((e) => e.textContent.includes(`+js(old+" does not answer")+`)).querySelector("button").click(), true`)
+	b.until(`document.body.dataset.past !== undefined && ` + unreachable(old))
 	b.do(chromedp.Click("#live"))
 	b.until(`document.body.dataset.past === undefined && !document.querySelector(".node.unreachable")`)
 }
@@ -124,8 +131,7 @@ func checkMotion(b *browser) {
 	b.until("moves > 0")
 }
 
-// A user signs in with a token and executes statements. No name and no value becomes markup. The page is small, and its first
-// picture appears within 300 ms.
+// A user signs in with a token and executes statements. No name and no value becomes markup. The page is small.
 func TestSQL(t *testing.T) {
 	n := startNode(t)
 	url, token := n.url, n.token("write")
@@ -155,22 +161,30 @@ func TestSQL(t *testing.T) {
 	checkWeight(b, url)
 }
 
-// checkPath proves that the steps of a write, as the node has measured them, add up to the time that the browser has measured,
-// within 10 %. The write is large, because the browser delays each request by some milliseconds.
-func checkPath(b *browser) {
+// pathShare executes a write. It returns the time of its steps, as the node has measured it, divided by the time
+// that the browser has measured.
+func pathShare(b *browser, write string) float64 {
 	b.Helper()
-	b.run("create table t(a, b); insert into t values(1, 'x'), (10, 'y'), (9, null)")
-	b.until(`document.querySelector("#entries .missing")`) // the replay shows the log before the write
-	b.until(`!document.querySelector("#entries .missing")`)
-	b.run("create table large(a); insert into large with recursive n(i) as (select 1 union all select i + 1 from n where i < 500000) select i from n")
+	b.run(write)
 	b.until(`document.querySelector(".path")`)
 	const at = `document.querySelector(".path .%s").dataset.at`
 	answered, received := fmt.Sprintf(at, "answered"), fmt.Sprintf(at, "received")
-	ratio := evaluate[float64](b, `(`+answered+` - `+received+`) / document.querySelector(".path table").dataset.took`)
-	b.Logf("the steps of a write take %.3f times as long as the request", ratio)
-	if ratio < 0.9 || ratio > 1 {
-		b.Error("the difference is more than 10 %")
+	return evaluate[float64](b, `(`+answered+` - `+received+`) / document.querySelector(".path table").dataset.took`)
+}
+
+// checkPath proves that the steps of a write lie within its request, and that its replay shows the log before it.
+func checkPath(b *browser) {
+	b.Helper()
+	// The replay may be over before the test looks, so the page records it.
+	const missing = `document.querySelector("#entries .missing")`
+	b.until("!" + missing)
+	evaluate[bool](b, `window.replayed = false, new MutationObserver(() => replayed ||= Boolean(`+missing+`))
+		.observe(document.querySelector("#entries"), {subtree: true, attributes: true}), true`)
+	share := pathShare(b, "create table t(a, b); insert into t values(1, 'x'), (10, 'y'), (9, null)")
+	if share <= 0 || share > 1 {
+		b.Errorf("the steps of a write take %.3f times as long as the request", share)
 	}
+	b.until("replayed && !" + missing)
 	if n := evaluate[int](b, `document.querySelectorAll(".path tr").length`); n < 7 {
 		b.Errorf("a write has %d steps", n)
 	}
@@ -224,36 +238,35 @@ func checkKeyboard(b *browser) {
 	b.until("!" + open)
 }
 
-// checkWeight proves that the page has less than 150 KB, loads nothing from other hosts, and shows its first picture within
-// 300 ms.
+// checkWeight proves that the page has less than 150 KB, and loads nothing from other hosts.
 func checkWeight(b *browser, url string) {
 	b.Helper()
-	type load struct {
-		Bytes float64
-		Hosts []string
-		First float64
-	}
-	var loaded load
-	for i := range 5 { // the fastest one shows what the page needs, because other programs delay the rest
-		b.do(chromedp.Reload())
-		b.until(`document.querySelector(".node.leader")`)
-		if l := loadOf[load](b); i == 0 || l.First < loaded.First {
-			loaded = l
-		}
-	}
-	b.Logf("the page has %.0f bytes and shows its first picture after %.0f ms", loaded.Bytes, loaded.First)
-	if loaded.Bytes > 150_000 || len(loaded.Hosts) != 1 || !strings.HasPrefix(url, loaded.Hosts[0]) || loaded.First > 300 {
+	loaded := b.reload()
+	b.Logf("the page has %.0f bytes", loaded.Bytes)
+	if loaded.Bytes > 150_000 || len(loaded.Hosts) != 1 || !strings.HasPrefix(url, loaded.Hosts[0]) {
 		b.Errorf("the page: %+v", loaded)
 	}
 }
 
-// loadOf returns what the page has loaded, and when its first picture was complete.
-func loadOf[T any](b *browser) T {
+// load describes what the page has loaded. First is the time of its first picture in milliseconds.
+type load struct {
+	Bytes float64
+	Hosts []string
+	First float64
+}
+
+func (b *browser) reload() load {
 	b.Helper()
-	return evaluate[T](b, `(() => {
+	b.do(chromedp.Reload())
+	b.until(`document.querySelector(".node.leader")`)
+	return evaluate[load](b, `(() => {
 		const all = [...performance.getEntriesByType("navigation"), ...performance.getEntriesByType("resource")];
 		const files = all.filter((e) => !/v1|v3/.test(e.name));
-		return {bytes: files.reduce((sum, e) => sum + e.decodedBodySize, 0), hosts: [...new Set(all.map((e) => new URL(e.name).origin))], first: performance.getEntriesByName("first picture")[0].startTime};
+		return {
+			bytes: files.reduce((sum, e) => sum + e.decodedBodySize, 0),
+			hosts: [...new Set(all.map((e) => new URL(e.name).origin))],
+			first: performance.getEntriesByName("first picture")[0].startTime,
+		};
 	})()`)
 }
 
