@@ -31,8 +31,10 @@ func TestAPI(t *testing.T) {
 		if !withClients(r) {
 			continue
 		}
-		source, err := r.Source()
+		// apidiff needs the compiled packages. It must not compile them while another test does so.
+		old, err := released[r]()
 		check(t, err)
+		source := old.source
 		changes, err := release.Run(root, tool, "-m", "-incompatible", export(t, source), current)
 		check(t, err)
 		for line := range strings.Lines(changes) {

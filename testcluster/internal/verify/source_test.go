@@ -3,6 +3,7 @@
 package verify
 
 import (
+	"cmp"
 	"errors"
 	"go/build"
 	"io/fs"
@@ -24,8 +25,9 @@ var (
 	constraint  = regexp.MustCompile(`(?m)^//go:build (.*)`)
 	tagName     = regexp.MustCompile(`\w+`)
 	staticcheck = regexp.MustCompile(`(?m)^STATICCHECK := (\S+)`)
-	// systems are tried in this order for a file. systemTags select a system and not a kind of test.
-	systems    = []string{runtime.GOOS, "linux", "darwin", "windows", "freebsd"}
+	// systems are tried in this order for a file. Each further system compiles the standard library again, and Windows
+	// covers most files that Linux lacks. systemTags select a system and not a kind of test.
+	systems    = []string{runtime.GOOS, "linux", "windows", "darwin", "freebsd"}
 	systemTags = append([]string{"unix", "cgo"}, systems...)
 )
 
@@ -41,6 +43,7 @@ func files(t *testing.T, pattern string) []string {
 }
 
 func TestModulesAreTidy(t *testing.T) {
+	t.Parallel()
 	for _, name := range files(t, "*go.mod") {
 		if _, err := release.Run(filepath.Join(root, path.Dir(name)), "go", "mod", "tidy", "-diff"); err != nil {
 			t.Errorf("%s needs `make tidy`: %.1000v", name, err)
@@ -77,73 +80,104 @@ func variantOf(t *testing.T, name string, modules []string) variant {
 	return v
 }
 
-// TestSource runs vet, which also checks types, on all modules with all build tags. For files that are newer than the first release
-// with a lasting API, it also runs staticcheck, and covers other systems. `make cross` covers the other systems completely.
+// TestSource runs vet, which also checks types, and staticcheck on all modules with all build tags. It covers the files
+// of other systems if they are newer than the first release with a lasting API. `make cross` vets the older ones.
 func TestSource(t *testing.T) {
+	t.Parallel()
 	makefile, err := os.ReadFile(filepath.Join(root, "Makefile"))
 	check(t, err)
 	tool := install(t, string(staticcheck.FindSubmatch(makefile)[1]))
-	list, err := release.Run(root, "git", "ls-tree", "-r", "--name-only", release.All[slices.IndexFunc(release.All, withClients)].Commit)
+	first := release.All[slices.IndexFunc(release.All, withClients)]
+	list, err := release.Run(root, "git", "ls-tree", "-r", "--name-only", first.Commit)
 	check(t, err)
-	released, modules := strings.Fields(list), files(t, "*go.mod")
-	all, added := map[variant][]string{}, map[variant][]string{}
+	older, modules := strings.Fields(list), files(t, "*go.mod")
+	all := map[variant][]string{}
 	for _, name := range files(t, "*.go") {
-		v, isNew := variantOf(t, name, modules), !slices.Contains(released, name)
-		if isNew {
-			added[v] = append(added[v], name)
-		}
-		if isNew || v.system == runtime.GOOS {
+		if v := variantOf(t, name, modules); v.system == runtime.GOOS || !slices.Contains(older, name) {
 			all[v] = append(all[v], name)
 		}
 	}
-	for _, v := range slices.SortedFunc(maps.Keys(all), func(a, b variant) int { return strings.Compare(a.String(), b.String()) }) {
+	// The main module without tags comes first. Once vet has analysed a package as a dependency, it caches that there
+	// are no findings in it.
+	order := func(a, b variant) int {
+		return cmp.Or(cmp.Compare(a.module, b.module), cmp.Compare(a.tag, b.tag), cmp.Compare(a.system, b.system))
+	}
+	for _, v := range slices.SortedFunc(maps.Keys(all), order) {
 		t.Run(v.String(), func(t *testing.T) {
-			if v.vet(t, all[v]); len(added[v]) > 0 {
-				v.staticcheck(t, tool, added[v])
-			}
+			a := analysis{variant: v, workspace: v.workspace(t)}
+			a.vet(t, all[v])
+			a.staticcheck(t, tool, all[v])
 		})
 	}
 }
 
 func (v variant) String() string { return strings.Trim(v.module+","+v.system+","+v.tag, ".,") }
 
-// run runs a tool on the packages of some files.
-func (v variant) run(names []string, tool string, args ...string) (string, error) {
-	args = append(args, "-tags="+v.tag)
+// workspace returns the value of GOWORK. A module that imports the checkout forms a workspace with it. Otherwise the
+// packages of the checkout have a version there, and are compiled and analysed again.
+func (v variant) workspace(t *testing.T) string {
+	dir := filepath.Join(root, v.module)
+	requirements, err := os.ReadFile(filepath.Join(dir, "go.mod"))
+	check(t, err)
+	if !strings.Contains(string(requirements), module+" => ") {
+		return "off"
+	}
+	path := filepath.Join(t.TempDir(), "go.work")
+	_, err = execute(filepath.Dir(path), []string{"GOWORK=" + path}, "go", "work", "init", root, dir)
+	check(t, err)
+	return path
+}
+
+// analysis runs the tools for a variant.
+type analysis struct {
+	variant
+	workspace string
+}
+
+// run runs a tool on the packages of some files. The tools need less processor time if they collect garbage rarely.
+func (a analysis) run(names []string, tool string, args ...string) (string, error) {
+	args = append(args, "-tags="+a.tag)
 	for _, name := range names {
 		if dir := filepath.Join(root, path.Dir(name)); !slices.Contains(args, dir) {
 			args = append(args, dir)
 		}
 	}
-	return execute(filepath.Join(root, v.module), []string{"GOOS=" + v.system}, tool, args...)
+	variables := []string{"GOOS=" + a.system, "GOWORK=" + a.workspace, "GOGC=400", "GOMEMLIMIT=3GiB"}
+	return execute(filepath.Join(root, a.module), variables, tool, args...)
 }
 
-func (v variant) vet(t *testing.T, names []string) {
-	groups := map[bool][]string{}
-	for _, name := range names {
-		holdsCPointers := path.Dir(name) == "db/sqlite" // as uintptr, which the check unsafeptr cannot follow
-		groups[holdsCPointers] = append(groups[holdsCPointers], name)
+// cPointer matches a finding in the package that holds pointers into C memory as uintptr, which vet cannot follow.
+var cPointer = regexp.MustCompile(`(?m)^(.*/)?db/sqlite/\w+\.go:\d+:\d+: possible misuse of unsafe\.Pointer\n`)
+
+// download matches a note of the go command.
+var download = regexp.MustCompile(`(?m)^go: downloading .*\n`)
+
+// vet reports all findings but those of cPointer. With a flag that omits them, it would analyse all dependencies again.
+func (a analysis) vet(t *testing.T, names []string) {
+	_, err := a.run(names, "go", "vet")
+	if err == nil {
+		return
 	}
-	for holdsCPointers, names := range groups {
-		args := []string{"vet"}
-		if holdsCPointers {
-			args = append(args, "-unsafeptr=false")
-		}
-		if _, err := v.run(names, "go", args...); err != nil {
-			t.Error(err)
-		}
+	_, output, _ := strings.Cut(err.Error(), "\n") // the first line has the command
+	output = download.ReplaceAllString(output, "")
+	if others := cPointer.ReplaceAllString(output, ""); others != "" || output == "" {
+		t.Errorf("go vet: %v\n%s", errors.Unwrap(err), others)
 	}
 }
 
-// staticcheck reports the findings in some files. The other files of their packages may be used only by other variants.
-func (v variant) staticcheck(t *testing.T, tool string, names []string) {
-	findings, err := v.run(names, tool)
+// staticcheck reports the findings in the packages of some files. Only other variants may use the code in their other
+// files, so it may be unused.
+func (a analysis) staticcheck(t *testing.T, tool string, names []string) {
+	findings, err := a.run(names, tool)
 	if exit, is := errors.AsType[*exec.ExitError](err); err != nil && (!is || exit.ExitCode() != 1 || findings == "") {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(findings) {
-		if name, _, _ := strings.Cut(line, ":"); slices.Contains(names, path.Join(v.module, name)) || strings.Contains(line, "(compile)") {
-			t.Error(strings.TrimSpace(line))
+		// A cached finding can have the directory of another clone.
+		file, _, _ := strings.Cut(line, ":")
+		own := slices.ContainsFunc(names, func(name string) bool { return path.Base(name) == path.Base(file) })
+		if line = strings.TrimSpace(line); own || !strings.HasSuffix(line, "(U1000)") {
+			t.Error(line)
 		}
 	}
 }
