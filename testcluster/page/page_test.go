@@ -77,15 +77,14 @@ func TestLessons(t *testing.T) {
 	b.until(`document.querySelector(".node.leader")`)
 	for i := range 6 {
 		evaluate[bool](b, `document.querySelectorAll(".choices button")[`+string(rune('0'+i))+`].click(), true`)
-		for evaluate[bool](b, `(() => {
-			const button = document.querySelector(".steps .now button");
-			button?.click();
-			return button !== null;
-		})()`) {
-			b.until(`document.querySelector(".complete") || document.querySelector(".steps .now button:enabled")`)
+		// A step can end by itself while it has a button, so only the last line shows that the lesson is complete.
+		const complete = `document.querySelector(".complete")`
+		const button = `document.querySelector(".steps .now button:enabled")`
+		for !evaluate[bool](b, button+`?.click(), Boolean(`+complete+`)`) {
+			b.until(complete + " || " + button)
 		}
 		if i == 3 { // the learner answers reads
-			b.until(`parseInt(document.querySelector(".node.learner .reads").textContent) > 0`)
+			b.until(`parseInt(document.querySelector(".node.learner .reads")?.textContent) > 0`)
 		}
 		t.Logf("lesson %d is complete", i+1)
 	}
