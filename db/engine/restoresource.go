@@ -48,6 +48,7 @@ func (o RestoreOptions) Prepare(ctx context.Context, source, target string) (Res
 	if err = r.inspect(conn, o); err == nil {
 		err = r.write(ctx, conn)
 	}
+	err = explainFunction(conn, err)
 	stop()
 	if err := errors.Join(notRestorable(err), conn.Close()); err != nil {
 		if cause := context.Cause(ctx); cause != nil {

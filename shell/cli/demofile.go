@@ -43,7 +43,8 @@ func checkDemoText(path, text string) error {
 	tokens := sqltext.NewScanner(text)
 	first, second := tokens.Next(), tokens.Next()
 	switch {
-	case first.Kind == sqltext.End, first.Is("pragma") && second.Is("foreign_keys"):
+	case first.Kind == sqltext.End, first.Is("pragma") && second.Is("foreign_keys", "defer_foreign_keys"),
+		first.Is("begin") && (second.Is("transaction") || second.Kind == sqltext.Semicolon):
 		return nil // the restore decides whether it is a dump
 	case strings.Contains(text, "\x00"):
 		return fmt.Errorf("%s is no SQLite database, and no text; an encrypted database must be decrypted first", path)

@@ -58,11 +58,22 @@ func parseDumpForm(text string) dumpForm {
 	case first.Is("pragma"):
 		return parsePragma(s)
 	case first.Is("analyze"):
-		s.Take("sqlite_schema", "sqlite_master")
+		if after := s; isSchemaTable(after.Next()) {
+			s = after
+		}
 		return formIf(s.Rest() == "", dumpForm{verb: dumpedOther})
 	default:
 		return formIf(!first.Is(statementKeywords...), dumpForm{verb: dumpedOther})
 	}
+}
+
+func isSchemaTable(t sqltext.Token) bool {
+	name, _ := t.Name()
+	return isSchemaName(name)
+}
+
+func isSchemaName(name string) bool {
+	return sameName(name, "sqlite_schema") || sameName(name, "sqlite_master")
 }
 
 func formIf(matches bool, form dumpForm) dumpForm {
@@ -145,7 +156,7 @@ func parseInsert(s sqltext.Scanner) dumpForm {
 	if first := s; isInternal(name) && first.Next().Text == "(" { // counters and statistics begin with the name of their table
 		form.other, _ = first.Next().Name()
 	}
-	if folded := sqltext.FoldName(name); folded == "sqlite_schema" || folded == "sqlite_master" {
+	if isSchemaName(name) {
 		form.other = ""
 	}
 	return formIf(ok && t.Is("values") && onlyConstants(s), form)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/db/userfile"
 )
@@ -26,6 +27,9 @@ import (
 // its bytes. Only tests change it.
 var maxDumpStatement = 256 << 20
 
+// codeForeignKey is SQLITE_CONSTRAINT_FOREIGNKEY.
+const codeForeignKey = 787
+
 var (
 	errIncompleteDump = errors.New("the dump is incomplete: it ends without COMMIT")
 	errDumpRolledBack = errors.New("the dump ends with ROLLBACK: the program that wrote it reported errors")
@@ -41,6 +45,35 @@ type reading struct {
 	load *staging // the dump that is being loaded; nil for any other script
 	// locks is set while the held BEGIN is executed.
 	locks bool
+	// foreign is the script's footprint as long as it may be the dump of another program, which begins otherwise.
+	foreign *footprint
+}
+
+// noteForeign records a statement that runs on the cluster.
+func (r *reading) noteForeign(text string) {
+	pragma := sqltext.PragmaWithValue(text)
+	switch {
+	case r.foreign == nil, pragma == "defer_foreign_keys", sqltext.ParseControl(text) != sqltext.NoControl:
+	case !r.foreign.add(parseDumpForm(text)):
+		r.foreign = nil
+	}
+}
+
+// foreignHint returns the remedy for an error that a dump has only because it is not loaded as one, or "".
+func (r *reading) foreignHint(err *driver.Error) string {
+	if r == nil || r.foreign == nil || !r.foreign.tables {
+		return ""
+	}
+	const remedy = "`rsqld restore FILE` replaces the database by it. To add its tables instead, drop those that it has " +
+		"created, make `PRAGMA foreign_keys=OFF; BEGIN;` its beginning and `COMMIT;` its end"
+	kind, _ := subject(err.Message)
+	switch {
+	case err.ExtendedCode == codeForeignKey, kind == "table" && strings.Contains(err.Message, "main."):
+		return "the script looks like a dump that needs foreign keys off: " + remedy
+	case err.Class == driver.ClassTooLarge && !strings.Contains(err.Message, engine.SettingDatabaseBytes):
+		return "the script looks like a dump that is too large for one transaction: " + remedy
+	}
+	return ""
 }
 
 // close discards an incomplete dump and prints that nothing was loaded.
@@ -68,6 +101,10 @@ func (s *Shell) executeOrLoad(ctx context.Context, name string, statement Statem
 		r.held = []Statement{statement}
 		return nil
 	}
+	if first && name != "" {
+		r.foreign = new(newFootprint())
+	}
+	r.noteForeign(statement.Text)
 	if r.held != nil && (isStatement(statement.Text, "begin", "transaction") || isStatement(statement.Text, "begin")) {
 		var err error
 		r.held = append(r.held, statement)

@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,7 +76,7 @@ func (s *Shell) report(statement Statement, name string, err error) {
 		case state == driver.TxNone && found.Retry == driver.RetryTransaction:
 			hint = "the transaction was rolled back, and its results are not valid; run it again from BEGIN"
 		}
-		if hint != "" {
+		if hint = cmp.Or(s.reading.foreignHint(found), hint); hint != "" {
 			b.WriteString(s.message(text.FgCyan, "hint", hint))
 		}
 	}

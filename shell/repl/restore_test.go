@@ -163,7 +163,7 @@ func TestRestoreSources(t *testing.T) {
 	for content, refusal := range map[string]string{
 		string(file): "", packed: "", script: "", gzipped(t, strings.ReplaceAll(script, "\n", "\r\n")): "",
 		packed[:len(packed)/2]: "incomplete", strings.TrimSuffix(script, "COMMIT;\n"): "incomplete", "": "it is empty",
-		script + "DROP TABLE f;": "after its COMMIT", "CREATE TABLE t(a);": "no dump", "PK\x03\x04": "xlsx",
+		script + "DROP TABLE f;": "after its COMMIT", "SELECT 1;": "no dump", "PK\x03\x04": "xlsx",
 	} {
 		for _, source := range []string{"-", writeFile(t, t.TempDir(), "source", content)} {
 			r := &receiver{stdin: strings.NewReader(content)}

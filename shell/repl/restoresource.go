@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 
 	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/db/userfile"
 )
 
@@ -65,34 +64,14 @@ func (r *restore) executeDump(ctx context.Context, content io.Reader, path strin
 	}
 	defer func() { err = errors.Join(err, conn.Close()) }()
 	defer context.AfterFunc(ctx, conn.Interrupt)()
-	count, committed := 0, false
+	x := replay{conn: conn, inserted: map[string]bool{}}
 	for statement, err := range statementsOf(content) {
+		if err == nil {
+			err = x.execute(statement)
+		}
 		if err != nil {
 			return err
 		}
-		control := sqltext.ParseControl(statement.Text)
-		switch count++; {
-		case count == 1 && !isStatement(statement.Text, "pragma", "foreign_keys", "=", "off"), count == 2 && !control.Begins():
-			return fmt.Errorf("%w: it is no SQLite database and no dump: line %d is %.40q; run other scripts with `rsqld sql -f FILE`",
-				engine.ErrNotRestorable, statement.Line, statement.Text)
-		case count <= 2:
-		case control == sqltext.Rollback:
-			err = errDumpRolledBack
-		case committed:
-			err = errors.New("the dump has a statement after its COMMIT")
-		default:
-			committed = control == sqltext.Commit
-			err = explainDumped(statement, conn.Exec(statement.Text))
-		}
-		if err != nil {
-			return fmt.Errorf("line %d: %w", statement.Line, err)
-		}
 	}
-	switch {
-	case count == 0:
-		return fmt.Errorf("%w: it is no SQLite database and no dump: it is empty", engine.ErrNotRestorable)
-	case !committed:
-		return errIncompleteDump
-	}
-	return nil
+	return x.end()
 }

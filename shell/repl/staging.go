@@ -70,7 +70,8 @@ func openStaged(path string) (*sqlite.Conn, error) {
 	return conn, nil
 }
 
-// explainDumped adds the remedy to the error of a statement in a dump that needs a collation or a module of another program.
+// explainDumped adds the remedy to the error of a statement in a dump that needs a collation, a function or a module of
+// another program.
 func explainDumped(statement Statement, err error) error {
 	if err == nil {
 		return nil
@@ -79,6 +80,13 @@ func explainDumped(statement Statement, err error) error {
 	if clauses := dump.UnknownCollations(statement.Text); form.verb == dumpedCreate && len(clauses) > 0 {
 		return fmt.Errorf("%w; to keep the rows of table %s and compare their texts by bytes, replace %s by COLLATE BINARY in the dump",
 			err, cmp.Or(form.other, form.name), strings.Join(clauses, " and "))
+	}
+	if strings.Contains(err.Error(), "no such function: ") && form.verb == dumpedCreate {
+		remedy := "remove the index from the dump"
+		if form.kind != "index" {
+			remedy = "remove the constraint or the generated column that calls it from the dump"
+		}
+		return fmt.Errorf("%w; the %s %q needs this function of another program: %s", err, form.kind, form.name, remedy)
 	}
 	if module, _ := sqltext.Module(statement.Text); module == "fts3" || module == "fts4" {
 		return fmt.Errorf("%w: table %s %s", err, form.name, dump.ModuleAdvice(form.name, statement.Text))

@@ -46,7 +46,7 @@ func (c *call) load() error {
 	if err != nil {
 		return badRequest(err)
 	}
-	script = dump.WithoutVectorGraphs(script)
+	script = withoutForeignKeys(dump.WithoutVectorGraphs(script))
 	if x.statements = []driver.Statement{{SQL: script}}; !hasStatement(script) {
 		return badRequest(errNoStatements)
 	}

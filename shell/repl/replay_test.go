@@ -1,0 +1,143 @@
+package repl
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+// otherTables fills a table before it creates the one that it refers to.
+const otherTables = `CREATE TABLE IF NOT EXISTS "animal"(id INTEGER PRIMARY KEY AUTOINCREMENT, owner REFERENCES keeper(id));
+INSERT INTO "animal" VALUES(1,7);
+CREATE TABLE keeper(id INTEGER PRIMARY KEY);
+INSERT INTO keeper (id) VALUES(7);
+ANALYZE "sqlite_master";
+DELETE FROM "sqlite_sequence";
+INSERT INTO "sqlite_sequence" VALUES('animal',5);
+`
+
+// restoreDump restores a text, and returns the output and the database that the cluster receives, or nil.
+func restoreDump(t *testing.T, dump string) (told string, conn *sqlite.Conn) {
+	t.Helper()
+	r := &receiver{stdin: strings.NewReader(dump)}
+	told, err := restoreShell(t, r, nil, ".restore --yes -")
+	if err != nil {
+		if len(r.asked) > 0 {
+			t.Errorf("%.30q is refused after %v", dump, r.asked)
+		}
+		return told, nil
+	}
+	if conn, err = sqlite.Open(writeFile(t, t.TempDir(), "received", r.file.String()), sqlite.Options{}); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := conn.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return told, conn
+}
+
+// TestRestoreOtherDumps proves that the dumps of Python, D1, DB Browser and SQLiteStudio give what plain SQLite makes of
+// them.
+func TestRestoreOtherDumps(t *testing.T) {
+	for _, dump := range []string{
+		"BEGIN TRANSACTION;\n" + otherTables + "COMMIT;\n",
+		"PRAGMA defer_foreign_keys=TRUE;\n" + otherTables,
+		"BEGIN TRANSACTION;\nDROP TABLE IF EXISTS animal;\n" + otherTables + "COMMIT;",
+		"--\n-- File\n--\nPRAGMA foreign_keys = off;\nBEGIN TRANSACTION;\n" + otherTables + "COMMIT TRANSACTION;\nPRAGMA foreign_keys = on;\n",
+		"PRAGMA synchronous=OFF;\n" + otherTables + "BEGIN; CREATE TABLE b(x); COMMIT; BEGIN; CREATE TABLE c(x); END; PRAGMA user_version=3",
+	} {
+		told, conn := restoreDump(t, dump)
+		if conn == nil {
+			t.Fatalf("%.30q: %s", dump, told)
+		}
+		if got, want := dumped(t, conn), staged(t, dump); got != want {
+			t.Errorf("%.30q gives\n%s\nwant\n%s", dump, got, want)
+		}
+	}
+}
+
+// TestRestorePythonVirtualTable proves that the rows which Python writes both for a virtual table and for its shadow
+// tables are loaded once.
+func TestRestorePythonVirtualTable(t *testing.T) {
+	const create = "CREATE VIRTUAL TABLE f USING fts5(x)"
+	original, _ := plainSQLite(t, create+"; INSERT INTO f VALUES('green tea')")
+	dump := "BEGIN TRANSACTION;\nPRAGMA writable_schema=ON;\n" +
+		"INSERT INTO sqlite_master(type,name,tbl_name,rootpage,sql)VALUES('table','f','f',0,'" + create + "');\n" +
+		"INSERT INTO \"f\" VALUES('green tea');\n"
+	for _, table := range []string{"f_config", "f_content", "f_data", "f_docsize", "f_idx"} {
+		for i, sql := range []string{"SELECT sql FROM sqlite_schema WHERE name = '" + table + "'", "SELECT * FROM " + table} {
+			err := Execute(t.Context(), original, driver.Request{SQL: sql}, func(row []any) {
+				var values []string
+				for _, value := range row {
+					values = append(values, sqlLiteral(value))
+				}
+				dump += []string{plainText(row[0], ""), "INSERT INTO " + table + " VALUES(" + strings.Join(values, ",") + ")"}[i] + ";\n"
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	told, conn := restoreDump(t, dump+"PRAGMA writable_schema=OFF;\nCOMMIT;\n")
+	if conn == nil {
+		t.Fatal(told)
+	}
+	const search = "SELECT rowid, x FROM f('tea')"
+	if got := (&plainCluster{t: t, conn: conn}).answer(search); got != original.answer(search) {
+		t.Errorf("the search finds %s", got)
+	}
+}
+
+// TestRestoreRefusesScripts proves that no incomplete dump and no other text replaces a database.
+func TestRestoreRefusesScripts(t *testing.T) {
+	for dump, want := range map[string]string{
+		"BEGIN TRANSACTION;\n" + otherTables:                           "it ends without COMMIT",
+		"BEGIN;\n" + otherTables + "BEGIN; CREATE TABLE b(x); COMMIT;": "a part of it is missing",
+		"BEGIN;\n" + otherTables + "ROLLBACK;":                         "ends with ROLLBACK",
+		otherTables + "INSERT INTO keeper VALUES(8)":                   "line 8 has no semicolon",
+		otherTables + "INSERT INTO keeper VAL":                         "line 8: ",
+		"BEGIN; COMMIT;":                                               "it creates no table",
+		"PRAGMA defer_foreign_keys=TRUE;":                              "it creates no table",
+		"INSERT INTO t VALUES(1);":                                     "no such table: t",
+		"name,price\na,1\n":                                            ".import",
+		"CREATE TABLE t(a); CREATE INDEX i ON t(fold(a));":             `the index "i" needs this function`,
+	} {
+		if told, conn := restoreDump(t, dump); conn != nil || !strings.Contains(told, want) {
+			t.Errorf("%.30q: %s", dump, told)
+		}
+	}
+}
+
+// TestOtherDumpAsScript proves that the error of such a dump names the remedy, that the remedy works, and that other
+// scripts do not get it.
+func TestOtherDumpAsScript(t *testing.T) {
+	const keeper, hint = "CREATE TABLE keeper(id INTEGER PRIMARY KEY);", "`rsqld restore FILE`"
+	const orphan = "CREATE TABLE animal(owner REFERENCES keeper); INSERT INTO animal VALUES(7);"
+	for script, hinted := range map[string]bool{
+		"BEGIN TRANSACTION;\n" + otherTables + "COMMIT;":                    true,
+		"PRAGMA defer_foreign_keys=TRUE;\n" + keeper + orphan:               true,
+		keeper + "UPDATE keeper SET id = 1;" + orphan:                       false,
+		keeper + "INSERT INTO keeper VALUES(1); INSERT INTO kept VALUES(1)": false,
+	} {
+		if told, err := newCluster(t).load(script, Options{}); err == nil || strings.Contains(told, hint) != hinted {
+			t.Errorf("%s: %v, %s", script, err, told)
+		}
+	}
+	if told, err := newCluster(t).load(frame(otherTables), Options{}); err != nil {
+		t.Errorf("with the beginning that the hint names: %s", told)
+	}
+	c := newCluster(t)
+	c.refuse = func(request driver.Request) error {
+		if strings.HasPrefix(request.SQL, "INSERT") {
+			return &driver.Error{Class: driver.ClassTooLarge, Message: "more than 100000 statements", Offset: -1}
+		}
+		return nil
+	}
+	if told, err := c.load("BEGIN;"+otherTables+"COMMIT;", Options{}); err == nil || !strings.Contains(told, hint) {
+		t.Errorf("a large dump: %v, %s", err, told)
+	}
+}
