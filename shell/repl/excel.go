@@ -1,12 +1,15 @@
 package repl
 
 import (
+	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/driver"
 )
 
-// excelRows renders the mode excel: CSV that a spreadsheet reads as UTF-8, and in which no text becomes a formula.
+// excelRows renders the mode excel: CSV that a spreadsheet reads as UTF-8, and in which no text becomes a formula or
+// loses a digit.
 type excelRows struct {
 	separated
 	mark bool // the result is the beginning of a file
@@ -19,13 +22,25 @@ func (r *excelRows) begin(columns []driver.Column) {
 	r.separated.begin(columns)
 }
 
-// excelField puts an apostrophe before a text that begins like a formula. It also quotes the separators of other countries.
+// excelDigits is the number of digits that a spreadsheet keeps of a number.
+const excelDigits = 15
+
+// excelChanges matches the texts that a spreadsheet computes, also after white space, and those that it turns into a
+// number with other digits: with leading or trailing zeros, with an exponent, or with so many that it shows one. The
+// export of the console has the same rule.
+var excelChanges = regexp.MustCompile(`^[\t\r]|^[\s\pZ\pC]*[=+\-@＝＋－＠]|` +
+	`^ *(0\d+([.,]\d*)?|\d*[.,]\d*0|\d[\d.,]*[eE][+-]?\d+|([.,]?\d){12,}) *$`)
+
+// excelField puts an apostrophe before a value that a spreadsheet would change. It also quotes the separators of other
+// countries.
 func (l layout) excelField(v any, null string) string {
 	switch v := v.(type) {
-	case []byte:
-		return l.csvField(blobLiteral(v), null)
+	case int64:
+		if text := strconv.FormatInt(v, 10); len(strings.TrimPrefix(text, "-")) > excelDigits {
+			return l.csvField("'"+text, null)
+		}
 	case string:
-		if v != "" && strings.IndexByte("=+-@\t\r", v[0]) >= 0 {
+		if excelChanges.MatchString(v) {
 			v = "'" + v
 		}
 		if strings.ContainsAny(v, ";\t") {

@@ -10,7 +10,7 @@ import (
 func TestExcel(t *testing.T) {
 	const (
 		guarded = "'=a,b\n'=1+1,-1\n'+49,-1.5\n'-x,\n'@SUM(A1),\"\"\n\"'\t=1\",\"'\r=1\"\n\"a;=1\",X'3D31'\n\"'=\"\"é\"\"\",a-b\n"
-		exact   = "=a,b\n=1+1,-1\n+49,-1.5\n-x,\n@SUM(A1),\"\"\n\t=1,\"\r=1\"\na;=1,=1\n\"=\"\"é\"\"\",a-b\n"
+		exact   = "=a,b\n=1+1,-1\n+49,-1.5\n-x,\n@SUM(A1),\"\"\n\t=1,\"\r=1\"\na;=1,X'3D31'\n\"=\"\"é\"\"\",a-b\n"
 	)
 	client := newFake()
 	client.answers["select 1"] = &answer{columns: []driver.Column{{Name: "=a"}, {Name: "b"}}, rows: [][]any{

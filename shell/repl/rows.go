@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"html"
+	"regexp"
 	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/text"
@@ -53,17 +54,27 @@ func (r *separated) end() {}
 // quoteField returns an SQL literal, whatever .nullvalue is.
 func quoteField(v any, _ string) string { return sqlLiteral(v) }
 
-// csvField quotes a field as RFC 4180 requires. It also quotes an empty text, which would otherwise look like NULL.
+// csvField quotes a field as RFC 4180 requires. A blob is written as in SQL. It also quotes the texts that would
+// otherwise look like NULL or a blob.
 func (l layout) csvField(v any, null string) string {
-	field := plainText(v, null)
-	if v == nil {
-		return field
+	var field string
+	switch v := v.(type) {
+	case nil:
+		return null
+	case []byte:
+		field = blobLiteral(v)
+	default:
+		if field = plainText(v, null); strings.HasPrefix(field, "X'") && blobForm.MatchString(field) {
+			return csvQuoted(field)
+		}
 	}
 	if field == "" || strings.ContainsAny(field, ",\"\r\n") || l.separator != "" && strings.Contains(field, l.separator) {
 		return csvQuoted(field)
 	}
 	return field
 }
+
+var blobForm = regexp.MustCompile(`^X'([[:xdigit:]]{2})*'$`)
 
 func csvQuoted(field string) string { return `"` + strings.ReplaceAll(field, `"`, `""`) + `"` }
 
@@ -180,41 +191,6 @@ func (r *insertRows) row(values []any) {
 }
 
 func (r *insertRows) end() {}
-
-// markdownRows renders the mode markdown: a table in GitHub's syntax. It always has a header line, because Markdown
-// requires one. With .headers off the header line has empty names.
-type markdownRows struct {
-	layout
-	w *bufio.Writer
-}
-
-var markdownEscapes = strings.NewReplacer("|", `\|`, "\\", `\\`, "\n", "<br>", "<", "&lt;", "&", "&amp;")
-
-func (r *markdownRows) begin(columns []driver.Column) {
-	names, rules := make([]string, len(columns)), make([]string, len(columns))
-	for i, column := range columns {
-		if r.header() {
-			names[i] = markdownEscapes.Replace(visibleText(column.Name, ""))
-		}
-		rules[i] = "---"
-	}
-	r.line(names)
-	r.line(rules)
-}
-
-func (r *markdownRows) row(values []any) {
-	cells := make([]string, len(values))
-	for i, v := range values {
-		cells[i] = markdownEscapes.Replace(visibleText(v, r.nullText()))
-	}
-	r.line(cells)
-}
-
-func (r *markdownRows) line(cells []string) {
-	fmt.Fprintf(r.w, "| %s |\n", strings.Join(cells, " | "))
-}
-
-func (r *markdownRows) end() {}
 
 // htmlRows renders the mode html: one table for each result.
 type htmlRows struct {

@@ -10,7 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/dump"
 )
 
-// plainText returns a value in the form of the modes csv, tabs and list, with unchanged bytes.
+// plainText returns a value in the form of the modes tabs and list, with unchanged bytes.
 func plainText(v any, null string) string {
 	switch v := v.(type) {
 	case nil:

@@ -11,14 +11,24 @@ import { hexOf, show } from "./value.js";
  * @typedef {{type: string, head: (columns: string[]) => string, row: (row: Value[], columns: string[], first: boolean) => string, tail: string}} Format
  */
 
-/** csvText keeps a spreadsheet from computing a text. An empty text has quotes, and NULL has none. @param {string} text */
+/** formula matches the texts that a spreadsheet computes, also after white space. The mode excel of the shell has the same rules. */
+const formula = /^[\t\r]|^[\s\p{Z}\p{C}]*[=+\-@＝＋－＠]/u;
+/** code matches the texts that a spreadsheet turns into a number with other digits. */
+const code = /^ *(0\d+([.,]\d*)?|\d*[.,]\d*0|\d[\d.,]*[eE][+-]?\d+|([.,]?\d){12,}) *$/;
+
+/** csvText keeps a spreadsheet from changing a text. An empty text has quotes, and NULL has none. @param {string} text */
 function csvText(text) {
-  if (/^[=+\-@\t\r]/.test(text)) text = `'${text}`;
-  return /^$|[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+  if (formula.test(text) || code.test(text)) text = `'${text}`;
+  return /^$|^X'([\da-fA-F]{2})*'$|[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }
 
-/** @param {Value} v */
-const csvValue = (v) => (v.type === "null" ? "" : v.type === "text" ? csvText(v.value) : v.type === "blob" ? `X'${hexOf(v.base64).toUpperCase()}'` : show(v));
+/** csvValue also keeps an integer with more than the 15 digits of a spreadsheet. @param {Value} v */
+function csvValue(v) {
+  if (v.type === "null") return "";
+  if (v.type === "text") return csvText(v.value);
+  if (v.type === "blob") return `X'${hexOf(v.base64).toUpperCase()}'`;
+  return v.type === "integer" && /\d{16}/.test(show(v)) ? `'${show(v)}` : show(v);
+}
 
 /** @param {Value} v */
 const jsonValue = (v) => (v.type === "null" ? "null" : v.type === "text" ? JSON.stringify(v.value) : v.type === "blob" ? `"${hexOf(v.base64)}"` : show(v));
