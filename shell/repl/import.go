@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/shell/internal/tabular"
 	"github.com/rsqld/rsqld/shell/internal/textfile"
@@ -21,15 +23,15 @@ const (
 	importRows   = 500
 	importBytes  = 256 << 10
 	importParams = 30_000 // SQLite allows 32,766 in one statement
+	// importAnyRow is a size of a row that every cluster accepts, and importRequest one that fits into a request after
+	// the other rows of a batch.
+	importAnyRow, importRequest = 2 << 20, 31 << 20
 )
 
 // batchFull reports whether an INSERT with a number of rows and bytes has no room for another row.
 func batchFull(rows, size, columns int) bool {
 	return rows >= importRows || size >= importBytes || (rows+1)*columns > importParams
 }
-
-// importWarnings is the maximum number of printed warnings. Further ones are counted.
-const importWarnings = 10
 
 // SQLite's codes for a value that the type of its column refuses: SQLITE_MISMATCH and SQLITE_CONSTRAINT_DATATYPE.
 const codeMismatch, codeDatatype = 20, 3091
@@ -48,6 +50,12 @@ func dotImport(ctx context.Context, s *Shell, args []string) (err error) {
 	m.progress = newProgress(s.Stderr, s.Live, s.Now, "importing "+order.table, file.Size)
 	defer m.progress.clear()
 	if err := m.prepare(ctx); err != nil {
+		return err
+	}
+	if order.dryRun {
+		return m.preview(ctx)
+	}
+	if err := m.create(ctx); err != nil {
 		return err
 	}
 	err = m.load(ctx)
@@ -96,6 +104,8 @@ func (b *importBatch) add(row tabular.Row) {
 		switch v := v.(type) {
 		case string:
 			b.size += len(v)
+		case []byte:
+			b.size += len(v)
 		case tabular.Default:
 			b.size += len(v)
 		}
@@ -112,6 +122,7 @@ type importer struct {
 	file     *textfile.File
 	progress *progress
 	plan     *tabular.Plan
+	exists   bool // the table exists before the import
 
 	loaded   int64
 	done     int64      // last loaded record, or last record before the first row
@@ -124,7 +135,7 @@ func (m *importer) source(ctx context.Context, report func(bytes int64)) tabular
 	return func() io.Reader { return &watchedReader{ctx: ctx, source: m.file.Reader(), report: report} }
 }
 
-// prepare examines the whole file, says what it found, and creates the table if it does not exist.
+// prepare examines the whole file, and says what it found.
 func (m *importer) prepare(ctx context.Context) (err error) {
 	options := m.order.Options
 	if options.Table, err = m.tableColumns(ctx); err != nil {
@@ -138,12 +149,31 @@ func (m *importer) prepare(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	m.done = m.plan.Before
-	m.reportPlan()
-	if len(options.Table) > 0 {
+	m.done, m.exists = m.plan.Before, len(options.Table) > 0
+	if err := m.checkLargest(ctx); err != nil {
+		return err
+	}
+	return m.reportPlan(ctx)
+}
+
+// checkLargest refuses a file with a row that the cluster would refuse because of its size.
+func (m *importer) checkLargest(ctx context.Context) error {
+	if m.plan.Largest <= importAnyRow {
 		return nil
 	}
-	return m.create(ctx)
+	status, err := m.shell.statusValues(ctx)
+	if err != nil && !errors.Is(err, driver.ErrDenied) {
+		return fmt.Errorf("reading the limits of the cluster: %w", err)
+	}
+	limit, remedy := importRequest, "shorten it"
+	if setting, err := strconv.Atoi(status["setting."+engine.SettingMaxValue]); err == nil && setting < limit {
+		limit, remedy = setting, "shorten it, or raise the setting "+engine.SettingMaxValue
+	}
+	if m.plan.Largest > limit {
+		return fmt.Errorf("%s:%d: the row has %s bytes, but a row can have at most %s: %s",
+			m.order.Name, m.plan.LargestLine, thousands(int64(m.plan.Largest)), thousands(int64(limit)), remedy)
+	}
+	return nil
 }
 
 // tableColumns returns the columns of the table that accept values, or none if the table does not exist. It reads at
@@ -152,27 +182,17 @@ func (m *importer) tableColumns(ctx context.Context) (columns []tabular.Column, 
 	err = m.shell.query(ctx, "strong", func(row []any) {
 		columns = append(columns, tabular.Column{
 			Name: plainText(row[0], ""), Type: plainText(row[1], ""), Default: plainText(row[2], ""), Key: row[3] != int64(0),
+			NotNull: row[4] != int64(0),
 		})
-	}, "SELECT name, type, dflt_value, pk FROM pragma_table_info(?1)", m.order.table)
+	}, `SELECT name, type, dflt_value, pk, "notnull" FROM pragma_table_info(?1)`, m.order.table)
 	return columns, err
 }
 
-func (m *importer) reportPlan() {
-	encoding := m.file.Encoding
-	if m.file.Guessed {
-		encoding += " (assumed, because the file is not UTF-8; --encoding sets another one)"
-	}
-	m.progress.say(visibleText(fmt.Sprintf("%s: %s, %s", m.order.Name, encoding, m.plan.Summary()), ""))
-	warnings := m.plan.Warnings
-	for _, warning := range warnings[:min(len(warnings), importWarnings)] {
-		m.progress.warn("%s", warning)
-	}
-	if len(warnings) > importWarnings {
-		m.progress.say(counted(len(warnings)-importWarnings, "more warning"))
-	}
-}
-
+// create creates the table if it does not exist.
 func (m *importer) create(ctx context.Context) error {
+	if m.exists {
+		return nil
+	}
 	var defined []string
 	for _, column := range m.plan.Columns {
 		defined = append(defined, strings.TrimSpace(quoteName(column.Name)+" "+column.Type))
@@ -312,22 +332,4 @@ func defaultExpression(definition string) string {
 		return "'" + strings.ReplaceAll(name, "'", "''") + "'"
 	}
 	return "(" + definition + "\n)" // it may end with a comment
-}
-
-// reportLoaded prints which rows the table contains, and where to continue after a failure.
-func (m *importer) reportLoaded(failure error) {
-	if m.undone {
-		fmt.Fprintf(m.shell.Stderr, "nothing of %s was loaded: the transaction was rolled back\n", m.order.Name)
-		return
-	}
-	m.progress.close("imported", m.loaded, "into "+m.order.table)
-	switch {
-	case m.doubtful != nil:
-		m.shell.unknown = true
-		last := m.doubtful[len(m.doubtful)-1]
-		fmt.Fprintf(m.shell.Stderr, "the next %s of %s, up to line %d, may have been loaded too: if so, continue with --skip %d, otherwise with --skip %d\n",
-			counted(len(m.doubtful), "row"), m.order.Name, last.line, last.record, m.done)
-	case failure != nil && m.loaded > 0:
-		fmt.Fprintf(m.shell.Stderr, "the rest of %s was not loaded: continue with --skip %d\n", m.order.Name, m.done)
-	}
 }

@@ -3,6 +3,7 @@ package repl
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -15,9 +16,11 @@ const importUsage = "[OPTIONS] FILE TABLE"
 func importCommands() []Command {
 	return []Command{{
 		".import", importUsage,
-		"load a file into a table; FILE is CSV or JSON, and - is standard input. The format, the header and the types of a new " +
-			"table are detected. These options decide instead: --csv, --tabs, --separator C, --json, --encoding NAME, --header, " +
-			"--no-header, --skip N, --footer N, --decimal point|comma, --null TEXT, --text, --ignore-extra",
+		"load a file into a table; FILE is CSV or JSON, and - is standard input. The format, the header and the types of a " +
+			"new table are detected, and --dry-run only shows them. These options decide instead: --csv, --tabs, " +
+			"--separator C, --one-column, --json, --path PATH, --key NAME, --by-columns, --encoding NAME, --[no-]quotes, " +
+			"--[no-]backslash, --[no-]header, --[no-]row-names, --skip N, --footer N, --decimal point|comma, --null TEXT, " +
+			"--empty null|text, --type NAME=TYPE, --text, --ignore-extra",
 		2, -1, dotImport,
 	}}
 }
@@ -28,17 +31,24 @@ type importOrder struct {
 	path, table, encoding string
 	// formatSeparator is the separator of --csv or --tabs.
 	formatSeparator string
+	dryRun          bool
 }
 
 var importFlags = []string{
 	"--csv", "--tabs", "--separator", "--json", "--jsonl", "--encoding", "--header", "--no-header", "--skip", "--footer",
-	"--decimal", "--null", "--text", "--ignore-extra",
+	"--decimal", "--null", "--text", "--ignore-extra", "--one-column", "--quotes", "--no-quotes", "--backslash",
+	"--no-backslash", "--row-names", "--no-row-names", "--empty", "--type", "--path", "--key", "--by-columns", "--dry-run",
 }
+
+// importType matches the value of --type.
+var importType = regexp.MustCompile(`^(?s)(.+)=\s*(?i:(TEXT|INTEGER|REAL|NUMERIC|BLOB|F32_BLOB\(\d{1,5}\)))$`)
 
 // importValues describes the values of the flags that have one.
 var importValues = map[string]string{
 	"--separator": "a character", "--encoding": "the name of an encoding", "--skip": "a number of lines",
-	"--footer": "a number of lines", "--decimal": "point or comma", "--null": "a text",
+	"--footer": "a number of lines", "--decimal": "point or comma", "--null": "a text", "--empty": "null or text",
+	"--type": "NAME=TYPE with TEXT, INTEGER, REAL, NUMERIC, BLOB or F32_BLOB(N)", "--path": "a path such as result.records",
+	"--key": "the name of a column",
 }
 
 // parseImport parses the arguments of .import. separator is the setting of .separator.
@@ -112,6 +122,46 @@ func (o *importOrder) set(flag, value string) (valid bool) {
 		o.Text = true
 	case "--ignore-extra":
 		o.IgnoreExtra = true
+	case "--dry-run":
+		o.dryRun = true
+	default:
+		return o.setSyntax(flag, value)
+	}
+	return true
+}
+
+// setSyntax is like set, for the flags that tell how values are written and where they are.
+func (o *importOrder) setSyntax(flag, value string) (valid bool) {
+	choice := tabular.Yes
+	if strings.HasPrefix(flag, "--no-") {
+		choice = tabular.No
+	}
+	switch flag {
+	case "--one-column":
+		o.Format, o.OneColumn = tabular.Separated, true
+	case "--quotes", "--no-quotes":
+		o.Quotes = choice
+	case "--backslash", "--no-backslash":
+		o.Backslash = choice
+	case "--row-names", "--no-row-names":
+		o.RowNames = choice
+	case "--empty":
+		o.EmptyIsNull = map[string]tabular.Choice{"null": tabular.Yes, "text": tabular.No}[strings.ToLower(value)]
+		return o.EmptyIsNull != 0
+	case "--type":
+		found := importType.FindStringSubmatch(value)
+		if found == nil {
+			return false
+		}
+		o.Types = append(o.Types, tabular.Column{Name: found[1], Type: strings.ToUpper(found[2])})
+	case "--path":
+		o.Path = value
+		return value != ""
+	case "--key":
+		o.Key = value
+		return value != ""
+	case "--by-columns":
+		o.ByColumns = true
 	}
 	return true
 }

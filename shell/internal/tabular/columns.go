@@ -1,6 +1,7 @@
 package tabular
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -13,22 +14,36 @@ var amountForm = regexp.MustCompile(`^"-?(\p{Sc} ?-?\d[\d.,]*|\d[\d.,]*(( |\\u00
 // newField returns a field for the column with an index in the existing table, or for a new column.
 func (p *Plan) newField(name string, column int) *field {
 	f := &field{name: name, column: column, position: noColumn}
-	if p.creates() {
+	declared := name
+	if column != noColumn {
+		f.target = &p.options.Table[column]
+		declared = f.target.Name
+	}
+	stored := f.target
+	if i := p.typed.find(declared); i != noColumn && (column != noColumn || p.creates()) {
+		f.target = &p.options.Types[i]
+	}
+	switch {
+	case f.target != nil:
+		f.mayBeNumeric = f.target.numeric() && (!p.options.Text || f.target != stored)
+		f.coerced = !f.mayBeNumeric && stored != nil && stored.converts()
+	case p.creates():
 		f.mayBeNumeric = !p.options.Text && p.format == Separated
-	} else if column != noColumn {
-		f.mayBeNumeric = !p.options.Text && p.options.Table[column].numeric()
 	}
 	return f
 }
 
-func (p *Plan) creates() bool { return len(p.options.Table) == 0 }
+func (p *Plan) creates() bool { return p.options.creates() }
 
 // decideColumns sets p.Columns after all rows were seen.
-func (p *Plan) decideColumns() error {
-	if err := p.checkUnknown(); err != nil {
+func (p *Plan) decideColumns(source Source) error {
+	if err := cmp.Or(p.checkUnknown(), p.checkTypes()); err != nil {
 		return err
 	}
 	if err := p.decideDecimals(); err != nil {
+		return err
+	}
+	if err := p.checkSpellings(source); err != nil {
 		return err
 	}
 	for _, f := range p.fields {
@@ -37,6 +52,8 @@ func (p *Plan) decideColumns() error {
 			f.position, p.Columns = len(p.Columns), append(p.Columns, Column{Name: f.name, Type: p.typeOf(f)})
 		case f.column != noColumn:
 			f.position, p.Columns = len(p.Columns), append(p.Columns, p.options.Table[f.column])
+		}
+		if f.target != nil {
 			p.warnAboutValues(f)
 		}
 	}
@@ -49,6 +66,37 @@ func (p *Plan) decideColumns() error {
 		return fmt.Errorf("%s has %d columns, but a table can have at most %d", p.options.Name, n, maxColumns)
 	}
 	return nil
+}
+
+// checkTypes refuses a name in --type that no column has.
+func (p *Plan) checkTypes() error {
+	for i, typed := range p.options.Types {
+		if !slices.ContainsFunc(p.fields, func(f *field) bool { return f.target == &p.options.Types[i] }) {
+			var names []string
+			for _, f := range p.fields {
+				names = append(names, f.name)
+			}
+			return fmt.Errorf("%s has no column %q for --type, or it has two types: the columns are %s",
+				p.options.Name, typed.Name, quoteAll(names))
+		}
+	}
+	return nil
+}
+
+// typeFlag returns the flag that reads a field as a type, as it is typed in the shell.
+func typeFlag(f *field, name string) string {
+	if f.target != nil {
+		return "--type " + argument(f.target.Name+"="+name)
+	}
+	return "--type " + argument(f.name+"="+name)
+}
+
+// argument returns a text as one argument of a command of the shell.
+func argument(text string) string {
+	if text != "" && !strings.ContainsAny(text, " \t\r\n'\"|") {
+		return text
+	}
+	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`, "\t", `\t`).Replace(text) + `"`
 }
 
 // absent returns the names of the columns of the existing table for which the file has no values.
@@ -64,7 +112,7 @@ func (p *Plan) absent() (names []string) {
 // checkUnknown reports the fields for which the existing table has no column. They may be other names of the absent columns.
 func (p *Plan) checkUnknown() error {
 	var unknown []string
-	line := p.header.line
+	line := p.headerLine
 	for _, f := range p.fields {
 		if !p.creates() && f.column == noColumn && (!f.unnamed || f.filled.found()) {
 			if unknown = append(unknown, f.name); line == 0 {
@@ -76,6 +124,9 @@ func (p *Plan) checkUnknown() error {
 	case len(unknown) == 0:
 	case len(absent) == 0 || p.options.IgnoreExtra:
 		p.warn(line, "the table has no column %s: these values are not loaded", quoteAll(unknown))
+	case slices.ContainsFunc(p.fields, func(f *field) bool { return f.kinds.key && f.column == noColumn }):
+		return p.options.errorAt(line, "the table has no column %s, and the file has no %s: name the column for the keys "+
+			"with --key, or use --ignore-extra to load the other columns", quoteAll(unknown), quoteAll(absent))
 	case p.format == JSON:
 		return p.options.errorAt(line, "the table has no column %s, and the file has no %s: correct the names, or use --ignore-extra to load the other columns",
 			quoteAll(unknown), quoteAll(absent))
@@ -86,71 +137,23 @@ func (p *Plan) checkUnknown() error {
 	return nil
 }
 
-// decideDecimals sets the decimal separator of each field that is loaded as numbers.
-func (p *Plan) decideDecimals() error {
-	var numeric []*field
-	var points, commas bool // what the fields prove
-	for _, f := range p.fields {
-		if f.mayBeNumeric && (!p.creates() || f.numbers > 0 && !f.text.found() && !f.long.found() && !f.isCode()) {
-			numeric = append(numeric, f)
-			points, commas = points || f.point.found(), commas || f.comma.found()
-		}
-	}
-	for _, f := range numeric {
-		if err := p.decideDecimal(f, points, commas); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// decideDecimal sets the decimal separator of a field. points and commas tell which ones the file is known to use.
-func (p *Plan) decideDecimal(f *field, points, commas bool) error {
-	const flags = "use --decimal point or --decimal comma, or --text to keep the values as they are written"
-	ambiguous := func(at finding) error {
-		return p.options.errorAt(at.line, "column %q has %s, which can have a decimal separator or a separator of thousands: %s", f.name, at.value, flags)
-	}
-	semicolons := p.dialect.separator == ';' // spreadsheets use them where the comma is the decimal separator
-	f.decimal = '.'
-	switch {
-	case p.options.Decimal != 0:
-		f.decimal = p.options.Decimal
-	case f.point.found() && f.comma.found():
-		return p.options.errorAt(f.comma.line, "column %q has %s here and %s in line %d, whose decimal separators differ: %s",
-			f.name, f.comma.value, f.point.value, f.point.line, flags)
-	case f.point.found():
-	case f.comma.found():
-		f.decimal = ','
-	case f.commaOrGroup.found() && (points == commas || commas && f.pointOrGroup.found()):
-		return ambiguous(f.commaOrGroup)
-	case f.commaOrGroup.found() && commas:
-		f.decimal = ','
-	case !f.pointOrGroup.found():
-	case commas:
-		return ambiguous(f.pointOrGroup)
-	case points || !semicolons && f.pointOrGroup.count == f.numbers:
-	case semicolons && (p.creates() || p.options.Table[f.column].integer()):
-		return ambiguous(f.pointOrGroup)
-	default:
-		p.warn(f.pointOrGroup.line, "column %q has %s, which is read with a decimal point; use --decimal comma if the point separates thousands", f.name, f.pointOrGroup.value)
-	}
-	return nil
-}
-
 // typeOf returns the type of a new column.
 func (p *Plan) typeOf(f *field) string {
 	switch {
+	case f.target != nil:
+		return f.target.Type
 	case p.options.Text:
 	case p.format == JSON:
 		return p.jsonType(f)
+	case f.binary:
+		return "BLOB"
+	case f.reason.found():
+		p.warn(f.reason.line, "column %q is TEXT, because %s", f.name, f.reason.value)
+	case f.decimal != 0 && f.traits().real:
+		return "REAL"
 	case f.decimal != 0:
-		name, reason := f.newType()
-		if name != "" {
-			return name
-		}
-		f.decimal = 0
-		p.warn(f.filled.line, "column %q is TEXT, because %s", f.name, reason)
-	case f.isCode():
+		return "INTEGER"
+	case f.code.found():
 	case f.text.found() && f.numbers >= f.text.count:
 		p.warn(f.text.line, "column %q is TEXT, because it has %s among its numbers, first %s; --null TEXT reads a text as NULL",
 			f.name, counted(f.text.count, "text"), f.text.value)
@@ -162,15 +165,27 @@ func (p *Plan) typeOf(f *field) string {
 	return "TEXT"
 }
 
-// warnAboutValues reports the values that do not suit a numeric column of the existing table.
+// warnAboutValues reports the values that do not suit the type of their column.
 func (p *Plan) warnAboutValues(f *field) {
-	column := p.options.Table[f.column]
-	if f.text.found() {
-		p.warn(f.text.line, "column %q is %s, but gets %s instead of a number, first %s; --null TEXT reads a text as NULL",
-			column.Name, column.Type, counted(f.text.count, "text"), f.text.value)
+	column := *f.target
+	if f.coerced {
+		column = p.options.Table[f.column]
 	}
-	if f.long.found() {
-		p.warn(f.long.line, "column %q is %s, and rounds %s with too many digits, first %s", column.Name, column.Type, counted(f.long.count, "number"), f.long.value)
+	report := func(at finding, format, noun string) {
+		if at.found() {
+			p.warn(at.line, "column %q is %s, "+format, column.Name, column.Type, counted(at.count, noun), at.value)
+		}
+	}
+	report(f.text, "but gets %s instead of a number, first %s; --null TEXT reads a text as NULL", "text")
+	report(f.code, "and does not keep the digits of %s as they are written, first %s", "value")
+	if column.converts() {
+		report(f.long, "and rounds %s with too many digits, first %s", "number")
+	}
+	if column.real() {
+		report(f.wide, "and rounds %s with too many digits, first %s", "integer")
+	}
+	if texts := f.filled.count - f.blobs.count; column.binary() && !column.vector() && texts > 0 {
+		p.warn(f.filled.line, "column %q is %s, but gets %s instead of a blob", column.Name, column.Type, counted(texts, "text"))
 	}
 }
 
@@ -189,7 +204,7 @@ func (p *Plan) Misfit(values []any) string {
 				continue
 			}
 			misfit := fmt.Sprintf("column %q is %s and cannot store %.40q", column.Name, column.Type, text)
-			if p.format == Separated && p.header.number == 0 {
+			if p.format == Separated && p.headerLine == 0 {
 				misfit += "; the values are loaded by position, because no header names the columns"
 			}
 			return misfit

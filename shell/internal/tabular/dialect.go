@@ -18,18 +18,30 @@ const fence = "```"
 type dialect struct {
 	separator byte
 	cr        bool // CR alone ends a line too
-	spaced    bool // a space follows each separator
+	crlf      bool // the first line ends with CR LF
+	spaced    bool // a space follows each separator; any number of spaces is one separator
 	declared  bool // the first line is sep=
 	fenced    bool // the values are in a block of Markdown
+	unquoted  bool // quotation marks have no meaning
+	lenient   bool // a quoted value may span lines although it is malformed
+	escaped   bool // a backslash escapes a character
+
+	skipped int64 // the records of --skip
+	limit   int   // the maximum size of a record in bytes
 }
+
+// noSeparator is a byte that UTF-8 does not contain.
+const noSeparator = 0xff
+
+// aligned reports whether the values are separated by any number of spaces.
+func (d dialect) aligned() bool { return d.separator == ' ' && d.spaced }
 
 var (
 	separators     = []byte{',', ';', '\t', '|'}
-	separatorNames = map[byte]string{',': "commas", ';': "semicolons", '\t': "tabs"}
+	separatorNames = map[byte]string{',': "commas", ';': "semicolons", '\t': "tabs", ' ': "spaces"}
 
 	declaration  = regexp.MustCompile(`^"?(?i:sep)=([^\r\n"])"?[,;\t]*(\r|\n|$)`)
 	beginsAsJSON = regexp.MustCompile("^\\s*((```|//|/\\*|#).*\\s+)*(\\{\\s*(\"|\\}\\s*(\\{|$))|\\[\\s*(\\{|\\[|\\]\\s*$))")
-	textComma    = regexp.MustCompile(`(^|\D),|,(\D|$)`)
 )
 
 func separatorName(separator byte) string {
@@ -44,9 +56,9 @@ func (o *Options) detectFormat(sample []byte) Format {
 	switch extension, begin := o.extension(), bytes.TrimSpace(sample); {
 	case o.Format != 0:
 		return o.Format
-	case extension == ".jsonl" || extension == ".ndjson":
+	case o.Path != "" || o.ByColumns || extension == ".jsonl" || extension == ".ndjson":
 		return JSON
-	case o.Separator != "" && len(o.Table) == 1:
+	case o.Separator != "" && len(o.Table) == 1 || o.OneColumn:
 		return Separated // the user loads lines as texts
 	case extension == ".json" && (len(begin) == 0 || begin[0] == '[' || begin[0] == '{'):
 		return JSON
@@ -66,8 +78,16 @@ func (o *Options) usualSeparator() byte {
 
 // detectDialect returns the dialect of separated values that begin with sample.
 func (o *Options) detectDialect(sample []byte) (d dialect, err error) {
-	d = dialect{cr: endsLinesWithCR(sample), fenced: bytes.HasPrefix(sample, []byte(fence))}
+	d = dialect{
+		cr: endsLinesWithCR(sample), fenced: bytes.HasPrefix(sample, []byte(fence)), skipped: o.Skip, limit: o.recordLimit(),
+		unquoted: o.Quotes == No, lenient: o.Quotes == Yes, escaped: o.Backslash == Yes,
+	}
+	line, _, _ := bytes.Cut(sample, []byte("\n"))
+	d.crlf = bytes.HasSuffix(line, []byte("\r"))
 	switch n := len(o.Separator); {
+	case o.OneColumn:
+		d.separator = noSeparator
+		return d, nil
 	case n > 1:
 		return d, fmt.Errorf("the separator %q has %d bytes, but values in a file must be separated by one", o.Separator, n)
 	case strings.ContainsAny(o.Separator, "\"\r\n"):
@@ -87,6 +107,13 @@ func (o *Options) detectDialect(sample []byte) (d dialect, err error) {
 	for _, d.separator = range separators {
 		trials = append(trials, o.try(sample, d))
 	}
+	o.retryUnquoted(sample, trials)
+	if !slices.ContainsFunc(trials, trial.plausible) && len(o.Table) != 1 {
+		d.separator = ' '
+		if spaces := o.try(sample, d); spaces.hasColumns() {
+			return spaces.dialect, o.checkSpaces(spaces, trials[0])
+		}
+	}
 	return o.choose(trials)
 }
 
@@ -102,137 +129,4 @@ func endsLinesWithCR(sample []byte) bool {
 		}
 	}
 	return bytes.IndexByte(sample, '\n') < 0 && bytes.IndexByte(sample, '\r') >= 0
-}
-
-// trial is the result of reading a sample with one separator.
-type trial struct {
-	dialect
-	records []record
-	width   int // the usual number of cells, or 0 if no record is split
-	regular int // records of that width whose quotation marks are in order
-	names   int // the most columns of the table that one record names
-}
-
-// try reads a sample with the separator of d, and finds out whether spaces follow it.
-func (o *Options) try(sample []byte, d dialect) trial {
-	if d.separator != ' ' && d.separator != '\t' && bytes.Contains(sample, []byte{d.separator, ' '}) {
-		spaced := d
-		spaced.spaced = true
-		if t := o.tryExactly(sample, spaced); t.followedBySpaces() {
-			return t
-		}
-	}
-	return o.tryExactly(sample, d)
-}
-
-func (o *Options) tryExactly(sample []byte, d dialect) trial {
-	// The sample may end in the middle of a record. The scan reports the errors that are real.
-	skipped, rest, _ := newSeparatedReader(bytes.NewReader(sample), d).head(o.Skip)
-	t := trial{dialect: d}
-	if len(o.Table) > 0 {
-		table := newMatcher(o.Table)
-		for _, r := range slices.Concat(skipped, rest) {
-			if m := table.match(r); m.isHeader() {
-				t.names = max(t.names, m.known)
-				break
-			}
-		}
-	}
-	// Skipped records count if they are like the others, so that an import continues with the same dialect.
-	if len(rest) > 0 {
-		width := usualWidth(rest)
-		skipped = slices.DeleteFunc(skipped, func(r record) bool { return len(r.cells) != width })
-	}
-	t.records = slices.Concat(skipped, rest)
-	t.width = usualWidth(t.records)
-	for _, r := range t.records {
-		if len(r.cells) == t.width && !r.stray {
-			t.regular++
-		}
-	}
-	return t
-}
-
-// usualWidth returns the number of cells, above 1, of the records that contain the most cells together. It is 0 if there is none.
-func usualWidth(records []record) (width int) {
-	cells := map[int]int{}
-	for _, r := range records {
-		if n := len(r.cells); n > 1 {
-			if cells[n] += n; cells[n] > cells[width] {
-				width = n
-			}
-		}
-	}
-	return width
-}
-
-// followedBySpaces reports whether several records have spaces after their separators, and none lacks one.
-func (t trial) followedBySpaces() bool {
-	spaced := 0
-	for _, r := range t.records {
-		if r.tight {
-			return false
-		}
-		if r.spaced {
-			spaced++
-		}
-	}
-	return spaced > 1
-}
-
-// plausible reports whether the separator splits most records alike, or all records after an empty line.
-func (t trial) plausible() bool {
-	first := len(t.records) - t.regular
-	return t.regular > first || t.regular > 1 && t.records[first].number > t.records[first-1].number+1 &&
-		!slices.ContainsFunc(t.records[first:], func(r record) bool { return len(r.cells) != t.width })
-}
-
-// commasAreDecimal reports whether all commas in the cells are between digits.
-func (t trial) commasAreDecimal() bool {
-	return !slices.ContainsFunc(t.records, func(r record) bool { return slices.ContainsFunc(r.cells, textComma.MatchString) })
-}
-
-// choose returns the dialect of the best trial.
-func (o *Options) choose(trials []trial) (dialect, error) {
-	usual := trials[slices.Index(separators, o.usualSeparator())]
-	if named := best(trials, func(t trial) int { return t.names }); len(named) == 1 {
-		return named[0].dialect, nil
-	}
-	trials = slices.DeleteFunc(trials, func(t trial) bool { return !t.plausible() })
-	if len(trials) == 0 || len(o.Table) == 1 && usual.width == 0 {
-		return usual.dialect, nil
-	}
-	trials = best(trials, func(t trial) int { return t.regular })
-	for _, prefer := range []func(trial) bool{
-		func(t trial) bool { return t.separator == '\t' },
-		func(t trial) bool { return t.separator == ';' && t.commasAreDecimal() },
-		func(t trial) bool { return t.width == len(o.Table) },
-	} {
-		if slices.ContainsFunc(trials, prefer) {
-			trials = slices.DeleteFunc(trials, func(t trial) bool { return !prefer(t) })
-		}
-	}
-	if len(trials) == 1 {
-		return trials[0].dialect, nil
-	}
-	var names, flags []string
-	for _, t := range trials {
-		names = append(names, fmt.Sprintf("%s (%d columns)", separatorName(t.separator), t.width))
-		flags = append(flags, fmt.Sprintf("--separator %q", string(t.separator)))
-	}
-	return dialect{}, o.errorAt(trials[0].records[0].line, "the separator is ambiguous, because all lines can be split at %s: use %s",
-		strings.Join(names, " or "), strings.Join(flags, " or "))
-}
-
-// best returns the trials with the highest score.
-func best(trials []trial, score func(trial) int) (found []trial) {
-	for _, t := range trials {
-		switch {
-		case len(found) == 0 || score(t) > score(found[0]):
-			found = []trial{t}
-		case score(t) == score(found[0]):
-			found = append(found, t)
-		}
-	}
-	return found
 }

@@ -2,6 +2,9 @@ package tabular
 
 import (
 	"fmt"
+	"math"
+	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -26,14 +29,24 @@ type field struct {
 	unnamed bool
 	// column is its index in the existing table, or noColumn.
 	column int
-	// mayBeNumeric is set if the texts of the field are examined.
+	// target is the column of the existing table, or that of --type. It is nil if the values decide the type.
+	target *Column
+	// mayBeNumeric is set if the texts of the field are converted to numbers.
 	mayBeNumeric bool
+	// coerced is set if the texts are not converted, but SQLite stores those that are literals as numbers.
+	coerced bool
 
 	filled   finding // values that are not empty
 	numbers  int64
 	literals int64   // numbers that are SQL literals with a decimal point
 	text     finding // values that are no numbers
 	long     finding
+	wide     finding
+	code     finding
+	lists    lists
+	blobs    finding // values that are written as blobs
+	exported finding // numbers in a column without a type, written as the shell exports them
+	empties  bool    // a value is empty and not quoted
 	// point and comma are the numbers that are valid with only that decimal separator. Numbers such as 1,234 are valid with
 	// both, and have two values.
 	point, comma, pointOrGroup, commaOrGroup finding
@@ -44,6 +57,10 @@ type field struct {
 	position int
 	// decimal is the decimal separator if the field is loaded as numbers, and otherwise 0.
 	decimal byte
+	// reason tells why a new column is TEXT although all its values look like numbers, with the line that shows it.
+	reason finding
+	// binary is set if the values that are written as blobs are loaded as blobs.
+	binary bool
 }
 
 // observe examines a text. decimal is the decimal separator, or 0 if it is not known.
@@ -51,7 +68,12 @@ func (f *field) observe(cell string, line int, decimal byte) {
 	if cell = strings.TrimSpace(cell); cell == "" {
 		return
 	}
-	if f.filled.add(line, cell); !f.mayBeNumeric {
+	if f.filled.add(line, cell); f.coerced {
+		if n := parseNumber(cell, '.'); n.literal && (n.style&redundant != 0 || n.long) {
+			f.code.add(line, cell)
+		}
+	}
+	if !f.mayBeNumeric {
 		return
 	}
 	var point, comma number
@@ -65,7 +87,9 @@ func (f *field) observe(cell string, line int, decimal byte) {
 	}
 	switch {
 	case !point.valid && !comma.valid:
-		f.text.add(line, cell)
+		if _, is := infinities[cell]; !is || f.target == nil {
+			f.text.add(line, cell)
+		}
 		return
 	case !point.valid:
 		f.comma.add(line, cell)
@@ -81,37 +105,49 @@ func (f *field) observe(cell string, line int, decimal byte) {
 	}
 	f.withPoint.add(point.traits)
 	f.withComma.add(comma.traits)
-	if point.long || comma.long {
-		f.long.add(line, cell)
-	}
-}
-
-// observeSkipped notes the decimal separator of a row that is skipped, so that an import continues with the same one.
-func (f *field) observeSkipped(cell string, line int, decimal byte) {
-	other := field{mayBeNumeric: f.mayBeNumeric, point: f.point, comma: f.comma}
-	other.observe(cell, line, decimal)
-	f.point, f.comma = other.point, other.comma
-}
-
-// isCode reports whether the numbers of a new column would lose something.
-func (f *field) isCode() bool { return f.withPoint.code || f.withComma.code }
-
-// newType returns the type of a new column whose texts are all numbers with f.decimal, or "" and the reason why it is TEXT.
-func (f *field) newType() (name, reason string) {
-	t := f.withPoint
-	if f.decimal == ',' {
-		t = f.withComma
-	}
+	f.lists.add(cell, point)
 	switch {
-	case t.wide && t.real:
-		return "", "it has fractions, and integers with more digits than a REAL keeps"
-	case t.spaced && !t.real:
-		return "", "it has spaces between digits"
-	case t.real:
-		return "REAL", ""
+	case point.long || comma.long:
+		f.long.add(line, cell)
+	case point.wide || comma.wide:
+		f.wide.add(line, cell)
+	case point.code || comma.code:
+		f.code.add(line, cell)
 	}
-	return "INTEGER", ""
 }
+
+// lists tells whether the numbers of a column may be lists of codes with three digits, such as 101,102.
+type lists struct {
+	count int64 // of the values with commas
+	// other is set by a number that is no such list, and unordered by one whose groups do not ascend.
+	other, unordered bool
+	long             bool // a list has more than two codes
+}
+
+func (l *lists) add(cell string, n number) {
+	if l.other = l.other || len(cell)%4 != 3 || n.real || !n.style.has(unsigned) || n.style.has(ungrouped); l.other {
+		return
+	}
+	if codes := strings.Split(cell, ","); len(codes) > 1 {
+		l.count, l.long, l.unordered = l.count+1, l.long || len(codes) > 2, l.unordered || !slices.IsSorted(codes)
+	}
+}
+
+// traits returns those of the numbers of a field that is loaded as numbers.
+func (f *field) traits() traits {
+	if f.decimal == ',' {
+		return f.withComma
+	}
+	return f.withPoint
+}
+
+// keepText makes a new column TEXT although its values look like numbers.
+func (f *field) keepText(line int, format string, args ...any) {
+	f.decimal, f.reason = 0, finding{1, line, fmt.Sprintf(format, args...)}
+}
+
+// infinities contains the texts of infinite numbers in the mode csv.
+var infinities = map[string]float64{"Inf": math.Inf(1), "-Inf": math.Inf(-1)}
 
 // convert returns the value of a text.
 func (f *field) convert(cell string) any {
@@ -122,14 +158,23 @@ func (f *field) convert(cell string) any {
 	switch {
 	case trimmed == "":
 		return nil
-	case f.decimal == '.' && f.literals == f.filled.count:
+	case f.decimal == '.' && f.literals == f.filled.count && !f.withPoint.measured:
 		return trimmed
 	}
-	switch n := parseNumber(trimmed, f.decimal); {
-	case !n.valid:
+	n := parseNumber(trimmed, f.decimal)
+	if !n.valid {
+		if infinity, is := infinities[trimmed]; is {
+			return infinity
+		}
 		return cell
-	case n.literal:
-		return trimmed
 	}
-	return toLiteral(trimmed, f.decimal)
+	if !n.literal {
+		trimmed = toLiteral(trimmed, f.decimal)
+	}
+	if n.measured {
+		if value, err := strconv.ParseFloat(trimmed, 64); err == nil {
+			return value
+		}
+	}
+	return trimmed
 }

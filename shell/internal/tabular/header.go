@@ -2,75 +2,19 @@ package tabular
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 )
 
-// class is the kind of a cell by which a header differs from a row.
-type class int
-
-const (
-	word class = iota
-	empty
-	numeral
-	date
-)
-
-var (
-	dateForm = regexp.MustCompile(`^\d{1,4}[-/.]\d{1,2}[-/.]\d{1,4}([ T]\d.*)?$`)
-	yearForm = regexp.MustCompile(`^\s*(19|20)\d\d\s*$`)
-	// missingForm matches the usual ways to write that a value is not known.
-	missingForm = regexp.MustCompile(`^(?i:n/?a|nan|null|none|nil|unknown|\\N|[-?.]+|#.*)$`)
-)
-
-func classify(cell string) class {
-	switch cell = strings.TrimSpace(cell); {
-	case cell == "" || missingForm.MatchString(cell):
-		return empty
-	case parseNumber(cell, '.').valid || parseNumber(cell, ',').valid:
-		return numeral
-	case dateForm.MatchString(cell):
-		return date
-	}
-	return word
-}
-
-// hasValues reports whether a record contains a number or a date.
-func (r record) hasValues() bool {
-	return slices.ContainsFunc(r.cells, func(cell string) bool { return classify(cell) >= numeral })
-}
-
-// classBelow returns the class of most cells of a column that are not empty.
-func classBelow(rows []record, column int) class {
-	var count [date + 1]int
-	for _, r := range rows {
-		count[classify(r.cell(column))]++
-	}
-	count[empty] = 0
-	return class(slices.Index(count[:], slices.Max(count[:])))
-}
-
-// compare counts the columns of numbers or dates in which r has a name, and those in which it has a value like the rows.
-func (r record) compare(rows []record) (names, values int) {
-	for i, cell := range r.cells {
-		below, own := classBelow(rows, i), classify(cell)
-		switch {
-		case below == word || own == empty:
-		case own != below || yearForm.MatchString(cell) && !yearForm.MatchString(rows[0].cell(i)):
-			names++
-		default:
-			values++
-		}
-	}
-	return names, values
-}
+// titleRecords is the number of records among which a second header is looked for.
+const titleRecords = 20
 
 // top describes the records above the rows.
 type top struct {
 	header  record // its number is 0 if there is none
 	columns []int  // for each cell of the header of an existing table
-	titles  int
+	// assumed is set if nothing shows whether the first record is a header or a row.
+	assumed bool
 }
 
 // findNewHeader finds the header among the first records of a file from which a table is created.
@@ -83,69 +27,138 @@ func (o *Options) findNewHeader(records []record) (top, error) {
 	case o.Header == WithHeader:
 		return top{header: records[0]}, nil
 	}
-	titles, err := o.countTitles(records)
-	if err != nil {
-		return top{}, err
+	at, sure := placeHeader(records)
+	header, rows := records[at], records[at+1:]
+	switch found, later := judge(header, rows), laterHeader(records, at); {
+	case found == isRow:
+		return top{}, o.unclearHeader(records, header.line, "the line looks like a row and not like a header", at, later)
+	case !sure, later > at && !header.onlyNames(rows):
+		return top{}, o.unclearHeader(records, records[0].line, "the line may be a title or the header", at, later)
+	default:
+		return top{header: header, assumed: found == undecided}, nil
 	}
-	header := records[titles]
-	names, values := header.compare(records[titles+1:])
-	if names == 0 && values > 0 && !isEmpty(header.cells[0]) {
-		return top{}, o.errorAt(header.line, "the line looks like a row and not like a header (%s): use --no-header to load it, or %s to name the columns after it",
-			quoteAll(header.cells), headerFlags(header))
-	}
-	return top{header: header, titles: titles}, nil
 }
 
-// countTitles returns the number of records above the header. A title has fewer cells than the header, which names all columns.
-func (o *Options) countTitles(records []record) (int, error) {
-	width, most := usualWidth(records), 0
+// fullest returns the index of the first record that fills the most cells, and their number. The first column may have
+// no name: it is the index of a data frame.
+func fullest(records []record) (at, most int) {
+	width := usualWidth(records)
 	for _, r := range records {
 		if len(r.cells) == width {
 			most = max(most, r.filled())
 		}
 	}
-	// The first column may have no name: it is the index of a data frame.
-	full := slices.IndexFunc(records, func(r record) bool {
-		return r.filled() >= most || r.filled() == most-1 && len(r.cells) == width && isEmpty(r.cells[0])
+	return slices.IndexFunc(records, func(r record) bool {
+		return r.filled() >= most && !strings.HasPrefix(r.cells[0], "# ") ||
+			r.filled() == most-1 && len(r.cells) == width && isEmpty(r.cells[0]) || r.number == records[len(records)-1].number
+	}), most
+}
+
+// placeHeader returns the index of the first record that is no title. A title has fewer values than the header, and not
+// the shape of the rows. sure is false if the records above may as well belong to the table.
+func placeHeader(records []record) (at int, sure bool) {
+	full, most := fullest(records)
+	if full == 0 || records[0].filled() >= most && judge(records[full], records[full+1:]) != isHeader {
+		return 0, true
+	}
+	above, rows := records[:full], records[full+1:]
+	like := func(r record) bool { return !r.commented() && likeRows(r, rows) }
+	wide := func(r record) bool { return !r.commented() && r.filled() > 1 }
+	first := slices.IndexFunc(above, func(r record) bool { return wide(r) || like(r) })
+	found, apart := judge(records[full], rows), follows(records, full)
+	switch begun := slices.ContainsFunc(above, like); {
+	case first < 0:
+		return full, setOff(records, full, most)
+	case found == isHeader:
+		return full, !begun
+	case found == isRow:
+		return first, setOff(records, first, most)
+	case begun || !apart:
+		return first, setOff(records, first, most) && !apart && 2*records[first].filled() > most
+	}
+	return full, !slices.ContainsFunc(above, func(r record) bool {
+		return wide(r) && 2*r.filled() > most && !r.labelled() && (first < full-1 || !r.hasValues())
 	})
-	if full <= 0 {
-		return 0, nil
-	}
-	header, above := records[full], records[full-1]
-	names, _ := header.compare(records[full+1:])
-	switch isRow := names == 0 && header.hasValues(); {
-	case isRow && full > 1 && records[0].filled() == 1 && most > 2:
-		header = records[1] // it lacks a name
-	case isRow:
-		return 0, nil
-	case slices.ContainsFunc(records[:full], func(r record) bool { return r.filled() > 2 && r.hasValues() }):
-		return 0, nil // the rows have begun
-	case names > 0 || header.number > above.number+1 || above.filled() == 1 && len(above.cells) == width && most > 2:
-		return full, nil
-	case len(above.cells) == 1 && strings.HasPrefix(above.cells[0], "#"):
-		return full, nil // a comment
-	case 2*records[0].filled() > most:
-		return 0, nil
-	}
-	return 0, o.errorAt(records[0].line, "the line may be a title or the header (%s): use --skip %d if the header is in line %d, or else %s, with --csv if there is only one column",
-		quoteAll(records[0].cells), header.number-1, header.line, headerFlags(records[0]))
 }
 
-// headerFlags returns the flags that make a record the header.
-func headerFlags(r record) string {
+// follows reports whether an empty line precedes a record that is not the first one.
+func follows(records []record, at int) bool { return records[at].number > records[at-1].number+1 }
+
+// setOff reports whether a record differs clearly from the single texts above it. These could also be the header and
+// the rows of one column, whose values contain separators.
+func setOff(records []record, at, most int) bool {
+	if at == 0 {
+		return true
+	}
+	above := records[at-1]
+	return above.commented() || follows(records, at) || judge(records[at], records[at+1:]) == isHeader ||
+		len(above.cells) == len(records[at].cells) && most > 2
+}
+
+// labelled reports whether a record begins like "Account:".
+func (r record) labelled() bool { return strings.HasSuffix(strings.TrimSpace(r.cells[0]), ":") }
+
+// onlyNames reports whether a record has a word for each column of the rows below it, except perhaps the first.
+func (r record) onlyNames(rows []record) bool {
+	indexed := record{cells: slices.Concat([]string{"index"}, r.cells[1:])}
+	return !r.has(code, numeral, date) && !r.labelled() && fillsUsual(indexed, rows)
+}
+
+// laterHeader returns the index of a record after another one that has words above columns of only values, or at.
+func laterHeader(records []record, at int) int {
+	for i := min(at+titleRecords, len(records)-2); i > at; i-- {
+		r, rows := records[i], records[i+1:]
+		if r.filled() > 1 && !slices.Equal(r.cells, records[at].cells) && r.onlyNames(rows) && judge(r, rows) == isHeader {
+			return i
+		}
+	}
+	return at
+}
+
+// unclearHeader returns the error that offers each place at which the table may begin.
+func (o *Options) unclearHeader(records []record, line int, reason string, places ...int) error {
+	full, _ := fullest(records)
+	places = append(places, full, 0)
+	for i := 1; i < min(len(records), titleRecords, max(full, 2)+1); i++ {
+		if follows(records, i) || records[i-1].filled() == 1 && records[i].filled() > 1 {
+			places = append(places, i)
+		}
+	}
+	var readings []reading
+	for _, at := range places {
+		r, flags := records[at], skipFlag(records[at])
+		switch {
+		case len(r.cells) > 1 && judge(r, records[at+1:]) != isHeader && (r.filled() > 1 || likeRows(r, records[at+1:])):
+			readings = append(readings, readingOf(flags+"--no-header", records[at:]))
+		case len(r.cells) == 1 && usualWidth(records) > 1:
+			readings = append(readings, reading{flags + "--header --one-column", []string{"names: " + r.text()}})
+			continue
+		}
+		readings = append(readings, headedReading(flags+"--header", records[at:]))
+	}
+	if at := shortHeader(records); at >= 0 && o.RowNames == 0 && (len(records[at].cells) > 1 || records[at+1].hasValues()) {
+		readings = append(readings, headedReading("--row-names", withRowNames(records, at)[at:]))
+	}
+	return o.ambiguous(line, reason, readings...)
+}
+
+// skipFlag returns the flag that begins a file at a record, with a space after it, or "" for the first one.
+func skipFlag(r record) string {
 	if r.number == 1 {
-		return "--header"
+		return ""
 	}
-	return fmt.Sprintf("--skip %d --header", r.number-1)
+	return fmt.Sprintf("--skip %d ", r.number-1)
 }
 
-// findHeader finds the header among the first records of a file for an existing table. Without one, values are loaded by position.
+// findHeader finds the header among the first records of a file for an existing table. Without one, values are loaded by
+// position.
 func (o *Options) findHeader(skipped, rest []record) (top, error) {
 	table := newMatcher(o.Table)
+	named := func(r record) bool { return table.match(r).isHeader() }
 	switch {
 	case o.Header == WithoutHeader:
 		return top{}, nil
-	case o.Header == WithHeader && len(rest) > 0 && !slices.ContainsFunc(skipped, func(r record) bool { return table.match(r).isHeader() }):
+	case o.Header == WithHeader && len(rest) > 0 && !slices.ContainsFunc(skipped, named):
 		return top{header: rest[0], columns: table.match(rest[0]).columns}, nil
 	}
 	records := slices.Concat(skipped, rest)
@@ -154,18 +167,44 @@ func (o *Options) findHeader(skipped, rest []record) (top, error) {
 		if !m.isHeader() || i > len(skipped) && m.known == 1 {
 			continue
 		}
-		found := top{header: r, columns: m.columns, titles: max(0, i-len(skipped))}
 		if i < len(skipped) && m.unknown > 0 && !m.all && m.inPlace() && !o.IgnoreExtra {
 			return top{}, nil // the user skips a header with other names
 		}
-		row := slices.IndexFunc(rest[:found.titles], func(above record) bool { return above.filled() >= r.filled() })
+		rows := records[i+1:]
+		row := slices.IndexFunc(rest[:max(0, i-len(skipped))], func(above record) bool {
+			return !above.commented() && (above.filled() >= r.filled() || len(rows) > 0 && likeRows(above, rows))
+		})
 		switch {
 		case row < 0:
-			return found, nil
+			return top{header: r, columns: m.columns}, nil
 		case m.unknown == 0:
-			return top{}, o.errorAt(r.line, "the line names the columns, but line %d above it looks like a row: use --skip %d to begin at this header, or --no-header to load all lines",
-				rest[row].line, r.number-1)
+			reason := fmt.Sprintf("the line names the columns, but line %d above it looks like a row", rest[row].line)
+			return top{}, o.ambiguous(r.line, reason,
+				headedReading(fmt.Sprint("--skip ", r.number-1), records[i:]), readingOf("--no-header", rest))
 		}
 	}
-	return top{}, nil
+	return o.checkPositional(rest)
+}
+
+// checkPositional refuses a header that does not name the columns of the existing table, and titles.
+func (o *Options) checkPositional(records []record) (top, error) {
+	if o.Skip > 0 || len(records) < 2 {
+		return top{}, nil
+	}
+	at := 0
+	if len(o.Table) > 1 {
+		at = max(0, slices.IndexFunc(records, func(r record) bool { return r.filled() > 1 }))
+	}
+	r, rows := records[at], records[at+1:]
+	skip := func(n int64, rows []record) reading { return readingOf(fmt.Sprint("--skip ", n), rows) }
+	switch found := judge(r, rows); {
+	case found == isHeader:
+		return top{}, o.ambiguous(r.line, "the line looks like a header, but does not name the columns of the table",
+			skip(r.number, rows), readingOf("--no-header", records))
+	case at > 0 && !slices.ContainsFunc(rows, func(r record) bool { return r.filled() == 1 }) && records[0].has(word):
+		return top{}, o.ambiguous(records[0].line, "the line may be a title or a row",
+			skip(r.number-1, records[at:]), readingOf("--no-header", records))
+	default:
+		return top{assumed: found == undecided}, nil
+	}
 }

@@ -101,7 +101,7 @@ func (m matcher) match(r record) match {
 			column = noColumn
 		default:
 			column = noColumn
-			if found.unknown++; classify(r.cells[i]) != word {
+			if found.unknown++; !slices.Contains([]class{word, code}, r.class(i)) {
 				found.values++
 			}
 		}

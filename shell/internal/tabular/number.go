@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Numbers of significant digits: a REAL keeps each integer of exactDigits, and no REAL needs more than realDigits.
-const exactDigits, realDigits = 15, 17
+// exactDigits is the number of significant digits that a REAL always keeps.
+const exactDigits = 15
 
 // groupSeparators may stand between groups of three digits, besides the point or comma that is not the decimal separator.
 var groupSeparators = []string{" ", "\u00a0", "\u202f", "\u2009", "'", "’"}
@@ -22,6 +22,36 @@ type number struct {
 	literal bool // is an SQL literal
 }
 
+// style is a set of ways to write a number. They tell whether a column may have two texts for one number.
+type style uint16
+
+const (
+	wholeStyle    style = 1 << iota // 3
+	zeroFraction                    // 3.0
+	trailingZero                    // 2.50, 3.00
+	grouped                         // 1,234
+	ungrouped                       // 1234
+	plus                            // +1
+	unsigned                        // 1
+	exponentStyle                   // 1e3, 1.5e+03
+	bareExponent                    // 1E3, 12e4
+	decimalStyle                    // 1.5, 1e3
+	unusual                         // -0, .5, 5., 007, −1, 1'234
+
+	// redundant contains the styles of numbers that have a shorter text.
+	redundant = zeroFraction | trailingZero | grouped | plus | exponentStyle | unusual
+)
+
+func (s style) has(all style) bool { return s&all == all }
+
+// when returns a style if a condition holds.
+func (s style) when(condition bool) style {
+	if condition {
+		return s
+	}
+	return 0
+}
+
 // traits are the properties of numbers that decide the type of their column.
 type traits struct {
 	real   bool // has a fraction or an exponent
@@ -29,10 +59,27 @@ type traits struct {
 	long   bool // fits into no INTEGER and no REAL
 	wide   bool // fits into an INTEGER, but not into a REAL
 	spaced bool // has plain spaces between its digits, as codes also do
+	// measured is set if it has an exponent or many digits. SQLite may then miss the nearest REAL.
+	measured bool
+	style    style
+	// scales has bit n set for a fraction of n digits.
+	scales uint64
 }
 
 func (t *traits) add(other traits) {
-	*t = traits{t.real || other.real, t.code || other.code, t.long || other.long, t.wide || other.wide, t.spaced || other.spaced}
+	t.real, t.code, t.long = t.real || other.real, t.code || other.code, t.long || other.long
+	t.wide, t.spaced, t.measured = t.wide || other.wide, t.spaced || other.spaced, t.measured || other.measured
+	t.style, t.scales = t.style|other.style, t.scales|other.scales
+}
+
+// losesZeros reports whether some fractions end with a zero that the length of the others does not explain.
+func (t traits) losesZeros() bool { return t.style.has(trailingZero) && t.scales&(t.scales-1) != 0 }
+
+// mayCollide reports whether two of the numbers may be equal although their texts differ.
+func (t traits) mayCollide() bool {
+	s := t.style
+	return t.losesZeros() || s.has(wholeStyle|zeroFraction) || s.has(grouped|ungrouped) || s.has(plus|unsigned) ||
+		s&(exponentStyle|unusual) != 0
 }
 
 // otherMark returns the comma for the point, and the point for the comma.
@@ -97,7 +144,7 @@ func parseNumber(s string, decimal byte) (n number) {
 	if digits+len(fraction) == 0 {
 		return number{}
 	}
-	exponent := ""
+	exponent, tail := "", rest
 	if rest != "" && (rest[0] == 'e' || rest[0] == 'E') {
 		if rest = rest[1:]; rest != "" && (rest[0] == '-' || rest[0] == '+') {
 			rest = rest[1:]
@@ -116,28 +163,49 @@ func parseNumber(s string, decimal byte) (n number) {
 		_, err := netip.ParseAddr(s)
 		n.code = err == nil
 	}
+	n.setStyle(sign, whole, group, fraction, tail)
 	if exponent != "" || digits+len(fraction) > exactDigits {
 		n.measure(toLiteral(s, decimal))
 	}
 	return n
 }
 
-// measure finds out whether the value of a literal can be stored.
+// setStyle describes a number by its parts: whole ends before the first group, and exponent includes its letter.
+func (n *number) setStyle(sign, whole, group, fraction, exponent string) {
+	if fraction != "" {
+		n.scales = 1 << min(len(fraction), 63)
+	}
+	round := strings.TrimRight(fraction, "0") == ""
+	bare := exponent != "" && !n.marked && !strings.ContainsAny(exponent, "+-") && (exponent[0] == 'E' || len(whole) > 1)
+	n.style = wholeStyle.when(!n.real) | zeroFraction.when(fraction != "" && round) |
+		trailingZero.when(len(fraction) > 1 && fraction[len(fraction)-1] == '0') |
+		grouped.when(group != "") | ungrouped.when(len(whole) > 3) | plus.when(sign == "+") | unsigned.when(sign == "") |
+		exponentStyle.when(exponent != "") | bareExponent.when(bare) | decimalStyle.when(n.real && !bare) |
+		unusual.when(n.code || whole == "" || sign == minusSign || group != "" && group != "." && group != "," ||
+			n.real && fraction == "" || sign == "-" && whole == "0" && round)
+}
+
+// measure finds out whether the value of a literal can be stored, so that all its digits come back.
 func (n *number) measure(literal string) {
-	if !n.real {
-		_, err := strconv.ParseInt(literal, 10, 64)
-		n.wide, n.long = true, err != nil
+	if n.measured = n.real; !n.real {
+		value, err := strconv.ParseInt(literal, 10, 64)
+		n.wide, n.long = isWide(value), err != nil
 		return
 	}
-	mantissa, _, _ := strings.Cut(strings.ToLower(literal), "e")
-	significant := strings.Trim(strings.Replace(mantissa, ".", "", 1), "+-0")
 	value, err := strconv.ParseFloat(literal, 64)
-	n.long = err != nil || value == 0 && significant != ""
-	if len(significant) > realDigits && !n.long {
-		// Some programs print a REAL with more digits than it needs. Such a number loses nothing.
-		exact, _, _ := strings.Cut(strconv.FormatFloat(value, 'e', len(significant)-1, 64), "e")
-		n.long = strings.Trim(strings.Replace(exact, ".", "", 1), "-0") != significant
-	}
+	written := significant(literal)
+	// Some programs print a REAL with more digits than it needs. Such a number loses nothing.
+	n.long = err != nil || significant(strconv.FormatFloat(value, 'e', -1, 64)) != written &&
+		(len(written) > longestValue || significant(strconv.FormatFloat(value, 'e', len(written)-1, 64)) != written)
+}
+
+// isWide reports whether an integer is outside of the range in which a REAL has each one.
+func isWide(n int64) bool { return n > 1<<53 || n < -1<<53 }
+
+// significant returns the digits of a literal without its exponent and the zeros around them.
+func significant(literal string) string {
+	mantissa, _, _ := strings.Cut(strings.ToLower(literal), "e")
+	return strings.Trim(strings.Replace(mantissa, ".", "", 1), "+-0")
 }
 
 // toLiteral returns a valid number as an SQL literal.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/sqltext"
@@ -30,6 +31,15 @@ const (
 	WithoutHeader
 )
 
+// Choice tells whether a file has a property. The zero value lets the content decide.
+type Choice int
+
+// The explicit values of Choice.
+const (
+	Yes Choice = iota + 1
+	No
+)
+
 // Options contains what is known about a file. Scan detects what has its zero value.
 type Options struct {
 	// Name is the name of the file in messages. Its extension decides where the content allows several readings.
@@ -39,7 +49,23 @@ type Options struct {
 
 	Format    Format
 	Separator string // one byte
+	// OneColumn is set if each record is one value.
+	OneColumn bool
 	Header    Header
+	// Quotes tells whether quotation marks enclose values, and Backslash whether a backslash escapes a character.
+	Quotes, Backslash Choice
+	// RowNames tells whether the header lacks the name of the first column.
+	RowNames Choice
+	// EmptyIsNull tells whether an empty value without quotation marks is NULL in a column of text.
+	EmptyIsNull Choice
+	// Types contains the types as which single columns are read. A new table gets them.
+	Types []Column
+	// Path selects the array or the object of a JSON file whose elements or members are the rows.
+	Path string
+	// ByColumns is set if the members of a JSON object are columns.
+	ByColumns bool
+	// Key is the name of the column for the keys of a JSON object.
+	Key string
 	// Decimal is the decimal separator of all columns: '.' or ','.
 	Decimal byte
 	// Skip is the number of records at the beginning that are no rows. The header of a new table follows them. That of an existing
@@ -70,31 +96,23 @@ func (o *Options) errorAt(line int, format string, args ...any) error {
 	return fmt.Errorf("%s:%d: %w", o.Name, line, fmt.Errorf(format, args...))
 }
 
-// Column is a column of a table.
-type Column struct {
-	Name string
-	// Type is the declared type.
-	Type string
-	// Default is the expression of the default, as pragma_table_info returns it, or "".
-	Default string
-	// Key is set if the column belongs to the primary key.
-	Key bool
-}
+func (o *Options) creates() bool { return len(o.Table) == 0 }
 
-func (c Column) typeHas(parts ...string) bool {
-	declared := sqltext.FoldName(c.Type)
-	for _, part := range parts {
-		if strings.Contains(declared, part) {
-			return true
-		}
+// recordLimit returns the maximum size of a record in bytes. A blob needs two bytes of text for each of its own.
+func (o *Options) recordLimit() int {
+	if slices.ContainsFunc(o.Table, Column.binary) || slices.ContainsFunc(o.Types, Column.binary) {
+		return 2 * maxRecord
 	}
-	return false
+	return maxRecord
 }
 
-func (c Column) integer() bool { return c.typeHas("int") }
-
-// numeric reports whether the column is meant for numbers. SQLite gives every unknown type a numeric affinity, but columns such
-// as DATE and UUID are meant for text.
-func (c Column) numeric() bool {
-	return c.integer() || !c.typeHas("char", "clob", "text", "blob") && c.typeHas("real", "floa", "doub", "num", "dec", "money", "bool")
+// checkFlags refuses the flags that have no meaning for a format.
+func (o *Options) checkFlags(format Format) error {
+	switch {
+	case format == JSON && (o.Footer != nil || o.Quotes != 0 || o.Backslash != 0 || o.RowNames != 0 || o.OneColumn):
+		return fmt.Errorf("%s contains JSON, which has no footer and no choice of quoting: leave out these flags", o.Name)
+	case format == Separated && (o.Path != "" || o.ByColumns || o.Key != ""):
+		return fmt.Errorf("%s is read as separated values, but --path, --key and --by-columns are for JSON", o.Name)
+	}
+	return nil
 }

@@ -16,26 +16,46 @@ type Plan struct {
 	Before int64
 	// Warnings name the file and a line.
 	Warnings []string
+	// Largest is the size of the values of the largest row in bytes, and LargestLine is its line.
+	Largest, LargestLine int
+	// Resume contains the flags that an import needs besides --skip to continue with the same values, or is empty.
+	Resume string
 
 	options Options
+	typed   matcher // of options.Types
 	format  Format
+	file    file
 	fields  []*field
-	last    int64 // the number of the last record that is a row
 	rows    int64
+	skipped int64 // the elements of Skipped
 
-	// For separated values:
-	dialect dialect
-	top
-	blanks int64
+	separator  byte // of separated values
+	headerLine int  // 0 if there is no header
+}
 
-	// For JSON:
-	array   bool
-	members map[string]*field // by their names as they are written
+// file reads the records of one format again, after the scan.
+type file interface {
+	// eachRow, eachSkipped and eachText call visit until it returns an error. io.EOF ends the calls and is no error.
+	eachRow(source Source, visit func(Row) error) error
+	eachSkipped(source Source, visit func(Skipped) error) error
+	// eachText visits the values of the rows that are texts.
+	eachText(source Source, visit func(f *field, text string, line int)) error
+	// facts describes the syntax, and account the records.
+	facts() []string
+	account() string
+}
+
+// Skipped is a part of a file that is neither a row, the header, nor empty.
+type Skipped struct {
+	Line, Last int // its first and its last line
+	Reason     string
+	Text       string // its beginning, or ""
 }
 
 // Row is a row of the file.
 type Row struct {
-	// Values has a nil, int64, float64, string or Default for each of [Plan.Columns]. It is valid until the next row.
+	// Values has a nil, int64, float64, string, []byte or Default for each of [Plan.Columns]. It is valid until the
+	// next row.
 	Values []any
 	Line   int
 	Record int64
@@ -50,14 +70,17 @@ func Scan(source Source, options Options) (*Plan, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", options.Name, err)
 	}
-	p := &Plan{options: options, format: options.detectFormat(sample), Before: options.Skip}
+	p := newPlan(options, options.detectFormat(sample))
+	if err := options.checkFlags(p.format); err != nil {
+		return nil, err
+	}
 	if p.format == JSON {
-		err = p.scanJSON(source)
+		p, err = scanJSON(source, p)
 	} else {
-		err = p.scanSeparated(source, sample)
+		p, err = scanSeparated(source, p, sample)
 	}
 	if err == nil {
-		err = p.decideColumns()
+		err = p.decideColumns(source)
 	}
 	if err != nil {
 		return nil, err
@@ -65,17 +88,50 @@ func Scan(source Source, options Options) (*Plan, error) {
 	return p, nil
 }
 
+func newPlan(options Options, format Format) *Plan {
+	return &Plan{options: options, typed: newMatcher(options.Types), format: format, Before: options.Skip}
+}
+
+// Skipped yields what is left out, in the order of the file. It reads the file again, up to the last such part. An error
+// is the last element.
+func (p *Plan) Skipped(source Source) iter.Seq2[Skipped, error] {
+	return func(yield func(Skipped, error) bool) {
+		if p.skipped == 0 {
+			return
+		}
+		// Neighbours with the same reason and without a text are yielded as one.
+		var held Skipped
+		left, more := p.skipped, true
+		err := p.file.eachSkipped(source, func(s Skipped) error {
+			if s.Text == "" && held.Text == "" && s.Reason == held.Reason && s.Line <= held.Last+1 {
+				held.Last = s.Last
+			} else {
+				more, held = held.Line == 0 || yield(held, nil), s
+			}
+			if left--; left == 0 || !more {
+				return io.EOF
+			}
+			return nil
+		})
+		if err == nil && left > 0 {
+			err = p.changed()
+		}
+		if more && (held.Line == 0 || yield(held, nil)) && err != nil {
+			yield(Skipped{}, err)
+		}
+	}
+}
+
+// Account returns one line that counts all lines of separated values, or all records of JSON, by what becomes of them.
+func (p *Plan) Account() string { return p.file.account() }
+
 // Rows yields the rows of the file that Scan has read. An error is the last element. It means that the file has changed or
 // cannot be read any more.
 func (p *Plan) Rows(source Source) iter.Seq2[Row, error] {
 	return func(yield func(Row, error) bool) {
-		read := p.separatedRows
-		if p.format == JSON {
-			read = p.jsonRows
-		}
-		rows := int64(0)
-		err := read(source, func(row Row) error {
-			if rows++; !yield(row, nil) {
+		rows, more := int64(0), true
+		err := p.file.eachRow(source, func(row Row) error {
+			if rows, more = rows+1, yield(row, nil); !more {
 				return io.EOF
 			}
 			return nil
@@ -83,9 +139,16 @@ func (p *Plan) Rows(source Source) iter.Seq2[Row, error] {
 		if err == nil && rows != p.rows {
 			err = p.changed()
 		}
-		if err != nil && err != io.EOF {
+		if err != nil && more {
 			yield(Row{}, err)
 		}
+	}
+}
+
+// noteSize records the size of the values of a row.
+func (p *Plan) noteSize(size, line int) {
+	if size > p.Largest {
+		p.Largest, p.LargestLine = size, line
 	}
 }
 
@@ -103,15 +166,8 @@ func (p *Plan) isNull(cell string) bool {
 
 // Summary returns one line with what was found.
 func (p *Plan) Summary() string {
-	var facts, types, commas, groups []string
-	switch {
-	case p.format == Separated:
-		facts = p.separatedFacts()
-	case p.array:
-		facts = []string{"a JSON array"}
-	default:
-		facts = []string{"JSON Lines"}
-	}
+	var types, commas, groups []string
+	facts := p.file.facts()
 	for _, f := range p.fields {
 		if f.decimal == ',' && (f.comma.found() || f.commaOrGroup.found() || f.pointOrGroup.found()) {
 			commas = append(commas, f.name)

@@ -32,19 +32,27 @@ func load(source Source, options Options) (*Plan, []Row, error) {
 }
 
 // TestFiles proves that each file in testdata gives the summary, the warnings and the rows below it, or the error. The directive
-// is the name of the file, and a column of table= is NAME:TYPE:DEFAULT.
+// is the name of the file, and a column of table= is NAME:TYPE:DEFAULT. A broken bar in a file is a backslash.
 func TestFiles(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		if strings.Contains(path, "fuzz") {
 			return // the inputs that FuzzScan has found
 		}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
-			text := strings.NewReplacer(`\r`, "\r", `\n`, "\n", `\t`, "\t", `\_`, "\u00a0").Replace(d.Input)
+			text := strings.NewReplacer(`\r`, "\r", `\n`, "\n", `\t`, "\t", `\_`, "\u00a0", `\z`, "\x1a", "¦", `\`).Replace(d.Input)
 			plan, rows, err := load(sourceOf(text), optionsOf(t, d))
 			if err != nil {
 				return "error: " + err.Error()
 			}
-			lines := append([]string{plan.Summary()}, plan.Warnings...)
+			lines := []string{plan.Summary(), plan.Account()}
+			for skipped, err := range plan.Skipped(sourceOf(text)) {
+				if err != nil {
+					t.Fatal(err)
+				}
+				line := fmt.Sprintf("skipped %d-%d: %s %s", skipped.Line, skipped.Last, skipped.Reason, skipped.Text)
+				lines = append(lines, strings.TrimSpace(line))
+			}
+			lines = append(lines, plan.Warnings...)
 			for _, row := range rows {
 				line := fmt.Sprint(row.Line, ":")
 				for i, value := range row.Values {
@@ -88,10 +96,35 @@ func optionsOf(t *testing.T, d *datadriven.TestData) Options {
 			o.Decimal = map[string]byte{"point": '.', "comma": ','}[arg.Vals[0]]
 		case "null":
 			o.Null = arg.Vals
+		case "separator":
+			o.Separator = map[string]string{"space": " ", "tab": "\t"}[arg.Vals[0]]
+		case "one-column":
+			o.OneColumn = true
+		case "quotes":
+			o.Quotes = choice(arg.Vals[0])
+		case "backslash":
+			o.Backslash = choice(arg.Vals[0])
+		case "row-names":
+			o.RowNames = choice(arg.Vals[0])
+		case "empty-is-null":
+			o.EmptyIsNull = choice(arg.Vals[0])
+		case "path":
+			o.Path = arg.Vals[0]
+		case "by-columns":
+			o.ByColumns = true
+		case "key":
+			o.Key = arg.Vals[0]
+		case "types":
+			for _, column := range arg.Vals {
+				name, declared, _ := strings.Cut(column, ":")
+				o.Types = append(o.Types, Column{Name: name, Type: declared})
+			}
 		}
 	}
 	return o
 }
+
+func choice(word string) Choice { return map[string]Choice{"yes": Yes, "no": No}[word] }
 
 // TestLastRowDecides proves that the types come from the whole file, far beyond the sample.
 func TestLastRowDecides(t *testing.T) {
@@ -100,7 +133,8 @@ func TestLastRowDecides(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := fmt.Sprint(plan.Columns, rows[0].Values), "[{a REAL  false} {b TEXT  false} {c TEXT  false} {d REAL  false}] [1 2 3 1500]"; got != want {
+	const want = "new table (a REAL, b TEXT, c TEXT, d REAL) [1 2 3 1500]"
+	if got := fmt.Sprint(plan.Summary(), " ", rows[0].Values); !strings.HasSuffix(got, want) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -1,12 +1,12 @@
 package tabular
 
 import (
-	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"slices"
+	"strings"
 
 	"github.com/rsqld/rsqld/db/sqltext"
 )
@@ -15,103 +15,240 @@ import (
 type jsonKinds struct {
 	line   int   // in which the member first occurs
 	object int64 // the last object with the member
+	key    bool  // the field contains the keys of the records
 
 	integer, real bool
-	wide          bool // an integer does not fit into a REAL
 	text          finding
 }
 
-// scanJSON creates a field for each name of a member, and examines all objects.
-func (p *Plan) scanJSON(source Source) error {
-	if o := p.options; o.Header != 0 || o.Footer != nil {
-		return fmt.Errorf("%s contains JSON, which has no header and no footer: leave out these flags", o.Name)
+// jsonFile is a JSON file with one layout.
+type jsonFile struct {
+	*Plan
+	layout jsonLayout
+	table  matcher
+	// spelled contains the names of the members in their order, and members their fields.
+	spelled []string
+	members map[string]*field
+	// clashing contains the folded names of which one object has two spellings.
+	clashing map[string]bool
+
+	// For records that are arrays: the names of their elements, and the number of the record that contains them.
+	elements []string
+	header   int64
+	assumed  bool
+
+	last                    int64 // the number of the last record
+	array, keyed            bool
+	surrogates, short, long finding
+}
+
+// scanJSON finds the records, creates a field for each name of a member, and examines all values.
+func scanJSON(source Source, p *Plan) (*Plan, error) {
+	layout, warning, err := p.options.findLayout(source)
+	if err != nil {
+		return nil, err
 	}
-	p.last, p.members = math.MaxInt64, map[string]*field{}
-	table := newMatcher(p.options.Table)
-	var wrapped error
-	err := p.objects(source, func(o object) error {
-		p.rows++
-		for _, m := range o.members {
-			f, err := p.fieldOf(m.name, table, o.line)
-			if err == nil && f.kinds.object == o.number {
-				err = fmt.Errorf("the object has two members for column %q", f.name)
-			}
-			if err != nil {
-				return p.options.errorAt(o.line, "%w", err)
-			}
-			f.kinds.object = o.number
-			p.observeJSON(f, m.value, o.line)
-			if o.number == 1 && f.column == noColumn && m.value[0] == '[' && bytes.TrimSpace(m.value[1:])[0] == '{' {
-				wrapped = p.options.errorAt(o.line, "the file is one object, whose member %q contains an array of objects: extract that array, or use --json to load the object as one row", m.name)
+	j := newJSONFile(p, layout)
+	if err := j.scan(source); err != nil {
+		return nil, err
+	}
+	if len(j.clashing) > 0 {
+		first := j
+		j = newJSONFile(newPlan(p.options, JSON), layout)
+		j.separate(first)
+		if err := j.scan(source); err != nil {
+			return nil, err
+		}
+	}
+	if warning != "" {
+		j.Warnings = slices.Insert(j.Warnings, 0, warning)
+	}
+	return j.Plan, nil
+}
+
+func newJSONFile(p *Plan, layout jsonLayout) *jsonFile {
+	j := &jsonFile{Plan: p, layout: layout, table: newMatcher(p.options.Table)}
+	p.file, j.members, j.clashing = j, map[string]*field{}, map[string]bool{}
+	return j
+}
+
+func (j *jsonFile) scan(source Source) error {
+	if err := j.findElements(source); err != nil {
+		return err
+	}
+	w, err := j.options.walk(source, j.layout, func(o object) error {
+		switch j.last = max(j.last, o.number); {
+		case j.skips(o) != "":
+			j.skipped++
+		case o.number != j.header:
+			if err := j.observe(o); err != nil {
+				return j.options.errorAt(o.line, "%w", err)
 			}
 		}
 		return nil
 	})
-	p.last = p.Before + p.rows
-	switch extension := p.options.extension(); {
-	case err != nil:
+	if err != nil {
 		return err
-	case p.rows == 0 && p.creates():
-		return fmt.Errorf("%s contains no object to create a table from", p.options.Name)
-	case p.rows == 1 && !p.array && p.options.Format == 0 && extension != ".jsonl" && extension != ".ndjson":
-		return wrapped
 	}
+	if j.rows == 0 && j.creates() && len(j.fields) == 0 {
+		return fmt.Errorf("%s contains no object to create a table from", j.options.Name)
+	}
+	j.array, j.keyed = w.array, w.keyed
+	report := func(at finding, format, noun string) {
+		if at.found() {
+			j.warn(at.line, format, counted(at.count, noun))
+		}
+	}
+	report(w.nans, "NaN is read as null in %s", "place")
+	report(j.surrogates, "half of a surrogate pair is replaced by U+FFFD in %s", "text")
+	report(j.short, "elements are missing in %s: the rest is NULL or its default", "row")
+	report(j.long, "there are more elements than columns in %s: they are not loaded", "row")
+	j.decideBlobs()
 	return nil
 }
 
-// objects calls visit for each object after the skipped ones, up to p.last.
-func (p *Plan) objects(source Source, visit func(object) error) error {
-	for reader := newJSONReader(source()); reader.object.number < p.last; {
-		o, err := reader.read()
-		if p.array = reader.array; err == io.EOF {
-			break
-		}
-		if err != nil {
-			return p.options.errorAt(o.line, "%w", err)
-		}
-		if o.number > p.Before {
-			if err := visit(o); err != nil {
-				return err
-			}
-		}
+// skips returns the reason why a value is neither a row nor the header, or "".
+func (j *jsonFile) skips(o object) string {
+	if o.number > 0 && o.number <= j.options.Skip && o.number != j.header {
+		return bySkip
 	}
-	return nil
+	return o.skipped
+}
+
+// memberName returns the name of a member for its column.
+func (o *Options) memberName(name string) string {
+	if name == keyMember {
+		return cmp.Or(o.Key, "key")
+	}
+	return name
 }
 
 // fieldOf returns the field of a member, which it creates at the first use. Names of the same column share a field.
-func (p *Plan) fieldOf(name string, table matcher, line int) (*field, error) {
-	if f := p.members[name]; f != nil {
+func (j *jsonFile) fieldOf(spelled string, line int) (*field, error) {
+	if f := j.members[spelled]; f != nil {
+		f.kinds.line = cmp.Or(f.kinds.line, line)
 		return f, nil
 	}
-	if len(p.members) >= 2*maxColumns {
-		return nil, errors.New("the objects have more names than a table can have columns")
+	if len(j.members) >= maxMembers {
+		return nil, errManyMembers
 	}
-	column, folded := table.find(name), sqltext.FoldName(name)
-	i := slices.IndexFunc(p.fields, func(f *field) bool {
+	name := j.options.memberName(spelled)
+	column, folded := j.table.find(name), sqltext.FoldName(name)
+	i := slices.IndexFunc(j.fields, func(f *field) bool {
 		return f.column == column && (column != noColumn || sqltext.FoldName(f.name) == folded)
 	})
 	if i < 0 {
-		i, p.fields = len(p.fields), append(p.fields, p.newField(name, column))
-		p.fields[i].kinds.line = line
+		i, j.fields = len(j.fields), append(j.fields, j.newField(name, column))
+		j.fields[i].kinds = jsonKinds{line: line, key: spelled == keyMember}
 	}
-	p.members[name] = p.fields[i]
-	return p.fields[i], nil
+	j.members[spelled], j.spelled = j.fields[i], append(j.spelled, spelled)
+	return j.fields[i], nil
 }
 
-func (p *Plan) observeJSON(f *field, raw []byte, line int) {
+// separate creates the fields for the members of an earlier scan. Names that one object spells in two ways get a field
+// for each spelling, and numbers as in a header.
+func (j *jsonFile) separate(first *jsonFile) {
+	var names, renamed []string
+	for _, spelled := range first.spelled {
+		names = append(names, j.options.memberName(spelled))
+	}
+	for i, name := range columnNames(names) {
+		spelled, shared := first.spelled[i], first.members[first.spelled[i]]
+		if !first.clashing[sqltext.FoldName(shared.name)] {
+			_, _ = j.fieldOf(spelled, shared.kinds.line) // the earlier scan has checked their number
+			continue
+		}
+		column := j.table.find(name)
+		if slices.ContainsFunc(j.fields, func(f *field) bool { return f.column == column }) {
+			column = noColumn
+		}
+		if own := shared.column; own != noColumn && j.options.Table[own].Name == spelled {
+			column = own
+		} else if column == own {
+			column = noColumn
+		}
+		f := j.newField(name, column)
+		f.kinds.key = spelled == keyMember
+		j.members[spelled], j.fields = f, append(j.fields, f)
+		renamed = append(renamed, fmt.Sprintf("%.40q to %.40q", names[i], name))
+	}
+	if j.creates() {
+		j.warn(first.fields[0].kinds.line, "columns renamed: %s", list(renamed))
+	}
+}
+
+// observe examines a row.
+func (j *jsonFile) observe(o object) error {
+	members, err := j.membersOf(o)
+	if err != nil {
+		return err
+	}
+	if o.positional && len(o.members) > len(members) {
+		j.long.add(o.line, "")
+	} else if o.positional && len(members) < len(j.elements) {
+		j.short.add(o.line, "")
+	}
+	j.rows++
+	size := 0
+	for i, m := range members {
+		f, err := j.fieldOf(m.name, o.line)
+		if err != nil {
+			return err
+		}
+		if f.kinds.object == o.number {
+			if slices.ContainsFunc(members[:i], func(other member) bool { return other.name == m.name }) {
+				return fmt.Errorf("the object has two members for column %q", f.name)
+			}
+			j.clashing[sqltext.FoldName(f.name)] = true
+		}
+		f.kinds.object = o.number
+		size += j.observeValue(f, m.value, o.line)
+	}
+	j.noteSize(size, o.line)
+	return nil
+}
+
+// observeValue examines a value and returns its size.
+func (j *jsonFile) observeValue(f *field, raw []byte, line int) (size int) {
 	switch value := jsonValue(raw).(type) {
 	case int64:
-		f.kinds.integer = true
-		f.kinds.wide = f.kinds.wide || value > 1<<53 || value < -1<<53
+		if f.kinds.integer = true; isWide(value) {
+			f.wide.add(line, string(raw))
+		}
 	case float64:
 		f.kinds.real = true
 	case string:
 		switch {
-		case raw[0] == '-' || '0' <= raw[0] && raw[0] <= '9':
+		case isJSONNumber(raw):
 			f.long.add(line, value)
-		case !p.isNull(value):
+		case !j.isNull(value):
+			if raw[0] == '"' && losesSurrogate(raw, value) {
+				j.surrogates.add(line, "")
+			}
 			f.kinds.text.add(line, value)
-			f.observe(value, line, p.options.Decimal)
+			f.observe(value, line, j.options.Decimal)
+			if f.target != nil && !f.target.text() && !f.target.numeric() && value != "" && isHex(value) {
+				f.blobs.add(line, value)
+				return len(value) / 2
+			}
+		}
+		return len(value)
+	}
+	return 0
+}
+
+// decideBlobs decides which strings are blobs, which JSON has only as hexadecimal digits.
+func (j *jsonFile) decideBlobs() {
+	for _, f := range j.fields {
+		switch all := f.blobs.count == f.filled.count; {
+		case f.target == nil || j.options.Text:
+		case f.target.binary():
+			if f.binary = all || f.target.vector(); !f.binary {
+				f.blobs = finding{}
+			}
+		case f.target.untyped() && f.blobs.found() && strings.ContainsAny(f.blobs.value, "abcdef") && all:
+			j.warn(f.blobs.line, "column %q has no type, and gets hexadecimal digits as text, first %s; %s reads them as blobs",
+				f.name, f.blobs.value, typeFlag(f, "BLOB"))
 		}
 	}
 }
@@ -127,7 +264,7 @@ func (p *Plan) jsonType(f *field) string {
 		return "TEXT"
 	case k.text.found():
 		return "TEXT"
-	case k.real && !k.wide:
+	case k.real && !f.wide.found():
 		return "REAL"
 	case k.integer && !k.real:
 		return "INTEGER"
@@ -135,36 +272,123 @@ func (p *Plan) jsonType(f *field) string {
 	return ""
 }
 
-func (p *Plan) jsonRows(source Source, visit func(Row) error) error {
-	values, absent := make([]any, len(p.Columns)), make([]any, len(p.Columns))
-	for i, column := range p.Columns {
+// eachObject calls visit for the records that are rows, with their members.
+func (j *jsonFile) eachObject(source Source, visit func(object) error) error {
+	if j.rows == 0 {
+		return nil
+	}
+	_, err := j.options.walk(source, j.layout, func(o object) (err error) {
+		if j.skips(o) == "" && o.number != j.header {
+			if o.members, err = j.membersOf(o); err != nil {
+				return errors.Join(j.changed(), err)
+			}
+			if slices.ContainsFunc(o.members, func(m member) bool { return j.members[m.name] == nil }) {
+				return j.changed()
+			}
+			err = visit(o)
+		}
+		if err == nil && o.number == j.last {
+			return io.EOF
+		}
+		return err
+	})
+	return err
+}
+
+func (j *jsonFile) eachRow(source Source, visit func(Row) error) error {
+	values, absent := make([]any, len(j.Columns)), make([]any, len(j.Columns))
+	for i, column := range j.Columns {
 		if column.Default != "" {
 			absent[i] = Default(column.Default)
 		}
 	}
-	return p.objects(source, func(o object) error {
+	return j.eachObject(source, func(o object) error {
 		copy(values, absent)
 		for _, m := range o.members {
-			switch f := p.members[m.name]; {
-			case f == nil:
-				return p.changed()
-			case f.position != noColumn:
-				values[f.position] = p.convertJSON(f, m.value)
+			if f := j.members[m.name]; f.position != noColumn {
+				values[f.position] = j.value(f, m.value)
 			}
 		}
 		return visit(Row{values, o.line, o.number})
 	})
 }
 
-func (p *Plan) convertJSON(f *field, raw []byte) any {
+func (j *jsonFile) value(f *field, raw []byte) any {
 	value := jsonValue(raw)
-	switch text, isText := value.(string); {
-	case value == nil || isText && p.isNull(text):
+	text, isText := value.(string)
+	switch textual := j.Columns[f.position].text() || f.target != nil && f.target.text(); {
+	case value == nil || isText && j.isNull(text):
 		return nil
+	case f.binary && raw[0] == '"' && isHex(text):
+		return decodeHex(text)
 	case isText:
 		return f.convert(text)
-	case p.options.Text || p.creates() && p.Columns[f.position].Type == "TEXT":
+	case j.options.Text && !f.mayBeNumeric, textual && (isJSONNumber(raw) || j.creates()):
 		return string(raw)
 	}
 	return value
+}
+
+func (j *jsonFile) eachText(source Source, visit func(*field, string, int)) error {
+	return j.eachObject(source, func(o object) error {
+		for _, m := range o.members {
+			if m.value[0] == '"' {
+				visit(j.members[m.name], jsonString(m.value), o.line)
+			}
+		}
+		return nil
+	})
+}
+
+func (j *jsonFile) eachSkipped(source Source, visit func(Skipped) error) error {
+	_, err := j.options.walk(source, j.layout, func(o object) error {
+		skipped := Skipped{Line: o.line, Last: o.last, Reason: j.skips(o)}
+		if o.name != "" {
+			skipped.Text = fmt.Sprintf("%.60q", o.name)
+		}
+		if skipped.Reason == "" {
+			return nil
+		}
+		return visit(skipped)
+	})
+	return err
+}
+
+func (j *jsonFile) facts() []string {
+	var fact string
+	switch {
+	case j.layout.byColumns:
+		fact = "a JSON object with a member for each column"
+	case j.keyed:
+		fact = "a JSON object with a member for each row"
+	case j.array:
+		fact = "a JSON array"
+	case j.last == 1:
+		fact = "one JSON object"
+	default:
+		fact = "JSON Lines"
+	}
+	if len(j.layout.path) > 0 {
+		fact += " at " + pathText(j.layout.path)
+	}
+	switch {
+	case j.assumed:
+		return []string{fact, "names in the first row (assumed, because all values are text; --no-header loads it)"}
+	case j.header > 0:
+		return []string{fact, "names in the first row"}
+	case j.elements != nil && j.layout.names == nil && !j.creates():
+		return []string{fact, "columns by position"}
+	}
+	return []string{fact}
+}
+
+func (j *jsonFile) account() string {
+	parts, all := []string{counted(j.rows, "row")}, j.rows+j.skipped
+	if j.header > 0 {
+		parts, all = append(parts, "1 header"), all+1
+	}
+	if j.skipped > 0 {
+		parts = append(parts, fmt.Sprint(j.skipped, " skipped"))
+	}
+	return counted(all, "value") + ": " + strings.Join(parts, ", ")
 }

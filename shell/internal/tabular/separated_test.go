@@ -12,7 +12,7 @@ import (
 
 // readAll returns the cells of all records.
 func readAll(text string) (records [][]string, err error) {
-	reader := newSeparatedReader(strings.NewReader(text), dialect{separator: ','})
+	reader := newSeparatedReader(strings.NewReader(text), dialect{separator: ',', limit: maxRecord})
 	for {
 		r, err := reader.read()
 		if err == io.EOF {

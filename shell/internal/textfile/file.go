@@ -8,6 +8,9 @@ import (
 	"math"
 	"os"
 
+	"golang.org/x/text/runes"
+	"golang.org/x/text/transform"
+
 	"github.com/rsqld/rsqld/db/userfile"
 )
 
@@ -16,6 +19,10 @@ type File struct {
 	Encoding string // for example UTF-8, UTF-16LE or Windows-1252
 	Guessed  bool   // nothing in the file names the encoding, so the user must be told
 	Size     int64  // bytes that a Reader returns
+	// Replaced counts the bytes of UTF-8 that are not valid, for each of which a Reader returns U+FFFD. The user must be
+	// told. ReplacedLine is the line of the first one.
+	Replaced     int64
+	ReplacedLine int
 
 	file     *os.File
 	remove   bool // file is a copy that still has a name
@@ -70,11 +77,12 @@ func (f *File) check(ctx context.Context) error {
 	switch {
 	case given != userfile.Encoding{} && given != used && !(isUTF16(given) && isUTF16(used)):
 		return fmt.Errorf("the file begins with the byte order mark of %s, so it is not %s: leave out --encoding", used.Name, given.Name)
-	case found.invalid == 0:
-		f.encoding, f.Encoding, f.Size = used, used.Name, found.size
+	case found.invalid == 0 || given == userfile.UTF8 || found.mostlyValid(text.Marked()):
+		f.encoding, f.Encoding = used, used.Name
+		f.Size, f.Replaced, f.ReplacedLine = found.size+found.invalids*int64(len("\ufffd")-1), found.invalids, found.invalid
 		return nil
 	}
-	if err := found.refusal(given, text.Marked()); err != nil {
+	if err := found.refusal(text.Marked()); err != nil {
 		return err
 	}
 	f.encoding, f.Guessed = windows1252, true
@@ -85,7 +93,12 @@ func (f *File) check(ctx context.Context) error {
 }
 
 // Reader returns the text from its beginning. Readers are independent of each other.
-func (f *File) Reader() io.Reader { return f.reader() }
+func (f *File) Reader() io.Reader {
+	if f.Replaced > 0 {
+		return transform.NewReader(f.reader(), runes.ReplaceIllFormed())
+	}
+	return f.reader()
+}
 
 func (f *File) reader() *userfile.Reader {
 	return userfile.NewEncoded(io.NewSectionReader(f.file, 0, math.MaxInt64), f.encoding)

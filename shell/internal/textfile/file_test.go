@@ -57,11 +57,31 @@ func TestEncodings(t *testing.T) {
 	}
 }
 
+// TestReplaced proves that UTF-8 with a few invalid bytes is read, and that they are counted.
+func TestReplaced(t *testing.T) {
+	long := strings.Repeat("€\n", 30_000)
+	for _, test := range []struct {
+		content, given, text string
+		bytes                int64
+		line                 int
+	}{
+		{"a\rZürich\r\nK\xf6ln\n", "", "a\rZürich\r\nK\ufffdln\n", 1, 3},
+		{"\ufeffa\nK\xf6ln\n", "", "a\nK\ufffdln\n", 1, 2},
+		{"\xc4 \xd6 \xdc \xdf", "utf8", "\ufffd \ufffd \ufffd \ufffd", 4, 1},
+		{long + "\xe2\x82", "", long + "\ufffd\ufffd", 2, 30_001},
+	} {
+		text, f, err := read(t, "-", test.content, test.given)
+		if err != nil || text != test.text || f.Encoding != "UTF-8" || f.Replaced != test.bytes || f.ReplacedLine != test.line {
+			t.Errorf("%.20q: %.20q, %+v, %v", test.content, text, f, err)
+		}
+	}
+}
+
 func TestRefused(t *testing.T) {
 	for _, test := range []struct{ content, given, want string }{
-		{"a\rZürich\r\nK\xf6ln\n", "", "line 2 has a character of UTF-8, but line 3 is not valid UTF-8 (byte 0xF6)"},
-		{"\ufeffa\nK\xf6ln\n", "", "byte order mark of UTF-8, but line 2"},
-		{"a\nK\xf6ln\n", "utf8", "line 2 is not valid UTF-8"},
+		{"a\rZürich\r\nK\xf6ln, K\xf6then\n", "", "line 2 has a character of UTF-8, but line 3 is not valid UTF-8 (byte 0xF6)"},
+		{"\ufeffa\n\xc4 \xd6 \xdc \xdf\n", "", "byte order mark of UTF-8, but line 2"},
+		{"\x93\x8c\x8b\x9e\xe9\x8a\x8d\xc0\x91\xe5\x8d\xe3", "", "--encoding utf-8 replaces"},
 		{"a\nZ\x81rich\n", "", "not UTF-8, and line 2 is not valid Windows-1252"},
 		{"\x89PNG\r\n\x1a\n\x00\x00\x00\r", "", "no text in a known encoding"},
 		{"\xff\xfea\x00", "latin1", "byte order mark of UTF-16LE"},

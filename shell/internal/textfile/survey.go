@@ -3,12 +3,11 @@ package textfile
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"unicode/utf8"
-
-	"github.com/rsqld/rsqld/db/userfile"
 )
 
 // findings describes a text that is read as UTF-8. Lines count from 1, and 0 means that there is none.
@@ -18,6 +17,8 @@ type findings struct {
 	value   byte // that byte
 	wide    int  // first line with a valid character of several bytes
 	binary  bool // there is a zero byte
+	// invalids and wides count those bytes and characters.
+	invalids, wides int64
 
 	ends    int  // line ends so far
 	afterCR bool // the last byte was a CR
@@ -50,9 +51,9 @@ func (f *findings) add(part []byte, last bool) (used int) {
 		case !last && !utf8.FullRune(part[used:]):
 			return used
 		default:
-			if _, size = utf8.DecodeRune(part[used:]); size > 1 && f.wide == 0 {
-				f.wide = f.ends + 1
-			} else if size == 1 && f.invalid == 0 {
+			if _, size = utf8.DecodeRune(part[used:]); size > 1 {
+				f.wides, f.wide = f.wides+1, cmp.Or(f.wide, f.ends+1)
+			} else if f.invalids++; f.invalids == 1 {
 				f.invalid, f.value = f.ends+1, b
 			}
 		}
@@ -63,19 +64,29 @@ func (f *findings) add(part []byte, last bool) (used int) {
 	return used
 }
 
+// fewBytes is the number of invalid bytes that any sign of UTF-8 outweighs: those of one character that was cut.
+const fewBytes = 3
+
+// mostlyValid reports whether a text is UTF-8 with some damage. Text in other encodings forms a valid character of
+// several bytes only by chance, and has far more invalid bytes.
+func (f *findings) mostlyValid(marked bool) bool {
+	return !f.binary && (f.invalids <= f.wides || f.invalids <= fewBytes && (marked || f.wides > 1))
+}
+
 // refusal returns the reason why a text with invalid bytes cannot be read as Windows-1252, or nil.
-func (f *findings) refusal(given userfile.Encoding, marked bool) error {
+func (f *findings) refusal(marked bool) error {
+	const replace = "--encoding utf-8 replaces the invalid bytes"
 	switch {
-	case given == userfile.UTF8:
-		return fmt.Errorf("line %d is not valid UTF-8 (byte 0x%02X): correct it, or name another encoding with --encoding", f.invalid, f.value)
 	case marked:
-		return fmt.Errorf("the file has the byte order mark of UTF-8, but line %d is not valid UTF-8 (byte 0x%02X): correct it, or use --encoding", f.invalid, f.value)
+		return fmt.Errorf("the file has the byte order mark of UTF-8, but line %d is not valid UTF-8 (byte 0x%02X): "+
+			"correct it, or name its encoding with --encoding; %s", f.invalid, f.value, replace)
 	case f.binary:
 		return fmt.Errorf("the file is no text in a known encoding: it has zero bytes, and line %d is not valid UTF-8; "+
 			"save it as CSV or JSON, or name its encoding with --encoding", f.invalid)
 	case f.wide > 0:
 		return fmt.Errorf("the encoding is unclear: line %d has a character of UTF-8, but line %d is not valid UTF-8 (byte 0x%02X); "+
-			"correct that line, or name the encoding of the whole file, as in --encoding windows-1252", f.wide, f.invalid, f.value)
+			"correct that line, or name the encoding of the whole file, as in --encoding windows-1252; %s",
+			f.wide, f.invalid, f.value, replace)
 	}
 	return nil
 }

@@ -1,0 +1,149 @@
+package tabular
+
+import (
+	"encoding/hex"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// The mode csv of the shell writes NULL as nothing, an empty text as "", and a blob as X'00FF'. Other programs write
+// an empty text as nothing, and a line of separators for an empty row. A file is therefore read as an export only if the
+// shell could have written it.
+
+// exportedNumber matches an integer or a real as the shell writes it.
+var exportedNumber = regexp.MustCompile(`^(0|-?[1-9]\d*|-?(0|[1-9]\d*)\.(0|\d*[1-9])(e[+-]\d+)?|-?Inf)$`)
+
+// origin is what the rows show about the program that wrote them.
+type origin struct {
+	emptyText bool // a value is ""
+	foreign   bool // a value has quotation marks that it does not need
+}
+
+// isBlobLiteral reports whether a text is a blob in the syntax of SQL.
+func isBlobLiteral(text string) bool {
+	return len(text) > 2 && text[0] == 'X' && text[1] == '\'' && text[len(text)-1] == '\'' && isHex(text[2:len(text)-1])
+}
+
+func isHex(text string) bool {
+	return len(text)%2 == 0 && strings.TrimLeft(text, "0123456789abcdefABCDEF") == ""
+}
+
+// decodeHex returns the bytes of a text for which isHex is true.
+func decodeHex(text string) []byte {
+	blob, _ := hex.DecodeString(text) // cannot fail
+	return blob
+}
+
+// numberOf returns the value of a text that the shell may have written for a number.
+func numberOf(text string) (value any, is bool) {
+	if !exportedNumber.MatchString(text) {
+		return nil, false
+	}
+	if !strings.ContainsAny(text, ".I") {
+		n, err := strconv.ParseInt(text, 10, 64)
+		return n, err == nil
+	}
+	f, err := strconv.ParseFloat(text, 64)
+	return f, err == nil && !parseNumber(text, '.').long
+}
+
+// observeCell examines a cell of a row, and returns the size of its value.
+func (s *separatedFile) observeCell(f *field, cell string, mark cellMark, line int) (size int) {
+	switch {
+	case mark == nullCell || s.isNull(cell):
+		return 0
+	case mark == quotedCell && cell == "":
+		s.origin.emptyText = true
+	case mark == quotedCell:
+		needed := strings.ContainsAny(cell, ",\"\r\n") || strings.IndexByte(cell, s.separator) >= 0 || isBlobLiteral(cell)
+		s.origin.foreign = s.origin.foreign || !needed
+	case cell == "":
+		f.empties = true
+	case isBlobLiteral(cell):
+		f.blobs.add(line, cell)
+		f.observe(cell, line, s.options.Decimal)
+		return len(cell) / 2
+	case f.target != nil && f.target.untyped():
+		if _, is := numberOf(cell); is {
+			f.exported.add(line, cell)
+		}
+	}
+	f.observe(cell, line, s.options.Decimal)
+	return len(cell)
+}
+
+// mayBeExport reports whether the shell could have written the file.
+func (s *separatedFile) mayBeExport(t *tally) bool {
+	d := s.dialect
+	return (d.separator == ',' || s.options.Separator != "") && !d.cr && !d.crlf && !d.spaced && !d.unquoted && !d.escaped &&
+		s.header.number <= 1 && !s.origin.foreign && !t.short.found() && !t.long.found() && !t.stray.found() && s.lines.empty == 0
+}
+
+// namesTable reports whether the header has exactly the names of all columns of the existing table, in their order.
+func (s *separatedFile) namesTable() bool {
+	cells := s.header.cells
+	for _, column := range s.options.Table { // the export also has the generated columns
+		at := slices.Index(cells, column.Name)
+		if at < 0 {
+			return false
+		}
+		cells = cells[at+1:]
+	}
+	return !s.creates()
+}
+
+// decideOrigin decides what empty values, blob literals and numbers in columns without a type mean.
+func (s *separatedFile) decideOrigin(t *tally) {
+	o, possible := &s.options, s.mayBeExport(t)
+	free := !o.Text && o.EmptyIsNull != No
+	s.export = free && possible && s.namesTable()
+	s.nulls = o.EmptyIsNull == Yes || s.export || free && s.origin.emptyText
+	s.nullRows = s.nulls && (possible || o.EmptyIsNull == Yes) && !slices.ContainsFunc(s.fields, func(f *field) bool {
+		return f.column != noColumn && (o.Table[f.column].NotNull || o.Table[f.column].Key)
+	})
+	for _, f := range s.fields {
+		switch {
+		case o.Text || !f.blobs.found():
+		case f.target == nil:
+			f.binary = f.blobs.count == f.filled.count
+		default:
+			f.binary = s.export || f.target.binary() || f.target.untyped()
+		}
+		if s.export && f.exported.found() {
+			s.warn(f.exported.line, "column %q has no type, and %s become numbers, first %s; %s keeps them as text",
+				f.name, counted(f.exported.count, "value"), f.exported.value, typeFlag(f, "TEXT"))
+		}
+		// The table that is created has the names of the header, so that the file would then look like its export.
+		if s.creates() && !s.nulls && possible && (f.empties || t.blanks > 0) {
+			s.Resume = "--empty text"
+		}
+	}
+}
+
+// value returns the value of a cell.
+func (s *separatedFile) value(f *field, cell string, mark cellMark) any {
+	switch {
+	case mark == nullCell || s.isNull(cell):
+		return nil
+	case mark == quotedCell:
+	case cell == "" && s.emptyIsNull(f):
+		return nil
+	case f.binary && isBlobLiteral(cell):
+		return decodeHex(cell[2 : len(cell)-1])
+	case s.export && f.exported.found():
+		if number, is := numberOf(cell); is {
+			return number
+		}
+	}
+	return f.convert(cell)
+}
+
+// emptyIsNull reports whether an empty value without quotation marks is NULL, even if the column is not for numbers.
+func (s *separatedFile) emptyIsNull(f *field) bool {
+	if f.column != noColumn && s.options.Table[f.column].NotNull && s.options.EmptyIsNull != Yes {
+		return false
+	}
+	return s.nulls || f.binary
+}

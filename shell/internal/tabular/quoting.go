@@ -1,0 +1,295 @@
+package tabular
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+)
+
+// A file that does not quote may contain quotation marks, and a value that begins with one would swallow the following
+// rows. The scan reads quotation marks as RFC 4180 does, and notes whether that is in doubt. If so, the readings are
+// compared over the whole file.
+
+// doubtsQuoting reports whether a record of a file with some columns may have another reading.
+func (d dialect) doubtsQuoting(r record, width int) bool {
+	return r.stray || r.bare || r.quoted && (r.lines > 1 || len(r.cells) != width || d.separator == '\t')
+}
+
+// survey describes how well one reading suits a file.
+type survey struct {
+	dialect
+	width  int    // of the rows
+	values []bool // for each column, whether it has only numbers or dates
+
+	records  int64   // from the first one with the width of the rows
+	misfits  int64   // records of another width
+	enclosed finding // records with a well-formed quoted value
+	needed   int64   // records that are rows only because of their quotation marks
+	stray    finding
+	bare     finding
+	// joined contains the records that would be rows without quoting, and more or other ones. prose contains those for
+	// which that is less likely.
+	joined, prose finding
+	// broken is the error of a quoted value without an end, in brokenLine.
+	broken     error
+	brokenLine int
+
+	escapedQuote, unknownEscape bool
+}
+
+// survey reads a whole file.
+func (o *Options) survey(source Source, blank survey, d dialect) (s survey, err error) {
+	s, s.dialect = blank, d
+	for reader := newSeparatedReader(source(), d); ; {
+		r, err := reader.read()
+		if _, is := errors.AsType[quoteError](err); is {
+			s.broken, s.brokenLine, s.escapedQuote = err, r.line, false
+			return s, nil
+		}
+		switch {
+		case err == io.EOF:
+			return s, nil
+		case err != nil:
+			return s, o.errorAt(r.line, "%w", err)
+		case r.cut && s.rowLines(r) > 0:
+			s.broken, s.brokenLine = errMalformed, r.line
+			return s, nil
+		case !r.blank() && r.markup == "" && (r.number > o.Skip || len(r.cells) == s.width):
+			s.add(r)
+		}
+	}
+}
+
+func (s *survey) add(r record) {
+	fits := len(r.cells) == s.width
+	if !fits && r.lines == 1 && (s.records == 0 || r.commented()) {
+		return // a title or a comment
+	}
+	if s.records++; !fits {
+		s.misfits++
+	}
+	s.escapedQuote, s.unknownEscape = s.escapedQuote || r.escapedQuote, s.unknownEscape || r.unknownEscape
+	if r.bare {
+		s.bare.add(r.line, "")
+	}
+	switch {
+	case r.stray:
+		s.stray.add(r.line, "")
+	case r.quoted, s.unquoted && slices.ContainsFunc(r.cells, isEnclosed):
+		s.enclosed.add(r.line, "")
+	}
+	if !r.quoted {
+		return
+	}
+	switch rows := s.rowLines(r); {
+	case rows == 0 && fits:
+		s.needed++
+	case rows == 0, fits && r.lines == 1:
+	case fits && s.isProse(r):
+		s.prose.add(r.line, "")
+	default:
+		s.joined.add(r.line, "")
+	}
+}
+
+// isEnclosed reports whether a cell that was read without quoting is a well-formed quoted value.
+func isEnclosed(cell string) bool {
+	inner, opens := strings.CutPrefix(cell, `"`)
+	inner, closes := strings.CutSuffix(inner, `"`)
+	return opens && closes && !strings.Contains(strings.ReplaceAll(inner, `""`, ""), `"`)
+}
+
+// plainLines returns the lines of a record that are not empty.
+func (s *survey) plainLines(r record) []string {
+	separator := string([]byte{s.separator})
+	lines := strings.FieldsFunc(strings.Join(r.cells, separator), func(c rune) bool { return c == '\n' || c == '\r' && s.cr })
+	return slices.DeleteFunc(lines, func(line string) bool { return isEmpty(strings.ReplaceAll(line, separator, "")) })
+}
+
+// rowLines returns the number of lines of a record that would be rows without quoting, or 0 if at most half of them are.
+func (s *survey) rowLines(r record) (rows int) {
+	lines := s.plainLines(r)
+	for _, line := range lines {
+		// A row may have a note after its last value, but prose has any number of commas.
+		cells := 1 + strings.Count(line, string([]byte{s.separator}))
+		if cells == s.width || cells == s.width+1 && r.lines > 1 && s.width > 1 {
+			rows++
+		}
+	}
+	if 2*rows <= len(lines) || r.lines > 1 && len(lines) < 2 {
+		return 0
+	}
+	return rows
+}
+
+// isProse reports whether the lines of a value in a file with commas are more likely a text than rows. Most of them
+// after the first have a space after a comma, or a word in a column of numbers. With one column, each line would be a
+// row.
+func (s *survey) isProse(r record) bool {
+	if s.separator != ',' {
+		return s.separator == noSeparator
+	}
+	lines, prose := s.plainLines(r), 0
+	for _, line := range lines[1:] {
+		for i, cell := range strings.Split(line, ",") {
+			if i > 0 && !s.spaced && strings.HasPrefix(cell, " ") || i >= s.width || s.values[i] && classify(cell) == word {
+				prose++
+				break
+			}
+		}
+	}
+	return s.width == 1 || 2*prose >= len(lines)
+}
+
+// flawed reports whether the file has quotation marks that no program would write in this reading.
+func (s *survey) flawed() bool { return s.broken != nil || s.stray.found() || s.bare.found() }
+
+// always reports whether nearly all records have a quoted value, as those of a program that quotes every text.
+func (s *survey) always() bool {
+	lacking := s.records - s.enclosed.count - s.stray.count
+	return s.enclosed.count > 1 && (lacking <= 1 || 10*lacking <= s.records)
+}
+
+// blankSurvey returns what the first records show about the rows. Records with quotation marks count only if the others
+// do not decide.
+func blankSurvey(source Source, d dialect) (s survey) {
+	head := func(unquoted bool) []record {
+		d.unquoted = unquoted
+		skipped, rest, _ := newSeparatedReader(source(), d).head() // the survey has the error
+		return slices.Concat(skipped, rest)
+	}
+	records, lines := head(false), head(true)
+	plain := func(width int) (n int) {
+		for _, r := range records {
+			if len(r.cells) == width && !r.quoted {
+				n++
+			}
+		}
+		return n
+	}
+	s.width = max(1, usualWidth(records))
+	if other := usualWidth(lines); plain(other) > plain(s.width) || len(records) == 0 {
+		s.width = max(1, other)
+	}
+	rows := slices.DeleteFunc(records, func(r record) bool { return len(r.cells) != s.width })
+	for i := range s.width {
+		s.values = append(s.values, len(rows) > 1 && censusOf(rows[1:], i).onlyValues())
+	}
+	return s
+}
+
+// chooseQuoting returns the dialect with the meaning that quotation marks have in a file, and perhaps a warning.
+func (o *Options) chooseQuoting(source Source, d dialect) (_ dialect, warning string, err error) {
+	blank := blankSurvey(source, d)
+	s, err := o.survey(source, blank, d)
+	if err != nil || d.unquoted {
+		return d, "", err
+	}
+	if s.flawed() && o.Backslash == 0 {
+		escaped := d
+		escaped.escaped = true
+		if e, err := o.survey(source, blank, escaped); err != nil || e.escapedQuote && !e.flawed() && !e.unknownEscape {
+			return escaped, "", err
+		}
+	}
+	const inValue = "the quotation marks join lines or values that may be separate"
+	switch {
+	case s.broken != nil && o.Quotes == Yes:
+	case s.broken != nil:
+		return o.withoutQuoting(source, blank, s)
+	case o.Quotes == Yes:
+	case s.joined.found() && s.needed > 0:
+		warning = o.at(s.joined.line, "%s, in %s", inValue, counted(s.joined.count, "row"))
+	case s.needed > 0:
+	case s.joined.found():
+		err = o.unclearQuoting(source, d, s.joined.line, inValue)
+	case s.stray.found() && !s.always():
+		err = o.unclearQuoting(source, d, s.stray.line, "a value begins with a quotation mark, and has one that is not doubled")
+	case s.bare.found() && s.enclosed.found() && !s.always():
+		reason := fmt.Sprintf("a value is in quotation marks, but line %d has such a mark in its text", s.bare.line)
+		err = o.unclearQuoting(source, d, s.enclosed.line, reason)
+	case s.prose.found():
+		warning = o.at(s.prose.line, "a quoted value spans lines in %s; --no-quotes reads each line as a row",
+			counted(s.prose.count, "row"))
+	case s.enclosed.found() && !s.always() && d.separator == '\t':
+		warning = o.at(s.enclosed.line, "the quotation marks around values are removed in %s; --no-quotes keeps them",
+			counted(s.enclosed.count, "row"))
+	}
+	return d, warning, err
+}
+
+// withoutQuoting returns the dialect without quoting for a file that cannot be read with it, if each line is then a row
+// and the file does not look like one that quotes and is damaged.
+func (o *Options) withoutQuoting(source Source, blank, quoted survey) (_ dialect, warning string, err error) {
+	d := quoted.dialect
+	d.unquoted = true
+	s, err := o.survey(source, blank, d)
+	switch tabs := d.separator == '\t'; {
+	case err != nil:
+		return d, "", err
+	case s.misfits > 0, s.enclosed.found() && (!tabs || 10*s.enclosed.count > s.records):
+	case tabs || errors.Is(quoted.broken, errMalformed) || quoted.stray.found():
+		const kept = "a quotation mark begins a value but does not enclose it: all quotation marks are kept as text"
+		return d, o.at(quoted.brokenLine, kept), nil
+	}
+	return d, "", o.unclearQuoting(source, quoted.dialect, quoted.brokenLine, quoted.broken.Error())
+}
+
+// unclearQuoting returns the error that shows the rows from a line on, in each reading that has some.
+func (o *Options) unclearQuoting(source Source, d dialect, line int, reason string) error {
+	unquoted, lenient, escaped := d, d, d
+	unquoted.unquoted, lenient.lenient, escaped.escaped = true, true, true
+	readings := []reading{readingOf("--no-quotes", o.recordsFrom(source, unquoted, line))}
+	if rows := o.recordsFrom(source, lenient, line); len(rows) > 0 {
+		readings = append(readings, readingOf("--quotes", rows))
+	}
+	rows := o.recordsFrom(source, escaped, line)
+	if !d.escaped && slices.ContainsFunc(rows, func(r record) bool { return r.escapedQuote }) {
+		readings = append(readings, readingOf("--backslash", rows))
+	}
+	return o.ambiguous(line, reason, readings...)
+}
+
+// recordsFrom returns some records from a line on, for a message. A reading that fails has those before its error.
+func (o *Options) recordsFrom(source Source, d dialect, line int) (rows []record) {
+	for reader := newSeparatedReader(source(), d); len(rows) < shownRows; {
+		r, err := reader.read()
+		if err != nil {
+			break
+		}
+		if r.line+r.lines > line && !r.blank() {
+			rows = append(rows, r.clone())
+		}
+	}
+	return rows
+}
+
+// backslashes describes the backslashes in a file that is read without escapes.
+type backslashes struct {
+	escapes finding // cells whose backslashes all escape a character
+	nulls   bool    // a cell is \N, or ends with a backslash that may escape the separator or the line end
+	other   bool    // a backslash escapes nothing
+}
+
+func (b *backslashes) add(r record) {
+	for _, cell := range r.cells {
+		if cell == `\N` {
+			b.nulls = true
+			continue
+		}
+		if !strings.Contains(cell, `\`) {
+			continue
+		}
+		b.escapes.add(r.line, cell)
+		for rest, found := cell, true; ; rest = rest[1:] {
+			if _, rest, found = strings.Cut(rest, `\`); !found || rest == "" {
+				b.nulls = b.nulls || found
+				break
+			}
+			_, known := escapes[rest[0]]
+			b.other = b.other || !known && rest[0] != '\\'
+		}
+	}
+}

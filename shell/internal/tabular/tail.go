@@ -1,0 +1,138 @@
+package tabular
+
+import (
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const totalWords = `(?i:(grand |sub)?totals?|sum|summe|gesamt|totale|totaal)`
+
+var (
+	// totalForm matches the label of a row of totals. totalWord matches a text that is one if the numbers agree.
+	totalForm = regexp.MustCompile(`^\s*` + totalWords + `\s*(\(.*\))?\s*:?\s*$`)
+	totalWord = regexp.MustCompile(`(^|\s)` + totalWords + `\b`)
+)
+
+// tailRows is the number of rows at the end of a file in which totals and notes are looked for.
+const tailRows = 10
+
+// tail contains the last rows of a file.
+type tail struct {
+	rows    [tailRows]tailRow
+	count   int64 // of all rows
+	single  int64 // rows with one value
+	records int64 // that are not empty, as --footer counts them
+	gap     bool  // an empty line follows the last row
+}
+
+type tailRow struct {
+	record
+	position int64 // among the records that are not empty
+	gap      bool  // an empty line precedes it
+}
+
+func (t *tail) add(r record) {
+	row := &t.rows[t.count%tailRows]
+	t.count, t.records = t.count+1, t.records+1
+	row.cells, row.line, row.number = append(row.cells[:0], r.cells...), r.line, r.number
+	row.position, row.gap, t.gap = t.records, t.gap, false
+	if (isEmpty(r.cell(0)) || isEmpty(r.cell(1))) && r.filled() == 1 {
+		t.single++
+	}
+}
+
+// last returns the last rows in their order.
+func (t *tail) last() (rows []tailRow) {
+	for i := max(0, t.count-tailRows); i < t.count; i++ {
+		rows = append(rows, t.rows[i%tailRows])
+	}
+	return rows
+}
+
+// checkTail refuses a row of totals, which would double each sum, and notes below the table.
+func (s *separatedFile) checkTail(source Source, t *tail) error {
+	if s.options.Footer != nil || len(s.fields) < 2 {
+		return nil
+	}
+	rows := t.last()
+	notes := len(rows) // the first of the last rows that have one text
+	for notes > 0 && rows[notes-1].filled() == 1 && !isEmpty(rows[notes-1].cell(0)) && !rows[notes-1].hasValues() {
+		notes--
+	}
+	last := len(rows) - 1 // the last row with a number
+	for last >= 0 && !rows[last].hasValues() {
+		last--
+	}
+	if last >= 0 && t.count-int64(len(rows)-last) >= 2 {
+		label, err := s.totalLabel(source, rows[last].record)
+		if err != nil {
+			return err
+		}
+		if label != "" {
+			return s.unclearTail(t, rows, last, fmt.Sprintf("the line looks like totals, because it contains %.40q", label))
+		}
+	}
+	count, first := int64(len(rows)-notes), s.fields[0]
+	switch {
+	case count == 0 || notes == 0 || count < t.single:
+	case rows[notes].gap && !s.nullRows, first.numbers > 0 && first.text.count == count && first.text.line == rows[notes].line:
+		return s.unclearTail(t, rows, notes, "the line may be a note below the table, or a row")
+	case len(rows[notes].cells) >= len(s.fields) && !s.export:
+		s.warn(rows[notes].line, "the line has only %.40q and is loaded as a row; use --footer %d if it is a note",
+			rows[notes].cell(0), t.records-rows[notes].position+1)
+	}
+	return nil
+}
+
+// totalLabel returns the text that marks a record as totals, or "".
+func (s *separatedFile) totalLabel(source Source, r record) (string, error) {
+	isWord := func(cell string) bool { return classify(cell) == word }
+	at := slices.IndexFunc(r.cells, isWord)
+	switch {
+	case at < 0 || !totalWord.MatchString(r.cells[at]):
+		return "", nil
+	case totalForm.MatchString(r.cells[at]) && !slices.ContainsFunc(r.cells[at+1:], isWord) && (at == 0 || r.filled() < len(r.cells)):
+		return r.cells[at], nil
+	}
+	for _, decimal := range []byte{'.', ','} {
+		sums := make([]float64, len(r.cells))
+		err := s.eachRowRecord(source, func(row record) error {
+			for i := range sums {
+				if row.number < r.number {
+					sums[i] += amount(row.cell(i), decimal)
+				}
+			}
+			return nil
+		})
+		for i, sum := range sums {
+			if err != nil || i > at && sum != 0 && math.Abs(sum-amount(r.cells[i], decimal)) <= 1e-9*math.Abs(sum) {
+				return r.cells[at], err
+			}
+		}
+	}
+	return "", nil
+}
+
+// amount returns the value of a cell, or 0 if it is no number.
+func amount(cell string, decimal byte) float64 {
+	cell = strings.TrimSpace(cell)
+	if value, err := strconv.ParseFloat(toLiteral(cell, decimal), 64); err == nil && parseNumber(cell, decimal).valid {
+		return value
+	}
+	return 0
+}
+
+// unclearTail returns the error that shows the last rows without and with those from one on.
+func (s *separatedFile) unclearTail(t *tail, rows []tailRow, at int, reason string) error {
+	var records []record
+	for _, row := range rows {
+		records = append(records, row.record)
+	}
+	return s.options.ambiguous(rows[at].line, reason,
+		readingOf(fmt.Sprint("--footer ", t.records-rows[at].position+1), records[max(0, at-shownRows):at]),
+		readingOf("--footer 0", records[max(0, at-1):]))
+}

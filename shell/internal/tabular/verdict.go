@@ -1,0 +1,133 @@
+package tabular
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// verdict tells what a record is, by a comparison with the rows below it.
+type verdict int
+
+const (
+	undecided verdict = iota // it has texts above texts
+	isHeader
+	isRow
+)
+
+// judge compares a record with the rows below it.
+func judge(r record, rows []record) verdict {
+	rows = slices.DeleteFunc(slices.Clone(rows), func(row record) bool { return slices.Equal(row.cells, r.cells) })
+	var names, values, years, repeated int
+	for i, cell := range r.cells {
+		below, own := censusOf(rows, i), r.class(i)
+		switch usual := below.usual(); {
+		case own == empty:
+		case own == word && recurs(cell, rows, i):
+			repeated++
+		case own == word:
+			if usual > word && (below[word] == 0 || !strings.ContainsAny(cell, "0123456789")) {
+				names++
+			}
+		case yearForm.MatchString(cell) && usual != word && !mostlyYears(rows, i):
+			years++
+		case below[own] > 0 || usual == empty:
+			values++
+		case usual > word && (own == date || below[numeral] > 0) && !r.lacksPeer(i):
+			names++ // periods or ranges above numbers
+		}
+	}
+	switch {
+	case names > values, r.isSeries() && (values == 0 && years > 0 || names > 0 || isEmpty(r.cells[0])):
+		return isHeader
+	case values+years+repeated > 0:
+		return isRow
+	}
+	return undecided
+}
+
+// lacksPeer reports whether a cell is a code, and the only one of its record. Names of periods come in numbers.
+func (r record) lacksPeer(i int) bool {
+	return r.class(i) == code && !slices.Contains(r.classes[:i], code) && !slices.Contains(r.classes[i+1:], code)
+}
+
+// recurs reports whether a text is one of the values of a column whose values repeat.
+func recurs(cell string, rows []record, column int) bool {
+	seen, repeats := map[string]bool{}, false
+	for _, r := range rows {
+		if value := r.cell(column); !isEmpty(value) {
+			repeats, seen[value] = repeats || seen[value], true
+		}
+	}
+	return repeats && seen[cell]
+}
+
+func mostlyYears(rows []record, column int) bool {
+	years := 0
+	for _, r := range rows {
+		if yearForm.MatchString(r.cell(column)) {
+			years++
+		}
+	}
+	return years > 0 && 2*years >= censusOf(rows, column)[numeral]
+}
+
+// isSeries reports whether the numbers of a record count columns: they are integers that ascend by one, or at least
+// three that ascend or descend, or two years in order that are neighbours.
+func (r record) isSeries() bool {
+	var series []int
+	var places []int
+	for i, cell := range r.cells {
+		if r.class(i) != numeral {
+			continue
+		}
+		n, err := strconv.Atoi(strings.TrimSpace(cell))
+		if err != nil {
+			return false
+		}
+		series, places = append(series, n), append(places, i)
+	}
+	switch n := len(series); {
+	case n == 1:
+		return series[0] == 0 && len(r.cells) == 2 // a series of pandas
+	case n == 2:
+		years := yearForm.MatchString(r.cells[places[0]]) && yearForm.MatchString(r.cells[places[1]])
+		step := series[1] - series[0]
+		return places[1] == places[0]+1 && (step == 1 && series[0] <= 1 || years && (step*step == 1 || step != 0 && step%5 == 0))
+	case n > 2 && series[0] > series[1]:
+		slices.Reverse(series)
+	}
+	return len(series) > 2 && slices.IsSorted(series) && len(slices.Compact(series)) == len(places)
+}
+
+// likeRows reports whether a record has the shape of some rows: it fills each column that most of them fill, or has
+// several values of the same classes as one of them.
+func likeRows(r record, rows []record) bool {
+	if len(rows) == 0 {
+		return r.filled() > 1
+	}
+	same := func(row record) bool {
+		for i := range max(len(r.cells), len(row.cells)) {
+			if r.class(i) != row.class(i) {
+				return false
+			}
+		}
+		return true
+	}
+	return fillsUsual(r, rows) || r.filled() > 1 && slices.ContainsFunc(rows, same)
+}
+
+// fillsUsual reports whether a record fills each column that most rows fill.
+func fillsUsual(r record, rows []record) bool {
+	filled := map[int]int{}
+	for _, row := range rows {
+		for i, cell := range row.cells {
+			if !isEmpty(cell) && isEmpty(r.cell(i)) {
+				if filled[i]++; 2*filled[i] > len(rows) {
+					return false
+				}
+			}
+		}
+	}
+	return true
+}
