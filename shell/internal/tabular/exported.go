@@ -78,7 +78,8 @@ func (s *separatedFile) observeCell(f *field, cell string, mark cellMark, line i
 func (s *separatedFile) mayBeExport(t *tally) bool {
 	d := s.dialect
 	return (d.separator == ',' || s.options.Separator != "") && !d.cr && !d.crlf && !d.spaced && !d.unquoted && !d.escaped &&
-		s.header.number <= 1 && !s.origin.foreign && !t.short.found() && !t.long.found() && !t.stray.found() && s.lines.empty == 0
+		s.header.number <= 1 && !s.origin.foreign && !t.short.found() && !t.long.found() && !t.stray.found() && s.lines.empty == 0 &&
+		(s.skipped == 0 || s.options.Skip > 0)
 }
 
 // namesTable reports whether the header has exactly the names of all columns of the existing table, in their order.

@@ -29,14 +29,24 @@ func (o *Options) findNewHeader(records []record) (top, error) {
 	}
 	at, sure := placeHeader(records)
 	header, rows := records[at], records[at+1:]
-	switch found, later := judge(header, rows), laterHeader(records, at); {
+	switch found, later := judge(header, rows), laterStart(records, at); {
 	case found == isRow:
 		return top{}, o.unclearHeader(records, header.line, "the line looks like a row and not like a header", at, later)
-	case !sure, later > at && !header.onlyNames(rows):
-		return top{}, o.unclearHeader(records, records[0].line, "the line may be a title or the header", at, later)
+	case !sure, later > at:
+		return top{}, o.unclearHeader(records, records[0].line, "the line may be a title or the header", later, at)
 	default:
 		return top{header: header, assumed: found == undecided}, nil
 	}
+}
+
+// withoutNotes returns the first records of a file without single texts that follow the last empty line.
+func withoutNotes(records []record) []record {
+	for i := len(records) - 1; i > 0 && records[i].filled() == 1; i-- {
+		if follows(records, i) && records[i-1].filled() > 1 {
+			return records[:i]
+		}
+	}
+	return records
 }
 
 // fullest returns the index of the first record that fills the most cells, and their number. The first column may have
@@ -96,7 +106,10 @@ func setOff(records []record, at, most int) bool {
 }
 
 // labelled reports whether a record begins like "Account:".
-func (r record) labelled() bool { return strings.HasSuffix(strings.TrimSpace(r.cells[0]), ":") }
+func (r record) labelled() bool {
+	ends := func(i int) bool { return strings.HasSuffix(strings.TrimSpace(r.cell(i)), ":") }
+	return ends(0) && !ends(1)
+}
 
 // onlyNames reports whether a record has a word for each column of the rows below it, except perhaps the first.
 func (r record) onlyNames(rows []record) bool {
@@ -104,26 +117,46 @@ func (r record) onlyNames(rows []record) bool {
 	return !r.has(code, numeral, date) && !r.labelled() && fillsUsual(indexed, rows)
 }
 
-// laterHeader returns the index of a record after another one that has words above columns of only values, or at.
-func laterHeader(records []record, at int) int {
-	for i := min(at+titleRecords, len(records)-2); i > at; i-- {
-		r, rows := records[i], records[i+1:]
-		if r.filled() > 1 && !slices.Equal(r.cells, records[at].cells) && r.onlyNames(rows) && judge(r, rows) == isHeader {
+// laterStart returns the index of another record with which the table may begin, or at. A header that names all columns
+// leaves only one after an empty line.
+func laterStart(records []record, at int) int {
+	header := records[at]
+	for i := min(at+titleRecords, len(records)-1); i > at; i-- {
+		r, rows, apart := records[i], records[i+1:], follows(records, i)
+		if r.filled() < 2 || slices.Equal(r.cells, header.cells) {
+			continue
+		}
+		named := header.onlyNames(records[i:])
+		if (apart || !named) && r.onlyNames(rows) && judge(r, rows) == isHeader ||
+			apart && !named && isPreamble(records[at:i], records[i:]) {
 			return i
 		}
 	}
 	return at
 }
 
+// isPreamble reports whether some records above an empty line may describe the file and be no part of its table: one is
+// labelled, or none has the columns that all rows fill.
+func isPreamble(above, rows []record) bool {
+	if slices.ContainsFunc(above, record.labelled) && !slices.ContainsFunc(rows, record.labelled) {
+		return true
+	}
+	last := above[len(above)-1]
+	for i := range rows[0].cells {
+		below, always := censusOf(rows, i), !slices.ContainsFunc(rows, func(r record) bool { return isEmpty(r.cell(i)) })
+		if always && !slices.ContainsFunc(above, func(r record) bool { return !isEmpty(r.cell(i)) }) ||
+			len(above) > 1 && below[word] == 0 && below.usual() > word && last.class(i) == word {
+			return true
+		}
+	}
+	return len(rows[0].cells) > len(last.cells) && len(rows[0].cells) > len(above[0].cells)
+}
+
 // unclearHeader returns the error that offers each place at which the table may begin.
 func (o *Options) unclearHeader(records []record, line int, reason string, places ...int) error {
 	full, _ := fullest(records)
 	places = append(places, full, 0)
-	for i := 1; i < min(len(records), titleRecords, max(full, 2)+1); i++ {
-		if follows(records, i) || records[i-1].filled() == 1 && records[i].filled() > 1 {
-			places = append(places, i)
-		}
-	}
+	places = append(places, starts(records)...)
 	var readings []reading
 	for _, at := range places {
 		r, flags := records[at], skipFlag(records[at])
@@ -140,6 +173,20 @@ func (o *Options) unclearHeader(records []record, line int, reason string, place
 		readings = append(readings, headedReading("--row-names", withRowNames(records, at)[at:]))
 	}
 	return o.ambiguous(line, reason, readings...)
+}
+
+// starts returns the indexes of the first record after an empty line, and of the first one after single texts.
+func starts(records []record) (found []int) {
+	for i := 1; i < min(len(records), titleRecords); i++ {
+		if follows(records, i) && records[i].filled() > 1 {
+			found = append(found, i)
+			break
+		}
+	}
+	if i := slices.IndexFunc(records, func(r record) bool { return r.filled() > 1 }); i > 0 {
+		found = append(found, i)
+	}
+	return found
 }
 
 // skipFlag returns the flag that begins a file at a record, with a space after it, or "" for the first one.
@@ -192,18 +239,29 @@ func (o *Options) checkPositional(records []record) (top, error) {
 		return top{}, nil
 	}
 	at := 0
-	if len(o.Table) > 1 {
-		at = max(0, slices.IndexFunc(records, func(r record) bool { return r.filled() > 1 }))
+	for _, start := range starts(records) {
+		above, rows := records[:start], records[start:]
+		single := func(r record) bool { return r.filled() == 1 }
+		titles := !slices.ContainsFunc(above, func(r record) bool { return !single(r) || !r.has(word) && !r.commented() })
+		if titles && !slices.ContainsFunc(rows, single) || follows(records, start) && isPreamble(above, rows) {
+			at = max(at, start)
+		}
 	}
 	r, rows := records[at], records[at+1:]
 	skip := func(n int64, rows []record) reading { return readingOf(fmt.Sprint("--skip ", n), rows) }
+	readings := []reading{skip(r.number, rows), readingOf("--no-header", records)}
+	if at > 0 {
+		readings = slices.Insert(readings, 1, skip(r.number-1, records[at:]))
+	}
 	switch found := judge(r, rows); {
 	case found == isHeader:
-		return top{}, o.ambiguous(r.line, "the line looks like a header, but does not name the columns of the table",
-			skip(r.number, rows), readingOf("--no-header", records))
-	case at > 0 && !slices.ContainsFunc(rows, func(r record) bool { return r.filled() == 1 }) && records[0].has(word):
-		return top{}, o.ambiguous(records[0].line, "the line may be a title or a row",
-			skip(r.number-1, records[at:]), readingOf("--no-header", records))
+		const reason = "the line looks like a header, but does not name the columns of the table"
+		return top{}, o.ambiguous(r.line, reason, readings...)
+	case at > 0 && found == isRow:
+		readings = readings[1:]
+		fallthrough
+	case at > 0:
+		return top{}, o.ambiguous(records[0].line, "the line may be a title or a row", readings...)
 	default:
 		return top{assumed: found == undecided}, nil
 	}

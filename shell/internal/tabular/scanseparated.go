@@ -70,10 +70,10 @@ func scanSeparated(source Source, p *Plan, sample []byte) (*Plan, error) {
 
 func (s *separatedFile) scan(source Source) error {
 	s.file, s.separator = s, s.dialect.separator
-	if err := s.findFields(source); err != nil {
+	if err := s.findFooter(source); err != nil {
 		return err
 	}
-	if err := s.findFooter(source); err != nil {
+	if err := s.findFields(source); err != nil {
 		return err
 	}
 	var t tally
@@ -108,7 +108,8 @@ func (s *separatedFile) findFields(source Source) error {
 	if s.creates() {
 		skipped = nil
 	}
-	records := s.withoutComments(classified(slices.Concat(skipped, rest)))
+	records := slices.DeleteFunc(slices.Concat(skipped, rest), func(r record) bool { return r.number >= s.footer })
+	records = withoutNotes(s.withoutComments(classified(records)))
 	if at := s.options.findRowNames(records, s.separator); at >= 0 {
 		records, s.rowNames = withRowNames(records, at), true
 	}

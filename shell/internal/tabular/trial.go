@@ -48,10 +48,13 @@ func (o *Options) retryUnquoted(sample []byte, trials []trial) {
 		if !t.malformed && !t.spanning {
 			continue
 		}
-		d := t.dialect
-		d.unquoted, d.spaced = true, false
-		if again := o.try(sample, d); again.regular > t.regular {
-			trials[i], trials[i].unquoted = again, false
+		t.spaced = false
+		unquoted, escaped := t.dialect, t.dialect
+		unquoted.unquoted, escaped.escaped = true, t.escaped || o.Backslash == 0
+		for _, d := range []dialect{escaped, unquoted} {
+			if again := o.try(sample, d); again.regular > trials[i].regular {
+				trials[i], trials[i].unquoted, trials[i].escaped = again, false, t.escaped
+			}
 		}
 	}
 }
@@ -74,8 +77,11 @@ func (o *Options) tryExactly(sample []byte, d dialect) trial {
 		width := usualWidth(rest)
 		skipped = slices.DeleteFunc(skipped, func(r record) bool { return len(r.cells) != width })
 	}
-	t.records = slices.Concat(skipped, rest)
+	t.records = withoutNotes(slices.Concat(skipped, rest))
 	t.width = usualWidth(t.records)
+	if t.width > 0 {
+		t.records = slices.DeleteFunc(t.records, func(r record) bool { return r.commented() && len(r.cells) != t.width })
+	}
 	for _, r := range t.records {
 		if len(r.cells) == t.width && !r.stray {
 			t.regular++
@@ -112,11 +118,26 @@ func (t trial) followedBySpaces() bool {
 	return spaced > 1
 }
 
-// plausible reports whether the separator splits most records alike, or all records after an empty line.
+// plausible reports whether the separator splits most records alike, or several after an empty line.
 func (t trial) plausible() bool {
+	return 2*t.regular > len(t.records) || t.regular > 1 && t.endsRegular() && follows(t.records, len(t.records)-t.regular)
+}
+
+// endsRegular reports whether the records of the usual width are the last ones.
+func (t trial) endsRegular() bool {
+	return t.regular > 0 && !slices.ContainsFunc(t.records[len(t.records)-t.regular:], func(r record) bool {
+		return len(r.cells) != t.width
+	})
+}
+
+// mayBeTable reports whether a trial that is not plausible ends with what may be a short table below its titles.
+func (t trial) mayBeTable() bool {
+	if !t.endsRegular() {
+		return false
+	}
 	first := len(t.records) - t.regular
-	return t.regular > first || t.regular > 1 && t.records[first].number > t.records[first-1].number+1 &&
-		!slices.ContainsFunc(t.records[first:], func(r record) bool { return len(r.cells) != t.width })
+	r := t.records[first]
+	return (first <= 2 || follows(t.records, first)) && (t.separator == '\t' || r.hasValues() || follows(t.records, first))
 }
 
 // commasAreDecimal reports whether all commas in the cells are between digits.
@@ -130,10 +151,18 @@ func (o *Options) choose(trials []trial) (dialect, error) {
 	if named := best(trials, func(t trial) int { return t.names }); len(named) == 1 {
 		return named[0].dialect, nil
 	}
-	trials = slices.DeleteFunc(trials, func(t trial) bool { return !t.plausible() })
-	if len(trials) == 0 || len(o.Table) == 1 && usual.width == 0 {
+	if len(o.Table) == 1 && usual.width == 0 {
 		return usual.dialect, nil
 	}
+	if !slices.ContainsFunc(trials, trial.plausible) {
+		if at := slices.IndexFunc(trials, trial.mayBeTable); at >= 0 && usual.width == 0 {
+			t := trials[at]
+			return dialect{}, o.ambiguous(t.records[0].line, "the file has one column, or a table below some titles",
+				t.reading(), readingOf("--one-column", usual.records))
+		}
+		return usual.dialect, nil
+	}
+	trials = slices.DeleteFunc(trials, func(t trial) bool { return !t.plausible() })
 	trials = best(trials, func(t trial) int { return t.regular })
 	for _, prefer := range []func(trial) bool{
 		func(t trial) bool { return t.separator == '\t' },

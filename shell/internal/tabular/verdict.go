@@ -33,12 +33,12 @@ func judge(r record, rows []record) verdict {
 			years++
 		case below[own] > 0 || usual == empty:
 			values++
-		case usual > word && (own == date || below[numeral] > 0) && !r.lacksPeer(i):
+		case usual == numeral && !r.lacksPeer(i):
 			names++ // periods or ranges above numbers
 		}
 	}
 	switch {
-	case names > values, r.isSeries() && (values == 0 && years > 0 || names > 0 || isEmpty(r.cells[0])):
+	case names > values, r.isSeries() && len(rows) > 0 && (values == 0 && years > 0 || names > 0 || isEmpty(r.cells[0])):
 		return isHeader
 	case values+years+repeated > 0:
 		return isRow
@@ -72,32 +72,31 @@ func mostlyYears(rows []record, column int) bool {
 	return years > 0 && 2*years >= censusOf(rows, column)[numeral]
 }
 
-// isSeries reports whether the numbers of a record count columns: they are integers that ascend by one, or at least
-// three that ascend or descend, or two years in order that are neighbours.
+// isSeries reports whether the numbers of a record count columns. They are neighbours and integers: at least three in
+// order, two that begin with 0 or 1, or two years with a usual distance.
 func (r record) isSeries() bool {
 	var series []int
-	var places []int
+	first := slices.Index(r.classes, numeral)
 	for i, cell := range r.cells {
 		if r.class(i) != numeral {
 			continue
 		}
 		n, err := strconv.Atoi(strings.TrimSpace(cell))
-		if err != nil {
+		if err != nil || i != first+len(series) {
 			return false
 		}
-		series, places = append(series, n), append(places, i)
+		series = append(series, n)
 	}
 	switch n := len(series); {
 	case n == 1:
 		return series[0] == 0 && len(r.cells) == 2 // a series of pandas
 	case n == 2:
-		years := yearForm.MatchString(r.cells[places[0]]) && yearForm.MatchString(r.cells[places[1]])
-		step := series[1] - series[0]
-		return places[1] == places[0]+1 && (step == 1 && series[0] <= 1 || years && (step*step == 1 || step != 0 && step%5 == 0))
+		years, step := yearForm.MatchString(r.cells[first]) && yearForm.MatchString(r.cells[first+1]), series[1]-series[0]
+		return step == 1 && series[0] <= 1 || years && slices.Contains([]int{1, 5, 10}, max(step, -step))
 	case n > 2 && series[0] > series[1]:
 		slices.Reverse(series)
 	}
-	return len(series) > 2 && slices.IsSorted(series) && len(slices.Compact(series)) == len(places)
+	return len(series) > 2 && slices.IsSorted(series) && len(slices.Compact(slices.Clone(series))) == len(series)
 }
 
 // likeRows reports whether a record has the shape of some rows: it fills each column that most of them fill, or has
