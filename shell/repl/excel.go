@@ -29,7 +29,7 @@ const excelDigits = 15
 // number with other digits: with leading or trailing zeros, with an exponent, or with so many that it shows one. The
 // export of the console has the same rule.
 var excelChanges = regexp.MustCompile(`^[\t\r]|^[\s\pZ\pC]*[=+\-@＝＋－＠]|` +
-	`^ *(0\d+([.,]\d*)?|\d*[.,]\d*0|\d[\d.,]*[eE][+-]?\d+|([.,]?\d){12,}) *$`)
+	`^ *(0\d+([.,]\d*)?|\d*[.,]\d*0|\d[\d.,]*[eE][+-]?\d+|[\d.,]{12,}) *$`)
 
 // excelField puts an apostrophe before a value that a spreadsheet would change. It also quotes the separators of other
 // countries.

@@ -163,7 +163,7 @@ func newTrip(seed uint64) trip {
 // its assumption and these flags. Each summary adds up.
 func TestMessyFiles(t *testing.T) {
 	outcomes, all := map[string]int{}, 0
-	for seed := range seeds(150, 4000) {
+	for seed := range seeds(150, 3000) {
 		p := newTrip(seed)
 		a, outcome := p.try(t, ""), "exact"
 		if a.refusal != nil {

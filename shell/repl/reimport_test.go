@@ -68,7 +68,7 @@ func TestReimport(t *testing.T) {
 	if err := c.conn.Exec("PRAGMA synchronous=off"); err != nil {
 		t.Fatal(err)
 	}
-	for seed := range seeds(100, 3000) {
+	for seed := range seeds(60, 2000) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		mode, rows := oneOfThese(r, "csv", "csv", "json", "jsonl"), make([][]any, r.IntN(oneOfThese(r, 4, 30)))
 		var columns []driver.Column

@@ -14,7 +14,7 @@ import { hexOf, show } from "./value.js";
 /** formula matches the texts that a spreadsheet computes, also after white space. The mode excel of the shell has the same rules. */
 const formula = /^[\t\r]|^[\s\p{Z}\p{C}]*[=+\-@＝＋－＠]/u;
 /** code matches the texts that a spreadsheet turns into a number with other digits. */
-const code = /^ *(0\d+([.,]\d*)?|\d*[.,]\d*0|\d[\d.,]*[eE][+-]?\d+|([.,]?\d){12,}) *$/;
+const code = /^ *(0\d+([.,]\d*)?|\d*[.,]\d*0|\d[\d.,]*[eE][+-]?\d+|[\d.,]{12,}) *$/;
 
 /** csvText keeps a spreadsheet from changing a text. An empty text has quotes, and NULL has none. @param {string} text */
 function csvText(text) {

@@ -22,7 +22,7 @@ var (
 	dateForm = regexp.MustCompile(`^\d{1,4}[-/.]\d{1,2}[-/.]\d{1,4}([ T]\d.*)?$`)
 	yearForm = regexp.MustCompile(`^\s*(19|20)\d\d\s*$`)
 	// missingForm matches the usual ways to write that a value is not known.
-	missingForm = regexp.MustCompile(`^(?i:n/?a|nan|null|none|nil|unknown|\\N|[-?.]+|#.*)$`)
+	missingForm = regexp.MustCompile(`^(?i:n/?a|nan|null|none|nil|unknown|\\N|[-–—?.*]+|#.*)$`)
 	addressForm = regexp.MustCompile(`^(\S+@\S+\.\w+|\w+://\S+)$`)
 )
 

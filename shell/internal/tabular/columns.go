@@ -173,13 +173,16 @@ func (p *Plan) warnAboutValues(f *field) {
 	}
 	report := func(at finding, format, noun string) {
 		if at.found() {
-			p.warn(at.line, "column %q is %s, "+format, column.Name, column.Type, counted(at.count, noun), at.value)
+			p.warn(at.line, "column %q is %s, "+format, column.Name, cmp.Or(column.Type, "without a type"), counted(at.count, noun), at.value)
 		}
 	}
 	report(f.text, "but gets %s instead of a number, first %s; --null TEXT reads a text as NULL", "text")
 	report(f.code, "and does not keep the digits of %s as they are written, first %s", "value")
 	if column.converts() {
 		report(f.long, "and rounds %s with too many digits, first %s", "number")
+	}
+	if !column.converts() && !column.text() {
+		report(f.long, "and gets %s with too many digits as text, first %s", "number")
 	}
 	if column.real() {
 		report(f.wide, "and rounds %s with too many digits, first %s", "integer")

@@ -2,7 +2,7 @@ package tabular
 
 import "fmt"
 
-// fewValues is the number of values below which quoted commas are a weak sign of a decimal comma.
+// fewValues is the number of values below which their form is a weak sign.
 const fewValues = 5
 
 // decideDecimals sets the decimal separator of each field that is loaded as numbers.

@@ -74,12 +74,22 @@ func (s *separatedFile) observeCell(f *field, cell string, mark cellMark, line i
 	return len(cell)
 }
 
+// exportDialect reports whether the shell could have written the beginning of the file.
+func (s *separatedFile) exportDialect() bool {
+	d := s.dialect
+	return (d.separator == ',' || s.options.Separator != "") && !d.cr && !d.crlf && !d.spaced && !d.unquoted &&
+		!d.escaped && s.header.number <= 1
+}
+
 // mayBeExport reports whether the shell could have written the file.
 func (s *separatedFile) mayBeExport(t *tally) bool {
-	d := s.dialect
-	return (d.separator == ',' || s.options.Separator != "") && !d.cr && !d.crlf && !d.spaced && !d.unquoted && !d.escaped &&
-		s.header.number <= 1 && !s.origin.foreign && !t.short.found() && !t.long.found() && !t.stray.found() && s.lines.empty == 0 &&
-		(s.skipped == 0 || s.options.Skip > 0)
+	return s.exportDialect() && !s.origin.foreign && !t.short.found() && !t.long.found() && !t.stray.found() &&
+		s.lines.empty == 0 && (s.skipped == 0 || s.options.Skip > 0) && !slices.ContainsFunc(s.fields, foreignNumbers)
+}
+
+// foreignNumbers reports whether a column for numbers has one that the shell writes otherwise, such as 2.50 or 1,234.
+func foreignNumbers(f *field) bool {
+	return f.target != nil && f.mayBeNumeric && (f.comma.found() || f.withPoint.style&(trailingZero|grouped|plus) != 0)
 }
 
 // namesTable reports whether the header has exactly the names of all columns of the existing table, in their order.
@@ -113,13 +123,14 @@ func (s *separatedFile) decideOrigin(t *tally) {
 			f.binary = s.export || f.target.binary() || f.target.untyped()
 		}
 		if s.export && f.exported.found() {
-			s.warn(f.exported.line, "column %q has no type, and %s become numbers, first %s; %s keeps them as text",
-				f.name, counted(f.exported.count, "value"), f.exported.value, typeFlag(f, "TEXT"))
+			s.warn(f.exported.line, "column %q has no type, and gets %s, first %s; %s keeps them as text",
+				f.name, counted(f.exported.count, "number"), f.exported.value, typeFlag(f, "TEXT"))
 		}
-		// The table that is created has the names of the header, so that the file would then look like its export.
-		if s.creates() && !s.nulls && possible && (f.empties || t.blanks > 0) {
-			s.Resume = "--empty text"
-		}
+	}
+	// The rest of the file may look like an export of the table, also of one that is created from its header.
+	empties := t.blanks > 0 || slices.ContainsFunc(s.fields, func(f *field) bool { return f.empties })
+	if free && empties && !s.nulls && s.exportDialect() && s.header.number == 1 && (s.creates() || s.namesTable()) {
+		s.Resume = "--empty text"
 	}
 }
 
@@ -146,5 +157,5 @@ func (s *separatedFile) emptyIsNull(f *field) bool {
 	if f.column != noColumn && s.options.Table[f.column].NotNull && s.options.EmptyIsNull != Yes {
 		return false
 	}
-	return s.nulls || f.binary
+	return s.nulls || f.binary || f.target != nil && f.target.vector()
 }

@@ -72,8 +72,8 @@ func placeHeader(records []record) (at int, sure bool) {
 		return 0, true
 	}
 	above, rows := records[:full], records[full+1:]
-	like := func(r record) bool { return !r.commented() && likeRows(r, rows) }
-	wide := func(r record) bool { return !r.commented() && r.filled() > 1 }
+	like := func(r record) bool { return !r.remark() && likeRows(r, rows) }
+	wide := func(r record) bool { return !r.remark() && r.filled() > 1 }
 	first := slices.IndexFunc(above, func(r record) bool { return wide(r) || like(r) })
 	found, apart := judge(records[full], rows), follows(records, full)
 	switch begun := slices.ContainsFunc(above, like); {
@@ -101,7 +101,7 @@ func setOff(records []record, at, most int) bool {
 		return true
 	}
 	above := records[at-1]
-	return above.commented() || follows(records, at) || judge(records[at], records[at+1:]) == isHeader ||
+	return above.remark() || follows(records, at) || judge(records[at], records[at+1:]) == isHeader ||
 		len(above.cells) == len(records[at].cells) && most > 2
 }
 
@@ -114,7 +114,7 @@ func (r record) labelled() bool {
 // onlyNames reports whether a record has a word for each column of the rows below it, except perhaps the first.
 func (r record) onlyNames(rows []record) bool {
 	indexed := record{cells: slices.Concat([]string{"index"}, r.cells[1:])}
-	return !r.has(code, numeral, date) && !r.labelled() && fillsUsual(indexed, rows)
+	return !r.hasValues() && !r.labelled() && fillsUsual(indexed, rows)
 }
 
 // laterStart returns the index of another record with which the table may begin, or at. A header that names all columns
@@ -127,7 +127,7 @@ func laterStart(records []record, at int) int {
 			continue
 		}
 		named := header.onlyNames(records[i:])
-		if (apart || !named) && r.onlyNames(rows) && judge(r, rows) == isHeader ||
+		if (apart || !named && i <= at+3) && r.onlyNames(rows) && judge(r, rows) == isHeader ||
 			apart && !named && isPreamble(records[at:i], records[i:]) {
 			return i
 		}
@@ -161,11 +161,11 @@ func (o *Options) unclearHeader(records []record, line int, reason string, place
 	for _, at := range places {
 		r, flags := records[at], skipFlag(records[at])
 		switch {
-		case len(r.cells) > 1 && judge(r, records[at+1:]) != isHeader && (r.filled() > 1 || likeRows(r, records[at+1:])):
-			readings = append(readings, readingOf(flags+"--no-header", records[at:]))
 		case len(r.cells) == 1 && usualWidth(records) > 1:
 			readings = append(readings, reading{flags + "--header --one-column", []string{"names: " + r.text()}})
 			continue
+		case judge(r, records[at+1:]) != isHeader && (r.filled() > 1 || likeRows(r, records[at+1:])):
+			readings = append(readings, readingOf(flags+"--no-header", records[at:]))
 		}
 		readings = append(readings, headedReading(flags+"--header", records[at:]))
 	}
@@ -219,7 +219,7 @@ func (o *Options) findHeader(skipped, rest []record) (top, error) {
 		}
 		rows := records[i+1:]
 		row := slices.IndexFunc(rest[:max(0, i-len(skipped))], func(above record) bool {
-			return !above.commented() && (above.filled() >= r.filled() || len(rows) > 0 && likeRows(above, rows))
+			return !above.remark() && (above.filled() >= r.filled() || len(rows) > 0 && likeRows(above, rows))
 		})
 		switch {
 		case row < 0:

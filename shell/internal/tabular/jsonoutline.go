@@ -175,13 +175,12 @@ func (o *Options) findLayout(source Source) (l jsonLayout, warning string, err e
 		}
 		return l, "", nil
 	}
-	table, extension := newMatcher(o.Table), o.extension()
-	switch {
+	switch extension := o.extension(); {
 	case alone == nil && (extension == ".jsonl" || extension == ".ndjson"), alone == io.EOF:
 	case alone != nil && j.offset > int64(j.limit):
 		err = o.errorAt(j.line, "%w", alone)
 	case alone != nil:
-	case len(root.names) > 0 && !slices.ContainsFunc(root.names, func(name string) bool { return table.find(name) == noColumn }):
+	case root.isRowOf(newMatcher(o.Table)):
 	case len(root.tables) == 0 && root.count > maxColumns && o.Format == 0:
 		return jsonLayout{selected: true}, "", nil
 	case len(root.tables) == 0 && (root.kind == '{' || root.kind != '?' && root.count > outlineNames):
@@ -195,6 +194,13 @@ func (o *Options) findLayout(source Source) (l jsonLayout, warning string, err e
 		err = o.unclearLayout(source, line, root.tables)
 	}
 	return l, warning, err
+}
+
+// isRowOf reports whether a table has a column for each member of an object, or for one that contains rows.
+func (o *outline) isRowOf(columns matcher) bool {
+	known := func(name string) bool { return columns.find(name) != noColumn }
+	return len(o.names) > 0 && !slices.ContainsFunc(o.names, func(name string) bool { return !known(name) }) ||
+		slices.ContainsFunc(o.tables, func(t table) bool { return len(t.path) > 0 && known(t.path[0]) })
 }
 
 // outlineOnly returns the outline of the object that comes next. The error is nil if it is valid and ends the file, and

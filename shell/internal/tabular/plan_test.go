@@ -183,18 +183,23 @@ func TestChangedFile(t *testing.T) {
 	}
 }
 
-// FuzzScan proves that any text gives an error or a plan, that the rows of a plan can be read, and that they suit its types.
+// FuzzScan proves that any text gives an error or a plan, that the rows of a plan can be read, that they suit its
+// types, and that its lines add up.
 func FuzzScan(f *testing.F) {
 	for i, seed := range []string{
 		"a,b\n1,x\n", "sep=;\r\nTitle;\r\n;\r\na;b\r\n1.234,5;\"x\"\"\"\r\n", "a\tb\r1 000,5\t2\r", "```\na, b\n1, \"2\"\n```", "a|b\n1|2\n3|4\nTotal|6",
 		`[{"a":1,"b":[1,{"c":null}]},{"A":1e999}]`, "{\"a\":\"\\u00e9\"}\n{\"b\":-0}", "a,a,,\n\n1\n",
+		"a\tb\n\"x\t\\N\ny\"\t1.10\n# c\nz\t1.1\n\x1a", `{"a":{"b":[["x","y"],[1,NaN],null]},"c":1}`, "\"a\" \"b\"\n\"1\" 2  X'00'\n",
+		`{"a":{"0":1,"1":2},"b":{"0":"c0","1":"\ud83d"}}`, `{"x":{"key":1},"y":{"key":2,"KEY":3}}`,
 	} {
-		f.Add(seed, uint8(i))
-		f.Add(seed, uint8(1<<i))
+		f.Add(seed, uint16(i))
+		f.Add(seed, uint16(1<<i))
 	}
-	f.Fuzz(func(t *testing.T, text string, flags uint8) {
+	f.Fuzz(func(t *testing.T, text string, flags uint16) {
 		footer := int64(1)
-		o := Options{Skip: int64(flags >> 6), IgnoreExtra: flags&2 != 0, Header: Header(flags >> 2 & 3 % 3)}
+		o := Options{Skip: int64(flags >> 6 & 3), IgnoreExtra: flags&2 != 0, Header: Header(flags >> 2 & 3 % 3),
+			Quotes: Choice(flags >> 8 & 3 % 3), Backslash: Choice(flags >> 10 & 1), RowNames: Choice(flags >> 11 & 1),
+			EmptyIsNull: Choice(flags >> 12 & 1), Path: []string{"", "a", ".", "a.b"}[flags>>13&3], ByColumns: flags>>15 != 0}
 		if flags&1 != 0 {
 			o.Table = []Column{{Name: "a", Type: "INTEGER"}, {Name: "b", Default: "1"}}
 		}
@@ -211,6 +216,7 @@ func FuzzScan(f *testing.F) {
 		if err != nil || plan.Summary() == "" {
 			t.Fatalf("the rows of a plan: %v", err)
 		}
+		checkLines(t, plan, text)
 		for _, row := range rows {
 			plan.Misfit(row.Values)
 			for i, value := range row.Values {
@@ -226,4 +232,23 @@ func FuzzScan(f *testing.F) {
 			}
 		}
 	})
+}
+
+// checkLines proves that each line of separated values is counted once, and that each skipped one is named.
+func checkLines(t *testing.T, plan *Plan, text string) {
+	named := int64(0)
+	for skipped, err := range plan.Skipped(sourceOf(text)) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		named += int64(skipped.Last - skipped.Line + 1)
+	}
+	s, is := plan.file.(*separatedFile)
+	if !is {
+		return
+	}
+	n, all := s.lines, int64(strings.Count(strings.TrimSuffix(text, "\n"), "\n")+min(len(text), 1))
+	if n.rows+n.header+n.empty+n.skipped != n.all || n.skipped != named || !s.dialect.cr && n.all != all {
+		t.Fatalf("%d lines, of which %d are named: %s", all, named, plan.Account())
+	}
 }

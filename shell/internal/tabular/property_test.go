@@ -232,6 +232,9 @@ func TestRandomTables(t *testing.T) {
 			if o.Table == nil {
 				o.Table = plan.Columns
 			}
+			if plan.Resume == "--empty text" {
+				o.EmptyIsNull = No
+			}
 			if plan.format == Separated && done+1 < len(rows) {
 				plan, rows, err = load(source, o)
 				m.compare(t, text, plan, rows, err, m.rows[done+1:])

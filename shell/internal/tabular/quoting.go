@@ -26,9 +26,11 @@ type survey struct {
 	records  int64   // from the first one with the width of the rows
 	misfits  int64   // records of another width
 	enclosed finding // records with a well-formed quoted value
+	needless finding // those of them whose values have nothing for which a program would quote
 	needed   int64   // records that are rows only because of their quotation marks
 	stray    finding
 	bare     finding
+	torn     finding // records of another width with such a mark: parts of a malformed value that spans lines
 	// joined contains the records that would be rows without quoting, and more or other ones. prose contains those for
 	// which that is less likely.
 	joined, prose finding
@@ -74,6 +76,9 @@ func (s *survey) add(r record) {
 	if r.bare {
 		s.bare.add(r.line, "")
 	}
+	if !fits && r.bare && s.stray.found() {
+		s.torn.add(r.line, "")
+	}
 	switch {
 	case r.stray:
 		s.stray.add(r.line, "")
@@ -82,6 +87,9 @@ func (s *survey) add(r record) {
 	}
 	if !r.quoted {
 		return
+	}
+	if !strings.ContainsAny(strings.Join(r.cells, ""), ",\"\t\r\n") {
+		s.needless.add(r.line, "")
 	}
 	switch rows := s.rowLines(r); {
 	case rows == 0 && fits:
@@ -200,6 +208,9 @@ func (o *Options) chooseQuoting(source Source, d dialect) (_ dialect, warning st
 	case s.broken != nil:
 		return o.withoutQuoting(source, blank, s)
 	case o.Quotes == Yes:
+	case s.torn.found():
+		reason := fmt.Sprintf("a quoted value has a quotation mark that is not doubled, and may continue in line %d", s.torn.line)
+		err = o.unclearQuoting(source, d, s.stray.line, reason)
 	case s.joined.found() && s.needed > 0:
 		warning = o.at(s.joined.line, "%s, in %s", inValue, counted(s.joined.count, "row"))
 	case s.needed > 0:
@@ -213,8 +224,8 @@ func (o *Options) chooseQuoting(source Source, d dialect) (_ dialect, warning st
 	case s.prose.found():
 		warning = o.at(s.prose.line, "a quoted value spans lines in %s; --no-quotes reads each line as a row",
 			counted(s.prose.count, "row"))
-	case s.enclosed.found() && !s.always() && d.separator == '\t':
-		warning = o.at(s.enclosed.line, "the quotation marks around values are removed in %s; --no-quotes keeps them",
+	case s.needless.found() && !s.always() && d.separator == '\t':
+		warning = o.at(s.needless.line, "the quotation marks around values are removed in %s; --no-quotes keeps them",
 			counted(s.enclosed.count, "row"))
 	}
 	return d, warning, err

@@ -79,5 +79,10 @@ func (r record) mark(i int) cellMark {
 // commented reports whether the record begins as a comment does.
 func (r record) commented() bool { return strings.HasPrefix(r.cell(0), "#") && r.mark(0) == plainCell }
 
+// remark reports whether the record is a comment whatever its width. Values such as #1 have no space after the sign.
+func (r record) remark() bool {
+	return r.commented() && (len(r.cells) == 1 || strings.HasPrefix(r.cells[0], "# "))
+}
+
 // text returns the values for a message.
 func (r record) text() string { return quoteAll(r.cells) }

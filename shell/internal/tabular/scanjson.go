@@ -60,6 +60,9 @@ func scanJSON(source Source, p *Plan) (*Plan, error) {
 			return nil, err
 		}
 	}
+	if layout.selected && p.options.Path == "" && !p.options.ByColumns {
+		j.Resume = layout.flags() // the columns of the table may select another layout
+	}
 	if warning != "" {
 		j.Warnings = slices.Insert(j.Warnings, 0, warning)
 	}

@@ -152,7 +152,7 @@ func (s *separatedFile) withoutComments(records []record) []record {
 	}
 	rows := records[first+1:]
 	s.hashes = slices.ContainsFunc(rows, func(r record) bool {
-		return r.commented() && len(r.cells) == width && !strings.HasPrefix(r.cells[0], "# ")
+		return r.commented() && len(r.cells) == width && !r.remark()
 	})
 	return records[:first+1+len(slices.DeleteFunc(rows, func(r record) bool { return s.isComment(r, width) }))]
 }
@@ -187,26 +187,36 @@ func (s *separatedFile) warnAboutTop(records []record) {
 		s.warn(header.line, "the header has one name less than the rows have values, so the first column is %q; "+
 			"use --no-row-names if another one lacks its name", rowNamesColumn)
 	}
-	if at := slices.Index(header.classes, numeral); at >= 0 && s.creates() && o.Header == 0 && !header.isSeries() {
-		s.warn(header.line, "a column is named %.40q; use --no-header if the line is a row", header.cells[at])
+	odd := slices.IndexFunc(header.classes, func(c class) bool { return c == numeral || c > word && s.assumed })
+	if odd >= 0 && s.creates() && o.Header == 0 && !header.isSeries() {
+		s.warn(header.line, "a column is named %.40q; use --no-header if the line is a row", header.cells[odd])
 	}
-	if len(s.fields) > 1 && s.header.number > 0 || len(records) == 0 || len(o.Table) == 1 || o.OneColumn {
-		return
+	if header.number == 0 && s.assumed {
+		s.warn(records[0].line, "the line is loaded as a row; use --skip %d if it is a header",
+			records[0].number)
 	}
-	first := records[0]
-	at := strings.IndexAny(first.cells[0], string(separators))
-	if at < 0 && o.Separator == "" && len(records) > 1 && !slices.ContainsFunc(records, func(r record) bool {
-		return len(strings.Fields(r.cells[0])) != len(strings.Fields(first.cells[0]))
-	}) {
-		at = strings.IndexByte(strings.TrimSpace(first.cells[0]), ' ')
-	}
-	if len(first.cells) == 1 && at >= 0 && !first.quoted {
-		separator := " "
-		if strings.ContainsAny(first.cells[0], string(separators)) {
-			separator = first.cells[0][at : at+1]
+	if len(records) > 0 && len(o.Table) != 1 && !o.OneColumn && (len(s.fields) == 1 || header.number == 0) {
+		if separator := o.otherSeparator(records); separator != "" {
+			s.warn(records[0].line, "the line has one column; --separator %q sets another separator", separator)
 		}
-		s.warn(first.line, "the line has one column; --separator %q sets another separator", separator)
 	}
+}
+
+// otherSeparator returns what may separate the values of records that were read as one column, or "".
+func (o *Options) otherSeparator(records []record) string {
+	first := records[0].cells[0]
+	if len(records[0].cells) > 1 || records[0].quoted {
+		return ""
+	}
+	if at := strings.IndexAny(first, string(separators)); at >= 0 {
+		return first[at : at+1]
+	}
+	words := len(strings.Fields(first))
+	if o.Separator != "" || len(records) < 2 || words < 2 ||
+		slices.ContainsFunc(records, func(r record) bool { return len(strings.Fields(r.cells[0])) < words }) {
+		return ""
+	}
+	return " "
 }
 
 // findFooter sets s.footer.
@@ -287,7 +297,7 @@ func (s *separatedFile) observeRow(r record, t *tally) {
 	if n := len(r.cells); n < len(s.fields) && !s.fields[n].unnamed {
 		t.short.add(r.line, r.cells[n-1])
 	}
-	if len(s.fields) > 1 && r.commented() && strings.HasPrefix(r.cells[0], "# ") {
+	if len(s.fields) > 1 && r.remark() {
 		t.comments.add(r.line, r.cells[0])
 	}
 	if len(s.fields) > 1 && slices.Equal(r.cells, s.header.cells) {
@@ -348,7 +358,7 @@ func (s *separatedFile) checkFirst(r record) error {
 	case odd != nil && !words && len(s.fields) > 1 && odd.numbers > 1:
 		return s.options.errorAt(r.line, "the line looks like units or a second header, because column %q has %s above its numbers: remove the line, or use %s to load it as a row",
 			odd.name, odd.text.value, skipFlag(s.header)+"--header")
-	case s.header.number == 0 && newMatcher(s.options.Table).match(r).known > 0:
+	case s.header.number == 0 && !s.assumed && newMatcher(s.options.Table).match(r).known > 0:
 		s.warn(r.line, "the line contains the name of a column and is loaded as a row; use --skip %d if it is a header", r.number)
 	}
 	return nil
@@ -403,8 +413,6 @@ func (s *separatedFile) facts() []string {
 	switch {
 	case s.header.number == 0 && s.creates():
 		note(true, "no header")
-	case s.header.number == 0 && s.assumed:
-		note(true, "columns by position (all values are text; --skip 1 leaves out a header)")
 	case s.header.number == 0:
 		note(true, "columns by position")
 	case s.assumed:

@@ -18,14 +18,15 @@ type numberKey struct {
 
 // spelling is the text of a number in a line.
 type spelling struct {
-	text     string
-	line     int
-	fraction bool
+	text string
+	line int
+	// part is set if it has up to three digits after the point that are not all zero, as the last part of a code has.
+	part bool
 }
 
 // spellings contains the result of a search for different texts of one number in a field.
 type spellings struct {
-	first, second spelling // of one number; both have a fraction if there is such a pair
+	first, second spelling // of one number; a pair that differs in zeros if there is one
 	padded        spelling // a fraction that ends with zero
 	incomplete    bool     // there were too many numbers to compare all
 }
@@ -89,14 +90,14 @@ func (p *Plan) searchSpellings(source Source, found map[*field]*spellings) error
 			if !n.valid || n.long || collect != (n.style&redundant != 0) {
 				return
 			}
-			key, this := keyOf(f, text, n), spelling{text, line, n.scales != 0 && !n.style.has(exponentStyle)}
+			key, this := keyOf(f, text, n), spelling{text, line, n.scales&0b1110 != 0 && n.style&(exponentStyle|zeroFraction) == 0}
 			if n.style.has(trailingZero) && s.padded.line == 0 {
 				s.padded = this
 			}
 			switch other, known := seen[key]; {
 			case known && other.text != text:
 				s.add(other, this)
-				if this.fraction && !other.fraction {
+				if this.part && !other.part {
 					seen[key] = this
 				}
 			case known || !collect:
@@ -136,7 +137,7 @@ func (s *spellings) add(a, b spelling) {
 
 // differInZeros reports whether two fractions differ only in their last zeros, as the versions 1.1 and 1.10 do.
 func differInZeros(a, b spelling) bool {
-	return a.fraction && b.fraction && strings.TrimRight(a.text, "0") == strings.TrimRight(b.text, "0")
+	return a.part && b.part && strings.TrimRight(a.text, "0") == strings.TrimRight(b.text, "0")
 }
 
 func (s *spellings) differInZeros() bool { return differInZeros(s.first, s.second) }

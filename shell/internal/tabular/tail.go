@@ -88,14 +88,15 @@ func (s *separatedFile) checkTail(source Source, t *tail) error {
 	return nil
 }
 
-// totalLabel returns the text that marks a record as totals, or "".
+// totalLabel returns the text that marks a record as totals, or "". In an export, which has only rows, the
+// numbers must agree.
 func (s *separatedFile) totalLabel(source Source, r record) (string, error) {
 	isWord := func(cell string) bool { return classify(cell) == word }
 	at := slices.IndexFunc(r.cells, isWord)
 	switch {
 	case at < 0 || !totalWord.MatchString(r.cells[at]):
 		return "", nil
-	case totalForm.MatchString(r.cells[at]) && !slices.ContainsFunc(r.cells[at+1:], isWord) && (at == 0 || r.filled() < len(r.cells)):
+	case !s.export && totalForm.MatchString(r.cells[at]) && !slices.ContainsFunc(r.cells[at+1:], isWord) && (at == 0 || r.filled() < len(r.cells)):
 		return r.cells[at], nil
 	}
 	for _, decimal := range []byte{'.', ','} {

@@ -210,15 +210,16 @@ func (t trial) hasColumns() bool {
 	if t.quotedColumns() {
 		return true
 	}
-	single := func(r record) bool {
+	several := func(r record) bool {
 		line := strings.Join(r.cells, " ")
-		return classify(line) >= numeral || spacedValue.MatchString(line)
+		return classify(line) < numeral && !spacedValue.MatchString(line)
 	}
-	return t.even() && t.valueColumns() > 0 && !single(t.records[len(t.records)-1])
+	return t.even() && t.valueColumns() > 0 && slices.ContainsFunc(t.records[1:], several)
 }
 
 // spacedValue matches dates with the name of a month, telephone numbers, and numbers with a unit.
-var spacedValue = regexp.MustCompile(`^(\d\d?\.? \pL+\.? \d{4}|\pL+\.? \d\d?, \d{4}|[+0(][\d()][\d ()-]+|[\d.,]+ \S{1,3})$`)
+var spacedValue = regexp.MustCompile(`^(\d\d?\.? \pL+\.? \d{4}|\pL+\.? \d\d?, \d{4}|` +
+	`(\+|0\d|\()[\d ()-]+|[\d.,]+ [\pL\p{Sc}%°]{1,3})$`)
 
 func (t trial) quotedColumns() bool {
 	rest := t.records[min(1, len(t.records)):]

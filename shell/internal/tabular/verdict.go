@@ -18,32 +18,41 @@ const (
 // judge compares a record with the rows below it.
 func judge(r record, rows []record) verdict {
 	rows = slices.DeleteFunc(slices.Clone(rows), func(row record) bool { return slices.Equal(row.cells, r.cells) })
-	var names, values, years, repeated int
+	var names, values, doubts int // cells that are names, those that are like the values below, and those that may be
 	for i, cell := range r.cells {
 		below, own := censusOf(rows, i), r.class(i)
 		switch usual := below.usual(); {
 		case own == empty:
 		case own == word && recurs(cell, rows, i):
-			repeated++
+			doubts++
 		case own == word:
 			if usual > word && (below[word] == 0 || !strings.ContainsAny(cell, "0123456789")) {
 				names++
 			}
-		case yearForm.MatchString(cell) && usual != word && !mostlyYears(rows, i):
-			years++
-		case below[own] > 0 || usual == empty:
+		case yearForm.MatchString(cell) && onlyFractions(rows, i):
+			names++
+		case yearForm.MatchString(cell) && usual != word && !mostlyYears(rows, i), usual == empty:
+			doubts++
+		case below[own] > 0:
 			values++
 		case usual == numeral && !r.lacksPeer(i):
 			names++ // periods or ranges above numbers
 		}
 	}
 	switch {
-	case names > values, r.isSeries() && len(rows) > 0 && (values == 0 && years > 0 || names > 0 || isEmpty(r.cells[0])):
+	case names > values, r.isSeries() && len(rows) > 0 && (values == 0 && doubts > 0 || names > 0 || isEmpty(r.cells[0])):
 		return isHeader
-	case values+years+repeated > 0:
+	case values+doubts > 0:
 		return isRow
 	}
 	return undecided
+}
+
+// onlyFractions reports whether a column has several numbers, and none is written as an integer.
+func onlyFractions(rows []record, column int) bool {
+	return censusOf(rows, column)[numeral] >= fewValues && !slices.ContainsFunc(rows, func(r record) bool {
+		return r.class(column) == numeral && !strings.ContainsAny(r.cell(column), ".,")
+	})
 }
 
 // lacksPeer reports whether a cell is a code, and the only one of its record. Names of periods come in numbers.

@@ -1,0 +1,106 @@
+package repl
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/rsqld/rsqld/db/driver"
+)
+
+// TestImportDryRun proves that a dry run prints what was detected, the types and the first rows, and writes nothing.
+func TestImportDryRun(t *testing.T) {
+	c := newCluster(t)
+	c.refuse = func(request driver.Request) error {
+		if !request.ReadOnly {
+			t.Errorf("it sends %s", request.SQL)
+		}
+		return nil
+	}
+	said, err := importText(t, c, "Sales\n\nzip;price;n\n"+strings.Repeat("08001;2,50;7\n", 11), "--dry-run --type n=real")
+	want := `stdin: UTF-8, separated by semicolons, header in line 3, decimal commas in "price", new table (zip TEXT, price REAL, n REAL)
+stdin: 14 lines: 11 rows, 1 header, 1 empty, 1 skipped
+stdin:1: skipped (a title above the header): "Sales"
+'column','type'
+'zip','TEXT'
+'price','REAL'
+'n','REAL'
+'zip','price','n'
+` + strings.Repeat("'08001',2.5,7.0\n", previewRows) + "dry run: nothing was changed\n"
+	if err != nil || said != want {
+		t.Errorf("%v\n%s", err, said)
+	}
+}
+
+// TestImportContinues proves that an import that fails half way, and continues with the flags that it prints, gives the
+// table of one that does not fail.
+func TestImportContinues(t *testing.T) {
+	for _, file := range []string{
+		"n,t\n1,\n,\n2,stop\n3,\n,\n4,x\n",
+		"n,t\n1,\"\"\n2,stop\n3,\n,\n",
+		"n\tt\n1\t\"a\" b\n2\tstop\n3\t\"c\n",
+		"\"n\" \"t\"\n\"a\" 1 \"x\"\n\"b\" 2 \"stop\"\n\"c\" 3 \"y\"\n",
+		`{"t": [{"n": 1, "t": "x"}, {"n": 2, "t": "stop"}, {"n": 3}]}`,
+		`{"a": {"t": "x"}, "b": {"t": "stop"}, "c": {"t": "y"}}`,
+		`[["n", "t"], [1, "x"], [2, "stop"], [3, null]]`,
+	} {
+		whole, c := newCluster(t), newCluster(t)
+		if said, err := importText(t, whole, file, ""); err != nil {
+			t.Fatal(said)
+		}
+		c.refuse = func(request driver.Request) error {
+			for _, arg := range request.Args {
+				if arg == "stop" {
+					return &driver.Error{Class: driver.ClassSQL, Message: "refused", Offset: -1}
+				}
+			}
+			return nil
+		}
+		said, _ := importText(t, c, file, "")
+		_, flags, _ := strings.Cut(said, "continue with ")
+		flags, _, _ = strings.Cut(flags, "\n")
+		c.refuse = nil
+		said, err := importText(t, c, file, flags)
+		const all = "SELECT * FROM t"
+		if got, want := c.answer(all), whole.answer(all); err != nil || flags == "" || got != want {
+			t.Errorf("%q with %s gives %s, want %s\n%s", file, flags, got, want, said)
+		}
+	}
+}
+
+// limited is a cluster whose rows may have 2 MiB and 10 bytes.
+type limited struct{ *plainCluster }
+
+func (limited) Control(context.Context, string, ...string) (Results, error) {
+	return &fakeResults{answer: &answer{rows: [][]any{{"setting.sql.max_value_bytes", "2097162"}}}, at: -1}, nil
+}
+
+// TestImportLargeRow proves that a row above the limit of the cluster is refused before the table is created.
+func TestImportLargeRow(t *testing.T) {
+	c := limited{newCluster(t)}
+	said, err := importText(t, c, `{"a": "x"}`+"\n"+`{"a": "`+strings.Repeat("x", importAnyRow+11)+`"}`, "")
+	const want = "stdin:2: the row has 2,097,163 bytes, but a row can have at most 2,097,162"
+	if err == nil || !strings.Contains(said, want) || c.requests != 1 {
+		t.Errorf("%v after %d requests: %s", err, c.requests, said)
+	}
+}
+
+// TestImportFlags proves that the flags reach the scan, and that wrong values are refused.
+func TestImportFlags(t *testing.T) {
+	for _, test := range []struct{ flags, file, says string }{
+		{"", "city\nZürich\nK\xf6ln\n", "warning: stdin:3: what is not UTF-8 is replaced by U+FFFD, in 1 byte"},
+		{"--no-quotes --backslash", "a,n\n\"x\",1\n", "without quoting, with backslash escapes"},
+		{"--row-names --empty null", "a,b\nx,,1\n", "are NULL, new table (row_names TEXT, a TEXT, b INTEGER)"},
+		{"--by-columns --path $.a[0] --key id", `{"a": [{"n": {"x": 1}}]}`, "at a.0, new table (id TEXT, n INTEGER)"},
+		{"--type 'a=b=f32_blob(1)'", `{"a=b": "0000803f"}`, "new table (a=b F32_BLOB(1))"},
+		{"--type 'a=TEXT); DROP TABLE u'", "a\n", "is not NAME=TYPE"},
+		{"--empty nothing", "a\n", "is not null or text"},
+		{"--path a..b", "{}", "is not a path"},
+		{"--csv --path a", "a\n", "are for JSON"},
+		{"--no-quotes", `{"a": 1}`, "contains JSON"},
+	} {
+		if said, _ := importText(t, newCluster(t), test.file, "--dry-run "+test.flags); !strings.Contains(said, test.says) {
+			t.Errorf("%s: %s", test.flags, said)
+		}
+	}
+}
