@@ -1,6 +1,12 @@
 package tabular
 
-import "fmt"
+import (
+	"fmt"
+	"regexp"
+)
+
+// listForm matches the quoted text of a number with a decimal comma that is also a list of two numbers.
+var listForm = regexp.MustCompile(`^"\d+,\d+"$`)
 
 // fewValues is the number of values below which their form is a weak sign.
 const fewValues = 5
@@ -33,7 +39,7 @@ func (p *Plan) doubtCommas(numeric []*field, points, commas int) (remaining []*f
 	for _, f := range numeric {
 		marked := f.comma.count + f.commaOrGroup.count
 		switch {
-		case f.target != nil || !f.comma.found() || f.point.found():
+		case f.target != nil || !listForm.MatchString(f.comma.value) || f.point.found():
 		case points > 0 || alone && 2*marked < f.numbers:
 			f.keepText(f.comma.line, "%s may be a list; --decimal comma reads it as a number", f.comma.value)
 			commas--

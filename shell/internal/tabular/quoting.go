@@ -112,7 +112,13 @@ func isEnclosed(cell string) bool {
 // plainLines returns the lines of a record that are not empty.
 func (s *survey) plainLines(r record) []string {
 	separator := string([]byte{s.separator})
-	lines := strings.FieldsFunc(strings.Join(r.cells, separator), func(c rune) bool { return c == '\n' || c == '\r' && s.cr })
+	cells := slices.Clone(r.cells)
+	for i, cell := range cells {
+		if r.mark(i) == quotedCell {
+			cells[i] = `"` + cell + `"`
+		}
+	}
+	lines := strings.FieldsFunc(strings.Join(cells, separator), func(c rune) bool { return c == '\n' || c == '\r' && s.cr })
 	return slices.DeleteFunc(lines, func(line string) bool { return isEmpty(strings.ReplaceAll(line, separator, "")) })
 }
 
@@ -132,17 +138,17 @@ func (s *survey) rowLines(r record) (rows int) {
 	return rows
 }
 
-// isProse reports whether the lines of a value in a file with commas are more likely a text than rows. Most of them
-// after the first have a space after a comma, or a word in a column of numbers. With one column, each line would be a
+// isProse reports whether the lines of a value in a file with commas are more likely a text than rows. At least
+// half of them have a space after a comma, or a word in a column of numbers. With one column, each line would be a
 // row.
 func (s *survey) isProse(r record) bool {
 	if s.separator != ',' {
 		return s.separator == noSeparator
 	}
 	lines, prose := s.plainLines(r), 0
-	for _, line := range lines[1:] {
+	for _, line := range lines {
 		for i, cell := range strings.Split(line, ",") {
-			if i > 0 && !s.spaced && strings.HasPrefix(cell, " ") || i >= s.width || s.values[i] && classify(cell) == word {
+			if i > 0 && !s.spaced && strings.HasPrefix(cell, " ") || i >= s.width || s.values[i] && classify(strings.Trim(cell, `"`)) == word {
 				prose++
 				break
 			}

@@ -189,7 +189,8 @@ func (s *separatedFile) warnAboutTop(records []record) {
 	}
 	odd := slices.IndexFunc(header.classes, func(c class) bool { return c == numeral || c > word && s.assumed })
 	if odd >= 0 && s.creates() && o.Header == 0 && !header.isSeries() {
-		s.warn(header.line, "a column is named %.40q; use --no-header if the line is a row", header.cells[odd])
+		s.warn(header.line, "a column is named %.40q; use %s--no-header if the line is a row",
+			header.cells[odd], skipFlag(header))
 	}
 	if header.number == 0 && s.assumed {
 		s.warn(records[0].line, "the line is loaded as a row; use --skip %d if it is a header",
@@ -335,7 +336,8 @@ func (s *separatedFile) checkBackslashes(source Source, b backslashes) error {
 // checkFirst refuses a first row that has words where all others have numbers. It is a header with other names, or contains units.
 func (s *separatedFile) checkFirst(r record) error {
 	if r.number == 0 && s.creates() && s.options.Header == 0 {
-		s.warn(s.header.line, "the file has no row below its header; use --no-header if the line is a row")
+		s.warn(s.header.line, "the file has no row below its header; use %s--no-header if the line is a row",
+			skipFlag(s.header))
 	}
 	if r.number == 0 || r.hasValues() || s.options.Header != 0 || s.options.Skip > 0 && !s.creates() {
 		return nil
@@ -416,7 +418,8 @@ func (s *separatedFile) facts() []string {
 	case s.header.number == 0:
 		note(true, "columns by position")
 	case s.assumed:
-		note(true, fmt.Sprintf("header in line %d (assumed, because all values are text; --no-header loads it)", s.header.line))
+		note(true, fmt.Sprintf("header in line %d (assumed, because all values are text; %s--no-header loads it)",
+			s.header.line, skipFlag(s.header)))
 	case s.creates():
 		note(true, fmt.Sprint("header in line ", s.header.line))
 	default:

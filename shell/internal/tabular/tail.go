@@ -79,7 +79,8 @@ func (s *separatedFile) checkTail(source Source, t *tail) error {
 	count, first := int64(len(rows)-notes), s.fields[0]
 	switch {
 	case count == 0 || notes == 0 || count < t.single:
-	case rows[notes].gap && !s.nullRows, first.numbers > 0 && first.text.count == count && first.text.line == rows[notes].line:
+	case rows[notes].gap && !s.nullRows && strings.ContainsAny(rows[notes].cell(0), " :"),
+		first.numbers > 0 && first.text.count == count && first.text.line == rows[notes].line:
 		return s.unclearTail(t, rows, notes, "the line may be a note below the table, or a row")
 	case len(rows[notes].cells) >= len(s.fields) && !s.export:
 		s.warn(rows[notes].line, "the line has only %.40q and is loaded as a row; use --footer %d if it is a note",

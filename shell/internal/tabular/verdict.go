@@ -24,14 +24,15 @@ func judge(r record, rows []record) verdict {
 		switch usual := below.usual(); {
 		case own == empty:
 		case own == word && recurs(cell, rows, i):
-			doubts++
+			values++
 		case own == word:
 			if usual > word && (below[word] == 0 || !strings.ContainsAny(cell, "0123456789")) {
 				names++
 			}
-		case yearForm.MatchString(cell) && onlyFractions(rows, i):
+		case yearForm.MatchString(cell) && lacksIntegers(rows, i):
 			names++
-		case yearForm.MatchString(cell) && usual != word && !mostlyYears(rows, i), usual == empty:
+		case yearForm.MatchString(cell) && usual != word && !mostlyYears(rows, i), usual == empty,
+			usual == word && below[own] > 0:
 			doubts++
 		case below[own] > 0:
 			values++
@@ -48,9 +49,10 @@ func judge(r record, rows []record) verdict {
 	return undecided
 }
 
-// onlyFractions reports whether a column has several numbers, and none is written as an integer.
-func onlyFractions(rows []record, column int) bool {
-	return censusOf(rows, column)[numeral] >= fewValues && !slices.ContainsFunc(rows, func(r record) bool {
+// lacksIntegers reports whether a column has several numbers or codes, and none is written as an integer.
+func lacksIntegers(rows []record, column int) bool {
+	below := censusOf(rows, column)
+	return below[numeral]+below[code] >= fewValues && !slices.ContainsFunc(rows, func(r record) bool {
 		return r.class(column) == numeral && !strings.ContainsAny(r.cell(column), ".,")
 	})
 }
@@ -109,7 +111,7 @@ func (r record) isSeries() bool {
 }
 
 // likeRows reports whether a record has the shape of some rows: it fills each column that most of them fill, or has
-// several values of the same classes as one of them.
+// values of the same classes as one of them. A single value needs both.
 func likeRows(r record, rows []record) bool {
 	if len(rows) == 0 {
 		return r.filled() > 1
@@ -122,7 +124,10 @@ func likeRows(r record, rows []record) bool {
 		}
 		return true
 	}
-	return fillsUsual(r, rows) || r.filled() > 1 && slices.ContainsFunc(rows, same)
+	if r.filled() == 1 {
+		return fillsUsual(r, rows) && slices.ContainsFunc(rows, func(row record) bool { return len(row.cells) == len(r.cells) && same(row) })
+	}
+	return fillsUsual(r, rows) || slices.ContainsFunc(rows, same)
 }
 
 // fillsUsual reports whether a record fills each column that most rows fill.
