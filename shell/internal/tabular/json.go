@@ -231,10 +231,10 @@ func (j *jsonReader) add(b byte) error {
 	case len(j.marks) > 2*maxMembers:
 		return errManyMembers
 	case len(j.text) >= j.limit:
-		return fmt.Errorf("the row is longer than %d MiB, and cannot be sent to the cluster: "+
-			"select its rows with --path, or look for a missing brace", j.limit>>20)
+		return fmt.Errorf("the row is longer than %d MiB, and %w: "+
+			"select its rows with --path, or look for a missing brace", j.limit>>20, errTooLong)
 	}
-	j.text = append(j.text, b)
+	j.text = appendByte(j.text, b)
 	return nil
 }
 

@@ -282,31 +282,3 @@ func (o *Options) recordsFrom(source Source, d dialect, line int) (rows []record
 	}
 	return rows
 }
-
-// backslashes describes the backslashes in a file that is read without escapes.
-type backslashes struct {
-	escapes finding // cells whose backslashes all escape a character
-	nulls   bool    // a cell is \N, or ends with a backslash that may escape the separator or the line end
-	other   bool    // a backslash escapes nothing
-}
-
-func (b *backslashes) add(r record) {
-	for _, cell := range r.cells {
-		if cell == `\N` {
-			b.nulls = true
-			continue
-		}
-		if !strings.Contains(cell, `\`) {
-			continue
-		}
-		b.escapes.add(r.line, cell)
-		for rest, found := cell, true; ; rest = rest[1:] {
-			if _, rest, found = strings.Cut(rest, `\`); !found || rest == "" {
-				b.nulls = b.nulls || found
-				break
-			}
-			_, known := escapes[rest[0]]
-			b.other = b.other || !known && rest[0] != '\\'
-		}
-	}
-}

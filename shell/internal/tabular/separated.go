@@ -28,6 +28,7 @@ var maxRecord = 32 << 20
 type quoteError struct{ error }
 
 var (
+	errTooLong   = errors.New("cannot be sent to the cluster")
 	errUnclosed  = quoteError{errors.New("the quoted field that begins here has no closing quotation mark")}
 	errMalformed = quoteError{errors.New(
 		"the quoted field that begins here spans lines, and has a quotation mark that is not doubled")}
@@ -232,13 +233,21 @@ func (s *separatedReader) next() byte {
 
 func (s *separatedReader) add(b byte) error {
 	if len(s.text) < s.limit {
-		s.text = append(s.text, b)
+		s.text = appendByte(s.text, b)
 		return nil
 	}
 	if s.mark == quotedCell && s.record.lines > 1 {
 		return quoteError{fmt.Errorf("the row is longer than %d MiB: look for a missing quotation mark", s.limit>>20)}
 	}
-	return fmt.Errorf("the row is longer than %d MiB, and cannot be sent to the cluster: shorten it", s.limit>>20)
+	return fmt.Errorf("the row is longer than %d MiB, and %w: shorten it", s.limit>>20, errTooLong)
+}
+
+// appendByte doubles a full slice. append would leave four times its size to the collector.
+func appendByte(text []byte, b byte) []byte {
+	if len(text) == cap(text) {
+		text = append(make([]byte, 0, max(256, 2*len(text))), text...)
+	}
+	return append(text, b)
 }
 
 // readQuoted reads a cell after its opening quotation mark.
