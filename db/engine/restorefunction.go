@@ -10,7 +10,8 @@ import (
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
-// missingFunction finds the name in SQLite's errors for a function that it does not have. They have no code of their own.
+// missingFunction finds the name in SQLite's errors for a function that it does not have. They have no code of their
+// own.
 var missingFunction = regexp.MustCompile(`(?:no such|unknown) function: ([^\s(]+)`)
 
 // explainFunction adds to the error for an unknown function the indexes and tables that call it, and the remedy. Other
@@ -29,8 +30,8 @@ func explainFunction(conn *sqlite.Conn, failure error) error {
 		switch {
 		case !callsFunction(o.sql, found[1]):
 		case o.kind == "index":
-			uses = append(uses, fmt.Sprintf("the index %q of table %q calls it: run this with sqlite3 on a copy of the file:\n"+
-				"DROP INDEX %s;", o.name, o.table, o.quoted()))
+			uses = append(uses, fmt.Sprintf("the index %q of table %q calls it: "+
+				"run this with sqlite3 on a copy of the file:\nDROP INDEX %s;", o.name, o.table, o.quoted()))
 		case o.kind == "table":
 			uses = append(uses, fmt.Sprintf("the table %q calls it: in the program that has the function, "+
 				"copy its rows to a table without this constraint or generated column", o.name))
@@ -39,7 +40,8 @@ func explainFunction(conn *sqlite.Conn, failure error) error {
 	if len(uses) == 0 {
 		return errors.Join(failure, err)
 	}
-	return fmt.Errorf("%w: SQLite does not have the function %s, and %s", ErrNotRestorable, found[1], strings.Join(uses, "\nalso "))
+	return fmt.Errorf("%w: SQLite does not have the function %s, and %s", ErrNotRestorable, found[1],
+		strings.Join(uses, "\nalso "))
 }
 
 // callsFunction reports whether a definition has a name before a parenthesis, inside of another one.

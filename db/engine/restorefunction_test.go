@@ -18,7 +18,8 @@ func TestRestoreUnknownFunction(t *testing.T) {
 	} {
 		source := foreign(t, nil, schema, "insert into t values('x')", rename)
 		_, err := PrepareRestore(t.Context(), source, filepath.Join(t.TempDir(), "prepared"))
-		if !errors.Is(err, ErrNotRestorable) || !strings.Contains(err.Error(), want) || strings.Count(err.Error(), "calls it") != 1 {
+		if !errors.Is(err, ErrNotRestorable) || !strings.Contains(err.Error(), want) ||
+			strings.Count(err.Error(), "calls it") != 1 {
 			t.Errorf("%s: %v", schema, err)
 		}
 	}

@@ -15,7 +15,8 @@ func TestFileThatIsNoDatabase(t *testing.T) {
 	} {
 		newWorld(writeFile(t, t.TempDir(), "file", content)).expect(t, 1, "", hint)
 	}
-	for _, content := range []string{"SQLite format 3\x00", "PRAGMA foreign_keys=OFF;\nBEGIN;", "BEGIN TRANSACTION;", "PRAGMA defer_foreign_keys=TRUE;"} {
+	for _, content := range []string{"SQLite format 3\x00", "PRAGMA foreign_keys=OFF;\nBEGIN;", "BEGIN TRANSACTION;",
+		"PRAGMA defer_foreign_keys=TRUE;"} {
 		if err := checkDemoFile(writeFile(t, t.TempDir(), "file", content)); err != nil {
 			t.Errorf("%q: %v", content, err)
 		}

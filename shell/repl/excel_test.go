@@ -30,7 +30,8 @@ func TestExcelKeepsDigits(t *testing.T) {
 	for value, guarded := range map[any]bool{
 		" =1": true, "\n=1": true, "\u00a0\u200b@a": true, "＝1": true, "00123": true, "1.10": true, "12E4": true,
 		"123456789012": true, int64(1234567890123456): true, int64(-1234567890123456): true,
-		"a =1": false, "0": false, "0.5": false, "120": false, "2026-01-01": false, int64(-123456789012345): false, -1e300: false,
+		"a =1": false, "0": false, "0.5": false, "120": false, "2026-01-01": false, int64(-123456789012345): false,
+		-1e300: false,
 	} {
 		field := layout{}.excelField(value, "")
 		if strings.HasPrefix(strings.TrimPrefix(field, `"`), "'") != guarded {

@@ -24,7 +24,8 @@ type loader struct {
 
 func newLoader(t *testing.T, columns int) *loader {
 	l := &loader{fakeClient: newFake(), columns: columns, refuse: map[string]*driver.Error{}}
-	names := &answer{columns: []driver.Column{{Name: "name"}, {Name: "type"}, {Name: "dflt_value"}, {Name: "pk"}, {Name: "notnull"}}}
+	names := &answer{columns: []driver.Column{{Name: "name"}, {Name: "type"}, {Name: "dflt_value"}, {Name: "pk"},
+		{Name: "notnull"}}}
 	for i := range columns {
 		names.rows = append(names.rows, []any{fmt.Sprintf("c%d", i), "", nil, int64(0), int64(0)})
 	}

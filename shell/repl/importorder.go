@@ -16,11 +16,12 @@ const importUsage = "[OPTIONS] FILE TABLE"
 func importCommands() []Command {
 	return []Command{{
 		".import", importUsage,
-		"load a file into a table; FILE is CSV or JSON, and - is standard input. The format, the header and the types of a " +
-			"new table are detected, and --dry-run only shows them. These options decide instead: --csv, --tabs, " +
-			"--separator C, --one-column, --json, --path PATH, --key NAME, --by-columns, --encoding NAME, --[no-]quotes, " +
-			"--[no-]backslash, --[no-]header, --[no-]row-names, --skip N, --footer N, --decimal point|comma, --null TEXT, " +
-			"--empty null|text, --type NAME=TYPE, --text, --ignore-extra",
+		"load a file into a table; FILE is CSV or JSON, and - is standard input. The format, the header and " +
+			"the types of a new table are detected, and --dry-run only shows them. These options decide instead: " +
+			"--csv, --tabs, --separator C, --one-column, --json, --path PATH, --key NAME, --by-columns, " +
+			"--encoding NAME, --[no-]quotes, --[no-]backslash, --[no-]header, --[no-]row-names, --skip N, " +
+			"--footer N, --decimal point|comma, --null TEXT, --empty null|text, --type NAME=TYPE, --text, " +
+			"--ignore-extra",
 		2, -1, dotImport,
 	}}
 }
@@ -37,7 +38,8 @@ type importOrder struct {
 var importFlags = []string{
 	"--csv", "--tabs", "--separator", "--json", "--jsonl", "--encoding", "--header", "--no-header", "--skip", "--footer",
 	"--decimal", "--null", "--text", "--ignore-extra", "--one-column", "--quotes", "--no-quotes", "--backslash",
-	"--no-backslash", "--row-names", "--no-row-names", "--empty", "--type", "--path", "--key", "--by-columns", "--dry-run",
+	"--no-backslash", "--row-names", "--no-row-names", "--empty", "--type", "--path", "--key", "--by-columns",
+	"--dry-run",
 }
 
 // importType matches the value of --type.
@@ -47,8 +49,9 @@ var importType = regexp.MustCompile(`^(?s)(.+)=\s*(?i:(TEXT|INTEGER|REAL|NUMERIC
 var importValues = map[string]string{
 	"--separator": "a character", "--encoding": "the name of an encoding", "--skip": "a number of lines",
 	"--footer": "a number of lines", "--decimal": "point or comma", "--null": "a text", "--empty": "null or text",
-	"--type": "NAME=TYPE with TEXT, INTEGER, REAL, NUMERIC, BLOB or F32_BLOB(N)", "--path": "a path such as result.records",
-	"--key": "the name of a column",
+	"--type": "NAME=TYPE with TEXT, INTEGER, REAL, NUMERIC, BLOB or F32_BLOB(N)",
+	"--path": "a path such as result.records",
+	"--key":  "the name of a column",
 }
 
 // parseImport parses the arguments of .import. separator is the setting of .separator.

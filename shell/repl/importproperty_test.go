@@ -89,7 +89,8 @@ func (p trip) sameScale(column int) bool {
 }
 
 var accountForm = regexp.MustCompile(
-	`^(\d+) lines?: (\d+) rows?(?: in (\d+) lines?)?(?:, (1) header(?: in (\d+) lines)?)?(?:, (\d+) empty)?(?:, (\d+) skipped)?$`)
+	`^(\d+) lines?: (\d+) rows?(?: in (\d+) lines?)?` +
+		`(?:, (1) header(?: in (\d+) lines)?)?(?:, (\d+) empty)?(?:, (\d+) skipped)?$`)
 
 // checkAccount proves that the summary adds up to the lines of the file, and that each skipped line is named.
 func (p trip) checkAccount(t *testing.T, plan *tabular.Plan, rows int) {
@@ -108,13 +109,15 @@ func (p trip) checkAccount(t *testing.T, plan *tabular.Plan, rows int) {
 		}
 		named += skipped.Last - skipped.Line + 1
 	}
-	if all := strings.Count(p.text, "\n"); n[1] != all || max(n[2], n[3])+max(n[4], n[5])+n[6]+n[7] != all || n[2] != rows || n[7] != named {
+	if all := strings.Count(p.text, "\n"); n[1] != all || max(n[2], n[3])+max(n[4], n[5])+n[6]+n[7] != all ||
+		n[2] != rows || n[7] != named {
 		t.Fatalf("%q has %d lines, %d rows and %d named lines: %s", p.text, all, rows, named, plan.Account())
 	}
 }
 
 // flagsForm matches the flags that a message offers together.
-var flagsForm = regexp.MustCompile(`( ?--((skip|footer) \d+|null \S+|empty \w+|(separator|type|decimal) ("(\\.|[^"])*"|[^ ;]+)|[a-z-]+))+`)
+var flagsForm = regexp.MustCompile(`( ?--((skip|footer) \d+|null \S+|empty \w+|` +
+	`(separator|type|decimal) ("(\\.|[^"])*"|[^ ;]+)|[a-z-]+))+`)
 
 // solves reports whether the flags that an attempt offers, and those of the next attempts, give the table.
 func (p trip) solves(t *testing.T, flags string, a attempt, depth int) bool {
@@ -176,7 +179,8 @@ func TestMessyFiles(t *testing.T) {
 			if a.plan != nil {
 				a.difference += fmt.Sprintf(": %s %q", a.plan.Summary(), a.plan.Warnings)
 			}
-			t.Errorf("seed %d, %d columns exist: %.500q: %.300v %s", seed, len(p.table), p.text, a.refusal, a.difference)
+			t.Errorf("seed %d, %d columns exist: %.500q: %.300v %s", seed, len(p.table), p.text, a.refusal,
+				a.difference)
 		}
 		outcomes[outcome]++
 		all++

@@ -115,7 +115,8 @@ func (m *importer) reportLoaded(failure error) {
 	case m.doubtful != nil:
 		m.shell.unknown = true
 		last := m.doubtful[len(m.doubtful)-1]
-		fmt.Fprintf(m.shell.Stderr, "the next %s of %s, up to line %d, may have been loaded too: if so, continue with %s, otherwise with %s\n",
+		fmt.Fprintf(m.shell.Stderr, "the next %s of %s, up to line %d, may have been loaded too: if so, "+
+			"continue with %s, otherwise with %s\n",
 			counted(len(m.doubtful), "row"), m.order.Name, last.line, m.resume(last.record), m.resume(m.done))
 	case failure != nil && m.loaded > 0:
 		fmt.Fprintf(m.shell.Stderr, "the rest of %s was not loaded: continue with %s\n", m.order.Name, m.resume(m.done))

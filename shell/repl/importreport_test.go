@@ -17,8 +17,10 @@ func TestImportDryRun(t *testing.T) {
 		}
 		return nil
 	}
-	said, err := importText(t, c, "Sales\n\nzip;price;n\n"+strings.Repeat("08001;2,50;7\n", 11), "--dry-run --type n=real")
-	want := `stdin: UTF-8, separated by semicolons, header in line 3, decimal commas in "price", new table (zip TEXT, price REAL, n REAL)
+	said, err := importText(t, c, "Sales\n\nzip;price;n\n"+strings.Repeat("08001;2,50;7\n", 11),
+		"--dry-run --type n=real")
+	want := `stdin: UTF-8, separated by semicolons, header in line 3, decimal commas in "price", ` +
+		`new table (zip TEXT, price REAL, n REAL)
 stdin: 14 lines: 11 rows, 1 header, 1 empty, 1 skipped
 stdin:1: skipped (a title above the header): "Sales"
 'column','type'
@@ -99,7 +101,8 @@ func TestImportFlags(t *testing.T) {
 		{"--csv --path a", "a\n", "are for JSON"},
 		{"--no-quotes", `{"a": 1}`, "contains JSON"},
 	} {
-		if said, _ := importText(t, newCluster(t), test.file, "--dry-run "+test.flags); !strings.Contains(said, test.says) {
+		if said, _ := importText(t, newCluster(t), test.file, "--dry-run "+test.flags); !strings.Contains(said,
+			test.says) {
 			t.Errorf("%s: %s", test.flags, said)
 		}
 	}

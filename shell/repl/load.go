@@ -64,8 +64,8 @@ func (r *reading) foreignHint(err *driver.Error) string {
 	if r == nil || r.foreign == nil || !r.foreign.tables {
 		return ""
 	}
-	const remedy = "`rsqld restore FILE` replaces the database by it. To add its tables instead, drop those that it has " +
-		"created, make `PRAGMA foreign_keys=OFF; BEGIN;` its beginning and `COMMIT;` its end"
+	const remedy = "`rsqld restore FILE` replaces the database by it. To add its tables instead, drop those " +
+		"that it has created, begin it with `PRAGMA foreign_keys=OFF; BEGIN;` and end it with `COMMIT;`"
 	kind, _ := subject(err.Message)
 	switch {
 	case err.ExtendedCode == codeForeignKey, kind == "table" && strings.Contains(err.Message, "main."):

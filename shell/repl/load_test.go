@@ -70,7 +70,8 @@ func (c *plainCluster) Execute(_ context.Context, request driver.Request) (Resul
 	rows, err := c.run(request)
 	var failed *sqlite.Error
 	if errors.As(err, &failed) {
-		err = &driver.Error{Class: driver.ClassSQL, Code: failed.Code, ExtendedCode: failed.Extended, Message: failed.Message, Offset: failed.Offset}
+		err = &driver.Error{Class: driver.ClassSQL, Code: failed.Code, ExtendedCode: failed.Extended,
+			Message: failed.Message, Offset: failed.Offset}
 	}
 	if err != nil {
 		return nil, err

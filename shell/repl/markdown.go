@@ -44,8 +44,8 @@ func (r *markdownRows) end() {}
 
 var (
 	// markdownEscapes also breaks the addresses of which GitHub makes links.
-	markdownEscapes = strings.NewReplacer("\n", "<br>", "<", "&lt;", "&", "&amp;", `\`, `\\`, "|", `\|`, "[", `\[`, "*", `\*`,
-		"`", "\\`", "~", `\~`, "$", `\$`, "://", `\://`, "www.", `www\.`, "@", `\@`)
+	markdownEscapes = strings.NewReplacer("\n", "<br>", "<", "&lt;", "&", "&amp;", `\`, `\\`, "|", `\|`,
+		"[", `\[`, "*", `\*`, "`", "\\`", "~", `\~`, "$", `\$`, "://", `\://`, "www.", `www\.`, "@", `\@`)
 	// underscores matches a run of them with its neighbours. Inside a word it has no meaning.
 	underscores = regexp.MustCompile(`[\pL\pN]_+[\pL\pN]+(_+[\pL\pN]+)*|_`)
 	vectorForm  = regexp.MustCompile(`^\[[-+\d.e]+(,[-+\d.e]+)+\]$`)

@@ -20,16 +20,19 @@ func TestMarkdownKeepsText(t *testing.T) {
 	for seed := range seeds(300, 5000) {
 		r, text := rand.New(rand.NewPCG(seed, 0)), ""
 		for range 1 + r.IntN(7) {
-			text += oneOfThese(r, "![x](y)", "[x](y)", "[1,2]", "[", "]", "(", ")", "!", "*", "_", "__", "`", "~~", "|", `\`, "<b>", "&amp;",
+			text += oneOfThese(r, "![x](y)", "[x](y)", "[1,2]", "[", "]", "(", ")", "!", "*", "_", "__", "`", "~~",
+				"|", `\`, "<b>", "&amp;",
 				"a", "é", "1", " ", "http://example.org", "www.example.org", "ann@example.org", "$")
 		}
 		var page strings.Builder
-		if err := markdown.Convert([]byte(exportedText(t, "markdown", []driver.Column{{Name: text}}, [][]any{{text}})), &page); err != nil {
+		if err := markdown.Convert([]byte(exportedText(t, "markdown", []driver.Column{{Name: text}},
+			[][]any{{text}})), &page); err != nil {
 			t.Fatal(err)
 		}
 		cells := cell.FindAllStringSubmatch(page.String(), -1)
 		for _, found := range cells {
-			if len(cells) != 2 || strings.Contains(found[1], "<") || html.UnescapeString(found[1]) != strings.TrimSpace(text) {
+			if len(cells) != 2 || strings.Contains(found[1], "<") ||
+				html.UnescapeString(found[1]) != strings.TrimSpace(text) {
 				t.Fatalf("seed %d: %q is shown as %s", seed, text, page.String())
 			}
 		}

@@ -26,7 +26,8 @@ var numberKinds = []string{"id", "count", "amount", "year", "price"}
 
 func newMessyFile(seed uint64) *messyFile {
 	m := &messyFile{Rand: rand.New(rand.NewPCG(seed, 0))}
-	m.separator, m.quoting = m.pick(",", ",", ";", "\t", "\t", "|"), m.pick("minimal", "all", "none", "none", "backslash")
+	m.separator, m.quoting = m.pick(",", ",", ";", "\t", "\t", "|"),
+		m.pick("minimal", "all", "none", "none", "backslash")
 	m.headed, m.padded = m.IntN(4) > 0, m.IntN(2) == 0
 	names := []string{"item", "Größe", "unit price", "remark", "place", "sum due", "born", "ref"}
 	m.rows = make([][]string, 1+m.IntN(oneOfThese(m.Rand, 3, 10, 10, 130)))
@@ -80,7 +81,8 @@ func (m *messyFile) value(kind string, row, strays int) string {
 	case "part":
 		return m.pick("A7", "12", "1E3", "12E4", "B-204", "99999999999999.99")
 	}
-	text := m.pick("Blue", "red wine", "Zoë", "Köln", "the end", "O'Neil") + m.pick("", " too", " again", " now", " at last")
+	text := m.pick("Blue", "red wine", "Zoë", "Köln", "the end", "O'Neil") +
+		m.pick("", " too", " again", " now", " at last")
 	if m.IntN(strays) > 0 {
 		return text
 	}

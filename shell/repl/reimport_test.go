@@ -27,7 +27,8 @@ func randomValue(r *rand.Rand, declared, mode string) any {
 		return oneOfThese(r, int64(r.Uint64()), r.Int64N(3000), math.MaxInt64, math.MinInt64, 0)
 	case declared == "REAL":
 		bits := math.Float64frombits(r.Uint64()&^(1<<52) | 1) // neither NaN nor zero
-		return oneOfThese(r, bits, bits, r.Float64(), float64(r.Int64N(1e15))/math.Pow10(r.IntN(19)), float64(r.IntN(3000))/1000,
+		return oneOfThese(r, bits, bits, r.Float64(), float64(r.Int64N(1e15))/math.Pow10(r.IntN(19)),
+			float64(r.IntN(3000))/1000,
 			3, 1e15, math.MaxFloat64, math.SmallestNonzeroFloat64, math.Inf(1), math.Inf(-1))
 	case declared == "BLOB":
 		return binary.AppendUvarint([]byte{}, r.Uint64())[:r.IntN(8)]
@@ -39,7 +40,8 @@ func randomValue(r *rand.Rand, declared, mode string) any {
 	}
 	text := ""
 	for range r.IntN(4) {
-		text += oneOfThese(r, "a", "Zoë", " ", ",", ";", "\t", `"`, "\n", "\r\n", "\r", "007", "1.10", "NULL", `\N`, `\`, "# ",
+		text += oneOfThese(r, "a", "Zoë", " ", ",", ";", "\t", `"`, "\n", "\r\n", "\r", "007", "1.10", "NULL", `\N`,
+			`\`, "# ",
 			"X'00'", "c0ffee", "😀", "\x1a", "c0", "Total")
 	}
 	return text
@@ -81,7 +83,8 @@ func TestReimport(t *testing.T) {
 				rows[j] = append(rows[j], randomValue(r, declared, mode))
 			}
 		}
-		if err := c.conn.Exec("DROP TABLE IF EXISTS t; CREATE TABLE t(" + strings.Join(defined, ",") + ")"); err != nil {
+		if err := c.conn.Exec("DROP TABLE IF EXISTS t; CREATE TABLE t(" + strings.Join(defined, ",") +
+			")"); err != nil {
 			t.Fatal(err)
 		}
 		text := exportedText(t, mode, columns, rows)
@@ -92,7 +95,8 @@ func TestReimport(t *testing.T) {
 		}
 		got, failure := c.run(driver.Request{SQL: "SELECT * FROM t ORDER BY rowid"})
 		if err != nil || failure != nil || len(got)+len(rows) > 0 && !reflect.DeepEqual(got, rows) {
-			t.Errorf("seed %d, %v: %.300q gives %.300q, %v\n%s", seed, defined, text, exportedText(t, mode, columns, got), failure, said)
+			t.Errorf("seed %d, %v: %.300q gives %.300q, %v\n%s", seed, defined, text,
+				exportedText(t, mode, columns, got), failure, said)
 		}
 	}
 	if t.Logf("%d of %d files need --quotes", refused, all); refused > 1+all/200 {
@@ -104,7 +108,8 @@ func TestReimport(t *testing.T) {
 func importText(t *testing.T, client Client, text, flags string) (said string, err error) {
 	t.Helper()
 	var out strings.Builder
-	shell := newShell(t, Options{Client: client, Stdin: strings.NewReader(text), Stdout: &out, Stderr: &out, Mode: "quote"})
+	shell := newShell(t, Options{Client: client, Stdin: strings.NewReader(text), Stdout: &out, Stderr: &out,
+		Mode: "quote"})
 	err = runScript(t, shell, ".import "+flags+" - t")
 	return out.String(), err
 }

@@ -24,7 +24,8 @@ type replay struct {
 }
 
 func notADump(format string, args ...any) error {
-	return fmt.Errorf("%w: it is no SQLite database and no dump: %s", engine.ErrNotRestorable, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: it is no SQLite database and no dump: %s", engine.ErrNotRestorable,
+		fmt.Sprintf(format, args...))
 }
 
 func (x *replay) execute(statement Statement) error {

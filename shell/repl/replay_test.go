@@ -9,7 +9,8 @@ import (
 )
 
 // otherTables fills a table before it creates the one that it refers to.
-const otherTables = `CREATE TABLE IF NOT EXISTS "animal"(id INTEGER PRIMARY KEY AUTOINCREMENT, owner REFERENCES keeper(id));
+const otherTables = `CREATE TABLE IF NOT EXISTS "animal"(id INTEGER PRIMARY KEY AUTOINCREMENT, ` +
+	`owner REFERENCES keeper(id));
 INSERT INTO "animal" VALUES(1,7);
 CREATE TABLE keeper(id INTEGER PRIMARY KEY);
 INSERT INTO keeper (id) VALUES(7);
@@ -40,15 +41,17 @@ func restoreDump(t *testing.T, dump string) (told string, conn *sqlite.Conn) {
 	return told, conn
 }
 
-// TestRestoreOtherDumps proves that the dumps of Python, D1, DB Browser and SQLiteStudio give what plain SQLite makes of
-// them.
+// TestRestoreOtherDumps proves that the dumps of Python, D1, DB Browser and SQLiteStudio give what plain SQLite makes
+// of them.
 func TestRestoreOtherDumps(t *testing.T) {
 	for _, dump := range []string{
 		"BEGIN TRANSACTION;\n" + otherTables + "COMMIT;\n",
 		"PRAGMA defer_foreign_keys=TRUE;\n" + otherTables,
 		"BEGIN TRANSACTION;\nDROP TABLE IF EXISTS animal;\n" + otherTables + "COMMIT;",
-		"--\n-- File\n--\nPRAGMA foreign_keys = off;\nBEGIN TRANSACTION;\n" + otherTables + "COMMIT TRANSACTION;\nPRAGMA foreign_keys = on;\n",
-		"PRAGMA synchronous=OFF;\n" + otherTables + "BEGIN; CREATE TABLE b(x); COMMIT; BEGIN; CREATE TABLE c(x); END; PRAGMA user_version=3",
+		"--\n-- File\n--\nPRAGMA foreign_keys = off;\nBEGIN TRANSACTION;\n" + otherTables +
+			"COMMIT TRANSACTION;\nPRAGMA foreign_keys = on;\n",
+		"PRAGMA synchronous=OFF;\n" + otherTables + "BEGIN; CREATE TABLE b(x); COMMIT; BEGIN; CREATE TABLE c(x); " +
+			"END; PRAGMA user_version=3",
 	} {
 		told, conn := restoreDump(t, dump)
 		if conn == nil {
@@ -69,13 +72,15 @@ func TestRestorePythonVirtualTable(t *testing.T) {
 		"INSERT INTO sqlite_master(type,name,tbl_name,rootpage,sql)VALUES('table','f','f',0,'" + create + "');\n" +
 		"INSERT INTO \"f\" VALUES('green tea');\n"
 	for _, table := range []string{"f_config", "f_content", "f_data", "f_docsize", "f_idx"} {
-		for i, sql := range []string{"SELECT sql FROM sqlite_schema WHERE name = '" + table + "'", "SELECT * FROM " + table} {
+		for i, sql := range []string{"SELECT sql FROM sqlite_schema WHERE name = '" + table + "'",
+			"SELECT * FROM " + table} {
 			err := Execute(t.Context(), original, driver.Request{SQL: sql}, func(row []any) {
 				var values []string
 				for _, value := range row {
 					values = append(values, sqlLiteral(value))
 				}
-				dump += []string{plainText(row[0], ""), "INSERT INTO " + table + " VALUES(" + strings.Join(values, ",") + ")"}[i] + ";\n"
+				dump += []string{plainText(row[0], ""), "INSERT INTO " + table + " VALUES(" +
+					strings.Join(values, ",") + ")"}[i] + ";\n"
 			})
 			if err != nil {
 				t.Fatal(err)

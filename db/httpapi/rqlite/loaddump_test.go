@@ -8,8 +8,10 @@ import (
 // The dumps of other programs load although a table precedes the one that it refers to. Other scripts, and later
 // requests, have their foreign keys checked.
 func TestLoadOtherDumps(t *testing.T) {
-	const tables = `CREATE TABLE IF NOT EXISTS "animal"(id INTEGER PRIMARY KEY AUTOINCREMENT, owner REFERENCES keeper(id));
-		INSERT INTO "animal" VALUES(1,7); CREATE TABLE keeper(id INTEGER PRIMARY KEY); INSERT INTO keeper (id) VALUES(7);
+	const tables = `CREATE TABLE IF NOT EXISTS "animal"(id INTEGER PRIMARY KEY AUTOINCREMENT,
+			owner REFERENCES keeper(id));
+		INSERT INTO "animal" VALUES(1,7); CREATE TABLE keeper(id INTEGER PRIMARY KEY);
+		INSERT INTO keeper (id) VALUES(7);
 		DELETE FROM "sqlite_sequence"; INSERT INTO "sqlite_sequence" VALUES('animal',5);`
 	ctx, c := start(t, 1)
 	post := func(path, body string) string { return send(t, ctx, c.Address(1), "POST", path, body).body }
@@ -17,7 +19,8 @@ func TestLoadOtherDumps(t *testing.T) {
 		"BEGIN TRANSACTION;\n" + tables + "\nCOMMIT;\n",
 		"PRAGMA defer_foreign_keys=TRUE;\n" + tables,
 		"BEGIN TRANSACTION;\nDROP TABLE IF EXISTS animal;" + tables + "COMMIT;",
-		"-- File\nPRAGMA foreign_keys = off;\nBEGIN TRANSACTION;\n" + tables + "COMMIT TRANSACTION;\nPRAGMA foreign_keys = on;\n",
+		"-- File\nPRAGMA foreign_keys = off;\nBEGIN TRANSACTION;\n" + tables +
+			"COMMIT TRANSACTION;\nPRAGMA foreign_keys = on;\n",
 	} {
 		if answer := post("/db/load", dump); strings.Contains(answer, "error") {
 			t.Fatalf("%.30q: %s", dump, answer)
@@ -30,7 +33,8 @@ func TestLoadOtherDumps(t *testing.T) {
 			"BEGIN; CREATE TABLE other(a); INSERT INTO animal VALUES(2,8); COMMIT;",
 			"BEGIN; CREATE TABLE other(a); DELETE FROM keeper; COMMIT;",
 			"CREATE TABLE other(a REFERENCES keeper); INSERT INTO other VALUES(8);",
-			"PRAGMA foreign_keys=on; BEGIN; CREATE TABLE other(a REFERENCES keeper); INSERT INTO other VALUES(8); COMMIT;",
+			"PRAGMA foreign_keys=on; BEGIN; CREATE TABLE other(a REFERENCES keeper); INSERT INTO other VALUES(8); " +
+				"COMMIT;",
 		} {
 			if answer := post("/db/load", script); !strings.Contains(answer, "FOREIGN KEY constraint failed") {
 				t.Fatalf("%s: %s", script, answer)

@@ -11,12 +11,15 @@ import { hexOf, show } from "./value.js";
  * @typedef {{type: string, head: (columns: string[]) => string, row: (row: Value[], columns: string[], first: boolean) => string, tail: string}} Format
  */
 
-/** formula matches the texts that a spreadsheet computes, also after white space. The mode excel of the shell has the same rules. */
+/** formula matches the texts that a spreadsheet computes, also after white space, as in the shell's mode excel. */
 const formula = /^[\t\r]|^[\s\p{Z}\p{C}]*[=+\-@＝＋－＠]/u;
 /** code matches the texts that a spreadsheet turns into a number with other digits. */
 const code = /^ *(0\d+([.,]\d*)?|\d*[.,]\d*0|\d[\d.,]*[eE][+-]?\d+|[\d.,]{12,}) *$/;
 
-/** csvText keeps a spreadsheet from changing a text. An empty text has quotes, and NULL has none. @param {string} text */
+/**
+ * csvText keeps a spreadsheet from changing a text. An empty text has quotes, and NULL has none.
+ * @param {string} text
+ */
 function csvText(text) {
   if (formula.test(text) || code.test(text)) text = `'${text}`;
   return /^$|^X'([\da-fA-F]{2})*'$|[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;

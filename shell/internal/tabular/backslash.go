@@ -37,7 +37,8 @@ func (s *separatedFile) checkBackslashes(source Source, b backslashes) error {
 		return nil
 	}
 	if !b.nulls {
-		s.warn(b.escapes.line, "the backslashes are kept, first in %s; use --backslash if they are escapes", b.escapes.value)
+		s.warn(b.escapes.line, "the backslashes are kept, first in %s; use --backslash if they are escapes",
+			b.escapes.value)
 		return nil
 	}
 	escaped := s.dialect

@@ -125,8 +125,9 @@ func (p *Plan) checkUnknown() error {
 	case len(absent) == 0 || p.options.IgnoreExtra:
 		p.warn(line, "the table has no column %s: these values are not loaded", quoteAll(unknown))
 	case slices.ContainsFunc(p.fields, func(f *field) bool { return f.kinds.key && f.column == noColumn }):
-		return p.options.errorAt(line, "the table has no column %s, and the file has no %s: name the column for the keys "+
-			"with --key, or use --ignore-extra to load the other columns", quoteAll(unknown), quoteAll(absent))
+		return p.options.errorAt(line, "the table has no column %s, and the file has no %s: "+
+			"name the column for the keys with --key, or use --ignore-extra to load the other columns",
+			quoteAll(unknown), quoteAll(absent))
 	case p.format == JSON:
 		return p.options.errorAt(line, "the table has no column %s, and the file has no %s: correct the names, or use --ignore-extra to load the other columns",
 			quoteAll(unknown), quoteAll(absent))
@@ -173,7 +174,8 @@ func (p *Plan) warnAboutValues(f *field) {
 	}
 	report := func(at finding, format, noun string) {
 		if at.found() {
-			p.warn(at.line, "column %q is %s, "+format, column.Name, cmp.Or(column.Type, "without a type"), counted(at.count, noun), at.value)
+			p.warn(at.line, "column %q is %s, "+format, column.Name, cmp.Or(column.Type, "without a type"),
+				counted(at.count, noun), at.value)
 		}
 	}
 	report(f.text, "but gets %s instead of a number, first %s; --null TEXT reads a text as NULL", "text")
@@ -188,7 +190,8 @@ func (p *Plan) warnAboutValues(f *field) {
 		report(f.wide, "and rounds %s with too many digits, first %s", "integer")
 	}
 	if texts := f.filled.count - f.blobs.count; column.binary() && !column.vector() && texts > 0 {
-		p.warn(f.filled.line, "column %q is %s, but gets %s instead of a blob", column.Name, column.Type, counted(texts, "text"))
+		p.warn(f.filled.line, "column %q is %s, but gets %s instead of a blob", column.Name, column.Type,
+			counted(texts, "text"))
 	}
 }
 

@@ -16,7 +16,8 @@ func (p *Plan) decideDecimals() error {
 	var numeric []*field
 	points, commas := 0, 0 // the fields that prove each
 	for _, f := range p.fields {
-		if f.mayBeNumeric && (f.target != nil || f.numbers > 0 && !f.text.found() && !f.long.found() && !f.code.found()) {
+		onlyNumbers := f.numbers > 0 && !f.text.found() && !f.long.found() && !f.code.found()
+		if f.mayBeNumeric && (f.target != nil || onlyNumbers) {
 			numeric = append(numeric, f)
 			points, commas = points+int(min(f.point.count, 1)), commas+int(min(f.comma.count, 1))
 		}

@@ -79,7 +79,8 @@ func (o *Options) usualSeparator() byte {
 // detectDialect returns the dialect of separated values that begin with sample.
 func (o *Options) detectDialect(sample []byte) (d dialect, err error) {
 	d = dialect{
-		cr: endsLinesWithCR(sample), fenced: bytes.HasPrefix(sample, []byte(fence)), skipped: o.Skip, limit: o.recordLimit(),
+		cr: endsLinesWithCR(sample), fenced: bytes.HasPrefix(sample, []byte(fence)),
+		skipped: o.Skip, limit: o.recordLimit(),
 		unquoted: o.Quotes == No, lenient: o.Quotes == Yes, escaped: o.Backslash == Yes,
 	}
 	line, _, _ := bytes.Cut(sample, []byte("\n"))

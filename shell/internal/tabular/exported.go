@@ -9,8 +9,8 @@ import (
 )
 
 // The mode csv of the shell writes NULL as nothing, an empty text as "", and a blob as X'00FF'. Other programs write
-// an empty text as nothing, and a line of separators for an empty row. A file is therefore read as an export only if the
-// shell could have written it.
+// an empty text as nothing, and a line of separators for an empty row. A file is therefore read as an export only if
+// the shell could have written it.
 
 // exportedNumber matches an integer or a real as the shell writes it.
 var exportedNumber = regexp.MustCompile(`^(0|-?[1-9]\d*|-?(0|[1-9]\d*)\.(0|\d*[1-9])(e[+-]\d+)?|-?Inf)$`)
@@ -57,7 +57,8 @@ func (s *separatedFile) observeCell(f *field, cell string, mark cellMark, line i
 	case mark == quotedCell && cell == "":
 		s.origin.emptyText = true
 	case mark == quotedCell:
-		needed := strings.ContainsAny(cell, ",\"\r\n") || strings.IndexByte(cell, s.separator) >= 0 || isBlobLiteral(cell)
+		needed := strings.ContainsAny(cell, ",\"\r\n") || strings.IndexByte(cell, s.separator) >= 0 ||
+			isBlobLiteral(cell)
 		s.origin.foreign = s.origin.foreign || !needed
 	case cell == "":
 		f.empties = true

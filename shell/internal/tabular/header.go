@@ -31,7 +31,8 @@ func (o *Options) findNewHeader(records []record) (top, error) {
 	header, rows := records[at], records[at+1:]
 	switch found, later := judge(header, rows), laterStart(records, at); {
 	case found == isRow:
-		return top{}, o.unclearHeader(records, header.line, "the line looks like a row and not like a header", at, later)
+		const reason = "the line looks like a row and not like a header"
+		return top{}, o.unclearHeader(records, header.line, reason, at, later)
 	case !sure, later > at:
 		return top{}, o.unclearHeader(records, records[0].line, "the line may be a title or the header", later, at)
 	default:
@@ -60,7 +61,8 @@ func fullest(records []record) (at, most int) {
 	}
 	return slices.IndexFunc(records, func(r record) bool {
 		return r.filled() >= most && !strings.HasPrefix(r.cells[0], "# ") ||
-			r.filled() == most-1 && len(r.cells) == width && isEmpty(r.cells[0]) || r.number == records[len(records)-1].number
+			r.filled() == most-1 && len(r.cells) == width && isEmpty(r.cells[0]) ||
+			r.number == records[len(records)-1].number
 	}), most
 }
 
@@ -143,7 +145,8 @@ func isPreamble(above, rows []record) bool {
 	}
 	last := above[len(above)-1]
 	for i := range rows[0].cells {
-		below, always := censusOf(rows, i), !slices.ContainsFunc(rows, func(r record) bool { return isEmpty(r.cell(i)) })
+		below := censusOf(rows, i)
+		always := !slices.ContainsFunc(rows, func(r record) bool { return isEmpty(r.cell(i)) })
 		if always && !slices.ContainsFunc(above, func(r record) bool { return !isEmpty(r.cell(i)) }) ||
 			len(above) > 1 && below[word] == 0 && below.usual() > word && last.class(i) == word {
 			return true
@@ -169,7 +172,8 @@ func (o *Options) unclearHeader(records []record, line int, reason string, place
 		}
 		readings = append(readings, headedReading(flags+"--header", records[at:]))
 	}
-	if at := shortHeader(records); at >= 0 && o.RowNames == 0 && (len(records[at].cells) > 1 || records[at+1].hasValues()) {
+	if at := shortHeader(records); at >= 0 && o.RowNames == 0 &&
+		(len(records[at].cells) > 1 || records[at+1].hasValues()) {
 		readings = append(readings, headedReading("--row-names", withRowNames(records, at)[at:]))
 	}
 	return o.ambiguous(line, reason, readings...)
@@ -197,8 +201,8 @@ func skipFlag(r record) string {
 	return fmt.Sprintf("--skip %d ", r.number-1)
 }
 
-// findHeader finds the header among the first records of a file for an existing table. Without one, values are loaded by
-// position.
+// findHeader finds the header among the first records of a file for an existing table. Without one, values are loaded
+// by position.
 func (o *Options) findHeader(skipped, rest []record) (top, error) {
 	table := newMatcher(o.Table)
 	named := func(r record) bool { return table.match(r).isHeader() }
@@ -242,7 +246,8 @@ func (o *Options) checkPositional(records []record) (top, error) {
 	for _, start := range starts(records) {
 		above, rows := records[:start], records[start:]
 		single := func(r record) bool { return r.filled() == 1 }
-		titles := !slices.ContainsFunc(above, func(r record) bool { return !single(r) || !r.has(word) && !r.commented() })
+		title := func(r record) bool { return single(r) && (r.has(word) || r.commented()) }
+		titles := !slices.ContainsFunc(above, func(r record) bool { return !title(r) })
 		if titles && !slices.ContainsFunc(rows, single) || follows(records, start) && isPreamble(above, rows) {
 			at = max(at, start)
 		}

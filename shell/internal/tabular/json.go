@@ -26,8 +26,8 @@ type member struct {
 	value []byte
 }
 
-// jsonReader reads the values of a text one by one. It only finds their ends, so that it knows their lines and keeps one
-// at a time; encoding/json decides what is valid.
+// jsonReader reads the values of a text one by one. It only finds their ends, so that it knows their lines and keeps
+// one at a time; encoding/json decides what is valid.
 type jsonReader struct {
 	r      *bufio.Reader
 	line   int   // of the next byte, from 1
@@ -82,7 +82,8 @@ func (j *jsonReader) take(text string) bool {
 func (j *jsonReader) unexpected() error {
 	rest, _ := j.r.Peek(21) // it is only shown
 	rest, _, _ = bytes.Cut(rest, []byte("\n"))
-	return fmt.Errorf(`unexpected %q: JSON must be an array of objects or one object in each line, as in {"name": "value"}`, rest)
+	return fmt.Errorf(`unexpected %q: JSON must be an array of objects or one object in each line, `+
+		`as in {"name": "value"}`, rest)
 }
 
 // container is an array or an object that is being read.
@@ -179,7 +180,8 @@ func (j *jsonReader) skip() error { return j.scan(false) }
 // scan consumes a value. If keep is set, it stores it, and leaves its errors to the caller.
 func (j *jsonReader) scan(keep bool) error {
 	j.text, j.marks = j.text[:0], j.marks[:0]
-	for depth, quoted, escaped, begun := 0, false, false, false; depth > 0 || quoted || !begun || !j.ends(); begun = true {
+	depth, quoted, escaped := 0, false, false
+	for begun := false; depth > 0 || quoted || !begun || !j.ends(); begun = true {
 		b, err := j.readByte()
 		switch {
 		case (err == io.EOF || quoted && b == '\n') && !keep:
@@ -273,8 +275,8 @@ func losesSurrogate(quoted []byte, text string) bool {
 
 func isJSONNumber(raw []byte) bool { return raw[0] == '-' || '0' <= raw[0] && raw[0] <= '9' }
 
-// jsonValue converts a valid JSON value. true and false become 1 and 0. Arrays, objects and numbers that would lose digits
-// become their JSON text.
+// jsonValue converts a valid JSON value. true and false become 1 and 0. Arrays, objects and numbers that would lose
+// digits become their JSON text.
 func jsonValue(raw []byte) any {
 	switch raw[0] {
 	case 'n':
@@ -296,7 +298,8 @@ func jsonValue(raw []byte) any {
 	}
 	f, err := strconv.ParseFloat(string(raw), 64)
 	short := len(raw) <= exactDigits && math.Abs(f) > 1e-300
-	if err == nil && (short || !parseNumber(string(raw), '.').long) || string(bytes.TrimPrefix(raw, []byte("-"))) == jsonInfinity {
+	if err == nil && (short || !parseNumber(string(raw), '.').long) ||
+		string(bytes.TrimPrefix(raw, []byte("-"))) == jsonInfinity {
 		return f
 	}
 	return string(raw)

@@ -12,7 +12,8 @@ import (
 
 // FuzzJSON proves that the reader finds the end and the members of each value that encoding/json accepts.
 func FuzzJSON(f *testing.F) {
-	for _, seed := range []string{`{"a":1,"b":[1,{"c":"}"}],"\"":"\\"}`, ` [ 1e3 , "a:b" , [ ] , null ] `, `"x"`, `-0`, `{ }`, `[1,`} {
+	for _, seed := range []string{`{"a":1,"b":[1,{"c":"}"}],"\"":"\\"}`, ` [ 1e3 , "a:b" , [ ] , null ] `, `"x"`,
+		`-0`, `{ }`, `[1,`} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {

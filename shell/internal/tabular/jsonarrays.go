@@ -25,18 +25,21 @@ func (j *jsonFile) findElements(source Source) error {
 		j.layout.names = nil
 	}
 	found := judge(first, records[1:])
+	names := found == isHeader || found == undecided && !slices.Contains(first.marks, plainCell)
 	switch {
 	case j.layout.names != nil:
 		j.elements = columnNames(j.layout.names)
 	case o.Header == WithHeader, o.Header == 0 && j.table.match(first).isHeader(),
-		o.Header == 0 && j.creates() && (found == isHeader || found == undecided && !slices.Contains(first.marks, plainCell)):
-		j.elements, j.header, j.assumed = columnNames(first.cells), first.number, found == undecided && j.creates() && o.Header == 0
+		o.Header == 0 && j.creates() && names:
+		j.elements, j.header = columnNames(first.cells), first.number
+		j.assumed = found == undecided && j.creates() && o.Header == 0
 		j.Before = max(j.Before, j.header)
 	case o.Header == 0 && j.creates():
 		return o.ambiguous(first.line, "the first array looks like a row and not like a header",
 			readingOf("--no-header", records), headedReading("--header", records))
 	case o.Header == 0 && found == isHeader && first.number > o.Skip:
-		return o.ambiguous(first.line, "the first array looks like a header, but does not name the columns of the table",
+		return o.ambiguous(first.line, "the first array looks like a header, "+
+			"but does not name the columns of the table",
 			readingOf(fmt.Sprint("--skip ", first.number), records[1:]), readingOf("--no-header", records))
 	case j.creates():
 		for i := range max(usualWidth(records), len(first.cells)) {
@@ -88,7 +91,8 @@ func (j *jsonFile) membersOf(o object) ([]member, error) {
 		return o.members, nil
 	case j.elements == nil:
 		path := pathText(append(slices.Clone(j.layout.path), fmt.Sprint(o.number-1)))
-		return nil, errors.New("the value is an array among objects: if it contains the rows, use --path " + argument(path))
+		return nil, errors.New("the value is an array among objects: if it contains the rows, use --path " +
+			argument(path))
 	case len(o.members) > len(j.elements) && !j.options.IgnoreExtra:
 		return nil, fmt.Errorf("the array has more elements than the %s: use --ignore-extra to drop the last ones",
 			counted(int64(len(j.elements)), "column"))

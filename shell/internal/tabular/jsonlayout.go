@@ -16,8 +16,8 @@ const keyMember = "\xffkey"
 // maxByColumns is the maximum number of members that are read as columns. Each needs a reader of its own.
 const maxByColumns = 500
 
-// jsonLayout tells where a JSON file has its records. The zero value selects the objects at the top, and the elements of
-// the arrays at the top.
+// jsonLayout tells where a JSON file has its records. The zero value selects the objects at the top, and the elements
+// of the arrays at the top.
 type jsonLayout struct {
 	// selected is set if the records are the elements or members of the value at path.
 	selected bool
@@ -279,7 +279,8 @@ func (w *jsonWalk) openColumns(first byte) (columns []jsonColumn, keyed bool, er
 			return errShape
 		}
 		if len(columns) == maxByColumns {
-			return fmt.Errorf("more than %d members cannot be read as columns: write an object for each row", maxByColumns)
+			return fmt.Errorf("more than %d members cannot be read as columns: write an object for each row",
+				maxByColumns)
 		}
 		text := w.source()
 		if _, err := io.CopyN(io.Discard, text, w.offset); err != nil {

@@ -56,8 +56,8 @@ type kinship struct {
 	names   map[string]bool
 	related int64 // objects that share a name with earlier ones
 	holders int64 // members that contain tables
-	// uneven is set if their sizes or names differ, mixed if one has values of several kinds, and varied if the kinds of
-	// two differ.
+	// uneven is set if their sizes or names differ, mixed if one has values of several kinds, and varied if the kinds
+	// of two differ.
 	uneven, mixed, varied bool
 }
 
@@ -187,7 +187,8 @@ func (o *Options) findLayout(source Source) (l jsonLayout, warning string, err e
 		warning = o.at(line, "the file is one object and is loaded as one row; --path . loads a row for each member")
 	case len(root.tables) == 0:
 	case o.Format == JSON:
-		warning = o.at(line, "the file is one object and is loaded as one row; %s loads the rows in it", root.tables[0].flags())
+		warning = o.at(line, "the file is one object and is loaded as one row; %s loads the rows in it",
+			root.tables[0].flags())
 	case len(root.tables) == 1 && !root.tables[0].weak:
 		return root.tables[0].jsonLayout, "", nil
 	default:

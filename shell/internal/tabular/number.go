@@ -176,10 +176,12 @@ func (n *number) setStyle(sign, whole, group, fraction, exponent string) {
 		n.scales = 1 << min(len(fraction), 63)
 	}
 	round := strings.TrimRight(fraction, "0") == ""
-	bare := exponent != "" && !n.marked && !strings.ContainsAny(exponent, "+-") && (exponent[0] == 'E' || len(whole) > 1)
+	bare := exponent != "" && !n.marked && !strings.ContainsAny(exponent, "+-") &&
+		(exponent[0] == 'E' || len(whole) > 1)
 	n.style = wholeStyle.when(!n.real) | zeroFraction.when(fraction != "" && round) |
 		trailingZero.when(len(fraction) > 1 && fraction[len(fraction)-1] == '0') |
-		grouped.when(group != "") | ungrouped.when(len(whole) > 3) | plus.when(sign == "+") | unsigned.when(sign == "") |
+		grouped.when(group != "") | ungrouped.when(len(whole) > 3) |
+		plus.when(sign == "+") | unsigned.when(sign == "") |
 		exponentStyle.when(exponent != "") | bareExponent.when(bare) | decimalStyle.when(n.real && !bare) |
 		unusual.when(n.code || whole == "" || sign == minusSign || group != "" && group != "." && group != "," ||
 			n.real && fraction == "" || sign == "-" && whole == "0" && round)

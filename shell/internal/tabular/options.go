@@ -110,7 +110,8 @@ func (o *Options) recordLimit() int {
 func (o *Options) checkFlags(format Format) error {
 	switch {
 	case format == JSON && (o.Footer != nil || o.Quotes != 0 || o.Backslash != 0 || o.RowNames != 0 || o.OneColumn):
-		return fmt.Errorf("%s contains JSON, which has no footer and no choice of quoting: leave out these flags", o.Name)
+		return fmt.Errorf("%s contains JSON, which has no footer and no choice of quoting: leave out these flags",
+			o.Name)
 	case format == Separated && (o.Path != "" || o.ByColumns || o.Key != ""):
 		return fmt.Errorf("%s is read as separated values, but --path, --key and --by-columns are for JSON", o.Name)
 	}

@@ -92,8 +92,8 @@ func newPlan(options Options, format Format) *Plan {
 	return &Plan{options: options, typed: newMatcher(options.Types), format: format, Before: options.Skip}
 }
 
-// Skipped yields what is left out, in the order of the file. It reads the file again, up to the last such part. An error
-// is the last element.
+// Skipped yields what is left out, in the order of the file. It reads the file again, up to the last such part. An
+// error is the last element.
 func (p *Plan) Skipped(source Source) iter.Seq2[Skipped, error] {
 	return func(yield func(Skipped, error) bool) {
 		if p.skipped == 0 {

@@ -39,7 +39,8 @@ func TestFiles(t *testing.T) {
 			return // the inputs that FuzzScan has found
 		}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
-			text := strings.NewReplacer(`\r`, "\r", `\n`, "\n", `\t`, "\t", `\_`, "\u00a0", `\z`, "\x1a", "¦", `\`).Replace(d.Input)
+			text := strings.NewReplacer(`\r`, "\r", `\n`, "\n", `\t`, "\t", `\_`, "\u00a0", `\z`, "\x1a", "¦",
+				`\`).Replace(d.Input)
 			plan, rows, err := load(sourceOf(text), optionsOf(t, d))
 			if err != nil {
 				return "error: " + err.Error()
@@ -189,7 +190,8 @@ func FuzzScan(f *testing.F) {
 	for i, seed := range []string{
 		"a,b\n1,x\n", "sep=;\r\nTitle;\r\n;\r\na;b\r\n1.234,5;\"x\"\"\"\r\n", "a\tb\r1 000,5\t2\r", "```\na, b\n1, \"2\"\n```", "a|b\n1|2\n3|4\nTotal|6",
 		`[{"a":1,"b":[1,{"c":null}]},{"A":1e999}]`, "{\"a\":\"\\u00e9\"}\n{\"b\":-0}", "a,a,,\n\n1\n",
-		"a\tb\n\"x\t\\N\ny\"\t1.10\n# c\nz\t1.1\n\x1a", `{"a":{"b":[["x","y"],[1,NaN],null]},"c":1}`, "\"a\" \"b\"\n\"1\" 2  X'00'\n",
+		"a\tb\n\"x\t\\N\ny\"\t1.10\n# c\nz\t1.1\n\x1a", `{"a":{"b":[["x","y"],[1,NaN],null]},"c":1}`,
+		"\"a\" \"b\"\n\"1\" 2  X'00'\n",
 		`{"a":{"0":1,"1":2},"b":{"0":"c0","1":"\ud83d"}}`, `{"x":{"key":1},"y":{"key":2,"KEY":3}}`,
 	} {
 		f.Add(seed, uint16(i))
@@ -199,7 +201,8 @@ func FuzzScan(f *testing.F) {
 		footer := int64(1)
 		o := Options{Skip: int64(flags >> 6 & 3), IgnoreExtra: flags&2 != 0, Header: Header(flags >> 2 & 3 % 3),
 			Quotes: Choice(flags >> 8 & 3 % 3), Backslash: Choice(flags >> 10 & 1), RowNames: Choice(flags >> 11 & 1),
-			EmptyIsNull: Choice(flags >> 12 & 1), Path: []string{"", "a", ".", "a.b"}[flags>>13&3], ByColumns: flags>>15 != 0}
+			EmptyIsNull: Choice(flags >> 12 & 1), Path: []string{"", "a", ".", "a.b"}[flags>>13&3],
+			ByColumns: flags>>15 != 0}
 		if flags&1 != 0 {
 			o.Table = []Column{{Name: "a", Type: "INTEGER"}, {Name: "b", Default: "1"}}
 		}

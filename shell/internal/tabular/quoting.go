@@ -118,11 +118,13 @@ func (s *survey) plainLines(r record) []string {
 			cells[i] = `"` + cell + `"`
 		}
 	}
-	lines := strings.FieldsFunc(strings.Join(cells, separator), func(c rune) bool { return c == '\n' || c == '\r' && s.cr })
+	lines := strings.FieldsFunc(strings.Join(cells, separator),
+		func(c rune) bool { return c == '\n' || c == '\r' && s.cr })
 	return slices.DeleteFunc(lines, func(line string) bool { return isEmpty(strings.ReplaceAll(line, separator, "")) })
 }
 
-// rowLines returns the number of lines of a record that would be rows without quoting, or 0 if at most half of them are.
+// rowLines returns the number of lines of a record that would be rows without quoting, or 0 if at most half of them
+// are.
 func (s *survey) rowLines(r record) (rows int) {
 	lines := s.plainLines(r)
 	for _, line := range lines {
@@ -148,7 +150,8 @@ func (s *survey) isProse(r record) bool {
 	lines, prose := s.plainLines(r), 0
 	for _, line := range lines {
 		for i, cell := range strings.Split(line, ",") {
-			if i > 0 && !s.spaced && strings.HasPrefix(cell, " ") || i >= s.width || s.values[i] && classify(strings.Trim(cell, `"`)) == word {
+			if i > 0 && !s.spaced && strings.HasPrefix(cell, " ") || i >= s.width ||
+				s.values[i] && classify(strings.Trim(cell, `"`)) == word {
 				prose++
 				break
 			}
@@ -215,7 +218,8 @@ func (o *Options) chooseQuoting(source Source, d dialect) (_ dialect, warning st
 		return o.withoutQuoting(source, blank, s)
 	case o.Quotes == Yes:
 	case s.torn.found():
-		reason := fmt.Sprintf("a quoted value has a quotation mark that is not doubled, and may continue in line %d", s.torn.line)
+		reason := fmt.Sprintf("a quoted value has a quotation mark that is not doubled, and may continue in line %d",
+			s.torn.line)
 		err = o.unclearQuoting(source, d, s.stray.line, reason)
 	case s.joined.found() && s.needed > 0:
 		warning = o.at(s.joined.line, "%s, in %s", inValue, counted(s.joined.count, "row"))
@@ -223,7 +227,8 @@ func (o *Options) chooseQuoting(source Source, d dialect) (_ dialect, warning st
 	case s.joined.found():
 		err = o.unclearQuoting(source, d, s.joined.line, inValue)
 	case s.stray.found() && !s.always():
-		err = o.unclearQuoting(source, d, s.stray.line, "a value begins with a quotation mark, and has one that is not doubled")
+		err = o.unclearQuoting(source, d, s.stray.line, "a value begins with a quotation mark, "+
+			"and has one that is not doubled")
 	case s.bare.found() && s.enclosed.found() && !s.always():
 		reason := fmt.Sprintf("a value is in quotation marks, but line %d has such a mark in its text", s.bare.line)
 		err = o.unclearQuoting(source, d, s.enclosed.line, reason)

@@ -250,7 +250,8 @@ func (j *jsonFile) decideBlobs() {
 				f.blobs = finding{}
 			}
 		case f.target.untyped() && f.blobs.found() && strings.ContainsAny(f.blobs.value, "abcdef") && all:
-			j.warn(f.blobs.line, "column %q has no type, and gets hexadecimal digits as text, first %s; %s reads them as blobs",
+			j.warn(f.blobs.line, "column %q has no type, and gets hexadecimal digits as text, first %s; "+
+				"%s reads them as blobs",
 				f.name, f.blobs.value, typeFlag(f, "BLOB"))
 		}
 	}

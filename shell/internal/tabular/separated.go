@@ -288,7 +288,8 @@ func (s *separatedReader) readQuoted() (last bool, err error) {
 func (s *separatedReader) closing() (ended, last bool, err error) {
 	padding := 0
 	for ; s.separator != ' ' && padding < maxPadding; padding++ {
-		if next, _ := s.r.Peek(padding + 1); len(next) <= padding || next[padding] != ' ' { // the next Peek has the error
+		next, _ := s.r.Peek(padding + 1) // the next Peek has the error
+		if len(next) <= padding || next[padding] != ' ' {
 			break
 		}
 	}

@@ -90,7 +90,8 @@ func (p *Plan) searchSpellings(source Source, found map[*field]*spellings) error
 			if !n.valid || n.long || collect != (n.style&redundant != 0) {
 				return
 			}
-			key, this := keyOf(f, text, n), spelling{text, line, n.scales&0b1110 != 0 && n.style&(exponentStyle|zeroFraction) == 0}
+			part := n.scales&0b1110 != 0 && n.style&(exponentStyle|zeroFraction) == 0
+			key, this := keyOf(f, text, n), spelling{text, line, part}
 			if n.style.has(trailingZero) && s.padded.line == 0 {
 				s.padded = this
 			}

@@ -73,7 +73,8 @@ func (s *separatedFile) checkTail(source Source, t *tail) error {
 			return err
 		}
 		if label != "" {
-			return s.unclearTail(t, rows, last, fmt.Sprintf("the line looks like totals, because it contains %.40q", label))
+			return s.unclearTail(t, rows, last, fmt.Sprintf("the line looks like totals, because it contains %.40q",
+				label))
 		}
 	}
 	count, first := int64(len(rows)-notes), s.fields[0]
@@ -97,7 +98,8 @@ func (s *separatedFile) totalLabel(source Source, r record) (string, error) {
 	switch {
 	case at < 0 || !totalWord.MatchString(r.cells[at]):
 		return "", nil
-	case !s.export && totalForm.MatchString(r.cells[at]) && !slices.ContainsFunc(r.cells[at+1:], isWord) && (at == 0 || r.filled() < len(r.cells)):
+	case !s.export && totalForm.MatchString(r.cells[at]) && !slices.ContainsFunc(r.cells[at+1:], isWord) &&
+		(at == 0 || r.filled() < len(r.cells)):
 		return r.cells[at], nil
 	}
 	for _, decimal := range []byte{'.', ','} {

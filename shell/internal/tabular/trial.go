@@ -29,7 +29,8 @@ func (o *Options) try(sample []byte, d dialect) trial {
 		return exact
 	}
 	t := o.tryExactly(sample, d)
-	if t.aligned() && (t.regular > exact.regular || t.regular == exact.regular && o.Separator == "") || t.followedBySpaces() {
+	if t.aligned() && (t.regular > exact.regular || t.regular == exact.regular && o.Separator == "") ||
+		t.followedBySpaces() {
 		return t
 	}
 	return exact
@@ -80,7 +81,8 @@ func (o *Options) tryExactly(sample []byte, d dialect) trial {
 	t.records = withoutNotes(slices.Concat(skipped, rest))
 	t.width = usualWidth(t.records)
 	if t.width > 0 {
-		t.records = slices.DeleteFunc(t.records, func(r record) bool { return r.commented() && len(r.cells) != t.width })
+		comment := func(r record) bool { return r.commented() && len(r.cells) != t.width }
+		t.records = slices.DeleteFunc(t.records, comment)
 	}
 	for _, r := range t.records {
 		if len(r.cells) == t.width && !r.stray {
@@ -91,7 +93,8 @@ func (o *Options) tryExactly(sample []byte, d dialect) trial {
 	return t
 }
 
-// usualWidth returns the number of cells, above 1, of the records that contain the most cells together. It is 0 if there is none.
+// usualWidth returns the number of cells, above 1, of the records that contain the most cells together. It is 0 if
+// there is none.
 func usualWidth(records []record) (width int) {
 	cells := map[int]int{}
 	for _, r := range records {
@@ -120,7 +123,8 @@ func (t trial) followedBySpaces() bool {
 
 // plausible reports whether the separator splits most records alike, or several after an empty line.
 func (t trial) plausible() bool {
-	return 2*t.regular > len(t.records) || t.regular > 1 && t.endsRegular() && follows(t.records, len(t.records)-t.regular)
+	first := len(t.records) - t.regular
+	return t.regular > first || t.regular > 1 && t.endsRegular() && follows(t.records, first)
 }
 
 // endsRegular reports whether the records of the usual width are the last ones.
@@ -136,13 +140,13 @@ func (t trial) mayBeTable() bool {
 		return false
 	}
 	first := len(t.records) - t.regular
-	r := t.records[first]
-	return (first <= 2 || follows(t.records, first)) && (t.separator == '\t' || r.hasValues() || follows(t.records, first))
+	return follows(t.records, first) || first <= 2 && (t.separator == '\t' || t.records[first].hasValues())
 }
 
 // commasAreDecimal reports whether all commas in the cells are between digits.
 func (t trial) commasAreDecimal() bool {
-	return !slices.ContainsFunc(t.records, func(r record) bool { return slices.ContainsFunc(r.cells, textComma.MatchString) })
+	hasText := func(r record) bool { return slices.ContainsFunc(r.cells, textComma.MatchString) }
+	return !slices.ContainsFunc(t.records, hasText)
 }
 
 // choose returns the dialect of the best trial.

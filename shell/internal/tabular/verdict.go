@@ -40,8 +40,8 @@ func judge(r record, rows []record) verdict {
 			names++ // periods or ranges above numbers
 		}
 	}
-	switch {
-	case names > values, r.isSeries() && len(rows) > 0 && (values == 0 && doubts > 0 || names > 0 || isEmpty(r.cells[0])):
+	switch indexed := isEmpty(r.cells[0]); {
+	case names > values, len(rows) > 0 && r.isSeries() && (values == 0 && doubts > 0 || names > 0 || indexed):
 		return isHeader
 	case values+doubts > 0:
 		return isRow
@@ -102,7 +102,8 @@ func (r record) isSeries() bool {
 	case n == 1:
 		return series[0] == 0 && len(r.cells) == 2 // a series of pandas
 	case n == 2:
-		years, step := yearForm.MatchString(r.cells[first]) && yearForm.MatchString(r.cells[first+1]), series[1]-series[0]
+		years := yearForm.MatchString(r.cells[first]) && yearForm.MatchString(r.cells[first+1])
+		step := series[1] - series[0]
 		return step == 1 && series[0] <= 1 || years && slices.Contains([]int{1, 5, 10}, max(step, -step))
 	case n > 2 && series[0] > series[1]:
 		slices.Reverse(series)
@@ -125,7 +126,8 @@ func likeRows(r record, rows []record) bool {
 		return true
 	}
 	if r.filled() == 1 {
-		return fillsUsual(r, rows) && slices.ContainsFunc(rows, func(row record) bool { return len(row.cells) == len(r.cells) && same(row) })
+		return fillsUsual(r, rows) && slices.ContainsFunc(rows,
+			func(row record) bool { return len(row.cells) == len(r.cells) && same(row) })
 	}
 	return fillsUsual(r, rows) || slices.ContainsFunc(rows, same)
 }

@@ -19,8 +19,8 @@ type File struct {
 	Encoding string // for example UTF-8, UTF-16LE or Windows-1252
 	Guessed  bool   // nothing in the file names the encoding, so the user must be told
 	Size     int64  // bytes that a Reader returns
-	// Replaced counts the bytes of UTF-8 that are not valid, for each of which a Reader returns U+FFFD. The user must be
-	// told. ReplacedLine is the line of the first one.
+	// Replaced counts the bytes of UTF-8 that are not valid, for each of which a Reader returns U+FFFD. The user must
+	// be told. ReplacedLine is the line of the first one.
 	Replaced     int64
 	ReplacedLine int
 
@@ -79,7 +79,8 @@ func (f *File) check(ctx context.Context) error {
 		return fmt.Errorf("the file begins with the byte order mark of %s, so it is not %s: leave out --encoding", used.Name, given.Name)
 	case found.invalid == 0 || given == userfile.UTF8 || found.mostlyValid(text.Marked()):
 		f.encoding, f.Encoding = used, used.Name
-		f.Size, f.Replaced, f.ReplacedLine = found.size+found.invalids*int64(len("\ufffd")-1), found.invalids, found.invalid
+		f.Replaced, f.ReplacedLine = found.invalids, found.invalid
+		f.Size = found.size + f.Replaced*int64(len("\ufffd")-1)
 		return nil
 	}
 	if err := found.refusal(text.Marked()); err != nil {

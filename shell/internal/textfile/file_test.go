@@ -71,7 +71,8 @@ func TestReplaced(t *testing.T) {
 		{long + "\xe2\x82", "", long + "\ufffd\ufffd", 2, 30_001},
 	} {
 		text, f, err := read(t, "-", test.content, test.given)
-		if err != nil || text != test.text || f.Encoding != "UTF-8" || f.Replaced != test.bytes || f.ReplacedLine != test.line {
+		if err != nil || text != test.text || f.Encoding != "UTF-8" || f.Replaced != test.bytes ||
+			f.ReplacedLine != test.line {
 			t.Errorf("%.20q: %.20q, %+v, %v", test.content, text, f, err)
 		}
 	}
@@ -79,7 +80,8 @@ func TestReplaced(t *testing.T) {
 
 func TestRefused(t *testing.T) {
 	for _, test := range []struct{ content, given, want string }{
-		{"a\rZürich\r\nK\xf6ln, K\xf6then\n", "", "line 2 has a character of UTF-8, but line 3 is not valid UTF-8 (byte 0xF6)"},
+		{"a\rZürich\r\nK\xf6ln, K\xf6then\n", "", "line 2 has a character of UTF-8, " +
+			"but line 3 is not valid UTF-8 (byte 0xF6)"},
 		{"\ufeffa\n\xc4 \xd6 \xdc \xdf\n", "", "byte order mark of UTF-8, but line 2"},
 		{"\x93\x8c\x8b\x9e\xe9\x8a\x8d\xc0\x91\xe5\x8d\xe3", "", "--encoding utf-8 replaces"},
 		{"a\nZ\x81rich\n", "", "not UTF-8, and line 2 is not valid Windows-1252"},
