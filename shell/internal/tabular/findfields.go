@@ -96,7 +96,7 @@ func (s *separatedFile) warnAboutTop(records []record) {
 			"use --no-row-names if another one lacks its name", rowNamesColumn)
 	}
 	odd := slices.IndexFunc(header.classes, func(c class) bool { return c == numeral || c > word && s.assumed })
-	if odd >= 0 && s.creates() && o.Header == 0 && !header.isSeries() {
+	if odd >= 0 && s.creates() && o.Header == 0 && !header.countsColumns() {
 		s.warn(header.line, "a column is named %.40q; use %s--no-header if the line is a row",
 			header.cells[odd], skipFlag(header))
 	}

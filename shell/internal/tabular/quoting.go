@@ -221,17 +221,19 @@ func (o *Options) chooseQuoting(source Source, d dialect) (_ dialect, warning st
 		reason := fmt.Sprintf("a quoted value has a quotation mark that is not doubled, and may continue in line %d",
 			s.torn.line)
 		err = o.unclearQuoting(source, d, s.stray.line, reason)
-	case s.joined.found() && s.needed > 0:
+	case s.joined.found() && s.joined.count >= s.needed:
+		err = o.unclearQuoting(source, d, s.joined.line, inValue)
+	case s.joined.found():
 		warning = o.at(s.joined.line, "%s, in %s", inValue, counted(s.joined.count, "row"))
 	case s.needed > 0:
-	case s.joined.found():
-		err = o.unclearQuoting(source, d, s.joined.line, inValue)
 	case s.stray.found() && !s.always():
 		err = o.unclearQuoting(source, d, s.stray.line, "a value begins with a quotation mark, "+
 			"and has one that is not doubled")
 	case s.bare.found() && s.enclosed.found() && !s.always():
 		reason := fmt.Sprintf("a value is in quotation marks, but line %d has such a mark in its text", s.bare.line)
 		err = o.unclearQuoting(source, d, s.enclosed.line, reason)
+	case s.prose.found() && s.width == 1 && o.extension() == ".txt":
+		err = o.unclearQuoting(source, d, s.prose.line, inValue)
 	case s.prose.found():
 		warning = o.at(s.prose.line, "a quoted value spans lines in %s; --no-quotes reads each line as a row",
 			counted(s.prose.count, "row"))

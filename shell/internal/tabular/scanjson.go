@@ -1,6 +1,7 @@
 package tabular
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -39,6 +40,7 @@ type jsonFile struct {
 
 	last                    int64 // the number of the last record
 	array, keyed            bool
+	inner                   string // a member of the first row that contains an array of objects
 	surrogates, short, long finding
 }
 
@@ -106,6 +108,10 @@ func (j *jsonFile) scan(source Source) error {
 	report(j.surrogates, "half of a surrogate pair is replaced by U+FFFD in %s", "text")
 	report(j.short, "elements are missing in %s: the rest is NULL or its default", "row")
 	report(j.long, "there are more elements than columns in %s: they are not loaded", "row")
+	if j.rows == 1 && j.array && j.inner != "" && j.creates() {
+		path := pathText(slices.Concat(j.layout.path, []string{fmt.Sprint(j.last - 1), j.inner}))
+		j.warn(j.fields[0].kinds.line, "the array has one row; --path %s loads the rows in it", argument(path))
+	}
 	j.decideBlobs()
 	return nil
 }
@@ -204,7 +210,9 @@ func (j *jsonFile) observe(o object) error {
 			}
 			j.clashing[sqltext.FoldName(f.name)] = true
 		}
-		f.kinds.object = o.number
+		if f.kinds.object = o.number; j.rows == 1 && m.value[0] == '[' && bytes.TrimSpace(m.value[1:])[0] == '{' {
+			j.inner = m.name
+		}
 		size += j.observeValue(f, m.value, o.line)
 	}
 	j.noteSize(size, o.line)

@@ -111,6 +111,11 @@ func (r record) isSeries() bool {
 	return len(series) > 2 && slices.IsSorted(series) && len(slices.Compact(slices.Clone(series))) == len(series)
 }
 
+// countsColumns reports whether a record is a series that no row is by chance: a long one, or that of a data frame.
+func (r record) countsColumns() bool {
+	return r.isSeries() && (isEmpty(r.cells[0]) || r.class(slices.Index(r.classes, numeral)+3) == numeral)
+}
+
 // likeRows reports whether a record has the shape of some rows: it fills each column that most of them fill, or has
 // values of the same classes as one of them. A single value needs both.
 func likeRows(r record, rows []record) bool {
