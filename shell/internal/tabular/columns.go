@@ -56,6 +56,10 @@ func (p *Plan) decideColumns(source Source) error {
 		if f.target != nil {
 			p.warnAboutValues(f)
 		}
+		if f.rounded.found() && f.position != noColumn && !p.Columns[f.position].text() && !p.options.Text {
+			p.warn(f.rounded.line, "column %q rounds the last digit of %s, first %s",
+				f.name, counted(f.rounded.count, "number"), f.rounded.value)
+		}
 	}
 	switch n := len(p.Columns); {
 	case n == 0 && p.creates():

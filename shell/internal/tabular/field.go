@@ -41,6 +41,7 @@ type field struct {
 	literals int64   // numbers that are SQL literals with a decimal point
 	text     finding // values that are no numbers
 	long     finding
+	rounded  finding
 	wide     finding
 	code     finding
 	lists    lists
@@ -109,6 +110,8 @@ func (f *field) observe(cell string, line int, decimal byte) {
 	switch {
 	case point.long || comma.long:
 		f.long.add(line, cell)
+	case point.rounded || comma.rounded:
+		f.rounded.add(line, cell)
 	case point.wide || comma.wide:
 		f.wide.add(line, cell)
 	case point.code || comma.code:

@@ -6,8 +6,11 @@ import (
 	"strings"
 )
 
-// exactDigits is the number of significant digits that a REAL always keeps.
-const exactDigits = 15
+// Numbers of significant digits: a REAL always keeps exactDigits, and no REAL needs more than realDigits.
+const exactDigits, realDigits = 15, 17
+
+// computedDigits is the length of a fraction from which a number is taken for the result of a computation with REALs.
+const computedDigits = 8
 
 // groupSeparators may stand between groups of three digits, besides the point or comma that is not the decimal separator.
 var groupSeparators = []string{" ", "\u00a0", "\u202f", "\u2009", "'", "’"}
@@ -20,6 +23,8 @@ type number struct {
 	traits
 	marked  bool // contains a point or a comma
 	literal bool // is an SQL literal
+	// rounded is set if it was computed as a REAL, and its last digit does not come back.
+	rounded bool
 }
 
 // style is a set of ways to write a number. They tell whether a column may have two texts for one number.
@@ -179,7 +184,7 @@ func (n *number) setStyle(sign, whole, group, fraction, exponent string) {
 	bare := exponent != "" && !n.marked && !strings.ContainsAny(exponent, "+-") &&
 		(exponent[0] == 'E' || len(whole) > 1)
 	n.style = wholeStyle.when(!n.real) | zeroFraction.when(fraction != "" && round) |
-		trailingZero.when(len(fraction) > 1 && fraction[len(fraction)-1] == '0') |
+		trailingZero.when(len(fraction) > 1 && fraction[len(fraction)-1] == '0' && exponent == "") |
 		grouped.when(group != "") | ungrouped.when(len(whole) > 3) |
 		plus.when(sign == "+") | unsigned.when(sign == "") |
 		exponentStyle.when(exponent != "") | bareExponent.when(bare) | decimalStyle.when(n.real && !bare) |
@@ -199,6 +204,10 @@ func (n *number) measure(literal string) {
 	// Some programs print a REAL with more digits than it needs. Such a number loses nothing.
 	n.long = err != nil || significant(strconv.FormatFloat(value, 'e', -1, 64)) != written &&
 		(len(written) > longestValue || significant(strconv.FormatFloat(value, 'e', len(written)-1, 64)) != written)
+	if n.long && err == nil && exactDigits < len(written) && len(written) <= realDigits && value != 0 &&
+		n.scales >= 1<<computedDigits {
+		n.long, n.rounded = false, true
+	}
 }
 
 // isWide reports whether an integer is outside of the range in which a REAL has each one.

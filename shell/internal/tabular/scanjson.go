@@ -227,7 +227,9 @@ func (j *jsonFile) observeValue(f *field, raw []byte, line int) (size int) {
 			f.wide.add(line, string(raw))
 		}
 	case float64:
-		f.kinds.real = true
+		if f.kinds.real = true; len(raw) > exactDigits && parseNumber(string(raw), '.').rounded {
+			f.rounded.add(line, string(raw))
+		}
 	case string:
 		switch {
 		case isJSONNumber(raw):
