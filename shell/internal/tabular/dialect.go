@@ -109,7 +109,8 @@ func (o *Options) detectDialect(sample []byte) (d dialect, err error) {
 		trials = append(trials, o.try(sample, d))
 	}
 	o.retryUnquoted(sample, trials)
-	if !slices.ContainsFunc(trials, trial.plausible) && len(o.Table) != 1 {
+	splits := func(t trial) bool { return t.plausible() || t.mayBeTable() }
+	if !slices.ContainsFunc(trials, splits) && len(o.Table) != 1 {
 		d.separator = ' '
 		if spaces := o.try(sample, d); spaces.hasColumns() {
 			return spaces.dialect, o.checkSpaces(spaces, trials[0])

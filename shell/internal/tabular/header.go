@@ -243,21 +243,19 @@ func (o *Options) checkPositional(records []record) (top, error) {
 		return top{}, nil
 	}
 	at := 0
+	var others []reading // in which the rows begin below some titles
+	skip := func(n int64, rows []record) reading { return readingOf(fmt.Sprint("--skip ", n), rows) }
 	for _, start := range starts(records) {
 		above, rows := records[:start], records[start:]
 		single := func(r record) bool { return r.filled() == 1 }
 		title := func(r record) bool { return single(r) && (r.has(word) || r.commented()) }
 		titles := !slices.ContainsFunc(above, func(r record) bool { return !title(r) })
 		if titles && !slices.ContainsFunc(rows, single) || follows(records, start) && isPreamble(above, rows) {
-			at = max(at, start)
+			at, others = max(at, start), append(others, skip(rows[0].number-1, rows))
 		}
 	}
 	r, rows := records[at], records[at+1:]
-	skip := func(n int64, rows []record) reading { return readingOf(fmt.Sprint("--skip ", n), rows) }
-	readings := []reading{skip(r.number, rows), readingOf("--no-header", records)}
-	if at > 0 {
-		readings = slices.Insert(readings, 1, skip(r.number-1, records[at:]))
-	}
+	readings := slices.Concat([]reading{skip(r.number, rows)}, others, []reading{readingOf("--no-header", records)})
 	switch found := judge(r, rows); {
 	case found == isHeader:
 		const reason = "the line looks like a header, but does not name the columns of the table"

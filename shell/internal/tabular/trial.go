@@ -140,7 +140,8 @@ func (t trial) mayBeTable() bool {
 		return false
 	}
 	first := len(t.records) - t.regular
-	return follows(t.records, first) || first <= 2 && (t.separator == '\t' || t.records[first].hasValues())
+	r := t.records[first]
+	return follows(t.records, first) || first <= 2 && (t.separator == '\t' || r.quoted || r.has(code, numeral, date))
 }
 
 // commasAreDecimal reports whether all commas in the cells are between digits.

@@ -26,7 +26,7 @@ func judge(r record, rows []record) verdict {
 		case own == word && recurs(cell, rows, i):
 			values++
 		case own == word:
-			if usual > word && (below[word] == 0 || !strings.ContainsAny(cell, "0123456789")) {
+			if usual > word && (below.onlyValues() || !strings.ContainsAny(cell, "0123456789")) {
 				names++
 			}
 		case yearForm.MatchString(cell) && lacksIntegers(rows, i):
@@ -34,7 +34,7 @@ func judge(r record, rows []record) verdict {
 		case yearForm.MatchString(cell) && usual != word && !mostlyYears(rows, i), usual == empty,
 			usual == word && below[own] > 0:
 			doubts++
-		case below[own] > 0:
+		case below[own] > 0, own != numeral && usual != numeral && usual != word:
 			values++
 		case usual == numeral && !r.lacksPeer(i):
 			names++ // periods or ranges above numbers
