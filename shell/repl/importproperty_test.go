@@ -139,7 +139,11 @@ func (p trip) solves(t *testing.T, flags string, a attempt, depth int) bool {
 func (p trip) undecidable(a attempt) bool {
 	warns := func(text string) bool { return strings.Contains(strings.Join(a.plan.Warnings, ""), text) }
 	// Only texts are no sign of a missing header, 1.10 beside 1.9 may be a price, and an export has rows of NULL.
-	return !p.headed && strings.Contains(a.plan.Summary(), "assumed") ||
+	texts := true // in the first row
+	for i, kind := range p.kinds {
+		texts = texts && (p.rows[0][i] == "" || kind == "text" || kind == "kind" || kind == "part")
+	}
+	return !p.headed && texts && strings.Contains(a.plan.Summary(), "assumed") ||
 		slices.Contains(p.kinds, "version") && warns("loses its last zero") || p.table != nil && warns("of NULL")
 }
 

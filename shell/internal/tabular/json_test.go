@@ -45,7 +45,7 @@ func FuzzJSON(f *testing.F) {
 
 // FuzzPath proves that the text of a path selects it again.
 func FuzzPath(f *testing.F) {
-	for _, seed := range []string{"a.b", `$.data[0]."x.y"`, ".", "a..b", ".items[]"} {
+	for _, seed := range []string{"a.b", `$.data[0]."x.y"`, ".", "a..b", ".items[]", `a[b".]`} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {

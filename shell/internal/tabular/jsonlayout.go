@@ -51,6 +51,9 @@ func parsePath(text string) (path []string, err error) {
 		switch rest = strings.TrimPrefix(rest, "."); rest[0] {
 		case '"':
 			name, rest, closed = strings.Cut(rest[1:], `"`)
+			for more := ""; closed && strings.HasPrefix(rest, `"`); name += `"` + more { // a doubled mark
+				more, rest, closed = strings.Cut(rest[1:], `"`)
+			}
 		case '[':
 			name, rest, closed = strings.Cut(rest[1:], "]")
 		default:
@@ -68,8 +71,8 @@ func parsePath(text string) (path []string, err error) {
 func pathText(path []string) string {
 	names := slices.Clone(path)
 	for i, name := range names {
-		if name == "" || name == "$" || strings.ContainsAny(name, ".[") {
-			names[i] = `"` + name + `"`
+		if name == "" || name == "$" || strings.ContainsAny(name, `.["`) {
+			names[i] = `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
 		}
 	}
 	return cmp.Or(strings.Join(names, "."), ".")

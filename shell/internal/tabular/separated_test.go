@@ -82,7 +82,8 @@ func FuzzCSV(f *testing.F) {
 		strict := csv.NewReader(strings.NewReader(text))
 		strict.FieldsPerRecord = -1
 		want, bad := strict.ReadAll()
-		if bad != nil || strings.Contains(text, "\r") { // encoding/csv changes CRLF inside fields
+		if bad != nil || strings.Contains(text, "\r") || strings.HasSuffix(text, endMark) {
+			// encoding/csv changes CRLF inside fields, and keeps a final Ctrl-Z.
 			return
 		}
 		if err != nil {

@@ -103,18 +103,23 @@ func (s *separatedFile) totalLabel(source Source, r record) (string, error) {
 		return r.cells[at], nil
 	}
 	for _, decimal := range []byte{'.', ','} {
-		sums := make([]float64, len(r.cells))
+		sums, largest := make([]float64, len(r.cells)), make([]float64, len(r.cells))
 		err := s.eachRowRecord(source, func(row record) error {
 			for i := range sums {
-				if row.number < r.number {
-					sums[i] += amount(row.cell(i), decimal)
+				if value := amount(row.cell(i), decimal); row.number < r.number {
+					sums[i], largest[i] = sums[i]+value, max(largest[i], math.Abs(value))
 				}
 			}
 			return nil
 		})
+		if err != nil {
+			return "", err
+		}
 		for i, sum := range sums {
-			if err != nil || i > at && sum != 0 && math.Abs(sum-amount(r.cells[i], decimal)) <= 1e-9*math.Abs(sum) {
-				return r.cells[at], err
+			// A value that repeats one above it is no sum, even if the others are too small to change it.
+			total := amount(r.cells[i], decimal)
+			if i > at && total != 0 && math.Abs(total) != largest[i] && math.Abs(sum-total) <= 1e-9*math.Abs(total) {
+				return r.cells[at], nil
 			}
 		}
 	}
