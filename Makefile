@@ -100,7 +100,7 @@ clean: ## Remove what was built
 tests = $(sort $(patsubst %/,./%,$(dir $(shell git grep -lF --untracked '$(1)' -- '*_test.go'))))
 comma := ,
 # SEARCHES are the tests that use the flag -seed. With their own seeds they also check that they are not too harmless.
-SEARCHES := ^Test(Random.*|Sim|Whole|Search|(Interleaved)?SameAsSQLite|DrillTransactions|Equal(Random|WithoutSavepoints|Transactions|Speculation|Databases))$$
+SEARCHES := ^Test(Random.*|Sim|Whole|MessyFiles|Reimport|MarkdownKeepsText|(Interleaved)?SameAsSQLite|DrillTransactions|Equal(Random|WithoutSavepoints|Transactions|Speculation|Databases))$$
 long: SEED ?= $(shell printf %d 0x$$(git rev-parse HEAD | cut -c1-7))
 long: ## Run the tests that make test shortens or skips, and search with a SEED that comes from the commit
 	@echo "long tests, one package at a time (about ten minutes)"
@@ -122,7 +122,7 @@ verify: ## Test the promises to earlier releases with their programs, and check 
 	@$(GO) test -vet=off -tags verify -p 1 -timeout 60m -count=1 $$(git grep -l --untracked '^//go:build verify' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
 
 test-page: build ## Test the web console in a real browser (needs Chromium and npm)
-	@cd testcluster/page && npm ci --silent && npx tsc && $(GO) vet . && RSQLD=$(CURDIR)/$(BINARY) $(GO) test -timeout 600s -count=1 -v . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))
+	@cd testcluster/page && npm ci --silent && $(GO) vet . && RSQLD=$(CURDIR)/$(BINARY) $(GO) test -timeout 600s -count=1 -v . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))
 
 SEEDS ?= 300
 ARCHIVE_SEEDS ?= 1000
@@ -199,8 +199,9 @@ monitoring: ## Test the alerts, and run the queries of deploy/monitoring on a re
 terminal: ## Compare what the shell shows in tmux with testdata/terminal of the process tests (needs tmux)
 	@$(GO) test -timeout 300s -count=1 -run '^TestTerminal$$' $(PROCESS) -tmux
 
-figures: ## Measure start, failover, distances, imports, long readers, snapshots, restores, many databases and the web console on real processes
+figures: build ## Measure start, failover, distances, imports, long readers, snapshots, restores, many databases and the web console on real processes (needs Chromium)
 	@$(GO) test -tags figures -timeout 3600s -count=1 -v -run 'TestFigure([^B]|B[^e])' $(FIGURES) ./db ./db/rsqldtest | $(call show,^(figure|FAIL|ok|panic))
+	@cd testcluster/page && RSQLD=$(CURDIR)/$(BINARY) $(GO) test -tags figures -timeout 600s -count=1 -v -run TestFigure . | $(call show,^ *(figure|--- |FAIL|ok|panic|[a-z_]*_test.go))
 
 bench: ## Measure all workloads on three processes, and reads in one (RSQLD_FLOOR names a program to write beside)
 	@$(GO) test -tags figures -timeout 1800s -count=1 -v -run TestFigureBench $(FIGURES) | $(call show,^(figure|FAIL|ok|panic|.*_test.go))
