@@ -78,7 +78,7 @@ compile:
 vet: compile
 	@echo "vet (a minute the first time, to analyse the dependencies)"
 	@reports=$$($(GO) vet $(PACKAGES) 2>&1) || \
-		! echo "$$reports" | grep -vE '^(# |db/sqlite/[a-z0-9_]+\.go:[0-9:]+ possible misuse of unsafe.Pointer$$)'
+		! echo "$$reports" | grep -vE '^(# |(.*/)?db/sqlite/[a-z0-9_]+\.go:[0-9:]+ possible misuse of unsafe.Pointer$$)'
 
 tidy: ## Run go mod tidy in every module
 	@for file in $$(git ls-files '*go.mod'); do $(GO) -C $$(dirname $$file) mod tidy || exit 1; done

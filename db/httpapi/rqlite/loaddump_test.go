@@ -13,8 +13,8 @@ func TestLoadOtherDumps(t *testing.T) {
 		INSERT INTO "animal" VALUES(1,7); CREATE TABLE keeper(id INTEGER PRIMARY KEY);
 		INSERT INTO keeper (id) VALUES(7);
 		DELETE FROM "sqlite_sequence"; INSERT INTO "sqlite_sequence" VALUES('animal',5);`
-	ctx, c := start(t, 1)
-	post := func(path, body string) string { return send(t, ctx, c.Address(1), "POST", path, body).body }
+	api := start(t)
+	post := func(path, body string) string { return send(t, api, "POST", path, body).body }
 	for _, dump := range []string{
 		"BEGIN TRANSACTION;\n" + tables + "\nCOMMIT;\n",
 		"PRAGMA defer_foreign_keys=TRUE;\n" + tables,
