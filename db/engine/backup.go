@@ -164,7 +164,8 @@ func (b *Backup) finish(ctx context.Context, e *Engine, watch func(BackupState),
 		b.Warnings, err = check.run(conn)
 	}
 	stop()
-	if err := errors.Join(err, conn.Close()); err != nil {
+	// An interrupt has no effect between two statements.
+	if err := errors.Join(cmp.Or(err, ctx.Err()), conn.Close()); err != nil {
 		return err
 	}
 	file, err := os.Stat(b.Path())

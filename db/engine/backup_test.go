@@ -149,14 +149,11 @@ func TestBackupCancelled(t *testing.T) {
 	why := errors.New("not wanted any more")
 	for _, stage := range []BackupStage{BackupCopying, BackupCleaning, BackupChecking} {
 		ctx, cancel := context.WithCancelCause(t.Context())
-		b, err := e.Backup(ctx, func(s BackupState) {
+		_, err := e.Backup(ctx, func(s BackupState) {
 			if s.Stage == stage {
 				cancel(why)
 			}
 		})
-		if stage == BackupChecking && err == nil { // the interrupt may come behind the check
-			err = errors.Join(b.Close(), why)
-		}
 		if !errors.Is(err, why) {
 			t.Errorf("cancelled while %s: %v", stage, err)
 		}
