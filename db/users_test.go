@@ -134,8 +134,9 @@ func TestUserCertificates(t *testing.T) {
 	}
 	ann := openAs(t, n, driver.Config{Cred: credential})
 	mustRun(t, ann, "create table t(a)")
+	other := openAs(t, n, driver.Config{Token: only(t, admin, "user", "add", "other", "role=admin")})
 	for _, revoked := range []string{"ann", "admin"} {
-		mustControl(t, admin, "user", "revoke", revoked)
+		mustControl(t, other, "user", "revoke", revoked)
 	}
 	for _, config := range []driver.Config{{Cred: credential}, {Credential: filepath.Join(dir, "admin.pem")}} {
 		if _, err := connect(t, n, config); !errors.Is(err, driver.ErrDenied) {
