@@ -87,23 +87,21 @@ func (e *Engine) backup(ctx context.Context, watch func(BackupState), check inte
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := e.within(ctx)
+	work, cancel := e.within(ctx)
 	defer cancel()
 	b := &Backup{reading: e.limited(sqlite.Options{ReadOnly: true, Pragmas: []sqlite.Pragma{{Name: "temp_store", Value: "file"}}})}
 	generation := e.generation.Load()
-	err = b.copy(ctx, e, watch)
+	err = b.copy(work, e, watch)
 	if err == nil {
-		err = b.finish(ctx, e, watch, check)
+		err = b.finish(work, e, watch, check)
 	}
-	if err != nil {
+	// A cancellation reaches SQLite a moment later, and has no effect there between two statements.
+	if err = cmp.Or(err, ctx.Err()); err != nil {
 		if b.image != nil {
 			err = errors.Join(err, b.Close())
 		}
 		e.noteDamage(generation, err)
-		if cause := context.Cause(ctx); cause != nil {
-			err = cause
-		}
-		return nil, fmt.Errorf("making a backup: %w", err)
+		return nil, fmt.Errorf("making a backup: %w", cmp.Or(context.Cause(work), context.Cause(ctx), err))
 	}
 	return b, nil
 }
@@ -164,8 +162,7 @@ func (b *Backup) finish(ctx context.Context, e *Engine, watch func(BackupState),
 		b.Warnings, err = check.run(conn)
 	}
 	stop()
-	// An interrupt has no effect between two statements.
-	if err := errors.Join(cmp.Or(err, ctx.Err()), conn.Close()); err != nil {
+	if err := errors.Join(err, conn.Close()); err != nil {
 		return err
 	}
 	file, err := os.Stat(b.Path())
