@@ -189,10 +189,10 @@ func TestTryIsCancelled(t *testing.T) {
 	for _, sql := range []string{"insert into t " + endless + "i from n", "insert into t " + endless + "count(*) from n"} {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		ended := make(chan error)
-		go func() {
-			_, err := l.try(ctx, e, sql)
+		go func(before log) {
+			_, err := before.try(ctx, e, sql)
 			ended <- err
-		}()
+		}(*l)
 		for len(e.trials) == 0 {
 			runtime.Gosched()
 		}
