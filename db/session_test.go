@@ -234,8 +234,9 @@ func TestStalledClient(t *testing.T) {
 	dir := t.TempDir()
 	n := openNode(t, dir)
 	r := greeted(t, n, dir)
-	r.execute(&sqlpb.Execute{TimeoutMs: 100},
-		"with recursive c(x) as (select 1 union all select x + 1 from c) select hex(zeroblob(10000)) from c")
+	// A read that ends before its rows fill the window of the stream leaves a healthy session. The first row fills it.
+	r.execute(&sqlpb.Execute{TimeoutMs: 1000},
+		"with recursive c(x) as (select 1 union all select x + 1 from c) select zeroblob(1000000) from c")
 	admin := open(t, n, dir)
 	eventually(t, "the end of the session", func() error {
 		if list, err := control(t, admin, "sessions"); err != nil || len(list) != 1 {

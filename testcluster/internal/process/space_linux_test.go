@@ -72,12 +72,13 @@ func starve(ctx context.Context, t *testing.T, nodes []*Process, starved *Proces
 	if !strings.Contains(said, "not ready") || !strings.Contains(said, "full") {
 		t.Errorf("the probe prints %q", said)
 	}
-	stopped := starved.applied(ctx)
+	// The first pause need not be the last: a checkpoint makes room for a few more entries, but not for all.
+	tooMuch := through.applied(ctx)
 	for range 10 {
 		write("insert into t(b) values('meanwhile')")
 	}
-	if now := starved.applied(ctx); now != stopped {
-		t.Errorf("the applied index changed from %d to %d without disk space", stopped, now)
+	if now := starved.applied(ctx); now >= tooMuch {
+		t.Errorf("the applied index is %d, although there is no disk space for entry %d", now, tooMuch)
 	}
 	giveBack()
 	starved.Await()
