@@ -4,6 +4,7 @@ package verify
 
 import (
 	"encoding/json"
+	"errors"
 	"io"
 	"maps"
 	"net/http"
@@ -105,6 +106,13 @@ func (r request) to(t *testing.T, address string) *http.Request {
 // answers sends the requests of a release to a new node of a program, and returns the properties of each answer.
 func answers(t *testing.T, old programs, rsqld string, valid []request) (all []map[string]bool) {
 	n := newNode(t, rsqld).start(t, "--set", "changes.keep=1h")
+	// A node answers sessions a moment before it serves HTTP, and prints its address after both.
+	await(t, "the server of HTTP", func() error {
+		if !strings.Contains(n.output(t), "listening on") {
+			return errors.New("the node has not printed its address")
+		}
+		return nil
+	})
 	operator, clerk := n.run(t, "user", "add", "operator", "--role", "admin"), ""
 	if old.Databases {
 		n.run(t, "database", "create", shop)
