@@ -44,7 +44,7 @@ func (c *cluster) add(learner bool) *member {
 func (c *cluster) addWith(change func(*db.Config)) *member {
 	c.Helper()
 	n := c.AddNode()
-	n.Configure = change
+	n.Configure(change)
 	n.Start()
 	m := &member{n.DB(), n, c.Cluster}
 	c.nodes = append(c.nodes, m)
@@ -58,12 +58,12 @@ func (m *member) kill() { m.machine.Kill() }
 // restart starts a stopped node without a token or addresses to join. change may be nil.
 func (m *member) restart(change func(*db.Config)) {
 	m.cluster.Helper()
-	m.machine.Configure = func(config *db.Config) {
+	m.machine.Configure(func(config *db.Config) {
 		config.Join, config.Token = nil, ""
 		if change != nil {
 			change(config)
 		}
-	}
+	})
 	m.machine.Start()
 	m.Node = m.machine.DB()
 }

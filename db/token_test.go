@@ -15,9 +15,9 @@ import (
 // joinThrough lets a learner join the cluster through a node with a token.
 func (c *cluster) joinThrough(i int, token string) error {
 	n := c.AddNode()
-	n.Configure = func(config *db.Config) {
+	n.Configure(func(config *db.Config) {
 		config.Join, config.Token, config.Learner = []string{c.nodes[i].Address()}, token, true
-	}
+	})
 	return n.Open()
 }
 

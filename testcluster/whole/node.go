@@ -18,11 +18,10 @@ import (
 // Node is a machine of a Cluster: a data directory, a clock, an address, and possibly a running process. Its methods
 // must be called from the goroutine of the test or of its faults.
 type Node struct {
-	// Configure may change the configuration of the node at each start, after Options.Configure.
-	Configure func(*db.Config)
-
 	cluster *Cluster
 	number  int
+	// change is the argument of Configure, or nil. It is a pointer, so that a Node is comparable.
+	change *func(*db.Config)
 	// starts and moves count the calls of Open and Move.
 	starts, moves int
 	// life is the number of the current copy of the data directory. A killed process continues with the previous copy.
@@ -47,6 +46,13 @@ func (n *Node) Address() string { return n.socket().String() }
 
 func (n *Node) socket() *net.UDPAddr {
 	return &net.UDPAddr{IP: net.IPv4(127, 0, 0, byte(1+n.moves)), Port: firstPort + n.number}
+}
+
+// Configure sets a function that changes the configuration of the node at each start, after Options.Configure. nil removes it.
+func (n *Node) Configure(change func(*db.Config)) {
+	if n.change = nil; change != nil {
+		n.change = &change
+	}
 }
 
 // Move gives a stopped node another address. Nothing arrives at the previous one.
@@ -101,8 +107,8 @@ func (n *Node) Open() error {
 	if c.options.Configure != nil {
 		c.options.Configure(n.number, &config)
 	}
-	if n.Configure != nil {
-		n.Configure(&config)
+	if n.change != nil {
+		(*n.change)(&config)
 	}
 	n.learner = config.Learner
 	node, err := db.Open(c.Context(), config)
