@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -41,12 +42,17 @@ func interleave(t testing.TB, random *rand.Rand, logs []*log) (_ *log, origins m
 // firstScript is the number of entries before the scripts in a result of scriptsOnly.
 const firstScript = 2
 
-// scriptsOnly returns a log with the scripts of a workload. It creates the catalog first, whose page and row statements can count.
+// readsInternal matches the statements whose steps include the internal tables, which differ between databases. TestEqualRandom
+// compares their results between replicas.
+var readsInternal = regexp.MustCompile(`reindex([^ ]|$)|pragma integrity_check`)
+
+// scriptsOnly returns a log with the scripts of a workload that have the same result in any database. It creates the catalog first,
+// whose page and row statements can count.
 func scriptsOnly(from *log) *log {
 	l := beginWorkload(from.t)
 	l.command(&commandpb.Command{Body: &commandpb.Command_LimitDatabase{LimitDatabase: new(commandpb.LimitDatabase)}})
 	for _, entry := range from.entries {
-		if d, err := decodeEntry(entry); err != nil || d.command.GetScript() != nil {
+		if d, err := decodeEntry(entry); err != nil || d.command.GetScript() != nil && !readsInternal.Match(entry.Data) {
 			l.add(entry.Kind, entry.Data)
 		}
 	}
