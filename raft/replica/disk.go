@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"time"
 
 	"github.com/rsqld/rsqld/raft"
@@ -56,6 +57,8 @@ type stall struct {
 	retryAt time.Time
 	// logged reports whether this stall was logged.
 	logged bool
+	// resigned reports whether the node has given up its leadership in this stall without a successor.
+	resigned bool
 }
 
 // queue records a queued write.
@@ -78,7 +81,7 @@ func (h *Handler) watchDisk(now time.Time) {
 	s := &h.stall
 	switch {
 	case h.queued == h.written || h.written != s.written:
-		s.written, s.since, s.logged = h.written, time.Time{}, false
+		s.written, s.since, s.logged, s.resigned = h.written, time.Time{}, false, false
 	case s.since.IsZero():
 		s.since = now
 	case now.Sub(s.since) >= max(stallLimit, stallTimeouts*h.timeout()):
@@ -95,7 +98,16 @@ func (h *Handler) transferAfterStall(now time.Time) {
 	s.retryAt = now.Add(h.timeout())
 	status := h.node.Status()
 	to := bestVoter(status, func(p raft.PeerStatus) bool { return p.Match > s.settled })
-	if to == 0 || status.Transferring != 0 {
+	if status.Transferring != 0 {
+		return
+	}
+	if to == 0 {
+		if holdsBackVoters(status) {
+			h.log.Warn("disk completes no write and voters wait for its entries, stepping down",
+				"term", uint64(h.term), "dur", now.Sub(s.since))
+			s.resigned = true
+			h.updateFitness()
+		}
 		return
 	}
 	log := h.log.With("term", uint64(h.term), "peer", uint64(to), "dur", now.Sub(s.since))
@@ -107,4 +119,23 @@ func (h *Handler) transferAfterStall(now time.Time) {
 		log.Warn("disk completes no write, transferring leadership")
 	}
 	s.logged = true
+}
+
+// holdsBackVoters reports whether a voter waits for entries or a snapshot that the leader has not sent, and whether the
+// other voters could elect a leader of their own. Such a voter cannot show that its disk works, because the leader
+// needs its own disk to read what the voter lacks.
+func holdsBackVoters(status raft.Status) bool {
+	waiting := bestVoter(status, func(p raft.PeerStatus) bool {
+		return p.Next <= status.Last.Index && p.Inflight == 0 && p.State != "probe"
+	})
+	alive := func(voters []raft.ID) (count int) {
+		for _, p := range status.Peers {
+			if p.Alive && slices.Contains(voters, p.ID) {
+				count++
+			}
+		}
+		return count
+	}
+	c := status.Configuration
+	return waiting != 0 && 2*alive(c.Voters) > len(c.Voters) && (!c.Joint() || 2*alive(c.Outgoing) > len(c.Outgoing))
 }
