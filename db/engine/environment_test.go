@@ -181,7 +181,14 @@ func TestCheckpointOutage(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			e, l := openEngine(t, Config{Fault: o.fault}), newLog(t)
+			config := Config{Fault: o.fault}
+			if o.op == sqlite.FaultRead {
+				// Entries read the log too when their pages have left the cache, which all connections share. Only the
+				// checkpointer gets this fault: it connects later.
+				config.Fault = nil
+			}
+			e, l := openEngine(t, config), newLog(t)
+			e.config.Fault = o.fault
 			l.must(e, "create table t(id integer primary key, a)")
 			o.arm(1)
 			if err := churn(l, e, 18); err != nil {
