@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
@@ -167,6 +168,16 @@ func powerFailure(t testing.TB, s *Set, random *rand.Rand, synced map[string]int
 	return config
 }
 
+// awaitRemoval waits until the files of a dropped database are deleted, which happens in the background.
+func awaitRemoval(s *Set, id DatabaseID) {
+	for {
+		if _, err := os.Stat(s.files().first(id).dir); err != nil {
+			return
+		}
+		time.Sleep(time.Millisecond)
+	}
+}
+
 func logSize(t testing.TB, e *Engine) int64 {
 	file, err := os.Stat(e.file() + "-wal")
 	noError(t, err)
@@ -183,9 +194,12 @@ func TestCrashLeavesExactPrefixes(t *testing.T) {
 		case 0:
 			c.changeSetting(SettingMaxRows, fmt.Sprint(1000+round))
 		case 1:
-			c.dropDatabase(c.ids[1])
+			dropped := c.ids[1]
+			c.dropDatabase(dropped)
 			c.ids = slices.Delete(c.ids, 1, 2)
 			c.addDatabase()
+			c.mustSet(s)
+			awaitRemoval(s, dropped) // the test copies the files
 		}
 		c.mustSet(s)
 		durable, err := s.Durable()
