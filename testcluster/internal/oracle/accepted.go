@@ -25,11 +25,14 @@ const (
 	cancelled          exception = "a request in a transaction is cancelled"
 	virtualFails       exception = "`CREATE VIRTUAL TABLE` fails in a transaction"
 	undoneAfterVirtual exception = "a part of a transaction is undone after `CREATE VIRTUAL TABLE`"
+
+	// Both transactions are rolled back.
+	reservedRows exception = "SQLite keeps rows of a failed `INSERT` in a concurrent transaction"
 )
 
 var exceptions = []exception{
 	foreignKeysOn, atomicRequest, pragmaInText, rqliteFormat, textInJSON, countersAfterFailure, countersWithVirtual, laterError,
-	cancelled, virtualFails, undoneAfterVirtual,
+	cancelled, virtualFails, undoneAfterVirtual, reservedRows,
 }
 
 // accept counts a use of an exception.
@@ -122,6 +125,21 @@ func (c *comparison) followRollback(ctx context.Context, r request, got, want an
 		c.model.must("rollback")
 	}
 	return true, nil
+}
+
+// abandonKeptRows rolls back both transactions after the model has kept rows that the cluster may have undone. Reserved ids
+// need a check of uniqueness, for which SQLite keeps a journal of the statement.
+func (c *comparison) abandonKeptRows(ctx context.Context, r request) error {
+	c.accept(reservedRows)
+	c.concurrent = false
+	c.model.must("rollback")
+	if _, err := c.door.send(ctx, r); err != nil {
+		return err
+	}
+	if _, err := must(ctx, c.door, single("rollback")); err != nil || c.route != viaDriver {
+		return err
+	}
+	return c.adoptCounters(ctx)
 }
 
 // adoptCounters gives the model the counters of the session.

@@ -95,8 +95,12 @@ func (c *comparison) next(ctx context.Context, r request) error {
 		return err
 	}
 	written := c.model.written
+	c.model.watchesInserts, c.model.keptRows = c.concurrent && !r.isAtomic(), false
 	want := c.model.run(r)
 	c.tally.count(c.options, r, within, want.failure() != nil && c.model.written > written)
+	if c.model.keptRows && c.model.inTransaction() {
+		return c.abandonKeptRows(ctx, r)
+	}
 	if err := c.step(ctx, r, within, want); err != nil {
 		return err
 	}

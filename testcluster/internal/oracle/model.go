@@ -24,6 +24,8 @@ type model struct {
 	written int
 	// surplus is the part of total_changes() that the cluster has not counted.
 	surplus int64
+	// With watchesInserts, an INSERT sets keptRows if it fails without a conflict and SQLite keeps some of its rows.
+	watchesInserts, keptRows bool
 }
 
 // openModel returns a model after it has executed a text.
@@ -109,8 +111,14 @@ func (m *model) execute(s statement) result {
 	if s.sql == beginConcurrent {
 		s.sql = "begin"
 	}
+	var before string
+	if m.watchesInserts && s.is("insert into") {
+		before = m.content()
+	}
 	rows, err := m.query(strings.ReplaceAll(s.sql, "total_changes()", fmt.Sprintf("total_changes()-(%d)", m.surplus)), s.args...)
 	if failed, is := errors.AsType[*sqlite.Error](err); is {
+		isConflict := failed.Code()&0xff == lib.SQLITE_CONSTRAINT && failed.Code() != lib.SQLITE_CONSTRAINT_DATATYPE
+		m.keptRows = m.keptRows || before != "" && !isConflict && m.content() != before
 		return result{failure: &failure{code: codeName(failed.Code()), message: failed.Error()}}
 	}
 	m.fail(err)

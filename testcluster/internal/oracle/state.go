@@ -1,6 +1,9 @@
 package oracle
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+)
 
 // commonTables creates the tables that exist before a script begins. The table noise also creates sqlite_sequence.
 const commonTables = `create table if not exists big as select printf('%.*c', 1100000, 'x') as v;
@@ -39,4 +42,14 @@ func (m *model) contentQueries() []string {
 		}
 	}
 	return queries
+}
+
+// content returns the results of contentQueries as a text.
+func (m *model) content() string {
+	var text strings.Builder
+	for _, query := range m.contentQueries() {
+		rows, err := m.query(query)
+		fmt.Fprintln(&text, rows, err)
+	}
+	return text.String()
 }
