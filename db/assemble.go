@@ -64,7 +64,8 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 	n.replica, err = replica.Open(replica.Config{
 		Archived: archivedIndex,
 		ID:       n.self.Node, Seed: n.config.seed(), WAL: measure.TraceLog(log, n.tracer), Recovered: recovered,
-		Machine: n.measured.Machine(n.databases, n.tracer), Transport: measure.TraceTransport(n.endpoint, n.tracer),
+		Machine:         heal.Machine(n.measured.Machine(n.databases, n.tracer), n.onDoubt),
+		Transport:       measure.TraceTransport(n.endpoint, n.tracer),
 		Snapshots:       snapshotSender{n},
 		OnApplied:       n.onApplied,
 		ElectionTimeout: n.config.ElectionTimeout, RoundTrip: n.endpoint.RoundTrip, Logger: n.log,
@@ -141,7 +142,7 @@ func (n *Node) assembleChanges() {
 	})
 	n.verifier = verify.New(verify.Config{
 		Cluster: n.cluster, Databases: n.databases, Endpoint: n.endpoint, Log: n.log, Replica: n.replica, Self: n.self,
-		Stores: n.stores,
+		Stores: n.stores, Dir: n.dir, Life: n.life, Now: n.config.Clock, Quarantine: n.healer.Quarantine,
 	})
 }
 
@@ -157,7 +158,7 @@ func (n *Node) assembleService() {
 		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Databases: n.databases,
 		Disk: n.disk, Endpoint: n.endpoint, Journal: n.journal, Keyring: n.keyring, Life: n.life, Measured: n.measured,
 		Progress: n.progress, Replica: n.replica, Self: n.self, Sessions: n.sessions, Space: n.space, Tracer: n.tracer,
-		Version: Version, Volume: n.volume, WAL: n.wal,
+		Verifier: n.verifier, Version: Version, Volume: n.volume, WAL: n.wal,
 	})
 	n.admin = admin.New(admin.Config{
 		Access: n.access, Address: n.address, Clock: n.clock, Cluster: n.cluster, Databases: n.databases, Disk: n.disk,
@@ -177,7 +178,7 @@ func (n *Node) start() {
 	for _, loop := range []func(context.Context){
 		n.followMembers, n.members.Run, n.peers.Seek, n.followLeader, n.clock.Monitor,
 		n.progress.Monitor, n.stores.MaintainSpace, n.trust.Run, n.sessions.MonitorUsers,
-		n.healer.Run, n.stores.RemoveAbandoned, n.healer.MonitorChains, n.upgrader.Run,
+		n.healer.Run, n.stores.RemoveAbandoned, n.healer.MonitorChains, n.upgrader.Run, n.verifier.Monitor,
 	} {
 		n.life.Go(func() { loop(n.life.Context()) })
 	}

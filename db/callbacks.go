@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
@@ -54,6 +55,10 @@ func (n *Node) onSnapshot(from raft.ID, manifest *peerpb.SnapshotManifest) (tran
 		return nil, errStarting
 	}
 	return n.healer.ReceiveSnapshot(from, manifest)
+}
+
+func (n *Node) onDoubt(doubt *engine.DoubtError) bool {
+	return task.IsClosed(n.opened) && n.healer.Confirm(doubt)
 }
 
 func (n *Node) onAge(peer raft.ID, age int64) {

@@ -13,9 +13,9 @@ import (
 	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
-// Two programs: the old one contains one execution version, and the new one also the next.
+// Two programs: the old one ends with the previous execution version, and the new one also contains the newest.
 var (
-	oldProgram = []engine.Version{{Number: 2, Library: sqlite.Newest}}
+	oldProgram = []engine.Version{{Number: 3, Library: sqlite.Newest}}
 	newProgram = engine.Versions(nil)
 )
 
@@ -62,7 +62,7 @@ func TestUpgrade(t *testing.T) {
 			c.awaitVoters(3)
 			mustRun(t, c.open(i), "insert into t values (1)")
 		}
-		want := "upgrade: 2 of 3 nodes contain execution version 3; missing: node "
+		want := "upgrade: 2 of 3 nodes contain execution version 4; missing: node "
 		for i := range 3 {
 			c.Until("the report of the upgrade", func() error {
 				if got := c.statusOf(i, "upgrade"); !strings.HasPrefix(got, want) {
@@ -74,14 +74,14 @@ func TestUpgrade(t *testing.T) {
 		if lines, err := control(t, c.open(0), "health"); err != nil || !slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(line, "["+want) }) {
 			t.Errorf("health: %q, %v", lines, err)
 		}
-		if lines, err := control(t, c.open(2), "nodes"); err != nil || strings.Count(fmt.Sprint(lines), db.Version+"+3 ") != 2 || strings.Count(fmt.Sprint(lines), db.Version+"+2 ") != 1 {
+		if lines, err := control(t, c.open(2), "nodes"); err != nil || strings.Count(fmt.Sprint(lines), db.Version+"+4 ") != 2 || strings.Count(fmt.Sprint(lines), db.Version+"+3 ") != 1 {
 			t.Errorf("nodes: %q, %v", lines, err)
 		}
 		refuses(t, c.open(0), "start the new program on node ", "upgrade")
-		refuses(t, c.open(0), "needs execution version 3", "set", "sql.max_result_bytes=2000000")
-		c.awaitExecution(2, 0, 1, 2)
-		c.replace(2, newProgram)
+		refuses(t, c.open(0), "needs execution version 4", "set", "cluster.verify_interval=1h")
 		c.awaitExecution(3, 0, 1, 2)
+		c.replace(2, newProgram)
+		c.awaitExecution(4, 0, 1, 2)
 		if got := c.statusOf(0, "upgrade"); got != "" {
 			t.Errorf("after the upgrade, status reports %q", got)
 		}
@@ -101,24 +101,24 @@ func TestUpgrade(t *testing.T) {
 			return nil
 		})
 		c.replace(2, newProgram)
-		c.awaitExecution(3, 2)
+		c.awaitExecution(4, 2)
 
 		// The log begins with entries of a version that the program after the next does not contain.
 		c.addWith(func(config *db.Config) {
-			config.Learner, config.Versions = true, []engine.Version{newProgram[1], {Number: engine.NewestVersion + 1, Library: sqlite.Newest}}
+			config.Learner, config.Versions = true, []engine.Version{engine.Newest(), {Number: engine.NewestVersion + 1, Library: sqlite.Newest}}
 		})
-		c.awaitExecution(3, 3)
+		c.awaitExecution(4, 3)
 		c.nodes[3].stop()
 		mustControl(t, c.open(0), "remove", "n4")
 		c.nodes = c.nodes[:3]
 
-		mustControl(t, c.open(0), "set", "sql.max_result_bytes=2000000")
-		refuses(t, c.open(0), "does not have the setting sql.max_result_bytes", "upgrade", "back")
-		mustControl(t, c.open(0), "set", "sql.max_result_bytes=")
+		mustControl(t, c.open(0), "set", "cluster.verify_interval=1h")
+		refuses(t, c.open(0), "does not have the setting cluster.verify_interval", "upgrade", "back")
+		mustControl(t, c.open(0), "set", "cluster.verify_interval=")
 		for _, step := range []struct {
 			args    []string
 			version int
-		}{{[]string{"back"}, 2}, {nil, 3}} {
+		}{{[]string{"back"}, 3}, {nil, 4}} {
 			if lines, err := control(t, c.open(1), "upgrade", step.args...); err != nil || len(lines) != 1 {
 				t.Fatalf("upgrade %v: %q, %v", step.args, lines, err)
 			}

@@ -14,8 +14,8 @@ import (
 // QuarantineFile is the name of the file that contains a Quarantine.
 const QuarantineFile = "quarantine"
 
-// Quarantine describes why a node's database must not be used: its result chain differs from that of the majority,
-// or the node has dropped its rows.
+// Quarantine describes why a node's database must not be used: its result chain or its content differs from that of the
+// majority, or the node has dropped its rows.
 type Quarantine struct {
 	Index raft.Index `json:"index"`
 	// Mine is the result chain of this node at Index. Others is that of the majority; it is empty if no majority
@@ -29,6 +29,8 @@ type Quarantine struct {
 	// Dropped reports that the node has dropped its rows to make room for a snapshot. Others is then not empty, so that
 	// programs that do not know this field request a snapshot too.
 	Dropped bool `json:"dropped,omitempty"`
+	// Content reports that Mine and Others are hashes of the content, from a scheduled verification.
+	Content bool `json:"content,omitempty"`
 	// Unread is the error that occurred while the file was read. If it is set, the other fields are empty.
 	Unread error `json:"-"`
 }
@@ -50,6 +52,9 @@ func (q Quarantine) Error() string {
 	}
 	if q.Dropped {
 		return fmt.Sprintf("its disk was full, and at index %d it has dropped its rows to make room for a snapshot", q.Index)
+	}
+	if q.Content {
+		return fmt.Sprintf("at index %d the hash of its content is %.16s, and that of a majority of the voters is %.16s", q.Index, q.Mine, q.Others)
 	}
 	if q.Others == "" {
 		return fmt.Sprintf("at index %d its result chain is %s, and no majority of the voters has equal chains: "+

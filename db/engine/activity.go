@@ -21,13 +21,18 @@ type Work struct {
 	Stalled bool
 }
 
-// activity records the signs of life of the writer. Steps alone are not enough: a single one can sort an index or drop a table.
+// activity records the signs of life of the writer. Steps alone are not enough: a single one can sort an index or drop a
+// table. So a statement counts as alive unless it waits for a file.
 type activity struct {
 	// ticks counts the progress callbacks, and operations the reads, writes and syncs of files.
 	ticks, operations atomic.Int64
+	// remainders is the sum of the steps of statements after their last callback.
+	remainders atomic.Int64
+	// running is the number of running statements, and waiting that of running operations on files.
+	running, waiting atomic.Int64
 
 	mu sync.Mutex // guards the fields below
-	// began is the beginning of the running Apply, or zero. before is the value of ticks at that time.
+	// began is the beginning of the running Apply, or zero. before is the result of steps at that time.
 	began  time.Time
 	before int64
 	// seen is the sum of the counters at the last observation, and changed the first observation of that sum. The writer
@@ -36,11 +41,21 @@ type activity struct {
 	changed time.Time
 }
 
+func (a *activity) steps() int64 { return a.ticks.Load()*stepsPerCount + a.remainders.Load() }
+
+func (a *activity) beginStatement() { a.running.Add(1) }
+
+// endStatement records the end of a statement with so many steps.
+func (a *activity) endStatement(steps int64) {
+	a.remainders.Add(steps % stepsPerCount)
+	a.running.Add(-1)
+}
+
 // begin records the beginning of Apply.
 func (a *activity) begin(now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.began, a.before, a.changed = now, a.ticks.Load(), now
+	a.began, a.before, a.changed = now, a.steps(), now
 }
 
 // end records its end.
@@ -58,15 +73,16 @@ func (e *Engine) Applying() (_ Work, applies bool) {
 	if a.began.IsZero() {
 		return Work{}, false
 	}
-	now, ticks := time.Now(), a.ticks.Load()
-	if sum := ticks + a.operations.Load(); sum != a.seen {
+	now, steps := time.Now(), a.steps()
+	computes := a.running.Load() > 0 && a.waiting.Load() == 0
+	if sum := steps + a.operations.Load(); sum != a.seen || computes {
 		a.seen, a.changed = sum, now
 	}
-	return Work{Began: a.began, Steps: (ticks - a.before) * stepsPerCount, Stalled: now.Sub(a.changed) >= stallTime}, true
+	return Work{Began: a.began, Steps: steps - a.before, Stalled: now.Sub(a.changed) >= stallTime}, true
 }
 
 // WriterSteps returns the number of steps of SQLite's virtual machine in entries and transactions since the start.
-func (e *Engine) WriterSteps() int64 { return e.activity.ticks.Load() * stepsPerCount }
+func (e *Engine) WriterSteps() int64 { return e.activity.steps() }
 
 // AppliedTerm returns the term of the last applied entry.
 func (e *Engine) AppliedTerm() raft.Term { return e.committed.Load().base.Applied.Term }

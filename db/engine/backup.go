@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -217,6 +218,12 @@ var warningPrefixes = []string{
 	"CHECK constraint failed in ", "malformed inverted index for FTS", "unable to validate the inverted index for FTS",
 }
 
+// aboutIndex matches the problems in PRAGMA integrity_check that REINDEX repairs.
+var aboutIndex = regexp.MustCompile(`^(row -?\d+ (missing|values differ) from|wrong # of entries in|non-unique entry in) index `)
+
+// errIndexes is wrapped by the error of a check that has found only such problems.
+var errIndexes = errors.New("REINDEX repairs these indexes")
+
 // integrityCheck is the PRAGMA that checks a database.
 type integrityCheck string
 
@@ -229,10 +236,13 @@ const (
 // run returns ErrBackupDamaged for problems that are not warnings.
 func (check integrityCheck) run(conn *sqlite.Conn) (warnings []string, err error) {
 	var problems []string
+	onlyIndexes := true
 	err = queryInternal(conn, "PRAGMA "+string(check), func(stmt *sqlite.Stmt) error {
 		problem, list := stmt.ColumnText(0), &problems
 		if slices.ContainsFunc(warningPrefixes, func(prefix string) bool { return strings.HasPrefix(problem, prefix) }) {
 			list = &warnings
+		} else if !aboutIndex.MatchString(problem) {
+			onlyIndexes = false
 		}
 		if problem != "ok" && len(*list) < maxProblems {
 			*list = append(*list, problem)
@@ -241,6 +251,9 @@ func (check integrityCheck) run(conn *sqlite.Conn) (warnings []string, err error
 	})
 	if err == nil && len(problems) > 0 {
 		err = fmt.Errorf("%w: %s", ErrBackupDamaged, strings.Join(problems, "; "))
+		if onlyIndexes {
+			err = fmt.Errorf("%w: %w", err, errIndexes)
+		}
 	}
 	return warnings, err
 }
@@ -263,7 +276,9 @@ func (g generation) check() error {
 	if err != nil {
 		return err
 	}
-	_, err = fullCheck.run(conn)
+	if _, err = fullCheck.run(conn); errors.Is(err, errIndexes) {
+		err = nil // all copies may have them, and the database is usable
+	}
 	return errors.Join(err, conn.Close())
 }
 

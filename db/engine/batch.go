@@ -59,6 +59,11 @@ func (w *writer) applyBatch(entries []decodedEntry, expired func() bool) (*batch
 // applyAborted applies the entries before one that aborted the batch again, and stores the error of the aborting entry.
 func (w *writer) applyAborted(committed *state, before []decodedEntry, aborting decodedEntry, r *Result, first *batch) (*batch, error) {
 	none := &batch{writer: w}
+	if doubtful(r.Err) {
+		if err := w.resolveDoubt(r); err != nil {
+			return none, fmt.Errorf("applying entry %v: %w", aborting.ID, err)
+		}
+	}
 	b, err := w.redo(committed, before)
 	if err != nil {
 		return none, fmt.Errorf("executing the entries before %v again, which ended their transaction: %w", aborting.ID, err)
@@ -87,7 +92,7 @@ func (w *writer) redo(committed *state, entries []decodedEntry) (*batch, error) 
 	w.restoreState(committed)
 	w.changes.restart()
 	b := &batch{writer: w}
-	if err := w.forgetTransaction(); err != nil {
+	if err := w.restoreConnection(w.schemaChanged); err != nil {
 		return b, err
 	}
 	if err := w.begin(); err != nil {

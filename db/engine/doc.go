@@ -36,7 +36,8 @@
 //   - Errors of the node: the disk is full or fails, there is not enough memory, or the program is too old for the
 //     entry. Then nothing is stored, Apply returns the error, and the next call opens the file again and retries.
 //
-// An error is of the second kind unless it is known to be of the first. All results are added to a hash chain
+// An error is of the second kind unless it is known to be of the first. For a few errors, such as that of an index which
+// disagrees with its table, the other nodes decide this: see [DoubtError]. All results are added to a hash chain
 // ([Engine.Chain]), which replicas compare to detect a divergence.
 //
 // # Versions

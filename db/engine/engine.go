@@ -42,6 +42,8 @@ type Engine struct {
 	reservedIDs reservedIDs
 	// damage is the first damage that a read has found. See Damage.
 	damage atomic.Pointer[damage]
+	// intact is the last success of checkStructure, and dismissed that of dismissDamage.
+	intact, dismissed atomic.Pointer[finding]
 	// committed is the state after the last commit.
 	committed atomic.Pointer[state]
 

@@ -125,7 +125,9 @@ func (w *writer) run(index raft.Index, c *commandpb.Command, b budget) (*Result,
 			r.Err, r.Partial = err, false
 		}
 	}
-	if err := w.environmentError(r); err != nil {
+	if doubtful(r.Err) && (c.GetScript() != nil || c.GetTransaction() != nil) {
+		r.Partial, w.left.unprotected = false, true // SQLite refuses further writes in this transaction
+	} else if err := w.environmentError(r); err != nil {
 		return nil, err
 	}
 	if r.Err != nil {
@@ -276,7 +278,7 @@ func (w *writer) environmentError(r *Result) error {
 type leftovers struct {
 	// savepoint reports whether the savepoint of the entry was opened.
 	savepoint bool
-	// unprotected reports whether the entry has changed the database without a savepoint.
+	// unprotected reports whether no savepoint can undo the entry.
 	unprotected bool
 	// schema reports whether a statement has changed the schema or the statistics, or has failed to.
 	schema bool
@@ -285,8 +287,6 @@ type leftovers struct {
 	// virtual reports whether a virtual table was created. SQLite does not notify it of a rollback to an earlier
 	// savepoint. FTS5 would then try to write buffered changes to tables that no longer exist.
 	virtual bool
-	// deferred reports whether PRAGMA defer_foreign_keys is set.
-	deferred bool
 }
 
 // add records an executed statement. changed reports whether the schema in memory is another one than before, or may be
@@ -314,19 +314,8 @@ func (w *writer) endEntry(r *Result) error {
 			return err
 		}
 	}
-	if w.left.deferred {
-		if err := w.conn.Exec("PRAGMA defer_foreign_keys=0"); err != nil {
-			return err
-		}
-	}
-	if !w.left.schema {
-		return nil
-	}
-	// An entry with temporary objects is the last one of its batch, after which the schema is read anyway.
-	if (failed || w.left.stale) && !w.conn.HasTemporary() {
-		if err := w.forgetSchema(); err != nil {
-			return err
-		}
+	if err := w.restoreConnection(w.left.schema && failed || w.left.stale); err != nil || !w.left.schema {
+		return err
 	}
 	return w.state.loadSchema(w.conn)
 }

@@ -140,6 +140,9 @@ const codeForeignKey = 787
 // CHECK, FOREIGN KEY, NOT NULL, PRIMARY KEY, UNIQUE and the rowid.
 var foreseenConstraints = []int{275, codeForeignKey, 1299, 1555, 2067, 2579}
 
+// codeCorruptIndex is SQLITE_CORRUPT_INDEX: the entry of a row is missing in an index.
+const codeCorruptIndex = 779
+
 // codeLockedVTable is SQLITE_LOCKED_VTAB: a statement writes to an R-tree that it reads. The error is deterministic,
 // because only statements of the current entry are open on the writer.
 const codeLockedVTable = 518
@@ -226,33 +229,4 @@ func Full(err error) bool {
 		return true
 	}
 	return slices.ContainsFunc(fullErrors, func(full error) bool { return errors.Is(err, full) })
-}
-
-// damage is an error that shows corruption in a generation of the database.
-type damage struct {
-	generation *generation
-	err        error
-}
-
-// Damage returns the error of a read that found the current database corrupt, or nil. Applying entries may not touch
-// the corrupt pages for a long time, but the node must not be considered healthy, nor send its pages to other nodes.
-// Installing a snapshot clears the error. A restart also clears it until a read finds the corruption again.
-func (e *Engine) Damage() error {
-	if d := e.damage.Load(); d != nil && d.generation == e.generation.Load() {
-		return d.err
-	}
-	return nil
-}
-
-// noteDamage records the error of a read if it shows that the generation is corrupt. An error that occurs on every
-// replica is not damage, for example a virtual table that is inconsistent with its content.
-func (e *Engine) noteDamage(in *generation, err error) {
-	if !Damaged(err) || deterministic(err) || e.Damage() != nil {
-		return
-	}
-	e.damage.Store(&damage{in, fmt.Errorf("a read found that the database is damaged: %w", err)})
-	if e.id != DefaultID {
-		e.set.damaged.Store(e.id, e.Damage)
-	}
-	e.log.Error("a read found that the database is damaged", "file", in.file(), "err", err)
 }

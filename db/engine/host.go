@@ -15,6 +15,7 @@ type host struct {
 	freeSpace func(dir string) (int64, error)
 
 	activity activity
+	doubts   doubts
 	// writtenByAll is the sum of Engine.written.
 	writtenByAll atomic.Int64
 	// quarantined is the reason why the node rejects entries and reads, or nil.
@@ -36,4 +37,5 @@ func newHost(c Config) *host {
 func (h *host) resume() {
 	h.suspended.Store(nil)
 	h.quarantined.Store(nil)
+	h.doubts.forgetOpen()
 }

@@ -14,6 +14,8 @@ const (
 	// stepsPerCount is the same number for the writer. Budgets are counted in multiples of it. It is small, because a
 	// statement can compute a large value in a few steps.
 	stepsPerCount = 100
+	// registersPerCount is the number of registers that the meter visits on average for a row or a callback.
+	registersPerCount = 256
 	// statementSteps is the cost of compiling a statement in steps. Each byte of its text adds one step.
 	statementSteps = 500
 	// lightOperations is the maximum number of operations in the statements of an ordinary script that can process a large
@@ -75,6 +77,8 @@ type meter struct {
 	// steps counts the steps of the running statement. done counts the work of the entry, and budget bounds it.
 	steps        int64
 	done, budget budget
+	// unmeasured is the number of calls of addRegisters since it has measured the running statement.
+	unmeasured int64
 	// operations is the number of operations of the entry that can process a large value.
 	operations int64
 	// before is the value of total_changes() at the beginning of the entry.
@@ -109,7 +113,7 @@ func (m *meter) run(steps func() error) error {
 		m.conn.Limit(sqlite.LimitLength, int(limit))
 		defer m.conn.Limit(sqlite.LimitLength, int(m.limits.maxValue))
 	}
-	m.steps, m.counting = 0, true
+	m.steps, m.unmeasured, m.counting = 0, 0, true
 	err := steps()
 	var fromSQLite *sqlite.Error
 	if limit < m.limits.maxValue && errors.As(err, &fromSQLite) && fromSQLite.Code == sqlite.CodeTooBig {
@@ -146,7 +150,7 @@ func (m *meter) tick() bool {
 	}
 	m.steps += stepsPerCount
 	m.done.steps += stepsPerCount
-	m.done.bytes += m.conn.RegisterBytes()
+	m.addRegisters()
 	m.check()
 	return m.breach != nil
 }
@@ -163,10 +167,21 @@ func (m *meter) changed(u sqlite.Update) {
 	}
 	m.done.rows++
 	if m.conn.TopLevel() {
-		m.done.bytes += m.conn.RegisterBytes()
+		m.addRegisters()
 	}
 	if m.check(); m.breach != nil {
 		m.conn.Stop() // many large rows may be changed before the next tick
+	}
+}
+
+// addRegisters adds the size of the values in the registers. A list of VALUES can have registers for each of its rows, so
+// measuring all of them for each row would take quadratic time. A large statement is therefore measured less often, and each
+// measurement counts for those that were left out.
+func (m *meter) addRegisters() {
+	m.unmeasured++
+	if !linearMeter.in(m.limits.version) || m.unmeasured*registersPerCount >= int64(m.conn.Registers()) {
+		m.done.bytes += m.unmeasured * m.conn.RegisterBytes()
+		m.unmeasured = 0
 	}
 }
 

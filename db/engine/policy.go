@@ -43,6 +43,10 @@ type facts struct {
 	createsVirtual bool
 	// isAlter reports whether the statement is an ALTER TABLE.
 	isAlter bool
+	// alteredTable is the name of its table, and alteredIn that of the database.
+	alteredTable, alteredIn string
+	// createsIndex reports whether the statement creates an index.
+	createsIndex bool
 	// newStatistics reports whether the statement changes sqlite_stat*, other than ALTER TABLE.
 	newStatistics bool
 	// onlyStatistics reports whether the statement is an ANALYZE or drops a table of statistics.
@@ -160,12 +164,14 @@ func (f *facts) record(a sqlite.Action) {
 		f.schema, f.newStatistics, f.onlyStatistics = true, true, true
 	case sqlite.OpAlterTable:
 		f.schema, f.isAlter = true, true
+		f.alteredIn, f.alteredTable = a.Arg1, a.Arg2
 	case sqlite.OpCreateTable, sqlite.OpCreateTempTable:
 		f.createdTable, f.createdIn = a.Arg1, a.DB
 		fallthrough
 	case sqlite.OpCreateIndex, sqlite.OpCreateTrigger, sqlite.OpCreateView,
 		sqlite.OpCreateTempIndex, sqlite.OpCreateTempTrigger, sqlite.OpCreateTempView:
 		f.schema = true
+		f.createsIndex = f.createsIndex || a.Op == sqlite.OpCreateIndex || a.Op == sqlite.OpCreateTempIndex
 		f.createsTemporary = f.createsTemporary || a.DB == temporarySchema && !isStatistics(a.Arg1)
 	case sqlite.OpCreateVTable:
 		f.schema, f.createsVirtual = true, true

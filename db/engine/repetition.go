@@ -158,6 +158,7 @@ func (r remembered) repeat(w *writer, hash *resultHash) (uint64, error) {
 
 // repeatRead executes a read and calls row for each of its rows.
 func (w *writer) repeatRead(s *sqlpb.Statement, row func(*sqlite.Stmt) error) error {
+	defer w.conn.SetDeferForeignKeys(w.conn.DeferForeignKeys()) // see Transaction.run
 	stmt, _, err := w.users.prepare(s.Sql)
 	if err != nil {
 		return err

@@ -40,6 +40,15 @@ const (
 	vectorSearch rule = 3
 	// namedDatabases: a cluster can have further databases.
 	namedDatabases rule = 3
+
+	// stableExpressions: ALTER TABLE leaves no stored result of an expression whose meaning it changes, see alter.go.
+	stableExpressions rule = 4
+	// checkedVectorIndexes: a vector index has a known form and known options, and checks copied rows too.
+	checkedVectorIndexes rule = 4
+	// linearMeter: the meter takes constant time for each row, regardless of the size of the statement.
+	linearMeter rule = 4
+	// scheduledVerification: the leader makes all nodes compare their content at intervals.
+	scheduledVerification rule = 4
 )
 
 // settingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database
@@ -52,6 +61,7 @@ var settingRules = map[string]rule{
 	SettingLeaders:         preferredLeaders,
 	SettingMaxDatabases:    namedDatabases,
 	SettingDatabaseBytes:   namedDatabases,
+	SettingVerifyInterval:  scheduledVerification,
 }
 
 // in reports whether an execution version follows the rule. Version 0, before Bootstrap, follows all rules.

@@ -12,13 +12,13 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// openAt returns a cluster that uses execution version 2 or 3.
+// openAt returns a cluster that uses an execution version from 2 on.
 func openAt(t *testing.T, version uint32) (*log, *Engine) {
 	t.Helper()
 	l, e := newLog(t), openEngine(t, Config{})
 	l.bootstrap(nil)
-	if version != NewestVersion {
-		l.setExecution(Version{version, sqlite.Newest})
+	for v := uint32(NewestVersion); v > version; v-- {
+		l.setExecution(Version{v - 1, sqlite.Newest})
 	}
 	if l.apply(e); e.Execution() != version {
 		t.Fatalf("the execution version is %d instead of %d", e.Execution(), version)
@@ -205,19 +205,21 @@ func TestVersion2Refuses(t *testing.T) {
 	}
 }
 
-// A cluster returns to version 2 only without the settings of version 3.
+// A cluster returns to the previous version only without the settings that it lacks.
 func TestReturnNeedsDefaults(t *testing.T) {
 	t.Parallel()
 	l, e := openAt(t, NewestVersion)
 	for _, step := range []struct {
-		value string
-		want  uint32
-	}{{"2000000", 3}, {"", 2}} {
-		l.command(&commandpb.Command{Body: &commandpb.Command_ChangeSettings{ChangeSettings: &commandpb.ChangeSettings{
-			Settings: map[string]string{SettingMaxResult: step.value}}}})
-		l.setExecution(Version{2, sqlite.Newest})
-		if r := l.apply(e)[1]; e.Execution() != step.want || (r.Err != nil) != (step.want == 3) {
-			t.Errorf("with the value %q: version %d, error %v", step.value, e.Execution(), r.Err)
+		setting, value string
+		back, want     uint32
+	}{
+		{SettingVerifyInterval, "1h", 3, 4}, {SettingVerifyInterval, "", 3, 3},
+		{SettingMaxResult, "2000000", 2, 3}, {SettingMaxResult, "", 2, 2},
+	} {
+		l.changeSetting(step.setting, step.value)
+		l.setExecution(Version{step.back, sqlite.Newest})
+		if r := l.apply(e)[1]; e.Execution() != step.want || (r.Err != nil) != (step.want != step.back) {
+			t.Errorf("with %s=%s: version %d, error %v", step.setting, step.value, e.Execution(), r.Err)
 		}
 	}
 }
@@ -225,11 +227,13 @@ func TestReturnNeedsDefaults(t *testing.T) {
 func TestVersions(t *testing.T) {
 	t.Parallel()
 	earlier := new(sqlite.Library)
+	builtin := []Version{{2, sqlite.Newest}, {3, sqlite.Newest}, Newest()}
+	released := append([]Version{{1, earlier}}, builtin...)
 	for _, test := range []struct{ named, want []Version }{
-		{nil, []Version{{2, sqlite.Newest}, Newest()}},
-		{[]Version{Newest()}, []Version{{2, sqlite.Newest}, Newest()}},
-		{[]Version{{1, earlier}, Newest()}, []Version{{1, earlier}, {2, sqlite.Newest}, Newest()}},
-		{[]Version{{NewestVersion - 1, earlier}, Newest()}, []Version{{1, earlier}, {2, sqlite.Newest}, Newest()}},
+		{nil, builtin},
+		{[]Version{Newest()}, builtin},
+		{[]Version{{1, earlier}, Newest()}, released},
+		{[]Version{{NewestVersion - 1, earlier}, Newest()}, released},
 		{[]Version{{2, sqlite.Newest}}, []Version{{2, sqlite.Newest}}},
 		{[]Version{{1, earlier}}, []Version{{1, earlier}}},
 	} {

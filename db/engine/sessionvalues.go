@@ -18,8 +18,9 @@ type SessionValues struct {
 	LegacyAlterTable bool
 }
 
-// setPragmas gives a connection the values that pragmas set.
+// setPragmas gives a connection the values that pragmas set. No transaction of the session has run on it yet.
 func (v SessionValues) setPragmas(conn *sqlite.Conn) {
+	conn.SetDeferForeignKeys(false)
 	conn.SetForeignKeys(v.ForeignKeys)
 	conn.SetLegacyAlterTable(v.LegacyAlterTable)
 }

@@ -72,6 +72,8 @@ const (
 	// SettingUpgrade determines who changes the execution version when all nodes contain the next one: auto (default)
 	// means the leader, and manual an administrator (rsqld upgrade).
 	SettingUpgrade = "cluster.upgrade"
+	// SettingVerifyInterval is the time between two comparisons of the content of all nodes: a duration (default 24h), or off.
+	SettingVerifyInterval = "cluster.verify_interval"
 
 	// SettingKeepChanges is how long all nodes keep the changes of rows for the change feed: off (default) or a duration. Nodes
 	// record the changes of the entries after the one that enables it.
@@ -109,6 +111,8 @@ type settings struct {
 	learnerRole       uint8
 	learnerRoleSet    bool
 	manualUpgrade     bool
+	// verifyInterval is 0 if it is off.
+	verifyInterval time.Duration
 	// leaders has no spaces around its commas. It is not a slice, so that settings are comparable.
 	leaders string
 	// keepChanges is 0 if no changes are recorded.
@@ -144,6 +148,7 @@ var settingDefaults = map[string]string{
 	SettingLearnerRole:       "write",
 	SettingLeaders:           "",
 	SettingUpgrade:           upgradeAuto,
+	SettingVerifyInterval:    "24h",
 	SettingKeepChanges:       "off",
 	SettingMaxDatabases:      "1000",
 	SettingDatabaseBytes:     "off",
@@ -159,6 +164,7 @@ const (
 	largestLight                       = 1 << 40 // so that multiples do not overflow
 	largestTarget                      = raft.MaxMembers
 	leastReplaceAfter                  = time.Second
+	leastVerifyInterval                = time.Second
 	leastTimeLimit                     = 100 * time.Millisecond
 	leastKeepChanges                   = time.Minute
 	mostDatabases                      = 10_000
@@ -243,6 +249,8 @@ func (s *settings) parse(name, value string) (err error) {
 		if s.manualUpgrade = value == upgradeManual; value != upgradeAuto && value != upgradeManual {
 			err = fmt.Errorf("%q is neither auto nor manual", value)
 		}
+	case SettingVerifyInterval:
+		s.verifyInterval, err = parseDurationOr("off", value, leastVerifyInterval)
 	case SettingKeepChanges:
 		s.keepChanges, err = parseDurationOr("off", value, leastKeepChanges)
 	case SettingMaxDatabases:
@@ -338,13 +346,15 @@ func (s settings) limit(conn *sqlite.Conn) {
 const parameterRange = "variable number must be between"
 
 // named replaces an error of SQLite by one with the name of the limit: a limit of this node, or a setting of the
-// cluster, which SQLite's own text does not mention.
+// cluster, which SQLite's own text does not mention. It also adds the remedy for a wrong index.
 func (s settings) named(err error) error {
 	var fromSQLite *sqlite.Error
 	switch {
 	case !errors.As(err, &fromSQLite):
 	case fromSQLite.Limit != nil:
 		return fromSQLite.Limit
+	case fromSQLite.Extended == sqlite.CodeCorrupt, fromSQLite.Extended == codeCorruptIndex:
+		return withRemedy(fromSQLite)
 	case fromSQLite.Code == sqlite.CodeTooBig:
 		return &LimitError{SettingMaxValue, s.maxValue, "bytes in one value or row"}
 	case fromSQLite.Code == sqlite.CodeError && fromSQLite.Message == "too many SQL variables",

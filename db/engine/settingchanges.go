@@ -37,3 +37,11 @@ func (e *Engine) Leaders() []string {
 
 // DatabaseMaxBytes returns the setting databases.max_bytes, or 0 if it is off.
 func (e *Engine) DatabaseMaxBytes() int64 { return e.committed.Load().limits.databaseBytes }
+
+// VerifyInterval returns the setting cluster.verify_interval, or 0 if it is off or the execution version does not have it.
+func (e *Engine) VerifyInterval() time.Duration {
+	if s := e.committed.Load(); s.execution.version >= uint32(scheduledVerification) {
+		return s.limits.verifyInterval
+	}
+	return 0
+}

@@ -153,12 +153,15 @@ func (e *Engine) vacate() bool {
 		return true
 	}
 	w := e.writer
-	if w.conn.Autocommit() || w.left.schema || w.left.deferred || w.conn.HasTemporary() {
+	if w.conn.Autocommit() || w.left.schema || w.conn.HasTemporary() {
 		return false
 	}
 	err := once(w.own.undo)
 	if err == nil {
 		err = once(w.own.release)
+	}
+	if err == nil {
+		err = w.restoreConnection(false)
 	}
 	if err != nil {
 		e.log.Warn("rolling back a transaction", "err", err)
@@ -187,7 +190,7 @@ func (e *Engine) dropSpeculation() {
 	}
 	w.restoreState(&s.committed)
 	if err == nil {
-		err = w.forgetTransaction()
+		err = w.restoreConnection(w.schemaChanged)
 	}
 	if refused := w.conn.TakeRefusal(); err == nil {
 		err = refused

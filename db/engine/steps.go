@@ -51,10 +51,9 @@ func (w *writer) stepContext(unixNano int64, seed uint64) {
 func (w *writer) step(stmt *sqlite.Stmt, steps func() error) (o stepOutcome, err error) {
 	o.rowsAffected, err = w.execute(stmt, steps)
 	f := w.users.facts
-	w.left.deferred = w.left.deferred || f.defersForeignKeys
 	switch {
 	case err == nil:
-		if err := w.inspect(); err != nil { // the statement cannot be rolled back separately
+		if err := w.inspect(stmt); err != nil { // the statement cannot be rolled back separately
 			return stepOutcome{}, &fatalError{err}
 		}
 		o.lastInsertID = w.conn.LastInsertRowID()

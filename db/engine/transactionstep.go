@@ -17,8 +17,14 @@ import (
 // run executes a statement that does not change savepoints.
 func (t *Transaction) run(ctx context.Context, w *writer, o StepOptions, text string, args *Arguments) (r StepResult, rest string, err error) {
 	w.stepContext(t.time, o.Seed)
+	// A PRAGMA takes effect when it is compiled, also behind EXPLAIN or before a syntax error. Only a step may keep that effect.
+	deferred, steps := w.conn.DeferForeignKeys(), len(t.steps)
+	defer func() {
+		if len(t.steps) == steps {
+			w.conn.SetDeferForeignKeys(deferred && !w.conn.Autocommit())
+		}
+	}()
 	stmt, rest, err := w.users.prepare(text)
-	w.left.deferred = w.left.deferred || w.users.facts.defersForeignKeys // the PRAGMA takes effect when it is compiled
 	if err != nil {
 		return r, "", err
 	}

@@ -164,6 +164,9 @@ func (e *Engine) runTrial(ctx context.Context, w *writer, c *commandpb.Command) 
 		return &Trial{Result: r}, err
 	}
 	r, err := w.run(index, c, unlimited)
+	if err == nil && doubtful(r.Err) {
+		return nil, r.Err
+	}
 	if err != nil || r.Err != nil && !r.Partial {
 		return &Trial{Result: r}, err
 	}

@@ -171,7 +171,7 @@ func TestVersion2HasNoVectors(t *testing.T) {
 			t.Errorf("%s: the read has %s, and the write %v", sql, read, write)
 		}
 	}
-	l.setExecution(Newest())
+	l.setExecution(Version{uint32(vectorSearch), sqlite.Newest})
 	l.must(e, "insert into t values (vector('[1]')); create table vector(vector vector(3))")
 	if err := e.CheckSchema(t.Context(), version2); err != nil || answerOf(t, e, "select vector_extract(v) from t") != "[1]" {
 		t.Fatalf("after the upgrade: %v", err)

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"hash"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -32,6 +31,11 @@ const (
 	// rowsPerTurn and bytesPerTurn limit how much is hashed before other readers can continue.
 	rowsPerTurn  = 256
 	bytesPerTurn = 1 << 20
+	// scheduledRate is the number of bytes per second that a scheduled verification reads. A row counts rowBytes more than
+	// its values.
+	scheduledRate, rowBytes = 16 << 20, 16
+	// leastRest is the shortest pause that it makes.
+	leastRest = 20 * time.Millisecond
 )
 
 // ErrVerificationUnknown means that this replica has no verification with the ID: it has not applied the entry yet, or
@@ -43,6 +47,9 @@ var ErrVerificationReplaced = errors.New("newer verifications canceled this one"
 
 // verification is the ID of a verification.
 type verification [8]byte
+
+// isScheduled reports whether no one waits for the verification, so that it reads slowly. Such IDs are even.
+func (v verification) isScheduled() bool { return v[len(v)-1]&1 == 0 }
 
 // Verification is the outcome of a verification. Hash and Took are 0 while it is running.
 type Verification struct {
@@ -95,10 +102,11 @@ func (e *Engine) beginVerification(w *writer) {
 	e.verifications.working.Go(func() {
 		began := time.Now()
 		var err error
-		v.result.Hash, err = e.hashContent(ctx, conn, &v.rows)
+		h := &contentHasher{ctx: ctx, readers: e.readers, rows: &v.rows, isSlow: id.isScheduled()}
+		v.result.Hash, err = h.hashContent(conn)
 		if named != nil {
 			if err == nil {
-				v.result.Hash, err = e.hashNamed(named, v.result.Hash, &v.rows)
+				v.result.Hash, err = h.hashNamed(named, v.result.Hash)
 			}
 			err = errors.Join(err, named.close())
 		}
@@ -190,95 +198,17 @@ func (e *Engine) Verification(ctx context.Context, id [8]byte) (Verification, er
 	}
 }
 
-// storedTables returns the tables and, for each, a query for its stored content in the order of its own key (NOT
-// INDEXED). The query returns the rowid, by a name that is not the name of a column, and all columns except virtual
-// generated ones (hidden = 2). If columns have all three names of the rowid, no query can read it. The hash still
-// depends on the order of the rows.
-const storedTables = `SELECT t.name, format('SELECT %s FROM "%w" NOT INDEXED', concat_ws(', ',
-		CASE WHEN NOT t.wr THEN (SELECT r.column1 FROM (VALUES ('rowid'), ('oid'), ('_rowid_')) AS r
-			WHERE r.column1 NOT IN (SELECT lower(c.name) FROM pragma_table_xinfo(t.name) AS c) LIMIT 1) END,
-		(SELECT group_concat(format('"%w"', c.name), ', ' ORDER BY c.cid) FROM pragma_table_xinfo(t.name) AS c WHERE c.hidden <> 2)), t.name)
-	FROM pragma_table_list AS t
-	WHERE t.schema = 'main' AND t.type IN ('table', 'shadow') AND t.name <> 'sqlite_schema' ORDER BY t.name`
-
-// hashContent hashes the content that a connection reads, and counts the rows.
-func (e *Engine) hashContent(ctx context.Context, conn *sqlite.Conn, rows *atomic.Int64) (sum [sha256.Size]byte, err error) {
-	h := contentHasher{ctx: ctx, readers: e.readers, conn: conn, sum: sha256.New(), rows: rows}
-	if err := h.hashTable("schema", "SELECT type, name, tbl_name, sql FROM sqlite_schema ORDER BY type, name"); err != nil {
-		return sum, err
-	}
-	queries, err := queryAll(conn, storedTables, func(stmt *sqlite.Stmt) [2]string { return [2]string{stmt.ColumnText(0), stmt.ColumnText(1)} })
-	if err != nil {
-		return sum, err
-	}
-	for _, q := range queries {
-		if err := h.hashTable(q[0], q[1]); err != nil {
-			return sum, fmt.Errorf("hashing table %s: %w", q[0], err)
+// ScheduledVerification returns the ID and the index of the newest scheduled verification that this replica has begun. The
+// index is 0 if there is none.
+func (e *Engine) ScheduledVerification() (id [8]byte, index raft.Index) {
+	e.verifications.mu.Lock()
+	defer e.verifications.mu.Unlock()
+	for _, id := range slices.Backward(e.verifications.order) {
+		if id.isScheduled() {
+			return id, e.verifications.known[id].index
 		}
 	}
-	h.sum.Sum(sum[:0])
-	return sum, nil
-}
-
-// hashNamed returns a hash of the hash of default and of the content of each database of a cut.
-func (e *Engine) hashNamed(named *cut, first [sha256.Size]byte, rows *atomic.Int64) ([sha256.Size]byte, error) {
-	all := sha256.New()
-	all.Write(first[:])
-	err := named.each(func(f *heldFile) error {
-		sum, err := e.hashContent(named.ctx, f.conn, rows)
-		all.Write(sum[:])
-		return err
-	})
-	return [sha256.Size]byte(all.Sum(nil)), err
-}
-
-// contentHasher hashes rows in batches, so that other readers can run between them.
-type contentHasher struct {
-	ctx     context.Context // cancels the verification between two batches
-	readers *readers        // limits the number of concurrent steps
-	conn    *sqlite.Conn
-	sum     hash.Hash
-	rows    *atomic.Int64
-	packed  []byte
-}
-
-// hashTable hashes a name and the rows of a query.
-func (h *contentHasher) hashTable(name, sql string) error {
-	fmt.Fprintf(h.sum, "%d %s\n", len(name), name)
-	stmt, err := h.conn.Internal(sql)
-	if err != nil {
-		return err
-	}
-	defer stmt.Release()
-	for more := true; more; {
-		// The check is necessary because step may succeed although ctx is canceled.
-		if h.ctx.Err() != nil {
-			return context.Cause(h.ctx)
-		}
-		if err := h.readers.step(h.ctx); err != nil {
-			return err
-		}
-		more, err = h.hashBatch(stmt)
-		h.readers.stepped()
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// hashBatch hashes the next rows. more is false after the last one.
-func (h *contentHasher) hashBatch(stmt *sqlite.Stmt) (more bool, err error) {
-	for rows, bytes := 0, 0; rows < rowsPerTurn && bytes < bytesPerTurn; rows++ {
-		if more, err = stmt.Step(); err != nil || !more {
-			return false, err
-		}
-		h.packed = appendRow(h.packed[:0], stmt, stmt.ColumnCount())
-		h.sum.Write(h.packed)
-		h.rows.Add(1)
-		bytes += len(h.packed)
-	}
-	return true, nil
+	return id, 0
 }
 
 // ErrQuarantined is wrapped by the errors of a quarantined database, whose content differs from that of other replicas.

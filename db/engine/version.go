@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -31,7 +32,7 @@ import (
 
 const (
 	// NewestVersion is the newest execution version.
-	NewestVersion = 3
+	NewestVersion = 4
 	// builtinVersion is the first version that uses sqlite.Newest.
 	builtinVersion = 2
 )
@@ -48,15 +49,15 @@ func Newest() Version { return Version{NewestVersion, sqlite.Newest} }
 // Versions returns the versions of a program that names the given ones, or the newest if there are none. It adds the
 // earlier versions that use the newest SQLite, because a program must open what its earlier builds have stored.
 //
-// A version 2 with another SQLite becomes version 1. Programs that bring an earlier SQLite have numbered it NewestVersion-1.
+// An earlier version with another SQLite becomes version 1, because programs that bring one have numbered it NewestVersion-1.
 func Versions(named []Version) []Version {
 	all := slices.Clone(named)
 	if len(all) == 0 {
 		all = append(all, Newest())
 	}
 	for i, v := range all {
-		if v.Number == builtinVersion && v.Library != sqlite.Newest {
-			all[i].Number--
+		if v.Number < NewestVersion && v.Library != sqlite.Newest {
+			all[i].Number = builtinVersion - 1
 		}
 	}
 	for number := uint32(builtinVersion); number < min(all[len(all)-1].Number, NewestVersion); number++ {
@@ -131,11 +132,15 @@ func (c *Config) version(x execution) (Version, error) {
 
 // versionText lists the versions that the program contains.
 func (c *Config) versionText() string {
-	text := fmt.Sprintf("version %d", c.Versions[0].Number)
-	for _, v := range c.Versions[1:] {
-		text += fmt.Sprintf(" and %d", v.Number)
+	numbers := make([]string, len(c.Versions))
+	for i, v := range c.Versions {
+		numbers[i] = fmt.Sprint(v.Number)
 	}
-	return text
+	last := len(numbers) - 1
+	if last == 0 {
+		return "version " + numbers[0]
+	}
+	return "versions " + strings.Join(numbers[:last], ", ") + " and " + numbers[last]
 }
 
 // Execution returns the number of the execution version in use, or 0 before Bootstrap.

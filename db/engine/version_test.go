@@ -150,7 +150,7 @@ func TestExecutionMissing(t *testing.T) {
 	l.script("insert into t values (1)")
 	for range 2 {
 		results, err := e.Apply(l.entries[e.Applied():])
-		if !errors.Is(err, ErrVersion) || !strings.Contains(err.Error(), "it contains version 2 and 3; upgrade this node") || e.Applied() != 2 {
+		if !errors.Is(err, ErrVersion) || !strings.Contains(err.Error(), "it contains versions 2, 3 and 4; upgrade this node") || e.Applied() != 2 {
 			t.Fatalf("%d results, applied %d, error %v", len(results), e.Applied(), err)
 		}
 	}

@@ -51,6 +51,10 @@ type writer struct {
 	changes recorder
 	// onInsert is called for each inserted row of a rowid table. It is nil in a trial.
 	onInsert func(sqlite.Update)
+	// resolveDoubt is that of the Engine. It is nil in a trial.
+	resolveDoubt func(*Result) error
+	// rebuilds contains the REINDEX statements that must follow the running statement.
+	rebuilds []string
 	// left describes the changes of the current entry to the state of the connection.
 	left leftovers
 	// omitted contains the determinism sources that a test disables.
@@ -62,10 +66,10 @@ type writer struct {
 func (e *Engine) openWriter(g generation, isNew bool) (*writer, error) {
 	w := &writer{clock: sqlite.NewClock(), member: &e.membership, wrote: e.countWritten, activity: &e.activity, incoming: uploadFile{g.upload(), e.config.Files, e.RoomForUpload}}
 	options := e.reserved(g.version.options(sqlite.WriterOptions(w.clock)))
-	w.changes.log = e.changes
+	w.changes.log, w.resolveDoubt = e.changes, e.resolveDoubt
 	w.onInsert = func(u sqlite.Update) { e.reservedIDs.noteInsert(u, e.speculation.resident.Load()) }
 	options.Create = isNew
-	options.Fault, options.Operations = e.faultIn(g), &e.activity.operations
+	options.Fault, options.Operations, options.Waiting = e.faultIn(g), &e.activity.operations, &e.activity.waiting
 	options.Pragmas = append(options.Pragmas, e.keptLog())
 	options.Configs = append(options.Configs, sqlite.ConfigValue{Config: sqlite.ConfigNoCheckpointOnClose, On: isNew})
 	return w, w.open(g.file(), options)
@@ -158,36 +162,6 @@ func (w *writer) follow(on bool) {
 	})
 }
 
-// forgetSchema makes SQLite read the schema and the statistics again. After a rolled-back ANALYZE or a DROP INDEX,
-// those in memory differ from those that a restarted node reads, so that a query without ORDER BY could return other
-// rows. R-tree reads the statistics at the next use of a table. The SELECT loads the schema immediately. Otherwise a
-// running statement would load it under the limit for the size of users' values.
-func (w *writer) forgetSchema() error {
-	if !w.uses(sourceSchema) {
-		return nil
-	}
-	if err := w.flushVirtual(); err != nil { // SQLite creates new objects for virtual tables, without the buffered changes
-		return fmt.Errorf("writing virtual tables before reading the schema again: %w", err)
-	}
-	if err := w.conn.Exec("PRAGMA writable_schema=RESET; SELECT 1 FROM sqlite_schema LIMIT 0"); err != nil {
-		return fmt.Errorf("reading the schema again: %w", err)
-	}
-	w.left.stale = false
-	return nil
-}
-
-// forgetTransaction removes from memory what a transaction that was rolled back has left there. If it has not changed the
-// schema, all prepared statements remain, see docs/internals.md.
-func (w *writer) forgetTransaction() error {
-	if w.conn.HasTemporary() {
-		return w.dropTemporary()
-	}
-	if w.schemaChanged {
-		return w.forgetSchema()
-	}
-	return nil
-}
-
 // begin begins the transaction of a batch.
 func (w *writer) begin() error {
 	w.schemaChanged = false
@@ -216,7 +190,7 @@ func (w *writer) commit() error {
 // settle removes temporary objects, and reads the state again if the committed batch has changed the cluster. The batch
 // remains committed after an error.
 func (w *writer) settle() error {
-	if err := w.dropTemporary(); err != nil {
+	if err := w.restoreConnection(false); err != nil {
 		return err
 	}
 	if !w.changed {
@@ -226,18 +200,6 @@ func (w *writer) settle() error {
 		return fmt.Errorf("reading the state after a batch: %w", err)
 	}
 	return w.conn.TakeRefusal()
-}
-
-// dropTemporary removes all temporary objects after the end of a transaction. The next entry must not see them, because
-// they are neither in the database file nor in a snapshot.
-func (w *writer) dropTemporary() error {
-	if !w.conn.HasTemporary() || !w.uses(sourceTemporary) {
-		return nil
-	}
-	if err := w.conn.DropTemporary(); err != nil {
-		return err
-	}
-	return w.conn.Exec(readSchema) // SQLite has discarded the schema of the main database too
 }
 
 // restoreState sets the state to the committed one after a rollback.
@@ -277,15 +239,3 @@ func (w *writer) follows(r rule) bool { return r.in(w.state.execution.version) }
 
 // uses reports whether a source is enabled. Only tests disable one.
 func (w *writer) uses(s determinismSource) bool { return w.omitted&s == 0 }
-
-// setContext sets what an entry sees of its connection: the time, the random numbers and the values of its session come
-// from the entry.
-func (w *writer) setContext(unixNano int64, seed uint64, v SessionValues) {
-	w.stepContext(unixNano, seed)
-	if w.uses(sourceState) {
-		w.conn.SetCounters(v.Counters)
-	}
-	if w.uses(sourceSession) {
-		v.setPragmas(w.conn)
-	}
-}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/httpapi"
 )
 
@@ -187,7 +188,9 @@ func TestPathsOfSqld(t *testing.T) {
 func TestExecutedWithoutRows(t *testing.T) {
 	s := serve(t, db.Config{}, httpapi.Options{})
 	token := s.control("user", "add", "app", "role=write")
-	s.control("upgrade", "back")
+	for range engine.NewestVersion - 2 {
+		s.control("upgrade", "back")
+	}
 	s.post("/db/execute", token, `["create table t(a)"]`)
 	const insert = `insert into t values(1) returning zeroblob(2000000)`
 	for i, test := range []struct {

@@ -1,17 +1,28 @@
 package sqlite
 
+import lib "modernc.org/sqlite/lib"
+
 // maxCachedSQL is the maximum length in bytes of a cached SQL text. Longer texts are scripts and bulk inserts, which
 // are rarely repeated.
 const maxCachedSQL = 64 << 10
 
 // A cacheKey identifies a prepared statement. It contains the policy because SQLite calls the authorizer only when it
-// compiles a statement: a role must not get a statement that was compiled for another one. It contains foreignKeys
-// because SQLite compiles the checks of foreign keys into the statement.
+// compiles a statement: a role must not get a statement that was compiled for another one. It contains the flags
+// for foreign keys because SQLite compiles them into the statement, and a rollback clears PRAGMA defer_foreign_keys
+// without expiring the statements that were compiled with it.
 type cacheKey struct {
-	policy      string
-	internal    bool
-	foreignKeys bool
-	sql         string
+	policy   string
+	internal bool
+	flags    uint64
+	sql      string
+}
+
+// compiledFlags returns the flags of a cacheKey.
+func (c *Conn) compiledFlags() uint64 {
+	if c.db == 0 {
+		return 0
+	}
+	return *c.lib.Flags.of(c.db) & (lib.SQLITE_ForeignKeys | lib.SQLITE_DeferFKs)
 }
 
 // A cache contains the reusable prepared statements of a connection. A statement in use keeps its map entry, so that

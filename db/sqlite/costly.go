@@ -81,7 +81,7 @@ func (c *Conn) builtin(call string) (*lib.TFuncDef, error) {
 		return nil, err
 	}
 	defer stmt.Finalize()
-	for op := range c.lib.valueOperations(*c.lib.Operations.of(stmt.handle), *c.lib.NOperations.of(stmt.handle)) {
+	for op := range stmt.operationsOnValues() {
 		return at[lib.TFuncDef](at[lib.Tsqlite3_context](op.p4).FpFunc), nil
 	}
 	return nil, fmt.Errorf("sqlite calls no function for %s", call)

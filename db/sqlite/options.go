@@ -58,6 +58,8 @@ type Options struct {
 
 	// Operations counts the reads, writes and syncs of the files of a connection with a Clock, unless it is nil.
 	Operations *atomic.Int64
+	// Waiting is the number of these operations that are running, unless it is nil.
+	Waiting *atomic.Int64
 
 	// Fault makes file operations fail. It is used in tests.
 	Fault FaultFunc

@@ -27,7 +27,7 @@ func (c *Conn) Cached(sql string) (stmt *Stmt, tail string, err error) {
 
 // IsCached reports whether Cached has a compiled statement for sql.
 func (c *Conn) IsCached(sql string) bool {
-	s := c.cache.entries[cacheKey{policy: c.authorizer.key, foreignKeys: c.ForeignKeys(), sql: sql}]
+	s := c.cache.entries[cacheKey{policy: c.authorizer.key, flags: c.compiledFlags(), sql: sql}]
 	return s != nil && s.next != nil && s.stamp == c.SchemaStamp()
 }
 
@@ -78,7 +78,7 @@ func (s *Stmt) drain() error {
 }
 
 func (c *Conn) cached(key cacheKey) (*Stmt, string, error) {
-	key.foreignKeys = c.ForeignKeys()
+	key.flags = c.compiledFlags()
 	if s := c.cache.acquire(key, c.SchemaStamp()); s != nil {
 		return s, s.tail, nil
 	}

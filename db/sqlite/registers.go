@@ -37,6 +37,14 @@ func (c *Conn) RegisterBytes() (bytes int64) {
 	return bytes
 }
 
+// Registers returns the number of registers that RegisterBytes visits.
+func (c *Conn) Registers() int {
+	if c.running == 0 {
+		return 0
+	}
+	return int(*c.lib.NRegisters.of(c.running))
+}
+
 // ValueOperations returns how many operations in the program of the statement, and in those of its triggers, process whole
 // texts or blobs. Between two progress callbacks, each operation that is not in a loop can run once.
 func (s *Stmt) ValueOperations() int {
@@ -44,15 +52,9 @@ func (s *Stmt) ValueOperations() int {
 		return 0
 	}
 	if s.valueOperations == 0 {
-		l := s.c.lib
 		s.valueOperations = 1
-		for range l.valueOperations(*l.Operations.of(s.handle), *l.NOperations.of(s.handle)) {
+		for range s.operationsOnValues() {
 			s.valueOperations++
-		}
-		for p := *l.Programs.of(s.handle); p != 0; p = at[lib.TSubProgram](p).FpNext {
-			for range l.valueOperations(at[lib.TSubProgram](p).FaOp, at[lib.TSubProgram](p).FnOp) {
-				s.valueOperations++
-			}
 		}
 	}
 	return s.valueOperations - 1
@@ -68,14 +70,26 @@ type operation struct {
 	p4     uintptr
 }
 
-// valueOperations returns the operations of a program whose opcodes are in ValueOpcodes.
-func (l *Library) valueOperations(program uintptr, n int32) iter.Seq[*operation] {
+// operationsOnValues returns the operations of the programs whose opcodes are in ValueOpcodes.
+func (s *Stmt) operationsOnValues() iter.Seq[*operation] {
 	return func(yield func(*operation) bool) {
-		for i := range uintptr(n) {
-			op := at[operation](program + i*unsafe.Sizeof(operation{}))
-			if bytes.IndexByte(l.ValueOpcodes, op.opcode) >= 0 && !yield(op) {
-				return
+		for program := range s.programs() {
+			for i := range program {
+				if bytes.IndexByte(s.c.lib.ValueOpcodes, program[i].opcode) >= 0 && !yield(&program[i]) {
+					return
+				}
 			}
+		}
+	}
+}
+
+// programs returns the program of the statement, and those of its triggers.
+func (s *Stmt) programs() iter.Seq[[]operation] {
+	return func(yield func([]operation) bool) {
+		l := s.c.lib
+		more := yield(unsafe.Slice(at[operation](*l.Operations.of(s.handle)), *l.NOperations.of(s.handle)))
+		for p := *l.Programs.of(s.handle); more && p != 0; p = at[lib.TSubProgram](p).FpNext {
+			more = yield(unsafe.Slice(at[operation](at[lib.TSubProgram](p).FaOp), at[lib.TSubProgram](p).FnOp))
 		}
 	}
 }

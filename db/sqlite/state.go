@@ -113,6 +113,13 @@ func (c *Conn) ForeignKeys() bool { return c.flag(lib.SQLITE_ForeignKeys) }
 // affect statements in use.
 func (c *Conn) SetForeignKeys(on bool) { c.setFlag(lib.SQLITE_ForeignKeys, on) }
 
+// DeferForeignKeys returns the value of PRAGMA defer_foreign_keys.
+func (c *Conn) DeferForeignKeys() bool { return c.flag(lib.SQLITE_DeferFKs) }
+
+// SetDeferForeignKeys sets that value for newly prepared statements. Unlike the pragma, it does not make SQLite recompile
+// the others, and keeps the counters of violations.
+func (c *Conn) SetDeferForeignKeys(on bool) { c.setFlag(lib.SQLITE_DeferFKs, on) }
+
 // LegacyAlterTable returns the value of PRAGMA legacy_alter_table.
 func (c *Conn) LegacyAlterTable() bool { return c.flag(lib.SQLITE_LegacyAlter) }
 

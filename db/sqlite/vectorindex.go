@@ -75,11 +75,16 @@ func (call vectorCall) indexedColumn() (column vectorColumn, err error) {
 	if !inserts {
 		return column, nil
 	}
-	index, found, err := call.findIndex(schemaName(open), "rootpage = ?", Value{Type: Integer, Int: int64(open.p2)})
+	return call.columnAt(open)
+}
+
+// columnAt returns the column of the index that an operation opens. It is zero if that is no vector index.
+func (c *Conn) columnAt(open operation) (vectorColumn, error) {
+	index, found, err := c.findIndex(schemaName(open), "rootpage = ?", Value{Type: Integer, Int: int64(open.p2)})
 	if err != nil || !found {
-		return column, err
+		return vectorColumn{}, err
 	}
-	return call.columnOf(schemaName(open), index)
+	return c.columnOf(schemaName(open), index)
 }
 
 // destination returns the operation that opens the index into which INSERT or UPDATE puts the result of the function at

@@ -26,8 +26,8 @@ type vfs struct {
 	fault   FaultFunc
 	pace    *Pace
 	view    *View
-	// operations is Options.Operations.
-	operations *atomic.Int64
+	// operations and waiting are those of the Options.
+	operations, waiting *atomic.Int64
 	// tempDir and tempSpace are those of the Options.
 	tempDir   string
 	tempSpace TempSpace
@@ -78,7 +78,8 @@ func (l *Library) registerVFS(tls *libc.TLS, o Options) (*vfs, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &vfs{lib: l, base: base, clock: o.Clock, fault: o.Fault, pace: o.Pace, view: o.View, operations: o.Operations, tempDir: o.TempDir, tempSpace: o.TempSpace}
+	v := &vfs{lib: l, base: base, clock: o.Clock, fault: o.Fault, pace: o.Pace, view: o.View, operations: o.Operations, waiting: o.Waiting,
+		tempDir: o.TempDir, tempSpace: o.TempSpace}
 	v.name = allocString(tls, fmt.Sprintf("rsqld-%d", vfsNumber.Add(1)))
 	v.address = alloc(tls, int(unsafe.Sizeof(lib.Tsqlite3_vfs{})))
 	if v.name == 0 || v.address == 0 {

@@ -36,8 +36,18 @@ func (v *vfs) watchFile(tls *libc.TLS, name, file uintptr) bool {
 	return true
 }
 
+// begin counts an operation as running until note.
+func (w *watchedFile) begin() {
+	if w.vfs.waiting != nil {
+		w.vfs.waiting.Add(1)
+	}
+}
+
 // note counts an operation and records the first error. A read after the end of a file is not an error.
 func (w *watchedFile) note(op FaultOp, rc int32) int32 {
+	if w.vfs.waiting != nil {
+		w.vfs.waiting.Add(-1)
+	}
 	if w.vfs.operations != nil {
 		w.vfs.operations.Add(1)
 	}
@@ -52,10 +62,12 @@ func (w *watchedFile) note(op FaultOp, rc int32) int32 {
 }
 
 func (w *watchedFile) read(tls *libc.TLS, file, buffer uintptr, n int32, offset int64) int32 {
+	w.begin()
 	return w.note(FaultRead, function[transferMethod](w.base.FxRead)(tls, file, buffer, n, offset))
 }
 
 func (w *watchedFile) write(tls *libc.TLS, file, buffer uintptr, n int32, offset int64) int32 {
+	w.begin()
 	rc := function[transferMethod](w.base.FxWrite)(tls, file, buffer, n, offset)
 	if rc == lib.SQLITE_IOERR_WRITE && outOfSpace(file) {
 		rc = lib.SQLITE_FULL
@@ -64,10 +76,12 @@ func (w *watchedFile) write(tls *libc.TLS, file, buffer uintptr, n int32, offset
 }
 
 func (w *watchedFile) truncate(tls *libc.TLS, file uintptr, size int64) int32 {
+	w.begin()
 	return w.note(FaultTruncate, function[truncateMethod](w.base.FxTruncate)(tls, file, size))
 }
 
 func (w *watchedFile) sync(tls *libc.TLS, file uintptr, flags int32) int32 {
+	w.begin()
 	return w.note(FaultSync, function[syncMethod](w.base.FxSync)(tls, file, flags))
 }
 

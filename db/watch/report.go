@@ -47,6 +47,9 @@ type Report struct {
 	Problems []Problem `json:"problems,omitempty"`
 	// Reads is the number of read requests per second. It is nil in the reports of earlier programs.
 	Reads *int64 `json:"reads,omitempty"`
+	// Compared is the time of the last scheduled comparison of the nodes in Unix milliseconds, or 0. Comparison describes its result.
+	Compared   int64  `json:"compared,omitempty"`
+	Comparison string `json:"comparison,omitempty"`
 	// Now is the node's clock in Unix milliseconds. Events contains what is new since the last report.
 	Now    int64   `json:"now"`
 	Events []Event `json:"events,omitempty"`

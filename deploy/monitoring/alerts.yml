@@ -51,6 +51,19 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           action: "The node renews it automatically after two thirds of its lifetime. Its log shows why this has failed."
+      - alert: RsqldContentDiffers
+        expr: max by (job) (rsqld_verify_result{result="differs"}) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "The last comparison found nodes with different content"
+          action: "The log names them. A node that differs from a majority heals by itself: check its disk, and run `rsqld verify`."
+      - alert: RsqldNotCompared
+        expr: time() - rsqld_verify_timestamp_seconds > 2 * (rsqld_verify_interval_seconds > 0) + 3600 or max without (result) (rsqld_verify_result{result="incomplete"}) == 1
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} knows no recent comparison of all nodes"
+          action: "`rsqld verify` names the members that take no part. Start or remove them."
       - alert: RsqldArchiveBehind
         expr: rsqld_archive_age_seconds > 300 or rsqld_archive_failing == 1
         for: 5m

@@ -69,3 +69,22 @@ tests:
         exp_samples:
           - {labels: '{alertname="RsqldArchiveNeverVerified", job="rsqld"}', value: 1}
           - {labels: '{alertname="RsqldArchiveNotVerified", job="rsqld-old"}', value: 1}
+
+  - name: one cluster differs for an hour, one lacks a member, one is never compared, and one has turned comparisons off
+    interval: 5m
+    input_series:
+      - {series: 'up{job="rsqld", instance="a"}', values: 1x100}
+      - {series: 'rsqld_verify_result{job="rsqld", instance="a", result="differs"}', values: 0x11 1x11 0x76}
+      - {series: 'rsqld_verify_result{job="rsqld-less", instance="b", result="incomplete"}', values: 1x100}
+      - {series: 'rsqld_verify_timestamp_seconds{job="rsqld-late", instance="c"}', values: 0x100}
+      - {series: 'rsqld_verify_interval_seconds{job="rsqld-late", instance="c"}', values: 3600x100}
+      - {series: 'rsqld_verify_timestamp_seconds{job="rsqld-off", instance="d"}', values: 0x100}
+      - {series: 'rsqld_verify_interval_seconds{job="rsqld-off", instance="d"}', values: 0x100}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 30m, exp_samples: []}
+      - {expr: *firing, eval_time: 90m, exp_samples: [{labels: '{alertname="RsqldContentDiffers", job="rsqld"}', value: 1}]}
+      - expr: *firing
+        eval_time: 6h
+        exp_samples:
+          - {labels: '{alertname="RsqldNotCompared", job="rsqld-less", instance="b"}', value: 1}
+          - {labels: '{alertname="RsqldNotCompared", job="rsqld-late", instance="c"}', value: 1}

@@ -10,12 +10,14 @@
 package commandpb
 
 import (
-	sqlpb "github.com/rsqld/rsqld/transport/wire/sqlpb"
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+
+	sqlpb "github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 const (
@@ -1602,7 +1604,7 @@ func (x *ChangeSettings) GetSettings() map[string]string {
 // Verify makes every replica hash its content at this entry.
 type Verify struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // 8 bytes
+	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // 8 bytes; even if the leader has scheduled the verification
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

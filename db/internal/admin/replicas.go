@@ -23,7 +23,7 @@ func (c *caller) verify(ctx context.Context, term raft.Term, _ []string) (*sessi
 	return &session.Table{Columns: []string{"id", "name", "index", "hash", "rows", "seconds", "state"}, Rows: rows}, failed
 }
 
-// verified implements the verb by which the leader queries the progress of a member.
+// verified implements the verb by which a peer queries the progress of this node.
 func (c *caller) verified(ctx context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
 	index, err := strconv.ParseUint(args[1], 10, 63)
 	if err != nil {
@@ -48,6 +48,15 @@ func (c *caller) chain(_ context.Context, _ raft.Term, args []string) (*session.
 		t.Rows = [][]any{{int64(chain.Hash)}}
 	}
 	return t, nil
+}
+
+// doubt implements the verb by which a peer asks whether this node has a doubtful error at an index.
+func (c *caller) doubt(_ context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
+	at, err := strconv.ParseUint(args[0], 10, 63)
+	if err != nil {
+		return nil, fault.Protocol("%q is not an index", args[0])
+	}
+	return &session.Table{Columns: []string{"code"}, Rows: c.admin.healer.DoubtRows(raft.Index(at))}, nil
 }
 
 // snapshot implements the verb by which a peer requests a snapshot of an index or a later one. The answer confirms the

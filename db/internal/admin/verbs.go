@@ -59,6 +59,7 @@ var Verbs = map[string]verb{
 	"sessions":      {Role: identity.RoleAdmin, run: (*caller).listSessions},
 	"cancel":        {audited: true, Role: identity.RoleAdmin, Minimum: 1, maximum: 1, run: (*caller).cancelSession},
 	"chain":         {Role: identity.RoleRead, peers: true, Minimum: 1, maximum: 1, run: (*caller).chain},
+	"doubt":         {Role: identity.RoleRead, peers: true, Minimum: 1, maximum: 1, run: (*caller).doubt},
 	"sessions_here": {Role: identity.RoleAdmin, peers: true, maximum: 1, run: (*caller).sessionsHere},
 	"top_here":      {Role: identity.RoleAdmin, peers: true, maximum: 1, run: (*caller).statementsHere},
 	"cancel_here":   {Role: identity.RoleAdmin, peers: true, Minimum: 1, maximum: 1, run: (*caller).cancelHere},

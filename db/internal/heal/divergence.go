@@ -129,6 +129,9 @@ func (hl *Healer) enterQuarantine(found engine.Chain, q datadir.Quarantine) {
 	}
 }
 
+// Quarantine quarantines this node's database durably, unless it is no longer the generation that q names.
+func (hl *Healer) Quarantine(q datadir.Quarantine) { hl.enterQuarantine(engine.Chain{}, q) }
+
 // endQuarantine removes the quarantine file after a snapshot has ended the quarantine.
 func (hl *Healer) endQuarantine() {
 	if hl.quarantine.removeQuarantineFile() {

@@ -3,4 +3,6 @@
 // A [Healer] notices that the database cannot follow the log or has diverged from the majority. It requests, receives and sends
 // snapshots. A [Quarantine] prevents the use of a wrong database in the meantime. The package never changes the term, the vote or
 // the log.
+//
+// [Machine] asks the voters about an error that one node or all nodes may have, to decide whether this node is damaged.
 package heal

@@ -108,6 +108,10 @@ type requests struct {
 	// earliest time of the next request.
 	failingSince, nextRequest time.Time
 	retryDelay                time.Duration
+	// suspect is the generation for which the node has last sought a snapshot because of damage that a read has found, or
+	// empty. promised reports whether a peer has agreed to send one.
+	suspect  string
+	promised bool
 }
 
 // Run replaces this node's database when necessary, until the node closes.
@@ -123,6 +127,7 @@ func (hl *Healer) Run(ctx context.Context) {
 func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
 	h := &hl.requests
 	hl.discardObsolete()
+	hl.reviewDamage(ctx)
 	quarantined := hl.databases.Quarantined()
 	failed := cmp.Or(quarantined, hl.databases.Damage(), hl.replica.ApplyErr())
 	if panicked := (*engine.PanicError)(nil); errors.As(failed, &panicked) {
@@ -155,11 +160,24 @@ func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
 	}
 }
 
+// reviewDamage dismisses damage that reads have found if no snapshot repairs it: no peer has one without damage, or the
+// damage has returned with it. All nodes may have an index that disagrees with its table, and they must remain ready.
+func (hl *Healer) reviewDamage(ctx context.Context) {
+	h := &hl.requests
+	awaitsSnapshot := h.promised && h.suspect == hl.databases.Generation()
+	if h.suspect != "" && !awaitsSnapshot && hl.databases.Damage() != nil {
+		hl.databases.DismissDamage(ctx)
+	}
+}
+
 // requestSnapshot asks the donors for a snapshot until one agrees. tight reports whether the disk may be too small for it.
 func (hl *Healer) requestSnapshot(ctx context.Context, now time.Time, failed error, tight bool) {
 	h := &hl.requests
 	h.needs.Store(true)
 	hl.replica.NeedSnapshot(true)
+	if h.promised = false; hl.databases.Damage() != nil {
+		h.suspect = hl.databases.Generation()
+	}
 	donors := hl.donors()
 	if tight {
 		donors = hl.fittingDonors(ctx, donors)
@@ -174,6 +192,7 @@ func (hl *Healer) requestSnapshot(ctx context.Context, now time.Time, failed err
 		_, refused := hl.cluster.Ask(bounded, donor, "snapshot", strconv.FormatUint(uint64(hl.databases.Applied()), 10))
 		cancel()
 		if refused == nil {
+			h.promised = true
 			hl.log.Warn("this node's database cannot follow the log: requested a snapshot", "node", hl.self.Node, "peer", donor, "err", failed)
 			return
 		}

@@ -81,10 +81,13 @@ func (qt *Quarantine) Restore() {
 func hexChain(hash uint64) string { return fmt.Sprintf("%016x", hash) }
 
 // enter is quarantine without the update of the node's fitness. It returns false if a snapshot has replaced
-// the database in which the chain was found.
+// the database in which the chain was found, or the generation that q names.
 func (qt *Quarantine) enter(found engine.Chain, q datadir.Quarantine) bool {
 	qt.noted.mu.Lock()
 	defer qt.noted.mu.Unlock()
+	if !q.About(qt.databases.Generation()) {
+		return false
+	}
 	q.Generation = qt.databases.Generation()
 	if !qt.databases.Quarantine(found, q) {
 		return false

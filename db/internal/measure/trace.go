@@ -104,6 +104,6 @@ func (m tracedMachine) Apply(entries []raft.Entry) ([]raft.Result, error) {
 }
 
 // Machine returns the state machine of the databases, whose work is measured and traced.
-func (m *Counters) Machine(databases *engine.Set, tracer *watch.Tracer) raft.Machine {
+func (m *Counters) Machine(databases *engine.Set, tracer *watch.Tracer) raft.Snapshotter {
 	return tracedMachine{measuredMachine{databases, m}, tracer}
 }

@@ -7,13 +7,14 @@ import (
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/session"
+	"github.com/rsqld/rsqld/db/internal/verify"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // Metrics returns the metrics of requests, the log and the storage.
 func (rp *Reporter) Metrics() []metric.Family {
-	return slices.Concat(rp.workMetrics(), rp.raftMetrics(), rp.storageMetrics(), rp.databaseMetrics())
+	return slices.Concat(rp.workMetrics(), rp.raftMetrics(), rp.storageMetrics(), rp.databaseMetrics(), rp.verifyMetrics())
 }
 
 // workMetrics returns the metrics of requests and sessions.
@@ -109,5 +110,26 @@ func (rp *Reporter) storageMetrics() []metric.Family {
 			float64(rp.keyring.Identity().Certificate.Leaf.NotAfter.Unix())),
 		{Name: "rsqld_build_info", Help: "1, with the version of the program.", Kind: metric.Gauge, Labels: []string{"version"},
 			Values: []metric.Value{{Labels: []string{rp.version}, Number: 1}}},
+	}
+}
+
+// verifyMetrics returns the metrics of the scheduled comparison of the nodes.
+func (rp *Reporter) verifyMetrics() []metric.Family {
+	last := rp.verifier.Last()
+	results := metric.Family{Name: "rsqld_verify_result", Kind: metric.Gauge, Labels: []string{"result"},
+		Help: "1 for the result of the last scheduled comparison of the content of all nodes, and 0 for the other results."}
+	for _, r := range []verify.Result{verify.Equal, verify.Differs, verify.Incomplete} {
+		value := metric.Value{Labels: []string{string(r)}}
+		if r == last.Result {
+			value.Number = 1
+		}
+		results.Values = append(results.Values, value)
+	}
+	return []metric.Family{
+		results,
+		measure.Gauge("rsqld_verify_timestamp_seconds", "Unix time of that comparison, or before it of the first start of the node.",
+			float64(last.Time.Unix())),
+		measure.Gauge("rsqld_verify_interval_seconds", "The setting cluster.verify_interval, or 0 if it is off.",
+			rp.engine.VerifyInterval().Seconds()),
 	}
 }

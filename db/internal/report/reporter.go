@@ -11,6 +11,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/internal/trust"
+	"github.com/rsqld/rsqld/db/internal/verify"
 	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/raft/wal"
@@ -37,6 +38,7 @@ type Config struct {
 	Sessions  *session.Server
 	Space     *disk.Reports
 	Tracer    *watch.Tracer
+	Verifier  *verify.Verifier
 	Version   string
 	Volume    *disk.Volume
 	WAL       *wal.WAL
@@ -62,6 +64,7 @@ type Reporter struct {
 	sessions  *session.Server
 	space     *disk.Reports
 	tracer    *watch.Tracer
+	verifier  *verify.Verifier
 	version   string
 	volume    *disk.Volume
 	wal       *wal.WAL
@@ -77,7 +80,8 @@ func New(c Config) *Reporter {
 		address: c.Address, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, disk: c.Disk,
 		endpoint: c.Endpoint, databases: c.Databases, engine: c.Databases.Default(), journal: c.Journal, keyring: c.Keyring, life: c.Life,
 		measured: c.Measured, progress: c.Progress, replica: c.Replica, self: c.Self, sessions: c.Sessions,
-		space: c.Space, tracer: c.Tracer, version: c.Version, volume: c.Volume, wal: c.WAL,
+		space: c.Space, tracer: c.Tracer, verifier: c.Verifier,
+		version: c.Version, volume: c.Volume, wal: c.WAL,
 	}
 	rp.hub = watch.NewHub(source{rp})
 	return rp

@@ -11,6 +11,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/db/internal/verify"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
@@ -113,6 +114,9 @@ func (rp *Reporter) current(known uint64) (r watch.Report, events uint64) {
 		Voters:  []uint64{}, Links: []watch.Link{}, Problems: rp.problems(),
 	}
 	r.HTTP, r.Reads = rp.HTTPAddress(), new(m.ReadsPerSecond())
+	if last := rp.verifier.Last(); last.Result != "" {
+		r.Compared, r.Comparison = last.Time.UnixMilli(), last.String()
+	}
 	if space := rp.disk.SpaceOf(rp.self.Node); space != disk.UnknownSpace {
 		r.Free = int64(space.Free)
 	}
@@ -147,6 +151,11 @@ func (rp *Reporter) problems() (found []watch.Problem) {
 	add(rp.disk.Warning(), "rsqld sql "+rp.address+" -c vacuum")
 	if failed := rp.clock.NotReady(); failed != nil {
 		add(failed.Message, "timedatectl set-ntp true")
+	}
+	// All nodes have this outcome, and the leader reports it.
+	if last := rp.verifier.Last(); last.Result == verify.Differs && rp.replica.Status().Role == raft.Leader {
+		add(fmt.Sprintf("at the comparison of %s, %v; such a node heals if a majority agrees. Check its disk, and compare again:",
+			last.Time.UTC().Format(time.RFC3339), last), "rsqld verify --addr "+rp.address)
 	}
 	return found
 }

@@ -1,7 +1,9 @@
 package vector
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -71,6 +73,32 @@ func (index Index) Distance() (string, error) {
 		}
 	}
 	return function, nil
+}
+
+// tuning contains the options of libSQL's approximate index.
+var tuning = []string{"type", "compress_neighbors", "max_neighbors", "alpha", "search_l", "insert_l"}
+
+// CheckIndex returns an error for a CREATE INDEX that calls libsql_vector_idx and is no vector index, or has an unknown
+// option. Distance ignores such an option, because stored indexes may have it.
+func CheckIndex(sql string) error {
+	index, ok := ParseIndex(sql)
+	if !ok {
+		s := sqltext.NewScanner(sql)
+		for previous, t := "", s.Next(); t.Kind != sqltext.End; t = s.Next() {
+			if t.Text == "(" && previous == "libsql_vector_idx" {
+				return errors.New("write it as CREATE INDEX name ON table (libsql_vector_idx(column)), without other columns or parentheses")
+			}
+			name, _ := t.Name()
+			previous = sqltext.FoldName(name)
+		}
+	}
+	for _, option := range index.Options {
+		name, value, _ := strings.Cut(sqltext.FoldName(option), "=")
+		if name != "metric" && !slices.Contains(tuning, name) || value == "" || strings.ContainsAny(value, ",=") {
+			return fmt.Errorf("%+.60q is not an option: write each as an argument of its own and without spaces, such as 'metric=l2'", option)
+		}
+	}
+	return nil
 }
 
 // ColumnDimensions returns N for the column types F32_BLOB(N) and FLOAT32(N), and 0 for all others.

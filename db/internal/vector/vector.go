@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 )
 
@@ -96,8 +97,22 @@ func parseElement(number []byte) (float32, bool) {
 	if len(number) > maxLength || bytes.ContainsAny(number, "xX_") {
 		return 0, false
 	}
+	if isTiny(number) { // ParseFloat would take its slow path
+		number = append(slices.Clip(number[:bytes.LastIndexAny(number, "eE")]), "e-99999"...)
+	}
 	x, err := strconv.ParseFloat(string(number), 64)
 	return float32(x), err == nil && math.Abs(x) < overflow
+}
+
+// isTiny reports whether the exponent of a number is so small that it is 0 as a 32-bit float, whatever its digits are.
+func isTiny(number []byte) bool {
+	const leastExponent = -46
+	digits := bytes.LastIndexAny(number, "eE")
+	if digits < 0 {
+		return false
+	}
+	exponent, err := strconv.Atoi(string(number[digits+1:]))
+	return err == nil && exponent < leastExponent-digits
 }
 
 // Text returns the vector as libSQL prints it, with six significant digits. The elements must be finite.

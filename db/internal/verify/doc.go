@@ -1,4 +1,5 @@
 // Package verify lets all members hash their content as of one entry, and compares the hashes.
 //
-// It waits for a member as long as that makes progress. It only reports a difference and repairs nothing.
+// It waits for a member as long as that makes progress. A verification that a client has requested only reports a
+// difference. After a scheduled one, a node that differs from a majority quarantines itself, and package heal repairs it.
 package verify

@@ -34,25 +34,39 @@ type Config struct {
 	Replica   *replica.Replica
 	Self      datadir.Node
 	Stores    *store.Stores
+	Dir       *datadir.Dir
+	Life      *task.Lifetime
+	// Now is the wall clock of the node.
+	Now func() time.Time
+	// Quarantine stops the use of this node's databases until a snapshot has replaced them.
+	Quarantine func(datadir.Quarantine)
 }
 
 // Verifier compares the content of the members.
 type Verifier struct {
-	cluster   *cluster.Cluster
-	endpoint  *transport.Endpoint
-	databases *engine.Set
-	log       *slog.Logger
-	replica   *replica.Replica
-	self      datadir.Node
-	stores    *store.Stores
+	cluster    *cluster.Cluster
+	endpoint   *transport.Endpoint
+	databases  *engine.Set
+	log        *slog.Logger
+	replica    *replica.Replica
+	self       datadir.Node
+	stores     *store.Stores
+	dir        *datadir.Dir
+	life       *task.Lifetime
+	now        func() time.Time
+	quarantine func(datadir.Quarantine)
+
+	last atomic.Pointer[Outcome]
 }
 
 // New returns a Verifier. It starts no goroutine.
 func New(c Config) *Verifier {
-	return &Verifier{
+	vf := &Verifier{
 		cluster: c.Cluster, databases: c.Databases, endpoint: c.Endpoint, log: c.Log, replica: c.Replica, self: c.Self,
-		stores: c.Stores,
+		stores: c.Stores, dir: c.Dir, life: c.Life, now: c.Now, quarantine: c.Quarantine,
 	}
+	vf.load()
+	return vf
 }
 
 const (
@@ -74,30 +88,43 @@ const (
 // Run lets every member hash its content as of one entry. This node is the leader of term. The result has a row for each
 // member: id, name, index, hash, rows, seconds and state. hashed counts the rows that all members together have hashed so far.
 func (vf *Verifier) Run(ctx context.Context, term raft.Term, hashed *atomic.Int64) ([][]any, *fault.Error) {
-	id := binary.BigEndian.AppendUint64(nil, rand.Uint64()|1)
-	hexID := hex.EncodeToString(id)
+	id := binary.BigEndian.AppendUint64(nil, rand.Uint64()|1) // even IDs are those of scheduled verifications
 	entry := &commandpb.Command{Body: &commandpb.Command_Verify{Verify: &commandpb.Verify{Id: id}}}
 	result, failed := vf.stores.Propose(ctx, term, entry)
 	if failed != nil {
 		return nil, failed
 	}
-	rows := task.InParallel(vf.cluster.Members(), func(m cluster.Member) []any {
+	var rows [][]any
+	for _, m := range vf.collect(ctx, hex.EncodeToString(id), result.Index, hashed) {
+		if m.why != "" {
+			rows = append(rows, []any{int64(m.ID), m.Name, int64(result.Index), nil, nil, nil, m.why})
+		} else {
+			rows = append(rows, []any{int64(m.ID), m.Name, int64(result.Index), m.hash, m.rows, m.seconds, nil})
+		}
+	}
+	judgeHashes(rows)
+	return rows, nil
+}
+
+// memberHash is the end of a verification on a member.
+type memberHash struct {
+	cluster.Member
+	hashing
+}
+
+// collect waits for the hashes of all members.
+func (vf *Verifier) collect(ctx context.Context, hexID string, index raft.Index, hashed *atomic.Int64) []memberHash {
+	return task.InParallel(vf.cluster.Members(), func(m cluster.Member) memberHash {
 		var counted int64
-		h := awaitHash(ctx, func(ctx context.Context) (hashing, *fault.Error) {
-			h, failed := vf.askHash(ctx, m.ID, hexID, result.Index)
+		return memberHash{m, awaitHash(ctx, func(ctx context.Context) (hashing, *fault.Error) {
+			h, failed := vf.askHash(ctx, m.ID, hexID, index)
 			if h.rows > counted {
 				hashed.Add(h.rows - counted)
 				counted = h.rows
 			}
 			return h, failed
-		})
-		if h.why != "" {
-			return []any{int64(m.ID), m.Name, int64(result.Index), nil, nil, nil, h.why}
-		}
-		return []any{int64(m.ID), m.Name, int64(result.Index), h.hash, h.rows, h.seconds, nil}
+		})}
 	})
-	judgeHashes(rows)
-	return rows, nil
 }
 
 // judgeHashes sets the column state of the rows that contain a hash.
@@ -238,14 +265,12 @@ func (vf *Verifier) hashing(ctx context.Context, hexID string, index raft.Index)
 	ctx, cancel := context.WithTimeout(ctx, hashWait)
 	defer cancel()
 	h := hashing{rows: -1, applied: int64(vf.databases.Applied())} // read before the result, so that it is not newer
-	if why := vf.databases.Quarantined(); why != nil {
-		h.why = why.Error()
-		return h, nil
-	}
 	v, err := vf.databases.Default().Verification(ctx, id)
-	switch {
-	case err == nil:
+	switch quarantined := vf.databases.Quarantined(); {
+	case err == nil: // this hash may be the reason for a quarantine
 		h.hash, h.rows, h.seconds = hex.EncodeToString(v.Hash[:]), v.Rows, v.Took.Seconds()
+	case quarantined != nil:
+		h.why = quarantined.Error()
 	case ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
 		h.rows = v.Rows
 	case !errors.Is(err, engine.ErrVerificationUnknown):

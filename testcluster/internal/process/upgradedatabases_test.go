@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 	"github.com/rsqld/rsqld/testcluster/internal/release"
 )
@@ -38,11 +39,13 @@ func TestUpgradeDatabases(t *testing.T) {
 		p.program = Binary
 		p.Start()
 	}
-	u.awaitExecution(3)
+	u.awaitExecution(engine.NewestVersion)
 	if printed, code := first.subcommand("database", "create", "shop"); code != 0 {
 		t.Fatalf("after the upgrade, database create exits with %d: %s", code, printed)
 	}
 	first.In("shop").Exec("create table t(x)", "insert into t values('for shop')")
+	first.eventuallyUpgrade([]string{"upgrade", "back"})
+	u.awaitExecution(3)
 	first.refuses("has had named databases", "upgrade", "--back")
 
 	first.Stop()

@@ -50,13 +50,19 @@ func (n *node) beside(name string) string { return filepath.Join(filepath.Dir(n.
 // start returns when the node is ready.
 func (n *node) start(t *testing.T, flags ...string) *node {
 	t.Helper()
+	n.launch(t, flags...)
+	n.awaitSuccess(t, "health", "--ready")
+	return n
+}
+
+// launch starts the process of the node.
+func (n *node) launch(t *testing.T, flags ...string) {
+	t.Helper()
 	flags = append([]string{"--data", n.dir, "--listen", n.address}, flags...)
 	if n.archive != nil {
 		flags = append(flags, n.archive.after("--archive")...)
 	}
 	n.process = spawn(t, n.beside("."), patientNodes, n.rsqld, flags...)
-	n.awaitSuccess(t, "health", "--ready")
-	return n
 }
 
 // join starts the node as a new member.

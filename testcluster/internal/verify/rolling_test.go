@@ -3,9 +3,12 @@
 package verify
 
 import (
+	"fmt"
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/engine"
 )
 
 // TestRollingUpgrade upgrades three nodes one by one under writes. The mixed cluster works under an old and under a new leader.
@@ -39,6 +42,12 @@ func TestRollingUpgrade(t *testing.T) {
 				n.in(database).checkWrites(t, writer.acknowledged(t))
 			}
 		}
+		await(t, "the newest execution version", func() error {
+			if got := first.status(t, "execution"); got != fmt.Sprint(engine.NewestVersion) {
+				return fmt.Errorf("the cluster uses version %s", got)
+			}
+			return nil
+		})
 		first.run(t, "verify")
 		if old.Databases {
 			first.checkDatabaseList(t, "default,,0,", "shop,1073741824,1,")

@@ -1,0 +1,41 @@
+package engine
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// Statements that are shorter than the interval of the progress callback count too.
+func TestShortStatementsCount(t *testing.T) {
+	t.Parallel()
+	l, e := openAt(t, NewestVersion)
+	l.must(e, "create table t(a)")
+	const inserts, leastSteps = 1000, 5 // of each: it begins, opens the table, makes a rowid and a record, and inserts it
+	before := e.WriterSteps()
+	l.must(e, strings.Repeat("insert into t values(1);", inserts))
+	if steps := e.WriterSteps() - before; steps < inserts*leastSteps {
+		t.Errorf("%d inserts count %d steps", inserts, steps)
+	}
+}
+
+// One step, such as a sort, may take any time. The writer is stalled only if it waits for a file, or runs no statement.
+func TestStalled(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		for _, test := range []struct {
+			running, waiting int64
+			stalled          bool
+		}{{1, 0, false}, {1, 1, true}, {0, 0, true}} {
+			e := &Engine{host: new(host)}
+			e.activity.begin(time.Now())
+			e.activity.running.Store(test.running)
+			e.activity.waiting.Store(test.waiting)
+			time.Sleep(stallTime)
+			if work, _ := e.Applying(); work.Stalled != test.stalled {
+				t.Errorf("%+v: got %+v", test, work)
+			}
+		}
+	})
+}

@@ -1,0 +1,72 @@
+package engine
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+// An index whose expression gets another meaning is rebuilt. Version 3 leaves it wrong, as its logs require.
+func TestAlterRebuildsIndex(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct{ columns, index, alter string }{
+		{"a", `("email")`, `add column "email" text`},
+		{"a", `(lower("EMAIL"))`, `add email default 'X'`},
+		{"a", `(a) where "deleted_at" is null`, `add column [deleted_at]`},
+		{"a", `(a + true)`, `add column 'true' default 7`},
+		{"a, b", `(a + true)`, `rename b to "true"`},
+		{`a, "true" default 0`, `(a) where true`, `drop column "true"`},
+	} {
+		for version, intact := range map[uint32]bool{3: false, NewestVersion: true} {
+			l, e := openAt(t, version)
+			l.must(e, "create table t("+test.columns+"); insert into t(a) values(1); create index i on t"+test.index)
+			l.must(e, "alter table main.t "+test.alter)
+			if got := rowsOf(t, e, "pragma integrity_check"); (got == "ok") != intact {
+				t.Errorf("version %d, %+v: integrity_check returns %s", version, test, got)
+			}
+		}
+	}
+}
+
+// The ALTER fails and changes nothing if the index cannot be rebuilt.
+func TestAlterCannotRebuild(t *testing.T) {
+	t.Parallel()
+	l, e := openAt(t, NewestVersion)
+	l.must(e, `create table t(a); create unique index i on t(a) where "gone" is null; insert into t values(1), (1)`)
+	if r := l.run(e, "alter table t add gone"); r.Code != sqlite.CodeConstraint {
+		t.Errorf("the entry returns %v", r.Err)
+	}
+	if _, err := l.begin(e).try("alter table t add gone"); !errors.Is(err, ErrTransactionOver) {
+		t.Errorf("in a transaction it returns %v", err)
+	}
+	if got := rowsOf(t, e, "select *, (select * from pragma_integrity_check) from t"); got != "1|ok 1|ok" {
+		t.Errorf("the table has %s", got)
+	}
+}
+
+// A CHECK or a generated column keeps its meaning: the ALTER is refused until the remedy in its error was used.
+func TestAlterKeepsExpressions(t *testing.T) {
+	t.Parallel()
+	for _, columns := range []string{`a check(a in ("new", "done"))`, `a, b as (a = "done") stored`, `a, b as (a = "done"), unique(b)`} {
+		l, e := openAt(t, NewestVersion)
+		l.must(e, "create table t("+columns+"); insert into t(a) values('done')")
+		x := l.begin(e)
+		if _, err := x.try("alter table t add column done"); err == nil || x.Err() != nil || !strings.Contains(err.Error(), "RENAME c TO c") {
+			t.Errorf("%s: the ALTER returns %v, and its transaction has the error %v", columns, err, x.Err())
+		}
+		x.must("alter table t rename a to a; alter table t add column done")
+		x.finish()
+		l.must(e, "update t set a = 'done', done = 'other'")
+		if got := rowsOf(t, e, "select done, (select * from pragma_integrity_check) from t"); got != "other|ok" {
+			t.Errorf("%s: the table has %s", columns, got)
+		}
+	}
+	// These names are not texts.
+	l, e := openAt(t, NewestVersion)
+	l.must(e, `create table t(a default "b" check(case when "t"."a" collate "nocase" then cast("lower"(a) as "text") end is not 'b'))`)
+	for _, name := range []string{"b", "t", "nocase", "lower", "text", "end"} {
+		l.must(e, `alter table t add "`+name+`"`)
+	}
+}

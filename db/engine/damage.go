@@ -1,0 +1,115 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+// damage is an error that shows corruption in a generation of the database.
+type damage struct {
+	generation *generation
+	err        error
+	// isPhysical reports that checkStructure has found damage too.
+	isPhysical atomic.Bool
+}
+
+// Damage returns the error of a read that found the current database corrupt, or nil. Applying entries may not touch
+// the corrupt pages for a long time, but the node must not be considered healthy, nor send its pages to other nodes.
+// Installing a snapshot clears the error. A restart also clears it until a read finds the corruption again.
+func (e *Engine) Damage() error {
+	if d := e.damage.Load(); d != nil && d.generation == e.generation.Load() {
+		return d.err
+	}
+	return nil
+}
+
+// noteDamage records the error of a read if it shows that the generation is corrupt. An error that occurs on every
+// replica is not damage, for example a virtual table that is inconsistent with its content.
+func (e *Engine) noteDamage(in *generation, err error) {
+	if !Damaged(err) || deterministic(err) || e.Damage() != nil || e.dismissed.Load().holds(in) {
+		return
+	}
+	e.damage.Store(&damage{generation: in, err: fmt.Errorf("a read found that the database is damaged: %w", err)})
+	if e.id != DefaultID {
+		e.set.damaged.Store(e.id, e.Damage)
+	}
+	e.log.Error("a read found that the database is damaged", "file", in.file(), "err", err)
+}
+
+// DismissDamage forgets the damage that reads have found in files whose structure is intact. Such a file has an index that
+// disagrees with its table. The caller has found that no snapshot repairs it, so it is a fault of the database and not
+// of this node.
+func (s *Set) DismissDamage(ctx context.Context) {
+	s.root.dismissDamage(ctx)
+	for id := range s.damaged.Range {
+		if e, err := s.Engine(id.(DatabaseID)); err == nil { // otherwise the damage remains
+			e.dismissDamage(ctx)
+		}
+	}
+}
+
+func (e *Engine) dismissDamage(ctx context.Context) {
+	d := e.damage.Load()
+	if d == nil || d.generation != e.generation.Load() || d.isPhysical.Load() {
+		return
+	}
+	e.connecting.RLock()
+	defer e.connecting.RUnlock()
+	ctx, cancel := e.within(ctx)
+	defer cancel()
+	if err := e.checkStructure(ctx); err != nil {
+		d.isPhysical.Store(Damaged(err))
+		return
+	}
+	e.dismissed.Store(&finding{d.generation, time.Now()})
+	e.damage.CompareAndSwap(d, nil)
+	e.log.Error("an index disagrees with its table: run REINDEX in this database", "file", d.generation.file(), "err", d.err)
+}
+
+// findingTime is how long a finding about a file holds. Without it, each failing statement would make the node read the
+// whole file.
+const findingTime = 10 * time.Minute
+
+// finding is something that was true of a generation at some time.
+type finding struct {
+	generation *generation
+	at         time.Time
+}
+
+func (f *finding) holds(of *generation) bool {
+	return f != nil && f.generation == of && time.Since(f.at) < findingTime
+}
+
+// checkStructure returns an error unless all committed pages and rows can be read.
+func (e *Engine) checkStructure(ctx context.Context) error {
+	// PRAGMA quick_check begins its report about pages with this text. Its other rows are about constraints and indexes.
+	const aboutPages = "*** in database"
+	g := e.generation.Load()
+	if e.intact.Load().holds(g) {
+		return nil
+	}
+	conn, err := openSnapshotReader(*g)
+	if err != nil {
+		return err
+	}
+	finish := interruptOnDone(ctx, conn.Interrupt)
+	err = queryInternal(conn, "PRAGMA quick_check", func(stmt *sqlite.Stmt) error {
+		if problem := stmt.ColumnText(0); strings.HasPrefix(problem, aboutPages) {
+			return damagef("%s", problem)
+		}
+		return nil
+	})
+	if finish(); deterministic(err) { // an expression of the schema fails for some row
+		err = nil
+	}
+	if err = errors.Join(err, conn.Close()); err == nil {
+		e.intact.Store(&finding{g, time.Now()})
+	}
+	return err
+}

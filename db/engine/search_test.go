@@ -1,0 +1,285 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/dump"
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+var searchSeeds = flag.Uint64("seeds", 300, "the number of seeds of TestSearch without -short")
+
+// TestSearch looks for SQL that splits the replicas or stops them. Several sessions use the same texts on a leader, and abandon
+// half of their transactions. Afterwards the leader, a follower and a replay of the log must have the same content, which
+// SQLite must find intact, and which must accept a write and load from its dump.
+func TestSearch(t *testing.T) {
+	t.Parallel()
+	seeds := *searchSeeds
+	if testing.Short() {
+		seeds = 20
+	}
+	for seed := *workloadSeed; seed < *workloadSeed+seeds; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			s := newSearch(t, seed)
+			s.run()
+			s.check()
+		})
+	}
+}
+
+// search is the run of one seed.
+type search struct {
+	*grammar
+	t      *testing.T
+	log    *log
+	leader *Engine
+	// texts are those that the sessions reuse. One in changing statements changes the schema.
+	texts    []string
+	changing int
+	// sessions contains the open transaction of each session, or nil.
+	sessions [3]*interactive
+	results  []*Result
+	// events is printed after a failure.
+	events []string
+}
+
+func newSearch(t *testing.T, seed uint64) *search {
+	s := &search{grammar: newGrammar(rand.New(rand.NewPCG(seed, 0))), t: t, log: newLog(t), leader: openEngine(t, Config{})}
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log("\n" + strings.Join(s.events, "\n"))
+		}
+	})
+	s.changing = []int{3, 6, 40}[s.IntN(3)]
+	s.texts = make([]string, 2+s.IntN(6))
+	s.log.bootstrap(map[string]string{SettingMaxSteps: "20000", SettingMaxRows: "200"})
+	return s
+}
+
+func (s *search) note(format string, args ...any) {
+	s.events = append(s.events, fmt.Sprintf(format, args...))
+}
+
+func (s *search) run() {
+	s.applyOne()
+	for _, table := range []string{"t", "u"} {
+		s.write(s.valid(func() string { return s.createTable(table) }))
+		s.write("insert into " + table + "(id) values (1), (2)")
+		s.applyOne()
+		s.applyOne()
+	}
+	for range 150 {
+		i := s.IntN(len(s.sessions))
+		for other, x := range s.sessions {
+			if x != nil && x.Err() != nil {
+				s.sessions[other] = nil
+			} else if x != nil && x.KeepsLock() {
+				i = other // the other sessions wait for the lock
+			}
+		}
+		s.act(i)
+		if s.leader.LastPending() != nil && s.IntN(2) == 0 {
+			s.applyOne()
+		}
+	}
+	for _, x := range s.sessions {
+		if x != nil {
+			x.Kill(errFinished)
+		}
+	}
+	s.write("create table last(a); insert into last values(1)")
+	for s.leader.LastPending() != nil {
+		s.applyOne()
+	}
+	if r := s.results[len(s.results)-1]; r.Err != nil {
+		s.t.Errorf("the last write fails: %v", r.Err)
+	}
+}
+
+func (s *search) statement() string {
+	switch {
+	case s.IntN(s.changing) == 0:
+		return s.explained(s.valid(s.definition))
+	case s.IntN(5) == 0:
+		return s.explained(s.pragma())
+	case s.IntN(8) == 0:
+		return s.explained(s.pick(s.valid(s.query), s.change()))
+	}
+	text := &s.texts[s.IntN(len(s.texts))]
+	if *text == "" || s.IntN(4) == 0 && !s.compiles(*text) {
+		*text = s.valid(s.change)
+	}
+	return *text
+}
+
+// valid returns a statement that the committed schema permits, unless several attempts give none.
+func (s *search) valid(generate func() string) (text string) {
+	for range 8 {
+		if text = generate(); s.compiles(text) {
+			break
+		}
+	}
+	return text
+}
+
+func (s *search) compiles(text string) bool {
+	_, err := s.leader.Classify(s.t.Context(), text)
+	return err == nil
+}
+
+// act takes the next step of a session.
+func (s *search) act(i int) {
+	x := s.sessions[i]
+	switch n := s.IntN(8); {
+	case x == nil && n < 3:
+		s.write(s.statement() + s.maybe(6, "; "+s.statement()))
+	case x == nil && n == 3:
+		s.look(s.statement())
+	case x == nil && n < 6:
+		s.note("%d: begin", i)
+		s.sessions[i] = s.log.begin(s.leader)
+	case x == nil:
+		s.note("%d: begin concurrent", i)
+		s.sessions[i] = s.log.beginConcurrent(s.leader)
+	case n > 1:
+		text := s.statement()
+		if s.IntN(12) == 0 {
+			text = s.pick("savepoint s", "rollback to s", "release s")
+		}
+		s.await(x)
+		_, err := x.try(text)
+		s.note("%d: %s -- %v", i, text, err)
+		s.expectRegular(err)
+	case n == 1:
+		s.commit(i, x)
+	default:
+		s.abandon(i, x)
+	}
+}
+
+// write proposes a script.
+func (s *search) write(text string) {
+	s.note("entry %d: %s", s.log.next(), text)
+	s.log.expect(s.leader, s.log.script(text))
+}
+
+// look classifies a text, and reads with it or tries it.
+func (s *search) look(text string) {
+	s.note("look: %s", text)
+	_, err := s.leader.Query(s.t.Context(), s.leader.NewSessionValues(), text, nil, new(rows))
+	if errors.Is(err, ErrNotRead) {
+		c := &commandpb.Command{Time: s.log.time, Body: &commandpb.Command_Script{Script: new(commandpb.Script)}}
+		c.GetScript().Statements = append(c.GetScript().Statements, withArguments(text))
+		_, err = s.leader.Try(s.t.Context(), c)
+	}
+	s.expectRegular(err)
+}
+
+// await applies the entries for which the next call of a transaction would wait.
+func (s *search) await(x *interactive) {
+	for {
+		awaited, err := x.attempt(s.t.Context(), func(context.Context, *writer) error { return nil })
+		if s.expectRegular(err); awaited == nil {
+			return
+		}
+		s.applyOne()
+	}
+}
+
+func (s *search) commit(i int, x *interactive) {
+	s.await(x)
+	steps, err := x.Finish(s.t.Context())
+	s.note("%d: commit as entry %d -- %v", i, s.log.next(), err)
+	s.expectRegular(err)
+	if x.Kill(errFinished); steps != nil {
+		s.log.expect(s.leader, s.log.command(&commandpb.Command{Body: &commandpb.Command_Transaction{Transaction: steps}}))
+	}
+}
+
+// abandon rolls a transaction back, sometimes after its client has cancelled a statement.
+func (s *search) abandon(i int, x *interactive) {
+	if s.IntN(3) == 0 {
+		s.await(x)
+		ctx, cancel := context.WithTimeout(s.t.Context(), time.Millisecond)
+		defer cancel()
+		endless := "with recursive n(i) as (select 1 union all select i + 1 from n) " +
+			s.pick("select count(*) from n", "insert into t(a) select i from n where i < 3")
+		args := NewArguments(withArguments(endless))
+		_, _, err := x.Run(ctx, x.stamp(), endless, &args)
+		s.note("%d: %s -- %v", i, endless, err)
+	}
+	s.note("%d: rollback", i)
+	x.Kill(errFinished)
+}
+
+func (s *search) applyOne() {
+	r := s.log.applyOne(s.leader)
+	s.results = append(s.results, r)
+	s.note("applied %d -- %v", r.Index, r.Err)
+	if s.expectRegular(r.Err); errors.Is(r.Err, ErrStepDiffers) {
+		s.t.Errorf("entry %d differs from its transaction: %v", r.Index, r.Err)
+	}
+}
+
+// expectRegular fails the test for an error that is not caused by the statement.
+func (s *search) expectRegular(err error) {
+	if doubtful(err) {
+		s.t.Fatal(err)
+	}
+}
+
+// check compares the leader with two other replicas, and lets plain SQLite check its file.
+func (s *search) check() {
+	file := closedFile(s.t, s.leader)
+	for _, r := range []replica{{name: "follower", batch: 3, restarts: 25}, {name: "replay", batch: 500}} {
+		o := r.run(s.t, s.log)
+		if o.err != nil {
+			s.t.Fatal(o.err)
+		}
+		for i, got := range o.results {
+			if want := s.results[i]; fmt.Sprint(got.Err) != fmt.Sprint(want.Err) {
+				s.t.Fatalf("entry %d returns %v on the %s, and %v on the leader", i+1, got.Err, r.name, want.Err)
+			}
+		}
+		if tables := differingTables(s.t, file, o.file); len(tables) > 0 {
+			s.t.Fatalf("the tables %v of the %s differ from those of the leader", tables, r.name)
+		}
+	}
+	if err := checkAndReload(s.t.Context(), file); err != nil {
+		s.t.Error(err)
+	}
+}
+
+// checkAndReload returns an error unless PRAGMA integrity_check accepts a file, and plain SQLite its dump.
+func checkAndReload(ctx context.Context, file string) (err error) {
+	conn, err := sqlite.Open(file, sqlite.Options{})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, conn.Close()) }()
+	problems, err := queryAll(conn, "PRAGMA integrity_check", func(stmt *sqlite.Stmt) string { return stmt.ColumnText(0) })
+	if err != nil || problems[0] != "ok" {
+		return fmt.Errorf("integrity_check returns %q, %v", problems, err)
+	}
+	var script strings.Builder
+	if err := errors.Join(dropInternal(conn), dump.Write(ctx, conn, &script, dump.Options{})); err != nil {
+		return fmt.Errorf("writing the dump: %w", err)
+	}
+	loaded, err := sqlite.Open(":memory:", sqlite.Options{Create: true})
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(loaded.Exec(script.String()), loaded.Close()); err != nil {
+		return fmt.Errorf("loading the dump: %w\n%s", err, &script)
+	}
+	return nil
+}

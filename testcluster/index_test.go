@@ -1,0 +1,144 @@
+package testcluster_test
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/whole"
+)
+
+// version3 returns the options of a cluster with the last execution version in which SQL can make an index wrong.
+func version3(nodes, learners int) whole.Options {
+	return whole.Options{Nodes: nodes, Learners: learners, Configure: func(_ int, config *db.Config) {
+		config.Versions = []engine.Version{{Number: 3, Library: sqlite.Newest}}
+	}}
+}
+
+// missingEntry leaves a row without its entry in an index, and danglingEntry an entry without its row.
+const (
+	missingEntry = `create table t(id integer primary key, b); insert into t values(1, 'a');
+		create index i on t(b) where "gone" is null; alter table t add gone`
+	danglingEntry = `create table t(id integer primary key, b, c); insert into t values(1, 'a', 0);
+		create index i on t(b) where "gone" is not null; alter table t add gone; delete from t where id = 1`
+	readsDangling = "select c from t indexed by i where b = 'a' and gone is not null"
+)
+
+func failsWithRemedy(c *whole.Cluster, n *whole.Node, sql string) {
+	c.Helper()
+	if rows, err := n.Query(driver.LevelSession, sql); err == nil || !strings.Contains(err.Error(), "REINDEX") {
+		c.Errorf("%s returns %v, %v at %v", sql, rows, err, n)
+	}
+}
+
+// An error that all nodes have at an entry is its result. The leader remains, also with a voter less, and a node that was down
+// or joins later passes the entry too. REINDEX repairs the index.
+func TestWrongIndexOnAllNodes(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		o               whole.Options
+		schema, failing string
+	}{
+		{version3(1, 0), missingEntry, "update t set b = 'b'"},
+		{version3(4, 1), missingEntry, "update t set b = 'b'"},
+		{version3(3, 0), danglingEntry, "insert into t(b) " + readsDangling},
+		{version3(3, 0), "create table t(id integer primary key, b)", // the entry makes the index wrong itself
+			`insert into t values(1, 'a'); create index i on t(b) where "gone" is null; alter table t add gone; delete from t where b = 'a' or 1`},
+	} {
+		t.Run(fmt.Sprint(test.o.Nodes), func(t *testing.T) {
+			simulate(t, test.o, func(t *testing.T, c *whole.Cluster) {
+				leader, last := c.Leader(), c.Node(min(test.o.Nodes, 3))
+				leader.Exec(test.schema)
+				term := status(leader).Term
+				if last != leader {
+					last.Kill()
+				}
+				begun := time.Now()
+				_, err := atomically(c, leader, test.failing)
+				if err == nil || !strings.Contains(err.Error(), "REINDEX") || time.Since(begun) > time.Second {
+					t.Errorf("after %v the write returns %v", time.Since(begun), err)
+				}
+				if last != leader {
+					last.Start()
+				}
+				c.AddNode().Start()
+				leader.Exec("reindex; insert into t(b) values('later'); update t set b = 'c'")
+				sameContent(c)
+				awaitValue(c, "pragma integrity_check", "ok", c.Nodes()...)
+				if status(leader).Term != term || len(diverged(c)) > 0 || strings.Contains(c.History.String(), "requested a snapshot") {
+					t.Errorf("the error has caused an election or a snapshot:\n%v", c.History)
+				}
+			})
+		})
+	}
+}
+
+// atomically executes statements as one entry.
+func atomically(c *whole.Cluster, n *whole.Node, sql string) ([][]any, error) {
+	results, err := sessionAt(c, n).Execute(c.Context(), driver.Request{SQL: sql, Atomic: true})
+	if err != nil {
+		return nil, err
+	}
+	return harness.Collect(results)
+}
+
+// A wrong index on one node is damage: the node gives no answer that the others would not give, and heals.
+func TestWrongIndexOnOneNode(t *testing.T) {
+	t.Parallel()
+	for _, leads := range []bool{false, true} {
+		t.Run(fmt.Sprint("leader=", leads), func(t *testing.T) {
+			simulate(t, whole.Options{}, func(t *testing.T, c *whole.Cluster) {
+				sick := c.Follower()
+				c.Leader().Exec("create table t(id integer primary key, b); create index i on t(b) where id > 0; insert into t values(1, 'a')")
+				sameContent(c)
+				sick.Stop()
+				conn, err := sqlite.Open(filepath.Join(sick.Dir(), "db", "1", "main.sqlite"), sqlite.Options{})
+				harness.Must(t, err)
+				const redefine = "pragma writable_schema=on; update sqlite_schema set sql = replace(sql, '%s', '%s') where name = 'i'; pragma writable_schema=reset;"
+				harness.Must(t, errors.Join(conn.Exec(fmt.Sprintf(redefine+"reindex i;"+redefine, "> 0", "< 0", "< 0", "> 0")), conn.Close()))
+				sick.Start()
+				if leads {
+					c.Until("the transfer", func() error { return transfer(c.Leader(), sick) })
+				}
+				rows, err := sick.Query(driver.LevelSession, "update t set b = 'b' where id = 1 returning b")
+				if fmt.Sprint(rows) != "[[b]]" && !errors.Is(err, driver.ErrOutcomeUnknown) {
+					t.Errorf("the write returns %v, %v", rows, err)
+				}
+				if rows, err := sick.Query(driver.LevelLinearizable, "select b from t not indexed"); err == nil && fmt.Sprint(rows) != "[[b]]" {
+					t.Errorf("the damaged node reads %v", rows)
+				}
+				awaitValue(c, "select b || (select * from pragma_integrity_check) from t", "bok", c.Nodes()...)
+			})
+		})
+	}
+}
+
+// Nodes become ready again if reads find the same wrong index on all of them.
+func TestWrongIndexInReads(t *testing.T) {
+	simulate(t, version3(3, 0), func(t *testing.T, c *whole.Cluster) {
+		c.Leader().Exec(danglingEntry)
+		awaitValue(c, "select count(gone) from t not indexed", "0", c.Nodes()...)
+		for range 3 {
+			for _, n := range c.Nodes() {
+				failsWithRemedy(c, n, readsDangling)
+			}
+			for _, n := range c.Nodes() {
+				c.Until("readiness", func() error { return health(n) })
+			}
+		}
+		for _, n := range c.Nodes() {
+			failsWithRemedy(c, n, readsDangling)
+			if err := health(n); err != nil {
+				t.Errorf("%v is not ready after each read: %v", n, err)
+			}
+		}
+	})
+}
