@@ -62,20 +62,23 @@ type Backup struct {
 // executed meanwhile. It returns the cause if ctx ends, ErrClosed if the engine is closed, and ErrBackupDamaged if the
 // copy is damaged. The caller must close the Backup.
 func (e *Engine) Backup(ctx context.Context, watch func(BackupState)) (*Backup, error) {
-	return e.backup(ctx, watch, fullCheck)
+	return e.backup(ctx, watch, fullCheck, nil)
 }
 
 // QuickBackup is like Backup, but does not compare the indexes of the copy with their tables.
 func (e *Engine) QuickBackup(ctx context.Context, watch func(BackupState)) (*Backup, error) {
-	return e.backup(ctx, watch, quickCheck)
+	return e.backup(ctx, watch, quickCheck, nil)
 }
 
 // Copy is like Backup, but does not check the copy. It can be used to save the readable rows of a damaged database.
 func (e *Engine) Copy(ctx context.Context, watch func(BackupState)) (*Backup, error) {
-	return e.backup(ctx, watch, noCheck)
+	return e.backup(ctx, watch, noCheck, nil)
 }
 
-func (e *Engine) backup(ctx context.Context, watch func(BackupState), check integrityCheck) (*Backup, error) {
+// backup makes a copy. repair may be nil.
+func (e *Engine) backup(
+	ctx context.Context, watch func(BackupState), check integrityCheck, repair indexRepair,
+) (*Backup, error) {
 	e.connecting.RLock()
 	defer e.connecting.RUnlock()
 	if e.closed.Load() {
@@ -94,7 +97,7 @@ func (e *Engine) backup(ctx context.Context, watch func(BackupState), check inte
 	generation := e.generation.Load()
 	err = b.copy(work, e, watch)
 	if err == nil {
-		err = b.finish(work, e, watch, check)
+		err = b.finish(work, e, watch, check, repair)
 	}
 	// A cancellation reaches SQLite a moment later, and has no effect there between two statements.
 	if err = cmp.Or(err, ctx.Err()); err != nil {
@@ -149,7 +152,9 @@ func (e *Engine) checkRoom(dir, what string, bytes int64) error {
 }
 
 // finish converts the copy to a plain database, and checks it.
-func (b *Backup) finish(ctx context.Context, e *Engine, watch func(BackupState), check integrityCheck) error {
+func (b *Backup) finish(
+	ctx context.Context, e *Engine, watch func(BackupState), check integrityCheck, repair indexRepair,
+) error {
 	conn, err := sqlite.Open(b.Path(), e.limited(scratchOptions()))
 	if err != nil {
 		return err
@@ -161,6 +166,13 @@ func (b *Backup) finish(ctx context.Context, e *Engine, watch func(BackupState),
 		b.Stage = BackupChecking
 		watch(b.BackupState)
 		b.Warnings, err = check.run(conn)
+	}
+	if repair != nil && errors.Is(err, errIndexes) {
+		var repairs []string
+		if repairs, err = repair(conn); err == nil {
+			b.Warnings, err = check.run(conn)
+			b.Warnings = append(repairs, b.Warnings...)
+		}
 	}
 	stop()
 	if err := errors.Join(err, conn.Close()); err != nil {

@@ -202,6 +202,27 @@ func TestBackupChecks(t *testing.T) {
 	}
 }
 
+// A repaired backup has all rows and correct indexes. It lacks a unique index that the rows violate.
+func TestRepairedBackup(t *testing.T) {
+	t.Parallel()
+	l, e := openAt(t, 3)
+	l.must(e, `create table t(a); insert into t values(1), (1);
+		create index i on t("b"); create unique index u on t(a) where "b" is null; alter table t add b`)
+	b, err := e.RepairedBackup(t.Context(), func(BackupState) {})
+	noError(t, err)
+	if len(b.Warnings) != 2 || !strings.Contains(b.Warnings[1], "run: CREATE UNIQUE INDEX u") {
+		t.Errorf("the warnings are %q", b.Warnings)
+	}
+	conn := plainConn(t, b.Path())
+	const state = `select (select * from pragma_integrity_check) || (select count(*) from t) || group_concat(name)
+		from sqlite_schema where type = 'index'`
+	got, err := queryAll(conn, state, func(row *sqlite.Stmt) string { return row.ColumnText(0) })
+	noError(t, errors.Join(err, conn.Close(), b.Close()))
+	if got[0] != "ok2i" {
+		t.Errorf("the check, the rows and the indexes are %s", got)
+	}
+}
+
 // A copy that would fill the disk is refused before its first page, with figures.
 func TestBackupSpace(t *testing.T) {
 	t.Parallel()

@@ -144,10 +144,13 @@ func checkDatabases(ctx context.Context, set *engine.Set, progress *archiveProgr
 func backUp(ctx context.Context, set *engine.Set, d engine.Database, progress *archiveProgress) (backup *engine.Backup, err error) {
 	database, err := set.Engine(d.ID)
 	if err == nil {
-		backup, err = database.Backup(ctx, func(s engine.BackupState) { progress.backup(d.Name, s) })
+		backup, err = database.RepairedBackup(ctx, func(s engine.BackupState) { progress.backup(d.Name, s) })
 	}
 	if err != nil {
 		return nil, fmt.Errorf("database %s: %w", d.Name, err)
+	}
+	for _, warning := range backup.Warnings {
+		progress.printf("warning: database %s: %s\n", d.Name, warning)
 	}
 	return backup, nil
 }

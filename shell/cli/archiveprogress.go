@@ -19,10 +19,13 @@ type archiveProgress struct {
 	stage atomic.Pointer[string]
 	// stop returns after the last line. It may be called repeatedly.
 	stop func()
+
+	mu     sync.Mutex // guards output
+	output io.Writer
 }
 
 func startArchiveProgress(w io.Writer) *archiveProgress {
-	p := new(archiveProgress)
+	p := &archiveProgress{output: w}
 	p.set("listing the archive")
 	quit := make(chan struct{})
 	var printing sync.WaitGroup
@@ -30,7 +33,7 @@ func startArchiveProgress(w io.Writer) *archiveProgress {
 		for began := time.Now(); ; {
 			select {
 			case <-time.After(archiveProgressInterval):
-				fmt.Fprintf(w, "%s (%v)\n", *p.stage.Load(), time.Since(began).Round(time.Second))
+				p.printf("%s (%v)\n", *p.stage.Load(), time.Since(began).Round(time.Second))
 			case <-quit:
 				return
 			}
@@ -41,6 +44,12 @@ func startArchiveProgress(w io.Writer) *archiveProgress {
 		printing.Wait()
 	})
 	return p
+}
+
+func (p *archiveProgress) printf(format string, args ...any) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	fmt.Fprintf(p.output, format, args...)
 }
 
 func (p *archiveProgress) set(stage string) { p.stage.Store(&stage) }

@@ -5,6 +5,7 @@ package verify
 import (
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -22,6 +23,7 @@ func TestStoppedByIndex(t *testing.T) {
 
 		recovered := first.sibling(t, "recovered")
 		recovered.rsqld, recovered.archive = current.rsqld, nil
+		check(t, os.Remove(filepath.Join(first.dir, "rsqld.sock")))
 		check(t, os.CopyFS(recovered.dir, os.DirFS(first.dir)))
 		_, err := try(scratch, current.rsqld, "recover", "--yes", recovered.dir)
 		check(t, err)
@@ -31,7 +33,7 @@ func TestStoppedByIndex(t *testing.T) {
 		restored := newNode(t, current.rsqld)
 		_, err = try(scratch, current.rsqld, first.archive.after("archive", "--data", restored.dir, "restore")...)
 		check(t, err)
-		restored.start(t).checkRepair(t)
+		restored.start(t).checkRepaired(t)
 
 		for _, n := range nodes {
 			n.rsqld = current.rsqld
@@ -46,7 +48,7 @@ func TestStoppedByIndex(t *testing.T) {
 	})
 }
 
-// stopByIndex makes all nodes fail at one entry, and ends their processes.
+// stopByIndex commits an entry that no node can apply, and ends their processes.
 func stopByIndex(t *testing.T, nodes []*node) {
 	first := nodes[0]
 	first.run(t, "database", "create", shop)
@@ -62,14 +64,12 @@ func stopByIndex(t *testing.T, nodes []*node) {
 	first.awaitArchive(t)
 	client := spawn(t, scratch, nil, first.rsqld, "sql", "--addr", first.address, "--cred", first.credential,
 		"--database", shop, "-c", failingUpdate)
-	for _, n := range nodes {
-		await(t, "the stop", func() error {
-			if !strings.Contains(n.output(t), "applying paused") {
-				return errors.New("the node applies entries")
-			}
-			return nil
-		})
-	}
+	await(t, "the stop", func() error { // the followers may never learn that the entry is committed
+		if !strings.Contains(first.output(t), "applying paused") {
+			return errors.New("the leader applies entries")
+		}
+		return nil
+	})
 	client.kill(t)
 	for _, n := range nodes {
 		n.kill(t)
@@ -78,13 +78,20 @@ func stopByIndex(t *testing.T, nodes []*node) {
 
 const failingUpdate = `UPDATE "users" SET "email" = 'a' WHERE "id" = 1`
 
-// checkRepair checks that a node has all acknowledged writes of stopByIndex, and that REINDEX repairs the index.
+// checkRepair checks that the index of stopByIndex is wrong until REINDEX repairs it.
 func (n *node) checkRepair(t *testing.T) {
+	t.Helper()
+	n.in(shop).refuses(t, "REINDEX", "sql", "-c", failingUpdate)
+	n.in(shop).run(t, "sql", "-c", "REINDEX")
+	n.checkRepaired(t)
+}
+
+// checkRepaired checks that a node has all acknowledged writes of stopByIndex, and a correct index.
+func (n *node) checkRepaired(t *testing.T) {
 	t.Helper()
 	n.expect(t, "SELECT v FROM other", "kept")
 	n = n.in(shop)
-	n.refuses(t, "REINDEX", "sql", "-c", failingUpdate)
-	n.run(t, "sql", "-c", "REINDEX; "+failingUpdate)
+	n.run(t, "sql", "-c", failingUpdate)
 	n.expect(t, "SELECT name, email FROM users ORDER BY id", "first,a\nsecond,b")
 	n.expect(t, "PRAGMA integrity_check", "ok")
 }
