@@ -212,27 +212,33 @@ const (
 	largeHeader = 16
 )
 
-// largeSize returns the size of the mapping for a block of n bytes.
-func largeSize(n int32) uintptr { return (uintptr(n) + largeHeader + pageMask) &^ pageMask }
+// largeSize returns the size of the mapping for a block of n bytes. It leaves room for up to an eighth more, which
+// takes no memory until it is used. SQLite extends its arrays of labels and of savepoints by a few elements at a time,
+// so a copy for each extension would take quadratic time.
+func largeSize(n int32) uintptr {
+	size := uint(n) + largeHeader
+	mask := uint(1)<<(bits.Len(size)-4) - 1
+	return uintptr((size + mask) &^ mask)
+}
 
 // freeBlock is xFree.
 func freeBlock(tls *libc.TLS, p uintptr) {
 	header := *headerOf(p)
-	n := int32(uint32(header))
-	if number := (header &^ mappedBit) >> 32; number != 0 {
-		(*accounts.list.Load())[number].Free(occupied(n))
-	}
+	discharge(header)
 	if header&mappedBit == 0 {
 		libc.Xfree(tls, p-smallHeader)
 		return
 	}
-	unmapMemory(p-largeHeader, largeSize(n))
+	unmapMemory(p-largeHeader, largeSize(int32(uint32(header))))
 }
 
 // reallocBlock is xRealloc. After a failure the old block is unchanged.
 func reallocBlock(tls *libc.TLS, p uintptr, n int32) uintptr {
 	old := *headerOf(p)
-	size, number := int32(uint32(old)), old>>32
+	size := int32(uint32(old))
+	if old&mappedBit != 0 && n >= size && largeSize(n) == largeSize(size) {
+		return extendBlock(tls, p, n)
+	}
 	if size >= largeBlock || n >= largeBlock {
 		moved := mallocBlock(tls, n)
 		if moved != 0 {
@@ -254,13 +260,32 @@ func reallocBlock(tls *libc.TLS, p uintptr, n int32) uintptr {
 	}
 	moved := base + smallHeader
 	*headerOf(moved) = uint64(n)
-	if number != 0 {
-		(*accounts.list.Load())[number].Free(occupied(size))
-	}
+	discharge(old)
 	if t != nil {
 		*headerOf(moved) |= t.number << 32
 	}
 	return moved
+}
+
+// extendBlock extends a mapped block within its mapping, and charges it like a new one.
+func extendBlock(tls *libc.TLS, p uintptr, n int32) uintptr {
+	t, header := threadOf(tls), mappedBit|uint64(n)
+	if t != nil {
+		if !t.charge(tls, occupied(n)) {
+			return 0
+		}
+		header |= t.number << 32
+	}
+	discharge(*headerOf(p))
+	*headerOf(p) = header
+	return p
+}
+
+// discharge returns the memory of the block with a header to its account.
+func discharge(header uint64) {
+	if number := (header &^ mappedBit) >> 32; number != 0 {
+		(*accounts.list.Load())[number].Free(occupied(int32(uint32(header))))
+	}
 }
 
 // hadTooBig reports whether a block was too big since the last call.

@@ -82,3 +82,25 @@ func TestCachesShrink(t *testing.T) {
 		t.Errorf("the connection with the cache answers %s", got)
 	}
 }
+
+// A large block that grows in small steps is copied rarely. It keeps its content, and its account is right.
+func TestGrowingBlock(t *testing.T) {
+	account := &memory.New(1 << 30).Requests
+	c := mustOpen(t, ":memory:", Options{Create: true, Memory: account})
+	before, copied := account.Used(), 0
+	p := mallocBlock(c.tls, largeBlock)
+	const last = 2 * largeBlock
+	for n := largeBlock; n < last; n += 1024 {
+		view(p, n)[n-1] = 7
+		grown := reallocBlock(c.tls, p, int32(n+1024))
+		if grown != p {
+			p, copied = grown, copied+n
+		}
+	}
+	if kept := view(p, last)[largeBlock-1]; copied > 16*last || kept != 7 || account.Used()-before != occupied(last) {
+		t.Errorf("%d bytes were copied, a byte is %d, and %d are charged", copied, kept, account.Used()-before)
+	}
+	if freeBlock(c.tls, p); account.Used() != before {
+		t.Errorf("%d bytes remain charged", account.Used()-before)
+	}
+}
