@@ -161,13 +161,10 @@ func (in *reservingInsert) arguments(original []byte, first int64) []byte {
 	return append(args, original...)
 }
 
-// allNull reports whether the packed arguments with the given numbers are NULL.
+// allNull reports whether the packed arguments with the given numbers, which ascend, are NULL.
 func allNull(args []byte, numbers []int) bool {
 	rest, skipped := args, 0
 	for _, number := range numbers {
-		if number <= skipped {
-			rest, skipped = args, 0
-		}
 		_, rest, _ = wire.CutRow(rest, number-1-skipped)
 		skipped = number - 1
 		if v, _, err := wire.CutValue(rest); err != nil || v.Class != wire.Null {

@@ -219,3 +219,13 @@ func BenchmarkReservedIDs(b *testing.B) {
 		}
 	}
 }
+
+// An id replaces NULL without a call, so that SQLite compiles the rows as fast as the original ones.
+func TestReservedIDsNeedNoCalls(t *testing.T) {
+	t.Parallel()
+	x := newReserving(t, "create table t(id integer primary key, a)")
+	got := x.rewrite(new(Transaction), withArguments("insert into t values(NULL,1),(null,2)"))
+	if got.GetSql() != "insert into t values(?,1),(?,2)" {
+		t.Errorf("got %v", got)
+	}
+}

@@ -1,6 +1,7 @@
 package sqltext
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -154,7 +155,7 @@ type Extended struct {
 	SQL string
 	// After contains, for each row, the number of the original arguments that precede its new argument.
 	After []int
-	// Null contains, in the order of the rows, the numbers of the original parameters that must be NULL for the new ones
+	// Null contains, in ascending order, the numbers of the original parameters that must be NULL for the new ones
 	// to take effect.
 	Null []int
 }
@@ -193,16 +194,20 @@ func (in *Insert) ReplaceNull(position int) (_ Extended, ok bool) {
 			return Extended{}, false
 		}
 		value := row.values[position]
-		if value.only.Kind == Parameter {
-			x.Null = append(x.Null, value.parameter)
-		} else if !value.only.Is("null") {
+		if value.only.Kind != Parameter && !value.only.Is("null") {
 			return Extended{}, false
 		}
-		// The original parameter remains, because it may have other uses, and it determines the following numbers.
+		id := x.parameter(value.highest)
+		if value.only.Kind == Parameter {
+			// The original parameter remains, because it may have other uses, and it determines the following numbers.
+			id, x.Null = "coalesce("+value.only.Text+", "+id+")", append(x.Null, value.parameter)
+		}
 		x.copyTo(value.only.Pos)
-		x.out.WriteString("coalesce(" + value.only.Text + ", " + x.parameter(value.highest) + ")")
+		x.out.WriteString(id)
 		x.copied += len(value.only.Text)
 	}
+	slices.Sort(x.Null)
+	x.Null = slices.Compact(x.Null)
 	return x.finish(), in.rows != nil
 }
 
