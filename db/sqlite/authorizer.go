@@ -107,6 +107,9 @@ func (c *Conn) SetAuthorizer(key string, decide func(Action) Decision) {
 			c.authorizer.stopped = true
 			return lib.SQLITE_DENY
 		}
+		if c.unfactored {
+			c.stopFactoring()
+		}
 		return c.authorizer.check(op, arg1, arg2, db, trigger)
 	}
 	c.lib.SetAuthorizer(c.tls, c.db, pointer(c.authorizer.callback), 0)

@@ -1,6 +1,8 @@
 package sqlite
 
 import (
+	"unsafe"
+
 	lib "modernc.org/sqlite/lib"
 )
 
@@ -135,6 +137,30 @@ func (s *Stmt) ParamCount() int { return int(s.c.lib.BindParameterCount(s.c.tls,
 // ParamName returns the name of parameter i including its prefix (":name", "?7"), or "" if it has none.
 func (s *Stmt) ParamName(i int) string {
 	return goString(s.c.lib.BindParameterName(s.c.tls, s.handle, int32(i)))
+}
+
+// ParamNames returns ParamName for all parameters. It reads SQLite's list of names once, and not once for each of them.
+func (s *Stmt) ParamNames() []string {
+	names := make([]string, s.ParamCount())
+	if !s.c.lib.isNewest() {
+		for i := range names {
+			names[i] = s.ParamName(i + 1)
+		}
+		return names
+	}
+	if len(names) == 0 || at[lib.TVdbe](s.handle).FpVList == 0 {
+		return names
+	}
+	// The list consists of integers: its capacity, its length, and for each name a number, a length and the text
+	// (util.c).
+	address := at[lib.TVdbe](s.handle).FpVList
+	list := unsafe.Slice(at[int32](address), *at[int32](address + 4))
+	for i := int32(2); int(i) < len(list); i += list[i+1] {
+		if name := &names[list[i]-1]; *name == "" {
+			*name = goString(address + 4*uintptr(i+2))
+		}
+	}
+	return names
 }
 
 // ParamIndex returns the number of the parameter with this name, including its prefix, or 0 if there is none.

@@ -39,6 +39,10 @@ type Conn struct {
 	// expressions is used by REGEXP.
 	expressions expressions
 	vectors     vectors
+	// derivedValues is used by both.
+	derivedValues derivedValues
+	// limitsFactoring is set by LimitFactoring. unfactored is that field of the statement that is compiled or runs.
+	limitsFactoring, unfactored bool
 	// nestedLimit is Error.Limit of a statement that a function has run, until the calling statement fails with it.
 	nestedLimit error
 
@@ -112,6 +116,7 @@ func (c *Conn) open(path string, o Options) error {
 		return err
 	}
 	c.installHooks()
+	c.installDerived()
 	if err := c.installVirtual(); err != nil {
 		return err
 	}

@@ -73,6 +73,9 @@ func NewLibrary(t Table) (*Library, error) {
 	return newLibrary(t, func() (*hook.Hooks, error) { return hook.Install(t.Config, t.TestControl) }), nil
 }
 
+// isNewest reports whether all structures of package lib apply to the library, and not only those of its Table.
+func (l *Library) isNewest() bool { return l.Revision == lib.SQLITE_SOURCE_ID }
+
 func (l *Library) initialize() error {
 	tls := libc.NewTLS()
 	defer tls.Close()

@@ -115,10 +115,11 @@ func (c *Conn) prepare(sql string, internal bool, flags uint32) (*Stmt, string, 
 	// LimitLength applies to the values of running statements. SQLite may read the schema here, whose texts may be
 	// longer.
 	length := c.Limit(LimitLength, math.MaxInt32)
+	unfactored, outerUnfactored := c.limitsFactoring && !internal && hasManyOperands(sql), c.unfactored
 	// The length includes the NUL, so that SQLite does not copy the text.
-	c.calling = true
+	c.calling, c.unfactored = true, unfactored
 	rc := c.lib.PrepareV3(c.tls, c.db, text, int32(len(sql)+1), flags, c.mem+slotA, c.mem+slotB)
-	c.calling = false
+	c.calling, c.unfactored = false, outerUnfactored
 	c.Limit(LimitLength, length)
 	if rc != lib.SQLITE_OK {
 		err := c.failure(rc)
@@ -132,7 +133,7 @@ func (c *Conn) prepare(sql string, internal bool, flags uint32) (*Stmt, string, 
 	if handle == 0 {
 		return nil, tail, nil
 	}
-	s := &Stmt{c: c, handle: handle, internal: internal, stamp: c.SchemaStamp()}
+	s := &Stmt{c: c, handle: handle, internal: internal, unfactored: unfactored, stamp: c.SchemaStamp()}
 	c.statements[s] = struct{}{}
 	return s, tail, nil
 }

@@ -59,9 +59,12 @@ func (c *Conn) regexpFunction(tls *libc.TLS, ctx uintptr, _ int32, argv uintptr)
 	}
 	e, effort := c.expression(source), 0
 	// A constant expression is compiled once for each run of a statement. The effort must not depend on the cache.
-	if c.lib.GetAuxData(tls, ctx, 0) == 0 {
+	if _, found := c.derived(ctx, 0); !found {
 		effort = elementEffort * (len(source) + e.size)
-		c.lib.SetAuxData(tls, ctx, 0, c.mem, 0)
+		if !c.keepDerived(ctx, 0, nil) {
+			c.lib.ResultErrorNoMem(tls, ctx)
+			return
+		}
 	}
 	if e.err != nil {
 		c.lib.fail(tls, ctx, e.err.Error())

@@ -83,11 +83,16 @@ func (s *Stmt) operationsOnValues() iter.Seq[*operation] {
 	}
 }
 
+// program returns the program of a statement, or that of the trigger that it is running.
+func (l *Library) program(handle uintptr) []operation {
+	return unsafe.Slice(at[operation](*l.Operations.of(handle)), *l.NOperations.of(handle))
+}
+
 // programs returns the program of the statement, and those of its triggers.
 func (s *Stmt) programs() iter.Seq[[]operation] {
 	return func(yield func([]operation) bool) {
 		l := s.c.lib
-		more := yield(unsafe.Slice(at[operation](*l.Operations.of(s.handle)), *l.NOperations.of(s.handle)))
+		more := yield(l.program(s.handle))
 		for p := *l.Programs.of(s.handle); more && p != 0; p = at[lib.TSubProgram](p).FpNext {
 			more = yield(unsafe.Slice(at[operation](at[lib.TSubProgram](p).FaOp), at[lib.TSubProgram](p).FnOp))
 		}

@@ -30,6 +30,7 @@ func (l *Library) runSelfTest() error {
 		{"deferred foreign keys", l.onConn(testDeferred)},
 		{"legacy alter table", l.onConn(testLegacyAlterTable)},
 		{"statement journal", l.onConn(testJournal)},
+		{"factoring", l.onConn(testFactoring)},
 		{"full-text tables", l.onConn(testFullText)},
 		{"fingerprint", func() error { _, err := l.fingerprint(); return err }},
 	} {

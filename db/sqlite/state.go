@@ -113,6 +113,14 @@ func (c *Conn) ForeignKeys() bool { return c.flag(lib.SQLITE_ForeignKeys) }
 // affect statements in use.
 func (c *Conn) SetForeignKeys(on bool) { c.setFlag(lib.SQLITE_ForeignKeys, on) }
 
+// Savepoints returns the number of open savepoints within a transaction. It is 0 except with the newest SQLite.
+func (c *Conn) Savepoints() int {
+	if c.db == 0 || !c.lib.isNewest() {
+		return 0
+	}
+	return int(at[lib.Tsqlite3](c.db).FnSavepoint)
+}
+
 // DeferForeignKeys returns the value of PRAGMA defer_foreign_keys.
 func (c *Conn) DeferForeignKeys() bool { return c.flag(lib.SQLITE_DeferFKs) }
 

@@ -192,3 +192,19 @@ func TestLengthLimit(t *testing.T) {
 		t.Errorf("got length %s, want 102400", got)
 	}
 }
+
+func TestParamNames(t *testing.T) {
+	c := inMemory(t)
+	for _, list := range []string{"1", "?, ?", ":a, ?, @a_longer_name, :a, ?9, ?2, ?1, $b::c(d), ?7"} {
+		s, _, err := c.Prepare("select " + list)
+		if err != nil {
+			t.Fatal(err)
+		}
+		names := s.ParamNames()
+		for i := range max(len(names), s.ParamCount()) {
+			if want := s.ParamName(i + 1); names[i] != want {
+				t.Errorf("%s: parameter %d is %q, want %q", list, i+1, names[i], want)
+			}
+		}
+	}
+}

@@ -109,25 +109,17 @@ func (c *Conn) vectorValue(value uintptr) (v vector.Vector, parsed bool, err err
 	return nil, false, errors.New("a number is not a vector: use a text such as '[1, 2.5]', or a blob")
 }
 
-// vector returns argument i. A constant text is parsed once for each run of a statement. SQLite discards auxiliary data
-// at the end of a run, so the effort does not depend on earlier statements.
+// vector returns argument i. A constant text is parsed once for each run of a statement, so the effort does not depend
+// on earlier statements.
 func (call vectorCall) vector(i int) (vector.Vector, error) {
-	const header = 8 // the length of the vector
-	if p := call.lib.GetAuxData(call.tls, call.context, int32(i)); p != 0 {
-		return view(p+header, *at[int](p)), nil
+	if v, found := call.derived(call.context, i); found {
+		return v, nil
 	}
 	v, parsed, err := call.vectorValue(argument(call.argv, i))
-	if err != nil || !parsed {
-		return v, err
-	}
-	p := call.lib.Malloc64(call.tls, uint64(header+len(v)))
-	if p == 0 {
+	if err == nil && parsed && !call.keepDerived(call.context, i, v) {
 		return nil, errNoSQLiteMemory
 	}
-	*at[int](p) = len(v)
-	copy(view(p+header, len(v)), v)
-	call.lib.SetAuxData(call.tls, call.context, int32(i), p, call.lib.destructor)
-	return v, nil
+	return v, err
 }
 
 // checked returns the first argument if its elements are finite. effort is that of an element.

@@ -3,7 +3,6 @@ package sqlite
 import (
 	"fmt"
 	"slices"
-	"unsafe"
 
 	lib "modernc.org/sqlite/lib"
 
@@ -25,6 +24,8 @@ type vectorColumn struct {
 	vector.Index
 	// dimensions is the number in the type of the column. 0 permits all vectors.
 	dimensions int
+	// rowid is a name of the rowid that no column of the table has, or empty.
+	rowid string
 }
 
 // check returns an error if the vector has other dimensions than the column.
@@ -62,7 +63,7 @@ func (call vectorCall) index() error {
 // of DELETE and of PRAGMA integrity_check.
 func (call vectorCall) indexedColumn() (column vectorColumn, err error) {
 	context := at[lib.Tsqlite3_context](call.context)
-	program := unsafe.Slice(at[operation](*call.lib.Operations.of(context.FpVdbe)), *call.lib.NOperations.of(context.FpVdbe))
+	program := call.lib.program(context.FpVdbe)
 	sql := terminated(call.lib.SQL(call.tls, context.FpVdbe))
 	if err := call.charge(len(program) + len(sql)); err != nil {
 		return column, err
@@ -133,10 +134,16 @@ func (c *Conn) columnOf(schema string, index vector.Index) (vectorColumn, error)
 	if _, err := index.Distance(); err != nil {
 		return column, err
 	}
+	rowids := []string{"_rowid_", "rowid", "oid"}
 	err := c.eachRow("PRAGMA "+schema+".table_xinfo("+sqltext.QuoteName(index.Table)+")", func(row *Stmt) {
-		if sqltext.FoldName(row.ColumnText(1)) == sqltext.FoldName(index.Column) {
+		name := sqltext.FoldName(row.ColumnText(1))
+		if name == sqltext.FoldName(index.Column) {
 			column.dimensions = vector.ColumnDimensions(row.ColumnText(2))
 		}
+		rowids = slices.DeleteFunc(rowids, func(rowid string) bool { return rowid == name })
 	})
+	if len(rowids) > 0 {
+		column.rowid = rowids[0]
+	}
 	return column, err
 }

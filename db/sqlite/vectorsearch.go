@@ -25,8 +25,10 @@ const (
 
 // search is a cursor of vector_top_k().
 type search struct {
-	// query returns the id and the rowid of the nearest rows. It is nil after the last one.
+	// query returns the id of the nearest rows, and their rowid or NULL. It is nil after the last one.
 	query *Stmt
+	// rank is the number of the current row, from 1. It is the rowid for a table without one.
+	rank int64
 }
 
 func (c *Conn) installSearch() error {
@@ -144,7 +146,11 @@ func searchColumn(tls *libc.TLS, cursor, ctx uintptr, column int32) int32 {
 }
 
 func searchRowID(tls *libc.TLS, cursor, rowid uintptr) int32 {
-	*at[int64](rowid) = connOf(tls).vectors.searches[cursor].query.ColumnInt64(1)
+	s := connOf(tls).vectors.searches[cursor]
+	*at[int64](rowid) = s.rank
+	if s.query.ColumnType(1) != Null {
+		*at[int64](rowid) = s.query.ColumnInt64(1)
+	}
 	return lib.SQLITE_OK
 }
 
@@ -175,6 +181,7 @@ func (s *search) begin(c *Conn, argv uintptr) (effort int, err error) {
 	}
 	defer c.nest()()
 	s.end()
+	s.rank = 0
 	schema, column, err := c.searchedColumn(goString(c.lib.ValueText(c.tls, argument(argv, 0))))
 	if err != nil {
 		return 0, err
@@ -197,6 +204,7 @@ func (s *search) begin(c *Conn, argv uintptr) (effort int, err error) {
 }
 
 func (s *search) next() error {
+	s.rank++
 	row, err := s.query.Step()
 	if !row {
 		s.end()
@@ -211,14 +219,17 @@ func (s *search) end() {
 	}
 }
 
-// searchedColumn returns the database and the column of the vector index with a name.
+// searchedColumn returns the database and the column of the vector index with a name, which may begin with that of the
+// database.
 func (c *Conn) searchedColumn(name string) (schema string, column vectorColumn, err error) {
 	schemas := []string{"main"}
 	if c.HasTemporary() {
 		schemas = []string{"temp", "main"}
 	}
 	for _, schema := range schemas {
-		index, found, err := c.findIndex(schema, "name = ? COLLATE NOCASE", Value{Type: Text, Bytes: []byte(name)})
+		// findIndex returns the last row, so an index whose own name has the prefix is preferred.
+		condition := "?1 COLLATE NOCASE IN (name, '" + schema + ".' || name) ORDER BY length(name)"
+		index, found, err := c.findIndex(schema, condition, Value{Type: Text, Bytes: []byte(name)})
 		if found && err == nil {
 			column, err = c.columnOf(schema, index)
 		}
@@ -237,12 +248,14 @@ func (c *Conn) searchQuery(schema string, column vectorColumn) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	id, rowid := "_rowid_", "_rowid_"
+	var id, rowid string
 	switch {
-	case len(key) > 1:
-		return "", fmt.Errorf("the table %s needs a rowid, or a primary key with one column", column.Table)
 	case len(key) == 1:
-		id, rowid = key[0], "row_number() OVER ()"
+		id, rowid = key[0], "NULL"
+	case len(key) == 0 && column.rowid != "":
+		id, rowid = column.rowid, column.rowid
+	default:
+		return "", fmt.Errorf("the table %s needs a rowid, or a primary key with one column", column.Table)
 	}
 	distance, err := column.Distance()
 	return fmt.Sprintf("SELECT %[1]s, %[2]s FROM %[3]s.%[4]s WHERE typeof(%[5]s) <> 'null' AND (%[6]s\n) ORDER BY %[7]s(%[5]s, ?1) NULLS LAST, 1 LIMIT ?2",

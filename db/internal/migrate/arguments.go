@@ -23,9 +23,9 @@ func newArguments(list []argument) *arguments {
 
 func (a *arguments) bind(stmt *sqlite.Stmt) error {
 	values := make([]sqlite.Value, stmt.ParamCount())
-	for i := range values {
+	for i, name := range stmt.ParamNames() {
 		named := false
-		if name := stmt.ParamName(i + 1); name != "" && name[0] != '?' {
+		if name != "" && name[0] != '?' {
 			values[i], named = a.named[name[1:]]
 		}
 		switch {
