@@ -28,7 +28,7 @@ type activity struct {
 	ticks, operations atomic.Int64
 	// remainders is the sum of the steps of statements after their last callback.
 	remainders atomic.Int64
-	// running is the number of running statements, and waiting that of running operations on files.
+	// running is the number of statements that are compiled or run, and waiting that of running operations on files.
 	running, waiting atomic.Int64
 
 	mu sync.Mutex // guards the fields below

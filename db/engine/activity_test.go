@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // Statements that are shorter than the interval of the progress callback count too.
@@ -38,4 +40,24 @@ func TestStalled(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The writer counts as computing while it compiles or runs a statement of an entry, and not afterwards.
+func TestStatementsAreRunning(t *testing.T) {
+	t.Parallel()
+	l, e := openAt(t, NewestVersion)
+	l.must(e, "create table t(a)")
+	w, a := e.writer, &e.activity
+	var compiles, runs bool
+	computes := func() bool { return a.running.Load() == 1 && a.waiting.Load() == 0 }
+	current := w.users.settings
+	w.users.settings = func() settings {
+		compiles = compiles || computes()
+		return current()
+	}
+	w.onInsert = func(sqlite.Update) { runs = runs || computes() }
+	l.must(e, "insert into t values(1)")
+	if !compiles || !runs || a.running.Load() != 0 || a.waiting.Load() != 0 {
+		t.Errorf("compiling %t, running %t, afterwards %d and %d", compiles, runs, a.running.Load(), a.waiting.Load())
+	}
 }

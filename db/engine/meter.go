@@ -79,6 +79,8 @@ type meter struct {
 	done, budget budget
 	// unmeasured is the number of calls of addRegisters since it has measured the running statement.
 	unmeasured int64
+	// visited is the number of registers that were measured. Tests use it to check the cost of the meter.
+	visited int64
 	// operations is the number of operations of the entry that can process a large value.
 	operations int64
 	// before is the value of total_changes() at the beginning of the entry.
@@ -174,14 +176,15 @@ func (m *meter) changed(u sqlite.Update) {
 	}
 }
 
-// addRegisters adds the size of the values in the registers. A list of VALUES can have registers for each of its rows, so
-// measuring all of them for each row would take quadratic time. A large statement is therefore measured less often, and each
-// measurement counts for those that were left out.
+// addRegisters adds the size of the values in the registers. A list of VALUES can have registers for each of its
+// rows, so measuring all of them for each row would take quadratic time. A large statement is therefore measured less
+// often, and each measurement counts for those that were left out.
 func (m *meter) addRegisters() {
 	m.unmeasured++
-	if !linearMeter.in(m.limits.version) || m.unmeasured*registersPerCount >= int64(m.conn.Registers()) {
+	registers := int64(m.conn.Registers())
+	if !linearMeter.in(m.limits.version) || m.unmeasured*registersPerCount >= registers {
 		m.done.bytes += m.unmeasured * m.conn.RegisterBytes()
-		m.unmeasured = 0
+		m.unmeasured, m.visited = 0, m.visited+registers
 	}
 }
 

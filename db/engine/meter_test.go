@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"math"
+	"strings"
 	"testing"
 
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -144,5 +145,33 @@ func TestFullSequence(t *testing.T) {
 	}
 	if r := l.run(e, "insert into t(rowid) values(9223372036854775807)"); r.Err == nil || !errors.As(r.Err, new(*VetoError)) {
 		t.Errorf("rowid %d: %v", int64(math.MaxInt64), r.Err)
+	}
+}
+
+// The meter visits a bounded number of registers for each row and callback. Version 3 visits all, because its results
+// depend on them.
+func TestMeterIsLinear(t *testing.T) {
+	t.Parallel()
+	const rows = 900
+	sql := "insert into t values(0, 0)" + strings.Repeat(", (abs(1), vector('[1]'))", rows)
+	for version, linear := range map[uint32]bool{3: false, NewestVersion: true} {
+		l, e := openAt(t, version)
+		l.budget = UnlimitedBudget()
+		l.must(e, "create table t(a, b)", sql)
+		if visited := e.writer.meter.visited; visited <= 2*rows*registersPerCount != linear {
+			t.Errorf("version %d visits %d registers", version, visited)
+		}
+	}
+}
+
+// Large values also make a script heavy if its registers are measured only for some rows.
+func TestSampledValuesCount(t *testing.T) {
+	t.Parallel()
+	l, e := openAt(t, NewestVersion)
+	l.must(e, "create table t(a); create table wide(a"+numberedCopies(600, ", c#")+")",
+		"insert into t values(1)"+strings.Repeat(", (1)", 39))
+	e.writer.meter.limits.light.bytes = 1 << 20
+	if r := l.run(e, "insert into wide(a) select zeroblob(50000 + a) from t"); !errors.Is(r.Err, ErrHeavy) {
+		t.Errorf("got %v", r.Err)
 	}
 }

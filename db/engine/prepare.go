@@ -56,6 +56,7 @@ func (p *preparer) prepare(text string) (stmt *sqlite.Stmt, rest string, err err
 	}
 	current := p.settings()
 	p.facts = facts{violated: violated != 0, recursiveTriggers: current.recursiveTriggers, version: current.version, onReader: p.role == roleReader}
+	p.conn.LimitFactoring(linearCompilation.in(current.version))
 	if sqltext.First(text).Is("vacuum") {
 		if err := checkVacuum(text, p.role); err != nil {
 			return nil, "", err
@@ -203,14 +204,13 @@ func (p *preparer) done(stmt *sqlite.Stmt) {
 
 // parameters returns the names of a statement's parameters, see [Piece].
 func parameters(stmt *sqlite.Stmt) []string {
-	count := stmt.ParamCount()
-	if count == 0 {
+	if stmt.ParamCount() == 0 {
 		return nil
 	}
-	list := make([]string, count)
-	for i := range list {
-		// For SQLite, "?NNN" is a name too.
-		if name := stmt.ParamName(i + 1); name != "" && name[0] != '?' {
+	list := stmt.ParamNames()
+	for i, name := range list {
+		list[i] = ""
+		if name != "" && name[0] != '?' { // for SQLite, "?NNN" is a name too
 			list[i] = name[1:]
 		}
 	}

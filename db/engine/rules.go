@@ -47,6 +47,9 @@ const (
 	checkedVectorIndexes rule = 4
 	// linearMeter: the meter takes constant time for each row, regardless of the size of the statement.
 	linearMeter rule = 4
+	// linearCompilation: a statement with thousands of constants computes them at each use, and the comparisons of
+	// names are limited.
+	linearCompilation rule = 4
 	// scheduledVerification: the leader makes all nodes compare their content at intervals.
 	scheduledVerification rule = 4
 )

@@ -144,7 +144,7 @@ func (w *writer) replay(step *commandpb.Step) error {
 
 // replayStatement executes the statement of a step, and calls each for each of its rows.
 func (w *writer) replayStatement(s *sqlpb.Statement, each func(*sqlite.Stmt) error) (stepOutcome, error) {
-	stmt, rest, err := w.users.prepare(s.Sql)
+	stmt, rest, err := w.compile(s.Sql)
 	if err != nil {
 		return stepOutcome{}, err
 	}

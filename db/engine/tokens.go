@@ -16,15 +16,22 @@ const (
 	// 128 bytes for each. A row and a call count as groupValues more. After WITH they count twice, because a use copies them.
 	maxHeldValues = 1 << 21
 	groupValues   = 3
+	// maxNameComparisons (max_name_comparisons) limits SQLite's searches in its lists of named and numbered parameters,
+	// of common table expressions and of windows. It permits each of 32766 parameters once.
+	maxNameComparisons = 1 << 29
 )
 
-// checkTokens returns a *LimitError if a statement has more than limit tokens in an execution version.
+// checkTokens returns a *LimitError if a statement has more than limit tokens in an execution version, or too many
+// names.
 func checkTokens(statement string, limit int, version uint32) error {
 	if len(statement) <= limit*len("select")/selectTokens {
 		return nil
 	}
 	count := countTokens(statement)
 	switch {
+	case linearCompilation.in(version) && count.names.comparisons > maxNameComparisons:
+		return &LimitError{"max_name_comparisons", maxNameComparisons,
+			"comparisons of the names of parameters, common table expressions and windows in one statement"}
 	case count.tokens <= limit:
 		return nil
 	case !longValues.in(version) || onlyNames(statement) || count.tokens-count.dataTokens > limit:
@@ -43,6 +50,38 @@ type tokenCount struct {
 	tokens                int // of the whole statement
 	dataTokens, dataBytes int // of the rows of data
 	heldValues            int
+	names                 nameCount
+}
+
+// nameCount estimates how many names SQLite compares. It searches each of its lists from the beginning.
+type nameCount struct {
+	comparisons int64
+	// positions contains the position of each parameter in its list.
+	positions map[string]int
+	// definitions is the number of common table expressions and windows.
+	definitions int
+	previous    sqltext.Token
+}
+
+func (n *nameCount) add(t sqltext.Token) {
+	switch {
+	case t.Kind == sqltext.Parameter && t.Text != "?":
+		position, known := n.positions[t.Text]
+		if !known {
+			position = len(n.positions)
+			if n.positions == nil {
+				n.positions = make(map[string]int)
+			}
+			if n.comparisons <= maxNameComparisons { // this bounds the memory
+				n.positions[t.Text] = position
+			}
+		}
+		n.comparisons += int64(position)
+	case t.Text == "(" && n.previous.Is("as", "materialized"):
+		n.comparisons += int64(n.definitions)
+		n.definitions++
+	}
+	n.previous = t
 }
 
 func countTokens(statement string) (c tokenCount) {
@@ -58,6 +97,7 @@ func countTokens(statement string) (c tokenCount) {
 // next reads and counts a token.
 func (c *tokenCount) next(s *sqltext.Scanner) sqltext.Token {
 	t := s.Next()
+	c.names.add(t)
 	if t.Is("select") {
 		c.tokens += selectTokens
 	}

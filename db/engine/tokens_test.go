@@ -75,3 +75,44 @@ func FuzzCountTokens(f *testing.F) {
 		}
 	})
 }
+
+// numberedCopies returns n copies of a text, in which # is the number of the copy.
+func numberedCopies(n int, text string) string {
+	var all strings.Builder
+	for i := range n {
+		all.WriteString(strings.ReplaceAll(text, "#", fmt.Sprint(i+1)))
+	}
+	return all.String()
+}
+
+func TestNameComparisons(t *testing.T) {
+	t.Parallel()
+	all := "insert into t values(0)" + numberedCopies(32766, ",($#)")
+	for sql, refused := range map[string]bool{
+		all:                                  false,
+		all + ",($1),($2),(?)":               false,
+		all + strings.Repeat(",($32766)", 3): true,
+		"with a as (values(1))" + numberedCopies(33000, ",c# as(values(1))") + " delete from t": true,
+	} {
+		for _, version := range []uint32{3, NewestVersion} {
+			limit, is := errors.AsType[*LimitError](checkTokens(sql, maxWriteTokens, version))
+			if is != (refused && version > 3) || is && limit.Setting != "max_name_comparisons" {
+				t.Errorf("version %d, …%s: %v", version, sql[len(sql)-30:], limit)
+			}
+		}
+	}
+}
+
+// Since version 4, a long CASE loads its constants at each use, which takes other steps.
+func TestLongCase(t *testing.T) {
+	t.Parallel()
+	sql := "update t set a = case a" + numberedCopies(1001, " when # then -#") + " end"
+	for version, factored := range map[uint32]bool{3: true, NewestVersion: false} {
+		l, e := openAt(t, version)
+		l.budget = UnlimitedBudget()
+		l.must(e, "create table t(a); insert into t values(2)", sql)
+		if steps := e.writer.meter.steps; steps >= 1000 != factored || rowsOf(t, e, "select a from t") != "-2" {
+			t.Errorf("version %d takes %d steps", version, steps)
+		}
+	}
+}

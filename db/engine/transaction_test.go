@@ -461,3 +461,17 @@ func TestEqualTransactions(t *testing.T) {
 		t.Errorf("%d committed, %d over: the workload proves little", committed, over)
 	}
 }
+
+// A savepoint beyond the limit is refused, and the transaction continues.
+func TestMaxSavepoints(t *testing.T) {
+	t.Parallel()
+	l, e := openAt(t, NewestVersion)
+	x := l.begin(e)
+	x.must(strings.Repeat("savepoint s;", maxSavepoints))
+	_, err := x.try("savepoint s")
+	if limit, is := errors.AsType[*LimitError](err); !is || limit.Setting != "max_savepoints" {
+		t.Errorf("got %v", err)
+	}
+	x.must("release s; savepoint s")
+	x.finish()
+}

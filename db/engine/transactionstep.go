@@ -168,8 +168,15 @@ func (t *Transaction) write(w *writer, stmt *sqlite.Stmt, step *commandpb.Step, 
 	return err
 }
 
+// maxSavepoints (max_savepoints) is the maximum number of open savepoints of a transaction. SQLite visits all of them
+// for each page that it changes. Only the leader checks the limit, so it affects no entry.
+const maxSavepoints = 10_000
+
 // moveSavepoint executes a SAVEPOINT, RELEASE or ROLLBACK TO of the client.
 func (t *Transaction) moveSavepoint(w *writer, m sqltext.Savepoint) error {
+	if m.Verb == sqltext.SetSavepoint && w.conn.Savepoints() > maxSavepoints { // one is that of the entry
+		return &LimitError{"max_savepoints", maxSavepoints, "savepoints that are not released in one transaction"}
+	}
 	if err := t.checkSize(savepointStep(m)); err != nil {
 		return err
 	}

@@ -15,3 +15,15 @@ func (w *writer) checkVectorIndex(stmt *sqlite.Stmt) error {
 	}
 	return nil
 }
+
+// checkKeptVectors checks the copied vectors of a statement that has failed with err, because a trigger can copy rows
+// before RAISE(FAIL). A wrong one becomes the breach of the entry, which then keeps nothing.
+func (w *writer) checkKeptVectors(stmt *sqlite.Stmt, err error) {
+	if !w.follows(checkedVectorIndexes) || w.meter.breach != nil || !deterministic(err) || w.conn.Autocommit() ||
+		!w.mayLeaveChanges(stmt, err) {
+		return
+	}
+	if err := stmt.CheckCopiedVectors(); err != nil {
+		w.meter.fail(err)
+	}
+}

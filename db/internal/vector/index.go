@@ -98,7 +98,8 @@ func CheckIndex(sql string) error {
 			return fmt.Errorf("%+.60q is not an option: write each as an argument of its own and without spaces, such as 'metric=l2'", option)
 		}
 	}
-	return nil
+	_, err := index.Distance()
+	return err
 }
 
 // ColumnDimensions returns N for the column types F32_BLOB(N) and FLOAT32(N), and 0 for all others.

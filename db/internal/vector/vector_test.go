@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -127,4 +128,19 @@ func FuzzVector(f *testing.F) {
 			t.Errorf("%q has the text %s: %v", input, v.Text(), err)
 		}
 	})
+}
+
+// The shortcut for tiny numbers applies to those that are slow to parse, and changes no bit.
+func TestTinyElements(t *testing.T) {
+	for number, tiny := range map[string]bool{
+		"1e-320": true, "-4.9E-324": true, "9e-48": true, "0.001e-310": true,
+		"1e-45": false, "99999e-50": false, "1e320": false, "1e-": false,
+	} {
+		want, err := strconv.ParseFloat(number, 64)
+		got, ok := parseElement([]byte(number))
+		equal := ok == (err == nil) && math.Float32bits(got) == math.Float32bits(float32(want))
+		if isTiny([]byte(number)) != tiny || !equal {
+			t.Errorf("%s: got %g and %t, want %g and %v", number, got, ok, want, err)
+		}
+	}
 }
