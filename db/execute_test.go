@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/testcluster/whole"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -146,24 +147,40 @@ func TestErrorPlaces(t *testing.T) {
 // The error of a request that fails after executed statements contains what was executed, and forbids a repetition.
 func TestPartlyExecuted(t *testing.T) {
 	dir := t.TempDir()
-	r := greeted(t, openNode(t, dir), dir)
-	r.execute(&sqlpb.Execute{Seq: 1}, "create table t(x)")
-	r.answer()
-	r.execute(&sqlpb.Execute{Seq: 2, TimeoutMs: 200}, "insert into t values(1); insert into t values(2) returning x", endless)
+	n := openNode(t, dir)
+	r, admin := greeted(t, n, dir), open(t, n, dir)
+	mustRun(t, admin, "create table t(x)")
+	id := r.execute(&sqlpb.Execute{Seq: 1}, "insert into t values(1); insert into t values(2) returning x", endless)
+	eventually(t, "the last statement", func() error {
+		if list := fmt.Sprint(mustControl(t, admin, "sessions")); !strings.Contains(list, endless) {
+			return fmt.Errorf("the sessions are %s", list)
+		}
+		return nil
+	})
+	r.cancel(id)
 	a := r.answer()
-	want := "interrupted: the deadline passed before the request was complete (each of the 2 statements before it was executed; it and the following ones were not)"
+	want := "interrupted: cancelled by the client (each of the 2 statements before it was executed; it and the following ones were not)"
 	if a.err.GetMessage() != want || a.err.Retry != sqlpb.Retry_RETRY_NEVER || a.err.Statement != 1 || len(a.dones) != 2 || fmt.Sprint(a.rows) != "[[2]]" {
 		t.Errorf("it ends with %v after %v and %v", a.err, a.dones, a.rows)
 	}
-	r.execute(&sqlpb.Execute{Seq: 4, MinIndex: 1 << 40, TimeoutMs: 100}, "insert into t values(3); select 1")
-	a = r.answer()
-	if a.err.GetClass() != sqlpb.Class_CLASS_STALE || a.err.Retry != sqlpb.Retry_RETRY_NEVER || !strings.Contains(a.err.Message, "the statement before it was executed") {
-		t.Errorf("a stale read after a write ends with %v", a.err)
-	}
-	r.execute(&sqlpb.Execute{MinIndex: 1 << 40, TimeoutMs: 30}, "select 1")
-	if a = r.answer(); a.err.GetRetry() != sqlpb.Retry_RETRY_SAME {
-		t.Errorf("a stale read alone ends with %v", a.err)
-	}
+}
+
+// A stale read may be repeated, unless a write before it in its request was executed.
+func TestStaleAfterWrite(t *testing.T) {
+	withCluster(t, whole.Options{Nodes: 1}, func(t *testing.T, c *cluster) {
+		mustRun(t, c.open(0), "create table t(x)")
+		r := c.raw(0)
+		r.execute(&sqlpb.Execute{Seq: 1, MinIndex: 1 << 40, TimeoutMs: 100}, "insert into t values(3); select 1")
+		e := r.answer().err
+		if e.GetClass() != sqlpb.Class_CLASS_STALE || e.Retry != sqlpb.Retry_RETRY_NEVER ||
+			!strings.Contains(e.Message, "the statement before it was executed") {
+			t.Errorf("a stale read after a write ends with %v", e)
+		}
+		r.execute(&sqlpb.Execute{MinIndex: 1 << 40, TimeoutMs: 30}, "select 1")
+		if e = r.answer().err; e.GetRetry() != sqlpb.Retry_RETRY_SAME {
+			t.Errorf("a stale read alone ends with %v", e)
+		}
+	})
 }
 
 // The client receives an error even if SQLite's message contains bytes that are not valid UTF-8.
