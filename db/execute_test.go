@@ -147,21 +147,31 @@ func TestErrorPlaces(t *testing.T) {
 // The error of a request that fails after executed statements contains what was executed, and forbids a repetition.
 func TestPartlyExecuted(t *testing.T) {
 	dir := t.TempDir()
-	n := openNode(t, dir)
-	r, admin := greeted(t, n, dir), open(t, n, dir)
-	mustRun(t, admin, "create table t(x)")
-	id := r.execute(&sqlpb.Execute{Seq: 1}, "insert into t values(1); insert into t values(2) returning x", endless)
-	eventually(t, "the last statement", func() error {
-		if list := fmt.Sprint(mustControl(t, admin, "sessions")); !strings.Contains(list, endless) {
-			return fmt.Errorf("the sessions are %s", list)
+	r := greeted(t, openNode(t, dir), dir)
+	r.execute(&sqlpb.Execute{Seq: 1}, "create table t(x)")
+	r.answer()
+	const streaming = "with recursive n(i) as (select 1 union all select i + 1 from n) select i from n"
+	id := r.execute(&sqlpb.Execute{Seq: 2}, "insert into t values(1); insert into t values(2) returning x", streaming)
+	var e *sqlpb.Error
+	var dones, writtenRows uint32
+	for cancelled := false; e == nil; {
+		switch frame := r.next(); {
+		case frame.GetDone() != nil:
+			dones++
+		case dones < 2:
+			writtenRows += frame.GetRows().GetCount()
+			e = frame.GetError()
+		case !cancelled && frame.GetRows() != nil:
+			r.cancel(id)
+			cancelled = true
+		default:
+			e = frame.GetError()
 		}
-		return nil
-	})
-	r.cancel(id)
-	a := r.answer()
-	want := "interrupted: cancelled by the client (each of the 2 statements before it was executed; it and the following ones were not)"
-	if a.err.GetMessage() != want || a.err.Retry != sqlpb.Retry_RETRY_NEVER || a.err.Statement != 1 || len(a.dones) != 2 || fmt.Sprint(a.rows) != "[[2]]" {
-		t.Errorf("it ends with %v after %v and %v", a.err, a.dones, a.rows)
+	}
+	want := "interrupted: cancelled by the client " +
+		"(each of the 2 statements before it was executed; it and the following ones were not)"
+	if e.Message != want || e.Retry != sqlpb.Retry_RETRY_NEVER || e.Statement != 1 || dones != 2 || writtenRows != 1 {
+		t.Errorf("it ends with %v after %d statements with %d rows", e, dones, writtenRows)
 	}
 }
 

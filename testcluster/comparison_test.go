@@ -1,10 +1,15 @@
 package testcluster_test
 
 import (
+	"errors"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
 	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
@@ -53,9 +58,65 @@ func TestComparisonHeals(t *testing.T) {
 				awaitHealed(c, sick)
 				awaitComparison(c, "equal", c.Nodes()...)
 				onlyDiverged(c, sick)
+				kept, err := sqlite.Open(filepath.Join(sick.Dir(), "replaced", "default.sqlite"), sqlite.Options{})
+				harness.Must(t, err)
+				harness.Must(t, errors.Join(kept.Exec("insert into t(id) values(2)"), kept.Close())) // only the others have this row
 			})
 		})
 	}
+}
+
+// withoutEntries empties the index i.
+const withoutEntries = `pragma writable_schema=on; update sqlite_schema set sql = sql || ' and 0' where name = 'i';
+	pragma writable_schema=reset; reindex i;
+	pragma writable_schema=on; update sqlite_schema set sql = replace(sql, ' and 0', '') where name = 'i'`
+
+// The comparison also finds a wrong index and a wrong header.
+func TestComparisonCoversMore(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]string{
+		"index": withoutEntries, "user_version": "pragma user_version = 9", "application_id": "pragma application_id = 9",
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, whole.Options{}, func(t *testing.T, c *whole.Cluster) {
+				sick := c.Follower()
+				c.Leader().Exec(`create table t(id integer primary key, b, v f32_blob(1), g as (b || 'g'));
+				create index i on t(lower(b), g) where id > 0; create index j on t(libsql_vector_idx(v));
+				create table w(a, b unique, primary key(a)) without rowid; insert into t(b) values('a'), ('b'), ('c')`)
+				sameContent(c)
+				sick.Stop()
+				harness.Tamper(t, sick.Dir(), change)
+				sick.Start()
+				setInterval(c, "5s")
+				awaitComparison(c, "differs", sick)
+				awaitHealed(c, sick)
+				awaitComparison(c, "equal", sick)
+			})
+		})
+	}
+}
+
+// A transaction that meets a wrong index of the leader makes it heal.
+func TestWrongIndexInTransaction(t *testing.T) {
+	simulate(t, whole.Options{}, func(t *testing.T, c *whole.Cluster) {
+		sick := c.Follower()
+		c.Leader().Exec("create table t(id integer primary key, b); create index i on t(b) where id > 0; insert into t values(1, 'a')")
+		sameContent(c)
+		sick.Stop()
+		harness.Tamper(t, sick.Dir(), withoutEntries)
+		sick.Start()
+		c.Until("the transfer", func() error { return transfer(c.Leader(), sick) })
+		conn := sessionAt(c, sick)
+		harness.Must(t, conn.BeginTransaction(c.Context(), driver.TxOptions{}))
+		results, err := conn.Execute(c.Context(), driver.Request{SQL: "delete from t where id = 1"})
+		if err == nil {
+			_, err = harness.Collect(results)
+		}
+		if err == nil || !strings.Contains(err.Error(), "an index disagrees") {
+			t.Errorf("the DELETE returns %v", err)
+		}
+		awaitValue(c, "pragma integrity_check", "ok", c.Nodes()...)
+	})
 }
 
 // Without a majority no node stops, and all report the difference.

@@ -18,12 +18,17 @@ import (
 // builtinNames have a meaning in an expression if no column has them.
 var builtinNames = []string{"true", "false", "rowid", "oid", "_rowid_"}
 
+// timeKeywords are valid names of columns, but always mean the time in an expression.
+var timeKeywords = []string{"current_date", "current_time", "current_timestamp"}
+
 // alteration is a change of the columns of a table.
 type alteration struct {
 	// table is the table, and column the folded name that is added or removed.
 	database, table, column string
 	// verb is add, rename or drop. The column of a rename is its new name.
 	verb string
+	// becomesTime is the folded old name of a column that is renamed to one of timeKeywords without quotes.
+	becomesTime string
 }
 
 // parseAlteration returns the change of a valid ALTER TABLE, or false if it does not change the columns.
@@ -45,16 +50,23 @@ func parseAlteration(sql, database, table string) (a alteration, ok bool) {
 	s.Take("column")
 	name := s.Next()
 	if t.Is("rename") {
+		old, _ := name.Name()
 		s.Take("to")
-		name = s.Next()
+		if name = s.Next(); name.Is(timeKeywords...) {
+			a.becomesTime = sqltext.FoldName(old)
+		}
 	}
 	column, _ := name.Name()
-	return alteration{database, table, sqltext.FoldName(column), strings.ToLower(t.Text)}, true
+	a.database, a.table, a.column, a.verb = database, table, sqltext.FoldName(column), strings.ToLower(t.Text)
+	return a, true
 }
 
 // changesMeaning reports whether the alteration changes an expression of the table that contains a name. SQLite itself
 // puts texts in single quotes before it renames or drops a column, and refuses to drop a column that is in use.
 func (a alteration) changesMeaning(t sqltext.Token) bool {
+	if a.becomesTime != "" {
+		return t.Is(a.becomesTime)
+	}
 	name, _ := t.Name()
 	if t.Kind == sqltext.String || sqltext.FoldName(name) != a.column {
 		return false
@@ -87,7 +99,9 @@ func (a alteration) check(create string) *PolicyError {
 
 func (a alteration) refusal(t sqltext.Token) *PolicyError {
 	remedy := "choose another name, or create the table again"
-	if !slices.Contains(builtinNames, a.column) {
+	if a.becomesTime != "" {
+		remedy = "put the new name in double quotes"
+	} else if !slices.Contains(builtinNames, a.column) {
 		remedy = fmt.Sprintf("first run ALTER TABLE %s RENAME c TO c for any of its columns c, which puts such texts in single quotes",
 			sqltext.QuoteName(a.table))
 	}

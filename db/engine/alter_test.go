@@ -70,3 +70,26 @@ func TestAlterKeepsExpressions(t *testing.T) {
 		l.must(e, `alter table t add "`+name+`"`)
 	}
 }
+
+// A column of a CHECK cannot get a name that means the time there, unless it is quoted.
+func TestRenameToKeyword(t *testing.T) {
+	t.Parallel()
+	l, e := openAt(t, NewestVersion)
+	l.must(e, "create table t(A check(A = 7), b)")
+	if r := l.run(e, "alter table t rename a to Current_Date"); r.Err == nil || !strings.Contains(r.Err.Error(), "double quotes") {
+		t.Errorf("the ALTER returns %v", r.Err)
+	}
+	l.must(e, `alter table t rename b to current_time; alter table t rename a to "current_date"; insert into t values(7, 0)`)
+}
+
+// SQLite lets ADD COLUMN store NULL in a column that forbids it. That is no damage.
+func TestNullInAddedColumn(t *testing.T) {
+	t.Parallel()
+	l, e := openAt(t, NewestVersion)
+	l.must(e, "create table t(a); insert into t values(1); alter table t add b not null default -null")
+	b, err := e.Backup(t.Context(), func(BackupState) {})
+	noError(t, err)
+	if noError(t, b.Close()); len(b.Warnings) != 1 {
+		t.Errorf("the warnings are %q", b.Warnings)
+	}
+}

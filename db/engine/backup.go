@@ -52,7 +52,7 @@ type BackupState struct {
 type Backup struct {
 	BackupState
 	// Warnings contains results of PRAGMA integrity_check that statements can cause in an undamaged file: a row that
-	// violates a CHECK constraint, or a full-text index that is inconsistent with its text.
+	// violates a CHECK or NOT NULL, or a full-text index that is inconsistent with its text.
 	Warnings []string
 	image    *snapshot.Image
 	reading  sqlite.Options
@@ -227,7 +227,8 @@ const maxProblems = 5
 // warningPrefixes contains the prefixes of problems in PRAGMA integrity_check that statements can cause in an undamaged
 // file.
 var warningPrefixes = []string{
-	"CHECK constraint failed in ", "malformed inverted index for FTS", "unable to validate the inverted index for FTS",
+	"CHECK constraint failed in ", "NULL value in ", // ADD COLUMN accepts NOT NULL DEFAULT -NULL
+	"malformed inverted index for FTS", "unable to validate the inverted index for FTS",
 }
 
 // aboutIndex matches the problems in PRAGMA integrity_check that REINDEX repairs.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // storedTables returns the tables and, for each, a query for its stored content in the order of its own key (NOT
@@ -37,8 +38,57 @@ func (h *contentHasher) hashContent(conn *sqlite.Conn) (sum [sha256.Size]byte, e
 			return sum, fmt.Errorf("hashing table %s: %w", q[0], err)
 		}
 	}
+	if h.isComplete {
+		if err := h.hashDerived(); err != nil {
+			return sum, err
+		}
+	}
 	h.sum.Sum(sum[:0])
 	return sum, nil
+}
+
+// storedIndexes returns the indexes that are stored apart from their tables, each with its CREATE INDEX and with a query that
+// reads only the index. No query can read the stored values of expressions.
+const storedIndexes = `SELECT i.name, s.sql, format('SELECT %s FROM "%w" INDEXED BY "%w"', (
+		SELECT concat_ws(', ', 'NULL', group_concat(iif(c.cid >= 0, format('"%w"', c.name),
+			(SELECT r.column1 FROM (VALUES ('rowid'), ('oid'), ('_rowid_')) AS r
+				WHERE r.column1 NOT IN (SELECT lower(name) FROM pragma_table_xinfo(t.name)) LIMIT 1)), ', ' ORDER BY c.seqno))
+		FROM pragma_index_xinfo(i.name) AS c
+		WHERE c.cid >= -1 AND c.cid NOT IN (SELECT cid FROM pragma_table_xinfo(t.name) WHERE hidden = 2)), t.name, i.name)
+	FROM pragma_table_list AS t, pragma_index_list(t.name) AS i JOIN sqlite_schema AS s ON s.type = 'index' AND s.name = i.name
+	WHERE t.schema = 'main' AND t.type IN ('table', 'shadow') ORDER BY i.name`
+
+// hashDerived hashes the numbers that programs keep in the header of the file, and the entries of the indexes.
+func (h *contentHasher) hashDerived() error {
+	if err := h.hashTable("header", "SELECT * FROM pragma_user_version, pragma_application_id"); err != nil {
+		return err
+	}
+	queries, err := queryAll(h.conn, storedIndexes, func(stmt *sqlite.Stmt) [2]string {
+		return [2]string{stmt.ColumnText(0), stmt.ColumnText(2) + indexCondition(stmt.ColumnText(1))}
+	})
+	if err != nil {
+		return err
+	}
+	for _, q := range queries {
+		// SQLite has no plan for some partial indexes, and a wrong index can fail the query. Equal nodes fail equally.
+		if err := h.hashTable(q[0], q[1]); deterministic(err) || doubtful(err) {
+			fmt.Fprintln(h.sum, sqliteCode(err))
+		} else if err != nil {
+			return fmt.Errorf("hashing index %s: %w", q[0], err)
+		}
+	}
+	return nil
+}
+
+// indexCondition returns the WHERE clause of a CREATE INDEX with a space before it, or "".
+func indexCondition(create string) string {
+	s := sqltext.NewScanner(create)
+	for t := s.Next(); t.Kind != sqltext.End; t = s.Next() {
+		if t.Is("where") {
+			return " " + create[t.Pos:]
+		}
+	}
+	return ""
 }
 
 // hashNamed returns a hash of the hash of default and of the content of each database of a cut.
@@ -62,6 +112,8 @@ type contentHasher struct {
 	sum     hash.Hash
 	rows    *atomic.Int64
 	packed  []byte
+	// isComplete includes what execution versions before scheduledVerification do not hash.
+	isComplete bool
 	// isSlow limits the rate to scheduledRate. owed is the time for the bytes since the last pause.
 	isSlow bool
 	owed   time.Duration

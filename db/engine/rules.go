@@ -50,7 +50,7 @@ const (
 	// linearCompilation: a statement with thousands of constants computes them at each use, and the comparisons of
 	// names are limited.
 	linearCompilation rule = 4
-	// scheduledVerification: the leader makes all nodes compare their content at intervals.
+	// scheduledVerification: the leader makes all nodes compare their content at intervals, and the hash covers indexes.
 	scheduledVerification rule = 4
 )
 

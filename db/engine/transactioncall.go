@@ -173,6 +173,7 @@ func (t *Transaction) fail(why error, byStatement bool) {
 	e := t.engine
 	t.markEnded(why)
 	if !deterministic(why) && !errors.Is(why, ErrConflict) && !errors.Is(why, ErrOvertaken) {
+		e.noteDamage(e.generation.Load(), why)
 		e.abandon() // SQLite's memory may be inconsistent after an error of the environment
 		return
 	}

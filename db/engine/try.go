@@ -165,6 +165,7 @@ func (e *Engine) runTrial(ctx context.Context, w *writer, c *commandpb.Command) 
 	}
 	r, err := w.run(index, c, unlimited)
 	if err == nil && doubtful(r.Err) {
+		e.noteDamage(e.generation.Load(), r.Err)
 		return nil, r.Err
 	}
 	if err != nil || r.Err != nil && !r.Partial {

@@ -17,7 +17,8 @@ import (
 // An entry can request that every replica hashes its content as of that entry. The entry ends its batch, and a read
 // transaction is opened before the next batch begins. The hash is computed from this transaction, concurrently with
 // later writes. It includes the schema and the rows of all tables in the order of their keys, including the internal
-// tables. It does not include pages, because their unused parts can differ between replicas. It does not include
+// tables. From execution version 4 on, it also includes the entries of indexes, user_version and application_id.
+// It does not include pages, because their unused parts can differ between replicas. It does not include
 // virtual generated columns: they depend only on other columns, and an error in computing one for some row would hide
 // the remaining rows. The named databases are hashed one after the other, as of the same entry, see type cut.
 
@@ -99,10 +100,12 @@ func (e *Engine) beginVerification(w *writer) {
 	if w.state.hasCatalog() {
 		named = e.set.beginCut(ctx, DefaultID+1)
 	}
+	h := &contentHasher{
+		ctx: ctx, readers: e.readers, rows: &v.rows, isComplete: w.follows(scheduledVerification), isSlow: id.isScheduled(),
+	}
 	e.verifications.working.Go(func() {
 		began := time.Now()
 		var err error
-		h := &contentHasher{ctx: ctx, readers: e.readers, rows: &v.rows, isSlow: id.isScheduled()}
 		v.result.Hash, err = h.hashContent(conn)
 		if named != nil {
 			if err == nil {

@@ -85,6 +85,7 @@ func (vf *Verifier) judge(ctx context.Context, id [8]byte, index raft.Index) {
 	vf.record(Outcome{Time: vf.now(), Result: v.result, Nodes: v.names})
 	for _, m := range members {
 		if m.ID == vf.self.Node && m.hash != "" && v.right != "" && m.hash != v.right {
+			vf.keepDatabases(ctx)
 			vf.quarantine(datadir.Quarantine{
 				Index: index, Mine: m.hash, Others: v.right, Sound: v.sound, Content: true, Generation: generation,
 			})

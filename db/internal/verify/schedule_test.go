@@ -1,0 +1,65 @@
+package verify
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/raft"
+)
+
+// Only voters form a majority. The members 1 to 3 are voters, and each letter is the hash of a member.
+func TestCompare(t *testing.T) {
+	for hashes, want := range map[string]string{
+		"aaa":   "{equal a [1 2 3] []}",
+		"aab":   "{differs a [1 2] [n3]}",
+		"aa-":   "{incomplete a [1 2] [n3]}",
+		"a--":   "{incomplete  [] [n2 n3]}",
+		"ab-":   "{differs  [] [n1 n2]}",
+		"abc":   "{differs  [] [n1 n2 n3]}",
+		"aabbb": "{differs a [1 2] [n3 n4 n5]}",
+	} {
+		var members []memberHash
+		for i, letter := range hashes {
+			m := memberHash{Member: cluster.Member{ID: raft.ID(i + 1), Name: fmt.Sprint("n", i+1)}}
+			if letter != '-' {
+				m.hash = string(letter)
+			}
+			members = append(members, m)
+		}
+		if got := fmt.Sprint(compare(members, []raft.ID{1, 2, 3})); got != want {
+			t.Errorf("%s: got %s, want %s", hashes, got, want)
+		}
+	}
+}
+
+// The outcome survives a restart. Without a readable one, the interval begins at the start.
+func TestOutcomeIsStored(t *testing.T) {
+	dir, now := &datadir.Dir{Path: t.TempDir()}, time.Unix(1000, 0)
+	start := func() *Verifier {
+		now = now.Add(time.Hour)
+		return New(Config{Dir: dir, Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return now }})
+	}
+	first := start().Last()
+	if again := start().Last(); !again.Time.Equal(first.Time) || again.String() != "none yet" {
+		t.Errorf("after a restart the outcome is %v of %v, want that of %v", again, again.Time, first.Time)
+	}
+	for result, want := range map[Result]string{
+		Equal: "all nodes were equal", Differs: "the content of n2, n3 differed", Incomplete: "n2, n3 did not take part",
+	} {
+		start().record(Outcome{Time: now, Result: result, Nodes: []string{"n2", "n3"}})
+		if got := start().Last().String(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	if err := os.WriteFile(dir.File(outcomeFile), []byte("{"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got := start().Last(); got.Result != "" || !got.Time.Equal(now) {
+		t.Errorf("after damage the outcome is %v of %v", got, got.Time)
+	}
+}
