@@ -104,26 +104,32 @@ func (s *separatedFile) warnAboutTop(records []record) {
 		s.warn(records[0].line, "the line is loaded as a row; use --skip %d if it is a header",
 			records[0].number)
 	}
+	splits := func(cell string) bool { return strings.IndexByte(cell, s.separator) >= 0 }
+	if len(records) == 1 && header.number == 0 && o.Quotes == 0 && slices.ContainsFunc(records[0].cells, splits) &&
+		records[0].quoted && s.creates() {
+		s.warn(records[0].line, "a quoted value of the only row contains the separator; --no-quotes splits it")
+	}
 	if len(records) > 0 && len(o.Table) != 1 && !o.OneColumn && (len(s.fields) == 1 || header.number == 0) {
-		if separator := o.otherSeparator(records); separator != "" {
-			s.warn(records[0].line, "the line has one column; --separator %q sets another separator", separator)
+		if line, separator := o.otherSeparator(records); separator != "" {
+			s.warn(line, "the line has one column; --separator %q sets another separator", separator)
 		}
 	}
 }
 
-// otherSeparator returns what may separate the values of records that were read as one column, or "".
-func (o *Options) otherSeparator(records []record) string {
-	first := records[0].cells[0]
-	if len(records[0].cells) > 1 || records[0].quoted {
-		return ""
+// otherSeparator returns what may separate the values of records that were read as one column, or "", and the line that
+// shows it: the first one, or a single row between what may be a title and a note.
+func (o *Options) otherSeparator(records []record) (line int, separator string) {
+	whole := func(r record) bool { return len(r.cells) == 1 && !r.quoted }
+	for i, r := range records[:min(len(records), 2)] {
+		at := strings.IndexAny(r.cells[0], string(separators))
+		if at >= 0 && whole(r) && (i == 0 || len(records) <= 3) {
+			return r.line, r.cells[0][at : at+1]
+		}
 	}
-	if at := strings.IndexAny(first, string(separators)); at >= 0 {
-		return first[at : at+1]
-	}
-	words := len(strings.Fields(first))
-	if o.Separator != "" || len(records) < 2 || words < 2 ||
+	words := len(strings.Fields(records[0].cells[0]))
+	if !whole(records[0]) || o.Separator != "" || len(records) < 2 || words < 2 ||
 		slices.ContainsFunc(records, func(r record) bool { return len(strings.Fields(r.cells[0])) < words }) {
-		return ""
+		return 0, ""
 	}
-	return " "
+	return records[0].line, " "
 }

@@ -36,7 +36,7 @@ func (o *Options) findNewHeader(records []record) (top, error) {
 	case !sure, later > at:
 		return top{}, o.unclearHeader(records, records[0].line, "the line may be a title or the header", later, at)
 	default:
-		return top{header: header, assumed: found == undecided}, nil
+		return top{header: header, assumed: found != isHeader}, nil
 	}
 }
 
@@ -138,7 +138,7 @@ func laterStart(records []record, at int) int {
 }
 
 // isPreamble reports whether some records above an empty line may describe the file and be no part of its table: one is
-// labelled, or none has the columns that all rows fill.
+// labelled, none has the columns that all rows fill, or each has fewer values than a line of names below them.
 func isPreamble(above, rows []record) bool {
 	if slices.ContainsFunc(above, record.labelled) && !slices.ContainsFunc(rows, record.labelled) {
 		return true
@@ -152,7 +152,9 @@ func isPreamble(above, rows []record) bool {
 			return true
 		}
 	}
-	return len(rows[0].cells) > len(last.cells) && len(rows[0].cells) > len(above[0].cells)
+	fuller := !slices.ContainsFunc(above, func(r record) bool { return r.filled() >= rows[0].filled() })
+	return fuller && !rows[0].hasValues() ||
+		len(rows[0].cells) > len(last.cells) && len(rows[0].cells) > len(above[0].cells)
 }
 
 // unclearHeader returns the error that offers each place at which the table may begin.
@@ -257,7 +259,7 @@ func (o *Options) checkPositional(records []record) (top, error) {
 	r, rows := records[at], records[at+1:]
 	readings := slices.Concat([]reading{skip(r.number, rows)}, others, []reading{readingOf("--no-header", records)})
 	switch found := judge(r, rows); {
-	case found == isHeader:
+	case found == isHeader, found == mayBeHeader:
 		const reason = "the line looks like a header, but does not name the columns of the table"
 		return top{}, o.ambiguous(r.line, reason, readings...)
 	case at > 0 && found == isRow:

@@ -25,19 +25,19 @@ func (j *jsonFile) findElements(source Source) error {
 		j.layout.names = nil
 	}
 	found := judge(first, records[1:])
-	names := found == isHeader || found == undecided && !slices.Contains(first.marks, plainCell)
+	names := found == isHeader || found == mayBeHeader || found == undecided && !slices.Contains(first.marks, plainCell)
 	switch {
 	case j.layout.names != nil:
 		j.elements = columnNames(j.layout.names)
 	case o.Header == WithHeader, o.Header == 0 && j.table.match(first).isHeader(),
 		o.Header == 0 && j.creates() && names:
 		j.elements, j.header = columnNames(first.cells), first.number
-		j.assumed = found == undecided && j.creates() && o.Header == 0
+		j.assumed = found != isHeader && j.creates() && o.Header == 0
 		j.Before = max(j.Before, j.header)
 	case o.Header == 0 && j.creates():
 		return o.ambiguous(first.line, "the first array looks like a row and not like a header",
 			readingOf("--no-header", records), headedReading("--header", records))
-	case o.Header == 0 && found == isHeader && first.number > o.Skip:
+	case o.Header == 0 && (found == isHeader || found == mayBeHeader) && first.number > o.Skip:
 		return o.ambiguous(first.line, "the first array looks like a header, "+
 			"but does not name the columns of the table",
 			readingOf(fmt.Sprint("--skip ", first.number), records[1:]), readingOf("--no-header", records))

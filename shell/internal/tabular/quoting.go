@@ -66,8 +66,9 @@ func (o *Options) survey(source Source, blank survey, d dialect) (s survey, err 
 
 func (s *survey) add(r record) {
 	fits := len(r.cells) == s.width
-	if !fits && r.lines == 1 && (s.records == 0 || r.commented()) {
-		return // a title or a comment
+	title := !fits && s.records == 0 && s.rowLines(r) == 0 && !(r.stray && r.backslash)
+	if r.lines == 1 && (title || !fits && r.commented()) {
+		return
 	}
 	if s.records++; !fits {
 		s.misfits++
@@ -163,6 +164,11 @@ func (s *survey) isProse(r record) bool {
 // flawed reports whether the file has quotation marks that no program would write in this reading.
 func (s *survey) flawed() bool { return s.broken != nil || s.stray.found() || s.bare.found() }
 
+// needsQuoting reports whether only quoting gives some rows, and a record without a flaw confirms their width.
+func (s *survey) needsQuoting() bool {
+	return s.needed > 0 && s.stray.count+s.bare.count < s.records-s.misfits
+}
+
 // always reports whether nearly all records have a quoted value, as those of a program that quotes every text.
 func (s *survey) always() bool {
 	lacking := s.records - s.enclosed.count - s.stray.count
@@ -178,16 +184,11 @@ func blankSurvey(source Source, d dialect) (s survey) {
 		return slices.Concat(skipped, rest)
 	}
 	records, lines := head(false), head(true)
-	plain := func(width int) (n int) {
-		for _, r := range records {
-			if len(r.cells) == width && !r.quoted {
-				n++
-			}
-		}
-		return n
-	}
+	plain := slices.DeleteFunc(slices.Clone(records), func(r record) bool { return r.quoted })
 	s.width = max(1, usualWidth(records))
-	if other := usualWidth(lines); plain(other) > plain(s.width) || len(records) == 0 {
+	other := usualWidth(lines)
+	lone := countWidth(records, s.width) == 1 && countWidth(plain, s.width) == 0 && countWidth(lines, other) > 1
+	if lone || countWidth(plain, other) > countWidth(plain, s.width) || len(records) == 0 {
 		s.width = max(1, other)
 	}
 	rows := slices.DeleteFunc(records, func(r record) bool { return len(r.cells) != s.width })
@@ -197,8 +198,19 @@ func blankSurvey(source Source, d dialect) (s survey) {
 	return s
 }
 
+// countWidth returns the number of records with some number of cells.
+func countWidth(records []record, width int) (n int) {
+	for _, r := range records {
+		if len(r.cells) == width {
+			n++
+		}
+	}
+	return n
+}
+
 // chooseQuoting returns the dialect with the meaning that quotation marks have in a file, and perhaps a warning.
-func (o *Options) chooseQuoting(source Source, d dialect) (_ dialect, warning string, err error) {
+// refused tells that the scan with d has failed, which stray marks may have caused.
+func (o *Options) chooseQuoting(source Source, d dialect, refused bool) (_ dialect, warning string, err error) {
 	blank := blankSurvey(source, d)
 	s, err := o.survey(source, blank, d)
 	if err != nil || d.unquoted {
@@ -207,7 +219,8 @@ func (o *Options) chooseQuoting(source Source, d dialect) (_ dialect, warning st
 	if s.flawed() && o.Backslash == 0 {
 		escaped := d
 		escaped.escaped = true
-		if e, err := o.survey(source, blank, escaped); err != nil || e.escapedQuote && !e.flawed() && !e.unknownEscape {
+		e, err := o.survey(source, blankSurvey(source, escaped), escaped)
+		if err != nil || e.escapedQuote && !e.flawed() && !e.unknownEscape {
 			return escaped, "", err
 		}
 	}
@@ -225,10 +238,10 @@ func (o *Options) chooseQuoting(source Source, d dialect) (_ dialect, warning st
 		err = o.unclearQuoting(source, d, s.joined.line, inValue)
 	case s.joined.found():
 		warning = o.at(s.joined.line, "%s, in %s", inValue, counted(s.joined.count, "row"))
-	case s.needed > 0:
-	case s.stray.found() && !s.always():
+	case s.stray.found() && !s.always() && (refused || !s.needsQuoting()):
 		err = o.unclearQuoting(source, d, s.stray.line, "a value begins with a quotation mark, "+
 			"and has one that is not doubled")
+	case s.needsQuoting():
 	case s.bare.found() && s.enclosed.found() && !s.always():
 		reason := fmt.Sprintf("a value is in quotation marks, but line %d has such a mark in its text", s.bare.line)
 		err = o.unclearQuoting(source, d, s.enclosed.line, reason)

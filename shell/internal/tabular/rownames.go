@@ -40,6 +40,8 @@ func (o *Options) findRowNames(records []record, separator byte) int {
 		return max(at, 0)
 	case at < 0 || follows(records, at+1) && records[at+1].number > o.Skip+1:
 		return -1
+	case len(o.Table) > 0 && newMatcher(o.Table).match(records[at]).known == 0:
+		return -1
 	}
 	header, rows := records[at], records[at+1:]
 	last, names := len(header.cells), map[string]bool{}

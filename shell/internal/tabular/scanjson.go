@@ -387,7 +387,7 @@ func (j *jsonFile) facts() []string {
 	}
 	switch {
 	case j.assumed:
-		return []string{fact, "names in the first row (assumed, because all values are text; --no-header loads it)"}
+		return []string{fact, "names in the first row (assumed, because it may also be a row; --no-header loads it)"}
 	case j.header > 0:
 		return []string{fact, "names in the first row"}
 	case j.elements != nil && j.layout.names == nil && !j.creates():

@@ -54,7 +54,7 @@ func scanSeparated(source Source, p *Plan, sample []byte) (*Plan, error) {
 	if failure == nil && !s.doubt || errors.Is(failure, errTooLong) {
 		return p, failure
 	}
-	chosen, warning, err := o.chooseQuoting(source, d)
+	chosen, warning, err := o.chooseQuoting(source, d, failure != nil)
 	if err != nil {
 		return nil, err
 	}
@@ -215,7 +215,7 @@ func (s *separatedFile) facts() []string {
 	case s.header.number == 0:
 		note(true, "columns by position")
 	case s.assumed:
-		note(true, fmt.Sprintf("header in line %d (assumed, because all values are text; %s--no-header loads it)",
+		note(true, fmt.Sprintf("header in line %d (assumed, because it may also be a row; %s--no-header loads it)",
 			s.header.line, skipFlag(s.header)))
 	case s.creates():
 		note(true, fmt.Sprint("header in line ", s.header.line))

@@ -39,25 +39,28 @@ func (o *Options) try(sample []byte, d dialect) trial {
 // retryUnquoted repeats the trials that a stray quotation mark may have spoiled, unless one shows that values are
 // quoted. Only the separator is decided here, and the meaning of the marks from the whole file.
 func (o *Options) retryUnquoted(sample []byte, trials []trial) {
-	quotes := func(t trial) bool {
-		return t.plausible() && !t.malformed && slices.ContainsFunc(t.records, func(r record) bool { return r.quoted })
-	}
+	quotes := func(t trial) bool { return t.plausible() && !t.malformed && t.hasQuoted() }
 	if o.Quotes != 0 || slices.ContainsFunc(trials, quotes) {
 		return
 	}
 	for i, t := range trials {
-		if !t.malformed && !t.spanning {
+		if !t.malformed && !t.spanning && (t.regular == 0 || !t.hasQuoted()) {
 			continue
 		}
 		t.spaced = false
 		unquoted, escaped := t.dialect, t.dialect
 		unquoted.unquoted, escaped.escaped = true, t.escaped || o.Backslash == 0
 		for _, d := range []dialect{escaped, unquoted} {
-			if again := o.try(sample, d); again.regular > trials[i].regular {
+			again := o.try(sample, d)
+			if again.regular > trials[i].regular && (again.plausible() || !trials[i].plausible()) {
 				trials[i], trials[i].unquoted, trials[i].escaped = again, false, t.escaped
 			}
 		}
 	}
+}
+
+func (t trial) hasQuoted() bool {
+	return slices.ContainsFunc(t.records, func(r record) bool { return r.quoted })
 }
 
 func (o *Options) tryExactly(sample []byte, d dialect) trial {
@@ -160,7 +163,8 @@ func (o *Options) choose(trials []trial) (dialect, error) {
 		return usual.dialect, nil
 	}
 	if !slices.ContainsFunc(trials, trial.plausible) {
-		if at := slices.IndexFunc(trials, trial.mayBeTable); at >= 0 && usual.width == 0 {
+		short := func(t trial) bool { return t.mayBeTable() || t.endsRegular() && t.width == len(o.Table) }
+		if at := slices.IndexFunc(trials, short); at >= 0 && usual.width == 0 {
 			t := trials[at]
 			return dialect{}, o.ambiguous(t.records[0].line, "the file has one column, or a table below some titles",
 				t.reading(), readingOf("--one-column", usual.records))

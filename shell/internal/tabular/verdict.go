@@ -13,21 +13,32 @@ const (
 	undecided verdict = iota // it has texts above texts
 	isHeader
 	isRow
+	mayBeHeader // its only name above values has a digit, and may be a code such as A7
 )
+
+// manyRows is the number of rows whose values show what else their column may contain.
+const manyRows = 30
 
 // judge compares a record with the rows below it.
 func judge(r record, rows []record) verdict {
 	rows = slices.DeleteFunc(slices.Clone(rows), func(row record) bool { return slices.Equal(row.cells, r.cells) })
 	var names, values, doubts int // cells that are names, those that are like the values below, and those that may be
+	var known, unknown int        // words that are among the repeated values of their columns, and those that are not
+	var codes, periods []string   // names with a digit, and periods or ranges above numbers
 	for i, cell := range r.cells {
 		below, own := censusOf(rows, i), r.class(i)
 		switch usual := below.usual(); {
 		case own == empty:
-		case own == word && recurs(cell, rows, i):
-			values++
 		case own == word:
-			if usual > word && (below.onlyValues() || !strings.ContainsAny(cell, "0123456789")) {
+			switch seen, all := distinctValues(rows, i); {
+			case seen[cell] && len(seen) < all:
+				known++
+			case usual > word && !strings.ContainsAny(cell, "0123456789"), below.onlyValues() && all >= manyRows:
 				names++
+			case below.onlyValues():
+				codes = append(codes, cell)
+			case all >= manyRows && 2*len(seen) <= all:
+				unknown++
 			}
 		case yearForm.MatchString(cell) && lacksIntegers(rows, i):
 			names++
@@ -36,15 +47,26 @@ func judge(r record, rows []record) verdict {
 			doubts++
 		case below[own] > 0, own != numeral && usual != numeral && usual != word:
 			values++
-		case usual == numeral && !r.lacksPeer(i):
-			names++ // periods or ranges above numbers
+		case usual == numeral && own == code:
+			periods = append(periods, cell)
+		case usual == numeral:
+			names++
+		}
+	}
+	// One of these may be a code among numbers. As names they come in numbers, such as Q1 and Q2.
+	for _, weak := range [][]string{periods, codes} {
+		if names > 0 || slices.ContainsFunc(weak, func(cell string) bool { return cell != weak[0] }) {
+			names += len(weak)
 		}
 	}
 	switch indexed := isEmpty(r.cells[0]); {
-	case names > values, len(rows) > 0 && r.isSeries() && (values == 0 && doubts > 0 || names > 0 || indexed):
+	case names > values+known,
+		len(rows) > 0 && r.isSeries() && (values+known == 0 && doubts > 0 || names > 0 || indexed):
 		return isHeader
-	case values+doubts > 0:
+	case values+doubts > 0, known > 0 && known >= unknown:
 		return isRow
+	case len(codes) > 0:
+		return mayBeHeader
 	}
 	return undecided
 }
@@ -57,20 +79,15 @@ func lacksIntegers(rows []record, column int) bool {
 	})
 }
 
-// lacksPeer reports whether a cell is a code, and the only one of its record. Names of periods come in numbers.
-func (r record) lacksPeer(i int) bool {
-	return r.class(i) == code && !slices.Contains(r.classes[:i], code) && !slices.Contains(r.classes[i+1:], code)
-}
-
-// recurs reports whether a text is one of the values of a column whose values repeat.
-func recurs(cell string, rows []record, column int) bool {
-	seen, repeats := map[string]bool{}, false
+// distinctValues returns the different values of a column that are not empty, and the number of all such values.
+func distinctValues(rows []record, column int) (seen map[string]bool, all int) {
+	seen = map[string]bool{}
 	for _, r := range rows {
 		if value := r.cell(column); !isEmpty(value) {
-			repeats, seen[value] = repeats || seen[value], true
+			seen[value], all = true, all+1
 		}
 	}
-	return repeats && seen[cell]
+	return seen, all
 }
 
 func mostlyYears(rows []record, column int) bool {
