@@ -43,3 +43,47 @@ func TestLoadOtherDumps(t *testing.T) {
 		post("/db/execute", `["DROP TABLE animal", "DROP TABLE keeper"]`)
 	}
 }
+
+// A script in the form of a dump has its foreign keys checked at its end, unless it turns them off or has an order that
+// needs them off.
+func TestLoadViolatedKeys(t *testing.T) {
+	const (
+		keeper  = "CREATE TABLE keeper(id INTEGER PRIMARY KEY, name, boss REFERENCES keeper);"
+		animal  = `CREATE TABLE animal(owner, FOREIGN KEY(owner) REFERENCES "Keeper"(id));`
+		named   = "CREATE TABLE animal(owner REFERENCES keeper (name));"
+		index   = "CREATE UNIQUE INDEX IF NOT EXISTS names ON keeper(name);"
+		keepers = "INSERT INTO keeper VALUES(7, 'Ann', 9); INSERT INTO keeper VALUES(9, 'Bob', NULL);"
+		owned   = "INSERT INTO animal VALUES(7);"
+		orphan  = "INSERT INTO animal VALUES(8);"
+	)
+	many := strings.Repeat(owned, 5000)
+	api := start(t)
+	post := func(path, body string) string { return send(t, api, "POST", path, body).body }
+	for name, c := range map[string]struct {
+		pragma, statements string
+		refused            bool
+	}{
+		"parents first":       {"", keeper + keepers + animal + owned, false},
+		"children first":      {"", animal + keeper + owned + keepers, false},
+		"orphan":              {"", keeper + keepers + animal + orphan, true},
+		"orphan first":        {"", animal + keeper + orphan + keepers, true},
+		"orphan in one table": {"", keeper + animal + "INSERT INTO keeper VALUES(7, 'Ann', 9);", true},
+		"orphan, other index": {"", keeper + keepers + animal + orphan + index, true},
+		"orphan, deferred":    {"PRAGMA defer_foreign_keys=ON;", keeper + keepers + animal + orphan, true},
+		"orphan, off":         {"PRAGMA foreign_keys=OFF;", keeper + keepers + animal + orphan, false},
+		"orphan among many":   {"", keeper + "INSERT INTO keeper(id) VALUES(7);" + animal + many + orphan, true},
+		"late table":          {"", animal + owned + keeper + keepers, false},
+		"late index":          {"", keeper + keepers + named + "INSERT INTO animal VALUES('Ann');" + index, false},
+		"many children first": {"", animal + keeper + many + orphan + keepers, false},
+	} {
+		answer, want := post("/db/load", c.pragma+"BEGIN;"+c.statements+"COMMIT;"), "[[2]]"
+		if c.refused {
+			want = "[[0]]"
+		}
+		tables := post("/db/query", `["SELECT count(*) FROM sqlite_schema WHERE type = 'table'"]`)
+		if strings.Contains(answer, "FOREIGN KEY constraint failed") != c.refused || !strings.Contains(tables, want) {
+			t.Errorf("%s: %s, and the tables are %s", name, answer, tables)
+		}
+		post("/db/execute", `["DROP TABLE IF EXISTS animal", "DROP TABLE IF EXISTS keeper"]`)
+	}
+}
