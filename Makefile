@@ -100,7 +100,7 @@ clean: ## Remove what was built
 tests = $(sort $(patsubst %/,./%,$(dir $(shell git grep -lF --untracked '$(1)' -- '*_test.go'))))
 comma := ,
 # SEARCHES are the tests that use the flag -seed. With their own seeds they also check that they are not too harmless.
-SEARCHES := ^Test(Random.*|Search|Sim|Whole|Reimport|MarkdownKeepsText|(Interleaved)?SameAsSQLite|DrillTransactions|Equal(Random|WithoutSavepoints|Transactions|Speculation|Databases))$$
+SEARCHES := ^Test(Random.*|Search|Sim|Whole|MessyFiles|Reimport|MarkdownKeepsText|(Interleaved)?SameAsSQLite|DrillTransactions|Equal(Random|WithoutSavepoints|Transactions|Speculation|Databases))$$
 long: SEED ?= $(shell printf %d 0x$$(git rev-parse HEAD | cut -c1-7))
 long: ## Run the tests that make test shortens or skips, and search with a SEED that comes from the commit
 	@echo "long tests, one package at a time (about ten minutes)"

@@ -31,6 +31,8 @@ type survey struct {
 	stray    finding
 	bare     finding
 	torn     finding // records of another width with such a mark: parts of a malformed value that spans lines
+	// neededStray counts the needed records with a stray mark, whose width may be chance.
+	neededStray int64
 	// joined contains the records that would be rows without quoting, and more or other ones. prose contains those for
 	// which that is less likely.
 	joined, prose finding
@@ -94,7 +96,9 @@ func (s *survey) add(r record) {
 	}
 	switch rows := s.rowLines(r); {
 	case rows == 0 && fits:
-		s.needed++
+		if s.needed++; r.stray {
+			s.neededStray++
+		}
 	case rows == 0, fits && r.lines == 1:
 	case fits && s.isProse(r):
 		s.prose.add(r.line, "")
@@ -238,7 +242,7 @@ func (o *Options) chooseQuoting(source Source, d dialect, refused bool) (_ diale
 		err = o.unclearQuoting(source, d, s.joined.line, inValue)
 	case s.joined.found():
 		warning = o.at(s.joined.line, "%s, in %s", inValue, counted(s.joined.count, "row"))
-	case s.stray.found() && !s.always() && (refused || !s.needsQuoting()):
+	case s.stray.found() && !s.always() && (refused && s.needed == s.neededStray || !s.needsQuoting()):
 		err = o.unclearQuoting(source, d, s.stray.line, "a value begins with a quotation mark, "+
 			"and has one that is not doubled")
 	case s.needsQuoting():

@@ -51,12 +51,19 @@ func (o *Options) retryUnquoted(sample []byte, trials []trial) {
 		unquoted, escaped := t.dialect, t.dialect
 		unquoted.unquoted, escaped.escaped = true, t.escaped || o.Backslash == 0
 		for _, d := range []dialect{escaped, unquoted} {
-			again := o.try(sample, d)
-			if again.regular > trials[i].regular && (again.plausible() || !trials[i].plausible()) {
+			if again := o.try(sample, d); again.surpasses(trials[i]) {
 				trials[i], trials[i].unquoted, trials[i].escaped = again, false, t.escaped
 			}
 		}
 	}
+}
+
+// surpasses reports whether a trial is better than another one with the same separator.
+func (t trial) surpasses(other trial) bool {
+	if t.plausible() != other.plausible() {
+		return t.plausible()
+	}
+	return t.regular > other.regular
 }
 
 func (t trial) hasQuoted() bool {

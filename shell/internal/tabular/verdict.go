@@ -60,7 +60,7 @@ func judge(r record, rows []record) verdict {
 		}
 	}
 	switch indexed := isEmpty(r.cells[0]); {
-	case names > values+known,
+	case names > values+known && !r.monotonous(),
 		len(rows) > 0 && r.isSeries() && (values+known == 0 && doubts > 0 || names > 0 || indexed):
 		return isHeader
 	case values+doubts > 0, known > 0 && known >= unknown:
@@ -69,6 +69,16 @@ func judge(r record, rows []record) verdict {
 		return mayBeHeader
 	}
 	return undecided
+}
+
+// monotonous reports whether one text fills several cells and most of a record, as in the line below the questions of a
+// survey. Such texts name no columns.
+func (r record) monotonous() bool {
+	counts := map[string]int{}
+	return slices.ContainsFunc(r.cells, func(cell string) bool {
+		counts[cell]++
+		return !isEmpty(cell) && counts[cell] >= fewValues && 2*counts[cell] > len(r.cells)
+	})
 }
 
 // lacksIntegers reports whether a column has several numbers or codes, and none is written as an integer.

@@ -12,7 +12,7 @@ func TestJudgeAboveManyRows(t *testing.T) {
 		first, row string
 		few, many  verdict
 	}{
-		{"city,pm25", "town %[1]d,%[1]d", mayBeHeader, isHeader},
+		{"city,value1", "town %[1]d,%[1]d", mayBeHeader, isHeader},
 		{"show,result,date,name", "show,won,single,person %d", isRow, undecided},
 		{"show,won,date,name", "show,won,single,person %d", isRow, isRow},
 	} {
