@@ -91,7 +91,7 @@ func (s *survey) add(r record) {
 	if !r.quoted {
 		return
 	}
-	if !strings.ContainsAny(strings.Join(r.cells, ""), ",\"\t\r\n") {
+	if !slices.ContainsFunc(r.cells, func(cell string) bool { return strings.ContainsAny(cell, ",\"\t\r\n") }) {
 		s.needless.add(r.line, "")
 	}
 	switch rows := s.rowLines(r); {
@@ -131,6 +131,16 @@ func (s *survey) plainLines(r record) []string {
 // rowLines returns the number of lines of a record that would be rows without quoting, or 0 if at most half of them
 // are.
 func (s *survey) rowLines(r record) (rows int) {
+	if r.lines == 1 && r.quoted && !s.escaped { // most records, for which the lines would double the time
+		cells := len(r.cells)
+		for _, cell := range r.cells {
+			cells += strings.Count(cell, string([]byte{s.separator}))
+		}
+		if cells == s.width {
+			return 1
+		}
+		return 0
+	}
 	lines := s.plainLines(r)
 	for _, line := range lines {
 		// A row may have a note after its last value, but prose has any number of commas.

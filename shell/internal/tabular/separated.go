@@ -37,6 +37,9 @@ var (
 // escapes contains the letters that MySQL and PostgreSQL write after a backslash.
 var escapes = map[byte]byte{'0': 0, 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t', 'v': '\v', 'Z': 0x1a}
 
+// special marks the bytes other than the separator that may have a meaning in a cell.
+var special = [256]bool{'"': true, '\\': true, '\r': true, '\n': true}
+
 // separatedReader reads records of separated values. A cell that begins with a quotation mark ends at the next one that
 // is followed by a separator or a line end. Within one line it may contain marks that are not doubled, which RFC 4180
 // does not allow. In other cells quotation marks have no meaning.
@@ -231,9 +234,17 @@ func (s *separatedReader) next() byte {
 	return 0
 }
 
+// add appends a byte to the cell, and the ordinary bytes that follow it in the buffer, which need no call each.
 func (s *separatedReader) add(b byte) error {
 	if len(s.text) < s.limit {
 		s.text = appendByte(s.text, b)
+		run, _ := s.r.Peek(min(s.r.Buffered(), min(s.limit, cap(s.text))-len(s.text))) // cannot fail
+		n := 0
+		for n < len(run) && run[n] != s.separator && !special[run[n]] {
+			n++
+		}
+		s.text = append(s.text, run[:n]...)
+		s.skip(n)
 		return nil
 	}
 	if s.mark == quotedCell && s.record.lines > 1 {
