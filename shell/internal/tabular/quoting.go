@@ -195,7 +195,7 @@ func blankSurvey(source Source, d dialect) (s survey) {
 	head := func(unquoted bool) []record {
 		d.unquoted = unquoted
 		skipped, rest, _ := newSeparatedReader(source(), d).head() // the survey has the error
-		return slices.Concat(skipped, rest)
+		return withSkippedRows(skipped, rest)
 	}
 	records, lines := head(false), head(true)
 	plain := slices.DeleteFunc(slices.Clone(records), func(r record) bool { return r.quoted })

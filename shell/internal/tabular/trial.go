@@ -60,8 +60,11 @@ func (o *Options) retryUnquoted(sample []byte, trials []trial) {
 
 // surpasses reports whether a trial is better than another one with the same separator.
 func (t trial) surpasses(other trial) bool {
-	if t.plausible() != other.plausible() {
+	switch {
+	case t.plausible() != other.plausible():
 		return t.plausible()
+	case !t.plausible() && t.mayBeTable() != other.mayBeTable():
+		return t.mayBeTable()
 	}
 	return t.regular > other.regular
 }
@@ -83,12 +86,7 @@ func (o *Options) tryExactly(sample []byte, d dialect) trial {
 			}
 		}
 	}
-	// Skipped records count if they are like the others, so that an import continues with the same dialect.
-	if len(rest) > 0 {
-		width := usualWidth(rest)
-		skipped = slices.DeleteFunc(skipped, func(r record) bool { return len(r.cells) != width })
-	}
-	t.records = withoutNotes(slices.Concat(skipped, rest))
+	t.records = withoutNotes(withSkippedRows(skipped, rest))
 	t.width = usualWidth(t.records)
 	if t.width > 0 {
 		comment := func(r record) bool { return r.commented() && len(r.cells) != t.width }
@@ -101,6 +99,16 @@ func (o *Options) tryExactly(sample []byte, d dialect) trial {
 		t.malformed, t.spanning = t.malformed || r.stray, t.spanning || r.lines > 1
 	}
 	return t
+}
+
+// withSkippedRows returns the first records of a file after the skipped ones that are like them. Those count, so that
+// an import continues with the same dialect.
+func withSkippedRows(skipped, rest []record) []record {
+	if len(rest) > 0 {
+		width := usualWidth(rest)
+		skipped = slices.DeleteFunc(skipped, func(r record) bool { return len(r.cells) != width })
+	}
+	return slices.Concat(skipped, rest)
 }
 
 // usualWidth returns the number of cells, above 1, of the records that contain the most cells together. It is 0 if
