@@ -174,7 +174,8 @@ func (o *Options) choose(trials []trial) (dialect, error) {
 	if named := best(trials, func(t trial) int { return t.names }); len(named) == 1 {
 		return named[0].dialect, nil
 	}
-	if len(o.Table) == 1 && usual.width == 0 {
+	namesColumn := func(r record) bool { return len(r.cells) == 1 && newMatcher(o.Table).match(r).isHeader() }
+	if len(o.Table) == 1 && (usual.width == 0 || namesColumn(usual.records[0])) {
 		return usual.dialect, nil
 	}
 	if !slices.ContainsFunc(trials, trial.plausible) {
