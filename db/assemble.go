@@ -208,7 +208,9 @@ func (n *Node) updateFitness() {
 	n.fitness.Lock()
 	defer n.fitness.Unlock()
 	wrong, _ := n.clock.State()
-	if unfit := wrong || n.databases.Quarantined() != nil || n.disk.OutOfSpace(); unfit != n.unfit {
+	// A leader installs no snapshot, so it could not heal.
+	needsSnapshot := n.databases.Quarantined() != nil || n.databases.Damage() != nil
+	if unfit := wrong || needsSnapshot || n.disk.OutOfSpace(); unfit != n.unfit {
 		n.unfit = unfit
 		n.replica.SetFit(!unfit) // wakes the replica
 	}

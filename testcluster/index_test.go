@@ -3,7 +3,6 @@ package testcluster_test
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -100,10 +99,7 @@ func TestWrongIndexOnOneNode(t *testing.T) {
 				c.Leader().Exec("create table t(id integer primary key, b); create index i on t(b) where id > 0; insert into t values(1, 'a')")
 				sameContent(c)
 				sick.Stop()
-				conn, err := sqlite.Open(filepath.Join(sick.Dir(), "db", "1", "main.sqlite"), sqlite.Options{})
-				harness.Must(t, err)
-				const redefine = "pragma writable_schema=on; update sqlite_schema set sql = replace(sql, '%s', '%s') where name = 'i'; pragma writable_schema=reset;"
-				harness.Must(t, errors.Join(conn.Exec(fmt.Sprintf(redefine+"reindex i;"+redefine, "> 0", "< 0", "< 0", "> 0")), conn.Close()))
+				harness.Tamper(t, sick.Dir(), withoutEntries)
 				sick.Start()
 				if leads {
 					c.Until("the transfer", func() error { return transfer(c.Leader(), sick) })

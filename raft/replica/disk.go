@@ -57,7 +57,7 @@ type stall struct {
 	retryAt time.Time
 	// logged reports whether this stall was logged.
 	logged bool
-	// resigned reports whether the node has given up its leadership in this stall without a successor.
+	// resigned reports whether the node has stepped down in this stall without a successor.
 	resigned bool
 }
 

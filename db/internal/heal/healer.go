@@ -128,6 +128,7 @@ func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
 	h := &hl.requests
 	hl.discardObsolete()
 	hl.reviewDamage(ctx)
+	hl.updateFitness() // reads may have found damage
 	quarantined := hl.databases.Quarantined()
 	failed := cmp.Or(quarantined, hl.databases.Damage(), hl.replica.ApplyErr())
 	if panicked := (*engine.PanicError)(nil); errors.As(failed, &panicked) {

@@ -20,7 +20,7 @@ func Tamper(t *testing.T, data, sql string) {
 	if err != nil || len(databases) != 1 {
 		t.Fatalf("%v, %v", databases, err)
 	}
-	conn, err := sqlite.Open(databases[0], sqlite.CheckpointOptions())
+	conn, err := sqlite.Open(databases[0], sqlite.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
