@@ -79,7 +79,7 @@ func (t *Transaction) setInterrupt(interrupt context.CancelCauseFunc) {
 // call makes the transaction resident and calls f. Afterwards the transaction has ended, or is as before f, or includes f.
 func (t *Transaction) call(ctx context.Context, f writerFunc) error {
 	e, w := t.engine, t.engine.writer
-	steps, bytes, history := t.steps, t.bytes, t.history
+	steps, bytes, history, savepoints := t.steps, t.bytes, t.history, t.savepoints
 	entered := e.speculation.resident.Swap(t) == t
 	err := t.interruptible(ctx, func() error {
 		if !entered {
@@ -98,7 +98,7 @@ func (t *Transaction) call(ctx context.Context, f writerFunc) error {
 		e.remove(t)
 		return t.Err()
 	case err != nil && (errors.Is(cause, errPreempted) || cause != nil && !entered):
-		t.steps, t.bytes, t.history = steps, bytes, history
+		t.steps, t.bytes, t.history, t.savepoints = steps, bytes, history, savepoints
 		e.dropSpeculation()
 		return interruptedError(ctx)
 	case isFatal && cause != nil:

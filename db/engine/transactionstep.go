@@ -10,7 +10,6 @@ import (
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/sqlite"
-	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -166,38 +165,6 @@ func (t *Transaction) write(w *writer, stmt *sqlite.Stmt, step *commandpb.Step, 
 		return &fatalError{fmt.Errorf("keeping the rows of a write: %w", storeErr)}
 	}
 	return err
-}
-
-// maxSavepoints (max_savepoints) is the maximum number of open savepoints of a transaction. SQLite visits all of them
-// for each page that it changes. Only the leader checks the limit, so it affects no entry.
-const maxSavepoints = 10_000
-
-// moveSavepoint executes a SAVEPOINT, RELEASE or ROLLBACK TO of the client.
-func (t *Transaction) moveSavepoint(w *writer, m sqltext.Savepoint) error {
-	if m.Verb == sqltext.SetSavepoint && w.conn.Savepoints() > maxSavepoints { // one is that of the entry
-		return &LimitError{"max_savepoints", maxSavepoints, "savepoints that are not released in one transaction"}
-	}
-	if err := t.checkSize(savepointStep(m)); err != nil {
-		return err
-	}
-	if err := w.savepoint(m); err != nil {
-		if !deterministic(err) {
-			return &fatalError{err}
-		}
-		return err
-	}
-	t.record(savepointStep(m), 0)
-	return nil
-}
-
-func savepointStep(m sqltext.Savepoint) *commandpb.Step {
-	switch m.Verb {
-	case sqltext.SetSavepoint:
-		return &commandpb.Step{Kind: &commandpb.Step_Savepoint{Savepoint: m.Name}}
-	case sqltext.ReleaseSavepoint:
-		return &commandpb.Step{Kind: &commandpb.Step_Release{Release: m.Name}}
-	}
-	return &commandpb.Step{Kind: &commandpb.Step_RollbackTo{RollbackTo: m.Name}}
 }
 
 // stepOverhead is an upper limit for the size of the fields of a step that are set after its execution.
