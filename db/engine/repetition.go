@@ -127,6 +127,7 @@ func (h *history) repeat(w *writer) error {
 			}
 			continue
 		}
+		r.step.Time = max(r.step.Time, w.state.time) // the transaction follows these entries, also in time
 		hash := newResultHash()
 		result, err := r.repeat(w, hash)
 		h.repeated += hash.bytes

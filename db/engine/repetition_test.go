@@ -26,7 +26,9 @@ func TestConflicts(t *testing.T) {
 		{"the error of a read", "select abs(-9223372036854775807 - n) from t where id = 1", "update t set n = 0 where id = 1", true},
 		{"a reserved id that is taken", "insert into t(n) values(5)", "insert into t(n) values(6)", true},
 		{"another last rowid", "insert or ignore into t(n) values(5)", "insert into t values(7, 6)", true},
-		{"time and random numbers", "select random(), unixepoch('subsec')", "insert into t values(9, 9)", false},
+		{"random numbers", "select random()", "insert into t values(9, 9)", false},
+		{"the time", "select unixepoch('subsec')", "insert into t values(9, 9)", true},
+		{"the date", "select date()", "insert into t values(9, 9)", false},
 		{"a table that was missing", "select * from u", "create table u(a)", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -106,5 +108,26 @@ func TestLongTransactionKeepsLock(t *testing.T) {
 		if _, err := e.Begin(SessionValues{}, x.stamp()); n != c.after || !errors.Is(err, ErrTransactionOpen) {
 			t.Errorf("%s: it keeps the lock after %d statements, want %d; another transaction gets %v", c.statement, n, c.after, err)
 		}
+	}
+}
+
+// A concurrent transaction commits at a time after that of the entries before it. It stores this time without a conflict, but
+// does not pass a deadline.
+func TestConcurrentTime(t *testing.T) {
+	t.Parallel()
+	l, e := openAt(t, NewestVersion)
+	l.must(e, "create table auction as select unixepoch('subsec') + 5 as ends; create table event(name, at default (unixepoch('subsec')))")
+	note, bid := l.beginConcurrent(e), l.beginConcurrent(e)
+	note.must("insert into event(name) values('note')")
+	bid.must("insert into event(rowid, name) select 100, 'bid' from auction where unixepoch('subsec') < ends")
+	l.time += 10e9
+	l.must(e, "insert into event(rowid, name) values(50, 'closed')")
+	if _, err := bid.Finish(t.Context()); !errors.Is(err, ErrConflict) {
+		t.Errorf("the commit of the late bid returns %v", err)
+	}
+	note.finish()
+	l.apply(e)
+	if got := rowsOf(t, e, "select name from event where at >= (select at from event where name = 'closed') order by name"); got != "closed note" {
+		t.Errorf("since the end of the auction there are the events %q", got)
 	}
 }

@@ -44,7 +44,7 @@ func TestConflicts(t *testing.T) {
 		{"increments", []string{"update account set balance = balance + 1 where id = 1"}, "update account set balance = balance + 5", false},
 		{"another row", []string{"select balance from account where id = 1", "delete from account where id = 1"}, "delete from account where id = 2", false},
 		{"reserved ids", []string{"insert into note(name) values('own') returning id"}, "begin concurrent; insert into note(name) values('other')", false},
-		{"time and random numbers", []string{"insert into note values(1, random()) returning name", "select random(), unixepoch('subsec')"},
+		{"random numbers", []string{"insert into note values(1, random()) returning name", "select random()"},
 			"delete from account", false},
 	}
 	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
