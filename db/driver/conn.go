@@ -61,6 +61,10 @@ type Conn struct {
 	values *sqlpb.SessionValues
 	// level is the level of requests that do not set one. If it is empty, the Connector's level applies.
 	level Level
+	// isolation replaces level during a transaction of BeginTx, unless it is empty.
+	isolation Level
+	// loan describes the use of the Conn since database/sql has last taken it from its pool.
+	loan loan
 	// minIndex is a log index that reads at LevelSession must see, in addition to what the Connector has seen.
 	minIndex uint64
 	// tx is the state of the open transaction.

@@ -76,7 +76,7 @@ func (c *Conn) execute(ctx context.Context, r Request) (*Results, error) {
 	if err != nil {
 		return nil, err
 	}
-	level := cmp.Or(r.Level, c.level)
+	level := cmp.Or(r.Level, c.isolation, c.level)
 	call := &call{conn: c, single: len(statements) == 1 && r.all(isSingle), reads: r.ReadOnly || r.all(sqltext.IsSelect), atomic: r.Atomic, transacts: true, within: within, begin: begin}
 	call.detour = detour{left: maxMoves, begin: begin}
 	if call.reads {

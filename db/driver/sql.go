@@ -113,6 +113,7 @@ func (c *Conn) executeSQL(ctx context.Context, query string, args []driver.Named
 	if err != nil {
 		return nil, err
 	}
+	c.loan.texts++
 	return c.Execute(ctx, Request{SQL: query, Args: values, Atomic: atomic, Level: levelOf(ctx)})
 }
 
@@ -136,14 +137,19 @@ func (c *Conn) CheckNamedValue(arg *driver.NamedValue) error {
 	return nil
 }
 
-// ResetSession implements [driver.SessionResetter]. It rolls back an open transaction, and may move the session to
-// another node (see [Config.Spread]). The value of PRAGMA foreign_keys stays, as in other SQLite drivers. If the database
-// was dropped, the next request uses the one that has its name now.
+// ResetSession implements [driver.SessionResetter]. It rolls back an open transaction that [Conn.IsValid] has not kept, and
+// may move the session to another node (see [Config.Spread]).
+// The value of PRAGMA foreign_keys stays, as in other SQLite drivers. If the database was dropped, the next request uses
+// the one that has its name now.
 func (c *Conn) ResetSession(ctx context.Context) error {
 	if c.closed {
 		return driver.ErrBadConn // nothing was sent: database/sql uses another Conn
 	}
 	c.level, c.minIndex = "", 0
+	if c.loan.continues {
+		c.setIdle(false)
+		return nil
+	}
 	if c.tx.state != TxNone { // begun by the text BEGIN, which database/sql does not notice
 		_ = c.Rollback(ctx) // it always ends the transaction, and nobody is left to act on its results
 	}
@@ -156,6 +162,7 @@ func (c *Conn) ResetSession(ctx context.Context) error {
 // Reset gives the session the state of a new one, for a pool whose users are independent of each other: ResetSession, and
 // the default values of PRAGMA foreign_keys, last_insert_rowid(), changes() and total_changes().
 func (c *Conn) Reset(ctx context.Context) error {
+	c.loan = loan{}
 	if err := c.ResetSession(ctx); err != nil {
 		return err
 	}
@@ -191,12 +198,24 @@ func (c *Conn) SetState(state []byte) error {
 }
 
 // IsValid implements [driver.Validator]. database/sql calls it when a Conn returns to its pool. A Conn that has lost
-// its node is valid, because it finds another one. A Conn with a transaction begun by the text BEGIN is not:
-// database/sql closes it, which rolls back the transaction. An idle Conn with an open transaction would block all other
-// writers.
+// its node is valid, because it finds another one.
+//
+// database/sql does not notice a transaction that the text BEGIN has begun. If that text was the only one since the Conn left
+// the pool, as with [sql.DB.Exec], the transaction continues with the next use, as in other SQLite drivers. Otherwise
+// the program has closed its [sql.Conn]. The Conn is then invalid, so database/sql closes it, which rolls the transaction back.
 func (c *Conn) IsValid() bool {
 	c.setIdle(true)
-	return !c.closed && c.tx.state == TxNone
+	isOpen := c.tx.state != TxNone
+	c.loan = loan{continues: isOpen && (c.loan.continues || c.loan.texts == 1)}
+	return !c.closed && (!isOpen || c.loan.continues)
+}
+
+// loan is the time between two visits of a Conn to the pool of database/sql.
+type loan struct {
+	// texts counts the calls of ExecContext and QueryContext.
+	texts int
+	// continues reports that the Conn has come to the pool with a transaction that the program will continue.
+	continues bool
 }
 
 // Prepare implements [driver.Conn].

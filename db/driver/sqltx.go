@@ -17,6 +17,7 @@ type tx struct{ conn *Conn }
 // Commit implements [driver.Tx]. It waits like [Conn.Commit]. The transaction has ended in any case, because
 // database/sql permits no further use.
 func (t tx) Commit() error {
+	t.conn.isolation = ""
 	err := t.conn.Commit(context.Background())
 	if t.conn.tx.state == TxNone {
 		return err
@@ -25,10 +26,13 @@ func (t tx) Commit() error {
 }
 
 // Rollback implements [driver.Tx].
-func (t tx) Rollback() error { return t.conn.Rollback(context.Background()) }
+func (t tx) Rollback() error {
+	t.conn.isolation = ""
+	return t.conn.Rollback(context.Background())
+}
 
-// BeginTx implements [driver.ConnBeginTx]. Transactions are strictly serializable, which satisfies every isolation
-// level of database/sql.
+// BeginTx implements [driver.ConnBeginTx]. Transactions are serializable, which satisfies every isolation level of
+// database/sql. [sql.LevelLinearizable] selects [LevelLinearizable], unless the context has [LevelStrong].
 func (c *Conn) BeginTx(ctx context.Context, opts driver.TxOptions) (driver.Tx, error) {
 	if c.closed {
 		return nil, driver.ErrBadConn
@@ -42,9 +46,14 @@ func (c *Conn) BeginTx(ctx context.Context, opts driver.TxOptions) (driver.Tx, e
 		return nil, protocolError("%v", err)
 	}
 	o := TxOptions{ReadOnly: opts.ReadOnly, Level: levelOf(ctx)}
+	var isolation Level
+	if sql.IsolationLevel(opts.Isolation) == sql.LevelLinearizable && o.Level != LevelStrong {
+		o.Level, isolation = LevelLinearizable, LevelLinearizable
+	}
 	if err := c.begin(ctx, o.withLock(cmp.Or(lock, c.connector.config.TxLock))); err != nil {
 		return nil, err
 	}
+	c.isolation = isolation
 	return tx{c}, nil
 }
 
