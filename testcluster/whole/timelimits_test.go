@@ -120,3 +120,28 @@ func TestJoinDuringWrites(t *testing.T) {
 		}
 	})
 }
+
+// The transactions of a follower with a stalled disk keep the write lock no longer than others, and its clients move on.
+func TestStalledFollowerIsLeft(t *testing.T) {
+	t.Parallel()
+	Run(t, Options{Seed: *firstSeed}, func(c *Cluster) {
+		leader, stalled := c.Leader(), c.Follower()
+		direct, relayed := c.Client(leader.number), c.Client(stalled.number, leader.number)
+		c.must(relayed.Do(Single, time.Second))
+		defer stalled.disk.hang()()
+		done := make(chan error, 1)
+		go func() { done <- relayed.Do(Transaction, 20*time.Second) }()
+		for range 20 {
+			c.must(direct.Do(Single, time.Second))
+			time.Sleep(500 * time.Millisecond)
+		}
+		c.must(<-done)
+		begun := time.Now()
+		for range 20 {
+			c.must(relayed.Do(Single, 5*time.Second))
+		}
+		if took := time.Since(begun); took > time.Second {
+			c.Errorf("20 writes take %v", took)
+		}
+	})
+}

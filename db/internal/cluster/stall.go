@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -21,6 +23,8 @@ type stall struct {
 	mu    sync.Mutex  // guards the fields below
 	at    logPosition // of the last call of observe
 	since time.Time   // the first observation of at with waiting entries; zero if none wait
+	// storesNothing reports that the last check has found a follower that is stuck.
+	storesNothing atomic.Bool
 }
 
 // logPosition is the index up to which a node has done its part of the replication in a term.
@@ -56,8 +60,19 @@ func (pr *Progress) CheckReplication() error {
 		waiting = !slices.ContainsFunc(status.Configuration.Voters, pr.endpoint.Sending)
 	}
 	waited := pr.stall.observe(logPosition{status.Term, done}, waiting, time.Now())
-	if waited < pr.cluster.AnswerTimeout(stallTime) {
+	isStuck := waited >= pr.cluster.AnswerTimeout(stallTime)
+	pr.stall.storesNothing.Store(isStuck && status.Role != raft.Leader)
+	if !isStuck {
 		return nil
 	}
 	return fmt.Errorf("replication is stuck: entry %d has waited for %v to be %s; check the disks and the network", done+1, waited.Round(time.Second), step)
+}
+
+// RefuseStuck returns an error if this follower stores no entries. It could not wait for the writes that it relays, so
+// its clients should use another node.
+func (pr *Progress) RefuseStuck() *fault.Error {
+	if !pr.stall.storesNothing.Load() {
+		return nil
+	}
+	return fault.Stale("the disk of this node stores no entries: use another node")
 }

@@ -3,6 +3,7 @@ package fault
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -99,7 +100,8 @@ func (e *Error) WholeTransaction() *Error {
 		e.Retry = sqlpb.Retry_RETRY_TRANSACTION
 	}
 	if e.Class != sqlpb.Class_CLASS_SQL { // whose message is that of SQLite
-		e.Message += "; the transaction was not committed"
+		const text = "; the transaction was not committed"
+		e.Message = strings.TrimSuffix(e.Message, text) + text
 	}
 	return e
 }

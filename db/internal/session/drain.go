@@ -32,3 +32,7 @@ func (s *Session) checkLeft() {
 		s.left()
 	}
 }
+
+// isClosing reports whether the node ends all requests. The cause of a request's context does not tell this, because its stream
+// may end first.
+func (sv *Server) isClosing() bool { return sv.life.Context().Err() != nil }

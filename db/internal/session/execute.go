@@ -3,7 +3,6 @@ package session
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -162,7 +161,7 @@ func (e *execution) routeToLeader(ctx context.Context, write bool, unprepared *f
 // attemptError returns the error of an attempt at the leader, and whether the request may be repeated: by AtLeader, or by the
 // client at another node if this node closes.
 func (e *execution) attemptError(ctx context.Context, refused *fault.Error) *fault.Error {
-	closing := errors.Is(context.Cause(ctx), fault.ErrClosing)
+	closing := e.server.isClosing()
 	switch {
 	case refused == nil:
 	case refused.Class == sqlpb.Class_CLASS_OUTCOME_UNKNOWN:
@@ -185,6 +184,11 @@ func (e *execution) repeatable() bool {
 
 // relayRequest executes the request on another node, which is the leader.
 func (e *execution) relayRequest(ctx context.Context, leader raft.ID, mayWrite bool) *fault.Error {
+	if mayWrite && !e.request.Repeated { // the outcome of a repeated one is unknown
+		if failed := e.server.progress.RefuseStuck(); failed != nil {
+			return failed
+		}
+	}
 	call := relayCall{
 		session: e.session, id: e.request.Id, changes: mayWrite && !e.request.ReadOnly && e.session.Role() >= identity.RoleWrite,
 		frame: &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Execute{Execute: e.request}},

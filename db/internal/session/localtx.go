@@ -29,8 +29,9 @@ func (t *localTx) abort(why error) {
 	t.tx.Leave()
 }
 
-func (t *localTx) rollback(ctx context.Context, _ *sqlpb.Rollback) *fault.Error {
-	return t.tx.Rollback(ctx, errRolledBack)
+func (t *localTx) rollback(ctx context.Context, _ *sqlpb.Rollback) (raft.Index, *fault.Error) {
+	failed := t.tx.Rollback(ctx, errRolledBack)
+	return t.tx.Seen(), failed
 }
 
 func (t *localTx) prepare(ctx context.Context, id uint64, text string) *sqlpb.ServerFrame {
@@ -72,7 +73,7 @@ func (t *localTx) run(ctx context.Context, e *execution) *fault.Error {
 		return failed
 	}
 	if e.last == nil { // only comments
-		return e.finish(&sqlpb.Done{Index: uint64(e.server.replica.Applied())})
+		return e.finish(&sqlpb.Done{Index: uint64(t.tx.Seen())})
 	}
 	return nil
 }
@@ -124,11 +125,13 @@ func (t *localTx) runStatement(ctx context.Context, e *execution, text string, a
 	if failed := t.tx.Disclose(ctx, r, t.provisional && acceptsProvisional(e.level)); failed != nil {
 		return "", failed
 	}
+	t.tx.Rest()       // the client may not read
+	defer t.tx.Work() // again, until run ends
 	if failed := e.sendPending(); failed != nil {
 		return "", failed
 	}
 	if r.Columns != nil {
-		if failed := e.sendSpooledRows(r); failed != nil && r.Wrote {
+		if failed := t.sendRows(ctx, &e.out, r); failed != nil && r.Wrote {
 			// The statement cannot be undone alone, and its client must not commit changes whose rows it has lost.
 			t.tx.Kill(fmt.Errorf("sending the rows of a write: %s", failed.Message))
 			return "", failed.WholeTransaction()
@@ -136,7 +139,7 @@ func (t *localTx) runStatement(ctx context.Context, e *execution, text string, a
 			return "", failed
 		}
 	}
-	done := &sqlpb.Done{RowsAffected: r.RowsAffected, LastInsertId: r.LastInsertID, Index: uint64(e.server.replica.Applied()), Wrote: r.Wrote}
+	done := &sqlpb.Done{RowsAffected: r.RowsAffected, LastInsertId: r.LastInsertID, Index: uint64(t.tx.Seen()), Wrote: r.Wrote}
 	return rest, e.finish(done)
 }
 
@@ -159,20 +162,31 @@ func statementError(err error) *fault.Error {
 	return fault.FromEngine(err)
 }
 
-// sendSpooledRows sends the rows of a statement in a transaction.
-func (e *execution) sendSpooledRows(r engine.StepResult) *fault.Error {
-	err := e.out.Columns(r.Columns)
+// sendRows sends the rows of a statement. The transaction is idle since the last frame that the client has accepted. The end of
+// ctx ends only a read, because the rows of a write cannot be left out.
+func (t *localTx) sendRows(ctx context.Context, out *Output, r engine.StepResult) *fault.Error {
+	err := out.Columns(r.Columns)
 	if err == nil {
-		err = r.Rows.Each(e.out.Row)
+		err = r.Rows.Each(func(row []byte) error {
+			if err := out.Row(row); err != nil || out.rows.Count > 0 {
+				return err
+			}
+			if t.tx.Rest(); r.Wrote {
+				return nil
+			}
+			return ctx.Err()
+		})
 	}
 	switch {
-	case e.out.Err != nil:
-		return e.out.Err
+	case out.Err != nil:
+		return out.Err
+	case err != nil && err == ctx.Err():
+		return fault.Ended(ctx)
 	case err != nil:
 		return fault.FromEngine(err)
 	}
-	if e.out.Flush(false) != nil {
-		return e.out.Err
+	if out.Flush(false) != nil {
+		return out.Err
 	}
 	return nil
 }

@@ -22,6 +22,7 @@ type Progress interface {
 	CatchingUp() *fault.Error
 	IsCatchingUp() bool
 	LacksEntries() bool
+	RefuseStuck() *fault.Error
 	Roster() []*sqlpb.Member
 }
 

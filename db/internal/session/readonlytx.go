@@ -21,9 +21,10 @@ func (t *readOnlyTx) broken() bool { return false }
 
 func (t *readOnlyTx) abort(error) { t.session.server.closePin(t.pin) }
 
-func (t *readOnlyTx) rollback(context.Context, *sqlpb.Rollback) *fault.Error {
+func (t *readOnlyTx) rollback(context.Context, *sqlpb.Rollback) (raft.Index, *fault.Error) {
+	index := t.pin.Index()
 	t.abort(errRolledBack)
-	return nil
+	return index, nil
 }
 
 func (t *readOnlyTx) prepare(ctx context.Context, id uint64, text string) *sqlpb.ServerFrame {

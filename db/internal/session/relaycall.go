@@ -41,6 +41,8 @@ type relayCall struct {
 	mu    sync.Mutex // guards the fields below
 	ended bool       // no more frames are expected, so cancel has no effect
 	grace *time.Timer
+	// forwarding reports that a frame of the leader is being forwarded. The leader is not silent then.
+	forwarding bool
 }
 
 // RelayControl executes a verb on the leader, forwards its result, and returns the last frame. changes reports that the verb
@@ -115,7 +117,9 @@ func (c *relayCall) run(ctx context.Context, leader raft.ID) *fault.Error {
 			return c.relayLost(ctx, err)
 		}
 		c.changedRows = c.changedRows || answer.GetDone().GetRowsAffected() > 0
+		c.setForwarding(true)
 		final, failed := c.forward(ctx, answer)
+		c.setForwarding(false)
 		if failed != nil || final {
 			return failed
 		}
@@ -138,7 +142,10 @@ func (c *relayCall) cancel(ctx context.Context) {
 		c.mu.Unlock()
 		return
 	}
-	c.grace = time.AfterFunc(c.session.server.cluster.AnswerTimeout(relayGrace), func() { c.relay.abandon(errSilent) })
+	c.grace = time.AfterFunc(c.graceTime(), func() { c.relay.abandon(errSilent) })
+	if c.forwarding {
+		c.grace.Reset(stallGrace)
+	}
 	c.mu.Unlock()
 	if why := context.Cause(ctx); errors.Is(why, context.DeadlineExceeded) || errors.Is(why, engine.ErrNoDatabase) {
 		return
@@ -146,6 +153,28 @@ func (c *relayCall) cancel(ctx context.Context) {
 	// The Cancel contains the id of the request, so the leader ignores it after the end of the request.
 	if c.relay.send(&sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Cancel{Cancel: &sqlpb.Cancel{Id: c.id}}}) != nil {
 		c.relay.close()
+	}
+}
+
+func (c *relayCall) graceTime() time.Duration {
+	return c.session.server.cluster.AnswerTimeout(relayGrace)
+}
+
+// setForwarding begins the grace of a cancelled request in a transaction again: for the client while it gets a frame, and then for
+// the leader.
+func (c *relayCall) setForwarding(is bool) {
+	if c.only == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.forwarding = is
+	switch {
+	case c.grace == nil || !c.grace.Stop():
+	case is:
+		c.grace.Reset(stallGrace)
+	default:
+		c.grace.Reset(c.graceTime())
 	}
 }
 
@@ -220,7 +249,7 @@ func (c *relayCall) forward(ctx context.Context, answer *sqlpb.ServerFrame) (fin
 		return true, c.relayLost(ctx, fmt.Errorf("it answered request %d instead of %d", id, c.id))
 	}
 	if done := answer.GetDone(); done != nil {
-		if done.Wrote {
+		if done.Wrote && c.only == nil { // in a transaction it has no entry yet, and the wait would keep the write lock
 			c.awaitWrite(ctx, raft.Index(done.Index))
 		}
 		if !done.More {
@@ -229,6 +258,9 @@ func (c *relayCall) forward(ctx context.Context, answer *sqlpb.ServerFrame) (fin
 		}
 	}
 	c.forwarded = true
+	if c.only != nil { // a cancelled request must not cost the relay, and with it the transaction
+		ctx = c.session.stream.Context()
+	}
 	failed = c.session.reserveMemory(ctx, len(answer.GetRows().GetPacked()))
 	if failed == nil {
 		failed = c.session.Send(answer)
@@ -247,12 +279,12 @@ func (c *relayCall) forward(ctx context.Context, answer *sqlpb.ServerFrame) (fin
 const applyCheck = 500 * time.Millisecond
 
 // awaitWrite waits until this node has applied a write of the leader. The write succeeds even if the deadline ends the
-// wait, or if this node cannot apply entries because of a full disk, because it is committed.
+// wait, or if this node cannot store or apply entries, because it is committed.
 func (c *relayCall) awaitWrite(ctx context.Context, index raft.Index) {
 	ctx, cancel := c.session.server.cluster.WhileLongEntry(ctx)
 	defer cancel()
-	replica := c.session.server.replica
-	for waiting := true; waiting && ctx.Err() == nil && replica.ApplyErr() == nil; {
+	replica, progress := c.session.server.replica, c.session.server.progress
+	for waiting := true; waiting && ctx.Err() == nil && replica.ApplyErr() == nil && progress.RefuseStuck() == nil; {
 		part, cancel := context.WithTimeout(ctx, applyCheck)
 		_ = replica.WaitApplied(part, index)
 		waiting = part.Err() != nil
@@ -267,6 +299,8 @@ func (c *relayCall) leaderError(ctx context.Context, e *sqlpb.Error) *fault.Erro
 	case e.Class == sqlpb.Class_CLASS_SHUTTING_DOWN && e.Retry == sqlpb.Retry_RETRY_SAME && !c.forwarded:
 		// The leader is shutting down, not this node: the request is sent to the next leader.
 		return c.session.server.cluster.LeaderLost(c.relay.leader, errors.New("it is shutting down"))
+	case e.Class == sqlpb.Class_CLASS_CANCELLED && c.changes && !c.forwarded && c.session.server.isClosing():
+		return fault.ShuttingDown() // the leader has executed nothing, and does not know why this node has cancelled the request
 	case e.Class == sqlpb.Class_CLASS_CANCELLED && ctx.Err() != nil && !c.changes:
 		return fault.Ended(ctx) // the leader does not know the reason of the cancellation
 	}

@@ -32,18 +32,18 @@ func (t *relayedTx) abort(why error) {
 }
 
 // rollback waits for the leader only if that has to confirm provisional results.
-func (t *relayedTx) rollback(ctx context.Context, r *sqlpb.Rollback) *fault.Error {
+func (t *relayedTx) rollback(ctx context.Context, r *sqlpb.Rollback) (raft.Index, *fault.Error) {
 	if !t.disclosed {
 		t.abort(errRolledBack)
-		return nil
+		return 0, nil
 	}
 	call := relayCall{session: t.session, id: r.Id, only: t.relay, frame: &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Rollback{Rollback: r}}}
 	failed := call.run(ctx, t.relay.leader)
 	if failed == nil || call.leaderErr != nil {
-		return failed
+		return raft.Index(call.last.GetDone().GetIndex()), failed
 	}
 	t.abort(errRolledBack)
-	return store.UnconfirmedError(failed)
+	return 0, store.UnconfirmedError(failed)
 }
 
 // prepare asks the leader, because only that node has the changes of the transaction.
@@ -64,6 +64,8 @@ func (t *relayedTx) commit(ctx context.Context, c *sqlpb.Commit) (raft.Index, *f
 		index, failed := call.commit(ctx, leader)
 		if call.leaderErr.GetTransaction() == sqlpb.Transaction_TRANSACTION_OPEN {
 			t.session.open(t)
+		} else if failed != nil && failed.Class == sqlpb.Class_CLASS_SHUTTING_DOWN {
+			failed = failed.WholeTransaction()
 		}
 		return index, failed
 	})
@@ -97,8 +99,8 @@ func (t *relayedTx) run(ctx context.Context, e *execution) *fault.Error {
 	e.last, e.forwarded = call.last, call.forwarded
 	t.hasChanged = t.hasChanged || call.changedRows
 	t.disclosed = t.disclosed || t.hasChanged && t.provisional && acceptsProvisional(e.level)
-	if failed == nil {
-		return nil
+	if failed == nil || call.relay == nil && ctx.Err() != nil { // then it was not sent
+		return failed
 	}
 	e.setValues(call.leaderErr.GetSessionValues())
 	switch now := call.leaderErr.GetTransaction(); {

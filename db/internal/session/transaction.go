@@ -26,8 +26,9 @@ type transaction interface {
 	commit(ctx context.Context, c *sqlpb.Commit) (raft.Index, *fault.Error)
 	// abort undoes the changes and releases what the transaction holds.
 	abort(why error)
-	// rollback is abort at the request of the client. It returns an error if provisional results cannot be confirmed.
-	rollback(ctx context.Context, r *sqlpb.Rollback) *fault.Error
+	// rollback is abort at the request of the client. It returns an index that includes the provisional results, or an error
+	// if they cannot be confirmed.
+	rollback(ctx context.Context, r *sqlpb.Rollback) (raft.Index, *fault.Error)
 	// broken reports whether the transaction has ended without the client, which can then only roll back.
 	broken() bool
 	// writes reports whether the transaction may hold the write lock.
@@ -130,6 +131,9 @@ func (s *Session) beginAtLeader(ctx context.Context, b *sqlpb.Begin, leader raft
 		s.open(&localTx{session: s, tx: t, provisional: b.Provisional})
 		return s.server.replica.Applied(), nil
 	}
+	if failed := s.server.progress.RefuseStuck(); failed != nil {
+		return 0, failed
+	}
 	relayed := &sqlpb.Begin{Id: b.Id, Immediate: true, SessionValues: b.SessionValues,
 		Concurrent: b.Concurrent, Provisional: b.Provisional, WritesFirst: b.WritesFirst}
 	call := relayCall{session: s, id: b.Id, frame: &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Begin{Begin: relayed}}}
@@ -163,12 +167,15 @@ func (s *Session) pinSnapshot(ctx context.Context, b *sqlpb.Begin) (raft.Index, 
 // rollbackTransaction executes a Rollback and returns its last frame.
 func (s *Session) rollbackTransaction(ctx context.Context, r *sqlpb.Rollback) *sqlpb.ServerFrame {
 	tx := s.tx
-	if s.open(nil); tx != nil {
-		if failed := tx.rollback(ctx, r); failed != nil {
-			return s.ErrorFrame(r.Id, failed)
-		}
+	s.open(nil)
+	if tx == nil {
+		return s.doneTransaction(r.Id, s.server.replica.Applied())
 	}
-	return s.doneTransaction(r.Id, s.server.replica.Applied())
+	seen, failed := tx.rollback(ctx, r)
+	if failed != nil {
+		return s.ErrorFrame(r.Id, failed)
+	}
+	return s.doneTransaction(r.Id, max(seen, s.server.replica.Applied()))
 }
 
 var (

@@ -137,11 +137,7 @@ func (g *gate) wait(ctx context.Context, w *gateWaiter) *fault.Error {
 		return nil
 	default:
 	}
-	first := g.idle
-	if w.urgent {
-		first = 0
-	}
-	timer := time.NewTimer(first)
+	timer := time.NewTimer(g.endIdleHolder(w))
 	defer timer.Stop()
 	for {
 		select {
@@ -155,7 +151,7 @@ func (g *gate) wait(ctx context.Context, w *gateWaiter) *fault.Error {
 	}
 }
 
-// endIdleHolder ends the holder if w is urgent, or if the holder has been idle for the limit since w began to wait. It
+// endIdleHolder ends the holder if w is urgent, or if the holder has been idle for the limit. It
 // returns the time until the next check.
 func (g *gate) endIdleHolder(w *gateWaiter) time.Duration {
 	g.mu.Lock()
@@ -171,9 +167,6 @@ func (g *gate) endIdleHolder(w *gateWaiter) time.Duration {
 	quiet, is := holder.idleSince()
 	if !is {
 		return g.idle
-	}
-	if quiet.Before(w.since) {
-		quiet = w.since
 	}
 	if left := g.idle - time.Since(quiet); left > 0 {
 		return left

@@ -152,7 +152,7 @@ func (t *Tx) Commit(ctx context.Context, seq uint64) (raft.Index, *fault.Error) 
 		return 0, failed
 	}
 	if steps == nil { // Disclose has confirmed all that it has read
-		return st.replica.Applied(), nil
+		return t.Seen(), nil
 	}
 	_, enough := st.disk.HaveSpaceAhead()
 	result, failed := st.submit(ctx, submission{

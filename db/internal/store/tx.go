@@ -72,12 +72,19 @@ func (t *Tx) Work() (done func()) {
 	t.mu.Lock()
 	t.quiet = time.Time{}
 	t.mu.Unlock()
-	return func() {
-		t.mu.Lock()
-		t.quiet = time.Now()
-		t.mu.Unlock()
-	}
+	return t.Rest
 }
+
+// Rest marks the transaction as idle from now on, for example while it waits until its client reads.
+func (t *Tx) Rest() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.quiet = time.Now()
+}
+
+// Seen returns an index that includes all committed entries whose rows the transaction may have read. The replica publishes its
+// applied index later than the database.
+func (t *Tx) Seen() raft.Index { return max(t.store.replica.Applied(), t.store.engine.Applied()) }
 
 // Enter acquires the write lock for a request, unless the transaction has it. After an error that permits to repeat the request, the
 // transaction is still open.
