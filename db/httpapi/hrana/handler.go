@@ -55,8 +55,9 @@ type Options struct {
 
 type handler struct {
 	Options
-	streams *streams
-	stored  storedSizes
+	streams     *streams
+	stored      storedSizes
+	lostPragmas lostPragmas
 }
 
 // New returns a handler for the paths of the protocol. It answers 404 to all other paths. The server must authenticate

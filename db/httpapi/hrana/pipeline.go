@@ -36,6 +36,12 @@ func (h *handler) servePipeline(w http.ResponseWriter, r *http.Request) {
 			h.streams.end(s)
 		}
 	}()
+	if !s.resumed {
+		if refused := h.checkRebuild(r.Context(), s, body.outline()); refused != nil {
+			h.refuse(w, r, refused)
+			return
+		}
+	}
 	p := h.newPipeline(r, s)
 	p.response = append(p.response, '[')
 	closed := false
