@@ -26,7 +26,7 @@ func (s *separatedFile) findFields(source Source) error {
 	}
 	rest = after(s.options.Skip)
 	if s.creates() {
-		s.top, err = s.options.findNewHeader(rest)
+		s.top, err = s.options.findNewHeader(rest, s.separator)
 	} else {
 		s.top, err = s.options.findHeader(records[:len(records)-len(rest)], rest)
 	}

@@ -18,7 +18,7 @@ type top struct {
 }
 
 // findNewHeader finds the header among the first records of a file from which a table is created.
-func (o *Options) findNewHeader(records []record) (top, error) {
+func (o *Options) findNewHeader(records []record, separator byte) (top, error) {
 	switch {
 	case len(records) == 0:
 		return top{}, fmt.Errorf("%s has no header line to create a table from", o.Name)
@@ -32,9 +32,10 @@ func (o *Options) findNewHeader(records []record) (top, error) {
 	switch found, later := judge(header, rows), laterStart(records, at); {
 	case found == isRow:
 		const reason = "the line looks like a row and not like a header"
-		return top{}, o.unclearHeader(records, header.line, reason, at, later)
+		return top{}, o.unclearHeader(records, separator, header.line, reason, at, later)
 	case !sure, later > at:
-		return top{}, o.unclearHeader(records, records[0].line, "the line may be a title or the header", later, at)
+		const reason = "the line may be a title or the header"
+		return top{}, o.unclearHeader(records, separator, records[0].line, reason, later, at)
 	default:
 		return top{header: header, assumed: found != isHeader}, nil
 	}
@@ -158,27 +159,39 @@ func isPreamble(above, rows []record) bool {
 }
 
 // unclearHeader returns the error that offers each place at which the table may begin.
-func (o *Options) unclearHeader(records []record, line int, reason string, places ...int) error {
+func (o *Options) unclearHeader(records []record, separator byte, line int, reason string, places ...int) error {
 	full, _ := fullest(records)
 	places = append(places, full, 0)
 	places = append(places, starts(records)...)
 	var readings []reading
 	for _, at := range places {
 		r, flags := records[at], skipFlag(records[at])
-		switch {
-		case len(r.cells) == 1 && usualWidth(records) > 1:
-			readings = append(readings, reading{flags + "--header --one-column", []string{"names: " + r.text()}})
-			continue
-		case judge(r, records[at+1:]) != isHeader && (r.filled() > 1 || likeRows(r, records[at+1:])):
+		if judge(r, records[at+1:]) != isHeader {
 			readings = append(readings, readingOf(flags+"--no-header", records[at:]))
 		}
-		readings = append(readings, headedReading(flags+"--header", records[at:]))
+		if len(r.cells) == 1 && usualWidth(records) > 1 {
+			readings = append(readings, headedReading(flags+"--header --one-column", joined(records[at:], separator)))
+		} else {
+			readings = append(readings, headedReading(flags+"--header", records[at:]))
+		}
 	}
 	if at := shortHeader(records); at >= 0 && o.RowNames == 0 &&
 		(len(records[at].cells) > 1 || records[at+1].hasValues()) {
 		readings = append(readings, headedReading("--row-names", withRowNames(records, at)[at:]))
 	}
 	return o.ambiguous(line, reason, readings...)
+}
+
+// joined returns the records that an error shows, each as one value.
+func joined(records []record, separator byte) (whole []record) {
+	for _, r := range records[:min(len(records), shownRows)] {
+		between := string([]byte{separator})
+		if r.spaced {
+			between += " "
+		}
+		whole = append(whole, record{cells: []string{strings.Join(r.cells, between)}, line: r.line})
+	}
+	return whole
 }
 
 // starts returns the indexes of the first record after an empty line, and of the first one after single texts.
