@@ -9,7 +9,7 @@ func (s *separatedFile) checkFirst(r record) error {
 		s.warn(s.header.line, "the file has no row below its header; use %s--no-header if the line is a row",
 			skipFlag(s.header))
 	}
-	if r.number == 0 || r.hasValues() || s.options.Header != 0 || s.options.Skip > 0 && !s.creates() {
+	if r.number == 0 || r.hasValues() || s.export || s.options.Header != 0 || s.options.Skip > 0 && !s.creates() {
 		return nil
 	}
 	var odd *field

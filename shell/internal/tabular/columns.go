@@ -27,6 +27,7 @@ func (p *Plan) newField(name string, column int) *field {
 	case f.target != nil:
 		f.mayBeNumeric = f.target.numeric() && (!p.options.Text || f.target != stored)
 		f.coerced = !f.mayBeNumeric && stored != nil && stored.converts()
+		f.vector = f.target.vector() && (!p.options.Text || f.target != stored)
 	case p.creates():
 		f.mayBeNumeric = !p.options.Text && p.format == Separated
 	}
@@ -193,7 +194,12 @@ func (p *Plan) warnAboutValues(f *field) {
 	if column.real() {
 		report(f.wide, "and rounds %s with too many digits, first %s", "integer")
 	}
-	if texts := f.filled.count - f.blobs.count; column.binary() && !column.vector() && texts > 0 {
+	switch texts := f.filled.count - f.blobs.count - f.vectors; {
+	case texts == 0:
+	case f.vector:
+		p.warn(f.filled.line, "column %q is %s, but gets %s instead of a vector of this type", f.target.Name,
+			f.target.Type, counted(texts, "text"))
+	case column.binary() && !column.vector():
 		p.warn(f.filled.line, "column %q is %s, but gets %s instead of a blob", column.Name, column.Type,
 			counted(texts, "text"))
 	}

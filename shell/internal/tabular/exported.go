@@ -2,6 +2,7 @@ package tabular
 
 import (
 	"encoding/hex"
+	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -71,6 +72,9 @@ func (s *separatedFile) observeCell(f *field, cell string, mark cellMark, line i
 			f.exported.add(line, cell)
 		}
 	}
+	if f.mayBeNumeric && isEmpty(cell) && (cell != "" || mark == quotedCell) {
+		f.altered.add(line, cell)
+	}
 	f.observe(cell, line, s.options.Decimal)
 	return len(cell)
 }
@@ -85,12 +89,35 @@ func (s *separatedFile) exportDialect() bool {
 // mayBeExport reports whether the shell could have written the file.
 func (s *separatedFile) mayBeExport(t *tally) bool {
 	return s.exportDialect() && !s.origin.foreign && !t.short.found() && !t.long.found() && !t.stray.found() &&
-		s.lines.empty == 0 && (s.skipped == 0 || s.options.Skip > 0) && !slices.ContainsFunc(s.fields, foreignNumbers)
+		s.lines.empty == 0 && (s.skipped == 0 || s.options.Skip > 0) && !slices.ContainsFunc(s.fields, s.foreignValues)
 }
 
-// foreignNumbers reports whether a column for numbers has one that the shell writes otherwise, such as 2.50 or 1,234.
-func foreignNumbers(f *field) bool {
-	return f.target != nil && f.mayBeNumeric && (f.comma.found() || f.withPoint.style&(trailingZero|grouped|plus) != 0)
+// foreignValues reports whether a column has a value that no export of it has: a number such as 2.50, or NULL although
+// it is NOT NULL.
+func (s *separatedFile) foreignValues(f *field) bool {
+	return f.target != nil && f.padded || f.empties && f.column != noColumn && s.options.Table[f.column].NotNull
+}
+
+// formatted reports whether a column for numbers has one such as 1,234, which an export has only as a text.
+func formatted(f *field) bool { return f.target != nil && f.numbers > f.literals }
+
+// decideAltered decides about the texts in the columns for numbers, in a file that may be an export of the table. They
+// stay texts if it surely is one, and are otherwise converted with a warning.
+func (p *Plan) decideAltered(sure bool) {
+	o := &p.options
+	for _, f := range p.fields {
+		switch {
+		case !f.altered.found() || f.column == noColumn || f.target != &o.Table[f.column]:
+		case o.Decimal != 0 || o.EmptyIsNull != 0:
+		case sure:
+			f.verbatim, f.mayBeNumeric, f.code = true, false, finding{}
+			p.warn(f.altered.line, "column %q is %s, but keeps %s of the export as text, first %s; %s converts them",
+				f.name, f.target.Type, counted(f.altered.count, "value"), f.altered.value, typeFlag(f, "NUMERIC"))
+		default:
+			p.warn(f.altered.line, "column %q is %s, and converts %s to a number or NULL, first %s; %s keeps them",
+				f.name, f.target.Type, counted(f.altered.count, "text"), f.altered.value, typeFlag(f, "TEXT"))
+		}
+	}
 }
 
 // namesTable reports whether the header has exactly the names of all columns of the existing table, in their order.
@@ -110,6 +137,12 @@ func (s *separatedFile) namesTable() bool {
 func (s *separatedFile) decideOrigin(t *tally) {
 	o, possible := &s.options, s.mayBeExport(t)
 	free := !o.Text && o.EmptyIsNull != No
+	// Other programs quote an empty text only if they quote all texts, or if it is alone in its line.
+	sure := s.origin.emptyText && len(s.fields) > 1
+	if free && possible && s.namesTable() {
+		s.decideAltered(sure)
+	}
+	possible = possible && (sure || !slices.ContainsFunc(s.fields, formatted))
 	s.export = free && possible && s.namesTable()
 	s.nulls = o.EmptyIsNull == Yes || s.export || free && s.origin.emptyText
 	s.nullRows = s.nulls && (possible || o.EmptyIsNull == Yes) && !slices.ContainsFunc(s.fields, func(f *field) bool {
@@ -128,11 +161,51 @@ func (s *separatedFile) decideOrigin(t *tally) {
 				f.name, counted(f.exported.count, "number"), f.exported.value, typeFlag(f, "TEXT"))
 		}
 	}
+	s.warnAboutNulls()
 	// The rest of the file may look like an export of the table, also of one that is created from its header.
 	empties := t.blanks > 0 || slices.ContainsFunc(s.fields, func(f *field) bool { return f.empties })
 	if free && empties && !s.nulls && s.exportDialect() && s.header.number == 1 && (s.creates() || s.namesTable()) {
 		s.Resume = "--empty text"
 	}
+}
+
+// warnAboutNulls reports the empty values that are NULL although other programs write the same file for empty texts.
+func (s *separatedFile) warnAboutNulls() {
+	hasBlobs := func(f *field) bool { return f.blobs.found() }
+	if !s.export || s.options.EmptyIsNull != 0 || s.origin.emptyText || slices.ContainsFunc(s.fields, hasBlobs) {
+		return
+	}
+	for _, f := range s.fields {
+		if f.empties && f.column != noColumn && !f.mayBeNumeric && !f.vector {
+			s.AssumedNull = append(s.AssumedNull, s.options.Table[f.column].Name)
+		}
+	}
+	if len(s.AssumedNull) > 0 {
+		s.Warnings = append(s.Warnings, fmt.Sprintf("%s: empty values in %s are NULL, because the file has the "+
+			"form of an export of the table; --empty text stores empty texts", s.options.Name, quoteAll(s.AssumedNull)))
+	}
+}
+
+// nullFact describes what the empty values in columns of text become, or returns "" if none is NULL.
+func (s *separatedFile) nullFact() string {
+	var nulls, texts []string
+	for _, f := range s.fields {
+		switch {
+		case !s.nulls || !f.empties || f.decimal != 0 || f.position == noColumn:
+		case s.emptyIsNull(f):
+			nulls = append(nulls, f.name)
+		default:
+			texts = append(texts, f.name)
+		}
+	}
+	const fact = "empty values without quotation marks are NULL"
+	switch {
+	case len(nulls) == 0:
+		return ""
+	case len(texts) > 0:
+		return fact + " except in " + quoteAll(texts)
+	}
+	return fact
 }
 
 // value returns the value of a cell.
@@ -145,7 +218,7 @@ func (s *separatedFile) value(f *field, cell string, mark cellMark) any {
 		return nil
 	case f.binary && isBlobLiteral(cell):
 		return decodeHex(cell[2 : len(cell)-1])
-	case s.export && f.exported.found():
+	case s.export && f.exported.found(), f.verbatim:
 		if number, is := numberOf(cell); is {
 			return number
 		}

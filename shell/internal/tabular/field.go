@@ -35,6 +35,10 @@ type field struct {
 	mayBeNumeric bool
 	// coerced is set if the texts are not converted, but SQLite stores those that are literals as numbers.
 	coerced bool
+	// vector is set if lists of numbers are converted to vectors.
+	vector bool
+	// verbatim is set for a column of numbers in an export: what is not written as the shell writes numbers is a text.
+	verbatim bool
 
 	filled   finding // values that are not empty
 	numbers  int64
@@ -48,6 +52,11 @@ type field struct {
 	blobs    finding // values that are written as blobs
 	exported finding // numbers in a column without a type, written as the shell exports them
 	empties  bool    // a value is empty and not quoted
+	vectors  int64
+	// altered contains the texts that the conversion makes numbers or NULL, and that SQLite would keep: 1,234 or "".
+	altered finding
+	// padded is set by a literal that the shell writes shorter, such as 2.50 or +1.
+	padded bool
 	// point and comma are the numbers that are valid with only that decimal separator. Numbers such as 1,234 are valid with
 	// both, and have two values.
 	point, comma, pointOrGroup, commaOrGroup finding
@@ -72,6 +81,11 @@ func (f *field) observe(cell string, line int, decimal byte) {
 	if f.filled.add(line, cell); f.coerced {
 		if n := parseNumber(cell, '.'); n.literal && (n.style&redundant != 0 || n.long) {
 			f.code.add(line, cell)
+		}
+	}
+	if f.vector {
+		if _, is := f.target.vectorOf(cell); is {
+			f.vectors++
 		}
 	}
 	if !f.mayBeNumeric {
@@ -102,7 +116,9 @@ func (f *field) observe(cell string, line int, decimal byte) {
 		f.commaOrGroup.add(line, cell)
 	}
 	if f.numbers++; point.literal {
-		f.literals++
+		f.literals, f.padded = f.literals+1, f.padded || point.style&(trailingZero|plus) != 0
+	} else {
+		f.altered.add(line, cell)
 	}
 	f.withPoint.add(point.traits)
 	f.withComma.add(comma.traits)
@@ -154,6 +170,11 @@ var infinities = map[string]float64{"Inf": math.Inf(1), "-Inf": math.Inf(-1)}
 
 // convert returns the value of a text.
 func (f *field) convert(cell string) any {
+	if f.vectors > 0 {
+		if blob, is := f.target.vectorOf(cell); is {
+			return blob
+		}
+	}
 	if f.decimal == 0 {
 		return cell
 	}

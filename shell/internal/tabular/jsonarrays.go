@@ -12,6 +12,10 @@ import (
 func (j *jsonFile) findElements(source Source) error {
 	records, err := j.firstArrays(source)
 	o := &j.options
+	fits := func(r record) bool { return len(r.cells) == len(j.layout.names) }
+	if !slices.ContainsFunc(records, fits) || o.Header != 0 {
+		j.layout.names = nil
+	}
 	switch {
 	case err != nil:
 		return err
@@ -21,9 +25,6 @@ func (j *jsonFile) findElements(source Source) error {
 		return nil
 	}
 	first := records[0]
-	if len(j.layout.names) != len(first.cells) || o.Header != 0 {
-		j.layout.names = nil
-	}
 	found := judge(first, records[1:])
 	names := found == isHeader || found == mayBeHeader || found == undecided && !slices.Contains(first.marks, plainCell)
 	switch {
@@ -94,8 +95,9 @@ func (j *jsonFile) membersOf(o object) ([]member, error) {
 		return nil, errors.New("the value is an array among objects: if it contains the rows, use --path " +
 			argument(path))
 	case len(o.members) > len(j.elements) && !j.options.IgnoreExtra:
-		return nil, fmt.Errorf("the array has more elements than the %s: use --ignore-extra to drop the last ones",
-			counted(int64(len(j.elements)), "column"))
+		return nil, fmt.Errorf("the array has more elements than the %s, and %.40s is left over: "+
+			"use --ignore-extra to drop the last ones",
+			counted(int64(len(j.elements)), "column"), o.members[len(j.elements)].value)
 	}
 	members := o.members[:min(len(o.members), len(j.elements))]
 	for i := range members {

@@ -26,8 +26,10 @@ type jsonLayout struct {
 	byColumns bool
 	// lines is set if each array at the top is one record.
 	lines bool
-	// names contains the names of the elements of records that are arrays, if the file has them elsewhere.
-	names []string
+	// names contains the names of the elements of records that are arrays, if the file has them beside the records, in
+	// the member namesAt.
+	names   []string
+	namesAt string
 }
 
 // object is one record of JSON, or a value beside the records.
@@ -36,6 +38,8 @@ type object struct {
 	line, last int
 	number     int64 // 0 beside the records
 	positional bool  // it is an array, whose elements have no names
+	spaced     bool  // white space follows a colon or a comma between its members
+	names      bool  // it is the value from which the layout has its names
 	// skipped is the reason why it is no row, and name that of a value beside the records.
 	skipped, name string
 }
@@ -169,8 +173,11 @@ func (w *jsonWalk) descend(steps int, first byte) error {
 		if err := w.skip(); err != nil {
 			return err
 		}
-		name = pathText(append(w.path[:steps:steps], name))
-		return w.visit(object{line: line, last: w.line, skipped: "a value beside the rows", name: name})
+		return w.visit(object{
+			line: line, last: w.line, skipped: "a value beside the rows",
+			name:  pathText(append(w.path[:steps:steps], name)),
+			names: w.names != nil && steps == len(w.path)-1 && name == w.namesAt,
+		})
 	})
 }
 
@@ -199,6 +206,7 @@ func (w *jsonWalk) record(key string, keyed bool, first byte) error {
 	switch {
 	case first == '{', first == '[' && !keyed:
 		o.members, o.positional = w.members(o.members), first == '['
+		o.spaced = slices.ContainsFunc(w.marks, func(at int) bool { return value[at+1] <= ' ' })
 	case !keyed:
 		o.skipped = "null is no row"
 	case first != 'n':

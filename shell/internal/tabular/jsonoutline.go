@@ -104,6 +104,7 @@ func (j *jsonReader) outlineObject(path []string) (o outline, err error) {
 	o.object, o.digits = true, true
 	var kin kinship
 	var names []string
+	var namesAt string
 	err = j.each(func(name string, first byte) (err error) {
 		o.addKind(first)
 		o.digits = o.digits && strings.Trim(name, "0123456789") == ""
@@ -114,7 +115,7 @@ func (j *jsonReader) outlineObject(path []string) (o outline, err error) {
 		switch below := append(path[:len(path):len(path)], name); {
 		case first == '[':
 			if inner, err = j.outlineArray(below); len(inner.names) > 0 {
-				names = inner.names
+				names, namesAt = inner.names, name
 			}
 		case first == '{' && len(path) < outlineDepth:
 			inner, err = j.outlineObject(below)
@@ -127,7 +128,7 @@ func (j *jsonReader) outlineObject(path []string) (o outline, err error) {
 	})
 	for i, t := range o.tables {
 		if len(t.path) == len(path)+1 {
-			o.tables[i].names = names
+			o.tables[i].names, o.tables[i].namesAt = names, namesAt
 		}
 	}
 	o.addOwnTables(path, &kin)
@@ -171,7 +172,7 @@ func (o *Options) findLayout(source Source) (l jsonLayout, warning string, err e
 	root, alone := j.outlineOnly(first)
 	if l.selected {
 		if i := slices.IndexFunc(root.tables, func(t table) bool { return slices.Equal(t.path, l.path) }); i >= 0 {
-			l.names = root.tables[i].names
+			l.names, l.namesAt = root.tables[i].names, root.tables[i].namesAt
 		}
 		return l, "", nil
 	}
@@ -181,6 +182,9 @@ func (o *Options) findLayout(source Source) (l jsonLayout, warning string, err e
 		err = o.errorAt(j.line, "%w", alone)
 	case alone != nil:
 	case root.isRowOf(newMatcher(o.Table)):
+		if rivals := o.rivals(source, root); len(rivals) > 0 && o.Format != JSON {
+			err = o.unclearLayout(source, line, rivals)
+		}
 	case len(root.tables) == 0 && root.count > maxColumns && o.Format == 0:
 		return jsonLayout{selected: true}, "", nil
 	case len(root.tables) == 0 && (root.kind == '{' || root.kind != '?' && root.count > outlineNames):
@@ -202,6 +206,29 @@ func (o *outline) isRowOf(columns matcher) bool {
 	known := func(name string) bool { return columns.find(name) != noColumn }
 	return len(o.names) > 0 && !slices.ContainsFunc(o.names, func(name string) bool { return !known(name) }) ||
 		slices.ContainsFunc(o.tables, func(t table) bool { return len(t.path) > 0 && known(t.path[0]) })
+}
+
+// rivals returns the places in an object whose rows fill as many columns of the table as the object itself does.
+func (o *Options) rivals(source Source, root outline) []table {
+	columns := newMatcher(o.Table)
+	named := func(names []string) int { return columns.match(record{cells: names}).known }
+	return slices.DeleteFunc(slices.Clone(root.tables), func(t table) bool {
+		filled := 0
+		_, _ = o.walk(source, t.jsonLayout, func(row object) error { // the rows before an error decide
+			var names []string
+			for _, m := range row.members {
+				names = append(names, o.memberName(m.name))
+			}
+			if filled = max(filled, named(names)); row.positional && len(names) <= len(o.Table) {
+				filled = max(filled, len(names))
+			}
+			if row.number >= headRecords {
+				return io.EOF
+			}
+			return nil
+		})
+		return filled < max(1, named(root.names))
+	})
 }
 
 // outlineOnly returns the outline of the object that comes next. The error is nil if it is valid and ends the file, and

@@ -42,9 +42,10 @@ const (
 	bareExponent                    // 1E3, 12e4
 	decimalStyle                    // 1.5, 1e3
 	unusual                         // -0, .5, 5., 007, −1, 1'234
+	overlong                        // 0.10000000000000001, which is the same REAL as 0.1
 
 	// redundant contains the styles of numbers that have a shorter text.
-	redundant = zeroFraction | trailingZero | grouped | plus | exponentStyle | unusual
+	redundant = zeroFraction | trailingZero | grouped | plus | exponentStyle | unusual | overlong
 )
 
 func (s style) has(all style) bool { return s&all == all }
@@ -84,7 +85,7 @@ func (t traits) losesZeros() bool { return t.style.has(trailingZero) && t.scales
 func (t traits) mayCollide() bool {
 	s := t.style
 	return t.losesZeros() || s.has(wholeStyle|zeroFraction) || s.has(grouped|ungrouped) || s.has(plus|unsigned) ||
-		s&(exponentStyle|unusual) != 0
+		s&(exponentStyle|unusual|overlong) != 0
 }
 
 // otherMark returns the comma for the point, and the point for the comma.
@@ -202,7 +203,9 @@ func (n *number) measure(literal string) {
 	value, err := strconv.ParseFloat(literal, 64)
 	written := significant(literal)
 	// Some programs print a REAL with more digits than it needs. Such a number loses nothing.
-	n.long = err != nil || significant(strconv.FormatFloat(value, 'e', -1, 64)) != written &&
+	needless := significant(strconv.FormatFloat(value, 'e', -1, 64)) != written
+	n.style |= overlong.when(needless)
+	n.long = err != nil || needless &&
 		(len(written) > longestValue || significant(strconv.FormatFloat(value, 'e', len(written)-1, 64)) != written)
 	if n.long && err == nil && exactDigits < len(written) && len(written) <= realDigits && value != 0 &&
 		n.scales >= 1<<computedDigits {

@@ -20,6 +20,8 @@ type Plan struct {
 	Largest, LargestLine int
 	// Resume contains the flags that an import needs besides --skip to continue with the same values, or is empty.
 	Resume string
+	// AssumedNull contains the columns whose empty values are NULL only because the file may be an export of the table.
+	AssumedNull []string
 
 	options Options
 	typed   matcher // of options.Types
@@ -166,13 +168,15 @@ func (p *Plan) isNull(cell string) bool {
 
 // Summary returns one line with what was found.
 func (p *Plan) Summary() string {
-	var types, commas, groups []string
+	var types, commas, groups, vectors []string
 	facts := p.file.facts()
 	for _, f := range p.fields {
 		if f.decimal == ',' && (f.comma.found() || f.commaOrGroup.found() || f.pointOrGroup.found()) {
 			commas = append(commas, f.name)
 		} else if f.decimal == '.' && f.commaOrGroup.found() {
 			groups = append(groups, f.name)
+		} else if f.vectors > 0 {
+			vectors = append(vectors, f.name)
 		}
 	}
 	if len(commas) > 0 {
@@ -180,6 +184,9 @@ func (p *Plan) Summary() string {
 	}
 	if len(groups) > 0 {
 		facts = append(facts, "commas between thousands in "+quoteAll(groups))
+	}
+	if len(vectors) > 0 {
+		facts = append(facts, "lists of numbers as vectors in "+quoteAll(vectors))
 	}
 	if absent := p.absent(); len(absent) > 0 && p.rows > 0 {
 		facts = append(facts, "defaults for "+quoteAll(absent))

@@ -32,7 +32,8 @@ func load(source Source, options Options) (*Plan, []Row, error) {
 }
 
 // TestFiles proves that each file in testdata gives the summary, the warnings and the rows below it, or the error. The directive
-// is the name of the file, and a column of table= is NAME:TYPE:DEFAULT. A broken bar in a file is a backslash.
+// is the name of the file, and a column of table= is NAME:TYPE:DEFAULT, with :! for NOT NULL. A broken bar in a file
+// is a backslash.
 func TestFiles(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		if strings.Contains(path, "fuzz") {
@@ -72,8 +73,9 @@ func optionsOf(t *testing.T, d *datadriven.TestData) Options {
 		switch arg.Key {
 		case "table":
 			for _, column := range arg.Vals {
-				parts := strings.Split(column+"::", ":")
-				o.Table = append(o.Table, Column{Name: parts[0], Type: parts[1], Default: parts[2]})
+				parts := strings.Split(column+":::", ":")
+				o.Table = append(o.Table,
+					Column{Name: parts[0], Type: parts[1], Default: parts[2], NotNull: parts[3] == "!"})
 			}
 		case "skip", "footer":
 			n, err := strconv.ParseInt(arg.Vals[0], 10, 64)

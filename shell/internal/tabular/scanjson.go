@@ -40,6 +40,7 @@ type jsonFile struct {
 
 	last                    int64 // the number of the last record
 	array, keyed            bool
+	foreign                 bool   // a record is not written as in an export of the table
 	inner                   string // a member of the first row that contains an array of objects
 	surrogates, short, long finding
 }
@@ -82,6 +83,7 @@ func (j *jsonFile) scan(source Source) error {
 		return err
 	}
 	w, err := j.options.walk(source, j.layout, func(o object) error {
+		j.foreign = j.foreign || !j.exported(o)
 		switch j.last = max(j.last, o.number); {
 		case j.skips(o) != "":
 			j.skipped++
@@ -112,13 +114,37 @@ func (j *jsonFile) scan(source Source) error {
 		path := pathText(slices.Concat(j.layout.path, []string{fmt.Sprint(j.last - 1), j.inner}))
 		j.warn(j.fields[0].kinds.line, "the array has one row; --path %s loads the rows in it", argument(path))
 	}
-	j.decideBlobs()
+	// SQLite has converted each literal in a column for numbers, so an export has none as a string.
+	export := !j.foreign && !slices.ContainsFunc(j.fields, func(f *field) bool { return f.literals > 0 })
+	// Many programs write JSON Lines as the shell does, but hardly any an array with one object in each line.
+	sure := export && j.array && j.last > 1
+	if export {
+		j.decideAltered(sure)
+	}
+	j.decideBlobs(sure)
 	return nil
+}
+
+// exported reports whether the shell could have written a record for a row of the existing table.
+func (j *jsonFile) exported(o object) bool {
+	if j.creates() || j.layout.selected || o.spaced || int64(o.line) != o.number || o.last != o.line {
+		return false
+	}
+	left := j.options.Table
+	for _, m := range o.members { // the export also has the generated columns
+		if len(left) > 0 && m.name == left[0].Name {
+			left = left[1:]
+		}
+	}
+	return len(left) == 0
 }
 
 // skips returns the reason why a value is neither a row nor the header, or "".
 func (j *jsonFile) skips(o object) string {
-	if o.number > 0 && o.number <= j.options.Skip && o.number != j.header {
+	switch {
+	case o.names:
+		return ""
+	case o.number > 0 && o.number <= j.options.Skip && o.number != j.header:
 		return bySkip
 	}
 	return o.skipped
@@ -240,6 +266,9 @@ func (j *jsonFile) observeValue(f *field, raw []byte, line int) (size int) {
 			}
 			f.kinds.text.add(line, value)
 			f.observe(value, line, j.options.Decimal)
+			if _, infinite := infinities[value]; f.mayBeNumeric && (infinite || isEmpty(value)) {
+				f.altered.add(line, value)
+			}
 			if f.target != nil && !f.target.text() && !f.target.numeric() && value != "" && isHex(value) {
 				f.blobs.add(line, value)
 				return len(value) / 2
@@ -251,13 +280,16 @@ func (j *jsonFile) observeValue(f *field, raw []byte, line int) (size int) {
 }
 
 // decideBlobs decides which strings are blobs, which JSON has only as hexadecimal digits.
-func (j *jsonFile) decideBlobs() {
+func (j *jsonFile) decideBlobs(export bool) {
 	for _, f := range j.fields {
 		switch all := f.blobs.count == f.filled.count; {
 		case f.target == nil || j.options.Text:
 		case f.target.binary():
-			if f.binary = all || f.target.vector(); !f.binary {
+			if f.binary = all || export || f.target.vector(); !f.binary {
 				f.blobs = finding{}
+			} else if !all && f.blobs.found() && !f.target.vector() {
+				j.warn(f.blobs.line, "column %q has texts, and reads %s of hexadecimal digits as blobs, first %s",
+					f.name, counted(f.blobs.count, "string"), f.blobs.value)
 			}
 		case f.target.untyped() && f.blobs.found() && strings.ContainsAny(f.blobs.value, "abcdef") && all:
 			j.warn(f.blobs.line, "column %q has no type, and gets hexadecimal digits as text, first %s; "+
@@ -390,7 +422,9 @@ func (j *jsonFile) facts() []string {
 		return []string{fact, "names in the first row (assumed, because it may also be a row; --no-header loads it)"}
 	case j.header > 0:
 		return []string{fact, "names in the first row"}
-	case j.elements != nil && j.layout.names == nil && !j.creates():
+	case j.layout.names != nil:
+		return []string{fact, fmt.Sprintf("names in %q", j.layout.namesAt)}
+	case j.elements != nil && !j.creates():
 		return []string{fact, "columns by position"}
 	}
 	return []string{fact}
@@ -398,7 +432,7 @@ func (j *jsonFile) facts() []string {
 
 func (j *jsonFile) account() string {
 	parts, all := []string{counted(j.rows, "row")}, j.rows+j.skipped
-	if j.header > 0 {
+	if j.header > 0 || j.layout.names != nil {
 		parts, all = append(parts, "1 header"), all+1
 	}
 	if j.skipped > 0 {

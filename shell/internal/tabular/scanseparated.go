@@ -222,7 +222,7 @@ func (s *separatedFile) facts() []string {
 	default:
 		note(true, fmt.Sprint("columns by the header in line ", s.header.line))
 	}
-	note(s.nulls && slices.ContainsFunc(s.fields, func(f *field) bool { return f.empties && f.decimal == 0 }),
-		"empty values without quotation marks are NULL")
+	nulls := s.nullFact()
+	note(nulls != "", nulls)
 	return facts
 }

@@ -72,7 +72,10 @@ func (s *separatedFile) checkTail(source Source, t *tail) error {
 		if err != nil {
 			return err
 		}
-		if label != "" {
+		if label != "" && s.export {
+			s.warn(rows[last].line, "the line is loaded as a row, because the file has the form of an export; "+
+				"use --footer %d if it contains totals", t.records-rows[last].position+1)
+		} else if label != "" {
 			return s.unclearTail(t, rows, last, fmt.Sprintf("the line looks like totals, because it contains %.40q",
 				label))
 		}
