@@ -195,6 +195,20 @@ func (s *Shell) write(ctx context.Context, sql string, args []any) error {
 	return Execute(ctx, s.Client, driver.Request{SQL: sql, Args: args, Atomic: true}, nil)
 }
 
+// change is like write for one statement without a result, and returns the number of rows that it has changed.
+func (s *Shell) change(ctx context.Context, sql string, args []any) (rows int64, err error) {
+	results, err := s.Client.Execute(ctx, driver.Request{SQL: sql, Args: args, Atomic: true})
+	if err != nil {
+		return 0, err
+	}
+	for results.NextResult() {
+		for results.Next() {
+		}
+		rows += results.Done().RowsAffected
+	}
+	return rows, errors.Join(results.Err(), results.Close())
+}
+
 // interruptible calls f with a context that ends when the user presses Ctrl-C. It then returns errInterrupted.
 func (s *Shell) interruptible(ctx context.Context, f func(context.Context) error) error {
 	if s.catching {

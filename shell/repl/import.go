@@ -28,6 +28,9 @@ const (
 	importAnyRow, importRequest = 2 << 20, 31 << 20
 )
 
+// importSample is the number of rows of an existing table that show whether it has empty texts or NULL.
+const importSample = 10_000
+
 // batchFull reports whether an INSERT with a number of rows and bytes has no room for another row.
 func batchFull(rows, size, columns int) bool {
 	return rows >= importRows || size >= importBytes || (rows+1)*columns > importParams
@@ -58,8 +61,12 @@ func dotImport(ctx context.Context, s *Shell, args []string) (err error) {
 	if err := m.create(ctx); err != nil {
 		return err
 	}
+	if err := m.watchDropped(ctx); err != nil {
+		return err
+	}
 	err = m.load(ctx)
 	m.progress.clear()
+	m.reportDropped(ctx)
 	m.reportLoaded(err)
 	return err
 }
@@ -124,7 +131,8 @@ type importer struct {
 	plan     *tabular.Plan
 	exists   bool // the table exists before the import
 
-	loaded   int64
+	dropped  dropped
+	loaded   int64      // rows that were sent, including those that the table has dropped
 	done     int64      // last loaded record, or last record before the first row
 	doubtful []position // rows of an INSERT whose outcome is unknown
 	undone   bool       // an INSERT has ended the user's transaction, and with it all loaded rows
@@ -141,12 +149,15 @@ func (m *importer) prepare(ctx context.Context) (err error) {
 	if options.Table, err = m.tableColumns(ctx); err != nil {
 		return fmt.Errorf("reading the columns of table %s: %w", m.order.table, err)
 	}
-	m.plan, err = tabular.Scan(m.source(ctx, func(bytes int64) {
+	source := m.source(ctx, func(bytes int64) {
 		if bytes > 1<<20 {
 			m.progress.updateStage(fmt.Sprintf("examining the file, %s of %s", byteSize(bytes), byteSize(m.file.Size)))
 		}
-	}), options)
-	if err != nil {
+	})
+	if m.plan, err = tabular.Scan(source, options); err != nil {
+		return err
+	}
+	if err := m.followEmptyTexts(ctx, source, options); err != nil {
 		return err
 	}
 	m.done, m.exists = m.plan.Before, len(options.Table) > 0
@@ -154,6 +165,37 @@ func (m *importer) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	return m.reportPlan(ctx)
+}
+
+// followEmptyTexts reads the empty values of a file as empty texts, if it does not show what they mean and the first
+// rows of the table have empty texts and no NULL in their columns. A file that is imported twice then gives equal rows.
+func (m *importer) followEmptyTexts(ctx context.Context, source tabular.Source, options tabular.Options) error {
+	if len(m.plan.AssumedNull) == 0 {
+		return nil
+	}
+	var names []string
+	for _, name := range m.plan.AssumedNull {
+		names = append(names, quoteName(name))
+	}
+	var texts, nulls bool
+	err := m.shell.query(ctx, "strong", func(row []any) {
+		texts, nulls = texts || slices.Contains(row, any("")), nulls || slices.Contains(row, nil)
+	}, fmt.Sprintf("SELECT substr(%s, 1, 1) FROM %s LIMIT %d", strings.Join(names, ", 1, 1), substr("),
+		quoteName(m.order.table), importSample))
+	if err != nil {
+		return fmt.Errorf("reading the first rows of table %s: %w", m.order.table, err)
+	}
+	if !texts || nulls {
+		return nil
+	}
+	options.EmptyIsNull = tabular.No
+	if m.plan, err = tabular.Scan(source, options); err != nil {
+		return err
+	}
+	m.plan.Resume = "--empty text"
+	m.plan.Warnings = append(m.plan.Warnings, options.Name+
+		": empty values are empty texts, as in the rows that the table has; --empty null stores NULL")
+	return nil
 }
 
 // checkLargest refuses a file with a row that the cluster would refuse because of its size.
@@ -264,8 +306,9 @@ func (m *importer) insert(ctx context.Context, args []any, rows []position) erro
 	}
 	before := m.shell.Client.Transaction()
 	sql, bound := m.insertSQL(args)
-	err := m.shell.write(ctx, sql, bound)
+	stored, err := m.shell.change(ctx, sql, bound)
 	if err == nil {
+		m.dropped.note(rows, stored)
 		m.loaded += int64(len(rows))
 		m.done = rows[len(rows)-1].record
 		return nil

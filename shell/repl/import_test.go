@@ -30,7 +30,7 @@ func newLoader(t *testing.T, columns int) *loader {
 		names.rows = append(names.rows, []any{fmt.Sprintf("c%d", i), "", nil, int64(0), int64(0)})
 	}
 	l.prefix["SELECT name, type, dflt_value, pk, \"notnull\" FROM pragma_table_info"] = names
-	l.prefix["INSERT INTO"] = &answer{}
+	l.prefix["INSERT INTO"], l.answers[definitionSQL] = &answer{}, &answer{}
 	l.onExecute = l.load
 	return l
 }

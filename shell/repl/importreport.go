@@ -110,7 +110,7 @@ func (m *importer) reportLoaded(failure error) {
 		fmt.Fprintf(m.shell.Stderr, "nothing of %s was loaded: the transaction was rolled back\n", m.order.Name)
 		return
 	}
-	m.progress.close("imported", m.loaded, "into "+m.order.table)
+	m.progress.close("imported", m.loaded-m.dropped.ignored, "into "+m.order.table)
 	switch {
 	case m.doubtful != nil:
 		m.shell.unknown = true
@@ -118,6 +118,10 @@ func (m *importer) reportLoaded(failure error) {
 		fmt.Fprintf(m.shell.Stderr, "the next %s of %s, up to line %d, may have been loaded too: if so, "+
 			"continue with %s, otherwise with %s\n",
 			counted(len(m.doubtful), "row"), m.order.Name, last.line, m.resume(last.record), m.resume(m.done))
+	case failure != nil && m.loaded > 0 && m.shell.Client.Transaction() != driver.TxNone:
+		fmt.Fprintf(m.shell.Stderr, "the rest of %s was not loaded, and the imported rows are not committed:\n"+
+			"  if the transaction is rolled back, as it is when a script fails, repeat the whole import\n"+
+			"  only within this transaction or after its COMMIT, continue with %s\n", m.order.Name, m.resume(m.done))
 	case failure != nil && m.loaded > 0:
 		fmt.Fprintf(m.shell.Stderr, "the rest of %s was not loaded: continue with %s\n", m.order.Name, m.resume(m.done))
 	}

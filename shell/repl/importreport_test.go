@@ -107,3 +107,58 @@ func TestImportFlags(t *testing.T) {
 		}
 	}
 }
+
+// TestImportInTransaction proves that the advice after a failure in a transaction says what a rollback does.
+func TestImportInTransaction(t *testing.T) {
+	l := newLoader(t, 2)
+	l.transaction, l.refuse["2"] = driver.TxOpen, &driver.Error{Class: driver.ClassSQL, Message: "refused", Offset: -1}
+	said, _ := importFile(t, l, numbered(4), "")
+	if !strings.Contains(said, "a script fails, repeat the whole import") ||
+		!strings.Contains(said, "only within this transaction or after its COMMIT, continue with --skip 2") {
+		t.Error(said)
+	}
+}
+
+// TestImportDropped proves that the rows which a table ignores or replaces are reported, and no others.
+func TestImportDropped(t *testing.T) {
+	const ignored = "table t has ignored 1 of 3 rows because of ON CONFLICT IGNORE or a trigger, " +
+		"first in lines 2 to 4\nimported 2 rows"
+	for schema, want := range map[string]string{
+		"CREATE TABLE t(a INT UNIQUE ON CONFLICT IGNORE, b)":      ignored,
+		"CREATE TEMP TABLE T(a INT UNIQUE ON CONFLICT IGNORE, b)": ignored,
+		"CREATE TABLE t(a INT, b); CREATE TRIGGER t BEFORE INSERT ON t WHEN new.a = 2 " +
+			"BEGIN SELECT raise(IGNORE); END": ignored,
+		"CREATE TABLE t(a INT UNIQUE ON CONFLICT REPLACE, b); INSERT INTO t VALUES(2, 0)": "has replaced 2 rows",
+		"CREATE TABLE t(a INT, b UNIQUE ON CONFLICT REPLACE)":                             "1 header\nimported 3 rows",
+		"CREATE TABLE u(a); CREATE VIEW t AS SELECT a, a AS b FROM u; CREATE TRIGGER i INSTEAD OF INSERT ON t " +
+			"BEGIN INSERT INTO u VALUES(new.a); END": "its triggers decide which rows are stored\nimported 3 rows",
+	} {
+		c := newCluster(t)
+		if err := c.conn.Exec(schema); err != nil {
+			t.Fatal(err)
+		}
+		if said, err := importText(t, c, "a,b\n1,x\n2,y\n1,z\n", ""); err != nil || !strings.Contains(said, want) {
+			t.Errorf("%s: %v\n%s", schema, err, said)
+		}
+	}
+}
+
+// TestImportTwice proves that a file with empty values gives the same rows again, whether it has created its table or
+// not.
+func TestImportTwice(t *testing.T) {
+	for _, schema := range []string{"SELECT 1", "CREATE TABLE t(name TEXT, city TEXT)"} {
+		c := newCluster(t)
+		if err := c.conn.Exec(schema); err != nil {
+			t.Fatal(err)
+		}
+		for i := range 2 {
+			said, err := importText(t, c, "name,city\nAl,\nBo,LA\n", "")
+			if err != nil || i > 0 && !strings.Contains(said, "--empty") {
+				t.Fatal(said)
+			}
+		}
+		if got := c.answer("SELECT count(DISTINCT quote(city)) FROM t"); got != c.answer("SELECT 2") {
+			t.Errorf("%s: %s different values", schema, got)
+		}
+	}
+}

@@ -76,7 +76,8 @@ func (c *plainCluster) Execute(_ context.Context, request driver.Request) (Resul
 	if err != nil {
 		return nil, err
 	}
-	return &fakeResults{answer: &answer{rows: rows, columns: []driver.Column{{}}}, at: -1}, nil
+	changed := c.conn.Counters().Changes
+	return &fakeResults{answer: &answer{rows: rows, columns: []driver.Column{{}}, changed: changed}, at: -1}, nil
 }
 
 func (c *plainCluster) run(request driver.Request) (rows [][]any, err error) {
