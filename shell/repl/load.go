@@ -60,12 +60,23 @@ func (r *reading) noteForeign(text string) {
 }
 
 // foreignHint returns the remedy for an error that a dump has only because it is not loaded as one, or "".
-func (r *reading) foreignHint(err *driver.Error) string {
-	if r == nil || r.foreign == nil || !r.foreign.tables {
+func (r *reading) foreignHint(statement Statement, err *driver.Error) string {
+	switch {
+	case r == nil:
+		return ""
+	case lacksInfinity(statement, err):
+		return infinityRemedy
+	case r.foreign == nil:
+		return ""
+	case sqltext.PragmaWithValue(statement.Text) == "writable_schema":
+		return "if the script is a dump with full-text or R-tree tables, " +
+			"`rsqld restore FILE` replaces the database by it"
+	case !r.foreign.tables:
 		return ""
 	}
 	const remedy = "`rsqld restore FILE` replaces the database by it. To add its tables instead, drop those " +
-		"that it has created, begin it with `PRAGMA foreign_keys=OFF; BEGIN;` and end it with `COMMIT;`"
+		"that it has created, and begin it with `PRAGMA foreign_keys=OFF;`. If it has no BEGIN, also add `BEGIN;` " +
+		"after this and `COMMIT;` at its end"
 	kind, _ := subject(err.Message)
 	switch {
 	case err.ExtendedCode == codeForeignKey, kind == "table" && strings.Contains(err.Message, "main."):

@@ -109,6 +109,7 @@ func TestRestoreRefusesScripts(t *testing.T) {
 		"PRAGMA defer_foreign_keys=TRUE;":                              "it creates no table",
 		"INSERT INTO t VALUES(1);":                                     "no such table: t",
 		"name,price\na,1\n":                                            ".import",
+		"CREATE TABLE t(a); INSERT INTO t VALUES(-Inf);":               "by 9e999 and -9e999",
 		"CREATE TABLE t(a); CREATE INDEX i ON t(fold(a));":             `the index "i" needs this function`,
 	} {
 		if told, conn := restoreDump(t, dump); conn != nil || !strings.Contains(told, want) {
@@ -144,5 +145,42 @@ func TestOtherDumpAsScript(t *testing.T) {
 	}
 	if told, err := c.load("BEGIN;"+otherTables+"COMMIT;", Options{}); err == nil || !strings.Contains(told, hint) {
 		t.Errorf("a large dump: %v, %s", err, told)
+	}
+}
+
+// TestDumpHints proves that a dump which fails as a script gets the remedy for its failure, and that the one for
+// foreign keys works for a dump with BEGIN.
+func TestDumpHints(t *testing.T) {
+	const keys = "BEGIN TRANSACTION;\n" + otherTables + "COMMIT;"
+	for script, want := range map[string]string{
+		keys: "begin it with `PRAGMA foreign_keys=OFF;`. If it has no BEGIN",
+		"BEGIN; CREATE TABLE t(a); INSERT INTO t VALUES(Inf); COMMIT;": "by 9e999 and -9e999",
+		"BEGIN; PRAGMA writable_schema=ON; COMMIT;":                    "R-tree tables, `rsqld restore FILE`",
+	} {
+		c := newCluster(t)
+		c.refuse = func(request driver.Request) error {
+			if strings.Contains(request.SQL, "writable_schema") {
+				return &driver.Error{Class: driver.ClassSQL, Message: "not supported", Offset: -1}
+			}
+			return nil
+		}
+		if told, err := c.load(script, Options{}); err == nil || !strings.Contains(told, want) {
+			t.Errorf("%s: %v, %s", script, err, told)
+		}
+	}
+	if told, err := newCluster(t).load("PRAGMA foreign_keys=OFF;\n"+keys, Options{}); err != nil {
+		t.Error(told)
+	}
+}
+
+// TestDumpEncoding proves that a dump which is not UTF-8 gets one warning, when it is restored and when it is loaded.
+func TestDumpEncoding(t *testing.T) {
+	dump := frame("CREATE TABLE t(a);\nINSERT INTO t VALUES('M\xfcller');\nINSERT INTO t VALUES('\xe9');\n")
+	restored, _ := restoreDump(t, dump)
+	loaded, err := newCluster(t).load(dump, Options{})
+	for _, told := range []string{restored, loaded} {
+		if err != nil || strings.Count(told, ":4: the dump is not UTF-8") != 1 || strings.Count(told, "warning") != 1 {
+			t.Errorf("%v: %s", err, told)
+		}
 	}
 }

@@ -76,7 +76,7 @@ func (s *Shell) report(statement Statement, name string, err error) {
 		case state == driver.TxNone && found.Retry == driver.RetryTransaction:
 			hint = "the transaction was rolled back, and its results are not valid; run it again from BEGIN"
 		}
-		if hint = cmp.Or(s.reading.foreignHint(found), hint); hint != "" {
+		if hint = cmp.Or(s.reading.foreignHint(statement, found), hint); hint != "" {
 			b.WriteString(s.message(text.FgCyan, "hint", hint))
 		}
 	}

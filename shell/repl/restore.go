@@ -84,7 +84,7 @@ func (r *restore) prepare(ctx context.Context) error {
 	progress := newProgress(s.Stderr, s.Live, s.Now, "restore", 0)
 	progress.updateStage("reading " + r.name())
 	defer progress.keepShowing()()
-	source, err := r.database(ctx)
+	source, err := r.database(ctx, progress)
 	if err != nil {
 		return err
 	}

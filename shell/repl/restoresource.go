@@ -14,7 +14,7 @@ import (
 
 // database returns the path of a SQLite file with the content of the source, which may be compressed, a pipe or a dump. It
 // creates the file in r.dir, unless the source is one.
-func (r *restore) database(ctx context.Context) (path string, err error) {
+func (r *restore) database(ctx context.Context, progress *progress) (path string, err error) {
 	file, err := userfile.Open(r.source, r.shell.Stdin)
 	if err != nil {
 		return "", err
@@ -29,7 +29,7 @@ func (r *restore) database(ctx context.Context) (path string, err error) {
 	case kind == userfile.SQLite:
 		err = unpack(ctx, content, path)
 	case kind == userfile.Plain:
-		err = r.executeDump(ctx, content, path)
+		err = r.executeDump(ctx, progress, content, path)
 	default:
 		err = fmt.Errorf("%w: %w", engine.ErrNotRestorable, kind.Refusal())
 	}
@@ -57,7 +57,7 @@ func unpack(ctx context.Context, content io.Reader, path string) error {
 }
 
 // executeDump creates a database from a dump.
-func (r *restore) executeDump(ctx context.Context, content io.Reader, path string) (err error) {
+func (r *restore) executeDump(ctx context.Context, progress *progress, content io.Reader, path string) (err error) {
 	conn, err := openStaged(path)
 	if err != nil {
 		return err
@@ -65,6 +65,7 @@ func (r *restore) executeDump(ctx context.Context, content io.Reader, path strin
 	defer func() { err = errors.Join(err, conn.Close()) }()
 	defer context.AfterFunc(ctx, conn.Interrupt)()
 	x := replay{conn: conn, inserted: map[string]bool{}}
+	var encoding encodingCheck
 	for statement, err := range statementsOf(content) {
 		if err == nil {
 			err = x.execute(statement)
@@ -72,6 +73,7 @@ func (r *restore) executeDump(ctx context.Context, content io.Reader, path strin
 		if err != nil {
 			return err
 		}
+		encoding.check(progress, r.name(), statement)
 	}
 	return x.end()
 }

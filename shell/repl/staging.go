@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/dump"
@@ -29,6 +31,7 @@ type staging struct {
 	newest   int64 // highest rowid in sqlite_schema
 	staged   int64 // bytes of the executed statements
 	progress *progress
+	encoding encodingCheck
 	// stopProgress must be called before anything else is printed.
 	stopProgress func()
 	// ended reports whether the running statement must end.
@@ -88,10 +91,35 @@ func explainDumped(statement Statement, err error) error {
 		}
 		return fmt.Errorf("%w; the %s %q needs this function of another program: %s", err, form.kind, form.name, remedy)
 	}
+	if lacksInfinity(statement, err) {
+		return fmt.Errorf("%w; %s", err, infinityRemedy)
+	}
 	if module, _ := sqltext.Module(statement.Text); module == "fts3" || module == "fts4" {
 		return fmt.Errorf("%w: table %s %s", err, form.name, dump.ModuleAdvice(form.name, statement.Text))
 	}
 	return err
+}
+
+const infinityRemedy = "Python writes an infinite number as Inf: " +
+	"replace the values Inf and -Inf by 9e999 and -9e999 in the dump"
+
+// lacksInfinity reports whether a statement fails because it has Inf as a value.
+func lacksInfinity(statement Statement, err error) bool {
+	return sqltext.First(statement.Text).Is("insert") && infinityError.MatchString(err.Error())
+}
+
+var infinityError = regexp.MustCompile(`no such column: Inf\b`)
+
+// encodingCheck warns about the first statement of a dump that is not UTF-8. Its bytes are stored as they are, because
+// the database from which it was made may have had them.
+type encodingCheck struct{ warned bool }
+
+func (c *encodingCheck) check(p *progress, name string, statement Statement) {
+	if !c.warned && !utf8.ValidString(statement.Text) {
+		c.warned = true
+		p.warn("%s:%d: the dump is not UTF-8, and its texts are stored with the invalid bytes; "+
+			"convert it first, for example with `iconv -f WINDOWS-1252 -t UTF-8`", name, statement.Line)
+	}
 }
 
 // stagingOptions returns the options of a database that is deleted after any error and needs no durability. Like
@@ -124,6 +152,7 @@ func (l *staging) close() error {
 // stage executes a statement on the temporary database.
 func (l *staging) stage(ctx context.Context, statement Statement) error {
 	l.ended = func() bool { return l.shell.interrupted(ctx) }
+	l.encoding.check(l.progress, l.name, statement)
 	err := l.conn.Exec(statement.Text)
 	if failed, is := errors.AsType[*sqlite.Error](err); is {
 		if failed.Code == sqlite.CodeInterrupt {

@@ -1,6 +1,7 @@
 package rqlite
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -53,7 +54,7 @@ func (c *call) load() error {
 	if err := c.admitWrites(x.statements); err != nil {
 		return err
 	}
-	if x.failed = x.checkPragmas(); x.failed == nil {
+	if x.failed = cmp.Or(checkVirtualTables(script), x.checkPragmas()); x.failed == nil {
 		x.alone(x.statements[0])
 	}
 	return x.end()

@@ -1,6 +1,7 @@
 package rqlite
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -45,6 +46,23 @@ func withoutForeignKeys(script string) string {
 		return "PRAGMA foreign_keys=OFF;" + kept.String()
 	}
 	return "PRAGMA defer_foreign_keys=ON;" + kept.String()
+}
+
+var errVirtualTables = errors.New("the dump inserts a virtual table, such as one of FTS5 or R-tree, into the " +
+	"schema, which no request may do: replace the database with `rsqld restore FILE`, or by sending the SQLite file")
+
+// checkVirtualTables refuses a dump that creates virtual tables as sqlite3 and Python write them.
+func checkVirtualTables(script string) error {
+	if !strings.Contains(script, "writable_schema") {
+		return nil
+	}
+	for statement := range sqltext.Statements(script) {
+		s := sqltext.NewScanner(sqltext.Skip(statement))
+		if s.Take("insert") && slices.Contains([]string{"sqlite_schema", "sqlite_master"}, nameAfter(&s, "into")) {
+			return errVirtualTables
+		}
+	}
+	return nil
 }
 
 // turnsOff reports whether a pragma has the value off.

@@ -87,3 +87,16 @@ func TestLoadViolatedKeys(t *testing.T) {
 		post("/db/execute", `["DROP TABLE IF EXISTS animal", "DROP TABLE IF EXISTS keeper"]`)
 	}
 }
+
+// The error for a dump with a virtual table names the command that loads it.
+func TestLoadVirtualTable(t *testing.T) {
+	api := start(t)
+	for _, schema := range []string{"sqlite_master", "sqlite_schema"} {
+		dump := "BEGIN TRANSACTION;\nPRAGMA writable_schema=ON;\nINSERT INTO " + schema +
+			"(type,name,tbl_name,rootpage,sql)VALUES('table','a','a',0,'CREATE VIRTUAL TABLE a using fts5(x)');" +
+			"COMMIT;"
+		if answer := send(t, api, "POST", "/db/load", dump).body; !strings.Contains(answer, "`rsqld restore FILE`") {
+			t.Error(answer)
+		}
+	}
+}
