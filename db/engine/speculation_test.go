@@ -226,7 +226,9 @@ func TestEqualSpeculation(t *testing.T) {
 			prepare(x)
 			got, err := x.try(statement)
 			l.time = now
-			if wanted, wantErr := want.try(statement); got != wanted || fmt.Sprint(err) != fmt.Sprint(wantErr) {
+			wanted, wantErr := want.try(statement)
+			isLocal := statement == "pragma table_list" // it has the columns of a virtual table only once that is connected
+			if got != wanted && !isLocal || fmt.Sprint(err) != fmt.Sprint(wantErr) {
 				t.Fatalf("transaction %d, %s: got %q (%v), want %q (%v)", i, statement, got, err, wanted, wantErr)
 			}
 			statements++
