@@ -125,8 +125,8 @@ func (t *localTx) runStatement(ctx context.Context, e *execution, text string, a
 	if failed := t.tx.Disclose(ctx, r, t.provisional && acceptsProvisional(e.level)); failed != nil {
 		return "", failed
 	}
-	t.tx.Rest()       // the client may not read
-	defer t.tx.Work() // again, until run ends
+	t.tx.Rest() // the client may not read
+	defer t.tx.Resume()
 	if failed := e.sendPending(); failed != nil {
 		return "", failed
 	}

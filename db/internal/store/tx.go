@@ -69,10 +69,15 @@ func (t *Tx) idleSince() (time.Time, bool) {
 
 // Work marks the transaction as busy until done is called.
 func (t *Tx) Work() (done func()) {
-	t.mu.Lock()
-	t.quiet = time.Time{}
-	t.mu.Unlock()
+	t.Resume()
 	return t.Rest
+}
+
+// Resume marks the transaction as busy after Rest.
+func (t *Tx) Resume() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.quiet = time.Time{}
 }
 
 // Rest marks the transaction as idle from now on, for example while it waits until its client reads.
