@@ -109,8 +109,10 @@ long: ## Run the tests that make test shortens or skips, and search with a SEED 
 	@$(call suite,search,-p 1 -timeout 30m -run '$(SEARCHES)' $(call tests,"seed"$(comma)) -seed $(SEED))
 
 # SQLite and its C library are not instrumented: the detector cannot see their heap, and they would take minutes to compile.
+# SQLite's driver is instrumented, or the linker may keep its copy of sync.Map, whose synchronization the detector would not see.
 # With several processors, the timers of a testing/synctest bubble crash the detector (go.dev/issue/78156). It also finds races on one.
-RACE_FLAGS := -race -cpu 1 -gcflags=all=-d=checkptr=0 '-gcflags=modernc.org/...=-race=false -d=checkptr=0'
+RACE_FLAGS := -race -cpu 1 -gcflags=all=-d=checkptr=0 '-gcflags=modernc.org/...=-race=false -d=checkptr=0' \
+	-gcflags=modernc.org/sqlite=-d=checkptr=0
 CONCURRENT := ./testcluster/whole ./db ./db/engine ./testcluster ./transport/... ./db/httpapi/... ./db/archive/... ./db/driver/... \
 	./db/internal/... ./db/changes ./db/memory ./db/watch ./raft/replica ./snapshot
 race: export CGO_ENABLED = 1

@@ -207,29 +207,25 @@ func TestReadOnlyTransaction(t *testing.T) {
 // while others wait is ended. Without waiters it may be idle.
 func TestTransactionTurns(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	n := openWith(t, db.Config{Data: dir, TransactionIdle: 300 * time.Millisecond})
-	other := open(t, n, dir)
-	mustRun(t, other, "create table t(a)")
-	r := greeted(t, n, dir)
-	r.begin(&sqlpb.Begin{}).well(t, isOpen)
-	r.in("insert into t values(1)").well(t, isOpen)
-	begun := time.Now()
-	waiting := greeted(t, n, dir)
-	waiting.begin(&sqlpb.Begin{TimeoutMs: 100, Immediate: true}).fails(t, sqlpb.Class_CLASS_BUSY, sqlpb.Retry_RETRY_SAME, isNone, "tester at 127.0.0.1")
-	waiting.execute(&sqlpb.Execute{Seq: 1, TimeoutMs: 100}, "insert into t values('waited')")
-	waiting.answer().fails(t, sqlpb.Class_CLASS_BUSY, sqlpb.Retry_RETRY_SAME, isNone, "begun")
-	eventually(t, "waiting longer than the idle limit without other writers", func() error {
-		if time.Since(begun) < 700*time.Millisecond {
-			return errors.New("not yet")
-		}
-		return nil
+	const idle = 300 * time.Millisecond
+	configure := func(_ int, config *db.Config) { config.TransactionIdle = idle }
+	withCluster(t, whole.Options{Nodes: 1, Configure: configure}, func(t *testing.T, c *cluster) {
+		other := c.open(c.leader())
+		mustRun(t, other, "create table t(a)")
+		r := c.raw(0)
+		r.begin(&sqlpb.Begin{}).well(t, isOpen)
+		r.in("insert into t values(1)").well(t, isOpen)
+		waiting := c.raw(0)
+		waiting.begin(&sqlpb.Begin{TimeoutMs: 100, Immediate: true}).fails(t, sqlpb.Class_CLASS_BUSY, sqlpb.Retry_RETRY_SAME, isNone, "tester at 127.0.0.1")
+		waiting.execute(&sqlpb.Execute{Seq: 1, TimeoutMs: 100}, "insert into t values('waited')")
+		waiting.answer().fails(t, sqlpb.Class_CLASS_BUSY, sqlpb.Retry_RETRY_SAME, isNone, "begun")
+		time.Sleep(2 * idle) // without other writers
+		r.in("insert into t values(2)").well(t, isOpen)
+		mustRun(t, other, "insert into t values('next')") // ends it
+		r.in("insert into t values(3)").fails(t, sqlpb.Class_CLASS_BUSY, again, isFailed, "was idle")
+		r.commit(1).fails(t, sqlpb.Class_CLASS_BUSY, again, isNone, "was idle")
+		expect(t, other, driver.Request{SQL: "select group_concat(a) from t"}, "[[next]]")
 	})
-	r.in("insert into t values(2)").well(t, isOpen)
-	mustRun(t, other, "insert into t values('next')") // ends it
-	r.in("insert into t values(3)").fails(t, sqlpb.Class_CLASS_BUSY, again, isFailed, "was idle")
-	r.commit(1).fails(t, sqlpb.Class_CLASS_BUSY, again, isNone, "was idle")
-	expect(t, other, driver.Request{SQL: "select group_concat(a) from t"}, "[[next]]")
 }
 
 // A client that has lost the answer to a commit can repeat the commit with the same number on any node. It gets the

@@ -7,13 +7,14 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // The leader's error is forwarded unchanged, except for errors that only this node can determine: that the leader is
 // shutting down, and why a request was cancelled.
 func TestRelayedRefusals(t *testing.T) {
-	sv := &Server{cluster: new(cluster.Cluster)}
+	sv := &Server{cluster: new(cluster.Cluster), life: task.NewLifetime()}
 	late, cancel := context.WithDeadline(t.Context(), time.Now())
 	defer cancel()
 	never, same := sqlpb.Retry_RETRY_NEVER, sqlpb.Retry_RETRY_SAME
@@ -41,6 +42,11 @@ func TestRelayedRefusals(t *testing.T) {
 		if got.Class != test.class || got.Retry != test.retry || (got.Message != test.e.Message) != test.own {
 			t.Errorf("%s: %v, %v, %q; want %v, %v", test.name, got.Class, got.Retry, got.Message, test.class, test.retry)
 		}
+	}
+	sv.life.End()
+	c := relayCall{session: &Session{server: sv}, relay: &relay{leader: 2}, changes: true}
+	if got := c.leaderError(t.Context(), cancelled); got.Class != sqlpb.Class_CLASS_SHUTTING_DOWN || got.Retry != same {
+		t.Errorf("a write that the closing node has cancelled: %v, %v", got.Class, got.Retry)
 	}
 }
 
