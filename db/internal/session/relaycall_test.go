@@ -97,7 +97,11 @@ func TestAttemptErrors(t *testing.T) {
 		{"the client cancels after the proposal", cancelled, true, sqlpb.Class_CLASS_OUTCOME_UNKNOWN, sqlpb.Class_CLASS_OUTCOME_UNKNOWN, never},
 		{"the leader fails", t.Context(), true, sqlpb.Class_CLASS_OUTCOME_UNKNOWN, sqlpb.Class_CLASS_OUTCOME_UNKNOWN, same},
 	} {
-		e := &execution{request: &sqlpb.Execute{Seq: 1}, single: test.single}
+		sv := &Server{life: task.NewLifetime()}
+		if test.ctx == closing {
+			sv.life.End()
+		}
+		e := &execution{Session: &Session{server: sv}, request: &sqlpb.Execute{Seq: 1}, single: test.single}
 		if got := e.attemptError(test.ctx, &fault.Error{Class: test.from}); got.Class != test.class || got.Retry != test.retry {
 			t.Errorf("%s: %v, %v; want %v, %v", test.name, got.Class, got.Retry, test.class, test.retry)
 		}
