@@ -101,7 +101,7 @@ func TestAttemptErrors(t *testing.T) {
 		if test.ctx == closing {
 			sv.life.End()
 		}
-		e := &execution{Session: &Session{server: sv}, request: &sqlpb.Execute{Seq: 1}, single: test.single}
+		e := &execution{server: sv, request: &sqlpb.Execute{Seq: 1}, single: test.single}
 		if got := e.attemptError(test.ctx, &fault.Error{Class: test.from}); got.Class != test.class || got.Retry != test.retry {
 			t.Errorf("%s: %v, %v; want %v, %v", test.name, got.Class, got.Retry, test.class, test.retry)
 		}
