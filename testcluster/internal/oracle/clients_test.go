@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 
@@ -100,15 +101,11 @@ func runDriver(ctx context.Context, address, token string, requests []request) (
 // runShell runs `rsqld sql`. Each line that it prints is a row of one text.
 func runShell(_ context.Context, address, token string, requests []request) (answer, error) {
 	var stdout, stderr bytes.Buffer
-	e := cli.OS()
-	e.Stdin, e.Stdout, e.Stderr = strings.NewReader(""), &stdout, &stderr
-	e.StdinTerminal, e.StdoutTerminal, e.StderrTerminal = false, false, false
-	e.LookupEnv = func(string) (string, bool) { return "", false }
-	e.Args = []string{"sql", address, "--token", token, "--format", "list", fmt.Sprint("--keep-going=", len(requests) > 1)}
+	args := []string{"sql", address, "--format", "list", fmt.Sprint("--keep-going=", len(requests) > 1)}
 	for _, r := range requests {
-		e.Args = append(e.Args, "-c", asScript(r))
+		args = append(args, "-c", asScript(r))
 	}
-	switch code := cli.Main(e); code {
+	switch code := cli.Main(shellEnvironment(&stdout, &stderr, token, args)); code {
 	case 0:
 		var printed result
 		for line := range strings.Lines(stdout.String()) {
@@ -120,6 +117,18 @@ func runShell(_ context.Context, address, token string, requests []request) (ans
 	default:
 		return nil, fmt.Errorf("the shell exits with %d: %s", code, &stderr)
 	}
+}
+
+// shellEnvironment returns an environment with a token, and without a terminal and input.
+func shellEnvironment(stdout, stderr io.Writer, token string, args []string) cli.Environment {
+	e := cli.OS()
+	e.Stdin, e.Stdout, e.Stderr, e.Args = strings.NewReader(""), stdout, stderr, args
+	e.StdinTerminal, e.StdoutTerminal, e.StderrTerminal = false, false, false
+	e.LookupEnv = func(name string) (string, bool) {
+		value, isSet := map[string]string{"RSQLD_TOKEN": token}[name]
+		return value, isSet
+	}
+	return e
 }
 
 // runLibSQL returns a client of libSQL. With keys, it repeats a request whose answer is lost.

@@ -128,11 +128,16 @@ func (m *model) execute(s statement) result {
 	return result{rows: rows}
 }
 
-func (m *model) query(text string, args ...any) (all [][]any, err error) {
+func (m *model) query(text string, args ...any) ([][]any, error) {
 	rows, err := m.conn.QueryContext(context.Background(), text, args...)
 	if err != nil {
 		return nil, err
 	}
+	return scanAll(rows)
+}
+
+// scanAll returns all rows, and closes them.
+func scanAll(rows *sql.Rows) (all [][]any, err error) {
 	defer rows.Close()
 	columns, err := rows.Columns()
 	for err == nil && rows.Next() {
