@@ -177,6 +177,9 @@ func (c *Conn) State() []byte {
 	if err != nil {
 		panic(err) // the message contains only numbers
 	}
+	if c.values != nil && len(state) == 0 { // values that are all zero differ from none, which select the defaults
+		state = []byte{0x08, 0x00} // the field foreign_keys with the value false
+	}
 	return append(binary.AppendUvarint(nil, c.Index()), state...)
 }
 
