@@ -122,7 +122,8 @@ var jsonBody = bodies{types: []string{"application/json", "text/plain", ""}, max
 func (a *API) libsqlRoutes() {
 	protocol := hrana.New(hrana.Options{
 		Session: a.session, User: userOf, Database: databaseOf, Hold: holdAnswer, Node: uint64(a.node.ID()), Peer: a.member, Logger: a.log})
-	for _, path := range []string{"POST /v1/execute", "POST /v1/batch", "POST /v2/pipeline", "POST /v3/pipeline", "POST /v3/cursor"} {
+	for _, path := range []string{"POST /v1/execute", "POST /v1/batch", "POST /v2/pipeline", "POST /v3/pipeline", "POST /v3/cursor",
+		"POST /v1/session"} {
 		a.mux.Handle(path, hrana.KeepIndex(a.requireUser(protocol, jsonBody)))
 	}
 	a.mux.Handle("GET /v1", protocol)

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	maxBytes = 155_000
-	maxLines = 3000
+	maxBytes = 175_000
+	maxLines = 3400
 )
 
 // foreign matches what the content security policy refuses, and addresses of other hosts.

@@ -25,23 +25,31 @@ func (h *handler) serveCursor(w http.ResponseWriter, r *http.Request) {
 	if s == nil {
 		return
 	}
+	h.sendCursor(w, r, s, func(c *cursor) error {
+		steps := s.steps(body.Batch)
+		c.readsFrom = readsFrom(steps)
+		return c.execute(&run{stream: s, out: c, key: r.Header.Get(keyHeader), steps: steps})
+	})
+}
+
+// sendCursor answers a request with the lines that execute writes to a cursor. Then the stream waits or ends.
+func (h *handler) sendCursor(w http.ResponseWriter, r *http.Request, s *stream, execute func(*cursor) error) {
 	defer func() {
 		if s != nil { // also after a panic
 			h.streams.end(s)
 		}
 	}()
 	w.Header().Set("Content-Type", "application/x-ndjson")
-	steps := s.steps(body.Batch)
-	c := &cursor{streams: h.streams, stream: s, out: w, request: r.Context(), step: -1, readsFrom: readsFrom(steps)}
+	c := &cursor{streams: h.streams, stream: s, out: w, request: r.Context(), step: -1}
 	c.relieve = c.sendFull
-	err := c.execute(&run{stream: s, out: c, key: r.Header.Get(keyHeader), steps: steps})
+	err := execute(c)
 	received := c.head != nil // the client may have the stream token
 	if err == nil {
 		c.finish()
 	}
 	lost := func() {}
 	// If the client drops a cursor of which only reads remain, its transaction continues.
-	if c.keeps && c.settled() {
+	if c.keeps && c.settled() && (!s.interactive || s.hasState()) {
 		lost = h.streams.wait(s) // before the client can send its next request
 		s = nil
 	}
@@ -109,7 +117,7 @@ func (c *cursor) start() {
 	if c.head == nil {
 		var token string
 		token, c.keeps = c.streams.next(c.stream, c.settled())
-		c.head = append(c.streams.head(token), '}', '\n')
+		c.head = append(headOf(token, c.streams.idleOf(c.stream)), '}', '\n')
 		setIndex(c.out.Header(), c.stream.conn.Index())
 	}
 }

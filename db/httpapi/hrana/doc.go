@@ -13,6 +13,8 @@
 // client has not closed a stream without such a state, the token itself contains the values of the session, and any
 // node can continue. A cursor delays its first line, which contains the token, until it knows the state that it leaves.
 //
+// The web console uses the same streams through a path of its own, which interactive.go describes.
+//
 // # Contract
 //
 // A batch with BEGIN, statements that depend on each other, and COMMIT is one atomic request, and thereby at most one

@@ -28,6 +28,8 @@ type run struct {
 	key      string
 	steps    []runStep
 	outcomes []outcome // of each step
+	// readOnly refuses the steps that write, if they are executed singly.
+	readOnly bool
 	// undone is set after an atomic request or a COMMIT has failed. For the client, the transaction is open until it sends
 	// ROLLBACK.
 	undone bool
@@ -110,7 +112,7 @@ func (r *run) single(ctx context.Context, i int) error {
 // statement executes a step that is not COMMIT.
 func (r *run) statement(ctx context.Context, i int) error {
 	s := &r.steps[i]
-	request := driver.Request{SQL: s.sql, Args: s.args, Key: r.keyOf(i)}
+	request := driver.Request{SQL: s.sql, Args: s.args, Key: r.keyOf(i), ReadOnly: r.readOnly}
 	if isReadOnlyBegin(s.sql) {
 		request.SQL, request.ReadOnly = "BEGIN", true
 	}

@@ -77,6 +77,7 @@ func New(o Options) http.Handler {
 	mux.HandleFunc("POST /v2/pipeline", h.servePipeline)
 	mux.HandleFunc("POST /v3/pipeline", h.servePipeline)
 	mux.HandleFunc("POST /v3/cursor", h.serveCursor)
+	mux.HandleFunc("POST /v1/session", h.serveSession)
 	supported := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) }
 	mux.HandleFunc("GET /v1", supported)
 	mux.HandleFunc("GET /v2", supported)

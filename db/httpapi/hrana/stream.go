@@ -40,6 +40,8 @@ type stream struct {
 	expanded *expansion
 	// changed is set after the client has changed PRAGMA foreign_keys, which following requests depend on.
 	changed bool
+	// interactive is set for a stream of /v1/session. Its client keeps the values of the session.
+	interactive bool
 	// resumed is set if the request contained a stream token.
 	resumed bool
 	// nesting follows the open transaction.
@@ -68,7 +70,7 @@ type loneCommit struct {
 
 // hasState reports whether the next request of the client depends on this one.
 func (s *stream) hasState() bool {
-	return s.conn.Transaction() != driver.TxNone || len(s.sql) > 0 || s.changed
+	return s.conn.Transaction() != driver.TxNone || len(s.sql) > 0 || s.changed && !s.interactive
 }
 
 // close rolls back the transaction and returns the session. A session that had a token is not used again, because the

@@ -70,11 +70,22 @@ func (l *streams) next(s *stream, settled bool) (token string, keeps bool) {
 }
 
 // head returns the beginning of the JSON object that contains the stream token, which may be empty.
-func (l *streams) head(token string) []byte {
+func (l *streams) head(token string) []byte { return headOf(token, l.idle) }
+
+// headOf is like head, for a stream that expires after idle.
+func headOf(token string, idle time.Duration) []byte {
 	if token == "" {
 		return []byte(`{"baton":null,"base_url":null`)
 	}
-	return fmt.Appendf(nil, `{"baton":%q,"base_url":null,"stream_ttl_ms":%d`, token, l.idle.Milliseconds())
+	return fmt.Appendf(nil, `{"baton":%q,"base_url":null,"stream_ttl_ms":%d`, token, idle.Milliseconds())
+}
+
+// idleOf returns how long a stream waits for its next request.
+func (l *streams) idleOf(s *stream) time.Duration {
+	if s.interactive {
+		return InteractiveIdle
+	}
+	return l.idle
 }
 
 // awaitCursor waits for the end of the response that has begun with a token. A client that drops a cursor may send its next
@@ -150,7 +161,7 @@ func (l *streams) wait(s *stream) (lost func()) {
 	defer l.mu.Unlock()
 	turn := s.turn
 	lost = func() { l.expire(s, turn) }
-	s.busy, s.idle = false, time.AfterFunc(l.idle, lost)
+	s.busy, s.idle = false, time.AfterFunc(l.idleOf(s), lost)
 	s.endSending()
 	return lost
 }

@@ -1,7 +1,7 @@
 // @ts-check
 // The choice of the database in which the page executes SQL.
 
-import { database, request, setDatabase } from "./api.js";
+import { addressed, database, request, setDatabase } from "./api.js";
 import { byId, fill, html, write } from "./dom.js";
 
 const choice = /** @type {HTMLSelectElement} */ (byId("database"));
@@ -31,14 +31,20 @@ export async function refresh() {
   if (listed !== (listed = String(names))) fill(choice, names.map((name) => html("option", { value: name }, name)));
   choice.value = database();
   byId("databases").hidden = names.length < 2;
-  write(byId("dropped"), missing ? `The database ${database()} was dropped. Choose another one.` : "");
+  write(byId("dropped"), missing ? `The database ${database()} was dropped or has never existed. Choose another one.` : "");
 }
 
-/** start calls changed after the user has chosen another database. @param {() => void} changed */
+/** start calls changed after the user has chosen another database, or has gone back to the address of one. @param {(chosen: boolean) => void} changed */
 export function start(changed) {
   choice.addEventListener("change", () => {
     setDatabase(choice.value);
-    changed();
+    changed(true);
+  });
+  addEventListener("popstate", () => {
+    if (addressed() === database()) return;
+    if (bound || choice.disabled) return setDatabase(database());
+    setDatabase(addressed());
+    changed(false);
   });
   addEventListener("nodatabase", refresh);
   addEventListener("focus", () => listed && refresh());

@@ -86,7 +86,7 @@ export function exporter(name, source) {
       setTimeout(() => URL.revokeObjectURL(url), 60_000);
       report(false, `Exported ${count(rows, "row")}.`);
     } catch (error) {
-      report(false, `Nothing was exported: ${running.signal.aborted ? "the export was stopped" : /** @type {Error} */ (error).message}.`, "failed");
+      report(false, `Nothing was exported: ${running.signal.aborted ? "the export was stopped" : /** @type {Error} */ (error).message.replace(/\.$/, "")}.`, "failed");
     }
   }
   return html("span", { class: "export" }, status, stop, buttons);

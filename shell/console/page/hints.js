@@ -4,7 +4,7 @@
 import { columnNames, functionNames } from "./schema.js";
 import { keywords } from "./words.js";
 
-/** @import { Failure } from "./statement.js" */
+/** @import { Failure } from "./session.js" */
 
 /** advice contains the hint for each code of an error. */
 const advice = new Map([

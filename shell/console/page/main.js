@@ -1,15 +1,17 @@
 // The page: it connects the stream of states with the parts that show them.
 
-import { Refused, database, setToken, token, watch } from "./api.js";
+import { database, setDatabase, setToken, token, watch } from "./api.js";
 import * as databases from "./databases.js";
 import * as demo from "./demo.js";
 import { byId, duration, fill, html, set, size, write } from "./dom.js";
 import * as events from "./events.js";
+import { Refused } from "./http.js";
 import * as log from "./log.js";
 import * as picture from "./picture.js";
 import * as problems from "./problems.js";
 import * as sql from "./sql.js";
 import { States, configuration, describe, groups, leader } from "./state.js";
+import * as tab from "./tab.js";
 
 const retryTime = 300; // milliseconds between two attempts to connect
 const states = new States();
@@ -114,10 +116,11 @@ byId("credential").addEventListener("submit", (event) => {
 byId("login").addEventListener("cancel", (event) => event.preventDefault());
 
 function account() {
-  const leave = () => {
+  const leave = () => tab.end().finally(() => {
     setToken(null);
+    setDatabase("default");
     location.reload();
-  };
+  });
   byId("account").replaceChildren(html("span", {}, location.host), html("button", { type: "button", onclick: leave }, "Sign out"));
 }
 
@@ -133,6 +136,7 @@ async function navigate() {
   (await import("./data.js")).show(name);
 }
 addEventListener("hashchange", navigate);
+addEventListener("newdatabase", navigate);
 
 async function begin() {
   if (!token()) {
@@ -143,9 +147,9 @@ async function begin() {
   follow();
 }
 
-databases.start(() => {
+databases.start((chosen) => {
   sql.reset();
-  if (location.hash.startsWith("#data/")) history.replaceState(null, "", "#data"); // the table belongs to the other database
+  if (chosen && location.hash.startsWith("#data/")) history.replaceState(null, "", "#data"); // the table belongs to the other database
   navigate();
 });
 events.start(states, draw);

@@ -54,7 +54,7 @@ export function plan({ rows }) {
   return lists[0];
 }
 
-/** failure returns an error with its position in the statement, and a hint. @param {import("./statement.js").Failure} error @param {string} [sql] */
+/** failure returns an error with its position in the statement, and a hint. @param {import("./session.js").Failure} error @param {string} [sql] */
 export function failure(error, sql) {
   /** @type {HTMLElement[]} */
   const content = [html("p", {}, error.message)];

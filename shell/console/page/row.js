@@ -1,12 +1,11 @@
 // @ts-check
 // The form that shows, adds, changes and deletes a row. It shows each statement before it executes it.
 
-import { Refused } from "./api.js";
 import { fill, html, write } from "./dom.js";
 import { Field } from "./field.js";
 import * as queries from "./queries.js";
 import { failure } from "./results.js";
-import { Failed, query } from "./statement.js";
+import { query } from "./statement.js";
 import { literal } from "./value.js";
 import { colored } from "./words.js";
 
@@ -84,15 +83,15 @@ class Form {
 
   /** #read reads the row, and reports whether it still exists. @param {Value[]} key */
   async #read(key) {
-    const [row] = (await query(queries.row(this.#table, key))).rows;
+    const [row] = (await query(queries.row(this.#table, key), { database: this.#table.database })).rows;
     if (row) this.#seen = row.map(queries.decode);
-    else this.#overtaken("This row does not exist any more: it was deleted, or its key was changed.");
+    else this.#overtaken({ message: "This row does not exist any more: it was deleted, or its key was changed." });
     return Boolean(row);
   }
 
-  /** @param {string} message */
-  #overtaken(message) {
-    fill(this.#notice, failure({ message }));
+  /** @param {import("./session.js").Failure} error */
+  #overtaken(error) {
+    fill(this.#notice, failure(error));
     this.outcome = html("p", { class: "quiet" }, "The rows were read again.");
   }
 
@@ -126,19 +125,15 @@ class Form {
     this.#usable = false;
     this.#close.disabled = this.#list.inert = true;
     this.#preview(this.#deleting);
-    let answered = false;
     try {
-      const { changed } = await query(statement);
-      answered = true;
+      const { changed } = await query(statement, { database: this.#table.database, readOnly: false });
       if (changed) {
         this.outcome = html("details", {}, html("summary", { class: "done" }, `The row was ${this.#deleting ? "deleted" : this.#key ? "changed" : "added"}.`), listing(statement));
         return this.dialog.close();
       }
       this.#usable = await this.#reconcile();
-    } catch (caught) {
-      const error = /** @type {Error} */ (caught), known = answered || error instanceof Failed || error instanceof Refused;
-      this.#overtaken(`The node does not answer: ${error.message}. The outcome is unknown: check whether it was executed before you repeat it.`);
-      if (known) fill(this.#notice, failure(error));
+    } catch (error) {
+      this.#overtaken(/** @type {Error} */ (error));
       this.#usable = true;
     }
     this.#close.disabled = this.#list.inert = false;
@@ -156,8 +151,8 @@ class Form {
       else field.reset(value);
       return `${field.column.name} is now ${literal(value)}`;
     });
-    this.#overtaken(news.length ? `Nothing was written, because the row has changed meanwhile: ${news.join(", ")}. The form keeps your changes. Check them and try again.`
-      : "Nothing was written: a trigger or a conflict clause of the table ignores this statement.");
+    this.#overtaken({ message: news.length ? `Nothing was written, because the row has changed meanwhile: ${news.join(", ")}. The form keeps your changes. Check them and try again.`
+      : "Nothing was written: a trigger or a conflict clause of the table ignores this statement." });
     return true;
   }
 }

@@ -5,7 +5,7 @@ import { Failed, query } from "./statement.js";
 import { show, text } from "./value.js";
 
 /**
- * @typedef {{name: string, kind: string, withoutRowid: boolean}} Entry kind is table, view or virtual.
+ * @typedef {{name: string, kind: string, withoutRowid: boolean, database: import("./statement.js").Database}} Entry kind is table, view or virtual.
  * @typedef {{name: string, type: string, notNull: boolean, initial: string, primary: number, generated: boolean}} Column
  *   initial is the text of the default, and primary the position in the primary key, or 0.
  * @typedef {{name: string, descending: boolean, collation?: string}} Term is a column by which rows are ordered.
@@ -18,11 +18,11 @@ import { show, text } from "./value.js";
 /** @param {string} name */
 export const quote = (name) => `"${name.replaceAll('"', '""')}"`;
 
-/** texts returns the rows of a query as texts. NULL is empty. @param {string} sql @param {string[]} args */
-async function texts(sql, ...args) {
-  const { rows } = await query({ sql, args: args.map(text) });
-  return rows.map((row) => row.map((v) => (v.type === "null" ? "" : show(v))));
-}
+/** textsOf returns rows as texts. NULL is empty. @param {{rows: import("./value.js").Value[][]}} result */
+const textsOf = ({ rows }) => rows.map((row) => row.map((v) => (v.type === "null" ? "" : show(v))));
+
+/** texts returns the rows of a query as texts. @param {string} sql @param {string[]} args */
+const texts = async (sql, ...args) => textsOf(await query({ sql, args: args.map(text) }));
 
 /** groups joins the rows that have the same first value. @param {string[][]} rows */
 const groups = (rows) => [...Map.groupBy(rows, (row) => row[0]).values()];
@@ -32,8 +32,8 @@ const listed = "l.schema = 'main' and l.name in (select name from sqlite_schema)
 
 /** entries returns the tables and views. @returns {Promise<Entry[]>} */
 export async function entries() {
-  const rows = await texts(`select l.name, l.type, l.wr from pragma_table_list l where ${listed} order by l.name collate nocase`);
-  return rows.map(([name, kind, wr]) => ({ name, kind, withoutRowid: wr === "1" }));
+  const result = await query({ sql: `select l.name, l.type, l.wr from pragma_table_list l where ${listed} order by l.name collate nocase` });
+  return textsOf(result).map(([name, kind, wr]) => ({ name, kind, withoutRowid: wr === "1", database: result.database }));
 }
 
 /** columnNames returns pairs of a table and a column. */

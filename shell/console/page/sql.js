@@ -1,22 +1,23 @@
 // The SQL editor.
 
-import { Refused, database, request } from "./api.js";
+import { database, request } from "./api.js";
 import { isBound } from "./databases.js";
 import { byId, count, duration, fill, html, set, tableLink, write } from "./dom.js";
 import { view } from "./path.js";
 import { failure, plan, table } from "./results.js";
 import { columnNames } from "./schema.js";
 import { isQuery, split } from "./split.js";
-import { Failed, Session, took } from "./statement.js";
+import { Failed, took } from "./statement.js";
+import { save, session } from "./tab.js";
 import { colored, keywords } from "./words.js";
 
 const common = "select from where insert into values update set delete create table".split(" "); // they are completed first
 const maxRows = 10000; // of a query. The rows of other statements are all read, because they cannot be executed again.
 const maxHistory = 50;
+const badges = { none: "", open: "transaction open", failed: "transaction failed: run ROLLBACK" };
 const earlier = () => `rsqld-history/${database()}`;
 
 const text = byId("text"), results = byId("results");
-const session = new Session();
 let running = null; // the AbortController of the running request
 let names = []; // of tables and columns
 let options; // {state: the current state, replay: shows the way of a write}
@@ -50,53 +51,54 @@ export async function run(sql = chosen(), explain = false) {
   remember(sql);
   results.replaceChildren();
   const stopClock = showClock();
-  let wrote, failed, doubtful;
+  let wrote, failed;
   try {
     for (const { sql } of statements) {
-      const text = explain ? `explain query plan ${sql}` : sql;
-      doubtful = !explain && !byId("readonly").checked && (session.baton ? /^(commit|end|release)\b/i.test(sql) : !/^(select|values|explain)\b/i.test(sql));
-      const limit = isQuery(text) ? maxRows : Infinity;
-      const result = await session.execute(text, { level: byId("level").value, readOnly: byId("readonly").checked, signal: running.signal, limit });
+      const text = explain ? `explain query plan ${sql}` : sql, reads = isQuery(text);
+      const readOnly = reads || explain || byId("readonly").checked;
+      const result = await session().execute(text, { level: byId("level").value, readOnly, signal: running.signal, limit: reads ? maxRows : Infinity });
       results.append(one(result, text, explain));
       if (result.wrote) wrote = result;
       if ((failed = result.error)) break;
     }
   } catch (error) {
     failed = error;
-    // A transaction outlives a SELECT that is stopped. If the node cannot close its stream, the stream is gone or expires.
-    session.close().catch(() => {});
-    const stopped = running.signal.aborted;
-    const refused = !stopped && error instanceof Refused;
-    const reason = refused ? error.message : stopped ? "The statement was stopped." : `The node does not answer: ${error.message}.`;
-    results.append(failure({ message: doubtful && !refused ? `${reason} The outcome is unknown: check whether it was executed before you repeat it.` : reason }));
+    results.append(failure({ message: error.message }));
   }
   stopClock();
-  byId("open").hidden = !session.baton;
+  showSession();
   if (wrote && /\b(create|drop|alter)\b/i.test(sql)) tables();
-  if (wrote && !session.baton && !isBound()) await showPath(wrote);
+  if (wrote && session().transaction === "none" && !isBound()) await showPath(wrote);
   running = null;
   busy(false);
   return !failed;
 }
 
-/** again executes a query once more, in the open transaction if there is one, and throws its error. */
+/** again executes a query once more, in the open transaction if there is one, and throws its error. The node lets it only read. */
 async function again(sql, order, given) {
   if (running) throw new Error("another statement is running");
   running = new AbortController();
   busy(true);
   try {
     const signal = AbortSignal.any([running.signal, given?.signal].filter(Boolean));
-    const result = await session.execute(order ? `SELECT * FROM (${sql}\n) ${order}` : sql, { ...given, level: byId("level").value, signal });
+    const text = order ? `SELECT * FROM (${sql}\n) ${order}` : sql;
+    const result = await session().execute(text, { ...given, level: byId("level").value, readOnly: true, signal });
     if (result.error) throw new Failed(result.error);
     return result;
-  } catch (error) {
-    if (error instanceof Refused) session.baton = null; // the transaction has expired
-    throw running.signal.aborted ? new Error("the statement was stopped") : error;
   } finally {
-    byId("open").hidden = !session.baton;
+    showSession();
     running = null;
     busy(false);
   }
+}
+
+/** showSession shows the state of the transaction, and keeps the session for a reload. */
+function showSession() {
+  const badge = badges[session().transaction];
+  write(byId("open"), badge);
+  byId("open").hidden = !badge;
+  byId("database").disabled = Boolean(running || badge);
+  save();
 }
 
 /** showClock shows below the results for how long the statements have been running, until the returned function is called. */
@@ -158,6 +160,7 @@ export function reset() {
   fill(results);
   fill(byId("tables"));
   fillHistory();
+  showSession();
 }
 
 /** paint repeats the text in colors, behind the transparent text of the editor. */
@@ -206,6 +209,7 @@ export function start(given) {
   text.addEventListener("input", paint);
   text.addEventListener("scroll", () => (byId("colors").scrollTop = text.scrollTop));
   addEventListener("pageshow", paint); // the browser may have restored the text
+  addEventListener("pageshow", showSession);
   document.addEventListener("selectionchange", label);
   text.addEventListener("keydown", (event) => {
     if (!(event.ctrlKey || event.metaKey)) return;

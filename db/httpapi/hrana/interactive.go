@@ -1,0 +1,150 @@
+package hrana
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/sqltext"
+)
+
+// POST /v1/session is the path of the web console. It is not a part of Hrana, so that a node that does not know it refuses
+// the request instead of ignoring its options. It executes one statement and answers like a cursor, with one more kind of line:
+//
+//	{"type":"session","transaction":"open","state":"state.…","database_id":"0"}
+//
+// The line precedes the last one. It also follows the first one if the statement only reads, so that a client may drop the
+// rest. Only a transaction keeps a stream open. Without one, the client continues with the token in the field state.
+
+// InteractiveIdle is how long the transaction of a person waits for the next statement. It does not extend how long the
+// transaction keeps the write lock while a writer waits. The client sends nothing meanwhile, because browsers delay and stop
+// the timers of hidden tabs.
+const InteractiveIdle = time.Hour
+
+const (
+	codeLostTransaction = "TRANSACTION_LOST"
+	codeOtherDatabase   = "DATABASE_REPLACED"
+)
+
+var transactionNames = map[driver.TxState]string{driver.TxNone: "none", driver.TxOpen: "open", driver.TxFailed: "failed"}
+
+// sessionBody is the body of a request to /v1/session.
+type sessionBody struct {
+	Baton string    `json:"baton"`
+	Stmt  statement `json:"stmt"`
+	// ReadOnly refuses a statement that writes. It does not change the kind of a transaction that the statement begins.
+	ReadOnly bool `json:"read_only"`
+	// Lost means that the client has lost the stream of its transaction. Statements then fail, as in a transaction that the
+	// node has rolled back.
+	Lost bool `json:"lost"`
+	// DatabaseID is the id that the database must have, or nil.
+	DatabaseID *uint64 `json:"database_id,string"`
+}
+
+func (b *sessionBody) check() error { return b.Stmt.check() }
+
+func (b *sessionBody) outline() outline { return outline{{Type: "execute", Stmt: &b.Stmt}} }
+
+// serveSession serves POST /v1/session.
+func (h *handler) serveSession(w http.ResponseWriter, r *http.Request) {
+	var body sessionBody
+	s := h.begin(w, r, &body, &body.Baton)
+	if s == nil {
+		return
+	}
+	s.interactive = true
+	// The index in a state token does not apply. A tab keeps the token for ever, also if a new cluster replaces this one.
+	_, index, _ := readHeaders(r.Header) // begin has checked them
+	s.conn.SetMinIndex(index)
+	if failed := s.checkDatabase(r.Context(), body.DatabaseID); failed != nil {
+		h.streams.end(s)
+		h.refuse(w, r, failed)
+		return
+	}
+	h.sendCursor(w, r, s, body.execute)
+}
+
+// checkDatabase refuses a new stream if its database has another id than the wanted one.
+func (s *stream) checkDatabase(ctx context.Context, wanted *uint64) *refusal {
+	if wanted == nil || s.resumed {
+		return nil
+	}
+	// With its first request, a session from the pool moves from a dropped database to the new one of the same name.
+	results, err := s.conn.Execute(ctx, driver.Request{SQL: "SELECT 1", Level: driver.LevelLocal})
+	if err == nil {
+		err = results.Close()
+	}
+	if err != nil {
+		return failureOf(err).refusal()
+	}
+	if s.conn.DatabaseID() != *wanted {
+		return &refusal{status: http.StatusConflict, code: codeOtherDatabase, message: fmt.Sprintf(
+			"the database %s was dropped and created again, so the statement was not executed", s.database)}
+	}
+	return nil
+}
+
+// execute executes the statement with the output c.
+func (b *sessionBody) execute(c *cursor) error {
+	s := c.stream
+	steps := s.steps(&batch{Steps: []step{{Stmt: b.Stmt}}})
+	sql := steps[0].sql
+	if c.readsFrom = 1; b.Lost {
+		return continueLost(c, sql)
+	}
+	if sqltext.IsSelect(sql) || b.ReadOnly && sqltext.First(sql).Is("with") {
+		if err := announceRead(c); err != nil {
+			return err
+		}
+	}
+	control := sqltext.ParseControl(sql)
+	readOnly := b.ReadOnly && control != sqltext.Begin && control != sqltext.BeginConcurrent
+	if err := c.execute(&run{stream: s, out: c, steps: steps, readOnly: readOnly}); err != nil {
+		return err
+	}
+	reportSession(c, s.conn.Transaction())
+	return nil
+}
+
+// announceRead reports the session before a statement that does not change it. In a transaction the client receives the next
+// stream token at once, so that it can stop the statement and continue.
+func announceRead(c *cursor) error {
+	c.step, c.readsFrom = 0, 0
+	transaction := c.stream.conn.Transaction()
+	if reportSession(c, transaction); transaction == driver.TxNone {
+		return nil
+	}
+	if err := c.flush(); err != nil {
+		return err
+	}
+	return http.NewResponseController(c.out).Flush()
+}
+
+// continueLost answers a statement of a transaction whose stream is gone. ROLLBACK ends it, and so does COMMIT, which fails.
+func continueLost(c *cursor, sql string) error {
+	out, transaction := &run{out: c, outcomes: make([]outcome, 1)}, driver.TxNone
+	var err error
+	switch sqltext.ParseControl(sql) {
+	case sqltext.Rollback:
+		err = out.empty(0, 1)
+	case sqltext.Commit:
+		err = out.fail(0, &failure{Code: codeLostTransaction, Message: "There is no transaction to commit any more."})
+	default:
+		transaction = driver.TxFailed
+		err = out.fail(0, &failure{Code: codeLostTransaction, Message: "This statement was not executed. Run ROLLBACK to continue."})
+	}
+	reportSession(c, transaction)
+	return err
+}
+
+// reportSession adds the line with the state of the session.
+func reportSession(c *cursor, transaction driver.TxState) {
+	conn := c.stream.conn
+	c.lines = fmt.Appendf(c.lines, `{"type":"session","transaction":%q`, transactionNames[transaction])
+	if c.stream.lost == nil { // otherwise only the client has the values
+		c.lines = fmt.Appendf(c.lines, `,"state":%q,"database_id":"%d"`, stateToken(conn), conn.DatabaseID())
+	}
+	c.lines = append(c.lines, '}', '\n')
+}
