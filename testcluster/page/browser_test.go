@@ -15,7 +15,9 @@ import (
 	"time"
 
 	cdpbrowser "github.com/chromedp/cdproto/browser"
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
+	cdppage "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 )
 
@@ -139,6 +141,12 @@ func (b *browser) emulate(preference, value string) {
 			Features: []*emulation.MediaFeature{{Name: preference, Value: value}}})
 		return chromedp.Void{}, err
 	})
+}
+
+// front makes a tab the visible one.
+func front(ctx context.Context, _ *chromedp.Target) (chromedp.Void, error) {
+	_, err := chromedp.Call(ctx, cdppage.BringToFront, cdp.Empty{})
+	return chromedp.Void{}, err
 }
 
 // capture returns a picture of the window.

@@ -16,20 +16,12 @@ func (b *browser) choose(database string) {
 // All views follow the selected database. A bound user has only its own one, and no view of the cluster.
 func TestDatabases(t *testing.T) {
 	n := startNode(t)
-	must := func(args ...string) string {
-		t.Helper()
-		out, err := n.command("", args...)
-		if err != nil {
-			t.Fatalf("%v: %v: %s", args, err, out)
-		}
-		return out
-	}
 	n.sql("create table item(name); insert into item values('of default')")
 	b := n.signIn("write")
 	b.shows("#tables", "item")
 	b.until(`document.querySelector("#database").length === 1 && document.querySelector("#databases").hidden`)
-	must("database", "create", "shop")
-	must("database", "create", "zebra")
+	n.must("database", "create", "shop")
+	n.must("database", "create", "zebra")
 	b.run("select name from item")
 	b.browse("item")
 	b.choose("shop")
@@ -54,7 +46,7 @@ func TestDatabases(t *testing.T) {
 	b.choose("zebra")
 	b.shows("#table", "There are no tables yet")
 	b.mayFail.Store(true)
-	must("database", "drop", "zebra", "--yes")
+	n.must("database", "drop", "zebra", "--yes")
 	evaluate[string](b, `location.hash = "#sql"`)
 	b.shows("#dropped", "The database zebra was dropped")
 	b.run("select 1")
@@ -63,12 +55,12 @@ func TestDatabases(t *testing.T) {
 	b.choose("shop")
 	b.until(`!document.querySelector("#dropped").textContent`)
 
-	must("database", "create", "zebra")
+	n.must("database", "create", "zebra")
 	clerk := newTab(t, b.ctx)
 	clerk.look(1366, 768, "light")
 	clerk.do(chromedp.Navigate(n.url))
 	clerk.until(`document.querySelector("#login").open`)
-	clerk.enter("#token", 0, must("user", "add", "clerk", "--database", "shop"))
+	clerk.enter("#token", 0, n.must("user", "add", "clerk", "--database", "shop"))
 	clerk.click("#credential button")
 	clerk.shows("#summary", "Database shop")
 	clerk.run("update item set name = name || ' twice' returning name")
@@ -78,4 +70,50 @@ func TestDatabases(t *testing.T) {
 		t.Errorf("a bound user sees:\n%s", text)
 	}
 	clerk.browse("item")
+}
+
+// The address names the database. Neither a form nor the session of the editor continues in a new database with the same name.
+func TestDatabaseIdentity(t *testing.T) {
+	n := startNode(t)
+	create := func() {
+		n.must("database", "create", "shop")
+		n.sql(".use shop\ncreate table item(name); insert into item values('of shop')")
+	}
+	create()
+	n.sql("create table item(name); insert into item values('of default')")
+	b := n.signIn("write")
+	b.choose("shop")
+	b.answers("pragma foreign_keys=off", "")
+	b.browse("item")
+
+	other := newTab(t, b.ctx)
+	other.do(chromedp.Navigate(evaluate[string](b, `document.querySelector("#catalog a").href`)))
+	other.until(`document.querySelector("#login").open`)
+	other.enter("#token", 0, n.token("read"))
+	other.click("#credential button")
+	other.shows("#grid", "of shop")
+	other.choose("default")
+	other.shows("#grid", "of default")
+	evaluate[string](other, `location.hash = "#sql"`)
+	other.choose("shop")
+	evaluate[bool](other, `history.back(), true`)
+	other.until(`document.body.dataset.view === "data" && document.querySelector("#database").value === "default"`)
+
+	b.do(front)
+	b.mayFail.Store(true)
+	b.edit(1)
+	b.enter("#row textarea", 0, "edited")
+	n.must("database", "drop", "shop", "--yes")
+	create()
+	b.click("#save")
+	b.shows("#row .error", "the database shop was dropped and created again")
+	b.leaveForm()
+	evaluate[string](b, `location.hash = "#sql"`)
+	b.run("delete from item")
+	b.shows("#results .error", "the next statement begins a new session")
+	b.answers("select name from item; pragma foreign_keys", "of shop;1")
+	b.browse("item")
+	b.edit(1)
+	b.enter("#row textarea", 0, "edited")
+	b.submit("changed")
 }

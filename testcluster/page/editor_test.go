@@ -11,6 +11,8 @@ func TestEditor(t *testing.T) {
 	n.sql("create table users(name, city)")
 	b := n.signIn("write")
 	checkFormats(b)
+	b.run("select 1 as id, 2 as id, 3 as id_2, 4 as id")
+	b.expect("equal names", b.export("#results", "json"), `[{"id":1,"id_3":2,"id_2":3,"id_4":4}]`+"\n")
 	for _, sql := range []string{
 		"select nme from users", "select * from usres", "selct 1", "select lenght('a')", "select now()", "select * from pg_tables",
 		"insert into users(ctiy) values(1)", "select u.nam from users u", "crea table t(a)",

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -17,13 +18,32 @@ type node struct {
 	*testing.T
 	url   string
 	admin []string // the flags with which a command reaches the node
+	dir   string
+	flags []string
+	stop  func()
 }
 
 // startNode starts a node. Its name contains markup, unless flags give it another one.
 func startNode(t *testing.T, flags ...string) *node {
 	t.Helper()
-	n, dir := &node{T: t}, t.TempDir()
-	process := exec.Command(os.Getenv("RSQLD"), append([]string{"start", "--data", dir, "--listen", "127.0.0.1:0", "--name", "<b>n1"}, flags...)...)
+	n := &node{T: t, dir: t.TempDir(), flags: flags}
+	n.start("127.0.0.1:0")
+	return n
+}
+
+// restart stops the node, and starts it at the same address.
+func (n *node) restart() {
+	n.Helper()
+	address := n.admin[1]
+	n.stop()
+	n.url, n.admin = "", nil
+	n.start(address)
+}
+
+func (n *node) start(address string) {
+	n.Helper()
+	t, dir := n.T, n.dir
+	process := exec.Command(os.Getenv("RSQLD"), append([]string{"start", "--data", dir, "--listen", address, "--name", "<b>n1"}, n.flags...)...)
 	out, err := process.StdoutPipe()
 	if err == nil {
 		err = process.Start()
@@ -31,10 +51,11 @@ func startNode(t *testing.T, flags ...string) *node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
+	n.stop = sync.OnceFunc(func() {
 		process.Process.Signal(os.Interrupt)
 		process.Wait() // the exit code is that of an interrupted process
 	})
+	t.Cleanup(n.stop)
 	for lines := bufio.NewScanner(out); n.url == "" || n.admin == nil; {
 		if !lines.Scan() {
 			t.Fatalf("the node has stopped: %v", lines.Err())
@@ -48,7 +69,6 @@ func startNode(t *testing.T, flags ...string) *node {
 		}
 	}
 	go io.Copy(io.Discard, out)
-	return n
 }
 
 // command returns what a command of the administrator prints.
@@ -62,6 +82,16 @@ func (n *node) command(input string, args ...string) (string, error) {
 		return failure.String(), err
 	}
 	return strings.TrimSuffix(string(out), "\n"), nil
+}
+
+// must is like command without input, and ends the test after an error.
+func (n *node) must(args ...string) string {
+	n.Helper()
+	out, err := n.command("", args...)
+	if err != nil {
+		n.Fatalf("%v: %v: %s", args, err, out)
+	}
+	return out
 }
 
 // token creates a user with a role.

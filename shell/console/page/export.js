@@ -8,7 +8,7 @@ import { hexOf, show } from "./value.js";
 /**
  * @typedef {(receive: (row: Value[], columns: string[]) => void, signal: AbortSignal) => Promise<string[]>} Source passes all rows to
  *   receive and returns the names of the columns, or throws an error.
- * @typedef {{type: string, head: (columns: string[]) => string, row: (row: Value[], columns: string[], first: boolean) => string, tail: string}} Format
+ * @typedef {{type: string, head: (columns: string[]) => string, row: (row: Value[], keys: string[], first: boolean) => string, tail: string}} Format
  */
 
 /** formula matches the texts that a spreadsheet computes, also after white space, as in the shell's mode excel. */
@@ -36,12 +36,24 @@ function csvValue(v) {
 /** @param {Value} v */
 const jsonValue = (v) => (v.type === "null" ? "null" : v.type === "text" ? JSON.stringify(v.value) : v.type === "blob" ? `"${hexOf(v.base64)}"` : show(v));
 
+/** distinct numbers the repetitions of a name, because parsers of JSON keep one value for each key. @param {string[]} columns */
+function distinct(columns) {
+  const taken = new Set(columns);
+  return columns.map((name, i) => {
+    if (columns.indexOf(name) === i) return name;
+    let n = 2;
+    while (taken.has(`${name}_${n}`)) n++;
+    taken.add(`${name}_${n}`);
+    return `${name}_${n}`;
+  });
+}
+
 /** @type {Record<string, Format>} */
 const formats = {
   csv: { type: "text/csv", head: (columns) => `\ufeff${columns.map(csvText)}\r\n`, row: (row) => `${row.map(csvValue)}\r\n`, tail: "" },
   json: {
     type: "application/json", head: () => "[", tail: "]\n",
-    row: (row, columns, first) => `${first ? "" : ",\n"}{${row.map((v, i) => `${JSON.stringify(columns[i])}:${jsonValue(v)}`)}}`,
+    row: (row, keys, first) => `${first ? "" : ",\n"}{${row.map((v, i) => `${JSON.stringify(keys[i])}:${jsonValue(v)}`)}}`,
   },
 };
 
@@ -52,9 +64,11 @@ const partLength = 1 << 20;
 async function collect(format, source, signal, progress) {
   /** @type {Blob[]} */
   const parts = [];
+  /** @type {string[] | undefined} */
+  let keys;
   let rest = "", rows = 0;
   const columns = await source((row, columns) => {
-    rest += format.row(row, columns, rows++ === 0);
+    rest += format.row(row, (keys ??= distinct(columns)), rows++ === 0);
     if (rest.length < partLength) return;
     parts.push(new Blob([rest]));
     rest = "";

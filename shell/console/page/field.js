@@ -1,12 +1,19 @@
 // @ts-check
 // The input for one value of a row.
 
-import { html } from "./dom.js";
-import { affinity } from "./schema.js";
-import { hexOf, parseBlob, parseNumber, show, text } from "./value.js";
+import { html, write } from "./dom.js";
+import { notationOf } from "./notation.js";
+import { affinity, convertsNumbers } from "./schema.js";
+import { hexOf, parseBlob, parseNumber, show } from "./value.js";
 
 /** @import { Column } from "./schema.js" */
 /** @import { Value } from "./value.js" */
+
+/** isPlainNumber reports whether a text is read as a number that is written in the same way. @param {string} typed */
+function isPlainNumber(typed) {
+  const number = parseNumber(typed);
+  return number !== null && show(number) === typed;
+}
 
 /** Field has a text and a kind, so that NULL, the empty text, the number 1 and the text 1 differ. */
 export class Field {
@@ -14,6 +21,8 @@ export class Field {
   #stored;
   #untouched = { kind: "", text: "" };
   #guessing = false; // the kind follows the text, until the user chooses one
+  #notation = notationOf(undefined);
+  #note = html("p", { class: "note quiet", role: "status" });
   #input;
   #kind;
   #locked;
@@ -26,7 +35,7 @@ export class Field {
     this.#kind = html("select", { "aria-label": `Kind of ${column.name}`, disabled: this.#locked, oninput: () => this.#chosen() },
       [...(stored ? [] : ["default"]), "NULL", "text", "number", "blob"].map((kind) => html("option", {}, kind)));
     this.element = html("div", { class: "field" },
-      html("label", {}, html("span", {}, column.name, " ", html("span", { class: "quiet" }, column.generated ? "generated" : column.type.toLowerCase())), this.#input), this.#kind);
+      html("label", {}, html("span", {}, column.name, " ", html("span", { class: "quiet" }, column.generated ? "generated" : column.type.toLowerCase())), this.#input), this.#kind, this.#note);
     this.reset(stored);
   }
 
@@ -39,7 +48,8 @@ export class Field {
     this.#stored = stored;
     const type = stored?.type, kind = !type ? "default" : type === "null" ? "NULL" : type === "blob" || type === "text" ? type : type === "large" ? "" : "number";
     this.#kind.value = kind;
-    this.#input.value = !stored || type === "null" || type === "large" ? "" : stored.type === "blob" ? hexOf(stored.base64) : show(stored);
+    this.#notation = notationOf(stored);
+    this.#input.value = stored?.type === "blob" ? hexOf(stored.base64) : stored && kind === "number" ? show(stored) : this.#notation.shown;
     this.#untouched = { kind, text: this.#input.value };
     this.#guessing = !stored || type === "null";
     this.#explain();
@@ -47,27 +57,25 @@ export class Field {
 
   /** rebase keeps what the user has entered, as a change of a newer value. @param {Value} stored */
   rebase(stored) {
-    const kind = this.#kind.value, typed = this.#input.value, guessing = this.#guessing;
+    const kind = this.#kind.value, typed = this.#input.value, guessing = this.#guessing, notation = this.#notation;
     this.reset(stored);
-    [this.#kind.value, this.#input.value, this.#guessing] = [kind, typed, guessing];
+    [this.#kind.value, this.#input.value, this.#guessing, this.#notation] = [kind, typed, guessing, notation];
     this.#explain();
   }
 
   /** value returns what the user has entered, or throws an error that says what is wrong with it. @returns {Value} */
   value() {
-    const typed = this.#input.value, kind = this.#kind.value, stored = this.#stored;
+    const typed = this.#input.value, kind = this.#kind.value;
     if (kind === "NULL") return { type: "null" };
-    // A textarea turns CR LF into LF.
-    if (kind === "text") return text(stored?.type === "text" && stored.value.includes("\r\n") ? typed.replaceAll("\n", "\r\n") : typed);
-    const value = kind === "number" ? parseNumber(typed) : parseBlob(typed);
+    const value = kind === "text" ? this.#notation.parse(typed) : kind === "number" ? parseNumber(typed) : parseBlob(typed);
     if (value) return value;
+    if (kind === "text") throw new Error(`${this.column.name}: enter a backslash as \\\\.`);
     throw new Error(`${this.column.name}: enter ${kind === "number" ? "a number such as 12.5, or an integer of at most 64 bits" : "pairs of hexadecimal digits"}, or choose another kind.`);
   }
 
   #typed() {
     const preferred = affinity(this.column), typed = this.#input.value;
-    if (!this.#guessing) return;
-    this.#kind.value = !typed ? (this.#stored ? "NULL" : "default") : preferred !== "any" ? preferred : !/^0\d/.test(typed) && parseNumber(typed) ? "number" : "text";
+    if (this.#guessing) this.#kind.value = !typed ? (this.#stored ? "NULL" : "default") : preferred !== "any" ? preferred : isPlainNumber(typed) ? "number" : "text";
     this.#explain();
   }
 
@@ -81,5 +89,14 @@ export class Field {
     const kind = this.#kind.value, stored = this.#stored;
     this.#input.readOnly = this.#locked || !kind;
     this.#input.placeholder = !kind && stored ? `too large to show ${show(stored)}` : kind === "default" ? this.column.initial : kind === "NULL" ? "NULL" : "";
+    write(this.#note, this.#conversion() || (kind === "text" ? this.#notation.note : ""));
+  }
+
+  /** #conversion warns of a code that becomes a number, and thereby loses a sign, zeros or digits. */
+  #conversion() {
+    const kind = this.#kind.value, typed = this.#input.value.trim();
+    const loses = kind === "number" ? /^(\+|-?0\d)/.test(typed) : kind === "text" && convertsNumbers(this.column) && !isPlainNumber(typed);
+    const number = parseNumber(typed) ?? (kind === "text" && /^[+-]?\d+$/.test(typed) ? parseNumber(`${typed}.0`) : null);
+    return this.changed && loses && number ? `This is stored as the number ${show(number)}.` : "";
   }
 }

@@ -9,6 +9,8 @@ import { keywords } from "./words.js";
 /** advice contains the hint for each code of an error. */
 const advice = new Map([
   ["SQLITE_BUSY", "nothing was executed, and the statement can be repeated"],
+  ["SQLITE_BUSY_SNAPSHOT", "the transaction was rolled back: run ROLLBACK unless this was its COMMIT, and repeat it from its beginning"],
+  ["SQLITE_READONLY", "writes need the switch read-only to be off, and a user with the role write"],
   ["NO_QUORUM", "nothing was executed; the overview shows which nodes are reachable, and reads at level local still work"],
   ["OUTCOME_UNKNOWN", "the write may have been executed: check that before you repeat it"],
   ["RESPONSE_TOO_LARGE", "the statement was executed, and only its rows are missing: do not repeat it"],
@@ -67,8 +69,8 @@ async function meant(message) {
 }
 
 /** hint returns what the user can do about an error, or undefined. @param {Failure} error */
-export async function hint({ message, code = "" }) {
-  if (code !== "SQLITE_ERROR") return advice.get(code);
+export async function hint({ message, code = "", extended_code: extended = "" }) {
+  if (code !== "SQLITE_ERROR") return advice.get(extended) ?? advice.get(code);
   const near = await meant(message).catch(() => undefined); // the page shows the error itself also without the schema
   return near && `did you mean ${near}?`;
 }

@@ -65,7 +65,7 @@ function showDetails(id, disc) {
   } : { address: member.address };
   fill(box,
     html("h3", {}, member.name), member.lost && html("p", { class: "lost" }, member.lost), html("dl", {}, Object.entries(rows).map(([name, value]) => [html("dt", {}, name), html("dd", {}, value)])),
-    r?.http && r.http !== location.origin && html("a", { href: `${r.http}/`, rel: "noreferrer" }, "Open the page of this node"),
+    r?.http && r.http !== location.origin && html("a", { href: `${r.http}/${location.search}`, rel: "noreferrer" }, "Open the page of this node"),
     demo.isDemo() && demo.actions(member));
   box.showPopover();
   const at = disc.getBoundingClientRect(), own = box.getBoundingClientRect(), margin = 8;
@@ -93,7 +93,7 @@ async function follow() {
     } catch (error) {
       if (error instanceof Refused && (error.status === 401 || error.status === 403)) return signIn(error.message);
       const pages = Object.values(states.current?.nodes ?? {}).filter((r) => r.http && r.http !== location.origin);
-      fill(byId("summary"), `No connection with this node: ${error.message}. `, pages.map((r) => [html("a", { href: `${r.http}/` }, `Open ${r.name}`), " "]));
+      fill(byId("summary"), `No connection with this node: ${error.message}. `, pages.map((r) => [html("a", { href: `${r.http}/${location.search}` }, `Open ${r.name}`), " "]));
       byId("summary").className = "bad";
     }
     await new Promise((resolve) => setTimeout(resolve, retryTime));

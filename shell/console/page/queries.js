@@ -60,6 +60,11 @@ function condition(column, typed, bind) {
   const [, operator, rest] = /** @type {RegExpMatchArray} */ (typed.match(/^(<=|>=|<>|!=|=|<|>)?\s*(.*)$/s));
   const quoted = rest.match(/^'(.*)'$/s)?.[1].replaceAll("''", "'"), hex = rest.match(/^x'(.*)'$/i)?.[1];
   const value = (hex !== undefined && parseBlob(hex)) || (affinity(column) !== "text" && parseNumber(rest)) || text(quoted ?? rest);
+  if (/^[<>]=?$/.test(operator) && affinity(column) === "any" && parseNumber(quoted ?? rest)) {
+    // In SQLite every text is greater than every number, also a date than its next year. The + keeps the column from converting the text.
+    const of = field(column);
+    return `iif(typeof(${of}) = 'text' AND ${of} GLOB '[0-9]*', +${of} ${operator} ${bind(text(quoted ?? rest))}, ${of} ${operator} ${bind(value)})`;
+  }
   if (operator) return `${field(column)} ${operator === "!=" || operator === "<>" ? "IS NOT" : operator} ${bind(value)}`;
   if (value.type === "blob" || (value.type !== "text" && affinity(column) === "number")) return `${field(column)} = ${bind(value)}`;
   return `${field(column)} LIKE ${bind(text(`%${(quoted ?? rest).replace(/[\\%_]/g, "\\$&")}%`))} ESCAPE '\\'`;

@@ -28,7 +28,12 @@ export async function openRow(table, key, mayWrite) {
   document.body.append(form.dialog);
   form.dialog.showModal();
   form.start();
+  const open = new AbortController(), { signal } = open;
+  // A browser lets a page refuse only the first cancel event, so the key must not cause one.
+  addEventListener("keydown", (event) => event.key === "Escape" && form.guard(event), { signal });
+  addEventListener("beforeunload", (event) => form.edited && event.preventDefault(), { signal });
   await new Promise((closed) => form.dialog.addEventListener("close", closed));
+  open.abort();
   form.dialog.remove();
   return form.outcome;
 }
@@ -48,6 +53,8 @@ class Form {
 
   #list = html("div", { class: "fields", oninput: () => this.#preview(false) });
   #statement = html("div", { id: "statement" });
+  #details = html("details");
+  #question = html("p", { id: "question", role: "alert" });
   #notice = html("div", { class: "notice" });
   #save = html("button", { id: "save", type: "submit", class: "primary", disabled: true }, "Save");
   #delete = html("button", { id: "delete", type: "button", disabled: true, onclick: () => this.#preview(!this.#deleting) }, "Delete …");
@@ -62,10 +69,23 @@ class Form {
       event.preventDefault();
       if (!this.#save.disabled) this.#execute();
     };
-    this.dialog = html("dialog", { id: "row", "aria-labelledby": "row-title", oncancel: (/** @type {Event} */ event) => this.#close.disabled && event.preventDefault() },
+    this.dialog = html("dialog", { id: "row", "aria-labelledby": "row-title", oncancel: (/** @type {Event} */ event) => this.guard(event) },
       html("form", { onsubmit: submit, onkeydown: (/** @type {KeyboardEvent} */ event) => event.key === "Enter" && (event.ctrlKey || event.metaKey) && submit(event) },
-        html("h2", { id: "row-title" }, `${key ? "Row of" : "New row in"} ${table.name}`), this.#list, this.#statement, this.#notice,
+        html("h2", { id: "row-title" }, `${key ? "Row of" : "New row in"} ${table.name}`), this.#list, this.#statement, this.#notice, this.#question,
         html("div", { class: "tools" }, mayWrite && this.#save, this.#close, mayWrite && key && this.#delete)));
+  }
+
+  get edited() {
+    return this.#fields.some((field) => field.changed);
+  }
+
+  /** guard keeps an event from closing a form that has changes or executes a statement. @param {Event} event */
+  guard(event) {
+    if (!this.edited && !this.#close.disabled) return;
+    event.preventDefault();
+    if (this.#close.disabled) return;
+    write(this.#question, "Discard your changes?");
+    this.#close.focus();
   }
 
   async start() {
@@ -103,17 +123,26 @@ class Form {
     return values.size ? queries.update(this.#table, this.#key, this.#seen, values) : null;
   }
 
+  /** #summary describes the statement of the form in one sentence. */
+  #summary() {
+    const values = this.#fields.filter((field) => field.changed).map((field) => `${field.column.name} = ${literal(field.value())}`).join(", ");
+    return this.#deleting ? "Statement: delete this row" : this.#key ? `Statement: set ${values}` : `Statement: add a row with ${values || "the defaults"}`;
+  }
+
   /** @param {boolean} deleting */
   #preview(deleting) {
     this.#deleting = deleting;
     write(this.#save, deleting ? "Delete this row" : this.#key ? "Save" : "Add");
     write(this.#delete, deleting ? "Keep the row" : "Delete …");
+    write(this.#close, this.edited ? "Discard" : "Close");
+    write(this.#question, "");
     this.#save.className = deleting ? "primary danger" : "primary";
     this.#delete.disabled = !this.#usable;
     this.#save.disabled = true;
     try {
       const statement = this.#build();
-      fill(this.#statement, statement && listing(statement));
+      if (statement) fill(this.#details, html("summary", {}, this.#summary()), listing(statement));
+      fill(this.#statement, statement && this.#details);
       this.#save.disabled = !statement || !this.#usable;
     } catch (error) {
       fill(this.#statement, html("p", { class: "failed", role: "status" }, /** @type {Error} */ (error).message));

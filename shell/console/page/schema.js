@@ -89,8 +89,11 @@ export function affinity({ type }) {
   if (/INT/i.test(type)) return "number";
   if (/CHAR|CLOB|TEXT/i.test(type)) return "text";
   if (/BLOB/i.test(type)) return "blob";
-  return /REAL|FLOA|DOUB/i.test(type) ? "number" : "any";
+  return /REAL|FLOA|DOUB|DEC|NUM|BOOL|MONEY/i.test(type) ? "number" : "any"; // other types, such as DATE, often hold texts
 }
+
+/** convertsNumbers reports whether a column stores a text that looks like a number as this number. @param {Column} column */
+export const convertsNumbers = (column) => !/^(ANY)?$/i.test(column.type) && ["number", "any"].includes(affinity(column));
 
 /** sizes counts the rows of tables, but no more than limit in each. @param {string[]} names @param {number} limit */
 export async function sizes(names, limit) {

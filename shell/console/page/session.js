@@ -6,7 +6,7 @@ import { Refused, parts, send } from "./http.js";
 
 /** @import { Value } from "./value.js" */
 /**
- * @typedef {{message: string, code?: string, offset?: number}} Failure
+ * @typedef {{message: string, code?: string, extended_code?: string, offset?: number}} Failure
  * @typedef {object} Result
  * @property {string[]} columns
  * @property {(string | null)[]} types the declared types of the columns

@@ -55,6 +55,7 @@ export function show(value, declared) {
 /** literal returns a value as SQL would write it, shortened for the eye. It is never executed. @param {Value} value */
 export function literal(value) {
   if (value.type !== "text") return show(value);
+  if (value.base64) return `CAST(${show({ type: "blob", base64: value.base64 })} AS TEXT)`;
   return `'${value.value.slice(0, 200).replaceAll("'", "''")}${value.value.length > 200 ? "…" : ""}'`;
 }
 
