@@ -52,7 +52,7 @@ func TestFormGuesses(t *testing.T) {
 // Escape closes only a form without changes. On a phone, the statement leaves the room to the fields.
 func TestFormKeepsChanges(t *testing.T) {
 	n := startNode(t)
-	n.sql("create table t(a, b, c, d, e, f, g, h); insert into t values(1, 2, 3, 4, 5, 6, 7, 8)")
+	n.sql("create table t(a, b, c, d, e, f, g, h, i, j, k, l, m, n); insert into t(a, b) values(1, 2)")
 	b := n.signIn("write")
 	b.browse("t")
 	b.edit(1)

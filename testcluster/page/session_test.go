@@ -74,6 +74,15 @@ func TestSessionState(t *testing.T) {
 	b.choose("default")
 	b.reloadEditor()
 	b.answers("delete from parent; select count(*) from child; "+values, "2;0|1|51|4|10")
+
+	b.answers("begin", "")
+	duplicate := newTab(t, b.ctx)
+	duplicate.do(chromedp.Navigate(n.url + "console/icon.svg"))
+	evaluate[bool](duplicate, `Object.assign(sessionStorage, `+evaluate[string](b, "JSON.stringify(sessionStorage)")+`), true`)
+	duplicate.do(chromedp.Navigate(n.url))
+	duplicate.until(`document.querySelector("#tables a")`)
+	duplicate.answers(values, "1|0|0|0|0")
+	duplicate.badge("")
 }
 
 // The node refuses writes while the switch is on, in each state of the session and if a query is executed again.

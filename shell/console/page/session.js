@@ -40,6 +40,8 @@ import { Refused, parts, send } from "./http.js";
 export const path = "/v1/session";
 const closeTime = 2000; // milliseconds for the node to confirm the end of a transaction
 
+const interrupted = "The transaction has ended with a statement that got no answer."; // it may have been a COMMIT
+
 /** losses explains the codes with which a node refuses a transaction that it does not have. */
 const losses = new Map([
   ["STREAM_EXPIRED", "The transaction was rolled back after an hour without a statement."],
@@ -61,6 +63,7 @@ export class Session {
   #transaction;
   /** @type {string | undefined} the stream token of the transaction */
   #baton;
+  #executing = false;
 
   /** @param {Target} target @param {Saved} [saved] */
   constructor(target, saved = {}) {
@@ -73,9 +76,13 @@ export class Session {
     return this.#transaction;
   }
 
+  get databaseId() {
+    return this.#saved.databaseId;
+  }
+
   /** save returns the state for a Session that continues this one, without its transaction. @param {string} why the transaction is then lost @returns {Saved} */
   save(why) {
-    return { ...this.#saved, ...(this.#baton && { lost: why }) };
+    return { ...this.#saved, ...(this.#baton && { lost: this.#executing ? interrupted : why }) };
   }
 
   /**
@@ -85,6 +92,7 @@ export class Session {
    */
   async execute(sql, options = {}) {
     const answer = { reported: false };
+    this.#executing = true;
     try {
       return await this.#exchange(sql, options, answer);
     } catch (caught) {
@@ -92,10 +100,12 @@ export class Session {
       const loss = this.#baton && losses.get(code ?? "");
       if (loss) {
         this.#lose(loss);
-        return this.execute(sql, options); // the node knows whether the statement ends the transaction
+        return await this.execute(sql, options); // the node knows whether the statement ends the transaction
       }
       if (error instanceof Refused && (code ? code !== "OUTCOME_UNKNOWN" : error.status < 500)) throw this.#refused(error);
       throw await this.#unanswered(error, options, answer.reported);
+    } finally {
+      this.#executing = false;
     }
   }
 
@@ -167,7 +177,7 @@ export class Session {
     const baton = this.#baton, forgotten = error instanceof Refused && error.code;
     const sentences = [signal?.aborted ? "The statement was stopped." : forgotten ? "The node does not have the transaction any more." : `The node does not answer: ${error.message}.`];
     if (baton && !reported) {
-      this.#lose("The transaction has ended with a statement that got no answer.");
+      this.#lose(interrupted);
       sentences.push("Unless this statement has committed the transaction, it is rolled back. Run ROLLBACK to continue.");
       await this.#release(baton).catch(() => sentences.push("It may keep the write lock until another writer waits."));
     } else if (!reported && !readOnly && this.#transaction === "none") {

@@ -43,5 +43,5 @@ export async function query({ sql, args }, { database: { name, id } = { name: da
   const session = openSession(name, { databaseId: id });
   const result = await session.execute(sql, { readOnly: true, ...options, args });
   if (result.error) throw new Failed(result.error);
-  return { ...result, database: { name, id: session.save("").databaseId } };
+  return { ...result, database: { name, id: session.databaseId } };
 }

@@ -13,6 +13,7 @@ const reloaded = "The transaction was rolled back, because the page was loaded a
 let sessions = new Map();
 /** @type {string | null} the token of their user */
 let owner = null;
+let hidden = false; // the page was left, and what it has stored then must stay
 
 /** session returns the session in the selected database. */
 export function session() {
@@ -24,6 +25,8 @@ export function session() {
 
 /** save stores the sessions for the next page of this tab. @param {boolean} [left] this page has ended */
 export function save(left = false) {
+  if (hidden) return;
+  hidden = left;
   const saved = owner === token() ? [...sessions].map(([name, s]) => [name, s.save(reloaded)]) : [];
   sessionStorage.setItem(key, JSON.stringify({ left, saved }));
 }
@@ -34,7 +37,7 @@ function restore() {
   const { left, saved = [] } = JSON.parse(sessionStorage.getItem(key) ?? "{}");
   const discarded = "wasDiscarded" in document && document.wasDiscarded; // the browser has unloaded a hidden tab without an event
   sessions = new Map(left || discarded ? saved.map(([name, state]) => [name, openSession(name, state)]) : []);
-  owner = token();
+  [owner, hidden] = [token(), false];
   save();
 }
 

@@ -1,0 +1,70 @@
+package hrana_test
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/rsqld/rsqld/db/httpapi/hrana"
+)
+
+var (
+	batonField        = regexp.MustCompile(`"baton":"([^"]+)"`)
+	sessionStateField = regexp.MustCompile(`"state":"([^"]+)"`)
+)
+
+// interact sends a statement to /v1/session of the i-th node.
+func (s *servers) interact(t testing.TB, i int, token, sql string) answer {
+	t.Helper()
+	return s.post(t, i, "/v1/session", fmt.Sprintf(`{"baton":%q,"stmt":{"sql":%q}}`, token, sql))
+}
+
+// field returns the last value of a field in the lines of an answer.
+func (a answer) field(t testing.TB, field *regexp.Regexp) string {
+	t.Helper()
+	found := field.FindAllStringSubmatch(a.body, -1)
+	if found == nil {
+		t.Fatalf("%d %.1000s does not match %s", a.status, a.body, field)
+	}
+	return found[len(found)-1][1]
+}
+
+// Without a transaction, the client has the whole session and continues it at any node.
+func TestInteractiveState(t *testing.T) {
+	withServers(t, 3, func(t *testing.T, s *servers) {
+		s.pipeline(t, 1, executeBody("create table t(a)")).expect(t, http.StatusOK, `"type":"ok"`)
+		state := s.interact(t, 1, "", "pragma foreign_keys=off").field(t, sessionStateField)
+		s.interact(t, 2, state, "pragma foreign_keys").expect(t, http.StatusOK, `"value":"0"`)
+		// The first line of such a large answer precedes the end of the write, so it has the token of an open stream.
+		const large = "insert into t values(1), (2), (3), (4) returning zeroblob(1000000)"
+		state = s.interact(t, 3, state, large).field(t, sessionStateField)
+		s.interact(t, 1, state, "select changes()").expect(t, http.StatusOK, `"value":"4"`)
+		time.Sleep(time.Second)
+		if open := s.sessions.Load(); open != 0 {
+			t.Errorf("%d sessions are open", open)
+		}
+
+		begun := s.interact(t, 1, state, "begin")
+		read := s.interact(t, 2, begun.field(t, batonField), "select last_insert_rowid()")
+		read.expect(t, http.StatusOK, `"value":"4"`)
+		read.expect(t, http.StatusOK, `"transaction":"open"`)
+		s.interact(t, 3, read.field(t, batonField), "end").expect(t, http.StatusOK, `"transaction":"none"`)
+	})
+}
+
+// A transaction of a person lasts without requests for InteractiveIdle, and no longer.
+func TestInteractiveIdle(t *testing.T) {
+	withServers(t, 1, func(t *testing.T, s *servers) {
+		s.pipeline(t, 1, executeBody("create table t(a)")).expect(t, http.StatusOK, `"type":"ok"`)
+		forgotten := s.interact(t, 1, "", "begin").field(t, batonField)
+		time.Sleep(2 * time.Second)
+		token := s.interact(t, 1, "", "begin").field(t, batonField)
+		token = s.interact(t, 1, token, "insert into t values(1)").field(t, batonField)
+		time.Sleep(hrana.InteractiveIdle - time.Second)
+		s.interact(t, 1, token, "commit").expect(t, http.StatusOK, `"type":"step_end"`)
+		s.interact(t, 1, forgotten, "insert into t values(2)").expect(t, http.StatusGone, "STREAM_EXPIRED")
+		s.expectRows(t, 1, 1)
+	})
+}
