@@ -47,6 +47,7 @@ var boundRoutes = map[string]boundRoute{
 	"/v1/execute":    {"POST /v1/execute", readStatement, "read"},
 	"/v1/batch":      {"POST /v1/batch", readBatch, "read"},
 	"/v3/cursor":     {"POST /v3/cursor", readBatch, "read"},
+	"/v1/session":    {"POST /v1/session", readStatement, "read"},
 	"/v2/pipeline":   {"POST /v2/pipeline", pipelineOf("", "begin immediate", "insert into own values(1)", "commit"), "read"},
 	"/v3/pipeline":   {"POST /v3/pipeline", pipelineOf("", "select * from pragma_table_list", "select * from stripes"), "read"},
 	"/db/":           {"GET /db/query?q=select+1", "", "read"},

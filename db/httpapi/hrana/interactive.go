@@ -55,7 +55,7 @@ func (h *handler) serveSession(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.interactive = true
-	// The index in a state token does not apply. A tab keeps the token for ever, also if a new cluster replaces this one.
+	// The index in a state token does not apply. A tab keeps the token until it is closed, also if a new cluster replaces this one.
 	_, index, _ := readHeaders(r.Header) // begin has checked them
 	s.conn.SetMinIndex(index)
 	if failed := s.checkDatabase(r.Context(), body.DatabaseID); failed != nil {
