@@ -152,7 +152,7 @@ func (n *Node) assembleService() {
 		Access: n.access, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Databases: n.databases,
 		Disk: n.disk, Life: n.life, Log: n.log, Measured: n.measured, Memory: n.memory, OnControl: n.onControl,
 		Progress: n.progress, Replica: n.replica, Self: n.self, Stores: n.stores, Tracer: n.tracer, Version: Version,
-		MaxReaders: n.config.MaxReaders, MaxStatements: n.config.MaxStatements, SlowStatement: n.config.SlowStatement,
+		MaxStatements: n.config.MaxStatements, SlowStatement: n.config.SlowStatement,
 	})
 	n.report = report.New(report.Config{
 		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Databases: n.databases,

@@ -19,6 +19,8 @@ type slowLimits struct {
 	reached, resume chan struct{}
 }
 
+func (*slowLimits) Bind(string) {}
+
 func (*slowLimits) Admit(string, bool) error        { return nil }
 func (*slowLimits) LoginFails() error               { return nil }
 func (*slowLimits) LoginSucceeds()                  {}

@@ -104,6 +104,7 @@ var floors = map[string]int{
 	"/db/internal/pipe":    62,
 	"/db/internal/fault":   61,
 
+	"/internal/share":       4,
 	"/db/internal/filecopy": 5,
 	"/db/internal/spelling": 5,
 	"/db/internal/vector":   6,

@@ -2,19 +2,22 @@ package transport
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"sync/atomic"
 	"time"
+
+	"github.com/rsqld/rsqld/internal/share"
 )
 
 // Guest applies the limits of an Endpoint for users to a session. Its client may be connected to another server, such as
 // the HTTP server.
 type Guest struct {
 	endpoint *Endpoint
-	remote   net.Addr     // nil for a session that a peer relays, to which the limits do not apply
-	admitted func()       // called after Admit has succeeded; may be nil
-	user     string       // empty until Admit has succeeded
+	remote   net.Addr // nil for a session that a peer relays, to which the limits do not apply
+	admitted func()   // called after Admit has succeeded; may be nil
+	database string   // see Bind
+	user     string   // empty until Admit has succeeded
+	place    place
 	frame    int          // size of the last frame if FrameBytes has not returned it; owned by the receiver
 	held     atomic.Int64 // bytes that Free has not released
 }
@@ -23,17 +26,21 @@ type Guest struct {
 // session has ended.
 func (e *Endpoint) Guest(remote net.Addr) *Guest { return &Guest{endpoint: e, remote: remote} }
 
+// Bind tells before Admit that the user is bound to a database. Errors then name no users of other databases.
+func (g *Guest) Bind(database string) { g.database = database }
+
 // Admit sets the user of the session after the client was authenticated. admin reports whether the user is an
 // administrator. An error means that the user or the node has too many sessions, and that the session must end.
 func (g *Guest) Admit(user string, admin bool) error {
 	if g.remote == nil || g.user != "" {
 		return nil
 	}
-	if err := g.endpoint.counters.sessions.acquire(user, admin); err != nil {
+	taken, err := g.endpoint.counters.sessions.acquire(share.NewUser(user, g.database), admin)
+	if err != nil {
 		g.endpoint.counters.turnedAway.Add(1)
 		return err
 	}
-	if g.user = user; g.admitted != nil {
+	if g.user, g.place = user, taken; g.admitted != nil {
 		g.admitted()
 	}
 	return nil
@@ -42,7 +49,7 @@ func (g *Guest) Admit(user string, admin bool) error {
 // Leave releases the place of the session, if it has one.
 func (g *Guest) Leave() {
 	if g.user != "" {
-		g.endpoint.counters.sessions.release(g.user)
+		g.endpoint.counters.sessions.release(g.place)
 	}
 }
 
@@ -109,44 +116,3 @@ func (e *Endpoint) HoldText(ctx context.Context, user string, bytes int) error {
 
 // FreeText releases memory that HoldText has taken.
 func (e *Endpoint) FreeText(user string, bytes int) { e.texts.release(user, bytes) }
-
-// quota limits the number of sessions, in total and for each user.
-type quota struct {
-	places
-	// total is the maximum number of places, and each is the maximum for one user. The last places, as many as admins,
-	// are reserved for administrators.
-	total, each, admins int
-	by                  map[string]int // number of places by user, guarded by places.mu
-}
-
-func newQuota(total, each, admins int) *quota {
-	return &quota{total: total, each: each, admins: admins, by: make(map[string]int)}
-}
-
-// acquire takes a place for a user. The error contains the limit that was reached and what to do.
-func (q *quota) acquire(user string, admin bool) error {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	const advice = "close some, or use another node"
-	switch {
-	case q.by[user] >= q.each:
-		return fmt.Errorf("%s has %d sessions with this node, the most for one user (limit user_sessions): %s", user, q.each, advice)
-	case q.used >= q.total:
-		return fmt.Errorf("clients have %d sessions with this node, the most that it takes (limit sessions): %s", q.total, advice)
-	case !admin && q.used >= q.total-q.admins:
-		return fmt.Errorf("clients have %d sessions with this node, and the other %d are for administrators (limit admin_sessions): %s", q.used, q.admins, advice)
-	}
-	q.used++
-	q.by[user]++
-	return nil
-}
-
-// release releases a place of a user.
-func (q *quota) release(user string) {
-	q.mu.Lock()
-	if q.by[user]--; q.by[user] == 0 {
-		delete(q.by, user)
-	}
-	q.mu.Unlock()
-	q.places.release()
-}

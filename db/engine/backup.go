@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/internal/share"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/snapshot"
 )
@@ -56,6 +57,8 @@ type Backup struct {
 	Warnings []string
 	image    *snapshot.Image
 	reading  sqlite.Options
+	// temp counts the temporary files for the user who makes the backup.
+	temp *tempSpace
 }
 
 // Backup creates a backup of the current content. It calls watch at the beginning of each stage. Reads and entries are
@@ -93,7 +96,8 @@ func (e *Engine) backup(
 	}
 	work, cancel := e.within(ctx)
 	defer cancel()
-	b := &Backup{reading: e.limited(sqlite.Options{ReadOnly: true, Pragmas: []sqlite.Pragma{{Name: "temp_store", Value: "file"}}})}
+	temp := e.tempOf(share.UserOf(ctx))
+	b := &Backup{temp: temp, reading: temp.limited(sqlite.Options{ReadOnly: true, Pragmas: []sqlite.Pragma{{Name: "temp_store", Value: "file"}}})}
 	generation := e.generation.Load()
 	err = b.copy(work, e, watch)
 	if err == nil {
@@ -112,7 +116,7 @@ func (e *Engine) backup(
 
 // copy copies the pages of one read transaction.
 func (b *Backup) copy(ctx context.Context, e *Engine, watch func(BackupState)) error {
-	conn, err := e.generation.Load().open(e.limited(sqlite.CheckpointOptions()))
+	conn, err := e.generation.Load().open(b.temp.limited(sqlite.CheckpointOptions()))
 	if err != nil {
 		return err
 	}
@@ -155,7 +159,7 @@ func (e *Engine) checkRoom(dir, what string, bytes int64) error {
 func (b *Backup) finish(
 	ctx context.Context, e *Engine, watch func(BackupState), check integrityCheck, repair indexRepair,
 ) error {
-	conn, err := sqlite.Open(b.Path(), e.limited(scratchOptions()))
+	conn, err := sqlite.Open(b.Path(), b.temp.limited(scratchOptions()))
 	if err != nil {
 		return err
 	}

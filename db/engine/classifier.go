@@ -8,6 +8,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/sqltext"
+	"github.com/rsqld/rsqld/internal/share"
 )
 
 // classifier compiles statements to determine their classes. It caches the results by text for one version of the
@@ -18,7 +19,7 @@ import (
 type classifier struct {
 	engine *Engine
 	// short and long limit the number of short and long statements that are compiled at the same time.
-	short, long chan struct{}
+	short, long *share.Pool
 
 	mu     sync.Mutex
 	closed bool
@@ -74,8 +75,8 @@ func Expensive(text string) bool {
 	return false
 }
 
-// places returns the channel that limits statements like the first one of a text.
-func (c *classifier) places(text string) chan struct{} {
+// places returns the pool that limits statements like the first one of a text.
+func (c *classifier) places(text string) *share.Pool {
 	if len(text) > shortText {
 		if statement, _ := sqltext.Split(text); len(statement) > shortText {
 			return c.long
@@ -84,27 +85,20 @@ func (c *classifier) places(text string) chan struct{} {
 	return c.short
 }
 
-// acquirePlace waits until the first statement of a text may be compiled. The caller must then receive from the
-// returned channel to release the place.
-func (c *classifier) acquirePlace(ctx context.Context, text string) (place <-chan struct{}, err error) {
-	places := c.places(text)
-	select {
-	case places <- struct{}{}:
-		return places, nil
-	case <-ctx.Done():
-		return nil, interruptedError(ctx)
-	}
+// waitError returns the error of a statement whose context has ended while it waited for a pool.
+func waitError(ctx context.Context, full error) error {
+	return fmt.Errorf("%w: %w", interruptedError(ctx), full)
 }
 
 func (c *classifier) next(ctx context.Context, text string) (piece Piece, rest string, err error) {
 	if piece, known := c.lookup(text); known {
 		return piece, "", nil
 	}
-	place, err := c.acquirePlace(ctx, text)
-	if err != nil {
-		return Piece{}, "", err
+	places, user := c.places(text), share.UserOf(ctx)
+	if err := places.Wait(ctx, user); err != nil {
+		return Piece{}, "", waitError(ctx, err)
 	}
-	defer func() { <-place }()
+	defer places.Free(user, 1)
 	return c.compile(ctx, text)
 }
 
@@ -113,12 +107,10 @@ func (c *classifier) nextNow(text string) (piece Piece, rest string, err error) 
 		return piece, "", nil
 	}
 	places := c.places(text)
-	select {
-	case places <- struct{}{}:
-	default:
+	if !places.TakeSpare() {
 		return Piece{}, "", ErrLingers
 	}
-	defer func() { <-places }()
+	defer places.FreeSpare()
 	return c.compile(context.Background(), text)
 }
 
@@ -224,7 +216,7 @@ func (c *classifier) reuse() (conn *compiler, resumed <-chan struct{}, err error
 
 func (c *classifier) open() (*compiler, error) {
 	generation := c.engine.generation.Load()
-	opened, err := openReader(c.engine)
+	opened, err := openReader(c.engine.tempOf(share.User{}))
 	if err != nil {
 		return nil, err
 	}

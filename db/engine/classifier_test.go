@@ -5,6 +5,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/internal/share"
 )
 
 // Long texts wait for each other, and a cancelled one stops waiting. Short texts, and the reads of others, do not wait
@@ -13,8 +15,8 @@ func TestLongTextsDelayNoOthers(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Config{})
 	newLog(t).must(e, "create table t(a)")
-	for range cap(e.classifier.long) {
-		e.classifier.long <- struct{}{}
+	for range e.classifier.long.Size() {
+		e.classifier.long.Await(share.User{})
 	}
 	long := "select '" + strings.Repeat("x", shortText) + "'"
 	stopped := errors.New("the client has stopped it")
@@ -42,7 +44,7 @@ func TestLongTextsDelayNoOthers(t *testing.T) {
 	if _, _, err := e.NextNow(long); !errors.Is(err, ErrLingers) {
 		t.Errorf("NextNow ends with %v, want %v", err, ErrLingers)
 	}
-	<-e.classifier.long
+	e.classifier.long.Free(share.User{}, 1)
 	if _, _, err := e.Next(t.Context(), long); err != nil {
 		t.Errorf("with a free place: %v", err)
 	}

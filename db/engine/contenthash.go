@@ -10,6 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
+	"github.com/rsqld/rsqld/internal/share"
 )
 
 // storedTables returns the tables and, for each, a query for its stored content in the order of its own key (NOT
@@ -144,11 +145,11 @@ func (h *contentHasher) hashTable(name, sql string) error {
 		if h.ctx.Err() != nil {
 			return context.Cause(h.ctx)
 		}
-		if err := h.readers.step(h.ctx); err != nil {
+		if err := h.readers.step(h.ctx, share.User{}); err != nil {
 			return err
 		}
 		more, err = h.hashBatch(stmt)
-		h.readers.stepped()
+		h.readers.stepped(share.User{})
 		if err != nil {
 			return err
 		}

@@ -82,7 +82,6 @@ func openDefault(config Config, set *Set) (*Engine, error) {
 		config.executions = append(config.executions, executionOf(v.Execution()))
 	}
 	e := &Engine{host: newHost(config), membership: membership{set: set}, config: config, log: config.Logger}
-	e.temp.engine = e
 	found, isNew, err := e.find()
 	if err == nil {
 		err = e.open(found, isNew, filepath.Join(config.Dir, changesName))

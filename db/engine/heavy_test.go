@@ -193,7 +193,7 @@ func TestTryIsCancelled(t *testing.T) {
 			_, err := before.try(ctx, e, sql)
 			ended <- err
 		}(*l)
-		for len(e.trials) == 0 {
+		for e.trials.Used() == 0 {
 			runtime.Gosched()
 		}
 		l.must(e, "insert into t values(1)")
@@ -220,12 +220,12 @@ func TestTryWaitsAndEnds(t *testing.T) {
 			ended <- err
 		}()
 	}
-	for len(e.trials) < maxTrials {
+	for e.trials.Used() < maxTrials {
 		runtime.Gosched()
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := l.try(ctx, e, "insert into t values(1)"); err == nil || !strings.Contains(err.Error(), "waiting for one of 2 trials") {
+	if _, err := l.try(ctx, e, "insert into t values(1)"); err == nil || !strings.Contains(err.Error(), "all 2 trials of heavy requests") {
 		t.Errorf("a further trial: %v", err)
 	}
 	if err := e.Close(); err != nil {

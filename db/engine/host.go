@@ -1,16 +1,19 @@
 package engine
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/rsqld/rsqld/internal/share"
+)
 
 // host contains what all databases of a node share: its limits, its applier, and whether its content may be used.
 type host struct {
 	// readSlots and readTurns limit reads, see type readers.
-	readSlots, readTurns chan struct{}
+	readSlots, readTurns *share.Pool
 	// shortPlaces and longPlaces limit compilations, see type classifier.
-	shortPlaces, longPlaces chan struct{}
-	// trials contains a token for each running trial.
-	trials chan struct{}
-	temp   tempSpace
+	shortPlaces, longPlaces *share.Pool
+	// trials limits the running trials, and temp the bytes of temporary files, see type tempSpace.
+	trials, temp *share.Pool
 	// freeSpace returns the free disk space. Tests replace it.
 	freeSpace func(dir string) (int64, error)
 
@@ -25,11 +28,11 @@ type host struct {
 }
 
 func newHost(c Config) *host {
-	spareCores := max(1, cores()-1)
+	spareCores := int64(max(1, cores()-1))
 	return &host{
-		readSlots: make(chan struct{}, c.MaxReaders), readTurns: make(chan struct{}, spareCores),
-		shortPlaces: make(chan struct{}, 2*cores()), longPlaces: make(chan struct{}, spareCores),
-		trials: make(chan struct{}, maxTrials), freeSpace: freeSpace,
+		readSlots: share.New(share.Readers, int64(c.MaxReaders)), readTurns: share.New(share.Turns, spareCores),
+		shortPlaces: share.New(share.Compilations, int64(2*cores())), longPlaces: share.New(share.LongCompilations, spareCores),
+		trials: share.New(share.Trials, maxTrials), temp: share.New(share.TemporarySpace, c.MaxTempBytes), freeSpace: freeSpace,
 	}
 }
 

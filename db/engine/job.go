@@ -12,6 +12,8 @@ type Job struct {
 	Unlimited bool
 	// Steps counts the steps of SQLite's virtual machine while the work runs.
 	Steps atomic.Int64
+	// Queued reports that a trial waits for its place or its reader.
+	Queued atomic.Bool
 }
 
 type jobKey struct{}
@@ -28,6 +30,12 @@ func jobOf(ctx context.Context) *Job {
 }
 
 func (j *Job) unlimited() bool { return j != nil && j.Unlimited }
+
+func (j *Job) setQueued(is bool) {
+	if j != nil {
+		j.Queued.Store(is)
+	}
+}
 
 func (j *Job) add(steps int64) {
 	if j != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/internal/share"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -77,7 +78,8 @@ func (e *Engine) Quick(v SessionValues, text string, args []byte, sink Sink) (Qu
 type query struct {
 	engine  *Engine
 	ctx     context.Context
-	job     *Job // may be nil
+	job     *Job       // may be nil
+	user    share.User // of the reader
 	session SessionValues
 	reader  *reader
 	sink    Sink
@@ -106,7 +108,7 @@ func newQuery(e *Engine, ctx context.Context, v SessionValues, sink Sink) *query
 // calls finish for this, and may release the reader before.
 func (q *query) runOn(reader *reader, text string, args []byte) error {
 	e := q.engine
-	q.reader, reader.query = reader, q
+	q.reader, q.user, reader.query = reader, reader.temp.user, q
 	finish := func() {}
 	if !q.quick {
 		finish = interruptOnDone(q.ctx, q.interrupt) // an interrupt must not affect the next read
@@ -173,10 +175,10 @@ func (q *query) translateError(err error, life *lifetime) error {
 
 func (q *query) run(text string, args []byte) error {
 	if !q.quick { // a quick read is too short to need a turn
-		if err := q.engine.readers.step(q.ctx); err != nil {
+		if err := q.engine.readers.step(q.ctx, q.user); err != nil {
 			return err
 		}
-		defer q.engine.readers.stepped()
+		defer q.engine.readers.stepped(q.user)
 	}
 	q.reader.mu.Lock()
 	defer q.reader.mu.Unlock()
@@ -217,13 +219,13 @@ func (q *query) prepare(text string) (stmt *sqlite.Stmt, rest string, err error)
 	if q.quick || len(text) <= shortText {
 		return q.reader.users.prepare(text)
 	}
-	q.engine.readers.stepped()
-	defer func() { q.engine.readers.turns <- struct{}{} }()
-	place, err := q.engine.classifier.acquirePlace(q.ctx, text)
-	if err != nil {
-		return nil, "", err
+	q.engine.readers.stepped(q.user)
+	defer q.engine.readers.turns.Await(q.user)
+	places := q.engine.classifier.places(text)
+	if err := places.Wait(q.ctx, q.user); err != nil {
+		return nil, "", waitError(q.ctx, err)
 	}
-	defer func() { <-place }()
+	defer places.Free(q.user, 1)
 	return q.reader.users.prepare(text)
 }
 
@@ -257,8 +259,7 @@ func (q *query) tick() (stop bool) {
 	if time.Since(q.turnStart) < sliceTime {
 		return false
 	}
-	q.engine.readers.stepped()
-	q.engine.readers.turns <- struct{}{}
+	q.engine.readers.yield(q.user)
 	q.turnStart = time.Now()
 	return false
 }
@@ -304,9 +305,9 @@ func (q *query) stream(stmt *sqlite.Stmt) error {
 // does not take long, because other reads release their turns soon.
 func (q *query) pause() error {
 	q.reader.mu.Unlock()
-	q.engine.readers.stepped()
+	q.engine.readers.stepped(q.user)
 	defer func() {
-		q.engine.readers.turns <- struct{}{}
+		q.engine.readers.turns.Await(q.user)
 		q.reader.mu.Lock()
 		q.turnStart = time.Now()
 	}()

@@ -295,14 +295,14 @@ func TestLongReadsShareTheirTurns(t *testing.T) {
 	var long sync.WaitGroup
 	ctx, cancel := context.WithCancelCause(t.Context())
 	stopped := errors.New("stopped")
-	for range 2 * cap(e.readers.turns) {
+	for range 2 * e.readers.turns.Size() {
 		long.Go(func() {
 			if _, err := e.Query(ctx, SessionValues{}, endless+"count(*) from n", nil, new(rows)); !errors.Is(err, stopped) {
 				t.Errorf("the long read: %v", err)
 			}
 		})
 	}
-	for len(e.readers.turns) < cap(e.readers.turns) {
+	for e.readers.turns.Used() < e.readers.turns.Size() {
 		runtime.Gosched()
 	}
 	short, end := context.WithTimeout(t.Context(), 20*time.Second) // the bound of a test

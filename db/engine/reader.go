@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/internal/share"
 )
 
 // readers contains the connections for reads. They are opened on demand and reused. Two numbers are limited separately:
@@ -22,8 +23,8 @@ import (
 // With a single limit, slow clients could block all other reads unless the pool were very large.
 type readers struct {
 	engine *Engine
-	slots  chan struct{}
-	turns  chan struct{}
+	slots  *share.Pool
+	turns  *share.Pool
 
 	mu sync.Mutex
 	// idle contains open connections that are not in use, the most recently used one last.
@@ -55,6 +56,9 @@ type reader struct {
 	query *query
 	// began is the number of the read that uses the reader.
 	began uint64
+	// temp counts the temporary files of the connection. Its user holds the slot, unless that is spare.
+	temp  *tempSpace
+	spare bool
 }
 
 // cores returns the number of goroutines that can run at the same time. A program may set GOMAXPROCS above the cores of the
@@ -66,11 +70,12 @@ func newReaders(e *Engine) *readers {
 }
 
 // openReader opens a read-only connection.
-func openReader(e *Engine) (*sqlite.Conn, error) {
+func openReader(temp *tempSpace) (*sqlite.Conn, error) {
+	e := temp.engine
 	if err := e.Quarantined(); err != nil { // the read may have waited for DropRows
 		return nil, err
 	}
-	conn, err := e.generation.Load().open(e.limited(sqlite.ReaderOptions()))
+	conn, err := e.generation.Load().open(temp.limited(sqlite.ReaderOptions()))
 	if err != nil {
 		return nil, fmt.Errorf("opening a reader: %w", err)
 	}
@@ -92,45 +97,42 @@ func (r *reader) progress() (stop bool) { return r.query != nil && r.query.tick(
 // (sql.max_readers).
 var ErrReadersBusy = errors.New("every reader of this node is in use")
 
-// acquire returns a reader, which the caller must release.
+// acquire returns a reader for the user of ctx, which the caller must release.
 func (r *readers) acquire(ctx context.Context) (*reader, error) {
-	select {
-	case r.slots <- struct{}{}:
-	default:
-		select {
-		case r.slots <- struct{}{}:
-		case <-ctx.Done():
-			return nil, fmt.Errorf("%w: waiting for one of %d readers (sql.max_readers): %w", ErrReadersBusy, cap(r.slots), context.Cause(ctx))
-		}
+	user := share.UserOf(ctx)
+	if err := r.slots.Wait(ctx, user); err != nil {
+		return nil, fmt.Errorf("%w: %w: %w", ErrReadersBusy, err, context.Cause(ctx))
 	}
 	for {
 		found, blocked, err := r.openOrReuse()
+		if err != nil {
+			r.slots.Free(user, 1)
+			return nil, err
+		}
 		if blocked == nil {
-			if err != nil {
-				<-r.slots
-			}
-			return found, err
+			found.temp.user, found.spare = user, false
+			return found, nil
 		}
 		select {
 		case <-blocked:
 		case <-ctx.Done():
-			<-r.slots
+			r.slots.Free(user, 1)
 			return nil, fmt.Errorf("waiting for the reset of the write-ahead log: %w", context.Cause(ctx))
 		}
 	}
 }
 
-// tryAcquire is like acquire, but returns nil if it would have to wait or cannot open a reader.
+// tryAcquire is like acquire for a quick read. It returns nil if no slot is spare, or if it cannot open a reader at once.
 func (r *readers) tryAcquire() *reader {
-	select {
-	case r.slots <- struct{}{}:
-	default:
+	if !r.slots.TakeSpare() {
 		return nil
 	}
 	found, _, _ := r.openOrReuse() // after an error the caller calls Query, which returns it
 	if found == nil {
-		<-r.slots
+		r.slots.FreeSpare()
+		return nil
 	}
+	found.temp.user, found.spare = share.User{}, true
 	return found
 }
 
@@ -184,11 +186,13 @@ func (r *readers) openOrReuse() (_ *reader, blocked <-chan struct{}, _ error) {
 	if last := len(r.idle) - 1; last >= 0 {
 		found, r.idle = r.idle[last], r.idle[:last]
 	} else {
-		conn, err := openReader(r.engine)
+		temp := r.engine.tempOf(share.User{})
+		conn, err := openReader(temp)
 		if err != nil {
 			return nil, nil, err
 		}
 		found = &reader{users: newPreparer(conn, roleReader, func() settings { return r.engine.committed.Load().limits }), age: r.age}
+		found.temp = temp
 		conn.SetProgress(stepsPerTick, found.progress)
 	}
 	r.began++
@@ -225,7 +229,7 @@ func (r *readers) release(used *reader) error {
 		return nil
 	})
 	r.mu.Lock()
-	began := used.began
+	began, holder, spare := used.began, used.temp.user, used.spare
 	keep := !r.closed && used.age == r.age && r.engine.keepsIdle(len(r.idle))
 	var err error
 	if !keep {
@@ -239,7 +243,11 @@ func (r *readers) release(used *reader) error {
 	r.checkNoReads()
 	r.mu.Unlock()
 	r.ended.Done()
-	<-r.slots
+	if spare {
+		r.slots.FreeSpare()
+	} else {
+		r.slots.Free(holder, 1)
+	}
 	r.engine.checkpointer.readEnded(began)
 	return err
 }
@@ -266,20 +274,21 @@ func (r *readers) oldest() uint64 {
 	return oldest
 }
 
-// step waits for a turn. The caller must call stepped to release the turn.
-func (r *readers) step(ctx context.Context) error {
-	if ctx.Err() != nil {
+// step waits for a turn of a user. The caller must call stepped to release the turn.
+func (r *readers) step(ctx context.Context, user share.User) error {
+	if ctx.Err() != nil || r.turns.Wait(ctx, user) != nil {
 		return context.Cause(ctx)
 	}
-	select {
-	case r.turns <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return nil
 }
 
-func (r *readers) stepped() { <-r.turns }
+func (r *readers) stepped(user share.User) { r.turns.Free(user, 1) }
+
+// yield releases a turn and waits for the next one.
+func (r *readers) yield(user share.User) {
+	r.stepped(user)
+	r.turns.Await(user)
+}
 
 // renew makes later reads use new connections, because the options of connections have changed.
 func (r *readers) renew() {

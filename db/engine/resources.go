@@ -1,12 +1,13 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/internal/share"
 )
 
 // DefaultMaxTempBytes is the default of Config.MaxTempBytes (--temp-max-bytes).
@@ -25,9 +26,10 @@ const namedCacheBytes = 4 << 20
 // limited returns the options of a connection that executes requests of clients, including trials of statements. A
 // statement fails if the memory of the node is exhausted (memory.ErrExhausted) or if its temporary files become too
 // large (ErrTempSpace). The connection uses the node's directory for temporary files.
-func (e *Engine) limited(o sqlite.Options) sqlite.Options {
+func (t *tempSpace) limited(o sqlite.Options) sqlite.Options {
+	e := t.engine
 	o = e.generation.Load().version.options(o)
-	o.Memory, o.TempDir, o.TempSpace = &e.config.Memory.Requests, e.tempDir(), &e.temp
+	o.Memory, o.TempDir, o.TempSpace = &e.config.Memory.Requests, e.tempDir(), t
 	o.CacheBytes = min(o.CacheBytes, int(e.config.Memory.Limit()/readerCacheShare))
 	return o
 }
@@ -57,28 +59,31 @@ func (e *Engine) emptyTempDir() error {
 	return nil
 }
 
-// tempSpace counts and limits the size of temporary files of reads and transactions. It implements sqlite.TempSpace.
+// tempSpace counts and limits the size of the temporary files of a read, trial or transaction. It implements sqlite.TempSpace.
 type tempSpace struct {
 	engine *Engine
-	used   atomic.Int64
+	// user holds the space. It changes only while there are no files.
+	user share.User
 }
+
+// tempOf returns the temporary space of a user.
+func (e *Engine) tempOf(user share.User) *tempSpace { return &tempSpace{e, user} }
 
 // Take implements sqlite.TempSpace.
 func (t *tempSpace) Take(bytes int64) error {
-	limit := t.engine.config.MaxTempBytes
-	if t.used.Add(bytes) > limit {
-		t.used.Add(-bytes)
-		return fmt.Errorf("%w: %w", ErrTempSpace, &LimitError{"--temp-max-bytes", limit, "bytes in temporary files"})
+	e := t.engine
+	if full, is := errors.AsType[*share.Error](e.temp.Take(t.user, bytes)); is {
+		return fmt.Errorf("%w: %w; %s", ErrTempSpace, &LimitError{"--temp-max-bytes", full.Size, "bytes in temporary files"}, full.Holders)
 	}
-	free, err := t.engine.freeSpace(t.engine.config.Dir)
-	if err == nil && free < bytes+t.engine.config.Reserve {
-		err = fmt.Errorf("%w: %d MiB are free in %s, and %d have to remain", ErrTempSpace, free>>20, t.engine.config.Dir, t.engine.config.Reserve>>20)
+	free, err := e.freeSpace(e.config.Dir)
+	if err == nil && free < bytes+e.config.Reserve {
+		err = fmt.Errorf("%w: %d MiB are free in %s, and %d have to remain", ErrTempSpace, free>>20, e.config.Dir, e.config.Reserve>>20)
 	}
 	if err != nil {
-		t.used.Add(-bytes)
+		t.Free(bytes)
 	}
 	return err
 }
 
 // Free implements sqlite.TempSpace.
-func (t *tempSpace) Free(bytes int64) { t.used.Add(-bytes) }
+func (t *tempSpace) Free(bytes int64) { t.engine.temp.Free(t.user, bytes) }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/internal/share"
 )
 
 // needsMemory needs more than the least budget has, and needsFiles 20 MB in a sort.
@@ -57,7 +58,7 @@ func TestResourcesOfTrials(t *testing.T) {
 	if _, err := l.try(t.Context(), e, "insert into t "+needsFiles); !errors.As(err, &limit) || limit.Setting != "--temp-max-bytes" {
 		t.Errorf("got error %v, want one that names --temp-max-bytes", err)
 	}
-	if used := e.temp.used.Load(); used != 0 {
+	if used := e.temp.Used(); used != 0 {
 		t.Errorf("%d bytes of temporary files are left", used)
 	}
 }
@@ -94,7 +95,7 @@ func TestTemporaryFilesOfReads(t *testing.T) {
 	if err := query(); !errors.As(err, &limit) || limit.Setting != "--temp-max-bytes" {
 		t.Errorf("got error %v, want one that names --temp-max-bytes", err)
 	}
-	e.config.MaxTempBytes = 100 << 20
+	e.temp = share.New(share.TemporarySpace, 100<<20)
 	if err := query(); err != nil {
 		t.Errorf("within the limit: %v", err)
 	}
@@ -102,9 +103,9 @@ func TestTemporaryFilesOfReads(t *testing.T) {
 	if err := query(); !errors.Is(err, ErrTempSpace) {
 		t.Errorf("on a disk that is nearly full: got error %v", err)
 	}
-	e.config.MaxTempBytes = 1
+	e.temp = share.New(share.TemporarySpace, 1)
 	l.must(e, "insert into t "+needsFiles)
-	if used := e.temp.used.Load(); used != 0 {
+	if used := e.temp.Used(); used != 0 {
 		t.Errorf("%d bytes of temporary files are left", used)
 	}
 }

@@ -26,12 +26,12 @@ const (
 // Spool contains the rows of a statement in a transaction. All rows are read before the client receives the first one,
 // because no statement may remain open on the writer's connection.
 type Spool struct {
-	engine *Engine
+	temp *tempSpace
 	// rows contains the rows in memory, which follow those in file. Each row is encoded as described in package wire,
 	// after its length as a uvarint.
 	rows []byte
 	file *os.File
-	// written is the length of file. taken is the space that is reserved for it in Engine.temp.
+	// written is the length of file. taken is the space that is reserved for it in temp.
 	written, taken int64
 }
 
@@ -51,12 +51,12 @@ func (s *Spool) add(stmt *sqlite.Stmt, columns int, scratch []byte) ([]byte, err
 
 // spill moves the rows in memory to the file.
 func (s *Spool) spill() error {
-	if err := s.engine.temp.Take(int64(len(s.rows))); err != nil {
+	if err := s.temp.Take(int64(len(s.rows))); err != nil {
 		return err
 	}
 	s.taken += int64(len(s.rows))
 	if s.file == nil {
-		file, err := os.CreateTemp(s.engine.tempDir(), spoolPattern)
+		file, err := os.CreateTemp(s.temp.engine.tempDir(), spoolPattern)
 		if err != nil {
 			return fmt.Errorf("storing the rows of a statement: %w", err)
 		}
@@ -113,7 +113,7 @@ func readRows(r *bufio.Reader, row func(packed []byte) error) error {
 
 // Close removes the file, if there is one.
 func (s *Spool) Close() error {
-	s.engine.temp.Free(s.taken)
+	s.temp.Free(s.taken)
 	s.taken = 0
 	if s.file == nil {
 		return nil

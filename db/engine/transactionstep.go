@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/internal/share"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -61,7 +62,7 @@ func (t *Transaction) run(ctx context.Context, w *writer, o StepOptions, text st
 		step = &commandpb.Step{Kind: &commandpb.Step_Statement{Statement: kept}, Time: t.time, Seed: o.Seed}
 	}
 	if r.Columns != nil {
-		r.Rows = &Spool{engine: t.engine}
+		r.Rows = &Spool{temp: t.engine.tempOf(share.UserOf(ctx))}
 	}
 	if isStep {
 		err = t.write(w, stmt, step, &r)

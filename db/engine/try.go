@@ -10,9 +10,10 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/internal/share"
 )
 
-// maxTrials is the number of trials that run at the same time. Further ones wait.
+// maxTrials is the size of the pool of trials.
 const maxTrials = 2
 
 var (
@@ -52,22 +53,22 @@ func (e *Engine) try(ctx context.Context, c *commandpb.Command) (t *Trial, err e
 	if err := e.Quarantined(); err != nil {
 		return nil, err
 	}
-	job := jobOf(ctx)
+	job, user := jobOf(ctx), share.UserOf(ctx)
 	ctx, end := e.within(ctx)
 	defer end()
-	ctx = WithJob(ctx, job) // within drops the values
-	select {
-	case e.trials <- struct{}{}:
-		defer func() { <-e.trials }()
-	case <-ctx.Done():
-		return nil, fmt.Errorf("waiting for one of %d trials to end: %w", maxTrials, context.Cause(ctx))
+	ctx = share.WithUser(WithJob(ctx, job), user) // within drops the values
+	job.setQueued(true)
+	if err := e.trials.Wait(ctx, user); err != nil {
+		return nil, waitError(ctx, err)
 	}
+	defer e.trials.Free(user, 1)
 	ctx, cancel := e.limitRead(ctx, ErrTrialTimeout)
 	defer cancel()
 	reader, err := e.readers.acquire(ctx)
 	if err != nil {
 		return nil, err
 	}
+	job.setQueued(false)
 	err = e.readers.run(reader, func() error {
 		err := reader.exclusively(func() (err error) {
 			t, err = e.tryOn(ctx, reader.users.conn, c)
@@ -100,7 +101,7 @@ func (e *Engine) tryOn(ctx context.Context, snapshot *sqlite.Conn, c *commandpb.
 	}
 	defer view.Close()
 	w := &writer{clock: sqlite.NewClock(), member: &e.membership, wrote: func(int64) {}, countsRows: true}
-	if err := w.open(file.Name(), e.limited(sqlite.ViewOptions(w.clock, view))); err != nil {
+	if err := w.open(file.Name(), e.tempOf(share.UserOf(ctx)).limited(sqlite.ViewOptions(w.clock, view))); err != nil {
 		return nil, err
 	}
 	t, err = e.runTrial(ctx, w, c)
@@ -140,16 +141,16 @@ func (e *Engine) trialRoom() (limit int64, full error) {
 // runTrial executes a script with the writer of a view. Like a read, it takes turns, so that one core remains for the
 // applier.
 func (e *Engine) runTrial(ctx context.Context, w *writer, c *commandpb.Command) (*Trial, error) {
-	if err := e.readers.step(ctx); err != nil {
+	user := share.UserOf(ctx)
+	if err := e.readers.step(ctx, user); err != nil {
 		return nil, err
 	}
-	defer e.readers.stepped()
+	defer e.readers.stepped(user)
 	since, job := time.Now(), jobOf(ctx)
 	w.conn.SetProgress(stepsPerCount, func() bool {
 		job.add(stepsPerCount)
 		if time.Since(since) > sliceTime {
-			e.readers.stepped()
-			e.readers.turns <- struct{}{}
+			e.readers.yield(user)
 			since = time.Now()
 		}
 		return w.conn.TopLevel() && w.meter.tick()

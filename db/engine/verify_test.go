@@ -10,6 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/internal/share"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -161,8 +162,8 @@ func TestNewerVerificationsEndOlderOnes(t *testing.T) {
 	l := newLog(t)
 	l.bootstrap(nil)
 	e := openEngine(t, Config{})
-	for range cap(e.readers.turns) { // prevents hashing
-		if err := e.readers.step(t.Context()); err != nil {
+	for range e.readers.turns.Size() { // prevents hashing
+		if err := e.readers.step(t.Context(), share.User{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -173,8 +174,8 @@ func TestNewerVerificationsEndOlderOnes(t *testing.T) {
 	if _, err := e.Verification(t.Context(), [8]byte([]byte("verify 0"))); !errors.Is(err, ErrVerificationReplaced) {
 		t.Errorf("the oldest ended with %v", err)
 	}
-	for range cap(e.readers.turns) {
-		e.readers.stepped()
+	for range e.readers.turns.Size() {
+		e.readers.stepped(share.User{})
 	}
 	for i := range maxHashing {
 		verified(t, e, fmt.Sprintf("verify%2d", i+1))
@@ -226,11 +227,11 @@ func TestVerificationOnItsWay(t *testing.T) {
 	e := openEngine(t, Config{})
 	l.must(e, "create table t(a); insert into t with recursive n(i) as (select 1 union all select i + 1 from n limit 1000) select i from n")
 	step := func() {
-		if err := e.readers.step(t.Context()); err != nil {
+		if err := e.readers.step(t.Context(), share.User{}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for range cap(e.readers.turns) {
+	for range e.readers.turns.Size() {
 		step()
 	}
 	l.verify("verify 1")
@@ -241,8 +242,8 @@ func TestVerificationOnItsWay(t *testing.T) {
 	if !errors.Is(err, context.Canceled) || v.Rows != 0 || v.Index != e.Applied() || v.Hash != [32]byte{} {
 		t.Errorf("before a row is hashed: %+v, %v", v, err)
 	}
-	for range cap(e.readers.turns) {
-		e.readers.stepped()
+	for range e.readers.turns.Size() {
+		e.readers.stepped(share.User{})
 	}
 	if v := verified(t, e, "verify 1"); v.Rows < 1000 || v.Index != e.Applied() {
 		t.Errorf("in the end: %+v", v)

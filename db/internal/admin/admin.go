@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -26,6 +25,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/trust"
 	"github.com/rsqld/rsqld/db/internal/verify"
 	"github.com/rsqld/rsqld/db/memory"
+	"github.com/rsqld/rsqld/internal/share"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/transport"
@@ -93,12 +93,11 @@ type Admin struct {
 	verifier  *verify.Verifier
 	version   string
 
-	changesClients int
-	maxClockAhead  time.Duration
+	maxClockAhead time.Duration
 
 	changingUsers sync.Mutex // held from the check that an administrator remains until the change is applied
-	exporting     exportSlots
-	feeds         atomic.Int64 // number of clients that receive changes
+	exporting     *exportSlots
+	feeds         *share.Pool // of the clients that receive changes
 }
 
 // New returns an Admin. It starts no goroutine.
@@ -108,7 +107,8 @@ func New(c Config) *Admin {
 		databases: c.Databases, engine: c.Databases.Default(), healer: c.Healer, keyring: c.Keyring, log: c.Log, measured: c.Measured, members: c.Members,
 		memory: c.Memory, peers: c.Peers, progress: c.Progress, replica: c.Replica, report: c.Report, self: c.Self,
 		sessions: c.Sessions, stores: c.Stores, trust: c.Trust, upgrader: c.Upgrader,
-		verifier: c.Verifier, version: c.Version, changesClients: c.ChangesClients, maxClockAhead: c.MaxClockAhead,
+		verifier: c.Verifier, version: c.Version, maxClockAhead: c.MaxClockAhead,
+		feeds: share.New(share.Feeds, int64(c.ChangesClients)), exporting: newExportSlots(),
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/session"
+	"github.com/rsqld/rsqld/internal/share"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -72,7 +73,7 @@ func (c *caller) export(
 	if failed := x.fresh(ctx, args[:min(len(args), 1)]); failed != nil {
 		return fault.Frame(id, failed)
 	}
-	release, failed := c.admin.exporting.take(exportSlot{c.session.Database().ID, c.session.Role() >= identity.RoleAdmin, c.bound})
+	release, failed := c.admin.exporting.take(exportSlot{c.session.Database().ID, share.UserOf(ctx), c.session.Role() >= identity.RoleAdmin, c.bound})
 	if failed != nil {
 		return fault.Frame(id, failed)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/metric"
+	"github.com/rsqld/rsqld/internal/share"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -37,11 +38,11 @@ var changesColumns = []string{"index", "operation", "table", "columns", "key", "
 // A row with the operation "position" reports that all changes up to its index were sent. The entries of other
 // databases do not advance it.
 func (c *caller) changes(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
-	if c.admin.feeds.Add(1) > int64(c.admin.changesClients) {
-		c.admin.feeds.Add(-1)
-		return fault.Frame(id, fault.Busy(fmt.Sprintf("%d clients receive changes from this node: use another one (--changes-clients)", c.admin.changesClients)))
+	user := share.UserOf(ctx)
+	if err := c.admin.feeds.Take(user, 1); err != nil {
+		return fault.Frame(id, fault.Busy(err.Error()+"; use another node"))
 	}
-	defer c.admin.feeds.Add(-1)
+	defer c.admin.feeds.Free(user, 1)
 	from, failed := c.firstChange(ctx, args)
 	if failed != nil {
 		return fault.Frame(id, failed)
@@ -275,6 +276,6 @@ func (ad *Admin) Metrics() []metric.Family {
 		measure.Gauge("rsqld_changes_size_bytes", "Size of the recorded changes of the default database (--changes-max-bytes).", float64(status.Bytes)),
 		measure.Gauge("rsqld_changes_first_index", "First log index whose changes of the default database this node has, or 0 if it records none.", float64(status.First)),
 		measure.Counter("rsqld_changes_gaps_total", "Times that this node lost the recorded changes of the default database and began again.", float64(status.Gaps)),
-		measure.Gauge("rsqld_changes_clients", "Clients that receive changes from this node.", float64(ad.feeds.Load())),
+		measure.Gauge("rsqld_changes_clients", "Clients that receive changes from this node.", float64(ad.feeds.Used())),
 	}
 }

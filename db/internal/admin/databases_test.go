@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/internal/share"
 )
 
 // Arguments that are accepted have a valid name and the number that they spell, and never drop the default database.
@@ -33,7 +34,7 @@ func FuzzDatabaseRequest(f *testing.F) {
 
 // The copies of one database delay no other, and no bound user can prevent the backup of an unbound administrator.
 func TestExportSlots(t *testing.T) {
-	var slots exportSlots
+	slots := newExportSlots()
 	var release func()
 	for id := range engine.DatabaseID(maxSharedExports) {
 		slot := exportSlot{database: id, admin: true, bound: true}
@@ -47,6 +48,11 @@ func TestExportSlots(t *testing.T) {
 	if _, failed := slots.take(exportSlot{database: 100}); failed == nil {
 		t.Error("the limit of the node does not apply")
 	}
+	other, failed := slots.take(exportSlot{database: 1, user: share.NewUser("blog", "blog"), admin: true, bound: true})
+	if failed != nil {
+		t.Fatalf("the first one of another user: %v", failed)
+	}
+	other()
 	if _, failed := slots.take(exportSlot{database: 1, admin: true}); failed != nil {
 		t.Errorf("an unbound administrator: %v", failed)
 	}

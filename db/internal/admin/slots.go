@@ -5,47 +5,47 @@ import (
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/internal/share"
 )
 
-// maxSharedExports is the maximum number of backups and dumps of a node, without those of unbound administrators.
+// maxSharedExports is the size of the pool of backups and dumps. Those of unbound administrators do not count.
 const maxSharedExports = 8
 
-// exportSlot is the place of one backup or dump. Each needs as much disk space as its database, so a database has few of them.
+// exportSlot is the place of one backup or dump. Each needs as much disk space as its database, so a user has one for each database.
 // Administrators have their own, so that no user with fewer rights can prevent a backup.
 type exportSlot struct {
 	database     engine.DatabaseID
+	user         share.User
 	admin, bound bool
 }
 
-// shared reports whether the slot counts for maxSharedExports.
+// shared reports whether the slot counts in the pool.
 func (s exportSlot) shared() bool { return !s.admin || s.bound }
 
 // exportSlots contains the slots that are in use.
 type exportSlots struct {
-	mu    sync.Mutex
-	taken map[exportSlot]bool
+	pool  *share.Pool
+	taken sync.Map // the keys are of type exportSlot
+}
+
+func newExportSlots() *exportSlots {
+	return &exportSlots{pool: share.New(share.Exports, maxSharedExports)}
 }
 
 // take occupies a slot until release is called.
 func (e *exportSlots) take(slot exportSlot) (release func(), failed *fault.Error) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	shared := 0
-	for other := range e.taken {
-		if other.shared() {
-			shared++
-		}
+	if _, isTaken := e.taken.LoadOrStore(slot, nil); isTaken {
+		return nil, fault.Busy("this node is making a backup or a dump of this database for another client of " + slot.user.Name() + " (pool exports): retry later")
 	}
-	if e.taken[slot] || slot.shared() && shared >= maxSharedExports {
-		return nil, fault.Busy("this node is making a backup or a dump for another client: retry later")
+	if !slot.shared() {
+		return func() { e.taken.Delete(slot) }, nil
 	}
-	if e.taken == nil {
-		e.taken = make(map[exportSlot]bool)
+	if err := e.pool.Take(slot.user, 1); err != nil {
+		e.taken.Delete(slot)
+		return nil, fault.Busy(err.Error() + "; retry later")
 	}
-	e.taken[slot] = true
 	return func() {
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		delete(e.taken, slot)
+		e.pool.Free(slot.user, 1)
+		e.taken.Delete(slot)
 	}, nil
 }

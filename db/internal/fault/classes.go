@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/internal/share"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -143,6 +144,14 @@ func Ended(ctx context.Context) *Error {
 		e.Message = interruptedText + "the deadline passed before the request was complete"
 	}
 	return e
+}
+
+// EndedIn is Ended for work that has returned err. If its time has passed while it waited for a pool, the error names that pool.
+func EndedIn(ctx context.Context, err error) *Error {
+	if full, is := errors.AsType[*share.Error](err); is && errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+		return Busy(full.Error())
+	}
+	return Ended(ctx)
 }
 
 const interruptedText = "interrupted: "

@@ -9,6 +9,7 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/internal/share"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -26,10 +27,13 @@ func FromEngine(err error) *Error {
 		limit      *engine.LimitError
 		argument   *engine.ArgumentError
 		recalled   *engine.RecalledError
+		full       *share.Error
 	)
 	switch {
 	case errors.Is(err, memory.ErrExhausted):
 		return Busy(err.Error())
+	case errors.As(err, &full) && (errors.Is(err, engine.ErrReaderTimeout) || errors.Is(err, engine.ErrTrialTimeout)):
+		return Busy(full.Error())
 	case errors.As(err, &recalled):
 		return recalledError(recalled)
 	case errors.Is(err, engine.ErrResultGone):

@@ -192,7 +192,7 @@ func (e *execution) tryScript(ctx context.Context, c *commandpb.Command) (*engin
 	case err == nil:
 		return tried, nil
 	case ctx.Err() != nil:
-		return nil, fault.Ended(ctx)
+		return nil, fault.EndedIn(ctx, err)
 	case leading.Err() != nil:
 		return nil, sv.cluster.NotLeader()
 	}
@@ -219,8 +219,12 @@ func (e *execution) runTrial(ctx context.Context, c *commandpb.Command) (*engine
 	case err := <-done:
 		return tried, err
 	case <-ctx.Done():
-		return nil, context.Cause(ctx)
 	}
+	if e.job.Queued.Load() { // it has no pages, and its error tells what it has waited for
+		err := <-done
+		return tried, err
+	}
+	return nil, context.Cause(ctx)
 }
 
 // refuseScript returns the error of a script that was not proposed. If the request was sent before, an earlier attempt may

@@ -118,7 +118,9 @@ func (s *Session) authenticate(ctx context.Context, hello *sqlpb.Hello) *fault.E
 		s.auditLogin(err)
 		return fault.Denied("access denied for %s: %v", s.Account.Shown(), err)
 	}
-	administers := s.Role() == identity.RoleAdmin && s.server.access.Bound(&s.Account) == ""
+	bound := s.server.access.Bound(&s.Account)
+	s.limits.Bind(bound)
+	administers := s.Role() == identity.RoleAdmin && bound == ""
 	if err := s.limits.Admit(s.Account.Name, administers); err != nil {
 		return fault.Busy(err.Error())
 	}

@@ -3,7 +3,6 @@ package session
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
@@ -119,10 +118,8 @@ func (e *execution) runQuery(ctx context.Context, query func() (engine.QueryDone
 			return e.out.Err
 		case errors.Is(err, engine.ErrTransactionOver), errors.Is(err, engine.ErrPinTimeout):
 			return store.RolledBackError(err)
-		case errors.Is(err, engine.ErrReadersBusy) && (errors.Is(err, engine.ErrReaderTimeout) || errors.Is(err, context.DeadlineExceeded)):
-			return fault.Busy(fmt.Sprintf("all %d concurrent reads of this node are in use (sql.max_readers)", e.server.maxReaders))
 		case ctx.Err() != nil && !errors.Is(err, engine.ErrReaderTimeout):
-			return fault.Ended(ctx)
+			return fault.EndedIn(ctx, err)
 		}
 		return fault.FromEngine(err)
 	}

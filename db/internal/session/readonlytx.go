@@ -74,7 +74,7 @@ func (b *binding) takePin(ctx context.Context, values engine.SessionValues) (*en
 	case err == nil:
 		return pin, nil
 	case ctx.Err() != nil:
-		return nil, fault.Ended(ctx)
+		return nil, fault.EndedIn(ctx, err)
 	}
 	return nil, fault.FromEngine(err)
 }

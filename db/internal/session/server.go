@@ -19,6 +19,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/watch"
+	"github.com/rsqld/rsqld/internal/share"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -46,7 +47,6 @@ type Config struct {
 	Version   string
 
 	// The options are those of db.Config.
-	MaxReaders    int
 	MaxStatements int
 	SlowStatement time.Duration
 }
@@ -71,7 +71,6 @@ type Server struct {
 	tracer    *watch.Tracer
 	version   string
 
-	maxReaders    int
 	maxStatements int
 	slowStatement time.Duration
 
@@ -89,7 +88,7 @@ func New(c Config) *Server {
 		access: c.Access, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, databases: c.Databases,
 		disk: c.Disk, life: c.Life, log: c.Log, measured: c.Measured, memory: c.Memory, onControl: c.OnControl,
 		progress: c.Progress, replica: c.Replica, self: c.Self, stores: c.Stores, tracer: c.Tracer, version: c.Version,
-		maxReaders: c.MaxReaders, maxStatements: c.MaxStatements, slowStatement: c.SlowStatement,
+		maxStatements: c.MaxStatements, slowStatement: c.SlowStatement,
 	}
 }
 
@@ -116,7 +115,7 @@ func (sv *Server) serve(ctx context.Context, s *Session) {
 		s.Send(fault.Frame(0, err))
 		return
 	}
-	ctx, s.stop = context.WithCancelCause(ctx)
+	ctx, s.stop = context.WithCancelCause(share.WithUser(ctx, share.NewUser(s.Account.Name, sv.access.Bound(&s.Account))))
 	defer s.stop(nil)
 	var unbind context.CancelFunc
 	s.whileExists, unbind = s.store.WhileExists(ctx)

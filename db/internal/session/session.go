@@ -58,6 +58,7 @@ type Stream interface {
 // Limits are the limits of the session's user. They are a *transport.Guest, whose documentation applies to the
 // methods, or unlimited.
 type Limits interface {
+	Bind(database string)
 	Admit(user string, admin bool) error
 	LoginFails() error
 	LoginSucceeds()
@@ -68,6 +69,8 @@ type Limits interface {
 
 // unlimited implements limits for a client in this process.
 type unlimited struct{}
+
+func (unlimited) Bind(string) {}
 
 func (unlimited) Admit(string, bool) error { return nil }
 

@@ -104,7 +104,7 @@ var prepareErrorClasses = []sqlpb.Class{sqlpb.Class_CLASS_SQL, sqlpb.Class_CLASS
 // prepareError returns the error of a statement that was not prepared, because of its text or because ctx has ended.
 func prepareError(ctx context.Context, statement int, text string, err error) *fault.Error {
 	if ctx.Err() != nil {
-		return fault.AtStatement(statement, text, fault.Ended(ctx))
+		return fault.AtStatement(statement, text, fault.EndedIn(ctx, err))
 	}
 	failed := fault.AtStatement(statement, text, fault.FromEngine(err))
 	failed.Unprepared = slices.Contains(prepareErrorClasses, failed.Class)

@@ -1,0 +1,30 @@
+package share
+
+// Kind describes one of the pools of a node.
+type Kind struct {
+	// Name is the name in errors and in the manual.
+	Name string
+	// units names what the pool contains, and limit the option that sets its size, if there is one.
+	units, limit string
+	// share returns the minimum of each user and the reserve for a pool of a size.
+	share func(size int64) (minimum, reserve int64)
+}
+
+// The pools of a node.
+var (
+	Readers = &Kind{"readers", "concurrent reads", "sql.max_readers", func(size int64) (int64, int64) { return 4, size }}
+	// Turns have no reserve, which would take the core of the applier. They last milliseconds, so their rotation is the share.
+	Turns            = &Kind{"turns", "turns to compute", "", func(int64) (int64, int64) { return 0, 0 }}
+	Compilations     = &Kind{"compilations", "compilations", "", func(size int64) (int64, int64) { return 1, size }}
+	LongCompilations = &Kind{"long compilations", "compilations of long statements", "", func(int64) (int64, int64) { return 1, 2 }}
+	Trials           = &Kind{"trials", "trials of heavy requests", "", func(int64) (int64, int64) { return 1, 4 }}
+	Writes           = &Kind{"writes", "pending writes of bound users", "", func(size int64) (int64, int64) { return 16, 16 * size }}
+	Feeds            = &Kind{"feeds", "change feeds", "--changes-clients", func(size int64) (int64, int64) { return 4, 16 * size }}
+	Exports          = &Kind{"exports", "backups and dumps", "", func(size int64) (int64, int64) { return 1, size }}
+	Sessions         = &Kind{"sessions", "sessions", "limit sessions", func(size int64) (int64, int64) { return 16, size / 8 }}
+	TemporarySpace   = &Kind{"temporary space", "bytes of temporary files", "--temp-max-bytes",
+		func(size int64) (int64, int64) { return size / 16, size / 4 }}
+)
+
+// Kinds contains all pools. Tests compare it with the manual, and use up each of them.
+var Kinds = []*Kind{Readers, Turns, Compilations, LongCompilations, Trials, Writes, Feeds, Exports, Sessions, TemporarySpace}
