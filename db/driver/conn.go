@@ -55,7 +55,7 @@ type Conn struct {
 	// outcomePending is set while a write or commit may have been executed and its result is not known.
 	outcomePending bool
 
-	// values are the settings that SQLite keeps for each connection, from the newest answer; nil before the first one.
+	// values are the settings that SQLite keeps for each connection, from the newest answer, or else firstValues.
 	// Each request contains them, so that they apply on every node and in every session of the Conn. The message is
 	// replaced, never modified.
 	values *sqlpb.SessionValues

@@ -2,6 +2,7 @@ package driver
 
 import (
 	"database/sql"
+	"errors"
 	"testing"
 	"time"
 
@@ -101,4 +102,39 @@ func TestSessionValues(t *testing.T) {
 			t.Errorf("a transaction: %v", begin)
 		}
 	})
+}
+
+// The key foreign_keys is in the first request of a session, also at another node and after Reset.
+func TestForeignKeysKey(t *testing.T) {
+	for value, on := range map[string]bool{"on": true, "1": true, "OFF": false, "false": false} {
+		config, err := ParseDSN("host?foreign_keys=" + value)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f := newFake(2)
+		c := f.open(t, Config{ForeignKeys: config.ForeignKeys})
+		want := func(when string, node int) {
+			t.Helper()
+			run(t, c, "select")
+			list := f.nodes[node].executed()
+			if got := list[len(list)-1].SessionValues; got == nil || got.ForeignKeys != on {
+				t.Errorf("foreign_keys=%s, %s: the request has the values %v", value, when, got)
+			}
+		}
+		want("in a new session", 0)
+		f.nodes[0].kill()
+		want("at another node", 1)
+		if err := errors.Join(c.ResetSession(t.Context()), c.SetState(c.State())); err != nil {
+			t.Fatal(err)
+		}
+		want("after ResetSession and SetState", 1)
+		c.values = &sqlpb.SessionValues{ForeignKeys: !on}
+		if err := c.Reset(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		want("after Reset", 1)
+	}
+	if _, err := ParseDSN("host?foreign_keys=maybe"); !errors.Is(err, ErrConfig) {
+		t.Errorf("a wrong value: %v", err)
+	}
 }

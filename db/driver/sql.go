@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -160,13 +161,13 @@ func (c *Conn) ResetSession(ctx context.Context) error {
 }
 
 // Reset gives the session the state of a new one, for a pool whose users are independent of each other: ResetSession, and
-// the default values of PRAGMA foreign_keys, last_insert_rowid(), changes() and total_changes().
+// the initial values of PRAGMA foreign_keys, last_insert_rowid(), changes() and total_changes().
 func (c *Conn) Reset(ctx context.Context) error {
 	c.loan = loan{}
 	if err := c.ResetSession(ctx); err != nil {
 		return err
 	}
-	c.values = nil
+	c.values = c.connector.firstValues()
 	return nil
 }
 
@@ -176,6 +177,9 @@ func (c *Conn) State() []byte {
 	state, err := proto.Marshal(c.values)
 	if err != nil {
 		panic(err) // the message contains only numbers
+	}
+	if c.values != nil && len(state) == 0 { // foreign_keys is off, which differs from having no values
+		state = protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), 0)
 	}
 	return append(binary.AppendUvarint(nil, c.Index()), state...)
 }

@@ -151,8 +151,8 @@ func (w *writer) createDatabase(index raft.Index, c *commandpb.CreateDatabase) e
 	return w.changeCatalog("INSERT INTO _rsqld_databases VALUES (?, ?, ?)", int64(index), c.Name, c.MaxBytes)
 }
 
-// dropDatabase removes a database from the catalog. Its users are removed too, so that they have no rights in the next
-// database of that name. The Set deletes the file.
+// dropDatabase removes a database from the catalog. Its users and settings are removed too, so that they do not apply to the
+// next database of that name. The Set deletes the file.
 func (w *writer) dropDatabase(c *commandpb.DropDatabase) error {
 	d, exists := w.state.databases().byID[DatabaseID(c.Id)]
 	switch {
@@ -169,6 +169,9 @@ func (w *writer) dropDatabase(c *commandpb.DropDatabase) error {
 		if err := w.changeCatalog(sql, d.Name); err != nil {
 			return err
 		}
+	}
+	if name := ForeignKeysSetting(d.Name); w.state.databaseSettings[name] != "" {
+		return w.storeSettings(map[string]string{name: ""})
 	}
 	return nil
 }

@@ -54,13 +54,13 @@ type heritage struct {
 
 // heritageOf returns the heritage of a database. s is the state of default.
 func (s *state) heritageOf(id DatabaseID) heritage {
-	return heritage{s.limits, s.execution, s.timeSet, s.maxSizeOf(id)}
+	return heritage{s.limitsOf(id), s.execution, s.timeSet, s.maxSizeOf(id)}
 }
 
 // complete adds to the state of the file what it does not store.
 func (m *membership) complete(s *state) {
 	if m.id == DefaultID {
-		s.maxSize = s.maxSizeOf(DefaultID)
+		s.limits, s.maxSize = s.limitsOf(DefaultID), s.maxSizeOf(DefaultID)
 		return
 	}
 	parent := m.set.root.committed.Load()

@@ -19,6 +19,8 @@ import (
 type RestoreOptions struct {
 	// MaxValue is the setting sql.max_value_bytes of the cluster. 0 means its default.
 	MaxValue int64
+	// Database is the name of the database that the file will replace, for the remedies in warnings. It may be empty.
+	Database string
 }
 
 // PrepareRestore is [RestoreOptions.Prepare] with the default options.

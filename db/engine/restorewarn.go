@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -33,20 +34,21 @@ func (r *Restorable) addWarnings(conn *sqlite.Conn, o RestoreOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := r.warnActions(conn); err != nil {
+	if err := r.warnActions(conn, cmp.Or(o.Database, "DATABASE")); err != nil {
 		return err
 	}
 	return r.warnForeignKeys(conn)
 }
 
 // warnActions reports foreign keys that change rows. A program that has never turned foreign keys on does not expect that.
-func (r *Restorable) warnActions(conn *sqlite.Conn) error {
+func (r *Restorable) warnActions(conn *sqlite.Conn, database string) error {
 	const acting = `SELECT count(DISTINCT t.name) FROM pragma_table_list AS t, pragma_foreign_key_list(t.name) AS k
 		WHERE t.schema = 'main' AND t.type = 'table' AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT')`
 	tables, err := queryInt(conn, acting)
 	if err == nil && tables > 0 {
-		r.warn("foreign keys of %d tables have ON DELETE actions, which new sessions execute here, also for REPLACE and DROP TABLE; "+
-			"if the program has never turned foreign keys on, run `rsqld set %s=off`", tables, SettingForeignKeys)
+		r.warn("foreign keys of %d tables have ON DELETE actions, which new sessions execute here by default, also for REPLACE "+
+			"and DROP TABLE; if the program has never turned foreign keys on, run `rsqld set %s=off`, or add foreign_keys=off to its "+
+			"data source name", tables, ForeignKeysSetting(database))
 	}
 	return err
 }

@@ -52,6 +52,8 @@ const (
 	linearCompilation rule = 4
 	// scheduledVerification: the leader makes all nodes compare their content at intervals, and the hash covers indexes.
 	scheduledVerification rule = 4
+	// databaseSettings: a database can override the setting sql.foreign_keys.
+	databaseSettings rule = 4
 )
 
 // settingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database
@@ -67,6 +69,15 @@ var settingRules = map[string]rule{
 	SettingVerifyInterval:  scheduledVerification,
 }
 
+// ruleOfSetting returns the rule that introduces a setting. isNew is false if all execution versions have it.
+func ruleOfSetting(name string) (r rule, isNew bool) {
+	if _, ok := databaseOfSetting(name); ok {
+		return databaseSettings, true
+	}
+	r, isNew = settingRules[name]
+	return r, isNew
+}
+
 // in reports whether an execution version follows the rule. Version 0, before Bootstrap, follows all rules.
 func (r rule) in(version uint32) bool { return version == 0 || version >= uint32(r) }
 
@@ -78,7 +89,7 @@ func (r rule) needs(feature string, version uint32) error {
 // checkSettingRules returns an error if an execution version does not have one of the settings.
 func checkSettingRules(values map[string]string, version uint32) error {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if r, isNew := settingRules[name]; isNew && !r.in(version) {
+		if r, isNew := ruleOfSetting(name); isNew && !r.in(version) {
 			return r.needs("the setting "+name, version)
 		}
 	}
@@ -111,7 +122,7 @@ func (w *writer) checkReturn(version uint32) error {
 	}
 	return queryInternal(w.conn, "SELECT name FROM _rsqld_settings ORDER BY name", func(stmt *sqlite.Stmt) error {
 		name := stmt.ColumnText(0)
-		if r, isNew := settingRules[name]; isNew && !r.in(version) {
+		if r, isNew := ruleOfSetting(name); isNew && !r.in(version) {
 			return &refusal{fmt.Errorf("execution version %d does not have the setting %s: reset it first with `rsqld set %[2]s=`", version, name)}
 		}
 		return nil

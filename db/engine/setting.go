@@ -19,6 +19,7 @@ import (
 const (
 	// SettingForeignKeys determines whether new sessions enforce foreign keys: on (default) or off. PRAGMA foreign_keys
 	// changes this for a session. Enabling it does not check existing rows. PRAGMA foreign_key_check does this.
+	// A database can override it, see ForeignKeysSetting.
 	SettingForeignKeys = "sql.foreign_keys"
 	// SettingRecursiveTriggers is the value of PRAGMA recursive_triggers: on or off (default).
 	SettingRecursiveTriggers = "sql.recursive_triggers"
@@ -172,8 +173,8 @@ const (
 	unbounded                          = 1<<63 - 1
 )
 
-// CheckSettings returns the error that a Bootstrap or a ChangeSettings with these settings would have: an unknown name
-// or a value out of range. An empty value means the default.
+// CheckSettings returns the error that a Bootstrap with these settings would have: an unknown name or a value out of
+// range. An empty value means the default.
 func CheckSettings(values map[string]string) error {
 	_, err := parseSettings(values)
 	return err
@@ -260,6 +261,9 @@ func (s *settings) parse(name, value string) (err error) {
 			s.databaseBytes, err = parseLimit(value, leastDatabaseBytes, unbounded)
 		}
 	default:
+		if _, ok := databaseOfSetting(name); ok {
+			return errors.New("a new cluster has no settings of single databases: use `rsqld set` when it runs")
+		}
 		known := strings.Join(slices.Sorted(maps.Keys(settingDefaults)), ", ")
 		err = fmt.Errorf("there is no such setting; known are %s", known)
 	}

@@ -38,9 +38,10 @@ type state struct {
 	catalog *catalog
 	// maxSize is the maximum size of this database in bytes, or 0.
 	maxSize int64
-	// limits contains the parsed values of settings.
-	limits   settings
-	settings map[string]string
+	// limits contains the parsed values of the settings that apply in this database.
+	limits settings
+	// settings contains those of the cluster, and databaseSettings those of single databases. Only default has the latter.
+	settings, databaseSettings map[string]string
 	// epoch is the epoch of the newest Recover, or empty.
 	epoch   string
 	members []Member // sorted by ID
@@ -134,6 +135,7 @@ func (s *state) loadSettings(conn *sqlite.Conn) error {
 	}
 	s.epoch = stored[epochRow]
 	delete(stored, epochRow)
+	stored, s.databaseSettings = splitSettings(stored)
 	s.settings = withDefaults(stored)
 	for name, r := range settingRules {
 		if !r.in(s.execution.version) {

@@ -63,7 +63,7 @@ func (w *writer) changeSettings(c *commandpb.ChangeSettings) error {
 	if w.state.cluster == [16]byte{} {
 		return ErrNotBootstrapped
 	}
-	if err := CheckSettings(c.Settings); err != nil {
+	if err := cmp.Or(CheckSettingChanges(c.Settings), w.state.checkSettingDatabases(c.Settings)); err != nil {
 		return &refusal{err}
 	}
 	return w.storeSettings(c.Settings)

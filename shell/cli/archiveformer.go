@@ -16,15 +16,29 @@ import (
 // formerCluster is what the archived cluster had besides its tables.
 type formerCluster struct {
 	settings map[string]string // those that are not the defaults
-	users    []engine.User
-	members  []engine.Member
+	// ofDatabases contains the settings of single databases.
+	ofDatabases map[string]string
+	users       []engine.User
+	members     []engine.Member
 }
 
-func (c formerCluster) printSettings(w io.Writer, what string) {
+// settingsOf returns the settings that some databases had of their own, each as NAME=VALUE.
+func (c formerCluster) settingsOf(databases ...engine.Database) (pairs []string) {
+	for _, d := range databases {
+		if name := engine.ForeignKeysSetting(d.Name); c.ofDatabases[name] != "" {
+			pairs = append(pairs, name+"="+c.ofDatabases[name])
+		}
+	}
+	return pairs
+}
+
+// printSettings prints the settings of the cluster and of some databases.
+func (c formerCluster) printSettings(w io.Writer, what string, databases ...engine.Database) {
 	var pairs []string
 	for _, name := range slices.Sorted(maps.Keys(c.settings)) {
 		pairs = append(pairs, name+"="+c.settings[name])
 	}
+	pairs = append(pairs, c.settingsOf(databases...)...)
 	if pairs != nil {
 		fmt.Fprintf(w, "%s: %s\n", what, strings.Join(pairs, " "))
 	}
@@ -32,7 +46,7 @@ func (c formerCluster) printSettings(w io.Writer, what string) {
 
 // printSteps prints what the operator must do until a new cluster with some databases replaces the former one.
 func (c formerCluster) printSteps(w io.Writer, dir string, databases []engine.Database) {
-	c.printSettings(w, "restored the settings")
+	c.printSettings(w, "restored the settings", databases...)
 	fmt.Fprintf(w, "start the new cluster: rsqld --data %s --listen HOST:PORT --archive NEW-ADDRESS\n", dir)
 	fmt.Fprintln(w, "members, users, tokens and certificates are not restored, and must be added again:")
 	fmt.Fprintf(w, "  clients need the new certificate authority; the administrator's credential is %s\n", filepath.Join(dir, "admin.pem"))
@@ -52,6 +66,9 @@ func (c formerCluster) printReturn(w io.Writer, d engine.Database, file string) 
 	fmt.Fprintf(w, "  %s\n", commandLine("rsqld", "restore", "--database", d.Name, file))
 	if d.MaxBytes != 0 {
 		fmt.Fprintf(w, "  rsqld database limit %s %d\n", d.Name, d.MaxBytes)
+	}
+	for _, pair := range c.settingsOf(d) {
+		fmt.Fprintf(w, "  rsqld set %s\n", pair)
 	}
 	c.printUsers(w, []string{d.Name})
 }

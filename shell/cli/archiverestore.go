@@ -47,14 +47,15 @@ func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err er
 	}
 	j.progress.stop() // the restore of a file reports its own
 	e.printRestored(j, set, named)
-	old := formerCluster{set.Default().ChangedSettings(), set.Default().Users().All(), set.Default().Members()}
+	root := set.Default()
+	old := formerCluster{root.ChangedSettings(), root.DatabaseSettings(), root.Users().All(), root.Members()}
 	switch {
 	case o.output != "":
-		if old.printSettings(e.Stdout, "a file has no settings; the cluster had"); d.ID != engine.DefaultID {
+		if old.printSettings(e.Stdout, "a file has no settings; the cluster had", d); d.ID != engine.DefaultID {
 			old.printReturn(e.Stdout, d, file)
 		}
 	case o.data != "":
-		f := founding{set: set, databases: set.Databases(), settings: old.settings, file: file, progress: j.progress}
+		f := founding{set: set, databases: set.Databases(), former: old, file: file, progress: j.progress}
 		if named != "" {
 			f.databases = []engine.Database{d}
 		}
@@ -63,7 +64,7 @@ func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err er
 		}
 	default:
 		if err = e.restore(ctx, j.cluster, file, o.yes); err == nil {
-			old.printSettings(e.Stdout, "the running cluster keeps its settings; at that moment they were")
+			old.printSettings(e.Stdout, "the running cluster keeps its settings; at that moment they were", d)
 		}
 	}
 	return err
@@ -128,7 +129,7 @@ func saveBackup(ctx context.Context, set *engine.Set, d engine.Database, path st
 type founding struct {
 	set       *engine.Set
 	databases []engine.Database
-	settings  map[string]string
+	former    formerCluster
 	// file is a path for the copy of one database.
 	file     string
 	progress *archiveProgress
@@ -141,7 +142,7 @@ func (e *Environment) foundFrom(ctx context.Context, dir string, f *founding) er
 		return err
 	}
 	// A limit may have been lowered below what exists, so the limits are set last.
-	initial := maps.Clone(f.settings)
+	initial := maps.Clone(f.former.settings)
 	var limits []string
 	for name, highest := range map[string]string{engine.SettingMaxDatabases: "10000", engine.SettingDatabaseBytes: "off"} {
 		if value, changed := initial[name]; changed {
@@ -166,7 +167,7 @@ func (e *Environment) foundFrom(ctx context.Context, dir string, f *founding) er
 	return err
 }
 
-// copyDatabase gives a new cluster a database with its content and its limit.
+// copyDatabase gives a new cluster a database with its content, its limit and its settings.
 func (e *Environment) copyDatabase(ctx context.Context, cluster target, f *founding, d engine.Database) error {
 	err := saveBackup(ctx, f.set, d, f.file, f.progress)
 	if err == nil && d.ID != engine.DefaultID {
@@ -178,6 +179,9 @@ func (e *Environment) copyDatabase(ctx context.Context, cluster target, f *found
 	}
 	if err == nil && d.MaxBytes != 0 {
 		err = e.runDot(ctx, cluster, ".database", "limit", d.Name, fmt.Sprint(d.MaxBytes))
+	}
+	if pairs := f.former.settingsOf(d); err == nil && pairs != nil {
+		err = e.runDot(ctx, cluster, append([]string{".set"}, pairs...)...)
 	}
 	return err
 }

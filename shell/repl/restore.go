@@ -90,7 +90,7 @@ func (r *restore) prepare(ctx context.Context) error {
 	}
 	progress.updateStage("checking and converting " + r.name())
 	// The default applies if the node does not report the setting. confirm reports the error.
-	var options engine.RestoreOptions
+	options := engine.RestoreOptions{Database: s.database()}
 	r.status, r.statusErr = s.statusValues(ctx)
 	options.MaxValue, _ = strconv.ParseInt(r.status["setting."+engine.SettingMaxValue], 10, 64)
 	if r.prepared, err = options.Prepare(ctx, source, filepath.Join(r.dir, "prepared.sqlite")); err != nil {

@@ -95,7 +95,8 @@ func (c *call) restore(body io.Reader) error {
 	if err := receive(source, body); err != nil {
 		return err
 	}
-	file, err := engine.PrepareRestore(c.ctx, source, filepath.Join(dir, "prepared.sqlite"))
+	options := engine.RestoreOptions{Database: c.conn.Database()}
+	file, err := options.Prepare(c.ctx, source, filepath.Join(dir, "prepared.sqlite"))
 	if err != nil {
 		if errors.Is(err, engine.ErrNotRestorable) {
 			err = badRequest(err)

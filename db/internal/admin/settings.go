@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"maps"
 	"strings"
 	"time"
 
@@ -24,7 +25,7 @@ func (c *caller) set(ctx context.Context, term raft.Term, args []string) (*sessi
 		}
 		settings[name] = value
 	}
-	if err := engine.CheckSettings(settings); err != nil {
+	if err := engine.CheckSettingChanges(settings); err != nil {
 		return nil, fault.Protocol("%v", err)
 	}
 	failed := c.admin.stores.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_ChangeSettings{
@@ -34,6 +35,7 @@ func (c *caller) set(ctx context.Context, term raft.Term, args []string) (*sessi
 	}
 	t := &session.Table{Columns: []string{"setting", "value"}}
 	now := c.admin.engine.Settings()
+	maps.Copy(now, c.admin.engine.DatabaseSettings())
 	for _, arg := range args {
 		name, _, _ := strings.Cut(arg, "=")
 		t.Rows = append(t.Rows, []any{name, now[name]})

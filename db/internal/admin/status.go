@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/session"
@@ -61,6 +62,11 @@ func (c *caller) status(context.Context, raft.Term, []string) (*session.Table, *
 	addUnbound("databases", len(ad.databases.Databases()))
 	addUnbound("databases_bytes", status.DBBytes)
 	addUnbound("log_bytes", status.LogBytes)
+	for name, value := range ad.engine.DatabaseSettings() {
+		if !c.bound || name == engine.ForeignKeysSetting(c.session.Database().Name) {
+			status.Settings[name] = value
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(status.Settings)) {
 		add("setting."+name, status.Settings[name])
 	}

@@ -48,9 +48,14 @@ func TestArchiveReturnsDroppedDatabase(t *testing.T) {
 		if out := o.at(p, "sql", "--database", database, "-c", "select '<' || group_concat(x, ' ') || '>' from t"); !strings.Contains(out, "<"+want+">") {
 			t.Errorf("%s has %s, want %s", database, out, want)
 		}
+		out := o.at(p, "sql", "--database", database, "-c", "select '<' || foreign_keys || '>' from pragma_foreign_keys")
+		if strings.Contains(out, "<0>") != (database == "a") {
+			t.Errorf("foreign keys should be off only in a, and %s has %s", database, out)
+		}
 	}
 	o.at(p, "database", "create", "a", "--max-size", "8MiB")
 	o.at(p, "database", "create", "b")
+	o.at(p, "set", "sql.foreign_keys.a=off")
 	for _, name := range []string{"default", "a", "b"} {
 		o.at(p, "sql", "--database", name, "-c", "create table t(x); insert into t values ('"+name+"1')")
 	}
