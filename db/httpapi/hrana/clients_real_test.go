@@ -4,13 +4,14 @@ package hrana_test
 
 import (
 	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/rsqld/rsqld/db/driver"
 )
 
 const programs = "../../../testcluster/clients/"
@@ -24,15 +25,34 @@ func TestClients(t *testing.T) {
 			if moves {
 				defer moveLeader(t, s)()
 			}
-			var urls []string
-			for _, server := range s.http {
-				urls = append(urls, server.URL)
-			}
-			env := []string{"RSQLD_URLS=" + strings.Join(urls, ","), "RSQLD_SECONDS=8", "MASTRA_TELEMETRY_DISABLED=1", "LANGSMITH_TRACING=false"}
+			env := []string{s.urlsVariable(), "RSQLD_SECONDS=8", "MASTRA_TELEMETRY_DISABLED=1", "LANGSMITH_TRACING=false"}
 			runProgram(t, env, "node", "node", "--test", "--test-concurrency=1", "--test-reporter=spec")
 			runProgram(t, env, "golang", "go", "test", "-count=1", "-v", ".")
 		})
 	}
+	t.Run("tools for schemas", func(t *testing.T) {
+		s := start(t, 3)
+		set := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			setting, err := io.ReadAll(r.Body)
+			if err == nil {
+				err = s.control(r.Context(), "set", string(setting))
+			}
+			if err != nil {
+				http.Error(w, err.Error(), http.StatusInternalServerError)
+			}
+		}))
+		defer set.Close()
+		runProgram(t, []string{s.urlsVariable(), "RSQLD_SET_URL=" + set.URL}, "node", "node", "--test", "--test-reporter=spec", "tools.mjs")
+	})
+}
+
+// urlsVariable returns the variable of the environment with the addresses of the nodes.
+func (s *servers) urlsVariable() string {
+	var urls []string
+	for _, server := range s.http {
+		urls = append(urls, server.URL)
+	}
+	return "RSQLD_URLS=" + strings.Join(urls, ",")
 }
 
 func runProgram(t *testing.T, env []string, dir string, command ...string) {
@@ -51,8 +71,6 @@ func moveLeader(t *testing.T, s *servers) (stop func()) {
 	ended := make(chan int)
 	go func() {
 		moves := 0
-		connector := s.cluster.Node(1).DB().Connector()
-		defer connector.Close()
 		for ticker := time.NewTicker(time.Second); ; {
 			select {
 			case <-ctx.Done():
@@ -60,7 +78,7 @@ func moveLeader(t *testing.T, s *servers) (stop func()) {
 				ended <- moves
 				return
 			case <-ticker.C:
-				if transfer(ctx, connector) == nil { // it may fail during an election
+				if s.control(ctx, "transfer") == nil { // it may fail during an election
 					moves++
 				}
 			}
@@ -72,17 +90,4 @@ func moveLeader(t *testing.T, s *servers) (stop func()) {
 			t.Errorf("the leader has moved %d times", moves)
 		}
 	}
-}
-
-func transfer(ctx context.Context, connector *driver.Connector) error {
-	conn, err := connector.Open(ctx)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	results, err := conn.Control(ctx, "transfer")
-	if err != nil {
-		return err
-	}
-	return results.Close()
 }

@@ -1,6 +1,7 @@
 package hrana_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -40,5 +41,35 @@ func TestUnconfirmedRollback(t *testing.T) {
 		a := s.pipeline(t, follower, continued(token, "rollback", "commit"))
 		a.expect(t, http.StatusOK, `"code":"NO_QUORUM"`)
 		a.expect(t, http.StatusOK, "no transaction is active")
+	})
+}
+
+// After a conflict at COMMIT, the transaction is open for the client, as on a file, until it rolls back or begins again.
+func TestRequestsAfterFailedCommit(t *testing.T) {
+	withServers(t, 2, func(t *testing.T, s *servers) {
+		const ok, conflict = `"results":[{"type":"ok"`, `"extended_code":"SQLITE_BUSY_SNAPSHOT"`
+		send := func(token, statement, want string) string {
+			t.Helper()
+			a := s.pipeline(t, 2, fmt.Sprintf(`{"baton":%q,"requests":[{"type":"execute","stmt":{"sql":%q}}]}`, token, statement))
+			a.expect(t, http.StatusOK, want)
+			var next struct{ Baton string }
+			if err := json.Unmarshal([]byte(a.body), &next); err != nil {
+				t.Fatal(err)
+			}
+			return next.Baton
+		}
+		failCommit := func() string {
+			token := send(send("", "begin concurrent", ok), "insert into t select count(*) from t returning a", ok)
+			s.alone(t, 1, "insert into t values(0)")
+			send(token, "commit", conflict)
+			return send(token, "commit", conflict) // the answer was lost
+		}
+		s.alone(t, 1, "create table t(a)")
+		token := send(failCommit(), "insert into t values(1)", "must roll back")
+		token = send(send(token, "commit", "must roll back"), "rollback", ok)
+		send(token, "rollback", "no transaction is active")
+		s.expectRows(t, 1, 1)
+		send(send(send(failCommit(), "begin concurrent", ok), "insert into t values(1)", ok), "commit", ok)
+		s.expectRows(t, 1, 3)
 	})
 }

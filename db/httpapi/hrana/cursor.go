@@ -44,6 +44,8 @@ func (h *handler) serveCursor(w http.ResponseWriter, r *http.Request) {
 	if c.keeps && c.settled() {
 		lost = h.streams.wait(s) // before the client can send its next request
 		s = nil
+	} else {
+		h.losePragmas(r.Context(), s)
 	}
 	if err != nil {
 		h.lost(r, err)

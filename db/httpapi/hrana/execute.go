@@ -31,6 +31,10 @@ type run struct {
 	// undone is set after an atomic request or a COMMIT has failed. For the client, the transaction is open until it sends
 	// ROLLBACK.
 	undone bool
+	// inherited reports that undone was set by an earlier batch of the stream.
+	inherited bool
+	// failed is the newest error of a step.
+	failed *failure
 	// singly is the last step of a transaction that is executed step by step, because its atomic request has failed.
 	singly int
 }
@@ -47,6 +51,7 @@ type runStep struct {
 // execute executes the steps. It returns an error if out does, and if ctx ends.
 func (r *run) execute(ctx context.Context) error {
 	r.outcomes, r.singly = make([]outcome, len(r.steps)), -1
+	r.undone, r.inherited = r.stream.undone, r.stream.undone
 	for i := 0; i < len(r.steps); i++ {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -54,6 +59,9 @@ func (r *run) execute(ctx context.Context) error {
 		s := &r.steps[i]
 		if s.condition != nil && !s.condition.holds(r.outcomes, r.autocommit()) {
 			continue
+		}
+		if r.inherited && sqltext.First(s.sql).Is("begin") {
+			r.endUndone() // the client has seen the error, and repeats the transaction without a ROLLBACK
 		}
 		if i > r.singly && r.autocommit() {
 			if commit, ok := r.transactionAt(i); ok {
@@ -78,6 +86,13 @@ func (r *run) execute(ctx context.Context) error {
 // autocommit reports whether no transaction is open for the client.
 func (r *run) autocommit() bool { return !r.undone && r.stream.conn.Transaction() == driver.TxNone }
 
+// setUndone records that the failure of a step has ended the transaction. If its outcome is unknown, no later request may
+// report that it was rolled back.
+func (r *run) setUndone(f *failure) { r.undone, r.stream.undone = true, f.Code != codeUnknown }
+
+// endUndone ends the transaction for the client too.
+func (r *run) endUndone() { r.undone, r.inherited, r.stream.undone = false, false, false }
+
 // single executes one step.
 func (r *run) single(ctx context.Context, i int) error {
 	s := &r.steps[i]
@@ -87,11 +102,11 @@ func (r *run) single(ctx context.Context, i int) error {
 	if s.failure != nil {
 		return r.fail(i, s.failure)
 	}
-	if r.undone {
+	if lone := r.stream.lone; r.undone && (lone == nil || !lone.done) { // a repeated COMMIT has the result of the first
 		if sqltext.ParseControl(s.sql) != sqltext.Rollback {
 			return r.fail(i, &failure{Message: "an earlier step has ended the transaction with an error; must roll back", Code: "SQLITE_ABORT", Extended: "SQLITE_ABORT_ROLLBACK"})
 		}
-		r.undone = false
+		r.endUndone()
 		return r.empty(i, i+1)
 	}
 	if r.stream.conn.Transaction() == driver.TxNone {
@@ -114,6 +129,9 @@ func (r *run) statement(ctx context.Context, i int) error {
 	if isReadOnlyBegin(s.sql) {
 		request.SQL, request.ReadOnly = "BEGIN", true
 	}
+	if err := r.stream.checkLosses(ctx, s); err != nil {
+		return r.fail(i, failureOf(err))
+	}
 	results, err := r.stream.conn.Execute(ctx, request)
 	if err != nil {
 		return r.fail(i, failureOf(err))
@@ -124,6 +142,7 @@ func (r *run) statement(ctx context.Context, i int) error {
 	succeeded := r.outcomes[i] == stepSucceeded
 	if succeeded {
 		r.stream.nesting.Add(request.SQL)
+		r.stream.notePragmas(s.sql)
 		r.stream.changed = r.stream.changed || sqltext.SetsForeignKeys(s.sql)
 	}
 	if err := results.Close(); err != nil && succeeded {
@@ -138,8 +157,11 @@ func (r *run) commit(ctx context.Context, i int) error {
 	begun := conn.Transaction() != driver.TxNone
 	if err := r.stream.commitOnce(ctx); err != nil {
 		// In SQLite, a transaction stays open after its COMMIT has failed. Here it may have been rolled back.
-		r.undone = begun && conn.Transaction() == driver.TxNone
-		return r.fail(i, failureOf(err))
+		failed := failureOf(err)
+		if begun && conn.Transaction() == driver.TxNone {
+			r.setUndone(failed)
+		}
+		return r.fail(i, failed)
 	}
 	return r.empty(i, i+1)
 }
@@ -188,7 +210,7 @@ func (r *run) result(i int, results *driver.Results) error {
 
 // fail sends the error of a step.
 func (r *run) fail(i int, f *failure) error {
-	r.outcomes[i] = stepFailed
+	r.outcomes[i], r.failed = stepFailed, f
 	return r.out.fail(i, f)
 }
 

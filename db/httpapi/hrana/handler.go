@@ -157,7 +157,7 @@ func (h *handler) open(r *http.Request) (*stream, *refusal) {
 	if err != nil {
 		return nil, &refusal{status: http.StatusServiceUnavailable, code: failureOf(err).Code, message: err.Error()}
 	}
-	return &stream{user: h.User(r), database: h.Database(r), conn: conn, release: release, all: &h.stored}, nil
+	return &stream{user: h.User(r), database: h.Database(r), conn: conn, release: release, all: &h.stored, losses: &h.lostPragmas}, nil
 }
 
 // resume returns the stream of a token, or nil after it has forwarded the request.

@@ -197,3 +197,19 @@ func executeBody(statements ...string) string {
 	}
 	return `{"requests":[` + strings.Join(append(requests, `{"type":"close"}`), ",") + `]}`
 }
+
+// control executes an administrative command at the first node.
+func (s *servers) control(ctx context.Context, verb string, args ...string) error {
+	connector := s.cluster.Node(1).DB().Connector()
+	defer connector.Close()
+	conn, err := connector.Open(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	results, err := conn.Control(ctx, verb, args...)
+	if err != nil {
+		return err
+	}
+	return results.Close()
+}

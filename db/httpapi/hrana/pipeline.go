@@ -36,12 +36,6 @@ func (h *handler) servePipeline(w http.ResponseWriter, r *http.Request) {
 			h.streams.end(s)
 		}
 	}()
-	if !s.resumed {
-		if refused := h.checkRebuild(r.Context(), s, body.outline()); refused != nil {
-			h.refuse(w, r, refused)
-			return
-		}
-	}
 	p := h.newPipeline(r, s)
 	p.response = append(p.response, '[')
 	closed := false
@@ -64,6 +58,7 @@ func (h *handler) servePipeline(w http.ResponseWriter, r *http.Request) {
 	if keeps {
 		lost = h.streams.wait(s) // before the client can send its next request
 	} else {
+		h.losePragmas(r.Context(), s)
 		h.streams.end(s)
 	}
 	s = nil

@@ -5,134 +5,188 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"sync"
-	"time"
+	"slices"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/httpapi/internal/stateless"
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
-// Some tools rebuild a table with one stream for each statement: PRAGMA foreign_keys=off, CREATE TABLE, INSERT, DROP TABLE and
-// ALTER TABLE. The pragma ends with its stream, so the DROP would execute the ON DELETE actions of other tables. The pragma is not
-// refused, because most rebuilds do not need it. The DROP is refused if it would change such rows.
+// Tools rebuild a table by PRAGMA foreign_keys=off, CREATE TABLE, INSERT, DROP TABLE and ALTER TABLE. If a pragma is lost, see
+// lostpragma.go, a statement is refused if it may change rows or definitions that the pragma would have protected.
 
-const (
-	// lostPragmaTime is how long a node remembers that a pragma has ended without being used.
-	lostPragmaTime = 10 * time.Minute
-	// successorPrefix begins the name of the new table of drizzle-kit. It shows a rebuild to a node that has not seen the pragma.
-	successorPrefix = "__new_"
-)
+// successorPrefix begins the name of the new table of drizzle-kit. It shows a rebuild to a node that has not seen the pragma.
+const successorPrefix = "__new_"
 
-// lostPragmas contains the clients whose last PRAGMA foreign_keys has ended with its stream, each with that time.
-type lostPragmas struct {
-	mu    sync.Mutex
-	since map[client]time.Time
-}
-
-type client struct{ user, database string }
-
-func (l *lostPragmas) set(c client, isLost bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	maps.DeleteFunc(l.since, func(other client, at time.Time) bool { return other == c || time.Since(at) > lostPragmaTime })
-	if l.since == nil {
-		l.since = make(map[client]time.Time)
+// checkLosses returns the refusal of a step that depends on a lost pragma, or the error of the check.
+func (s *stream) checkLosses(ctx context.Context, step *runStep) error {
+	if table, drops := droppedTable(step.sql); drops {
+		return s.checkDrop(ctx, table)
 	}
-	if isLost {
-		l.since[c] = time.Now()
+	if table, renames := renamedTable(step.sql); renames {
+		return s.checkRename(ctx, table)
 	}
-}
-
-func (l *lostPragmas) has(c client) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	at, found := l.since[c]
-	return found && time.Since(at) <= lostPragmaTime
-}
-
-// checkRebuild precedes the requests of a new stream. It refuses a DROP TABLE that depends on a pragma of an earlier stream.
-func (h *handler) checkRebuild(ctx context.Context, s *stream, o outline) *refusal {
-	who := client{s.user, s.database}
-	for statement := range o.statements() {
-		if sqltext.PragmaWithValue(statement) == "foreign_keys" {
-			h.notePragma(ctx, s, o)
-			return nil
-		}
-		table, drops := droppedTable(statement)
-		if !drops {
-			continue
-		}
-		child, err := endangeredChild(ctx, s.conn, table, h.lostPragmas.has(who))
-		if err != nil {
-			return failureOf(err).refusal()
-		}
-		if child != "" {
-			return invalid(fmt.Errorf("dropping the table %q would delete or change rows of %q, because PRAGMA foreign_keys=off lasts only "+
-				"until its stream is closed; nothing was executed: send the pragma in one request with the DROP TABLE, or drop the "+
-				"new table of the rebuild and repeat it after `rsqld set sql.foreign_keys=off`", table, child))
+	children, err := s.actedOn(ctx, step)
+	if err != nil {
+		return err
+	}
+	const references = `SELECT ?1, "from" FROM pragma_foreign_key_list(?1)
+		WHERE on_delete NOT IN ('NO ACTION', 'RESTRICT') OR on_update NOT IN ('NO ACTION', 'RESTRICT')`
+	for _, child := range children {
+		if err := s.checkChildren(ctx, "the statement", references, child); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// notePragma records whether the requests of a new stream set PRAGMA foreign_keys for later streams.
-func (h *handler) notePragma(ctx context.Context, s *stream, o outline) {
-	if o[len(o)-1].Type != "close" {
-		return
+// mayDepend reports whether checkLosses may refuse one of some steps after those before it were executed.
+func (s *stream) mayDepend(ctx context.Context, steps []runStep) (bool, error) {
+	_, lostKeys := s.lostPragma(foreignKeys)
+	_, lostLegacy := s.lostPragma(legacyAlterTable)
+	if !lostKeys && !lostLegacy {
+		return false, nil
 	}
-	// The request itself reports any other error of its pragma.
-	err := stateless.CheckPragmas(ctx, s.conn, o.statements())
-	h.lostPragmas.set(client{s.user, s.database}, errors.Is(err, stateless.ErrNotKept))
-}
-
-// droppedTable returns the table of a DROP TABLE.
-func droppedTable(statement string) (table string, ok bool) {
-	s := sqltext.NewScanner(sqltext.Skip(statement))
-	if !s.Take("drop") || !s.Take("table") {
-		return "", false
-	}
-	if s.Take("if") {
-		s.Take("exists")
-	}
-	name := s.Next()
-	if s.Next().Text == "." {
-		name = s.Next()
-	}
-	return name.Name()
-}
-
-// endangeredChild returns a table with rows that dropping a parent would change in the course of a rebuild, or "".
-func endangeredChild(ctx context.Context, conn *driver.Conn, parent string, lostPragma bool) (string, error) {
-	const references = `SELECT t.name, k."from" FROM pragma_table_list AS t, pragma_foreign_key_list(t.name) AS k
-		WHERE t.type = 'table' AND k."table" = ?1 COLLATE NOCASE AND t.name COLLATE NOCASE NOT IN (?1, ?2)
-			AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT') AND (SELECT * FROM pragma_foreign_keys)
-			AND (?3 OR EXISTS (SELECT 1 FROM pragma_table_list WHERE name = ?2 COLLATE NOCASE))`
-	columns, err := queryTexts(ctx, conn, references, parent, successorPrefix+parent, lostPragma)
-	if err != nil {
-		return "", err
-	}
-	for _, c := range columns {
-		query := fmt.Sprintf("SELECT '' FROM %s WHERE %s NOT NULL LIMIT 1", sqltext.QuoteName(c[0]), sqltext.QuoteName(c[1]))
-		if rows, err := queryTexts(ctx, conn, query); err != nil || len(rows) > 0 {
-			return c[0], err
+	for i := range steps {
+		if changesSchema(steps[i].sql) {
+			return true, nil
+		}
+		if children, err := s.actedOn(ctx, &steps[i]); err != nil || len(children) > 0 {
+			return true, err
 		}
 	}
-	return "", nil
+	return false, nil
 }
 
-// queryTexts returns the newest rows of a query whose values are texts.
-func queryTexts(ctx context.Context, conn *driver.Conn, query string, args ...any) (rows [][]string, err error) {
-	results, err := conn.Execute(ctx, driver.Request{SQL: query, Args: args, ReadOnly: true, Level: driver.LevelLinearizable})
+// checkDrop refuses to drop a table in the course of a rebuild if this would change rows of another one.
+func (s *stream) checkDrop(ctx context.Context, table string) error {
+	if _, own := s.pragmas[foreignKeys]; own {
+		return nil
+	}
+	const references = `SELECT t.name, k."from" FROM pragma_table_list AS t, pragma_foreign_key_list(t.name) AS k
+		WHERE t.type = 'table' AND k."table" = ?1 COLLATE NOCASE AND t.name <> ?1 COLLATE NOCASE
+			AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT') AND (SELECT * FROM pragma_foreign_keys)
+			AND (?3 OR EXISTS (SELECT 1 FROM pragma_table_list WHERE name = ?2 COLLATE NOCASE))`
+	isLost, err := s.lacksKeysOff(ctx)
+	if err != nil {
+		return err
+	}
+	return s.checkChildren(ctx, fmt.Sprintf("dropping the table %q", table), references, table, successorPrefix+table, isLost)
+}
+
+// checkChildren refuses an action if a row has a reference in one of the tables and columns that a query returns.
+func (s *stream) checkChildren(ctx context.Context, action, references string, args ...any) error {
+	columns, err := queryTexts(ctx, s.conn, references, args...)
+	if err != nil {
+		return err
+	}
+	for _, c := range columns {
+		query := fmt.Sprintf("SELECT 1 FROM %s WHERE %s NOT NULL LIMIT 1", sqltext.QuoteName(c[0]), sqltext.QuoteName(c[1]))
+		rows, err := queryTexts(ctx, s.conn, query)
+		if err != nil {
+			return err
+		}
+		if len(rows) > 0 {
+			return &failure{Code: codeInput, Message: fmt.Sprintf("%s may delete or change rows of %q, because PRAGMA foreign_keys=off "+
+				"lasts only until its stream is closed; the statement was not executed: send the pragma in one request with it, or "+
+				"repeat it after `rsqld set %s=off` (to repeat a rebuild, first drop its new table); if the rows should change, "+
+				"send PRAGMA foreign_keys=on", action, c[0], engine.ForeignKeysSetting(s.conn.Database()))}
+		}
+	}
+	return nil
+}
+
+// checkRename refuses to rename a table if this would change a definition that the lost PRAGMA legacy_alter_table would keep.
+func (s *stream) checkRename(ctx context.Context, table string) error {
+	if _, isLost := s.lostPragma(legacyAlterTable); !isLost {
+		return nil
+	}
+	values, err := pragmaValues(ctx, s.conn, driver.LevelLinearizable)
+	if err != nil || values[legacyAlterTable] == protectiveValues[legacyAlterTable] {
+		return err
+	}
+	objects, err := queryTexts(ctx, s.conn, `SELECT type, name, tbl_name, sql, type = 'table' AND EXISTS
+		(SELECT 1 FROM pragma_foreign_key_list(s.name) WHERE "table" = ?1 COLLATE NOCASE) FROM sqlite_schema AS s`, table)
+	if err != nil {
+		return err
+	}
+	_, lostKeys := s.lostPragma(foreignKeys)
+	keepsReferences := lostKeys || values[foreignKeys] == protectiveValues[foreignKeys]
+	for _, o := range objects {
+		kind, name, owner, definition, refers := o[0], o[1], o[2], o[3], o[4] == "1"
+		uses := countName(definition, table)
+		if sqltext.FoldName(owner) == sqltext.FoldName(table) {
+			uses-- // a trigger always follows its table
+		}
+		if (kind == "view" || kind == "trigger") && uses > 0 || refers && keepsReferences {
+			return &failure{Code: codeInput, Message: fmt.Sprintf("renaming the table %q may change the %s %q, because PRAGMA "+
+				"legacy_alter_table=on lasts only until its stream is closed; the statement was not executed: send it in one request "+
+				"with the pragmas that it needs; if the %[2]s should change, send PRAGMA legacy_alter_table=off", table, kind, name)}
+		}
+	}
+	return nil
+}
+
+// actedOn returns the tables in which a step may execute actions of foreign keys, if PRAGMA foreign_keys was lost unused.
+//
+// SQLite compiles each action like a trigger without a name. So its program also shows those that REPLACE, an upsert or a
+// trigger causes.
+func (s *stream) actedOn(ctx context.Context, step *runStep) (tables []string, err error) {
+	if !changesRows(step.sql) {
+		return nil, nil
+	}
+	if lost, isLost := s.lostPragma(foreignKeys); !isLost || lost.used {
+		return nil, nil
+	}
+	if isLost, err := s.lacksKeysOff(ctx); !isLost || err != nil {
+		return nil, err
+	}
+	program, err := queryTexts(ctx, s.conn, "EXPLAIN "+sqltext.Skip(step.sql), step.args...)
+	if failed, is := errors.AsType[*driver.Error](err); is && (failed.Class == driver.ClassSQL || failed.Class == driver.ClassDenied) {
+		return nil, nil // the step itself fails with this error, and reports the right position
+	}
+	if err != nil {
+		return nil, err
+	}
+	var roots []string
+	inAction := false
+	for i, instruction := range program {
+		switch opcode, p2, p4 := instruction[1], instruction[3], instruction[5]; {
+		case opcode == "Init":
+			inAction = i > 0 && p4 == ""
+		case opcode == "OpenWrite" && inAction:
+			roots = append(roots, p2)
+		}
+	}
+	if roots == nil {
+		return nil, nil
+	}
+	trees, err := queryTexts(ctx, s.conn, "SELECT rootpage, name FROM sqlite_schema WHERE type = 'table'")
+	for _, tree := range trees {
+		if slices.Contains(roots, tree[0]) {
+			tables = append(tables, tree[1])
+		}
+	}
+	return tables, err
+}
+
+// queryTexts returns the newest rows of a query, with the values as texts. NULL is the empty text.
+func queryTexts(ctx context.Context, conn *driver.Conn, query string, args ...any) ([][]string, error) {
+	return queryTextsAt(ctx, conn, driver.LevelLinearizable, query, args...)
+}
+
+func queryTextsAt(ctx context.Context, conn *driver.Conn, level driver.Level, query string, args ...any) (rows [][]string, err error) {
+	results, err := conn.Execute(ctx, driver.Request{SQL: query, Args: args, ReadOnly: true, Level: level})
 	if err != nil {
 		return nil, err
 	}
 	for results.NextResult() {
 		for results.Next() {
-			var row []string
-			for _, value := range results.Row() {
-				row = append(row, fmt.Sprint(value))
+			row := make([]string, len(results.Row()))
+			for i, value := range results.Row() {
+				if value != nil {
+					row[i] = fmt.Sprint(value)
+				}
 			}
 			rows = append(rows, row)
 		}

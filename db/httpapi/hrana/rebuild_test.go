@@ -1,46 +1,249 @@
 package hrana_test
 
 import (
+	"database/sql"
+	"encoding/json"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
+	"time"
+
+	_ "modernc.org/sqlite"
 )
 
-// A DROP TABLE is refused if it depends on a pragma of an earlier stream to keep the rows of another table.
-func TestRebuildInSeveralStreams(t *testing.T) {
-	const off, on = "PRAGMA foreign_keys=OFF;", "PRAGMA foreign_keys=ON"
+// forms are the ways to send statements on a stream that ends with the request. Each ends at the first error.
+var forms = map[string]func(t *testing.T, s *servers, node int, statements []string) answer{
+	"sequence": func(t *testing.T, s *servers, node int, statements []string) answer {
+		return s.pipeline(t, node, fmt.Sprintf(`{"requests":[{"type":"sequence","sql":%q},{"type":"close"}]}`, strings.Join(statements, ";")))
+	},
+	"atomic batch": func(t *testing.T, s *servers, node int, statements []string) answer {
+		return s.pipeline(t, node, `{"requests":[{"type":"batch","batch":`+chained(inTransaction(statements))+`},{"type":"close"}]}`)
+	},
+	"cursor": func(t *testing.T, s *servers, node int, statements []string) answer {
+		return s.post(t, node, "/v3/cursor", `{"batch":`+chained(statements)+`}`)
+	},
+	"version 1": func(t *testing.T, s *servers, node int, statements []string) answer {
+		return s.post(t, node, "/v1/batch", `{"batch":`+chained(statements)+`}`)
+	},
+	"interactive transaction": func(t *testing.T, s *servers, node int, statements []string) answer {
+		token := tokenOf(t, s.pipeline(t, node, `{"requests":[{"type":"execute","stmt":{"sql":"begin immediate"}}]}`))
+		return s.pipeline(t, node, fmt.Sprintf(`{"baton":%q,"requests":[{"type":"batch","batch":%s},{"type":"close"}]}`,
+			token, chained(inTransaction(statements)[1:])))
+	},
+}
+
+func inTransaction(statements []string) []string {
+	return append(append([]string{"begin"}, statements...), "commit")
+}
+
+// chained returns a batch in which each statement depends on the success of the one before.
+func chained(statements []string) string {
+	steps := []string{fmt.Sprintf(`{"stmt":{"sql":%q}}`, statements[0])}
+	for i, statement := range statements[1:] {
+		steps = append(steps, fmt.Sprintf(`{"condition":{"type":"ok","step":%d},"stmt":{"sql":%q}}`, i, statement))
+	}
+	return `{"steps":[` + strings.Join(steps, ",") + `]}`
+}
+
+// alone executes a text that must succeed on a stream of its own.
+func (s *servers) alone(t *testing.T, node int, text string) {
+	t.Helper()
+	forms["sequence"](t, s, node, []string{text}).expect(t, http.StatusOK, `"results":[{"type":"ok"`)
+}
+
+const (
+	keysOff, keysOn     = "PRAGMA foreign_keys=OFF;", "PRAGMA foreign_keys=ON"
+	legacyOn, legacyOff = "pragma legacy_alter_table = on", "pragma legacy_alter_table = off"
+	keysRemedy          = "`rsqld set sql.foreign_keys.default=off`"
+	legacyRemedy        = "PRAGMA legacy_alter_table=on lasts only"
+
+	blog = `create table user(id integer primary key, name unique on conflict replace); create table other(a);
+		create table post(user references user on delete cascade on update cascade);
+		insert into user values(1, 'a'); insert into post values(1), (1)`
+	// blogState describes the references and the definitions.
+	blogState = `select (select json_group_array(user) from post) ||
+		(select json_group_array(sql) from (select sql from sqlite_schema order by name))`
+)
+
+// stateOfFile returns blogState after some texts on one connection to plain SQLite.
+func stateOfFile(t *testing.T, texts []string) (state string) {
+	file, err := sql.Open("sqlite", ":memory:?_pragma=foreign_keys(1)")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	file.SetMaxOpenConns(1)
+	for _, text := range texts {
+		if _, err := file.Exec(text); err != nil {
+			t.Fatalf("%s: %v", text, err)
+		}
+	}
+	if err := file.QueryRow(blogState).Scan(&state); err != nil {
+		t.Fatal(err)
+	}
+	return state
+}
+
+// expectState compares blogState with that of a file after some texts.
+func (s *servers) expectState(t *testing.T, texts []string) {
+	t.Helper()
+	var got struct {
+		Result struct{ Rows [][]struct{ Value string } }
+	}
+	a := s.post(t, 1, "/v1/execute", fmt.Sprintf(`{"stmt":{"sql":%q}}`, blogState))
+	if err := json.Unmarshal([]byte(a.body), &got); err != nil || len(got.Result.Rows) != 1 {
+		t.Fatalf("%s: %v", a.body, err)
+	}
+	if state, want := got.Result.Rows[0][0].Value, stateOfFile(t, texts); state != want {
+		t.Errorf("the database has\n%s\nand a file\n%s", state, want)
+	}
+}
+
+// After a pragma has ended with its stream, statements have the effect that they have on a file, or are refused with a remedy.
+func TestLostPragmas(t *testing.T) {
+	const view, rename = "create view names as select name from `User`", "alter table main.user rename to old"
 	for name, test := range map[string]struct {
-		before  []string
-		drop    string
-		node    int // of the DROP
-		refused bool
-		posts   int
+		before []string // each on a stream of its own
+		last   string   // statements, separated by semicolons
+		remedy string   // is empty if they succeed
 	}{
-		"after the pragma":      {[]string{off}, "DROP TABLE `User`;", 1, true, 2},
-		"at another node":       {[]string{off, "create table __new_user(id)"}, "drop table if exists main.user", 2, true, 2},
-		"without references":    {[]string{off, "update post set user = null"}, "drop table user", 1, false, 2},
-		"without the pragma":    {nil, "drop table user", 1, false, 0},
-		"after its end":         {[]string{off, on}, "drop table user", 1, false, 0},
-		"with the pragma again": {[]string{off}, off + "drop table user", 1, false, 2},
+		"drop":                      {[]string{keysOff}, "DROP TABLE `User`", keysRemedy},
+		"drop without references":   {[]string{keysOff, "update post set user = null"}, "drop table user", ""},
+		"drop without the pragma":   {nil, "drop table user", ""},
+		"drop after its end":        {[]string{keysOff, keysOn}, "drop table user", ""},
+		"drop after a use":          {[]string{keysOff + "create table new(a)"}, "drop table user", keysRemedy},
+		"drop after an ignored end": {[]string{keysOff, "begin;" + keysOn + ";commit"}, "drop table user", keysRemedy},
+		"drop with a self-reference": {[]string{keysOff, "delete from post", "create table __new_user(boss references user on delete cascade)",
+			"insert into __new_user values(1)"}, "drop table user", keysRemedy},
+		"delete":                   {[]string{keysOff}, "/* all */ delete from user", keysRemedy},
+		"delete after with":        {[]string{keysOff}, "with a as (select 1) delete from user where id in a", keysRemedy},
+		"delete after the posts":   {[]string{keysOff}, "delete from post; delete from user", ""},
+		"delete after a new post":  {[]string{keysOff, "delete from post"}, "insert into post values(1); delete from user", keysRemedy},
+		"delete after its end":     {[]string{keysOff, keysOn}, "delete from user", ""},
+		"delete by a trigger":      {[]string{keysOff, "create trigger x after insert on other begin delete from user; end"}, "insert into other values(1)", keysRemedy},
+		"trigger without actions":  {[]string{keysOff, "create trigger x after insert on other begin delete from post; end"}, "insert into other values(1)", ""},
+		"replace":                  {[]string{keysOff}, "replace into user values(1, 'b')", keysRemedy},
+		"replace by the schema":    {[]string{keysOff}, "insert into user values(2, 'a')", keysRemedy},
+		"update of the key":        {[]string{keysOff}, "update user set id = 2", keysRemedy},
+		"writes without actions":   {[]string{keysOff}, "insert or abort into user values(2, 'b'); update or abort user set name = id", ""},
+		"rename with a view":       {[]string{view, legacyOn}, rename, legacyRemedy},
+		"rename with a trigger":    {[]string{legacyOn, "create trigger x after insert on other begin delete from user; end"}, rename, legacyRemedy},
+		"rename with own trigger":  {[]string{legacyOn, "create trigger x after insert on user begin delete from other; end"}, rename, ""},
+		"rename with references":   {[]string{keysOff, legacyOn}, rename, legacyRemedy},
+		"rename with foreign keys": {[]string{legacyOn}, rename, ""},
+		"rename of another table":  {[]string{view, keysOff, legacyOn}, "alter table other rename to old", ""},
+		"rename of a column":       {[]string{view, legacyOn}, "alter table user rename name to title", ""},
+		"rename after its end":     {[]string{view, legacyOn, legacyOff}, rename, ""},
+		"rename with the pragma":   {[]string{view, legacyOn}, legacyOn + ";" + rename, ""},
+	} {
+		for form, send := range forms {
+			t.Run(name+"/"+form, func(t *testing.T) {
+				t.Parallel()
+				withServers(t, 1, func(t *testing.T, s *servers) {
+					executed := append([]string{blog}, test.before...)
+					for _, text := range executed {
+						s.alone(t, 1, text)
+					}
+					statements := strings.Split(test.last, ";")
+					got := send(t, s, 1, statements)
+					got.expect(t, http.StatusOK, test.remedy)
+					switch {
+					case test.remedy == "" && strings.Contains(got.body, `"message"`):
+						t.Errorf("got %s", got.body)
+					case test.remedy == "":
+						executed = append(executed, statements...)
+					case form != "atomic batch" && form != "interactive transaction":
+						executed = append(executed, statements[:len(statements)-1]...)
+					}
+					s.expectState(t, executed)
+				})
+			})
+		}
+	}
+}
+
+// Each remedy of a refusal works. The refusal is limited to a user, to some time, and to a pragma that was not used.
+func TestEndOfLostPragma(t *testing.T) {
+	const remove = "delete from user"
+	setDefault := func(t *testing.T, s *servers, value string) {
+		if err := s.control(t.Context(), "set", "sql.foreign_keys.default="+value); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, test := range map[string]struct {
+		run  func(*testing.T, *servers)
+		file string
+	}{
+		"in one request": {func(t *testing.T, s *servers) { s.alone(t, 1, keysOff+remove) }, keysOff + remove},
+		"default of the database": {func(t *testing.T, s *servers) {
+			setDefault(t, s, "off")
+			s.alone(t, 1, remove)
+		}, keysOff + remove},
+		"after a rebuild with that default": {func(t *testing.T, s *servers) {
+			setDefault(t, s, "off")
+			s.alone(t, 1, "drop table other")
+			setDefault(t, s, "")
+			s.alone(t, 1, remove)
+		}, "drop table other;" + remove},
+		"after a use": {func(t *testing.T, s *servers) {
+			s.alone(t, 1, keysOff+"delete from other")
+			s.alone(t, 1, remove)
+		}, remove},
+		"another user": {func(t *testing.T, s *servers) { s.pipeline(t, 1, executeBody(remove), "Authorization", "bob") }, remove},
+		"later": {func(t *testing.T, s *servers) {
+			time.Sleep(10*time.Minute + time.Second)
+			s.alone(t, 1, remove)
+		}, remove},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withServers(t, 2, func(t *testing.T, s *servers) {
-				alone := func(node int, sql string) answer {
-					return s.pipeline(t, node, fmt.Sprintf(`{"requests":[{"type":"sequence","sql":%q},{"type":"close"}]}`, sql))
-				}
-				const schema = "create table user(id integer primary key); create table post(user references user on delete cascade);" +
-					"insert into user values(1); insert into post values(1), (1)"
-				for _, sql := range append([]string{schema}, test.before...) {
-					alone(1, sql).expect(t, http.StatusOK, `"results":[{"type":"ok"`)
-				}
-				if got := alone(test.node, test.drop); test.refused {
-					got.expect(t, http.StatusBadRequest, "rsqld set sql.foreign_keys=off")
-				} else {
-					got.expect(t, http.StatusOK, `"results":[{"type":"ok"`)
-				}
-				count := s.pipeline(t, 1, executeBody("select count(*) from post"))
-				count.expect(t, http.StatusOK, fmt.Sprintf(`"value":"%d"`, test.posts))
+			t.Parallel()
+			withServers(t, 1, func(t *testing.T, s *servers) {
+				s.alone(t, 1, blog)
+				s.alone(t, 1, keysOff)
+				s.pipeline(t, 1, executeBody(remove)).expect(t, http.StatusOK, keysRemedy)
+				test.run(t, s)
+				s.expectState(t, []string{blog, test.file})
 			})
 		})
 	}
+}
+
+// A client may close its stream by a later request than that with the pragma.
+func TestPragmaLostLater(t *testing.T) {
+	withServers(t, 1, func(t *testing.T, s *servers) {
+		s.alone(t, 1, blog+"; create view names as select name from user")
+		for _, test := range []struct{ pragma, statement, remedy string }{
+			{keysOff, "delete from user", keysRemedy}, {legacyOn, "alter table user rename to old", legacyRemedy},
+		} {
+			var head struct{ Baton string }
+			first := s.post(t, 1, "/v3/cursor", cursorOf("", test.pragma))
+			if err := json.NewDecoder(strings.NewReader(first.body)).Decode(&head); err != nil {
+				t.Fatal(err)
+			}
+			s.pipeline(t, 1, continued(head.Baton)).expect(t, http.StatusOK, `"type":"close"`)
+			s.pipeline(t, 1, executeBody(test.statement)).expect(t, http.StatusOK, test.remedy)
+		}
+	})
+}
+
+// A node that has not seen the pragma recognizes the rebuild of drizzle-kit. A batch with a key is checked too.
+func TestRebuildAtAnotherNode(t *testing.T) {
+	withServers(t, 2, func(t *testing.T, s *servers) {
+		executed := []string{blog, keysOff, "create table __new_user(id)"}
+		for _, text := range executed {
+			s.alone(t, 1, text)
+		}
+		const drop = "drop table if exists main.user"
+		for _, send := range forms {
+			for node := 1; node <= 2; node++ {
+				send(t, s, node, []string{drop}).expect(t, http.StatusOK, keysRemedy)
+			}
+		}
+		for _, statement := range []string{drop, "delete from user"} {
+			batch := `{"batch":` + chained(inTransaction([]string{statement})) + `}`
+			s.post(t, 1, "/v1/batch", batch, "Idempotency-Key", statement).expect(t, http.StatusOK, keysRemedy)
+		}
+		s.expectState(t, executed)
+	})
 }

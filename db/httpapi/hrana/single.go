@@ -44,6 +44,7 @@ func (h *handler) serveSingle(w http.ResponseWriter, r *http.Request) {
 		err = p.batch(r.Context(), 0, body.Batch)
 	}
 	setIndex(w.Header(), s.conn.Index())
+	h.losePragmas(r.Context(), s)
 	switch {
 	case err != nil:
 		h.refuse(w, r, cancelled(err, body.outline()))

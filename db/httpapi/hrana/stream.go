@@ -40,6 +40,11 @@ type stream struct {
 	expanded *expansion
 	// changed is set after the client has changed PRAGMA foreign_keys, which following requests depend on.
 	changed bool
+	// pragmas contains those of protectiveValues that the client has set, and for each whether a write has followed.
+	pragmas map[string]bool
+	losses  *lostPragmas // of all streams
+	// undone is run.undone after the last batch.
+	undone bool
 	// resumed is set if the request contained a stream token.
 	resumed bool
 	// nesting follows the open transaction.
@@ -68,7 +73,7 @@ type loneCommit struct {
 
 // hasState reports whether the next request of the client depends on this one.
 func (s *stream) hasState() bool {
-	return s.conn.Transaction() != driver.TxNone || len(s.sql) > 0 || s.changed
+	return s.conn.Transaction() != driver.TxNone || len(s.sql) > 0 || s.changed || s.undone
 }
 
 // close rolls back the transaction and returns the session. A session that had a token is not used again, because the
