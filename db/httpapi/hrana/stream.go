@@ -42,6 +42,11 @@ type stream struct {
 	changed bool
 	// interactive is set for a stream of /v1/session. Its client keeps the values of the session.
 	interactive bool
+	// pragmas contains those of protectiveValues that the client has set, and for each whether a write has followed.
+	pragmas map[string]bool
+	losses  *lostPragmas // of all streams
+	// undone is run.undone after the last batch.
+	undone bool
 	// resumed is set if the request contained a stream token.
 	resumed bool
 	// nesting follows the open transaction.
@@ -70,7 +75,7 @@ type loneCommit struct {
 
 // hasState reports whether the next request of the client depends on this one.
 func (s *stream) hasState() bool {
-	return s.conn.Transaction() != driver.TxNone || len(s.sql) > 0 || s.changed && !s.interactive
+	return s.conn.Transaction() != driver.TxNone || len(s.sql) > 0 || s.changed && !s.interactive || s.undone
 }
 
 // close rolls back the transaction and returns the session. A session that had a token is not used again, because the
