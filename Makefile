@@ -100,7 +100,7 @@ clean: ## Remove what was built
 tests = $(sort $(patsubst %/,./%,$(dir $(shell git grep -lF --untracked '$(1)' -- '*_test.go'))))
 comma := ,
 # SEARCHES are the tests that use the flag -seed. With their own seeds they also check that they are not too harmless.
-SEARCHES := ^Test(Random.*|Search|Sim|Whole|MessyFiles|Reimport|MarkdownKeepsText|(Interleaved)?SameAsSQLite|DrillTransactions|Equal(Random|WithoutSavepoints|Transactions|Speculation|Databases))$$
+SEARCHES := ^Test(Random.*|Search|Sim|Whole|MessyFiles|Reimport|MarkdownKeepsText|(Interleaved|Session)?SameAsSQLite|DrillTransactions|Equal(Random|WithoutSavepoints|Transactions|Speculation|Databases))$$
 long: SEED ?= $(shell printf %d 0x$$(git rev-parse HEAD | cut -c1-7))
 long: ## Run the tests that make test shortens or skips, and search with a SEED that comes from the commit
 	@echo "long tests, one package at a time (about ten minutes)"
@@ -126,6 +126,7 @@ verify: ## Test the promises to earlier releases with their programs, and check 
 
 test-page: build ## Test the web console in a real browser (needs Chromium and npm)
 	@cd testcluster/page && npm ci --silent && $(GO) vet . && RSQLD=$(CURDIR)/$(BINARY) $(GO) test -timeout 600s -count=1 -v . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))
+	@$(GO) test -vet=off -count=1 -run '^TestEditorSameAsSQLite$$' ./testcluster/internal/oracle -editor
 
 SEEDS ?= 300
 ARCHIVE_SEEDS ?= 1000
@@ -140,7 +141,7 @@ mutants: ## Prove that the simulator finds faults: each mutant of the source mus
 	@$(GO) run -tags mutants ./testcluster/sim/mutants
 
 oracle: ## Compare three nodes with plain SQLite on SEEDS (300) random scripts, through the driver and HTTP
-	@$(GO) test -timeout 0 -count=1 -v -parallel 4 -run '^Test(Interleaved)?SameAsSQLite$$' ./testcluster/internal/oracle -seeds=$(SEEDS) -clusters=4
+	@$(GO) test -timeout 0 -count=1 -v -parallel 4 -run '^Test(Interleaved|Session)?SameAsSQLite$$' ./testcluster/internal/oracle -seeds=$(SEEDS) -clusters=4
 
 # Each process applies a log of at most 5,000 entries with a seed of its own. It waits for the disk half of the time.
 equal: ENTRIES ?= 100000

@@ -90,7 +90,9 @@ func (r *run) autocommit() bool { return !r.undone && r.stream.conn.Transaction(
 
 // setUndone records that the failure of a step has ended the transaction. If its outcome is unknown, no later request may
 // report that it was rolled back.
-func (r *run) setUndone(f *failure) { r.undone, r.stream.undone = true, f.Code != codeUnknown }
+func (r *run) setUndone(f *failure) {
+	r.undone, r.stream.undone = true, f.Code != codeUnknown && !r.stream.interactive
+}
 
 // endUndone ends the transaction for the client too.
 func (r *run) endUndone() { r.undone, r.inherited, r.stream.undone = false, false, false }

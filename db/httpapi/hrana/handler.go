@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/httpapi/internal/stateless"
 )
 
 // maxKey is the maximum length of an Idempotency-Key in bytes. Each write of a request gets a key that is a bit longer.
@@ -57,7 +58,7 @@ type handler struct {
 	Options
 	streams     *streams
 	stored      storedSizes
-	lostPragmas lostPragmas
+	lostPragmas stateless.Losses
 }
 
 // New returns a handler for the paths of the protocol. It answers 404 to all other paths. The server must authenticate

@@ -9,21 +9,19 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/httpapi/internal/stateless"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // Tools rebuild a table by PRAGMA foreign_keys=off, CREATE TABLE, INSERT, DROP TABLE and ALTER TABLE. If a pragma is lost, see
 // lostpragma.go, a statement is refused if it may change rows or definitions that the pragma would have protected.
 
-// successorPrefix begins the name of the new table of drizzle-kit. It shows a rebuild to a node that has not seen the pragma.
-const successorPrefix = "__new_"
-
 // checkLosses returns the refusal of a step that depends on a lost pragma, or the error of the check.
 func (s *stream) checkLosses(ctx context.Context, step *runStep) error {
-	if table, drops := droppedTable(step.sql); drops {
+	if table, drops := stateless.DroppedTable(step.sql); drops {
 		return s.checkDrop(ctx, table)
 	}
-	if table, renames := renamedTable(step.sql); renames {
+	if table, renames := stateless.RenamedTable(step.sql); renames {
 		return s.checkRename(ctx, table)
 	}
 	children, err := s.actedOn(ctx, step)
@@ -33,7 +31,8 @@ func (s *stream) checkLosses(ctx context.Context, step *runStep) error {
 	const references = `SELECT ?1, "from" FROM pragma_foreign_key_list(?1)
 		WHERE on_delete NOT IN ('NO ACTION', 'RESTRICT') OR on_update NOT IN ('NO ACTION', 'RESTRICT')`
 	for _, child := range children {
-		if err := s.checkChildren(ctx, "the statement", references, child); err != nil {
+		found, err := stateless.FirstReferring(ctx, s.conn, references, child)
+		if err = cmp.Or(err, s.refuseAction("the statement", found)); err != nil {
 			return err
 		}
 	}
@@ -60,40 +59,26 @@ func (s *stream) mayDepend(ctx context.Context, steps []runStep) (bool, error) {
 
 // checkDrop refuses to drop a table in the course of a rebuild if this would change rows of another one.
 func (s *stream) checkDrop(ctx context.Context, table string) error {
-	if _, own := s.pragmas[foreignKeys]; own {
+	if _, own := s.pragmas[foreignKeys]; own || s.interactive {
 		return nil
 	}
-	const references = `SELECT t.name, k."from" FROM pragma_table_list AS t, pragma_foreign_key_list(t.name) AS k
-		WHERE t.type = 'table' AND k."table" = ?1 COLLATE NOCASE AND t.name <> ?1 COLLATE NOCASE
-			AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT') AND (SELECT * FROM pragma_foreign_keys)
-			AND (?3 OR EXISTS (SELECT 1 FROM pragma_table_list WHERE name = ?2 COLLATE NOCASE))`
 	isLost, err := s.lacksKeysOff(ctx)
 	if err != nil {
 		return err
 	}
-	return s.checkChildren(ctx, fmt.Sprintf("dropping the table %q", table), references, table, successorPrefix+table, isLost)
+	child, err := stateless.ChildOfRebuilt(ctx, s.conn, table, isLost)
+	return cmp.Or(err, s.refuseAction(fmt.Sprintf("dropping the table %q", table), child))
 }
 
-// checkChildren refuses an action if a row has a reference in one of the tables and columns that a query returns.
-func (s *stream) checkChildren(ctx context.Context, action, references string, args ...any) error {
-	columns, err := queryTexts(ctx, s.conn, references, args...)
-	if err != nil {
-		return err
+// refuseAction returns the refusal of an action that may change rows of a table, or nil if the name of the table is empty.
+func (s *stream) refuseAction(action, child string) error {
+	if child == "" {
+		return nil
 	}
-	for _, c := range columns {
-		query := fmt.Sprintf("SELECT 1 FROM %s WHERE %s NOT NULL LIMIT 1", sqltext.QuoteName(c[0]), sqltext.QuoteName(c[1]))
-		rows, err := queryTexts(ctx, s.conn, query)
-		if err != nil {
-			return err
-		}
-		if len(rows) > 0 {
-			return &failure{Code: codeInput, Message: fmt.Sprintf("%s may delete or change rows of %q, because PRAGMA foreign_keys=off "+
-				"lasts only until its stream is closed; the statement was not executed: send the pragma in one request with it, or "+
-				"repeat it after `rsqld set %s=off` (to repeat a rebuild, first drop its new table); if the rows should change, "+
-				"send PRAGMA foreign_keys=on", action, c[0], engine.ForeignKeysSetting(s.conn.Database()))}
-		}
-	}
-	return nil
+	return &failure{Code: codeInput, Message: fmt.Sprintf("%s may delete or change rows of %q, because PRAGMA foreign_keys=off "+
+		"lasts only until its stream is closed; the statement was not executed: send the pragma in one request with it, or "+
+		"repeat it after `rsqld set %s=off` (to repeat a rebuild, first drop its new table); if the rows should change, "+
+		"send PRAGMA foreign_keys=on", action, child, engine.ForeignKeysSetting(s.conn.Database()))}
 }
 
 // checkRename refuses to rename a table if this would change a definition that the lost PRAGMA legacy_alter_table would keep.
@@ -105,7 +90,7 @@ func (s *stream) checkRename(ctx context.Context, table string) error {
 	if err != nil || values[legacyAlterTable] == protectiveValues[legacyAlterTable] {
 		return err
 	}
-	objects, err := queryTexts(ctx, s.conn, `SELECT type, name, tbl_name, sql, type = 'table' AND EXISTS
+	objects, err := stateless.QueryTexts(ctx, s.conn, `SELECT type, name, tbl_name, sql, type = 'table' AND EXISTS
 		(SELECT 1 FROM pragma_foreign_key_list(s.name) WHERE "table" = ?1 COLLATE NOCASE) FROM sqlite_schema AS s`, table)
 	if err != nil {
 		return err
@@ -135,13 +120,13 @@ func (s *stream) actedOn(ctx context.Context, step *runStep) (tables []string, e
 	if !changesRows(step.sql) {
 		return nil, nil
 	}
-	if lost, isLost := s.lostPragma(foreignKeys); !isLost || lost.used {
+	if lost, isLost := s.lostPragma(foreignKeys); !isLost || lost.Used {
 		return nil, nil
 	}
 	if isLost, err := s.lacksKeysOff(ctx); !isLost || err != nil {
 		return nil, err
 	}
-	program, err := queryTexts(ctx, s.conn, "EXPLAIN "+sqltext.Skip(step.sql), step.args...)
+	program, err := stateless.QueryTexts(ctx, s.conn, "EXPLAIN "+sqltext.Skip(step.sql), step.args...)
 	if failed, is := errors.AsType[*driver.Error](err); is && (failed.Class == driver.ClassSQL || failed.Class == driver.ClassDenied) {
 		return nil, nil // the step itself fails with this error, and reports the right position
 	}
@@ -161,35 +146,11 @@ func (s *stream) actedOn(ctx context.Context, step *runStep) (tables []string, e
 	if roots == nil {
 		return nil, nil
 	}
-	trees, err := queryTexts(ctx, s.conn, "SELECT rootpage, name FROM sqlite_schema WHERE type = 'table'")
+	trees, err := stateless.QueryTexts(ctx, s.conn, "SELECT rootpage, name FROM sqlite_schema WHERE type = 'table'")
 	for _, tree := range trees {
 		if slices.Contains(roots, tree[0]) {
 			tables = append(tables, tree[1])
 		}
 	}
 	return tables, err
-}
-
-// queryTexts returns the newest rows of a query, with the values as texts. NULL is the empty text.
-func queryTexts(ctx context.Context, conn *driver.Conn, query string, args ...any) ([][]string, error) {
-	return queryTextsAt(ctx, conn, driver.LevelLinearizable, query, args...)
-}
-
-func queryTextsAt(ctx context.Context, conn *driver.Conn, level driver.Level, query string, args ...any) (rows [][]string, err error) {
-	results, err := conn.Execute(ctx, driver.Request{SQL: query, Args: args, ReadOnly: true, Level: level})
-	if err != nil {
-		return nil, err
-	}
-	for results.NextResult() {
-		for results.Next() {
-			row := make([]string, len(results.Row()))
-			for i, value := range results.Row() {
-				if value != nil {
-					row[i] = fmt.Sprint(value)
-				}
-			}
-			rows = append(rows, row)
-		}
-	}
-	return rows, cmp.Or(results.Err(), results.Close())
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/httpapi/internal/stateless"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
@@ -44,7 +45,7 @@ type stream struct {
 	interactive bool
 	// pragmas contains those of protectiveValues that the client has set, and for each whether a write has followed.
 	pragmas map[string]bool
-	losses  *lostPragmas // of all streams
+	losses  *stateless.Losses // of all streams
 	// undone is run.undone after the last batch.
 	undone bool
 	// resumed is set if the request contained a stream token.

@@ -12,38 +12,6 @@ func changesSchema(statement string) bool {
 	return sqltext.First(statement).Is("create", "alter", "drop")
 }
 
-// droppedTable returns the table of a DROP TABLE.
-func droppedTable(statement string) (table string, ok bool) {
-	s := sqltext.NewScanner(sqltext.Skip(statement))
-	if !s.Take("drop") || !s.Take("table") {
-		return "", false
-	}
-	if s.Take("if") {
-		s.Take("exists")
-	}
-	return takeTable(&s)
-}
-
-// renamedTable returns the former name in an ALTER TABLE that renames a table.
-func renamedTable(statement string) (table string, ok bool) {
-	s := sqltext.NewScanner(sqltext.Skip(statement))
-	if !s.Take("alter") || !s.Take("table") {
-		return "", false
-	}
-	table, ok = takeTable(&s)
-	return table, ok && s.Take("rename") && s.Take("to")
-}
-
-// takeTable reads the name of a table, which may follow that of a schema.
-func takeTable(s *sqltext.Scanner) (table string, ok bool) {
-	name := s.Next()
-	if ahead := *s; ahead.Next().Text == "." {
-		name = ahead.Next()
-		*s = ahead
-	}
-	return name.Name()
-}
-
 // countName returns the number of tokens in a text that can mean a name.
 func countName(text, name string) (count int) {
 	s := sqltext.NewScanner(text)

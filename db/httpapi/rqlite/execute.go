@@ -10,7 +10,6 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/httpapi/internal/stateless"
-	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // kind is what the statements of a request may do.
@@ -52,6 +51,7 @@ func (c *call) run(k kind) error {
 	for ; next < len(statements) && x.failed == nil; next++ {
 		x.alone(statements[next])
 	}
+	x.notePragmas()
 	return x.end()
 }
 
@@ -107,19 +107,8 @@ type execution struct {
 	index      uint64 // the highest log index of a result
 	answered   bool   // the node has begun to answer, so a statement may have been executed
 	failed     error  // the error that ended the request
-}
-
-// checkPragmas returns an error if the statements change a pragma for later requests. rqlite would keep it.
-func (x *execution) checkPragmas() error {
-	return stateless.CheckPragmas(x.ctx, x.conn, func(yield func(string) bool) {
-		for _, s := range x.statements {
-			for statement := range sqltext.Statements(s.SQL) {
-				if !yield(statement) {
-					return
-				}
-			}
-		}
-	})
+	// setsForeignKeys reports that a statement is a PRAGMA foreign_keys with a value.
+	setsForeignKeys bool
 }
 
 // fitsTogether reports whether all statements are sent to the node at once. The statements of /db/execute are then one
@@ -286,6 +275,7 @@ func (x *execution) queued() error {
 	err := x.checkPragmas()
 	if err == nil {
 		err = x.enqueue()
+		x.notePragmas()
 	}
 	switch {
 	case err == nil:

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/httpapi/internal/stateless"
 )
 
 // apiVersion is the version of rqlite whose API this package implements. Clients read it from headers and /status.
@@ -52,6 +53,7 @@ func New(o Options) http.Handler {
 type handler struct {
 	Options
 	started time.Time
+	losses  stateless.Losses
 }
 
 // endpoint is a path of the API.

@@ -20,6 +20,10 @@
 // executes the committed transactions one after the other, in the order of their commits. It adopts the reserved IDs. All other
 // answers and the final rows must be equal.
 //
+// A session script (session_test.go) changes and uses the state of a session: transactions, savepoints, pragmas and counters. Its
+// statements vary in spelling and in their grouping into texts. It runs through database/sql, the shell, libSQL, rqlite and the
+// console's editor. Each gives the answers and tables of one connection of the model, or a refusal before rows change.
+//
 // # Contract
 //
 // The comparison accepts only the differences in accepted.go. Each of them is a row of a table in docs/sql.md.

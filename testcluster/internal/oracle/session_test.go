@@ -72,9 +72,17 @@ var errUnexplained = errors.New("differs from SQLite")
 var sessionContent = newRequest(untilError, "select name, sql "+scriptObjects, "select rowid, * from parent", "select rowid, * from child",
 	"select rowid, * from owner", "select rowid, * from pet", "select rowid, * from journal")
 
+// defaultPragmas makes a node forget the pragmas that earlier scripts have lost.
+var defaultPragmas = sessionScript{{{sql: "pragma foreign_keys=on"}, {sql: "pragma legacy_alter_table=off"}}}
+
 func (r *sessionRun) compare(ctx context.Context, db *database, node int) (err error) {
 	if _, err := db.reset(ctx, node, sessionTables); err != nil {
 		return err
+	}
+	for _, run := range []sessionRunner{libsqlSession(true), rqliteSession(viaExecute)} {
+		if _, err := run(ctx, db, node, defaultPragmas); err != nil {
+			return err
+		}
 	}
 	if r.replies, err = r.client.run(ctx, db, node, r.script); err != nil {
 		return err
@@ -139,6 +147,13 @@ func (r *sessionRun) explain(before history, first int) (err error) {
 			return fmt.Errorf("text %d %w: it has no reply", i+1, errUnexplained)
 		}
 		t, got := r.script[i], r.replies[i]
+		if got.refusesDrop() {
+			drop := slices.IndexFunc(t, func(s spelled) bool { return strings.HasPrefix(s.plain, "drop") })
+			if drop < 0 {
+				return fmt.Errorf("text %d %w: it drops no table", i+1, errUnexplained)
+			}
+			m.runText(t[:drop], separate)
+		}
 		if got.isRefusal() {
 			break
 		}

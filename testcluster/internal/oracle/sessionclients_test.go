@@ -20,7 +20,12 @@ type reply struct {
 }
 
 // isRefusal reports whether the door has refused the text, or the whole request that begins with it.
-func (r reply) isRefusal() bool { return strings.Contains(r.Error, "nothing was executed") }
+func (r reply) isRefusal() bool {
+	return strings.Contains(r.Error, "nothing was executed") || r.refusesDrop()
+}
+
+// refusesDrop reports whether libSQL has refused only the first DROP TABLE of the text that needs a lost pragma.
+func (r reply) refusesDrop() bool { return strings.Contains(r.Error, "the statement was not executed") }
 
 func joinValues(row []any) string {
 	return strings.ReplaceAll(strings.TrimSuffix(fmt.Sprintln(row...), "\n"), " ", "|")

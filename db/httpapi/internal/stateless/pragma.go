@@ -15,7 +15,7 @@ import (
 
 // sessionPragmas contains the pragmas whose value lasts for a session, each with a further way to get its effect.
 var sessionPragmas = map[string]string{
-	"foreign_keys":       ", or change the default of the cluster with `rsqld set sql.foreign_keys=on` or `off`",
+	"foreign_keys":       ", or change the default with `rsqld set sql.foreign_keys=on` or `off`, or `sql.foreign_keys.NAME` for one database",
 	"legacy_alter_table": "",
 }
 
