@@ -69,7 +69,7 @@ type sessionRun struct {
 var errUnexplained = errors.New("differs from SQLite")
 
 // sessionContent reads all tables of a script, and the definitions.
-var sessionContent = newRequest(untilError, "select name, sql "+scriptObjects, "select rowid, * from parent", "select rowid, * from child",
+var sessionContent = newRequest(separate, "select name, sql "+scriptObjects, "select rowid, * from parent", "select rowid, * from child",
 	"select rowid, * from owner", "select rowid, * from pet", "select rowid, * from journal")
 
 // defaultPragmas makes a node forget the pragmas that earlier scripts have lost.
@@ -87,8 +87,12 @@ func (r *sessionRun) compare(ctx context.Context, db *database, node int) (err e
 	if r.replies, err = r.client.run(ctx, db, node, r.script); err != nil {
 		return err
 	}
-	if r.content, err = db.read(ctx, node, sessionContent); err != nil {
-		return err
+	for _, query := range sessionContent.statements { // a refused migration may lack a table
+		a, err := db.read(ctx, node, single(query.sql))
+		if err != nil {
+			return err
+		}
+		r.content = append(r.content, a...)
 	}
 	return r.explain(nil, 0)
 }
