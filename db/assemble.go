@@ -94,7 +94,7 @@ func (n *Node) assembleView() {
 	})
 	n.cluster = cluster.New(cluster.Config{
 		Databases: n.databases, Disk: n.disk, Endpoint: n.endpoint, Life: n.life, Measured: n.measured,
-		Replica: n.replica, Self: n.self, Version: Version, NoLeaderWait: n.config.NoLeaderWait,
+		Replica: n.replica, Self: n.self, Version: Version, NoLeaderWait: n.config.NoLeaderWait, TransactionTime: n.config.TransactionTime,
 		Timeout: n.config.Timeout,
 	})
 	n.peers = cluster.NewPeers(cluster.PeersConfig{

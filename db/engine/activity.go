@@ -39,6 +39,8 @@ type activity struct {
 	// does not read the clock itself, because it counts too often.
 	seen    int64
 	changed time.Time
+	// delay is that of the calls of Apply that have ended.
+	delay Delay
 }
 
 func (a *activity) steps() int64 { return a.ticks.Load()*stepsPerCount + a.remainders.Load() }
@@ -62,7 +64,33 @@ func (a *activity) begin(now time.Time) {
 func (a *activity) end() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.began = time.Time{}
+	a.delay, a.began = a.delayNow(), time.Time{}
+}
+
+// LongEntryTime is the time after which the execution of entries counts as long. Ordinary ones take a fifth of it.
+const LongEntryTime = 250 * time.Millisecond
+
+// Delay describes the long entries of all databases since the start of the node, including a running one.
+type Delay struct {
+	// Total is the time that they have taken. Last is the last moment at which one ran.
+	Total time.Duration
+	Last  time.Time
+}
+
+// delayNow returns the current Delay. The caller holds a.mu.
+func (a *activity) delayNow() Delay {
+	if a.began.IsZero() || time.Since(a.began) < LongEntryTime {
+		return a.delay
+	}
+	return Delay{a.delay.Total + time.Since(a.began), time.Now()}
+}
+
+// Delay returns how long entries have delayed the node.
+func (e *Engine) Delay() Delay {
+	a := &e.activity
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.delayNow()
 }
 
 // Applying reports whether Apply is running, and describes its work. It does not wait for Apply.

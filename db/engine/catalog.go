@@ -170,8 +170,13 @@ func (w *writer) dropDatabase(c *commandpb.DropDatabase) error {
 			return err
 		}
 	}
-	if name := ForeignKeysSetting(d.Name); w.state.databaseSettings[name] != "" {
-		return w.storeSettings(map[string]string{name: ""})
+	for _, name := range SettingsOf(d.Name) {
+		if w.state.databaseSettings[name] == "" {
+			continue
+		}
+		if err := w.storeSettings(map[string]string{name: ""}); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -8,15 +8,34 @@ import (
 	"strings"
 )
 
-// A setting of one database overrides the setting of the cluster. Its name is that setting, a dot, and the name of the database.
-// It is a row of _rsqld_settings like the others, and is deleted with its database. Only sql.foreign_keys has this form.
+// The name of a setting of one database is its kind, a dot, and the name of the database.
+// It is a row of _rsqld_settings like the others, and is deleted with its database.
+
+// settingLongJobs is the kind of setting that exempts the bound users of a database from Set.Confines: on or off (default).
+const settingLongJobs = "sql.long_jobs"
+
+// databaseSettingKinds are the kinds of settings of one database. All are on or off.
+var databaseSettingKinds = []string{SettingForeignKeys, settingLongJobs}
+
+// SettingsOf returns the names of all settings that a database can have.
+func SettingsOf(database string) (names []string) {
+	for _, kind := range databaseSettingKinds {
+		names = append(names, kind+"."+database)
+	}
+	return names
+}
 
 // ForeignKeysSetting returns the name of the setting that overrides SettingForeignKeys in a database.
 func ForeignKeysSetting(database string) string { return SettingForeignKeys + "." + database }
 
 // databaseOfSetting returns the database to which a setting belongs. ok is false for a setting of the cluster.
 func databaseOfSetting(name string) (database string, ok bool) {
-	return strings.CutPrefix(name, ForeignKeysSetting(""))
+	for _, prefix := range SettingsOf("") {
+		if database, ok := strings.CutPrefix(name, prefix); ok {
+			return database, true
+		}
+	}
+	return "", false
 }
 
 // splitSettings separates the settings of the cluster from those of single databases.

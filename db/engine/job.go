@@ -52,7 +52,16 @@ func (e *Engine) limitRead(ctx context.Context, exceeded error) (context.Context
 	}
 	limit := e.ReaderTimeout()
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= limit {
-		return ctx, func() {}
+		if e.set == nil || !e.set.HasSeveral() {
+			return ctx, func() {}
+		}
+		// Long entries postpone a default deadline, and context.WithTimeout would rely on it.
+		ctx, cancel := context.WithCancelCause(ctx)
+		timer := time.AfterFunc(limit, func() { cancel(exceeded) })
+		return ctx, func() {
+			timer.Stop()
+			cancel(nil)
+		}
 	}
 	return context.WithTimeoutCause(ctx, limit, exceeded)
 }

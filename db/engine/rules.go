@@ -52,7 +52,7 @@ const (
 	linearCompilation rule = 4
 	// scheduledVerification: the leader makes all nodes compare their content at intervals, and the hash covers indexes.
 	scheduledVerification rule = 4
-	// databaseSettings: a database can override the setting sql.foreign_keys.
+	// databaseSettings: a database can have the settings sql.foreign_keys and sql.long_jobs.
 	databaseSettings rule = 4
 )
 

@@ -23,6 +23,9 @@ func (u User) identity() identity {
 // Name returns the name of the user.
 func (u User) Name() string { return u.identity().name }
 
+// IsBound reports whether the user is bound to a database.
+func (u User) IsBound() bool { return u.identity().database != "" }
+
 // knows reports whether u may learn the name of another user. A bound user knows only those of its database.
 func (u User) knows(other User) bool {
 	database := u.identity().database

@@ -25,8 +25,10 @@ type formerCluster struct {
 // settingsOf returns the settings that some databases had of their own, each as NAME=VALUE.
 func (c formerCluster) settingsOf(databases ...engine.Database) (pairs []string) {
 	for _, d := range databases {
-		if name := engine.ForeignKeysSetting(d.Name); c.ofDatabases[name] != "" {
-			pairs = append(pairs, name+"="+c.ofDatabases[name])
+		for _, name := range engine.SettingsOf(d.Name) {
+			if c.ofDatabases[name] != "" {
+				pairs = append(pairs, name+"="+c.ofDatabases[name])
+			}
 		}
 	}
 	return pairs

@@ -63,7 +63,7 @@ func (c *caller) status(context.Context, raft.Term, []string) (*session.Table, *
 	addUnbound("databases_bytes", status.DBBytes)
 	addUnbound("log_bytes", status.LogBytes)
 	for name, value := range ad.engine.DatabaseSettings() {
-		if !c.bound || name == engine.ForeignKeysSetting(c.session.Database().Name) {
+		if !c.bound || slices.Contains(engine.SettingsOf(c.session.Database().Name), name) {
 			status.Settings[name] = value
 		}
 	}

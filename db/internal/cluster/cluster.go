@@ -26,8 +26,9 @@ type Config struct {
 	Version   string
 
 	// The options are those of db.Config.
-	NoLeaderWait time.Duration
-	Timeout      time.Duration
+	NoLeaderWait    time.Duration
+	Timeout         time.Duration
+	TransactionTime time.Duration
 }
 
 // Cluster is the view that one node has of the members and their leader.
@@ -42,8 +43,9 @@ type Cluster struct {
 	self      datadir.Node
 	version   string
 
-	noLeaderWait time.Duration
-	timeout      time.Duration
+	noLeaderWait    time.Duration
+	timeout         time.Duration
+	transactionTime time.Duration
 
 	// lastLeader is the newest leader that this node has known, or 0.
 	lastLeader atomic.Uint64
@@ -54,7 +56,7 @@ func New(c Config) *Cluster {
 	return &Cluster{
 		databases: c.Databases, disk: c.Disk, endpoint: c.Endpoint, engine: c.Databases.Default(), life: c.Life,
 		measured: c.Measured, replica: c.Replica, self: c.Self, version: c.Version, noLeaderWait: c.NoLeaderWait,
-		timeout: c.Timeout,
+		timeout: c.Timeout, transactionTime: c.TransactionTime,
 	}
 }
 

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,8 +18,8 @@ import (
 // node makes progress, and only a deadline of the client's own ends it earlier. Other writes wait for a limited time and are
 // not proposed meanwhile, so that their outcome is known.
 
-// LongEntryTime is the time after which the execution of entries counts as long. Ordinary ones take a fifth of it.
-const LongEntryTime = 250 * time.Millisecond
+// LongEntryTime is the time after which the execution of entries counts as long.
+const LongEntryTime = engine.LongEntryTime
 
 type waitKey struct{}
 
@@ -39,9 +40,26 @@ func (cl *Cluster) Bounded(ctx context.Context) (context.Context, context.Cancel
 		return ctx, func() {}
 	}
 	if d := WaitOf(ctx); d != 0 {
-		return task.WithPatience(ctx, d)
+		return cl.WithPatience(ctx, d)
 	}
-	return task.WithPatience(ctx, cl.timeout)
+	return cl.WithPatience(ctx, cl.timeout)
+}
+
+// WithPatience is task.WithPatience for a request. Its timeout does not expire while it may be waiting for another database.
+func (cl *Cluster) WithPatience(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := task.WithPatience(ctx, d)
+	if cl.databases.HasSeveral() {
+		task.Excuse(ctx, cl.isDelayed)
+	}
+	return ctx, cancel
+}
+
+// isDelayed reports whether this node executes a long entry or has just done so, and a request of some age has not yet waited as long
+// as a bound user can make it wait: for two entries, each of which takes twice the limit of time.
+func (cl *Cluster) isDelayed(age time.Duration) bool {
+	limit := max(cmp.Or(cl.engine.TransactionTime(), cl.transactionTime), cl.engine.ReaderTimeout())
+	work, _ := cl.databases.Applying()
+	return age/4 < limit && !work.Stalled && time.Since(cl.engine.Delay().Last) < cl.AnswerTimeout(time.Second)
 }
 
 // WhileProgress is Bounded for the wait for an entry that this leader has proposed. The timeout does not end the wait while

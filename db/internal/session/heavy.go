@@ -25,7 +25,8 @@ import (
 
 const (
 	// maxHeavyAttempts is how often a script is tried. Other writes may change so many rows after a trial that its budget is
-	// too small. The last attempt has an unlimited budget, so that only the settings sql.max_* bound it.
+	// too small. The last attempt has an unlimited budget, so that only the settings sql.max_* bound it. That of a confined user
+	// has not, because no limit of time would apply to it.
 	maxHeavyAttempts = 3
 	// largeDatabase is the size in bytes of a database for which changes of the schema and scans of whole tables are
 	// tried first.
@@ -129,9 +130,13 @@ func (e *execution) proposeScript(ctx context.Context, term raft.Term, c *comman
 		}
 	}
 	for attempt := 1; ; attempt++ {
-		result, failed := e.proposeTried(ctx, term, c, attempt == maxHeavyAttempts)
+		isLast := attempt >= maxHeavyAttempts
+		result, failed := e.proposeTried(ctx, term, c, isLast && !e.session.IsConfined())
 		if failed != nil || !errors.Is(result.Err, engine.ErrHeavy) {
 			return result, failed
+		}
+		if isLast {
+			return e.refuseScript(ctx, term, fault.Busy("other writes have more than doubled the work of this request after each of its trials: run it in a transaction"))
 		}
 	}
 }
@@ -196,7 +201,7 @@ func (e *execution) tryScript(ctx context.Context, c *commandpb.Command) (*engin
 	case leading.Err() != nil:
 		return nil, sv.cluster.NotLeader()
 	}
-	return nil, fault.FromEngine(err)
+	return nil, fault.FromEngine(e.adviseLongJobs(err))
 }
 
 // runTrial calls Engine.Try. It returns as soon as ctx ends: discarding the pages of a large trial takes longer than clients

@@ -1,17 +1,20 @@
 package session
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // A change of the schema and a check of the database take as long as the database is large, and cannot be done in parts. If
-// an administrator sends one, only a deadline of the request itself or a cancellation ends it.
+// an administrator sends one, only a deadline of the request itself or a cancellation ends it, unless the administrator is confined.
 
 // jobKind is the kind of such a request.
 type jobKind uint8
@@ -26,10 +29,15 @@ const (
 var checks = []string{"integrity_check", "quick_check", "foreign_key_check"}
 
 // jobOf returns the kind of a request of the session.
-func (s *Session) jobOf(statements []*sqlpb.Statement) (kind jobKind) {
-	if s.Role() < identity.RoleAdmin {
+func (s *Session) jobOf(statements []*sqlpb.Statement) jobKind {
+	if s.Role() < identity.RoleAdmin || s.IsConfined() {
 		return noJob
 	}
+	return kindOf(statements)
+}
+
+// kindOf returns the kind of an administrator's request.
+func kindOf(statements []*sqlpb.Statement) (kind jobKind) {
 	for _, text := range statements {
 		for statement, rest := "", text.GetSql(); rest != ""; {
 			if statement, rest = sqltext.Split(rest); changesSchema(statement) {
@@ -81,6 +89,23 @@ func pragmaName(statement string) string {
 
 // Migrates implements store.Owner.
 func (s *Session) Migrates() bool { return s.migrates.Load() }
+
+// IsConfined implements store.Owner.
+func (s *Session) IsConfined() bool {
+	bound := s.server.access.Bound(&s.Account)
+	return bound != "" && s.server.databases.Confines(bound)
+}
+
+// adviseLongJobs completes the error of a read or a trial that has exceeded its time although it would be a job, if the user were not
+// confined.
+func (e *execution) adviseLongJobs(err error) error {
+	s := e.session
+	isLate := errors.Is(err, engine.ErrReaderTimeout) || errors.Is(err, engine.ErrTrialTimeout)
+	if !isLate || s.Role() < identity.RoleAdmin || !s.IsConfined() || kindOf(e.request.Statements) == noJob {
+		return err
+	}
+	return fmt.Errorf("%w, or %s", err, s.engine.LongJobsAdvice())
+}
 
 // readLimit returns how long a read of the request may take.
 func (e *execution) readLimit() time.Duration {

@@ -121,7 +121,7 @@ func (e *execution) runQuery(ctx context.Context, query func() (engine.QueryDone
 		case ctx.Err() != nil && !errors.Is(err, engine.ErrReaderTimeout):
 			return fault.EndedIn(ctx, err)
 		}
-		return fault.FromEngine(err)
+		return fault.FromEngine(e.adviseLongJobs(err))
 	}
 	if e.out.Flush(false) != nil {
 		return e.out.Err

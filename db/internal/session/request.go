@@ -9,7 +9,6 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
-	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -105,13 +104,13 @@ func (s *Session) startRequest(ctx context.Context, r request) (*request, *fault
 		ctx = s.whileExists
 	}
 	r.arrived = time.Now()
-	r.ctx, r.cancel = r.limit(ctx)
+	r.ctx, r.cancel = r.limit(ctx, s.server.cluster)
 	s.accepted = append(s.accepted, &r)
 	return &r, nil
 }
 
 // limit returns a context with the time limits of the request.
-func (r *request) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+func (r *request) limit(ctx context.Context, cl *cluster.Cluster) (context.Context, context.CancelFunc) {
 	if r.waitMs != 0 {
 		ctx = cluster.WithWait(ctx, time.Duration(r.waitMs)*time.Millisecond)
 	}
@@ -122,7 +121,7 @@ func (r *request) limit(ctx context.Context) (context.Context, context.CancelFun
 	case timeout == 0:
 		return context.WithCancel(ctx)
 	case r.patient:
-		return task.WithPatience(ctx, timeout)
+		return cl.WithPatience(ctx, timeout)
 	default:
 		return context.WithTimeout(ctx, timeout)
 	}

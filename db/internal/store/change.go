@@ -21,7 +21,7 @@ func (ss *Stores) Propose(ctx context.Context, term raft.Term, c *commandpb.Comm
 	var failed *fault.Error
 	switch {
 	case c.GetChangeSettings() != nil:
-		leave, failed = ss.claim(holderFor("a change of the settings"), writeLock).acquire(ctx)
+		leave, failed = ss.lock(ctx, "a change of the settings", true)
 	case c.GetLimitDatabase() != nil:
 		leave, failed = ss.enterLimit(ctx, engine.DatabaseID(c.GetLimitDatabase().Id))
 	case ss.removesRight(c.GetSetUser()):
@@ -64,7 +64,7 @@ func (ss *Stores) enterLimit(ctx context.Context, id engine.DatabaseID) (leave f
 		return nil, failed
 	}
 	both := slices.Compact([]*Store{ss.first, limited})
-	return ss.claim(holderFor("a change of a database's limit"), writeLock, both...).acquire(ctx)
+	return ss.lock(ctx, "a change of a database's limit", true, both...)
 }
 
 // removesRight reports whether a change removes a right that a user has now.

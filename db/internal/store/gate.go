@@ -73,12 +73,7 @@ func (g *gate) enter(ctx context.Context) *fault.Error { return g.acquire(ctx, n
 
 // enterFirst is enter for a write that precedes all waiting ones and ends the open transaction.
 func (g *gate) enterFirst(ctx context.Context) *fault.Error {
-	g.mu.Lock()
-	w := &gateWaiter{urgent: true, since: time.Now(), ready: make(chan struct{})}
-	g.queue = slices.Insert(g.queue, 0, w)
-	g.admit()
-	g.mu.Unlock()
-	return g.wait(ctx, w)
+	return g.wait(ctx, g.prepend(&gateWaiter{urgent: true, since: time.Now(), ready: make(chan struct{})}))
 }
 
 // leave releases the gate of a single write.
@@ -98,6 +93,19 @@ func (g *gate) enqueue(t *Tx) *gateWaiter {
 	defer g.mu.Unlock()
 	w := &gateWaiter{wants: t, since: time.Now(), ready: make(chan struct{})}
 	g.queue = append(g.queue, w)
+	g.admit()
+	return w
+}
+
+// enqueueFirst is enqueue for the first place.
+func (g *gate) enqueueFirst(t *Tx) *gateWaiter {
+	return g.prepend(&gateWaiter{wants: t, since: time.Now(), ready: make(chan struct{})})
+}
+
+func (g *gate) prepend(w *gateWaiter) *gateWaiter {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.queue = slices.Insert(g.queue, 0, w)
 	g.admit()
 	return w
 }
@@ -177,7 +185,12 @@ func (g *gate) endIdleHolder(w *gateWaiter) time.Duration {
 
 // cancelWait removes a waiter whose context has ended.
 func (g *gate) cancelWait(ctx context.Context, w *gateWaiter) *fault.Error {
-	if holder := g.withdraw(w); holder != nil {
+	return behindError(ctx, g.withdraw(w))
+}
+
+// behindError returns the error of a waiter whose context has ended. holder may be nil.
+func behindError(ctx context.Context, holder *Tx) *fault.Error {
+	if holder != nil {
 		return lockError(ctx, holder.describe())
 	}
 	return lockError(ctx, "other transactions are ahead in the queue")

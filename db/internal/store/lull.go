@@ -56,7 +56,7 @@ func (ss *Stores) AwaitLull(ctx context.Context) (release func(), err error) {
 			}
 		}
 	})
-	release, failed := ss.quiesce(ctx, ctx, closer)
+	release, failed := ss.quiesce(ctx, ctx, closer, (*claim).awaitHolding)
 	switch {
 	case failed != nil && errors.Is(context.Cause(ctx), ErrDelayed):
 		return nil, ErrDelayed

@@ -27,6 +27,14 @@ type submission struct {
 	alone bool
 	// lost is called if the outcome of the entry is unknown. It may be nil, and must not block.
 	lost func()
+	// ended is called when the entry is no longer pending, or was not proposed. It may be nil.
+	ended func()
+}
+
+func (s *submission) end() {
+	if s.ended != nil {
+		s.ended()
+	}
 }
 
 // proposal is a command that has its place in the order of the log.
@@ -45,11 +53,15 @@ func (st *Store) submit(ctx context.Context, s submission, leave func()) (*engin
 	switch {
 	case failed != nil:
 		leave()
+		s.end()
 		return nil, failed
 	case s.alone:
 		defer st.afterEntry(p.pending, leave)
 	default:
 		leave()
+	}
+	if s.ended != nil {
+		defer st.afterEntry(p.pending, s.ended)
 	}
 	return st.await(ctx, p)
 }

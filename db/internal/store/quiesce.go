@@ -11,29 +11,38 @@ import (
 // that a planned change of the leader rolls back no transaction. Writes wait and continue at the next leader. It waits for
 // concurrent transactions at most as long as a writer waits for an idle one.
 func (ss *Stores) Quiesce(ctx context.Context) (release func(), failed *fault.Error) {
-	patience := ss.transactionIdle
-	if deadline, has := ctx.Deadline(); has {
-		patience = min(patience, time.Until(deadline)/2)
-	}
-	patient, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := ss.cluster.Bounded(ctx)
 	defer cancel()
-	return ss.quiesce(ctx, patient, holderFor("a change of the cluster"))
+	closer := holderFor("a change of the cluster")
+	if failed := ss.commands.acquire(ctx, closer); failed != nil {
+		return nil, failed
+	}
+	deadline, _ := ctx.Deadline()
+	patient, cancel := context.WithTimeout(ctx, min(ss.transactionIdle, time.Until(deadline)/2))
+	defer cancel()
+	return ss.quiesce(ctx, patient, closer, (*claim).await)
 }
 
 // quiesce closes all entrances and then takes all write locks. It waits for concurrent transactions until patient ends, which is
-// ctx or derived from it. Those that remain open are repeated by their clients, like conflicts.
-func (ss *Stores) quiesce(ctx, patient context.Context, closer *Tx) (release func(), failed *fault.Error) {
+// ctx or derived from it. Those that remain open are repeated by their clients, like conflicts. If closer holds Stores.commands, that
+// is released with the locks.
+func (ss *Stores) quiesce(
+	ctx, patient context.Context, closer *Tx, await func(*claim, context.Context) *fault.Error,
+) (release func(), failed *fault.Error) {
 	entrances := ss.claim(closer, entrance)
-	if failed := entrances.await(patient); failed != nil && ctx.Err() != nil {
+	if failed := await(entrances, patient); failed != nil && ctx.Err() != nil {
 		entrances.release()
+		ss.commands.release(closer)
 		return nil, failed
 	}
+	entrances.join((*gate).enqueue)
 	locks := ss.claim(closer, writeLock)
+	locks.entrances = entrances
 	release = func() {
 		locks.release()
-		entrances.release()
+		ss.commands.release(closer)
 	}
-	if failed = locks.await(ctx); failed == nil {
+	if failed = await(locks, ctx); failed == nil {
 		failed = ss.drain(ctx)
 	}
 	if failed != nil {
@@ -61,7 +70,7 @@ func (ss *Stores) BetweenTransactions(ctx context.Context, deposes bool) (leave 
 	if deposes {
 		only = nil
 	}
-	release, failed := ss.claim(nil, writeLock, only...).acquire(ctx)
+	release, failed := ss.lock(ctx, "a change of the members", false, only...)
 	if failed != nil {
 		return nil, failed
 	}

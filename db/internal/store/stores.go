@@ -17,6 +17,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/internal/share"
 	"github.com/rsqld/rsqld/raft/replica"
 )
 
@@ -42,15 +43,16 @@ type Config struct {
 
 // shared contains what the stores of a node have in common.
 type shared struct {
-	clock    *cluster.Clock
-	cluster  *cluster.Cluster
-	disk     *disk.Monitor
-	life     *task.Lifetime
-	log      *slog.Logger
-	measured *measure.Counters
-	replica  *replica.Replica
-	self     datadir.Node
-	volume   *disk.Volume
+	clock     *cluster.Clock
+	cluster   *cluster.Cluster
+	databases *engine.Set
+	disk      *disk.Monitor
+	life      *task.Lifetime
+	log       *slog.Logger
+	measured  *measure.Counters
+	replica   *replica.Replica
+	self      datadir.Node
+	volume    *disk.Volume
 
 	transactionIdle, transactionTime time.Duration
 
@@ -60,33 +62,40 @@ type shared struct {
 	// rights is shared by the commits from the check of their user until they have their place in the log. A revocation holds it
 	// alone until it is applied. Therefore no commit of a user follows the user's revocation, in any database.
 	rights gate
+	// writes limits the entries of bound users that are not applied yet. See awaitShare.
+	writes *share.Pool
 }
 
 // Stores contains the Store of each database that this node has used since its start.
 type Stores struct {
 	*shared
-	databases     *engine.Set
 	quarantine    *heal.Quarantine
 	updateFitness func()
 	// first is the Store of the database default.
 	first *Store
+	// commands is held with a claim on several databases.
+	commands gate
+	// answerTimeout is Cluster.AnswerTimeout.
+	answerTimeout func(time.Duration) time.Duration
 
 	mu   sync.Mutex // guards the fields below, and the places of all claims
 	byID map[engine.DatabaseID]*Store
-	// claims are the claims on all databases, in the order of their places.
+	// claims are the claims on all databases that have a place in each Store.
 	claims []*claim
 }
 
 // New returns the stores of a node. It starts no goroutine.
 func New(c Config) *Stores {
 	sh := &shared{
-		clock: c.Clock, cluster: c.Cluster, disk: c.Disk, life: c.Life, log: c.Log, measured: c.Measured,
+		clock: c.Clock, cluster: c.Cluster, databases: c.Databases, disk: c.Disk, life: c.Life, log: c.Log, measured: c.Measured,
 		replica: c.Replica, self: c.Self, volume: c.Volume,
 		transactionIdle: c.TransactionIdle, transactionTime: c.TransactionTime, rights: gate{idle: c.TransactionIdle},
+		writes: share.New(share.Writes, maxPendingWrites),
 	}
 	first := newStore(context.Background(), sh, c.Databases.Default())
 	return &Stores{
-		shared: sh, databases: c.Databases, quarantine: c.Quarantine, updateFitness: c.UpdateFitness,
+		shared: sh, quarantine: c.Quarantine, updateFitness: c.UpdateFitness,
+		commands: gate{idle: c.TransactionIdle}, answerTimeout: c.Cluster.AnswerTimeout,
 		first: first, byID: map[engine.DatabaseID]*Store{engine.DefaultID: first},
 	}
 }
@@ -111,7 +120,7 @@ func (ss *Stores) Of(id engine.DatabaseID) (*Store, *fault.Error) {
 	exists, dropped := context.WithCancel(context.Background())
 	st := newStore(exists, ss.shared, e)
 	for _, c := range ss.claims {
-		c.enqueue(st)
+		c.add(st, (*gate).enqueue)
 	}
 	ss.byID[id] = st
 	ss.life.Go(func() {

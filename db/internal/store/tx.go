@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
@@ -22,6 +23,8 @@ type Owner interface {
 	// Migrates reports whether an administrator has changed the schema in the transaction, or checks the database in it. Any
 	// goroutine may call it.
 	Migrates() bool
+	// IsConfined reports whether the limits of time bind the user also if no writer of its database waits. Any goroutine may call it.
+	IsConfined() bool
 	// Committed is called with each statement of a transaction that is committed at index.
 	Committed(sql string, index raft.Index)
 	// MayWrite returns an error if the user may not write, according to the applied entries.
@@ -40,6 +43,8 @@ type Tx struct {
 	patient bool
 	// number counts the transactions of the node.
 	number uint64
+	// delayBefore is the result of Engine.Delay when the transaction got the gate.
+	delayBefore atomic.Int64
 
 	// Only the session's goroutine uses the following fields.
 
@@ -114,6 +119,7 @@ func (t *Tx) lock(ctx context.Context) *fault.Error {
 	if failed != nil {
 		return failed
 	}
+	t.delayBefore.Store(int64(st.engine.Delay().Total))
 	if st.IsDropped() { // the drop has ended the holder, and may not have ended ctx yet
 		st.gate.release(t)
 		return fault.FromEngine(engine.ErrNoDatabase)
@@ -138,6 +144,13 @@ func (t *Tx) Leave() {
 	}
 	t.isLocked = false
 	t.store.gate.release(t)
+}
+
+// isOpen reports whether Kill would end the transaction and release its gate.
+func (t *Tx) isOpen() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.Body != nil && !t.committing && t.Body.Err() == nil
 }
 
 // setCommitting sets whether the commit releases the gate.

@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/internal/share"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
 )
@@ -29,7 +30,11 @@ func (st *Store) ProposeChanges(ctx context.Context, term raft.Term, c *commandp
 	ctx, cancel := st.cluster.Bounded(ctx)
 	defer cancel()
 	began, s := time.Now(), submission{term: term, command: c, changed: changed}
-	leave, failed := st.enterWrite(ctx, &s)
+	var leave func()
+	failed := st.awaitShare(ctx, &s)
+	if failed == nil {
+		leave, failed = st.enterWrite(ctx, &s)
+	}
 	if failed == nil {
 		if failed = st.cluster.AwaitLongEntry(ctx); failed != nil { // one that does not hold the gate, such as a former leader's
 			leave()
@@ -38,10 +43,28 @@ func (st *Store) ProposeChanges(ctx context.Context, term raft.Term, c *commandp
 	waited = time.Since(began)
 	st.measured.Waits.AddTime(waited)
 	if failed != nil {
+		s.end()
 		return nil, waited, failed
 	}
 	result, failed := st.submit(ctx, s, leave)
 	return result, waited, failed
+}
+
+// maxPendingWrites is the size of the pool of writes. So many ordinary entries take at most about 13 s.
+const maxPendingWrites = 256
+
+// awaitShare limits the entries that a bound user puts before those of other databases. The submission keeps its place until its entry
+// is applied, also if its client leaves.
+func (st *Store) awaitShare(ctx context.Context, s *submission) *fault.Error {
+	user := share.UserOf(ctx)
+	if !user.IsBound() || !st.databases.HasSeveral() {
+		return nil
+	}
+	if err := st.writes.Wait(ctx, user); err != nil {
+		return fault.EndedIn(ctx, err)
+	}
+	s.ended = func() { st.writes.Free(user, 1) }
+	return nil
 }
 
 // Digest returns a hash of a request as its client sent it, never zero. It detects a second request with a used number.

@@ -14,6 +14,7 @@ const recheck = time.Second
 type patience struct {
 	context.Context
 	cancel context.CancelCauseFunc
+	began  time.Time
 	length time.Duration
 
 	mu       sync.Mutex // guards the fields below
@@ -22,6 +23,8 @@ type patience struct {
 	// conditions contains the function of each Extend that has not ended. overdue reports that one of them has postponed the deadline.
 	conditions []*func() bool
 	overdue    bool
+	// excuses is the function of Excuse, or nil.
+	excuses func(age time.Duration) bool
 }
 
 type patienceKey struct{}
@@ -29,7 +32,8 @@ type patienceKey struct{}
 // WithPatience is context.WithTimeout for a default timeout. Such a timeout should end a request that is stuck, but not one
 // that makes progress, so Extend can postpone it. parent must have no deadline.
 func WithPatience(parent context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	p := &patience{length: d, deadline: time.Now().Add(d)}
+	now := time.Now()
+	p := &patience{began: now, length: d, deadline: now.Add(d)}
 	p.Context, p.cancel = context.WithCancelCause(parent)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -59,6 +63,16 @@ func Extend(ctx context.Context, while func() bool) (end func()) {
 	}
 }
 
+// Excuse keeps a context of WithPatience from expiring while the function returns true for the age of the context. Unlike Extend, it
+// lasts as long as the context, and starts no new timeout.
+func Excuse(ctx context.Context, while func(age time.Duration) bool) {
+	if p, has := ctx.Value(patienceKey{}).(*patience); has {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.excuses = while
+	}
+}
+
 func (p *patience) expire() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -66,6 +80,8 @@ func (p *patience) expire() {
 	case time.Now().Before(p.deadline): // it was postponed while this call waited for the lock
 	case slices.ContainsFunc(p.conditions, func(while *func() bool) bool { return (*while)() }):
 		p.overdue = true
+		p.postpone(min(p.length, recheck))
+	case p.excuses != nil && p.excuses(time.Since(p.began)):
 		p.postpone(min(p.length, recheck))
 	default:
 		p.cancel(context.DeadlineExceeded)
