@@ -8,6 +8,7 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -36,7 +37,7 @@ func TestReaderLimits(t *testing.T) {
 func TestReadersAreTaken(t *testing.T) {
 	dir := t.TempDir()
 	n := openWith(t, db.Config{Data: dir, MaxReaders: 1})
-	slow, other := open(t, n, dir), greeted(t, n, dir)
+	slow, other := openRole(t, n, dir, identity.RoleAdmin), greeted(t, n, dir) // of the same user
 	const endless = "with recursive n(i) as (select 1 union all select i + 1 from n) select hex(zeroblob(10000)) from n"
 	results, err := slow.Execute(t.Context(), driver.Request{SQL: endless})
 	if err != nil || !results.NextResult() || !results.Next() {

@@ -101,7 +101,7 @@ var ErrReadersBusy = errors.New("every reader of this node is in use")
 func (r *readers) acquire(ctx context.Context) (*reader, error) {
 	user := share.UserOf(ctx)
 	if err := r.slots.Wait(ctx, user); err != nil {
-		return nil, fmt.Errorf("%w: %w: %w", ErrReadersBusy, err, context.Cause(ctx))
+		return nil, fmt.Errorf("%w: waiting for one of %d readers (sql.max_readers): %w; %w", ErrReadersBusy, r.slots.Size(), context.Cause(ctx), err)
 	}
 	for {
 		found, blocked, err := r.openOrReuse()

@@ -12,7 +12,7 @@ import (
 const maxSharedExports = 8
 
 // exportSlot is the place of one backup or dump. Each needs as much disk space as its database, so a user has one for each database.
-// Administrators have their own, so that no user with fewer rights can prevent a backup.
+// Unbound administrators have one together, outside of the pool, so that no user with fewer rights can prevent a backup.
 type exportSlot struct {
 	database     engine.DatabaseID
 	user         share.User
@@ -34,8 +34,12 @@ func newExportSlots() *exportSlots {
 
 // take occupies a slot until release is called.
 func (e *exportSlots) take(slot exportSlot) (release func(), failed *fault.Error) {
+	holder := "another client of " + slot.user.Name()
+	if !slot.shared() {
+		slot.user, holder = share.User{}, "another client, an administrator"
+	}
 	if _, isTaken := e.taken.LoadOrStore(slot, nil); isTaken {
-		return nil, fault.Busy("this node is making a backup or a dump of this database for another client of " + slot.user.Name() + " (pool exports): retry later")
+		return nil, fault.Busy("this node is making a backup or a dump for " + holder + " (pool exports): retry later")
 	}
 	if !slot.shared() {
 		return func() { e.taken.Delete(slot) }, nil
