@@ -66,6 +66,26 @@ func TestTransactionTimeOfBoundUsers(t *testing.T) {
 	})
 }
 
+// The long write of another database does not count for sql.transaction_time.
+func TestTransactionTimeWithoutNeighbour(t *testing.T) {
+	t.Parallel()
+	withDrill(t, whole.Options{Nodes: 1}, func(d *drill) {
+		mustControl(d, d.operator, "set", "sql.transaction_time=3s")
+		conn := d.session(d.blog)
+		d.tasks.Go(func() {
+			if err := work(d, conn, "select 1", 4*time.Second); err != nil {
+				d.Errorf("4 s, of which the neighbour has taken 2: %v", err)
+			}
+		})
+		time.Sleep(time.Second / 2)
+		d.slowWrite(2)
+		d.tasks.Wait()
+		if err := work(d, conn, "select 1", 4*time.Second); !errors.Is(err, driver.ErrBusy) {
+			d.Errorf("4 s without the neighbour: %v", err)
+		}
+	})
+}
+
 // sql.reader_timeout ends the jobs of a bound administrator. Every read that is not quick exceeds the limit of this node.
 func TestJobsOfBoundAdministrators(t *testing.T) {
 	t.Parallel()

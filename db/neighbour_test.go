@@ -349,22 +349,41 @@ func (d *drill) useUpWrites() {
 	written.Wait()
 }
 
-// A slow disk stands for the computation of a write that takes nearly the default limit, and longer than the default timeouts.
-func (d *drill) writeSlowly() {
-	const seconds = 28
+// slowWrite executes a write of the neighbour that takes some seconds on each node. A slow disk stands for its computation.
+func (d *drill) slowWrite(seconds int64) {
 	conn := d.session(d.shop)
 	d.shopFolder.Store(new(fmt.Sprintf("%c%d%[1]c", filepath.Separator, conn.DatabaseID())))
-	for range 2 { // once for each kind of request of the steady user
-		for i := range d.slowWrites {
-			d.slowWrites[i].Store(seconds)
-		}
-		began := time.Now()
-		mustRun(d, conn, "insert into t values(zeroblob(200000))")
-		if took := time.Since(began); took < seconds*time.Second {
-			d.Fatalf("%s: it took only %v", d.step, took)
-		}
-		time.Sleep(drillDelay / 4 * 3 / 2)
+	for i := range d.slowWrites {
+		d.slowWrites[i].Store(seconds)
 	}
+	began := time.Now()
+	mustRun(d, conn, "insert into t values(zeroblob(200000))")
+	if took := time.Since(began); took < time.Duration(seconds)*time.Second {
+		d.Fatalf("%s: the write took only %v", d.step, took)
+	}
+}
+
+// The write takes nearly the default limit, which is longer than the default timeouts. Requests of each kind arrive meanwhile.
+func (d *drill) writeSlowly() {
+	var answered sync.WaitGroup
+	defer answered.Wait()
+	for _, r := range []driver.Request{
+		{SQL: "insert into t values(1)"},
+		{SQL: "update t set n = 2", Heavy: true},
+		{SQL: "begin; select * from t; insert into t values(3); commit"},
+		{SQL: "begin concurrent; insert into t values(4); commit"},
+		{SQL: "select * from t", Level: driver.LevelLinearizable},
+		{SQL: "select * from t", Level: driver.LevelStrong},
+	} {
+		conn := d.session(d.blog)
+		answered.Go(func() {
+			time.Sleep(time.Second)
+			if _, err := run(d, conn, r); err != nil {
+				d.Errorf("%s: %s: %v", d.step, r.SQL, err)
+			}
+		})
+	}
+	d.slowWrite(28)
 }
 
 func (d *drill) useUpTrials() {
