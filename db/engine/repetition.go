@@ -115,9 +115,9 @@ func (h *resultHash) ofWrite(w *writer, o stepOutcome, err error) uint64 {
 	return mix(mix(h.ofRead(err), uint64(o.rowsAffected)), uint64(w.conn.LastInsertRowID()))
 }
 
-// repeat executes the statements of the history again. It returns ErrConflict if one has another result. After any other error
-// it is not known.
-func (h *history) repeat(w *writer) error {
+// repeat executes the statements of the history again, at no time before earliest. It returns ErrConflict if one has another
+// result. After any other error it is not known.
+func (h *history) repeat(w *writer, earliest int64) error {
 	ticks := w.ticks
 	defer func() { h.repeated += (w.ticks - ticks) * stepsPerCount }()
 	for _, r := range h.statements {
@@ -127,7 +127,7 @@ func (h *history) repeat(w *writer) error {
 			}
 			continue
 		}
-		r.step.Time = max(r.step.Time, w.state.time) // the transaction follows these entries, also in time
+		r.step.Time = max(r.step.Time, earliest)
 		hash := newResultHash()
 		result, err := r.repeat(w, hash)
 		h.repeated += hash.bytes

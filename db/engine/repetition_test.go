@@ -131,3 +131,28 @@ func TestConcurrentTime(t *testing.T) {
 		t.Errorf("since the end of the auction there are the events %q", got)
 	}
 }
+
+// A concurrent transaction does not pass a deadline that another one has seen expire under the lock, also if that has changed nothing.
+func TestConcurrentTimeAfterNoChange(t *testing.T) {
+	t.Parallel()
+	const expired = "unixepoch('subsec') >= (select ends from auction)"
+	l, e := openAt(t, NewestVersion)
+	l.must(e, "create table auction(ends); insert into auction values(0); create table bid(price)")
+	for name, look := range map[string]func(){
+		"a write without rows": func() { l.must(e, "delete from bid where "+expired) },
+		"a read": func() {
+			reader := l.begin(e)
+			reader.must("select max(price) from bid where " + expired)
+			reader.Kill(errFinished)
+		},
+	} {
+		l.must(e, "update auction set ends = unixepoch('subsec') + 5")
+		bid := l.beginConcurrent(e)
+		bid.must("insert into bid select 20 where not " + expired)
+		l.time += 10e9
+		look()
+		if _, err := bid.Finish(t.Context()); !errors.Is(err, ErrConflict) {
+			t.Errorf("after %s, the commit of the late bid returns %v", name, err)
+		}
+	}
+}

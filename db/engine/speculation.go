@@ -41,6 +41,9 @@ type speculation struct {
 	// resident is the transaction whose statements follow the entries, or nil. running is the one whose call holds
 	// Engine.applying, or nil. Both may be read without the lock.
 	resident, running atomic.Pointer[Transaction]
+	// lockedTime is the time of the newest statement of a transaction that kept the lock. Concurrent transactions that were open
+	// meanwhile follow it, also if it has no entry. Later ones do not, because an administrator may have set the time back.
+	lockedTime int64
 }
 
 // speculate executes the pending entries that the speculative state lacks. Afterwards t or no transaction is resident. If t must

@@ -123,14 +123,21 @@ func (t *Transaction) enter(w *writer) error {
 	if err := w.openSavepoint(); err != nil {
 		return err
 	}
-	t.time = max(t.time, w.state.time)
+	earliest, isSameState := w.state.time, t.base == w.state.chain.Hash
+	isOverdue := t.hasBase && !t.keepsLock && t.lockedTime != e.speculation.lockedTime
+	if isOverdue {
+		earliest = max(earliest, e.speculation.lockedTime)
+	}
+	t.time = max(t.time, earliest)
 	w.setContext(t.time, 0, t.values)
 	w.meter.beginEntry(unlimited)
 	var err error
 	switch {
 	case !t.hasBase:
 		t.history.origin = e.origin()
-	case t.base == w.state.chain.Hash: // the same rows as before
+	case isSameState && isOverdue:
+		err = t.history.repeat(w, earliest)
+	case isSameState:
 		err = t.replaySteps(w)
 	case t.keepsLock:
 		err = ErrOvertaken
@@ -139,10 +146,11 @@ func (t *Transaction) enter(w *writer) error {
 	case t.hasLostID:
 		err = fmt.Errorf("%w: the next id", ErrConflict)
 	default:
-		err = t.history.repeat(w)
+		err = t.history.repeat(w, earliest)
 	}
 	if err == nil {
 		t.hasBase, t.base, t.basis = true, w.state.chain.Hash, last(e.speculation.entries)
+		t.lockedTime = e.speculation.lockedTime
 	}
 	return err
 }
@@ -162,6 +170,9 @@ func (t *Transaction) review(w *writer) {
 	t.isLarge = t.isLarge || t.bytes > maxSmallBytes || w.meter.done.exceeds(w.state.limits.light) || w.left.schema || w.conn.HasTemporary()
 	if !t.keepsLock && (t.isLarge || t.history.isLong()) {
 		t.keepLock()
+	}
+	if t.keepsLock {
+		t.engine.speculation.lockedTime = t.time
 	}
 	if t.keepsLock && (t.basis == nil || t.Writes() || t.history.isLong()) { // IsCommitted will not compare reads
 		t.history.forget()
