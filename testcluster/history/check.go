@@ -20,6 +20,7 @@ func Check(history []*Transaction) []Anomaly {
 	c.observe()
 	c.intermediate()
 	c.unseen()
+	c.backward()
 	c.cycles()
 	return c.anomalies
 }
@@ -165,6 +166,11 @@ func (c *checker) addFinalReads(i int) {
 		return
 	}
 	reads := &Transaction{Client: fmt.Sprintf("final reads of #%d %s", i, t.Client), Outcome: Unknown, Begin: t.Begin, Session: t.Session, Stale: t.Stale}
+	for _, o := range t.Operations[:t.provisional()] {
+		if o.Kind == Clock && t.Outcome == Aborted { // otherwise the transaction itself may count, with the same times
+			reads.Operations = append(reads.Operations, o)
+		}
+	}
 	for _, v := range found {
 		reads.Operations = append(reads.Operations, Operation{Kind: Read, Key: v.list.name, List: v.values})
 	}

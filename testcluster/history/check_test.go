@@ -17,6 +17,7 @@ import (
 //	E 1-4 follows=A x+3   comes after A
 //	F 1-4 save x+1 undo release
 //	G 1-! x+1 y=2 confirm  its reads so far are final
+//	H 1-4 @7 x+1@8        reads the time 7, and stores the time 8 with its append
 func parse(t *testing.T, text string) (history []*Transaction) {
 	t.Helper()
 	number := func(text string) int64 {
@@ -41,6 +42,7 @@ func parse(t *testing.T, text string) (history []*Transaction) {
 			tx.End = number(end)
 		}
 		for _, field := range fields[2:] {
+			field, at, hasTime := strings.Cut(field, "@")
 			key, value, reads := strings.Cut(field, "=")
 			list, appended, appends := strings.Cut(field, "+")
 			switch {
@@ -59,11 +61,14 @@ func parse(t *testing.T, text string) (history []*Transaction) {
 			case appends:
 				tx.Operations = append(tx.Operations, Operation{Kind: Append, Key: list, Value: number(appended)})
 			default:
-				kind, known := map[string]Kind{"save": Savepoint, "undo": RollbackTo, "release": Release}[field]
+				kind, known := map[string]Kind{"save": Savepoint, "undo": RollbackTo, "release": Release, "": Clock}[field]
 				if !known {
 					t.Fatalf("no operation %q", field)
 				}
 				tx.Operations = append(tx.Operations, Operation{Kind: kind})
+			}
+			if hasTime {
+				tx.Operations[len(tx.Operations)-1].Time = number(at)
 			}
 		}
 		named[tx.Client] = tx
@@ -230,6 +235,49 @@ func TestCheck(t *testing.T) {
 		{"unknown, read before it began", `
 			A 1-2 x=1
 			B 3-? x+1`, "G1c-realtime"},
+
+		{"times in order", `
+			A 1-9 @3 x+1@5
+			B 1-9 x+2@5
+			C 1-9 @5 x=1,2 @6`, ""},
+		{"equal times have no order", `
+			A 1-9 x+1@5
+			B 1-9 x+2@5
+			C 1-9 x+3@5
+			D 1-9 x=2,3,1`, ""},
+		{"a write in the past", `
+			A 1-9 x+1@5
+			B 1-9 x+2@4
+			C 1-9 x=1,2`, "clock"},
+		{"a bid after the end of the auction", `
+			A 1-9 @4 x+1
+			B 1-9 @5 x= y+2`, "clock"},
+		{"a write in the past behind one without a time", `
+			A 1-9 x+1@7
+			B 1-9 x+2 y+2
+			C 1-9 y+3@4
+			D 1-9 z+4@5
+			E 1-9 x=1,2 y=2,3`, "clock"},
+		{"times against the order of the clients", `
+			A 1-2 @5
+			B 3-4 @4`, "clock"},
+		{"a time within another transaction", `
+			A 1-9 @4 @6
+			B 1-9 @5`, "clock"},
+		{"two transactions at the same two times", `
+			A 1-9 @4 @6
+			B 1-9 @4 @6`, "clock"},
+		{"time decreases in a transaction", `
+			A 1-9 @5 x+1@4`, "internal"},
+		{"the time of a final read", `
+			A 1-9 x+1@4
+			B 1-! @5 x=`, "clock"},
+		{"a provisional time", `
+			A 1-9 x+1@4
+			B 1-! x= y+2 @5`, ""},
+		{"the times of an unknown outcome count once", `
+			A 1-? @4 y= @5 x+1@6
+			B 1-9 x=1`, ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			var got []string

@@ -6,7 +6,9 @@ import (
 )
 
 // stages contains the dependencies among which cycles are searched, with the most severe anomalies first.
-var stages = []dependency{ww, ww | wr, ww | wr | rw, ww | realtime, ww | wr | realtime, ww | wr | rw | realtime}
+var stages = []dependency{
+	ww, ww | wr, ww | wr | rw, ww | realtime, ww | wr | realtime, ww | wr | rw | realtime, ww | wr | rw | realtime | clock,
+}
 
 // cycles reports a short cycle for each component in which none was reported yet.
 func (c *checker) cycles() {
@@ -136,6 +138,9 @@ func (c *checker) reportCycle(cycle []edge) {
 	if kinds&realtime != 0 {
 		name += "-realtime"
 	}
+	if kinds&clock != 0 {
+		name = "clock"
+	}
 	c.report(name, lists, transactions, reasons...)
 }
 
@@ -148,6 +153,10 @@ func (c *checker) reason(e edge, a, b int) string {
 		return fmt.Sprintf("T%d reads %d in %s, which T%d appended", b, e.value, e.list.name, a)
 	case e.kind == rw:
 		return fmt.Sprintf("T%d reads %s without %d, which T%d appended", a, e.list.name, e.value, b)
+	case e.kind == clock:
+		from, _ := c.span(int(e.from))
+		to, _ := c.span(int(e.to))
+		return fmt.Sprintf("T%d sees the time %d, and T%d the time %d", a, from.first, b, to.last)
 	case c.history[e.to].Follows == c.history[e.from]:
 		return fmt.Sprintf("T%d follows it in one request", b)
 	}

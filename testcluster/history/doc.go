@@ -15,6 +15,9 @@
 // Stale, and to a Stale one within its session. The history is strictly serializable if the dependencies have no cycle.
 // [Check] returns an [Anomaly] with a short cycle for each strongly connected component of the graph.
 //
+// An [Operation] may also return or store the time of the database. This time never decreases in the order, so a transaction
+// depends on those that have seen an earlier time than it has.
+//
 // A transaction with an unknown outcome counts as committed if a transaction that counts has read one of its values.
 //
 // From the first append on, reads are provisional: they may show values that are never committed, and the transaction then
@@ -36,6 +39,7 @@
 //	G-single              a cycle with one rw
 //	G2                    a cycle with several rw
 //	…-realtime            the same, with the order of time in it
+//	clock                 a cycle with the order of the times that the transactions have seen
 //
 // # What it does not do
 //

@@ -15,6 +15,8 @@ const (
 	rw
 	// realtime is the order of the end of one transaction and the beginning of another.
 	realtime
+	// clock is the order of the times that transactions have seen.
+	clock
 )
 
 // edge states that from comes before to.
@@ -28,7 +30,7 @@ type edge struct {
 
 // graph has a node for each transaction, followed by nodes for moments. A moment is the end of a transaction. Later
 // moments, and transactions that began later, come after it. With moments, the number of edges for the order of time is
-// linear.
+// linear. The times on the clock of the database have moments of their own.
 type graph struct {
 	transactions int
 	nodes        int
@@ -46,6 +48,7 @@ func (c *checker) graph() *graph {
 		}
 	}
 	g.addTime(c)
+	g.addClock(c)
 	g.sort()
 	return g
 }

@@ -34,6 +34,8 @@ const (
 	RollbackTo
 	// Release releases the newest savepoint and keeps the changes after it.
 	Release
+	// Clock reads Time.
+	Clock
 )
 
 // Operation is a step of a transaction. An append without an answer is included because it may have been executed.
@@ -42,16 +44,24 @@ type Operation struct {
 	Key   string
 	Value int64
 	List  []int64
+	// Time is the time that the operation has returned or stored, by the clock of the database, or 0.
+	Time int64
 }
 
 func (o Operation) String() string {
+	var text string
 	switch o.Kind {
 	case Append:
-		return fmt.Sprintf("%s+%d", o.Key, o.Value)
+		text = fmt.Sprintf("%s+%d", o.Key, o.Value)
 	case Read:
-		return fmt.Sprintf("%s=%v", o.Key, o.List)
+		text = fmt.Sprintf("%s=%v", o.Key, o.List)
+	default:
+		text = [...]string{Savepoint: "savepoint", RollbackTo: "rollback-to", Release: "release", Clock: "clock"}[o.Kind]
 	}
-	return [...]string{Savepoint: "savepoint", RollbackTo: "rollback-to", Release: "release"}[o.Kind]
+	if o.Time != 0 {
+		text += fmt.Sprint("@", o.Time)
+	}
+	return text
 }
 
 // Transaction is a transaction from the point of view of its client.

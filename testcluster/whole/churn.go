@@ -145,7 +145,7 @@ func (ch *churn) check(client *Client) bool {
 	return client.insist("checking", func(ctx context.Context) error {
 		results, err := client.execute(ctx, driver.Request{SQL: inventory, Level: driver.LevelLinearizable})
 		if err == nil {
-			client.ledger.checkInventory(ch.cluster.T, results[0].rows)
+			client.ledger.checkInventory(ch.cluster.T, results)
 		}
 		return err
 	})

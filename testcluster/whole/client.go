@@ -25,6 +25,8 @@ type Client struct {
 	requests  int
 	// thinks reports that the client is sometimes idle in a transaction for a long time.
 	thinks bool
+	// oneLeader reports that the leader and its clock do not change while the client works.
+	oneLeader bool
 	// last is the name of a row that the client knows to exist, or "".
 	last string
 	// drops contains the statements that drop the tables which requests of the kind Rebuild may have left.

@@ -27,7 +27,8 @@
 //   - A session sees its own writes, and at least the rows that another session of the same connector has seen. A
 //     linearizable read sees every acknowledged row.
 //   - One order of all transactions, pipelined and concurrent, explains all reads (package history). This includes the reads
-//     of transactions that did not commit, unless they were provisional.
+//     of transactions that did not commit, unless they were provisional. The times that transactions have read or stored
+//     do not decrease in this order.
 //   - A database exists from its creation until its drop, and has nothing of an earlier one with its name.
 //   - Each client can write again.
 //   - The databases of all nodes, including the internal tables, are equal and undamaged.

@@ -1,6 +1,7 @@
 package whole
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -144,20 +145,23 @@ type found struct {
 
 // check compares the content of the database with the results of the clients' writes.
 func (l *Ledger) check(t *testing.T, admin *Client) {
-	if rows, err := admin.Query(inventory); err != nil {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	if results, err := admin.execute(ctx, driver.Request{SQL: inventory}); err != nil {
 		t.Errorf("violation: the database cannot be read: %v", err)
 	} else {
-		l.checkInventory(t, rows)
+		l.checkInventory(t, results)
 	}
 }
 
-// inventory lists the rows and tables of a database.
-const inventory = "select name, count(*), min(id) from t group by name union all select name, 1, 0 from sqlite_schema"
+// inventory lists the rows and tables of a database, and then the times of its lists.
+const inventory = "select name, count(*), min(id) from t group by name union all select name, 1, 0 from sqlite_schema;" +
+	storedTimes
 
-// checkInventory is check for the result of inventory.
-func (l *Ledger) checkInventory(t *testing.T, rows [][]any) {
+// checkInventory is check for the results of inventory.
+func (l *Ledger) checkInventory(t *testing.T, results []result) {
 	there := make(map[string]found)
-	for _, row := range rows {
+	for _, row := range results[0].rows {
 		there[row[0].(string)] = found{int(row[1].(int64)), row[2].(int64)}
 	}
 	l.mu.Lock()
@@ -167,6 +171,7 @@ func (l *Ledger) checkInventory(t *testing.T, rows [][]any) {
 			l.wrong(t, w.client, w.begun, fmt.Sprintf("%v: %s; the result was: %v", w, text, w.err))
 		}
 	}
+	l.addStoredTimes(results[1].rows)
 	for _, anomaly := range history.Check(l.transactions) {
 		t.Errorf("violation: %v", anomaly)
 	}

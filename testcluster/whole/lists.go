@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -16,9 +17,10 @@ const (
 	// listSchema creates the tables of the lists that package history checks. A list is either rows or a text. Rows have a
 	// place, because the IDs of concurrent transactions are not in the order of their commits. An append to a text has the
 	// same result after any other append.
-	listSchema = `create table if not exists element(id integer primary key, list integer not null, value integer not null, place integer not null);
+	listSchema = `create table if not exists element(id integer primary key, list integer not null, value integer not null, place integer not null,
+			at integer not null default (` + milliseconds + `));
 		create index if not exists element_place on element(list, place);
-		create table if not exists text(list integer primary key, value text not null) without rowid`
+		create table if not exists text(list integer primary key, value text not null) without rowid;` + timeSchema
 	// listCount is the number of lists. It is small, so that transactions conflict.
 	listCount = 4
 	// longThought is the maximum time that a client is idle in a transaction. The cluster ends an idle transaction if
@@ -61,10 +63,13 @@ func (r *request) listSteps() (steps []listStep) {
 		}
 		steps = append(steps, step(r.random.IntN(listCount)))
 	}
+	if r.random.IntN(3) == 0 {
+		steps = slices.Insert(steps, r.random.IntN(len(steps)+1), r.clockRead())
+	}
 	return steps
 }
 
-// lists appends to lists and reads them in a transaction with one or several requests.
+// lists appends to lists, and reads them and the clock, in a transaction with one or several requests.
 func (r *request) lists(ctx context.Context) error {
 	t := &history.Transaction{Client: r.name, Begin: r.cluster.History.now()}
 	steps := r.listSteps()
@@ -84,6 +89,7 @@ func (r *request) endList(t *history.Transaction, err error) error {
 			t.Outcome = history.Unknown
 		}
 	}
+	r.keepOrderedTimes(t)
 	r.ledger.addTransaction(t)
 	return err
 }
@@ -109,6 +115,7 @@ func (r *request) listRequest(ctx context.Context, t *history.Transaction, steps
 func (r *request) listTransaction(ctx context.Context, t *history.Transaction, steps []listStep) error {
 	begin := r.anyBegin()
 	t.Client += ", " + begin
+	r.exclusive = begin == pipelined
 	if _, err := r.execute(ctx, driver.Request{SQL: begin}); err != nil {
 		return err
 	}
@@ -169,7 +176,9 @@ func (r *request) noteStep(t *history.Transaction, s listStep, answer *result) {
 	if answer == nil {
 		return
 	}
-	if text, _ := answer.rows[0][0].(string); text != "" {
+	if s.Kind == history.Clock {
+		s.Time = answer.rows[0][0].(int64)
+	} else if text, _ := answer.rows[0][0].(string); text != "" {
 		for word := range strings.SplitSeq(text, ",") {
 			value, err := strconv.ParseInt(word, 10, 64)
 			if err != nil {

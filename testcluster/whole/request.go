@@ -54,6 +54,8 @@ type request struct {
 	begun  time.Time
 	random *rand.Rand
 	writes []*write
+	// exclusive reports that the request is a transaction on lists that holds the write lock.
+	exclusive bool
 }
 
 // wrong reports a wrong result.
