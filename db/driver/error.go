@@ -101,7 +101,7 @@ type Error struct {
 func (e *Error) Error() string { return e.Message }
 
 // Index returns the log index of the entry that failed, or 0 if the error concerns a single attempt. For ClassGone, it is the
-// index as of which the tables can be copied, or later.
+// index as of which the tables can be copied, or later. Within a transaction, it includes the entries that the transaction has seen.
 func (e *Error) Index() uint64 { return e.index }
 
 // markExecuted turns e into the error of a request that was executed, and whose rows are missing because of e.

@@ -26,7 +26,8 @@ type Error struct {
 	// Applied reports that the statement was executed although it returned an error.
 	Applied bool
 	// Index is the index of the log entry that has this error. It is 0 if the error concerns only the current attempt
-	// and does not show the result of an earlier one.
+	// and does not show the result of an earlier one. For an error within a transaction, it includes the entries that the
+	// transaction has seen.
 	Index raft.Index
 	// Unprepared reports that SQLite could not prepare the statement, so that nothing was proposed.
 	Unprepared bool

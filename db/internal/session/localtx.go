@@ -51,6 +51,7 @@ func (t *localTx) commit(ctx context.Context, c *sqlpb.Commit) (raft.Index, *fau
 		index, failed := t.tx.Commit(ctx, c.Seq)
 		if !t.broken() {
 			t.session.open(t)
+			failed.Index = t.tx.Seen() // of the rows that violate a foreign key
 		}
 		return index, failed
 	})
@@ -70,6 +71,7 @@ func (t *localTx) run(ctx context.Context, e *execution) *fault.Error {
 		if t.tx.Body.RolledBack() && failed.Class == sqlpb.Class_CLASS_SQL {
 			t.session.endTransaction(errRolledBack)
 		}
+		failed.Index = t.tx.Seen() // the error, or the rows before it, may show new entries
 		return failed
 	}
 	if e.last == nil { // only comments

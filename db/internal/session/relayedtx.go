@@ -103,8 +103,9 @@ func (t *relayedTx) run(ctx context.Context, e *execution) *fault.Error {
 		return failed
 	}
 	e.setValues(call.leaderErr.GetSessionValues())
+	failed.Index = raft.Index(call.leaderErr.GetIndex())
 	switch now := call.leaderErr.GetTransaction(); {
-	case now == sqlpb.Transaction_TRANSACTION_OPEN:
+	case now == sqlpb.Transaction_TRANSACTION_OPEN && failed.Class != sqlpb.Class_CLASS_SHUTTING_DOWN: // or it ends with this node
 		return failed
 	case now == sqlpb.Transaction_TRANSACTION_NONE && failed.Class == sqlpb.Class_CLASS_SQL: // the statement rolled it back
 		e.session.endTransaction(errRolledBack)

@@ -2063,7 +2063,7 @@ type Error struct {
 	Statement     uint32                 `protobuf:"varint,8,opt,name=statement,proto3" json:"statement,omitempty"`                                    // index in Execute.statements, from 0
 	Sql           string                 `protobuf:"bytes,9,opt,name=sql,proto3" json:"sql,omitempty"`                                                 // text of the failed statement if the request has several
 	Transaction   Transaction            `protobuf:"varint,10,opt,name=transaction,proto3,enum=rsqld.sql.v1.Transaction" json:"transaction,omitempty"` // after this error: an error of a statement does not end the transaction
-	Index         uint64                 `protobuf:"varint,11,opt,name=index,proto3" json:"index,omitempty"`                                           // log index of the entry with this error; zero: the error concerns a single attempt; see also CLASS_GONE
+	Index         uint64                 `protobuf:"varint,11,opt,name=index,proto3" json:"index,omitempty"`                                           // log index of the entry with this error, or that an open transaction has seen; zero: the error concerns a single attempt; see also CLASS_GONE
 	SessionValues *SessionValues         `protobuf:"bytes,12,opt,name=session_values,json=sessionValues,proto3" json:"session_values,omitempty"`       // after this error; missing: those of the request or of the previous Done
 	Applied       bool                   `protobuf:"varint,13,opt,name=applied,proto3" json:"applied,omitempty"`                                       // the request was executed, and only rows of its answer are missing
 	unknownFields protoimpl.UnknownFields
