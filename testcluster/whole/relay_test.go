@@ -71,7 +71,7 @@ func TestStopOfRelay(t *testing.T) {
 			group.Go(func() {
 				_, err := clients[i].execute(c.Context(), test.waiting)
 				failed, is := errors.AsType[*driver.Error](err)
-				if is && (failed.Retry != test.retry || failed.Class == driver.ClassCancelled) || !is && (err != nil || test.retry != "") {
+				if is && (failed.Retry != test.retry || failed.Class != driver.ClassShuttingDown) || !is && (err != nil || test.retry != "") {
 					c.Errorf("%s returns %#v", test.name, err)
 				}
 				clients[i].Close()
@@ -91,29 +91,40 @@ func TestStopOfRelay(t *testing.T) {
 }
 
 // A read that is cancelled, or passes its deadline, leaves its transaction open, although its rows take longer than a relay waits for
-// the confirmation.
+// the confirmation: because the network is slow, or the client.
 func TestCancelledReadKeepsTransaction(t *testing.T) {
 	atRelays(t, func(c *Cluster, relay *Node) {
-		const lasting = 150 * time.Millisecond
+		tests := []struct {
+			begin string
+			want  error
+			// lasting is the time until the context ends, and pause that until the client reads the rows.
+			lasting, pause time.Duration
+		}{
+			{pipelined, context.Canceled, 10 * time.Millisecond, 0},
+			{concurrent, context.Canceled, 150 * time.Millisecond, 0},
+			{pipelined, context.DeadlineExceeded, 150 * time.Millisecond, 0},
+			{pipelined, context.Canceled, 800 * time.Millisecond, 1500 * time.Millisecond},
+		}
 		c.Network.Throttle(Between(c.Leader().number, relay.number), 1<<20)
 		client := c.Client(relay.number)
-		for _, begin := range begins {
-			for _, want := range []error{context.Canceled, context.DeadlineExceeded} {
-				c.must(errors.Join(client.Exec(begin), client.Exec(insert("kept"))))
-				ctx, cancel := context.WithTimeout(c.Context(), 2*lasting)
-				if want == context.Canceled {
-					time.AfterFunc(lasting, cancel)
-				}
-				if _, err := client.execute(ctx, driver.Request{SQL: manyRows(4000)}); !errors.Is(err, want) {
-					c.Errorf("%s: the read ends with %v, want %v", begin, err, want)
-				}
-				if err := client.conn.Commit(c.Context()); err != nil {
-					c.Errorf("%s, %v: the commit returns %v", begin, want, err)
-				}
-				cancel()
+		for _, test := range tests {
+			c.must(errors.Join(client.Exec(test.begin), client.Exec(insert("kept"))))
+			ctx, cancel := context.WithTimeout(c.Context(), test.lasting)
+			defer cancel()
+			if test.want == context.Canceled {
+				ctx, cancel = context.WithCancel(c.Context())
+				time.AfterFunc(test.lasting, cancel)
+			}
+			results, err := client.conn.Execute(ctx, driver.Request{SQL: manyRows(4000)})
+			time.Sleep(test.pause)
+			if _, err := collect(results, err); !errors.Is(err, test.want) {
+				c.Errorf("%v: the read ends with %v", test, err)
+			}
+			if err := client.conn.Commit(c.Context()); err != nil {
+				c.Errorf("%v: the commit returns %v", test, err)
 			}
 		}
-		if got, err := c.Admin().outcome("select count(*) from t"); got != "4" {
+		if got, err := c.Admin().outcome("select count(*) from t"); got != fmt.Sprint(len(tests)) {
 			c.Errorf("%s transactions have committed, %v", got, err)
 		}
 	})
@@ -165,19 +176,16 @@ func TestTransactionAtStalledRelay(t *testing.T) {
 	})
 }
 
-// A commit at a former leader says once that the transaction was not committed, at that node and through another one.
+// A commit that waits for the lock while its leader steps down says once that the transaction was not committed.
 func TestCommitAtFormerLeader(t *testing.T) {
 	t.Parallel()
 	Run(t, Options{Seed: *firstSeed, Configure: keepPower}, func(c *Cluster) {
-		clients := []*Client{c.Client(c.Leader().number), c.Client(c.Follower().number)}
-		for _, client := range clients {
-			c.must(errors.Join(client.Exec(concurrent), client.Exec(insert("lost"))))
-		}
-		c.Transfer()
-		for _, client := range clients {
-			if err := client.Exec("commit"); !mayRepeat(err) || strings.Count(err.Error(), "was not committed") != 1 {
-				c.Errorf("the commit returns %v", err)
-			}
+		leader := c.Leader().number
+		client, holder := c.Client(leader), c.Client(leader)
+		c.must(errors.Join(client.Exec(concurrent), client.Exec(insert("lost")), holder.Exec("begin immediate")))
+		c.Network.Cut(Apart(leader), 0)
+		if err := client.Exec("commit"); !mayRepeat(err) || strings.Count(err.Error(), "was not committed") != 1 {
+			c.Errorf("the commit returns %v", err)
 		}
 	})
 }

@@ -22,7 +22,7 @@ func TestSessionKeepsWhatTransactionSaw(t *testing.T) {
 	t.Parallel()
 	const count, duplicate = "select count(*) from seen", "into seen values(1)"
 	tests := []struct {
-		// before is executed in the transaction before the row is written.
+		// before is executed in the transaction before the row is written. Its result is not provisional.
 		before, statement, want, end string
 		// provisional executes the statement before the row is committed.
 		provisional bool
@@ -53,7 +53,9 @@ func TestSessionKeepsWhatTransactionSaw(t *testing.T) {
 			c.must(first.Exec("delete from seen"))
 			c.catchUp(lagging)
 			client := c.ClientWith(driver.Config{NoDiscovery: true}, lagging.number)
-			c.must(errors.Join(client.Exec(concurrent), client.Exec(cmp.Or(test.before, "select 1"))))
+			c.must(client.Exec(concurrent))
+			_, err := client.execute(c.Context(), driver.Request{SQL: cmp.Or(test.before, "select 1"), Level: driver.LevelLinearizable})
+			c.must(err)
 			look := func() {
 				if got, err := client.outcome(test.statement); got != test.want {
 					c.Errorf("%s returns %q, %v", test.statement, got, err)
