@@ -90,6 +90,32 @@ func TestStopOfRelay(t *testing.T) {
 	})
 }
 
+// A script that a planned stop ends between two statements reports this cause, and must not be repeated.
+func TestStopOfRelayWithinScript(t *testing.T) {
+	t.Parallel()
+	Run(t, Options{Seed: *firstSeed, Configure: keepPower}, func(c *Cluster) {
+		leader, relay := c.Leader(), c.Follower()
+		client, first, second := c.Client(relay.number, leader.number), c.Client(leader.number), c.Client(leader.number)
+		c.must(first.Exec("begin immediate"))
+		ended, locked := make(chan error, 1), make(chan error, 1)
+		go func() { ended <- client.Exec(insert("a") + ";" + insert("b")) }()
+		time.Sleep(held)
+		go func() { locked <- second.Exec("begin immediate") }()
+		time.Sleep(held)
+		c.must(errors.Join(first.Exec("commit"), <-locked))
+		relay.Stop()
+		c.must(second.Exec("commit"))
+		err := <-ended
+		failed, is := errors.AsType[*driver.Error](err)
+		if !is || failed.Class != driver.ClassShuttingDown || failed.Retry != driver.RetryNever || !strings.Contains(failed.SQL, "'b'") {
+			c.Errorf("the script returns %#v", failed)
+		}
+		if got, err := first.outcome("select group_concat(name) from t"); got != "a" {
+			c.Errorf("the script has written %q, %v", got, err)
+		}
+	})
+}
+
 // A read that is cancelled, or passes its deadline, leaves its transaction open, although its rows take longer than a relay waits for
 // the confirmation: because the network is slow, or the client.
 func TestCancelledReadKeepsTransaction(t *testing.T) {

@@ -67,6 +67,7 @@ func (t *localTx) run(ctx context.Context, e *execution) *fault.Error {
 	}
 	defer t.tx.Leave()
 	if failed := t.runTexts(ctx, e); failed != nil {
+		t.tx.Rest()     // the client may not read
 		e.sendPending() // the results of earlier statements remain valid
 		if t.tx.Body.RolledBack() && failed.Class == sqlpb.Class_CLASS_SQL {
 			t.session.endTransaction(errRolledBack)

@@ -37,6 +37,8 @@ type relayCall struct {
 	forwarded bool
 	// changedRows reports that a statement of the request has changed rows.
 	changedRows bool
+	// done is the number of statements whose results the client has received, and wrote is the number of writes among them.
+	done, wrote int
 
 	mu    sync.Mutex // guards the fields below
 	ended bool       // no more frames are expected, so cancel has no effect
@@ -256,6 +258,9 @@ func (c *relayCall) forward(ctx context.Context, answer *sqlpb.ServerFrame) (fin
 			c.last = answer
 			return true, nil
 		}
+		if c.done++; done.Wrote {
+			c.wrote++
+		}
 	}
 	c.forwarded = true
 	if c.only != nil { // a cancelled request must not cost the relay, and with it the transaction
@@ -301,6 +306,8 @@ func (c *relayCall) leaderError(ctx context.Context, e *sqlpb.Error) *fault.Erro
 		return c.session.server.cluster.LeaderLost(c.relay.leader, errors.New("it is shutting down"))
 	case e.Class == sqlpb.Class_CLASS_CANCELLED && c.changes && !c.forwarded && c.session.server.isClosing():
 		return fault.ShuttingDown() // the leader has executed nothing, and does not know why this node has cancelled the request
+	case e.Class == sqlpb.Class_CLASS_CANCELLED && c.changes && c.done > 0 && !e.Applied && c.session.server.isClosing():
+		return fault.AtStatement(int(e.Statement), e.Sql, fault.ShuttingDown()).After(c.done, c.wrote)
 	case e.Class == sqlpb.Class_CLASS_CANCELLED && ctx.Err() != nil && !c.changes:
 		return fault.Ended(ctx) // the leader does not know the reason of the cancellation
 	}
