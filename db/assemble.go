@@ -117,6 +117,9 @@ func (n *Node) assembleChanges() {
 		Life: n.life, Log: n.log, Quarantine: n.quarantine, Replica: n.replica, Self: n.self,
 		UpdateFitness: n.updateFitness, Versions: n.versions, Volume: n.volume, DiskReserve: n.config.DiskReserve,
 	})
+	n.repairer = heal.NewRepairer(heal.RepairerConfig{
+		Cluster: n.cluster, Databases: n.databases, Endpoint: n.endpoint, Log: n.log, Replica: n.replica, Self: n.self.Node,
+	})
 	n.stores = store.New(store.Config{
 		Clock: n.clock, Cluster: n.cluster, Databases: n.databases, Disk: n.disk, Life: n.life, Log: n.log,
 		Measured: n.measured, Quarantine: n.quarantine, Replica: n.replica, Self: n.self,
@@ -178,7 +181,7 @@ func (n *Node) start() {
 	for _, loop := range []func(context.Context){
 		n.followMembers, n.members.Run, n.peers.Seek, n.followLeader, n.clock.Monitor,
 		n.progress.Monitor, n.stores.MaintainSpace, n.trust.Run, n.sessions.MonitorUsers,
-		n.healer.Run, n.stores.RemoveAbandoned, n.healer.MonitorChains, n.upgrader.Run, n.verifier.Monitor,
+		n.healer.Run, n.repairer.Run, n.stores.RemoveAbandoned, n.healer.MonitorChains, n.upgrader.Run, n.verifier.Monitor,
 	} {
 		n.life.Go(func() { loop(n.life.Context()) })
 	}
@@ -209,7 +212,7 @@ func (n *Node) updateFitness() {
 	defer n.fitness.Unlock()
 	wrong, _ := n.clock.State()
 	// A leader installs no snapshot, so it could not heal.
-	needsSnapshot := n.databases.Quarantined() != nil || n.databases.Damage() != nil
+	needsSnapshot := n.databases.Quarantined() != nil || n.engine.Damage() != nil
 	if unfit := wrong || needsSnapshot || n.disk.OutOfSpace(); unfit != n.unfit {
 		n.unfit = unfit
 		n.replica.SetFit(!unfit) // wakes the replica

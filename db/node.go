@@ -71,6 +71,7 @@ type Node struct {
 	clock    *cluster.Clock
 	progress *cluster.Progress
 	healer   *heal.Healer
+	repairer *heal.Repairer
 	stores   *store.Stores
 	upgrader *store.Upgrader
 	trust    *trust.Keeper
@@ -139,7 +140,7 @@ func (n *Node) openParts(ctx context.Context) error {
 	if err := n.identify(ctx, conn.packets); err != nil {
 		return errors.Join(err, conn.Close())
 	}
-	log, recovered, err := n.openLog(ctx)
+	log, recovered, err := n.openStorage(ctx)
 	if err != nil {
 		return errors.Join(err, conn.Close())
 	}

@@ -17,6 +17,19 @@ import (
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
+// openStorage opens the log and the databases, and gives the file of default the entries that it has lost.
+func (n *Node) openStorage(ctx context.Context) (*wal.WAL, wal.Recovered, error) {
+	log, recovered, err := n.openLog(ctx)
+	if err != nil {
+		return nil, recovered, err
+	}
+	n.databases.UseLog(log)
+	if err := n.databases.RepairDefault(ctx); err != nil {
+		n.log.Error("the log cannot repair the database default: this node needs a snapshot", "node", n.self.Node, "err", err)
+	}
+	return log, recovered, nil
+}
+
 // openLog opens the log and the database. If the log is damaged, openLog repairs it, provided that the other nodes have
 // the missing entries. It opens the log first: without the log, the node must not run with its ID, so nothing may be
 // created for it.

@@ -32,10 +32,10 @@ func LeastVersion(c *commandpb.Command) uint32 {
 // UsesDatabases reports whether a command changes a named database or the catalog of databases.
 func UsesDatabases(c *commandpb.Command) bool { return c.GetDatabase() != 0 || ChangesCatalog(c) }
 
-// ChangesCatalog reports whether a command creates, drops or limits a database, or binds a user to one.
+// ChangesCatalog reports whether a command creates, drops, resets or limits a database, or binds a user to one.
 func ChangesCatalog(c *commandpb.Command) bool {
 	switch body := c.GetBody().(type) {
-	case *commandpb.Command_CreateDatabase, *commandpb.Command_DropDatabase, *commandpb.Command_LimitDatabase:
+	case *commandpb.Command_CreateDatabase, *commandpb.Command_DropDatabase, *commandpb.Command_LimitDatabase, *commandpb.Command_ResetDatabase:
 		return true
 	case *commandpb.Command_SetUser:
 		return body.SetUser.GetUser().GetDatabase() != ""

@@ -40,7 +40,7 @@ func (e *Engine) applyOwn(after raft.Index, entries []decodedEntry, done func([]
 		case applied >= entries[0].ID.Index:
 			return nil
 		case applied != after:
-			return damagef("%s ends at entry %d instead of %d", e.file(), applied, after)
+			return behindError(*e.generation.Load(), applied, after)
 		}
 		return e.applyAll(entries, expired, done)
 	})
@@ -59,7 +59,10 @@ func (e *Engine) asApplier(f func(expired func() bool) error) (err error) {
 	began := time.Now()
 	e.activity.begin(began)
 	defer e.activity.end()
-	if err := errors.Join(e.Quarantined(), e.suspension(), e.reopen()); err != nil {
+	if err := e.Quarantined(); err != nil && !e.isRepairing.Load() {
+		return err
+	}
+	if err := errors.Join(e.suspension(), e.reopen()); err != nil {
 		return err
 	}
 	e.touch()
@@ -71,6 +74,7 @@ func (e *Engine) asApplier(f func(expired func() bool) error) (err error) {
 // chain after each of its entries.
 func (e *Engine) applyAll(entries []decodedEntry, expired func() bool, done func([]raft.Result, []Chain)) error {
 	for len(entries) > 0 {
+		e.expected.horizon.Store(uint64(entries[len(entries)-1].ID.Index))
 		results, chain, err := e.applyNext(entries, expired)
 		done(results, chain)
 		if entries = entries[len(results):]; err != nil || len(entries) == 0 || expired() {

@@ -112,7 +112,7 @@ func (e *Engine) backup(
 
 // copy copies the pages of one read transaction.
 func (b *Backup) copy(ctx context.Context, e *Engine, watch func(BackupState)) error {
-	conn, err := e.generation.Load().open(e.limited(sqlite.CheckpointOptions()))
+	conn, err := e.openChecked(e.limited(sqlite.CheckpointOptions()))
 	if err != nil {
 		return err
 	}

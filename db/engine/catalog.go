@@ -173,6 +173,20 @@ func (w *writer) dropDatabase(c *commandpb.DropDatabase) error {
 	return nil
 }
 
+// checkReset returns an error unless a database can be reset. s is the state of default.
+func (s *state) checkReset(id DatabaseID) error {
+	if _, exists := s.databases().byID[id]; !exists || id == DefaultID {
+		return ErrNoDatabase
+	}
+	return nil
+}
+
+// resets reports whether an entry is a ResetDatabase of a database.
+func (d *decodedEntry) resets(id DatabaseID) bool {
+	reset := d.command.GetResetDatabase()
+	return reset != nil && DatabaseID(reset.Id) == id
+}
+
 // limitDatabase changes the maximum size of a database, also to less than its size.
 func (w *writer) limitDatabase(c *commandpb.LimitDatabase) error {
 	if _, exists := w.state.databases().byID[DatabaseID(c.Id)]; !exists {

@@ -100,6 +100,8 @@ func (h *contentHasher) hashNamed(named *cut, first [sha256.Size]byte) ([sha256.
 		sum, err := h.hashContent(f.conn)
 		all.Write(sum[:])
 		return err
+	}, func(id DatabaseID, damage error) error {
+		return fmt.Errorf("database %q: %w", named.set.catalog.Load().byID[id].Name, damage)
 	})
 	return [sha256.Size]byte(all.Sum(nil)), err
 }

@@ -28,6 +28,8 @@ type cut struct {
 	mu sync.Mutex // guards the fields below
 	// unread contains the databases that the cut has yet to read. The file is nil until the applier has kept it.
 	unread map[DatabaseID]*heldFile
+	// lacking contains the damage of each database that the cut cannot read.
+	lacking map[DatabaseID]error
 	// pinned counts the files in unread that have a connection.
 	pinned int
 }
@@ -62,10 +64,13 @@ func (cs *cuts) cancel(cause error) {
 // beginCut begins a cut of the databases from an ID on, at the current position. The caller must hold s.applying, with no entry applied
 // to them after the position, and must close the cut.
 func (s *Set) beginCut(ctx context.Context, from DatabaseID) *cut {
-	c := &cut{set: s, files: s.files(), ledger: s.ledger.clone(), unread: make(map[DatabaseID]*heldFile)}
+	c := &cut{set: s, files: s.files(), ledger: s.ledger.clone(), unread: make(map[DatabaseID]*heldFile),
+		lacking: make(map[DatabaseID]error)}
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
 	for id := range c.ledger.marks {
-		if id >= from {
+		if damage := s.DamageOf(id); id != DefaultID && damage != nil {
+			c.lacking[id] = damage
+		} else if id >= from {
 			c.unread[id] = nil
 		}
 	}
@@ -85,6 +90,8 @@ func (c *cut) keep(id DatabaseID) {
 	f, err := c.hold(id)
 	if err != nil {
 		c.cancel(err)
+	}
+	if f == nil {
 		return
 	}
 	if c.unread[id] = f; c.pinned < maxPinned {
@@ -94,21 +101,41 @@ func (c *cut) keep(id DatabaseID) {
 	}
 }
 
-// hold opens a database, which must be at the position of the cut.
+// hold opens a database, which must be at the position of the cut. It returns nil for a named one that is damaged, and adds it to
+// c.lacking. The caller must hold c.mu.
 func (c *cut) hold(id DatabaseID) (*heldFile, error) {
 	f, err := c.set.hold(c.files, id)
-	if err != nil {
+	if err == nil {
+		if err = c.checkPlace(f); err == nil {
+			return f, nil
+		}
+		err = errors.Join(err, f.close())
+	}
+	if id == DefaultID || !Damaged(err) || c.ctx.Err() != nil { // a snapshot may have replaced the files
 		return nil, err
 	}
-	switch at, mark := f.state.base.Applied.Index, c.ledger.marks[id]; {
+	delete(c.unread, id)
+	c.lacking[id] = c.set.beginOutage(id, err).Cause
+	return nil, nil
+}
+
+func (c *cut) checkPlace(f *heldFile) error {
+	switch at, mark := f.state.base.Applied.Index, c.ledger.marks[f.id]; {
 	case at > c.ledger.base.Applied.Index:
-		err = ErrReplaying
+		return ErrReplaying
+	case at < mark.Index:
+		return behindError(f.generation, at, mark.Index)
 	case f.state.chain != mark:
-		err = damagef("%s ends at entry %d with the chain %016x instead of %d with %016x", f.generation.file(), at, f.state.chain.Hash, mark.Index, mark.Hash)
-	default:
-		return f, nil
+		return foreignError(f.generation, at)
 	}
-	return nil, errors.Join(err, f.close())
+	return nil
+}
+
+// damageOf returns the reason why the cut lacks a database, or nil.
+func (c *cut) damageOf(id DatabaseID) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.lacking[id]
 }
 
 // take removes a database from those that the cut has yet to read, and returns its file, or nil if it is not one of them.
@@ -133,12 +160,14 @@ func (c *cut) take(id DatabaseID) (*heldFile, error) {
 	return f, nil
 }
 
-// each calls read with each database, by increasing ID.
-func (c *cut) each(read func(*heldFile) error) error {
+// each calls read with each database, by increasing ID. For one that is damaged, it calls lacks instead.
+func (c *cut) each(read func(*heldFile) error, lacks func(id DatabaseID, damage error) error) error {
 	for _, id := range c.ledger.ids() {
 		f, err := c.take(id)
 		if f != nil {
 			err = errors.Join(read(f), f.close())
+		} else if damage := c.damageOf(id); err == nil && damage != nil {
+			err = lacks(id, damage)
 		}
 		if err == nil {
 			continue
@@ -146,8 +175,10 @@ func (c *cut) each(read func(*heldFile) error) error {
 		if cause := context.Cause(c.ctx); cause != nil { // a snapshot may have replaced the files
 			return cause
 		}
-		if !deterministic(err) {
-			c.set.noteDamage(id, err)
+		if e := c.set.engine(id); f != nil && id != DefaultID && e != nil {
+			e.noteDamage(e.generation.Load(), err)
+		} else if f != nil && id != DefaultID && Damaged(err) && !deterministic(err) {
+			c.set.beginOutage(id, err)
 		}
 		return err
 	}
@@ -192,20 +223,20 @@ func (s *Set) hold(files namedFiles, id DatabaseID) (_ *heldFile, err error) {
 		return nil, err
 	}
 	if f.conn, err = openSnapshotReader(f.generation); err != nil {
-		return nil, fmt.Errorf("opening %s: %w", f.generation.file(), err)
+		return nil, fmt.Errorf("opening %s: %w", f.generation.file(), f.generation.asDamage(err))
 	}
 	f.bytes, err = databaseSize(f.conn)
 	if err = errors.Join(err, f.state.loadMeta(f.conn), f.state.loadUpload(f.conn)); err == nil && f.state.upload.First != 0 {
 		f.upload, err = os.Open(f.generation.upload().file())
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("reading %s: %w", f.generation.file(), err), f.close())
+		return nil, errors.Join(fmt.Errorf("reading %s: %w", f.generation.file(), f.generation.asDamage(err)), f.close())
 	}
 	return f, nil
 }
 
-// eachFile calls read with each database, by increasing ID. Unlike those of a cut, they are not at the same position. It continues after
-// a file that cannot be opened, and returns the first such error.
+// eachFile calls read with each database, by increasing ID. Unlike those of a cut, they are not at the same position. It omits named
+// ones that are damaged, continues after another file that cannot be opened, and returns the first such error.
 func (s *Set) eachFile(read func(*heldFile) error) (unopened error) {
 	s.root.connecting.RLock()
 	defer s.root.connecting.RUnlock()
@@ -217,11 +248,14 @@ func (s *Set) eachFile(read func(*heldFile) error) (unopened error) {
 		if life.Err() != nil {
 			return context.Cause(life)
 		}
+		if s.Outage(id) != nil {
+			continue
+		}
 		if f, err := s.hold(s.files(), id); err == nil {
 			if err := errors.Join(read(f), f.close()); err != nil {
 				return err
 			}
-		} else if unopened == nil {
+		} else if unopened == nil && (id == DefaultID || !Damaged(err)) {
 			unopened = err
 		}
 	}

@@ -36,34 +36,25 @@ func (e *Engine) noteDamage(in *generation, err error) {
 		return
 	}
 	e.damage.Store(&damage{generation: in, err: fmt.Errorf("a read found that the database is damaged: %w", err)})
-	if e.id != DefaultID {
-		e.set.damaged.Store(e.id, e.Damage)
-	}
 	e.log.Error("a read found that the database is damaged", "file", in.file(), "err", err)
 }
 
-// DismissDamage forgets the damage that reads have found in files whose structure is intact. Such a file has an index that
-// disagrees with its table. The caller has found that no snapshot repairs it, so it is a fault of the database and not
-// of this node.
+// DismissDamage calls Engine.DismissDamage for each database.
 func (s *Set) DismissDamage(ctx context.Context) {
-	s.root.dismissDamage(ctx)
-	for id := range s.damaged.Range {
-		if e, err := s.Engine(id.(DatabaseID)); err == nil { // otherwise the damage remains
-			e.dismissDamage(ctx)
-		}
+	for _, e := range append(s.loaded(), s.root) {
+		e.DismissDamage(ctx)
 	}
 }
 
-func (e *Engine) dismissDamage(ctx context.Context) {
+// DismissDamage forgets the damage that reads have found if the structure of the file is intact. Such a file has an index that
+// disagrees with its table. The caller has found that no copy from another node repairs it, so it is a fault of the database and
+// not of this node.
+func (e *Engine) DismissDamage(ctx context.Context) {
 	d := e.damage.Load()
 	if d == nil || d.generation != e.generation.Load() || d.isPhysical.Load() {
 		return
 	}
-	e.connecting.RLock()
-	defer e.connecting.RUnlock()
-	ctx, cancel := e.within(ctx)
-	defer cancel()
-	if err := e.checkStructure(ctx); err != nil {
+	if err := e.checkFile(ctx); err != nil {
 		d.isPhysical.Store(Damaged(err))
 		return
 	}
@@ -86,10 +77,17 @@ func (f *finding) holds(of *generation) bool {
 	return f != nil && f.generation == of && time.Since(f.at) < findingTime
 }
 
+// checkFile is checkStructure for a caller that is not the applier.
+func (e *Engine) checkFile(ctx context.Context) error {
+	e.connecting.RLock()
+	defer e.connecting.RUnlock()
+	ctx, cancel := e.within(ctx)
+	defer cancel()
+	return e.checkStructure(ctx)
+}
+
 // checkStructure returns an error unless all committed pages and rows can be read.
 func (e *Engine) checkStructure(ctx context.Context) error {
-	// PRAGMA quick_check begins its report about pages with this text. Its other rows are about constraints and indexes.
-	const aboutPages = "*** in database"
 	g := e.generation.Load()
 	if e.intact.Load().holds(g) {
 		return nil
@@ -98,18 +96,25 @@ func (e *Engine) checkStructure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err = errors.Join(checkPages(ctx, conn), conn.Close()); err == nil {
+		e.intact.Store(&finding{g, time.Now()})
+	}
+	return err
+}
+
+// checkPages returns an error unless all pages and rows of a connection can be read.
+func checkPages(ctx context.Context, conn *sqlite.Conn) error {
+	// PRAGMA quick_check begins its report about pages with this text. Its other rows are about constraints and indexes.
+	const aboutPages = "*** in database"
 	finish := interruptOnDone(ctx, conn.Interrupt)
-	err = queryInternal(conn, "PRAGMA quick_check", func(stmt *sqlite.Stmt) error {
+	err := queryInternal(conn, "PRAGMA quick_check", func(stmt *sqlite.Stmt) error {
 		if problem := stmt.ColumnText(0); strings.HasPrefix(problem, aboutPages) {
 			return damagef("%s", problem)
 		}
 		return nil
 	})
 	if finish(); deterministic(err) { // an expression of the schema fails for some row
-		err = nil
-	}
-	if err = errors.Join(err, conn.Close()); err == nil {
-		e.intact.Store(&finding{g, time.Now()})
+		return nil
 	}
 	return err
 }

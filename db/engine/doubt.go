@@ -32,6 +32,8 @@ type DoubtError struct {
 	// Extended is the extended code of Err.
 	Extended int
 	Err      error
+
+	database DatabaseID
 }
 
 func (e *DoubtError) Error() string {
@@ -93,15 +95,29 @@ func (s *Set) Confirm(e *DoubtError) {
 }
 
 // DoubtAt returns the extended code of the doubtful error that this node has or had at an entry. It is 0 if the node has
-// applied the entry and remembers no such error. known is false if the node has not tried the entry yet.
+// applied the entry and remembers no such error. known is false if the node has not tried the entry yet, or may have skipped it.
 func (s *Set) DoubtAt(index raft.Index) (extended int, known bool) {
-	ds, applied := &s.root.doubts, s.Applied() >= index
+	ds, applied := &s.root.doubts, s.Applied() >= index && !s.mayHaveSkipped(index)
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	if d := ds.find(index); d != nil && (d.confirmed || !applied) {
 		return d.extended, true
 	}
 	return 0, applied
+}
+
+// mayHaveSkipped reports whether an applied entry may belong to a database with an outage.
+func (s *Set) mayHaveSkipped(index raft.Index) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ledger != nil {
+		for id, skipped := range s.ledger.skipped {
+			if s.ledger.marks[id].Index < index && index <= skipped {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // resolveDoubt returns nil if the doubtful error of an entry is its result. The entry has rolled the batch back.
@@ -113,7 +129,7 @@ func (e *Engine) resolveDoubt(r *Result) error {
 		return errors.Join(r.Err, err)
 	}
 	if e.config.ConfirmErrors && !e.doubts.note(r.Index, r.Extended) {
-		return &DoubtError{Index: r.Index, Extended: r.Extended, Err: r.Err}
+		return &DoubtError{Index: r.Index, Extended: r.Extended, Err: r.Err, database: e.id}
 	}
 	return nil
 }

@@ -42,8 +42,11 @@ type Engine struct {
 	reservedIDs reservedIDs
 	// damage is the first damage that a read has found. See Damage.
 	damage atomic.Pointer[damage]
-	// intact is the last success of checkStructure, and dismissed that of dismissDamage.
+	// intact is the last success of checkStructure, and dismissed that of DismissDamage.
 	intact, dismissed atomic.Pointer[finding]
+	expected          expectation
+	// isRepairing is set while a repair executes entries, which a quarantine does not prevent.
+	isRepairing atomic.Bool
 	// committed is the state after the last commit.
 	committed atomic.Pointer[state]
 
@@ -85,7 +88,7 @@ func openDefault(config Config, set *Set) (*Engine, error) {
 	e.temp.engine = e
 	found, isNew, err := e.find()
 	if err == nil {
-		err = e.open(found, isNew, filepath.Join(config.Dir, changesName))
+		err = e.open(found, filepath.Join(config.Dir, changesName), func() (*state, error) { return e.openDefaultFile(found, isNew) })
 	}
 	if err != nil {
 		return nil, fmt.Errorf("opening the database in %s: %w", config.Dir, err)
@@ -120,37 +123,41 @@ func (e *Engine) find() (found generation, isNew bool, err error) {
 	return found, isNew, nil
 }
 
-// open opens a generation, and the recorded changes in a directory.
-func (e *Engine) open(found generation, isNew bool, changesDir string) (err error) {
+// open opens the recorded changes in a directory, and a generation whose state openFile returns.
+func (e *Engine) open(found generation, changesDir string, openFile func() (*state, error)) (err error) {
 	e.begin()
 	e.generation.Store(&found)
 	e.changes, err = changes.Open(changes.Config{Dir: changesDir, MaxBytes: e.config.MaxChangesBytes, Logger: e.log})
 	if err != nil {
 		return err
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, e.changes.Close())
-		}
-	}()
-	if isNew {
-		if err := e.create(found); err != nil {
-			return err
-		}
-	}
-	if e.writer, err = e.openWriter(found, false); err != nil {
-		return err
-	}
-	next := e.writer.state.base.Applied.Index + 1
-	err = errors.Join(found.salvage(snapshot.IncomingPath(e.config.SnapshotDir, next)), found.removeOthers(e.writer.state.upload))
+	s, err := openFile()
 	if err != nil {
-		return errors.Join(err, e.writer.close())
+		return errors.Join(err, e.changes.Close())
 	}
-	e.publish(&e.writer.state, nil)
+	e.publish(s, nil)
 	e.readers = newReaders(e)
 	e.classifier = newClassifier(e)
 	e.checkpointer = startCheckpointer(e)
 	return nil
+}
+
+// openDefaultFile opens the writer of default, and removes what a crash has left of other generations.
+func (e *Engine) openDefaultFile(found generation, isNew bool) (_ *state, err error) {
+	if isNew {
+		if err := e.create(found); err != nil {
+			return nil, err
+		}
+	}
+	if e.writer, err = e.openWriter(found, false); err != nil {
+		return nil, err
+	}
+	next := e.writer.state.base.Applied.Index + 1
+	err = errors.Join(found.salvage(snapshot.IncomingPath(e.config.SnapshotDir, next)), found.removeOthers(e.writer.state.upload))
+	if err != nil {
+		return nil, errors.Join(err, e.writer.close())
+	}
+	return &e.writer.state, nil
 }
 
 // create creates the first generation. The file is closed before the generation becomes the current one, so that it has
@@ -195,9 +202,13 @@ func (e *Engine) reopen() error {
 		return nil
 	}
 	e.touch()
-	w, err := e.openWriter(*e.generation.Load(), false)
+	g := *e.generation.Load()
+	w, err := e.openWriter(g, false)
+	if e.id != DefaultID {
+		w, err = checkedWriter(w, g.asDamage(err), func(file *state) error { return e.expected.checkAgainst(g, file, e.committed.Load()) })
+	}
 	if err != nil {
-		return err
+		return e.contain(err)
 	}
 	e.writer = w
 	e.publish(&w.state, nil)

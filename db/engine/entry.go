@@ -199,6 +199,8 @@ func (w *writer) body(c *commandpb.Command, r *Result) (err error) {
 		return w.createDatabase(r.Index, body.CreateDatabase)
 	case *commandpb.Command_DropDatabase:
 		return w.dropDatabase(body.DropDatabase)
+	case *commandpb.Command_ResetDatabase:
+		return w.state.checkReset(DatabaseID(body.ResetDatabase.Id)) // the Set replaces the file
 	case *commandpb.Command_LimitDatabase:
 		return w.limitDatabase(body.LimitDatabase)
 	}

@@ -16,7 +16,7 @@ import (
 
 // A snapshot of several databases is one image:
 //
-//	the pages of each database, by increasing ID, each in a slot
+//	the pages of each database, by increasing ID, each in a slot; none of a damaged one
 //	the uploaded bytes of each unfinished restore, in the same order, each in a slot
 //	commandpb.StoredPosition with its checksum, and their length in 4 bytes, little-endian
 //
@@ -126,6 +126,9 @@ func readImage(image io.ReaderAt, size int64) (*ledger, []imagePart, error) {
 	}
 	var parts, uploads []imagePart
 	for _, d := range m.Databases {
+		if l.skipped[DatabaseID(d.Id)] != 0 {
+			continue
+		}
 		parts = append(parts, imagePart{id: DatabaseID(d.Id), size: d.Bytes})
 		if d.UploadBytes != 0 {
 			uploads = append(uploads, imagePart{id: DatabaseID(d.Id), isUpload: true, size: d.UploadBytes})

@@ -37,6 +37,9 @@ type ledger struct {
 	// marks contains the result chain of each database after its newest entry. If a replay has found that a file is ahead of
 	// the position, its mark is the end of the file.
 	marks map[DatabaseID]Chain
+	// skipped contains the newest entry of each database that the position has passed during an outage. The result chain after it
+	// is not known, and so that of the node is not.
+	skipped map[DatabaseID]raft.Index
 	// sum is the sum of the hashes of marks, and the hash of the node's result chain. newest is their highest index.
 	sum    uint64
 	newest raft.Index
@@ -51,7 +54,7 @@ func newLedger(s *state) *ledger {
 
 func (l *ledger) clone() *ledger {
 	c := *l
-	c.marks = maps.Clone(l.marks)
+	c.marks, c.skipped = maps.Clone(l.marks), maps.Clone(l.skipped)
 	return &c
 }
 
@@ -61,11 +64,24 @@ func (l *ledger) ids() []DatabaseID { return slices.Sorted(maps.Keys(l.marks)) }
 func (l *ledger) setMark(id DatabaseID, mark Chain) {
 	l.sum += mark.Hash - l.marks[id].Hash
 	l.marks[id], l.newest = mark, max(l.newest, mark.Index)
+	delete(l.skipped, id)
 }
+
+// skip records that the file of a database may lack an entry.
+func (l *ledger) skip(id DatabaseID, entry raft.Index) {
+	if l.skipped == nil {
+		l.skipped = make(map[DatabaseID]raft.Index)
+	}
+	l.skipped[id] = max(entry, l.newestOf(id))
+}
+
+// newestOf returns the newest entry of a database.
+func (l *ledger) newestOf(id DatabaseID) raft.Index { return max(l.marks[id].Index, l.skipped[id]) }
 
 func (l *ledger) removeMark(id DatabaseID) {
 	l.sum -= l.marks[id].Hash
 	delete(l.marks, id)
+	delete(l.skipped, id)
 }
 
 // advance moves the position behind an entry whose marks are set. It reports whether the result chain is known there.
@@ -82,16 +98,19 @@ func (l *ledger) advance(entry decodedEntry) (isKnown bool) {
 	return l.updateChain()
 }
 
-// updateChain sets the result chain of the position, unless a file is known to be ahead of it.
+// updateChain sets the result chain of the position, unless a file is known to be ahead of it or to lack entries.
 func (l *ledger) updateChain() (isKnown bool) {
-	if isKnown = l.newest <= l.base.Applied.Index; isKnown {
+	if isKnown = l.newest <= l.base.Applied.Index && len(l.skipped) == 0; isKnown {
 		l.chain = Chain{l.base.Applied.Index, l.sum}
 	}
 	return isKnown
 }
 
-// positionVersion is the version of commandpb.StoredPosition.
-const positionVersion = 1
+// The versions of commandpb.StoredPosition. The first one is written if it suffices, so that earlier programs read it.
+const (
+	positionVersion = 1
+	skippedVersion  = 2
+)
 
 // message returns the stored form of the ledger.
 func (l *ledger) message() (m *commandpb.StoredPosition, err error) {
@@ -102,16 +121,21 @@ func (l *ledger) message() (m *commandpb.StoredPosition, err error) {
 	if m.ConfigurationIndex != 0 {
 		m.Configuration, err = l.base.Configuration.AppendBinary(nil)
 	}
+	if len(l.skipped) > 0 {
+		m.Version = skippedVersion
+	}
 	for _, id := range l.ids() {
-		m.Databases = append(m.Databases, &commandpb.StoredDatabase{Id: uint64(id), Index: uint64(l.marks[id].Index), Chain: l.marks[id].Hash})
+		m.Databases = append(m.Databases, &commandpb.StoredDatabase{
+			Id: uint64(id), Index: uint64(l.marks[id].Index), Chain: l.marks[id].Hash, Skipped: uint64(l.skipped[id]),
+		})
 	}
 	return m, err
 }
 
 // ledgerOf is the inverse of message.
 func ledgerOf(m *commandpb.StoredPosition) (l *ledger, err error) {
-	if m.Version != positionVersion {
-		return nil, fmt.Errorf("it has version %d, and this program reads version %d: start a newer rsqld", m.Version, positionVersion)
+	if m.Version != positionVersion && m.Version != skippedVersion {
+		return nil, fmt.Errorf("it has version %d, and this program reads up to version %d: start a newer rsqld", m.Version, skippedVersion)
 	}
 	l = &ledger{marks: make(map[DatabaseID]Chain, len(m.Databases))}
 	l.base.Applied = raft.EntryID{Index: raft.Index(m.AppliedIndex), Term: raft.Term(m.AppliedTerm)}
@@ -126,6 +150,9 @@ func ledgerOf(m *commandpb.StoredPosition) (l *ledger, err error) {
 			return nil, errors.New("its databases are not in order")
 		}
 		l.setMark(DatabaseID(d.Id), Chain{raft.Index(d.Index), d.Chain})
+		if d.Skipped != 0 && d.Id != uint64(DefaultID) {
+			l.skip(DatabaseID(d.Id), raft.Index(d.Skipped))
+		}
 	}
 	if _, has := l.marks[DefaultID]; !has {
 		return nil, errors.New("it lacks the database default")

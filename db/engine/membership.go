@@ -1,12 +1,12 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"sync/atomic"
 
-	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
 )
@@ -94,29 +94,103 @@ func (e *Engine) followDefault() error {
 // openNamed opens the engine of a named database.
 func (s *Set) openNamed(id DatabaseID) (*Engine, error) {
 	root := s.root
-	g, err := s.files().find(id)
-	if err != nil {
-		return nil, err
+	g, missing := s.files().find(id)
+	if missing != nil && !Damaged(missing) {
+		return nil, missing
 	}
 	e := &Engine{
 		host: root.host, membership: membership{set: s, id: id, dropped: make(chan struct{})},
 		config: root.config, log: root.log.With("database", uint64(id)),
 	}
-	switch err := e.open(g, false, s.files().changesDir(id)); {
-	case sqliteCode(err) == sqlite.CodeError: // it lacks the internal tables, for example because it is empty
-		return nil, damagef("%v", err)
-	case err != nil:
+	if err := e.open(g, s.files().changesDir(id), func() (*state, error) { return e.openNamedFile(g, missing) }); err != nil {
 		return nil, fmt.Errorf("opening the database in %s: %w", g.dir, err)
 	}
 	e.touch()
 	return e, nil
 }
 
+// openNamedFile opens the writer of a named database. If its file is damaged or missing, an outage begins instead.
+func (e *Engine) openNamedFile(g generation, missing error) (*state, error) {
+	s, err := e.set, missing
+	if err == nil && s.Outage(e.id) == nil {
+		w, unopened := e.openWriter(g, false)
+		e.writer, err = checkedWriter(w, g.asDamage(unopened), func(file *state) error {
+			if err := s.checkComplete(e.id, g, file); err != nil {
+				return err
+			}
+			return g.removeOthers(file.upload)
+		})
+	}
+	if e.writer != nil {
+		return &e.writer.state, nil
+	}
+	if err = e.contain(err); s.Outage(e.id) == nil {
+		return nil, cmp.Or[error](err, errReplaced)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return e.stateWithoutFile(s.ledger.marks[e.id]), nil
+}
+
+// checkedWriter returns the results of openWriter if check accepts the state of the file. Otherwise it closes the writer.
+func checkedWriter(w *writer, err error, check func(*state) error) (*writer, error) {
+	if err != nil {
+		return nil, err
+	}
+	if err := check(&w.state); err != nil {
+		return nil, errors.Join(err, w.close())
+	}
+	return w, nil
+}
+
+// stateWithoutFile returns the state of a named database with an outage.
+func (e *Engine) stateWithoutFile(mark Chain) *state {
+	s := &state{format: CatalogFormat, cluster: e.set.root.Cluster(), chain: mark}
+	s.base.Applied.Index = mark.Index
+	e.complete(s)
+	return s
+}
+
 // createNamed creates the file of the database that an entry has added to the catalog, and returns its result chain. It replaces
 // what an earlier attempt has left.
 func (s *Set) createNamed(entry raft.EntryID) (Chain, error) {
 	g := s.files().first(DatabaseID(entry.Index))
-	if err := errors.Join(removeTree(g.dir), g.begin()); err != nil {
+	if err := removeTree(g.dir); err != nil {
+		return Chain{}, err
+	}
+	mark, err := s.createEmpty(g, entry)
+	if err != nil {
+		return Chain{}, err
+	}
+	s.open.setSize(DatabaseID(entry.Index), g.size())
+	return mark, g.commit(wal.OS())
+}
+
+// resetNamed replaces the file of a database by an empty one as of an entry, and returns its result chain.
+func (s *Set) resetNamed(id DatabaseID, entry raft.EntryID) (Chain, error) {
+	s.cuts.keep(id)
+	e, err := s.Load(id)
+	if err != nil {
+		return Chain{}, err
+	}
+	g := e.generation.Load().next()
+	if err := removeTree(g.path()); err != nil {
+		return Chain{}, err
+	}
+	mark, err := s.createEmpty(g, entry)
+	if err != nil {
+		return Chain{}, err
+	}
+	file, err := e.stateOf(g)
+	if err != nil {
+		return Chain{}, err
+	}
+	return mark, e.replaceFile(g, file)
+}
+
+// createEmpty creates a generation of a named database whose first entry is given, and returns its result chain.
+func (s *Set) createEmpty(g generation, entry raft.EntryID) (Chain, error) {
+	if err := g.begin(); err != nil {
 		return Chain{}, err
 	}
 	w, err := s.root.openWriter(g, true)
@@ -134,6 +208,5 @@ func (s *Set) createNamed(entry raft.EntryID) (Chain, error) {
 	if err := errors.Join(err, w.finish(), w.close()); err != nil {
 		return Chain{}, fmt.Errorf("creating %s: %w", filepath.Dir(g.file()), err)
 	}
-	s.open.setSize(DatabaseID(entry.Index), g.size())
-	return w.state.chain, g.commit(wal.OS())
+	return w.state.chain, nil
 }

@@ -70,7 +70,7 @@ func openReader(e *Engine) (*sqlite.Conn, error) {
 	if err := e.Quarantined(); err != nil { // the read may have waited for DropRows
 		return nil, err
 	}
-	conn, err := e.generation.Load().open(e.limited(sqlite.ReaderOptions()))
+	conn, err := e.openChecked(e.limited(sqlite.ReaderOptions()))
 	if err != nil {
 		return nil, fmt.Errorf("opening a reader: %w", err)
 	}

@@ -52,6 +52,8 @@ const (
 	linearCompilation rule = 4
 	// scheduledVerification: the leader makes all nodes compare their content at intervals, and the hash covers indexes.
 	scheduledVerification rule = 4
+	// resetDatabases: a named database can be replaced by an empty one, which lets a restore replace a damaged one.
+	resetDatabases rule = 4
 )
 
 // settingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database
@@ -95,6 +97,9 @@ func checkCommandRules(c *commandpb.Command, version uint32) error {
 	}
 	if command.UsesDatabases(c) && !namedDatabases.in(version) {
 		return namedDatabases.needs("a named database", version)
+	}
+	if c.GetResetDatabase() != nil && !resetDatabases.in(version) {
+		return resetDatabases.needs("the restore of a damaged database", version)
 	}
 	return checkSettingRules(c.GetChangeSettings().GetSettings(), version)
 }

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,10 +39,11 @@ type Set struct {
 
 	// engines contains the *Engine of each named database that was used, by DatabaseID.
 	engines sync.Map
-	// damaged contains, by DatabaseID, a func() error that returns the damage of a named database.
-	damaged sync.Map
-	open    *openFiles
-	cuts    cuts
+	outages outageTable
+	// log is the argument of UseLog, or nil.
+	log  atomic.Pointer[Log]
+	open *openFiles
+	cuts cuts
 
 	// advanced holds a signal when the ledger is not durable.
 	advanced chan struct{}
@@ -83,23 +83,23 @@ func OpenSet(config Config) (_ *Set, err error) {
 	if err != nil {
 		return nil, errors.Join(err, s.root.close())
 	}
-	s.useLedger(l)
+	if s.useLedger(l); l != nil {
+		s.checkDefault()
+	}
 	s.working.Go(func() { s.open.run(s.stop) })
 	s.working.Go(s.keepDurable)
 	return s, nil
 }
 
-// storedLedger returns the ledger that belongs to default, or nil if default has no catalog. A crash during the first entry about
-// databases can leave a ledger without a catalog, but none with a named database.
+// storedLedger returns the ledger that belongs to default, or nil if the node has no catalog. A crash during the first entry about
+// databases can leave a ledger without a catalog. If it has a named database, default lacks entries.
 func (s *Set) storedLedger() (*ledger, error) {
 	l, err := s.files().readLedger()
 	switch hasCatalog := s.root.committed.Load().hasCatalog(); {
 	case err != nil && (hasCatalog || !errors.Is(err, fs.ErrNotExist)):
 		return nil, fmt.Errorf("%w; restore that file, or replace this node", err)
-	case hasCatalog:
+	case hasCatalog, l != nil && len(l.marks) > 1:
 		return l, nil
-	case l != nil && len(l.marks) > 1:
-		return nil, fmt.Errorf("%s is older than the databases in %s: restore that file, or replace this node", s.root.file(), s.files().dir())
 	}
 	return nil, nil
 }
@@ -109,19 +109,26 @@ func (s *Set) useLedger(l *ledger) {
 	s.mu.Lock()
 	s.ledger, s.history = l, chainHistory{}
 	s.mu.Unlock()
-	s.damaged.Clear()
 	if l == nil {
+		s.outages.change(func(all map[DatabaseID]*OutageError) { clear(all) })
 		s.catalog.Store(onlyDefault)
 		s.published.Store(nil)
 		return
 	}
-	for _, id := range l.ids()[1:] {
-		g, err := s.files().find(id)
-		s.noteDamage(id, err)
-		s.open.setSize(id, g.size())
-	}
 	s.durable = l.base
 	s.catalog.Store(s.root.committed.Load().databases().restrict(l.marks))
+	s.outages.change(func(all map[DatabaseID]*OutageError) {
+		clear(all)
+		for _, id := range l.ids()[1:] {
+			g, err := s.files().find(id)
+			if s.open.setSize(id, g.size()); !Damaged(err) && l.skipped[id] != 0 {
+				err = damagef("%s was damaged at entry %d", g.file(), l.skipped[id])
+			}
+			if Damaged(err) {
+				all[id] = s.newOutage(id, err)
+			}
+		}
+	})
 	s.publish()
 }
 
@@ -165,7 +172,17 @@ func (s *Set) Lookup(name string) (Database, bool) {
 }
 
 // Engine returns the engine of a database, or ErrNoDatabase. It is the same one until the database is dropped. The Set closes it.
+// If the database has an outage, Engine returns its cause.
 func (s *Set) Engine(id DatabaseID) (*Engine, error) {
+	e, err := s.Load(id)
+	if o := s.Outage(id); err == nil && o != nil {
+		return nil, o.Cause
+	}
+	return e, err
+}
+
+// Load is Engine, but also returns the engine of a database with an outage, which refuses all use until the outage ends.
+func (s *Set) Load(id DatabaseID) (*Engine, error) {
 	if e := s.engine(id); e != nil {
 		return e, nil
 	}
@@ -184,7 +201,6 @@ func (s *Set) Engine(id DatabaseID) (*Engine, error) {
 	}
 	e, err := s.openNamed(id)
 	if err != nil {
-		s.noteDamage(id, err)
 		return nil, err
 	}
 	s.engines.Store(id, e)
@@ -217,7 +233,7 @@ func (s *Set) Awake() []*Engine { return append([]*Engine{s.root}, s.open.engine
 func (s *Set) retire(id DatabaseID, remove bool) {
 	e, files := s.engine(id), s.files()
 	s.engines.Delete(id)
-	s.damaged.Delete(id)
+	s.outages.end(id)
 	if e != nil {
 		close(e.dropped)
 	}
@@ -233,27 +249,6 @@ func (s *Set) retire(id DatabaseID, remove bool) {
 			s.root.log.Warn("closing a database that was dropped", "database", uint64(id), "err", err)
 		}
 	})
-}
-
-// noteDamage records an error if it shows that the file of a named database is missing or corrupt.
-func (s *Set) noteDamage(id DatabaseID, err error) {
-	if !Damaged(err) {
-		return
-	}
-	if _, known := s.damaged.Swap(id, func() error { return err }); !known && s.Quarantined() == nil {
-		s.root.log.Error("a database is damaged", "database", uint64(id), "err", err)
-	}
-}
-
-// Damage returns an error if any database is known to be damaged or missing, see Engine.Damage.
-func (s *Set) Damage() error {
-	err := s.root.Damage()
-	for _, damage := range s.damaged.Range {
-		if err = cmp.Or(err, damage.(func() error)()); err != nil {
-			break
-		}
-	}
-	return err
 }
 
 // Quarantine stops the use of all databases, see Engine.Quarantine.

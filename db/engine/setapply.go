@@ -27,12 +27,15 @@ type applier struct {
 	ahead map[raft.Index]outcomeOfEntry
 	// halting counts the goroutines that wait until ahead is empty. Meanwhile no file runs ahead.
 	halting atomic.Int32
+	// barriers counts the barriers and the snapshots since the start.
+	barriers uint64
 	// err is the error of the last Apply. ended is closed at the end of the next one, if it is not nil.
 	err   error
 	ended chan struct{}
 }
 
-// outcomeOfEntry is the result of an entry, and the mark of its database after it. The mark is zero if there is no such database.
+// outcomeOfEntry is the result of an entry, and the mark of its database after it. The mark is zero if there is no such
+// database, or if the result is its *OutageError.
 type outcomeOfEntry struct {
 	result raft.Result
 	mark   Chain
@@ -59,6 +62,7 @@ func (d *decodedEntry) isBarrier() bool {
 func isAlone(d decodedEntry) bool { return d.isBarrier() || d.command.GetVerify() != nil }
 
 // Apply executes committed entries, each in its database, see Engine.Apply. The result of an entry that its file already has is nil.
+// That of an entry of a database with an outage is the *OutageError.
 func (s *Set) Apply(entries []raft.Entry) (results []raft.Result, err error) {
 	s.applying.acquire()
 	defer s.applying.release()
@@ -138,19 +142,28 @@ func (s *Set) applyGroup(entries []decodedEntry) error {
 		a.ahead[index] = outcomeOfEntry{result: refusedResult(index, ErrNoDatabase)}
 		return nil
 	}
-	e, err := s.Engine(id)
-	if err == nil && e.Applied() < index {
+	e, err := s.Load(id)
+	if err != nil {
+		return err
+	}
+	if s.Outage(id) == nil && e.Applied() < index {
 		s.cuts.keep(id)
-		err = e.applyOwn(mark.Index, group(entries, a.halting.Load() > 0), func(results []raft.Result, chain []Chain) {
+		err = e.contain(e.applyOwn(mark.Index, group(entries, a.halting.Load() > 0), func(results []raft.Result, chain []Chain) {
 			for i, r := range results {
 				a.ahead[chain[i].Index] = outcomeOfEntry{r, chain[i]}
 			}
-		})
+		}))
 	}
-	if _, isApplied := a.ahead[index]; !isApplied && err == nil { // the file has it from before a crash or a failure
+	_, isApplied := a.ahead[index]
+	switch o := s.Outage(id); {
+	case o != nil && !isApplied:
+		a.ahead[index] = outcomeOfEntry{result: o}
+	case o == nil && err != nil:
+		return err
+	case !isApplied: // the file has it from before a crash or a failure
 		a.ahead[index] = outcomeOfEntry{mark: e.Chain()}
 	}
-	return err
+	return nil
 }
 
 // group returns the entries that have the database of the first one. If adjacent is set, it ends before any other entry.
@@ -176,6 +189,8 @@ func (s *Set) advance(entry decodedEntry, o outcomeOfEntry, change func(*ledger)
 	defer s.mu.Unlock()
 	if o.mark != (Chain{}) {
 		s.ledger.setMark(entry.database(), o.mark)
+	} else if _, isSkipped := o.result.(*OutageError); isSkipped {
+		s.ledger.skip(entry.database(), entry.ID.Index)
 	}
 	if change != nil {
 		change(s.ledger)
@@ -208,6 +223,7 @@ func (s *Set) endLedger() error {
 
 // applyBarrier applies a barrier to default, and lets the named databases follow. After an error without a result it can be repeated.
 func (s *Set) applyBarrier(entry decodedEntry) ([]raft.Result, error) {
+	s.applier.barriers++
 	if _, err := s.sync(); err != nil {
 		return nil, err
 	}
@@ -220,13 +236,14 @@ func (s *Set) applyBarrier(entry decodedEntry) ([]raft.Result, error) {
 	if !s.root.committed.Load().hasCatalog() {
 		return []raft.Result{o.result}, s.endLedger()
 	}
-	created, dropped, err := s.followCatalog(entry.ID)
+	created, dropped, err := s.followCatalog(entry)
 	if err != nil {
 		return nil, err
 	}
 	s.advance(entry, o, func(l *ledger) {
-		if created != (Chain{}) {
-			l.setMark(DatabaseID(entry.ID.Index), created)
+		for id, mark := range created {
+			l.setMark(id, mark)
+			s.outages.end(id)
 		}
 		for _, id := range dropped {
 			l.removeMark(id)
@@ -243,26 +260,35 @@ func (s *Set) applyBarrier(entry decodedEntry) ([]raft.Result, error) {
 	return []raft.Result{o.result}, err
 }
 
-// followCatalog informs the named databases of a barrier. It creates the file of a new database and returns its mark, or zero.
-// It also returns the databases that are no longer in the catalog.
-func (s *Set) followCatalog(entry raft.EntryID) (created Chain, dropped []DatabaseID, err error) {
-	now := s.root.committed.Load().catalog
+// followCatalog informs the named databases of a barrier. It creates the file of a database that is new or reset, and returns its
+// mark. It also returns the databases that are no longer in the catalog.
+func (s *Set) followCatalog(entry decodedEntry) (created map[DatabaseID]Chain, dropped []DatabaseID, err error) {
+	root := s.root.committed.Load()
+	now := root.catalog
 	for id := range s.ledger.marks {
 		if _, exists := now.byID[id]; !exists {
 			s.cuts.keep(id)
 			dropped = append(dropped, id)
 		}
 	}
-	if _, isNew := now.byID[DatabaseID(entry.Index)]; isNew {
-		if created, err = s.createNamed(entry); err != nil {
-			return Chain{}, nil, err
-		}
+	created = make(map[DatabaseID]Chain)
+	id, reset := DatabaseID(entry.ID.Index), DatabaseID(entry.command.GetResetDatabase().GetId())
+	if _, isNew := now.byID[id]; isNew {
+		created[id], err = s.createNamed(entry.ID)
+	} else if root.checkReset(reset) == nil && resetDatabases.in(root.execution.version) {
+		created[reset], err = s.resetNamed(reset, entry.ID)
+	}
+	if err != nil {
+		return nil, nil, err
 	}
 	s.loading.acquire()
 	defer s.loading.release()
 	for _, e := range s.loaded() {
-		if !slices.Contains(dropped, e.id) {
-			err = errors.Join(err, e.followDefault())
+		if slices.Contains(dropped, e.id) {
+			continue
+		}
+		if failed := e.contain(e.followDefault()); s.Outage(e.id) == nil {
+			err = errors.Join(err, failed)
 		}
 	}
 	if s.root.committed.Load().limits.keepChanges == 0 { // an engine deletes its own

@@ -68,13 +68,13 @@ func (f namedFiles) find(id DatabaseID) (generation, error) {
 		dir = f.root.dir
 	}
 	g, isNew, err := findGeneration(dir)
+	g.number, g.version = max(g.number, firstNumber), f.root.version
 	switch {
 	case err == nil && isNew, errors.Is(err, fs.ErrNotExist):
 		return g, damagef("the database in %s is missing", dir)
 	case err != nil && !errors.As(err, new(*fs.PathError)):
 		return g, damagef("%v", err)
 	}
-	g.version = f.root.version
 	return g, err
 }
 

@@ -17,7 +17,7 @@ import (
 const errReplaced interruption = "a database was replaced while it was copied"
 
 // Snapshot returns one image of all databases as of the same entry, see Engine.Snapshot. It begins between two batches of entries.
-// After a crash it may return ErrReplaying.
+// After a crash it may return ErrReplaying. The image lacks the named databases that are damaged, and says so.
 func (s *Set) Snapshot() (raft.SnapshotReader, error) {
 	for {
 		if image, err := s.root.snapshotIfSingle(); !errors.Is(err, errNeedsSet) {
@@ -43,7 +43,7 @@ func (s *Set) snapshotAll() (raft.SnapshotReader, error) {
 	root.connecting.RLock()
 	defer root.connecting.RUnlock()
 	life := root.lifetime.Load()
-	if err := cmp.Or(context.Cause(life), s.Quarantined(), s.Damage()); err != nil {
+	if err := cmp.Or(context.Cause(life), s.Quarantined(), root.Damage()); err != nil {
 		return nil, err
 	}
 	if err := s.halt(life); err != nil {
@@ -91,6 +91,11 @@ func (c *cut) writeImage(to io.Writer) (err error) {
 			return err
 		}
 		return w.addPages(f)
+	}, func(id DatabaseID, damage error) error {
+		m.Version, described[0].Skipped = skippedVersion, uint64(c.ledger.newestOf(id))
+		described = described[1:]
+		c.set.root.log.Warn("a snapshot lacks a database that is damaged", "database", c.set.catalog.Load().byID[id].Name, "err", damage)
+		return nil
 	})
 	for _, f := range uploads {
 		if err == nil {
@@ -160,6 +165,7 @@ func (s *Set) Restore(meta raft.SnapshotMeta, content io.ReaderAt) error {
 	root.switchTo(next, in.states[DefaultID])
 	s.switchNamed(in)
 	clear(s.applier.ahead)
+	s.applier.barriers++
 	s.applier.end(nil)
 	s.useLedger(in.ledger)
 	root.resume()
@@ -204,6 +210,12 @@ func (s *Set) install(g *generation, meta raft.SnapshotMeta, content io.ReaderAt
 	}
 	for id, mark := range in.ledger.marks {
 		switch e := s.engine(id); {
+		case in.ledger.skipped[id] != 0:
+			if err = s.carry(id, g.namedFiles().first(id)); e == nil && err == nil {
+				continue
+			} else if err == nil {
+				in.states[id] = e.stateWithoutFile(mark)
+			}
 		case e == nil:
 			continue
 		case e == root:

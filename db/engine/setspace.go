@@ -70,8 +70,8 @@ func (s *Set) DropRows(through raft.Index, why error, note func(generation strin
 	}
 	s.loading.acquire()
 	defer s.loading.release()
-	for _, e := range s.loaded() {
-		err = errors.Join(err, e.disconnect())
+	for _, e := range s.loaded() { // an open file keeps its space
+		err = errors.Join(err, e.disconnect(errRowsDropped))
 	}
 	for _, id := range s.ledger.ids()[1:] {
 		err = errors.Join(err, removeTree(s.files().first(id).dir))
@@ -80,11 +80,11 @@ func (s *Set) DropRows(through raft.Index, why error, note func(generation strin
 	return err
 }
 
-// disconnect closes all connections of a named database whose files are about to be deleted, because an open file keeps its space.
-func (e *Engine) disconnect() error {
+// disconnect closes all connections of a named database without a checkpoint. cause must match ErrSwitched.
+func (e *Engine) disconnect(cause error) error {
 	e.evict()
 	defer e.applying.Unlock()
-	return e.alone(errRowsDropped, func() (err error) {
+	return e.alone(cause, func() (err error) {
 		if e.writer != nil {
 			err = e.writer.conn.Config(sqlite.ConfigNoCheckpointOnClose, true)
 		}

@@ -183,6 +183,7 @@ func (e *Engine) use(next generation, installed *state) {
 func (e *Engine) switchTo(next generation, installed *state) {
 	// Reads of the old file may continue with another version.
 	next.version, _ = e.config.version(installed.execution) // validate has returned the error
+	e.expected.switches.Add(1)
 	old := e.generation.Swap(&next)
 	if e.writer != nil {
 		e.abandon()
@@ -191,6 +192,7 @@ func (e *Engine) switchTo(next generation, installed *state) {
 	e.history = chainHistory{}
 	e.chains.Unlock()
 	e.publish(installed, nil)
+	e.expected.switches.Add(1)
 	e.readers.renew()
 	removeOthers := func() error { return next.removeOthers(installed.upload) }
 	for _, leave := range []func() error{e.checkpointer.disconnect, e.classifier.abandon, removeOthers} {

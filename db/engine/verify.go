@@ -87,7 +87,9 @@ func (e *Engine) beginVerification(w *writer) {
 	if id == (verification{}) {
 		return
 	}
-	w.verify = verification{}
+	if w.verify = (verification{}); e.isRepairing.Load() { // the other databases are past the entry
+		return
+	}
 	ctx, cancel := context.WithCancelCause(e.lifetime.Load())
 	v := &verificationRun{done: make(chan struct{}), cancel: cancel, index: w.state.base.Applied.Index}
 	e.verifications.add(id, v)
@@ -234,10 +236,15 @@ func (e *Engine) Quarantine(found Chain, why error) bool {
 	return true
 }
 
-// Quarantined returns the reason why the database is quarantined, wrapped in ErrQuarantined, or nil.
+// Quarantined returns the reason why the database is quarantined, wrapped in ErrQuarantined, or nil. It may be an *OutageError.
 func (e *Engine) Quarantined() error {
 	if why := e.quarantined.Load(); why != nil {
 		return *why
+	}
+	if e.id != DefaultID {
+		if o := e.set.Outage(e.id); o != nil {
+			return o
+		}
 	}
 	return nil
 }

@@ -82,7 +82,7 @@ func (x SetUser_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetUser_Action.Descriptor instead.
 func (SetUser_Action) EnumDescriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{23, 0}
+	return file_db_command_command_proto_rawDescGZIP(), []int{24, 0}
 }
 
 type StoredError_Kind int32
@@ -137,7 +137,7 @@ func (x StoredError_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StoredError_Kind.Descriptor instead.
 func (StoredError_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{32, 0}
+	return file_db_command_command_proto_rawDescGZIP(), []int{33, 0}
 }
 
 type Command struct {
@@ -176,6 +176,7 @@ type Command struct {
 	//	*Command_CreateDatabase
 	//	*Command_DropDatabase
 	//	*Command_LimitDatabase
+	//	*Command_ResetDatabase
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -486,6 +487,15 @@ func (x *Command) GetLimitDatabase() *LimitDatabase {
 	return nil
 }
 
+func (x *Command) GetResetDatabase() *ResetDatabase {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ResetDatabase); ok {
+			return x.ResetDatabase
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -578,6 +588,10 @@ type Command_LimitDatabase struct {
 	LimitDatabase *LimitDatabase `protobuf:"bytes,35,opt,name=limit_database,json=limitDatabase,proto3,oneof"`
 }
 
+type Command_ResetDatabase struct {
+	ResetDatabase *ResetDatabase `protobuf:"bytes,36,opt,name=reset_database,json=resetDatabase,proto3,oneof"`
+}
+
 func (*Command_Script) isCommand_Body() {}
 
 func (*Command_MintToken) isCommand_Body() {}
@@ -621,6 +635,8 @@ func (*Command_CreateDatabase) isCommand_Body() {}
 func (*Command_DropDatabase) isCommand_Body() {}
 
 func (*Command_LimitDatabase) isCommand_Body() {}
+
+func (*Command_ResetDatabase) isCommand_Body() {}
 
 // Script is SQL that is executed whole or not at all.
 type Script struct {
@@ -1303,6 +1319,51 @@ func (x *LimitDatabase) GetMaxBytes() int64 {
 	return 0
 }
 
+// ResetDatabase replaces a named database by an empty one with the same id, limit and users. It needs nothing of the old file.
+type ResetDatabase struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResetDatabase) Reset() {
+	*x = ResetDatabase{}
+	mi := &file_db_command_command_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResetDatabase) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResetDatabase) ProtoMessage() {}
+
+func (x *ResetDatabase) ProtoReflect() protoreflect.Message {
+	mi := &file_db_command_command_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResetDatabase.ProtoReflect.Descriptor instead.
+func (*ResetDatabase) Descriptor() ([]byte, []int) {
+	return file_db_command_command_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ResetDatabase) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
 // Bootstrap is the first command of a cluster.
 type Bootstrap struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1318,7 +1379,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_db_command_command_proto_msgTypes[12]
+	mi := &file_db_command_command_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1330,7 +1391,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[12]
+	mi := &file_db_command_command_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1343,7 +1404,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{12}
+	return file_db_command_command_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Bootstrap) GetCluster() []byte {
@@ -1401,7 +1462,7 @@ type Authority struct {
 
 func (x *Authority) Reset() {
 	*x = Authority{}
-	mi := &file_db_command_command_proto_msgTypes[13]
+	mi := &file_db_command_command_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1413,7 +1474,7 @@ func (x *Authority) String() string {
 func (*Authority) ProtoMessage() {}
 
 func (x *Authority) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[13]
+	mi := &file_db_command_command_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1426,7 +1487,7 @@ func (x *Authority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authority.ProtoReflect.Descriptor instead.
 func (*Authority) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{13}
+	return file_db_command_command_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Authority) GetNumber() uint64 {
@@ -1468,7 +1529,7 @@ type TrustAuthority struct {
 
 func (x *TrustAuthority) Reset() {
 	*x = TrustAuthority{}
-	mi := &file_db_command_command_proto_msgTypes[14]
+	mi := &file_db_command_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1480,7 +1541,7 @@ func (x *TrustAuthority) String() string {
 func (*TrustAuthority) ProtoMessage() {}
 
 func (x *TrustAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[14]
+	mi := &file_db_command_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1493,7 +1554,7 @@ func (x *TrustAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustAuthority.ProtoReflect.Descriptor instead.
 func (*TrustAuthority) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{14}
+	return file_db_command_command_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TrustAuthority) GetAuthority() *Authority {
@@ -1514,7 +1575,7 @@ type RetireAuthority struct {
 
 func (x *RetireAuthority) Reset() {
 	*x = RetireAuthority{}
-	mi := &file_db_command_command_proto_msgTypes[15]
+	mi := &file_db_command_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1526,7 +1587,7 @@ func (x *RetireAuthority) String() string {
 func (*RetireAuthority) ProtoMessage() {}
 
 func (x *RetireAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[15]
+	mi := &file_db_command_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1539,7 +1600,7 @@ func (x *RetireAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireAuthority.ProtoReflect.Descriptor instead.
 func (*RetireAuthority) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{15}
+	return file_db_command_command_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RetireAuthority) GetSuccessor() uint64 {
@@ -1566,7 +1627,7 @@ type ChangeSettings struct {
 
 func (x *ChangeSettings) Reset() {
 	*x = ChangeSettings{}
-	mi := &file_db_command_command_proto_msgTypes[16]
+	mi := &file_db_command_command_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1578,7 +1639,7 @@ func (x *ChangeSettings) String() string {
 func (*ChangeSettings) ProtoMessage() {}
 
 func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[16]
+	mi := &file_db_command_command_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1591,7 +1652,7 @@ func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettings.ProtoReflect.Descriptor instead.
 func (*ChangeSettings) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{16}
+	return file_db_command_command_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ChangeSettings) GetSettings() map[string]string {
@@ -1611,7 +1672,7 @@ type Verify struct {
 
 func (x *Verify) Reset() {
 	*x = Verify{}
-	mi := &file_db_command_command_proto_msgTypes[17]
+	mi := &file_db_command_command_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1623,7 +1684,7 @@ func (x *Verify) String() string {
 func (*Verify) ProtoMessage() {}
 
 func (x *Verify) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[17]
+	mi := &file_db_command_command_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1636,7 +1697,7 @@ func (x *Verify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verify.ProtoReflect.Descriptor instead.
 func (*Verify) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{17}
+	return file_db_command_command_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Verify) GetId() []byte {
@@ -1659,7 +1720,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_db_command_command_proto_msgTypes[18]
+	mi := &file_db_command_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1671,7 +1732,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[18]
+	mi := &file_db_command_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1684,7 +1745,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{18}
+	return file_db_command_command_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Member) GetId() uint64 {
@@ -1738,7 +1799,7 @@ type MintToken struct {
 
 func (x *MintToken) Reset() {
 	*x = MintToken{}
-	mi := &file_db_command_command_proto_msgTypes[19]
+	mi := &file_db_command_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1750,7 +1811,7 @@ func (x *MintToken) String() string {
 func (*MintToken) ProtoMessage() {}
 
 func (x *MintToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[19]
+	mi := &file_db_command_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1763,7 +1824,7 @@ func (x *MintToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MintToken.ProtoReflect.Descriptor instead.
 func (*MintToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{19}
+	return file_db_command_command_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *MintToken) GetId() []byte {
@@ -1825,7 +1886,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_db_command_command_proto_msgTypes[20]
+	mi := &file_db_command_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1837,7 +1898,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[20]
+	mi := &file_db_command_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1850,7 +1911,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{20}
+	return file_db_command_command_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RevokeToken) GetId() []byte {
@@ -1872,7 +1933,7 @@ type UseToken struct {
 
 func (x *UseToken) Reset() {
 	*x = UseToken{}
-	mi := &file_db_command_command_proto_msgTypes[21]
+	mi := &file_db_command_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1884,7 +1945,7 @@ func (x *UseToken) String() string {
 func (*UseToken) ProtoMessage() {}
 
 func (x *UseToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[21]
+	mi := &file_db_command_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1897,7 +1958,7 @@ func (x *UseToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseToken.ProtoReflect.Descriptor instead.
 func (*UseToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{21}
+	return file_db_command_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *UseToken) GetId() []byte {
@@ -1932,7 +1993,7 @@ type SetMember struct {
 
 func (x *SetMember) Reset() {
 	*x = SetMember{}
-	mi := &file_db_command_command_proto_msgTypes[22]
+	mi := &file_db_command_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1944,7 +2005,7 @@ func (x *SetMember) String() string {
 func (*SetMember) ProtoMessage() {}
 
 func (x *SetMember) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[22]
+	mi := &file_db_command_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1957,7 +2018,7 @@ func (x *SetMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMember.ProtoReflect.Descriptor instead.
 func (*SetMember) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{22}
+	return file_db_command_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SetMember) GetMember() *Member {
@@ -1987,7 +2048,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_db_command_command_proto_msgTypes[23]
+	mi := &file_db_command_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1999,7 +2060,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[23]
+	mi := &file_db_command_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2012,7 +2073,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{23}
+	return file_db_command_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SetUser) GetAction() SetUser_Action {
@@ -2056,7 +2117,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_db_command_command_proto_msgTypes[24]
+	mi := &file_db_command_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2068,7 +2129,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[24]
+	mi := &file_db_command_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2081,7 +2142,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{24}
+	return file_db_command_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *User) GetName() string {
@@ -2132,7 +2193,7 @@ type UserToken struct {
 
 func (x *UserToken) Reset() {
 	*x = UserToken{}
-	mi := &file_db_command_command_proto_msgTypes[25]
+	mi := &file_db_command_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2144,7 +2205,7 @@ func (x *UserToken) String() string {
 func (*UserToken) ProtoMessage() {}
 
 func (x *UserToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[25]
+	mi := &file_db_command_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2157,7 +2218,7 @@ func (x *UserToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserToken.ProtoReflect.Descriptor instead.
 func (*UserToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{25}
+	return file_db_command_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *UserToken) GetHash() []byte {
@@ -2199,7 +2260,7 @@ type Recover struct {
 
 func (x *Recover) Reset() {
 	*x = Recover{}
-	mi := &file_db_command_command_proto_msgTypes[26]
+	mi := &file_db_command_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2211,7 +2272,7 @@ func (x *Recover) String() string {
 func (*Recover) ProtoMessage() {}
 
 func (x *Recover) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[26]
+	mi := &file_db_command_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2224,7 +2285,7 @@ func (x *Recover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recover.ProtoReflect.Descriptor instead.
 func (*Recover) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{26}
+	return file_db_command_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Recover) GetEpoch() string {
@@ -2251,7 +2312,7 @@ type SetExecution struct {
 
 func (x *SetExecution) Reset() {
 	*x = SetExecution{}
-	mi := &file_db_command_command_proto_msgTypes[27]
+	mi := &file_db_command_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2324,7 @@ func (x *SetExecution) String() string {
 func (*SetExecution) ProtoMessage() {}
 
 func (x *SetExecution) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[27]
+	mi := &file_db_command_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2337,7 @@ func (x *SetExecution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExecution.ProtoReflect.Descriptor instead.
 func (*SetExecution) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{27}
+	return file_db_command_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SetExecution) GetExecution() *sqlpb.Execution {
@@ -2295,7 +2356,7 @@ type SetTime struct {
 
 func (x *SetTime) Reset() {
 	*x = SetTime{}
-	mi := &file_db_command_command_proto_msgTypes[28]
+	mi := &file_db_command_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2307,7 +2368,7 @@ func (x *SetTime) String() string {
 func (*SetTime) ProtoMessage() {}
 
 func (x *SetTime) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[28]
+	mi := &file_db_command_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2320,7 +2381,7 @@ func (x *SetTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTime.ProtoReflect.Descriptor instead.
 func (*SetTime) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{28}
+	return file_db_command_command_proto_rawDescGZIP(), []int{29}
 }
 
 // StoredResult is the stored result of the last write of a session, for a client that repeats the request.
@@ -2335,7 +2396,7 @@ type StoredResult struct {
 
 func (x *StoredResult) Reset() {
 	*x = StoredResult{}
-	mi := &file_db_command_command_proto_msgTypes[29]
+	mi := &file_db_command_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2347,7 +2408,7 @@ func (x *StoredResult) String() string {
 func (*StoredResult) ProtoMessage() {}
 
 func (x *StoredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[29]
+	mi := &file_db_command_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2360,7 +2421,7 @@ func (x *StoredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredResult.ProtoReflect.Descriptor instead.
 func (*StoredResult) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{29}
+	return file_db_command_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *StoredResult) GetStatements() []*StoredStatement {
@@ -2398,7 +2459,7 @@ type StoredStatement struct {
 
 func (x *StoredStatement) Reset() {
 	*x = StoredStatement{}
-	mi := &file_db_command_command_proto_msgTypes[30]
+	mi := &file_db_command_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2410,7 +2471,7 @@ func (x *StoredStatement) String() string {
 func (*StoredStatement) ProtoMessage() {}
 
 func (x *StoredStatement) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[30]
+	mi := &file_db_command_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2423,7 +2484,7 @@ func (x *StoredStatement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredStatement.ProtoReflect.Descriptor instead.
 func (*StoredStatement) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{30}
+	return file_db_command_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *StoredStatement) GetRowsAffected() int64 {
@@ -2478,7 +2539,7 @@ type StoredColumn struct {
 
 func (x *StoredColumn) Reset() {
 	*x = StoredColumn{}
-	mi := &file_db_command_command_proto_msgTypes[31]
+	mi := &file_db_command_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2490,7 +2551,7 @@ func (x *StoredColumn) String() string {
 func (*StoredColumn) ProtoMessage() {}
 
 func (x *StoredColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[31]
+	mi := &file_db_command_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2503,7 +2564,7 @@ func (x *StoredColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredColumn.ProtoReflect.Descriptor instead.
 func (*StoredColumn) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{31}
+	return file_db_command_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *StoredColumn) GetName() string {
@@ -2536,7 +2597,7 @@ type StoredError struct {
 
 func (x *StoredError) Reset() {
 	*x = StoredError{}
-	mi := &file_db_command_command_proto_msgTypes[32]
+	mi := &file_db_command_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2548,7 +2609,7 @@ func (x *StoredError) String() string {
 func (*StoredError) ProtoMessage() {}
 
 func (x *StoredError) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[32]
+	mi := &file_db_command_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2561,7 +2622,7 @@ func (x *StoredError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredError.ProtoReflect.Descriptor instead.
 func (*StoredError) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{32}
+	return file_db_command_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *StoredError) GetKind() StoredError_Kind {
@@ -2617,7 +2678,7 @@ func (x *StoredError) GetSql() []byte {
 // of a snapshot.
 type StoredPosition struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
-	Version            uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // 1
+	Version            uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // 1, or 2 if a database has skipped
 	AppliedIndex       uint64                 `protobuf:"varint,2,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
 	AppliedTerm        uint64                 `protobuf:"varint,3,opt,name=applied_term,json=appliedTerm,proto3" json:"applied_term,omitempty"`
 	ConfigurationIndex uint64                 `protobuf:"varint,4,opt,name=configuration_index,json=configurationIndex,proto3" json:"configuration_index,omitempty"`
@@ -2632,7 +2693,7 @@ type StoredPosition struct {
 
 func (x *StoredPosition) Reset() {
 	*x = StoredPosition{}
-	mi := &file_db_command_command_proto_msgTypes[33]
+	mi := &file_db_command_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2644,7 +2705,7 @@ func (x *StoredPosition) String() string {
 func (*StoredPosition) ProtoMessage() {}
 
 func (x *StoredPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[33]
+	mi := &file_db_command_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2657,7 +2718,7 @@ func (x *StoredPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPosition.ProtoReflect.Descriptor instead.
 func (*StoredPosition) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{33}
+	return file_db_command_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StoredPosition) GetVersion() uint32 {
@@ -2730,13 +2791,14 @@ type StoredDatabase struct {
 	Chain         uint64                 `protobuf:"fixed64,3,opt,name=chain,proto3" json:"chain,omitempty"`                               // its result chain after that entry
 	Bytes         int64                  `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`                                // of its pages in a snapshot
 	UploadBytes   int64                  `protobuf:"varint,5,opt,name=upload_bytes,json=uploadBytes,proto3" json:"upload_bytes,omitempty"` // of the file of its unfinished restore in a snapshot
+	Skipped       uint64                 `protobuf:"varint,6,opt,name=skipped,proto3" json:"skipped,omitempty"`                            // its newest entry, if its file is damaged; a snapshot then has no bytes of it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StoredDatabase) Reset() {
 	*x = StoredDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[34]
+	mi := &file_db_command_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2748,7 +2810,7 @@ func (x *StoredDatabase) String() string {
 func (*StoredDatabase) ProtoMessage() {}
 
 func (x *StoredDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[34]
+	mi := &file_db_command_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2761,7 +2823,7 @@ func (x *StoredDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDatabase.ProtoReflect.Descriptor instead.
 func (*StoredDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{34}
+	return file_db_command_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *StoredDatabase) GetId() uint64 {
@@ -2799,11 +2861,18 @@ func (x *StoredDatabase) GetUploadBytes() int64 {
 	return 0
 }
 
+func (x *StoredDatabase) GetSkipped() uint64 {
+	if x != nil {
+		return x.Skipped
+	}
+	return 0
+}
+
 var File_db_command_command_proto protoreflect.FileDescriptor
 
 const file_db_command_command_proto_rawDesc = "" +
 	"\n" +
-	"\x18db/command/command.proto\x12\x10rsqld.command.v1\x1a\x1etransport/wire/statement.proto\"\xc6\r\n" +
+	"\x18db/command/command.proto\x12\x10rsqld.command.v1\x1a\x1etransport/wire/statement.proto\"\x90\x0e\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12\x12\n" +
@@ -2841,7 +2910,8 @@ const file_db_command_command_proto_rawDesc = "" +
 	"dropUpload\x12K\n" +
 	"\x0fcreate_database\x18! \x01(\v2 .rsqld.command.v1.CreateDatabaseH\x00R\x0ecreateDatabase\x12E\n" +
 	"\rdrop_database\x18\" \x01(\v2\x1e.rsqld.command.v1.DropDatabaseH\x00R\fdropDatabase\x12H\n" +
-	"\x0elimit_database\x18# \x01(\v2\x1f.rsqld.command.v1.LimitDatabaseH\x00R\rlimitDatabaseB\x06\n" +
+	"\x0elimit_database\x18# \x01(\v2\x1f.rsqld.command.v1.LimitDatabaseH\x00R\rlimitDatabase\x12H\n" +
+	"\x0ereset_database\x18$ \x01(\v2\x1f.rsqld.command.v1.ResetDatabaseH\x00R\rresetDatabaseB\x06\n" +
 	"\x04body\"A\n" +
 	"\x06Script\x127\n" +
 	"\n" +
@@ -2888,7 +2958,9 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"<\n" +
 	"\rLimitDatabase\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
-	"\tmax_bytes\x18\x02 \x01(\x03R\bmaxBytes\"\x80\x03\n" +
+	"\tmax_bytes\x18\x02 \x01(\x03R\bmaxBytes\"\x1f\n" +
+	"\rResetDatabase\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\"\x80\x03\n" +
 	"\tBootstrap\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x120\n" +
 	"\x06member\x18\x02 \x01(\v2\x18.rsqld.command.v1.MemberR\x06member\x12E\n" +
@@ -3009,13 +3081,14 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\x04time\x18\x06 \x01(\x03R\x04time\x12\x14\n" +
 	"\x05clock\x18\a \x01(\x03R\x05clock\x12\x10\n" +
 	"\x03age\x18\b \x01(\x03R\x03age\x12>\n" +
-	"\tdatabases\x18\t \x03(\v2 .rsqld.command.v1.StoredDatabaseR\tdatabases\"\x85\x01\n" +
+	"\tdatabases\x18\t \x03(\v2 .rsqld.command.v1.StoredDatabaseR\tdatabases\"\x9f\x01\n" +
 	"\x0eStoredDatabase\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05chain\x18\x03 \x01(\x06R\x05chain\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\x12!\n" +
-	"\fupload_bytes\x18\x05 \x01(\x03R\vuploadBytesB-Z+github.com/rsqld/rsqld/db/command/commandpbb\x06proto3"
+	"\fupload_bytes\x18\x05 \x01(\x03R\vuploadBytes\x12\x18\n" +
+	"\askipped\x18\x06 \x01(\x04R\askippedB-Z+github.com/rsqld/rsqld/db/command/commandpbb\x06proto3"
 
 var (
 	file_db_command_command_proto_rawDescOnce sync.Once
@@ -3030,7 +3103,7 @@ func file_db_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_db_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_db_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_db_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_db_command_command_proto_goTypes = []any{
 	(SetUser_Action)(0),         // 0: rsqld.command.v1.SetUser.Action
 	(StoredError_Kind)(0),       // 1: rsqld.command.v1.StoredError.Kind
@@ -3046,88 +3119,90 @@ var file_db_command_command_proto_goTypes = []any{
 	(*CreateDatabase)(nil),      // 11: rsqld.command.v1.CreateDatabase
 	(*DropDatabase)(nil),        // 12: rsqld.command.v1.DropDatabase
 	(*LimitDatabase)(nil),       // 13: rsqld.command.v1.LimitDatabase
-	(*Bootstrap)(nil),           // 14: rsqld.command.v1.Bootstrap
-	(*Authority)(nil),           // 15: rsqld.command.v1.Authority
-	(*TrustAuthority)(nil),      // 16: rsqld.command.v1.TrustAuthority
-	(*RetireAuthority)(nil),     // 17: rsqld.command.v1.RetireAuthority
-	(*ChangeSettings)(nil),      // 18: rsqld.command.v1.ChangeSettings
-	(*Verify)(nil),              // 19: rsqld.command.v1.Verify
-	(*Member)(nil),              // 20: rsqld.command.v1.Member
-	(*MintToken)(nil),           // 21: rsqld.command.v1.MintToken
-	(*RevokeToken)(nil),         // 22: rsqld.command.v1.RevokeToken
-	(*UseToken)(nil),            // 23: rsqld.command.v1.UseToken
-	(*SetMember)(nil),           // 24: rsqld.command.v1.SetMember
-	(*SetUser)(nil),             // 25: rsqld.command.v1.SetUser
-	(*User)(nil),                // 26: rsqld.command.v1.User
-	(*UserToken)(nil),           // 27: rsqld.command.v1.UserToken
-	(*Recover)(nil),             // 28: rsqld.command.v1.Recover
-	(*SetExecution)(nil),        // 29: rsqld.command.v1.SetExecution
-	(*SetTime)(nil),             // 30: rsqld.command.v1.SetTime
-	(*StoredResult)(nil),        // 31: rsqld.command.v1.StoredResult
-	(*StoredStatement)(nil),     // 32: rsqld.command.v1.StoredStatement
-	(*StoredColumn)(nil),        // 33: rsqld.command.v1.StoredColumn
-	(*StoredError)(nil),         // 34: rsqld.command.v1.StoredError
-	(*StoredPosition)(nil),      // 35: rsqld.command.v1.StoredPosition
-	(*StoredDatabase)(nil),      // 36: rsqld.command.v1.StoredDatabase
-	nil,                         // 37: rsqld.command.v1.Bootstrap.SettingsEntry
-	nil,                         // 38: rsqld.command.v1.ChangeSettings.SettingsEntry
-	(*sqlpb.SessionValues)(nil), // 39: rsqld.sql.v1.SessionValues
-	(*sqlpb.Statement)(nil),     // 40: rsqld.sql.v1.Statement
-	(*sqlpb.Execution)(nil),     // 41: rsqld.sql.v1.Execution
+	(*ResetDatabase)(nil),       // 14: rsqld.command.v1.ResetDatabase
+	(*Bootstrap)(nil),           // 15: rsqld.command.v1.Bootstrap
+	(*Authority)(nil),           // 16: rsqld.command.v1.Authority
+	(*TrustAuthority)(nil),      // 17: rsqld.command.v1.TrustAuthority
+	(*RetireAuthority)(nil),     // 18: rsqld.command.v1.RetireAuthority
+	(*ChangeSettings)(nil),      // 19: rsqld.command.v1.ChangeSettings
+	(*Verify)(nil),              // 20: rsqld.command.v1.Verify
+	(*Member)(nil),              // 21: rsqld.command.v1.Member
+	(*MintToken)(nil),           // 22: rsqld.command.v1.MintToken
+	(*RevokeToken)(nil),         // 23: rsqld.command.v1.RevokeToken
+	(*UseToken)(nil),            // 24: rsqld.command.v1.UseToken
+	(*SetMember)(nil),           // 25: rsqld.command.v1.SetMember
+	(*SetUser)(nil),             // 26: rsqld.command.v1.SetUser
+	(*User)(nil),                // 27: rsqld.command.v1.User
+	(*UserToken)(nil),           // 28: rsqld.command.v1.UserToken
+	(*Recover)(nil),             // 29: rsqld.command.v1.Recover
+	(*SetExecution)(nil),        // 30: rsqld.command.v1.SetExecution
+	(*SetTime)(nil),             // 31: rsqld.command.v1.SetTime
+	(*StoredResult)(nil),        // 32: rsqld.command.v1.StoredResult
+	(*StoredStatement)(nil),     // 33: rsqld.command.v1.StoredStatement
+	(*StoredColumn)(nil),        // 34: rsqld.command.v1.StoredColumn
+	(*StoredError)(nil),         // 35: rsqld.command.v1.StoredError
+	(*StoredPosition)(nil),      // 36: rsqld.command.v1.StoredPosition
+	(*StoredDatabase)(nil),      // 37: rsqld.command.v1.StoredDatabase
+	nil,                         // 38: rsqld.command.v1.Bootstrap.SettingsEntry
+	nil,                         // 39: rsqld.command.v1.ChangeSettings.SettingsEntry
+	(*sqlpb.SessionValues)(nil), // 40: rsqld.sql.v1.SessionValues
+	(*sqlpb.Statement)(nil),     // 41: rsqld.sql.v1.Statement
+	(*sqlpb.Execution)(nil),     // 42: rsqld.sql.v1.Execution
 }
 var file_db_command_command_proto_depIdxs = []int32{
-	39, // 0: rsqld.command.v1.Command.session_values:type_name -> rsqld.sql.v1.SessionValues
+	40, // 0: rsqld.command.v1.Command.session_values:type_name -> rsqld.sql.v1.SessionValues
 	4,  // 1: rsqld.command.v1.Command.budget:type_name -> rsqld.command.v1.Budget
 	3,  // 2: rsqld.command.v1.Command.script:type_name -> rsqld.command.v1.Script
-	21, // 3: rsqld.command.v1.Command.mint_token:type_name -> rsqld.command.v1.MintToken
-	23, // 4: rsqld.command.v1.Command.use_token:type_name -> rsqld.command.v1.UseToken
-	24, // 5: rsqld.command.v1.Command.set_member:type_name -> rsqld.command.v1.SetMember
-	14, // 6: rsqld.command.v1.Command.bootstrap:type_name -> rsqld.command.v1.Bootstrap
-	18, // 7: rsqld.command.v1.Command.change_settings:type_name -> rsqld.command.v1.ChangeSettings
-	19, // 8: rsqld.command.v1.Command.verify:type_name -> rsqld.command.v1.Verify
+	22, // 3: rsqld.command.v1.Command.mint_token:type_name -> rsqld.command.v1.MintToken
+	24, // 4: rsqld.command.v1.Command.use_token:type_name -> rsqld.command.v1.UseToken
+	25, // 5: rsqld.command.v1.Command.set_member:type_name -> rsqld.command.v1.SetMember
+	15, // 6: rsqld.command.v1.Command.bootstrap:type_name -> rsqld.command.v1.Bootstrap
+	19, // 7: rsqld.command.v1.Command.change_settings:type_name -> rsqld.command.v1.ChangeSettings
+	20, // 8: rsqld.command.v1.Command.verify:type_name -> rsqld.command.v1.Verify
 	5,  // 9: rsqld.command.v1.Command.transaction:type_name -> rsqld.command.v1.Transaction
 	7,  // 10: rsqld.command.v1.Command.abandon:type_name -> rsqld.command.v1.Abandon
 	10, // 11: rsqld.command.v1.Command.restore:type_name -> rsqld.command.v1.Restore
-	28, // 12: rsqld.command.v1.Command.recover:type_name -> rsqld.command.v1.Recover
-	25, // 13: rsqld.command.v1.Command.set_user:type_name -> rsqld.command.v1.SetUser
-	22, // 14: rsqld.command.v1.Command.revoke_token:type_name -> rsqld.command.v1.RevokeToken
-	30, // 15: rsqld.command.v1.Command.set_time:type_name -> rsqld.command.v1.SetTime
-	16, // 16: rsqld.command.v1.Command.trust_authority:type_name -> rsqld.command.v1.TrustAuthority
-	17, // 17: rsqld.command.v1.Command.retire_authority:type_name -> rsqld.command.v1.RetireAuthority
-	29, // 18: rsqld.command.v1.Command.set_execution:type_name -> rsqld.command.v1.SetExecution
+	29, // 12: rsqld.command.v1.Command.recover:type_name -> rsqld.command.v1.Recover
+	26, // 13: rsqld.command.v1.Command.set_user:type_name -> rsqld.command.v1.SetUser
+	23, // 14: rsqld.command.v1.Command.revoke_token:type_name -> rsqld.command.v1.RevokeToken
+	31, // 15: rsqld.command.v1.Command.set_time:type_name -> rsqld.command.v1.SetTime
+	17, // 16: rsqld.command.v1.Command.trust_authority:type_name -> rsqld.command.v1.TrustAuthority
+	18, // 17: rsqld.command.v1.Command.retire_authority:type_name -> rsqld.command.v1.RetireAuthority
+	30, // 18: rsqld.command.v1.Command.set_execution:type_name -> rsqld.command.v1.SetExecution
 	8,  // 19: rsqld.command.v1.Command.upload_part:type_name -> rsqld.command.v1.UploadPart
 	9,  // 20: rsqld.command.v1.Command.drop_upload:type_name -> rsqld.command.v1.DropUpload
 	11, // 21: rsqld.command.v1.Command.create_database:type_name -> rsqld.command.v1.CreateDatabase
 	12, // 22: rsqld.command.v1.Command.drop_database:type_name -> rsqld.command.v1.DropDatabase
 	13, // 23: rsqld.command.v1.Command.limit_database:type_name -> rsqld.command.v1.LimitDatabase
-	40, // 24: rsqld.command.v1.Script.statements:type_name -> rsqld.sql.v1.Statement
-	6,  // 25: rsqld.command.v1.Transaction.steps:type_name -> rsqld.command.v1.Step
-	40, // 26: rsqld.command.v1.Step.statement:type_name -> rsqld.sql.v1.Statement
-	20, // 27: rsqld.command.v1.Bootstrap.member:type_name -> rsqld.command.v1.Member
-	37, // 28: rsqld.command.v1.Bootstrap.settings:type_name -> rsqld.command.v1.Bootstrap.SettingsEntry
-	21, // 29: rsqld.command.v1.Bootstrap.token:type_name -> rsqld.command.v1.MintToken
-	15, // 30: rsqld.command.v1.Bootstrap.authority:type_name -> rsqld.command.v1.Authority
-	41, // 31: rsqld.command.v1.Bootstrap.execution:type_name -> rsqld.sql.v1.Execution
-	15, // 32: rsqld.command.v1.TrustAuthority.authority:type_name -> rsqld.command.v1.Authority
-	38, // 33: rsqld.command.v1.ChangeSettings.settings:type_name -> rsqld.command.v1.ChangeSettings.SettingsEntry
-	20, // 34: rsqld.command.v1.UseToken.member:type_name -> rsqld.command.v1.Member
-	20, // 35: rsqld.command.v1.SetMember.member:type_name -> rsqld.command.v1.Member
-	0,  // 36: rsqld.command.v1.SetUser.action:type_name -> rsqld.command.v1.SetUser.Action
-	26, // 37: rsqld.command.v1.SetUser.user:type_name -> rsqld.command.v1.User
-	27, // 38: rsqld.command.v1.SetUser.token:type_name -> rsqld.command.v1.UserToken
-	20, // 39: rsqld.command.v1.Recover.survivor:type_name -> rsqld.command.v1.Member
-	41, // 40: rsqld.command.v1.SetExecution.execution:type_name -> rsqld.sql.v1.Execution
-	32, // 41: rsqld.command.v1.StoredResult.statements:type_name -> rsqld.command.v1.StoredStatement
-	34, // 42: rsqld.command.v1.StoredResult.error:type_name -> rsqld.command.v1.StoredError
-	39, // 43: rsqld.command.v1.StoredResult.session_values:type_name -> rsqld.sql.v1.SessionValues
-	33, // 44: rsqld.command.v1.StoredStatement.columns:type_name -> rsqld.command.v1.StoredColumn
-	1,  // 45: rsqld.command.v1.StoredError.kind:type_name -> rsqld.command.v1.StoredError.Kind
-	36, // 46: rsqld.command.v1.StoredPosition.databases:type_name -> rsqld.command.v1.StoredDatabase
-	47, // [47:47] is the sub-list for method output_type
-	47, // [47:47] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	14, // 24: rsqld.command.v1.Command.reset_database:type_name -> rsqld.command.v1.ResetDatabase
+	41, // 25: rsqld.command.v1.Script.statements:type_name -> rsqld.sql.v1.Statement
+	6,  // 26: rsqld.command.v1.Transaction.steps:type_name -> rsqld.command.v1.Step
+	41, // 27: rsqld.command.v1.Step.statement:type_name -> rsqld.sql.v1.Statement
+	21, // 28: rsqld.command.v1.Bootstrap.member:type_name -> rsqld.command.v1.Member
+	38, // 29: rsqld.command.v1.Bootstrap.settings:type_name -> rsqld.command.v1.Bootstrap.SettingsEntry
+	22, // 30: rsqld.command.v1.Bootstrap.token:type_name -> rsqld.command.v1.MintToken
+	16, // 31: rsqld.command.v1.Bootstrap.authority:type_name -> rsqld.command.v1.Authority
+	42, // 32: rsqld.command.v1.Bootstrap.execution:type_name -> rsqld.sql.v1.Execution
+	16, // 33: rsqld.command.v1.TrustAuthority.authority:type_name -> rsqld.command.v1.Authority
+	39, // 34: rsqld.command.v1.ChangeSettings.settings:type_name -> rsqld.command.v1.ChangeSettings.SettingsEntry
+	21, // 35: rsqld.command.v1.UseToken.member:type_name -> rsqld.command.v1.Member
+	21, // 36: rsqld.command.v1.SetMember.member:type_name -> rsqld.command.v1.Member
+	0,  // 37: rsqld.command.v1.SetUser.action:type_name -> rsqld.command.v1.SetUser.Action
+	27, // 38: rsqld.command.v1.SetUser.user:type_name -> rsqld.command.v1.User
+	28, // 39: rsqld.command.v1.SetUser.token:type_name -> rsqld.command.v1.UserToken
+	21, // 40: rsqld.command.v1.Recover.survivor:type_name -> rsqld.command.v1.Member
+	42, // 41: rsqld.command.v1.SetExecution.execution:type_name -> rsqld.sql.v1.Execution
+	33, // 42: rsqld.command.v1.StoredResult.statements:type_name -> rsqld.command.v1.StoredStatement
+	35, // 43: rsqld.command.v1.StoredResult.error:type_name -> rsqld.command.v1.StoredError
+	40, // 44: rsqld.command.v1.StoredResult.session_values:type_name -> rsqld.sql.v1.SessionValues
+	34, // 45: rsqld.command.v1.StoredStatement.columns:type_name -> rsqld.command.v1.StoredColumn
+	1,  // 46: rsqld.command.v1.StoredError.kind:type_name -> rsqld.command.v1.StoredError.Kind
+	37, // 47: rsqld.command.v1.StoredPosition.databases:type_name -> rsqld.command.v1.StoredDatabase
+	48, // [48:48] is the sub-list for method output_type
+	48, // [48:48] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_db_command_command_proto_init() }
@@ -3158,6 +3233,7 @@ func file_db_command_command_proto_init() {
 		(*Command_CreateDatabase)(nil),
 		(*Command_DropDatabase)(nil),
 		(*Command_LimitDatabase)(nil),
+		(*Command_ResetDatabase)(nil),
 	}
 	file_db_command_command_proto_msgTypes[3].OneofWrappers = []any{}
 	file_db_command_command_proto_msgTypes[4].OneofWrappers = []any{
@@ -3172,7 +3248,7 @@ func file_db_command_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_db_command_command_proto_rawDesc), len(file_db_command_command_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   37,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

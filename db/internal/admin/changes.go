@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/session"
+	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -42,6 +44,9 @@ func (c *caller) changes(ctx context.Context, id uint64, args []string) *sqlpb.S
 		return fault.Frame(id, fault.Busy(fmt.Sprintf("%d clients receive changes from this node: use another one (--changes-clients)", c.admin.changesClients)))
 	}
 	defer c.admin.feeds.Add(-1)
+	if refused := c.session.Store().RefuseQuarantined(); refused != nil {
+		return fault.Frame(id, refused)
+	}
 	from, failed := c.firstChange(ctx, args)
 	if failed != nil {
 		return fault.Frame(id, failed)
@@ -55,7 +60,7 @@ func (c *caller) changes(ctx context.Context, id uint64, args []string) *sqlpb.S
 			return fault.Frame(id, stale)
 		}
 	}
-	f := &feed{admin: c.admin, out: c.session.NewOutput(id, true), from: from, tables: selectTables(args[min(len(args), 1):])}
+	f := &feed{admin: c.admin, store: c.session.Store(), out: c.session.NewOutput(id, true), from: from, tables: selectTables(args[min(len(args), 1):])}
 	err = f.run(ctx, reader)
 	switch {
 	case f.out.Err != nil:
@@ -128,6 +133,7 @@ func changesError(err error) *fault.Error {
 // feed sends changes to a client.
 type feed struct {
 	admin  *Admin
+	store  *store.Store
 	out    *session.Output
 	from   uint64 // the first index
 	tables tableSelection
@@ -151,7 +157,7 @@ func (f *feed) run(ctx context.Context, reader *changes.Reader) error {
 	for {
 		frame, err := f.next(ctx, reader)
 		if errors.Is(err, errNoChanges) {
-			if stale := f.admin.checkFeed(ctx); stale != nil {
+			if stale := cmp.Or(f.store.RefuseQuarantined(), f.admin.checkFeed(ctx)); stale != nil {
 				return stale
 			}
 			err = f.sendPosition(position)

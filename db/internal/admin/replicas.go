@@ -3,10 +3,13 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"sync/atomic"
 
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/raft"
@@ -73,7 +76,7 @@ func (c *caller) snapshot(_ context.Context, _ raft.Term, args []string) (*sessi
 func (c *caller) extent(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
 	ad := c.admin
 	applied := ad.databases.Applied() // before the quarantine is read, which begins before the rows are dropped
-	if err := cmp.Or(ad.databases.Quarantined(), ad.databases.Damage()); err != nil {
+	if err := cmp.Or(ad.databases.Quarantined(), ad.engine.Damage()); err != nil {
 		return nil, fault.Busy(fmt.Sprintf("this node has no usable database: %v", err))
 	}
 	bytes, fits, err := ad.databases.SnapshotSize()
@@ -85,4 +88,36 @@ func (c *caller) extent(context.Context, raft.Term, []string) (*session.Table, *
 		sends = 1
 	}
 	return &session.Table{Columns: []string{"applied", "bytes", "sends"}, Rows: [][]any{{int64(applied), bytes, sends}}}, nil
+}
+
+// copyDatabase implements the verb by which a peer requests the named database with an ID, as of an index or a later one. The
+// first result is its last entry and its size, and the second one its pieces. See heal.Repairer.
+func (c *caller) copyDatabase(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
+	database, err := strconv.ParseUint(args[0], 10, 63)
+	index, other := strconv.ParseUint(args[1], 10, 63)
+	if err != nil || other != nil || database == uint64(engine.DefaultID) {
+		return fault.Frame(id, fault.Protocol("%.64q are not the id of a named database and an index", args))
+	}
+	image, failed := c.admin.healer.CopyOf(ctx, engine.DatabaseID(database), raft.Index(index))
+	if failed != nil {
+		return fault.Frame(id, failed)
+	}
+	x, meta := &export{caller: c, id: id, out: c.session.NewOutput(id, true)}, image.Meta()
+	err = x.out.SendColumns("index", "bytes")
+	if err == nil {
+		err = x.out.SendRow(int64(meta.Applied.Index), meta.Size)
+	}
+	if err == nil {
+		err = x.out.Send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Done{Done: &sqlpb.Done{Id: id, More: true}}}, false)
+	}
+	if err == nil {
+		err = x.sendPieces(ctx, io.NewSectionReader(image, 0, meta.Size))
+	}
+	if err == nil {
+		err = x.out.Flush(false)
+	}
+	if err := errors.Join(err, image.Close()); err != nil {
+		return fault.Frame(id, x.clientError(ctx, "copy", err))
+	}
+	return &sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Done{Done: &sqlpb.Done{Id: id}}}
 }

@@ -138,6 +138,9 @@ func (c *caller) upload(ctx context.Context, term raft.Term, args []string) (*se
 	if len(args) > 2 {
 		offset, piece, failed := f.ParsePiece(args[2:])
 		if failed == nil {
+			failed = c.resetLost(ctx, term)
+		}
+		if failed == nil {
 			failed = uploads.Prepare(ctx, term, f)
 		}
 		if failed == nil {
@@ -149,8 +152,27 @@ func (c *caller) upload(ctx context.Context, term raft.Term, args []string) (*se
 		}
 	}
 	have := int64(0)
-	if u := c.session.Engine().Upload(); f.Matches(u) {
+	if u := c.session.Engine().Upload(); f.Matches(u) && c.session.Engine().Quarantined() == nil {
 		have = u.Have
 	}
 	return &session.Table{Columns: []string{"have"}, Rows: [][]any{{have}}}, nil
+}
+
+// resetLost replaces the session's database by an empty one if no node has an intact copy, because an upload needs a file.
+func (c *caller) resetLost(ctx context.Context, term raft.Term) *fault.Error {
+	ad, d := c.admin, c.session.Database()
+	if ad.databases.Outage(d.ID) == nil {
+		return nil
+	}
+	release, failed := c.session.Store().Uploads().Claim()
+	if failed != nil {
+		return failed
+	}
+	defer release()
+	if outage := ad.databases.Outage(d.ID); outage == nil || !outage.Lost {
+		return c.session.Store().RefuseQuarantined()
+	}
+	ad.log.Warn("a restore empties a database that no node has intact", "node", ad.self.Node, "database", d.Name, "client", c.session.Account.Name)
+	return ad.stores.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_ResetDatabase{
+		ResetDatabase: &commandpb.ResetDatabase{Id: uint64(d.ID)}}})
 }

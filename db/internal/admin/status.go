@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -46,6 +47,7 @@ func (c *caller) status(context.Context, raft.Term, []string) (*session.Table, *
 	add("voters", len(status.Raft.Configuration.Voters))
 	add("learners", len(status.Raft.Configuration.Learners))
 	add("clock_ahead", status.ClockAhead.Round(time.Millisecond))
+	addUnbound("damaged", strings.Join(ad.report.DamagedDatabases(), " "))
 	addUnbound("certificate", ad.keyring.Warning())
 	addUnbound("time", ad.clock.Warning())
 	addUnbound("leaders", ad.members.LeadersWarning())

@@ -64,6 +64,7 @@ var Verbs = map[string]verb{
 	"top_here":      {Role: identity.RoleAdmin, peers: true, maximum: 1, run: (*caller).statementsHere},
 	"cancel_here":   {Role: identity.RoleAdmin, peers: true, Minimum: 1, maximum: 1, run: (*caller).cancelHere},
 	"snapshot":      {Role: identity.RoleAdmin, peers: true, Learner: true, Minimum: 1, maximum: 1, run: (*caller).snapshot},
+	"copy":          {Role: identity.RoleAdmin, peers: true, Learner: true, Minimum: 2, maximum: 2, stream: (*caller).copyDatabase},
 	"extent":        {Role: identity.RoleAdmin, peers: true, Learner: true, run: (*caller).extent},
 	"backup":        {audited: true, Role: identity.RoleAdmin, bound: true, maximum: 2, stream: (*caller).backup},
 	"prepare":       {Role: identity.RoleRead, bound: true, Minimum: 1, maximum: 1, stream: (*caller).prepare},

@@ -70,10 +70,12 @@ func (cl *Cluster) Follow(ctx context.Context, peer raft.ID, visit func(row []an
 				visit(row)
 			}
 		case *sqlpb.ServerFrame_Done:
-			return nil
+			if !f.Done.More {
+				return nil
+			}
 		case *sqlpb.ServerFrame_Error:
 			e := f.Error
-			return &fault.Error{Class: e.Class, Retry: e.Retry, Message: e.Message}
+			return &fault.Error{Class: e.Class, Retry: e.Retry, Code: e.Code, Message: e.Message}
 		}
 	}
 	return fault.OutcomeUnknown(fmt.Errorf("lost the connection to node %d before its answer: %w", peer, err))

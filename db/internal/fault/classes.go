@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -94,8 +95,11 @@ func ShuttingDown() *Error {
 		Message: "this node is shutting down; connect to another"}
 }
 
-// Quarantined is ShuttingDown for a node whose database must not be used.
+// Quarantined is ShuttingDown for a node whose database must not be used. If no node has an intact copy, it is an error of SQL.
 func Quarantined(why error) *Error {
+	if outage, is := errors.AsType[*engine.OutageError](why); is && outage.Lost {
+		return &Error{Class: sqlpb.Class_CLASS_SQL, Code: sqlite.CodeCorrupt, Extended: sqlite.CodeCorrupt, Offset: -1, Message: why.Error()}
+	}
 	e := ShuttingDown()
 	e.Message = fmt.Sprintf("%v; connect to another node", why)
 	return e

@@ -4,5 +4,7 @@
 // snapshots. A [Quarantine] prevents the use of a wrong database in the meantime. The package never changes the term, the vote or
 // the log.
 //
+// A [Repairer] does the same for each named database alone, from the log or with a copy of another node's file.
+//
 // [Machine] asks the voters about an error that one node or all nodes may have, to decide whether this node is damaged.
 package heal

@@ -49,7 +49,8 @@ func (c confirming) Apply(entries []raft.Entry) ([]raft.Result, error) {
 	}
 }
 
-// Confirm reports whether a majority of the voters has an error too, and then makes it the result of its entry.
+// Confirm reports whether a majority of the voters has an error too, and then makes it the result of its entry. If a voter
+// has no such error in a named database, this node's file is damaged, and Confirm lets the node continue without it.
 func (hl *Healer) Confirm(doubt *engine.DoubtError) bool {
 	ctx, cancel := context.WithTimeout(hl.life.Context(), hl.cluster.AnswerTimeout(doubtWait))
 	defer cancel()
@@ -62,7 +63,10 @@ func (hl *Healer) Confirm(doubt *engine.DoubtError) bool {
 				"node", hl.self.Node, "index", doubt.Index, "err", doubt.Err)
 			return true
 		}
-		if refuted || !task.Sleep(ctx, doubtInterval) {
+		if refuted {
+			return hl.databases.Refute(doubt)
+		}
+		if !task.Sleep(ctx, doubtInterval) {
 			return false
 		}
 	}

@@ -130,7 +130,7 @@ func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
 	hl.reviewDamage(ctx)
 	hl.updateFitness() // reads may have found damage
 	quarantined := hl.databases.Quarantined()
-	failed := cmp.Or(quarantined, hl.databases.Damage(), hl.replica.ApplyErr())
+	failed := cmp.Or(quarantined, hl.databases.Default().Damage(), hl.replica.ApplyErr())
 	if panicked := (*engine.PanicError)(nil); errors.As(failed, &panicked) {
 		hl.replica.Fail(panicked)
 		return
@@ -166,8 +166,8 @@ func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
 func (hl *Healer) reviewDamage(ctx context.Context) {
 	h := &hl.requests
 	awaitsSnapshot := h.promised && h.suspect == hl.databases.Generation()
-	if h.suspect != "" && !awaitsSnapshot && hl.databases.Damage() != nil {
-		hl.databases.DismissDamage(ctx)
+	if h.suspect != "" && !awaitsSnapshot && hl.databases.Default().Damage() != nil {
+		hl.databases.Default().DismissDamage(ctx)
 	}
 }
 
@@ -176,7 +176,7 @@ func (hl *Healer) requestSnapshot(ctx context.Context, now time.Time, failed err
 	h := &hl.requests
 	h.needs.Store(true)
 	hl.replica.NeedSnapshot(true)
-	if h.promised = false; hl.databases.Damage() != nil {
+	if h.promised = false; hl.databases.Default().Damage() != nil {
 		h.suspect = hl.databases.Generation()
 	}
 	donors := hl.donors()
@@ -217,7 +217,7 @@ func (hl *Healer) donors() []raft.ID {
 
 // OfferSnapshot begins to send a snapshot of an index or a later one to a peer that has requested it.
 func (hl *Healer) OfferSnapshot(peer raft.ID, index raft.Index) *fault.Error {
-	if err := cmp.Or(hl.databases.Quarantined(), hl.databases.Damage(), hl.replica.ApplyErr()); err != nil {
+	if err := cmp.Or(hl.databases.Quarantined(), hl.databases.Default().Damage(), hl.replica.ApplyErr()); err != nil {
 		return fault.Busy(fmt.Sprintf("this node cannot send a snapshot: %v", err))
 	}
 	if !hl.requests.sending.TryLock() {

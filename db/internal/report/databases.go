@@ -13,6 +13,14 @@ func (rp *Reporter) MaxBytes(d engine.Database) int64 {
 	return cmp.Or(d.MaxBytes, rp.engine.DatabaseMaxBytes())
 }
 
+// DamagedDatabases returns the names of the named databases that are known to be damaged on this node.
+func (rp *Reporter) DamagedDatabases() (names []string) {
+	for _, d := range rp.databases.DamagedDatabases() {
+		names = append(names, d.Name)
+	}
+	return names
+}
+
 // databaseMetrics returns the metrics of the databases. It opens no file.
 func (rp *Reporter) databaseMetrics() []metric.Family {
 	sizes := metric.Family{Name: "rsqld_database_bytes", Kind: metric.Gauge, Labels: []string{"database"},
@@ -29,6 +37,7 @@ func (rp *Reporter) databaseMetrics() []metric.Family {
 	return []metric.Family{
 		measure.Gauge("rsqld_databases", "Databases of the cluster, including default.", float64(len(all))),
 		measure.Gauge("rsqld_open_databases", "Databases whose files are open on this node.", float64(len(rp.databases.Awake()))),
+		measure.Gauge("rsqld_damaged_databases", "Named databases that are known to be damaged on this node.", float64(len(rp.DamagedDatabases()))),
 		sizes, limits,
 	}
 }

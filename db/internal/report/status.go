@@ -41,7 +41,7 @@ func (rp *Reporter) Status() Status {
 	_, ahead := rp.clock.State()
 	return Status{
 		Cluster: rp.clusterID, Node: rp.self.Node, Name: rp.self.Name, Address: rp.address, Raft: rp.replica.Status(),
-		Unfit: cmp.Or(rp.databases.Quarantined(), rp.databases.Damage(), rp.replica.ApplyErr(), rp.replica.RoomErr()), ClockAhead: ahead,
+		Unfit: cmp.Or(rp.databases.Quarantined(), rp.engine.Damage(), rp.replica.ApplyErr(), rp.replica.RoomErr()), ClockAhead: ahead,
 		DBBytes: rp.databases.Size(), LogBytes: rp.wal.Size(), Settings: rp.engine.Settings(),
 		Snapshots: rp.endpoint.Counters().Snapshots,
 	}
@@ -54,7 +54,7 @@ func (rp *Reporter) CheckReady(ctx context.Context, lag, wait time.Duration) *fa
 	notReady := func(format string, args ...any) *fault.Error {
 		return &fault.Error{Class: sqlpb.Class_CLASS_STALE, Message: "not ready: " + fmt.Sprintf(format, args...)}
 	}
-	if err := cmp.Or(rp.databases.Quarantined(), rp.databases.Damage()); err != nil {
+	if err := cmp.Or(rp.databases.Quarantined(), rp.engine.Damage()); err != nil {
 		return notReady("%v", err)
 	}
 	if err := rp.replica.ApplyErr(); err != nil {

@@ -59,6 +59,9 @@ func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Erro
 	if st.IsDropped() {
 		return proposal{}, fault.FromEngine(engine.ErrNoDatabase)
 	}
+	if refused := st.RefuseQuarantined(); refused != nil && st.engine.ID() != engine.DefaultID {
+		return proposal{}, refused
+	}
 	c := s.command
 	stamp, failed := st.clock.Stamp()
 	if failed != nil {
@@ -120,6 +123,9 @@ func (st *Store) await(ctx context.Context, p proposal) (*engine.Result, *fault.
 		return nil, st.cluster.ProposalError(ctx, err)
 	}
 	st.measured.Commits.Since(p.since)
+	if outage, isSkipped := applied.Result.(*engine.OutageError); isSkipped { // other nodes, or a repair, may execute the entry
+		return nil, fault.OutcomeUnknown(outage)
+	}
 	result, ok := applied.Result.(*engine.Result)
 	if !ok {
 		return nil, fault.OutcomeUnknown(fmt.Errorf("entry %v was applied with a %T as its result", applied.ID, applied.Result))

@@ -96,7 +96,7 @@ func (ss *Stores) Default() *Store { return ss.first }
 
 // Of returns the Store of a database. It is the same one until the database is dropped.
 func (ss *Stores) Of(id engine.DatabaseID) (*Store, *fault.Error) {
-	e, err := ss.databases.Engine(id)
+	e, err := ss.databases.Load(id)
 	switch {
 	case errors.Is(err, engine.ErrNoDatabase), errors.Is(err, engine.ErrClosed):
 		return nil, fault.FromEngine(err)

@@ -1,0 +1,146 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"sync/atomic"
+)
+
+// A named database whose file is damaged, missing or wrong has an outage on this node. Its engine refuses all use, and the Set
+// skips its entries, so that the other databases continue. Set.Repair, a copy from another node, a snapshot, a reset or a drop
+// ends the outage. Default has none: it describes the cluster, so its damage stops the node.
+
+// OutageError is the error of all uses of a database with an outage, and the result of its entries. It matches ErrQuarantined.
+type OutageError struct {
+	Database Database
+	// Cause is what is wrong with the file. It is no part of the text, because it contains paths of the node.
+	Cause error
+	// Lost reports that no voter has an intact copy, see Set.SetLost.
+	Lost bool
+}
+
+func (e *OutageError) Error() string {
+	if !e.Lost {
+		return fmt.Sprintf("the database %q is damaged on this node, which tries to repair it from its log or from another node", e.Database.Name)
+	}
+	return fmt.Sprintf("the database %q is damaged, and no node has an intact copy: replace it with `rsqld restore --database %[2]s` or "+
+		"`rsqld archive restore --database %[2]s`, which keep its users, or drop it", e.Database.Name, e.Database.Name)
+}
+
+// Is implements the interface of errors.Is.
+func (e *OutageError) Is(target error) bool { return target == ErrQuarantined }
+
+// outageTable contains the outages of a node. Readers take no lock.
+type outageTable struct {
+	mu sync.Mutex // serializes changes
+	// all is replaced and never modified.
+	all atomic.Pointer[map[DatabaseID]*OutageError]
+}
+
+func (o *outageTable) of(id DatabaseID) *OutageError {
+	if all := o.all.Load(); all != nil {
+		return (*all)[id]
+	}
+	return nil
+}
+
+// change calls f with a copy of all outages, which then replaces them.
+func (o *outageTable) change(f func(map[DatabaseID]*OutageError)) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	all := make(map[DatabaseID]*OutageError)
+	if before := o.all.Load(); before != nil {
+		maps.Copy(all, *before)
+	}
+	f(all)
+	o.all.Store(&all)
+}
+
+func (o *outageTable) end(id DatabaseID) {
+	o.change(func(all map[DatabaseID]*OutageError) { delete(all, id) })
+}
+
+// Outage returns the outage of a database, or nil. A file is checked when it is opened, so one that was not used may have none yet.
+func (s *Set) Outage(id DatabaseID) *OutageError { return s.outages.of(id) }
+
+// beginOutage stops the use of a named database, and returns its outage.
+func (s *Set) beginOutage(id DatabaseID, cause error) (o *OutageError) {
+	s.outages.change(func(all map[DatabaseID]*OutageError) {
+		if o = all[id]; o == nil {
+			o = s.newOutage(id, cause)
+			all[id] = o
+		}
+	})
+	return o
+}
+
+func (s *Set) newOutage(id DatabaseID, cause error) *OutageError {
+	d := s.catalog.Load().byID[id]
+	if d.ID = id; s.Quarantined() == nil {
+		s.root.log.Error("a database is damaged: this node continues with the others", "database", d.Name, "err", cause)
+	}
+	return &OutageError{Database: d, Cause: cause}
+}
+
+// contain begins an outage if an error shows that the file of a named database is damaged, and then returns the outage. It
+// returns other errors unchanged.
+func (m *membership) contain(err error) error {
+	if _, inDoubt := errors.AsType[*DoubtError](err); m.id == DefaultID || inDoubt || !Damaged(err) {
+		return err
+	}
+	return m.set.beginOutage(m.id, err)
+}
+
+// Refute begins an outage of the database in which an entry has an error that other replicas do not have. It returns false if
+// that is default.
+func (s *Set) Refute(doubt *DoubtError) bool {
+	if doubt.database != DefaultID {
+		s.beginOutage(doubt.database, doubt.Err)
+	}
+	return doubt.database != DefaultID
+}
+
+// SetLost records whether all other voters have reported that they have no intact copy of a database with an outage.
+func (s *Set) SetLost(id DatabaseID, lost bool) {
+	s.outages.change(func(all map[DatabaseID]*OutageError) {
+		if o := all[id]; o != nil && o.Lost != lost {
+			all[id] = &OutageError{o.Database, o.Cause, lost}
+		}
+	})
+}
+
+// DamageOf returns the cause of the outage of a database, or else the damage that a read has found in it, or nil.
+func (s *Set) DamageOf(id DatabaseID) error {
+	if o := s.Outage(id); o != nil {
+		return o.Cause
+	}
+	if e := s.engine(id); e != nil {
+		return e.Damage()
+	}
+	return nil
+}
+
+// DamagedDatabases returns the named databases for which DamageOf returns an error, in the order of their names.
+func (s *Set) DamagedDatabases() (damaged []Database) {
+	for _, d := range s.catalog.Load().all[1:] {
+		if s.DamageOf(d.ID) != nil {
+			damaged = append(damaged, d)
+		}
+	}
+	return damaged
+}
+
+// Damage returns an error if any database is known to be damaged or missing, see Engine.Damage.
+func (s *Set) Damage() error {
+	if err := s.root.Damage(); err != nil {
+		return err
+	}
+	for _, d := range s.catalog.Load().all[1:] {
+		if err := s.DamageOf(d.ID); err != nil {
+			return fmt.Errorf("database %q: %w", d.Name, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,229 @@
+package heal
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/raft/replica"
+	"github.com/rsqld/rsqld/snapshot"
+	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+const (
+	// maxRepairRetry is the longest delay between two attempts. The first one is healInterval, and each further one doubles.
+	maxRepairRetry = time.Minute
+	// copySilence is how long a peer may send nothing of a copy. It checks and copies its file before it begins.
+	copySilence = 30 * time.Minute
+	// relapseTime is the time after a copy in which damage that a read finds is first taken for a fault of all replicas.
+	relapseTime = 10 * time.Minute
+)
+
+// RepairerConfig contains what a Repairer depends on.
+type RepairerConfig struct {
+	Cluster   *cluster.Cluster
+	Databases *engine.Set
+	Endpoint  *transport.Endpoint
+	Log       *slog.Logger
+	Replica   *replica.Replica
+	Self      raft.ID
+}
+
+// Repairer repairs the named databases that are damaged on this node, one after the other. The node applies the entries of the
+// others meanwhile, and may lead.
+type Repairer struct {
+	RepairerConfig
+	// attempts contains the databases that are damaged, and copied when each one was last replaced by a copy.
+	attempts map[engine.DatabaseID]attempt
+	copied   map[engine.DatabaseID]time.Time
+}
+
+// attempt is when a database is tried again, and the delay before that.
+type attempt struct {
+	at    time.Time
+	delay time.Duration
+	// served reports that the database had no outage.
+	served bool
+}
+
+// NewRepairer returns a Repairer. It starts no goroutine.
+func NewRepairer(c RepairerConfig) *Repairer {
+	return &Repairer{RepairerConfig: c, copied: make(map[engine.DatabaseID]time.Time)}
+}
+
+// Run repairs databases until the node closes.
+func (rp *Repairer) Run(ctx context.Context) {
+	for {
+		if rp.Databases.Quarantined() == nil { // otherwise a snapshot replaces all
+			rp.repairAll(ctx)
+		}
+		if !task.Sleep(ctx, transport.UntilNext(healInterval)) {
+			return
+		}
+	}
+}
+
+func (rp *Repairer) repairAll(ctx context.Context) {
+	before := rp.attempts
+	rp.attempts = make(map[engine.DatabaseID]attempt)
+	for _, d := range rp.Databases.DamagedDatabases() {
+		a := before[d.ID]
+		if outage := rp.Databases.Outage(d.ID); outage != nil && a.served {
+			a = attempt{} // the outage is new
+		}
+		if !time.Now().Before(a.at) {
+			err := rp.repair(ctx, d)
+			if err == nil || ctx.Err() != nil {
+				continue
+			}
+			delay := min(max(2*a.delay, healInterval), maxRepairRetry)
+			a = attempt{at: time.Now().Add(delay), delay: delay, served: rp.Databases.Outage(d.ID) == nil}
+			rp.Log.Warn("a damaged database cannot be repaired now", "node", rp.Self, "database", d.Name, "retry", delay, "err", err)
+		}
+		rp.attempts[d.ID] = a
+	}
+}
+
+// repair tries the log of this node, and then a copy from each voter.
+func (rp *Repairer) repair(ctx context.Context, d engine.Database) error {
+	configuration := rp.Replica.Status().Configuration
+	donors := slices.DeleteFunc(slices.Clone(configuration.Voters), func(id raft.ID) bool { return id == rp.Self })
+	isAlone := len(donors) == 0 && configuration.Voter(rp.Self)
+	hasOutage := rp.Databases.Outage(d.ID) != nil
+	var own error
+	if hasOutage {
+		if own = rp.Databases.Repair(ctx, d.ID, isAlone); own == nil {
+			return nil
+		}
+	} else if time.Since(rp.copied[d.ID]) < relapseTime && rp.dismiss(ctx, d.ID) {
+		return nil
+	}
+	errs, isLost := []error{own}, hasOutage && engine.Damaged(own) && len(configuration.Voters) > 0
+	for _, donor := range donors {
+		err := rp.copyFrom(ctx, donor, d.ID)
+		if err == nil {
+			rp.copied[d.ID] = time.Now()
+			rp.Log.Warn("a damaged database was replaced by the copy of a peer", "node", rp.Self, "database", d.Name, "peer", donor)
+			return nil
+		}
+		refused, isAnswer := errors.AsType[*fault.Error](err)
+		isLost = isLost && isAnswer && refused.Code == sqlite.CodeCorrupt
+		errs = append(errs, fmt.Errorf("node %d: %w", donor, err))
+	}
+	if rp.Databases.SetLost(d.ID, isLost); !hasOutage && rp.dismiss(ctx, d.ID) {
+		return nil
+	}
+	return cmp.Or(errors.Join(errs...), rp.Databases.DamageOf(d.ID))
+}
+
+// dismiss forgets the damage that a read has found if the file is intact, and reports whether the database has none now.
+func (rp *Repairer) dismiss(ctx context.Context, id engine.DatabaseID) bool {
+	if e, err := rp.Databases.Engine(id); err == nil { // otherwise it has an outage, or was dropped
+		e.DismissDamage(ctx)
+	}
+	return rp.Databases.DamageOf(id) == nil
+}
+
+// copyFrom replaces a database by the copy of a peer, and executes the entries that followed it.
+func (rp *Repairer) copyFrom(ctx context.Context, donor raft.ID, id engine.DatabaseID) (err error) {
+	if !rp.Endpoint.Connected(donor) {
+		return errors.New("it is not connected")
+	}
+	t := &copyTransfer{databases: rp.Databases}
+	defer func() {
+		if t.in != nil {
+			err = errors.Join(err, t.in.Close())
+		}
+	}()
+	if err := t.run(ctx, rp.Cluster, donor, id); err != nil {
+		return err
+	}
+	bounded, cancel := context.WithTimeout(ctx, snapshotWait)
+	defer cancel()
+	if err := rp.Replica.WaitApplied(bounded, t.index); err != nil {
+		return fmt.Errorf("waiting for entry %d, which the copy has: %w", t.index, err)
+	}
+	if err := t.in.Install(ctx, id); err != nil {
+		return err
+	}
+	return rp.Databases.Repair(ctx, id, false)
+}
+
+// copyTransfer receives the answer to the verb copy.
+type copyTransfer struct {
+	databases *engine.Set
+	// in is nil before the first row, which has the last entry of the copy and the bytes that are missing.
+	in      *engine.IncomingCopy
+	index   raft.Index
+	missing int64
+}
+
+func (t *copyTransfer) run(ctx context.Context, cl *cluster.Cluster, donor raft.ID, id engine.DatabaseID) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	silence := time.AfterFunc(copySilence, func() { cancel(errors.New("it sends nothing")) })
+	defer silence.Stop()
+	failed := cl.Follow(ctx, donor, func(row []any) {
+		silence.Reset(copySilence)
+		if err := t.add(row); err != nil {
+			cancel(err)
+		}
+	}, "copy", strconv.FormatUint(uint64(id), 10), strconv.FormatUint(uint64(t.databases.Applied()), 10))
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case failed != nil:
+		return failed
+	case t.in == nil || t.missing != 0:
+		return errors.New("its copy is incomplete")
+	}
+	return nil
+}
+
+func (t *copyTransfer) add(row []any) (err error) {
+	if piece, isPiece := cluster.OnlyValue[[]byte]([][]any{row}); isPiece && t.in != nil && int64(len(piece)) <= t.missing {
+		t.missing -= int64(len(piece))
+		_, err = t.in.Write(piece)
+		return err
+	}
+	if len(row) == 2 && t.in == nil {
+		index, isIndex := row[0].(int64)
+		bytes, isSize := row[1].(int64)
+		if isIndex && isSize && bytes > 0 {
+			t.index, t.missing = raft.Index(index), bytes
+			t.in, err = t.databases.ReceiveCopy(bytes)
+			return err
+		}
+	}
+	return errors.New("its answer is not a copy of a database")
+}
+
+// CopyOf returns the copy of a named database for a peer, as of an index or a later one. The error has the code SQLITE_CORRUPT
+// if this node has no intact file either. The caller must close the image.
+func (hl *Healer) CopyOf(ctx context.Context, id engine.DatabaseID, index raft.Index) (*snapshot.Image, *fault.Error) {
+	bounded, cancel := context.WithTimeout(ctx, snapshotWait)
+	defer cancel()
+	if err := hl.replica.WaitApplied(bounded, index); err != nil {
+		return nil, fault.Busy(fmt.Sprintf("this node has not applied entry %d: %v", index, err))
+	}
+	image, err := hl.databases.CopyOf(ctx, id)
+	switch {
+	case engine.Damaged(err):
+		return nil, &fault.Error{Class: sqlpb.Class_CLASS_SQL, Code: sqlite.CodeCorrupt, Extended: sqlite.CodeCorrupt, Offset: -1, Message: err.Error()}
+	case err != nil:
+		return nil, fault.Busy(err.Error())
+	}
+	return image, nil
+}
