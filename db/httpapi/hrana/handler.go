@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/httpapi/internal/stateless"
 )
 
 // maxKey is the maximum length of an Idempotency-Key in bytes. Each write of a request gets a key that is a bit longer.
@@ -57,7 +58,7 @@ type handler struct {
 	Options
 	streams     *streams
 	stored      storedSizes
-	lostPragmas lostPragmas
+	lostPragmas stateless.Losses
 }
 
 // New returns a handler for the paths of the protocol. It answers 404 to all other paths. The server must authenticate
@@ -77,6 +78,7 @@ func New(o Options) http.Handler {
 	mux.HandleFunc("POST /v2/pipeline", h.servePipeline)
 	mux.HandleFunc("POST /v3/pipeline", h.servePipeline)
 	mux.HandleFunc("POST /v3/cursor", h.serveCursor)
+	mux.HandleFunc("POST /v1/session", h.serveSession)
 	supported := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) }
 	mux.HandleFunc("GET /v1", supported)
 	mux.HandleFunc("GET /v2", supported)
@@ -157,7 +159,7 @@ func (h *handler) open(r *http.Request) (*stream, *refusal) {
 	if err != nil {
 		return nil, &refusal{status: http.StatusServiceUnavailable, code: failureOf(err).Code, message: err.Error()}
 	}
-	return &stream{user: h.User(r), database: h.Database(r), conn: conn, release: release, all: &h.stored}, nil
+	return &stream{user: h.User(r), database: h.Database(r), conn: conn, release: release, all: &h.stored, losses: &h.lostPragmas}, nil
 }
 
 // resume returns the stream of a token, or nil after it has forwarded the request.

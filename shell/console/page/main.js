@@ -1,15 +1,17 @@
 // The page: it connects the stream of states with the parts that show them.
 
-import { Refused, database, setToken, token, watch } from "./api.js";
+import { database, setDatabase, setToken, token, watch } from "./api.js";
 import * as databases from "./databases.js";
 import * as demo from "./demo.js";
 import { byId, duration, fill, html, set, size, write } from "./dom.js";
 import * as events from "./events.js";
+import { Refused } from "./http.js";
 import * as log from "./log.js";
 import * as picture from "./picture.js";
 import * as problems from "./problems.js";
 import * as sql from "./sql.js";
 import { States, configuration, describe, groups, leader } from "./state.js";
+import * as tab from "./tab.js";
 
 const retryTime = 300; // milliseconds between two attempts to connect
 const states = new States();
@@ -63,7 +65,7 @@ function showDetails(id, disc) {
   } : { address: member.address };
   fill(box,
     html("h3", {}, member.name), member.lost && html("p", { class: "lost" }, member.lost), html("dl", {}, Object.entries(rows).map(([name, value]) => [html("dt", {}, name), html("dd", {}, value)])),
-    r?.http && r.http !== location.origin && html("a", { href: `${r.http}/`, rel: "noreferrer" }, "Open the page of this node"),
+    r?.http && r.http !== location.origin && html("a", { href: `${r.http}/${location.search}`, rel: "noreferrer" }, "Open the page of this node"),
     demo.isDemo() && demo.actions(member));
   box.showPopover();
   const at = disc.getBoundingClientRect(), own = box.getBoundingClientRect(), margin = 8;
@@ -91,7 +93,7 @@ async function follow() {
     } catch (error) {
       if (error instanceof Refused && (error.status === 401 || error.status === 403)) return signIn(error.message);
       const pages = Object.values(states.current?.nodes ?? {}).filter((r) => r.http && r.http !== location.origin);
-      fill(byId("summary"), `No connection with this node: ${error.message}. `, pages.map((r) => [html("a", { href: `${r.http}/` }, `Open ${r.name}`), " "]));
+      fill(byId("summary"), `No connection with this node: ${error.message}. `, pages.map((r) => [html("a", { href: `${r.http}/${location.search}` }, `Open ${r.name}`), " "]));
       byId("summary").className = "bad";
     }
     await new Promise((resolve) => setTimeout(resolve, retryTime));
@@ -114,10 +116,11 @@ byId("credential").addEventListener("submit", (event) => {
 byId("login").addEventListener("cancel", (event) => event.preventDefault());
 
 function account() {
-  const leave = () => {
+  const leave = () => tab.end().finally(() => {
     setToken(null);
+    setDatabase("default");
     location.reload();
-  };
+  });
   byId("account").replaceChildren(html("span", {}, location.host), html("button", { type: "button", onclick: leave }, "Sign out"));
 }
 
@@ -133,6 +136,7 @@ async function navigate() {
   (await import("./data.js")).show(name);
 }
 addEventListener("hashchange", navigate);
+addEventListener("newdatabase", navigate);
 
 async function begin() {
   if (!token()) {
@@ -143,9 +147,9 @@ async function begin() {
   follow();
 }
 
-databases.start(() => {
+databases.start((chosen) => {
   sql.reset();
-  if (location.hash.startsWith("#data/")) history.replaceState(null, "", "#data"); // the table belongs to the other database
+  if (chosen && location.hash.startsWith("#data/")) history.replaceState(null, "", "#data"); // the table belongs to the other database
   navigate();
 });
 events.start(states, draw);

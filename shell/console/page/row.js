@@ -1,12 +1,11 @@
 // @ts-check
 // The form that shows, adds, changes and deletes a row. It shows each statement before it executes it.
 
-import { Refused } from "./api.js";
 import { fill, html, write } from "./dom.js";
 import { Field } from "./field.js";
 import * as queries from "./queries.js";
 import { failure } from "./results.js";
-import { Failed, query } from "./statement.js";
+import { query } from "./statement.js";
 import { literal } from "./value.js";
 import { colored } from "./words.js";
 
@@ -29,7 +28,12 @@ export async function openRow(table, key, mayWrite) {
   document.body.append(form.dialog);
   form.dialog.showModal();
   form.start();
+  const open = new AbortController(), { signal } = open;
+  // A browser lets a page refuse only the first cancel event, so the key must not cause one.
+  addEventListener("keydown", (event) => event.key === "Escape" && form.guard(event), { signal });
+  addEventListener("beforeunload", (event) => form.edited && event.preventDefault(), { signal });
   await new Promise((closed) => form.dialog.addEventListener("close", closed));
+  open.abort();
   form.dialog.remove();
   return form.outcome;
 }
@@ -49,6 +53,8 @@ class Form {
 
   #list = html("div", { class: "fields", oninput: () => this.#preview(false) });
   #statement = html("div", { id: "statement" });
+  #details = html("details");
+  #question = html("p", { id: "question", role: "alert" });
   #notice = html("div", { class: "notice" });
   #save = html("button", { id: "save", type: "submit", class: "primary", disabled: true }, "Save");
   #delete = html("button", { id: "delete", type: "button", disabled: true, onclick: () => this.#preview(!this.#deleting) }, "Delete …");
@@ -63,10 +69,23 @@ class Form {
       event.preventDefault();
       if (!this.#save.disabled) this.#execute();
     };
-    this.dialog = html("dialog", { id: "row", "aria-labelledby": "row-title", oncancel: (/** @type {Event} */ event) => this.#close.disabled && event.preventDefault() },
+    this.dialog = html("dialog", { id: "row", "aria-labelledby": "row-title", oncancel: (/** @type {Event} */ event) => this.guard(event) },
       html("form", { onsubmit: submit, onkeydown: (/** @type {KeyboardEvent} */ event) => event.key === "Enter" && (event.ctrlKey || event.metaKey) && submit(event) },
-        html("h2", { id: "row-title" }, `${key ? "Row of" : "New row in"} ${table.name}`), this.#list, this.#statement, this.#notice,
+        html("h2", { id: "row-title" }, `${key ? "Row of" : "New row in"} ${table.name}`), this.#list, this.#statement, this.#notice, this.#question,
         html("div", { class: "tools" }, mayWrite && this.#save, this.#close, mayWrite && key && this.#delete)));
+  }
+
+  get edited() {
+    return this.#fields.some((field) => field.changed);
+  }
+
+  /** guard keeps an event from closing a form that has changes or executes a statement. @param {Event} event */
+  guard(event) {
+    if (!this.edited && !this.#close.disabled) return;
+    event.preventDefault();
+    if (this.#close.disabled) return;
+    write(this.#question, "Discard your changes?");
+    this.#close.focus();
   }
 
   async start() {
@@ -84,15 +103,15 @@ class Form {
 
   /** #read reads the row, and reports whether it still exists. @param {Value[]} key */
   async #read(key) {
-    const [row] = (await query(queries.row(this.#table, key))).rows;
+    const [row] = (await query(queries.row(this.#table, key), { database: this.#table.database })).rows;
     if (row) this.#seen = row.map(queries.decode);
-    else this.#overtaken("This row does not exist any more: it was deleted, or its key was changed.");
+    else this.#overtaken({ message: "This row does not exist any more: it was deleted, or its key was changed." });
     return Boolean(row);
   }
 
-  /** @param {string} message */
-  #overtaken(message) {
-    fill(this.#notice, failure({ message }));
+  /** @param {import("./session.js").Failure} error */
+  #overtaken(error) {
+    fill(this.#notice, failure(error));
     this.outcome = html("p", { class: "quiet" }, "The rows were read again.");
   }
 
@@ -104,17 +123,26 @@ class Form {
     return values.size ? queries.update(this.#table, this.#key, this.#seen, values) : null;
   }
 
+  /** #summary describes the statement of the form in one sentence. */
+  #summary() {
+    const values = this.#fields.filter((field) => field.changed).map((field) => `${field.column.name} = ${literal(field.value())}`).join(", ");
+    return this.#deleting ? "Statement: delete this row" : this.#key ? `Statement: set ${values}` : `Statement: add a row with ${values || "the defaults"}`;
+  }
+
   /** @param {boolean} deleting */
   #preview(deleting) {
     this.#deleting = deleting;
     write(this.#save, deleting ? "Delete this row" : this.#key ? "Save" : "Add");
     write(this.#delete, deleting ? "Keep the row" : "Delete …");
+    write(this.#close, this.edited ? "Discard" : "Close");
+    write(this.#question, "");
     this.#save.className = deleting ? "primary danger" : "primary";
     this.#delete.disabled = !this.#usable;
     this.#save.disabled = true;
     try {
       const statement = this.#build();
-      fill(this.#statement, statement && listing(statement));
+      if (statement) fill(this.#details, html("summary", {}, this.#summary()), listing(statement));
+      fill(this.#statement, statement && this.#details);
       this.#save.disabled = !statement || !this.#usable;
     } catch (error) {
       fill(this.#statement, html("p", { class: "failed", role: "status" }, /** @type {Error} */ (error).message));
@@ -126,19 +154,15 @@ class Form {
     this.#usable = false;
     this.#close.disabled = this.#list.inert = true;
     this.#preview(this.#deleting);
-    let answered = false;
     try {
-      const { changed } = await query(statement);
-      answered = true;
+      const { changed } = await query(statement, { database: this.#table.database, readOnly: false });
       if (changed) {
         this.outcome = html("details", {}, html("summary", { class: "done" }, `The row was ${this.#deleting ? "deleted" : this.#key ? "changed" : "added"}.`), listing(statement));
         return this.dialog.close();
       }
       this.#usable = await this.#reconcile();
-    } catch (caught) {
-      const error = /** @type {Error} */ (caught), known = answered || error instanceof Failed || error instanceof Refused;
-      this.#overtaken(`The node does not answer: ${error.message}. The outcome is unknown: check whether it was executed before you repeat it.`);
-      if (known) fill(this.#notice, failure(error));
+    } catch (error) {
+      this.#overtaken(/** @type {Error} */ (error));
       this.#usable = true;
     }
     this.#close.disabled = this.#list.inert = false;
@@ -156,8 +180,8 @@ class Form {
       else field.reset(value);
       return `${field.column.name} is now ${literal(value)}`;
     });
-    this.#overtaken(news.length ? `Nothing was written, because the row has changed meanwhile: ${news.join(", ")}. The form keeps your changes. Check them and try again.`
-      : "Nothing was written: a trigger or a conflict clause of the table ignores this statement.");
+    this.#overtaken({ message: news.length ? `Nothing was written, because the row has changed meanwhile: ${news.join(", ")}. The form keeps your changes. Check them and try again.`
+      : "Nothing was written: a trigger or a conflict clause of the table ignores this statement." });
     return true;
   }
 }
