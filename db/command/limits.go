@@ -88,7 +88,7 @@ func check(c *commandpb.Command) error {
 		return checkTransaction(body.Transaction)
 	case *commandpb.Command_UploadPart:
 		return checkUploadPart(body.UploadPart)
-	case *commandpb.Command_DropUpload, *commandpb.Command_Restore, *commandpb.Command_SetTime:
+	case *commandpb.Command_DropUpload, *commandpb.Command_Restore, *commandpb.Command_SetTime, *commandpb.Command_ResetDatabase:
 		return nil
 	case *commandpb.Command_SetUser:
 		return checkUser(body.SetUser)

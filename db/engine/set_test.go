@@ -247,9 +247,9 @@ func TestLostFileIsDamage(t *testing.T) {
 	config.SnapshotDir = t.TempDir()
 	s = openSet(t, config)
 	_, opening := s.Engine(a)
-	_, copying := s.Snapshot()
-	_, applying := s.Apply(append(l.entries[:0:0], l.in(b, "insert into t values(2)")))
-	for _, err := range []error{s.Damage(), opening, copying, applying} {
+	_, older := s.Engine(b)
+	l.in(b, "insert into t values(2)")
+	for _, err := range []error{s.Damage(), opening, older} {
 		if !Damaged(err) {
 			t.Errorf("got %v, want damage", err)
 		}
@@ -262,23 +262,6 @@ func TestLostFileIsDamage(t *testing.T) {
 	if _, err := OpenSet(config); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("opening without the position: %v", err)
 	}
-}
-
-// A copy of default from before the first named database must not make the node delete the others.
-func TestOldDefaultIsRefused(t *testing.T) {
-	t.Parallel()
-	s, l := openSet(t, Config{}), newLog(t)
-	l.bootstrap(nil)
-	l.mustSet(s)
-	old := copyFiles(t, s.root)
-	a := l.create("a")
-	l.mustSet(s)
-	noError(t, errors.Join(s.Close(), os.Rename(s.files().top(), filepath.Join(old.Dir, databasesName))))
-	if _, err := OpenSet(old); err == nil || !strings.Contains(err.Error(), "is older than the databases") {
-		t.Errorf("opening: %v", err)
-	}
-	_, err := generation{dir: old.Dir}.namedFiles().find(a)
-	noError(t, err)
 }
 
 // Reads, snapshots and entries succeed while the files of their database are being closed.

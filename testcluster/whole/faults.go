@@ -38,6 +38,7 @@ var faults = []fault{
 	{"a clock is wrong", 1, func(c *Cluster) { c.misset(c.anyNode()) }},
 	{"all clocks jump", 1, func(c *Cluster) { c.misset(c.running()...) }},
 	{"a node gets an older disk", 1, (*Cluster).revert},
+	{"the file of a database is damaged", 3, (*Cluster).damageFile},
 	{"a node is cloned", 2, (*Cluster).clone},
 	{"a new node replaces another", 1, (*Cluster).replace},
 }

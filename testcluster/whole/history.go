@@ -25,6 +25,8 @@ type Counts struct {
 	NamedLosses int
 	// Restores and Drops count the restored and the dropped databases of Cluster.Churn.
 	Restores, Drops int
+	// Damages is the number of damaged files of named databases.
+	Damages int
 	// Snapshots is the number of chunks of snapshots that nodes have sent.
 	Snapshots int
 	// Faults is the number of other faults.
@@ -33,9 +35,9 @@ type Counts struct {
 
 func (c Counts) String() string {
 	return fmt.Sprintf("requests=%d unknown=%d refused=%d conflicts=%d retries=%d relays=%d cuts=%d moves=%d kills=%d power_losses=%d "+
-		"named_losses=%d restores=%d drops=%d snapshot_chunks=%d faults=%d",
+		"named_losses=%d restores=%d drops=%d damages=%d snapshot_chunks=%d faults=%d",
 		c.Requests, c.Unknown, c.Refused, c.Conflicts, c.Retries, c.Relays, c.Cuts, c.Moves, c.Kills, c.PowerLosses,
-		c.NamedLosses, c.Restores, c.Drops, c.Snapshots, c.Faults)
+		c.NamedLosses, c.Restores, c.Drops, c.Damages, c.Snapshots, c.Faults)
 }
 
 // Tally counts events. It is safe for concurrent use.
