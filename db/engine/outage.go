@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -19,6 +20,19 @@ type OutageError struct {
 	Cause error
 	// Lost reports that no voter has an intact copy, see Set.SetLost.
 	Lost bool
+
+	// tried is closed when the first attempt to repair the database has ended.
+	tried chan struct{}
+}
+
+// Tried returns a channel that is closed when the outage has ended, or when SetLost was called for it.
+func (e *OutageError) Tried() <-chan struct{} { return e.tried }
+
+// endAttempt closes Tried. The caller must hold outageTable.mu.
+func (e *OutageError) endAttempt() {
+	if !isDone(e.tried) {
+		close(e.tried)
+	}
 }
 
 func (e *OutageError) Error() string {
@@ -37,6 +51,8 @@ type outageTable struct {
 	mu sync.Mutex // serializes changes
 	// all is replaced and never modified.
 	all atomic.Pointer[map[DatabaseID]*OutageError]
+	// begun holds a signal when an outage has begun.
+	begun chan struct{}
 }
 
 func (o *outageTable) of(id DatabaseID) *OutageError {
@@ -51,11 +67,20 @@ func (o *outageTable) change(f func(map[DatabaseID]*OutageError)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	all := make(map[DatabaseID]*OutageError)
-	if before := o.all.Load(); before != nil {
-		maps.Copy(all, *before)
-	}
+	before := cmp.Or(o.all.Load(), new(map[DatabaseID]*OutageError))
+	maps.Copy(all, *before)
 	f(all)
 	o.all.Store(&all)
+	for id, outage := range *before {
+		if all[id] != outage {
+			outage.endAttempt()
+		}
+	}
+	for id := range all {
+		if (*before)[id] == nil {
+			notify(o.begun)
+		}
+	}
 }
 
 func (o *outageTable) end(id DatabaseID) {
@@ -64,6 +89,9 @@ func (o *outageTable) end(id DatabaseID) {
 
 // Outage returns the outage of a database, or nil. A file is checked when it is opened, so one that was not used may have none yet.
 func (s *Set) Outage(id DatabaseID) *OutageError { return s.outages.of(id) }
+
+// OutageBegun returns a channel that holds a signal when an outage has begun. It is for one receiver.
+func (s *Set) OutageBegun() <-chan struct{} { return s.outages.begun }
 
 // beginOutage stops the use of a named database, and returns its outage.
 func (s *Set) beginOutage(id DatabaseID, cause error) (o *OutageError) {
@@ -81,7 +109,7 @@ func (s *Set) newOutage(id DatabaseID, cause error) *OutageError {
 	if d.ID = id; s.Quarantined() == nil {
 		s.root.log.Error("a database is damaged: this node continues with the others", "database", d.Name, "err", cause)
 	}
-	return &OutageError{Database: d, Cause: cause}
+	return &OutageError{Database: d, Cause: cause, tried: make(chan struct{})}
 }
 
 // contain begins an outage if an error shows that the file of a named database is damaged, and then returns the outage. It
@@ -102,11 +130,11 @@ func (s *Set) Refute(doubt *DoubtError) bool {
 	return doubt.database != DefaultID
 }
 
-// SetLost records whether all other voters have reported that they have no intact copy of a database with an outage.
+// SetLost ends an attempt to repair a database. lost reports that neither the log nor any voter can help.
 func (s *Set) SetLost(id DatabaseID, lost bool) {
 	s.outages.change(func(all map[DatabaseID]*OutageError) {
-		if o := all[id]; o != nil && o.Lost != lost {
-			all[id] = &OutageError{o.Database, o.Cause, lost}
+		if o := all[id]; o != nil {
+			all[id] = &OutageError{o.Database, o.Cause, lost, o.tried}
 		}
 	})
 }

@@ -72,6 +72,7 @@ func (l lock) acquireWithin(ctx context.Context) error {
 // OpenSet creates or opens the databases in a directory, see Open. It opens only the file of default. The caller must close the Set.
 func OpenSet(config Config) (_ *Set, err error) {
 	s := &Set{applying: newLock(), syncing: newLock(), loading: newLock(), advanced: make(chan struct{}, 1), stop: make(chan struct{})}
+	s.outages.begun = make(chan struct{}, 1)
 	if s.root, err = openDefault(config, s); err != nil {
 		return nil, err
 	}

@@ -44,7 +44,7 @@ func (c *caller) changes(ctx context.Context, id uint64, args []string) *sqlpb.S
 		return fault.Frame(id, fault.Busy(fmt.Sprintf("%d clients receive changes from this node: use another one (--changes-clients)", c.admin.changesClients)))
 	}
 	defer c.admin.feeds.Add(-1)
-	if refused := c.session.Store().RefuseQuarantined(); refused != nil {
+	if refused := c.session.Store().AwaitUsable(ctx); refused != nil {
 		return fault.Frame(id, refused)
 	}
 	from, failed := c.firstChange(ctx, args)

@@ -161,7 +161,7 @@ func (c *caller) upload(ctx context.Context, term raft.Term, args []string) (*se
 // resetLost replaces the session's database by an empty one if no node has an intact copy, because an upload needs a file.
 func (c *caller) resetLost(ctx context.Context, term raft.Term) *fault.Error {
 	ad, d := c.admin, c.session.Database()
-	if ad.databases.Outage(d.ID) == nil {
+	if c.session.Store().AwaitUsable(ctx) == nil {
 		return nil
 	}
 	release, failed := c.session.Store().Uploads().Claim()

@@ -13,7 +13,6 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
-	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
@@ -69,7 +68,10 @@ func (rp *Repairer) Run(ctx context.Context) {
 		if rp.Databases.Quarantined() == nil { // otherwise a snapshot replaces all
 			rp.repairAll(ctx)
 		}
-		if !task.Sleep(ctx, transport.UntilNext(healInterval)) {
+		select {
+		case <-time.After(transport.UntilNext(healInterval)):
+		case <-rp.Databases.OutageBegun():
+		case <-ctx.Done():
 			return
 		}
 	}

@@ -98,7 +98,7 @@ func (e *execution) run(ctx context.Context) *fault.Error {
 	if err := e.check(); err != nil {
 		return err
 	}
-	if refused := e.session.store.RefuseQuarantined(); refused != nil {
+	if refused := e.session.store.AwaitUsable(ctx); refused != nil {
 		return refused
 	}
 	e.out = Output{session: e.session, request: e.request.Id}

@@ -80,7 +80,7 @@ func (s *Session) enterTransaction(ctx context.Context, b *sqlpb.Begin) (index r
 	if b.Immediate && (b.ReadOnly || s.Role() < identity.RoleWrite) {
 		return 0, fault.ReadOnly("BEGIN IMMEDIATE takes the write lock")
 	}
-	if refused := s.store.RefuseQuarantined(); refused != nil {
+	if refused := s.store.AwaitUsable(ctx); refused != nil {
 		return 0, refused
 	}
 	if failed := checkLevel(b.Level); failed != nil {

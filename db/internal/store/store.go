@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -83,6 +84,21 @@ func (st *Store) RefuseQuarantined() *fault.Error {
 		return nil
 	}
 	return fault.Quarantined(why)
+}
+
+// repairWait is how long a request waits for the first attempt to repair its database.
+const repairWait = 3 * time.Second
+
+// AwaitUsable is RefuseQuarantined, but gives the node a moment if it has just found the database damaged.
+func (st *Store) AwaitUsable(ctx context.Context) *fault.Error {
+	if outage, is := errors.AsType[*engine.OutageError](st.engine.Quarantined()); is {
+		select {
+		case <-outage.Tried():
+		case <-time.After(repairWait):
+		case <-ctx.Done():
+		}
+	}
+	return st.RefuseQuarantined()
 }
 
 // enterAlone acquires the gate exclusively for a purpose, and waits until no entry is pending.
