@@ -115,8 +115,10 @@ func BenchmarkPipelinedTransaction(b *testing.B) {
 func BenchmarkQuery(b *testing.B) {
 	e := openEngine(b, Config{})
 	l := newLog(b)
-	l.must(e, "create table t(id integer primary key, a, b)",
-		"insert into t with recursive n(i) as (select 1 union all select i + 1 from n where i < 100000) select i, i, 'some text of a row' from n")
+	l.must(e, "create table t(id integer primary key, a, b)")
+	for range 100 { // each within the budget of an entry
+		l.must(e, "insert into t(a, b) with recursive n(i) as (select 1 union all select i + 1 from n where i < 1000) select i, 'some text of a row' from n")
+	}
 	b.Run("point", func(b *testing.B) {
 		b.ReportAllocs()
 		for i := range b.N {

@@ -43,8 +43,8 @@ func (e *Engine) Pin(ctx context.Context, v SessionValues) (*Pin, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Pin{engine: e, index: e.Applied(), session: v, reader: reader}
-	if err := reader.exclusively(reader.users.holdSchema); err != nil {
+	p := &Pin{engine: e, session: v, reader: reader}
+	if err := reader.exclusively(p.begin); err != nil {
 		return nil, errors.Join(fmt.Errorf("taking a snapshot: %w", err), p.release())
 	}
 	p.ctx, p.cancel = context.WithCancelCause(e.lifetime.Load())
@@ -57,8 +57,20 @@ func (e *Engine) Pin(ctx context.Context, v SessionValues) (*Pin, error) {
 	return p, nil
 }
 
-// Index returns the index of an applied entry. The snapshot contains this entry and all before it, and possibly later
-// ones.
+// begin takes the snapshot.
+func (p *Pin) begin() error {
+	if err := p.reader.users.holdSchema(); err != nil {
+		return err
+	}
+	position, err := holdPosition(p.reader.users.conn)
+	if err == nil {
+		p.index = raft.Index(position.ColumnInt64(0))
+		position.Release()
+	}
+	return err
+}
+
+// Index returns the last entry of the database that the snapshot contains.
 func (p *Pin) Index() raft.Index { return p.index }
 
 // Session returns the values of the session that the next read has.

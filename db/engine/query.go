@@ -22,7 +22,7 @@ type Sink interface {
 
 // QueryDone describes a completed read.
 type QueryDone struct {
-	// Index is the index of an entry. The read has seen this entry and all before it, and possibly later ones.
+	// Index is the last entry of the database that the read has seen.
 	Index raft.Index
 	// Rows is the number of rows that were passed to the sink.
 	Rows int64
@@ -111,7 +111,6 @@ func (q *query) runOn(reader *reader, text string, args []byte) error {
 	if !q.quick {
 		finish = interruptOnDone(q.ctx, q.interrupt) // an interrupt must not affect the next read
 	}
-	q.done.Index = e.Applied()
 	life := e.lifetime.Load()
 	generation := e.generation.Load()
 	err := q.run(text, args)
@@ -189,6 +188,7 @@ func (q *query) run(text string, args []byte) error {
 	}
 	stmt, rest, err := q.prepare(text)
 	if err != nil || stmt == nil {
+		q.done.Index = q.engine.Applied()
 		return err
 	}
 	defer users.done(stmt)
@@ -209,6 +209,20 @@ func (q *query) run(text string, args []byte) error {
 	q.stmt = stmt
 	defer func() { q.stmt = nil }()
 	return q.stream(stmt)
+}
+
+// holdPosition returns a statement at the row with the applied index. Until it is released, all statements of the connection read
+// the same snapshot. Engine.Applied may be earlier, so that the client's next read at another node could go back.
+func holdPosition(conn *sqlite.Conn) (*sqlite.Stmt, error) {
+	stmt, err := conn.Internal("SELECT applied_index FROM _rsqld_meta")
+	if err != nil {
+		return nil, err
+	}
+	if _, err := stmt.Step(); err != nil {
+		stmt.Release()
+		return nil, err
+	}
+	return stmt, nil
 }
 
 // prepare prepares the statement. For a long text, the read releases its turn and waits for a place among the long
@@ -270,8 +284,13 @@ const bufferBytes = 32 << 10
 // stream runs the statement and passes all but the last rows to the sink. The caller must have a turn, and has one
 // afterwards.
 func (q *query) stream(stmt *sqlite.Stmt) error {
-	row, err := stmt.Step()
+	position, err := holdPosition(q.reader.users.conn)
 	if err != nil {
+		return err
+	}
+	q.done.Index = raft.Index(position.ColumnInt64(0))
+	row, err := stmt.Step()
+	if position.Release(); err != nil {
 		return err
 	}
 	q.columns = typedColumns(q.reader.users.conn, stmt) // after the step, which compiles the statement again if the schema has changed

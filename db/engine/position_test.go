@@ -1,0 +1,30 @@
+package engine
+
+import (
+	"fmt"
+	"testing"
+)
+
+// A read reports the entry that it has seen, also between the commit of a batch and the publication of its state.
+func TestReadReportsItsEntry(t *testing.T) {
+	t.Parallel()
+	s, l, a, _ := twoDatabases(t, Config{})
+	e := engineOf(t, s, a)
+	rowsOf(t, e, "select * from t") // opens a connection
+	unpublished := e.committed.Load()
+	want := l.in(a, "insert into t values(1)").ID.Index
+	l.mustSet(s)
+	defer e.committed.Store(e.committed.Swap(unpublished))
+	pin, err := e.Pin(t.Context(), SessionValues{})
+	noError(t, err)
+	got := []any{pin.Index()}
+	noError(t, pin.Close())
+	for _, text := range []string{"select * from t", "select * from t where v = 2"} {
+		done, err := e.Query(t.Context(), SessionValues{}, text, nil, discard{})
+		noError(t, err)
+		got = append(got, done.Index)
+	}
+	if fmt.Sprint(got) != fmt.Sprint([]any{want, want, want}) {
+		t.Errorf("a snapshot, a read with rows and one without report %v, want %d", got, want)
+	}
+}
