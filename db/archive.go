@@ -2,6 +2,8 @@ package db
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"github.com/rsqld/rsqld/db/archive"
@@ -18,7 +20,7 @@ func (a archived) Leading() bool { return a.replica.Status().Role == raft.Leader
 
 func (a archived) Applied() (engine.Chain, time.Time) {
 	applied, chain := a.databases.Applied(), a.databases.Chain()
-	if chain.Index < applied { // after a crash; with the newer time, the archive would claim that nothing followed the chain's entry
+	if chain.Index < applied { // after a crash or damage; with the newer time, the archive would claim that nothing followed the chain's entry
 		chain = engine.Chain{Index: applied}
 	}
 	return chain, time.Unix(0, a.databases.LastTime()).UTC() // read after the chain, so it is not before it
@@ -28,7 +30,29 @@ func (a archived) Entries(first, last raft.Index, maxBytes int) ([]raft.Entry, e
 	return a.wal.Entries(first, last, maxBytes)
 }
 
-func (a archived) Snapshot() (raft.SnapshotReader, error) { return a.databases.Snapshot() }
+func (a archived) Snapshot() (raft.SnapshotReader, error) {
+	if err := a.checkRepairs(); err != nil {
+		return nil, err
+	}
+	image, err := a.databases.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	if err := a.checkRepairs(); err != nil { // the snapshot may have found damage
+		return nil, errors.Join(err, image.Close())
+	}
+	return image, nil
+}
+
+// checkRepairs postpones a snapshot that would lack a database which the node has not tried to repair yet.
+func (a archived) checkRepairs() error {
+	for _, d := range a.databases.DamagedDatabases() {
+		if outage := a.databases.Outage(d.ID); outage != nil && !outage.WasTried() {
+			return fmt.Errorf("%v: %w", outage, engine.ErrReplaying)
+		}
+	}
+	return nil
+}
 
 func (a archived) Execution() uint32 { return a.engine.Execution() }
 
@@ -37,7 +61,7 @@ func (a archived) Executed() time.Duration { return a.measured.Applies.Time() }
 // now is archive.Config.Now. An entry that is not applied yet may have an earlier time than the clock.
 func (a archived) now() time.Time {
 	now := a.config.Clock()
-	if s := a.replica.Status(); s.Role != raft.Leader || s.Last.Index > a.databases.Chain().Index {
+	if s := a.replica.Status(); s.Role != raft.Leader || s.Last.Index > a.databases.Applied() {
 		return time.Time{}
 	}
 	return now.UTC()

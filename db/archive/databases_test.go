@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -196,5 +197,34 @@ func BenchmarkReplay(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+// TestSnapshotLacksDatabase proves that a restore takes a database that was missing at the newest snapshot from an earlier one and
+// the log, unless the caller needs another database.
+func TestSnapshotLacksDatabase(t *testing.T) {
+	t.Parallel()
+	n, u, ids := withDatabases(t, 2)
+	n.runIn(ids[1], "insert into t(b) values ('y')")
+	n.now = n.now.Add(fullInterval)
+	n.runIn(ids[2], "insert into t(b) values ('z')")
+	want := rowsOf(t, n.Set)
+	if err := os.Remove(filepath.Join(n.dir, "databases", "0", fmt.Sprint(ids[1]), "current")); err != nil {
+		t.Fatal(err)
+	}
+	n.archive(u)
+	for _, needed := range []string{"", "db0", "db1"} {
+		r := restorerIn(u, t.TempDir())
+		r.Database = needed
+		set, err := r.RestoreSet(t.Context(), historyOf(t, u), Target{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if lacks := set.Outage(ids[1]) != nil; lacks != (needed == "db1") || !lacks && rowsOf(t, set) != want {
+			t.Errorf("for %q, the restore has the damage %v, or other rows than %s", needed, set.Damage(), want)
+		}
+		if err := set.Close(); err != nil {
+			t.Error(err)
+		}
 	}
 }

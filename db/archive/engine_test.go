@@ -36,12 +36,14 @@ type node struct {
 	compacted raft.Index
 	executed  time.Duration
 	now       time.Time
+	dir       string // of the databases
 }
 
 // emptyNode returns a node without entries.
 func emptyNode(t testing.TB, now time.Time, versions ...engine.Version) *node {
 	t.Helper()
-	e, err := engine.OpenSet(engine.Config{Dir: filepath.Join(t.TempDir(), "db"), Versions: versions, Logger: slog.New(slog.DiscardHandler)})
+	dir := filepath.Join(t.TempDir(), "db")
+	e, err := engine.OpenSet(engine.Config{Dir: dir, Versions: versions, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +52,7 @@ func emptyNode(t testing.TB, now time.Time, versions ...engine.Version) *node {
 			t.Error(err)
 		}
 	})
-	return &node{TB: t, Set: e, now: now}
+	return &node{TB: t, Set: e, now: now, dir: dir}
 }
 
 // newNode returns a node with the empty table t.

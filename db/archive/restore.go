@@ -10,6 +10,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -25,6 +26,8 @@ type Restorer struct {
 	Program Program
 	// Dir is a directory for this restore alone. The caller removes it after the last use of the result.
 	Dir string
+	// Database is the name of the only database that the caller needs, or empty.
+	Database string
 	// Progress, if not nil, is called after each object.
 	Progress func(Progress)
 	Logger   *slog.Logger
@@ -48,24 +51,50 @@ func (r *Restorer) Restore(ctx context.Context, h *History, t Target) (*engine.E
 }
 
 // RestoreSet returns all databases as of a target, and never another state. The caller must close the Set. If an object is
-// damaged or missing, RestoreSet uses others that lead to the same state, such as an earlier snapshot.
+// damaged or missing, RestoreSet uses others that lead to the same state, such as an earlier snapshot. So it does
+// if a snapshot lacks a database, because that was damaged. If all do, the database has an outage in the result.
 func (r *Restorer) RestoreSet(ctx context.Context, h *History, t Target) (*engine.Set, error) {
+	set, p, err := r.restoreAny(ctx, h, t)
+	for earlier := *h; err == nil && r.lacksDatabase(set); {
+		earlier.Snapshots = slices.DeleteFunc(slices.Clone(earlier.Snapshots), func(s Snapshot) bool { return s.Index >= p.base().Index })
+		same := Target{Index: set.Applied()}
+		if _, none := earlier.plan(same); none != nil {
+			break
+		}
+		if err := errors.Join(set.Close(), os.RemoveAll(r.database())); err != nil {
+			return nil, err
+		}
+		if set, p, err = r.restoreAny(ctx, &earlier, same); err != nil && ctx.Err() == nil {
+			set, _, err = r.restoreAny(ctx, h, t) // it has at least the other databases
+			break
+		}
+	}
+	return set, err
+}
+
+// lacksDatabase reports whether a database that the caller needs has an outage.
+func (r *Restorer) lacksDatabase(set *engine.Set) bool {
+	return slices.ContainsFunc(set.DamagedDatabases(), func(d engine.Database) bool { return r.Database == "" || r.Database == d.Name })
+}
+
+// restoreAny restores a target from the newest objects that are intact, and returns their plan.
+func (r *Restorer) restoreAny(ctx context.Context, h *History, t Target) (*engine.Set, plan, error) {
 	view := *h
 	view.unusable = maps.Clone(h.unusable)
 	var causes []error
 	for { // each round excludes another object
 		p, err := view.plan(t)
 		if err != nil {
-			return nil, errors.Join(append(causes, err)...)
+			return nil, p, errors.Join(append(causes, err)...)
 		}
 		set, err := r.restore(ctx, p, t)
 		if !view.exclude(err) {
-			return set, err
+			return set, p, err
 		}
 		causes = append(causes, err)
 		if errors.Is(err, fs.ErrNotExist) { // the leader may have merged objects since h was read
 			if err := view.refresh(ctx, r.Store); err != nil {
-				return nil, errors.Join(append(causes, err)...)
+				return nil, p, errors.Join(append(causes, err)...)
 			}
 		} else if r.Logger != nil {
 			r.Logger.Warn("the restore tries to continue without a damaged object", "err", err)

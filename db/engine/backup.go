@@ -283,6 +283,15 @@ func Check(dir string) error {
 	return g.namedFiles().eachStored(func(_ DatabaseID, named generation) error { return named.check() })
 }
 
+// Check reads a database completely, and returns an error if it is damaged, lacks entries or is another one.
+func (s *Set) Check(id DatabaseID) error {
+	e, err := s.Engine(id)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(e.Quarantined(), e.generation.Load().check())
+}
+
 // check reads the whole database of a generation.
 func (g generation) check() error {
 	conn, err := g.open(sqlite.CheckpointOptions())

@@ -243,6 +243,30 @@ func Duplicate(from, to string) error {
 	return target.copyFrom(source) // the next Open removes the others
 }
 
+// DuplicateNamed is Duplicate for one named database. The next OpenSet checks the file, and Set.Repair adds the entries that it lacks.
+func DuplicateNamed(from, to string, id DatabaseID) error {
+	sourceRoot, _, err := findGeneration(from)
+	if err != nil {
+		return err
+	}
+	targetRoot, _, err := findGeneration(to)
+	if err != nil {
+		return err
+	}
+	source, err := sourceRoot.namedFiles().find(id)
+	if err != nil {
+		return err
+	}
+	old, err := targetRoot.namedFiles().find(id)
+	if err != nil && !Damaged(err) {
+		return err
+	}
+	if err := removeTree(old.next().path()); err != nil {
+		return err
+	}
+	return old.next().copyFrom(source)
+}
+
 // copyFrom copies the database of another generation and makes g the current generation.
 func (g generation) copyFrom(source generation) error {
 	err := g.begin()

@@ -28,9 +28,12 @@ type OutageError struct {
 // Tried returns a channel that is closed when the outage has ended, or when SetLost was called for it.
 func (e *OutageError) Tried() <-chan struct{} { return e.tried }
 
+// WasTried reports whether Tried is closed.
+func (e *OutageError) WasTried() bool { return isDone(e.tried) }
+
 // endAttempt closes Tried. The caller must hold outageTable.mu.
 func (e *OutageError) endAttempt() {
-	if !isDone(e.tried) {
+	if !e.WasTried() {
 		close(e.tried)
 	}
 }

@@ -57,7 +57,7 @@ func (s *Set) checkDefault() {
 	file, g := s.root.committed.Load(), *s.root.generation.Load()
 	complete, why := s.checkPlace(DefaultID, g, file)
 	if at := file.base.Applied.Index; why == nil && at < complete {
-		why = fmt.Errorf("%w: %s ends at entry %d instead of %d", errDefaultBehind, g.file(), at, complete)
+		why = fmt.Errorf("%w: %s ends at entry %d instead of %d; a start of the node repairs it if its log has them", errDefaultBehind, g.file(), at, complete)
 	}
 	if why != nil {
 		s.root.Quarantine(Chain{}, why)

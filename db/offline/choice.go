@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/quorum"
 )
@@ -23,6 +24,8 @@ type Choice struct {
 	Copy
 	// Rows is the copy whose database replaces that of the survivor, nil if the survivor keeps its own.
 	Rows *Copy
+	// Donors contains for damaged named databases of the survivor the copy whose file replaces each. It is empty if Rows is set.
+	Donors map[engine.DatabaseID]*Copy
 	// Skip is an entry that no node can execute. The recovered cluster skips it. Zero is none.
 	Skip raft.Index
 
@@ -50,6 +53,7 @@ func Choose(copies []Copy) (Choice, error) {
 	if best.Node == 0 {
 		return best, fmt.Errorf("no copy can be recovered from: %w", errors.Join(useless...))
 	}
+	best.findDonors()
 	for i := range copies {
 		if err := best.loses(&copies[i]); err != nil {
 			return best, err
@@ -80,7 +84,7 @@ func checkRelated(copies []Copy) error {
 }
 
 // rowsError returns why the database of the copy should be replaced, or nil if it is correct.
-func (c *Copy) rowsError() error { return cmp.Or(c.BadRows, c.Quarantined) }
+func (c *Copy) rowsError() error { return cmp.Or(c.BadRows, c.Quarantined, damageOf(c.Damaged)) }
 
 // donor returns the copy whose database may replace that of c: the most advanced correct one whose files have all
 // applied an entry of c's log. It returns nil if there is none, or if the databases of c are correct.
@@ -101,6 +105,24 @@ func (c *Copy) donor(copies []Copy) (donor *Copy) {
 		}
 	}
 	return donor
+}
+
+// findDonors sets c.Donors. The most advanced file of each database needs the fewest entries of the log.
+func (c *Choice) findDonors() {
+	if c.Rows != nil || c.Quarantined != nil {
+		return
+	}
+	c.Donors = make(map[engine.DatabaseID]*Copy)
+	for _, damaged := range c.Damaged {
+		for i := range c.copies {
+			d, best := &c.copies[i], c.Donors[damaged.ID]
+			hasIt := slices.ContainsFunc(d.named, func(f File) bool { return f.ID == damaged.ID && f.Err == nil })
+			fits := d.Epoch == c.Epoch && d.Quarantined == nil && holds(c.held(), newer(d.Applied, d.Newest))
+			if hasIt && fits && (best == nil || d.Applied.Index > best.Applied.Index) {
+				c.Donors[damaged.ID] = d
+			}
+		}
+	}
 }
 
 // unusable returns why the choice cannot be recovered, or nil if it can.
@@ -146,7 +168,7 @@ func (c *Choice) loses(other *Copy) error {
 		return fmt.Errorf("%s had entries up to %d (term %d) and cannot be used: %w; %s is the best of the others and ends with entry %d "+
 			"(term %d): to discard the entries after it, give only the other directories",
 			other.Dir, other.Reached.Index, other.Reached.Term, why, c.Dir, c.Last.Index, c.Last.Term)
-	case c.rowsError() != nil && c.Rows == nil && why == nil && other.rowsError() == nil:
+	case c.rowsError() != nil && c.Rows == nil && !c.isMended() && why == nil && other.rowsError() == nil:
 		missing := c.Missing(other)
 		return fmt.Errorf("%s has the most advanced log, but its database is not reliable (%w), and that of %s cannot replace it: "+
 			"it is unknown which of the two is correct, or the log begins too late. Give one directory only: %[1]s to keep all entries "+
@@ -154,6 +176,9 @@ func (c *Choice) loses(other *Copy) error {
 	}
 	return nil
 }
+
+// isMended reports whether c.Donors replace all that is wrong with the survivor.
+func (c *Choice) isMended() bool { return c.Quarantined == nil && len(c.Donors) == len(c.Damaged) }
 
 // voters returns all voters of the newest configuration of a copy, sorted.
 func (c *Copy) voters() []raft.ID {

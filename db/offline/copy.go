@@ -45,6 +45,8 @@ type Copy struct {
 	// Unusable is the reason why the log cannot be used without a repair, BadRows why the database cannot be used; nil
 	// if it can.
 	Unusable, BadRows error
+	// Damaged contains the named databases that cannot be used. They prevent no recovery.
+	Damaged []File
 
 	self datadir.Node
 	base raft.Base
@@ -53,6 +55,8 @@ type Copy struct {
 	authority *identity.Authority
 	// files is set if Newest is after Applied.
 	files []File
+	// named contains the named databases, if Survey has checked them.
+	named []File
 	// generation is the generation of the database.
 	generation string
 	// log and hard have the values in the files. If the log is damaged, log begins after the damage.
@@ -70,10 +74,24 @@ func Survey(path string) (c Copy, err error) {
 	}
 	defer func() { err = errors.Join(err, d.Close()) }()
 	c, err = survey(d, self, wal.OS())
-	if err == nil && c.BadRows == nil {
-		c.BadRows = engine.Check(d.File("db"))
+	if err == nil && c.BadRows == nil && hasDatabases(d) {
+		c.BadRows = c.checkDatabases(d)
 	}
 	return c, err
+}
+
+// checkDatabases reads all databases completely, and returns the error of default.
+func (c *Copy) checkDatabases(d *datadir.Dir) error {
+	set, err := openDatabases(d)
+	if err != nil {
+		return err
+	}
+	files := checkFiles(set)
+	if files[0].Err == nil {
+		c.Damaged = slices.DeleteFunc(slices.Clone(files), func(f File) bool { return f.Err == nil })
+		c.named = files[1:]
+	}
+	return errors.Join(files[0].Err, set.Close())
 }
 
 func survey(d *datadir.Dir, self datadir.Node, files wal.Files) (c Copy, err error) {

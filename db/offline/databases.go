@@ -1,6 +1,7 @@
 package offline
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -20,7 +21,7 @@ type Databases struct {
 	Files []File
 	// Applied and Newest are as in Copy.
 	Applied, Newest raft.EntryID
-	// Damage is the reason why the databases cannot be used, or nil.
+	// Damage is the reason why one or all of the databases cannot be used, or nil.
 	Damage error
 }
 
@@ -28,7 +29,7 @@ type Databases struct {
 type File struct {
 	engine.Database
 	Bytes int64
-	// Applied is the newest entry that it has executed. Err is the reason why it cannot be opened, or nil.
+	// Applied is the newest entry that it has executed. Err is the reason why it cannot be used, or nil.
 	Applied raft.Index
 	Err     error
 }
@@ -41,9 +42,7 @@ func InspectDatabases(path string) (found Databases, err error) {
 		return found, err
 	}
 	if hasDatabases(d) {
-		if found.Damage = found.read(d); found.Damage == nil {
-			found.Damage = engine.Check(d.File("db"))
-		}
+		found.Damage = found.read(d)
 	}
 	return found, d.Close()
 }
@@ -54,12 +53,31 @@ func (s *Databases) read(d *datadir.Dir) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, set.Close()) }()
-	s.Files = filesOf(set)
+	s.Files = checkFiles(set)
 	base, err := set.Base()
 	if s.Applied = base.Applied; err == nil {
 		s.Newest, err = set.Newest()
 	}
-	return err
+	return cmp.Or(damageOf(s.Files), err)
+}
+
+// checkFiles is filesOf, and reads each database completely.
+func checkFiles(set *engine.Set) []File {
+	files := filesOf(set)
+	for i := range files {
+		files[i].Err = set.Check(files[i].ID)
+	}
+	return files
+}
+
+// damageOf returns the errors of some files with their names, or nil.
+func damageOf(files []File) (all error) {
+	for _, f := range files {
+		if f.Err != nil {
+			all = errors.Join(all, fmt.Errorf("database %s: %w", f.Name, f.Err))
+		}
+	}
+	return all
 }
 
 func filesOf(set *engine.Set) (files []File) {

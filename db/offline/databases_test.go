@@ -268,8 +268,10 @@ func TestUnevenDatabases(t *testing.T) {
 			}
 			_, err := os.Stat(named(dir, idB))
 			must(t, err)
-			_, err = recoverFrom(t, 0, dir)
-			refuses(t, err, "no copy can be recovered from")
+			if name == "no default" { // for the others see TestDamagedDatabase
+				_, err = recoverFrom(t, 0, dir)
+				refuses(t, err, "no copy can be recovered from")
+			}
 			if c, err := recoverFrom(t, 0, dir, donor); err != nil || c.Node != 1 || c.Rows == nil {
 				t.Fatalf("node %d with the rows of %v: %v", c.Node, c.Rows, err)
 			}
@@ -288,5 +290,30 @@ func TestUnchained(t *testing.T) {
 		if must(t, err); bytes.Equal(got, data) != (skipped != idB) {
 			t.Errorf("after a skip in database %d, the commit is %x", skipped, got)
 		}
+	}
+}
+
+// TestDamagedDatabase proves that the tools name a damaged database, and that a recovery continues without it or takes it from the
+// directory of another node, also if each directory lacks another one.
+func TestDamagedDatabase(t *testing.T) {
+	files := unevenFiles(t)
+	lacking := func(node raft.ID, id engine.DatabaseID) string {
+		dir := crashed(t, files, node, last)
+		must(t, os.Truncate(filepath.Join(named(dir, id), "1", "main.sqlite"), 8192))
+		return dir
+	}
+	one, two := lacking(1, idA), lacking(2, idB)
+	found, err := InspectDatabases(one)
+	must(t, err)
+	if refuses(t, found.Damage, "database a: "); found.Files[1].Err == nil || found.Files[0].Err != nil || found.Files[2].Err != nil {
+		t.Errorf("the files are %+v", found.Files)
+	}
+	c, err := recoverFrom(t, 0, one, two)
+	if err != nil || c.Dir != one || c.Donors[idA].Dir != two {
+		t.Fatalf("the choice is %s with %v: %v", c.Dir, c.Donors, err)
+	}
+	checkRows(t, one, 1, "default: 10 13 16; a: 8 11 14; b: 9 12 15; ")
+	if c, err := recoverFrom(t, 0, two); err != nil || len(c.Damaged) != 1 || c.Damaged[0].Name != "b" {
+		t.Errorf("alone, %+v are damaged: %v", c.Damaged, err)
 	}
 }

@@ -68,6 +68,11 @@ func Recover(c Choice) (done Recovered, err error) {
 	case current.Node != c.Node || current.Last != c.Last || current.Epoch != c.Epoch:
 		return done, fmt.Errorf("%s has changed since it was read: its newest entry was %v and is now %v", c.Dir, c.Last, current.Last)
 	}
+	for id, donor := range c.Donors {
+		if err := copyFrom(donor, func(source string) error { return engine.DuplicateNamed(source, d.File("db"), id) }); err != nil {
+			return done, fmt.Errorf("copying a database of %s to %s: %w", donor.Dir, c.Dir, err)
+		}
+	}
 	if current, err = repair(d, &current, c.Rows, files); err != nil {
 		return done, fmt.Errorf("%s: %w", c.Dir, err)
 	}
@@ -92,7 +97,7 @@ func Recover(c Choice) (done Recovered, err error) {
 func repair(d *datadir.Dir, c *Copy, rows *Copy, files wal.Files) (repaired Copy, err error) {
 	repaired = *c
 	if rows != nil {
-		if err := copyDatabase(d, rows); err != nil {
+		if err := copyFrom(rows, func(source string) error { return engine.Duplicate(source, d.File("db")) }); err != nil {
 			return repaired, fmt.Errorf("copying the database of %s: %w", rows.Dir, err)
 		}
 		if repaired, err = survey(d, c.self, files); err != nil {
@@ -110,8 +115,8 @@ func repair(d *datadir.Dir, c *Copy, rows *Copy, files wal.Files) (repaired Copy
 	return repaired, repaired.unusable()
 }
 
-// copyDatabase replaces the databases of the directory by copies of those of another one.
-func copyDatabase(d *datadir.Dir, from *Copy) (err error) {
+// copyFrom calls duplicate with the directory of the databases of a copy, unless it has changed.
+func copyFrom(from *Copy, duplicate func(source string) error) (err error) {
 	source, self, err := datadir.OpenExisting(from.Dir)
 	if err != nil {
 		return err
@@ -124,7 +129,7 @@ func copyDatabase(d *datadir.Dir, from *Copy) (err error) {
 	if self.Node != from.Node || now.base.Applied != from.Applied || now.Newest != from.Newest {
 		return fmt.Errorf("it has changed since it was read: its newest applied entry was %v and is now %v", from.Newest, now.Newest)
 	}
-	return engine.Duplicate(source.File("db"), d.File("db"))
+	return duplicate(source.File("db"))
 }
 
 // decideRecovery returns the node.json with which a recovery of the copy is decided.

@@ -57,6 +57,13 @@ groups:
         annotations:
           summary: "The last comparison found nodes with different content"
           action: "The log names them. A node that differs from a majority heals by itself: check its disk, and run `rsqld verify`."
+      - alert: RsqldDatabaseDamaged
+        expr: rsqld_damaged_databases > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot repair a damaged database"
+          action: "`.status` names it, and the log tells why. If no node has an intact copy, restore or drop the database."
       - alert: RsqldNotCompared
         expr: time() - rsqld_verify_timestamp_seconds > 2 * (rsqld_verify_interval_seconds > 0) + 3600 or max without (result) (rsqld_verify_result{result="incomplete"}) == 1
         for: 2h

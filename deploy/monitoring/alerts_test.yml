@@ -75,6 +75,7 @@ tests:
     input_series:
       - {series: 'up{job="rsqld", instance="a"}', values: 1x100}
       - {series: 'rsqld_verify_result{job="rsqld", instance="a", result="differs"}', values: 0x11 1x11 0x76}
+      - {series: 'rsqld_damaged_databases{job="rsqld-torn", instance="e"}', values: 0x40 1x59}
       - {series: 'rsqld_verify_result{job="rsqld-less", instance="b", result="incomplete"}', values: 1x100}
       - {series: 'rsqld_verify_timestamp_seconds{job="rsqld-late", instance="c"}', values: 0x100}
       - {series: 'rsqld_verify_interval_seconds{job="rsqld-late", instance="c"}', values: 3600x100}
@@ -86,5 +87,6 @@ tests:
       - expr: *firing
         eval_time: 6h
         exp_samples:
+          - {labels: '{alertname="RsqldDatabaseDamaged", job="rsqld-torn", instance="e"}', value: 1}
           - {labels: '{alertname="RsqldNotCompared", job="rsqld-less", instance="b"}', value: 1}
           - {labels: '{alertname="RsqldNotCompared", job="rsqld-late", instance="c"}', value: 1}

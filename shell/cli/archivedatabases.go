@@ -126,23 +126,30 @@ func commandLine(words ...string) string {
 	return strings.Join(quoted, " ")
 }
 
-// checkDatabases checks the content of all databases.
-func checkDatabases(ctx context.Context, set *engine.Set, progress *archiveProgress) error {
+// checkDatabases checks the content of all databases. Its error names each one that is damaged.
+func checkDatabases(ctx context.Context, set *engine.Set, progress *archiveProgress) (damage error) {
 	for _, d := range set.Databases() {
 		backup, err := backUp(ctx, set, d, progress)
 		if err == nil {
 			err = backup.Close()
 		}
-		if err != nil {
+		if err != nil && !isDamage(err) {
 			return err
 		}
+		damage = errors.Join(damage, err)
 	}
-	return nil
+	return damage
 }
+
+// isDamage reports whether an error of backUp concerns only the content of its database.
+func isDamage(err error) bool { return errors.Is(err, engine.ErrBackupDamaged) || engine.Damaged(err) }
 
 // backUp returns a checked copy of a database. The caller must close it.
 func backUp(ctx context.Context, set *engine.Set, d engine.Database, progress *archiveProgress) (backup *engine.Backup, err error) {
 	database, err := set.Engine(d.ID)
+	if set.Outage(d.ID) != nil {
+		return nil, fmt.Errorf("database %s was damaged or missing in each snapshot that leads to this moment: %w", d.Name, engine.ErrBackupDamaged)
+	}
 	if err == nil {
 		backup, err = database.RepairedBackup(ctx, func(s engine.BackupState) { progress.backup(d.Name, s) })
 	}

@@ -29,6 +29,9 @@ func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err er
 	if err := e.checkDestination(j); err != nil {
 		return err
 	}
+	if named != "" || o.data == "" {
+		j.restorer.Database = j.cluster.database
+	}
 	j.progress.set("reading the snapshot")
 	set, err := j.restorer.RestoreSet(ctx, j.history, j.moment)
 	if err != nil {
@@ -61,6 +64,7 @@ func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err er
 		}
 		if err = e.foundFrom(ctx, o.data, &f); err == nil {
 			old.printSteps(e.Stdout, o.data, f.databases)
+			err = f.omissions()
 		}
 	default:
 		if err = e.restore(ctx, j.cluster, file, o.yes); err == nil {
@@ -133,6 +137,17 @@ type founding struct {
 	// file is a path for the copy of one database.
 	file     string
 	progress *archiveProgress
+	// damage contains the errors of the databases that were omitted, and removed from databases.
+	damage []error
+}
+
+// omissions returns an error that names the databases which the new cluster lacks, or nil.
+func (f *founding) omissions() error {
+	if f.damage == nil {
+		return nil
+	}
+	return fmt.Errorf("the new cluster is complete except for these databases; restore each from an earlier moment, with --database and --time:\n%w",
+		errors.Join(f.damage...))
 }
 
 // foundFrom founds a new cluster in a data directory. The directory appears when it is complete.
@@ -155,10 +170,7 @@ func (e *Environment) foundFrom(ctx context.Context, dir string, f *founding) er
 		return err
 	}
 	t := target{address: n.Address(), credential: filepath.Join(part, "admin.pem"), leader: true}
-	for i := 0; i < len(f.databases) && err == nil; i++ {
-		err = e.copyDatabase(ctx, t, f, f.databases[i])
-	}
-	if err == nil && limits != nil {
+	if err = e.copyDatabases(ctx, t, f); err == nil && limits != nil {
 		err = e.runDot(ctx, t, append([]string{".set"}, limits...)...)
 	}
 	if err = errors.Join(err, n.Close(ctx)); err == nil {
@@ -167,10 +179,32 @@ func (e *Environment) foundFrom(ctx context.Context, dir string, f *founding) er
 	return err
 }
 
-// copyDatabase gives a new cluster a database with its content, its limit and its settings.
-func (e *Environment) copyDatabase(ctx context.Context, cluster target, f *founding, d engine.Database) error {
-	err := saveBackup(ctx, f.set, d, f.file, f.progress)
-	if err == nil && d.ID != engine.DefaultID {
+// copyDatabases gives a new cluster the databases that are not damaged. It fails if there is none.
+func (e *Environment) copyDatabases(ctx context.Context, cluster target, f *founding) error {
+	var copied []engine.Database
+	for _, d := range f.databases {
+		err := saveBackup(ctx, f.set, d, f.file, f.progress)
+		if isDamage(err) {
+			f.damage = append(f.damage, err)
+			continue
+		}
+		if err == nil {
+			err = e.copyDatabase(ctx, cluster, f, d)
+		}
+		if err != nil {
+			return err
+		}
+		copied = append(copied, d)
+	}
+	if f.databases = copied; copied == nil {
+		return errors.Join(f.damage...)
+	}
+	return nil
+}
+
+// copyDatabase gives a new cluster a database with the content of f.file, its limit and its settings.
+func (e *Environment) copyDatabase(ctx context.Context, cluster target, f *founding, d engine.Database) (err error) {
+	if d.ID != engine.DefaultID {
 		err = e.runDot(ctx, cluster, ".database", "create", d.Name)
 	}
 	if t := cluster; err == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -142,6 +143,9 @@ func printDatabases(w io.Writer, d *offline.Databases, uneven error) error {
 		fmt.Fprintf(table, "%s\t%d\t%s\t%d\t%s\n", f.Name, f.ID, last, f.Bytes, state)
 	}
 	switch {
+	case d.Damage != nil && len(d.Files) > 1 && d.Files[0].Err == nil && slices.ContainsFunc(d.Files, func(f offline.File) bool { return f.Err != nil }):
+		fmt.Fprintf(table, "\nSome databases cannot be used:\n%v\nThe node starts with the others. It repairs these from its log or from another node; "+
+			"if it cannot, restore or drop them.\n", d.Damage)
 	case d.Damage != nil:
 		fmt.Fprintf(table, "\nThe databases cannot be used: %v\nIn a cluster, remove the node and join a new one. "+
 			"Otherwise see `rsqld recover`, or restore an archive or backups.\n", d.Damage)

@@ -173,14 +173,30 @@ func keyAdvice(c *offline.Choice) string {
 // rowsAdvice describes which database a recovery uses if the survivor's own is not reliable.
 func rowsAdvice(c *offline.Choice) string {
 	why := cmp.Or(c.BadRows, c.Quarantined)
+	if c.Rows != nil && why == nil {
+		why = fmt.Errorf("database %s: %w", c.Damaged[0].Name, c.Damaged[0].Err)
+	}
 	switch {
 	case why == nil:
-		return ""
+		return damageAdvice(c)
 	case c.Rows != nil:
 		return fmt.Sprintf("its database is replaced by a copy of that of %s, to which the entries after %d are applied:\n%v\n",
 			c.Rows.Dir, c.Rows.Applied.Index, why)
 	}
 	return fmt.Sprintf("its database may differ from those of the other nodes, and is used as it is:\n%v\n", why)
+}
+
+// damageAdvice describes what a recovery does with the damaged named databases of the survivor.
+func damageAdvice(c *offline.Choice) string {
+	var b strings.Builder
+	for _, f := range c.Damaged {
+		if donor := c.Donors[f.ID]; donor != nil {
+			fmt.Fprintf(&b, "its database %s is damaged, and is replaced by a copy of that of %s\n", f.Name, donor.Dir)
+		} else {
+			fmt.Fprintf(&b, "its database %s is damaged: unless the log repairs it, it is missing until you restore or drop it\n", f.Name)
+		}
+	}
+	return b.String()
 }
 
 // appliedLine describes how far the databases of a node have executed its log.
@@ -213,6 +229,9 @@ func printCopies(w io.Writer, copies []offline.Copy) error {
 		}
 		if c.BadRows != nil {
 			fmt.Fprintf(table, "database\t%v\n", c.BadRows)
+		}
+		for _, f := range c.Damaged {
+			fmt.Fprintf(table, "damaged\tdatabase %s: %v\n", f.Name, f.Err)
 		}
 		if c.Unusable != nil {
 			fmt.Fprintf(table, "log\t%v\n", c.Unusable)
