@@ -116,7 +116,7 @@ func (e *Engine) backup(
 
 // copy copies the pages of one read transaction.
 func (b *Backup) copy(ctx context.Context, e *Engine, watch func(BackupState)) error {
-	conn, err := e.generation.Load().open(b.temp.limited(sqlite.CheckpointOptions()))
+	conn, err := e.openChecked(b.temp.limited(sqlite.CheckpointOptions()))
 	if err != nil {
 		return err
 	}
@@ -285,6 +285,15 @@ func Check(dir string) error {
 		return err
 	}
 	return g.namedFiles().eachStored(func(_ DatabaseID, named generation) error { return named.check() })
+}
+
+// Check reads a database completely, and returns an error if it is damaged, lacks entries or is another one.
+func (s *Set) Check(id DatabaseID) error {
+	e, err := s.Engine(id)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(e.Quarantined(), e.generation.Load().check())
 }
 
 // check reads the whole database of a generation.

@@ -116,8 +116,8 @@ func BenchmarkQuery(b *testing.B) {
 	e := openEngine(b, Config{})
 	l := newLog(b)
 	l.must(e, "create table t(id integer primary key, a, b)")
-	for range 10 { // within the budget of an entry
-		l.must(e, "insert into t with recursive n(i) as (select 1 union all select i + 1 from n limit 10000) select null, i, 'some text of a row' from n")
+	for range 100 { // each within the budget of an entry
+		l.must(e, "insert into t(a, b) with recursive n(i) as (select 1 union all select i + 1 from n where i < 1000) select i, 'some text of a row' from n")
 	}
 	b.Run("point", func(b *testing.B) {
 		b.ReportAllocs()

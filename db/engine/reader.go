@@ -75,7 +75,7 @@ func openReader(temp *tempSpace) (*sqlite.Conn, error) {
 	if err := e.Quarantined(); err != nil { // the read may have waited for DropRows
 		return nil, err
 	}
-	conn, err := e.generation.Load().open(temp.limited(sqlite.ReaderOptions()))
+	conn, err := e.openChecked(temp.limited(sqlite.ReaderOptions()))
 	if err != nil {
 		return nil, fmt.Errorf("opening a reader: %w", err)
 	}
