@@ -2,6 +2,7 @@ package db_test
 
 import (
 	"database/sql"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
@@ -136,4 +137,27 @@ func noError(t testing.TB, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// A sql.Conn that is closed in a transaction loses only the transaction.
+func TestClosedConnKeepsPragmas(t *testing.T) {
+	t.Parallel()
+	withCluster(t, whole.Options{Nodes: 1}, func(t *testing.T, c *cluster) {
+		pool := sql.OpenDB(c.Connector(driver.Config{}))
+		defer pool.Close()
+		pool.SetMaxOpenConns(1)
+		conn, err := pool.Conn(t.Context())
+		for _, text := range []string{"create table t(a)", "pragma foreign_keys=off", "begin", "insert into t values(1)"} {
+			if err == nil {
+				_, err = conn.ExecContext(t.Context(), text)
+			}
+		}
+		var keys, rows int
+		if err == nil {
+			err = errors.Join(conn.Close(), pool.QueryRow("select *, (select count(*) from t) from pragma_foreign_keys").Scan(&keys, &rows))
+		}
+		if err != nil || keys != 0 || rows != 0 {
+			t.Errorf("foreign_keys is %d, and the table has %d rows: %v", keys, rows, err)
+		}
+	})
 }

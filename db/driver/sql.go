@@ -206,12 +206,15 @@ func (c *Conn) SetState(state []byte) error {
 //
 // database/sql does not notice a transaction that the text BEGIN has begun. If that text was the only one since the Conn left
 // the pool, as with [sql.DB.Exec], the transaction continues with the next use, as in other SQLite drivers. Otherwise
-// the program has closed its [sql.Conn]. The Conn is then invalid, so database/sql closes it, which rolls the transaction back.
+// the program has closed its [sql.Conn]. The transaction is then rolled back, and the session keeps its other state.
 func (c *Conn) IsValid() bool {
-	c.setIdle(true)
 	isOpen := c.tx.state != TxNone
 	c.loan = loan{continues: isOpen && (c.loan.continues || c.loan.texts == 1)}
-	return !c.closed && (!isOpen || c.loan.continues)
+	if isOpen && !c.loan.continues && !c.closed {
+		_ = c.Rollback(context.Background()) // it always ends the transaction, and nobody is left to act on its results
+	}
+	c.setIdle(true)
+	return !c.closed
 }
 
 // loan is the time between two visits of a Conn to the pool of database/sql.

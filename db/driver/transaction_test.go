@@ -529,10 +529,7 @@ func TestPoolAndTransactions(t *testing.T) {
 	if err := conn.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if n := db.Stats().OpenConnections; n != 0 {
-		t.Errorf("%d connections are open after one with a transaction was closed", n)
-	}
-	if got := f.nodes[0].trace(); !strings.HasSuffix(got, "begin rollback begin") {
+	if got := f.nodes[0].trace(); !strings.HasSuffix(got, "begin rollback begin rollback") {
 		t.Errorf("it sends %s", got)
 	}
 }

@@ -65,6 +65,7 @@ type Options struct {
 
 // API is an [http.Handler] for one node. The caller closes it before the node.
 type API struct {
+	libsql    http.Handler
 	node      Node
 	options   Options
 	log       *slog.Logger
@@ -122,6 +123,7 @@ var jsonBody = bodies{types: []string{"application/json", "text/plain", ""}, max
 func (a *API) libsqlRoutes() {
 	protocol := hrana.New(hrana.Options{
 		Session: a.session, User: userOf, Database: databaseOf, Hold: holdAnswer, Node: uint64(a.node.ID()), Peer: a.member, Logger: a.log})
+	a.libsql = protocol
 	for _, path := range []string{"POST /v1/execute", "POST /v1/batch", "POST /v2/pipeline", "POST /v3/pipeline", "POST /v3/cursor",
 		"POST /v1/session"} {
 		a.mux.Handle(path, hrana.KeepIndex(a.requireUser(protocol, jsonBody)))
@@ -149,6 +151,9 @@ func (a *API) rqliteRoutes() {
 
 // ServeHTTP implements [http.Handler].
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.handler.ServeHTTP(w, r) }
+
+// Drain refuses new transactions that span requests, and waits until the open ones or ctx have ended. It precedes Server.Close.
+func (a *API) Drain(ctx context.Context) { hrana.Drain(ctx, a.libsql) }
 
 // Close ends all idle sessions. Later requests that need a session fail.
 func (a *API) Close() error {

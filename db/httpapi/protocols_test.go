@@ -211,3 +211,28 @@ func TestExecutedWithoutRows(t *testing.T) {
 		s.expect("GET", "/db/query?q=select+count(*)+from+t", bearer(token), http.StatusOK, fmt.Sprintf("[[%d]]", i+1))
 	}
 }
+
+// A node that stops refuses new transactions of libSQL clients, and lets an open one commit.
+func TestDrain(t *testing.T) {
+	s := serve(t, db.Config{}, httpapi.Options{})
+	writer := s.control("user", "add", "shop")
+	stream := s.want(200, "")(s.pipeline(writer, "", "create table t(a)", "begin", "insert into t values(1)"))
+	drained := make(chan struct{})
+	go func() {
+		defer close(drained)
+		s.api.Drain(t.Context())
+	}()
+	eventually(t, patience, func() error {
+		if _, status, _ := s.pipeline(writer, "", "begin", "rollback", "pragma foreign_keys=on"); status != http.StatusServiceUnavailable {
+			return fmt.Errorf("a new stream has the status %d", status)
+		}
+		return nil
+	})
+	select {
+	case <-drained:
+		t.Error("Drain has not waited for the transaction")
+	default:
+	}
+	s.want(200, `"type":"ok"`)(s.pipeline(writer, stream, "commit"))
+	<-drained
+}

@@ -14,8 +14,11 @@ import (
 	"github.com/rsqld/rsqld/shell/console"
 )
 
-// httpCloseTimeout limits the time in which a stopping node completes HTTP requests.
-const httpCloseTimeout = 3 * time.Second
+// The times in which a stopping node completes transactions over HTTP, and then requests.
+const (
+	httpDrainTimeout = 2 * time.Second
+	httpCloseTimeout = 3 * time.Second
+)
 
 // httpOptions are the flags of start for HTTP.
 type httpOptions struct {
@@ -125,6 +128,9 @@ func (s *servedNode) Close(ctx context.Context) error {
 	if s.server == nil {
 		return s.node.Close(ctx)
 	}
+	brief, cancel := context.WithTimeout(ctx, httpDrainTimeout)
+	defer cancel()
+	s.api.Drain(brief)
 	bounded, cancel := context.WithTimeout(ctx, httpCloseTimeout)
 	defer cancel()
 	return errors.Join(s.server.Close(bounded), s.api.Close(), s.node.Close(ctx))

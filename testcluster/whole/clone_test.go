@@ -1,8 +1,11 @@
 package whole
 
 import (
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/rsqld/rsqld/db"
 )
 
 // others returns the numbers of all running nodes except one.
@@ -57,15 +60,22 @@ func TestCloneTakesPlace(t *testing.T) {
 // TestCloneAtOnce proves that exactly one process remains if an original and its copy start at the same time.
 func TestCloneAtOnce(t *testing.T) {
 	Run(t, Options{}, func(c *Cluster) {
-		client := c.Client()
 		for range 5 {
 			n := c.Follower()
 			n.Kill()
 			clone := n.Clone()
 			n.Start()
 			clone.Start()
-			n.Settle(clone)
+			stays := n.Settle(clone)
+			// The next round needs all nodes to know the address that remains, or one of its processes may reach nobody.
+			c.Eventually("published address", func() bool {
+				return !slices.ContainsFunc(c.running(), func(other *Node) bool {
+					return !slices.ContainsFunc(other.db.Members(), func(m db.Member) bool { return m.Address == stays.Address() })
+				})
+			})
+			client := c.Client(stays.number)
 			c.must(client.Do(Single, time.Minute))
+			client.Close()
 		}
 	})
 }

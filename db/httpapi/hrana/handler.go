@@ -72,6 +72,7 @@ func New(o Options) http.Handler {
 		o.Database = func(*http.Request) string { return driver.DefaultDatabase }
 	}
 	h := &handler{Options: o, streams: newStreams(o.Node, o.StreamIdle), stored: storedSizes{bytes: make(map[string]int)}}
+	h.streams.expired = func(s *stream) { h.losePragmas(context.Background(), s) }
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /v1/execute", h.serveSingle)
 	mux.HandleFunc("POST /v1/batch", h.serveSingle)
@@ -83,8 +84,16 @@ func New(o Options) http.Handler {
 	mux.HandleFunc("GET /v1", supported)
 	mux.HandleFunc("GET /v2", supported)
 	mux.HandleFunc("GET /v3", supported)
-	return mux
+	return drainer{mux, h.streams}
 }
+
+type drainer struct {
+	http.Handler
+	streams *streams
+}
+
+// Drain makes a handler of New refuse new streams, and waits until their open transactions or ctx have ended.
+func Drain(ctx context.Context, h http.Handler) { h.(drainer).streams.drain(ctx) }
 
 // KeepIndex returns a handler whose responses all contain a log index. If next does not set a newer one, for example because
 // the request is invalid, it is that of the request. A client may therefore store the index of each response.

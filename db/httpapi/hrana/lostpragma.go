@@ -12,10 +12,7 @@ import (
 // Some tools send each statement on a stream of its own, and expect a pragma to last as on a file. It is not refused, because
 // most statements after it do not need it. The node remembers that it is lost, and refuses those that do, see rebuild.go.
 
-const foreignKeys, legacyAlterTable = "foreign_keys", "legacy_alter_table"
-
-// protectiveValues contains for each pragma the value that makes statements change less.
-var protectiveValues = map[string]string{foreignKeys: "0", legacyAlterTable: "1"}
+const foreignKeys, legacyAlterTable = stateless.ForeignKeys, stateless.LegacyAlterTable
 
 func (s *stream) pragma(name string) stateless.Pragma {
 	return stateless.Pragma{User: s.user, Database: s.database, Name: name}
@@ -36,7 +33,7 @@ func (s *stream) lacksKeysOff(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	values, err := pragmaValues(ctx, s.conn, driver.LevelLinearizable)
-	if err == nil && values[foreignKeys] == protectiveValues[foreignKeys] {
+	if err == nil && values[foreignKeys] == stateless.ProtectiveValues[foreignKeys] {
 		s.losses.Remove(s.pragma(foreignKeys))
 		return false, nil
 	}
@@ -60,6 +57,14 @@ func (s *stream) notePragmas(sql string) {
 	}
 }
 
+// suspectPragmas makes all pragmas of a stream count as lost until losePragmas has read their values, for which its client does not wait.
+func (s *stream) suspectPragmas() {
+	s.suspected = true
+	for name, used := range s.pragmas {
+		s.losses.Add(s.pragma(name), used)
+	}
+}
+
 // losePragmas records the pragmas of a stream that the node does not keep. A stream token may still contain their values, but
 // the node would not notice its end. losePragmas leaves the session in the state of a new one.
 func (h *handler) losePragmas(ctx context.Context, s *stream) {
@@ -74,8 +79,10 @@ func (h *handler) losePragmas(ctx context.Context, s *stream) {
 		h.Logger.Debug("the pragmas of a closed stream are unknown, and count as lost", "err", err)
 	}
 	for name, used := range s.pragmas {
-		if err != nil || last[name] == protectiveValues[name] && last[name] != first[name] {
+		if err != nil || last[name] == stateless.ProtectiveValues[name] && last[name] != first[name] {
 			s.losses.Add(s.pragma(name), used)
+		} else if s.suspected {
+			s.losses.Remove(s.pragma(name))
 		}
 	}
 }

@@ -87,7 +87,7 @@ func (s *stream) checkRename(ctx context.Context, table string) error {
 		return nil
 	}
 	values, err := pragmaValues(ctx, s.conn, driver.LevelLinearizable)
-	if err != nil || values[legacyAlterTable] == protectiveValues[legacyAlterTable] {
+	if err != nil || values[legacyAlterTable] == stateless.ProtectiveValues[legacyAlterTable] {
 		return err
 	}
 	objects, err := stateless.QueryTexts(ctx, s.conn, `SELECT type, name, tbl_name, sql, type = 'table' AND EXISTS
@@ -96,7 +96,7 @@ func (s *stream) checkRename(ctx context.Context, table string) error {
 		return err
 	}
 	_, lostKeys := s.lostPragma(foreignKeys)
-	keepsReferences := lostKeys || values[foreignKeys] == protectiveValues[foreignKeys]
+	keepsReferences := lostKeys || values[foreignKeys] == stateless.ProtectiveValues[foreignKeys]
 	for _, o := range objects {
 		kind, name, owner, definition, refers := o[0], o[1], o[2], o[3], o[4] == "1"
 		uses := countName(definition, table)

@@ -247,3 +247,15 @@ func TestRebuildAtAnotherNode(t *testing.T) {
 		s.expectState(t, executed)
 	})
 }
+
+// A pragma is also lost if its stream expires.
+func TestPragmaExpires(t *testing.T) {
+	t.Parallel()
+	withServers(t, 1, func(t *testing.T, s *servers) {
+		s.alone(t, 1, blog)
+		tokenOf(t, s.pipeline(t, 1, `{"requests":[{"type":"execute","stmt":{"sql":"pragma foreign_keys=off"}}]}`))
+		time.Sleep(time.Minute)
+		s.pipeline(t, 1, executeBody("drop table user")).expect(t, http.StatusOK, keysRemedy)
+		s.expectState(t, []string{blog})
+	})
+}

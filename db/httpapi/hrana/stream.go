@@ -43,9 +43,11 @@ type stream struct {
 	changed bool
 	// interactive is set for a stream of /v1/session. Its client keeps the values of the session.
 	interactive bool
-	// pragmas contains those of protectiveValues that the client has set, and for each whether a write has followed.
+	// pragmas contains those of stateless.ProtectiveValues that the client has set, and for each whether a write has followed.
 	pragmas map[string]bool
 	losses  *stateless.Losses // of all streams
+	// suspected is set by suspectPragmas.
+	suspected bool
 	// undone is run.undone after the last batch.
 	undone bool
 	// resumed is set if the request contained a stream token.

@@ -16,6 +16,8 @@ type streams struct {
 	node   uint64
 	idle   time.Duration // before a stream expires
 	signer *signer
+	// expired is called before an expired stream is closed.
+	expired func(*stream)
 
 	mu    sync.Mutex // guards the fields below, and those of the streams that are named above
 	last  uint64     // id of the newest stream
@@ -24,23 +26,61 @@ type streams struct {
 	// ended contains the stream tokens with which expired streams would have continued, and order their ids, the oldest first.
 	ended map[uint64]uint64
 	order []uint64
+	// drained is nil until drain is called. It holds a signal when a stream has ended or a request on one has.
+	drained chan struct{}
 }
 
 func newStreams(node uint64, idle time.Duration) *streams {
-	return &streams{node: node, idle: idle, signer: newSigner(), open: make(map[uint64]*stream), users: make(map[string]int), ended: make(map[uint64]uint64)}
+	return &streams{node: node, idle: idle, expired: func(*stream) {}, signer: newSigner(), open: make(map[uint64]*stream), users: make(map[string]int), ended: make(map[uint64]uint64)}
 }
 
 // admit refuses requests that may need an open stream if their user has too many. It precedes their execution, because a
 // refusal must mean that nothing was changed. Concurrent requests may therefore exceed MaxStreams.
 func (l *streams) admit(user string, o outline) *refusal {
 	l.mu.Lock()
-	full := l.users[user] >= MaxStreams
+	full, isDraining := l.users[user] >= MaxStreams, l.drained != nil
 	l.mu.Unlock()
+	if isDraining && o.mayLeaveState() {
+		return &refusal{status: http.StatusServiceUnavailable, code: "UNAVAILABLE", message: "this node is shutting down; connect to another"}
+	}
 	if full && o.mayLeaveState() {
 		return &refusal{status: http.StatusTooManyRequests, code: "TOO_MANY_STREAMS", message: fmt.Sprintf(
 			"this user has %d open streams at this node, which is the maximum: close streams that are no longer used", MaxStreams)}
 	}
 	return nil
+}
+
+// drain refuses new streams, and waits until no stream has a transaction or ctx ends.
+func (l *streams) drain(ctx context.Context) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.drained = make(chan struct{}, 1)
+	for ctx.Err() == nil && l.hasTransaction() {
+		l.mu.Unlock()
+		select {
+		case <-l.drained:
+		case <-ctx.Done():
+		}
+		l.mu.Lock()
+	}
+}
+
+// hasTransaction reports whether the newest token of any stream belongs to a transaction. The caller holds the mutex.
+func (l *streams) hasTransaction() bool {
+	for _, s := range l.open {
+		if s.commit != (driver.CommitID{}) {
+			return true
+		}
+	}
+	return false
+}
+
+// wakeDrain makes drain look again. The caller holds the mutex.
+func (l *streams) wakeDrain() {
+	select {
+	case l.drained <- struct{}{}:
+	default:
+	}
 }
 
 // next returns the token for the next request of a stream. settled reports that the current request does not change the session
@@ -115,7 +155,7 @@ func (l *streams) acquire(b streamToken, user, database string, onlyCommits bool
 	switch turn, expired := l.ended[b.stream]; {
 	case expired && turn == b.turn:
 		return nil, &refusal{status: http.StatusGone, code: "STREAM_EXPIRED", message: fmt.Sprintf(
-			"the stream has expired after %v without a request; its open transaction was rolled back: open a new stream and repeat the transaction", l.idle)}
+			"the stream has expired after %v without a request; its open transaction was rolled back: open a new stream and repeat the transaction, after its pragmas", l.idle)}
 	case s == nil:
 		return nil, gone()
 	case s.user != user:
@@ -163,6 +203,7 @@ func (l *streams) wait(s *stream) (lost func()) {
 	lost = func() { l.expire(s, turn) }
 	s.busy, s.idle = false, time.AfterFunc(l.idleOf(s), lost)
 	s.endSending()
+	l.wakeDrain()
 	return lost
 }
 
@@ -186,9 +227,11 @@ func (l *streams) expire(s *stream, turn uint64) {
 			l.order = l.order[1:]
 		}
 		l.ended[s.id] = turn
+		s.suspectPragmas()
 	}
 	l.mu.Unlock()
 	if expired {
+		l.expired(s)
 		s.close()
 	}
 }
@@ -207,6 +250,7 @@ func (l *streams) end(s *stream) {
 func (l *streams) remove(s *stream) {
 	s.endSending()
 	delete(l.open, s.id)
+	l.wakeDrain()
 	if l.users[s.user]--; l.users[s.user] == 0 {
 		delete(l.users, s.user)
 	}

@@ -45,7 +45,10 @@ func (c *call) run(k kind) error {
 		return x.queued()
 	}
 	next := 0
-	if x.failed = x.checkPragmas(); x.failed == nil && x.fitsTogether() {
+	if x.failed = x.checkPragmas(); x.failed != nil {
+		return x.end()
+	}
+	if x.fitsTogether() {
 		next = x.together()
 	}
 	for ; next < len(statements) && x.failed == nil; next++ {
@@ -107,8 +110,8 @@ type execution struct {
 	index      uint64 // the highest log index of a result
 	answered   bool   // the node has begun to answer, so a statement may have been executed
 	failed     error  // the error that ended the request
-	// setsForeignKeys reports that a statement is a PRAGMA foreign_keys with a value.
-	setsForeignKeys bool
+	// pragmas contains those of stateless.ProtectiveValues that the statements set.
+	pragmas []string
 }
 
 // fitsTogether reports whether all statements are sent to the node at once. The statements of /db/execute are then one

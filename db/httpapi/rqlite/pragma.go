@@ -2,6 +2,7 @@ package rqlite
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/httpapi/internal/stateless"
@@ -9,8 +10,6 @@ import (
 )
 
 // rqlite keeps a pragma for all later requests to a node. Here it ends with its request, so the node refuses what depends on it.
-
-const foreignKeys = "foreign_keys"
 
 // each returns the single statements of the request.
 func (x *execution) each(yield func(string) bool) {
@@ -23,47 +22,55 @@ func (x *execution) each(yield func(string) bool) {
 	}
 }
 
-func (x *execution) foreignKeys() stateless.Pragma {
-	return stateless.Pragma{Database: x.conn.Database(), Name: foreignKeys}
+func (x *execution) pragma(name string) stateless.Pragma {
+	return stateless.Pragma{Database: x.conn.Database(), Name: name}
 }
 
-// checkPragmas returns an error if the statements change a pragma for later requests, or drop a table whose rebuild an earlier
-// request has begun with foreign keys off.
+// lacks reports whether an earlier request has ended with the protective value of a pragma that this one has not set so far.
+func (x *execution) lacks(name string) bool {
+	_, isLost := x.losses.Get(x.pragma(name))
+	return isLost && !slices.Contains(x.pragmas, name)
+}
+
+// checkPragmas returns an error if the statements change a pragma for later requests, or continue a rebuild whose pragma has ended.
 func (x *execution) checkPragmas() error {
 	if err := stateless.CheckPragmas(x.ctx, x.conn, x.each); err != nil {
 		return err
 	}
 	for statement := range x.each {
-		if x.setsForeignKeys = sqltext.SetsForeignKeys(statement); x.setsForeignKeys {
-			break
+		if name := sqltext.PragmaWithValue(statement); stateless.ProtectiveValues[name] != "" && !slices.Contains(x.pragmas, name) {
+			x.pragmas = append(x.pragmas, name)
 		}
-		table, drops := stateless.DroppedTable(statement)
-		if !drops {
-			continue
+		if table, renames := stateless.RenamedTable(statement); renames && x.lacks(stateless.LegacyAlterTable) {
+			return fmt.Errorf("renaming the table %q may change views and triggers, because PRAGMA legacy_alter_table=on has ended with its "+
+				"request; %w: send the pragma in this request too, or PRAGMA legacy_alter_table=off", table, stateless.ErrNotKept)
 		}
-		if _, isLost := x.losses.Get(x.foreignKeys()); !isLost {
-			continue
-		}
-		switch child, err := stateless.ChildOfRebuilt(x.ctx, x.conn, table, true); {
-		case err != nil:
-			return err
-		case child != "":
-			return fmt.Errorf("dropping the table %q would delete or change rows of %q, because PRAGMA foreign_keys=off has ended with "+
-				"its request; %w: send the pragma in this request too, or PRAGMA foreign_keys=on if the rows should change",
-				table, child, stateless.ErrNotKept)
+		if table, drops := stateless.DroppedTable(statement); drops && x.lacks(stateless.ForeignKeys) {
+			if err := x.checkDrop(table); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-// notePragmas records whether the request ends with foreign keys off. If that is unknown, it counts as so.
-func (x *execution) notePragmas() {
-	if !x.setsForeignKeys {
-		return
+func (x *execution) checkDrop(table string) error {
+	child, err := stateless.ChildOfRebuilt(x.ctx, x.conn, table, true)
+	if err != nil || child == "" {
+		return err
 	}
-	if rows, err := stateless.QueryTextsAt(x.ctx, x.conn, driver.LevelLocal, "PRAGMA "+foreignKeys); err == nil && rows[0][0] == "1" {
-		x.losses.Remove(x.foreignKeys())
-	} else {
-		x.losses.Add(x.foreignKeys(), true)
+	return fmt.Errorf("dropping the table %q would delete or change rows of %q, because PRAGMA foreign_keys=off has ended with its request; "+
+		"%w: send the pragma in this request too, or PRAGMA foreign_keys=on if the rows should change", table, child, stateless.ErrNotKept)
+}
+
+// notePragmas records the pragmas that end with their protective value. One whose value is unknown counts as such.
+func (x *execution) notePragmas() {
+	for _, name := range x.pragmas {
+		rows, err := stateless.QueryTextsAt(x.ctx, x.conn, driver.LevelLocal, "PRAGMA "+name)
+		if err == nil && rows[0][0] != stateless.ProtectiveValues[name] {
+			x.losses.Remove(x.pragma(name))
+		} else {
+			x.losses.Add(x.pragma(name), true)
+		}
 	}
 }

@@ -1,5 +1,5 @@
 // Package stateless checks the requests of APIs whose sessions end with each request. Such an API must not acknowledge a
-// statement whose only purpose is state for later requests.
+// statement whose only purpose is state for later requests. If it has, [Losses] lets it refuse those that depend on the state.
 //
 // The package does not check temporary objects: the node refuses those that outlive a request.
 package stateless

@@ -6,6 +6,15 @@ import (
 	"time"
 )
 
+// The pragmas that last for a session.
+const (
+	ForeignKeys      = "foreign_keys"
+	LegacyAlterTable = "legacy_alter_table"
+)
+
+// ProtectiveValues contains for each pragma the value that makes statements change less.
+var ProtectiveValues = map[string]string{ForeignKeys: "0", LegacyAlterTable: "1"}
+
 // lossTime is how long a node remembers a lost pragma.
 const lossTime = 10 * time.Minute
 
