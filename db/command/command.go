@@ -16,13 +16,16 @@ const (
 	// FirstVersion is the format that every program executes.
 	FirstVersion = 1
 	// Version is the newest format.
-	Version = 2
+	Version = 3
 )
 
 // LeastVersion returns the lowest format that has all fields of a command. A leader writes this one, so that earlier programs
 // can execute all commands that do not need a later one. Format 2 adds SessionValues.legacy_alter_table, Transaction.chain and
-// databases.
+// databases. Format 3 adds ResetDatabase.
 func LeastVersion(c *commandpb.Command) uint32 {
+	if c.GetResetDatabase() != nil {
+		return 3
+	}
 	if t := c.GetTransaction(); t != nil && t.Chain != nil || c.GetSessionValues().GetLegacyAlterTable() || UsesDatabases(c) {
 		return 2
 	}

@@ -166,15 +166,15 @@ func TestRefusals(t *testing.T) {
 // body is of an unknown kind.
 func TestVersions(t *testing.T) {
 	future := protowire.AppendTag(nil, 1, protowire.VarintType)
-	future = protowire.AppendVarint(future, 3)
+	future = protowire.AppendVarint(future, 4)
 	future = protowire.AppendTag(future, 99, protowire.BytesType)
 	future = protowire.AppendBytes(future, []byte("a body of the future"))
 	_, err := command.Decode(future)
 	var version *command.VersionError
-	if !errors.As(err, &version) || version.Version != 3 {
-		t.Fatalf("decoding version 3: got %v, want a *VersionError of 3", err)
+	if !errors.As(err, &version) || version.Version != 4 {
+		t.Fatalf("decoding version 4: got %v, want a *VersionError of 4", err)
 	}
-	if says := version.Error(); !strings.Contains(says, "version 3") || !strings.Contains(says, "up to 2") || strings.Contains(says, "\n") {
+	if says := version.Error(); !strings.Contains(says, "version 4") || !strings.Contains(says, "up to 3") || strings.Contains(says, "\n") {
 		t.Errorf("the error is %q, want one sentence with both versions", says)
 	}
 	if _, err := command.Decode(nil); !errors.As(err, &version) || version.Version != 0 {

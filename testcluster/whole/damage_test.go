@@ -95,3 +95,29 @@ func loseEverywhere(c *Cluster, name string) {
 	}
 	time.Sleep(5 * time.Second)
 }
+
+// TestPowerFailsWithinRepair proves that a repair continues after a power failure before any of its operations on files.
+func TestPowerFailsWithinRepair(t *testing.T) {
+	t.Parallel()
+	for _, how := range []Damage{Deleted, Older} {
+		t.Run(string(how), func(t *testing.T) {
+			t.Parallel()
+			Run(t, Options{Databases: []string{"a"}}, func(c *Cluster) {
+				client := c.ClientWith(driver.Config{Database: "a"})
+				for operations := 1; operations < 60; operations += int(sized(20, 2)) {
+					n := c.Follower()
+					id, image := n.DatabaseID("a"), n.Image()
+					c.must(client.Do(Transaction, patience))
+					n.DatabaseID("a")
+					n.Stop()
+					n.Damage(how, id, 0, image)
+					c.must(client.Do(Single, patience))
+					n.Start()
+					n.DieWithin(operations, true)
+					n.Start()
+					n.DatabaseID("a")
+				}
+			})
+		})
+	}
+}
