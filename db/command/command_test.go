@@ -180,8 +180,8 @@ func TestVersions(t *testing.T) {
 	if _, err := command.Decode(nil); !errors.As(err, &version) || version.Version != 0 {
 		t.Errorf("decoding nothing: got %v, want a *VersionError of 0", err)
 	}
-	if _, err := command.Encode(&commandpb.Command{Version: 3}); !errors.As(err, &version) || version.Version != 3 {
-		t.Errorf("encoding version 3: got %v, want a *VersionError of 3", err)
+	if _, err := command.Encode(&commandpb.Command{Version: 4}); !errors.As(err, &version) || version.Version != 4 {
+		t.Errorf("encoding version 4: got %v, want a *VersionError of 4", err)
 	}
 	later := &commandpb.Command{Version: command.FirstVersion, SessionValues: &sqlpb.SessionValues{LegacyAlterTable: true},
 		Body: &commandpb.Command_Abandon{Abandon: &commandpb.Abandon{}}}
