@@ -72,7 +72,7 @@ func (w *writer) applyAborted(committed *state, before []decodedEntry, aborting 
 		return none, fmt.Errorf("executing the entries before %v again gave other results: this node is not deterministic", aborting.ID)
 	}
 	b.results = first.results
-	w.state.passEntry(aborting) // the rollback has also reset the time
+	w.passEntry(aborting) // the rollback has also reset the time
 	if err := b.record(aborting, r); err != nil {
 		return none, fmt.Errorf("recording entry %v: %w", aborting.ID, err)
 	}
@@ -124,7 +124,7 @@ func (w *writer) advance(entry decodedEntry, r *Result) error {
 			return err
 		}
 	}
-	if err := w.sweep(); err != nil {
+	if err := w.sweep(entry); err != nil {
 		return err
 	}
 	w.state.noteApplied(entry, r)

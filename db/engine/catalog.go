@@ -138,7 +138,7 @@ func (w *writer) changeCatalog(sql string, args ...any) error {
 
 // createDatabase adds a database to the catalog. The Set creates its file.
 func (w *writer) createDatabase(index raft.Index, c *commandpb.CreateDatabase) error {
-	if err := cmp.Or(CheckDatabaseName(c.Name), checkMaxSize(c.MaxBytes)); err != nil {
+	if err := cmp.Or(CheckDatabaseName(c.Name), w.checkMaxSize(c.MaxBytes)); err != nil {
 		return &refusal{err}
 	}
 	known := w.state.databases()
@@ -181,7 +181,7 @@ func (w *writer) limitDatabase(c *commandpb.LimitDatabase) error {
 	if _, exists := w.state.databases().byID[DatabaseID(c.Id)]; !exists {
 		return ErrNoDatabase
 	}
-	if err := checkMaxSize(c.MaxBytes); err != nil {
+	if err := w.checkMaxSize(c.MaxBytes); err != nil {
 		return &refusal{err}
 	}
 	return w.changeCatalog("UPDATE _rsqld_databases SET max_bytes = ? WHERE id = ?", c.MaxBytes, int64(c.Id))

@@ -64,6 +64,8 @@ type Engine struct {
 	guard      spaceGuard
 	// written is the number of bytes of pages that were committed since the start.
 	written atomic.Int64
+	// measured is the last measurement of the size, or nil.
+	measured atomic.Pointer[measurement]
 	// unlimitedReads is the number of running reads and trials to which sql.reader_timeout does not apply.
 	unlimitedReads atomic.Int64
 }

@@ -76,7 +76,7 @@ var errMissingError = errors.New("SQLite rolled the transaction back without an 
 // command executes a command and rolls it back if it fails. A repeated write returns the stored result.
 func (w *writer) command(entry decodedEntry) (*Result, error) {
 	index, c := entry.ID.Index, entry.command
-	w.state.passEntry(entry)
+	w.passEntry(entry)
 	if entry.database() != w.member.id { // no database was ever created
 		return refusedResult(index, ErrNoDatabase), nil
 	}
@@ -88,6 +88,9 @@ func (w *writer) command(entry decodedEntry) (*Result, error) {
 	r, err := w.run(index, c, w.meter.limits.budgetOf(c))
 	if err != nil {
 		return nil, err
+	}
+	if r.Partial {
+		before.content = w.state.content
 	}
 	if r.Err != nil {
 		w.state = before
@@ -116,7 +119,7 @@ func (w *writer) run(index raft.Index, c *commandpb.Command, b budget) (*Result,
 	if r.Err == nil || r.Partial {
 		err := w.checkForeignKeys()
 		if err == nil && (c.GetScript() != nil || c.GetTransaction() != nil) {
-			err = w.checkGrowth(used)
+			err = w.checkGrowth(c, used)
 		}
 		if err == nil {
 			err = w.release()

@@ -16,6 +16,8 @@ const restAfter = 30 * time.Second
 // openFiles limits the named databases whose files are open. The others rest: their engines have no connections, and open them
 // again when they are used. Results do not depend on this, as they do not depend on restarts.
 type openFiles struct {
+	// root is the engine of default, which never rests.
+	root  *Engine
 	limit int
 	// began is the origin of membership.used.
 	began time.Time
@@ -30,8 +32,11 @@ type openFiles struct {
 	sizes map[DatabaseID]int64
 }
 
-func newOpenFiles(limit int) *openFiles {
-	return &openFiles{limit: limit, began: time.Now(), grown: make(chan struct{}, 1), awake: make(map[DatabaseID]*Engine), sizes: make(map[DatabaseID]int64)}
+func newOpenFiles(root *Engine) *openFiles {
+	return &openFiles{
+		root: root, limit: root.config.MaxOpen, began: time.Now(), grown: make(chan struct{}, 1),
+		awake: make(map[DatabaseID]*Engine), sizes: make(map[DatabaseID]int64),
+	}
 }
 
 // touch records a use of the engine, before which it may open connections. The caller may hold no lock but e.applying.
@@ -41,6 +46,7 @@ func (e *Engine) touch() {
 	}
 	o := e.set.open
 	e.used.Store(int64(time.Since(o.began)))
+	o.keepWithinBudget(e)
 	if e.isAwake.Load() || e.closed.Load() {
 		return
 	}
@@ -103,6 +109,9 @@ func (o *openFiles) sizeOf(id DatabaseID) int64 {
 
 // run lets engines rest until stop is closed. It has no timer while all of them rest.
 func (o *openFiles) run(stop <-chan struct{}) {
+	budget := o.root.config.Memory
+	budget.SetReclaim(o.reclaim)
+	defer budget.SetReclaim(nil)
 	var check <-chan time.Time
 	for {
 		select {
@@ -119,23 +128,23 @@ func (o *openFiles) run(stop <-chan struct{}) {
 	}
 }
 
+// byLastUse returns the engines that are awake, the least recently used one first.
+func (o *openFiles) byLastUse() []*Engine {
+	all := o.engines()
+	used := make(map[*Engine]int64, len(all)) // the times change during the sort
+	for _, e := range all {
+		used[e] = e.used.Load()
+	}
+	slices.SortFunc(all, func(a, b *Engine) int { return cmp.Compare(used[a], used[b]) })
+	return all
+}
+
 // trim lets the least recently used engines rest until most are awake, and all that were not used for restAfter. It spares one.
 func (o *openFiles) trim(most int, spared *Engine) {
-	type candidate struct {
-		engine *Engine
-		used   int64
-	}
-	var all []candidate
-	for _, e := range o.engines() {
-		all = append(all, candidate{e, e.used.Load()})
-	}
-	slices.SortFunc(all, func(a, b candidate) int { return cmp.Compare(a.used, b.used) })
-	for _, c := range all {
-		if int(o.count.Load()) <= most && time.Since(o.began)-time.Duration(c.used) < restAfter {
-			return
-		}
-		if c.engine != spared {
-			c.engine.rest()
+	for _, e := range o.byLastUse() {
+		isRecent := time.Since(o.began)-time.Duration(e.used.Load()) < restAfter
+		if e != spared && (int(o.count.Load()) > most || !isRecent) {
+			e.rest()
 		}
 	}
 }
@@ -152,6 +161,7 @@ func (e *Engine) rest() {
 		e.set.open.forget(e.id)
 	case e.transaction.Load() == nil && !e.checkpointer.running.Load():
 		e.dropSpeculation()
+		e.measureBeforeRest()
 		e.closeFiles()
 	}
 }

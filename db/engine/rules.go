@@ -54,6 +54,9 @@ const (
 	scheduledVerification rule = 4
 	// databaseSettings: a database can override the setting sql.foreign_keys.
 	databaseSettings rule = 4
+	// limitedContent: the limit of a database counts only its content and lets deletions pass, see sizelimit.go. Stored
+	// results have their own bound, and expire also if there are few entries.
+	limitedContent rule = 4
 )
 
 // settingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database

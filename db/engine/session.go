@@ -35,6 +35,8 @@ const (
 	SessionLifetime = time.Hour
 	// sweepInterval is the number of entries between two removals of expired rows.
 	sweepInterval = 1024
+	// sweepPeriod divides the age of the cluster. The first command of a database in each period removes expired rows too.
+	sweepPeriod = 5 * time.Minute
 )
 
 // Errors of numbered writes. A rejected entry has changed nothing.
@@ -63,6 +65,8 @@ type sessionStatements struct {
 	// known caches parts of rows as of the open transaction. They are sufficient for the next write of a session, which
 	// is the usual case.
 	known map[[16]byte]knownSession
+	// beginsPeriod reports whether the current command is the first one of a sweepPeriod.
+	beginsPeriod bool
 }
 
 // knownSession is a cached part of a row.
@@ -221,6 +225,9 @@ func (w *writer) storeResult(c *commandpb.Command, r *Result) error {
 		return fmt.Errorf("encoding the result of a session's write: %w", err)
 	}
 	w.own.session.encoded = encoded
+	if encoded, err = w.boundResult(c.Session, encoded); err != nil {
+		return fmt.Errorf("making room for the result of a session's write: %w", err)
+	}
 	row := sessionRow{newestWrite{c.Seq, c.Part, c.Digest}, r.Index, w.state.age, encoded}
 	if isLarge := w.own.recent.put(w.state.nextPlace(), c.Session, row).isLarge(); !isLarge {
 		return nil
@@ -268,9 +275,17 @@ func (w *writer) storeRow(session []byte, row sessionRow) error {
 	return nil
 }
 
+// passEntry updates the times for a command, and notes whether it is the first one of a sweepPeriod.
+func (w *writer) passEntry(entry decodedEntry) {
+	before := w.state.age
+	w.state.passEntry(entry)
+	w.own.session.beginsPeriod = w.state.age/int64(sweepPeriod) != before/int64(sweepPeriod)
+}
+
 // sweep removes expired results. It does so at the same entries on every replica.
-func (w *writer) sweep() error {
-	if (w.state.entries+1)%sweepInterval != 0 {
+func (w *writer) sweep(entry decodedEntry) error {
+	isDue := entry.command != nil && w.own.session.beginsPeriod && w.follows(limitedContent)
+	if !isDue && (w.state.entries+1)%sweepInterval != 0 {
 		return nil
 	}
 	oldest := w.state.age - int64(SessionLifetime)

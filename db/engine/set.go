@@ -75,7 +75,7 @@ func OpenSet(config Config) (_ *Set, err error) {
 	if s.root, err = openDefault(config, s); err != nil {
 		return nil, err
 	}
-	s.open = newOpenFiles(s.root.config.MaxOpen)
+	s.open = newOpenFiles(s.root)
 	l, err := s.storedLedger()
 	if err == nil {
 		err = s.files().removeOthers(l)

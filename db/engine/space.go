@@ -48,9 +48,8 @@ func (e *Engine) extent() (_ pageCounts, fileBytes int64, ok bool) {
 	}
 	w := e.writer
 	if index := e.Applied(); w.pages.all == 0 || w.pages.index != index {
-		all, err := queryInt(w.conn, "PRAGMA page_count")
-		free, failed := queryInt(w.conn, "PRAGMA freelist_count")
-		if err != nil || failed != nil {
+		all, free, err := countPages(w.conn)
+		if err != nil {
 			return pageCounts{}, 0, false
 		}
 		w.pages = pageCounts{index, all, free}

@@ -38,6 +38,8 @@ type state struct {
 	catalog *catalog
 	// maxSize is the maximum size of this database in bytes, or 0.
 	maxSize int64
+	// content is measured only if it is limited.
+	content content
 	// limits contains the parsed values of the settings that apply in this database.
 	limits settings
 	// settings contains those of the cluster, and databaseSettings those of single databases. Only default has the latter.

@@ -82,8 +82,8 @@ func (s *state) loadUpload(conn *sqlite.Conn) error {
 // uploadPart applies a part. It ignores a part that is not the next one.
 func (w *writer) uploadPart(index raft.Index, p *commandpb.UploadPart) error {
 	u := w.state.upload
-	if limit := w.state.maxSize; limit > 0 && int64(p.Size) > limit {
-		return sizeError(limit)
+	if err := w.state.checkUploadSize(int64(p.Size)); err != nil {
+		return err
 	}
 	if u.First == 0 {
 		u = Upload{First: index, SHA256: [sha256.Size]byte(p.Sha256), Size: int64(p.Size)}

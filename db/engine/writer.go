@@ -137,6 +137,9 @@ func (w *writer) load() error {
 		return err
 	}
 	w.member.complete(s)
+	if err := s.loadContent(w.conn); err != nil {
+		return err
+	}
 	w.state, w.changed = *s, false
 	w.own.session.clearKnown()
 	w.own.recent.forget()

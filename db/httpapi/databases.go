@@ -6,13 +6,12 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"net/http"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
-	"github.com/dustin/go-humanize"
+	"github.com/rsqld/rsqld/internal/size"
 )
 
 // Clients of libSQL call a database a namespace. The second header contains the name in base64.
@@ -122,11 +121,11 @@ func createArguments(options namespaceOptions) (args []string, err error) {
 	for _, name := range slices.Sorted(maps.Keys(options)) {
 		switch value := options[name]; {
 		case name == "max_db_size":
-			size, err := parseSize(value)
+			bytes, err := parseSize(value)
 			if err != nil {
 				return nil, err
 			}
-			args = append(args, fmt.Sprintf("max_bytes=%d", size))
+			args = append(args, fmt.Sprintf("max_bytes=%d", bytes))
 		case (name == "shared_schema" || name == "allow_attach") && string(value) == "false":
 		default:
 			return nil, badRequest("the option %.64q is not supported, and nothing was created: the only option is max_db_size", name)
@@ -136,17 +135,17 @@ func createArguments(options namespaceOptions) (args []string, err error) {
 }
 
 // parseSize parses a number of bytes, or a text with a unit.
-func parseSize(value json.RawMessage) (size uint64, err error) {
+func parseSize(value json.RawMessage) (bytes int64, err error) {
 	var text string
 	if err = json.Unmarshal(value, &text); err == nil {
-		size, err = humanize.ParseBytes(text)
+		bytes, err = size.ParseDecimal(text)
 	} else {
-		err = json.Unmarshal(value, &size)
+		err = json.Unmarshal(value, &bytes)
 	}
-	if err != nil || size == 0 || size > math.MaxInt64 {
-		return 0, badRequest(`max_db_size is %.64s: send a positive number of bytes, or a text such as "100MB" or "1GiB"`, value)
+	if err != nil || bytes <= 0 {
+		return 0, badRequest(`max_db_size is %.64s: send a positive number of bytes, or a text such as "100MiB" or "1.5GiB"`, value)
 	}
-	return size, nil
+	return bytes, nil
 }
 
 // dropArguments checks the options for the deletion of a namespace.

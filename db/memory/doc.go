@@ -9,6 +9,8 @@
 //   - Writer is the memory for applying the log. Every replica must execute every entry, so Take never fails. A part of
 //     the budget is reserved for the writer. If the writer takes more, less remains for requests.
 //
+// Both accounts also contain caches. Their owner frees them before a request fails, see [Budget.SetReclaim].
+//
 // The change feed cannot refuse an event either. Its clients wait for a [Share] of Requests.
 //
 // The budget does not count the program, its goroutines and its connections. A fixed part of the limit is reserved for

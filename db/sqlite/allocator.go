@@ -154,6 +154,14 @@ func (t *thread) charge(tls *libc.TLS, bytes int64) bool {
 	return true
 }
 
+// ReleasePages frees about so many bytes of the least recently used pages in the caches of all connections. It reports whether
+// there were any. A connection must have been opened with the library.
+func (l *Library) ReleasePages(bytes int32) bool {
+	tls := libc.NewTLS()
+	defer tls.Close()
+	return l.ReleaseMemory(tls, bytes) > 0
+}
+
 // headerOf returns the header of a block: the size in the lower half, where SQLite reads it, and the number of the account
 // and mappedBit in the upper one.
 func headerOf(p uintptr) *uint64 { return at[uint64](p - smallHeader) }

@@ -110,16 +110,21 @@ func First(text string) Token {
 // IsSelect reports whether text is one statement whose keyword proves that it only reads. A PRAGMA may also be a write. It
 // is harmless to return false for a statement that only reads.
 func IsSelect(text string) bool {
-	s := NewScanner(Skip(text))
-	keyword := s.Next()
-	if keyword.Is("with") {
-		keyword = afterWith(&s)
-	}
-	if !keyword.Is("select", "values", "explain") {
+	if !Verb(text).Is("select", "values", "explain") {
 		return false
 	}
 	_, rest := Split(text)
 	return rest == ""
+}
+
+// Verb returns the first keyword of the first statement, or the one after its WITH clause.
+func Verb(text string) Token {
+	s := NewScanner(Skip(text))
+	keyword := s.Next()
+	if keyword.Is("with") {
+		return afterWith(&s)
+	}
+	return keyword
 }
 
 // afterWith returns the keyword of the statement that follows the common table expressions of a WITH clause.

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/rsqld/rsqld/db/userfile"
-	"github.com/rsqld/rsqld/shell/internal/size"
+	"github.com/rsqld/rsqld/internal/size"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/shell/internal/size"
+	"github.com/rsqld/rsqld/internal/size"
 )
 
 // databaseActions are the first arguments of .database.

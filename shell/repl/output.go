@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/rsqld/rsqld/internal/size"
 )
 
 // sink is a destination of results.
@@ -168,7 +170,7 @@ func outputCommands() []Command {
 		{".records", "[on|off|auto]", "print a row of a table as lines; auto: if the table does not fit the terminal; without it on or auto in turn", 0, 1, dotRecords},
 		{".pager", "on|off|COMMAND", "show each result with a pager: $PAGER, or " + DefaultPager, 1, restOfLine, dotPager},
 		{".nullvalue", "TEXT", "show NULL as TEXT", 1, 1, dotNullValue},
-		{".maxbytes", "[BYTES|off]", "limit the size of a result in mode box, table or column; default 64 MiB", 0, 1, dotMaxBytes},
+		{".maxbytes", "[SIZE|off]", "limit the size of a result in mode box, table or column; default 64 MiB", 0, 1, dotMaxBytes},
 		{".output", "[FILE]", "send results to a file; '|COMMAND' sends them to a command, and no argument back to stdout", 0, 1, dotOutput},
 		{".once", "FILE", "send the results of the next statement to a file; '|COMMAND' sends them to a command", 1, 1, dotOnce},
 	}
@@ -224,9 +226,9 @@ func dotMaxBytes(_ context.Context, s *Shell, args []string) error {
 		s.maxBytes = 0
 		return nil
 	}
-	limit, err := strconv.ParseInt(args[0], 10, 64)
-	if err != nil || limit < 1 {
-		return fmt.Errorf("%q is neither a positive number of bytes nor off", args[0])
+	limit, err := size.ParseLimit(args[0])
+	if err != nil {
+		return err
 	}
 	s.maxBytes = limit
 	return nil

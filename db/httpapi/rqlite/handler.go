@@ -161,6 +161,8 @@ func (h *handler) refuse(w http.ResponseWriter, err error) {
 		}
 	case errors.As(err, &refused) && refused.Class == driver.ClassDenied:
 		status = http.StatusForbidden
+	case errors.As(err, &refused) && refused.Class == driver.ClassTooLarge:
+		status = http.StatusRequestEntityTooLarge
 	case lacksDatabase(err):
 		status = http.StatusNotFound
 	}

@@ -25,7 +25,7 @@ func (c *caller) listDatabases(ctx context.Context, _ raft.Term, _ []string) (*s
 	users := ad.boundUsers()
 	for _, d := range ad.databases.Databases() {
 		if !c.bound || d.ID == c.session.Database().ID {
-			t.Rows = append(t.Rows, []any{d.Name, int64(d.ID), ad.databases.SizeOf(d.ID), orNull(ad.report.MaxBytes(d)), users[d.Name]})
+			t.Rows = append(t.Rows, []any{d.Name, int64(d.ID), ad.report.Bytes(d.ID), orNull(ad.report.MaxBytes(d)), users[d.Name]})
 		}
 	}
 	return t, nil

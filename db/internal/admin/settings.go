@@ -25,7 +25,11 @@ func (c *caller) set(ctx context.Context, term raft.Term, args []string) (*sessi
 		}
 		settings[name] = value
 	}
-	if err := engine.CheckSettingChanges(settings); err != nil {
+	settings, err := engine.SettingsInBytes(settings)
+	if err == nil {
+		err = engine.CheckSettingChanges(settings)
+	}
+	if err != nil {
 		return nil, fault.Protocol("%v", err)
 	}
 	failed := c.admin.stores.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_ChangeSettings{

@@ -55,7 +55,7 @@ func (c *caller) status(context.Context, raft.Term, []string) (*session.Table, *
 	addUnbound("disk_reserve", space.Reserve)
 	addUnbound("disk", ad.disk.Warning())
 	add("database", c.session.Database().Name)
-	add("db_bytes", ad.databases.SizeOf(c.session.Database().ID))
+	add("db_bytes", ad.report.Bytes(c.session.Database().ID))
 	if d, known := ad.databases.Lookup(c.session.Database().Name); known && ad.report.MaxBytes(d) > 0 {
 		add("db_max_bytes", ad.report.MaxBytes(d))
 	}

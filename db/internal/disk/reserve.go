@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
-	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/quorum"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -15,7 +15,7 @@ import (
 
 // A cluster with full disks must still delete rows, elect leaders and change its members. Each node therefore reserves a
 // part of its disk (Config.DiskReserve). The leader proposes a write only if a majority of the voters has free space besides
-// the reserve. Statements that only delete may use the reserve (DELETE, DROP, PRAGMA incremental_vacuum), and so may all
+// the reserve. Statements that only delete may use the reserve (engine.OnlyDeletes), and so may all
 // commands that are not SQL.
 //
 // A write of a few bytes can change many pages. If the largest ordinary script (sql.light_bytes) might not fit, the leader
@@ -39,26 +39,11 @@ const (
 
 // UsesReserve reports whether a command may use the reserve.
 func UsesReserve(c *commandpb.Command) bool {
-	switch body := c.Body.(type) {
-	case *commandpb.Command_Script:
-		return !slices.ContainsFunc(body.Script.Statements, func(s *sqlpb.Statement) bool { return !onlyDeletes(s.Sql) })
-	case *commandpb.Command_Transaction:
-		return !slices.ContainsFunc(body.Transaction.Steps, func(s *commandpb.Step) bool { return !onlyDeletes(s.GetStatement().GetSql()) })
+	switch c.Body.(type) {
+	case *commandpb.Command_Script, *commandpb.Command_Transaction:
+		return engine.OnlyDeletes(c)
 	case *commandpb.Command_UploadPart:
 		return false
-	}
-	return true
-}
-
-// onlyDeletes reports whether all statements of a text begin with DELETE, DROP, SELECT, PRAGMA incremental_vacuum or
-// PRAGMA freelist_count.
-func onlyDeletes(text string) bool {
-	for text = sqltext.Skip(text); text != ""; text = sqltext.Skip(text) {
-		s := sqltext.NewScanner(text)
-		if !s.Take("delete", "drop", "select") && !(s.Take("pragma") && s.Take("incremental_vacuum", "freelist_count")) {
-			return false
-		}
-		_, text = sqltext.Split(text)
 	}
 	return true
 }

@@ -13,7 +13,10 @@ func TestUsesReserve(t *testing.T) {
 		"": true, " -- nothing": true, "DELETE FROM t": true, "; drop table t; delete from u where a = 'insert';": true,
 		"delete from t; select changes()": true, "pragma incremental_vacuum(5)": true,
 		"insert into t values(1)": false, "delete from t; insert into t values(1)": false, "pragma user_version=1": false,
-		"with x as (select 1) delete from t": false, "create table t(a)": false, "update t set a = 1": false, "deleted": false,
+		"with x as (select 1) delete from t": true, "create table t(a)": false, "update t set a = 1": false, "deleted": false,
+		"with x as (select 1) insert into t select * from x": false, "pragma defer_foreign_keys=on; delete from t": true,
+		"insert into f(f, rowid, a) values('delete', ?, ?)": true, "insert into f(f) values('delete-all')": true,
+		"insert into f(f) values('rebuild')": false, "insert into f(a, b) values('delete', 1)": false, "insert into '": false,
 	} {
 		statement := &sqlpb.Statement{Sql: text}
 		script := &commandpb.Command{Body: &commandpb.Command_Script{Script: &commandpb.Script{Statements: []*sqlpb.Statement{

@@ -13,15 +13,27 @@ func (rp *Reporter) MaxBytes(d engine.Database) int64 {
 	return cmp.Or(d.MaxBytes, rp.engine.DatabaseMaxBytes())
 }
 
-// databaseMetrics returns the metrics of the databases. It opens no file.
+// Bytes returns the size of a database that its limit applies to. For one that cannot be read, it returns the size of its files.
+func (rp *Reporter) Bytes(id engine.DatabaseID) int64 {
+	bytes, err := rp.databases.LimitedSize(id)
+	if err != nil { // reads of the database report the cause
+		return rp.databases.SizeOf(id)
+	}
+	return bytes
+}
+
+// databaseMetrics returns the metrics of the databases.
 func (rp *Reporter) databaseMetrics() []metric.Family {
 	sizes := metric.Family{Name: "rsqld_database_bytes", Kind: metric.Gauge, Labels: []string{"database"},
-		Help: "Size of each database, including its write-ahead log."}
+		Help: "Size of the tables and indexes of each database, to which its limit applies."}
+	files := metric.Family{Name: "rsqld_database_file_bytes", Kind: metric.Gauge, Labels: []string{"database"},
+		Help: "Size of the files of each database, including free pages and the write-ahead log."}
 	limits := metric.Family{Name: "rsqld_database_max_bytes", Kind: metric.Gauge, Labels: []string{"database"},
 		Help: "Maximum size of each database that has one."}
 	all := rp.databases.Databases()
 	for _, d := range all {
-		sizes.Values = append(sizes.Values, metric.Value{Labels: []string{d.Name}, Number: float64(rp.databases.SizeOf(d.ID))})
+		sizes.Values = append(sizes.Values, metric.Value{Labels: []string{d.Name}, Number: float64(rp.Bytes(d.ID))})
+		files.Values = append(files.Values, metric.Value{Labels: []string{d.Name}, Number: float64(rp.databases.SizeOf(d.ID))})
 		if most := rp.MaxBytes(d); most > 0 {
 			limits.Values = append(limits.Values, metric.Value{Labels: []string{d.Name}, Number: float64(most)})
 		}
@@ -29,6 +41,6 @@ func (rp *Reporter) databaseMetrics() []metric.Family {
 	return []metric.Family{
 		measure.Gauge("rsqld_databases", "Databases of the cluster, including default.", float64(len(all))),
 		measure.Gauge("rsqld_open_databases", "Databases whose files are open on this node.", float64(len(rp.databases.Awake()))),
-		sizes, limits,
+		sizes, files, limits,
 	}
 }

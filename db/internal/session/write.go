@@ -100,7 +100,7 @@ func (e *execution) sendStatementResult(index raft.Index, r engine.StatementResu
 		return err
 	}
 	if r.RowsDropped {
-		return fault.TooLarge("rows of more than %d MiB are not kept", engine.MaxResultBytes>>20)
+		return fault.TooLarge("rows of more than %d MiB are not kept, nor long results that newer ones have displaced", engine.MaxResultBytes>>20)
 	}
 	if len(r.Columns) > 0 {
 		if err := e.sendRows(r); err != nil {

@@ -1,0 +1,92 @@
+package engine
+
+import "time"
+
+// Open databases keep memory that no request uses: pages in their caches, and the schema and the statements of each idle
+// connection. They return it when the budget runs short, first the pages and then the connections. Results do not depend on this.
+
+const (
+	// releaseStep is the size in bytes of the cached pages that are released at a time.
+	releaseStep = 1 << 20
+	// closePatience is the time for which a request waits until databases are closed.
+	closePatience = 2 * time.Second
+)
+
+// reclaim frees unused memory for a request that needs so many bytes. It frees more, so that the next request does not wait too.
+//
+// SQLite's allocator calls it, in rare cases with a lock of its file layer that closing a connection needs too. Therefore another
+// goroutine closes the connections, and reclaim does not wait for it forever.
+func (o *openFiles) reclaim(bytes int64) {
+	budget := o.root.config.Memory
+	room := bytes + budget.Capacity()/8
+	if o.releasePages(room); budget.Room() >= bytes {
+		return
+	}
+	closed := make(chan struct{})
+	go func() {
+		defer close(closed)
+		o.closeIdle(room, nil)
+	}()
+	select {
+	case <-closed:
+	case <-time.After(closePatience):
+	}
+}
+
+// keepWithinBudget frees unused memory before an engine works. The applier is never refused memory, so it does not call reclaim.
+func (o *openFiles) keepWithinBudget(working *Engine) {
+	budget := o.root.config.Memory
+	if budget.Room() >= budget.Capacity()/4 {
+		return
+	}
+	if o.releasePages(budget.Capacity() / 2); budget.Room() < 0 {
+		o.closeIdle(budget.Capacity()/8, working)
+	}
+}
+
+// releasePages frees the least recently used pages of all caches until the budget has room for so many bytes.
+func (o *openFiles) releasePages(room int64) {
+	budget, library := o.root.config.Memory, o.root.generation.Load().version.Library
+	for range budget.Limit() / releaseStep { // other connections fill their caches meanwhile
+		if budget.Room() >= room || !library.ReleasePages(releaseStep) {
+			return
+		}
+	}
+}
+
+// closeIdle closes the idle connections of the least recently used databases until the budget has room for so many bytes. It
+// spares one engine.
+func (o *openFiles) closeIdle(room int64, spared *Engine) {
+	for _, e := range append(o.byLastUse(), o.root) {
+		switch {
+		case o.root.config.Memory.Room() >= room:
+			return
+		case e == spared || e.readers.isLocked(): // a reader that is being opened may be the one that waits for memory
+		case e == o.root:
+			e.closeReaders()
+		default:
+			e.rest()
+		}
+	}
+}
+
+// closeReaders closes the idle connections for reads and compilations, unless the engine applies entries.
+func (e *Engine) closeReaders() {
+	if !e.applying.TryLock() {
+		return
+	}
+	defer e.applying.Unlock()
+	e.readers.renew()
+	if err := e.classifier.abandon(); err != nil {
+		e.log.Warn("closing connections that are not in use", "err", err)
+	}
+}
+
+// isLocked reports whether a goroutine holds r.mu.
+func (r *readers) isLocked() bool {
+	if !r.mu.TryLock() {
+		return true
+	}
+	r.mu.Unlock()
+	return false
+}
