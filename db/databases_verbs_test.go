@@ -31,7 +31,7 @@ func TestDatabaseVerbs(t *testing.T) {
 	ann := openAs(t, n, driver.Config{Token: token})
 	mustRun(t, ann, "create table t(a); insert into t values(zeroblob(300000))")
 	row := strings.Fields(only(t, ann, "databases"))
-	if bytes, err := strconv.Atoi(row[2]); err != nil || bytes < 300000 || bytes > 1000000 { // it includes the write-ahead log
+	if bytes, err := strconv.Atoi(row[2]); err != nil || bytes < 300000 || bytes > 300000+3*4096 {
 		t.Errorf("a database with 300000 bytes of values has the size %s", row[2])
 	}
 	if row[0] != "shop" || row[1] != id || row[3] != "2000000" || row[4] != "1" {
@@ -58,7 +58,7 @@ func TestDatabaseVerbs(t *testing.T) {
 		words := strings.Fields(line)
 		refuses(t, root, says, words[0], words[1:]...)
 	}
-	mustControl(t, root, "set", "databases.max=1", "databases.max_bytes=5000000")
+	mustControl(t, root, "set", "databases.max=1", "databases.max_bytes=4882.8125KiB")
 	refuses(t, root, "databases.max", "database", "create", "second")
 	if got := only(t, root, "database", "limit", "shop", "0"); got != "shop 5000000" {
 		t.Errorf("the limit after its removal: %s", got)

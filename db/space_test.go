@@ -62,6 +62,28 @@ func TestReserve(t *testing.T) {
 	mustRun(t, conn, "insert into t values(1)")
 }
 
+// Deletions may use the reserve also if they write to a full-text index, in a trigger or by its command.
+func TestReserveWithFullText(t *testing.T) {
+	dir, disk := t.TempDir(), new(fakeDisk)
+	disk.free.Store(fakeDiskSize)
+	conn := open(t, openWith(t, db.Config{Data: dir, DiskSpace: disk.space}), dir)
+	mustRun(t, conn, `create table t(a); create virtual table f using fts5(a, content=t);
+		create trigger removed after delete on t begin insert into f(f, rowid, a) values('delete', old.rowid, old.a); end;
+		insert into t values('one'), ('two'), ('three'); insert into f(f) values('rebuild')`)
+	disk.free.Store(db.DefaultDiskReserve)
+	eventually(t, "to refuse a row", func() error {
+		if _, err := run(t, conn, driver.Request{SQL: "insert into t values(null)"}); !errors.Is(err, driver.ErrDiskFull) {
+			return fmt.Errorf("inserting on a full disk: %v", err)
+		}
+		return nil
+	})
+	mustRun(t, conn, "with old as (select 1) delete from t where rowid in old")
+	mustRun(t, conn, "insert into f(f, rowid, a) values('delete', 2, 'two')")
+	if got := fmt.Sprint(mustRun(t, conn, "select rowid from f('one OR two OR three')")); got != "[[3]]" {
+		t.Errorf("the index has the rows %s", got)
+	}
+}
+
 // A cluster writes as long as a majority has free space besides the reserve, and a node with space leads it. Otherwise the
 // error names the full nodes, and rows can be deleted.
 func TestReserveOfMajority(t *testing.T) {

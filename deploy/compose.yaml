@@ -18,7 +18,7 @@ x-node: &node
 x-environment: &environment
   RSQLD_JOIN: db1:4001,db2:4001,db3:4001
   RSQLD_JOIN_SECRET: ${RSQLD_JOIN_SECRET:?see the first lines of compose.yaml}
-  RSQLD_MEMORY: 512MB
+  RSQLD_MEMORY: 512MiB
 
 services:
   db1:

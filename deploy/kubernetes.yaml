@@ -87,7 +87,7 @@ spec:
                 rsqld-http.$(POD_NAMESPACE).svc.cluster.local,\
                 $(RSQLD_NAME).rsqld,$(RSQLD_NAME).rsqld.$(POD_NAMESPACE),$(RSQLD_NAME).rsqld.$(POD_NAMESPACE).svc.cluster.local"
             - name: RSQLD_MEMORY
-              value: 768MB
+              value: 768MiB
             - name: RSQLD_LOG_FORMAT
               value: json
           ports:

@@ -33,7 +33,7 @@ func TestMemoryOfReads(t *testing.T) {
 	e, l := withTable(t, Config{Memory: memory.New(memory.Least)})
 	for range 3 {
 		_, err := e.Query(t.Context(), SessionValues{}, needsMemory, nil, new(rows))
-		if !errors.Is(err, memory.ErrExhausted) || !strings.Contains(err.Error(), "--memory 96MB") {
+		if !errors.Is(err, memory.ErrExhausted) || !strings.Contains(err.Error(), "--memory 96MiB") {
 			t.Errorf("got error %v, want that the memory is exhausted", err)
 		}
 		if got := rowsOf(t, e, "select 1"); got != "1" {

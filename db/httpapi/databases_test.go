@@ -85,6 +85,20 @@ func TestSelection(t *testing.T) {
 	s.expect("GET", "/db/query?q=select+a+from+t", with(admin, ""), http.StatusOK, "row of default")
 }
 
+// The backup of a database that is exactly at its limit can be loaded, and one with a further page cannot.
+func TestLoadAtLimit(t *testing.T) {
+	s := serve(t, db.Config{Settings: map[string]string{"databases.max_bytes": "2MiB"}}, httpapi.Options{})
+	admin := s.control("user", "add", "operator", "role=admin")
+	s.write(admin, "default", "create table t(a)", "insert into t values(zeroblob(1100000))")
+	_, file := s.send("GET", "/db/backup", with(admin, ""))
+	content := len(file) - 4096 // without the page of the pointer map
+	s.control("database", "create", "shop", fmt.Sprint("max_bytes=", content-1))
+	s.expect("POST", "/db/load", with(admin, file, "x-namespace", "shop"), http.StatusRequestEntityTooLarge, "its limit")
+	s.control("database", "limit", "shop", fmt.Sprint(content))
+	s.expect("POST", "/db/load", with(admin, file, "x-namespace", "shop"), http.StatusOK, `"results":[]`)
+	s.expect("GET", "/v1/databases", with(admin, ""), http.StatusOK, `"max_bytes":2097152,"name":"default"`)
+}
+
 func TestBackupNamesWhatItOmits(t *testing.T) {
 	s := serve(t, db.Config{}, httpapi.Options{})
 	admin := s.control("user", "add", "operator", "role=admin")
@@ -112,6 +126,7 @@ func TestNamespaces(t *testing.T) {
 	for body, part := range map[string]string{
 		`{"dump_url":"file:///dump.sql"}`: "dump_url", `{"shared_schema":true}`: "shared_schema", `{"max_size":1}`: "max_size", `[]`: "JSON object",
 		`{"max_db_size":"large"}`: "large", `{"max_db_size":0}`: "positive", `{"max_db_size":-1}`: "positive", `{"max_db_size":"9EiB"}`: "positive",
+		`{"max_db_size":"1,5 MB"}`: "1,5 MB",
 	} {
 		s.expect("POST", create, with(admin, body), http.StatusBadRequest, part)
 	}
@@ -120,7 +135,7 @@ func TestNamespaces(t *testing.T) {
 	s.expect("DELETE", drop, with(admin, ""), http.StatusNotFound, "NAMESPACE_NOT_FOUND")
 
 	for body, limit := range map[string]string{
-		`{"max_db_size":"2 MiB","jwt_key":null,"allow_attach":false}`: "2097152", `{"max_db_size":"3mb"}`: "3000000", `{"max_db_size":4000000}`: "4000000",
+		`{"max_db_size":"2 MiB","jwt_key":null,"allow_attach":false}`: "2097152", `{"max_db_size":"1mb"}`: "1000000", `{"max_db_size":4000000}`: "4000000",
 	} {
 		s.expect("POST", create, with(admin, body, "x-namespace", "shop"), http.StatusOK, "")
 		s.expect("POST", create, with(admin, ""), http.StatusBadRequest, "exists")

@@ -21,7 +21,7 @@ func TestBudget(t *testing.T) {
 	if !b.Writer.Take(100<<20) || b.Requests.Take(1) || !b.Writer.Take(1<<40) {
 		t.Error("what the writer takes beyond its reserve is not missing for requests")
 	}
-	if err := b.Requests.Exhausted(); !errors.Is(err, ErrExhausted) || !strings.Contains(err.Error(), "--memory 512MB") {
+	if err := b.Requests.Exhausted(); !errors.Is(err, ErrExhausted) || !strings.Contains(err.Error(), "--memory 512MiB") {
 		t.Errorf("got error %v, want one that names --memory", err)
 	}
 	if New(1).Limit() != Least {

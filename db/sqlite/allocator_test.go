@@ -28,7 +28,7 @@ func TestMemoryExhausted(t *testing.T) {
 		"small blocks":    "SELECT 1 IN (a" + strings.Repeat(",a", 500_000) + ") FROM (SELECT 1 a)",
 	} {
 		err := run(c, sql)
-		if !errors.Is(err, memory.ErrExhausted) || !strings.Contains(err.Error(), "--memory 96MB") {
+		if !errors.Is(err, memory.ErrExhausted) || !strings.Contains(err.Error(), "--memory 96MiB") {
 			t.Errorf("%s: got error %v, want that the memory is exhausted", name, err)
 		}
 		if got := ask(t, c, "SELECT 1"); got != "1" {

@@ -37,6 +37,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of free disk space: writes fail soon"
           action: "Delete rows, or enlarge the disk. Writes fail when only the reserve (--disk-reserve) is left."
+      - alert: RsqldDatabaseAlmostFull
+        expr: max by (job, database) (rsqld_database_bytes / rsqld_database_max_bytes) > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The database {{ $labels.database }} has {{ $value | humanizePercentage }} of its maximum size"
+          action: "Delete rows, or raise the limit with `rsqld database limit NAME SIZE`."
       - alert: RsqldSlowDisk
         expr: histogram_quantile(0.99, sum by (le, instance) (rate(rsqld_log_sync_duration_seconds_bucket[5m]))) > 0.1
         for: 10m

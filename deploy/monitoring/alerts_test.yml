@@ -14,6 +14,17 @@ tests:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="RsqldNodeDown", job="rsqld", instance="a"}', value: 1}]}
       - {expr: *firing, eval_time: 40m, exp_samples: [{labels: '{alertname="RsqldNoNodeUp", job="rsqld"}', value: 1}]}
 
+  - name: shop nears its limit after 10 minutes, and blog has none
+    interval: 1m
+    input_series:
+      - {series: 'up{job="rsqld", instance="a"}', values: 1x20}
+      - {series: 'rsqld_database_bytes{job="rsqld", instance="a", database="shop"}', values: 800x9 950x10}
+      - {series: 'rsqld_database_max_bytes{job="rsqld", instance="a", database="shop"}', values: 1000x20}
+      - {series: 'rsqld_database_bytes{job="rsqld", instance="a", database="blog"}', values: 5000x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 9m, exp_samples: []}
+      - {expr: *firing, eval_time: 18m, exp_samples: [{labels: '{alertname="RsqldDatabaseAlmostFull", job="rsqld"}', value: 1}]}
+
   - name: the discovery finds no node any more
     interval: 1m
     input_series:

@@ -224,7 +224,7 @@ func printHistories(w io.Writer, histories []archive.History) error {
 	for i := range histories {
 		h := &histories[i]
 		if len(h.Ranges()) == 0 {
-			fmt.Fprintf(table, "%.8s\t%s\t\t\tnone yet\t0\t%.1f MB\n", h.Cluster, h.Epoch, float64(h.Bytes)/(1<<20))
+			fmt.Fprintf(table, "%.8s\t%s\t\t\tnone yet\t0\t%.1f MiB\n", h.Cluster, h.Epoch, float64(h.Bytes)/(1<<20))
 		}
 		for _, r := range h.Ranges() {
 			snapshots := 0
@@ -233,7 +233,7 @@ func printHistories(w io.Writer, histories []archive.History) error {
 					snapshots++
 				}
 			}
-			fmt.Fprintf(table, "%.8s\t%s\t%s\t%s\t%d to %d\t%d\t%.1f MB\n", h.Cluster, h.Epoch, r.From.Format(time.DateTime), r.To.Format(time.DateTime),
+			fmt.Fprintf(table, "%.8s\t%s\t%s\t%s\t%d to %d\t%d\t%.1f MiB\n", h.Cluster, h.Epoch, r.From.Format(time.DateTime), r.To.Format(time.DateTime),
 				r.First, r.Last, snapshots, float64(h.Bytes)/(1<<20))
 		}
 	}

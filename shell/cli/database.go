@@ -25,7 +25,7 @@ func databaseCommand() command {
 		define: func(flags *pflag.FlagSet) action {
 			var t target
 			var o databaseOptions
-			flags.Var((*nonEmpty)(&o.maxSize), "max-size", "with create: maximum `SIZE` of the database, like 1GB (default: the setting databases.max_bytes)")
+			flags.Var((*nonEmpty)(&o.maxSize), "max-size", "with create: maximum `SIZE` of the database, like 1GiB (default: the setting databases.max_bytes)")
 			flags.BoolVar(&o.yes, "yes", false, "with drop: do not ask")
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {

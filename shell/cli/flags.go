@@ -216,7 +216,7 @@ func (v *nonEmpty) Set(value string) error {
 	return nil
 }
 
-// byteSize is the value of a flag in bytes, for example 512MB. Units are powers of 1,024; MiB is the same as MB.
+// byteSize is the value of a flag in bytes, for example 512MiB.
 type byteSize int64
 
 // Set implements pflag.Value.

@@ -60,7 +60,7 @@ function showDetails(id, disc) {
   const member = describe(drawn, drawn.members.find((m) => m.id === id)), r = member.report, box = byId("details");
   const rows = r && !member.lost ? {
     role: `${r.role}, term ${r.term}`, address: r.address, version: r.version, applied: `entry ${r.applied}`, "election timeout": `${r.timeout} ms`,
-    database: size(r.database), log: size(r.log), "free on disk": r.free ? size(r.free) : "unknown", ...(r.reads !== undefined && { reads: `${r.reads}/s` }),
+    "database files": size(r.database), log: size(r.log), "free on disk": r.free ? size(r.free) : "unknown", ...(r.reads !== undefined && { reads: `${r.reads}/s` }),
     "last comparison": r.compared ? `${new Date(r.compared).toLocaleString()}: ${r.comparison}` : "none yet",
   } : { address: member.address };
   fill(box,
