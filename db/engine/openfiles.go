@@ -160,6 +160,7 @@ func (e *Engine) rest() {
 	case e.closed.Load(): // it was used while it was dropped
 		e.set.open.forget(e.id)
 	case e.transaction.Load() == nil && !e.checkpointer.running.Load():
+		e.set.open.setAwake(e, false) // at once, so that another goroutine does not close a further database in its place
 		e.dropSpeculation()
 		e.measureBeforeRest()
 		e.closeFiles()

@@ -10,6 +10,8 @@ const (
 	releaseStep = 1 << 20
 	// closePatience is the time for which a request waits until databases are closed.
 	closePatience = 2 * time.Second
+	// leastOpen is the number of named databases that stay open as long as the budget has any room.
+	leastOpen = 16
 )
 
 // reclaim frees unused memory for a request that needs so many bytes. It frees more, so that the next request does not wait too.
@@ -25,7 +27,7 @@ func (o *openFiles) reclaim(bytes int64) {
 	closed := make(chan struct{})
 	go func() {
 		defer close(closed)
-		o.closeIdle(room, nil)
+		o.closeIdle(nil, func() bool { return budget.Room() >= room })
 	}()
 	select {
 	case <-closed:
@@ -34,13 +36,17 @@ func (o *openFiles) reclaim(bytes int64) {
 }
 
 // keepWithinBudget frees unused memory before an engine works. The applier is never refused memory, so it does not call reclaim.
+// Half of the memory for requests stays free if possible, because open databases also take memory that the budget does not count.
 func (o *openFiles) keepWithinBudget(working *Engine) {
 	budget := o.root.config.Memory
-	if budget.Room() >= budget.Capacity()/4 {
+	half := budget.Capacity() / 2
+	if budget.Room() >= half {
 		return
 	}
-	if o.releasePages(budget.Capacity() / 2); budget.Room() < 0 {
-		o.closeIdle(budget.Capacity()/8, working)
+	o.releasePages(half + half/4)
+	isEnough := func() bool { return budget.Room() >= half || budget.Room() >= 0 && o.count.Load() <= leastOpen }
+	if !isEnough() {
+		o.closeIdle(working, isEnough)
 	}
 }
 
@@ -54,12 +60,11 @@ func (o *openFiles) releasePages(room int64) {
 	}
 }
 
-// closeIdle closes the idle connections of the least recently used databases until the budget has room for so many bytes. It
-// spares one engine.
-func (o *openFiles) closeIdle(room int64, spared *Engine) {
+// closeIdle closes the idle connections of the least recently used databases until that is enough. It spares one engine.
+func (o *openFiles) closeIdle(spared *Engine, isEnough func() bool) {
 	for _, e := range append(o.byLastUse(), o.root) {
 		switch {
-		case o.root.config.Memory.Room() >= room:
+		case isEnough():
 			return
 		case e == spared || e.readers.isLocked(): // a reader that is being opened may be the one that waits for memory
 		case e == o.root:
