@@ -22,6 +22,14 @@ func (rp *Reporter) Bytes(id engine.DatabaseID) int64 {
 	return bytes
 }
 
+// DamagedDatabases returns the names of the named databases that are known to be damaged on this node.
+func (rp *Reporter) DamagedDatabases() (names []string) {
+	for _, d := range rp.databases.DamagedDatabases() {
+		names = append(names, d.Name)
+	}
+	return names
+}
+
 // databaseMetrics returns the metrics of the databases.
 func (rp *Reporter) databaseMetrics() []metric.Family {
 	sizes := metric.Family{Name: "rsqld_database_bytes", Kind: metric.Gauge, Labels: []string{"database"},
@@ -41,6 +49,7 @@ func (rp *Reporter) databaseMetrics() []metric.Family {
 	return []metric.Family{
 		measure.Gauge("rsqld_databases", "Databases of the cluster, including default.", float64(len(all))),
 		measure.Gauge("rsqld_open_databases", "Databases whose files are open on this node.", float64(len(rp.databases.Awake()))),
+		measure.Gauge("rsqld_damaged_databases", "Named databases that are known to be damaged on this node.", float64(len(rp.DamagedDatabases()))),
 		sizes, files, limits,
 	}
 }

@@ -1,0 +1,177 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"sync/atomic"
+)
+
+// A named database whose file is damaged, missing or wrong has an outage on this node. Its engine refuses all use, and the Set
+// skips its entries, so that the other databases continue. Set.Repair, a copy from another node, a snapshot, a reset or a drop
+// ends the outage. Default has none: it describes the cluster, so its damage stops the node.
+
+// OutageError is the error of all uses of a database with an outage, and the result of its entries. It matches ErrQuarantined.
+type OutageError struct {
+	Database Database
+	// Cause is what is wrong with the file. It is no part of the text, because it contains paths of the node.
+	Cause error
+	// Lost reports that no voter has an intact copy, see Set.SetLost.
+	Lost bool
+
+	// tried is closed when the first attempt to repair the database has ended.
+	tried chan struct{}
+}
+
+// Tried returns a channel that is closed when the outage has ended, or when SetLost was called for it.
+func (e *OutageError) Tried() <-chan struct{} { return e.tried }
+
+// WasTried reports whether Tried is closed.
+func (e *OutageError) WasTried() bool { return isDone(e.tried) }
+
+// endAttempt closes Tried. The caller must hold outageTable.mu.
+func (e *OutageError) endAttempt() {
+	if !e.WasTried() {
+		close(e.tried)
+	}
+}
+
+func (e *OutageError) Error() string {
+	if !e.Lost {
+		return fmt.Sprintf("the database %q is damaged on this node, which tries to repair it from its log or from another node", e.Database.Name)
+	}
+	return fmt.Sprintf("the database %q is damaged, and no node has an intact copy: replace it with `rsqld restore --database %[2]s` or "+
+		"`rsqld archive restore --database %[2]s`, which keep its users, or drop it", e.Database.Name, e.Database.Name)
+}
+
+// Is implements the interface of errors.Is.
+func (e *OutageError) Is(target error) bool { return target == ErrQuarantined }
+
+// outageTable contains the outages of a node. Readers take no lock.
+type outageTable struct {
+	mu sync.Mutex // serializes changes
+	// all is replaced and never modified.
+	all atomic.Pointer[map[DatabaseID]*OutageError]
+	// begun holds a signal when an outage has begun.
+	begun chan struct{}
+}
+
+func (o *outageTable) of(id DatabaseID) *OutageError {
+	if all := o.all.Load(); all != nil {
+		return (*all)[id]
+	}
+	return nil
+}
+
+// change calls f with a copy of all outages, which then replaces them.
+func (o *outageTable) change(f func(map[DatabaseID]*OutageError)) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	all := make(map[DatabaseID]*OutageError)
+	before := cmp.Or(o.all.Load(), new(map[DatabaseID]*OutageError))
+	maps.Copy(all, *before)
+	f(all)
+	o.all.Store(&all)
+	for id, outage := range *before {
+		if all[id] != outage {
+			outage.endAttempt()
+		}
+	}
+	for id := range all {
+		if (*before)[id] == nil {
+			notify(o.begun)
+		}
+	}
+}
+
+func (o *outageTable) end(id DatabaseID) {
+	o.change(func(all map[DatabaseID]*OutageError) { delete(all, id) })
+}
+
+// Outage returns the outage of a database, or nil. A file is checked when it is opened, so one that was not used may have none yet.
+func (s *Set) Outage(id DatabaseID) *OutageError { return s.outages.of(id) }
+
+// OutageBegun returns a channel that holds a signal when an outage has begun. It is for one receiver.
+func (s *Set) OutageBegun() <-chan struct{} { return s.outages.begun }
+
+// beginOutage stops the use of a named database, and returns its outage.
+func (s *Set) beginOutage(id DatabaseID, cause error) (o *OutageError) {
+	s.outages.change(func(all map[DatabaseID]*OutageError) {
+		if o = all[id]; o == nil {
+			o = s.newOutage(id, cause)
+			all[id] = o
+		}
+	})
+	return o
+}
+
+func (s *Set) newOutage(id DatabaseID, cause error) *OutageError {
+	d := s.catalog.Load().byID[id]
+	if d.ID = id; s.Quarantined() == nil {
+		s.root.log.Error("a database is damaged: this node continues with the others", "database", d.Name, "err", cause)
+	}
+	return &OutageError{Database: d, Cause: cause, tried: make(chan struct{})}
+}
+
+// contain begins an outage if an error shows that the file of a named database is damaged, and then returns the outage. It
+// returns other errors unchanged.
+func (m *membership) contain(err error) error {
+	if _, inDoubt := errors.AsType[*DoubtError](err); m.id == DefaultID || inDoubt || !Damaged(err) {
+		return err
+	}
+	return m.set.beginOutage(m.id, err)
+}
+
+// Refute begins an outage of the database in which an entry has an error that other replicas do not have. It returns false if
+// that is default.
+func (s *Set) Refute(doubt *DoubtError) bool {
+	if doubt.database != DefaultID {
+		s.beginOutage(doubt.database, doubt.Err)
+	}
+	return doubt.database != DefaultID
+}
+
+// SetLost ends an attempt to repair a database. lost reports that neither the log nor any voter can help.
+func (s *Set) SetLost(id DatabaseID, lost bool) {
+	s.outages.change(func(all map[DatabaseID]*OutageError) {
+		if o := all[id]; o != nil {
+			all[id] = &OutageError{o.Database, o.Cause, lost, o.tried}
+		}
+	})
+}
+
+// DamageOf returns the cause of the outage of a database, or else the damage that a read has found in it, or nil.
+func (s *Set) DamageOf(id DatabaseID) error {
+	if o := s.Outage(id); o != nil {
+		return o.Cause
+	}
+	if e := s.engine(id); e != nil {
+		return e.Damage()
+	}
+	return nil
+}
+
+// DamagedDatabases returns the named databases for which DamageOf returns an error, in the order of their names.
+func (s *Set) DamagedDatabases() (damaged []Database) {
+	for _, d := range s.catalog.Load().all[1:] {
+		if s.DamageOf(d.ID) != nil {
+			damaged = append(damaged, d)
+		}
+	}
+	return damaged
+}
+
+// Damage returns an error if any database is known to be damaged or missing, see Engine.Damage.
+func (s *Set) Damage() error {
+	if err := s.root.Damage(); err != nil {
+		return err
+	}
+	for _, d := range s.catalog.Load().all[1:] {
+		if err := s.DamageOf(d.ID); err != nil {
+			return fmt.Errorf("database %q: %w", d.Name, err)
+		}
+	}
+	return nil
+}
