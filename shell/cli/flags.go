@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/rsqld/rsqld/db/userfile"
-	"github.com/rsqld/rsqld/shell/internal/size"
+	"github.com/rsqld/rsqld/internal/size"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
@@ -216,7 +216,7 @@ func (v *nonEmpty) Set(value string) error {
 	return nil
 }
 
-// byteSize is the value of a flag in bytes, for example 512MB. Units are powers of 1,024; MiB is the same as MB.
+// byteSize is the value of a flag in bytes, for example 512MiB.
 type byteSize int64
 
 // Set implements pflag.Value.
