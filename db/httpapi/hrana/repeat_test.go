@@ -50,10 +50,11 @@ func (s *servers) writeOnce(t *testing.T, writer, number int) {
 	if number%2 == 0 {
 		body = atomicBody(insert)
 	}
-	wait := time.Duration(1+rand.IntN(10)) * time.Millisecond
+	wait, node := time.Duration(1+rand.IntN(10))*time.Millisecond, rand.IntN(3)
 	for end := time.Now().Add(patience); time.Now().Before(end); wait = min(2*wait, patience) {
 		ctx, cancel := context.WithTimeout(t.Context(), wait)
-		a, err := s.try(ctx, 1+rand.IntN(3), "/v2/pipeline", body, "Idempotency-Key", fmt.Sprintf("%d-%d", writer, number))
+		node = node%3 + 1
+		a, err := s.try(ctx, node, "/v2/pipeline", body, "Idempotency-Key", fmt.Sprintf("%d-%d", writer, number))
 		cancel()
 		if err == nil && a.status == 200 && strings.Count(a.body, `"affected_row_count":1`) == 1 {
 			return
