@@ -56,6 +56,9 @@ const (
 	resetDatabases rule = 4
 	// databaseSettings: a database can have the settings sql.foreign_keys and sql.long_jobs.
 	databaseSettings rule = 4
+	// limitedContent: the limit of a database counts only its content and lets deletions pass, see sizelimit.go. Stored
+	// results have their own bound, and expire also if there are few entries.
+	limitedContent rule = 4
 )
 
 // settingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database
