@@ -24,7 +24,7 @@ const (
 // Damages contains all kinds of damage.
 var Damages = []Damage{Deleted, Truncated, Older, Foreign}
 
-// Damage damages the files of a named database of a stopped node. Older needs an earlier Image, and Foreign another database.
+// Damage damages the files of a named database, which must be closed. Older needs an earlier Image, and Foreign another database.
 func (n *Node) Damage(how Damage, id, other uint64, image string) {
 	c := n.cluster
 	c.Helper()
