@@ -67,7 +67,9 @@ type Cluster struct {
 	credential atomic.Pointer[identity.Credential] // of the first administrator
 	token      string
 	images     int // number of calls of Image
-	load       load
+	// isDamaged is set by Node.Damage.
+	isDamaged bool
+	load      load
 
 	mu         sync.Mutex // guards connectors
 	connectors []*driver.Connector

@@ -43,6 +43,7 @@ func (c *Cluster) compare(admin *Client) {
 		}
 		return equal()
 	})
+	c.checkDamage()
 	var first []string
 	for _, n := range c.running() {
 		n.Stop()

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -29,6 +30,7 @@ func (n *Node) Damage(how Damage, id, other uint64, image string) {
 	c := n.cluster
 	c.Helper()
 	c.History.Note("fault", "the file of database %d of %v is %s", id, n, how)
+	c.isDamaged = true
 	dir := c.directoryOf(n.Dir(), id)
 	switch how {
 	case Deleted:
@@ -43,6 +45,14 @@ func (n *Node) Damage(how Damage, id, other uint64, image string) {
 		c.must(errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(c.directoryOf(image, id)))))
 	case Foreign:
 		c.must(errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(c.directoryOf(n.Dir(), other)))))
+	}
+}
+
+// checkDamage reports a violation if a node has found a damaged database although no test has damaged one. Its repair would hide
+// that the node has lost a write.
+func (c *Cluster) checkDamage() {
+	if !c.isDamaged && strings.Contains(c.History.String(), "a database is damaged") {
+		c.Error("violation: a node has found a damaged database")
 	}
 }
 

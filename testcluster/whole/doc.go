@@ -30,6 +30,7 @@
 //     of transactions that did not commit, unless they were provisional. The times that transactions have read or stored
 //     do not decrease in this order.
 //   - A database exists from its creation until its drop, and has nothing of an earlier one with its name.
+//   - No node finds a damaged database, unless [Node.Damage] was called.
 //   - Each client can write again.
 //   - The databases of all nodes, including the internal tables, are equal and undamaged.
 //
