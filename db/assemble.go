@@ -28,6 +28,10 @@ import (
 // connect starts the endpoint and the replica. They need each other: until both run, messages of peers are dropped.
 func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (err error) {
 	var running atomic.Pointer[replica.Replica]
+	known, err := n.dir.Addresses()
+	if err != nil {
+		n.log.Warn("the last addresses of the members are lost, so this node needs DNS to find them", "err", err)
+	}
 	n.endpoint, err = transport.Listen(transport.Config{
 		Conn: conn.packets, Listeners: conn.clients, Identity: n.keyring.Identity(), Epoch: n.self.Epoch,
 		Executions: n.versions.Executions(), Execution: n.engine.Execution, Logger: n.log,
@@ -41,6 +45,12 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 		OnUnreachable: func(id raft.ID) {
 			if r := running.Load(); r != nil {
 				r.Unreachable(id)
+			}
+		},
+		Known: known,
+		OnKnown: func(known transport.KnownAddresses) {
+			if err := n.dir.SaveAddresses(known); err != nil {
+				n.log.Warn("the addresses of the members were not saved, so the next start needs DNS", "err", err)
 			}
 		},
 		Seed:       n.config.seed(),

@@ -34,6 +34,9 @@ func (n *Node) listen() (*sockets, error) {
 	}
 	if s.packets == nil {
 		packets, clients, err := transport.OpenSockets(n.config.Listen)
+		if errors.As(err, new(*net.DNSError)) {
+			return nil, fmt.Errorf("%w; DNS does not resolve the name in --listen: give an IP address there, and the name in --advertise", err)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("%w; choose another --listen, or stop the process that uses it", err)
 		}

@@ -85,6 +85,7 @@ var floors = map[string]int{
 
 	"/transport/client":           50,
 	"/transport/internal/sqlconn": 45,
+	"/transport/internal/names":   40,
 
 	"/db/internal/admin":   69,
 	"/db/internal/report":  68,

@@ -15,6 +15,7 @@ import (
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/internal/names"
 	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
@@ -81,6 +82,11 @@ type Config struct {
 	// nil, all snapshots are refused.
 	OnSnapshot func(from raft.ID, manifest *peerpb.SnapshotManifest) (SnapshotSink, error)
 
+	// Known is the last value that an earlier process of the node has passed to OnKnown. OnKnown is called when a member with a
+	// host name was reached at another IP address. It may block.
+	Known   KnownAddresses
+	OnKnown func(KnownAddresses)
+
 	// Now returns the wall clock for the peers. The default is time.Now.
 	Now func() time.Time
 	// Age returns the cluster's age for the peers in nanoseconds. The default is zero.
@@ -92,6 +98,8 @@ type Config struct {
 
 	// maxDatagram is largestDatagram, except in tests.
 	maxDatagram int
+	// resolver is nil, except in tests.
+	resolver names.Resolver
 }
 
 func (c Config) withDefaults() (Config, error) {

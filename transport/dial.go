@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"time"
 
 	"github.com/quic-go/quic-go"
 
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/internal/names"
 )
 
 const (
@@ -28,6 +30,9 @@ const (
 	// one, for distant nodes, then the next attempt has dialTimeout again.
 	dialTimeout  = 400 * time.Millisecond
 	dialAttempts = 4
+	// lookupWait is the time that an attempt has in addition, for the lookup of a name and for its further addresses. A lookup
+	// that takes longer continues, and a later attempt uses its answer.
+	lookupWait = 2 * time.Second
 	// seekTimeout bounds an attempt to connect with an unknown node.
 	seekTimeout = 3 * time.Second
 )
@@ -38,6 +43,7 @@ func (e *Endpoint) dialLoop(ctx context.Context, p *peer) {
 	pause := e.dialDelay(p, random)
 	for attempt := 0; ; attempt++ {
 		if l := e.linkTo(p.id); l != nil {
+			e.rememberOrigin(p, l)
 			select {
 			case <-l.done:
 				attempt, pause = 0, e.dialDelay(p, random)
@@ -121,45 +127,60 @@ func (e *Endpoint) attempt(ctx context.Context, p *peer, attempt int) (conn *qui
 	timeout := max(dialTimeout<<(attempt%dialAttempts), 4*p.rtt)
 	p.abort = abort
 	e.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, lookupWait+timeout)
 	defer cancel()
-	dial := func() error {
-		conn, remote, err = e.dialMember(ctx, p, address)
-		return err
-	}
 	explained := e.system && timeout >= tcpCheckDelay+tcpCheckTime
-	if explained {
-		err = explainSilence(ctx, address, dial)
-	} else {
-		err = dial()
+	conn, err = names.Dial(ctx, e.names, address, func(ctx context.Context, to netip.AddrPort) (conn *quic.Conn, err error) {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		if !explained {
+			return e.dialMember(ctx, p, to)
+		}
+		err = explainSilence(ctx, to.String(), func() error {
+			conn, err = e.dialMember(ctx, p, to)
+			return err
+		})
+		return conn, err
+	}, e.discard)
+	remote = name(address)
+	if err == nil {
+		remote = conn.RemoteAddr()
+		e.admission.know(p.id, remote.String())
+		e.noteReached()
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if p.abort = nil; explained && p.link == nil {
-		p.blocked, _ = errors.AsType[*blockedError](err)
+	p.abort = nil
+	if p.link == nil {
+		p.unresolved, _ = errors.AsType[*names.LookupError](err)
+		if explained {
+			p.blocked, _ = errors.AsType[*blockedError](err)
+		}
 	}
 	return conn, remote, err
 }
 
-// dialMember connects with p and verifies the id of the node.
-func (e *Endpoint) dialMember(ctx context.Context, p *peer, address string) (*quic.Conn, net.Addr, error) {
-	candidates, err := resolve(ctx, address)
-	if err != nil {
-		return nil, name(address), err
-	}
-	remote := net.UDPAddrFromAddrPort(candidates[0])
+// dialMember connects with p at one address and verifies the id of the node.
+func (e *Endpoint) dialMember(ctx context.Context, p *peer, to netip.AddrPort) (*quic.Conn, error) {
+	remote := net.UDPAddrFromAddrPort(to)
 	e.admission.know(p.id, remote.String())
 	conn, id, err := e.dial(ctx, remote)
 	if err != nil {
-		return nil, remote, err
+		return nil, err
 	}
 	if id != p.id {
 		err = &mismatch{fmt.Sprintf("node %d answers at the address of node %d", id, p.id)}
 		e.release(conn)
 		shut(conn, codeMismatch, err.Error())
-		return nil, remote, err
+		return nil, err
 	}
-	return conn, remote, nil
+	return conn, nil
+}
+
+// discard closes a connection that is not needed, because another address of the name has answered first.
+func (e *Endpoint) discard(conn *quic.Conn) {
+	e.release(conn)
+	shut(conn, codeDuplicate, "the two nodes are connected at another address")
 }
 
 // dial connects with any node of the cluster and holds the connection.
@@ -218,22 +239,28 @@ func (e *Endpoint) Seek(ctx context.Context, address string) (raft.ID, error) {
 }
 
 func (e *Endpoint) seek(ctx context.Context, address string) (raft.ID, error) {
-	candidates, err := resolve(ctx, address)
+	type found struct {
+		conn *quic.Conn
+		id   raft.ID
+	}
+	first, err := names.Dial(ctx, e.names, address, func(ctx context.Context, to netip.AddrPort) (found, error) {
+		conn, id, err := e.dial(ctx, net.UDPAddrFromAddrPort(to))
+		if err == nil && id == e.self { // the name may have the addresses of all nodes
+			err = errors.New("this is the address of the node itself")
+			e.release(conn)
+			shut(conn, codeClosing, err.Error())
+		}
+		return found{conn, id}, err
+	}, func(f found) { e.discard(f.conn) })
 	if err != nil {
 		return 0, err
 	}
-	remote := net.UDPAddrFromAddrPort(candidates[0])
-	conn, id, err := e.dial(ctx, remote)
-	if err != nil {
-		return 0, err
-	}
+	conn, id := first.conn, first.id
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	switch p := e.peers[id]; {
 	case e.closed:
 		err = ErrClosed
-	case id == e.self:
-		err = fmt.Errorf("this is the address of the node itself")
 	case p != nil && p.link != nil:
 		delete(e.conns, conn)
 		shut(conn, codeDuplicate, "the two nodes are already connected")
@@ -247,7 +274,7 @@ func (e *Endpoint) seek(ctx context.Context, address string) (raft.ID, error) {
 	e.group.Go(func() { // e.closed is false, so Close has not yet waited for the group
 		defer e.release(conn)
 		if up, err := e.serveLink(conn, id, true); !up {
-			e.logPeerFailure(id, remote, err)
+			e.logPeerFailure(id, conn.RemoteAddr(), err)
 		}
 	})
 	return id, nil

@@ -21,6 +21,9 @@
 // not acknowledged is replaced even if its small packets arrive (probe.go). If a node does not answer, the error says
 // whether it answers on TCP (blocked.go).
 //
+// All addresses of a host name are tried, and its lookup has its own time. While DNS is slow or fails, the endpoint dials
+// the addresses at which it has reached a member before (known.go).
+//
 // # Two processes of one node
 //
 // If two processes run with copies of one data directory, one ID could vote twice and acknowledge entries with two

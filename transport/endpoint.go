@@ -19,6 +19,7 @@ import (
 
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/internal/names"
 	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 )
 
@@ -36,6 +37,7 @@ type Endpoint struct {
 	listener  *quic.Listener
 	refusals  *refusalLog
 	admission *admission
+	names     *names.Book
 	strangers strangers // joining nodes
 	arrivals  strangers // clients
 	others    atomic.Pointer[others]
@@ -65,6 +67,8 @@ type Endpoint struct {
 	loggedClone atomic.Uint64
 	// changes holds a token if peers or links have changed since activate last checked them.
 	changes chan struct{}
+	// reached holds a token if a member was reached since reportKnown last checked the addresses.
+	reached chan struct{}
 
 	mu     sync.Mutex // guards the fields below; not held during blocking calls
 	closed bool
@@ -107,6 +111,8 @@ func Listen(config Config) (*Endpoint, error) {
 	}
 	_, e.system = conn.(*net.UDPConn)
 	e.ctx, e.cancel = context.WithCancelCause(context.Background())
+	e.names, e.reached = names.NewBook(e.ctx, config.resolver), make(chan struct{}, 1)
+	e.recall()
 	limits := config.Limits
 	e.admission, e.strangers.limit, e.logins.limit = newAdmission(limits, e.refuse), limits.Strangers, limits.FailedLogins
 	e.arrivals.limit, e.arrivals.patience, e.sessionTLS = limits.Arrivals, arrivalTime, e.newSessionTLS()
@@ -132,6 +138,9 @@ func Listen(config Config) (*Endpoint, error) {
 	e.group.Go(e.activate)
 	e.group.Go(e.watchSilence)
 	e.group.Go(e.reportLosses)
+	if config.OnKnown != nil {
+		e.group.Go(e.reportKnown)
+	}
 	return e, nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/internal/names"
 )
 
 // Other hosts can cause any number of failed connections. These constants limit the log lines and the memory for them.
@@ -63,6 +64,8 @@ func (e *Endpoint) logPeerFailure(id raft.ID, address net.Addr, err error) {
 	switch {
 	case errors.As(err, new(*conflict)):
 		kind, level = "cloned", slog.LevelError
+	case names.IsLookup(err):
+		kind = "unresolved"
 	case errors.As(err, new(*blockedError)):
 		kind = "blocked"
 	case errors.Is(err, ErrUnreachable):

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/rsqld/rsqld/transport/internal/names"
 	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 )
 
@@ -22,6 +23,9 @@ type DialOptions struct {
 	Idle time.Duration
 	// Socket opens the socket, which the connection closes. The default is a UDP socket.
 	Socket func() (net.PacketConn, error)
+
+	// resolver is nil, except in tests.
+	resolver names.Resolver
 }
 
 // joinConn is the connection of a joining node. It has its own socket.
@@ -31,32 +35,17 @@ type joinConn struct {
 	socket    net.PacketConn
 }
 
-// dialNode tries the addresses of a name one after the other. Each one except the last may use half of the remaining
-// time.
+// dialNode connects with the first address of a name that answers.
 func dialNode(ctx context.Context, address string, config *tls.Config, options DialOptions) (*joinConn, error) {
-	if _, bounded := ctx.Deadline(); !bounded {
+	if !names.Bounded(ctx) {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, DialTimeout)
+		ctx, cancel = names.WithTimeout(ctx, DialTimeout)
 		defer cancel()
 	}
-	candidates, err := resolve(ctx, address)
-	if err != nil {
-		return nil, err
-	}
-	var failures []error
-	for i, candidate := range candidates {
-		attempt, cancel := ctx, context.CancelFunc(func() {})
-		if deadline, _ := ctx.Deadline(); i < len(candidates)-1 {
-			attempt, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
-		}
-		c, err := dialOne(attempt, candidate, config, options)
-		cancel()
-		if err == nil {
-			return c, nil
-		}
-		failures = append(failures, err)
-	}
-	return nil, errors.Join(failures...)
+	book := names.NewBook(ctx, options.resolver)
+	return names.Dial(ctx, book, address, func(ctx context.Context, to netip.AddrPort) (*joinConn, error) {
+		return dialOne(ctx, to, config, options)
+	}, func(unused *joinConn) { unused.Close() })
 }
 
 // dialOne connects with one address. It tries TCP to explain a failure, unless the network is simulated.

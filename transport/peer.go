@@ -11,6 +11,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/internal/names"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -32,6 +33,8 @@ type peer struct {
 	rtt time.Duration
 	// blocked is set while the member has no connection and answers only on TCP.
 	blocked *blockedError
+	// unresolved is set while the member has no connection and DNS gives no answer for its name.
+	unresolved *names.LookupError
 }
 
 // SetPeers sets the members and their addresses (host:port). The Endpoint connects with new members and disconnects
@@ -114,7 +117,7 @@ func (e *Endpoint) install(l *link) bool {
 	}
 	e.notify()
 	delete(e.failures, l.peer)
-	p.blocked = nil
+	p.blocked, p.unresolved = nil, nil
 	if !l.dialled && p.abort != nil {
 		p.abort(errDuplicate)
 	}

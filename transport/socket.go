@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -108,32 +107,4 @@ func (s *dialledSocket) note(err error) error {
 		s.refused.Store(true)
 	}
 	return err
-}
-
-// resolve returns the addresses of host:port, IPv4 addresses first, because nodes listen on IPv4 by default.
-func resolve(ctx context.Context, address string) ([]netip.AddrPort, error) {
-	host, service, err := net.SplitHostPort(address)
-	if err != nil {
-		return nil, fmt.Errorf("address %q is not host:port: %w", address, err)
-	}
-	port, err := net.DefaultResolver.LookupPort(ctx, "udp", service)
-	if err != nil {
-		return nil, fmt.Errorf("address %q: %w", address, err)
-	}
-	if host == "" {
-		host = "127.0.0.1"
-	}
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	if err != nil {
-		return nil, fmt.Errorf("address %q: %w", address, err)
-	}
-	var four, six []netip.AddrPort
-	for _, ip := range ips {
-		if ip = ip.Unmap(); ip.Is4() {
-			four = append(four, netip.AddrPortFrom(ip, uint16(port)))
-		} else {
-			six = append(six, netip.AddrPortFrom(ip, uint16(port)))
-		}
-	}
-	return append(four, six...), nil
 }

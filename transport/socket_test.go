@@ -2,8 +2,6 @@ package transport
 
 import (
 	"net"
-	"net/netip"
-	"slices"
 	"testing"
 )
 
@@ -23,20 +21,5 @@ func TestSmallBufferIsLogged(t *testing.T) {
 	checkBuffer(&faultyConn{PacketConn: conn}, logs.logger())
 	if lines := logs.lines("level=INFO", bufferSysctl); small != (len(lines) == 1) || len(lines) > 1 {
 		t.Errorf("the buffer is small: %v, and the log says %v", small, lines)
-	}
-}
-
-// Addresses are host:port. The default host is the local machine. IPv4 addresses precede IPv6 addresses.
-func TestResolve(t *testing.T) {
-	for address, want := range map[string]string{"127.0.0.1:4001": "127.0.0.1:4001", ":4001": "127.0.0.1:4001", "[::1]:4001": "[::1]:4001"} {
-		got, err := resolve(t.Context(), address)
-		if err != nil || !slices.Equal(got, []netip.AddrPort{netip.MustParseAddrPort(want)}) {
-			t.Errorf("%s is %v, %v; want %s", address, got, err, want)
-		}
-	}
-	for _, address := range []string{"", "127.0.0.1", "127.0.0.1:no such port", "127.0.0.1:70000"} {
-		if got, err := resolve(t.Context(), address); err == nil {
-			t.Errorf("%q is %v", address, got)
-		}
 	}
 }

@@ -21,9 +21,9 @@ func (c *Conn) connect(ctx context.Context) error {
 	}
 	routes := c.connector.routes
 	addresses, reserved := routes.plan(c.address)
-	g, err := c.connector.search(ctx, ConnectTimeout, addresses, c.resumption())
+	g, err := c.connector.search(ctx, toConnect, addresses, c.resumption())
 	if c.leaveDropped(err) {
-		g, err = c.connector.search(ctx, ConnectTimeout, addresses, c.resumption())
+		g, err = c.connector.search(ctx, toConnect, addresses, c.resumption())
 	}
 	if err == nil {
 		c.adopt(g)
@@ -78,7 +78,7 @@ func (c *Conn) move(ctx context.Context, addresses ...string) bool {
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 		defer cancel()
 	}
-	g, err := c.connector.search(ctx, GreetTimeout, addresses, c.resumption())
+	g, err := c.connector.search(ctx, toMove, addresses, c.resumption())
 	if err == nil {
 		c.adopt(g)
 	}

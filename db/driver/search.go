@@ -11,7 +11,21 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver/internal/balance"
+	"github.com/rsqld/rsqld/transport/client"
 )
+
+// searchLimit limits the time of a search.
+type searchLimit func(context.Context) (context.Context, context.CancelFunc)
+
+// toConnect is the limit for a session without a node. It waits for the lookups of host names.
+func toConnect(ctx context.Context) (context.Context, context.CancelFunc) {
+	return client.WithTimeout(ctx, ConnectTimeout)
+}
+
+// toMove is the limit for a session that has a node. A slow lookup continues, and a later search uses its answer.
+func toMove(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, GreetTimeout)
+}
 
 // search opens a session at the first of some addresses that answers within limit, and records which ones have failed.
 //
@@ -19,8 +33,8 @@ import (
 // two nodes must never open the same session.
 //
 // If the caller's context ends first, the error has ClassCancelled. It also wraps ErrUnreachable, since no node has answered.
-func (c *Connector) search(caller context.Context, limit time.Duration, addresses []string, earlier resumption) (*greeting, error) {
-	ctx, cancel := context.WithTimeout(caller, limit)
+func (c *Connector) search(caller context.Context, limit searchLimit, addresses []string, earlier resumption) (*greeting, error) {
+	ctx, cancel := limit(caller)
 	defer cancel()
 	var failures []error
 	waiting := slices.Clone(addresses)
@@ -41,6 +55,9 @@ func (c *Connector) search(caller context.Context, limit time.Duration, addresse
 			return nil, err
 		case cause != nil: // err tells nothing about the node, which may be healthy
 			c.routes.doubt(waiting[:at+1]...)
+			if client.IsLookup(err) {
+				failures = append(failures, err)
+			}
 			return nil, interruptedConnect(cause, a.address, failures)
 		case late && a.address != addresses[0]: // it had no time
 			c.routes.doubt(a.address)

@@ -59,7 +59,7 @@ func newStreams(dial dialer) *streams {
 
 // connect opens a stream to address. The caller passes it to end.
 func (s *streams) connect(ctx context.Context, address string) (Stream, error) {
-	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
+	ctx, cancel := client.WithTimeout(ctx, DialTimeout)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
 	if s.ctx.Err() != nil {

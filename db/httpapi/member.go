@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/raft"
+	dialing "github.com/rsqld/rsqld/transport/client"
 )
 
 const (
@@ -62,15 +63,29 @@ func (m *members) transport(id raft.ID) *http.Transport {
 	if m.transports == nil {
 		m.transports = make(map[raft.ID]*http.Transport)
 	}
-	dialer := &net.Dialer{Timeout: memberTimeout}
+	dial := dialing.TCP()
 	m.transports[id] = &http.Transport{
-		DialContext: dialer.DialContext, IdleConnTimeout: KeepAliveTime, MaxIdleConnsPerHost: maxIdle,
-		DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+		IdleConnTimeout: KeepAliveTime, MaxIdleConnsPerHost: maxIdle,
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			ctx, cancel := dialing.WithTimeout(ctx, memberTimeout)
+			defer cancel()
+			return dial(ctx, address)
+		},
+		DialTLSContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			ctx, cancel := dialing.WithTimeout(ctx, memberTimeout)
+			defer cancel()
+			socket, err := dial(ctx, address)
+			if err != nil {
+				return nil, err
+			}
 			config := m.node.MemberTLS(id)
 			config.ServerName = memberName
-			ctx, cancel := context.WithTimeout(ctx, memberTimeout)
-			defer cancel()
-			return (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext(ctx, network, address)
+			secured := tls.Client(socket, config)
+			if err := secured.HandshakeContext(ctx); err != nil {
+				socket.Close()
+				return nil, err
+			}
+			return secured, nil
 		},
 	}
 	return m.transports[id]

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/transport/client"
 )
 
 // initTimeout limits the creation of a cluster. A node first asks all others, which may be unreachable.
@@ -35,7 +36,7 @@ func initCommand() command {
 
 // init creates a cluster. An interruption has no effect on a node that has received the request.
 func (e *Environment) init(ctx context.Context, address, secret string) error {
-	ctx, cancel := context.WithTimeout(ctx, initTimeout)
+	ctx, cancel := client.WithTimeout(ctx, initTimeout)
 	defer cancel()
 	ctx, stop := e.untilSignal(ctx, nil, os.Interrupt)
 	defer stop()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/transport/client"
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
@@ -104,15 +105,15 @@ func (e *Environment) dial(ctx context.Context, t target) (cluster, repl.Client,
 	return cluster, client, nil
 }
 
-// openSession opens a session within connectTimeout.
+// openSession opens a session within connectTimeout. The lookup of a host name has its own time.
 func openSession(ctx context.Context, c cluster, database string) (repl.Client, error) {
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	ctx, cancel := client.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	client, err := c.Open(ctx, database)
+	session, err := c.Open(ctx, database)
 	if refusal, is := errors.AsType[*driver.Error](err); is && refusal.Class == driver.ClassDenied && database != "" {
 		return nil, refusal // the driver calls the cluster unreachable, although the user may only have named the wrong database
 	}
-	return client, err
+	return session, err
 }
 
 // withoutToken returns the address for messages.

@@ -1,3 +1,3 @@
-// Package client dials nodes for the driver, which cannot import the packages below transport/internal. Unlike package
+// Package client dials nodes for the driver and other parts, which cannot import the packages below transport/internal. Unlike package
 // transport, it does not link QUIC. Applications use package driver.
 package client

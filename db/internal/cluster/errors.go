@@ -54,11 +54,13 @@ func (cl *Cluster) leaderlessText() string {
 	return "no leader is elected"
 }
 
-// blockedText returns a clause for each member that answers only on TCP.
+// blockedText returns a clause for each member that answers only on TCP, or whose name DNS does not resolve.
 func (cl *Cluster) blockedText() (text string) {
 	for _, m := range cl.Members() {
 		if err := cl.endpoint.Blocked(m.ID); err != nil {
 			text += fmt.Sprintf("; %s at %v", cl.shownMember(m.ID), err)
+		} else if err := cl.endpoint.Unresolved(m.ID); err != nil {
+			text += fmt.Sprintf("; %s: %v", cl.shownMember(m.ID), err)
 		}
 	}
 	return text

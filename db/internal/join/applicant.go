@@ -14,6 +14,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/client"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
 )
@@ -149,7 +150,7 @@ func (a *applicant) query(ctx context.Context, address string) (*joinpb.JoinAnsw
 	if address == a.joiner.address {
 		return &joinpb.JoinAnswer{Applicant: a.id[:]}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, queryTime)
+	ctx, cancel := client.WithTimeout(ctx, queryTime)
 	defer cancel()
 	for {
 		answer, err := transport.Ask(ctx, address, a.joiner.secret, &joinpb.JoinRequest{Version: Version, Purpose: joinpb.JoinRequest_PURPOSE_QUERY},

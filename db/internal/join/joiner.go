@@ -20,6 +20,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/client"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
 )
@@ -230,7 +231,7 @@ const (
 )
 
 func (j *Joiner) askOne(ctx context.Context, target string, token identity.Token, request *identity.Request) (*joinpb.JoinAnswer, error) {
-	ctx, cancel := context.WithTimeout(ctx, AttemptTimeout)
+	ctx, cancel := client.WithTimeout(ctx, AttemptTimeout)
 	defer cancel()
 	asked := &joinpb.JoinRequest{
 		Version: Version, Csr: request.CSR(), Address: j.address, Name: cmp.Or(j.name, j.defaultName),

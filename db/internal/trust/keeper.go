@@ -18,6 +18,7 @@ import (
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/client"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
 )
@@ -190,7 +191,7 @@ func (kp *Keeper) requestCertificate(ctx context.Context, current *identity.Iden
 	}
 	failed := errors.New("no member is known")
 	for _, target := range kp.renewalTargets() {
-		bounded, cancel := context.WithTimeout(ctx, kp.cluster.AnswerTimeout(renewalTimeout))
+		bounded, cancel := client.WithTimeout(ctx, kp.cluster.AnswerTimeout(renewalTimeout))
 		answer, err := transport.Renew(bounded, target, current, request, transport.DialOptions{Socket: kp.dialSocket})
 		cancel()
 		if err == nil && answer.Error != "" {

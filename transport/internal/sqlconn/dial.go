@@ -7,13 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"strings"
 	"time"
 
 	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/internal/names"
 )
 
-// DialTimeout limits the duration of DialSQL if its context has no deadline.
+// DialTimeout limits the duration of DialSQL if its context has no deadline. The lookup of a name has its own time.
 const DialTimeout = 5 * time.Second
 
 // SessionOptions are the options of a client's connection. The zero value selects the defaults.
@@ -30,15 +32,15 @@ type SessionOptions struct {
 // If the node refuses the credential, the first Recv fails with ErrRefused.
 func DialSQL(ctx context.Context, address string, credential *identity.Credential, options SessionOptions) (*Conn, error) {
 	return dialWithin(ctx, address, func(ctx context.Context) (*Conn, error) {
-		return dialSQL(ctx, address, credential, options, identity.ProtocolSQL)
+		return dialSQL(ctx, names.NewBook(ctx, nil), address, credential, options, identity.ProtocolSQL)
 	})
 }
 
-// dialWithin calls dial with a context that has a deadline.
+// dialWithin calls dial with a context that has a limit of time.
 func dialWithin(ctx context.Context, address string, dial func(context.Context) (*Conn, error)) (*Conn, error) {
-	if _, bounded := ctx.Deadline(); !bounded {
+	if !names.Bounded(ctx) {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, DialTimeout)
+		ctx, cancel = names.WithTimeout(ctx, DialTimeout)
 		defer cancel()
 	}
 	c, err := dial(ctx)
@@ -49,15 +51,37 @@ func dialWithin(ctx context.Context, address string, dial func(context.Context) 
 }
 
 // dialSQL opens a connection with one of the protocols.
-func dialSQL(ctx context.Context, address string, credential *identity.Credential, options SessionOptions, protocols ...string) (*Conn, error) {
-	dial := options.Dial
-	if dial == nil {
-		dial = dialStream
+func dialSQL(ctx context.Context, book *names.Book, address string, credential *identity.Credential, options SessionOptions,
+	protocols ...string,
+) (*Conn, error) {
+	open := func(ctx context.Context, to string) (*Conn, error) {
+		dial := options.Dial
+		if dial == nil {
+			dial = dialStream
+		}
+		socket, err := dial(ctx, to)
+		if err != nil {
+			return nil, explainDial(ctx, address, err)
+		}
+		return secure(ctx, socket, address, credential, options, protocols)
 	}
-	socket, err := dial(ctx, address)
-	if err != nil {
-		return nil, explainDial(ctx, address, err)
+	if options.Dial != nil || strings.HasPrefix(address, unixScheme) {
+		return open(ctx, address)
 	}
+	// The handshake belongs to the attempt, because another program may listen at an outdated address of the name.
+	c, err := names.Dial(ctx, book, address, func(ctx context.Context, to netip.AddrPort) (*Conn, error) {
+		return open(ctx, to.String())
+	}, func(unused *Conn) { unused.Close() })
+	if names.IsLookup(err) && !errors.Is(err, ErrUnreachable) {
+		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
+	}
+	return c, err
+}
+
+// secure makes the TLS handshake on a socket. After an error it closes the socket.
+func secure(ctx context.Context, socket net.Conn, address string, credential *identity.Credential, options SessionOptions,
+	protocols []string,
+) (*Conn, error) {
 	config := credential.ClientTLS()
 	config.NextProtos, config.ClientSessionCache, config.DynamicRecordSizingDisabled = protocols, options.Resumed, true
 	w := &watch{idle: cmp.Or(options.Idle, ClientIdle)}
@@ -74,14 +98,13 @@ func dialSQL(ctx context.Context, address string, credential *identity.Credentia
 // is idle. watch is for the rest of the time.
 var clientKeepAlive = net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 3}
 
+const unixScheme = "unix://"
+
 // dialStream connects over TCP, or to a Unix socket.
 func dialStream(ctx context.Context, address string) (net.Conn, error) {
 	dialer := net.Dialer{KeepAliveConfig: clientKeepAlive}
-	if path, local := strings.CutPrefix(address, "unix://"); local {
+	if path, local := strings.CutPrefix(address, unixScheme); local {
 		return dialer.DialContext(ctx, "unix", path)
-	}
-	if _, _, err := net.SplitHostPort(address); err != nil {
-		return nil, fmt.Errorf("address %q is not host:port: %w", address, err)
 	}
 	return dialer.DialContext(ctx, "tcp", address)
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/internal/names"
 )
 
 // Dialer opens the sessions of a client. The first sessions with a node have their own connections, which have the lowest
@@ -16,6 +17,7 @@ type Dialer struct {
 	credential *identity.Credential
 	options    SessionOptions
 	own        int64
+	names      *names.Book
 
 	mu      sync.Mutex // guards targets
 	targets map[string]*target
@@ -33,7 +35,10 @@ type target struct {
 
 // NewDialer returns a Dialer with which up to own sessions with each node have their own connection.
 func NewDialer(credential *identity.Credential, options SessionOptions, own int) *Dialer {
-	return &Dialer{credential: credential, options: options, own: int64(own), targets: make(map[string]*target)}
+	return &Dialer{
+		credential: credential, options: options, own: int64(own), names: names.NewBook(context.Background(), nil),
+		targets: make(map[string]*target),
+	}
 }
 
 // Dial is like [DialSQL]. The session has its own connection also if the node does not accept it on a shared one.
@@ -47,7 +52,7 @@ func (d *Dialer) Dial(ctx context.Context, address string) (*Conn, error) {
 			}
 			t.own.Add(1)
 		}
-		c, err := dialSQL(ctx, address, d.credential, d.options, identity.ProtocolSQL)
+		c, err := dialSQL(ctx, d.names, address, d.credential, d.options, identity.ProtocolSQL)
 		if err != nil {
 			t.own.Add(-1)
 			return nil, err
@@ -105,7 +110,7 @@ func (d *Dialer) openChannel(ctx context.Context, address string, t *target) (*C
 			return newChannelConn(opened), nil
 		}
 	}
-	c, err := dialSQL(ctx, address, d.credential, d.options, identity.ProtocolShared, identity.ProtocolSQL)
+	c, err := dialSQL(ctx, d.names, address, d.credential, d.options, identity.ProtocolShared, identity.ProtocolSQL)
 	if err != nil || !c.isShared() {
 		return c, err
 	}

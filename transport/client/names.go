@@ -1,0 +1,30 @@
+package client
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/rsqld/rsqld/transport/internal/names"
+)
+
+// WithTimeout is like context.WithTimeout for attempts to connect. It does not count the lookup of a host name, which has its own
+// limit.
+func WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	return names.WithTimeout(ctx, d)
+}
+
+// IsLookup reports whether an attempt to connect got no answer from DNS.
+func IsLookup(err error) bool { return names.IsLookup(err) }
+
+// TCP returns a function that connects to host:port. It tries all addresses of a name, and remembers them for the time in which DNS
+// fails.
+func TCP() func(ctx context.Context, address string) (net.Conn, error) {
+	book := names.NewBook(context.Background(), nil)
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		return names.Dial(ctx, book, address, func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", to.String())
+		}, func(unused net.Conn) { unused.Close() })
+	}
+}
