@@ -84,6 +84,19 @@ func (n *Node) startArchive() {
 	n.life.Go(func() { u.Run(n.life.Context()) })
 }
 
+// secureArchive uploads a missing snapshot before a leader stops. The wait is limited, because the next leader also does it.
+func (n *Node) secureArchive(ctx context.Context) {
+	u := n.archive.Load()
+	if u == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, closeWait)
+	defer cancel()
+	if err := u.Secure(ctx); err != nil {
+		n.log.Warn("the archive may lack a snapshot until a leader runs again", "err", err)
+	}
+}
+
 // flushArchive uploads the last entries before the node stops. The wait is limited, because the log keeps them.
 func (n *Node) flushArchive(ctx context.Context) {
 	u := n.archive.Load()

@@ -142,3 +142,24 @@ func TestArchiveClock(t *testing.T) {
 		}
 	}
 }
+
+// TestArchiveOfBriefLeader proves that a cluster which stops before its first regular upload can be restored.
+func TestArchiveOfBriefLeader(t *testing.T) {
+	t.Parallel()
+	store := archive.Directory(t.TempDir())
+	configure := func(_ int, config *db.Config) { config.Archive = store }
+	withCluster(t, whole.Options{Nodes: 1, RealTime: true, Configure: configure}, func(t *testing.T, c *cluster) {
+		conn := c.open(0)
+		mustRun(t, conn, "create table t as select 7 as a")
+		if err := errors.Join(conn.Close(), c.nodes[0].Close(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+		histories, err := archive.Read(t.Context(), store)
+		if err != nil || len(histories) != 1 {
+			t.Fatalf("%d histories, %v", len(histories), err)
+		}
+		if got := restored(t, store, &histories[0], t.TempDir(), archive.Target{}, "select a from t"); got != "7" {
+			t.Errorf("got %s", got)
+		}
+	})
+}

@@ -17,6 +17,7 @@ const closeWait = 2 * time.Second
 // directory. Acknowledged writes are durable in any case. Later calls wait for the first one and return its result.
 func (n *Node) Close(ctx context.Context) error {
 	return n.close(func() {
+		n.secureArchive(ctx)
 		led := n.transferLeadership(ctx)
 		brief, cancel := context.WithTimeout(ctx, closeWait)
 		defer cancel()

@@ -52,6 +52,9 @@ func (h *History) damage() (errs []error) {
 			errs = append(errs, h.unusable[name])
 		}
 	}
+	for _, name := range h.damagedMarkers() {
+		errs = append(errs, h.rejected[name])
+	}
 	return errs
 }
 
@@ -231,6 +234,11 @@ func (c *checker) listed(ctx context.Context, h *History) (aids []error, err err
 			aids = append(aids, err)
 		case isOutline && errors.Is(err, fs.ErrNotExist):
 		case err != nil && !h.exclude(err):
+			return nil, err
+		}
+	}
+	for _, m := range slices.Clone(h.currents) { // the listing has checked the other kinds
+		if err := h.reject(m, m.check(ctx, c.store)); err != nil {
 			return nil, err
 		}
 	}

@@ -24,7 +24,7 @@ import (
 //
 // The numbers have 16 hexadecimal digits. TIME is a cluster time in milliseconds that is not before any entry up to LAST
 // or INDEX. Only applied entries are stored. Objects of several leaders may overlap, but never contradict each other.
-// The last three kinds are markers: only their names count, and an archive need not have any. Readers ignore unknown kinds.
+// The last three kinds are markers (marker.go), and an archive need not have any. Readers ignore unknown kinds.
 
 const (
 	logDir      = "/log/"
@@ -57,13 +57,6 @@ type Snapshot struct {
 	execution uint32
 }
 
-// marker is an object whose name states a fact.
-type marker struct {
-	index raft.Index
-	time  time.Time
-	name  string
-}
-
 // History is what an archive contains of one epoch of a cluster. An epoch begins with the cluster or with a recovery.
 type History struct {
 	Cluster, Epoch string
@@ -78,6 +71,8 @@ type History struct {
 	excerpts []Span
 	// The markers are sorted by index and time.
 	begins, currents, verifications []marker
+	// rejected contains the markers that are damaged or have an unknown key, and the errors. They state nothing.
+	rejected map[string]error
 	// incomplete contains the names of snapshots without a manifest, and their times. Their upload was interrupted, or is not
 	// finished.
 	incomplete map[string]time.Time
@@ -93,7 +88,7 @@ type History struct {
 func Read(ctx context.Context, store Store) ([]History, error) { return read(ctx, store, "") }
 
 // read returns the histories below a prefix. A listing is not atomic, so during a merge it can miss both the new object and the
-// old ones. A gap is therefore confirmed by another listing.
+// old ones. A gap is therefore confirmed by another listing, and so is a marker that has vanished.
 func read(ctx context.Context, store Store, prefix string) ([]History, error) {
 	const mostListings = 5
 	var before []string
@@ -105,6 +100,11 @@ func read(ctx context.Context, store Store, prefix string) ([]History, error) {
 		histories := historiesOf(objects)
 		var gaps []string
 		for i := range histories {
+			vanished, err := histories[i].checkDecisiveMarkers(ctx, store)
+			if err != nil {
+				return nil, err
+			}
+			gaps = append(gaps, vanished...)
 			for _, g := range histories[i].Gaps() {
 				gaps = append(gaps, fmt.Sprint(histories[i].Epoch, " ", g.First))
 			}
@@ -252,20 +252,6 @@ func later(a, b time.Time) time.Time {
 		return a
 	}
 	return b
-}
-
-// RecordVerification stores that a restore up to an index has succeeded. The metrics of the nodes contain the time.
-func RecordVerification(ctx context.Context, store Store, h *History, index raft.Index) error {
-	_, err := putMarker(ctx, store, h.prefix(), verifiedDir, index, time.Now())
-	return err
-}
-
-func putMarker(ctx context.Context, store Store, prefix, dir string, index raft.Index, at time.Time) (marker, error) {
-	m := marker{index, at, objectName(prefix, dir, index, 0, at)}
-	if err := store.Put(ctx, m.name, []byte("ok\n")); err != nil {
-		return m, fmt.Errorf("storing %s: %w", m.name, err)
-	}
-	return m, nil
 }
 
 // objectName returns the name of an object of the kind dir, with two indexes and a time.

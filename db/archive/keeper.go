@@ -20,7 +20,9 @@ const longestReplay = 5 * time.Minute
 // keeper checks the archive of the leader, adds snapshots, and has old objects merged and deleted.
 type keeper struct {
 	*shared
-	shipper   *shipper
+	shipper *shipper
+	// turn is the lock for the fields below.
+	turn
 	merger    merger
 	manifests manifests
 	// due is the time of the next check. A new execution version and Status.recheck are reasons for an earlier one.
@@ -35,12 +37,38 @@ type keeper struct {
 }
 
 func newKeeper(s *shared, shipper *shipper) *keeper {
-	return &keeper{shared: s, shipper: shipper, merger: merger{shared: s, full: make(map[string]bool)}, manifests: manifests{}}
+	return &keeper{
+		shared: s, shipper: shipper, turn: newTurn(),
+		merger: merger{shared: s, full: make(map[string]bool)}, manifests: manifests{},
+	}
 }
 
 // step checks the archive if that is due, and returns the error of the last check. A check can transfer much, so the pauses
 // after errors grow.
 func (k *keeper) step(ctx context.Context) error {
+	return k.locked(ctx, func() error { return k.checkIfDue(ctx) })
+}
+
+// flush adds a snapshot if the newest entry cannot be restored without one.
+func (k *keeper) flush(ctx context.Context) error {
+	return k.locked(ctx, func() error {
+		h, _, err := k.survey(ctx, nil)
+		if err != nil {
+			return err
+		}
+		if _, lacking := h.plan(Target{}); lacking == nil {
+			return nil
+		}
+		k.execution = k.config.Source.Execution()
+		if err := k.uploadSnapshot(ctx, h); err != nil {
+			return fmt.Errorf("archiving a snapshot, without which the newest entries cannot be restored: %w", err)
+		}
+		_, _, err = k.survey(ctx, nil)
+		return err
+	})
+}
+
+func (k *keeper) checkIfDue(ctx context.Context) error {
 	status, execution := k.current(), k.config.Source.Execution()
 	if !k.config.Source.Leading() || status.Archived == 0 {
 		k.due, k.err, k.pause = time.Time{}, nil, 0
@@ -191,6 +219,9 @@ func (k *keeper) uploadSnapshot(ctx context.Context, h *History) error {
 // tidy deletes what is no longer needed and merges small objects. It deletes first, so that a store that refuses this gets no
 // further copies. If it reads a damaged object that the newest entry needs, a snapshot follows.
 func (k *keeper) tidy(ctx context.Context, h *History, earlier []*History) error {
+	if err := k.dropDamagedMarkers(ctx, append(earlier, h)); err != nil {
+		return err
+	}
 	_, now := k.applied()
 	r := retention{store: k.store, checker: newChecker(k.store, &k.config.Program), now: now,
 		horizon: horizon(append(earlier, h), now, k.config.Keep)}
@@ -210,4 +241,18 @@ func (k *keeper) tidy(ctx context.Context, h *History, earlier []*History) error
 		return failed
 	}
 	return err
+}
+
+// dropDamagedMarkers deletes the markers that are damaged, so that their names can be written again.
+func (k *keeper) dropDamagedMarkers(ctx context.Context, histories []*History) error {
+	for _, h := range histories {
+		for _, name := range h.damagedMarkers() {
+			k.config.Logger.Error("a marker of the archive is damaged, and is deleted: run `rsqld archive verify`", "err", h.rejected[name])
+			if err := k.store.Delete(ctx, name); err != nil {
+				return fmt.Errorf("deleting the damaged marker %s: %w", name, err)
+			}
+			delete(h.rejected, name)
+		}
+	}
+	return nil
 }

@@ -31,8 +31,8 @@ type plan struct {
 	snapshots []Snapshot // the complete one first
 	log       []Span
 	last      raft.Index
-	// current is the latest time at which last was the newest entry according to a marker, or zero.
-	current time.Time
+	// current is the latest marker which states that last was the newest entry, or zero.
+	current marker
 }
 
 // base returns the snapshot at which the execution of entries begins.
@@ -40,7 +40,7 @@ func (p plan) base() Snapshot { return p.snapshots[len(p.snapshots)-1] }
 
 // until returns the latest time that the plan covers.
 func (p plan) until() time.Time {
-	t := later(p.base().Time, p.current)
+	t := later(p.base().Time, p.current.time)
 	if n := len(p.log); n > 0 {
 		t = later(t, p.log[n-1].Time)
 	}
@@ -66,8 +66,8 @@ func (h *History) reach(s Snapshot) plan {
 		p.last = p.log[n-1].Last
 	}
 	for _, m := range h.currents {
-		if m.index == p.last {
-			p.current = m.time
+		if m.index == p.last && h.unusable[m.name] == nil {
+			p.current = m
 		}
 	}
 	return p
@@ -237,7 +237,7 @@ func Find(histories []History, t Target) (*History, error) {
 		return nil, fmt.Errorf("%w: it is empty", ErrNoSuchMoment)
 	}
 	if _, err := h.plan(t); err != nil {
-		return nil, err
+		return nil, h.withRejected(err)
 	}
 	return h, nil
 }

@@ -60,7 +60,13 @@ func (r *Restorer) lastEntry(ctx context.Context, p plan, t time.Time) (raft.Ind
 			return search.last, nil
 		}
 	}
-	if complete = later(later(complete, p.current), p.base().Time); complete.Before(t) {
+	if complete = later(complete, p.base().Time); complete.Before(t) && p.current != (marker{}) {
+		if err := p.current.check(ctx, r.Store); err != nil {
+			return 0, err
+		}
+		complete = later(complete, p.current.time)
+	}
+	if complete.Before(t) {
 		return 0, unknownAfter(p.last, later(complete, time.Unix(0, search.now)))
 	}
 	return search.last, nil

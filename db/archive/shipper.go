@@ -16,8 +16,8 @@ import (
 // shipper uploads the entries of the leader. On other nodes, it asks a follower how far they are archived.
 type shipper struct {
 	*shared
-	// turn is a lock for the fields below. A wait for it ends with a context.
-	turn     chan struct{}
+	// turn is the lock for the fields below.
+	turn
 	follower follower
 	backlog  backlog
 	// leading reports that this node has read the archive as the leader, and has been the leader since.
@@ -32,17 +32,7 @@ type shipper struct {
 }
 
 func newShipper(s *shared) *shipper {
-	return &shipper{shared: s, turn: make(chan struct{}, 1), follower: follower{shared: s}}
-}
-
-func (s *shipper) locked(ctx context.Context, f func() error) error {
-	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
-		return f()
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return &shipper{shared: s, turn: newTurn(), follower: follower{shared: s}}
 }
 
 // step does what is due at each interval.

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/rsqld/rsqld/raft/wal"
@@ -38,6 +40,9 @@ type directory struct{ root string }
 
 // partial begins the names of incomplete files.
 const partial = ".partial-"
+
+// lostAndFound is a directory of the file system. Only root can read it.
+const lostAndFound = "lost+found"
 
 func (d directory) path(name string) string { return filepath.Join(d.root, filepath.FromSlash(name)) }
 
@@ -75,30 +80,44 @@ func (d directory) Get(_ context.Context, name string) ([]byte, error) {
 	return os.ReadFile(d.path(name))
 }
 
-func (d directory) List(ctx context.Context, prefix string) (found []Object, err error) {
-	err = filepath.WalkDir(d.path(prefix), func(path string, entry fs.DirEntry, err error) error {
-		switch {
-		case errors.Is(err, fs.ErrNotExist): // nothing was stored there yet, or it was deleted meanwhile
-			return nil
-		case entry != nil && entry.Name() == "lost+found": // of the file system; only root can read it
-			return fs.SkipDir
-		case err != nil || entry.IsDir():
-			return errors.Join(err, ctx.Err())
-		case strings.HasPrefix(entry.Name(), partial):
-			return nil
+// List follows symbolic links, as Put and Get do.
+func (d directory) List(ctx context.Context, prefix string) ([]Object, error) {
+	if _, err := os.Stat(d.root); errors.Is(err, fs.ErrNotExist) {
+		if target, err := os.Readlink(d.root); err == nil {
+			return nil, fmt.Errorf("%s is a symbolic link to %s, which does not exist: mount or create it", d.root, target)
 		}
-		info, err := entry.Info()
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil // it was deleted after its directory was read
+	}
+	return d.list(ctx, strings.TrimSuffix(prefix, "/"), nil)
+}
+
+// list returns the object with a name, or the objects below it. above contains the directories that lead to it.
+func (d directory) list(ctx context.Context, name string, above []fs.FileInfo) (found []Object, err error) {
+	info, err := os.Stat(d.path(name))
+	switch {
+	case errors.Is(err, fs.ErrNotExist): // nothing was stored there yet, or it was deleted meanwhile
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case !info.IsDir():
+		return []Object{{name, info.Size()}}, nil
+	case slices.ContainsFunc(above, func(dir fs.FileInfo) bool { return os.SameFile(dir, info) }): // a link forms a cycle
+		return nil, nil
+	}
+	entries, err := os.ReadDir(d.path(name))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, entry := range entries {
+		if entry.Name() == lostAndFound || strings.HasPrefix(entry.Name(), partial) {
+			continue
 		}
+		below, err := d.list(ctx, path.Join(name, entry.Name()), append(above, info))
 		if err != nil {
-			return fmt.Errorf("listing the archive: %w", err)
+			return nil, err
 		}
-		name, err := filepath.Rel(d.root, path)
-		found = append(found, Object{filepath.ToSlash(name), info.Size()})
-		return err
-	})
-	return found, err
+		found = append(found, below...)
+	}
+	return found, ctx.Err()
 }
 
 func (d directory) Delete(_ context.Context, name string) error {

@@ -128,6 +128,18 @@ func (u *Uploader) Run(ctx context.Context) {
 // Flush uploads the remaining entries if this node is the leader or has just been. A node calls it before it stops.
 func (u *Uploader) Flush(ctx context.Context) error { return u.shipper.flush(ctx) }
 
+// Secure makes the archive restorable if this node is a leader that has not found it so yet, as in the first seconds of a cluster.
+// It uploads the entries, and a snapshot if one is missing. A node calls it before it gives up the leadership to stop.
+func (u *Uploader) Secure(ctx context.Context) error {
+	if !u.config.Source.Leading() || u.current().restorable {
+		return nil
+	}
+	if err := u.shipper.flush(ctx); err != nil || u.current().Archived == 0 {
+		return err
+	}
+	return u.keeper.flush(ctx)
+}
+
 // repeat calls step at each interval until ctx ends, and reports its error.
 func (u *Uploader) repeat(ctx context.Context, what string, step func(context.Context) error, report func(*Status, error)) {
 	failing := false

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/raft/wal"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
@@ -126,7 +127,7 @@ func saveBackup(ctx context.Context, set *engine.Set, d engine.Database, path st
 	if err != nil {
 		return errors.Join(err, os.Remove(part.Name()))
 	}
-	return nil
+	return wal.OS().SyncDir(filepath.Dir(path))
 }
 
 // founding is the content of a new cluster.
@@ -174,7 +175,7 @@ func (e *Environment) foundFrom(ctx context.Context, dir string, f *founding) er
 		err = e.runDot(ctx, t, append([]string{".set"}, limits...)...)
 	}
 	if err = errors.Join(err, n.Close(ctx)); err == nil {
-		err = errors.Join(os.Rename(part, dir), os.Remove(outer))
+		err = errors.Join(os.Rename(part, dir), os.Remove(outer), wal.OS().SyncDir(filepath.Dir(outer)))
 	}
 	return err
 }

@@ -101,6 +101,8 @@ func search(cc *credentials.CredContext, file string) found {
 		keys := credentials.Value{AccessKeyID: p.settings["aws_access_key_id"], SecretAccessKey: p.settings["aws_secret_access_key"],
 			SessionToken: p.settings["aws_session_token"], SignerType: credentials.SignatureV4}
 		return found{source: &profileKeys{credentials.Static{Value: keys}}, value: keys}
+	case p.usesProcess():
+		return retrieve(cc, &process{command: p.settings["credential_process"]}, where, "the credential_process prints no keys")
 	case file != "" || p.hasCredentials():
 		return retrieve(cc, &credentials.FileAWSCredentials{Filename: file}, where, "aws_access_key_id and aws_secret_access_key are missing")
 	case !p.exists && p.name != "default":

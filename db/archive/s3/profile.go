@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,7 +14,7 @@ import (
 	"github.com/rsqld/rsqld/db/userfile"
 )
 
-// profile is the section that AWS_PROFILE selects in the files of the AWS tools. The client reads it only for SSO and credential_process.
+// profile is the section that AWS_PROFILE selects in the files of the AWS tools. The client reads it only for SSO.
 type profile struct {
 	name     string
 	exists   bool
@@ -40,7 +39,7 @@ func readProfile(file string) (*profile, error) {
 		case err != nil:
 			return nil, fmt.Errorf("reading the credentials for the archive: %w", err)
 		default:
-			content, err := ini.LoadSources(ini.LoadOptions{AllowNestedValues: true, SkipUnrecognizableLines: true}, text)
+			content, err := ini.LoadSources(iniOptions, protectValues(text))
 			if err != nil {
 				return nil, fmt.Errorf("reading %s: %w", path, err)
 			}
@@ -66,11 +65,16 @@ func (p *profile) add(content *ini.File) {
 			continue // it has none
 		}
 		p.exists = true
-		maps.Copy(p.settings, section.KeysHash())
+		for key, value := range section.KeysHash() {
+			p.settings[key] = plainValue(value)
+			if key == "credential_process" { // its quotation marks enclose words
+				p.settings[key] = strings.TrimPrefix(value, guard)
+			}
+		}
 		services := content.Section("services " + p.settings["services"])
 		for _, line := range append(section.Key("s3").NestedValues(), services.Key("s3").NestedValues()...) {
 			key, value, _ := strings.Cut(line, "=")
-			p.settings[strings.TrimSpace(key)] = strings.TrimSpace(value)
+			p.settings[strings.ToLower(strings.TrimSpace(key))] = plainValue(value)
 		}
 	}
 }
@@ -83,4 +87,14 @@ func (p *profile) hasCredentials() bool {
 		}
 	}
 	return false
+}
+
+// usesProcess reports whether the credential_process is the only source of the profile. The others have precedence.
+func (p *profile) usesProcess() bool {
+	for key, value := range p.settings {
+		if value != "" && (key == "aws_access_key_id" || key == "aws_secret_access_key" || strings.HasPrefix(key, "sso_")) {
+			return false
+		}
+	}
+	return p.settings["credential_process"] != ""
 }
