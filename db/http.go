@@ -46,3 +46,12 @@ func (n *Node) HasDatabase(name string, id uint64) bool {
 	d, exists := n.databases.Lookup(name)
 	return exists && uint64(d.ID) == id
 }
+
+// HasDatabaseNamed reports whether this node has a database with a name.
+func (n *Node) HasDatabaseNamed(name string) bool {
+	_, exists := n.databases.Lookup(name)
+	return exists
+}
+
+// RefreshDatabases gives this node a moment to apply the drops and creations of databases that the leader has acknowledged.
+func (n *Node) RefreshDatabases(ctx context.Context) { n.sessions.Refresh(ctx) }

@@ -57,6 +57,7 @@ var floors = map[string]int{
 	"/db/userfile":             6,
 	"/shell/internal/textfile": 7,
 	"/shell/internal/tabular":  6,
+	"/shell/internal/lifetime": 5,
 	"/shell/internal/size":     5,
 	"/db/memory":               5,
 	"/db/metric":               6,

@@ -26,7 +26,26 @@ type database struct {
 	pinned bool
 	// replaceable is set from ResetSession until the end of the next request.
 	replaceable bool
+	// left is the id of the dropped database that the current request has left, or zero. returns counts how often a node that is
+	// behind has opened it again.
+	left    uint64
+	returns int
 }
+
+// maxReturns limits database.returns. Before each one, the node has waited a moment for the entries that it lacks.
+const maxReturns = 30
+
+// enter records the database of a new session.
+func (d *database) enter(name string, id uint64) {
+	d.name, d.id, d.pinned = name, id, true
+	if d.left != 0 && id == d.left && d.returns < maxReturns {
+		d.replaceable = true
+		d.returns++
+	}
+}
+
+// endRequest binds the Conn to its database.
+func (d *database) endRequest() { d.replaceable, d.left, d.returns = false, 0, 0 }
 
 // Database returns the name of the session's database. If Config.Database is empty, the node has chosen it. The name stays
 // the same after the database was dropped.
@@ -56,7 +75,7 @@ func (c *Conn) leaveDropped(err error) bool {
 		return false
 	}
 	c.discardSession()
-	c.database.pinned, c.database.replaceable = false, false
+	c.database.pinned, c.database.replaceable, c.database.left = false, false, c.database.id
 	return true
 }
 

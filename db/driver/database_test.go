@@ -199,3 +199,28 @@ func TestChangesEndWithTheirDatabase(t *testing.T) {
 		}
 	})
 }
+
+// The leader knows of the drop before the node of the session, which opens the old database again meanwhile.
+func TestPoolFollowsTheNameAtSlowNode(t *testing.T) {
+	for refusals, want := range map[int]error{3: nil, maxReturns + 2: ErrNoDatabase} {
+		f, executed := withShop(1)
+		serve := f.nodes[0].serve
+		f.nodes[0].serve = func(s *fakeSession, frame *sqlpb.ClientFrame) {
+			x := frame.GetExecute()
+			if x == nil || refusals == 0 {
+				serve(s, frame)
+				return
+			}
+			if refusals--; refusals == 0 {
+				f.replaceShop(false)
+			}
+			s.send(noShop(x.Id))
+		}
+		conn := f.open(t, Config{Database: "shop"})
+		reset := conn.ResetSession(t.Context())
+		_, err := all(t.Context(), conn, Request{SQL: "DELETE FROM t"})
+		if reset != nil || !errors.Is(err, want) || (executed[20] == 1) != (want == nil) {
+			t.Errorf("got %v and %v, want %v; executed %v", reset, err, want, executed)
+		}
+	}
+}

@@ -45,7 +45,7 @@ func (c *Conn) adopt(g *greeting) {
 		c.session, c.storedAt = g.welcome.Session, time.Now()
 	}
 	c.node, c.product = g.welcome.Node, g.welcome.Product
-	c.database.name, c.database.id, c.database.pinned = cmp.Or(g.welcome.Database, DefaultDatabase), g.welcome.DatabaseId, true
+	c.database.enter(cmp.Or(g.welcome.Database, DefaultDatabase), g.welcome.DatabaseId)
 	c.recount(c.position())
 }
 

@@ -212,7 +212,10 @@ func (r *call) run(ctx context.Context) (*Results, error) {
 	if ctx.Err() != nil {
 		return nil, r.finalError(ctx, contextEnded(ctx), nil)
 	}
-	defer func() { r.conn.outcomePending, r.conn.database.replaceable = false, false }()
+	defer func() {
+		r.conn.outcomePending = false
+		r.conn.database.endRequest()
+	}()
 	for begun := time.Now(); ; {
 		frame, err := r.attempt(ctx)
 		if err == nil {

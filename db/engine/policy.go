@@ -57,7 +57,7 @@ type facts struct {
 	hasSelect               bool
 	// createsTemporary reports whether the statement creates a temporary object.
 	createsTemporary bool
-	// readsSchema reports whether the statement reads the schema table or the list of tables. This includes all changes of the schema.
+	// readsSchema reports whether the statement reads the schema table or a list of tables or files. This includes all changes of the schema.
 	readsSchema bool
 	// numberedColumns contains the columns with a name like "total:20240101" that the statement reads.
 	numberedColumns []numberedColumn
@@ -223,7 +223,7 @@ func (f *facts) verdict() *PolicyError {
 func (f *facts) checkRead(a sqlite.Action) *PolicyError {
 	table := strings.ToLower(a.Arg1)
 	schema := table == "sqlite_master" || table == "sqlite_schema"
-	f.readsSchema = f.readsSchema || schema || table == "pragma_table_list"
+	f.readsSchema = f.readsSchema || schema || table == "pragma_table_list" || table == "pragma_database_list"
 	switch {
 	case isPages(table):
 		return refusePages(table)

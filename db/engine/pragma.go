@@ -149,6 +149,9 @@ func (f *facts) checkPragma(a sqlite.Action) (refusal *PolicyError, ignore bool)
 	case pragmaOnly:
 		return f.checkFixedPragma(name, a.Arg2, use.value), true
 	}
+	if name == "database_list" {
+		f.replacement = "SELECT * FROM pragma_database_list"
+	}
 	if name == "table_list" {
 		f.replacement = "SELECT * FROM pragma_table_list"
 		if a.HasArg2 {

@@ -55,6 +55,10 @@ type Options struct {
 	// Hosts are names that clients may use for the node, in addition to localhost, IP addresses, and the name in the node's
 	// address.
 	Hosts []string
+	// DatabaseDomains are domains whose host names select a database: with db.example.com, shop.db.example.com selects shop.
+	DatabaseDomains []string
+	// RequireDatabase refuses a request whose user is not bound and selects no database. Otherwise it gets default.
+	RequireDatabase bool
 	// Origin is the only origin, such as https://app.example.com, whose web pages may use the API. By default there is none.
 	Origin string
 	// Console serves the web page at / and all paths below /console/, without a credential. The page contains no data.
@@ -80,6 +84,9 @@ func New(node Node, o Options) (*API, error) {
 	if o.ReadyLag < 0 {
 		return nil, fmt.Errorf("the maximum lag of a ready node is %v: it may not be negative", o.ReadyLag)
 	}
+	if err := checkDomains(o.DatabaseDomains); err != nil {
+		return nil, err
+	}
 	o.ReadyLag = cmp.Or(o.ReadyLag, DefaultReadyLag)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -102,7 +109,7 @@ func (a *API) routes() {
 	a.mux.Handle("GET /v1/statements", a.requireUser(http.HandlerFunc(a.statements), bodies{}))
 	a.mux.Handle("GET /v1/changes", a.requireUser(http.HandlerFunc(a.changes), bodies{}))
 	a.mux.Handle("GET /v1/watch", a.forCluster(identity.RoleRead, http.HandlerFunc(a.watch), bodies{}))
-	a.mux.Handle("GET /v1/user", a.requireUser(http.HandlerFunc(a.user), bodies{}))
+	a.mux.Handle("GET /v1/user", permitNoSelection(a.requireUser(http.HandlerFunc(a.user), bodies{})))
 	a.mux.Handle("GET /v1/path", a.forCluster(identity.RoleRead, http.HandlerFunc(a.path), bodies{}))
 	a.mux.Handle("GET /v1/databases", ignoreSelection(a.requireUser(http.HandlerFunc(a.databases), bodies{})))
 	if a.options.Console != nil {
@@ -120,8 +127,12 @@ var jsonBody = bodies{types: []string{"application/json", "text/plain", ""}, max
 
 // libsqlRoutes registers the protocol of libSQL clients.
 func (a *API) libsqlRoutes() {
-	protocol := hrana.New(hrana.Options{
-		Session: a.session, User: userOf, Database: databaseOf, Hold: holdAnswer, Node: uint64(a.node.ID()), Peer: a.member, Logger: a.log})
+	options := hrana.Options{
+		Session: a.session, User: userOf, Database: databaseOf, Hold: holdAnswer, Node: uint64(a.node.ID()), Peer: a.member, Logger: a.log}
+	if node, refreshes := a.node.(interface{ RefreshDatabases(context.Context) }); refreshes {
+		options.Refresh = node.RefreshDatabases
+	}
+	protocol := hrana.New(options)
 	for _, path := range []string{"POST /v1/execute", "POST /v1/batch", "POST /v2/pipeline", "POST /v3/pipeline", "POST /v3/cursor",
 		"POST /v1/session"} {
 		a.mux.Handle(path, hrana.KeepIndex(a.requireUser(protocol, jsonBody)))

@@ -164,3 +164,18 @@ func TestBoundUserSeesOneDatabase(t *testing.T) {
 		t.Errorf("a bound user learns the reason: %s", body)
 	}
 }
+
+func TestDirectoryOfNodeIsHidden(t *testing.T) {
+	s := serve(t, db.Config{}, httpapi.Options{})
+	s.control("database", "create", "shop")
+	token := s.control("user", "add", "clerk", "database=shop")
+	s.write(token, "shop", "create table t(a)")
+	for _, sql := range []string{"pragma database_list", "pragma main.DATABASE_LIST", "select * from PRAGMA_database_list()"} {
+		for _, statements := range [][]string{{sql}, {"begin", "insert into t values(1)", sql, "rollback"}} {
+			_, body := s.send("POST", "/v3/pipeline", with(token, pipelineOf("", statements...)))
+			if !strings.Contains(body, `"main.sqlite"`) || strings.Contains(body, s.data) {
+				t.Errorf("%q: %s", statements, body)
+			}
+		}
+	}
+}

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -15,34 +14,8 @@ import (
 	"github.com/dustin/go-humanize"
 )
 
-// Clients of libSQL call a database a namespace. The second header contains the name in base64.
-const (
-	namespaceHeader       = "X-Namespace"
-	binaryNamespaceHeader = "X-Namespace-Bin"
-)
-
 // codeNoDatabase is the code of an error that says that a database does not exist.
 const codeNoDatabase = "NAMESPACE_NOT_FOUND"
-
-// selectedDatabase returns the name of the database in a request, or an empty one if the token selects it. Only the node that
-// has authenticated the user says whether it exists.
-func selectedDatabase(header http.Header) (string, error) {
-	names := slices.Clone(header.Values(namespaceHeader))
-	for _, encoded := range header.Values(binaryNamespaceHeader) {
-		name, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(encoded, "="))
-		if err != nil {
-			return "", badRequest("the header x-namespace-bin is not base64: send the name as x-namespace")
-		}
-		names = append(names, string(name))
-	}
-	switch names = slices.Compact(names); len(names) {
-	case 0:
-		return "", nil
-	case 1:
-		return names[0], checkName(names[0])
-	}
-	return "", badRequest("the request selects both %.100q and %.100q: send one header x-namespace", names[0], names[1])
-}
 
 // checkName refuses a text that cannot be sent to the node as a name. The node checks the rest.
 func checkName(name string) error {
@@ -50,16 +23,6 @@ func checkName(name string) error {
 		return badRequest("%.100q is not the name of a database: `rsqld database list` shows the names", name)
 	}
 	return nil
-}
-
-// ignoreSelection returns a handler for a path that does not concern one database.
-func ignoreSelection(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r = r.Clone(r.Context())
-		r.Header.Del(namespaceHeader)
-		r.Header.Del(binaryNamespaceHeader)
-		next.ServeHTTP(w, r)
-	})
 }
 
 // databases answers with the databases that the user may use.

@@ -10,7 +10,7 @@
 // clients on the same machine: other users of the machine and web pages in a browser can connect to the loopback
 // interface too.
 //
-// The token of a bound user selects the database of the session, and otherwise the header x-namespace. Paths whose answer
+// The token of a bound user selects the database of the session, and otherwise the host name or x-namespace. Paths whose answer
 // does not come from the session, such as the metrics, refuse bound users.
 //
 // The package does not parse SQL, and does not import package db. Packages hrana and rqlite implement the protocols.

@@ -6,7 +6,6 @@ import (
 	"mime"
 	"net"
 	"net/http"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -48,9 +47,13 @@ func (a *API) protect(next http.Handler) (http.Handler, error) {
 		for name, value := range protectiveHeaders {
 			w.Header().Set(name, value)
 		}
-		if !a.isOwnHost(r.Host) {
+		if database := a.databaseInHost(r); database != "" {
+			r = r.Clone(r.Context())
+			r.Header.Add(namespaceHeader, database)
+		} else if !a.isOwnHost(r.Host) {
 			writeError(w, refuse(http.StatusMisdirectedRequest, "MISDIRECTED_REQUEST",
-				"%.200q is not a name of this node: use its IP address, or start it with --http-host NAME", r.Host))
+				"%.200q is not a name of this node: use its IP address, or start it with --http-host NAME; "+
+					"if the name selects a database, start it with --http-domain DOMAIN", r.Host))
 			return
 		}
 		if a.allowOrigin(w, r) {
@@ -66,11 +69,8 @@ func (a *API) protect(next http.Handler) (http.Handler, error) {
 // its own that resolves to this node, and the browser would treat the node as a part of the page's site (DNS rebinding).
 // Such a name is never an IP address.
 func (a *API) isOwnHost(host string) bool {
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
-	}
-	host = strings.TrimSuffix(strings.ToLower(host), ".")
-	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil || host == "localhost" {
+	host = hostName(host)
+	if isIP(host) || host == "localhost" {
 		return true
 	}
 	own, _, _ := net.SplitHostPort(a.node.Address())
@@ -139,6 +139,10 @@ func (a *API) requireUser(next http.Handler, accepted bodies) http.Handler {
 			return
 		}
 		r = r.WithContext(context.WithValue(r.Context(), sessionKey{}, opened))
+		if err := a.checkUnselected(r, opened.database); err != nil {
+			writeError(w, err)
+			return
+		}
 		r.Body = http.MaxBytesReader(w, &countedBody{r.Body, r.Context(), &opened.memory, 0}, accepted.max)
 		next.ServeHTTP(w, r)
 	})

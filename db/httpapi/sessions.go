@@ -190,6 +190,12 @@ func (s *sessions) acquire(ctx context.Context, key clientKey, token identity.Us
 			s.leave(c, nil)
 			return nil, nil, loginError(err)
 		}
+		// Like an idle session, it then follows the name if this node has not applied a drop of its database yet.
+		if err = conn.ResetSession(ctx); err != nil {
+			conn.Close()
+			s.leave(c, nil)
+			return nil, nil, loginError(err)
+		}
 	}
 	var once sync.Once
 	return conn, func(reuse bool) {

@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"unsafe"
@@ -20,7 +21,7 @@ func IsInternal(name string) bool {
 
 // PrepareVisible is like Prepare, but for statements that read the schema and do not change it. They see a view of the
 // schema table without the internal tables, also if a view or trigger reads it. PRAGMA table_list omits the internal
-// tables too. The schema in the memory of the connection must be current and must not change until the statement has
+// tables too, and pragma_database_list the directories. The schema in the memory of the connection must be current and must not change until the statement has
 // ended. Otherwise SQLite would compile the statement again without the view.
 //
 // SQLite finds a table by its name in a hash table of the connection. While the statement is compiled, the entry of the
@@ -33,7 +34,7 @@ func (c *Conn) PrepareVisible(sql string) (stmt *Stmt, tail string, err error) {
 	if err != nil {
 		return nil, "", fmt.Errorf("compiling the view of the schema: %w", err)
 	}
-	if err := c.installTableList(v); err != nil {
+	if err := errors.Join(c.install(v.tableList, v.methods), c.install(v.databaseList, v.fileMethods)); err != nil {
 		return nil, "", err
 	}
 	schema, alias := c.tableEntry(0, schemaTable), c.tableEntry(0, schemaAlias)
@@ -68,11 +69,11 @@ const (
 	schemaTable = "sqlite_master"
 	// schemaAlias is an internal table that every database has.
 	schemaAlias = InternalPrefix + "_meta"
-	// visibleSQL defines the view of the schema table, and uses it and pragma_table_list. The view is temporary because
+	// visibleSQL defines the view of the schema table, and uses it and the lists. The view is temporary because
 	// SQLite resolves the names of such a view when it is used.
 	visibleSQL = `CREATE TABLE ` + schemaAlias + `(type text, name text, tbl_name text, rootpage int, sql text);
 		CREATE TEMP VIEW visible AS SELECT rowid, * FROM main.` + schemaAlias + ` WHERE tbl_name NOT LIKE '\` + InternalPrefix + `%' ESCAPE '\';
-		SELECT * FROM visible, pragma_table_list`
+		SELECT * FROM visible, pragma_table_list, pragma_database_list`
 )
 
 // visible contains the definitions that all connections of a library share. They belong to a database that is never
@@ -84,6 +85,9 @@ type visible struct {
 	// tableList is the table-valued function pragma_table_list, and methods are its methods with those of this file.
 	tableList *lib.TModule
 	methods   uintptr
+	// databaseList and fileMethods are the same for pragma_database_list.
+	databaseList *lib.TModule
+	fileMethods  uintptr
 	// base contains SQLite's methods of pragma_table_list, and keep the closures to which methods points.
 	base lib.Tsqlite3_module
 	keep []any
@@ -117,7 +121,7 @@ func (l *Library) compileVisible() (*visible, error) {
 	filter, next := filterMethod(v.filter), nextMethod(v.next)
 	m.FxFilter, m.FxNext = pointer(filter), pointer(next)
 	v.keep = []any{filter, next}
-	return v, nil
+	return v, v.hideDirectories(c)
 }
 
 // tableEntry returns the entry of a table of the main (0) or the temporary (1) database, or nil if there is none.
@@ -143,12 +147,12 @@ const (
 	nameColumn    = 1
 )
 
-// installTableList makes pragma_table_list omit the internal tables.
-func (c *Conn) installTableList(v *visible) error {
-	if m := c.module(tableListName); m != nil && m.FpModule == v.methods {
+// install replaces the methods of a table-valued function in the connection.
+func (c *Conn) install(function *lib.TModule, methods uintptr) error {
+	if m := c.module(goString(function.FzName)); m != nil && m.FpModule == methods {
 		return nil
 	}
-	if rc := c.lib.CreateModuleV2(c.tls, c.db, v.tableList.FzName, v.methods, v.tableList.FpAux, 0); rc != lib.SQLITE_OK {
+	if rc := c.lib.CreateModuleV2(c.tls, c.db, function.FzName, methods, function.FpAux, 0); rc != lib.SQLITE_OK {
 		return c.failure(rc)
 	}
 	return nil

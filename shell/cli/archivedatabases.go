@@ -70,7 +70,7 @@ func (e *Environment) chooseDatabase(ctx context.Context, j *archiveJob, set *en
 		case event.Name != name || exists && event.Database == d.ID:
 		case event.Drop:
 			others = append(others, j.describeDrop(event))
-		case !exists && event.history == j.history && event.Index > set.Applied():
+		case event.history == j.history && event.Index > set.Applied():
 			others = append(others, fmt.Sprintf("a database %s was created later, by entry %d at %s", name, event.Index, event.Time.Format(time.RFC3339)))
 		}
 	}

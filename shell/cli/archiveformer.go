@@ -82,6 +82,7 @@ func (c formerCluster) printUsers(w io.Writer, databases []string) {
 		}
 		switch {
 		case !slices.Contains(databases, u.Database):
+		case u.Name == engine.FirstAdmin && u.Database == "": // every new cluster has this user
 		case u.Disabled:
 			fmt.Fprintf(w, "  the user %s was disabled\n", u.Name)
 		case u.Expires != 0:

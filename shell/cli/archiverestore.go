@@ -13,10 +13,14 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft/wal"
 	"github.com/rsqld/rsqld/shell/repl"
 )
+
+// archivedCopy is the name of a temporary file in messages.
+const archivedCopy = "the archived copy"
 
 // restoreArchive restores a moment to a file, to a new cluster or to a running one.
 func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err error) {
@@ -68,7 +72,10 @@ func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err er
 			err = f.omissions()
 		}
 	default:
-		if err = e.restore(ctx, j.cluster, file, o.yes); err == nil {
+		if err := e.confirmOtherDatabase(ctx, j, d); err != nil {
+			return err
+		}
+		if err = e.restore(ctx, j.cluster, file, archivedCopy, o.yes); err == nil {
 			old.printSettings(e.Stdout, "the running cluster keeps its settings; at that moment they were", d)
 		}
 	}
@@ -88,6 +95,39 @@ func (e *Environment) checkDestination(j *archiveJob) error {
 			j.cluster.database, j.cluster.address)
 	}
 	return nil
+}
+
+// confirmOtherDatabase warns if the name of d belongs to another database in the running cluster, and asks unless --yes is given.
+// It asks the cluster, because the archive may not contain the drop yet.
+func (e *Environment) confirmOtherDatabase(ctx context.Context, j *archiveJob, d engine.Database) error {
+	if d.ID == engine.DefaultID {
+		return nil
+	}
+	cluster, session, err := e.dial(ctx, j.cluster)
+	if errors.Is(err, driver.ErrNoDatabase) {
+		return nil // the restore names the remedy
+	} else if err != nil {
+		return err
+	}
+	id := int64(d.ID)
+	err = repl.Control(ctx, session, "databases", nil, func(row []any) {
+		if len(row) >= 2 && row[0] == d.Name {
+			id, _ = row[1].(int64)
+		}
+	})
+	if err = errors.Join(err, session.Close(), cluster.Close()); err != nil || id == int64(d.ID) {
+		return err
+	}
+	fmt.Fprintf(e.Stderr, "warning: the name %s belongs to another database now, with the id %d. The restored one has the id %d, "+
+		"and was dropped or is from another cluster. The present users of %[1]s will read its rows.\n", d.Name, id, d.ID)
+	if j.options.yes {
+		return nil
+	}
+	agreed, err := e.confirm(ctx, "restore it into the other database? [y/N] ")
+	if err == nil && !agreed {
+		return errors.New("nothing was changed")
+	}
+	return err
 }
 
 // printRestored prints the moment of a restore, and the databases that it omits although the user has named none.
@@ -210,7 +250,7 @@ func (e *Environment) copyDatabase(ctx context.Context, cluster target, f *found
 	}
 	if t := cluster; err == nil {
 		t.database = d.Name
-		err = e.restore(ctx, t, f.file, true)
+		err = e.restore(ctx, t, f.file, archivedCopy, true)
 	}
 	if err == nil && d.MaxBytes != 0 {
 		err = e.runDot(ctx, cluster, ".database", "limit", d.Name, fmt.Sprint(d.MaxBytes))

@@ -145,7 +145,7 @@ func (e *Environment) fillDemo(ctx context.Context, c demoCluster, file string) 
 	if file == "" {
 		return nil
 	}
-	err := e.restore(ctx, demoTarget(c), file, true)
+	err := e.restore(ctx, demoTarget(c), file, "", true)
 	if err != nil || !e.interactive(nil) {
 		return err
 	}

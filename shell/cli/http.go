@@ -30,6 +30,8 @@ func (o *httpOptions) flags(flags *pflag.FlagSet) {
 	flags.StringVar(&o.server.KeyFile, "http-key", "", "`FILE` with the key of --http-cert")
 	flags.BoolVar(&o.server.Insecure, "http-insecure", false, "allow other machines to use HTTP without TLS, which reveals tokens to the network")
 	flags.StringSliceVar(&o.api.Hosts, "http-host", nil, "further names of this node in URLs, `NAME,...`")
+	flags.StringSliceVar(&o.api.DatabaseDomains, "http-domain", nil, "the host name NAME.DOMAIN selects the database NAME, `DOMAIN,...`")
+	flags.BoolVar(&o.api.RequireDatabase, "http-require-database", false, "refuse HTTP requests that select no database, instead of using default")
 	flags.StringVar(&o.api.Origin, "http-origin", "", "allow the web pages of one `ORIGIN`, like https://app.example.com, to use the HTTP API")
 	flags.DurationVar(&o.api.ReadyLag, "ready-lag", httpapi.DefaultReadyLag, "/readyz fails if the data of the node are older than `DURATION`")
 }

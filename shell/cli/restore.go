@@ -29,19 +29,20 @@ func restoreCommand() command {
 				case !*yes && !(e.StdinTerminal && e.StderrTerminal):
 					return usageError("a restore replaces the whole content of a database: confirm it with --yes")
 				}
-				return e.restore(ctx, t, args[0], *yes)
+				return e.restore(ctx, t, args[0], "", *yes)
 			}
 		},
 	}
 }
 
-// restore replaces a database by a SQLite file. It asks the user unless yes is set.
-func (e *Environment) restore(ctx context.Context, t target, file string, yes bool) error {
+// restore replaces a database by a SQLite file. It asks the user unless yes is set. shown replaces the path in messages, unless
+// it is empty.
+func (e *Environment) restore(ctx context.Context, t target, file, shown string, yes bool) error {
 	line := []string{".restore"}
 	if yes {
 		line = append(line, "--yes")
 	}
-	err := e.runLine(ctx, t, repl.Options{Confirm: e.confirm, Stdin: e.Stdin}, append(line, file))
+	err := e.runLine(ctx, t, repl.Options{Confirm: e.confirm, Stdin: e.Stdin, RestoreName: shown}, append(line, file))
 	if name, _ := t.selected(); name != "" && errors.Is(err, driver.ErrNoDatabase) {
 		return usageError("a restore creates no database, `rsqld database create %s` does: %w", name, err)
 	}

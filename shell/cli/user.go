@@ -6,15 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/userfile"
+	"github.com/rsqld/rsqld/shell/internal/lifetime"
 	"github.com/rsqld/rsqld/shell/repl"
 	"github.com/rsqld/rsqld/transport/identity"
 )
@@ -119,23 +118,13 @@ func (o userOptions) arguments() (list []string, err error) {
 	return list, nil
 }
 
-// parseTTL parses a duration that may be given in days.
+// parseTTL parses the lifetime in a flag.
 func parseTTL(flag, text string) (string, error) {
-	if text == "never" {
-		return text, nil
+	ttl, err := lifetime.Parse(text)
+	if err != nil {
+		return "", usageError("--%s %v", flag, err)
 	}
-	wrong := usageError("--%s %q is neither a positive duration such as 90d or 12h nor never", flag, text)
-	if days, is := strings.CutSuffix(text, "d"); is {
-		n, err := strconv.Atoi(days)
-		if err != nil || strconv.Itoa(n) != days || n < 1 || n > 36500 {
-			return "", wrong
-		}
-		return (time.Duration(n) * 24 * time.Hour).String(), nil
-	}
-	if d, err := time.ParseDuration(text); err != nil || d <= 0 {
-		return "", wrong
-	}
-	return text, nil
+	return ttl, nil
 }
 
 // userCertificate writes a credential file that only its owner can read.

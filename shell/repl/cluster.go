@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/rsqld/rsqld/db/driver"
 )
@@ -23,8 +22,9 @@ func clusterCommands() []Command {
 		{".replace", "OLD NEW", "remove a voter and promote a learner in its place, in one step", 2, 2, dotCopyable("replace")},
 		{".remove", "ID|NAME", "remove a member permanently", 1, 1, dotCopyable("remove")},
 		{".transfer", "[ID|NAME]", "transfer the leadership to a member, or to the most suitable one", 0, 1, dotControl("transfer")},
-		{".token", "[list | revoke ID]", "print a token for a node that joins; list shows all join tokens, and revoke deletes one", 0, 3, dotToken},
-		{".user", "ACTION [NAME] [OPTION=VALUE …]", "list, add, set, token, revoke or remove a user", 1, 8, dotUser},
+		{".token", "[list | revoke ID]", "print a token for a node that joins; list shows all join tokens, and revoke deletes one", 0, 4, dotToken},
+		{".user", "ACTION [NAME] [OPTION=VALUE …]",
+			"list, add, set, token, revoke or remove a user; the options are role, database, ttl, label and disabled", 1, 12, dotUser},
 		{".ca", "rotate [--finish [--force]]", "replace the key that signs all certificates; --finish ends the trust in the old one", 1, 3, dotCA},
 		{".set", "NAME=VALUE …", "change settings of the cluster; an empty value is the default", 1, 64, dotControl("set")},
 		{".sessions", "", "list the sessions of the cluster; what they execute, and which of them block writers", 0, 0, dotControl("sessions", "level", "address", "database")},
@@ -103,31 +103,6 @@ func dotVerify(ctx context.Context, s *Shell, _ []string) error {
 		return fmt.Errorf("%d of %d nodes could not be compared: the column state says why", w.unknown, w.unknown+w.equal)
 	}
 	return nil
-}
-
-// dotToken prints only the text of a new token. All other answers are tables.
-func dotToken(ctx context.Context, s *Shell, args []string) error {
-	if len(args) > 0 && (args[0] == "list" || args[0] == "revoke") {
-		return dotControl("token", "maker", "age")(ctx, s, args)
-	}
-	for i := range args {
-		args[i] = strings.TrimPrefix(args[i], "--")
-	}
-	return s.copyable(ctx, "token", args)
-}
-
-// userActions are the first arguments of .user.
-var userActions = []string{"add", "list", "remove", "revoke", "set", "token"}
-
-// dotUser prints only the text of a new token. All other answers are tables.
-func dotUser(ctx context.Context, s *Shell, args []string) error {
-	if err := oneOf("action", args[0], userActions); err != nil {
-		return err
-	}
-	if args[0] == "add" || args[0] == "token" {
-		return s.copyable(ctx, "user", args)
-	}
-	return s.control(ctx, "user", args...)
 }
 
 // copyable prints only the values of an answer, in every output mode.

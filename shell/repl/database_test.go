@@ -77,6 +77,13 @@ func TestDatabasesAtPrompt(t *testing.T) {
 	enter("create table zulu(x);\nbegin;\ninsert into zulu values(1);\ncommit;\nselect * from zuul;", "rsqld:shop*> insert", "total_changes: 1\n", "did you mean zulu?")
 	enter(".import "+writeFile(t, t.TempDir(), "f.csv", "x\n2\n")+" zulu\n.dump", "VALUES(1,1)", "VALUES(2,", "dumped database shop as of")
 
+	enter(".user add eve\n.user add eve role=admin", "error: ", "binds no user", "error: ", "binds no user")
+	enter(".user add bob --database shop --role read --ttl 90d\n.user set bob --disable\n.token --ttl 7d --learner\n.user list", "\nbob|read|")
+	enter(".user set bob disabled=yes\n.user set bob --disable --enable\n.user token bob ttl=0d\n.user token bob credential=cert",
+		"true or false", "two values", "positive duration", "certificate or token")
+	if said := enter(".user remove bob\n.user list"); strings.Contains(said, "eve|") {
+		t.Errorf("the refused user exists:\n%s", said)
+	}
 	_, token, _ := strings.Cut(enter(".user add ann database=shop"), "database=shop\n")
 	adminShell, adminOut := shell, out
 	shell, out = databaseShell(t, c, driver.Config{Token: strings.Fields(token)[0]})
@@ -84,6 +91,7 @@ func TestDatabasesAtPrompt(t *testing.T) {
 		t.Errorf("a bound user sees\n%s", said)
 	}
 	completes(".use sh", "shop")
+	enter(".database drop shop --yes", "error: ", "to drop a database, a user needs")
 	shell, out = adminShell, adminOut
 
 	other, _ := databaseShell(t, c, admin)

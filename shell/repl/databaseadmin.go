@@ -94,6 +94,11 @@ func (s *Shell) dropDatabase(ctx context.Context, c Client, o databaseOrder) err
 		return errors.New("a drop deletes the database and its users: confirm it with --yes")
 	}
 	users, err := boundUsers(ctx, c, o.name) // first, because only those who may drop a database may list users
+	if denied, is := errors.AsType[*driver.Error](err); is && denied.Class == driver.ClassDenied {
+		renamed := *denied
+		renamed.Message = "access denied: to drop a database, a user needs the role admin and must not be bound"
+		return &renamed
+	}
 	if err != nil {
 		return err
 	}

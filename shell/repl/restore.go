@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,7 +76,7 @@ func (r *restore) name() string {
 	if r.source == userfile.StdinName {
 		return "stdin"
 	}
-	return r.source
+	return cmp.Or(r.shell.RestoreName, r.source)
 }
 
 // prepare creates the file that is sent to the cluster.

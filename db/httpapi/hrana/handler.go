@@ -40,6 +40,8 @@ type Options struct {
 	// Database returns the name of the database of a request. A stream refuses requests for another one than its first. The default
 	// suits a server with one database.
 	Database func(r *http.Request) string
+	// Refresh, if not nil, gives the node a moment to learn of databases that were dropped.
+	Refresh func(context.Context)
 	// Hold takes memory for the decoded body and the response of a request, which have grown to a size in bytes, until the
 	// request ends. The default takes none.
 	Hold func(r *http.Request, size int) error
@@ -125,6 +127,10 @@ func (h *handler) streamOf(w http.ResponseWriter, r *http.Request, body content,
 	state, hasState := strings.CutPrefix(*token, statePrefix)
 	if *token == "" || hasState {
 		if failed = h.streams.admit(h.User(r), body.outline()); failed == nil {
+			// Only the first statement of a session can move to a new database with the same name.
+			if h.Refresh != nil && h.Database(r) != driver.DefaultDatabase && body.outline().writesAfterLocal(level) {
+				h.Refresh(r.Context())
+			}
 			s, failed = h.open(r)
 		}
 	} else {
@@ -273,6 +279,7 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, node uint64, b
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(target)
 			p.Out.Header.Set(forwardHeader, fmt.Sprint(h.Node))
+			p.Out.Header.Set("X-Namespace", h.Database(r)) // the other node gets another host name
 			p.Out.Body, p.Out.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 		},
 		ModifyResponse: func(answer *http.Response) error {

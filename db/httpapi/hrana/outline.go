@@ -4,6 +4,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
@@ -111,6 +112,21 @@ func (o outline) mayChange(within bool) bool {
 			return true
 		default:
 			within = false // OR ROLLBACK and RAISE(ROLLBACK) end a transaction too
+		}
+	}
+	return false
+}
+
+// writesAfterLocal reports whether the requests begin with a statement that may not involve the leader, and may write after it.
+func (o outline) writesAfterLocal(level driver.Level) bool {
+	local := false
+	for statement := range o.statements() {
+		isPragma, isSelect := sqltext.First(statement).Is("pragma"), sqltext.IsSelect(statement)
+		switch {
+		case isPragma, isSelect && (local || level == driver.LevelLocal || level == driver.LevelSession):
+			local = true
+		default:
+			return local
 		}
 	}
 	return false

@@ -44,10 +44,14 @@ func parseUserOptions(args []string) (o userOptions, failed *fault.Error) {
 		case "database":
 			o.database, err = &value, engine.CheckDatabaseName(value)
 		case "credential":
-			o.certificate = value == "certificate"
+			if o.certificate = value == "certificate"; !o.certificate && value != "token" {
+				err = fmt.Errorf("the option credential is certificate or token, not %.64q", value)
+			}
 		case "disabled":
 			disabled := value == "true"
-			o.disabled = &disabled
+			if o.disabled = &disabled; !disabled && value != "false" {
+				err = fmt.Errorf("the option disabled is true or false, not %.64q", value)
+			}
 		default:
 			err = fmt.Errorf("there is no option %.64q of a user", key)
 		}

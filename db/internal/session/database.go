@@ -38,7 +38,7 @@ func (sv *Server) bind(ctx context.Context, account *access.Account, hello *sqlp
 		return binding{}, fault.Forbidden("access denied for %s: the user may use only the database %q", account.Shown(), bound)
 	}
 	if bound == "" && name != engine.DefaultDatabase && hello.DatabaseId == nil {
-		sv.refresh(ctx) // the credential of a bound user exists only together with its database
+		sv.Refresh(ctx) // the credential of a bound user exists only together with its database
 	}
 	d, found, failed := sv.lookUp(ctx, name, hello.DatabaseId)
 	switch {
@@ -56,9 +56,9 @@ func (sv *Server) bind(ctx context.Context, account *access.Account, hello *sqlp
 	return binding{database: d, engine: st.Engine(), store: st}, nil
 }
 
-// refresh gives a follower a moment to catch up, so that a new session does not get a database that has just been dropped and
+// Refresh gives a follower a moment to catch up, so that a new session does not get a database that has just been dropped and
 // created again. It ignores a failure, because reads at level local need no leader.
-func (sv *Server) refresh(ctx context.Context) {
+func (sv *Server) Refresh(ctx context.Context) {
 	if leader, _, _ := sv.replica.Leader(); leader == 0 || leader == sv.self.Node {
 		return
 	}

@@ -95,15 +95,25 @@ func TestArchiveReturnsDroppedDatabase(t *testing.T) {
 	o.run(0, []string{"archive", "list", store}, " created\n")
 	o.run(0, []string{"archive", "verify", store}, "checked the databases default, a, b")
 	o.run(0, restore("--database", "a", "-o", filepath.Join(dir, "new.sqlite")), "others have had its name", "was dropped by entry")
-	o.at(p, restore("--database", "b", "--index", index, "--yes")...)
+	if out := o.at(p, restore("--database", "b", "--index", index, "--yes")...); strings.Contains(out, "another database") {
+		t.Errorf("b was never dropped:\n%s", out)
+	}
 	holds(p, "a", "a1 a2")
 	holds(p, "b", "b1")
 
 	o.at(p, "set", "databases.max=1", "databases.max_bytes=1048576")
 	archivedBy(t, p, store)
 	fresh := New(t, "fresh")
-	o.run(0, restore("--data", fresh.Data), "databases.max=1", "rsqld user add ann --role write --database a")
+	out := o.run(0, restore("--data", fresh.Data), "databases.max=1", "rsqld user add ann --role write --database a")
+	if strings.Contains(out, "user add admin") || strings.Contains(out, "restored.sqlite") {
+		t.Errorf("the output names an existing user or a temporary file:\n%s", out)
+	}
 	holds(fresh.Start(), "a", "a1 a2")
 	holds(fresh, "b", "b1")
 	holds(fresh, "default", "default1")
+
+	if out := o.at(p, restore("--database", "a", "--index", index, "--yes")...); !strings.Contains(out, "the name a belongs to another database now") {
+		t.Errorf("a restore into a reused name says:\n%s", out)
+	}
+	holds(p, "a", "a1")
 }

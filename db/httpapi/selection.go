@@ -1,0 +1,131 @@
+package httpapi
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/rsqld/rsqld/db/driver"
+)
+
+// Clients of libSQL call a database a namespace. The second header contains the name in base64.
+const (
+	namespaceHeader       = "X-Namespace"
+	binaryNamespaceHeader = "X-Namespace-Bin"
+)
+
+// selectedDatabase returns the name of the database in a request, or an empty one if the token selects it. Only the node that
+// has authenticated the user says whether it exists.
+func selectedDatabase(header http.Header) (string, error) {
+	names := slices.Clone(header.Values(namespaceHeader))
+	for _, encoded := range header.Values(binaryNamespaceHeader) {
+		name, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(encoded, "="))
+		if err != nil {
+			return "", badRequest("the header x-namespace-bin is not base64: send the name as x-namespace")
+		}
+		names = append(names, string(name))
+	}
+	switch names = slices.Compact(names); len(names) {
+	case 0:
+		return "", nil
+	case 1:
+		return names[0], checkName(names[0])
+	}
+	return "", badRequest("the request selects both %.100q and %.100q: select one database, by the host name or by x-namespace", names[0], names[1])
+}
+
+// noSelectionKey is set in the context of a request that needs no database.
+type noSelectionKey struct{}
+
+// permitNoSelection returns a handler for a path that uses no data of the database default if a request selects none.
+func permitNoSelection(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), noSelectionKey{}, true)))
+	})
+}
+
+// ignoreSelection returns a handler for a path that does not concern one database.
+func ignoreSelection(next http.Handler) http.Handler {
+	next = permitNoSelection(next)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r = r.Clone(r.Context())
+		r.Header.Del(namespaceHeader)
+		r.Header.Del(binaryNamespaceHeader)
+		next.ServeHTTP(w, r)
+	})
+}
+
+// hostName returns the name in a Host header in its normal form, without the port.
+func hostName(host string) string {
+	if name, _, err := net.SplitHostPort(host); err == nil {
+		host = name
+	}
+	return strings.TrimSuffix(strings.ToLower(host), ".")
+}
+
+// isIP reports whether the result of hostName is an IP address.
+func isIP(host string) bool {
+	_, err := netip.ParseAddr(strings.Trim(host, "[]"))
+	return err == nil
+}
+
+// checkDomains checks Options.DatabaseDomains.
+func checkDomains(domains []string) error {
+	for _, domain := range domains {
+		if name := strings.TrimSuffix(domain, "."); strings.ContainsAny(name, "*:/ ") || slices.Contains(strings.Split(name, "."), "") {
+			return fmt.Errorf("the domain of databases %q is not like db.example.com, with which shop.db.example.com selects shop", domain)
+		}
+	}
+	return nil
+}
+
+// databaseInHost returns the database that the Host header of a request selects, or "". The advertised name of the node selects
+// none, because other members and redirects use it.
+func (a *API) databaseInHost(r *http.Request) string {
+	host := hostName(r.Host)
+	label, rest, _ := strings.Cut(host, ".")
+	inDomain := slices.ContainsFunc(a.options.DatabaseDomains, func(domain string) bool { return hostName(domain) == rest })
+	if !inDomain || isIP(host) || host == hostName(a.node.Address()) {
+		return ""
+	}
+	return label
+}
+
+// checkUnselected refuses a request that got the database default only because it selects none, if it may mean another one.
+func (a *API) checkUnselected(r *http.Request, database string) error {
+	selected := r.Header.Get(namespaceHeader) != "" || r.Header.Get(binaryNamespaceHeader) != ""
+	if selected || database != driver.DefaultDatabase || r.Context().Value(noSelectionKey{}) != nil {
+		return nil
+	}
+	const advice = "use the token of a bound user, or send the header x-namespace"
+	var refusal error
+	switch label := a.databaseLikeHost(r); {
+	case label != "":
+		refusal = badRequest("the host name begins with the name of the database %s, but does not select it: %s, "+
+			"or start the nodes with --http-domain", label, advice)
+	case a.options.RequireDatabase:
+		refusal = badRequest("the request selects no database, which --http-require-database requires: %s", advice)
+	default:
+		return nil
+	}
+	if user, err := a.account(r); err != nil || user.Database != "" { // the token may select default
+		return err
+	}
+	return refusal
+}
+
+// databaseLikeHost returns the first label of the Host header if this node has a database with that name, other than default.
+func (a *API) databaseLikeHost(r *http.Request) string {
+	host := hostName(r.Host)
+	label, _, hasDomain := strings.Cut(host, ".")
+	node, knows := a.node.(interface{ HasDatabaseNamed(string) bool })
+	if !hasDomain || isIP(host) || label == driver.DefaultDatabase || !knows || !node.HasDatabaseNamed(label) {
+		return ""
+	}
+	return label
+}
