@@ -84,29 +84,29 @@ func (n *Node) startArchive() {
 	n.life.Go(func() { u.Run(n.life.Context()) })
 }
 
-// secureArchive uploads a missing snapshot before a leader stops. The wait is limited, because the next leader also does it.
-func (n *Node) secureArchive(ctx context.Context) {
-	u := n.archive.Load()
+// secure uploads a missing snapshot before a leader stops. The wait is limited, because the next leader also does it.
+func (a archived) secure(ctx context.Context) {
+	u := a.archive.Load()
 	if u == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, closeWait)
 	defer cancel()
 	if err := u.Secure(ctx); err != nil {
-		n.log.Warn("the archive may lack a snapshot until a leader runs again", "err", err)
+		a.log.Warn("the archive may lack a snapshot until a leader runs again", "err", err)
 	}
 }
 
-// flushArchive uploads the last entries before the node stops. The wait is limited, because the log keeps them.
-func (n *Node) flushArchive(ctx context.Context) {
-	u := n.archive.Load()
+// flush uploads the last entries before the node stops. The wait is limited, because the log keeps them.
+func (a archived) flush(ctx context.Context) {
+	u := a.archive.Load()
 	if u == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, closeWait)
 	defer cancel()
 	if err := u.Flush(ctx); err != nil {
-		n.log.Warn("the newest entries are not archived until a leader runs again", "err", err)
+		a.log.Warn("the newest entries are not archived until a leader runs again", "err", err)
 	}
 }
 

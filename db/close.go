@@ -17,7 +17,7 @@ const closeWait = 2 * time.Second
 // directory. Acknowledged writes are durable in any case. Later calls wait for the first one and return its result.
 func (n *Node) Close(ctx context.Context) error {
 	return n.close(func() {
-		n.secureArchive(ctx)
+		archived{n}.secure(ctx)
 		led := n.transferLeadership(ctx)
 		brief, cancel := context.WithTimeout(ctx, closeWait)
 		defer cancel()
@@ -25,7 +25,7 @@ func (n *Node) Close(ctx context.Context) error {
 		if !led { // a preferred leader may have received the leadership meanwhile
 			n.transferLeadership(ctx)
 		}
-		n.flushArchive(ctx)
+		archived{n}.flush(ctx)
 	})
 }
 
