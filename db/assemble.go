@@ -104,7 +104,7 @@ func (n *Node) assembleView() {
 	})
 	n.cluster = cluster.New(cluster.Config{
 		Databases: n.databases, Disk: n.disk, Endpoint: n.endpoint, Life: n.life, Measured: n.measured,
-		Replica: n.replica, Self: n.self, Version: Version, NoLeaderWait: n.config.NoLeaderWait,
+		Replica: n.replica, Self: n.self, Version: Version, NoLeaderWait: n.config.NoLeaderWait, TransactionTime: n.config.TransactionTime,
 		Timeout: n.config.Timeout,
 	})
 	n.peers = cluster.NewPeers(cluster.PeersConfig{
@@ -165,7 +165,7 @@ func (n *Node) assembleService() {
 		Access: n.access, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Databases: n.databases,
 		Disk: n.disk, Life: n.life, Log: n.log, Measured: n.measured, Memory: n.memory, OnControl: n.onControl,
 		Progress: n.progress, Replica: n.replica, Self: n.self, Stores: n.stores, Tracer: n.tracer, Version: Version,
-		MaxReaders: n.config.MaxReaders, MaxStatements: n.config.MaxStatements, SlowStatement: n.config.SlowStatement,
+		MaxStatements: n.config.MaxStatements, SlowStatement: n.config.SlowStatement,
 	})
 	n.report = report.New(report.Config{
 		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Databases: n.databases,

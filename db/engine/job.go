@@ -12,6 +12,8 @@ type Job struct {
 	Unlimited bool
 	// Steps counts the steps of SQLite's virtual machine while the work runs.
 	Steps atomic.Int64
+	// Queued reports that a trial waits for its place or its reader.
+	Queued atomic.Bool
 }
 
 type jobKey struct{}
@@ -29,6 +31,12 @@ func jobOf(ctx context.Context) *Job {
 
 func (j *Job) unlimited() bool { return j != nil && j.Unlimited }
 
+func (j *Job) setQueued(is bool) {
+	if j != nil {
+		j.Queued.Store(is)
+	}
+}
+
 func (j *Job) add(steps int64) {
 	if j != nil {
 		j.Steps.Add(steps)
@@ -44,7 +52,16 @@ func (e *Engine) limitRead(ctx context.Context, exceeded error) (context.Context
 	}
 	limit := e.ReaderTimeout()
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= limit {
-		return ctx, func() {}
+		if e.set == nil || !e.set.HasSeveral() {
+			return ctx, func() {}
+		}
+		// Long entries postpone a default deadline, and context.WithTimeout would rely on it.
+		ctx, cancel := context.WithCancelCause(ctx)
+		timer := time.AfterFunc(limit, func() { cancel(exceeded) })
+		return ctx, func() {
+			timer.Stop()
+			cancel(nil)
+		}
 	}
 	return context.WithTimeoutCause(ctx, limit, exceeded)
 }

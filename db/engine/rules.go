@@ -54,7 +54,7 @@ const (
 	scheduledVerification rule = 4
 	// resetDatabases: a named database can be replaced by an empty one, which lets a restore replace a damaged one.
 	resetDatabases rule = 4
-	// databaseSettings: a database can override the setting sql.foreign_keys.
+	// databaseSettings: a database can have the settings sql.foreign_keys and sql.long_jobs.
 	databaseSettings rule = 4
 	// limitedContent: the limit of a database counts only its content and lets deletions pass, see sizelimit.go. Stored
 	// results have their own bound, and expire also if there are few entries.
