@@ -57,6 +57,7 @@ var floors = map[string]int{
 	"/db/userfile":             6,
 	"/shell/internal/textfile": 7,
 	"/shell/internal/tabular":  6,
+	"/shell/internal/lifetime": 5,
 	"/internal/size":           5,
 	"/db/memory":               5,
 	"/db/metric":               6,
@@ -85,6 +86,7 @@ var floors = map[string]int{
 
 	"/transport/client":           50,
 	"/transport/internal/sqlconn": 45,
+	"/transport/internal/names":   40,
 
 	"/db/internal/admin":   69,
 	"/db/internal/report":  68,

@@ -21,9 +21,9 @@ func (c *Conn) connect(ctx context.Context) error {
 	}
 	routes := c.connector.routes
 	addresses, reserved := routes.plan(c.address)
-	g, err := c.connector.search(ctx, ConnectTimeout, addresses, c.resumption())
+	g, err := c.connector.search(ctx, toConnect, addresses, c.resumption())
 	if c.leaveDropped(err) {
-		g, err = c.connector.search(ctx, ConnectTimeout, addresses, c.resumption())
+		g, err = c.connector.search(ctx, toConnect, addresses, c.resumption())
 	}
 	if err == nil {
 		c.adopt(g)
@@ -45,7 +45,7 @@ func (c *Conn) adopt(g *greeting) {
 		c.session, c.storedAt = g.welcome.Session, time.Now()
 	}
 	c.node, c.product = g.welcome.Node, g.welcome.Product
-	c.database.name, c.database.id, c.database.pinned = cmp.Or(g.welcome.Database, DefaultDatabase), g.welcome.DatabaseId, true
+	c.database.enter(cmp.Or(g.welcome.Database, DefaultDatabase), g.welcome.DatabaseId)
 	c.recount(c.position())
 }
 
@@ -78,7 +78,7 @@ func (c *Conn) move(ctx context.Context, addresses ...string) bool {
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 		defer cancel()
 	}
-	g, err := c.connector.search(ctx, GreetTimeout, addresses, c.resumption())
+	g, err := c.connector.search(ctx, toMove, addresses, c.resumption())
 	if err == nil {
 		c.adopt(g)
 	}
