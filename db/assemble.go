@@ -16,6 +16,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/member"
 	"github.com/rsqld/rsqld/db/internal/report"
 	"github.com/rsqld/rsqld/db/internal/session"
+	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/trust"
 	"github.com/rsqld/rsqld/db/internal/verify"
@@ -53,16 +54,17 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 				n.log.Warn("the addresses of the members were not saved, so the next start needs DNS", "err", err)
 			}
 		},
-		Seed:       n.config.seed(),
-		JoinSecret: n.secret,
-		OnCloned:   n.stopClone,
-		Now:        n.config.Clock,
-		OnClock:    n.clocks.Receive,
-		Age:        n.databases.Age,
-		OnAge:      n.onAge,
-		Space:      n.space.Local,
-		OnSpace:    n.space.SetPeer,
-		OnSession:  n.onSession, OnJoin: n.onJoin, OnKey: n.onKey, OnSnapshot: n.onSnapshot,
+		SessionPool: func(size int) transport.SessionPool { return share.NewSessionPool(size) },
+		Seed:        n.config.seed(),
+		JoinSecret:  n.secret,
+		OnCloned:    n.stopClone,
+		Now:         n.config.Clock,
+		OnClock:     n.clocks.Receive,
+		Age:         n.databases.Age,
+		OnAge:       n.onAge,
+		Space:       n.space.Local,
+		OnSpace:     n.space.SetPeer,
+		OnSession:   n.onSession, OnJoin: n.onJoin, OnKey: n.onKey, OnSnapshot: n.onSnapshot,
 	})
 	if err != nil {
 		return errors.Join(fmt.Errorf("opening the endpoint: %w", err), log.Close(), conn.Close())

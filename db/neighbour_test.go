@@ -14,8 +14,8 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/sqlite"
-	"github.com/rsqld/rsqld/internal/share"
 	"github.com/rsqld/rsqld/testcluster/whole"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/identity"

@@ -58,7 +58,7 @@ var floors = map[string]int{
 	"/shell/internal/textfile": 7,
 	"/shell/internal/tabular":  6,
 	"/shell/internal/lifetime": 5,
-	"/internal/size":           5,
+	"/db/internal/size":        5,
 	"/db/memory":               5,
 	"/db/metric":               6,
 	"/db/watch":                6,
@@ -106,7 +106,7 @@ var floors = map[string]int{
 	"/db/internal/pipe":    62,
 	"/db/internal/fault":   61,
 
-	"/internal/share":       4,
+	"/db/internal/share":    4,
 	"/db/internal/filecopy": 5,
 	"/db/internal/spelling": 5,
 	"/db/internal/vector":   6,

@@ -48,6 +48,8 @@ type Config struct {
 	// Logger receives state changes and refusals. Nil discards them.
 	Logger *slog.Logger
 	Limits Limits
+	// SessionPool returns the pool for the sessions of all users. By default they get its places in the order of their arrival.
+	SessionPool func(size int) SessionPool
 	// Memory is the budget for large requests and answers. Nil means no limit.
 	Memory *memory.Account
 

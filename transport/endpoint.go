@@ -119,7 +119,7 @@ func Listen(config Config) (*Endpoint, error) {
 	for _, b := range []*buffers{&e.buffers, &e.texts} {
 		b.limit, b.wait, b.memory = limits.UserBytes, limits.UserBytesWait, config.Memory
 	}
-	e.counters.sessions = newQuota(limits.Sessions, limits.UserSessions, limits.AdminSessions)
+	e.counters.sessions = newQuota(limits.Sessions, limits.UserSessions, limits.AdminSessions, config.SessionPool)
 	e.links.Store(new(map[raft.ID]*link))
 	e.SetIdentity(config.Identity)
 	if err := e.listen(); err != nil {

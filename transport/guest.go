@@ -5,8 +5,6 @@ import (
 	"net"
 	"sync/atomic"
 	"time"
-
-	"github.com/rsqld/rsqld/internal/share"
 )
 
 // Guest applies the limits of an Endpoint for users to a session. Its client may be connected to another server, such as
@@ -35,7 +33,7 @@ func (g *Guest) Admit(user string, admin bool) error {
 	if g.remote == nil || g.user != "" {
 		return nil
 	}
-	taken, err := g.endpoint.counters.sessions.acquire(share.NewUser(user, g.database), admin)
+	taken, err := g.endpoint.counters.sessions.acquire(sessionUser{user, g.database}, admin)
 	if err != nil {
 		g.endpoint.counters.turnedAway.Add(1)
 		return err

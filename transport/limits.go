@@ -11,8 +11,8 @@ import (
 // comment.
 type Limits struct {
 	// Sessions is the maximum number of SQL sessions of clients, and UserSessions that of one user. The last
-	// AdminSessions are reserved for administrators. Further sessions are refused with an Error frame of class busy, except
-	// for the first 16 of a user, for which there are an eighth more places.
+	// AdminSessions are reserved for administrators. Further sessions are refused with an Error frame of class busy, unless
+	// Config.SessionPool has a reserve.
 	// Defaults: 10,000, half of Sessions, and 16 but at most a quarter of Sessions.
 	Sessions, UserSessions, AdminSessions int
 	// UserBytes is the maximum size of all large requests and answers of one user in memory (see SmallFrame). Further

@@ -1,23 +1,20 @@
 package transport
 
 import (
-	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/rsqld/rsqld/internal/share"
 )
 
-// One user cannot use all sessions of a node, two cannot keep a third one out, and the last ones are reserved for administrators.
+// One user cannot use all sessions of a node, and the last ones are reserved for administrators.
 func TestPlacesOfUsers(t *testing.T) {
 	limits := Limits{}.withDefaults()
-	const total, admins, minimum = 10_000, 16, 16
-	q := newQuota(limits.Sessions, limits.UserSessions, limits.AdminSessions)
+	const total, admins = 10_000, 16
+	q := newQuota(limits.Sessions, limits.UserSessions, limits.AdminSessions, nil)
 	var taken []place
 	take := func(user string, admin bool, count int) {
 		t.Helper()
 		for range count {
-			p, err := q.acquire(share.NewUser(user, ""), admin)
+			p, err := q.acquire(sessionUser{name: user}, admin)
 			if err != nil {
 				t.Fatalf("%s is refused after %d: %v", user, q.used, err)
 			}
@@ -26,7 +23,7 @@ func TestPlacesOfUsers(t *testing.T) {
 	}
 	refuses := func(user string, admin bool, why string) {
 		t.Helper()
-		_, err := q.acquire(share.NewUser(user, ""), admin)
+		_, err := q.acquire(sessionUser{name: user}, admin)
 		if err == nil || !strings.Contains(err.Error(), why) || !strings.Contains(err.Error(), "close some, or use another node") {
 			t.Errorf("%s gets one more, or reads %v, want %q", user, err, why)
 		}
@@ -34,12 +31,6 @@ func TestPlacesOfUsers(t *testing.T) {
 	take("shop", false, total/2)
 	refuses("shop", false, "(limit user_sessions)")
 	take("blog", false, total/2-admins)
-	refuses("blog", false, "(limit admin_sessions): shop holds 5000, blog holds 4984 (pool sessions)")
-	take("wiki", false, minimum)
-	refuses("wiki", false, "(limit admin_sessions)")
-	for i := range (total-admins)/8 - minimum {
-		take(fmt.Sprint("user", i), false, 1)
-	}
 	refuses("late", false, "(limit admin_sessions)")
 	take("ann", true, admins)
 	refuses("ann", true, "(limit sessions)")
@@ -50,7 +41,7 @@ func TestPlacesOfUsers(t *testing.T) {
 	for _, p := range taken {
 		q.release(p)
 	}
-	if q.taken() != 0 || len(q.by) != 0 || q.pool.Used() != 0 || q.reserved != 0 {
+	if q.taken() != 0 || len(q.by) != 0 || q.pool.(*firstCome).free != total-admins || q.reserved != 0 {
 		t.Errorf("%d places of %d users are left", q.taken(), len(q.by))
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/sqlite"
-	"github.com/rsqld/rsqld/internal/share"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/snapshot"
 )

@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/sqltext"
-	"github.com/rsqld/rsqld/internal/share"
 )
 
 // classifier compiles statements to determine their classes. It caches the results by text for one version of the

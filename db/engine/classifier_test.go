@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rsqld/rsqld/internal/share"
+	"github.com/rsqld/rsqld/db/internal/share"
 )
 
 // Long texts wait for each other, and a cancelled one stops waiting. Short texts, and the reads of others, do not wait

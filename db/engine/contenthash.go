@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
-	"github.com/rsqld/rsqld/internal/share"
 )
 
 // storedTables returns the tables and, for each, a query for its stored content in the order of its own key (NOT

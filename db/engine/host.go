@@ -3,7 +3,7 @@ package engine
 import (
 	"sync/atomic"
 
-	"github.com/rsqld/rsqld/internal/share"
+	"github.com/rsqld/rsqld/db/internal/share"
 )
 
 // host contains what all databases of a node share: its limits, its applier, and whether its content may be used.

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/sqlite"
-	"github.com/rsqld/rsqld/internal/share"
 	"github.com/rsqld/rsqld/raft"
 )
 

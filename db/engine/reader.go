@@ -9,8 +9,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/sqlite"
-	"github.com/rsqld/rsqld/internal/share"
 )
 
 // readers contains the connections for reads. They are opened on demand and reused. Two numbers are limited separately:

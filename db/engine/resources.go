@@ -6,8 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/sqlite"
-	"github.com/rsqld/rsqld/internal/share"
 )
 
 // DefaultMaxTempBytes is the default of Config.MaxTempBytes (--temp-max-bytes).

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/sqlite"
-	"github.com/rsqld/rsqld/internal/share"
 )
 
 // needsMemory needs more than the least budget has, and needsFiles 20 MB in a sort.

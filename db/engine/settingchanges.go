@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rsqld/rsqld/internal/size"
+	"github.com/rsqld/rsqld/db/internal/size"
 )
 
 // ChangedSettings returns the settings whose values are not the defaults.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/sqlite"
-	"github.com/rsqld/rsqld/internal/share"
 )
 
 // maxTrials is the size of the pool of trials.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/rsqld/rsqld/internal/size"
+	"github.com/rsqld/rsqld/db/internal/size"
 )
 
 // codeNoDatabase is the code of an error that says that a database does not exist.

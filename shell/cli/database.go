@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/rsqld/rsqld/internal/size"
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
@@ -59,7 +59,7 @@ func (o databaseOptions) line(args []string) ([]string, error) {
 	case action == "limit" && len(args) < 3:
 		return nil, usageError("a database and a size are required; usage: rsqld database limit NAME SIZE|off")
 	case action == "limit":
-		_, err = size.ParseLimit(args[2])
+		_, err = engine.ParseSizeLimit(args[2])
 	case len(args) < 2:
 		return nil, usageError("no database given; usage: rsqld database %s NAME", action)
 	case len(args) > 2:
@@ -67,7 +67,7 @@ func (o databaseOptions) line(args []string) ([]string, error) {
 	case action == "drop" && o.yes:
 		line = append(line, "--yes")
 	case o.maxSize != "":
-		_, err = size.ParseLimit(o.maxSize)
+		_, err = engine.ParseSizeLimit(o.maxSize)
 		line = append(line, "--max-size", o.maxSize)
 	}
 	if err == nil {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/userfile"
-	"github.com/rsqld/rsqld/internal/size"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
@@ -221,7 +221,7 @@ type byteSize int64
 
 // Set implements pflag.Value.
 func (s *byteSize) Set(text string) error {
-	n, err := size.Parse(text)
+	n, err := engine.ParseSize(text)
 	if err == nil {
 		*s = byteSize(n)
 	}

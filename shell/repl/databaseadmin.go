@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/internal/size"
+	"github.com/rsqld/rsqld/db/engine"
 )
 
 // databaseActions are the first arguments of .database.
@@ -55,7 +55,7 @@ func parseDatabaseOrder(args []string) (o databaseOrder, err error) {
 	}
 	o.name = words[0]
 	if err = CheckDatabaseName(o.name); err == nil && sizes != nil {
-		o.maxBytes, err = size.ParseLimit(sizes[0])
+		o.maxBytes, err = engine.ParseSizeLimit(sizes[0])
 	}
 	return o, err
 }

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/rsqld/rsqld/internal/size"
+	"github.com/rsqld/rsqld/db/engine"
 )
 
 // sink is a destination of results.
@@ -226,7 +226,7 @@ func dotMaxBytes(_ context.Context, s *Shell, args []string) error {
 		s.maxBytes = 0
 		return nil
 	}
-	limit, err := size.ParseLimit(args[0])
+	limit, err := engine.ParseSizeLimit(args[0])
 	if err != nil {
 		return err
 	}

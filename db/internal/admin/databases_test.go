@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/internal/share"
+	"github.com/rsqld/rsqld/db/internal/share"
 )
 
 // Arguments that are accepted have a valid name and the number that they spell, and never drop the default database.

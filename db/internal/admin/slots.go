@@ -5,7 +5,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
-	"github.com/rsqld/rsqld/internal/share"
+	"github.com/rsqld/rsqld/db/internal/share"
 )
 
 // maxSharedExports is the size of the pool of backups and dumps. Those of unbound administrators do not count.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/sqlite"
-	"github.com/rsqld/rsqld/internal/share"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 

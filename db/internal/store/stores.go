@@ -16,8 +16,8 @@ import (
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/measure"
+	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/internal/task"
-	"github.com/rsqld/rsqld/internal/share"
 	"github.com/rsqld/rsqld/raft/replica"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/fault"
-	"github.com/rsqld/rsqld/internal/share"
+	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
 )

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-var repository = os.DirFS("../..")
+var repository = os.DirFS("../../..")
 
 func TestManualListsAllPools(t *testing.T) {
 	page, err := fs.ReadFile(repository, "docs/limits.md")
