@@ -54,7 +54,7 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 				n.log.Warn("the addresses of the members were not saved, so the next start needs DNS", "err", err)
 			}
 		},
-		SessionPool: func(size int) transport.SessionPool { return share.NewSessionPool(size) },
+		SessionPool: func(size int) transport.SessionPool { return share.New(share.Sessions, int64(size)).ForSessions() },
 		Seed:        n.config.seed(),
 		JoinSecret:  n.secret,
 		OnCloned:    n.stopClone,

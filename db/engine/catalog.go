@@ -72,6 +72,9 @@ func newCatalog(all []Database) *catalog {
 
 // restrict returns the catalog of those databases that have a mark.
 func (c *catalog) restrict(marks map[DatabaseID]Chain) *catalog {
+	if len(c.all) == 0 { // it is that of a named database, whose file has taken the place of default
+		return onlyDefault
+	}
 	return newCatalog(slices.DeleteFunc(slices.Clone(c.all), func(d Database) bool {
 		_, exists := marks[d.ID]
 		return !exists

@@ -47,6 +47,7 @@ func (s *Set) checkPlace(id DatabaseID, g generation, file *state) (complete raf
 	switch at := file.base.Applied; {
 	case at.Index == mark.Index && file.chain != mark,
 		at.Index > complete && at.Index <= position,
+		id == DefaultID && len(file.databases().all) == 0,
 		id != DefaultID && (file.cluster != s.root.Cluster() || at.Index < raft.Index(id)),
 		at.Index != mark.Index && s.isOfOther(at, id):
 		return 0, foreignError(g, at.Index)

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"sync"
 	"sync/atomic"
+
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // A named database whose file is damaged, missing or wrong has an outage on this node. Its engine refuses all use, and the Set
@@ -79,8 +81,8 @@ func (o *outageTable) change(f func(map[DatabaseID]*OutageError)) {
 			outage.endAttempt()
 		}
 	}
-	for id := range all {
-		if (*before)[id] == nil {
+	for id, outage := range all {
+		if (*before)[id] != outage && !outage.WasTried() {
 			notify(o.begun)
 		}
 	}
@@ -93,7 +95,7 @@ func (o *outageTable) end(id DatabaseID) {
 // Outage returns the outage of a database, or nil. A file is checked when it is opened, so one that was not used may have none yet.
 func (s *Set) Outage(id DatabaseID) *OutageError { return s.outages.of(id) }
 
-// OutageBegun returns a channel that holds a signal when an outage has begun. It is for one receiver.
+// OutageBegun returns a channel that holds a signal when an outage has begun or is retried. It is for one receiver.
 func (s *Set) OutageBegun() <-chan struct{} { return s.outages.begun }
 
 // beginOutage stops the use of a named database, and returns its outage.
@@ -115,10 +117,10 @@ func (s *Set) newOutage(id DatabaseID, cause error) *OutageError {
 	return &OutageError{Database: d, Cause: cause, tried: make(chan struct{})}
 }
 
-// contain begins an outage if an error shows that the file of a named database is damaged, and then returns the outage. It
-// returns other errors unchanged.
+// contain begins an outage if an error shows that the file of a named database is damaged or may not be written, and then
+// returns the outage. It returns other errors unchanged.
 func (m *membership) contain(err error) error {
-	if _, inDoubt := errors.AsType[*DoubtError](err); m.id == DefaultID || inDoubt || !Damaged(err) {
+	if _, inDoubt := errors.AsType[*DoubtError](err); m.id == DefaultID || inDoubt || !Damaged(err) && sqliteCode(err) != sqlite.CodeReadOnly {
 		return err
 	}
 	return m.set.beginOutage(m.id, err)
@@ -133,13 +135,24 @@ func (s *Set) Refute(doubt *DoubtError) bool {
 	return doubt.database != DefaultID
 }
 
-// SetLost ends an attempt to repair a database. lost reports that neither the log nor any voter can help.
-func (s *Set) SetLost(id DatabaseID, lost bool) {
+// SetLost ends the attempt to repair a database that has begun with an outage. lost reports that neither the log nor any voter can help.
+func (s *Set) SetLost(o *OutageError, lost bool) {
 	s.outages.change(func(all map[DatabaseID]*OutageError) {
-		if o := all[id]; o != nil {
+		if id := o.Database.ID; all[id] == o {
 			all[id] = &OutageError{o.Database, o.Cause, lost, o.tried}
 		}
 	})
+}
+
+// Retry forgets the result of the attempts to repair a database, and returns its outage, or nil.
+func (s *Set) Retry(id DatabaseID) (o *OutageError) {
+	s.outages.change(func(all map[DatabaseID]*OutageError) {
+		if old := all[id]; old != nil {
+			o = &OutageError{Database: old.Database, Cause: old.Cause, tried: make(chan struct{})}
+			all[id] = o
+		}
+	})
+	return o
 }
 
 // DamageOf returns the cause of the outage of a database, or else the damage that a read has found in it, or nil.

@@ -292,3 +292,33 @@ func TestOldDefaultIsRepaired(t *testing.T) {
 	noError(t, x.s.RepairDefault(t.Context()))
 	x.wantHealed()
 }
+
+// The file of a named database in the place of default quarantines the node until a snapshot replaces it.
+func TestNamedFileAsDefault(t *testing.T) {
+	t.Parallel()
+	x := newAccident(t)
+	noError(t, overwrite(x.s.root.file(), x.s.files().first(x.b).file()))
+	x.start()
+	wantIs(t, x.s.Check(DefaultID), ErrQuarantined)
+	image := imageOf(t, x.twin)
+	noError(t, x.s.Restore(image.Meta(), image))
+	x.wantHealed()
+}
+
+// A file that SQLite refuses to write ends only its database, which does not count as lost.
+func TestUnwritableFile(t *testing.T) {
+	t.Parallel()
+	x := newAccident(t)
+	file := x.s.files().first(x.a).file()
+	content, err := os.ReadFile(file)
+	noError(t, err)
+	content[formatOffset] = 9 // the version that a writer needs
+	noError(t, os.WriteFile(file, content, 0o600))
+	x.start()
+	x.write()
+	if err := x.s.Repair(t.Context(), x.a, true); x.s.Outage(x.a) == nil || err == nil || Damaged(err) {
+		t.Fatalf("the outage is %v, and the repair returns %v", x.s.Outage(x.a), err)
+	}
+	x.receiveCopy()
+	x.wantHealed()
+}

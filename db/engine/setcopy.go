@@ -24,7 +24,7 @@ func (s *Set) CopyOf(ctx context.Context, id DatabaseID) (*snapshot.Image, error
 	}
 	image, err := e.copyForPeer(ctx)
 	if o, is := errors.AsType[*OutageError](err); is {
-		return nil, errors.Join(damagef("%v", o), o.Cause)
+		return nil, fmt.Errorf("%v: %w", o, o.Cause)
 	}
 	return image, err
 }

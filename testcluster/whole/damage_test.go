@@ -121,3 +121,22 @@ func TestPowerFailsWithinRepair(t *testing.T) {
 		})
 	}
 }
+
+// TestRestoreAsksAgain proves that a restore does not empty a database that has become intact since it was given up.
+func TestRestoreAsksAgain(t *testing.T) {
+	t.Parallel()
+	Run(t, Options{Nodes: 1, Databases: []string{"a"}}, func(c *Cluster) {
+		n, client := c.Node(1), c.ClientWith(driver.Config{Database: "a"})
+		backup, err := client.Backup()
+		c.must(errors.Join(err, client.Do(Single, patience)))
+		id, image := n.DatabaseID("a"), n.Image()
+		loseEverywhere(c, "a")
+		if _, err := client.Query("select * from t"); err == nil {
+			c.Error("the database is not lost")
+		}
+		time.Sleep(200 * time.Second) // the attempts are now far apart
+		n.Damage(Older, id, 0, image)
+		_, err = client.Upload(backup, 0)
+		c.must(errors.Join(err, client.Do(Latest, patience), client.Restore(backup, nil)))
+	})
+}

@@ -138,7 +138,7 @@ func (c *caller) upload(ctx context.Context, term raft.Term, args []string) (*se
 	if len(args) > 2 {
 		offset, piece, failed := f.ParsePiece(args[2:])
 		if failed == nil {
-			failed = c.resetLost(ctx, term)
+			failed = c.resetLost(ctx, term, f.Size)
 		}
 		if failed == nil {
 			failed = uploads.Prepare(ctx, term, f)
@@ -158,19 +158,31 @@ func (c *caller) upload(ctx context.Context, term raft.Term, args []string) (*se
 	return &session.Table{Columns: []string{"have"}, Rows: [][]any{{have}}}, nil
 }
 
-// resetLost replaces the session's database by an empty one if no node has an intact copy, because an upload needs a file.
-func (c *caller) resetLost(ctx context.Context, term raft.Term) *fault.Error {
-	ad, d := c.admin, c.session.Database()
-	if c.session.Store().AwaitUsable(ctx) == nil {
+// resetLost replaces the session's database by an empty one if no node has an intact copy, because an upload needs a file. It asks
+// the voters again, because one may have got a copy since.
+func (c *caller) resetLost(ctx context.Context, term raft.Term, fileBytes int64) *fault.Error {
+	ad, st := c.admin, c.session.Store()
+	d, _ := ad.databases.Lookup(c.session.Database().Name)
+	if d.ID != c.session.Database().ID || ad.databases.Outage(d.ID) == nil {
 		return nil
 	}
-	release, failed := c.session.Store().Uploads().Claim()
+	release, failed := st.Uploads().Claim()
 	if failed != nil {
 		return failed
 	}
 	defer release()
+	if outage := ad.databases.Retry(d.ID); outage != nil {
+		select {
+		case <-outage.Tried():
+		case <-ctx.Done():
+			return fault.Ended(ctx)
+		}
+	}
 	if outage := ad.databases.Outage(d.ID); outage == nil || !outage.Lost {
-		return c.session.Store().RefuseQuarantined()
+		return st.RefuseQuarantined()
+	}
+	if limit := ad.report.MaxBytes(d); limit > 0 && fileBytes > limit {
+		return fault.TooLarge("the file has %d bytes, and the database may have %d: raise its limit with `rsqld database limit`", fileBytes, limit)
 	}
 	ad.log.Warn("a restore empties a database that no node has intact", "node", ad.self.Node, "database", d.Name, "client", c.session.Account.Name)
 	return ad.stores.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_ResetDatabase{

@@ -53,8 +53,8 @@ type Repairer struct {
 type attempt struct {
 	at    time.Time
 	delay time.Duration
-	// served reports that the database had no outage.
-	served bool
+	// members is the index of the configuration at the last attempt.
+	members raft.Index
 }
 
 // NewRepairer returns a Repairer. It starts no goroutine.
@@ -81,9 +81,9 @@ func (rp *Repairer) repairAll(ctx context.Context) {
 	before := rp.attempts
 	rp.attempts = make(map[engine.DatabaseID]attempt)
 	for _, d := range rp.Databases.DamagedDatabases() {
-		a := before[d.ID]
-		if outage := rp.Databases.Outage(d.ID); outage != nil && a.served {
-			a = attempt{} // the outage is new
+		a, members := before[d.ID], rp.Replica.Status().ConfigurationIndex
+		if outage := rp.Databases.Outage(d.ID); outage != nil && !outage.WasTried() || a.members != members {
+			a = attempt{}
 		}
 		if !time.Now().Before(a.at) {
 			err := rp.repair(ctx, d)
@@ -91,7 +91,7 @@ func (rp *Repairer) repairAll(ctx context.Context) {
 				continue
 			}
 			delay := min(max(2*a.delay, healInterval), maxRepairRetry)
-			a = attempt{at: time.Now().Add(delay), delay: delay, served: rp.Databases.Outage(d.ID) == nil}
+			a = attempt{at: time.Now().Add(delay), delay: delay, members: members}
 			rp.Log.Warn("a damaged database cannot be repaired now", "node", rp.Self, "database", d.Name, "retry", delay, "err", err)
 		}
 		rp.attempts[d.ID] = a
@@ -103,7 +103,8 @@ func (rp *Repairer) repair(ctx context.Context, d engine.Database) error {
 	configuration := rp.Replica.Status().Configuration
 	donors := slices.DeleteFunc(slices.Clone(configuration.Voters), func(id raft.ID) bool { return id == rp.Self })
 	isAlone := len(donors) == 0 && configuration.Voter(rp.Self)
-	hasOutage := rp.Databases.Outage(d.ID) != nil
+	outage := rp.Databases.Outage(d.ID)
+	hasOutage := outage != nil
 	var own error
 	if hasOutage {
 		if own = rp.Databases.Repair(ctx, d.ID, isAlone); own == nil {
@@ -124,7 +125,9 @@ func (rp *Repairer) repair(ctx context.Context, d engine.Database) error {
 		isLost = isLost && isAnswer && refused.Code == sqlite.CodeCorrupt
 		errs = append(errs, fmt.Errorf("node %d: %w", donor, err))
 	}
-	if rp.Databases.SetLost(d.ID, isLost); !hasOutage && rp.dismiss(ctx, d.ID) {
+	if hasOutage {
+		rp.Databases.SetLost(outage, isLost)
+	} else if rp.dismiss(ctx, d.ID) {
 		return nil
 	}
 	return cmp.Or(errors.Join(errs...), rp.Databases.DamageOf(d.ID))

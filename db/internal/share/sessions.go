@@ -5,8 +5,8 @@ import "errors"
 // SessionPool is the pool of the kind Sessions as a transport.SessionPool.
 type SessionPool struct{ pool *Pool }
 
-// NewSessionPool returns a pool with size places.
-func NewSessionPool(size int) SessionPool { return SessionPool{New(Sessions, int64(size))} }
+// ForSessions returns a pool for the transport.
+func (p *Pool) ForSessions() SessionPool { return SessionPool{p} }
 
 // Take gives a user a place until Free. If there is none, holders says who has them.
 func (p SessionPool) Take(user, database string) (holders string, ok bool) {
