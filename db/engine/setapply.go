@@ -232,6 +232,11 @@ func (s *Set) applyBarrier(entry decodedEntry) ([]raft.Result, error) {
 			return nil, err
 		}
 	}
+	if s.root.Applied() < entry.ID.Index { // an error has followed the commit, so the new state is not published
+		if _, err := s.root.Base(); err != nil {
+			return nil, err
+		}
+	}
 	o := s.applier.ahead[entry.ID.Index]
 	if !s.root.committed.Load().hasCatalog() {
 		return []raft.Result{o.result}, s.endLedger()

@@ -411,3 +411,20 @@ func FuzzImage(f *testing.F) {
 		}
 	})
 }
+
+// A database is created although default has committed its entry and has failed before it could read its new catalog.
+func TestCreationAfterFailure(t *testing.T) {
+	t.Parallel()
+	s, l, _, _ := twoDatabases(t, Config{})
+	id, before := l.create("c"), s.root.committed.Load()
+	entry, err := decodeEntry(l.entries[id-1])
+	noError(t, errors.Join(err, s.applyGroup([]decodedEntry{entry})))
+	s.root.abandon()
+	s.root.committed.Store(before)
+	l.in(id, "create table t(v)")
+	l.changeSetting(SettingMaxRows, "1000")
+	l.applySet(s)
+	if tables := rowsOf(t, engineOf(t, s, id), "select name from sqlite_schema"); tables != "t" {
+		t.Errorf("the database has the tables %q", tables)
+	}
+}

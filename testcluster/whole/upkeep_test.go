@@ -66,6 +66,7 @@ func TestNamedDatabasesAreRepaired(t *testing.T) {
 		check("a crash", n)
 
 		n.Stop()
+		c.isDamaged = true
 		c.must(os.RemoveAll(filepath.Dir(n.namedFiles()[0])))
 		n.Start()
 		check("the loss of a file", n)
