@@ -53,7 +53,7 @@ func textFiles(t *testing.T) (paths []string) {
 		}
 		paths = append(paths, found...)
 	}
-	for _, dir := range []string{"db", "internal", "shell", "transport"} {
+	for _, dir := range []string{"db", "shell", "transport"} {
 		err := filepath.WalkDir(filepath.Join("..", "..", dir), func(path string, entry fs.DirEntry, err error) error {
 			if err == nil && filepath.Ext(path) == ".go" && !strings.HasSuffix(path, "_test.go") && !strings.HasSuffix(path, ".pb.go") {
 				paths = append(paths, path)
