@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	cdppage "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 )
 
@@ -77,8 +78,10 @@ func TestSessionState(t *testing.T) {
 
 	b.answers("begin", "")
 	duplicate := newTab(t, b.ctx)
-	duplicate.do(chromedp.Navigate(n.url + "console/icon.svg"))
-	evaluate[bool](duplicate, `Object.assign(sessionStorage, `+evaluate[string](b, "JSON.stringify(sessionStorage)")+`), true`)
+	inherit := cdppage.AddScriptToEvaluateOnNewDocumentParams{Source: `Object.assign(sessionStorage, ` + evaluate[string](b, "JSON.stringify(sessionStorage)") + `)`}
+	if _, err := chromedp.Call(duplicate.ctx, cdppage.AddScriptToEvaluateOnNewDocument, inherit); err != nil {
+		t.Fatal(err)
+	}
 	duplicate.do(chromedp.Navigate(n.url))
 	duplicate.until(`document.querySelector("#tables a")`)
 	duplicate.answers(values, "1|0|0|0|0")
