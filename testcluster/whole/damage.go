@@ -51,7 +51,7 @@ func (n *Node) Damage(how Damage, id, other uint64, image string) {
 // checkDamage reports a violation if a node has found a damaged database although no test has damaged one. Its repair would hide
 // that the node has lost a write.
 func (c *Cluster) checkDamage() {
-	if !c.isDamaged && strings.Contains(c.History.String(), "a database is damaged") {
+	if !c.isDamaged && strings.Contains(c.History.String(), `msg="a database is damaged`) {
 		c.Error("violation: a node has found a damaged database")
 	}
 }
