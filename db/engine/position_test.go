@@ -28,3 +28,18 @@ func TestReadReportsItsEntry(t *testing.T) {
 		t.Errorf("a snapshot, a read with rows and one without report %v, want %d", got, want)
 	}
 }
+
+// The commit does not repeat an EXPLAIN, so later statements must not see its effect on changes().
+func TestExplainKeepsCounters(t *testing.T) {
+	t.Parallel()
+	e, _ := withTable(t, Config{})
+	tx, err := e.Begin(SessionValues{}, StepOptions{})
+	noError(t, err)
+	defer tx.Kill(ErrClosed)
+	for _, text := range []string{"insert into t values(1)", "explain delete from t", "insert into t select json('invalid') where changes() <> 1"} {
+		r, _, err := tx.Run(t.Context(), StepOptions{}, text, new(Arguments))
+		if noError(t, err); r.Rows != nil {
+			noError(t, r.Rows.Close())
+		}
+	}
+}

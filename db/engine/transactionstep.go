@@ -18,10 +18,12 @@ import (
 func (t *Transaction) run(ctx context.Context, w *writer, o StepOptions, text string, args *Arguments) (r StepResult, rest string, err error) {
 	w.stepContext(t.time, o.Seed)
 	// A PRAGMA takes effect when it is compiled, also behind EXPLAIN or before a syntax error. Only a step may keep that effect.
-	deferred, steps := w.conn.DeferForeignKeys(), len(t.steps)
+	// EXPLAIN of a write also resets changes(), and the commit does not repeat it.
+	deferred, counters, steps := w.conn.DeferForeignKeys(), w.conn.Counters(), len(t.steps)
 	defer func() {
 		if len(t.steps) == steps {
 			w.conn.SetDeferForeignKeys(deferred && !w.conn.Autocommit())
+			w.conn.SetCounters(counters)
 		}
 	}()
 	stmt, rest, err := w.users.prepare(text)
