@@ -23,6 +23,8 @@ func (t *Transaction) run(ctx context.Context, w *writer, o StepOptions, text st
 	defer func() {
 		if len(t.steps) == steps {
 			w.conn.SetDeferForeignKeys(deferred && !w.conn.Autocommit())
+		}
+		if len(t.steps) == steps && !r.Wrote {
 			w.conn.SetCounters(counters)
 		}
 	}()
