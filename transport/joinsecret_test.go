@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -31,9 +32,9 @@ func knows(secret identity.Secret) func(*Config) {
 func TestJoinSecret(t *testing.T) {
 	r := newRealm(t)
 	right, wrong := joinSecret(t, "right"), joinSecret(t, "wrong")
-	requests := 0
+	var requests atomic.Int32
 	answering := joining(func(context.Context, *joinpb.JoinRequest, []byte) *joinpb.JoinAnswer {
-		requests++
+		requests.Add(1)
 		return &joinpb.JoinAnswer{Node: 2}
 	})
 	n := r.start(1, answering, knows(right), func(c *Config) { c.Limits.FailedLogins = 2 })
@@ -48,8 +49,8 @@ func TestJoinSecret(t *testing.T) {
 			t.Errorf("got %v, %v, want %q", answer, err, test.says)
 		}
 	}
-	if requests != 2 {
-		t.Errorf("%d requests were answered instead of 2", requests)
+	if requests.Load() != 2 {
+		t.Errorf("%d requests were answered instead of 2", requests.Load())
 	}
 	without := r.start(2, answering)
 	if _, err := Ask(timeout(t), without.address(), right, newJoin(), DialOptions{}); !errors.Is(err, ErrSecret) || !strings.Contains(err.Error(), "without --join-secret") {
