@@ -60,9 +60,8 @@
 // the newest one.
 //
 // A page that the disk cannot read counts as damage if it may hold a durable record. After the last record it holds
-// none if a marker follows that record, or if the position of the next record is readable and empty. Open then
-// overwrites the page. Otherwise the end of the log is unknown, and Repair refuses. Files are read before they are
-// reused, because a partial write to an unreadable page fails.
+// none if a marker follows that record. Open then overwrites the page. Otherwise the end of the log is unknown, and
+// Repair refuses. Files are read before they are reused, because a partial write to an unreadable page fails.
 //
 // Repair creates a valid log from a damaged one. Each record contains the id of the previous entry and the complete
 // hard state, so the records after the damage remain usable. Repair needs no entries that the state machine has applied

@@ -329,7 +329,7 @@ func (w *WAL) checkEnd(s *segment, b []byte) error {
 			return damage
 		}
 	}
-	if !w.marked && s.mayHide(b, w.tip.number+1) {
+	if !w.marked && s.mayHide(int64(len(b))) {
 		damage.Err = errUnread
 		return damage
 	}

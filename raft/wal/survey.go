@@ -184,11 +184,10 @@ func (v *survey) read(i int) error {
 	}
 	limit := min(s.limit(), int64(len(b)))
 	v.readRecords(s, b[:limit])
-	number := v.tip.number
 	v.readSecondMarker(s, b[limit:], newest)
 	if newest {
 		v.checkRest(s, b[:limit], whole)
-		v.checkEnd(s, b[:limit], number)
+		v.checkEnd(s, limit)
 	}
 	return nil
 }
@@ -337,12 +336,9 @@ func (v *survey) checkRest(s *surveyedSegment, b []byte, whole bool) {
 	}
 }
 
-// checkEnd checks whether unreadable pages may contain records after the last valid one of the newest segment. number
-// is the number of that record. If the log has other damage, only the first marker proves the end: an empty position
-// after the last record does not.
-func (v *survey) checkEnd(s *surveyedSegment, b []byte, number uint64) {
-	doubtful := v.damage != nil && s.unread.overlaps(s.end, int64(len(b)))
-	if !s.marked && (doubtful || s.mayHide(b, number+1)) {
+// checkEnd checks whether unreadable pages may contain records after the last valid one of the newest segment.
+func (v *survey) checkEnd(s *surveyedSegment, limit int64) {
+	if !s.marked && s.mayHide(limit) {
 		v.addDamage(s, s.end, 0, errUnread)
 		v.endUnknown = fmt.Errorf("%s at offset %d: %w, and it may contain the newest records", s.name, s.end, errUnread)
 	}

@@ -68,15 +68,14 @@ func unreadable(err error) bool {
 	return slices.ContainsFunc(unreadErrors, func(code error) bool { return errors.Is(err, code) })
 }
 
-// mayHide reports whether an unreadable page may contain the record with the given number, which follows the last one
-// of the segment. b is the part of the segment for records. Records have no gaps: if the position of the next record is
-// readable and contains none, no later record was written.
-func (s *segment) mayHide(b []byte, number uint64) bool {
-	if int64(len(b))-s.end < 2*recordHeader {
+// mayHide reports whether an unreadable page may contain records after the last valid one of a segment that has no
+// marker there. An empty position after that record proves nothing: a disk that fails in one page may have lost the
+// content of another one.
+func (s *segment) mayHide(limit int64) bool {
+	if limit-s.end < 2*recordHeader {
 		return false // no space for a record and its marker
 	}
-	length := max(recordHeader, tornLength(b[s.end:], s.placed(s.end), number))
-	return s.unread.overlaps(s.end, s.end+length)
+	return s.unread.overlaps(s.end, limit)
 }
 
 // overwrite writes the unreadable pages of a segment, so that the disk remaps them before records are written there. The

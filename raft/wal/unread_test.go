@@ -107,6 +107,28 @@ func outcome(t *testing.T, files *disk) string {
 	return fmt.Sprintf("%s, repaired up to %d, lost up to %d", says, done.Last.Index, done.Lost.Index)
 }
 
+// A damaged record looks like the end of the log if the records after it are in an unreadable page.
+func TestUnreadAfterDamage(t *testing.T) {
+	for name, harm := range map[string]func(record []byte){
+		"a bit of the header": func(record []byte) { record[24] ^= 1 },
+		"a bit of an entry":   func(record []byte) { record[len(record)-1] ^= 1 },
+		"zeros":               func(record []byte) { clear(record) },
+	} {
+		files := newDisk(1)
+		w := create(t, files)
+		const size, record = 920, 1024 // four records fill a page
+		mustAppendMany(t, w, 1, 6, size)
+		closeLog(t, w)
+		files = files.settled()
+		file := files.live[files.segments()[0]]
+		harm(file.live[2*page-record : 2*page])
+		file.unread = map[int]bool{2: true}
+		if got, want := outcome(t, files), "damaged from entry 4 on, end unknown"; got != want {
+			t.Errorf("%s: %s, want %s", name, got, want)
+		}
+	}
+}
+
 // TestUnreadAnywhere proves that an unreadable page never hides an acknowledged record, whether the newest records have
 // a marker, are incomplete, or neither. If the log opens, all its pages are writable.
 func TestUnreadAnywhere(t *testing.T) {
