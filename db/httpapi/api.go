@@ -148,7 +148,8 @@ func (a *API) libsqlRoutes() {
 
 // rqliteRoutes registers the API of rqlite.
 func (a *API) rqliteRoutes() {
-	options := rqlite.Options{Session: a.session, HTTPAddress: a.httpAddress, Hold: holdAnswer, Logger: a.log}
+	options := rqlite.Options{Session: a.session, HTTPAddress: a.httpAddress, Selection: a.selection, Hold: holdAnswer,
+		Logger: a.log}
 	if node, limits := a.node.(interface{ MaxStatements() int }); limits {
 		options.MaxStatements = node.MaxStatements()
 	}

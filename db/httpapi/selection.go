@@ -96,9 +96,15 @@ func (a *API) databaseInHost(r *http.Request) string {
 	return label
 }
 
+// selection reports whether a request selects a database by a header or by its host name, and whether by the latter.
+func (a *API) selection(r *http.Request) (selected, byHost bool) {
+	byHost = a.databaseInHost(r) != ""
+	return byHost || r.Header.Get(namespaceHeader) != "" || r.Header.Get(binaryNamespaceHeader) != "", byHost
+}
+
 // checkUnselected refuses a request that got the database default only because it selects none, if it may mean another one.
 func (a *API) checkUnselected(r *http.Request, database string) error {
-	selected := r.Header.Get(namespaceHeader) != "" || r.Header.Get(binaryNamespaceHeader) != ""
+	selected, _ := a.selection(r)
 	if selected || database != driver.DefaultDatabase || r.Context().Value(noSelectionKey{}) != nil {
 		return nil
 	}
@@ -107,7 +113,7 @@ func (a *API) checkUnselected(r *http.Request, database string) error {
 	switch label := a.databaseLikeHost(r); {
 	case label != "":
 		refusal = badRequest("the host name begins with the name of the database %s, but does not select it: %s, "+
-			"or start the nodes with --http-domain", label, advice)
+			"or start the nodes with --http-domain DOMAIN and use the name %[1]s.DOMAIN", label, advice)
 	case a.options.RequireDatabase:
 		refusal = badRequest("the request selects no database, which --http-require-database requires: %s", advice)
 	default:
@@ -122,9 +128,12 @@ func (a *API) checkUnselected(r *http.Request, database string) error {
 // databaseLikeHost returns the first label of the Host header if this node has a database with that name, other than default.
 func (a *API) databaseLikeHost(r *http.Request) string {
 	host := hostName(r.Host)
-	label, _, hasDomain := strings.Cut(host, ".")
+	label, _, _ := strings.Cut(host, ".")
 	node, knows := a.node.(interface{ HasDatabaseNamed(string) bool })
-	if !hasDomain || isIP(host) || label == driver.DefaultDatabase || !knows || !node.HasDatabaseNamed(label) {
+	if host == "localhost" || isIP(host) || label == driver.DefaultDatabase {
+		return ""
+	}
+	if !knows || !node.HasDatabaseNamed(label) {
 		return ""
 	}
 	return label

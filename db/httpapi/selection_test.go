@@ -13,9 +13,11 @@ import (
 )
 
 func TestSelectionByHost(t *testing.T) {
-	s := serve(t, db.Config{}, httpapi.Options{DatabaseDomains: []string{"DB.test"}, Hosts: []string{"shop.db.test", "shop.old.test", "node.old.test"}})
+	s := serve(t, db.Config{}, httpapi.Options{DatabaseDomains: []string{"DB.test"},
+		Hosts: []string{"shop.db.test", "shop.old.test", "node.old.test", "shop", "node"}})
 	admin := s.control("user", "add", "operator", "role=admin")
 	s.control("database", "create", "shop")
+	s.control("database", "create", "localhost")
 	for _, name := range []string{"default", "shop"} {
 		s.write(admin, name, "create table t(a)", "insert into t values('row of "+name+"')")
 	}
@@ -45,6 +47,10 @@ func TestSelectionByHost(t *testing.T) {
 		expect("shop.old.test", ofShop, http.StatusOK, "row of shop")
 		expect("shop.old.test", ofDefault, http.StatusOK, "row of default")
 		expect("node.old.test", admin, http.StatusOK, "row of default")
+		expect("shop:4001", admin, http.StatusBadRequest, "does not select it")
+		expect("shop", ofShop, http.StatusOK, "row of shop")
+		expect("node", admin, http.StatusOK, "row of default")
+		expect("localhost", admin, http.StatusOK, "row of default")
 	}
 	for _, path := range []string{"/metrics", "/v1/databases", "/v1/user"} {
 		s.expect("GET", path, at("shop.old.test", admin, ""), http.StatusOK, "")
@@ -109,6 +115,46 @@ func TestFollowerFindsRecreatedDatabase(t *testing.T) {
 			control("database", "drop", "shop")
 			control("database", "create", "shop")
 			send(r[0], r[1], r[2:]...)
+		}
+	})
+}
+
+// A follower sends no client to an address at which its request would use another database.
+func TestAddressesKeepSelection(t *testing.T) {
+	whole.Start(t, whole.Options{}, func(c *whole.Cluster) {
+		t, leader := c.T, c.Node(1)
+		rows, err := leader.Control("user", "add", "app")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := leader.Control("database", "create", "shop"); err != nil {
+			t.Fatal(err)
+		}
+		leader.DB().SetHTTPAddress("https://192.0.2.1:4001")
+		api, err := httpapi.New(c.Node(2).DB(), httpapi.Options{DatabaseDomains: []string{"db.test"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer api.Close()
+		expect := func(url, body string, status int, part string, pairs ...string) {
+			t.Helper()
+			r, w := httptest.NewRequest("POST", url, nil), httptest.NewRecorder()
+			if body == "" {
+				r.Method = "GET"
+			}
+			with(rows[0][0].(string), body, pairs...)(r)
+			if api.ServeHTTP(w, r); w.Code != status || !strings.Contains(w.Header().Get("Location")+w.Body.String(), part) {
+				t.Errorf("%s %v: %d %v %s", url, pairs, w.Code, w.Header(), w.Body)
+			}
+		}
+		const query = "http://localhost/db/query?redirect&q=select+a+from+t"
+		expect("http://shop.db.test/db/execute?redirect", `["create table t as select 777 a"]`, http.StatusOK, "results")
+		expect(query, "", http.StatusOK, "777", "x-namespace", "shop")
+		expect(query, "", http.StatusOK, "777", "x-namespace-bin", "c2hvcA")
+		expect(query, "", http.StatusMovedPermanently, "http://192.0.2.1:4001/db/query")
+		for _, path := range []string{"/nodes", "/leader"} {
+			expect("http://shop.db.test:81"+path, "", http.StatusOK, `"api_addr":"http://shop.db.test:81"`)
+			expect("http://localhost"+path, "", http.StatusOK, `"api_addr":"http://192.0.2.1:4001"`)
 		}
 	})
 }

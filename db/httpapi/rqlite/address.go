@@ -12,8 +12,9 @@ import (
 )
 
 // redirectToLeader sends the client to the leader, unless this node leads, a read needs no leader, or the leader serves no HTTP.
+// A request that selects a database stays too: a URL cannot contain the selection, and a proxy may have added its header.
 func (c *call) redirectToLeader() (moved bool, err error) {
-	if c.level == driver.LevelLocal {
+	if selected, _ := c.Selection(c.request); selected || c.level == driver.LevelLocal {
 		return false, nil
 	}
 	leader, err := c.ask("leader")

@@ -51,8 +51,11 @@ func (c *call) selectMembers(keep func(member) bool) ([]member, error) {
 	}
 	members = slices.DeleteFunc(members, func(m member) bool { return !keep(m) })
 	var asking sync.WaitGroup
+	_, byHost := c.Selection(c.request)
 	for i := range members {
 		switch m := &members[i]; {
+		case byHost && (m.Reachable || m.id == c.conn.Node()): // clients send their next requests to this address
+			m.API = c.url(c.request.Host)
 		case m.id == c.conn.Node():
 			m.API = c.ownURL(m.Address)
 		case m.Reachable:

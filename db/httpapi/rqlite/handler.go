@@ -32,6 +32,9 @@ type Options struct {
 	// HTTPAddress returns the base URL of the HTTP server of another member. If it is nil, each node is taken to serve HTTP at the
 	// port of its address.
 	HTTPAddress func(ctx context.Context, node uint64) (string, error)
+	// Selection reports whether a request selects its database by other means than its credential, and whether its host name does.
+	// The address of another node would lose this selection. The default reports none.
+	Selection func(r *http.Request) (selected, byHost bool)
 	// Hold takes memory for a decoded body as for a text of a size in bytes, until the request ends. The default takes none.
 	Hold func(r *http.Request, size int) error
 	// MaxStatements is the maximum number of elements in the array of a body. The default is the highest that a node permits.
@@ -46,6 +49,9 @@ func New(o Options) http.Handler {
 	o.MaxStatements = cmp.Or(o.MaxStatements, command.MaxStatements)
 	if o.Hold == nil {
 		o.Hold = func(*http.Request, int) error { return nil }
+	}
+	if o.Selection == nil {
+		o.Selection = func(*http.Request) (bool, bool) { return false, false }
 	}
 	return &handler{Options: o, started: time.Now()}
 }
