@@ -46,9 +46,32 @@ const lostAndFound = "lost+found"
 
 func (d directory) path(name string) string { return filepath.Join(d.root, filepath.FromSlash(name)) }
 
+// checkMissing returns err, unless it says that path does not exist and the cause is a symbolic link without a target. Objects may
+// exist behind such a link, so the error for it does not wrap [fs.ErrNotExist].
+func checkMissing(path string, err error) error {
+	if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
+		if _, missing := os.Stat(path); !errors.Is(missing, fs.ErrNotExist) {
+			break
+		}
+		if target, notLink := os.Readlink(path); notLink == nil {
+			return fmt.Errorf("%s is a symbolic link to %s, which does not exist: mount or create it", path, target)
+		}
+	}
+	return err
+}
+
+// stat is like os.Stat, with the error of checkMissing.
+func stat(path string) (fs.FileInfo, error) {
+	info, err := os.Stat(path)
+	return info, checkMissing(path, err)
+}
+
 func (d directory) Put(_ context.Context, name string, content []byte) error {
 	path := d.path(name)
-	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	dir := filepath.Dir(path)
@@ -77,22 +100,18 @@ func (d directory) Put(_ context.Context, name string, content []byte) error {
 }
 
 func (d directory) Get(_ context.Context, name string) ([]byte, error) {
-	return os.ReadFile(d.path(name))
+	content, err := os.ReadFile(d.path(name))
+	return content, checkMissing(d.path(name), err)
 }
 
 // List follows symbolic links, as Put and Get do.
 func (d directory) List(ctx context.Context, prefix string) ([]Object, error) {
-	if _, err := os.Stat(d.root); errors.Is(err, fs.ErrNotExist) {
-		if target, err := os.Readlink(d.root); err == nil {
-			return nil, fmt.Errorf("%s is a symbolic link to %s, which does not exist: mount or create it", d.root, target)
-		}
-	}
 	return d.list(ctx, strings.TrimSuffix(prefix, "/"), nil)
 }
 
 // list returns the object with a name, or the objects below it. above contains the directories that lead to it.
 func (d directory) list(ctx context.Context, name string, above []fs.FileInfo) (found []Object, err error) {
-	info, err := os.Stat(d.path(name))
+	info, err := stat(d.path(name))
 	switch {
 	case errors.Is(err, fs.ErrNotExist): // nothing was stored there yet, or it was deleted meanwhile
 		return nil, nil
@@ -104,7 +123,7 @@ func (d directory) list(ctx context.Context, name string, above []fs.FileInfo) (
 		return nil, nil
 	}
 	entries, err := os.ReadDir(d.path(name))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err = checkMissing(d.path(name), err); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	for _, entry := range entries {
@@ -121,7 +140,7 @@ func (d directory) list(ctx context.Context, name string, above []fs.FileInfo) (
 }
 
 func (d directory) Delete(_ context.Context, name string) error {
-	if err := os.Remove(d.path(name)); !errors.Is(err, fs.ErrNotExist) {
+	if err := checkMissing(d.path(name), os.Remove(d.path(name))); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
