@@ -61,6 +61,7 @@ func (e *Endpoint) logPeerFailure(id raft.ID, address net.Addr, err error) {
 		return // Config.OnCloned reports ErrCloned
 	}
 	kind, level := err.Error(), slog.LevelWarn
+	answer, _ := errors.AsType[*names.AnswerError](err)
 	switch {
 	case errors.As(err, new(*conflict)):
 		kind, level = "cloned", slog.LevelError
@@ -68,6 +69,8 @@ func (e *Endpoint) logPeerFailure(id raft.ID, address net.Addr, err error) {
 		kind = "unresolved"
 	case errors.As(err, new(*blockedError)):
 		kind = "blocked"
+	case errors.Is(err, ErrUnreachable) && answer != nil && len(answer.Former) > 0:
+		kind = "moved"
 	case errors.Is(err, ErrUnreachable):
 		kind, level = "unreachable", slog.LevelInfo // the peer may not have been started yet
 	case errors.As(err, new(*mismatch)), errors.Is(err, ErrRefused):

@@ -11,7 +11,7 @@ import (
 )
 
 // KnownAddresses contains the IP addresses at which members were reached, by their address with a name (host:port). The most recent
-// one is first. An Endpoint dials them while DNS is slow or fails.
+// one is first. An Endpoint dials them while DNS is slow, fails or is wrong.
 type KnownAddresses map[string][]netip.Addr
 
 // recall fills the book with the addresses of an earlier process.
@@ -33,6 +33,15 @@ func (e *Endpoint) rememberOrigin(p *peer, l *link) {
 	if _, port, err := net.SplitHostPort(address); err == nil && isUDP && port == strconv.Itoa(origin.Port) {
 		e.names.Remember(address, origin.AddrPort().Addr())
 		e.noteReached()
+	}
+}
+
+// logWrongAnswer logs if a member was reached at an address that DNS does not give for its name.
+func (e *Endpoint) logWrongAnswer(member raft.ID, address string, reached net.Addr) {
+	at, isUDP := reached.(*net.UDPAddr)
+	if answer := e.names.Answer(address); isUDP && answer != nil && !slices.Contains(answer, at.AddrPort().Addr().Unmap()) {
+		e.log.Warn("a peer answers at a remembered address, not where DNS says: check the record", "node", e.self, "peer", member,
+			"address", address, "dns", answer, "remembered", at.IP)
 	}
 }
 

@@ -56,6 +56,21 @@ func TestMemberIsFoundWithoutDNSAfterRestart(t *testing.T) {
 	one.awaitConnected(2)
 }
 
+func TestMemberIsFoundDespiteWrongAnswer(t *testing.T) {
+	t.Parallel()
+	r := newRealm(t)
+	two := r.start(2)
+	one := r.start(1, func(c *Config) {
+		c.Known = KnownAddresses{two.named(): {loopback}}
+		c.resolver = func(context.Context, string) ([]netip.Addr, error) {
+			return []netip.Addr{netip.MustParseAddr("127.0.9.9")}, nil
+		}
+	})
+	one.SetPeers(map[raft.ID]string{2: two.named()})
+	one.awaitConnected(2)
+	r.logs.await(t, "WARN", "DNS", "127.0.9.9", "remembered=127.0.0.1")
+}
+
 func TestOriginOfMemberIsRemembered(t *testing.T) {
 	r := newRealm(t)
 	saved := make(chan KnownAddresses, 1)

@@ -40,6 +40,23 @@ func (e *LookupError) Error() string {
 
 func (e *LookupError) Unwrap() error { return e.Err }
 
+// AnswerError means that no address of a name has connected, although DNS has answered.
+type AnswerError struct {
+	Host   string
+	Answer []netip.Addr
+	Former []netip.Addr // worked before, and are not in Answer
+	Err    error        // of the attempts
+}
+
+func (e *AnswerError) Error() string {
+	if len(e.Former) == 0 {
+		return fmt.Sprintf("%v (DNS resolves %q to %v)", e.Err, e.Host, e.Answer)
+	}
+	return fmt.Sprintf("%v (DNS resolves %q to %v, and %v worked before: check the record)", e.Err, e.Host, e.Answer, e.Former)
+}
+
+func (e *AnswerError) Unwrap() error { return e.Err }
+
 var errPending = errors.New("no name server has answered yet")
 
 // Book contains what is known about names. It is safe for concurrent use.
@@ -106,6 +123,16 @@ func (b *Book) Worked(address string) []netip.Addr {
 	return nil
 }
 
+// Answer returns the addresses of the last lookup of address that succeeded.
+func (b *Book) Answer(address string) []netip.Addr {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if e := b.entries[address]; e != nil {
+		return slices.Clone(e.answer)
+	}
+	return nil
+}
+
 // begin returns the running lookup of an address, which it starts if necessary, and the addresses to try without its answer.
 func (b *Book) begin(address, host string) (*lookup, []netip.Addr) {
 	b.mu.Lock()
@@ -148,8 +175,12 @@ func ordered(answer, worked []netip.Addr) []netip.Addr {
 		}
 	}
 	all := union(four, six)
-	first := slices.DeleteFunc(slices.Clone(worked), func(ip netip.Addr) bool { return !slices.Contains(all, ip) })
-	return union(first, all)
+	return union(without(worked, without(worked, all)), all)
+}
+
+// without returns a new slice with the addresses of a that are not in b.
+func without(a, b []netip.Addr) []netip.Addr {
+	return slices.DeleteFunc(slices.Clone(a), func(ip netip.Addr) bool { return slices.Contains(b, ip) })
 }
 
 // union returns a new slice with the addresses of a and then those of b, each once.

@@ -17,12 +17,16 @@ const (
 	// patience is the age up to which a lookup is awaited after all known addresses have failed. It is short, because these
 	// addresses are probably right, and the caller tries them again.
 	patience = time.Second
+	// answerLead is the time for which only the addresses in an answer are tried, unless all of them fail earlier. It is longer than
+	// stagger, so that a former address that is near does not win against a new one that is far.
+	answerLead = 500 * time.Millisecond
 )
 
 // Dial calls dial for the addresses of host:port, also in parallel, and returns the first connection. It passes further ones to
 // discard. dial must return when its context ends, and its connection must not depend on that context.
 //
-// The error contains the failures of all addresses, and a [LookupError] if DNS gave no answer.
+// The error contains the failures of all addresses, and a [LookupError] if DNS gave no answer. Otherwise it is an
+// [AnswerError].
 func Dial[C any](ctx context.Context, b *Book, address string, dial func(context.Context, netip.AddrPort) (C, error),
 	discard func(C),
 ) (none C, err error) {
@@ -41,7 +45,8 @@ func Dial[C any](ctx context.Context, b *Book, address string, dial func(context
 	if len(known) == 0 && !await(ctx, l) {
 		return none, failures{&LookupError{host, errPending}, context.Cause(ctx)}
 	}
-	r := &race[C]{host: host, port: uint16(port), dial: dial, waiting: known, results: make(chan result[C])}
+	r := &race[C]{host: host, port: uint16(port), dial: dial, waiting: known, worked: b.Worked(address),
+		results: make(chan result[C])}
 	ctx, cancel := context.WithCancel(ctx)
 	won, err := r.run(ctx, l)
 	cancel()
@@ -73,6 +78,7 @@ type race[C any] struct {
 	port uint16
 	dial func(context.Context, netip.AddrPort) (C, error)
 
+	worked         []netip.Addr
 	waiting, tried []netip.Addr
 	running        int
 	results        chan result[C]
@@ -84,11 +90,14 @@ type result[C any] struct {
 	err  error
 }
 
-// run tries the waiting addresses until one succeeds. The answer of l replaces them when it arrives.
+// run tries the waiting addresses until one succeeds. The answer of l replaces them when it arrives, and the addresses that
+// worked follow it.
 func (r *race[C]) run(ctx context.Context, l *lookup) (result[C], error) {
 	var failed failures
 	var unresolved error = &LookupError{r.host, errPending}
 	answered := l.done
+	var former []netip.Addr // worked, and are not in the answer
+	var leadOver <-chan time.Time
 	next := time.NewTimer(stagger - time.Since(l.begun))
 	defer next.Stop()
 	for answered != nil || r.running > 0 || len(r.waiting) > 0 {
@@ -101,8 +110,11 @@ func (r *race[C]) run(ctx context.Context, l *lookup) (result[C], error) {
 		case <-answered:
 			answered, unresolved = nil, l.err
 			if l.err == nil {
-				r.waiting = union(r.tried, l.answer)[len(r.tried):]
+				r.waiting, former = without(l.answer, r.tried), without(r.worked, l.answer)
+				leadOver = time.After(answerLead)
 			}
+		case <-leadOver:
+			r.waiting = without(union(r.waiting, former), r.tried)
 		case <-next.C:
 		case one := <-r.results:
 			r.running--
@@ -115,18 +127,18 @@ func (r *race[C]) run(ctx context.Context, l *lookup) (result[C], error) {
 		case <-ended:
 			answered = nil
 		}
+		if r.running == 0 && len(r.waiting) == 0 {
+			r.waiting = without(former, r.tried)
+		}
 		if len(r.waiting) > 0 {
 			r.startNext(ctx)
 			next.Reset(stagger)
 		}
 	}
-	if unresolved != nil {
-		failed = append(failed, unresolved)
+	if unresolved == nil {
+		return result[C]{}, &AnswerError{r.host, l.answer, former, failed}
 	}
-	if len(failed) == 1 {
-		return result[C]{}, failed[0]
-	}
-	return result[C]{}, failed
+	return result[C]{}, append(failed, unresolved)
 }
 
 func (r *race[C]) startNext(ctx context.Context) {
