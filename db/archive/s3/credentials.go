@@ -99,8 +99,11 @@ func search(cc *credentials.CredContext, file string) found {
 		return found{err: fmt.Errorf("%s: role_arn is not supported; use a profile with credential_process, or AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE", where)}
 	case p.settings["aws_access_key_id"] != "" && p.settings["aws_secret_access_key"] != "":
 		keys := credentials.Value{AccessKeyID: p.settings["aws_access_key_id"], SecretAccessKey: p.settings["aws_secret_access_key"],
-			SessionToken: p.settings["aws_session_token"], SignerType: credentials.SignatureV4}
+			SessionToken: cmp.Or(p.settings["aws_session_token"], p.settings["aws_security_token"]),
+			SignerType:   credentials.SignatureV4}
 		return found{source: &profileKeys{credentials.Static{Value: keys}}, value: keys}
+	case p.settings["aws_access_key_id"] != "": // the client would take the secret from the other file
+		return found{err: fmt.Errorf("%s: aws_access_key_id and aws_secret_access_key must both be set in one file, as key = value", where)}
 	case p.usesProcess():
 		return retrieve(cc, &process{command: p.settings["credential_process"]}, where, "the credential_process prints no keys")
 	case file != "" || p.hasCredentials():

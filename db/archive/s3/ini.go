@@ -2,6 +2,7 @@ package s3
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"gopkg.in/ini.v1"
@@ -19,24 +20,70 @@ var iniOptions = ini.LoadOptions{
 const guard = "\x00"
 
 var (
-	setting = regexp.MustCompile(`^([ \t]*[\w.-]+[ \t]*[=:])[ \t]*(.*)$`)
-	comment = regexp.MustCompile(`[ \t][#;].*|^[#;]([ \t].*)?$`)
+	setting = regexp.MustCompile(`^([\w.-]+)[ \t]*[=:][ \t]*(.*)$`)
+	comment = regexp.MustCompile(`[ \t][#;]|^[#;]([ \t]|$)`)
 )
 
-// protectValues removes the comments after values, and adds the guards.
+// protectValues removes the comments after values, and adds the guards. Only nested lines keep their indentation: they follow a
+// setting without a value, and are indented further than it.
 func protectValues(text []byte) []byte {
 	lines := strings.Split(string(text), "\n")
-	for i, line := range lines {
-		parts := setting.FindStringSubmatch(strings.TrimSuffix(line, "\r"))
-		if parts == nil {
+	parent := -1 // the indentation of the setting without a value, if there is one
+	for i, indented := range lines {
+		line := strings.TrimLeft(indented, " \t")
+		indent := len(indented) - len(line)
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' || line[0] == ';' {
+			lines[i] = ""
 			continue
 		}
-		lines[i] = parts[1]
-		if value := comment.ReplaceAllString(parts[2], ""); value != "" {
-			lines[i] += guard + value
+		empty := false
+		if parts := setting.FindStringSubmatch(line); parts != nil {
+			value := cutComment(parts[1], parts[2])
+			if line, empty = parts[1]+"=", value == ""; !empty {
+				line += guard + value
+			}
 		}
+		switch {
+		case parent >= 0 && indent > parent && line[0] != '[':
+			line = " " + line
+		case empty:
+			parent = indent
+		default:
+			parent = -1
+		}
+		lines[i] = line
 	}
 	return []byte(strings.Join(lines, "\n"))
+}
+
+// cutComment returns a value without its comment. None begins inside a word of a command, or between enclosing quotation marks.
+func cutComment(key, value string) string {
+	isCommand := strings.EqualFold(key, "credential_process")
+	for _, at := range comment.FindAllStringIndex(value, -1) {
+		before := value[:at[0]]
+		var quoted bool
+		if isCommand {
+			words, err := splitCommand(before + " x")
+			quoted = err != nil || words[len(words)-1] != "x"
+		} else if quote := value[:1]; quote == `"` || quote == "'" {
+			quoted = strings.Count(before, quote) == 1 && strings.Contains(value[at[0]:], quote)
+		}
+		if !quoted {
+			return before
+		}
+	}
+	return value
+}
+
+// findSections returns the sections of a kind, such as profile, that have a name. The name may be quoted.
+func findSections(content *ini.File, kind, name string) (found []*ini.Section) {
+	for _, section := range content.Sections() {
+		words, err := splitCommand(section.Name())
+		if section.Name() == kind+" "+name || err == nil && slices.Equal(words, []string{kind, name}) {
+			found = append(found, section)
+		}
+	}
+	return found
 }
 
 // plainValue returns a value without its guard, and without quotation marks that enclose it.

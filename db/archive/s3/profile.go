@@ -57,25 +57,44 @@ func awsFile(variable, name string) string {
 	return os.Getenv(variable)
 }
 
-// add adds the settings in a file. Those for S3 alone have precedence.
+// keySettings are valid only together, so all of them come from one section.
+var keySettings = []string{"aws_access_key_id", "aws_secret_access_key", "aws_session_token", "aws_security_token"}
+
+// add adds the settings in a file.
 func (p *profile) add(content *ini.File) {
-	for _, name := range []string{p.name, "profile " + p.name} {
-		section, err := content.GetSection(name)
-		if err != nil {
-			continue // it has none
+	if section, err := content.GetSection(p.name); err == nil {
+		p.addSection(content, section)
+	}
+	for _, section := range findSections(content, "profile", p.name) {
+		p.addSection(content, section)
+	}
+}
+
+// addSection adds the settings in a section of a file. Those for S3 alone have precedence.
+func (p *profile) addSection(content *ini.File, section *ini.Section) {
+	p.exists = true
+	values := section.KeysHash()
+	_, hasKeys := values["aws_access_key_id"]
+	for _, key := range keySettings {
+		if hasKeys {
+			delete(p.settings, key)
+		} else if p.settings["aws_access_key_id"] != "" {
+			delete(values, key)
 		}
-		p.exists = true
-		for key, value := range section.KeysHash() {
-			p.settings[key] = plainValue(value)
-			if key == "credential_process" { // its quotation marks enclose words
-				p.settings[key] = strings.TrimPrefix(value, guard)
-			}
+	}
+	for key, value := range values {
+		p.settings[key] = plainValue(value)
+		if key == "credential_process" { // its quotation marks enclose words
+			p.settings[key] = strings.TrimPrefix(value, guard)
 		}
-		services := content.Section("services " + p.settings["services"])
-		for _, line := range append(section.Key("s3").NestedValues(), services.Key("s3").NestedValues()...) {
-			key, value, _ := strings.Cut(line, "=")
-			p.settings[strings.ToLower(strings.TrimSpace(key))] = plainValue(value)
-		}
+	}
+	nested := section.Key("s3").NestedValues()
+	for _, services := range findSections(content, "services", p.settings["services"]) {
+		nested = append(nested, services.Key("s3").NestedValues()...)
+	}
+	for _, line := range nested {
+		key, value, _ := strings.Cut(line, "=")
+		p.settings[strings.ToLower(strings.TrimSpace(key))] = plainValue(value)
 	}
 }
 
