@@ -155,7 +155,7 @@ func (e *Environment) useArchive(ctx context.Context, action string, j *archiveJ
 		Logger: newLogger(e.Stderr, "warn", "text")}
 	if action == "verify" {
 		err = e.verifyArchive(ctx, j)
-	} else {
+	} else if err = e.selectBoundDatabase(ctx, j); err == nil {
 		err = e.restoreArchive(ctx, j)
 	}
 	if err != nil && j.options.work != "" {

@@ -53,6 +53,29 @@ func printEvents(w io.Writer, events []archivedEvent) error {
 	return table.Flush()
 }
 
+// selectBoundDatabase selects the database of a bound user for a restore into a running cluster, unless the user has named one.
+func (e *Environment) selectBoundDatabase(ctx context.Context, j *archiveJob) error {
+	named, err := j.cluster.selected()
+	if err != nil || named != "" || j.options.output != "" || j.options.data != "" {
+		return err
+	}
+	if !j.options.yes && !(e.StdinTerminal && e.StderrTerminal) {
+		return usageError("this replaces a whole database of the cluster at %s: confirm it with --yes, or use -o FILE or --data DIR",
+			j.cluster.withoutToken())
+	}
+	if j.cluster.token, err = readToken(j.cluster.token); err != nil { // once, because its file may be a pipe
+		return err
+	}
+	cluster, session, err := e.dial(ctx, j.cluster)
+	if err != nil {
+		return err
+	}
+	if own, knows := session.(interface{ Database() string }); knows && own.Database() != engine.DefaultDatabase {
+		j.cluster.database = own.Database()
+	}
+	return errors.Join(session.Close(), cluster.Close())
+}
+
 // chooseDatabase returns the database that has a name at a restored moment. The error, or a note, leads to the other databases
 // that have had the name.
 func (e *Environment) chooseDatabase(ctx context.Context, j *archiveJob, set *engine.Set, name string) (engine.Database, error) {

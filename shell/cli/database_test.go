@@ -102,7 +102,7 @@ func TestDatabaseCommands(t *testing.T) {
 		name string
 		run  func(operator)
 	}{
-		{"select", testSelect}, {"bound user", testBoundUser}, {"use", testUse}, {"export", testExport},
+		{"select", testSelect}, {"bound user", testBoundUser}, {"use", testUse}, {"set", testSet}, {"export", testExport},
 		{"restore", testRestoreDatabase}, {"limit", testLimit}, {"drop", testDrop}, {"bench", testBenchDatabases},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(operator{t, cluster}) })
@@ -161,6 +161,14 @@ func testBoundUser(o operator) {
 		o.fails(line+as, 1, "bound")
 	}
 
+	for want, cluster := range map[string]target{"shop": {token: strings.TrimSpace(token)}, "": {credential: o.cluster.Credential()}} {
+		cluster.address = o.cluster.Address(1)
+		restore := &archiveJob{options: &restoreOptions{yes: true}, cluster: cluster}
+		if err := o.command("").selectBoundDatabase(o.Context(), restore); err != nil || restore.cluster.database != want {
+			o.Errorf("a restore from an archive selects %q, want %q: %v", restore.cluster.database, want, err)
+		}
+	}
+
 	o.fails("user add bob --database shpo", 1, "shpo")
 	o.fails("user set ann --database blog", 2, "--database applies to add")
 	o.fails("user add bob rsqld://"+o.cluster.Address(1)+"/shop", 2, "binds no user")
@@ -172,12 +180,40 @@ func testBoundUser(o operator) {
 	certificate := filepath.Join(o.TempDir(), "eve.pem")
 	o.must("user add eve --database blog -o " + certificate)
 	o.prints("sql --cred "+certificate+readName, "blog\n")
+	o.must("user token ann -o " + certificate)
+	o.prints("sql --cred "+certificate+readName, "shop\n")
+	o.fails("user add joe -o "+file, 2, "replaces only a credential")
+	o.fails("user token ann -o "+writeFile(o.T, o.TempDir(), "notes", "text"), 2, "replaces only a credential")
+	o.fails("user add joe -o "+o.TempDir(), 2, "not a regular file")
+	if name := nameInFile(o.T, file); name != "shop" {
+		o.Errorf("the backup contains %q", name)
+	}
+	o.must("user add joe -o " + writeFile(o.T, o.TempDir(), "empty", "")) // the refused commands have not added the user
+}
+
+func testSet(o operator) {
+	const off, refusal = "sql.foreign_keys=off", "not one of its settings"
+	dsn := " --addr rsqld://" + o.cluster.Address(1) + "/shop "
+	o.fails(`sql -c ".use shop" -c ".set `+off+`"`, 1, refusal)
+	o.fails("set"+dsn+"sql.foreign_keys.shop=off "+off, 1, refusal)
+	w := o.command("set " + off)
+	w.variables["RSQLD_DATABASE"] = "shop"
+	w.expect(o.T, 1, "", refusal)
+	o.prints(`sql --database shop -c "pragma foreign_keys"`, "1\n")
+	o.must("set" + dsn + "sql.foreign_keys.shop=off")
+	o.prints(`sql -c "pragma foreign_keys" -c ".use shop" -c "pragma foreign_keys"`, "1\n0\n")
+	o.must(`sql --database shop -c ".use default" -c ".set sql.foreign_keys.shop= sql.foreign_keys="`)
 }
 
 func testUse(o operator) {
 	o.prints(`sql -c "use shop;"`+readName+` -c "\c blog"`+readName+` -c ".use default"`+readName, "shop\nblog\ndefault\n")
-	o.command(`sql --keep-going -c ".use shop" -c ".use blgo"`+readName).expect(o.T, 1, "shop\n", "the shell stays in database shop")
-	o.command(`sql --keep-going -c begin -c ".use shop"`+readName+" -c commit").expect(o.T, 1, "default\n", "cannot span databases")
+	o.fails(`sql --keep-going -c ".use shop" -c ".use blgo"`+readName, 1, "the shell stays in database shop")
+	o.fails(`sql --keep-going -c begin -c ".use shop"`+readName+" -c commit", 1, "cannot span databases")
+	for _, use := range []string{"use blgo;", `\c Blog`, ".use blog shop", ".use 'blog"} {
+		script := writeFile(o.T, o.TempDir(), "script", ".bail off\n"+use+"\nselect x from t;")
+		o.fails(`sql --keep-going -c ".read '`+script+`'"`+readName, 1, "the script ends here")
+	}
+	o.command(`sql --keep-going -c ".mode none"`+readName).expect(o.T, 1, "default\n", "none")
 	o.fails(`sql -c begin -c ".database create other"`, 1, "in a transaction")
 	o.prints(`sql -c "pragma foreign_keys=off" -c ".use shop" -c "pragma foreign_keys"`, "1\n")
 

@@ -87,7 +87,11 @@ func runStartFile(ctx context.Context, shell *repl.Shell) error {
 	}
 	shell.KeepGoing = true
 	defer func() { shell.KeepGoing = false }()
-	return errors.Join(shell.Script(ctx, path, file), file.Close())
+	err = shell.Script(ctx, path, file)
+	if left, is := errors.AsType[*repl.Exit](err); is && left.Code == exitFailed && shell.KeepGoing && shell.Failures() > 0 {
+		err = nil // a .use has failed, which ends only the file
+	}
+	return errors.Join(err, file.Close())
 }
 
 // endAtSignal makes SIGTERM and SIGHUP restore the terminal before they end the program.

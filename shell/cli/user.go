@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
 	"strings"
 
@@ -127,10 +129,32 @@ func parseTTL(flag, text string) (string, error) {
 	return ttl, nil
 }
 
+// checkReplaceable returns an error if a file exists, and is neither empty nor a credential.
+func checkReplaceable(path string) error {
+	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	info, err := os.Stat(path)
+	switch {
+	case err != nil:
+	case !info.Mode().IsRegular():
+		err = errors.New("it is not a regular file")
+	case info.Size() > 0:
+		_, err = identity.LoadCredential(path)
+	}
+	if err != nil {
+		return usageError("--output replaces only a credential: choose another path than %s, or remove it (%w)", path, err)
+	}
+	return nil
+}
+
 // userCertificate writes a credential file that only its owner can read.
 func (e *Environment) userCertificate(ctx context.Context, t target, path string, args []string) (err error) {
 	if args[0] != "add" && args[0] != "token" {
 		return usageError("--output requires the action add or token")
+	}
+	if err := checkReplaceable(path); err != nil {
+		return err
 	}
 	cluster, client, err := e.dial(ctx, t)
 	if err != nil {

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/engine"
 )
 
 func clusterCommands() []Command {
@@ -26,7 +28,7 @@ func clusterCommands() []Command {
 		{".user", "ACTION [NAME] [OPTION=VALUE …]",
 			"list, add, set, token, revoke or remove a user; the options are role, database, ttl, label and disabled", 1, 12, dotUser},
 		{".ca", "rotate [--finish [--force]]", "replace the key that signs all certificates; --finish ends the trust in the old one", 1, 3, dotCA},
-		{".set", "NAME=VALUE …", "change settings of the cluster; an empty value is the default", 1, 64, dotControl("set")},
+		{".set", "NAME=VALUE …", "change settings of the cluster; an empty value is the default", 1, 64, dotSet},
 		{".sessions", "", "list the sessions of the cluster; what they execute, and which of them block writers", 0, 0, dotControl("sessions", "level", "address", "database")},
 		{".top", "", "list the statements that took the most time since the nodes started", 0, 0, dotControl("statements", "steps", "waited", "longest", "database")},
 		{".cancel", "SESSION", "end the statement or the transaction of a session", 1, 1, dotControl("cancel")},
@@ -49,6 +51,19 @@ func dotControl(verb string, optional ...string) func(context.Context, *Shell, [
 // dotCopyable returns a command that prints the text of the cluster's answer, if there is any.
 func dotCopyable(verb string) func(context.Context, *Shell, []string) error {
 	return func(ctx context.Context, s *Shell, args []string) error { return s.copyable(ctx, verb, args) }
+}
+
+// dotSet refuses a setting of the whole cluster if the user has selected a database, and may expect that only this one changes.
+func dotSet(ctx context.Context, s *Shell, args []string) error {
+	for _, arg := range args {
+		name, _, _ := strings.Cut(arg, "=")
+		namesDatabase := slices.ContainsFunc(engine.SettingsOf(""), func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+		if s.Selected && s.database() != driver.DefaultDatabase && !namesDatabase {
+			return fmt.Errorf("the database %s is selected, but %q is not one of its settings, which are %s: to change the whole "+
+				"cluster, select no database, or run .use default first", s.database(), name, strings.Join(engine.SettingsOf(s.database()), ", "))
+		}
+	}
+	return s.control(ctx, "set", args...)
 }
 
 func dotTime(ctx context.Context, s *Shell, args []string) error {

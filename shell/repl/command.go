@@ -56,9 +56,22 @@ func isCommand(line string) bool {
 	return habit || strings.HasPrefix(line, ".") || strings.HasPrefix(line, `\`)
 }
 
-// dot runs a line that contains a dot command.
+// dot runs a line that contains a dot command. A .use that fails ends every script, because the rest is meant for another database.
 func (s *Shell) dot(ctx context.Context, name string, number int, line string) error {
 	line = strings.TrimSpace(line)
+	before := s.failures
+	if err := s.runDot(ctx, name, number, line); err != nil || s.failures == before || s.reading == nil {
+		return err
+	}
+	if command, _, err := s.findCommand(line); err != nil || command.Name != ".use" {
+		return nil // the error is printed
+	}
+	fmt.Fprintf(s.Stderr, "-- the script ends here, because its statements would run in database %s\n", s.database())
+	return errReported
+}
+
+// runDot runs a dot command and prints its error.
+func (s *Shell) runDot(ctx context.Context, name string, number int, line string) error {
 	s.printSource(line)
 	once, err := s.beginOnce("")
 	if err != nil {
@@ -84,16 +97,23 @@ func (s *Shell) dispatch(ctx context.Context, line string) error {
 	return command.Run(ctx, s, args)
 }
 
-// parse returns the command of a line and its arguments.
-func (s *Shell) parse(line string) (command Command, args []string, err error) {
+// findCommand returns the command of a line and the text after its name.
+func (s *Shell) findCommand(line string) (command Command, rest string, err error) {
 	if line, err = translate(line); err != nil {
-		return command, nil, err
+		return command, "", err
 	}
 	name, rest := line, ""
 	if end := strings.IndexAny(line, " \t"); end >= 0 {
 		name, rest = line[:end], strings.TrimSpace(line[end:])
 	}
-	if command, err = s.command(strings.TrimRight(name, ";")); err != nil {
+	command, err = s.command(strings.TrimRight(name, ";"))
+	return command, rest, err
+}
+
+// parse returns the command of a line and its arguments.
+func (s *Shell) parse(line string) (command Command, args []string, err error) {
+	command, rest, err := s.findCommand(line)
+	if err != nil {
 		return command, nil, err
 	}
 	if command.Max != restOfLine {

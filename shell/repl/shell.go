@@ -43,7 +43,7 @@ type Options struct {
 	Width func() int
 	// Mode and Level are the initial output mode and consistency level. Empty strings select the defaults.
 	Mode, Level string
-	// KeepGoing makes scripts continue after an error. Failures counts the errors.
+	// KeepGoing makes scripts continue after an error, except after that of .use. Failures counts the errors.
 	KeepGoing bool
 
 	// Interrupts receives the user's interrupts (Ctrl-C). It may be nil.

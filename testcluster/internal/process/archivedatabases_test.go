@@ -100,6 +100,11 @@ func TestArchiveReturnsDroppedDatabase(t *testing.T) {
 	}
 	holds(p, "a", "a1 a2")
 	holds(p, "b", "b1")
+	bound := filepath.Join(dir, "bob.pem")
+	o.at(p, "user", "add", "bob", "--role", "admin", "--database", "b", "-o", bound)
+	o.at(p, "sql", "--database", "b", "-c", "insert into t values ('b3')")
+	o.run(0, restore("--index", index, "--yes", "--addr", p.Address, "--cred", bound), "the state of database b")
+	holds(p, "b", "b1")
 
 	o.at(p, "set", "databases.max=1", "databases.max_bytes=1048576")
 	archivedBy(t, p, store)
