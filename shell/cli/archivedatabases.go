@@ -13,6 +13,7 @@ import (
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/transport/identity"
 )
 
 // archivedEvent is an event and the history that contains it.
@@ -63,8 +64,14 @@ func (e *Environment) selectBoundDatabase(ctx context.Context, j *archiveJob) er
 		return usageError("this replaces a whole database of the cluster at %s: confirm it with --yes, or use -o FILE or --data DIR",
 			j.cluster.withoutToken())
 	}
-	if j.cluster.token, err = readToken(j.cluster.token); err != nil { // once, because its file may be a pipe
-		return err
+	// The restore connects again, and a pipe can be read only once.
+	if t := &j.cluster; t.token != "" {
+		t.token, err = readToken(t.token)
+	} else if t.credential != "" {
+		t.held, err = identity.LoadCredential(t.credential)
+	}
+	if err != nil {
+		return asUsage(err)
 	}
 	cluster, session, err := e.dial(ctx, j.cluster)
 	if err != nil {
