@@ -107,7 +107,7 @@ var floors = map[string]int{
 	"/db/internal/fault":   61,
 
 	"/db/internal/share":    4,
-	"/db/internal/filecopy": 5,
+	"/db/internal/durable":  41,
 	"/db/internal/spelling": 5,
 	"/db/internal/vector":   6,
 }

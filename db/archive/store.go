@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rsqld/rsqld/db/internal/durable"
 	"github.com/rsqld/rsqld/raft/wal"
 )
 
@@ -55,19 +57,12 @@ func (d directory) Put(_ context.Context, name string, content []byte) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	file, err := os.CreateTemp(dir, partial)
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(content)
-	if err == nil {
-		err = file.Sync()
-	}
-	if err = errors.Join(err, file.Close()); err == nil {
-		err = os.Rename(file.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(file.Name()))
+	temporary := filepath.Join(dir, partial+rand.Text()) // several nodes may store the same object
+	if err := durable.ReplaceThrough(wal.OS(), temporary, path, content); err != nil {
+		if _, missing := os.Lstat(temporary); missing != nil {
+			return err
+		}
+		return errors.Join(err, os.Remove(temporary))
 	}
 	for ; ; dir = filepath.Dir(dir) { // the directories may be new too
 		if err := wal.OS().SyncDir(dir); err != nil || dir == d.root || dir == filepath.Dir(dir) {

@@ -7,6 +7,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/rsqld/rsqld/db/internal/durable"
+	"github.com/rsqld/rsqld/raft/wal"
 )
 
 const (
@@ -42,15 +45,7 @@ func createDirectory(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	file, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = file.WriteString(format + "\n")
-	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
-		return err
-	}
-	return os.Rename(file.Name(), path)
+	return durable.Replace(wal.OS(), path, []byte(format+"\n"))
 }
 
 func removeFormat(dir string) error {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/durable"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -225,23 +226,8 @@ func (d *Dir) Commit(node Node) error {
 
 // Replace writes a file atomically and durably.
 func (d *Dir) Replace(name string, content []byte) error {
-	if err := writeSynced(d.File(name+".new"), content); err != nil {
-		return fmt.Errorf("writing %s: %w", name, err)
-	}
-	if err := os.Rename(d.File(name+".new"), d.File(name)); err != nil {
+	if err := durable.Replace(wal.OS(), d.File(name), content); err != nil {
 		return fmt.Errorf("writing %s: %w", name, err)
 	}
 	return d.Sync()
-}
-
-func writeSynced(name string, content []byte) error {
-	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(content)
-	if err == nil {
-		err = file.Sync()
-	}
-	return errors.Join(err, file.Close())
 }

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/internal/filecopy"
+	"github.com/rsqld/rsqld/db/internal/durable"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -73,7 +73,7 @@ func backupFile(t testing.TB, e *Engine) string {
 		t.Fatal(err)
 	}
 	path := filepath.Join(t.TempDir(), "backup")
-	if err := errors.Join(filecopy.Create(backup.Path(), path), backup.Close()); err != nil {
+	if err := errors.Join(durable.Create(backup.Path(), path), backup.Close()); err != nil {
 		t.Fatal(err)
 	}
 	return path

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/rsqld/rsqld/db/dump"
-	"github.com/rsqld/rsqld/db/internal/filecopy"
+	"github.com/rsqld/rsqld/db/internal/durable"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft/wal"
 )
@@ -151,7 +151,7 @@ func copyDatabase(source, target string) error {
 		return err
 	}
 	for _, suffix := range []string{"", "-wal", "-journal"} {
-		if err := filecopy.Create(source+suffix, target+suffix); err != nil && (suffix == "" || !errors.Is(err, fs.ErrNotExist)) {
+		if err := durable.Create(source+suffix, target+suffix); err != nil && (suffix == "" || !errors.Is(err, fs.ErrNotExist)) {
 			return fmt.Errorf("copying %s: %w", source+suffix, err)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"os"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/internal/filecopy"
+	"github.com/rsqld/rsqld/db/internal/durable"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
@@ -204,7 +204,7 @@ func copyUpload(source, target generation) error {
 	}
 	err := target.begin()
 	if err == nil {
-		err = filecopy.Create(source.file(), target.file())
+		err = durable.Create(source.file(), target.file())
 	}
 	if err == nil {
 		err = errors.Join(syncFile(wal.OS(), target.file()), wal.OS().SyncDir(target.path()))

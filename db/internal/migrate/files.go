@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/internal/filecopy"
+	"github.com/rsqld/rsqld/db/internal/durable"
 	"github.com/rsqld/rsqld/raft/wal"
 )
 
@@ -104,10 +104,10 @@ func syncTree(root string) error {
 
 // copyDatabase copies a closed database with its write-ahead log, if it has one.
 func copyDatabase(from, to string) error {
-	if err := filecopy.Create(from, to); err != nil {
+	if err := durable.Create(from, to); err != nil {
 		return err
 	}
-	if err := filecopy.Create(from+"-wal", to+"-wal"); !errors.Is(err, fs.ErrNotExist) {
+	if err := durable.Create(from+"-wal", to+"-wal"); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

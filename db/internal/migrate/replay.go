@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/internal/filecopy"
+	"github.com/rsqld/rsqld/db/internal/durable"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
 )
@@ -108,7 +108,7 @@ func (r *replay) restore(sum []byte) error {
 		return err
 	}
 	source, hash := filepath.Join(r.staged, fmt.Sprintf("%x.sqlite", sum)), sha256.New()
-	err := filecopy.Create(source, r.path, hash)
+	err := durable.Create(source, r.path, hash)
 	if err == nil && !bytes.Equal(hash.Sum(nil), sum) {
 		err = errors.New("it is damaged")
 	}

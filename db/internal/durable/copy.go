@@ -1,4 +1,4 @@
-package filecopy
+package durable
 
 import (
 	"errors"

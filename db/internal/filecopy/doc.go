@@ -1,2 +1,0 @@
-// Package filecopy copies files. It does not make the copies durable.
-package filecopy
