@@ -84,6 +84,8 @@ var floors = map[string]int{
 	"/db/httpapi/internal/pieces":    61,
 	"/db/httpapi/internal/shape":     61,
 
+	"/shell/internal/wholefile": 41,
+
 	"/transport/client":           50,
 	"/transport/internal/sqlconn": 45,
 	"/transport/internal/names":   40,

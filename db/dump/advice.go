@@ -20,7 +20,7 @@ func ModuleAdvice(table, create string) string {
 		return cause + "it stores no texts: drop it in a copy of the database, and index the texts again with FTS5"
 	}
 	return cause + fmt.Sprintf("to keep its rows, run this on a copy of the database, in a program that has the module:\n"+
-		"CREATE TABLE %s AS SELECT * FROM %s; DROP TABLE %[2]s;", quoteName(table+"_rows"), quoteName(table))
+		"CREATE TABLE %s AS SELECT * FROM %s; DROP TABLE %[2]s;", sqltext.QuoteName(table+"_rows"), sqltext.QuoteName(table))
 }
 
 // convertToFTS5 returns statements for sqlite3 that replace an FTS3 or FTS4 table by an FTS5 table with the same name, rowids and
@@ -33,7 +33,7 @@ func convertToFTS5(table, create string) string {
 		return ""
 	}
 	columns, options := fts3Columns(args)
-	name := quoteName(table)
+	name := sqltext.QuoteName(table)
 	if external {
 		return fmt.Sprintf("BEGIN; DROP TABLE %s; CREATE VIRTUAL TABLE %[1]s USING fts5(%s%s, content=%s); INSERT INTO %[1]s(%[1]s) VALUES('rebuild'); COMMIT;",
 			name, columns, options, QuoteText(content))
@@ -54,7 +54,7 @@ func fts3Columns(args arguments) (columns, options string) {
 				options = ", tokenize=porter"
 			}
 		case a.option == "":
-			names = append(names, quoteName(a.value))
+			names = append(names, sqltext.QuoteName(a.value))
 		}
 	}
 	if names == nil {

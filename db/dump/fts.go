@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // The index of an External or Contentless table cannot be derived from rows: triggers may have changed or omitted texts, or
@@ -61,7 +62,7 @@ func (t *Table) FindTexts(ctx context.Context, conn *sqlite.Conn) (Fidelity, err
 		return nil
 	}, t.Name)
 	if err == nil {
-		err = conn.Exec(fmt.Sprintf("CREATE VIRTUAL TABLE temp.%s USING fts5vocab(main, %s, instance)", knownTerms, quoteName(t.Name)))
+		err = conn.Exec(fmt.Sprintf("CREATE VIRTUAL TABLE temp.%s USING fts5vocab(main, %s, instance)", knownTerms, sqltext.QuoteName(t.Name)))
 	}
 	best := Different
 	if err == nil {
@@ -84,7 +85,7 @@ func (f *fullText) search() (best Fidelity, err error) {
 		candidates = append(candidates, func() (string, error) { return content, nil })
 	}
 	if f.Kind == External && f.sized {
-		indexed := content + " WHERE +" + f.Columns[0] + " IN (SELECT id FROM " + quoteName(f.Name+"_docsize") + ")"
+		indexed := content + " WHERE +" + f.Columns[0] + " IN (SELECT id FROM " + sqltext.QuoteName(f.Name+"_docsize") + ")"
 		candidates = append(candidates, func() (string, error) { return indexed, nil })
 	}
 	for _, candidate := range append(candidates, f.spell) {
@@ -161,13 +162,13 @@ func (f *fullText) compare() (Fidelity, error) {
 
 // equalRows reports whether a SELECT returns the same rows for two tables.
 func (f *fullText) equalRows(format, one, other string) (bool, error) {
-	second, err := f.conn.Internal(fmt.Sprintf(format, quoteName(other)))
+	second, err := f.conn.Internal(fmt.Sprintf(format, sqltext.QuoteName(other)))
 	if err != nil {
 		return false, err
 	}
 	defer second.Release()
 	differ := errors.New("the rows differ")
-	err = queryUntil(f.ctx, f.conn, fmt.Sprintf(format, quoteName(one)), func(first *sqlite.Stmt) error {
+	err = queryUntil(f.ctx, f.conn, fmt.Sprintf(format, sqltext.QuoteName(one)), func(first *sqlite.Stmt) error {
 		more, err := second.Step()
 		if err == nil && (!more || !equalRow(first, second)) {
 			return differ

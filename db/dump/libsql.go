@@ -32,7 +32,7 @@ func DropVectorGraphs(conn *sqlite.Conn) (message string, err error) {
 	}
 	for _, index := range indexes {
 		tables = append(tables, index+graphSuffix)
-		if err := conn.Exec("DROP TABLE IF EXISTS " + quoteName(index+graphSuffix) + "; REINDEX main." + quoteName(index)); err != nil {
+		if err := conn.Exec("DROP TABLE IF EXISTS " + sqltext.QuoteName(index+graphSuffix) + "; REINDEX main." + sqltext.QuoteName(index)); err != nil {
 			return "", fmt.Errorf("converting the vector index %q of libSQL: %w", index, err)
 		}
 	}

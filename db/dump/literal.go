@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"math"
 	"strconv"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -74,9 +73,6 @@ func appendText(dst, text []byte) []byte {
 func appendBlob(dst, blob []byte) []byte {
 	return append(hex.AppendEncode(append(dst, "X'"...), blob), '\'')
 }
-
-// quoteName returns a quoted SQL identifier.
-func quoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
 // QuoteText returns an SQL expression for a text that keeps every byte.
 func QuoteText(text string) string { return string(appendText(nil, []byte(text))) }

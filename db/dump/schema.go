@@ -188,7 +188,7 @@ func (t *Table) read(conn *sqlite.Conn) error {
 		}
 	}
 	if t.Kind == Foreign { // SQLite may not have the module, and then does not know the columns
-		t.Select = "SELECT * FROM " + quoteName(t.Name)
+		t.Select = "SELECT * FROM " + sqltext.QuoteName(t.Name)
 		return nil
 	}
 	for i := range t.shadows {
@@ -216,7 +216,7 @@ func (t *Table) readVirtual(conn *sqlite.Conn) error {
 			t.Kind = Contentless
 		}
 	}
-	config := "SELECT k, v FROM " + quoteName(t.Name+"_config") + " WHERE k <> 'version' ORDER BY k"
+	config := "SELECT k, v FROM " + sqltext.QuoteName(t.Name+"_config") + " WHERE k <> 'version' ORDER BY k"
 	return query(conn, config, func(row *sqlite.Stmt) error {
 		key, value := appendLiteral(nil, row.Column(0)), appendLiteral(nil, row.Column(1))
 		t.Config = append(t.Config, [2]string{string(key), string(value)})
@@ -253,7 +253,7 @@ func (t *Table) readColumns(conn *sqlite.Conn) error {
 			integer = strings.EqualFold(row.ColumnText(3), "integer")
 		}
 		if row.ColumnInt64(1) == 0 {
-			t.Columns = append(t.Columns, quoteName(name))
+			t.Columns = append(t.Columns, sqltext.QuoteName(name))
 		}
 		return nil
 	}, t.Name)
@@ -273,7 +273,7 @@ func (t *Table) readColumns(conn *sqlite.Conn) error {
 	if !t.withoutRowid && !inColumn && free >= 0 {
 		t.Columns = slices.Insert(t.Columns, 0, rowidNames[free])
 	}
-	t.Select = "SELECT " + strings.Join(t.Columns, ", ") + " FROM " + quoteName(t.Name)
+	t.Select = "SELECT " + strings.Join(t.Columns, ", ") + " FROM " + sqltext.QuoteName(t.Name)
 	if t.Kind == Ordinary {
 		t.Select += " NOT INDEXED"
 	}
@@ -293,7 +293,7 @@ func (t *Table) Insert(rows int) string {
 
 // into returns the beginning of an INSERT statement.
 func (t *Table) into() string {
-	return "INSERT INTO " + quoteName(t.Name) + "(" + strings.Join(t.Columns, ",") + ")"
+	return "INSERT INTO " + sqltext.QuoteName(t.Name) + "(" + strings.Join(t.Columns, ",") + ")"
 }
 
 // query executes a statement and calls visit for each row.

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // errNoSpelling reports that no text was found that the tokenizer turns into the terms of an index.
@@ -48,7 +49,7 @@ func (f *fullText) spell() (rows string, err error) {
 	if err != nil {
 		return "", err
 	}
-	table, values := "temp."+quoteName(textsTable+f.Name), ""
+	table, values := "temp."+sqltext.QuoteName(textsTable+f.Name), ""
 	for i := range f.columns {
 		values += fmt.Sprintf(", c%d", i)
 	}
@@ -128,7 +129,7 @@ func (s *speller) fill(table string) error {
 	defer insert.Release()
 	sizes := "NULL"
 	if s.sized {
-		sizes = "(SELECT sz FROM " + quoteName(s.Name+"_docsize") + " WHERE id = doc)"
+		sizes = "(SELECT sz FROM " + sqltext.QuoteName(s.Name+"_docsize") + " WHERE id = doc)"
 	}
 	var d *document
 	err = queryUntil(s.ctx, s.conn, "SELECT doc, col, offset, term, "+sizes+" FROM "+knownTerms+" ORDER BY 1, 2, 3, 4", func(row *sqlite.Stmt) error {
@@ -147,7 +148,7 @@ func (s *speller) fill(table string) error {
 		err = s.insert(insert, d)
 	}
 	if err == nil && s.sized { // rows without terms
-		err = s.conn.Exec("INSERT OR IGNORE INTO " + table + "(id) SELECT id FROM " + quoteName(s.Name+"_docsize"))
+		err = s.conn.Exec("INSERT OR IGNORE INTO " + table + "(id) SELECT id FROM " + sqltext.QuoteName(s.Name+"_docsize"))
 	}
 	return err
 }
@@ -192,7 +193,7 @@ func (s *speller) addUnindexed(table string) error {
 		return nil
 	}
 	for _, column := range stored.Columns[1:] {
-		err := s.conn.Exec(fmt.Sprintf("UPDATE %s AS t SET %s = (SELECT %[2]s FROM %s AS s WHERE s.id = t.id)", table, column, quoteName(stored.Name)))
+		err := s.conn.Exec(fmt.Sprintf("UPDATE %s AS t SET %s = (SELECT %[2]s FROM %s AS s WHERE s.id = t.id)", table, column, sqltext.QuoteName(stored.Name)))
 		if err != nil {
 			return err
 		}

@@ -181,7 +181,7 @@ func (w *writer) virtual(t *Table) error {
 		return w.shadows(t)
 	}
 	w.line(Ended(t.SQL))
-	name := quoteName(t.Name)
+	name := sqltext.QuoteName(t.Name)
 	for _, c := range t.Config {
 		w.line(fmt.Sprintf("INSERT INTO %s(%s, rank) VALUES(%s,%s);", name, name, c[0], c[1]))
 	}

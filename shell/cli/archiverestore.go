@@ -16,6 +16,7 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft/wal"
+	"github.com/rsqld/rsqld/shell/internal/wholefile"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
@@ -151,23 +152,14 @@ func saveBackup(ctx context.Context, set *engine.Set, d engine.Database, path st
 	}
 	defer func() { err = errors.Join(err, backup.Close()) }()
 	progress.set("writing " + path)
-	if err := os.Remove(path + ".part"); err != nil && !errors.Is(err, fs.ErrNotExist) { // of an interrupted restore
-		return err
-	}
-	part, err := os.OpenFile(path+".part", os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	file, err := wholefile.Restart(path)
 	if err != nil {
 		return err
 	}
-	if _, err = io.Copy(part, io.NewSectionReader(backup, 0, backup.Bytes)); err == nil {
-		err = part.Sync()
+	if _, err := io.Copy(file, io.NewSectionReader(backup, 0, backup.Bytes)); err != nil {
+		return errors.Join(err, file.Drop())
 	}
-	if err = errors.Join(err, part.Close()); err == nil {
-		err = os.Rename(part.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(part.Name()))
-	}
-	return wal.OS().SyncDir(filepath.Dir(path))
+	return file.Finish()
 }
 
 // founding is the content of a new cluster.

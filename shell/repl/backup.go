@@ -8,6 +8,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/rsqld/rsqld/shell/internal/wholefile"
 )
 
 // A backup and a dump are two results of one control command: rows that report the progress, one each second, and then
@@ -73,14 +75,14 @@ func (x *export) toFile(ctx context.Context, force bool) error {
 		out := bufio.NewWriterSize(x.shell.Stdout, 64<<10)
 		return x.run(ctx, "stdout", out, out.Flush)
 	}
-	file, err := createWhole(x.path, force)
+	file, err := wholefile.Create(x.path, force)
 	if err != nil {
 		return err
 	}
 	finished := false
-	err = x.run(ctx, x.path, file, func() error { finished = true; return file.finish() })
+	err = x.run(ctx, x.path, file, func() error { finished = true; return file.Finish() })
 	if !finished {
-		err = errors.Join(err, file.drop())
+		err = errors.Join(err, file.Drop())
 	}
 	return err
 }

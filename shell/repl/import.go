@@ -175,13 +175,13 @@ func (m *importer) followEmptyTexts(ctx context.Context, source tabular.Source, 
 	}
 	var names []string
 	for _, name := range m.plan.AssumedNull {
-		names = append(names, quoteName(name))
+		names = append(names, sqltext.QuoteName(name))
 	}
 	var texts, nulls bool
 	err := m.shell.query(ctx, "strong", func(row []any) {
 		texts, nulls = texts || slices.Contains(row, any("")), nulls || slices.Contains(row, nil)
 	}, fmt.Sprintf("SELECT substr(%s, 1, 1) FROM %s LIMIT %d", strings.Join(names, ", 1, 1), substr("),
-		quoteName(m.order.table), importSample))
+		sqltext.QuoteName(m.order.table), importSample))
 	if err != nil {
 		return fmt.Errorf("reading the first rows of table %s: %w", m.order.table, err)
 	}
@@ -237,9 +237,9 @@ func (m *importer) create(ctx context.Context) error {
 	}
 	var defined []string
 	for _, column := range m.plan.Columns {
-		defined = append(defined, strings.TrimSpace(quoteName(column.Name)+" "+column.Type))
+		defined = append(defined, strings.TrimSpace(sqltext.QuoteName(column.Name)+" "+column.Type))
 	}
-	sql := fmt.Sprintf("CREATE TABLE %s(%s)", quoteName(m.order.table), strings.Join(defined, ", "))
+	sql := fmt.Sprintf("CREATE TABLE %s(%s)", sqltext.QuoteName(m.order.table), strings.Join(defined, ", "))
 	m.shell.schema.stale = true
 	if err := m.shell.write(ctx, sql, nil); err != nil {
 		return fmt.Errorf("creating table %s: %w", m.order.table, err)
@@ -338,9 +338,9 @@ func (m *importer) insert(ctx context.Context, args []any, rows []position) erro
 func (m *importer) insertSQL(values []any) (sql string, args []any) {
 	var names []string
 	for _, column := range m.plan.Columns {
-		names = append(names, quoteName(column.Name))
+		names = append(names, sqltext.QuoteName(column.Name))
 	}
-	text := fmt.Appendf(nil, "INSERT INTO %s(%s) VALUES(", quoteName(m.order.table), strings.Join(names, ","))
+	text := fmt.Appendf(nil, "INSERT INTO %s(%s) VALUES(", sqltext.QuoteName(m.order.table), strings.Join(names, ","))
 	args = values
 	if slices.ContainsFunc(values, isDefault) {
 		args = slices.DeleteFunc(slices.Clone(values), isDefault)

@@ -65,7 +65,7 @@ func (m *importer) watchDropped(ctx context.Context) error {
 }
 
 func (m *importer) countRows(ctx context.Context) (count int64, err error) {
-	sql := "SELECT count(*) FROM " + quoteName(m.order.table)
+	sql := "SELECT count(*) FROM " + sqltext.QuoteName(m.order.table)
 	err = m.shell.query(ctx, "strong", func(row []any) { count, _ = row[0].(int64) }, sql)
 	return count, err
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // randomValue returns a value that a column of a type keeps as it is. JSON has blobs only in the columns for them.
@@ -78,7 +79,7 @@ func TestReimport(t *testing.T) {
 		for i := range 1 + r.IntN(5) {
 			name := fmt.Sprint(oneOfThese(r, "c", "c", "a, b", `"q"`, "Größe "), i)
 			declared := oneOfThese(r, "INTEGER", "REAL", "TEXT", "TEXT", "BLOB", "F32_BLOB(2)", "")
-			columns, defined = append(columns, driver.Column{Name: name}), append(defined, quoteName(name)+" "+declared)
+			columns, defined = append(columns, driver.Column{Name: name}), append(defined, sqltext.QuoteName(name)+" "+declared)
 			for j := range rows {
 				rows[j] = append(rows[j], randomValue(r, declared, mode))
 			}

@@ -168,11 +168,11 @@ type insertRows struct {
 }
 
 func (r *insertRows) begin(columns []driver.Column) {
-	r.prefix = "INSERT INTO " + quoteName(r.table)
+	r.prefix = "INSERT INTO " + sqltext.QuoteName(r.table)
 	if r.header() {
 		names := make([]string, len(columns))
 		for i, column := range columns {
-			names[i] = quoteName(column.Name)
+			names[i] = sqltext.QuoteName(column.Name)
 		}
 		r.prefix += "(" + strings.Join(names, ",") + ")"
 	}

@@ -371,7 +371,7 @@ func (x *sending) virtual(ctx context.Context) error {
 		}
 		list := []definition{{"table", t.Name, t.SQL}}
 		for _, c := range t.Config {
-			list = append(list, definition{sql: fmt.Sprintf("INSERT INTO %s(%[1]s, rank) VALUES(%s, %s)", quoteName(t.Name), c[0], c[1])})
+			list = append(list, definition{sql: fmt.Sprintf("INSERT INTO %s(%[1]s, rank) VALUES(%s, %s)", sqltext.QuoteName(t.Name), c[0], c[1])})
 		}
 		if err := x.create(ctx, list); err != nil {
 			return err

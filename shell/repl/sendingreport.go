@@ -9,6 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/dump"
+	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // tally counts what the executed requests of a load contain.
@@ -101,7 +102,7 @@ func (x *sending) verify(ctx context.Context) error {
 			x.progress.warn("the foreign keys of table %s could not be checked: %v", t.Name, err)
 		case broken > 0:
 			x.progress.warn("table %s has %s with a broken foreign key: PRAGMA foreign_key_check(%s) lists them",
-				t.Name, counted(broken, "row"), quoteName(t.Name))
+				t.Name, counted(broken, "row"), sqltext.QuoteName(t.Name))
 		}
 	}
 	if checked > 0 && clean {

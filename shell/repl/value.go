@@ -85,9 +85,6 @@ func sqlLiteral(v any) string {
 
 func blobLiteral(blob []byte) string { return "X'" + strings.ToUpper(hex.EncodeToString(blob)) + "'" }
 
-// quoteName returns a quoted SQL identifier.
-func quoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
-
 // realText returns the shortest text that gives the same float64 again, in SQLite's format: always with a decimal
 // point, and with an exponent for values below 1e-4 and from 1e15.
 func realText(f float64) string {

@@ -1,4 +1,3 @@
-// Package spelling finds the name that a mistyped word stands for, for the hints in error messages.
 package spelling
 
 import (

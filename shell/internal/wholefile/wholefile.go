@@ -1,4 +1,4 @@
-package repl
+package wholefile
 
 import (
 	"errors"
@@ -6,23 +6,23 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
+
+	"github.com/rsqld/rsqld/raft/wal"
 )
 
 // partialPattern is the suffix of the temporary name of an incomplete file.
 const partialPattern = ".*.partial"
 
-// wholeFile is a file that appears under its name when it is complete. Until then it has a temporary name in the same
-// directory. On Unix, only its owner can read it.
-type wholeFile struct {
+// File is an incomplete file. On Unix, only its owner can read it.
+type File struct {
 	*os.File
 	path  string
 	force bool // replace an existing file
 }
 
-// createWhole creates a file. It fails if the file exists, unless force is set. The caller must call finish or drop.
-func createWhole(path string, force bool) (*wholeFile, error) {
-	w := &wholeFile{path: path, force: force}
+// Create creates a file. It fails if the file exists, unless force is set. The caller must call Finish or Drop.
+func Create(path string, force bool) (*File, error) {
+	w := &File{path: path, force: force}
 	if err := w.vacant(); err != nil {
 		return nil, err
 	}
@@ -37,8 +37,22 @@ func createWhole(path string, force bool) (*wholeFile, error) {
 	return w, nil
 }
 
+// Restart is Create with force for a job that may be repeated after a crash. The temporary name is always the same, so
+// the file of an interrupted attempt is removed.
+func Restart(path string) (*File, error) {
+	part := path + ".part"
+	if err := os.Remove(part); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	file, err := os.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	return &File{File: file, path: path, force: true}, nil
+}
+
 // vacant returns an error if the name is in use and the file must not be replaced.
-func (w *wholeFile) vacant() error {
+func (w *File) vacant() error {
 	taken, err := os.Lstat(w.path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -55,8 +69,8 @@ func (w *wholeFile) vacant() error {
 	return nil
 }
 
-// finish makes the file durable and renames it.
-func (w *wholeFile) finish() error {
+// Finish makes the file durable and renames it.
+func (w *File) Finish() error {
 	err := errors.Join(w.Sync(), w.Close())
 	if err == nil {
 		err = w.vacant() // another program may have created the file meanwhile
@@ -67,20 +81,8 @@ func (w *wholeFile) finish() error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("writing %s: %w", w.path, err), os.Remove(w.Name()))
 	}
-	return syncDirectory(filepath.Dir(w.path))
+	return wal.OS().SyncDir(filepath.Dir(w.path))
 }
 
-// drop removes the incomplete file.
-func (w *wholeFile) drop() error { return errors.Join(w.Close(), os.Remove(w.Name())) }
-
-// syncDirectory makes the names in a directory durable. On Windows this is neither possible nor necessary.
-func syncDirectory(path string) error {
-	if runtime.GOOS == "windows" {
-		return nil
-	}
-	dir, err := os.Open(path)
-	if err != nil {
-		return fmt.Errorf("syncing %s: %w", path, err)
-	}
-	return errors.Join(dir.Sync(), dir.Close())
-}
+// Drop removes the incomplete file.
+func (w *File) Drop() error { return errors.Join(w.Close(), os.Remove(w.Name())) }

@@ -1,0 +1,4 @@
+// Package wholefile writes a user's file so that it appears under its name only when it is complete and durable.
+//
+// Until then it has a temporary name in the same directory. The package replaces only regular files.
+package wholefile
