@@ -243,7 +243,7 @@ func TestChangesWaitForAllDatabases(t *testing.T) {
 }
 
 // The transfer to a preferred leader ends no transaction, and its wait for one database delays the others only briefly.
-func TestLullOfSeveralDatabases(t *testing.T) {
+func TestIdleSeveralDatabases(t *testing.T) {
 	t.Parallel()
 	Run(t, pair, func(c *Cluster) {
 		c.createWithItems("a", "b")

@@ -113,7 +113,7 @@ func (mg *Manager) hasCaughtUp(id raft.ID) bool {
 func (mg *Manager) yield(ctx context.Context, to raft.ID) {
 	bounded, cancel := context.WithTimeout(ctx, lullTimeout)
 	defer cancel()
-	release, err := mg.stores.AwaitLull(bounded)
+	release, err := mg.stores.AwaitIdle(bounded)
 	if err != nil {
 		if errors.Is(err, store.ErrDelayed) {
 			mg.placement.postpone(to, time.Now())

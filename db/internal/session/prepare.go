@@ -6,6 +6,7 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -61,7 +62,7 @@ func (s *Session) prepareOutside(ctx context.Context, id uint64, text string) *s
 
 // checkText returns the first statement of a text, or nil if the text has none. It returns an error if a statement
 // cannot be prepared. It does not check statements after the first write.
-func checkText(ctx context.Context, in preparer, text string) (first *engine.Piece, failed *fault.Error) {
+func checkText(ctx context.Context, in store.Preparer, text string) (first *engine.Piece, failed *fault.Error) {
 	all := statements{in: in, texts: []*sqlpb.Statement{{Sql: text}}}
 	for all.next(ctx) {
 		if first == nil {

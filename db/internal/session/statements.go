@@ -7,14 +7,10 @@ import (
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
-
-// preparer finds and prepares the first statement of a text. It is the engine or a transaction.
-type preparer interface {
-	Next(ctx context.Context, text string) (piece engine.Piece, rest string, err error)
-}
 
 // statements iterates over the statements in the texts of a request, and skips empty ones. It prepares a statement only
 // when it is reached, because it may depend on the execution of earlier ones.
@@ -25,7 +21,7 @@ type preparer interface {
 //	}
 //	return all.failed
 type statements struct {
-	in    preparer
+	in    store.Preparer
 	texts []*sqlpb.Statement
 	// of is the execution of the request, or nil if the statements are only examined.
 	of *execution

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -31,7 +32,7 @@ func (p *splitter) Next(_ context.Context, text string) (engine.Piece, string, e
 	return engine.Piece{Class: engine.Read, SQL: sql}, rest, nil
 }
 
-func statementsOf(in preparer, texts ...string) statements {
+func statementsOf(in store.Preparer, texts ...string) statements {
 	all := statements{in: in}
 	for _, text := range texts {
 		all.texts = append(all.texts, &sqlpb.Statement{Sql: text})

@@ -90,11 +90,7 @@ func (s *Session) enterTransaction(ctx context.Context, b *sqlpb.Begin) (index r
 	case b.ReadOnly:
 		return s.pinSnapshot(ctx, b)
 	case b.Immediate:
-		index, failed = s.takeLock(ctx, b)
-		if local, is := s.tx.(*localTx); is {
-			local.tx.Leave() // if it is concurrent
-		}
-		return index, failed
+		return s.takeLock(ctx, b)
 	}
 	// The client can still replace an expired session now, but not after its first statement.
 	if failed := s.store.RefuseExpired(s.id); failed != nil {
@@ -124,6 +120,7 @@ func (s *Session) beginAtLeader(ctx context.Context, b *sqlpb.Begin, leader raft
 	if leader == s.server.self.Node {
 		t, failed := s.store.Begin(ctx, term, s, store.BeginOptions{
 			Values: s.engine.DecodeSessionValues(b.SessionValues), Concurrent: b.Concurrent, Confirm: !b.WritesFirst,
+			Immediate: b.Immediate,
 		})
 		if failed != nil {
 			return 0, failed

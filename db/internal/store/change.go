@@ -11,7 +11,7 @@ import (
 )
 
 // A command about the cluster is an entry of the database default. The transactions of other databases neither see it among their
-// pending entries nor wait for it. A command that affects them therefore holds their gates until it is applied.
+// pending entries nor wait for it. A command that affects them therefore holds their locks until it is applied.
 
 // Propose is Store.Propose for a command about the cluster.
 func (ss *Stores) Propose(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *fault.Error) {
@@ -57,7 +57,7 @@ func (ss *Stores) misalign() {
 	}
 }
 
-// enterLimit acquires the gates for a change of the maximum size of a database.
+// enterLimit acquires the locks for a change of the maximum size of a database.
 func (ss *Stores) enterLimit(ctx context.Context, id engine.DatabaseID) (leave func(), failed *fault.Error) {
 	limited, failed := ss.Of(id)
 	if failed != nil {
@@ -79,19 +79,19 @@ func (ss *Stores) removesRight(change *commandpb.SetUser) bool {
 	return false
 }
 
-// enterRevocation acquires the gates for the removal of a right. It ends the open transaction of default, which may be that of the
+// enterRevocation acquires the locks for the removal of a right. It ends the open transaction of default, which may be that of the
 // user. The transactions of other databases continue, and only their commits wait.
 func (ss *Stores) enterRevocation(ctx context.Context) (leave func(), failed *fault.Error) {
-	if failed := ss.first.gate.enterFirst(ctx); failed != nil {
+	if failed := ss.first.writeLock.enterFirst(ctx); failed != nil {
 		return nil, failed
 	}
 	revocation := holderFor("a change of a user")
-	if failed := ss.rights.acquire(ctx, revocation); failed != nil {
-		ss.first.gate.leave()
+	if failed := ss.rightsLock.acquire(ctx, revocation); failed != nil {
+		ss.first.writeLock.leave()
 		return nil, failed
 	}
 	return func() {
-		ss.rights.release(revocation)
-		ss.first.gate.leave()
+		ss.rightsLock.release(revocation)
+		ss.first.writeLock.leave()
 	}, nil
 }

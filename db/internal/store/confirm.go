@@ -15,9 +15,9 @@ import (
 // detects both. Everything else on which a program can act is confirmed before the client receives it: reads before the first
 // write, errors, writes that changed no row, and ROLLBACK.
 
-// Disclose waits until the client may receive the result of a statement. provisional reports whether the client accepts results
+// disclose waits until the client may receive the result of a statement. provisional reports whether the client accepts results
 // that only the end of the transaction confirms. After an error the transaction has ended, unless a read was cancelled.
-func (t *Tx) Disclose(ctx context.Context, r engine.StepResult, provisional bool) *fault.Error {
+func (t *Tx) disclose(ctx context.Context, r engine.StepResult, provisional bool) *fault.Error {
 	t.hasChanged = t.hasChanged || r.RowsAffected > 0
 	switch {
 	case r.MovedSavepoint:
@@ -29,7 +29,7 @@ func (t *Tx) Disclose(ctx context.Context, r engine.StepResult, provisional bool
 		return t.end(t.confirm(ctx))
 	}
 	failed := t.confirmLeader(ctx)
-	if failed == nil && !t.Body.IsCommitted() {
+	if failed == nil && !t.body.IsCommitted() {
 		failed = t.confirm(ctx)
 	}
 	if failed != nil && failed.Class == sqlpb.Class_CLASS_CANCELLED {
@@ -38,9 +38,9 @@ func (t *Tx) Disclose(ctx context.Context, r engine.StepResult, provisional bool
 	return t.end(failed)
 }
 
-// ConfirmError returns the error of a statement after it has confirmed the rows that caused it. If that fails, it ends the
+// confirmError returns the error of a statement after it has confirmed the rows that caused it. If that fails, it ends the
 // transaction and returns the reason.
-func (t *Tx) ConfirmError(ctx context.Context, failed *fault.Error) *fault.Error {
+func (t *Tx) confirmError(ctx context.Context, failed *fault.Error) *fault.Error {
 	if failed.Retry != sqlpb.Retry_RETRY_NEVER || failed.Class == sqlpb.Class_CLASS_CANCELLED {
 		return failed // it tells nothing about the rows
 	}
@@ -52,8 +52,7 @@ func (t *Tx) ConfirmError(ctx context.Context, failed *fault.Error) *fault.Error
 
 // Rollback ends the transaction. It returns an error if provisional results cannot be confirmed.
 func (t *Tx) Rollback(ctx context.Context, why error) *fault.Error {
-	t.Kill(why)
-	t.Leave()
+	t.Abort(why)
 	if !t.hasDisclosed {
 		return nil
 	}
@@ -79,7 +78,7 @@ func (t *Tx) confirm(ctx context.Context) *fault.Error {
 	ctx, cancel := t.store.cluster.Bounded(ctx)
 	defer cancel()
 	t.store.replica.Hurry()
-	switch err := t.Body.AwaitEntries(ctx); {
+	switch err := t.body.AwaitEntries(ctx); {
 	case errors.Is(err, engine.ErrOvertaken):
 		return fault.BusyTransaction(fmt.Sprintf("%v: %v", engine.ErrTransactionOver, err))
 	case err != nil:

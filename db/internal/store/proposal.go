@@ -44,8 +44,8 @@ type proposal struct {
 	since   time.Time
 }
 
-// submit proposes a command and returns its result. The caller has entered the gate, and submit calls leave once: when the command
-// has its place in the order, or if it needs the gate alone, when it is applied, even if ctx ends before.
+// submit proposes a command and returns its result. The caller has entered the lock, and submit calls leave once: when the command
+// has its place in the order, or if it needs the lock alone, when it is applied, even if ctx ends before.
 func (st *Store) submit(ctx context.Context, s submission, leave func()) (*engine.Result, *fault.Error) {
 	st.submitting.Add(1)
 	defer st.submitting.Add(-1)
@@ -102,10 +102,10 @@ func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Erro
 	defer st.queueing.Unlock()
 	pending := st.engine.Expect(c, data, s.alone || noRoom) // without room, the log may refuse it
 	begun := st.confirmations.begun.Load()
-	// Commits leave the gate one by one. Sending each at once would cost a third of the rate of those that wait.
-	patient := c.GetTransaction() != nil && !s.alone && st.gate.isCrowded()
+	// Commits leave the lock one by one. Sending each at once would cost a third of the rate of those that wait.
+	gathers := c.GetTransaction() != nil && !s.alone && st.writeLock.isContended()
 	queued, err := st.replica.Queue(&replica.Proposal{
-		Term: s.term, Data: data, Reserved: reserved, Patient: patient,
+		Term: s.term, Data: data, Reserved: reserved, Patient: gathers,
 		Done: func(_ replica.Applied, err error) {
 			if err == nil {
 				st.confirmations.add(begun)
@@ -161,7 +161,7 @@ func (st *Store) afterEntry(p *engine.Pending, f func()) {
 	}
 }
 
-// drain waits until no entry is pending. The caller holds the gate exclusively.
+// drain waits until no entry is pending. The caller holds the lock exclusively.
 func (st *Store) drain(ctx context.Context) *fault.Error {
 	for p := st.engine.LastPending(); p != nil; p = st.engine.LastPending() {
 		select {
@@ -175,7 +175,7 @@ func (st *Store) drain(ctx context.Context) *fault.Error {
 
 // align ensures that the log has no entries of the database but the applied and the pending ones. It may have others after an election, a change of
 // the members and a proposal with an unknown outcome. Then align waits until all are applied, and confirmed reports that a
-// quorum has confirmed the leader. The caller holds the gate exclusively.
+// quorum has confirmed the leader. The caller holds the lock exclusively.
 func (st *Store) align(ctx context.Context, term raft.Term) (confirmed bool, failed *fault.Error) {
 	if !st.leads(term) {
 		return false, st.cluster.NotLeader()

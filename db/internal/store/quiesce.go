@@ -18,26 +18,26 @@ func (ss *Stores) Quiesce(ctx context.Context) (release func(), failed *fault.Er
 		return nil, failed
 	}
 	deadline, _ := ctx.Deadline()
-	patient, cancel := context.WithTimeout(ctx, min(ss.transactionIdle, time.Until(deadline)/2))
+	grace, cancel := context.WithTimeout(ctx, min(ss.transactionIdle, time.Until(deadline)/2))
 	defer cancel()
-	return ss.quiesce(ctx, patient, closer, (*claim).await)
+	return ss.quiesce(ctx, grace, closer, (*multiLock).await)
 }
 
-// quiesce closes all entrances and then takes all write locks. It waits for concurrent transactions until patient ends, which is
+// quiesce takes all begin locks and then takes all write locks. It waits for concurrent transactions until grace ends, which is
 // ctx or derived from it. Those that remain open are repeated by their clients, like conflicts. If closer holds Stores.commands, that
 // is released with the locks.
 func (ss *Stores) quiesce(
-	ctx, patient context.Context, closer *Tx, await func(*claim, context.Context) *fault.Error,
+	ctx, grace context.Context, closer *holder, await func(*multiLock, context.Context) *fault.Error,
 ) (release func(), failed *fault.Error) {
-	entrances := ss.claim(closer, entrance)
-	if failed := await(entrances, patient); failed != nil && ctx.Err() != nil {
-		entrances.release()
+	beginLocks := ss.queueAt(closer, beginLockOf)
+	if failed := await(beginLocks, grace); failed != nil && ctx.Err() != nil {
+		beginLocks.release()
 		ss.commands.release(closer)
 		return nil, failed
 	}
-	entrances.join((*gate).enqueue)
-	locks := ss.claim(closer, writeLock)
-	locks.entrances = entrances
+	beginLocks.join((*fairLock).enqueue)
+	locks := ss.queueAt(closer, writeLockOf)
+	locks.beginLocks = beginLocks
 	release = func() {
 		locks.release()
 		ss.commands.release(closer)

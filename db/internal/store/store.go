@@ -20,9 +20,11 @@ type Store struct {
 	// exists ends after the drop of the database. See awaitDrop.
 	exists context.Context
 
-	gate gate
-	// entrance is shared by the concurrent transactions while they are open, so that Quiesce can wait for them.
-	entrance gate
+	// writeLock orders the writers. A writer usually releases it when its entry has its place in the order of the log,
+	// before the entry is replicated.
+	writeLock fairLock
+	// beginLock is shared by the concurrent transactions while they are open, so that Quiesce can wait for them.
+	beginLock fairLock
 	// open contains the open transaction of each Owner.
 	open sync.Map
 	// queueing is held while a command gets its place, which must be the same for the engine and the replica.
@@ -38,7 +40,7 @@ type Store struct {
 
 func newStore(exists context.Context, sh *shared, e *engine.Engine) *Store {
 	st := &Store{shared: sh, engine: e, exists: exists}
-	st.gate.idle, st.entrance.idle = sh.transactionIdle, sh.transactionIdle
+	st.writeLock.idleTimeout, st.beginLock.idleTimeout = sh.transactionIdle, sh.transactionIdle
 	st.uploads = Uploads{shared: sh, engine: e, store: st}
 	return st
 }
@@ -101,21 +103,18 @@ func (st *Store) AwaitUsable(ctx context.Context) *fault.Error {
 	return st.RefuseQuarantined()
 }
 
-// enterAlone acquires the gate exclusively for a purpose, and waits until no entry is pending.
+// enterAlone acquires the lock exclusively for a purpose, and waits until no entry is pending.
 func (st *Store) enterAlone(ctx context.Context, purpose string) (leave func(), failed *fault.Error) {
-	t := holderFor(purpose)
-	if failed := st.gate.acquire(ctx, t); failed != nil {
+	h := holderFor(purpose)
+	if failed := st.writeLock.acquire(ctx, h); failed != nil {
 		return nil, failed
 	}
 	if failed := st.drain(ctx); failed != nil {
-		st.gate.release(t)
+		st.writeLock.release(h)
 		return nil, failed
 	}
-	return func() { st.gate.release(t) }, nil
+	return func() { st.writeLock.release(h) }, nil
 }
-
-// holderFor returns a Tx that only holds gates. Those who wait for it learn its purpose.
-func holderFor(purpose string) *Tx { return &Tx{purpose: purpose, begun: time.Now()} }
 
 // TransactionOf returns the open read-write transaction of a session, or nil.
 func (st *Store) TransactionOf(owner Owner) *Tx {
@@ -126,6 +125,6 @@ func (st *Store) TransactionOf(owner Owner) *Tx {
 
 // HoldsLock reports whether a transaction of a session holds the write lock.
 func (st *Store) HoldsLock(owner Owner) bool {
-	holder := st.gate.currentHolder()
-	return holder != nil && holder.owner == owner
+	h := st.writeLock.currentHolder()
+	return h != nil && h.tx != nil && h.tx.owner == owner
 }

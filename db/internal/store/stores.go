@@ -59,9 +59,9 @@ type shared struct {
 	// jobs contains the start of all work that the next leader would have to repeat, as keys of type *time.Time. See BeginJob.
 	jobs          sync.Map
 	confirmations confirmations
-	// rights is shared by the commits from the check of their user until they have their place in the log. A revocation holds it
+	// rightsLock is shared by the commits from the check of their user until they have their place in the log. A revocation holds it
 	// alone until it is applied. Therefore no commit of a user follows the user's revocation, in any database.
-	rights gate
+	rightsLock fairLock
 	// writes limits the entries of bound users that are not applied yet. See awaitShare.
 	writes *share.Pool
 }
@@ -73,15 +73,15 @@ type Stores struct {
 	updateFitness func()
 	// first is the Store of the database default.
 	first *Store
-	// commands is held with a claim on several databases.
-	commands gate
+	// commands is held with a multiLock on several databases.
+	commands fairLock
 	// answerTimeout is Cluster.AnswerTimeout.
 	answerTimeout func(time.Duration) time.Duration
 
-	mu   sync.Mutex // guards the fields below, and the places of all claims
+	mu   sync.Mutex // guards the fields below, and the places of all multiLocks
 	byID map[engine.DatabaseID]*Store
-	// claims are the claims on all databases that have a place in each Store.
-	claims []*claim
+	// multiLocks are the multiLocks on all databases that have a place in each Store.
+	multiLocks []*multiLock
 }
 
 // New returns the stores of a node. It starts no goroutine.
@@ -89,13 +89,13 @@ func New(c Config) *Stores {
 	sh := &shared{
 		clock: c.Clock, cluster: c.Cluster, databases: c.Databases, disk: c.Disk, life: c.Life, log: c.Log, measured: c.Measured,
 		replica: c.Replica, self: c.Self, volume: c.Volume,
-		transactionIdle: c.TransactionIdle, transactionTime: c.TransactionTime, rights: gate{idle: c.TransactionIdle},
+		transactionIdle: c.TransactionIdle, transactionTime: c.TransactionTime, rightsLock: fairLock{idleTimeout: c.TransactionIdle},
 		writes: share.New(share.Writes, maxPendingWrites),
 	}
 	first := newStore(context.Background(), sh, c.Databases.Default())
 	return &Stores{
 		shared: sh, quarantine: c.Quarantine, updateFitness: c.UpdateFitness,
-		commands: gate{idle: c.TransactionIdle}, answerTimeout: c.Cluster.AnswerTimeout,
+		commands: fairLock{idleTimeout: c.TransactionIdle}, answerTimeout: c.Cluster.AnswerTimeout,
 		first: first, byID: map[engine.DatabaseID]*Store{engine.DefaultID: first},
 	}
 }
@@ -119,8 +119,8 @@ func (ss *Stores) Of(id engine.DatabaseID) (*Store, *fault.Error) {
 	}
 	exists, dropped := context.WithCancel(context.Background())
 	st := newStore(exists, ss.shared, e)
-	for _, c := range ss.claims {
-		c.add(st, (*gate).enqueue)
+	for _, c := range ss.multiLocks {
+		c.add(st, (*fairLock).enqueue)
 	}
 	ss.byID[id] = st
 	ss.life.Go(func() {

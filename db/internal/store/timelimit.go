@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -28,7 +27,7 @@ func (st *Store) timeLimit() time.Duration {
 // The transaction may have waited for long entries of other databases. Their time does not count, up to the limit.
 func (t *Tx) checkTime() time.Duration {
 	limit := t.store.timeLimit()
-	held, blocks := t.store.gate.heldBy(t)
+	held, blocks := t.store.writeLock.heldBy(&t.holder)
 	excused := min(limit, t.store.engine.Delay().Total-time.Duration(t.delayBefore.Load()))
 	switch {
 	case held < limit:
@@ -40,14 +39,4 @@ func (t *Tx) checkTime() time.Duration {
 		t.Kill(fmt.Errorf("%w: the limit is %v, which `rsqld set sql.transaction_time=10m` raises", errLong, limit))
 	}
 	return overtimeCheck
-}
-
-// heldBy returns for how long t has held the gate, which is 0 if it does not, and whether others wait for it.
-func (g *gate) heldBy(t *Tx) (held time.Duration, blocks bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.holder != t {
-		return 0, false
-	}
-	return time.Since(g.granted), slices.ContainsFunc(g.queue, (*gateWaiter).presses)
 }

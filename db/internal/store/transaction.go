@@ -15,7 +15,7 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// An interactive transaction runs on the leader while it holds the gate, and is proposed as one entry when it commits.
+// An interactive transaction runs on the leader while it holds the lock, and is proposed as one entry when it commits.
 // It is bound to the term in which it began: if the leadership ends, the transaction ends too and has no effect,
 // because the log does not contain any part of it.
 
@@ -30,33 +30,36 @@ type BeginOptions struct {
 	// Confirm makes a quorum confirm the leader now, if possible outside of the lock. Otherwise the first result that needs this
 	// waits for it.
 	Confirm bool
+	// Immediate reports that no request follows at once. A concurrent transaction then releases the lock.
+	Immediate bool
 }
 
-// Begin begins a read-write transaction on this node, which is the leader of term. It waits for the write lock, like Tx.Enter.
+// Begin begins a read-write transaction on this node, which is the leader of term. It waits for the write lock.
 func (st *Store) Begin(ctx context.Context, term raft.Term, owner Owner, o BeginOptions) (*Tx, *fault.Error) {
 	ctx, cancel := st.cluster.Bounded(ctx)
 	defer cancel()
-	t := &Tx{store: st, owner: owner, values: o.Values, term: term, begun: time.Now(), number: st.confirmations.begun.Add(1)}
+	t := &Tx{store: st, owner: owner, values: o.Values, term: term, number: st.confirmations.begun.Add(1)}
+	t.holder = holder{tx: t, begun: time.Now()}
 	pipelines := st.engine.Pipelines() // otherwise align confirms the leader
-	if o.Confirm && pipelines && !st.gate.isCrowded() {
+	if o.Confirm && pipelines && !st.writeLock.isContended() {
 		if failed := t.confirmLeader(ctx); failed != nil {
-			if holder := st.gate.currentHolder(); holder != nil && ctx.Err() != nil { // it would have waited anyway
-				return nil, lockError(ctx, holder.describe())
+			if h := st.writeLock.currentHolder(); h != nil && ctx.Err() != nil { // it would have waited anyway
+				return nil, lockError(ctx, h.describe())
 			}
 			return nil, failed
 		}
 	}
 	concurrent, leave := o.Concurrent && pipelines, func() {}
 	if concurrent {
-		if !st.entrance.tryEnter() {
-			if failed := st.entrance.enter(ctx); failed != nil {
+		if !st.beginLock.tryEnter() {
+			if failed := st.beginLock.enter(ctx); failed != nil {
 				return nil, failed
 			}
 		}
 		end := st.BeginJob()
 		leave = func() {
 			end()
-			st.entrance.leave()
+			st.beginLock.leave()
 		}
 	}
 	failed := t.lock(ctx)
@@ -67,7 +70,7 @@ func (st *Store) Begin(ctx context.Context, term raft.Term, owner Owner, o Begin
 		failed = t.begin(ctx, concurrent)
 	}
 	if failed != nil {
-		st.gate.release(t)
+		st.writeLock.release(&t.holder)
 		leave()
 		return nil, failed
 	}
@@ -77,10 +80,13 @@ func (st *Store) Begin(ctx context.Context, term raft.Term, owner Owner, o Begin
 		st.open.CompareAndDelete(owner, t)
 		leave()
 	})
+	if o.Immediate {
+		t.leave()
+	}
 	return t, nil
 }
 
-// begin begins the transaction in the database. It holds the gate.
+// begin begins the transaction in the database. It holds the lock.
 func (t *Tx) begin(ctx context.Context, concurrent bool) *fault.Error {
 	st := t.store
 	if session := [16]byte(t.owner.ID()); st.RefuseExpired(session) != nil {
@@ -92,7 +98,7 @@ func (t *Tx) begin(ctx context.Context, concurrent bool) *fault.Error {
 			return failed
 		}
 	}
-	first, failed := st.StepOptions()
+	first, failed := st.stepOptions()
 	if failed != nil {
 		return failed
 	}
@@ -104,7 +110,7 @@ func (t *Tx) begin(ctx context.Context, concurrent bool) *fault.Error {
 		return st.beginError(err)
 	}
 	t.mu.Lock()
-	t.Body, t.quiet = body, time.Now()
+	t.body, t.quiet = body, time.Now()
 	t.mu.Unlock()
 	return nil
 }
@@ -135,8 +141,8 @@ func (st *Store) beginError(err error) *fault.Error {
 	return fault.NoLeader(fmt.Sprintf("node %d accepts no writes: %v", st.self.Node, err))
 }
 
-// StepOptions returns the time and the random seed for a statement of a transaction.
-func (st *Store) StepOptions() (engine.StepOptions, *fault.Error) {
+// stepOptions returns the time and the random seed for a statement of a transaction.
+func (st *Store) stepOptions() (engine.StepOptions, *fault.Error) {
 	unixNano, failed := st.clock.Stamp()
 	return engine.StepOptions{UnixNano: unixNano, Seed: rand.Uint64()}, failed
 }
@@ -151,19 +157,19 @@ func (t *Tx) Commit(ctx context.Context, seq uint64) (raft.Index, *fault.Error) 
 	if failed != nil {
 		return 0, failed
 	}
-	if steps == nil { // Disclose has confirmed all that it has read
+	if steps == nil { // disclose has confirmed all that it has read
 		return t.Seen(), nil
 	}
 	_, enough := st.disk.HaveSpaceAhead()
 	result, failed := st.submit(ctx, submission{
-		term: t.term, changed: t.Body.Changed(), alone: t.Body.IsLarge() || !enough || !st.engine.Pipelines(),
+		term: t.term, changed: t.body.Changed(), alone: t.body.IsLarge() || !enough || !st.engine.Pipelines(),
 		command: &commandpb.Command{
 			Session: t.owner.ID(), Seq: seq, Digest: Digest(steps), SessionValues: t.values.Message(),
 			Body: &commandpb.Command_Transaction{Transaction: steps},
 		},
 	}, func() {
-		st.rights.leave()
-		st.gate.release(t)
+		st.rightsLock.leave()
+		st.writeLock.release(&t.holder)
 	})
 	switch {
 	case failed != nil:
@@ -177,17 +183,17 @@ func (t *Tx) Commit(ctx context.Context, seq uint64) (raft.Index, *fault.Error) 
 	return result.Index, nil
 }
 
-// finish ends the transaction and returns its steps, or nil if it has only read. If there are steps, the caller releases the gate
-// and leaves shared.rights.
+// finish ends the transaction and returns its steps, or nil if it has only read. If there are steps, the caller releases the lock
+// and leaves shared.rightsLock.
 func (t *Tx) finish(ctx context.Context) (steps *commandpb.Transaction, failed *fault.Error) {
-	defer t.Work()()
-	if t.Body.Err() == nil && t.Body.Writes() {
-		if failed := t.Enter(ctx); failed != nil {
+	defer t.work()()
+	if t.body.Err() == nil && t.body.Writes() {
+		if failed := t.enter(ctx); failed != nil {
 			return nil, t.end(failed)
 		}
 	}
 	t.setCommitting(true)
-	steps, err := t.Body.Finish(ctx)
+	steps, err := t.body.Finish(ctx)
 	if err == nil && steps != nil {
 		if failed = t.enterCommit(ctx); failed == nil {
 			t.isLocked = false
@@ -195,26 +201,26 @@ func (t *Tx) finish(ctx context.Context) (steps *commandpb.Transaction, failed *
 		}
 	}
 	t.setCommitting(false)
-	t.Leave()
+	t.leave()
 	switch {
 	case failed != nil:
 		return nil, failed.WholeTransaction()
 	case err == nil:
 		return nil, nil
-	case t.Body.Err() == nil:
-		return nil, t.ConfirmError(ctx, fault.FromEngine(err))
+	case t.body.Err() == nil:
+		return nil, t.confirmError(ctx, fault.FromEngine(err))
 	case errors.Is(err, engine.ErrTransactionOver):
 		return nil, AfterRollbackError(err).WholeTransaction()
 	}
 	return nil, RolledBackError(err).WholeTransaction()
 }
 
-// enterCommit enters shared.rights. It returns an error instead if the user has lost the right to write, or the log may have an
+// enterCommit enters shared.rightsLock. It returns an error instead if the user has lost the right to write, or the log may have an
 // entry that the transaction has not seen.
 func (t *Tx) enterCommit(ctx context.Context) (failed *fault.Error) {
 	st := t.store
-	if !st.rights.tryEnter() {
-		if failed := st.rights.enter(ctx); failed != nil {
+	if !st.rightsLock.tryEnter() {
+		if failed := st.rightsLock.enter(ctx); failed != nil {
 			return failed
 		}
 	}
@@ -224,7 +230,7 @@ func (t *Tx) enterCommit(ctx context.Context) (failed *fault.Error) {
 		failed = t.owner.MayWrite()
 	}
 	if failed != nil {
-		st.rights.leave()
+		st.rightsLock.leave()
 	}
 	return failed
 }

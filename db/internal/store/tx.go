@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,24 +30,21 @@ type Owner interface {
 	MayWrite() *fault.Error
 }
 
-// Tx is a read-write transaction on the leader. Without an owner it only holds the gate, for a purpose.
+// Tx is a read-write transaction on the leader. It takes and releases the write lock itself.
 type Tx struct {
-	store   *Store
-	owner   Owner
-	purpose string
-	values  engine.SessionValues // before it
-	term    raft.Term
-	begun   time.Time
-	// patient reports that its wait for the gate ends no transaction.
-	patient bool
+	store  *Store
+	owner  Owner
+	holder holder
+	values engine.SessionValues // before it
+	term   raft.Term
 	// number counts the transactions of the node.
 	number uint64
-	// delayBefore is the result of Engine.Delay when the transaction got the gate.
+	// delayBefore is the result of Engine.Delay when the transaction got the lock.
 	delayBefore atomic.Int64
 
 	// Only the session's goroutine uses the following fields.
 
-	// isLocked reports that the session has acquired the gate and not released it. supervise may have released it.
+	// isLocked reports that the session has acquired the lock and not released it. supervise may have released it.
 	isLocked bool
 	// isCurrent reports that a quorum has confirmed the leader after the transaction began.
 	isCurrent bool
@@ -56,12 +52,12 @@ type Tx struct {
 	hasChanged, hasDisclosed bool
 
 	mu sync.Mutex // guards the fields below
-	// Body executes the statements. It is set once, after the transaction has acquired the gate. Code that runs after
+	// body executes the statements. It is set once, after the transaction has acquired the lock. Code that runs after
 	// the transaction has begun reads it without the lock.
-	Body *engine.Transaction
+	body *engine.Transaction
 	// quiet is the time since which no statement runs, or zero while one runs.
 	quiet time.Time
-	// committing reports that the commit releases the gate.
+	// committing reports that the commit releases the lock.
 	committing bool
 }
 
@@ -72,21 +68,21 @@ func (t *Tx) idleSince() (time.Time, bool) {
 	return t.quiet, !t.quiet.IsZero()
 }
 
-// Work marks the transaction as busy until done is called.
-func (t *Tx) Work() (done func()) {
-	t.Resume()
-	return t.Rest
+// work marks the transaction as busy until done is called.
+func (t *Tx) work() (done func()) {
+	t.markBusy()
+	return t.markIdle
 }
 
-// Resume marks the transaction as busy after Rest.
-func (t *Tx) Resume() {
+// markBusy marks the transaction as busy after markIdle.
+func (t *Tx) markBusy() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.quiet = time.Time{}
 }
 
-// Rest marks the transaction as idle from now on, for example while it waits until its client reads.
-func (t *Tx) Rest() {
+// markIdle marks the transaction as idle from now on, for example while it waits until its client reads.
+func (t *Tx) markIdle() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.quiet = time.Now()
@@ -96,9 +92,9 @@ func (t *Tx) Rest() {
 // applied index later than the database.
 func (t *Tx) Seen() raft.Index { return max(t.store.replica.Applied(), t.store.engine.Applied()) }
 
-// Enter acquires the write lock for a request, unless the transaction has it. After an error that permits to repeat the request, the
+// enter acquires the write lock for a request, unless the transaction has it. After an error that permits to repeat the request, the
 // transaction is still open.
-func (t *Tx) Enter(ctx context.Context) *fault.Error {
+func (t *Tx) enter(ctx context.Context) *fault.Error {
 	if t.isLocked {
 		return nil
 	}
@@ -111,49 +107,49 @@ func (t *Tx) Enter(ctx context.Context) *fault.Error {
 	return failed
 }
 
-// lock acquires the gate and aligns the log.
+// lock acquires the lock and aligns the log.
 func (t *Tx) lock(ctx context.Context) *fault.Error {
 	st, began := t.store, time.Now()
-	failed := st.gate.acquire(ctx, t)
+	failed := st.writeLock.acquire(ctx, &t.holder)
 	st.measured.Waits.Since(began)
 	if failed != nil {
 		return failed
 	}
 	t.delayBefore.Store(int64(st.engine.Delay().Total))
 	if st.IsDropped() { // the drop has ended the holder, and may not have ended ctx yet
-		st.gate.release(t)
+		st.writeLock.release(&t.holder)
 		return fault.FromEngine(engine.ErrNoDatabase)
 	}
 	confirmed, failed := st.align(ctx, t.term)
 	if failed != nil {
-		st.gate.release(t)
+		st.writeLock.release(&t.holder)
 		return failed
 	}
 	t.isLocked, t.isCurrent = true, t.isCurrent || confirmed
 	return nil
 }
 
-// Leave releases the write lock after a request, unless the transaction is open and keeps it.
-func (t *Tx) Leave() {
-	err := t.Body.Err()
-	if !t.isLocked || err == nil && t.Body.KeepsLock() {
+// leave releases the write lock after a request, unless the transaction is open and keeps it.
+func (t *Tx) leave() {
+	err := t.body.Err()
+	if !t.isLocked || err == nil && t.body.KeepsLock() {
 		return
 	}
 	if errors.Is(err, engine.ErrConflict) {
 		t.store.measured.Conflicts.Add(1)
 	}
 	t.isLocked = false
-	t.store.gate.release(t)
+	t.store.writeLock.release(&t.holder)
 }
 
-// isOpen reports whether Kill would end the transaction and release its gate.
+// isOpen reports whether Kill would end the transaction and release its lock.
 func (t *Tx) isOpen() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.Body != nil && !t.committing && t.Body.Err() == nil
+	return t.body != nil && !t.committing && t.body.Err() == nil
 }
 
-// setCommitting sets whether the commit releases the gate.
+// setCommitting sets whether the commit releases the lock.
 func (t *Tx) setCommitting(is bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -163,24 +159,27 @@ func (t *Tx) setCommitting(is bool) {
 // Kill rolls back the transaction. It has no effect if the transaction has not begun yet.
 func (t *Tx) Kill(why error) {
 	t.mu.Lock()
-	body := t.Body
+	body := t.body
 	t.mu.Unlock()
 	if body != nil {
 		body.Kill(why)
 	}
 }
 
-// describe describes the transaction for the error messages of those who wait for it.
-func (t *Tx) describe() string {
-	age := time.Since(t.begun).Round(time.Millisecond)
-	if t.owner == nil {
-		return fmt.Sprintf("%s, begun %v ago, has not ended", t.purpose, age)
-	}
-	return fmt.Sprintf("the transaction of %s, begun %v ago, has not ended: %s", t.owner.Describe(), age, lockRemedy)
+// Abort is Kill for the session of the transaction.
+func (t *Tx) Abort(why error) {
+	t.Kill(why)
+	t.leave()
 }
 
+// Err returns why the transaction has ended, or nil while it is open.
+func (t *Tx) Err() error { return t.body.Err() }
+
+// RolledBack reports whether a statement has rolled the transaction back, as INSERT OR ROLLBACK does.
+func (t *Tx) RolledBack() bool { return t.body.RolledBack() }
+
 // supervise ends the transaction if its leader is replaced, its database is dropped, the node closes, or it exceeds its maximum
-// duration. It releases the gate when the transaction has ended, unless commit does.
+// duration. It releases the lock when the transaction has ended, unless commit does.
 func (t *Tx) supervise() {
 	st := t.store
 	long := time.NewTimer(st.timeLimit())
@@ -193,12 +192,12 @@ func (t *Tx) supervise() {
 			changed = nil
 		}
 		select {
-		case <-t.Body.Done():
+		case <-t.body.Done():
 			t.mu.Lock()
 			committing := t.committing
 			t.mu.Unlock()
 			if !committing {
-				st.gate.release(t)
+				st.writeLock.release(&t.holder)
 			}
 			return
 		case <-changed:
@@ -211,28 +210,4 @@ func (t *Tx) supervise() {
 			t.Kill(fault.ErrClosing)
 		}
 	}
-}
-
-// EndRequest releases the savepoint of an atomic request, and undoes the request before if it has failed. If that is not
-// possible, the transaction ends. It returns the error of the request.
-func (t *Tx) EndRequest(ctx context.Context, failed *fault.Error) *fault.Error {
-	if failed != nil && t.Body.Err() != nil {
-		return failed // the statement has ended the transaction
-	}
-	ctx = context.WithoutCancel(ctx) // a cancelled request is undone too
-	var err error
-	if failed != nil {
-		err = t.Body.RollbackTo(ctx)
-	}
-	if err == nil {
-		err = t.Body.Release(ctx)
-	}
-	switch {
-	case err == nil:
-	case failed == nil:
-		return RolledBackError(err)
-	default:
-		failed.Message += "; " + err.Error()
-	}
-	return failed
 }

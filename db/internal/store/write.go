@@ -36,7 +36,7 @@ func (st *Store) ProposeChanges(ctx context.Context, term raft.Term, c *commandp
 		leave, failed = st.enterWrite(ctx, &s)
 	}
 	if failed == nil {
-		if failed = st.cluster.AwaitLongEntry(ctx); failed != nil { // one that does not hold the gate, such as a former leader's
+		if failed = st.cluster.AwaitLongEntry(ctx); failed != nil { // one that does not hold the lock, such as a former leader's
 			leave()
 		}
 	}
@@ -85,7 +85,7 @@ const (
 	longBytes = 8 << 20
 )
 
-// enterWrite is gate.enter for a command, and completes its submission. A long command holds the gate alone, so that other
+// enterWrite is fairLock.enter for a command, and completes its submission. A long command holds the lock alone, so that other
 // writers wait unproposed and can fail without an unknown outcome. So does every command on a disk that is nearly full.
 func (st *Store) enterWrite(ctx context.Context, s *submission) (leave func(), failed *fault.Error) {
 	c := s.command
@@ -97,9 +97,9 @@ func (st *Store) enterWrite(ctx context.Context, s *submission) (leave func(), f
 	case !enough && !disk.UsesReserve(c):
 		s.alone = true
 		return st.enterAlone(ctx, "a write to a disk that is nearly full")
-	case enough && st.gate.tryEnter():
+	case enough && st.writeLock.tryEnter():
 		s.free = ahead
-		return st.gate.leave, nil
+		return st.writeLock.leave, nil
 	}
-	return st.gate.leave, st.gate.enter(ctx)
+	return st.writeLock.leave, st.writeLock.enter(ctx)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// describedAs is an Owner of which the gate needs only the description.
+// describedAs is an Owner of which the lock needs only the description.
 type describedAs struct {
 	Owner
 	text string
@@ -21,19 +21,19 @@ type describedAs struct {
 
 func (d describedAs) Describe() string { return d.text }
 
-func waiting(name string) *Tx {
-	return &Tx{owner: describedAs{text: name + " at here"}, begun: time.Now()}
+func waiting(name string) *holder {
+	return &holder{tx: &Tx{owner: describedAs{text: name + " at here"}}, begun: time.Now()}
 }
 
-// Single writes share the gate and a transaction holds it alone, in the order of arrival.
-func TestGateOrder(t *testing.T) {
+// Single writes share the lock and a transaction holds it alone, in the order of arrival.
+func TestFairLockOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &gate{idle: time.Hour}
+		g := &fairLock{idleTimeout: time.Hour}
 		var mu sync.Mutex
 		var passed []string
-		pass := func(name string, tx *Tx) {
+		pass := func(name string, h *holder) {
 			go func() {
-				if failed := g.acquire(t.Context(), tx); failed != nil {
+				if failed := g.acquire(t.Context(), h); failed != nil {
 					t.Error(failed)
 				}
 				mu.Lock()
@@ -67,7 +67,7 @@ func TestGateOrder(t *testing.T) {
 		at("")
 		g.leave()
 		at("a")
-		g.release(b) // it does not hold the gate
+		g.release(b) // it does not hold the lock
 		at("")
 		g.release(a)
 		at("w3 w4")
@@ -97,10 +97,10 @@ func TestGateOrder(t *testing.T) {
 	})
 }
 
-// A waiter whose context ends does not block others, and its error contains the holder of the gate.
-func TestGateGivesUp(t *testing.T) {
+// A waiter whose context ends does not block others, and its error contains the holder of the lock.
+func TestFairLockGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &gate{idle: time.Hour}
+		g := &fairLock{idleTimeout: time.Hour}
 		if failed := g.enter(t.Context()); failed != nil {
 			t.Fatal(failed)
 		}
@@ -137,7 +137,7 @@ func TestGateGivesUp(t *testing.T) {
 		}
 		g.release(holder)
 		if g.passing != 0 || g.holder != nil || len(g.queue) != 0 {
-			t.Errorf("the gate is not empty: %+v", g)
+			t.Errorf("the lock is not empty: %+v", g)
 		}
 	})
 }
