@@ -115,7 +115,7 @@ func Listen(config Config) (*Endpoint, error) {
 	e.recall()
 	limits := config.Limits
 	e.admission, e.strangers.limit, e.logins.limit = newAdmission(limits, e.refuse), limits.Strangers, limits.FailedLogins
-	e.arrivals.limit, e.arrivals.patience, e.sessionTLS = limits.Arrivals, arrivalTime, e.newSessionTLS()
+	e.arrivals.limit, e.arrivals.minAge, e.sessionTLS = limits.Arrivals, arrivalTime, e.newSessionTLS()
 	for _, b := range []*buffers{&e.buffers, &e.texts} {
 		b.limit, b.wait, b.memory = limits.UserBytes, limits.UserBytesWait, config.Memory
 	}

@@ -13,8 +13,8 @@ import (
 // connections. Therefore silent connections cannot block others, which authenticate immediately.
 type strangers struct {
 	limit int
-	// patience is the minimum age of a connection that is replaced.
-	patience time.Duration
+	// minAge is the minimum age of a connection that is replaced.
+	minAge time.Duration
 
 	mu   sync.Mutex // guards list
 	list []stranger // oldest first
@@ -36,7 +36,7 @@ func (s *strangers) add(conn interface{ RemoteAddr() net.Addr }, close func()) b
 	now := time.Now()
 	if len(s.list) >= s.limit {
 		i := crowded(len(s.list), func(i int) netip.Prefix { return s.list[i].from })
-		if now.Sub(s.list[i].since) < s.patience {
+		if now.Sub(s.list[i].since) < s.minAge {
 			return false
 		}
 		s.list[i].close()

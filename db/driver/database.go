@@ -82,7 +82,7 @@ func (c *Conn) leaveDropped(err error) bool {
 // leaveDropped prepares another attempt of a request that the drop of its database has prevented, and reports whether there is
 // one.
 func (r *call) leaveDropped(err error) bool {
-	c, begin := r.conn, r.detour.begin
+	c, begin := r.conn, r.failover.begin
 	if r.within && begin == nil || !c.leaveDropped(err) {
 		return false
 	}

@@ -22,9 +22,9 @@ func refuses(class sqlpb.Class) func(*fakeSession, *sqlpb.ClientFrame) {
 	}
 }
 
-// TestDetour proves that a refused request is repeated unchanged at another node, and that new sessions avoid the first one until
+// TestFailover proves that a refused request is repeated unchanged at another node, and that new sessions avoid the first one until
 // a probe has succeeded.
-func TestDetour(t *testing.T) {
+func TestFailover(t *testing.T) {
 	for _, class := range []sqlpb.Class{sqlpb.Class_CLASS_STALE, sqlpb.Class_CLASS_NO_QUORUM} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFake(3)
@@ -44,8 +44,8 @@ func TestDetour(t *testing.T) {
 	}
 }
 
-// TestDetourInTransaction proves that a transaction moves with its first statement, and with no later one.
-func TestDetourInTransaction(t *testing.T) {
+// TestFailoverInTransaction proves that a transaction moves with its first statement, and with no later one.
+func TestFailoverInTransaction(t *testing.T) {
 	f := newFake(3)
 	f.nodes[0].serve = refuses(sqlpb.Class_CLASS_NO_QUORUM)
 	c := f.open(t, Config{})
@@ -57,6 +57,29 @@ func TestDetourInTransaction(t *testing.T) {
 	f.set(func() { f.nodes[1].serve = refuses(sqlpb.Class_CLASS_NO_QUORUM) })
 	if _, err := c.Execute(t.Context(), Request{SQL: "insert"}); !errors.Is(err, ErrNoQuorum) || c.Node() != 2 {
 		t.Errorf("the second statement: %v at node %d", err, c.Node())
+	}
+}
+
+// TestControlLeavesLearner proves that a command which a learner denies is repeated once at a voter, also one that belongs to its node.
+func TestControlLeavesLearner(t *testing.T) {
+	for _, verb := range []string{"status", "upload"} {
+		for _, voter := range []sqlpb.Class{sqlpb.Class_CLASS_DENIED, sqlpb.Class_CLASS_STALE} {
+			f := newFake(3)
+			f.nodes[2].learner = true
+			var asked []int
+			for i, class := range []sqlpb.Class{voter, voter, sqlpb.Class_CLASS_DENIED} {
+				f.nodes[i].serve = func(s *fakeSession, frame *sqlpb.ClientFrame) {
+					if frame.GetControl().GetVerb() == verb {
+						f.set(func() { asked = append(asked, i) })
+					}
+					refuses(class)(s, frame)
+				}
+			}
+			c := f.open(t, Config{Target: TargetLearner})
+			if _, err := c.Control(t.Context(), verb); err == nil || len(asked) != 2 || asked[0] != 2 || asked[1] == 2 {
+				t.Errorf("%s, %v: %v after asking the nodes %v", verb, voter, err, asked)
+			}
+		}
 	}
 }
 

@@ -78,7 +78,7 @@ func (c *Conn) execute(ctx context.Context, r Request) (*Results, error) {
 	}
 	level := cmp.Or(r.Level, c.isolation, c.level)
 	call := &call{conn: c, single: len(statements) == 1 && r.all(isSingle), reads: r.ReadOnly || r.all(sqltext.IsSelect), atomic: r.Atomic, transacts: true, within: within, begin: begin}
-	call.detour = detour{left: maxMoves, begin: begin}
+	call.failover = failover{left: maxMoves, begin: begin}
 	if call.reads {
 		c.reads++
 	}
@@ -134,28 +134,21 @@ var longVerbs = map[string]bool{"backup": true, "dump": true, "restore": true, "
 // Control sends an administrative command to the node. Its results are rows, like those of a statement. Arguments are
 // text in UTF-8, except for the content of a file.
 func (c *Conn) Control(ctx context.Context, verb string, args ...string) (*Results, error) {
-	ask := func(detours bool) (*Results, error) {
-		call := &call{conn: c, single: true, reads: idempotentVerbs[verb]}
-		if detours {
-			call.detour.left = maxMoves
-		}
-		call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame {
-			control := wire.NewControl(id, verb, args...)
-			frame := &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: control}}
-			if control.TimeoutMs = deadlineMs(ctx); !longVerbs[verb] {
-				control.TimeoutMs, frame.WaitMs = c.timeoutMs(ctx), c.waitMs(ctx)
-			}
-			return frame
-		}
-		return call.run(ctx)
+	call := &call{conn: c, single: true, reads: idempotentVerbs[verb]}
+	call.failover.toVoter = c.tx.state == TxNone
+	if c.tx.state == TxNone && !localVerbs[verb] {
+		call.failover.left = maxMoves
 	}
-	results, err := ask(!localVerbs[verb] && c.tx.state == TxNone)
-	// A learner refuses some commands that a voter executes.
-	if refused := (*Error)(nil); errors.As(err, &refused) && refused.Class == ClassDenied && refused.Retry == RetrySame &&
-		c.tx.state == TxNone && c.moveToVoter(ctx) {
-		return ask(false) // a detour could end at a learner again
+	call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame {
+		control := wire.NewControl(id, verb, args...)
+		frame := &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: control}}
+		control.TimeoutMs = deadlineMs(ctx)
+		if !longVerbs[verb] {
+			control.TimeoutMs, frame.WaitMs = c.timeoutMs(ctx), c.waitMs(ctx)
+		}
+		return frame
 	}
-	return results, err
+	return call.run(ctx)
 }
 
 // call is a request in progress.
@@ -175,8 +168,8 @@ type call struct {
 	beginID uint64
 	// transacts is set if the answer reports the state of the Conn's transaction.
 	transacts bool
-	// patience is how long a write whose answer was lost is repeated. Zero selects RepeatPatience.
-	patience time.Duration
+	// repeatTimeout is how long a write whose answer was lost is repeated. Zero selects RepeatPatience.
+	repeatTimeout time.Duration
 	// numbered is set if the request needs a write number. The number stays the same when the request is repeated.
 	numbered bool
 	seq      uint64 // the write number; zero before it is assigned
@@ -186,8 +179,8 @@ type call struct {
 	lostAt time.Time
 	// moves counts the changes of node or session.
 	moves int
-	// detour is zero if the request stays at a node that refuses it.
-	detour detour
+	// failover is zero if the request stays at a node that refuses it.
+	failover failover
 	// streamLost is set if the last attempt ended with the loss of its stream.
 	streamLost bool
 	// frame returns the frame of an attempt, which contains the remaining time.
@@ -230,7 +223,7 @@ func (r *call) run(ctx context.Context) (*Results, error) {
 				r.lostAt = time.Now()
 			}
 		}
-		if r.takeDetour(ctx, refused) || r.leaveDropped(err) {
+		if r.failOver(ctx, refused) || r.leaveDropped(err) {
 			continue
 		}
 		if ctx.Err() != nil || !r.shouldRepeat(refused, begun) || r.prepareRepeat(ctx, refused) != nil {
@@ -250,7 +243,7 @@ func (r *call) shouldRepeat(refused *Error, begun time.Time) bool {
 		return false
 	case r.unknown != nil:
 		known := refused != nil && !r.streamLost && (refused.isFinal() || refused.Retry != RetrySame || refused.Class == ClassSession)
-		return !known && time.Since(cmp.Or(r.lostAt, begun))+NoQuorumPause < cmp.Or(r.patience, RepeatPatience)
+		return !known && time.Since(cmp.Or(r.lostAt, begun))+NoQuorumPause < cmp.Or(r.repeatTimeout, RepeatPatience)
 	case refused == nil || refused.Retry != RetrySame:
 		return false
 	case refused.Class == ClassNoQuorum:
@@ -361,7 +354,7 @@ func (r *call) send(ctx context.Context) error {
 		return nil
 	}
 	c.watchProgress(ctx, request)
-	r.hurry(request)
+	r.limitLag(request)
 	r.cancel.start(ctx, c, r.id)
 	frames := []*sqlpb.ClientFrame{request}
 	if r.begin != nil {

@@ -162,7 +162,7 @@ func (c *Conn) begin(ctx context.Context, o TxOptions) error {
 		return nil
 	}
 	// A Begin whose answer is lost has no effect: the node rolls back the transaction when the stream ends.
-	call := &call{conn: c, single: true, reads: true, transacts: true, within: c.tx.state != TxNone, detour: detour{left: maxMoves}}
+	call := &call{conn: c, single: true, reads: true, transacts: true, within: c.tx.state != TxNone, failover: failover{left: maxMoves}}
 	call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame { return c.beginFrame(ctx, id, &o) }
 	if err := call.runWithoutRows(ctx); err != nil {
 		return err
@@ -226,13 +226,13 @@ func (c *Conn) Commit(ctx context.Context) error {
 		c.tx = txStatus{}
 		return err
 	}
-	patience := c.connector.config.CommitTimeout
+	repeatTimeout := c.connector.config.CommitTimeout
 	if deadline, has := ctx.Deadline(); has {
-		patience = time.Until(deadline)
+		repeatTimeout = time.Until(deadline)
 	}
 	c.streaming.buffer()
 	begun := c.tx
-	call := &call{conn: c, single: true, transacts: true, patience: patience}
+	call := &call{conn: c, single: true, transacts: true, repeatTimeout: repeatTimeout}
 	if call.within = begun.readOnly; !begun.readOnly {
 		// The session may now move to other nodes with its id, because the write number identifies the commit.
 		c.tx, c.outcomePending, call.numbered = txStatus{}, true, true

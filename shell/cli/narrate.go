@@ -14,12 +14,12 @@ import (
 	"github.com/rsqld/rsqld/testcluster"
 )
 
-// Limits of the wait for a reaction of the cluster: at least narrationPatience, and narrationTimeouts election timeouts
+// Limits of the wait for a reaction of the cluster: at least narrationTimeout, and narrationElections election timeouts
 // if the nodes are distant.
 const (
-	narrationPatience = 3 * time.Second
-	narrationTimeouts = 6
-	narrationPause    = 10 * time.Millisecond
+	narrationTimeout   = 3 * time.Second
+	narrationElections = 6
+	narrationPause     = 10 * time.Millisecond
 )
 
 // narrator executes .demo commands and describes the reaction of the cluster in one or two lines. It compares the state of the
@@ -93,7 +93,7 @@ func (n *narrator) await(ctx context.Context, there func() bool) (took time.Dura
 		if there() {
 			return time.Since(begun).Round(time.Millisecond), true
 		}
-		if time.Since(begun) > max(narrationPatience, narrationTimeouts*n.electionTimeout()) {
+		if time.Since(begun) > max(narrationTimeout, narrationElections*n.electionTimeout()) {
 			break
 		}
 		select {

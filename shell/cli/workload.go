@@ -26,10 +26,10 @@ const (
 	// The warm-up lasts one part in warmUpShare of the duration, and warmUpMost at most.
 	warmUpShare = 10
 	warmUpMost  = time.Second
-	// benchPatience bounds one request. benchPause follows a failed request, so that a node that refuses requests
+	// benchTimeout bounds one request. benchPause follows a failed request, so that a node that refuses requests
 	// immediately is not overloaded.
-	benchPatience = 10 * time.Second
-	benchPause    = 10 * time.Millisecond
+	benchTimeout = 10 * time.Second
+	benchPause   = 10 * time.Millisecond
 )
 
 // benchmark is one run of a workload.
@@ -118,7 +118,7 @@ func createTable(ctx context.Context, client repl.Client, table benchTable) erro
 }
 
 func (b *benchmark) drop(ctx context.Context, database int, table string) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), benchPatience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), benchTimeout)
 	defer cancel()
 	err := b.inDatabase(ctx, database, func(c repl.Client) error { return execute(ctx, c, driver.Request{SQL: "DROP TABLE " + table}) })
 	if err != nil {
@@ -242,7 +242,7 @@ func (b *benchmark) work(ctx context.Context, w *worker, warm, end time.Time) {
 }
 
 func (b *benchmark) request(ctx context.Context, w *worker, args []any) error {
-	ctx, cancel := context.WithTimeout(ctx, benchPatience)
+	ctx, cancel := context.WithTimeout(ctx, benchTimeout)
 	defer cancel()
 	switch {
 	case transactions[b.workload] != nil:

@@ -93,7 +93,7 @@ func (w *worker) attempt(ctx context.Context, lock driver.TxLock, statements []d
 	if err == nil || w.client.Transaction() == driver.TxNone {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), benchPatience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), benchTimeout)
 	defer cancel()
 	return errors.Join(err, execute(ctx, w.client, driver.Request{SQL: "ROLLBACK"}))
 }

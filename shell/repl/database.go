@@ -16,8 +16,8 @@ import (
 
 // A session has one database for its lifetime, so the shell changes the database by opening another session.
 
-// listPatience bounds the wait for the list of databases if only a note depends on it.
-const listPatience = 5 * time.Second
+// listTimeout bounds the wait for the list of databases if only a note depends on it.
+const listTimeout = 5 * time.Second
 
 func databaseCommands() []Command {
 	return []Command{
@@ -154,7 +154,7 @@ func namesOf(list []listedDatabase) (names []string) {
 
 // completeDatabases returns the names of the databases, or none if the cluster does not answer.
 func (s *Shell) completeDatabases() (names []string) {
-	ctx, cancel := context.WithTimeout(context.Background(), schemaPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), schemaTimeout)
 	defer cancel()
 	_ = s.administer(ctx, func(c Client) error { // a key has no place for an error
 		list, err := listDatabases(ctx, c)
@@ -170,7 +170,7 @@ func (s *Shell) sayOmitted(ctx context.Context, what string) {
 	if _, named := s.Client.(interface{ Database() string }); !named || s.Selected {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, listPatience)
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	list, err := listDatabases(ctx, s.Client)
 	others := slices.DeleteFunc(namesOf(list), func(name string) bool { return name == s.database() })

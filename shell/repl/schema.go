@@ -25,8 +25,8 @@ const (
 	functionsSQL = `SELECT DISTINCT name FROM pragma_function_list ORDER BY name`
 )
 
-// schemaPatience bounds how long completion and hints wait for the schema.
-const schemaPatience = time.Second
+// schemaTimeout bounds how long completion and hints wait for the schema.
+const schemaTimeout = time.Second
 
 // schema is the copy of the database schema for completion and hints. It may be outdated; nothing else depends on it.
 type schema struct {
@@ -43,7 +43,7 @@ func changesSchema(sql string) bool {
 // refresh reads the schema if it may have changed. If the cluster does not answer, the old copy stays, and the next
 // call tries again.
 func (s *Shell) refresh(ctx context.Context, functions bool) {
-	ctx, cancel := context.WithTimeout(ctx, schemaPatience)
+	ctx, cancel := context.WithTimeout(ctx, schemaTimeout)
 	defer cancel()
 	if functions && s.schema.functions == nil {
 		var names []string

@@ -22,11 +22,11 @@ import (
 
 // bucket implements archive.Store.
 type bucket struct {
-	client     *minio.Client
-	name       string
-	prefix     string // empty, or with a slash at its end
-	encryption encrypt.ServerSide
-	patience   time.Duration // see call
+	client       *minio.Client
+	name         string
+	prefix       string // empty, or with a slash at its end
+	encryption   encrypt.ServerSide
+	stallTimeout time.Duration // see call
 	// unconditional is set when the service has refused If-None-Match and accepted a request without it.
 	unconditional atomic.Bool
 }
@@ -34,7 +34,7 @@ type bucket struct {
 // Put implements archive.Store. On a service without conditional writes, two callers that store the same name at the same time
 // both write.
 func (b *bucket) Put(ctx context.Context, name string, content []byte) error {
-	c := begin(ctx, b.patience)
+	c := begin(ctx, b.stallTimeout)
 	defer c.end()
 	if !b.unconditional.Load() {
 		err := b.put(c, name, content, true)
@@ -76,7 +76,7 @@ func (b *bucket) put(c *call, name string, content []byte, conditional bool) err
 
 // Get implements archive.Store.
 func (b *bucket) Get(ctx context.Context, name string) ([]byte, error) {
-	c := begin(ctx, b.patience)
+	c := begin(ctx, b.stallTimeout)
 	defer c.end()
 	body, err := b.get(c, name)
 	if err != nil {
@@ -104,7 +104,7 @@ func (b *bucket) List(ctx context.Context, prefix string) ([]archive.Object, err
 
 // ListAfter is List for the names that sort after a name.
 func (b *bucket) ListAfter(ctx context.Context, prefix, after string) (found []archive.Object, err error) {
-	c := begin(ctx, b.patience)
+	c := begin(ctx, b.stallTimeout)
 	defer c.end()
 	options := minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true}
 	if after != "" {
@@ -134,7 +134,7 @@ func (b *bucket) ListAfter(ctx context.Context, prefix, after string) (found []a
 
 // Delete implements archive.Store.
 func (b *bucket) Delete(ctx context.Context, name string) error {
-	c := begin(ctx, b.patience)
+	c := begin(ctx, b.stallTimeout)
 	defer c.end()
 	err := b.client.RemoveObject(c.ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})
 	if minio.ToErrorResponse(err).Code == minio.NoSuchKey { // Amazon reports success, but not every service does

@@ -109,7 +109,7 @@ func TestStalls(t *testing.T) {
 			})
 			setenv(t, "REGION="+region)
 			b := s.open(Options{})
-			b.patience = 30 * time.Millisecond
+			b.stallTimeout = 30 * time.Millisecond
 			for method, err := range calls(t.Context(), b) {
 				if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "no progress") {
 					t.Errorf("%s with region %q and header %v: %v", method, region, header, err)

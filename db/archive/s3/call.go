@@ -17,19 +17,19 @@ const step = 64 << 10
 // call is one call of a method of a bucket, with all its requests and their repetitions. Its deadline moves with its progress,
 // because no fixed time suits both a small object and a large one on a slow link.
 type call struct {
-	ctx      context.Context
-	cancel   context.CancelCauseFunc
-	timer    *time.Timer
-	patience time.Duration
-	bytes    atomic.Int64
+	ctx          context.Context
+	cancel       context.CancelCauseFunc
+	timer        *time.Timer
+	stallTimeout time.Duration
+	bytes        atomic.Int64
 }
 
-// begin starts a call that is cancelled when it has made no progress for the duration patience.
-func begin(ctx context.Context, patience time.Duration) *call {
-	c := &call{patience: patience}
+// begin starts a call that is cancelled when it has made no progress for stallTimeout.
+func begin(ctx context.Context, stallTimeout time.Duration) *call {
+	c := &call{stallTimeout: stallTimeout}
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
-	c.timer = time.AfterFunc(patience, func() {
-		c.cancel(fmt.Errorf("the object store has made no progress for %v: %w", patience, context.DeadlineExceeded))
+	c.timer = time.AfterFunc(stallTimeout, func() {
+		c.cancel(fmt.Errorf("the object store has made no progress for %v: %w", stallTimeout, context.DeadlineExceeded))
 	})
 	return c
 }
@@ -39,7 +39,7 @@ func (c *call) end() {
 	c.cancel(nil)
 }
 
-func (c *call) extend() { c.timer.Reset(c.patience) }
+func (c *call) extend() { c.timer.Reset(c.stallTimeout) }
 
 // Write counts the bytes of a download.
 func (c *call) Write(p []byte) (int, error) {

@@ -61,7 +61,7 @@ func open(name, prefix string, o Options, transport http.RoundTripper) (archive.
 	if err != nil {
 		return nil, err
 	}
-	b := &bucket{name: name, prefix: strings.Trim(prefix, "/"), patience: 30 * time.Second}
+	b := &bucket{name: name, prefix: strings.Trim(prefix, "/"), stallTimeout: 30 * time.Second}
 	if b.prefix != "" {
 		b.prefix += "/"
 	}

@@ -21,8 +21,8 @@ const (
 	MaxStored = 4 << 20
 	// storedOverhead is added to the size of each stored text.
 	storedOverhead = 64
-	// cursorPatience is how long a request waits for the end of the cursor that has sent its stream token.
-	cursorPatience = 5 * time.Second
+	// cursorTimeout is how long a request waits for the end of the cursor that has sent its stream token.
+	cursorTimeout = 5 * time.Second
 	// maxEnded is the number of expired streams that a node remembers, to report their end.
 	maxEnded = 4096
 )

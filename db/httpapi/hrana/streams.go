@@ -141,7 +141,7 @@ func (l *streams) awaitCursor(ctx context.Context, b streamToken) {
 		select {
 		case <-sending:
 		case <-ctx.Done():
-		case <-time.After(cursorPatience):
+		case <-time.After(cursorTimeout):
 		}
 	}
 }

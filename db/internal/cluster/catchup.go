@@ -10,21 +10,21 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// A node tells clients that it is catching up when it has lacked committed entries for logPatience, or for
-// snapshotPatience if it receives a snapshot. Until then they wait, so that a short lag causes no errors.
+// A node tells clients that it is catching up when it has lacked committed entries for logTimeout, or for
+// snapshotTimeout if it receives a snapshot. Until then they wait, so that a short lag causes no errors.
 const (
-	logPatience      = 3 * time.Second
-	snapshotPatience = time.Second
+	logTimeout      = 3 * time.Second
+	snapshotTimeout = time.Second
 )
 
 // IsCatchingUp reports whether this node has lacked committed entries for longer than clients wait.
 func (pr *Progress) IsCatchingUp() bool {
 	since, behind := pr.freshness.behindSince(pr.replica.Applied())
-	patience := logPatience
+	timeout := logTimeout
 	if _, receiving := pr.endpoint.ReceivingSnapshot(); receiving {
-		patience = snapshotPatience
+		timeout = snapshotTimeout
 	}
-	return behind && time.Since(since) >= patience
+	return behind && time.Since(since) >= timeout
 }
 
 // LacksEntries reports whether this node knows that it lacks committed entries, for however short a time.

@@ -40,14 +40,14 @@ func (cl *Cluster) Bounded(ctx context.Context) (context.Context, context.Cancel
 		return ctx, func() {}
 	}
 	if d := WaitOf(ctx); d != 0 {
-		return cl.WithPatience(ctx, d)
+		return cl.WithSoftTimeout(ctx, d)
 	}
-	return cl.WithPatience(ctx, cl.timeout)
+	return cl.WithSoftTimeout(ctx, cl.timeout)
 }
 
-// WithPatience is task.WithPatience for a request. Its timeout does not expire while it may be waiting for another database.
-func (cl *Cluster) WithPatience(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	ctx, cancel := task.WithPatience(ctx, d)
+// WithSoftTimeout is task.WithSoftTimeout for a request. Its timeout does not expire while it may be waiting for another database.
+func (cl *Cluster) WithSoftTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := task.WithSoftTimeout(ctx, d)
 	if cl.databases.HasSeveral() {
 		task.Excuse(ctx, cl.isDelayed)
 	}

@@ -121,7 +121,7 @@ func (r *request) limit(ctx context.Context, cl *cluster.Cluster) (context.Conte
 	case timeout == 0:
 		return context.WithCancel(ctx)
 	case r.patient:
-		return cl.WithPatience(ctx, timeout)
+		return cl.WithSoftTimeout(ctx, timeout)
 	default:
 		return context.WithTimeout(ctx, timeout)
 	}

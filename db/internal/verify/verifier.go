@@ -70,9 +70,9 @@ func New(c Config) *Verifier {
 }
 
 const (
-	// patience is the maximum time without progress of a member, in which it applies no entry, hashes no row and
+	// stallTimeout is the maximum time without progress of a member, in which it applies no entry, hashes no row and
 	// does not answer. The total time of a member that makes progress is not limited.
-	patience = 30 * time.Second
+	stallTimeout = 30 * time.Second
 	// hashWait is how long a member waits for its hash before it reports its progress.
 	hashWait = time.Second
 	// retryDelay is the delay between two requests to a member.
@@ -180,19 +180,19 @@ func (h hashing) String() string {
 }
 
 // awaitHash queries a member until it has a hash or reports that it will have none. It ends when the member has made no
-// progress for patience.
+// progress for stallTimeout.
 func awaitHash(ctx context.Context, ask func(context.Context) (hashing, *fault.Error)) hashing {
 	last := hashing{rows: -1, applied: -1}
 	for since := time.Now(); ; {
-		asking, cancel := context.WithDeadline(ctx, since.Add(patience))
+		asking, cancel := context.WithDeadline(ctx, since.Add(stallTimeout))
 		h, failed := ask(asking)
 		silent := asking.Err() != nil && ctx.Err() == nil
 		cancel()
 		switch {
 		case failed != nil && silent && last.applied < 0:
-			return hashing{why: fmt.Sprintf("no answer for %v", patience)}
-		case failed != nil && silent, failed == nil && !h.ended() && !h.ahead(last) && time.Since(since) >= patience:
-			return hashing{why: fmt.Sprintf("%v, and made no progress for %v", last, patience)}
+			return hashing{why: fmt.Sprintf("no answer for %v", stallTimeout)}
+		case failed != nil && silent, failed == nil && !h.ended() && !h.ahead(last) && time.Since(since) >= stallTimeout:
+			return hashing{why: fmt.Sprintf("%v, and made no progress for %v", last, stallTimeout)}
 		case failed != nil:
 			return hashing{why: failed.Error()}
 		case h.ended():

@@ -11,10 +11,10 @@ import (
 	"github.com/rsqld/rsqld/db/internal/task"
 )
 
-// awaitHash waits as long as a member makes progress, however slow, and patience longer. If a member makes no
+// awaitHash waits as long as a member makes progress, however slow, and stallTimeout longer. If a member makes no
 // progress, the result contains the reason. The answers of a member are returned unchanged.
 func TestAwaitHash(t *testing.T) {
-	const slow = patience - time.Second
+	const slow = stallTimeout - time.Second
 	answers := func(took time.Duration, list ...hashing) func(context.Context) (hashing, *fault.Error) {
 		return func(ctx context.Context) (hashing, *fault.Error) {
 			if _, ended := task.Pause(ctx, took, nil); ended != nil {
@@ -45,14 +45,14 @@ func TestAwaitHash(t *testing.T) {
 		"has the hash":     {answers(0, hashing{hash: "abc"}), "abc", 0},
 		"reports a reason": {answers(0, hashing{why: "it was restarted"}), "it was restarted", 0},
 		"is behind and slow": {
-			answers(slow, behind(1), behind(2), hashed(0), hashed(5), hashing{hash: "abc"}), "abc", 6 * patience,
+			answers(slow, behind(1), behind(2), hashed(0), hashed(5), hashing{hash: "abc"}), "abc", 6 * stallTimeout,
 		},
 		"does not continue": {
-			answers(0, behind(1)), "it has applied index 1, and made no progress for 30s", patience + time.Second,
+			answers(0, behind(1)), "it has applied index 1, and made no progress for 30s", stallTimeout + time.Second,
 		},
-		"is stuck":              {answers(0, behind(1), hashed(7)), stuck, patience + time.Second},
-		"reports less progress": {answers(time.Second, hashed(7), hashed(6), behind(9)), stuck, patience + 3*time.Second},
-		"is silent":             {never, "no answer for 30s", patience},
+		"is stuck":              {answers(0, behind(1), hashed(7)), stuck, stallTimeout + time.Second},
+		"reports less progress": {answers(time.Second, hashed(7), hashed(6), behind(9)), stuck, stallTimeout + 3*time.Second},
+		"is silent":             {never, "no answer for 30s", stallTimeout},
 		"stops answering": {func() func(context.Context) (hashing, *fault.Error) {
 			once := answers(0, hashed(7))
 			return func(ctx context.Context) (h hashing, failed *fault.Error) {
@@ -60,7 +60,7 @@ func TestAwaitHash(t *testing.T) {
 				once = never
 				return h, failed
 			}
-		}(), stuck, patience + time.Second},
+		}(), stuck, stallTimeout + time.Second},
 		"loses the connection": {lost, "the connection was lost", 0},
 	} {
 		t.Run(name, func(t *testing.T) {

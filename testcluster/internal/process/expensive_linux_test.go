@@ -18,9 +18,9 @@ import (
 const (
 	// expensiveMemory is the --memory of a node, and expensiveLimit the memory of its machine in MiB.
 	expensiveMemory, expensiveLimit = "384MB", 512
-	// expensivePatience is how long a client waits for an expensive statement.
-	expensivePatience = 3 * time.Second
-	expensiveClients  = 4
+	// expensiveTimeout is how long a client waits for an expensive statement.
+	expensiveTimeout = 3 * time.Second
+	expensiveClients = 4
 )
 
 // TestDrillExpensive proves that no statement ends a node or exceeds the memory of its machine. In its full length, it
@@ -110,7 +110,7 @@ func runExpensive(t *testing.T, statements int, nodes []*Process, databases []st
 
 // outcomeOf executes a statement and returns how it ended.
 func outcomeOf(config driver.Config, sql string) string {
-	ctx, cancel := context.WithTimeout(context.Background(), expensivePatience)
+	ctx, cancel := context.WithTimeout(context.Background(), expensiveTimeout)
 	defer cancel()
 	err := harness.WithConn(ctx, config, func(c *driver.Conn) error {
 		results, err := c.Execute(ctx, driver.Request{SQL: sql})

@@ -14,9 +14,9 @@ import (
 const (
 	// stagger is the time after which the next address is tried in parallel. A lookup has the same lead over known addresses.
 	stagger = 100 * time.Millisecond
-	// patience is the age up to which a lookup is awaited after all known addresses have failed. It is short, because these
+	// lookupTimeout is the age up to which a lookup is awaited after all known addresses have failed. It is short, because these
 	// addresses are probably right, and the caller tries them again.
-	patience = time.Second
+	lookupTimeout = time.Second
 )
 
 // Dial calls dial for the addresses of host:port, also in parallel, and returns the first connection. It passes further ones to
@@ -95,7 +95,7 @@ func (r *race[C]) run(ctx context.Context, l *lookup) (result[C], error) {
 		var overdue <-chan time.Time
 		var ended <-chan struct{}
 		if r.running == 0 && len(r.waiting) == 0 && len(r.tried) > 0 {
-			overdue, ended = time.After(patience-time.Since(l.begun)), ctx.Done()
+			overdue, ended = time.After(lookupTimeout-time.Since(l.begun)), ctx.Done()
 		}
 		select {
 		case <-answered:

@@ -75,7 +75,7 @@ func TestDial(t *testing.T) {
 		"a late answer, a refusal before":  {[]string{"10.0.0.8"}, answering(500*ms, "10.0.0.1"), "10.0.0.1:4001", 500 * ms},
 		"silent DNS, a known address":      {[]string{"10.0.0.1"}, answering(never), "10.0.0.1:4001", stagger},
 		"no record, a known address":       {[]string{"10.0.0.1"}, answering(0), "10.0.0.1:4001", 0},
-		"silent DNS, a refusal":            {[]string{"10.0.0.8"}, answering(never), `refused; DNS does not resolve "db.test"`, patience},
+		"silent DNS, a refusal":            {[]string{"10.0.0.8"}, answering(never), `refused; DNS does not resolve "db.test"`, lookupTimeout},
 		"silent DNS":                       {nil, answering(never), `DNS does not resolve "db.test"`, LookupTimeout},
 		"no record":                        {nil, answering(0), `DNS does not resolve "db.test" (no such host): check the name and`, 0},
 	} {

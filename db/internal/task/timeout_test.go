@@ -20,7 +20,7 @@ func TestPatience(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			begun := time.Now()
-			ctx, cancel := WithPatience(t.Context(), length)
+			ctx, cancel := WithSoftTimeout(t.Context(), length)
 			defer cancel()
 			derived, stop := context.WithCancel(ctx)
 			defer stop()
@@ -34,11 +34,11 @@ func TestPatience(t *testing.T) {
 	}
 }
 
-func TestExtendedPatienceEndsWithParent(t *testing.T) {
+func TestExtendedTimeoutEndsWithParent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		why := errors.New("cancelled")
 		parent, stop := context.WithCancelCause(t.Context())
-		ctx, cancel := WithPatience(parent, time.Second)
+		ctx, cancel := WithSoftTimeout(parent, time.Second)
 		defer cancel()
 		defer Extend(ctx, func() bool { return true })()
 		time.AfterFunc(time.Minute, func() { stop(why) })
