@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestPatience(t *testing.T) {
+func TestSoftTimeout(t *testing.T) {
 	const length = 3 * time.Second
 	for name, test := range map[string]struct {
 		progress, extension, want time.Duration
