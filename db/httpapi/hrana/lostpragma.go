@@ -14,30 +14,15 @@ import (
 
 const foreignKeys, legacyAlterTable = stateless.ForeignKeys, stateless.LegacyAlterTable
 
-func (s *stream) pragma(name string) stateless.Pragma {
-	return stateless.Pragma{User: s.user, Database: s.database, Name: name}
+func (s *stream) guard() stateless.Guard {
+	return stateless.Guard{Conn: s.conn, Losses: s.losses, User: s.user, Database: s.database, Owns: s.ownsPragma}
 }
 
-// lostPragma returns the loss of a pragma that the stream has not set itself.
-func (s *stream) lostPragma(name string) (stateless.Loss, bool) {
-	if _, own := s.pragmas[name]; own || s.interactive {
-		return stateless.Loss{}, false
-	}
-	return s.losses.Get(s.pragma(name))
-}
+func (s *stream) pragma(name string) stateless.Pragma { return s.guard().Pragma(name) }
 
-// lacksKeysOff reports whether PRAGMA foreign_keys=off is lost. The loss ends if foreign keys are now off by default: a tool
-// sends no further pragma then, and the loss must not return with the former default.
-func (s *stream) lacksKeysOff(ctx context.Context) (bool, error) {
-	if _, isLost := s.lostPragma(foreignKeys); !isLost {
-		return false, nil
-	}
-	values, err := pragmaValues(ctx, s.conn, driver.LevelLinearizable)
-	if err == nil && values[foreignKeys] == stateless.ProtectiveValues[foreignKeys] {
-		s.losses.Remove(s.pragma(foreignKeys))
-		return false, nil
-	}
-	return true, err
+func (s *stream) ownsPragma(name string) bool {
+	_, own := s.pragmas[name]
+	return own || s.interactive
 }
 
 // notePragmas follows a statement that has succeeded. A pragma replaces a lost one, as it would on a file.
@@ -50,7 +35,7 @@ func (s *stream) notePragmas(sql string) {
 		}
 		s.pragmas[name] = false
 		s.losses.Remove(s.pragma(name))
-	case len(s.pragmas) > 0 && (changesRows(sql) || changesSchema(sql)):
+	case len(s.pragmas) > 0 && (stateless.ChangesRows(sql) || stateless.ChangesSchema(sql)):
 		for name := range s.pragmas {
 			s.pragmas[name] = true
 		}
@@ -71,9 +56,9 @@ func (h *handler) losePragmas(ctx context.Context, s *stream) {
 	if len(s.pragmas) == 0 {
 		return
 	}
-	last, lastErr := pragmaValues(ctx, s.conn, driver.LevelLocal) // the end of a stream needs no quorum
+	last, lastErr := stateless.PragmaValues(ctx, s.conn, driver.LevelLocal) // the end of a stream needs no quorum
 	resetErr := s.conn.Reset(ctx)
-	first, firstErr := pragmaValues(ctx, s.conn, driver.LevelLocal)
+	first, firstErr := stateless.PragmaValues(ctx, s.conn, driver.LevelLocal)
 	err := cmp.Or(lastErr, resetErr, firstErr)
 	if err != nil {
 		h.Logger.Debug("the pragmas of a closed stream are unknown, and count as lost", "err", err)
@@ -85,13 +70,4 @@ func (h *handler) losePragmas(ctx context.Context, s *stream) {
 			s.losses.Remove(s.pragma(name))
 		}
 	}
-}
-
-// pragmaValues returns the values of the pragmas in a session.
-func pragmaValues(ctx context.Context, conn *driver.Conn, level driver.Level) (map[string]string, error) {
-	rows, err := stateless.QueryTextsAt(ctx, conn, level, "PRAGMA "+foreignKeys+"; PRAGMA "+legacyAlterTable)
-	if err != nil {
-		return nil, err
-	}
-	return map[string]string{foreignKeys: rows[0][0], legacyAlterTable: rows[1][0]}, nil
 }

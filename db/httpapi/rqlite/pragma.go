@@ -22,14 +22,9 @@ func (x *execution) each(yield func(string) bool) {
 	}
 }
 
-func (x *execution) pragma(name string) stateless.Pragma {
-	return stateless.Pragma{Database: x.conn.Database(), Name: name}
-}
-
-// lacks reports whether an earlier request has ended with the protective value of a pragma that this one has not set so far.
-func (x *execution) lacks(name string) bool {
-	_, isLost := x.losses.Get(x.pragma(name))
-	return isLost && !slices.Contains(x.pragmas, name)
+func (x *execution) guard() stateless.Guard {
+	owns := func(name string) bool { return slices.Contains(x.pragmas, name) }
+	return stateless.Guard{Conn: x.conn, Losses: &x.losses, Database: x.conn.Database(), Owns: owns, Ahead: true}
 }
 
 // checkPragmas returns an error if the statements change a pragma for later requests, or continue a rebuild whose pragma has ended.
@@ -37,40 +32,44 @@ func (x *execution) checkPragmas() error {
 	if err := stateless.CheckPragmas(x.ctx, x.conn, x.each); err != nil {
 		return err
 	}
+	guard := x.guard()
 	for statement := range x.each {
 		if name := sqltext.PragmaWithValue(statement); stateless.ProtectiveValues[name] != "" && !slices.Contains(x.pragmas, name) {
 			x.pragmas = append(x.pragmas, name)
 		}
-		if table, renames := stateless.RenamedTable(statement); renames && x.lacks(stateless.LegacyAlterTable) {
-			return fmt.Errorf("renaming the table %q may change views and triggers, because PRAGMA legacy_alter_table=on has ended with its "+
-				"request; %w: send the pragma in this request too, or PRAGMA legacy_alter_table=off", table, stateless.ErrNotKept)
+		h, err := guard.Check(x.ctx, statement, nil)
+		if err != nil {
+			return err
 		}
-		if table, drops := stateless.DroppedTable(statement); drops && x.lacks(stateless.ForeignKeys) {
-			if err := x.checkDrop(table); err != nil {
-				return err
-			}
+		if h.Effect != 0 {
+			return refusalOf(h)
 		}
 	}
 	return nil
 }
 
-func (x *execution) checkDrop(table string) error {
-	child, err := stateless.ChildOfRebuilt(x.ctx, x.conn, table, true)
-	if err != nil || child == "" {
-		return err
+// refusalOf returns the error of a renaming or a drop. Other statements have no hazard, because no pragma is lost unused.
+func refusalOf(h stateless.Hazard) error {
+	if h.Effect == stateless.RenameRewrites {
+		return fmt.Errorf("renaming the table %q may change views and triggers, because PRAGMA legacy_alter_table=on has ended with its "+
+			"request; %w: send the pragma in this request too, or PRAGMA legacy_alter_table=off", h.Table, stateless.ErrNotKept)
 	}
 	return fmt.Errorf("dropping the table %q would delete or change rows of %q, because PRAGMA foreign_keys=off has ended with its request; "+
-		"%w: send the pragma in this request too, or PRAGMA foreign_keys=on if the rows should change", table, child, stateless.ErrNotKept)
+		"%w: send the pragma in this request too, or PRAGMA foreign_keys=on if the rows should change", h.Table, h.Name, stateless.ErrNotKept)
 }
 
 // notePragmas records the pragmas that end with their protective value. One whose value is unknown counts as such.
 func (x *execution) notePragmas() {
+	if len(x.pragmas) == 0 {
+		return
+	}
+	guard := x.guard()
+	values, err := stateless.PragmaValues(x.ctx, x.conn, driver.LevelLocal)
 	for _, name := range x.pragmas {
-		rows, err := stateless.QueryTextsAt(x.ctx, x.conn, driver.LevelLocal, "PRAGMA "+name)
-		if err == nil && rows[0][0] != stateless.ProtectiveValues[name] {
-			x.losses.Remove(x.pragma(name))
+		if err == nil && values[name] != stateless.ProtectiveValues[name] {
+			x.losses.Remove(guard.Pragma(name))
 		} else {
-			x.losses.Add(x.pragma(name), true)
+			x.losses.Add(guard.Pragma(name), true)
 		}
 	}
 }

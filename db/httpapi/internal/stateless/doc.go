@@ -1,5 +1,6 @@
 // Package stateless checks the requests of APIs whose sessions end with each request. Such an API must not acknowledge a
-// statement whose only purpose is state for later requests. If it has, [Losses] lets it refuse those that depend on the state.
+// statement whose only purpose is state for later requests. If it has, [Losses] remembers that, and a [Guard] finds the
+// statements that depend on the state.
 //
 // The package does not check temporary objects: the node refuses those that outlive a request.
 package stateless

@@ -1,0 +1,28 @@
+package rqlite_test
+
+import "testing"
+
+// After a pragma has ended with its request, a drop or a renaming that needs it is refused until a request sets it.
+func TestEndedPragmas(t *testing.T) {
+	const (
+		done    = `{"results":[{`
+		drop    = `{"results":[{"error":"dropping the table \"p\" would delete or change rows of \"c\", because PRAGMA foreign_keys=off`
+		rename  = `{"results":[{"error":"renaming the table \"q\" may change views and triggers, because PRAGMA legacy_alter_table=on`
+		oneRow  = `{"results":[{"columns":["x"],"types":["integer"],"values":[[1]]}]}`
+		execute = "/db/execute"
+	)
+	run(t, start(t), []step{
+		{"POST", execute, `["CREATE TABLE p(x PRIMARY KEY)", "CREATE TABLE c(x REFERENCES p ON DELETE CASCADE)",
+			"INSERT INTO p VALUES(1)", "INSERT INTO c VALUES(1)"]`, 200, `{"results":[{},{},{"last_insert_id":1`},
+		{"POST", execute, `["PRAGMA foreign_keys=off", "PRAGMA legacy_alter_table=on", "CREATE TABLE q(x)"]`, 200, done + "},{},{"},
+		{"POST", execute, `["DROP TABLE p"]`, 200, drop},
+		{"POST", "/db/request", `["SELECT 1; drop table if exists main.p", "PRAGMA foreign_keys=off", "CREATE TABLE r(x)"]`, 200, drop},
+		{"POST", execute, `["CREATE VIEW v AS SELECT * FROM q", "ALTER TABLE q RENAME TO r"]`, 200, rename},
+		{"POST", "/db/query", `["SELECT x FROM c"]`, 200, oneRow},
+		{"POST", execute, `["PRAGMA legacy_alter_table=off"]`, 200, done + "}]}"},
+		{"POST", execute, `["ALTER TABLE q RENAME TO r"]`, 200, done + "}]}"},
+		{"POST", execute, `["DROP TABLE r"]`, 200, done + "}]}"},
+		{"POST", execute, `["PRAGMA foreign_keys=off", "DROP TABLE p"]`, 200, done + "},{}]}"},
+		{"POST", "/db/query", `["SELECT x FROM c"]`, 200, oneRow},
+	})
+}
