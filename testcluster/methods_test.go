@@ -6,33 +6,71 @@ import (
 	"go/token"
 	"go/types"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 )
 
-// TestSizeOfNode keeps package db at wiring, and its parts at one job each. Files can hide the size of a type, so it counts
-// the methods of a whole package.
+// maxMethods is the number of methods that a type may have, unless it is in largeTypes.
+const maxMethods = 70
+
+// largeTypes contains the number of methods of the types that have more. These numbers may only fall.
+var largeTypes = map[string]int{
+	"raft.Node":          133,
+	"db/sqlite.Conn":     119,
+	"transport.Endpoint": 102,
+	"db/driver.Conn":     79,
+	"shell/repl.Shell":   78,
+
+	"db/engine.Engine": 173,
+	"db/engine.Set":    91,
+	"db/engine.writer": 120,
+}
+
+// TestSizeOfNode keeps package db at wiring, and each type of the product at one job. Files can hide the size of a type,
+// so it counts the methods of a whole package.
 func TestSizeOfNode(t *testing.T) {
-	const maxLines, maxMethods = 2500, 70
-	parts, err := filepath.Glob("../db/internal/*")
-	if err != nil || len(parts) == 0 {
-		t.Fatalf("finding the parts of a node: %v, %v", parts, err)
-	}
-	for _, dir := range append(parts, "../db") {
-		lines, methods := measurePackage(t, dir)
-		if dir == "../db" && (lines > maxLines || methods["Node"] == 0) {
-			t.Errorf("package db has %d lines and may have %d, and Node has %d methods", lines, maxLines, methods["Node"])
+	const maxLines = 2500
+	counts := make(map[string]int)
+	for _, pkg := range productPackages(t) {
+		lines, methods := measurePackage(t, filepath.Join("..", pkg))
+		if pkg == "db" && lines > maxLines {
+			t.Errorf("package db has %d lines and may have %d", lines, maxLines)
 		}
 		for name, count := range methods {
-			if count > maxMethods {
-				t.Errorf("type %s in %s has %d methods and may have %d: give a part of its work to another type", name, dir, count, maxMethods)
-			}
+			counts[pkg+"."+name] = count
+		}
+	}
+	for name, count := range counts {
+		if limit := max(maxMethods, largeTypes[name]); count > limit {
+			t.Errorf("%s has %d methods and may have %d: give a part of its work to another type", name, count, limit)
+		}
+	}
+	for name, limit := range largeTypes {
+		if counts[name] < limit {
+			t.Errorf("%s has only %d methods: lower its number in largeTypes, or remove it", name, counts[name])
 		}
 	}
 }
 
-// measurePackage returns the number of lines of a package without its tests, and the number of methods of each type.
+// productPackages returns the directories of the packages that the program contains, and of all below db.
+func productPackages(t *testing.T) (dirs []string) {
+	t.Helper()
+	out, err := exec.Command("go", "list", "-deps", module, module+"/db/...").Output()
+	if err != nil {
+		t.Fatalf("listing packages: %v", err)
+	}
+	for _, path := range strings.Fields(string(out)) {
+		if rest, ours := strings.CutPrefix(path, module); ours {
+			dirs = append(dirs, filepath.ToSlash(filepath.Join(".", rest)))
+		}
+	}
+	return dirs
+}
+
+// measurePackage returns the number of lines of a package without its tests and generated files, and the number of
+// methods of each type.
 func measurePackage(t *testing.T, dir string) (lines int, methods map[string]int) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
@@ -44,9 +82,12 @@ func measurePackage(t *testing.T, dir string) (lines int, methods map[string]int
 		if filepath.Ext(entry.Name()) != ".go" || strings.HasSuffix(entry.Name(), "_test.go") {
 			continue
 		}
-		file, err := parser.ParseFile(positions, filepath.Join(dir, entry.Name()), nil, parser.SkipObjectResolution)
+		file, err := parser.ParseFile(positions, filepath.Join(dir, entry.Name()), nil, parser.SkipObjectResolution|parser.ParseComments)
 		if err != nil {
 			t.Fatal(err)
+		}
+		if ast.IsGenerated(file) {
+			continue
 		}
 		lines += positions.File(file.Pos()).LineCount()
 		for _, declaration := range file.Decls {
