@@ -65,4 +65,6 @@
 //
 // A program that opens a Node connects to it without a network through [Node.Connector], for database/sql and for the typed
 // interface of package driver.
+//
+// The package is for users of rsqld.
 package db

@@ -61,4 +61,6 @@
 // needs an older one is reported as "stranded" in Status and by one PeerStranded event. The package does not promote
 // learners: it reports which have caught up. It does not forward proposals and does not handle clients or the content
 // of commands. It does not retry: a refused proposal was not appended.
+//
+// The package is internal to rsqld.
 package raft

@@ -17,4 +17,6 @@
 //
 // The package does not send anything (package db connects it with package transport), does not decide which node needs
 // a snapshot (package raft does), and does not interpret the pages.
+//
+// The package is internal to rsqld.
 package snapshot

@@ -88,4 +88,6 @@
 // The package does not interpret messages, sessions, keys and joins, stores nothing on disk, and repeats no requests.
 // It does not decide about membership: it also delivers messages of a node with a valid certificate that is not a known
 // peer, because this node may lack the newest members.
+//
+// The package is internal to rsqld.
 package transport

@@ -35,4 +35,6 @@
 //
 // Storing the pages of each commit, as other tools for SQLite do, needs no execution but many times the space of the entries,
 // because a changed row changes whole pages. Snapshots alone restore only the moments at which they were taken.
+//
+// The package is internal to rsqld.
 package archive

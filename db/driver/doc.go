@@ -88,4 +88,6 @@
 // Several statements in one Exec are atomic. A Conn has at most one transaction. There are no passwords: a token or a
 // certificate identifies the client. The driver caches nothing, and parses SQL only to find the ends of
 // statements, their parameters, and the statements that begin or end a transaction.
+//
+// The package is for users of rsqld.
 package driver

@@ -61,4 +61,6 @@
 // Apart from its [Options] it applies no policy. The program uses three sets of options: [WriterOptions],
 // [ReaderOptions] and [CheckpointOptions]. The package does not retry, pool connections or convert values.
 // It does not detect concurrent use of a connection; the race detector does.
+//
+// The package is internal to rsqld.
 package sqlite

@@ -11,4 +11,6 @@
 // was verified.
 //
 // The package does not interpret the content. It does not check UTF-8, and guesses no encoding of 8 bits.
+//
+// The package is internal to rsqld.
 package userfile

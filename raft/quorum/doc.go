@@ -11,4 +11,6 @@
 // group, and a configuration without any voters must not be evaluated here.
 //
 // The functions are pure. They do not check that ids are distinct, which the configuration guarantees.
+//
+// The package is internal to rsqld.
 package quorum

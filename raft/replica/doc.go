@@ -77,4 +77,6 @@
 // A blocked fdatasync occupies one P of the Go scheduler until the runtime retakes it, so a program should run with
 // GOMAXPROCS of at least 4, also on two cores: 43,000 became 78,000 proposals per second. The main program of rsqld
 // does so.
+//
+// The package is internal to rsqld.
 package replica

@@ -15,4 +15,6 @@
 //
 // Indexes are of type uint64 because this package is below raft. It sends no messages, has no clock, and does not
 // handle terms or the content of entries.
+//
+// The package is internal to rsqld.
 package tracker

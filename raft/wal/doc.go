@@ -87,4 +87,6 @@
 // Damage to the newest record within about 50 ms, before its marker is written, is treated as an incomplete write. So
 // is damage to both markers and the records that only they cover. The package does not lock its directory: the caller
 // must ensure that only one process uses it.
+//
+// The package is internal to rsqld.
 package wal

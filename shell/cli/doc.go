@@ -20,4 +20,6 @@
 // # Limits
 //
 // The package only parses arguments and prints results. Other packages implement the commands.
+//
+// The package is internal to rsqld.
 package cli

@@ -45,4 +45,6 @@
 // The shell parses SQL only to find the ends of statements and to recognize a dump. Completion and hints use a copy
 // of the schema that may be outdated; nothing else depends on it. The shell never repeats a statement: the Client
 // repeats requests if that is safe.
+//
+// The package is internal to rsqld.
 package repl

@@ -1,3 +1,5 @@
 // Package client dials nodes for the driver and other parts, which cannot import the packages below transport/internal. Unlike package
 // transport, it does not link QUIC. Applications use package driver.
+//
+// The package is internal to rsqld.
 package client

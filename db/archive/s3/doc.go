@@ -6,4 +6,6 @@
 //
 // Credentials come from the environment variables and files of the AWS tools, from the role of the machine, or from a file. A source
 // that is configured but unusable is an error: no later source replaces it, and no request is sent unsigned.
+//
+// The package is internal to rsqld.
 package s3

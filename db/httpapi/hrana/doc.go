@@ -33,4 +33,6 @@
 // # Limits
 //
 // The package does not authenticate users, and supports neither WebSockets nor the Protobuf encoding.
+//
+// The package is internal to rsqld.
 package hrana

@@ -6,8 +6,6 @@ import (
 	"regexp"
 	"testing"
 	"time"
-
-	"github.com/rsqld/rsqld/db/httpapi/hrana"
 )
 
 var (
@@ -54,7 +52,7 @@ func TestInteractiveState(t *testing.T) {
 	})
 }
 
-// A transaction of a person lasts without requests for InteractiveIdle, and no longer.
+// A transaction of a person lasts without requests for an hour, and no longer.
 func TestInteractiveIdle(t *testing.T) {
 	withServers(t, 1, func(t *testing.T, s *servers) {
 		s.pipeline(t, 1, executeBody("create table t(a)")).expect(t, http.StatusOK, `"type":"ok"`)
@@ -62,7 +60,7 @@ func TestInteractiveIdle(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		token := s.interact(t, 1, "", "begin").field(t, batonField)
 		token = s.interact(t, 1, token, "insert into t values(1)").field(t, batonField)
-		time.Sleep(hrana.InteractiveIdle - time.Second)
+		time.Sleep(time.Hour - time.Second)
 		s.interact(t, 1, token, "commit").expect(t, http.StatusOK, `"type":"step_end"`)
 		s.interact(t, 1, forgotten, "insert into t values(2)").expect(t, http.StatusGone, "STREAM_EXPIRED")
 		s.expectRows(t, 1, 1)

@@ -123,7 +123,7 @@ func headOf(token string, idle time.Duration) []byte {
 // idleOf returns how long a stream waits for its next request.
 func (l *streams) idleOf(s *stream) time.Duration {
 	if s.interactive {
-		return InteractiveIdle
+		return interactiveIdle
 	}
 	return l.idle
 }

@@ -16,7 +16,8 @@ const apidiff = "golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
 // newVersion matches the change of a version number, which is meant to change.
 var newVersion = regexp.MustCompile(`^- \S+\.\w*Version: value changed`)
 
-// TestAPI proves that no exported name of a release has changed incompatibly.
+// TestAPI proves that no exported name of a release has changed incompatibly, and that each name which the newest
+// release lacks is for users or has a reason.
 func TestAPI(t *testing.T) {
 	t.Parallel()
 	tool := install(t, apidiff)
@@ -35,7 +36,13 @@ func TestAPI(t *testing.T) {
 		old, err := released[r]()
 		check(t, err)
 		source := old.source
-		changes, err := release.Run(root, tool, "-m", "-incompatible", export(t, source), current)
+		before := export(t, source)
+		if r == release.All[len(release.All)-1] {
+			report, err := release.Run(root, tool, "-m", before, current)
+			check(t, err)
+			checkNewNames(t, source, report)
+		}
+		changes, err := release.Run(root, tool, "-m", "-incompatible", before, current)
 		check(t, err)
 		for line := range strings.Lines(changes) {
 			if strings.HasPrefix(line, "- ") && !newVersion.MatchString(line) && !checkMoved(t, source, line) {
