@@ -31,8 +31,8 @@ type fairLock struct {
 	idleTimeout time.Duration
 
 	mu sync.Mutex
-	// passing is the number of single writes that hold the lock. holder holds it exclusively,
-	// or is nil. At most one of them is set.
+	// passing is the number of single writes that hold the lock. holder has it exclusively, or is nil. At most
+	// one of them is set.
 	passing int
 	holder  *holder
 	queue   []*waiter
@@ -238,7 +238,7 @@ func (l *fairLock) longestWait(h *holder) time.Duration {
 // contended is the number of waiters from which the lock limits the rate of the writers, and their latency is mostly that of the queue.
 const contended = 8
 
-// isContended reports whether so many wait.
+// isContended reports whether at least contended writers wait.
 func (l *fairLock) isContended() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

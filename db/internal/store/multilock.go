@@ -24,12 +24,12 @@ var errOverlap = errors.New("a command for several databases has waited since be
 
 // multiLock acquires a lock in each of several databases, and does not pass the wait in one of them on to the others.
 //
-// An attempt takes a place in all queues. If it has not got all locks after a moment, the multiLock leaves those that it has, and then each
-// that it gets, until it has the last one. It keeps that one and makes the next attempt. If long transactions always overlap, no attempt
-// succeeds. After half of its time, the multiLock therefore ends the transactions that have begun after it.
+// An attempt takes a place in all queues. If it has not got all locks after a moment, it leaves those that it has, and
+// then each that it gets, until it has the last one. It keeps that one and makes the next attempt. If long transactions
+// always overlap, no attempt succeeds. After half of its time, it therefore ends the transactions that have begun later.
 //
-// A multiLock on all databases also gets a place in each Store that is created during an attempt or after it, before anybody else. Its cost
-// does not depend on the databases that have no Store.
+// A multiLock on all databases also gets a place in each Store that is created during an attempt or after it, before
+// anybody else. Its cost does not depend on the databases that have no Store.
 type multiLock struct {
 	stores *Stores
 	// wants holds the locks alone. If it is nil, the multiLock shares them like a single write.
@@ -131,7 +131,7 @@ func (m *multiLock) keep(kept []place) {
 // release leaves all locks and their queues.
 func (m *multiLock) release() { m.keep(nil) }
 
-// waiting returns the places at which the multiLock does not have the lock.
+// waiting returns the places at which it still waits.
 func (m *multiLock) waiting() (waiting []place) {
 	m.stores.mu.Lock()
 	defer m.stores.mu.Unlock()

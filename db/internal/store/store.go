@@ -103,7 +103,7 @@ func (st *Store) AwaitUsable(ctx context.Context) *fault.Error {
 	return st.RefuseQuarantined()
 }
 
-// enterAlone acquires the lock exclusively for a purpose, and waits until no entry is pending.
+// enterAlone acquires the write lock exclusively for a purpose, and waits until no entry is pending.
 func (st *Store) enterAlone(ctx context.Context, purpose string) (leave func(), failed *fault.Error) {
 	h := holderFor(purpose)
 	if failed := st.writeLock.acquire(ctx, h); failed != nil {

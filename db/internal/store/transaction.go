@@ -15,7 +15,7 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// An interactive transaction runs on the leader while it holds the lock, and is proposed as one entry when it commits.
+// An interactive transaction runs on the leader while it holds the write lock, and is proposed as one entry when it commits.
 // It is bound to the term in which it began: if the leadership ends, the transaction ends too and has no effect,
 // because the log does not contain any part of it.
 

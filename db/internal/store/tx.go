@@ -44,7 +44,7 @@ type Tx struct {
 
 	// Only the session's goroutine uses the following fields.
 
-	// isLocked reports that the session has acquired the lock and not released it. supervise may have released it.
+	// isLocked reports that the transaction has acquired the write lock and not released it. supervise may have released it.
 	isLocked bool
 	// isCurrent reports that a quorum has confirmed the leader after the transaction began.
 	isCurrent bool
@@ -107,7 +107,7 @@ func (t *Tx) enter(ctx context.Context) *fault.Error {
 	return failed
 }
 
-// lock acquires the lock and aligns the log.
+// lock acquires the write lock and aligns the log.
 func (t *Tx) lock(ctx context.Context) *fault.Error {
 	st, began := t.store, time.Now()
 	failed := st.writeLock.acquire(ctx, &t.holder)
