@@ -18,7 +18,9 @@ archives:
   - name_template: "rsqld_{{ .Version }}_{{ .Os }}_{{ .Arch }}"
     format_overrides:
       - {goos: windows, formats: [zip]}
-    files: [LICENSE, README.md, CHANGELOG.md, CONTRIBUTING.md, SECURITY.md, docs/*.md, docs/images/*]
+    files: [LICENSE, README.md, CHANGELOG.md, CONTRIBUTING.md, SECURITY.md, docs/*.md, docs/images/*,
+      docs/examples/client/main.go, docs/examples/embedded/main.go, docs/examples/notes/notes.go, docs/examples/pocketbase/*,
+      deploy/*.yaml, deploy/monitoring/*, transport/wire/*.proto, db/engine/DESIGN.md, raft/wal/DESIGN.md, snapshot/DESIGN.md]
 
 # deploy/packages/nfpm.yaml describes the same package for `make package`.
 nfpms:
@@ -42,6 +44,17 @@ nfpms:
       - {src: "./*.md", dst: /usr/share/doc/rsqld/, file_info: {mode: 0644}}
       - {src: "docs/*.md", dst: /usr/share/doc/rsqld/docs/, file_info: {mode: 0644}}
       - {src: "docs/images/*", dst: /usr/share/doc/rsqld/docs/images/, file_info: {mode: 0644}}
+      - {src: "LICENSE", dst: /usr/share/doc/rsqld/LICENSE, file_info: {mode: 0644}}
+      - {src: "docs/examples/client/main.go", dst: /usr/share/doc/rsqld/docs/examples/client/main.go, file_info: {mode: 0644}}
+      - {src: "docs/examples/embedded/main.go", dst: /usr/share/doc/rsqld/docs/examples/embedded/main.go, file_info: {mode: 0644}}
+      - {src: "docs/examples/notes/notes.go", dst: /usr/share/doc/rsqld/docs/examples/notes/notes.go, file_info: {mode: 0644}}
+      - {src: "docs/examples/pocketbase/*", dst: /usr/share/doc/rsqld/docs/examples/pocketbase/, file_info: {mode: 0644}}
+      - {src: "deploy/*.yaml", dst: /usr/share/doc/rsqld/deploy/, file_info: {mode: 0644}}
+      - {src: "deploy/monitoring/*", dst: /usr/share/doc/rsqld/deploy/monitoring/, file_info: {mode: 0644}}
+      - {src: "transport/wire/*.proto", dst: /usr/share/doc/rsqld/transport/wire/, file_info: {mode: 0644}}
+      - {src: "db/engine/DESIGN.md", dst: /usr/share/doc/rsqld/db/engine/DESIGN.md, file_info: {mode: 0644}}
+      - {src: "raft/wal/DESIGN.md", dst: /usr/share/doc/rsqld/raft/wal/DESIGN.md, file_info: {mode: 0644}}
+      - {src: "snapshot/DESIGN.md", dst: /usr/share/doc/rsqld/snapshot/DESIGN.md, file_info: {mode: 0644}}
 
 checksum:
   disable: true # the Makefile also adds the image

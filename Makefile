@@ -188,7 +188,7 @@ clients: ## Run clients of libSQL and rqlite, and the examples of their pages in
 	@cd testcluster/clients/node && npm ci --silent && npx tsc
 	@mkdir -p bin; $(GO) test -tags clients -timeout 600s -count=1 -v -run '^TestClients$$' ./db/httpapi/hrana >bin/clients.out 2>&1; \
 	status=$$?; grep -E '^ *(--- |✔|✖|written:|FAIL|ok|panic)' bin/clients.out; exit $$status
-	@$(GO) test -tags clients -timeout 300s -count=1 -run '^TestExamples$$' -v $(PROCESS) | $(call show,^ *(examples=|--- |FAIL|ok|panic|[a-z_]*_test.go))
+	@$(GO) test -tags clients -timeout 300s -count=1 -run '^TestExamples' -v $(PROCESS) | $(call show,^ *(examples=|--- |FAIL|ok|panic|[a-z_]*_test.go))
 	@$(GO) run ./testcluster/clients/rqlite
 
 pocketbase: ## Run PocketBase on three nodes, create a record at one and read it at the others (downloads PocketBase)
@@ -247,12 +247,15 @@ release: ## Build programs, packages, the container image and an SBOM in bin/rel
 	@cd $(RELEASE) && sha256sum *.tar.gz *.zip *.deb *.rpm *.tar *.cdx.json compose.yaml kubernetes.yaml >rsqld_$(VERSION)_checksums.txt && cat rsqld_$(VERSION)_checksums.txt
 
 PACKAGE := bin/package
+# MANUAL is the manual with all files to which it links.
+MANUAL := LICENSE *.md docs/*.md docs/images/* docs/examples/client/main.go docs/examples/embedded/main.go docs/examples/notes/notes.go \
+	docs/examples/pocketbase/* deploy/*.yaml deploy/monitoring/* transport/wire/*.proto db/engine/DESIGN.md raft/wal/DESIGN.md snapshot/DESIGN.md
 package: SYSTEM = $(shell $(GO) env GOOS)
 package: ARCH = $(shell $(GO) env GOARCH)
 package: ## Build an archive for this platform in bin/package, and on Linux a Debian package
-	@rm -rf $(PACKAGE); mkdir -p $(PACKAGE)/files/docs
+	@rm -rf $(PACKAGE); mkdir -p $(PACKAGE)/files
 	@$(GO) build -C $(PROGRAM) -ldflags '-s -w' -o "$(CURDIR)/$(PACKAGE)/files/rsqld$$($(GO) env GOEXE)" .
-	@cp LICENSE *.md $(PACKAGE)/files; cp -R docs/*.md docs/images $(PACKAGE)/files/docs
+	@tar -cf $(PACKAGE)/files/manual.tar $(MANUAL) && cd $(PACKAGE)/files && tar -xf manual.tar && rm manual.tar
 	@cd $(PACKAGE)/files && tar -czf ../rsqld_$(VERSION)_$(SYSTEM)_$(ARCH).tar.gz *
 	@test $(SYSTEM) != linux || VERSION=$(VERSION) ARCH=$(ARCH) GOOS= GOARCH= $(GO) run $(NFPM) package --config deploy/packages/nfpm.yaml \
 		--target $(PACKAGE)/rsqld_$(VERSION)_$(ARCH).deb >/dev/null

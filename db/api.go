@@ -26,7 +26,7 @@ func PrepareRestore(ctx context.Context, source, target string) (engine.Restorab
 	return engine.PrepareRestore(ctx, source, target)
 }
 
-// Metrics returns the metrics of the node. docs/metrics.md explains them.
+// Metrics returns the metrics of the node. docs/reference.md lists them.
 func (n *Node) Metrics() []metric.Family {
 	return slices.Concat(n.report.Metrics(), n.archiveMetrics(), n.admin.Metrics())
 }

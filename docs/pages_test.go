@@ -23,6 +23,9 @@ import (
 
 const maxLines, maxReadmeLines = 350, 130
 
+// growing are the pages whose length is not limited.
+var growing = []string{"CHANGELOG.md", "docs/reference.md"}
+
 // reference matches a link of the form [text][label].
 var reference = regexp.MustCompile(`\[[^\[\]]*\]\[[^\[\]]*\]`)
 
@@ -158,7 +161,7 @@ func (m manual) faults() (faults []string) {
 		if name == "README.md" {
 			limit = maxReadmeLines
 		}
-		if p.lines > limit {
+		if p.lines > limit && !slices.Contains(growing, name) {
 			faults = append(faults, fmt.Sprintf("%s: %d lines, more than %d", name, p.lines, limit))
 		}
 		for _, link := range p.undefined {

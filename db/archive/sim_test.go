@@ -38,6 +38,10 @@ const (
 // TestSim runs the Uploaders of a cluster for weeks of virtual time, and compares restores with a model of the rows. A third of
 // the seeds has a faultless store, a third one that fails, and a third one that also loses and damages objects. Even seeds have
 // three databases, of which two are dropped and created again. The others have only default, whose snapshots have another form.
+//
+// A restore must return exactly the rows of the model or fail, and the next check must report a loss. If nothing was lost, every
+// moment must be restorable until it expires. The archive must list each drop, and no event that has not happened, except a
+// repeated drop whose first one has expired.
 func TestSim(t *testing.T) {
 	t.Parallel()
 	content, err := encode(new(archivepb.Log)) // the shared encoder and decoder have channels, which must not belong to a bubble

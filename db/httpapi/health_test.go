@@ -1,47 +1,14 @@
 package httpapi_test
 
 import (
-	"fmt"
 	"net/http"
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/rsqld/rsqld/db"
-	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/httpapi"
-	"github.com/rsqld/rsqld/db/metric"
 )
-
-// docs/metrics.md lists exactly the metrics of a node, with their labels, kinds and descriptions.
-func TestMetricsManual(t *testing.T) {
-	s := serve(t, db.Config{Archive: archive.Directory(t.TempDir())}, httpapi.Options{})
-	manual, err := os.ReadFile("../../docs/metrics.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	listed := make(map[string]bool)
-	for _, line := range regexp.MustCompile("(?m)^\\| `rsqld_\\S*` .*$").FindAllString(string(manual), -1) {
-		listed[line] = true
-	}
-	kinds := map[metric.Kind]string{metric.Counter: "counter", metric.Gauge: "gauge", metric.Distributed: "histogram"}
-	for _, f := range s.node.Metrics() {
-		labels := ""
-		if len(f.Labels) > 0 {
-			labels = "{" + strings.Join(f.Labels, ",") + "}"
-		}
-		line := fmt.Sprintf("| `%s%s` | %s | %s |", f.Name, labels, kinds[f.Kind], f.Help)
-		if !listed[line] {
-			t.Errorf("docs/metrics.md lacks this line:\n%s", line)
-		}
-		delete(listed, line)
-	}
-	for line := range listed {
-		t.Errorf("docs/metrics.md describes an unknown metric:\n%s", line)
-	}
-}
 
 // The metrics contain the requests of clients by type, level and result, and need a token.
 func TestMetrics(t *testing.T) {

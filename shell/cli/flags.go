@@ -98,14 +98,22 @@ const commandLineOnly = "command line only"
 // rivals are flags of which the environment sets none if the command line has the other: both identify the user.
 var rivals = map[string]string{"cred": "token", "token": "cred"}
 
+// variableOf returns the environment variable that sets a flag, if there is one.
+func variableOf(flag *pflag.Flag) (name string, has bool) {
+	if _, only := flag.Annotations[commandLineOnly]; only || slices.Contains(immediate, flag.Name) && flag.Name != "config" {
+		return "", false
+	}
+	return "RSQLD_" + strings.ReplaceAll(strings.ToUpper(flag.Name), "-", "_"), true
+}
+
 // fillFlags sets the flags that the command line did not: from RSQLD_* variables, then from the configuration file.
 func fillFlags(flags *pflag.FlagSet, lookup func(string) (string, bool), config bool) error {
 	var failed error
 	given := map[string]bool{}
 	flags.Visit(func(flag *pflag.Flag) { given[flag.Name] = true })
 	flags.VisitAll(func(flag *pflag.Flag) {
-		name := "RSQLD_" + strings.ReplaceAll(strings.ToUpper(flag.Name), "-", "_")
-		if _, only := flag.Annotations[commandLineOnly]; only || flag.Changed || slices.Contains(immediate, flag.Name) && flag.Name != "config" {
+		name, has := variableOf(flag)
+		if !has || flag.Changed {
 			return
 		}
 		value, ok := lookup(name)

@@ -52,10 +52,12 @@ func printCommands(w io.Writer) {
 rsqld help COMMAND shows the flags of a command. Each flag is also an environment variable, for example
 RSQLD_LOG_LEVEL for --log-level. The command line has precedence over the environment, and the environment
 over a configuration file.
-Exit codes: 0 done, 1 SQL or the command failed, 2 usage or no connection, 3 the node was removed from
-its cluster, 130 interrupted.
-`)
+`, exitCodes)
 }
+
+const exitCodes = `Exit codes: 0 done, 1 SQL or the command failed, 2 usage or no connection, 3 the node was removed from
+its cluster, 130 interrupted.
+`
 
 func printHelp(w io.Writer, c command) {
 	fmt.Fprintf(w, "%s: %s\n\nusage: %s\n", c.name, c.summary, usageLine(c))
@@ -64,5 +66,8 @@ func printHelp(w io.Writer, c command) {
 		// All switches are off by default: the hint of pflag that =false turns one off is useless.
 		usages := strings.ReplaceAll(flags.FlagUsagesWrapped(110), "[=true|false]", strings.Repeat(" ", len("[=true|false]")))
 		fmt.Fprintf(w, "\nflags:\n%s", usages)
+	}
+	if c.name == "set" {
+		printSettings(w)
 	}
 }

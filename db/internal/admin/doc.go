@@ -3,5 +3,17 @@
 // One table says for each verb which role it needs, whether a user who is bound to a database may use it, whether it runs on the
 // leader, and whether it is audited. A verb parses its arguments, calls the part that does the work, and formats the result.
 // Backups, dumps, restores and the change feed concern the session's database, and send their results in parts.
-// docs/protocol.md describes the verbs.
+// docs/protocol.md describes the verbs of clients. Members send these to each other:
+//
+//   - admit: relays a join request to the leader
+//   - announce, address-hints, http: publish a new address; exchange known addresses; ask for the HTTP address
+//   - authority, authority_key: ask which authorities a node uses; request the key of the newest one
+//   - extent: ask for the applied index, the size of a snapshot, and whether the node can send one
+//   - chain, verified: ask for the hash of the results up to an index; ask for the progress of verify
+//   - doubt: asks for the code of the doubtful error at an index: 0 if the node has applied the entry without one, no
+//     row if it has not tried it
+//   - snapshot: requests a snapshot
+//   - sessions_here, top_here, cancel_here: the part of one node in sessions, statements and cancel. An argument adds
+//     the column database to the first two: *, or for top_here the id of one
+//   - watch, trace: the state of a node, and the times of an entry, for the web console
 package admin

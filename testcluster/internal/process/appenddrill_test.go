@@ -16,6 +16,11 @@ var (
 
 // TestDrillTransactions proves that the results of pipelined and concurrent transactions are strictly serializable while
 // processes are killed, paused and disconnected, members change, backups are restored, and finally all members but one are lost.
+//
+// Clients append unique numbers to lists and read the lists, with every kind of request and transaction. Package history derives
+// the order of the transactions from the answers and reports each cycle. It also checks the reads of transactions that did not
+// commit, unless they were provisional. After a restore the test uses new lists. The clients pause if a node needs more than 5 s
+// to join, because a leader does not slow them for it. A seed determines the operations, but not their timing.
 func TestDrillTransactions(t *testing.T) {
 	long(t)
 	t.Parallel()

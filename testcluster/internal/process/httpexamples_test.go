@@ -1,4 +1,4 @@
-//go:build clients
+//go:build clients && unix
 
 package process
 
@@ -49,4 +49,11 @@ func TestExamples(t *testing.T) {
 		t.Errorf("examples were executed in %v", executed)
 	}
 	fmt.Printf("examples=%v\n", executed)
+}
+
+// TestExamplesOfFirstPages executes the README and docs/start.md with the programs in all languages.
+func TestExamplesOfFirstPages(t *testing.T) {
+	languages := map[string]string{"js": "node --input-type=module", "python": "python3 -"}
+	expectCities(t, firstPage(t, "README.md", languages), "Lima,10092000", "Zürich,443037", "Oslo,717710")
+	expectCities(t, firstPage(t, "docs/start.md", languages), "Zürich,443037", "Lima,10092000", "Oslo,717710")
 }

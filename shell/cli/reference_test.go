@@ -1,0 +1,233 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+
+	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/archive"
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/metric"
+)
+
+const referencePage = "../../docs/reference.md"
+
+const referenceHead = `# Reference
+
+<!-- Generated from the program: go test ./shell/cli -run TestReference -rewrite -->
+
+[Commands](#commands), [flags](#flags), [variables](#variables), [settings](#settings), [commands of the shell](#commands-of-the-shell)
+and [metrics](#metrics). [Limits](limits.md#sizes) defines the units of sizes.
+`
+
+const otherVariables = `
+| other variables | purpose |
+|---|---|
+| ´RSQLD_TOKEN´ of ´start´ | the join token of a node with ´--join´ that has no other one and no secret. Clients ignore a join token in it |
+| ´AWS_…´, ´HTTPS_PROXY´, ´SSL_CERT_FILE´ | the [storage of the archive](archive-storage.md) |
+| ´GOMAXPROCS´, ´GOGC´, ´GOMEMLIMIT´ | [Go's runtime](performance.md#gos-runtime) |
+| ´VISUAL´, ´EDITOR´, ´PAGER´, ´NO_COLOR´, ´TERM´ | the editor, the pager and the colours of the shell |
+| ´XDG_STATE_HOME´ | the shell keeps its history in ´rsqld/history´ below it, by default below ´~/.local/state´ |
+| ´TMPDIR´ | temporary files of restores, dumps and imports |
+`
+
+// connectionFlags are listed once for all commands that have --addr.
+var connectionFlags = []string{"addr", "cred", "token"}
+
+// TestReference proves that the reference of the manual is what the program says. With -rewrite, it writes the page.
+func TestReference(t *testing.T) {
+	var page strings.Builder
+	page.WriteString(referenceHead)
+	writeCommands(&page)
+	writeFlags(&page)
+	writeVariables(&page)
+	writeSettings(&page)
+	writeDotCommands(t, &page)
+	writeMetrics(t, &page)
+	if flag.Lookup("rewrite").Value.String() == "true" { // the flag of package datadriven
+		if err := os.WriteFile(referencePage, []byte(page.String()), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	stored, err := os.ReadFile(referencePage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if string(stored) != page.String() {
+		t.Error("docs/reference.md is stale: run go test ./shell/cli -run TestReference -rewrite")
+	}
+}
+
+func writeRow(w io.Writer, cells ...string) {
+	for _, cell := range cells {
+		fmt.Fprintf(w, "| %s ", strings.ReplaceAll(cell, "|", `\|`))
+	}
+	fmt.Fprintln(w, "|")
+}
+
+func writeHead(w io.Writer, text string, columns ...string) {
+	fmt.Fprintf(w, "\n%s\n\n", text)
+	writeRow(w, columns...)
+	fmt.Fprintln(w, strings.Repeat("|---", len(columns))+"|")
+}
+
+func quoted(text string) string { return "`" + strings.TrimSpace(text) + "`" }
+
+func writeCommands(w io.Writer) {
+	writeHead(w, "## Commands\n\nWithout a command, `rsqld` runs `start`. `rsqld FILE` runs `demo` with a copy of a SQLite file.",
+		"command", "purpose")
+	for _, c := range commands() {
+		writeRow(w, quoted(c.name+" "+c.args), c.summary)
+	}
+	fmt.Fprint(w, "\n", exitCodes)
+}
+
+func writeFlags(w io.Writer) {
+	client, _ := healthCommand().flags()
+	writeHead(w, "## Flags\n\nAll commands that connect to a cluster have these flags. They also take the address as an argument,\n"+
+		"so write `./NAME` for a file whose name looks like one.", "flag", "default", "meaning")
+	for _, name := range connectionFlags {
+		writeFlag(w, client.Lookup(name))
+	}
+	for _, c := range commands() {
+		flags, _ := c.flags()
+		var rows strings.Builder
+		flags.VisitAll(func(f *pflag.Flag) {
+			if !f.Hidden && (flags.Lookup("addr") == nil || !slices.Contains(connectionFlags, f.Name)) {
+				writeFlag(&rows, f)
+			}
+		})
+		if rows.Len() > 0 {
+			writeHead(w, "### rsqld "+c.name, "flag", "default", "meaning")
+			fmt.Fprint(w, rows.String())
+		}
+	}
+}
+
+func writeFlag(w io.Writer, f *pflag.Flag) {
+	value, usage := pflag.UnquoteUsage(f)
+	name := "--" + f.Name + " " + value
+	if f.Shorthand != "" {
+		name = "-" + f.Shorthand + ", " + name
+	}
+	initial := ""
+	if !slices.Contains([]string{"", "0", "0s", "false", "[]"}, f.DefValue) {
+		initial = quoted(f.DefValue)
+	}
+	writeRow(w, quoted(name), initial, usage)
+}
+
+func writeVariables(w io.Writer) {
+	users := make(map[string][]string)
+	for _, c := range commands() {
+		flags, _ := c.flags()
+		flags.VisitAll(func(f *pflag.Flag) {
+			if name, has := variableOf(f); has && !f.Hidden {
+				users[name] = append(users[name], c.name)
+			}
+		})
+	}
+	writeHead(w, "## Variables\n\nEach variable sets the flag of its name. The command line has precedence over the environment, and the\n"+
+		"environment over the file of `--config`, which has lines such as `memory = 2GiB  # a comment`. A value in\n"+
+		"quotation marks keeps its `#`.", "variables", "commands")
+	variables := make(map[string][]string)
+	for _, name := range slices.Sorted(maps.Keys(users)) {
+		list := strings.Join(users[name], ", ")
+		variables[list] = append(variables[list], quoted(name))
+	}
+	for _, list := range slices.Sorted(maps.Keys(variables)) {
+		writeRow(w, strings.Join(variables[list], ", "), list)
+	}
+	fmt.Fprint(w, strings.ReplaceAll(otherVariables, "´", "`"))
+}
+
+func writeSettings(w io.Writer) {
+	writeHead(w, "## Settings\n\nSettings are the same on every node. `rsqld set NAME=VALUE …` changes them, an empty value restores the\n"+
+		"default, and `.status` in the shell shows them.", "setting", "default", "values", "meaning")
+	for _, s := range clusterSettings {
+		writeRow(w, quoted(s.name), cmp.Or(s.initial, "empty"), s.values, s.meaning)
+	}
+}
+
+func writeDotCommands(t *testing.T, w io.Writer) {
+	writeHead(w, "## Commands of the shell", "command", "purpose")
+	help := func(command string) string {
+		world := newWorld("sql", "-c", ".help "+command)
+		if code := world.run(); code != 0 {
+			t.Fatalf(".help %s exits with %d: %s", command, code, world.err.String())
+		}
+		return world.out.String()
+	}
+	for _, name := range regexp.MustCompile(`(?m)^(\.\S+) +[^C]`).FindAllStringSubmatch(help(""), -1) {
+		synopsis, text, _ := strings.Cut(help(name[1]), "\n")
+		writeRow(w, quoted(synopsis), strings.Join(strings.Fields(text), " "))
+	}
+}
+
+// referenceNode returns a new node that has all metrics.
+func referenceNode(t *testing.T) *db.Node {
+	node, err := db.Open(t.Context(), db.Config{Data: t.TempDir(), Listen: "127.0.0.1:0", Archive: archive.Directory(t.TempDir())})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := node.Close(context.Background()); err != nil {
+			t.Error(err)
+		}
+	})
+	return node
+}
+
+func writeMetrics(t *testing.T, w io.Writer) {
+	writeHead(w, "## Metrics\n\n[Monitoring](metrics.md) explains how to collect them.", "metric", "kind", "description")
+	kinds := map[metric.Kind]string{metric.Counter: "counter", metric.Gauge: "gauge", metric.Distributed: "histogram"}
+	for _, f := range referenceNode(t).Metrics() {
+		name := f.Name
+		if len(f.Labels) > 0 {
+			name += "{" + strings.Join(f.Labels, ",") + "}"
+		}
+		writeRow(w, quoted(name), kinds[f.Kind], f.Help)
+	}
+}
+
+// TestSettings proves that help lists the settings of a new cluster with their defaults, and the values that it accepts.
+func TestSettings(t *testing.T) {
+	listed := make(map[string]string)
+	for _, s := range clusterSettings {
+		if !strings.HasSuffix(s.name, perDatabase) {
+			listed[s.name] = s.initial
+			checkValues(t, s)
+		}
+	}
+	status := referenceNode(t).Status()
+	if !maps.Equal(listed, status.Settings) {
+		t.Errorf("help lists\n%v, want\n%v", listed, status.Settings)
+	}
+}
+
+// checkValues proves that a setting accepts its words and its bounds, and no number beyond them.
+func checkValues(t *testing.T, s clusterSetting) {
+	accepts := func(value string) bool { return engine.CheckSettings(map[string]string{s.name: value}) == nil }
+	for part := range strings.SplitSeq(s.values, ", ") {
+		for i, bound := range strings.Split(strings.TrimSuffix(part, " or more"), " to ") {
+			if !accepts(bound) {
+				t.Errorf("%s refuses %s", s.name, bound)
+			}
+			if n, err := strconv.Atoi(bound); err == nil && accepts(strconv.Itoa(n-1+2*i)) {
+				t.Errorf("%s accepts values beyond %d", s.name, n)
+			}
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/shell/repl"
+)
+
+// clusterSetting describes a setting of the cluster for help. TestSettings compares the list with the settings of a node.
+type clusterSetting struct {
+	name, initial, values, meaning string
+}
+
+// perDatabase ends the name of a setting that each database has.
+const perDatabase = ".NAME"
+
+var clusterSettings = []clusterSetting{
+	{engine.SettingForeignKeys, "on", "on, off", "whether new sessions enforce foreign keys"},
+	{engine.SettingForeignKeys + perDatabase, engine.SettingForeignKeys, "on, off", "the same for one database"},
+	{engine.SettingRecursiveTriggers, "off", "on, off", "whether a trigger can activate itself"},
+	{engine.SettingTransactions, "exclusive", "exclusive, concurrent", "the kind of transaction that a plain BEGIN begins"},
+	{engine.SettingTransactionTime, "node", "node, 100ms or more",
+		"how long a transaction may hold the write lock if other writers wait; node uses --transaction-time"},
+	{engine.SettingReaderTimeout, "node", "node, 100ms or more",
+		"the maximum duration of a read; node uses --reader-timeout"},
+	{"sql.long_jobs" + perDatabase, "off", "on, off", "whether the bound users of one database may run long jobs"},
+	{engine.SettingMaxRows, "10000000", "1 or more",
+		"rows that one log entry changes, including those of triggers, foreign keys and FTS5"},
+	{engine.SettingMaxSteps, "150000000", "1000 or more",
+		"steps of SQLite's virtual machine for one statement of an entry, rounded to hundreds; reads have no such limit"},
+	{engine.SettingMaxBytes, "4294967296", "1000000000 or more", "bytes of the pages that a heavy request may change"},
+	{engine.SettingLightSteps, "2000000", "5000 or more",
+		"steps of an ordinary request; one that exceeds this or the next two limits is heavy"},
+	{engine.SettingLightRows, "20000", "1 or more", "rows that an ordinary request changes"},
+	{engine.SettingLightBytes, "33554432", "1 or more", "bytes of the values that an ordinary request computes and " +
+		"writes, and of its largest value multiplied by the number of its functions and comparisons"},
+	{engine.SettingMaxValue, "30000000", "2097152 to 1000000000", "bytes of a text, a blob or a row"},
+	{engine.SettingMaxResult, "33554432", "1048576 to 1000000000",
+		"bytes of the rows that a write, or an atomic request with a write, returns"},
+	{engine.SettingMaxStatement, "33554432", "1024 to 1000000000",
+		"bytes of one statement; a text of several statements may be longer"},
+	{engine.SettingMaxParameters, "32766", "100 to 32766", "the highest number of a parameter"},
+	{engine.SettingTargetVoters, "0", "0 to 64", "the number of voters that the leader maintains; with 0, it promotes " +
+		"every learner that did not ask to remain one, and replaces no voter"},
+	{engine.SettingReplaceAfter, "10m", "1s or more",
+		"the time after which a learner replaces an unavailable voter, if cluster.target_voters is set"},
+	{engine.SettingLearnerRole, "write", "read, write, admin",
+		"the highest role of clients that are connected to a learner; the default limits only what the learner relays"},
+	{engine.SettingLeaders, "", "names or ids", "the preferred leaders, the best one first, separated by commas"},
+	{engine.SettingUpgrade, "auto", "auto, manual",
+		"whether the leader changes to the next execution version when all nodes contain it"},
+	{engine.SettingVerifyInterval, "24h", "off, 1s or more", "the time between two comparisons of all nodes"},
+	{engine.SettingKeepChanges, "off", "off, 1m or more", "how long the nodes keep changed rows for the change feed"},
+	{engine.SettingMaxDatabases, "1000", "0 to 10000", "the number of databases besides default"},
+	{engine.SettingDatabaseBytes, "off", "off, 1048576 or more",
+		"the size of each database that has no limit of its own, also of default"},
+}
+
+func printSettings(w io.Writer) {
+	fmt.Fprint(w, "\nsettings with their defaults, which an empty value restores:\n")
+	for _, s := range clusterSettings {
+		fmt.Fprintf(w, "  %s=%s (%s)\n", s.name, s.initial, s.values)
+		for line := range strings.Lines(repl.Wrap(s.meaning, 100) + "\n") {
+			fmt.Fprint(w, "      ", strings.TrimLeft(line, " "))
+		}
+	}
+}
