@@ -3,4 +3,10 @@
 // A [Manager] admits nodes, promotes, demotes, replaces and removes members, and keeps the number of voters. It refuses a
 // change after which no majority would have the log. Every change may be repeated after an interruption. It also moves the
 // leadership to the nodes of the setting cluster.leaders. Package cluster is the view of the members that other parts read.
+//
+// # Preferred leaders
+//
+// If a transfer fails or is postponed, its target is passed over for 30 s. So is a target that loses the leadership
+// within a minute, or within 25 s if it is not the first of the list. This pause doubles each time, up to 10 minutes.
+// rsqld transfer NAME does not wait for it.
 package member

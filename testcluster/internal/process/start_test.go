@@ -43,12 +43,15 @@ func firstPage(t *testing.T, page string, languages map[string]string) string {
 		case found[4] != "":
 			script += "kill -CONT $first\n"
 		case language == "sh" && startsNode.MatchString(code):
-			// The reader continues when the node has printed its addresses, and later than a joining node is promoted.
+			// The reader continues when the node has printed its addresses, and a joining one has become a voter.
 			nodes++
 			log := "node" + strconv.Itoa(nodes) + ".log"
 			script += "(unset RSQLD_TOKEN; exec " + strings.TrimSpace(code) + ") >" + log + " 2>&1 &\n: ${first:=$!}\n" +
 				"until grep -qs 'listening on' " + log + "; do kill -0 $!; sleep 0.05; done\n" +
 				"while rsqld nodes | grep -q learner; do sleep 0.05; done\n"
+			if strings.Contains(code, "--archive") { // no moment before the first snapshot can be restored
+				script += `until rsqld archive list "file://$PWD/archive" 2>&1 | grep -q '[0-9] to [0-9]'; do sleep 0.05; done` + "\n"
+			}
 		case language == "sh":
 			script += code
 		case language == "go":
@@ -101,9 +104,8 @@ func runScript(t *testing.T, dir, script string) string {
 // expectCities proves that the last statement of a page has returned these rows.
 func expectCities(t *testing.T, out string, rows ...string) {
 	t.Helper()
-	t.Log(out)
 	if want := "name,people\n" + strings.Join(rows, "\n") + "\n"; !strings.HasSuffix(out, want) {
-		t.Errorf("the page does not end with\n%s", want)
+		t.Errorf("the page does not end with\n%s\nbut prints\n%s", want, out)
 	}
 }
 

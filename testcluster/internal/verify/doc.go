@@ -5,4 +5,17 @@
 //
 // The tests need git, a clone with the full history, and the modules of all releases. They measure no times: each wait ends with
 // its condition, and fails only after minutes. All processes listen on loopback.
+//
+//   - TestAPI: apidiff finds no incompatible change of an exported name.
+//   - TestCommandLine, TestEnvironment, TestKeys, TestRoutes: commands, flags, environment variables, DSN keys and
+//     HTTP routes remain.
+//   - TestDriver, TestShell: the old driver and the old rsqld work with new nodes.
+//   - TestStores: a data directory opens whole: stopped, killed under load, and with its databases behind its log. So
+//     do backups, dumps and archives.
+//   - TestRollingUpgrade: three nodes are upgraded one by one under writes.
+//   - TestSource, TestModulesAreTidy: all modules and build tags pass vet, staticcheck and go mod tidy -diff.
+//
+// The program of each release writes its stores during the test, and reads them to determine what the new program
+// must find. The list of releases names the features of each, and the tests check with the old program that the
+// stores have them.
 package verify
