@@ -36,7 +36,7 @@ type restoreOptions struct {
 
 func archiveCommand() command {
 	return command{
-		name: "archive", args: "ACTION ADDRESS", most: 2,
+		name: "archive", args: "ACTION ADDRESS", most: 2, actions: archiveActions,
 		summary: "list or verify an archive (start --archive), or restore the database as of any moment from it, or print a new key for it",
 		define: func(flags *pflag.FlagSet) action {
 			t := target{leader: true}

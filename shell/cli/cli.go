@@ -25,10 +25,11 @@ const (
 // command is a subcommand. It is defined in a file of the same name.
 type command struct {
 	name    string
-	args    string // arguments after the flags, as shown by help
-	summary string // one line
-	most    int    // maximum number of arguments
-	config  bool   // has the flag --config
+	args    string   // arguments after the flags, as shown by help
+	summary string   // one line
+	actions []string // values of the argument ACTION
+	most    int      // maximum number of arguments
+	config  bool     // has the flag --config
 	// define adds the flags and returns the function that runs the command after they are parsed.
 	define func(*pflag.FlagSet) action
 }

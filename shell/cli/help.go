@@ -61,6 +61,9 @@ its cluster, 130 interrupted.
 
 func printHelp(w io.Writer, c command) {
 	fmt.Fprintf(w, "%s: %s\n\nusage: %s\n", c.name, c.summary, usageLine(c))
+	if c.actions != nil {
+		fmt.Fprintf(w, "actions: %s\n", strings.Join(c.actions, ", "))
+	}
 	flags, _ := c.flags()
 	if flags.HasFlags() {
 		// All switches are off by default: the hint of pflag that =false turns one off is useless.

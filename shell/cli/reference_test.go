@@ -8,7 +8,6 @@ import (
 	"io"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -89,7 +88,7 @@ func writeCommands(w io.Writer) {
 	writeHead(w, "## Commands\n\nWithout a command, `rsqld` runs `start`. `rsqld FILE` runs `demo` with a copy of a SQLite file.",
 		"command", "purpose")
 	for _, c := range commands() {
-		writeRow(w, quoted(c.name+" "+c.args), c.summary)
+		writeRow(w, quoted(c.name+" "+strings.Replace(c.args, "ACTION", cmp.Or(strings.Join(c.actions, "|"), "ACTION"), 1)), c.summary)
 	}
 	fmt.Fprint(w, "\n", exitCodes)
 }
@@ -97,7 +96,7 @@ func writeCommands(w io.Writer) {
 func writeFlags(w io.Writer) {
 	client, _ := healthCommand().flags()
 	writeHead(w, "## Flags\n\nAll commands that connect to a cluster have these flags. They also take the address as an argument,\n"+
-		"so write `./NAME` for a file whose name looks like one.", "flag", "default", "meaning")
+		"so write `./NAME` for a file whose name looks like one.", "flag", "meaning")
 	for _, name := range connectionFlags {
 		writeFlag(w, client.Lookup(name))
 	}
@@ -110,7 +109,7 @@ func writeFlags(w io.Writer) {
 			}
 		})
 		if rows.Len() > 0 {
-			writeHead(w, "### rsqld "+c.name, "flag", "default", "meaning")
+			writeHead(w, "### rsqld "+c.name, "flag", "meaning")
 			fmt.Fprint(w, rows.String())
 		}
 	}
@@ -122,11 +121,10 @@ func writeFlag(w io.Writer, f *pflag.Flag) {
 	if f.Shorthand != "" {
 		name = "-" + f.Shorthand + ", " + name
 	}
-	initial := ""
 	if !slices.Contains([]string{"", "0", "0s", "false", "[]"}, f.DefValue) {
-		initial = quoted(f.DefValue)
+		usage += " (default " + f.DefValue + ")"
 	}
-	writeRow(w, quoted(name), initial, usage)
+	writeRow(w, quoted(name), usage)
 }
 
 func writeVariables(w io.Writer) {
@@ -170,8 +168,9 @@ func writeDotCommands(t *testing.T, w io.Writer) {
 		}
 		return world.out.String()
 	}
-	for _, name := range regexp.MustCompile(`(?m)^(\.\S+) +[^C]`).FindAllStringSubmatch(help(""), -1) {
-		synopsis, text, _ := strings.Cut(help(name[1]), "\n")
+	list, _, _ := strings.Cut(help(""), "\n\n")
+	for line := range strings.Lines(list) {
+		synopsis, text, _ := strings.Cut(help(strings.Fields(line)[0]), "\n")
 		writeRow(w, quoted(synopsis), strings.Join(strings.Fields(text), " "))
 	}
 }

@@ -29,7 +29,8 @@ type userOptions struct {
 
 func userCommand() command {
 	return command{
-		name: "user", args: "ACTION [NAME]", most: 2, summary: "list, add, change or remove users; print or revoke the tokens with which programs connect",
+		name: "user", args: "ACTION [NAME]", most: 2, actions: userActions,
+		summary: "list, add, change or remove users; print or revoke the tokens with which programs connect",
 		define: func(flags *pflag.FlagSet) action {
 			var t target
 			var o userOptions
