@@ -84,6 +84,8 @@ var floors = map[string]int{
 	"/db/httpapi/internal/pieces":    61,
 	"/db/httpapi/internal/shape":     61,
 
+	"/shell/internal/wholefile": 41,
+
 	"/transport/client":           50,
 	"/transport/internal/sqlconn": 45,
 	"/transport/internal/names":   40,
@@ -107,7 +109,7 @@ var floors = map[string]int{
 	"/db/internal/fault":   61,
 
 	"/db/internal/share":    4,
-	"/db/internal/filecopy": 5,
+	"/db/internal/durable":  41,
 	"/db/internal/spelling": 5,
 	"/db/internal/vector":   6,
 }
