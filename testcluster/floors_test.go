@@ -1,6 +1,9 @@
 package testcluster_test
 
 import (
+	"go/ast"
+	"go/token"
+	"go/types"
 	"os/exec"
 	"slices"
 	"strings"
@@ -90,6 +93,16 @@ var floors = map[string]int{
 	"/transport/internal/sqlconn": 45,
 	"/transport/internal/names":   40,
 
+	"/db/internal/engine/model":       51,
+	"/db/internal/engine/policy":      52,
+	"/db/internal/engine/system":      53,
+	"/db/internal/engine/writer":      54,
+	"/db/internal/engine/files":       55,
+	"/db/internal/engine/restorefile": 56,
+	"/db/internal/engine/read":        57,
+	"/db/internal/engine/checkpoint":  58,
+	"/db/internal/engine/txn":         59,
+
 	"/db/internal/admin":   69,
 	"/db/internal/report":  68,
 	"/db/internal/member":  67,
@@ -161,6 +174,29 @@ func checkImport(t *testing.T, room string, floor int, imported string) {
 	for prefix, rooms := range doors {
 		if strings.HasPrefix(imported, prefix) && !slices.Contains(rooms, room) {
 			t.Errorf("%s imports %s, which only %v may import", room, imported, rooms)
+		}
+	}
+}
+
+// TestReplicatedPackages proves that the packages which decide the results of entries use no file, random number or clock of
+// their own.
+func TestReplicatedPackages(t *testing.T) {
+	forbidden := []string{"os", "io/fs", "math/rand", "math/rand/v2", "crypto/rand", "time.Now", "time.Since", "time.Until"}
+	for _, name := range []string{"model", "policy", "system", "writer"} {
+		for _, file := range parsePackage(t, token.NewFileSet(), "../db/internal/engine/"+name) {
+			ast.Inspect(file, func(node ast.Node) bool {
+				used := ""
+				switch node := node.(type) {
+				case *ast.ImportSpec:
+					used = strings.Trim(node.Path.Value, `"`)
+				case *ast.SelectorExpr:
+					used = types.ExprString(node)
+				}
+				if slices.Contains(forbidden, used) {
+					t.Errorf("package %s uses %s: take the value from the entry or from an argument", name, used)
+				}
+				return true
+			})
 		}
 	}
 }

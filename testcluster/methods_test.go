@@ -22,21 +22,24 @@ var largeTypes = map[string]int{
 	"transport.Endpoint": 102,
 	"db/driver.Conn":     79,
 	"shell/repl.Shell":   78,
-
-	"db/engine.Engine": 173,
-	"db/engine.Set":    91,
-	"db/engine.writer": 120,
+	"db/engine.Engine":   140,
 }
 
-// TestSizeOfNode keeps package db at wiring, and each type of the product at one job. Files can hide the size of a type,
-// so it counts the methods of a whole package.
+// maxLines limits the lines of the packages that connect parts, and of each part of the engine.
+var maxLines = map[string]int{"db": 2500, "db/engine": 6300, "db/internal/engine": 2900}
+
+// TestSizeOfNode keeps db and db/engine at wiring, and each type of the product at one job. Files can hide the size of
+// a type, so it counts the methods of a whole package.
 func TestSizeOfNode(t *testing.T) {
-	const maxLines = 2500
 	counts := make(map[string]int)
 	for _, pkg := range productPackages(t) {
 		lines, methods := measurePackage(t, filepath.Join("..", pkg))
-		if pkg == "db" && lines > maxLines {
-			t.Errorf("package db has %d lines and may have %d", lines, maxLines)
+		limit, isLimited := maxLines[pkg]
+		if strings.HasPrefix(pkg, "db/internal/engine/") {
+			limit, isLimited = maxLines["db/internal/engine"], true
+		}
+		if isLimited && lines > limit {
+			t.Errorf("package %s has %d lines and may have %d", pkg, lines, limit)
 		}
 		for name, count := range methods {
 			counts[pkg+"."+name] = count
@@ -69,26 +72,11 @@ func productPackages(t *testing.T) (dirs []string) {
 	return dirs
 }
 
-// measurePackage returns the number of lines of a package without its tests and generated files, and the number of
-// methods of each type.
+// measurePackage returns the number of lines of a package, and the number of methods of each type.
 func measurePackage(t *testing.T, dir string) (lines int, methods map[string]int) {
 	t.Helper()
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
 	methods, positions := make(map[string]int), token.NewFileSet()
-	for _, entry := range entries {
-		if filepath.Ext(entry.Name()) != ".go" || strings.HasSuffix(entry.Name(), "_test.go") {
-			continue
-		}
-		file, err := parser.ParseFile(positions, filepath.Join(dir, entry.Name()), nil, parser.SkipObjectResolution|parser.ParseComments)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if ast.IsGenerated(file) {
-			continue
-		}
+	for _, file := range parsePackage(t, positions, dir) {
 		lines += positions.File(file.Pos()).LineCount()
 		for _, declaration := range file.Decls {
 			if f, is := declaration.(*ast.FuncDecl); is && f.Recv != nil {
@@ -97,4 +85,27 @@ func measurePackage(t *testing.T, dir string) (lines int, methods map[string]int
 		}
 	}
 	return lines, methods
+}
+
+// parsePackage returns the files of a package without its tests and generated files.
+func parsePackage(t *testing.T, positions *token.FileSet, dir string) (files []*ast.File) {
+	t.Helper()
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, entry := range entries {
+		if filepath.Ext(entry.Name()) != ".go" || strings.HasSuffix(entry.Name(), "_test.go") {
+			continue
+		}
+		path := filepath.Join(dir, entry.Name())
+		file, err := parser.ParseFile(positions, path, nil, parser.SkipObjectResolution|parser.ParseComments)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !ast.IsGenerated(file) {
+			files = append(files, file)
+		}
+	}
+	return files
 }

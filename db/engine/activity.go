@@ -2,17 +2,16 @@ package engine
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
 )
 
 // stallTime is the time without a step or a file operation after which the writer counts as stalled.
 const stallTime = 10 * time.Second
 
-// Work describes a running call of Apply. Such a call ends after the first entry that exceeds Config.BatchTime, so the work of a
-// long call is that of one entry.
+// Work describes a running call of Apply. Such a call ends after the first entry that exceeds Config.BatchTime, so the
+// work of a long call is that of one entry.
 type Work struct {
 	Began time.Time
 	// Steps is the number of steps of SQLite's virtual machine so far.
@@ -21,43 +20,27 @@ type Work struct {
 	Stalled bool
 }
 
-// activity records the signs of life of the writer. Steps alone are not enough: a single one can sort an index or drop a
-// table. So a statement counts as alive unless it waits for a file.
+// activity observes the calls of Apply. A statement counts as alive unless it waits for a file.
 type activity struct {
-	// ticks counts the progress callbacks, and operations the reads, writes and syncs of files.
-	ticks, operations atomic.Int64
-	// remainders is the sum of the steps of statements after their last callback.
-	remainders atomic.Int64
-	// running is the number of statements that are compiled or run, and waiting that of running operations on files.
-	running, waiting atomic.Int64
+	writer.Activity
 
 	mu sync.Mutex // guards the fields below
 	// began is the beginning of the running Apply, or zero. before is the result of steps at that time.
 	began  time.Time
 	before int64
-	// seen is the sum of the counters at the last observation, and changed the first observation of that sum. The writer
-	// does not read the clock itself, because it counts too often.
+	// seen is the sum of the counters at the last observation, and changed the first observation of that sum. The
+	// writer does not read the clock itself, because it counts too often.
 	seen    int64
 	changed time.Time
 	// delay is that of the calls of Apply that have ended.
 	delay Delay
 }
 
-func (a *activity) steps() int64 { return a.ticks.Load()*stepsPerCount + a.remainders.Load() }
-
-func (a *activity) beginStatement() { a.running.Add(1) }
-
-// endStatement records the end of a statement with so many steps.
-func (a *activity) endStatement(steps int64) {
-	a.remainders.Add(steps % stepsPerCount)
-	a.running.Add(-1)
-}
-
 // begin records the beginning of Apply.
 func (a *activity) begin(now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.began, a.before, a.changed = now, a.steps(), now
+	a.began, a.before, a.changed = now, a.Steps(), now
 }
 
 // end records its end.
@@ -101,16 +84,12 @@ func (e *Engine) Applying() (_ Work, applies bool) {
 	if a.began.IsZero() {
 		return Work{}, false
 	}
-	now, steps := time.Now(), a.steps()
-	computes := a.running.Load() > 0 && a.waiting.Load() == 0
-	if sum := steps + a.operations.Load(); sum != a.seen || computes {
+	now, steps := time.Now(), a.Steps()
+	if sum := steps + a.Operations.Load(); sum != a.seen || a.Computes() {
 		a.seen, a.changed = sum, now
 	}
 	return Work{Began: a.began, Steps: steps - a.before, Stalled: now.Sub(a.changed) >= stallTime}, true
 }
 
 // WriterSteps returns the number of steps of SQLite's virtual machine in entries and transactions since the start.
-func (e *Engine) WriterSteps() int64 { return e.activity.steps() }
-
-// AppliedTerm returns the term of the last applied entry.
-func (e *Engine) AppliedTerm() raft.Term { return e.committed.Load().base.Applied.Term }
+func (e *Engine) WriterSteps() int64 { return e.activity.Steps() }

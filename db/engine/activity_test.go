@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -30,10 +31,12 @@ func TestStalled(t *testing.T) {
 			running, waiting int64
 			stalled          bool
 		}{{1, 0, false}, {1, 1, true}, {0, 0, true}} {
-			e := &Engine{host: new(host)}
+			e := &Engine{shared: new(shared)}
 			e.activity.begin(time.Now())
-			e.activity.running.Store(test.running)
-			e.activity.waiting.Store(test.waiting)
+			for range test.running {
+				e.activity.BeginStatement()
+			}
+			e.activity.Waiting.Store(test.waiting)
 			time.Sleep(stallTime)
 			if work, _ := e.Applying(); work.Stalled != test.stalled {
 				t.Errorf("%+v: got %+v", test, work)
@@ -47,17 +50,16 @@ func TestStatementsAreRunning(t *testing.T) {
 	t.Parallel()
 	l, e := openAt(t, NewestVersion)
 	l.must(e, "create table t(a)")
-	w, a := e.writer, &e.activity
+	w, a := writerOf(e), &e.activity
 	var compiles, runs bool
-	computes := func() bool { return a.running.Load() == 1 && a.waiting.Load() == 0 }
-	current := w.users.settings
-	w.users.settings = func() settings {
-		compiles = compiles || computes()
+	current := w.Preparer.Settings
+	w.Preparer.Settings = func() model.Settings {
+		compiles = compiles || a.Computes()
 		return current()
 	}
-	w.onInsert = func(sqlite.Update) { runs = runs || computes() }
+	w.Config().Inserted = func(sqlite.Update) { runs = runs || a.Computes() }
 	l.must(e, "insert into t values(1)")
-	if !compiles || !runs || a.running.Load() != 0 || a.waiting.Load() != 0 {
-		t.Errorf("compiling %t, running %t, afterwards %d and %d", compiles, runs, a.running.Load(), a.waiting.Load())
+	if !compiles || !runs || a.Computes() || a.Waiting.Load() != 0 {
+		t.Errorf("compiling %t, running %t, afterwards %t and %d", compiles, runs, a.Computes(), a.Waiting.Load())
 	}
 }

@@ -4,8 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"slices"
 	"time"
 
+	"github.com/rsqld/rsqld/db/command"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -18,13 +23,31 @@ import (
 //
 // A transaction that keeps the lock ends, unless the entries were pending when it began. A long statement runs again.
 func (e *Engine) Apply(entries []raft.Entry) ([]raft.Result, error) {
+	decoded, stop := e.decoder.Decode(entries)
+	defer e.decoder.Release()
+	if i := slices.IndexFunc(decoded, changesCatalog); i >= 0 {
+		stop = fmt.Errorf("entry %v cannot be applied and nothing after it: %w", decoded[i].ID, errNeedsSet)
+		decoded = decoded[:i]
+	}
+	return e.applyDecoded(decoded, stop)
+}
+
+// changesCatalog reports whether only a Set can apply an entry.
+func changesCatalog(d model.Entry) bool { return command.ChangesCatalog(d.Command) }
+
+// applyDecoded is Apply for the only database of a node. It returns stop if it has applied all entries.
+func (e *Engine) applyDecoded(entries []model.Entry, stop error) ([]raft.Result, error) {
 	results := make([]raft.Result, 0, len(entries))
-	err := e.asApplier(func(expired func() bool) error {
-		applied := e.committed.Load().base.Applied.Index
-		decoded, stop := e.decoder.decode(applied, entries, refuseCatalog)
-		defer e.decoder.release()
-		err := e.applyAll(decoded, expired, func(batch []raft.Result, _ []Chain) { results = append(results, batch...) })
-		if err != nil || len(results) < len(decoded) {
+	err := e.asApplier(func(h *txn.Hold, expired func() bool) error {
+		if len(entries) > 0 {
+			if err := model.CheckIndex(entries[0].ID, e.Applied()+1); err != nil {
+				return err
+			}
+		}
+		err := e.applyAll(h, entries, expired, func(batch []raft.Result, _ []Chain) {
+			results = append(results, batch...)
+		})
+		if err != nil || len(results) < len(entries) {
 			return err
 		}
 		return stop
@@ -32,27 +55,28 @@ func (e *Engine) Apply(entries []raft.Entry) ([]raft.Result, error) {
 	return results, err
 }
 
-// applyOwn applies entries that a Set has selected for this database, whose preceding entry has the index after. It calls done
-// for each batch, and not at all if the file already has the first entry.
-func (e *Engine) applyOwn(after raft.Index, entries []decodedEntry, done func([]raft.Result, []Chain)) error {
-	return e.asApplier(func(expired func() bool) error {
+// applyOwn applies entries that a Set has selected for this database, whose preceding entry has the index after. It
+// calls done for each batch, and not at all if the file already has the first entry.
+func (e *Engine) applyOwn(after raft.Index, entries []model.Entry, done func([]raft.Result, []Chain)) error {
+	return e.asApplier(func(h *txn.Hold, expired func() bool) error {
 		switch applied := e.Applied(); {
 		case applied >= entries[0].ID.Index:
 			return nil
 		case applied != after:
-			return behindError(*e.generation.Load(), applied, after)
+			return files.BehindError(*e.generation.Load(), applied, after)
 		}
-		return e.applyAll(entries, expired, done)
+		return e.applyAll(h, entries, expired, done)
 	})
 }
 
-// asApplier calls f with an open writer and without a speculative state. expired reports when f should begin no further entry.
-func (e *Engine) asApplier(f func(expired func() bool) error) (err error) {
-	e.preempt()
-	defer e.applying.Unlock()
+// asApplier calls f with an open writer and without a speculative state. expired reports when f should begin no further
+// entry.
+func (e *Engine) asApplier(f func(h *txn.Hold, expired func() bool) error) (err error) {
+	h := e.txns.Lock(txn.Apply)
+	defer h.Unlock()
 	defer func() {
 		if value := recover(); value != nil {
-			err = e.panicked(value)
+			err = e.panicked(h, value)
 		}
 		e.guard.starved = err != nil && Full(err)
 	}()
@@ -62,75 +86,81 @@ func (e *Engine) asApplier(f func(expired func() bool) error) (err error) {
 	if err := e.Quarantined(); err != nil && !e.isRepairing.Load() {
 		return err
 	}
-	if err := errors.Join(e.suspension(), e.reopen()); err != nil {
+	if err := errors.Join(e.suspension(), e.reopen(h)); err != nil {
 		return err
 	}
-	e.touch()
-	e.writer.returned = 0
-	return f(func() bool { return e.writer.returned > maxReturned || e.config.exceedsBatchTime(began) })
+	e.markUsed()
+	h.Writer().ForgetResults()
+	return f(h, func() bool {
+		return h.Writer() != nil && h.Writer().HasManyResults() || e.config.exceedsBatchTime(began)
+	})
 }
 
-// applyAll applies entries until expired is true. It calls done with the results of each committed batch, and with the result
-// chain after each of its entries.
-func (e *Engine) applyAll(entries []decodedEntry, expired func() bool, done func([]raft.Result, []Chain)) error {
+// applyAll applies entries until expired is true. It calls done with the results of each committed batch, and with the
+// result chain after each of its entries.
+func (e *Engine) applyAll(
+	h *txn.Hold, entries []model.Entry, expired func() bool, done func([]raft.Result, []Chain),
+) error {
 	for len(entries) > 0 {
 		e.expected.horizon.Store(uint64(entries[len(entries)-1].ID.Index))
-		results, chain, err := e.applyNext(entries, expired)
+		results, chain, err := e.applyNext(h, entries, expired)
 		done(results, chain)
-		if entries = entries[len(results):]; err != nil || len(entries) == 0 || expired() {
+		entries = entries[len(results):]
+		if err != nil || len(entries) == 0 || expired() {
 			return err
 		}
 	}
 	return nil
 }
 
-// applyNext applies a restore or a batch at the beginning of entries. Its results are committed, also if it returns an error.
-// The caller must hold e.applying.
-func (e *Engine) applyNext(entries []decodedEntry, expired func() bool) ([]raft.Result, []Chain, error) {
+// applyNext applies a restore or a batch at the beginning of entries. Its results are committed, also if it returns an
+// error.
+func (e *Engine) applyNext(h *txn.Hold, entries []model.Entry, expired func() bool) ([]raft.Result, []Chain, error) {
 	first := &entries[0]
 	if err := e.checkVersion(first); err != nil {
 		return nil, nil, fmt.Errorf("entry %v cannot be applied: %w", first.ID, err)
 	}
-	before := e.committed.Load().upload
-	if before.Whole() && first.restores() == before.First {
-		r, err := e.restore(*first)
+	before := e.State().Upload
+	if before.Whole() && first.Restores() == before.First {
+		r, err := e.restore(h, *first)
 		if err != nil {
 			return nil, nil, err
 		}
 		return []raft.Result{r}, []Chain{e.Chain()}, nil
 	}
-	e.checkpointer.beforeBatch(e.writer)
-	e.guardSpace()
-	b, err := e.writer.applyBatch(e.executable(entries), expired)
+	e.checkpointer.BeforeBatch(h.Writer())
+	e.guardSpace(h)
+	b, err := h.Writer().ApplyBatch(e.executable(entries), expired)
 	if err != nil {
-		e.abandon()
+		h.Abandon()
 		return nil, nil, err
 	}
-	if err := b.settle(); err != nil {
-		e.abandon()
-		return b.results, b.chain, err
+	if err := b.Settle(); err != nil {
+		h.Abandon()
+		return b.Results, b.Chain, err
 	}
-	e.beginVerification(b.writer) // before Applied includes its entry
-	e.publish(&b.writer.state, b.chain)
-	e.pending.applied(entries, b.chain)
-	if err := e.removeDropped(before); err != nil {
-		e.abandon()
-		return b.results, b.chain, err
+	e.beginVerification(b.Writer) // before Applied includes its entry
+	e.publish(&b.Writer.State, b.Chain)
+	e.txns.Applied(entries, b.Chain)
+	if err := e.removeDropped(b.Writer, before); err != nil {
+		h.Abandon()
+		return b.Results, b.Chain, err
 	}
-	if err := e.followVersion(); err != nil {
-		return b.results, b.chain, err
+	if err := e.followVersion(h); err != nil {
+		return b.Results, b.Chain, err
 	}
-	e.checkpointer.afterBatch(e.writer)
-	return b.results, b.chain, nil
+	e.checkpointer.AfterBatch(h.Writer())
+	return b.Results, b.Chain, nil
 }
 
 // panicked handles a panic in Apply. The engine applies no more entries, because this one would panic again.
-func (e *Engine) panicked(value any) error {
+func (e *Engine) panicked(h *txn.Hold, value any) error {
 	e.panicErr = &PanicError{Value: value}
-	if e.writer != nil {
-		e.panicErr.Entry = e.writer.entry
-		e.abandon()
+	if h.Writer() != nil {
+		e.panicErr.Entry = h.Writer().LastEntry()
+		h.Abandon()
 	}
-	e.log.Error("applying an entry panicked", "index", e.panicErr.Entry.Index, "term", e.panicErr.Entry.Term, "panic", value, "stack", string(debug.Stack()))
+	e.log.Error("applying an entry panicked",
+		"index", e.panicErr.Entry.Index, "term", e.panicErr.Entry.Term, "panic", value, "stack", string(debug.Stack()))
 	return e.panicErr
 }

@@ -108,10 +108,6 @@ func TestForcedRetirement(t *testing.T) {
 	e, l := founded(t)
 	l.issue(e, commandpb.SetUser_ACTION_CREATE, "ann", "", "")
 	l.trust(e, 2, "a")
-	users := &Users{byName: map[string]User{}, tokens: map[[32]byte]UserToken{{1}: {User: "shop", Expires: 10}}}
-	if before, after := users.IssuedBefore(1, 9), users.IssuedBefore(1, 10); len(before) != 1 || len(after) != 0 {
-		t.Errorf("before a token expires %v, after it %v", before, after)
-	}
 	if r := l.retire(e, 2, true); r.Err != nil {
 		t.Fatal(r.Err)
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -48,15 +49,15 @@ func plainConn(t testing.TB, path string) *sqlite.Conn {
 func contentOf(t testing.TB, conn *sqlite.Conn) (content []string) {
 	t.Helper()
 	queries := []string{"SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE tbl_name NOT LIKE '\\_rsqld%' ESCAPE '\\' ORDER BY type, name"}
-	err := queryInternal(conn, storedTables, func(stmt *sqlite.Stmt) error {
-		if !isInternal(stmt.ColumnText(0)) {
+	err := model.Query(conn, storedTables, func(stmt *sqlite.Stmt) error {
+		if !model.IsInternal(stmt.ColumnText(0)) {
 			queries = append(queries, stmt.ColumnText(1))
 		}
 		return nil
 	})
 	for _, query := range queries {
-		err = errors.Join(err, queryInternal(conn, query, func(stmt *sqlite.Stmt) error {
-			content = append(content, string(appendRow([]byte(query+": "), stmt, stmt.ColumnCount())))
+		err = errors.Join(err, model.Query(conn, query, func(stmt *sqlite.Stmt) error {
+			content = append(content, string(model.AppendRow([]byte(query+": "), stmt, stmt.ColumnCount())))
 			return nil
 		}))
 	}
@@ -68,7 +69,7 @@ func contentOf(t testing.TB, conn *sqlite.Conn) (content []string) {
 
 func pragmaOf(t testing.TB, conn *sqlite.Conn, name string) (answer string) {
 	t.Helper()
-	if err := queryInternal(conn, "PRAGMA "+name, func(stmt *sqlite.Stmt) error { answer = stmt.ColumnText(0); return nil }); err != nil {
+	if err := model.Query(conn, "PRAGMA "+name, func(stmt *sqlite.Stmt) error { answer = stmt.ColumnText(0); return nil }); err != nil {
 		t.Fatal(err)
 	}
 	return answer
@@ -216,7 +217,7 @@ func TestRepairedBackup(t *testing.T) {
 	conn := plainConn(t, b.Path())
 	const state = `select (select * from pragma_integrity_check) || (select count(*) from t) || group_concat(name)
 		from sqlite_schema where type = 'index'`
-	got, err := queryAll(conn, state, func(row *sqlite.Stmt) string { return row.ColumnText(0) })
+	got, err := model.QueryAll(conn, state, func(row *sqlite.Stmt) string { return row.ColumnText(0) })
 	noError(t, errors.Join(err, conn.Close(), b.Close()))
 	if got[0] != "ok2i" {
 		t.Errorf("the check, the rows and the indexes are %s", got)
@@ -230,14 +231,14 @@ func TestBackupSpace(t *testing.T) {
 	e := openEngine(t, Config{})
 	l.bootstrap(nil)
 	l.apply(e)
-	if free, err := e.freeSpace(e.config.SnapshotDir); err != nil || free <= 0 {
+	if free, err := e.disk.FreeSpace(e.config.SnapshotDir); err != nil || free <= 0 {
 		t.Errorf("the disk has %d bytes free, %v", free, err)
 	}
-	e.freeSpace = func(string) (int64, error) { return DefaultReserve, nil }
+	e.disk.FreeSpace = func(string) (int64, error) { return DefaultReserve, nil }
 	if _, err := e.Backup(t.Context(), func(BackupState) {}); !errors.Is(err, ErrBackupSpace) || !strings.Contains(err.Error(), "256 MiB are free") {
 		t.Errorf("on a disk that is nearly full: %v", err)
 	}
-	e.freeSpace = func(string) (int64, error) { return DefaultReserve + 1<<20, nil }
+	e.disk.FreeSpace = func(string) (int64, error) { return DefaultReserve + 1<<20, nil }
 	b, err := e.Backup(t.Context(), func(BackupState) {})
 	if err != nil {
 		t.Fatal(err)

@@ -153,16 +153,12 @@ func BenchmarkPrepare(b *testing.B) {
 	e := openEngine(b, Config{})
 	newLog(b).must(e, "create table t(id integer primary key, a, b)")
 	const insert = "insert into t values(?, ?, ?)"
-	conn, err := e.classifier.acquire()
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer e.classifier.release(conn)
+	conn := writerOf(e).Preparer
 	for name, text := range map[string]string{"one": insert, "semicolon": insert + ";", "two": insert + ";" + insert} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, _, err := conn.classify(text); err != nil {
+				if _, _, err := conn.Classify(text); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/engine/checkpoint"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -32,7 +35,7 @@ func TestCheckpointsBoundTheLog(t *testing.T) {
 	largest := int64(0)
 	for range 8 {
 		fill(l, e, 10)
-		for e.checkpointer.running.Load() { // the disk may be slower than the writer
+		for e.checkpointer.IsRunning() { // the disk may be slower than the writer
 			l.must(e, "update t set a = 1 where 0")
 		}
 		l.must(e, "delete from t")
@@ -42,7 +45,7 @@ func TestCheckpointsBoundTheLog(t *testing.T) {
 		}
 		largest = max(largest, file.Size())
 	}
-	if limit := int64(5 * checkpointBytes); largest > limit {
+	if limit := int64(5 * checkpoint.Bytes); largest > limit {
 		t.Errorf("the log grew to %d bytes while 80 MB were written, want at most %d", largest, limit)
 	}
 	if got := rowsOf(t, e, "pragma integrity_check"); got != "ok" {
@@ -72,11 +75,12 @@ func TestCheckpointWaitsForTheOldestRead(t *testing.T) {
 	if frames, done := noop(t, e); done > 100 {
 		t.Fatalf("%d of %d frames are in the database although a read needs the old pages", done, frames)
 	}
-	next := e.checkpointer.nextFrames
+	next, _ := e.checkpointer.Next()
 	for range 20 {
 		l.must(e, "update t set a = 1 where 0")
 	}
-	if settle(l, e); e.checkpointer.nextFrames != next {
+	settle(l, e)
+	if now, _ := e.checkpointer.Next(); now != next {
 		t.Errorf("another attempt was made while the read went on and the log hardly grew")
 	}
 	close(release)
@@ -91,14 +95,14 @@ func TestCheckpointWaitsForTheOldestRead(t *testing.T) {
 
 // settle waits for a running checkpoint, and applies entries so that the writer completes it.
 func settle(l *log, e *Engine) {
-	for e.checkpointer.running.Load() || e.checkpointer.tailPending.Load() {
+	for _, isIdle := e.checkpointer.Next(); !isIdle; _, isIdle = e.checkpointer.Next() {
 		l.must(e, "update t set a = 1 where 0")
 	}
 }
 
 func noop(t *testing.T, e *Engine) (frames, done int) {
 	t.Helper()
-	frames, done, err := e.writer.conn.WALCheckpoint(sqlite.CheckpointNoop)
+	frames, done, err := writerOf(e).Conn.WALCheckpoint(sqlite.CheckpointNoop)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,15 +117,15 @@ func TestCloseLeavesOneFile(t *testing.T) {
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
 	}
-	files, err := os.ReadDir(e.generation.Load().path())
+	entries, err := os.ReadDir(e.generation.Load().Path())
 	if err != nil {
 		t.Fatal(err)
 	}
 	var names []string
-	for _, file := range files {
+	for _, file := range entries {
 		names = append(names, file.Name())
 	}
-	if got := strings.Join(names, " "); got != fileName {
+	if got := strings.Join(names, " "); got != files.FileName {
 		t.Errorf("the directory holds %s", got)
 	}
 }
@@ -164,7 +168,7 @@ func TestLogIsBegunAnewBetweenReads(t *testing.T) {
 		longest = max(longest, frames)
 		next <- struct{}{}
 		// The loop also waits for a slow checkpoint.
-		for i := 0; i < 200 || e.checkpointer.running.Load(); i++ {
+		for i := 0; i < 200 || e.checkpointer.IsRunning(); i++ {
 			l.must(e, "update t set a = 1 where 0")
 		}
 	}
@@ -172,7 +176,7 @@ func TestLogIsBegunAnewBetweenReads(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
-	if mebibytes := longest * frameBytes >> 20; mebibytes > 160 { // of 288 written ones
+	if mebibytes := longest * writer.FrameBytes >> 20; mebibytes > 160 { // of 288 written ones
 		t.Errorf("the log had up to %d MiB", mebibytes)
 	}
 }
@@ -202,26 +206,5 @@ func TestShrinkTruncatesTheLog(t *testing.T) {
 	l.must(e, "insert into t values(1)")
 	if got := rowsOf(t, e, "select count(*), sum(length(a)) from t"); got != "21|5000001" {
 		t.Errorf("after the log was truncated: %s", got)
-	}
-}
-
-// The log is written to the disk in parts, long before a checkpoint syncs it.
-func TestWriteback(t *testing.T) {
-	t.Parallel()
-	e := openEngine(t, Config{})
-	l := newLog(t)
-	l.must(e, "create table t(a)")
-	c := &checkpointer{engine: e, grown: make(chan struct{}, 1)} // without a goroutine, so the signal remains
-	for _, step := range []struct{ megabytes, signals int }{{0, 0}, {2, 1}, {0, 0}, {2, 1}} {
-		fill(l, e, step.megabytes)
-		if c.afterBatch(e.writer); len(c.grown) != step.signals {
-			t.Fatalf("%d signals after %d more MB, want %d", len(c.grown), step.megabytes, step.signals)
-		}
-		for range step.signals {
-			<-c.grown
-		}
-	}
-	if err := startWriteback(e.file() + "-wal"); err != nil {
-		t.Error(err)
 	}
 }

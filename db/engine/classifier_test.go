@@ -6,7 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/internal/share"
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // Long texts wait for each other, and a cancelled one stops waiting. Short texts, and the reads of others, do not wait
@@ -15,10 +17,10 @@ func TestLongTextsDelayNoOthers(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Config{})
 	newLog(t).must(e, "create table t(a)")
-	for range e.classifier.long.Size() {
-		e.classifier.long.Await(share.User{})
+	for range e.limits.Long.Size() {
+		e.limits.Long.Await(share.User{})
 	}
-	long := "select '" + strings.Repeat("x", shortText) + "'"
+	long := "select '" + strings.Repeat("x", policy.ShortText) + "'"
 	stopped := errors.New("the client has stopped it")
 	for name, call := range map[string]func(context.Context) error{
 		"Next": func(ctx context.Context) error { _, _, err := e.Next(ctx, long); return err },
@@ -44,7 +46,7 @@ func TestLongTextsDelayNoOthers(t *testing.T) {
 	if _, _, err := e.NextNow(long); !errors.Is(err, ErrLingers) {
 		t.Errorf("NextNow ends with %v, want %v", err, ErrLingers)
 	}
-	e.classifier.long.Free(share.User{}, 1)
+	e.limits.Long.Free(share.User{}, 1)
 	if _, _, err := e.Next(t.Context(), long); err != nil {
 		t.Errorf("with a free place: %v", err)
 	}
@@ -55,19 +57,18 @@ func TestLongTextsDelayNoOthers(t *testing.T) {
 func TestClassifiersAreClosed(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Config{})
-	conn, err := e.classifier.acquire()
-	if err != nil {
-		t.Fatal(err)
-	}
 	closed := make(chan error)
-	go func() { closed <- e.classifier.close() }()
-	for err == nil { // until close has begun
-		_, _, err = e.Next(t.Context(), "select 1")
-	}
-	if !errors.Is(err, ErrClosed) {
-		t.Errorf("Next while the classifier closes: %v, want %v", err, ErrClosed)
-	}
-	if err := errors.Join(e.classifier.release(conn), <-closed); err != nil {
+	err := e.Reads().Inspect(func(*sqlite.Conn) (err error) {
+		go func() { closed <- e.Reads().Close() }()
+		for err == nil { // until Close has begun
+			_, _, err = e.Next(t.Context(), "select 1")
+		}
+		if !errors.Is(err, ErrClosed) {
+			t.Errorf("Next while the classifier closes: %v, want %v", err, ErrClosed)
+		}
+		return nil
+	})
+	if err := errors.Join(err, <-closed); err != nil {
 		t.Error(err)
 	}
 }

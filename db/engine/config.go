@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft/wal"
@@ -22,7 +23,8 @@ const (
 	DefaultMaxOpen = 128
 )
 
-// Config contains the options of Open and OpenSet. Options that change the results of entries are replicated settings instead.
+// Config contains the options of Open and OpenSet. Options that change the results of entries are replicated settings
+// instead.
 type Config struct {
 	// Dir is the directory of the database. It is created if it does not exist.
 	Dir string
@@ -31,13 +33,14 @@ type Config struct {
 	MaxReaders int
 	// MaxOpen is the number of named databases whose files a Set keeps open. The default is DefaultMaxOpen.
 	MaxOpen int
-	// ReaderTimeout is the maximum duration of a read unless sql.reader_timeout is set. The default is DefaultReaderTimeout.
+	// ReaderTimeout is the maximum duration of a read unless sql.reader_timeout is set. The default is
+	// DefaultReaderTimeout.
 	ReaderTimeout time.Duration
 	// BatchTime is the time after which Apply starts no further entry and returns its results, so that clients do not
 	// wait for the whole batch. 0 means no limit.
 	BatchTime time.Duration
-	// ConfirmErrors makes Apply return a *DoubtError until the caller has asked other replicas, and has called Set.Confirm.
-	// Without it, such an error is the result of its entry at once.
+	// ConfirmErrors makes Apply return a *DoubtError until the caller has asked other replicas, and has called
+	// Set.Confirm. Without it, such an error is the result of its entry at once.
 	ConfirmErrors bool
 	// Memory is the memory budget of the node. The default is one with the limit memory.Default.
 	Memory *memory.Budget
@@ -59,7 +62,7 @@ type Config struct {
 	// Versions are the execution versions of the program, in increasing order. The function Versions completes them.
 	Versions []Version
 	// executions are those of Versions.
-	executions []execution
+	executions []model.Execution
 	// Files writes the files of uploads, and makes the position of a Set durable. The default is the operating system.
 	Files wal.Files
 	// Logger logs changes of state. The default is slog.Default.
@@ -90,3 +93,6 @@ func (c Config) withDefaults() Config {
 func (c *Config) exceedsBatchTime(began time.Time) bool {
 	return c.BatchTime > 0 && time.Since(began) > c.BatchTime
 }
+
+// DefaultMaxTempBytes is the default of Config.MaxTempBytes (--temp-max-bytes).
+const DefaultMaxTempBytes = 4 << 30

@@ -1,8 +1,11 @@
 package engine
 
 import (
+	"context"
 	"errors"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 const family = "create table parent(id integer primary key); create table child(p references parent on delete restrict); " +
@@ -17,7 +20,7 @@ func TestDeferredKeysLeaveNoProgram(t *testing.T) {
 		"rollback": func(l *log, e *Engine, text string) {
 			x := l.begin(e)
 			x.must(pragma + ";" + text)
-			x.Kill(errFinished)
+			x.Kill(context.Canceled)
 		},
 		"failed commit": func(l *log, e *Engine, text string) {
 			x := l.begin(e)
@@ -25,14 +28,14 @@ func TestDeferredKeysLeaveNoProgram(t *testing.T) {
 			if _, err := x.Finish(t.Context()); err == nil {
 				t.Errorf("%s is committed", text)
 			}
-			x.Kill(errFinished)
+			x.Kill(context.Canceled)
 		},
 		"aborting entry": func(l *log, e *Engine, text string) {
 			l.run(e, pragma, text, "insert or rollback into parent values(2), (2)")
 		},
 	} {
 		for _, text := range []string{"insert into child values(99)", "delete from parent"} {
-			for version := uint32(builtinVersion); version <= NewestVersion; version++ {
+			for version := uint32(model.BuiltinVersion); version <= NewestVersion; version++ {
 				l, e := openAt(t, version)
 				l.must(e, family)
 				abandon(l, e, text)
@@ -67,7 +70,7 @@ func TestUnrecordedPragma(t *testing.T) {
 // SQLite counts the EXPLAIN of a write as running until it is reset. That must not stop the entry.
 func TestExplainAfterVirtualWrite(t *testing.T) {
 	t.Parallel()
-	for version := uint32(builtinVersion); version <= NewestVersion; version++ {
+	for version := uint32(model.BuiltinVersion); version <= NewestVersion; version++ {
 		l, e := openAt(t, version)
 		l.must(e, "create virtual table f using fts5(a)")
 		l.must(e, "insert into f values('word'); explain query plan analyze")

@@ -8,6 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/read"
 	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
@@ -20,17 +23,21 @@ import (
 const storedTables = `SELECT t.name, format('SELECT %s FROM "%w" NOT INDEXED', concat_ws(', ',
 		CASE WHEN NOT t.wr THEN (SELECT r.column1 FROM (VALUES ('rowid'), ('oid'), ('_rowid_')) AS r
 			WHERE r.column1 NOT IN (SELECT lower(c.name) FROM pragma_table_xinfo(t.name) AS c) LIMIT 1) END,
-		(SELECT group_concat(format('"%w"', c.name), ', ' ORDER BY c.cid) FROM pragma_table_xinfo(t.name) AS c WHERE c.hidden <> 2)), t.name)
+		(SELECT group_concat(format('"%w"', c.name), ', ' ORDER BY c.cid)
+			FROM pragma_table_xinfo(t.name) AS c WHERE c.hidden <> 2)), t.name)
 	FROM pragma_table_list AS t
 	WHERE t.schema = 'main' AND t.type IN ('table', 'shadow') AND t.name <> 'sqlite_schema' ORDER BY t.name`
 
 // hashContent hashes the content that a connection reads, and counts the rows.
 func (h *contentHasher) hashContent(conn *sqlite.Conn) (sum [sha256.Size]byte, err error) {
 	h.conn, h.sum = conn, sha256.New()
-	if err := h.hashTable("schema", "SELECT type, name, tbl_name, sql FROM sqlite_schema ORDER BY type, name"); err != nil {
+	err = h.hashTable("schema", "SELECT type, name, tbl_name, sql FROM sqlite_schema ORDER BY type, name")
+	if err != nil {
 		return sum, err
 	}
-	queries, err := queryAll(conn, storedTables, func(stmt *sqlite.Stmt) [2]string { return [2]string{stmt.ColumnText(0), stmt.ColumnText(1)} })
+	queries, err := model.QueryAll(conn, storedTables, func(stmt *sqlite.Stmt) [2]string {
+		return [2]string{stmt.ColumnText(0), stmt.ColumnText(1)}
+	})
 	if err != nil {
 		return sum, err
 	}
@@ -48,15 +55,18 @@ func (h *contentHasher) hashContent(conn *sqlite.Conn) (sum [sha256.Size]byte, e
 	return sum, nil
 }
 
-// storedIndexes returns the indexes that are stored apart from their tables, each with its CREATE INDEX and with a query that
-// reads only the index. No query can read the stored values of expressions.
+// storedIndexes returns the indexes that are stored apart from their tables, each with its CREATE INDEX and with a
+// query that reads only the index. No query can read the stored values of expressions.
 const storedIndexes = `SELECT i.name, s.sql, format('SELECT %s FROM "%w" INDEXED BY "%w"', (
 		SELECT concat_ws(', ', 'NULL', group_concat(iif(c.cid >= 0, format('"%w"', c.name),
 			(SELECT r.column1 FROM (VALUES ('rowid'), ('oid'), ('_rowid_')) AS r
-				WHERE r.column1 NOT IN (SELECT lower(name) FROM pragma_table_xinfo(t.name)) LIMIT 1)), ', ' ORDER BY c.seqno))
+				WHERE r.column1 NOT IN (SELECT lower(name) FROM pragma_table_xinfo(t.name)) LIMIT 1)),
+			', ' ORDER BY c.seqno))
 		FROM pragma_index_xinfo(i.name) AS c
-		WHERE c.cid >= -1 AND c.cid NOT IN (SELECT cid FROM pragma_table_xinfo(t.name) WHERE hidden = 2)), t.name, i.name)
-	FROM pragma_table_list AS t, pragma_index_list(t.name) AS i JOIN sqlite_schema AS s ON s.type = 'index' AND s.name = i.name
+		WHERE c.cid >= -1 AND c.cid NOT IN (SELECT cid FROM pragma_table_xinfo(t.name) WHERE hidden = 2)),
+		t.name, i.name)
+	FROM pragma_table_list AS t, pragma_index_list(t.name) AS i
+		JOIN sqlite_schema AS s ON s.type = 'index' AND s.name = i.name
 	WHERE t.schema = 'main' AND t.type IN ('table', 'shadow') ORDER BY i.name`
 
 // hashDerived hashes the numbers that programs keep in the header of the file, and the entries of the indexes.
@@ -64,7 +74,7 @@ func (h *contentHasher) hashDerived() error {
 	if err := h.hashTable("header", "SELECT * FROM pragma_user_version, pragma_application_id"); err != nil {
 		return err
 	}
-	queries, err := queryAll(h.conn, storedIndexes, func(stmt *sqlite.Stmt) [2]string {
+	queries, err := model.QueryAll(h.conn, storedIndexes, func(stmt *sqlite.Stmt) [2]string {
 		return [2]string{stmt.ColumnText(0), stmt.ColumnText(2) + indexCondition(stmt.ColumnText(1))}
 	})
 	if err != nil {
@@ -72,8 +82,8 @@ func (h *contentHasher) hashDerived() error {
 	}
 	for _, q := range queries {
 		// SQLite has no plan for some partial indexes, and a wrong index can fail the query. Equal nodes fail equally.
-		if err := h.hashTable(q[0], q[1]); deterministic(err) || doubtful(err) {
-			fmt.Fprintln(h.sum, sqliteCode(err))
+		if err := h.hashTable(q[0], q[1]); model.Deterministic(err) || model.Doubtful(err) {
+			fmt.Fprintln(h.sum, model.SQLiteCode(err))
 		} else if err != nil {
 			return fmt.Errorf("hashing index %s: %w", q[0], err)
 		}
@@ -97,25 +107,25 @@ func (h *contentHasher) hashNamed(named *cut, first [sha256.Size]byte) ([sha256.
 	h.ctx = named.ctx
 	all := sha256.New()
 	all.Write(first[:])
-	err := named.each(func(f *heldFile) error {
-		sum, err := h.hashContent(f.conn)
+	err := named.each(func(f *files.HeldFile) error {
+		sum, err := h.hashContent(f.Conn)
 		all.Write(sum[:])
 		return err
 	}, func(id DatabaseID, damage error) error {
-		return fmt.Errorf("database %q: %w", named.set.catalog.Load().byID[id].Name, damage)
+		return fmt.Errorf("database %q: %w", named.set.catalog.Load().ByID[id].Name, damage)
 	})
 	return [sha256.Size]byte(all.Sum(nil)), err
 }
 
 // contentHasher hashes rows in batches, so that other readers can run between them.
 type contentHasher struct {
-	ctx     context.Context // cancels the verification between two batches
-	readers *readers        // limits the number of concurrent steps
-	conn    *sqlite.Conn
-	sum     hash.Hash
-	rows    *atomic.Int64
-	packed  []byte
-	// isComplete includes what execution versions before scheduledVerification do not hash.
+	ctx    context.Context // cancels the verification between two batches
+	limits *read.Limits    // limits the number of concurrent steps
+	conn   *sqlite.Conn
+	sum    hash.Hash
+	rows   *atomic.Int64
+	packed []byte
+	// isComplete includes what execution versions before model.ScheduledVerification do not hash.
 	isComplete bool
 	// isSlow limits the rate to scheduledRate. owed is the time for the bytes since the last pause.
 	isSlow bool
@@ -147,11 +157,11 @@ func (h *contentHasher) hashTable(name, sql string) error {
 		if h.ctx.Err() != nil {
 			return context.Cause(h.ctx)
 		}
-		if err := h.readers.step(h.ctx, share.User{}); err != nil {
+		if err := h.limits.BeginTurn(h.ctx, share.User{}); err != nil {
 			return err
 		}
 		more, err = h.hashBatch(stmt)
-		h.readers.stepped(share.User{})
+		h.limits.EndTurn(share.User{})
 		if err != nil {
 			return err
 		}
@@ -163,10 +173,11 @@ func (h *contentHasher) hashTable(name, sql string) error {
 // hashBatch hashes the next rows. more is false after the last one.
 func (h *contentHasher) hashBatch(stmt *sqlite.Stmt) (more bool, err error) {
 	for rows, bytes := 0, 0; rows < rowsPerTurn && bytes < bytesPerTurn; rows++ {
-		if more, err = stmt.Step(); err != nil || !more {
+		more, err = stmt.Step()
+		if err != nil || !more {
 			return false, err
 		}
-		h.packed = appendRow(h.packed[:0], stmt, stmt.ColumnCount())
+		h.packed = model.AppendRow(h.packed[:0], stmt, stmt.ColumnCount())
 		h.sum.Write(h.packed)
 		h.rows.Add(1)
 		bytes += len(h.packed)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
 )
 
 // Outcomes of an entry of the corpus.
@@ -111,8 +113,9 @@ func TestEveryPragmaIsJudged(t *testing.T) {
 	if len(names) < 50 {
 		t.Errorf("SQLite has %d pragmas", len(names))
 	}
+	listed, _ := policy.PragmaNames()
 	for _, name := range names {
-		if _, listed := pragmas[name]; !listed {
+		if !slices.Contains(listed, name) {
 			t.Errorf("the policy does not list pragma %s", name)
 		}
 	}

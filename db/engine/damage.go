@@ -4,16 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 // damage is an error that shows corruption in a generation of the database.
 type damage struct {
-	generation *generation
+	generation *files.Generation
 	err        error
 	// isPhysical reports that checkStructure has found damage too.
 	isPhysical atomic.Bool
@@ -31,12 +31,12 @@ func (e *Engine) Damage() error {
 
 // noteDamage records the error of a read if it shows that the generation is corrupt. An error that occurs on every
 // replica is not damage, for example a virtual table that is inconsistent with its content.
-func (e *Engine) noteDamage(in *generation, err error) {
-	if !Damaged(err) || deterministic(err) || e.Damage() != nil || e.dismissed.Load().holds(in) {
+func (e *Engine) noteDamage(in *files.Generation, err error) {
+	if !Damaged(err) || model.Deterministic(err) || e.Damage() != nil || e.dismissed.Load().holds(in) {
 		return
 	}
 	e.damage.Store(&damage{generation: in, err: fmt.Errorf("a read found that the database is damaged: %w", err)})
-	e.log.Error("a read found that the database is damaged", "file", in.file(), "err", err)
+	e.log.Error("a read found that the database is damaged", "file", in.File(), "err", err)
 }
 
 // DismissDamage calls Engine.DismissDamage for each database.
@@ -46,9 +46,9 @@ func (s *Set) DismissDamage(ctx context.Context) {
 	}
 }
 
-// DismissDamage forgets the damage that reads have found if the structure of the file is intact. Such a file has an index that
-// disagrees with its table. The caller has found that no copy from another node repairs it, so it is a fault of the database and
-// not of this node.
+// DismissDamage forgets the damage that reads have found if the structure of the file is intact. Such a file has an
+// index that disagrees with its table. The caller has found that no copy from another node repairs it, so it is a fault
+// of the database and not of this node.
 func (e *Engine) DismissDamage(ctx context.Context) {
 	d := e.damage.Load()
 	if d == nil || d.generation != e.generation.Load() || d.isPhysical.Load() {
@@ -60,7 +60,8 @@ func (e *Engine) DismissDamage(ctx context.Context) {
 	}
 	e.dismissed.Store(&finding{d.generation, time.Now()})
 	e.damage.CompareAndSwap(d, nil)
-	e.log.Error("an index disagrees with its table: run REINDEX in this database", "file", d.generation.file(), "err", d.err)
+	e.log.Error("an index disagrees with its table: run REINDEX in this database",
+		"file", d.generation.File(), "err", d.err)
 }
 
 // findingTime is how long a finding about a file holds. Without it, each failing statement would make the node read the
@@ -69,11 +70,11 @@ const findingTime = 10 * time.Minute
 
 // finding is something that was true of a generation at some time.
 type finding struct {
-	generation *generation
+	generation *files.Generation
 	at         time.Time
 }
 
-func (f *finding) holds(of *generation) bool {
+func (f *finding) holds(of *files.Generation) bool {
 	return f != nil && f.generation == of && time.Since(f.at) < findingTime
 }
 
@@ -92,29 +93,13 @@ func (e *Engine) checkStructure(ctx context.Context) error {
 	if e.intact.Load().holds(g) {
 		return nil
 	}
-	conn, err := openSnapshotReader(*g)
+	conn, err := files.OpenSnapshotReader(*g)
 	if err != nil {
 		return err
 	}
-	if err = errors.Join(checkPages(ctx, conn), conn.Close()); err == nil {
+	err = errors.Join(files.CheckPages(ctx, conn), conn.Close())
+	if err == nil {
 		e.intact.Store(&finding{g, time.Now()})
-	}
-	return err
-}
-
-// checkPages returns an error unless all pages and rows of a connection can be read.
-func checkPages(ctx context.Context, conn *sqlite.Conn) error {
-	// PRAGMA quick_check begins its report about pages with this text. Its other rows are about constraints and indexes.
-	const aboutPages = "*** in database"
-	finish := interruptOnDone(ctx, conn.Interrupt)
-	err := queryInternal(conn, "PRAGMA quick_check", func(stmt *sqlite.Stmt) error {
-		if problem := stmt.ColumnText(0); strings.HasPrefix(problem, aboutPages) {
-			return damagef("%s", problem)
-		}
-		return nil
-	})
-	if finish(); deterministic(err) { // an expression of the schema fails for some row
-		return nil
 	}
 	return err
 }

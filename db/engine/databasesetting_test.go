@@ -76,7 +76,7 @@ func TestDatabaseSettingIsChecked(t *testing.T) {
 		t.Error("a refused setting has an effect")
 	}
 	l.changeSetting(name, "off")
-	l.setExecution(Version{3, sqlite.Newest})
+	l.setExecution(Version{Number: 3, Library: sqlite.Newest})
 	want("`rsqld set sql.foreign_keys.default=`")
 	if err := CheckSettings(map[string]string{name: "off"}); !strings.Contains(fmt.Sprint(err), "`rsqld set`") {
 		t.Errorf("in a new cluster: %v", err)

@@ -7,7 +7,7 @@
 // connection, the writer. SQL text is not rewritten. Values that SQLite would take from the local node are taken from
 // the entry instead:
 //
-//	'now', CURRENT_TIMESTAMP, DEFAULTs     the cluster time, see state.go
+//	'now', CURRENT_TIMESTAMP, DEFAULTs     the cluster time
 //	localtime                              UTC
 //	random(), randomblob()                 a generator with a seed from the entry
 //	changes(), last_insert_rowid(), …      the session's values, from the entry
@@ -22,10 +22,10 @@
 // transactions that span entries, and access to the engine's own tables, whose names begin with _rsqld. No statement
 // sees these tables in the schema. Temporary objects exist until the end of their entry.
 //
-// A batch of entries is one SQLite transaction, with a savepoint for most entries. The index of the last applied entry is
-// stored in the same transaction. Therefore the file always corresponds to an exact prefix of the log, also after a
+// A batch of entries is one SQLite transaction, with a savepoint for most entries. The index of the last applied entry
+// is stored in the same transaction. Therefore the file always corresponds to an exact prefix of the log, also after a
 // power failure, and [Engine.Base] returns the end of this prefix. The division into batches has no effect on the
-// result of an entry, see type batch.
+// result of an entry.
 //
 // # Errors
 //
@@ -36,14 +36,14 @@
 //   - Errors of the node: the disk is full or fails, there is not enough memory, or the program is too old for the
 //     entry. Then nothing is stored, Apply returns the error, and the next call opens the file again and retries.
 //
-// An error is of the second kind unless it is known to be of the first. For a few errors, such as that of an index which
-// disagrees with its table, the other nodes decide this: see [DoubtError]. All results are added to a hash chain
+// An error is of the second kind unless it is known to be of the first. For a few errors, such as that of an index
+// which disagrees with its table, the other nodes decide this: see [DoubtError]. All results are added to a hash chain
 // ([Engine.Chain]), which replicas compare to detect a divergence.
 //
 // # Versions
 //
-// The log determines with which execution version, and thereby with which SQLite, all replicas execute an entry. A program
-// contains several versions ([Versions]). See version.go, and rules.go for their differences.
+// The log determines with which execution version, and thereby with which SQLite, all replicas execute an entry. A
+// program contains several versions ([Versions]).
 //
 // # Reads
 //
@@ -53,24 +53,24 @@
 //
 // # Transactions
 //
-// A [Transaction] runs on the leader's writer, on top of the entries that are proposed and not applied yet ([Pending]), and
-// becomes one entry. See speculation.go, and repetition.go for transactions that are open at the same time.
+// A [Transaction] runs on the leader's writer, on top of the entries that are proposed and not applied yet ([Pending]),
+// and becomes one entry.
 //
 // # Several databases
 //
-// A [Set] has an Engine for each database of a cluster, and is what a node applies its log to. A file is written only by its own
-// entries, so its indexes have gaps. It takes the settings and the execution version from the database "default", which also has
-// the members, the users and the catalog. See setapply.go for the order of entries, type ledger for crashes, type cut for snapshots and
-// verifications, and type openFiles for the limit on open files.
+// A [Set] has an Engine for each database of a cluster, and is what a node applies its log to. A file is written only
+// by its own entries, so its indexes have gaps. It takes the settings and the execution version from the database
+// "default", which also has the members, the users and the catalog. See setapply.go for the order of entries, type cut
+// for snapshots and verifications, and type openFiles for the limit on open files.
 //
 // # Files
 //
 //	<dir>/current            the number of the generation in use
 //	<dir>/1/main.sqlite      a plain SQLite file, with a -wal file while it is open
-//	<dir>/3/main.sqlite      an upload that will replace generation 1 when it is complete, see upload.go
-//	<dir>/databases/         the named databases, see setfiles.go
+//	<dir>/3/main.sqlite      an upload that will replace generation 1 when it is complete
+//	<dir>/databases/         the named databases
 //
-// SQLite's write-ahead log is checkpointed in steps that do not block the writer, see type checkpointer. Commits are
+// SQLite's write-ahead log is checkpointed in steps that do not block the writer. Commits are
 // not synced individually: writes are durable in the Raft log, which is replayed from the applied index of the file.
 //
 // # Copies
@@ -78,6 +78,21 @@
 // [Engine.Snapshot] copies the pages of the file for another replica. [Engine.Backup] creates a plain database without
 // the engine's tables from such a copy and checks it; [Engine.Copy] does not check it. Entries can be applied
 // meanwhile.
+//
+// # Parts
+//
+// Engine and Set connect the packages below db/internal/engine. Each imports only those above it here. The first four
+// are replicated: they contain all that decides the result of an entry, and read no clock, file or random number.
+//
+//	model        values, errors, settings and the rules of the execution versions
+//	policy       compiles and classifies a statement, or refuses it
+//	system       the internal tables and their state
+//	writer       executes entries on one connection
+//	files        generations, their directories, and the position of several databases
+//	restorefile  checks a file for a restore
+//	read         connections for reads and classification
+//	checkpoint   moves the write-ahead log to the database
+//	txn          owns the writer, and runs transactions on it
 //
 // # Concurrency
 //
@@ -89,4 +104,6 @@
 // It does not order, replicate or retry entries, and it does not check roles: the caller does this before it proposes
 // an entry. It has no write lock: the caller runs the statements of transactions one at a time. The package does not
 // truncate the Raft log.
+//
+// The package is internal to rsqld.
 package engine

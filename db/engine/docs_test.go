@@ -6,9 +6,11 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
-const sqlManual, limitsManual = "../../docs/sql.md", "../../docs/limits.md"
+const sqlManual, settingsManual = "../../docs/sql.md", "../../docs/reference.md"
 
 // The manual's table of refused statements contains the exact error messages, and that of the settings contains each one with
 // its default. With -rewrite, the messages are updated.
@@ -18,7 +20,7 @@ func TestManualTellsTheTruth(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	limits, err := os.ReadFile(limitsManual)
+	limits, err := os.ReadFile(settingsManual)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +49,7 @@ func TestManualTellsTheTruth(t *testing.T) {
 	if count < 19 {
 		t.Errorf("the table has %d rows", count)
 	}
-	for name, fallback := range settingDefaults {
+	for name, fallback := range model.SettingDefaults {
 		if !strings.Contains(string(limits), "| `"+name+"` | "+cmp.Or(fallback, "empty")+" |") {
 			t.Errorf("setting %s with its default %s is not in the manual", name, fallback)
 		}

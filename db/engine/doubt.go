@@ -6,27 +6,16 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 )
 
-// Some errors of SQL do not tell their cause. A statement that finds an index in disagreement with its table fails on one
-// node if that node's file is damaged, and on all nodes if earlier statements have caused the disagreement. Taken for an
-// error of the node, the second case would stop the cluster. Taken for the result, the first would give a wrong answer.
-// So such an error becomes the result only if the file is intact, and the other nodes have the same error.
+// Some errors of SQL do not tell their cause. A statement that finds an index in disagreement with its table fails on
+// one node if that node's file is damaged, and on all nodes if earlier statements have caused the disagreement. Taken
+// for an error of the node, the second case would stop the cluster. Taken for the result, the first would give a wrong
+// answer. So such an error becomes the result only if the file is intact, and the other nodes have the same error.
 
-// doubtfulCodes are the primary codes that name no failure of the disk or the memory, and are not known to be deterministic.
-var doubtfulCodes = []int{
-	sqlite.CodeCorrupt, sqlite.CodeInternal, sqlite.CodeLocked, sqlite.CodeSchema, sqlite.CodeMisuse, sqlite.CodeNotFound,
-}
-
-// doubtful reports whether one node or all nodes may have an error.
-func doubtful(err error) bool {
-	return slices.Contains(doubtfulCodes, sqliteCode(err)) && !deterministic(err)
-}
-
-// DoubtError is the error of Apply for an entry whose SQL has failed on an intact file, in a way that other nodes may or
-// may not share. See Config.ConfirmErrors.
+// DoubtError is the error of Apply for an entry whose SQL has failed on an intact file, in a way that other nodes may
+// or may not share. See Config.ConfirmErrors.
 type DoubtError struct {
 	Index raft.Index
 	// Extended is the extended code of Err.
@@ -94,8 +83,9 @@ func (s *Set) Confirm(e *DoubtError) {
 	}
 }
 
-// DoubtAt returns the extended code of the doubtful error that this node has or had at an entry. It is 0 if the node has
-// applied the entry and remembers no such error. known is false if the node has not tried the entry yet, or may have skipped it.
+// DoubtAt returns the extended code of the doubtful error that this node has or had at an entry. It is 0 if the node
+// has applied the entry and remembers no such error. known is false if the node has not tried the entry yet, or may
+// have skipped it.
 func (s *Set) DoubtAt(index raft.Index) (extended int, known bool) {
 	ds, applied := &s.root.doubts, s.Applied() >= index && !s.mayHaveSkipped(index)
 	ds.mu.Lock()
@@ -110,9 +100,9 @@ func (s *Set) DoubtAt(index raft.Index) (extended int, known bool) {
 func (s *Set) mayHaveSkipped(index raft.Index) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ledger != nil {
-		for id, skipped := range s.ledger.skipped {
-			if s.ledger.marks[id].Index < index && index <= skipped {
+	if s.position != nil {
+		for id, skipped := range s.position.Skipped {
+			if s.position.Chains[id].Index < index && index <= skipped {
 				return true
 			}
 		}
@@ -122,9 +112,6 @@ func (s *Set) mayHaveSkipped(index raft.Index) bool {
 
 // resolveDoubt returns nil if the doubtful error of an entry is its result. The entry has rolled the batch back.
 func (e *Engine) resolveDoubt(r *Result) error {
-	if err := e.writer.conn.TakeRefusal(); err != nil {
-		return err
-	}
 	if err := e.checkStructure(e.lifetime.Load()); err != nil {
 		return errors.Join(r.Err, err)
 	}
@@ -132,16 +119,4 @@ func (e *Engine) resolveDoubt(r *Result) error {
 		return &DoubtError{Index: r.Index, Extended: r.Extended, Err: r.Err, database: e.id}
 	}
 	return nil
-}
-
-// withRemedy adds a remedy to the errors with which SQLite reports that an index disagrees with its table.
-func withRemedy(err *sqlite.Error) *sqlite.Error {
-	const remedy = "if PRAGMA integrity_check names only indexes, REINDEX repairs them"
-	explained := *err
-	if err.Extended == codeCorruptIndex {
-		explained.Message = "an index disagrees with its table: REINDEX repairs it"
-	} else {
-		explained.Message += ": " + remedy
-	}
-	return &explained
 }

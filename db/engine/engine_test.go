@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -37,7 +38,7 @@ func TestApplyAndQuery(t *testing.T) {
 	if inserted.RowsAffected != 3 || inserted.LastInsertID != 3 || inserted.RowCount != 3 {
 		t.Errorf("the insert: %+v", inserted)
 	}
-	if want := []Column{{"id", "INTEGER"}, {"v", "TEXT"}, {"at", "TEXT"}}; !slices.Equal(inserted.Columns, want) {
+	if want := []Column{{Name: "id", DeclaredType: "INTEGER"}, {Name: "v", DeclaredType: "TEXT"}, {Name: "at", DeclaredType: "TEXT"}}; !slices.Equal(inserted.Columns, want) {
 		t.Errorf("columns: got %v, want %v", inserted.Columns, want)
 	}
 	packed, err := wire.DecodeRows(inserted.Rows, 3, 3)
@@ -223,7 +224,7 @@ func TestEnvironmentErrors(t *testing.T) {
 		}
 		before := mustBase(t, e)
 		if test.op == sqlite.FaultOpen { // the writer is open; only what opens again fails
-			e.abandon()
+			abandon(e)
 		}
 		if broken = true; test.op != sqlite.FaultSync { // WAL and NORMAL sync only when the log begins
 			results, err := e.Apply(l.entries[1:])
@@ -267,7 +268,7 @@ func TestDiskFullInAStatement(t *testing.T) {
 	l.script("insert into t(pad) values(0)")
 	l.script("insert into t(pad) with recursive n(i) as (select 1 union all select i + 1 from n where i < 300) select zeroblob(3000) from n")
 	l.script("insert into t(pad) values(0)")
-	if err := e.writer.conn.Exec("PRAGMA cache_size=5"); err != nil { // pages go to the disk while the statement runs
+	if err := writerOf(e).Conn.Exec("PRAGMA cache_size=5"); err != nil { // pages go to the disk while the statement runs
 		t.Fatal(err)
 	}
 	broken = true
@@ -362,19 +363,19 @@ func TestRowsDropped(t *testing.T) {
 	}
 }
 
-// The history contains the hashes of the newest chainWindow entries after the last gap.
+// The history contains the hashes of the newest model.ChainWindow entries after the last gap.
 func TestChainHistory(t *testing.T) {
 	t.Parallel()
-	var h chainHistory
+	var h model.ChainHistory
 	for _, step := range []struct{ from, to, oldest raft.Index }{
-		{5, 7, 5}, {8, chainWindow + 4, 5}, {chainWindow + 5, 2*chainWindow + chainPart, chainWindow + chainPart + 1}, {1 << 20, 1 << 20, 1 << 20},
+		{5, 7, 5}, {8, model.ChainWindow + 4, 5}, {model.ChainWindow + 5, 2*model.ChainWindow + model.ChainPart, model.ChainWindow + model.ChainPart + 1}, {1 << 20, 1 << 20, 1 << 20},
 	} {
 		for index := step.from; index <= step.to; index++ {
-			h.add([]Chain{{index, mix(1, uint64(index))}})
+			h.Add([]Chain{{Index: index, Hash: model.Mix(1, uint64(index))}})
 		}
 		for index := step.oldest - 1; index <= step.to+1; index++ {
-			hash, kept := h.lookup(index)
-			if kept != (index >= step.oldest && index <= step.to) || kept && hash != mix(1, uint64(index)) {
+			hash, kept := h.Lookup(index)
+			if kept != (index >= step.oldest && index <= step.to) || kept && hash != model.Mix(1, uint64(index)) {
 				t.Fatalf("after entry %d, entry %d has hash %x, kept=%t", step.to, index, hash, kept)
 			}
 		}

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/checkpoint"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -84,7 +86,7 @@ func (o *outage) apply(t *testing.T, l *log, e *Engine, batch int, cachePages in
 	t.Helper()
 	for at := 1 + int64(batch)%outageStride(); ; at += outageStride() {
 		base := mustBase(t, e) // opens the database again without faults
-		if err := e.writer.conn.Exec(fmt.Sprintf("PRAGMA cache_size=%d; PRAGMA shrink_memory", cachePages)); err != nil {
+		if err := writerOf(e).Conn.Exec(fmt.Sprintf("PRAGMA cache_size=%d; PRAGMA shrink_memory", cachePages)); err != nil {
 			t.Fatal(err)
 		}
 		first := int(base.Applied.Index)
@@ -203,7 +205,7 @@ func TestCheckpointOutage(t *testing.T) {
 			}
 			settle(l, e)
 			l.must(e, "update t set a = 1 where 0") // restarts the log
-			if frames, _ := noop(t, e); frames*frameBytes > checkpointBytes {
+			if frames, _ := noop(t, e); frames*writer.FrameBytes > checkpoint.Bytes {
 				t.Errorf("the log has %d frames, though the disk works", frames)
 			}
 			other := openEngine(t, Config{})

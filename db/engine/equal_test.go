@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -35,7 +37,7 @@ type replica struct {
 	// overwrite makes SQLite overwrite deleted data (PRAGMA secure_delete).
 	overwrite bool
 	// omitted contains the sources of determinism that the replica does not use.
-	omitted determinismSource
+	omitted writer.Source
 }
 
 // replicas apply every log. The results of the others are compared with those of the first one.
@@ -66,8 +68,8 @@ func (r replica) run(t testing.TB, l *log) (o outcome) {
 		if r.restarts+r.leads > 0 && random.IntN(2) == 0 {
 			batch = batch[:1+random.IntN(len(batch))]
 		}
-		if !r.uses(sourceClock) {
-			e.writer.clock.SetUnixNano(time.Now().UnixNano())
+		if !r.uses(writer.SourceClock) {
+			writerOf(e).Config().Clock.SetUnixNano(time.Now().UnixNano())
 		}
 		got, err := e.Apply(batch)
 		if err != nil {
@@ -81,7 +83,7 @@ func (r replica) run(t testing.TB, l *log) (o outcome) {
 		if r.leads > 0 && random.IntN(r.leads) < len(batch) {
 			lead(t, e, &workload{Rand: random, still: random.IntN(2) == 0})
 		}
-		if e.writer.conn.HasTemporary() && r.uses(sourceTemporary) {
+		if writerOf(e).Conn.HasTemporary() && r.uses(writer.SourceTemporary) {
 			t.Fatalf("replica %s has temporary objects after entry %d (%s)", r.name, e.Applied(), l.text(int(e.Applied()-1)))
 		}
 		if r.restarts > 0 && random.IntN(r.restarts) < len(batch) {
@@ -143,19 +145,19 @@ func closedFile(t testing.TB, e *Engine) string {
 	return e.file()
 }
 
-func (r replica) uses(s determinismSource) bool { return r.omitted&s == 0 }
+func (r replica) uses(s writer.Source) bool { return r.omitted&s == 0 }
 
 func (r replica) open(t testing.TB, config Config) *Engine {
 	t.Helper()
 	e := openEngine(t, config)
-	e.writer.omitted = r.omitted
+	writerOf(e).Omit(r.omitted)
 	if r.cachePages > 0 {
-		if err := e.writer.conn.Exec(fmt.Sprintf("PRAGMA cache_size=%d", r.cachePages)); err != nil {
+		if err := writerOf(e).Conn.Exec(fmt.Sprintf("PRAGMA cache_size=%d", r.cachePages)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if r.overwrite {
-		if err := e.writer.conn.Exec("PRAGMA secure_delete=1"); err != nil {
+		if err := writerOf(e).Conn.Exec("PRAGMA secure_delete=1"); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -226,7 +228,7 @@ func tableHashes(t testing.TB, file string) map[string]string {
 	}
 	defer conn.Close()
 	must := func(sql string, row func(*sqlite.Stmt) error) {
-		if err := queryInternal(conn, sql, row); err != nil {
+		if err := model.Query(conn, sql, row); err != nil {
 			t.Fatalf("%s: %v", sql, err)
 		}
 	}
@@ -234,7 +236,7 @@ func tableHashes(t testing.TB, file string) map[string]string {
 	hash := func(table, sql string) {
 		sum, packed := sha256.New(), []byte(nil)
 		must(sql, func(s *sqlite.Stmt) error {
-			packed = appendRow(packed[:0], s, s.ColumnCount())
+			packed = model.AppendRow(packed[:0], s, s.ColumnCount())
 			_, err := sum.Write(packed)
 			return err
 		})
@@ -297,7 +299,7 @@ func TestEqualFailsWithout(t *testing.T) {
 		l.script("insert into strict_child values(888888)") // this value is in no other entry
 	}
 	for i, name := range []string{"the clock", "the seed", "the state reset", "the check of foreign keys", "the schema read anew", "the veto", "the values of the session", "the removal of temporary objects"} {
-		without := determinismSource(1) << i
+		without := writer.Source(1) << i
 		want := replica{name: "one by one", batch: 1, omitted: without}.run(t, l)
 		other := replica{name: "25", batch: 25, restarts: 40, omitted: without}.run(t, l)
 		if differs := l.difference(other, want); differs == "" {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -15,14 +16,14 @@ import (
 // environment.
 func TestDeterministic(t *testing.T) {
 	t.Parallel()
-	own := []error{&PolicyError{}, &LimitError{}, &ArgumentError{}, &VetoError{}, &refusal{errors.New("x")}, ErrTokenUsed, ErrMemberKey}
+	own := []error{&PolicyError{}, &LimitError{}, &ArgumentError{}, &VetoError{}, model.Refuse(errors.New("x")), ErrTokenUsed, ErrMemberKey}
 	for _, err := range own {
-		if !deterministic(err) || !deterministic(fmt.Errorf("wrapped: %w", err)) {
+		if !model.Deterministic(err) || !model.Deterministic(fmt.Errorf("wrapped: %w", err)) {
 			t.Errorf("%T %v is the environment's", err, err)
 		}
 	}
-	for _, err := range []error{errMissingError, errors.New("anything"), ErrClosed, sqlite.ErrClosed} {
-		if deterministic(err) {
+	for _, err := range []error{errors.New("anything"), ErrClosed, sqlite.ErrClosed} {
+		if model.Deterministic(err) {
 			t.Errorf("%v is deterministic", err)
 		}
 	}
@@ -31,7 +32,7 @@ func TestDeterministic(t *testing.T) {
 		5: false, 6: false, 7: false, 8: false, 9: false, 10: false, 778: false, 11: false, 13: false, 14: false, 26: false, 516: false, 9999: false,
 	}
 	for code, want := range codes {
-		if got := deterministic(&sqlite.Error{Code: code & 0xff, Extended: code}); got != want {
+		if got := model.Deterministic(&sqlite.Error{Code: code & 0xff, Extended: code}); got != want {
 			t.Errorf("code %d: deterministic %t, want %t", code, got, want)
 		}
 	}
@@ -54,7 +55,7 @@ func corrupt(t *testing.T, e *Engine, table string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := queryInt(conn, "select rootpage from sqlite_schema where name = '"+table+"'")
+	page, err := model.QueryInt(conn, "select rootpage from sqlite_schema where name = '"+table+"'")
 	if err := errors.Join(err, conn.Close()); err != nil {
 		t.Fatal(err)
 	}

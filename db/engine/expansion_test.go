@@ -1,14 +1,11 @@
 package engine
 
 import (
-	"errors"
 	"fmt"
-	"math/rand/v2"
-	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
 )
 
 // doubling creates views of which each uses the one before it twice.
@@ -44,10 +41,10 @@ func TestExpansion(t *testing.T) {
 		{func(n int) string {
 			return "insert into fired select 1" + strings.Repeat(" where 1 in (select a from v9)", n)
 		}, 0, 8, "max_expansion"},
-		{func(n int) string { return "select 1 in (1" + strings.Repeat(",1", n) + ")" }, 10_000, maxTokens / 2, "max_tokens"},
-		{func(n int) string { return "insert into t select 1 in (1" + strings.Repeat(",1", n) + ")" }, 10_000, maxWriteTokens / 2, "max_tokens"},
-		{func(n int) string { return "select 1 in (1" + strings.Repeat(",(select 1)", n) + ")" }, 1000, maxTokens / selectTokens, "max_tokens"},
-		{func(n int) string { return "select 1 in (1" + strings.Repeat(",(select sum(a) from t)", n) + ")" }, maxAggregates, maxAggregates + 1, "aggregate functions"},
+		{func(n int) string { return "select 1 in (1" + strings.Repeat(",1", n) + ")" }, 10_000, policy.MaxReadTokens / 2, "max_tokens"},
+		{func(n int) string { return "insert into t select 1 in (1" + strings.Repeat(",1", n) + ")" }, 10_000, policy.MaxWriteTokens / 2, "max_tokens"},
+		{func(n int) string { return "select 1 in (1" + strings.Repeat(",(select 1)", n) + ")" }, 1000, policy.MaxReadTokens / policy.SelectTokens, "max_tokens"},
+		{func(n int) string { return "select 1 in (1" + strings.Repeat(",(select sum(a) from t)", n) + ")" }, policy.MaxAggregates, policy.MaxAggregates + 1, "aggregate functions"},
 	} {
 		for _, n := range []int{test.good, test.bad} {
 			sql := test.sql(n)
@@ -86,73 +83,13 @@ func TestExpansion(t *testing.T) {
 		"alter table fired rename column a to b")
 }
 
-// The size of a definition does not depend on which statement asks first, also if views name each other in a circle.
-// Otherwise a node that was restarted would refuse other entries.
-func TestExpansionIsDeterministic(t *testing.T) {
-	t.Parallel()
-	e := openEngine(t, Config{})
-	l := newLog(t)
-	l.must(e, "create table t(a, b)", "create view z as select a as y, b as x from t; create view y as select y.y, z.* from z, z as y; "+
-		"create view x as select * from y, z, y as q", "create trigger tr instead of insert on x begin insert into t select * from y, x; end")
-	var want string
-	for _, first := range []string{"x", "y", "z", "t"} {
-		d := definitions{conn: e.writer.conn, maxTokens: maxTokens}
-		if err := errors.Join(d.check("select * from "+first, NewestVersion), d.load()); err != nil {
-			t.Fatal(err)
-		}
-		got := ""
-		for _, name := range []string{"t", "x", "y", "z"} {
-			size, columns := d.measure("select * from "+name, true)
-			got += fmt.Sprint(name, " ", size, " ", columns, "; ")
-		}
-		if want == "" {
-			want = got
-		}
-		if got != want {
-			t.Errorf("asked for %s first: got %s, want %s", first, got, want)
-		}
-	}
-}
-
 func TestExpensive(t *testing.T) {
 	t.Parallel()
-	long := "insert into t values('" + strings.Repeat("x", shortText) + "')"
+	long := "insert into t values('" + strings.Repeat("x", policy.ShortText) + "')"
 	for text, want := range map[string]bool{"": false, "select 1; select 2": false, long: true, "select 1; " + long: true,
-		"select 1; alter table t rename to u": true, strings.Repeat("select 1; ", shortText): false} {
+		"select 1; alter table t rename to u": true, strings.Repeat("select 1; ", policy.ShortText): false} {
 		if got := Expensive(text); got != want {
 			t.Errorf("%.40q: got %t, want %t", text, got, want)
 		}
-	}
-}
-
-// Definitions that have seen earlier schemas find the same as new ones. Otherwise a node that was restarted would refuse other
-// entries.
-func TestExpandsAfterChanges(t *testing.T) {
-	t.Parallel()
-	conn, err := sqlite.Open(filepath.Join(t.TempDir(), "plain"), sqlite.Options{Create: true, Pragmas: []sqlite.Pragma{{Name: "synchronous", Value: "off"}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	statements := strings.Split("create table a(x unique);create table b(x);create index i on a(x);drop table a;drop table b;drop index i;"+
-		"create view v as select 1;drop view v;drop view v;create table g(x, y as (x));drop table g;drop table g;alter table b add y as (x);"+
-		"savepoint s;rollback to s;release s;create virtual table f using fts5(x);drop table f", ";")
-	random, used, found := rand.New(rand.NewPCG(1, 2)), definitions{conn: conn}, map[bool]int{}
-	for range 3000 {
-		sql := statements[random.IntN(len(statements))]
-		if err := conn.Exec(sql); err != nil && !deterministic(err) {
-			t.Fatal(err)
-		}
-		if random.IntN(3) == 0 { // not every statement is checked
-			continue
-		}
-		fresh := definitions{conn: conn}
-		if err := errors.Join(used.invalidate(), fresh.invalidate()); err != nil || used.expands != fresh.expands {
-			t.Fatalf("after %s: %t, want %t: %v", sql, used.expands, fresh.expands, err)
-		}
-		found[used.expands]++
-	}
-	if found[true] < 100 || found[false] < 100 {
-		t.Errorf("the schemas are too similar: %v", found)
 	}
 }

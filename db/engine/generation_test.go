@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/raft/wal"
 )
 
@@ -48,18 +49,18 @@ func (j *journal) SyncDir(dir string) error {
 func TestGenerationIsDurableBeforeItIsNamed(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "db")
-	g := generation{dir: dir, number: 7}
-	mustWrite(t, g.file(), []byte("content"))
+	g := files.Generation{Dir: dir, Number: 7}
+	mustWrite(t, g.File(), []byte("content"))
 	disk := &journal{Files: wal.OS()}
-	if err := g.commit(disk); err != nil {
+	if err := g.Commit(disk); err != nil {
 		t.Fatal(err)
 	}
-	named := slices.Index(disk.events, "rename "+currentName)
+	named := slices.Index(disk.events, "rename "+files.CurrentName)
 	if named < 0 {
 		t.Fatalf("nothing names it: %v", disk.events)
 	}
 	before, after := disk.events[:named], disk.events[named:]
-	for _, event := range []string{"sync " + fileName, "sync 7", "sync db", "sync " + currentName + ".new"} {
+	for _, event := range []string{"sync " + files.FileName, "sync 7", "sync db", "sync " + files.CurrentName + ".new"} {
 		if !slices.Contains(before, event) {
 			t.Errorf("no %q before the pointer names it: %v", event, disk.events)
 		}
@@ -67,7 +68,7 @@ func TestGenerationIsDurableBeforeItIsNamed(t *testing.T) {
 	if !slices.Contains(after, "sync db") {
 		t.Errorf("the pointer is not durable: %v", disk.events)
 	}
-	if found, isNew, err := findGeneration(dir); err != nil || isNew || found.number != 7 {
+	if found, isNew, err := files.FindGeneration(dir); err != nil || isNew || found.Number != 7 {
 		t.Errorf("found %v, new: %v, %v", found, isNew, err)
 	}
 }

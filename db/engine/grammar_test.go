@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
 )
 
 // grammar generates statements from SQLite's syntax, without regard to the schema. All names come from small sets and have
@@ -22,12 +24,7 @@ func newGrammar(random *rand.Rand) *grammar {
 	for range 3 {
 		g.quotes = append(g.quotes, g.pick("%s", `"%s"`, `"%s"`, "`%s`", "[%s]"))
 	}
-	var all, writing []string
-	for _, p := range pragmaPolicy {
-		if all = append(all, strings.Fields(p.names)...); p.argument == writes {
-			writing = append(writing, strings.Fields(p.names)...)
-		}
-	}
+	all, writing := policy.PragmaNames()
 	g.pragmas = []string{g.pick(writing...), g.pick(writing...), g.pick(all...), g.pick("optimize", "foreign_keys", "legacy_alter_table")}
 	return g
 }

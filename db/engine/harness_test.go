@@ -12,6 +12,9 @@ import (
 
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -44,7 +47,7 @@ type log struct {
 	entries []raft.Entry
 	time    int64
 	// passed has the times as of the newest entry, as an engine would.
-	passed state
+	passed system.State
 	// session are the values of the session that the next commands are of, nil for a new one.
 	session *SessionValues
 	// budget is that of the next scripts, nil for the settings' one.
@@ -81,15 +84,15 @@ func (l *log) command(c *commandpb.Command) raft.Entry {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	l.passed.pass(c.Time)
+	l.passed.Pass(c.Time)
 	return l.add(raft.EntryCommand, data)
 }
 
 // grow lets the cluster's age grow by a duration, in entries that do nothing.
 func (l *log) grow(d time.Duration) {
 	l.t.Helper()
-	for end := l.passed.age + int64(d); l.passed.age < end; {
-		l.time += min(end-l.passed.age, int64(maxGap))
+	for end := l.passed.Age + int64(d); l.passed.Age < end; {
+		l.time += min(end-l.passed.Age, int64(system.MaxGap))
 		l.script("select 1")
 	}
 }
@@ -254,4 +257,18 @@ func copyFiles(t testing.TB, e *Engine) Config {
 		t.Fatal(err)
 	}
 	return Config{Dir: dir}
+}
+
+// writerOf returns the writer of an engine that nothing else uses meanwhile, or nil if it is closed.
+func writerOf(e *Engine) *writer.Writer {
+	h := e.Transactions().Lock(txn.Keep)
+	defer h.Unlock()
+	return h.Writer()
+}
+
+// abandon closes the writer, as an error of the environment does.
+func abandon(e *Engine) {
+	h := e.Transactions().Lock(txn.Keep)
+	defer h.Unlock()
+	h.Abandon()
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -80,7 +82,7 @@ func TestBudgetAtTheEnd(t *testing.T) {
 	heavy, runs := 0, 0
 	for rows := range 40 {
 		sql := "insert into t select value from json_each('[0" + strings.Repeat(",1", rows) + "]')"
-		for steps := int64(statementSteps + len(sql)); steps < statementSteps+int64(len(sql))+1000; steps += stepsPerCount {
+		for steps := int64(model.StatementSteps + len(sql)); steps < model.StatementSteps+int64(len(sql))+1000; steps += writer.StepsPerCount {
 			l.budget = &commandpb.Budget{Steps: steps, Rows: 100, Bytes: 1 << 20}
 			before := rowsOf(t, e, "select count(*) from t")
 			r := l.run(e, sql)
@@ -174,7 +176,7 @@ func TestTry(t *testing.T) {
 	if left, err := os.ReadDir(e.config.SnapshotDir); err != nil || len(left) != 3 { // current, 1, tmp
 		t.Errorf("the trials have left %v, %v", left, err)
 	}
-	if left, err := os.ReadDir(e.tempDir()); err != nil || len(left) != 0 {
+	if left, err := os.ReadDir(e.disk.TempDir()); err != nil || len(left) != 0 {
 		t.Errorf("the trials have left the temporary files %v, %v", left, err)
 	}
 }
@@ -245,7 +247,7 @@ func TestTryIsLimited(t *testing.T) {
 	l := newLog(t)
 	l.bootstrap(map[string]string{SettingMaxSteps: "3000000", SettingMaxBytes: "1000000000"})
 	l.must(e, "create table t(a)")
-	e.freeSpace = func(string) (int64, error) { return 40 << 20, nil }
+	e.disk.FreeSpace = func(string) (int64, error) { return 40 << 20, nil }
 	if _, err := l.try(t.Context(), e, "insert into t "+numbersTo(100)+" select randomblob(1000000) from n"); !errors.Is(err, ErrTrialSpace) {
 		t.Errorf("changes that are larger than the disk: %v", err)
 	}

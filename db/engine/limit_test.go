@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 // listOf repeats item count times and replaces %d by the position, from 1.
@@ -114,9 +116,9 @@ func TestLimitOfArguments(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
-	l.bootstrap(map[string]string{SettingMaxValue: strconv.Itoa(leastValue)})
+	l.bootstrap(map[string]string{SettingMaxValue: strconv.Itoa(model.LeastValue)})
 	l.apply(e)
-	for n, tooLarge := range map[int]bool{leastValue: false, leastValue + 1: true} {
+	for n, tooLarge := range map[int]bool{model.LeastValue: false, model.LeastValue + 1: true} {
 		for _, arg := range []argument{blob(make([]byte, n)), text(strings.Repeat("x", n))} {
 			l.statement("select length(?)", arg)
 			applied := l.apply(e)[0].Err
@@ -158,11 +160,11 @@ func TestSettingOfDuration(t *testing.T) {
 func TestSettingBounds(t *testing.T) {
 	t.Parallel()
 	bounds := map[string]struct{ least, largest int64 }{
-		SettingMaxRows: {1, math.MaxInt64}, SettingMaxSteps: {1000, math.MaxInt64}, SettingMaxValue: {leastValue, largestValue},
-		SettingMaxStatement: {leastStatement, largestStatement}, SettingMaxParameters: {leastParameters, largestParameters},
-		SettingTargetVoters: {0, largestTarget}, SettingMaxBytes: {largestValue, math.MaxInt64}, SettingLightSteps: {leastLightSteps, math.MaxInt64},
-		SettingLightRows: {1, math.MaxInt64}, SettingLightBytes: {1, math.MaxInt64}, SettingMaxResult: {MaxResultBytes, largestValue},
-		SettingMaxDatabases: {0, mostDatabases}, SettingDatabaseBytes: {leastDatabaseBytes, math.MaxInt64},
+		SettingMaxRows: {1, math.MaxInt64}, SettingMaxSteps: {1000, math.MaxInt64}, SettingMaxValue: {model.LeastValue, model.LargestValue},
+		SettingMaxStatement: {model.LeastStatement, model.LargestStatement}, SettingMaxParameters: {model.LeastParameters, model.LargestParameters},
+		SettingTargetVoters: {0, model.LargestTarget}, SettingMaxBytes: {model.LargestValue, math.MaxInt64}, SettingLightSteps: {model.LeastLightSteps, math.MaxInt64},
+		SettingLightRows: {1, math.MaxInt64}, SettingLightBytes: {1, math.MaxInt64}, SettingMaxResult: {MaxResultBytes, model.LargestValue},
+		SettingMaxDatabases: {0, model.MostDatabases}, SettingDatabaseBytes: {model.LeastDatabaseBytes, math.MaxInt64},
 	}
 	for value, good := range map[string]bool{"read": true, "admin": true, "": true, "king": false, "3": false} {
 		if err := CheckSettings(map[string]string{SettingLearnerRole: value}); (err == nil) != good {
@@ -191,10 +193,10 @@ func TestSettingBounds(t *testing.T) {
 			t.Errorf("leaders %q: %v", value, err)
 		}
 	}
-	for name, fallback := range settingDefaults {
+	for name, fallback := range model.SettingDefaults {
 		b, isLimit := bounds[name]
 		if !isLimit && name != SettingLearnerRole && name != SettingUpgrade && name != SettingTransactions && name != SettingLeaders {
-			if _, err := time.ParseDuration(fallback); err != nil && fallback != "on" && fallback != "off" && fallback != limitOfNode {
+			if _, err := time.ParseDuration(fallback); err != nil && fallback != "on" && fallback != "off" && fallback != model.LimitOfNode {
 				t.Errorf("%s is in no list of bounds", name)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/transport/wire"
 )
@@ -35,7 +36,7 @@ func (p plainSide) query(sql string) (got logicRows, err error) {
 		if err != nil || !row {
 			return got, err
 		}
-		if err := got.add(appendRow(nil, stmt, got.columns)); err != nil {
+		if err := got.add(model.AppendRow(nil, stmt, got.columns)); err != nil {
 			return got, err
 		}
 	}

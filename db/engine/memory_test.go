@@ -1,10 +1,10 @@
 package engine
 
 import (
-	"maps"
 	"reflect"
-	"slices"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
 )
 
 // The rows of an entry are stored with its session. They do not depend on the directory of the node, nor on what the
@@ -13,7 +13,8 @@ func TestRowsOfAnEntryAreThoseOfARestart(t *testing.T) {
 	t.Parallel()
 	texts := []string{"explain select * from ft", "explain insert into t values(7, 8)", "explain query plan select * from ft, rt, t where t.a = rt.id",
 		"pragma table_list(rt)", "pragma table_info(rt)", "pragma table_xinfo(ft)", "pragma index_list(t)", "pragma integrity_check(ft)"}
-	for _, name := range slices.Sorted(maps.Keys(pragmas)) {
+	names, _ := policy.PragmaNames()
+	for _, name := range names {
 		texts = append(texts, "pragma "+name)
 	}
 	old := openEngine(t, Config{})

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -67,7 +69,7 @@ func TestStepsAreCountedAlike(t *testing.T) {
 			}
 			e = openEngine(t, Config{Dir: e.config.Dir})
 		}
-		e.writer.meter.limits.maxSteps = budget
+		writerOf(e).State.Limits.MaxSteps = budget
 		return l.run(e, insert).Err == nil
 	}
 	least := int64(1000)
@@ -91,7 +93,7 @@ func TestNestedStepsDoNotCount(t *testing.T) {
 	l := newLog(t)
 	l.must(e, "create virtual table ft using fts5(body)",
 		"insert into ft(body) with recursive n(i) as (select 1 union all select i + 1 from n where i < 3000) select 'word' || i from n")
-	e.writer.meter.limits.maxSteps = stepsPerTick
+	writerOf(e).State.Limits.MaxSteps = model.StepsPerTick
 	l.must(e, "insert into ft(ft) values('rebuild')")
 }
 
@@ -115,7 +117,7 @@ func TestMaxRows(t *testing.T) {
 		l.must(e, `create table t(a); create table w(a primary key) without rowid; create table fired(a); create table many(a);
 			create trigger f after insert on fired begin insert into t values(new.a); end;
 			insert into many `+ten)
-		e.writer.meter.limits.maxRows = 9
+		writerOf(e).State.Limits.MaxRows = 9
 		r := l.run(e, sql)
 		var limit *LimitError
 		if errors.As(r.Err, &limit) != tooLarge || tooLarge && (limit.Setting != SettingMaxRows || r.Extended != sqlite.CodeTooBig) {
@@ -158,7 +160,7 @@ func TestMeterIsLinear(t *testing.T) {
 		l, e := openAt(t, version)
 		l.budget = UnlimitedBudget()
 		l.must(e, "create table t(a, b)", sql)
-		if visited := e.writer.meter.visited; visited <= 2*rows*registersPerCount != linear {
+		if visited := writerOf(e).VisitedRegisters(); visited <= 2*rows*writer.RegistersPerCount != linear {
 			t.Errorf("version %d visits %d registers", version, visited)
 		}
 	}
@@ -170,7 +172,7 @@ func TestSampledValuesCount(t *testing.T) {
 	l, e := openAt(t, NewestVersion)
 	l.must(e, "create table t(a); create table wide(a"+numberedCopies(600, ", c#")+")",
 		"insert into t values(1)"+strings.Repeat(", (1)", 39))
-	e.writer.meter.limits.light.bytes = 1 << 20
+	writerOf(e).State.Limits.Light.Bytes = 1 << 20
 	if r := l.run(e, "insert into wide(a) select zeroblob(50000 + a) from t"); !errors.Is(r.Err, ErrHeavy) {
 		t.Errorf("got %v", r.Err)
 	}

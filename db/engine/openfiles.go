@@ -2,83 +2,78 @@ package engine
 
 import (
 	"cmp"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 )
 
-// restAfter is the time without use after which the files of a named database are closed.
-const restAfter = 30 * time.Second
+// idleTime is the time without use after which the files of a named database are closed.
+const idleTime = 30 * time.Second
 
-// openFiles limits the named databases whose files are open. The others rest: their engines have no connections, and open them
-// again when they are used. Results do not depend on this, as they do not depend on restarts.
+// openFiles limits the named databases whose files are open. The engines of the others have no connections, and open
+// them again when they are used. Results do not depend on this, as they do not depend on restarts.
 type openFiles struct {
-	// root is the engine of default, which never rests.
+	// root is the engine of default, which stays open.
 	root  *Engine
 	limit int
-	// began is the origin of membership.used.
+	// began is the origin of Engine.used.
 	began time.Time
-	// grown holds a signal when an engine has woken.
+	// grown holds a signal when an engine was opened.
 	grown chan struct{}
-	// count is the length of awake.
+	// count is the length of open.
 	count atomic.Int64
 
-	mu    sync.Mutex // guards the fields below, and changes of membership.isAwake
-	awake map[DatabaseID]*Engine
-	// sizes contains the size of each named database when it last rested.
+	mu   sync.Mutex // guards the fields below, and changes of Engine.isOpen
+	open map[DatabaseID]*Engine
+	// sizes contains the size of each named database when it was last closed.
 	sizes map[DatabaseID]int64
 }
 
 func newOpenFiles(root *Engine) *openFiles {
 	return &openFiles{
 		root: root, limit: root.config.MaxOpen, began: time.Now(), grown: make(chan struct{}, 1),
-		awake: make(map[DatabaseID]*Engine), sizes: make(map[DatabaseID]int64),
+		open: make(map[DatabaseID]*Engine), sizes: make(map[DatabaseID]int64),
 	}
 }
 
-// touch records a use of the engine, before which it may open connections. The caller may hold no lock but e.applying.
-func (e *Engine) touch() {
-	if e.id == DefaultID {
-		return
-	}
-	o := e.set.open
+// markUsed records a use of a named database.
+func (o *openFiles) markUsed(e *Engine) {
 	e.used.Store(int64(time.Since(o.began)))
 	o.keepWithinBudget(e)
-	if e.isAwake.Load() || e.closed.Load() {
+	if e.isOpen.Load() || e.closed.Load() {
 		return
 	}
-	o.setAwake(e, true)
-	notify(o.grown)
-	// Usually run closes files. But it waits for the disk, and must not fall behind until the process has no descriptors left.
+	o.setOpen(e, true)
+	model.Notify(o.grown)
+	// Usually run closes files. But it waits for the disk, and must not fall behind until the process has no
+	// descriptors left.
 	if most := o.limit + o.limit/4; int(o.count.Load()) > most {
 		o.trim(most, e)
 	}
 }
 
-// keepsIdle reports whether a pool that has so many idle connections may keep another one. The open databases share the readers.
-func (e *Engine) keepsIdle(idle int) bool {
-	return e.id == DefaultID || e.isAwake.Load() && idle*int(e.set.open.count.Load()) < e.config.MaxReaders
-}
-
-func (o *openFiles) setAwake(e *Engine, is bool) {
+func (o *openFiles) setOpen(e *Engine, is bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if e.isAwake.Store(is); is {
-		o.awake[e.id] = e
+	e.isOpen.Store(is)
+	if is {
+		o.open[e.id] = e
 	} else {
-		delete(o.awake, e.id)
+		delete(o.open, e.id)
 	}
-	o.count.Store(int64(len(o.awake)))
+	o.count.Store(int64(len(o.open)))
 }
 
-// engines returns the engines that are awake.
+// engines returns the engines that are open.
 func (o *openFiles) engines() []*Engine {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return slices.Collect(maps.Values(o.awake))
+	return slices.Collect(maps.Values(o.open))
 }
 
 func (o *openFiles) setSize(id DatabaseID, bytes int64) {
@@ -92,14 +87,14 @@ func (o *openFiles) forget(id DatabaseID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.sizes, id)
-	delete(o.awake, id)
-	o.count.Store(int64(len(o.awake)))
+	delete(o.open, id)
+	o.count.Store(int64(len(o.open)))
 }
 
 // sizeOf returns the size of the files of a named database.
 func (o *openFiles) sizeOf(id DatabaseID) int64 {
 	o.mu.Lock()
-	e, size := o.awake[id], o.sizes[id]
+	e, size := o.open[id], o.sizes[id]
 	o.mu.Unlock()
 	if e != nil {
 		return e.Size()
@@ -107,7 +102,7 @@ func (o *openFiles) sizeOf(id DatabaseID) int64 {
 	return size
 }
 
-// run lets engines rest until stop is closed. It has no timer while all of them rest.
+// run closes the files of idle engines until stop is closed. It has no timer while all of them are closed.
 func (o *openFiles) run(stop <-chan struct{}) {
 	budget := o.root.config.Memory
 	budget.SetReclaim(o.reclaim)
@@ -123,12 +118,12 @@ func (o *openFiles) run(stop <-chan struct{}) {
 		}
 		o.trim(o.limit, nil)
 		if check == nil && o.count.Load() > 0 {
-			check = time.After(restAfter / 3)
+			check = time.After(idleTime / 3)
 		}
 	}
 }
 
-// byLastUse returns the engines that are awake, the least recently used one first.
+// byLastUse returns the engines that are open, the least recently used one first.
 func (o *openFiles) byLastUse() []*Engine {
 	all := o.engines()
 	used := make(map[*Engine]int64, len(all)) // the times change during the sort
@@ -139,53 +134,145 @@ func (o *openFiles) byLastUse() []*Engine {
 	return all
 }
 
-// trim lets the least recently used engines rest until most are awake, and all that were not used for restAfter. It spares one.
+// trim closes the files of the least recently used engines until most are open, and all that were not used for
+// idleTime. It spares one.
 func (o *openFiles) trim(most int, spared *Engine) {
 	for _, e := range o.byLastUse() {
-		isRecent := time.Since(o.began)-time.Duration(e.used.Load()) < restAfter
+		isRecent := time.Since(o.began)-time.Duration(e.used.Load()) < idleTime
 		if e != spared && (int(o.count.Load()) > most || !isRecent) {
-			e.rest()
+			o.closeIfIdle(e)
 		}
 	}
 }
 
-// rest closes the files of a named database, unless it applies entries, has a transaction that keeps the lock, or runs a
-// checkpoint. Running reads close their connections when they end.
-func (e *Engine) rest() {
-	if !e.applying.TryLock() {
+// closeIfIdle closes the files of a named database, unless it applies entries, has a transaction that keeps the lock,
+// or runs a checkpoint. Running reads close their connections when they end.
+func (o *openFiles) closeIfIdle(e *Engine) {
+	h := e.txns.Lock(txn.IfFree)
+	if h == nil {
 		return
 	}
-	defer e.applying.Unlock()
-	switch {
-	case e.closed.Load(): // it was used while it was dropped
-		e.set.open.forget(e.id)
-	case e.transaction.Load() == nil && !e.checkpointer.running.Load():
-		e.set.open.setAwake(e, false) // at once, so that another goroutine does not close a further database in its place
-		e.dropSpeculation()
-		e.measureBeforeRest()
-		e.closeFiles()
+	defer h.Unlock()
+	if e.closed.Load() { // it was used while it was dropped
+		o.forget(e.id)
+		return
 	}
+	if e.txns.HasExclusive() || e.checkpointer.IsRunning() {
+		return
+	}
+	// at once, so that another goroutine does not close a further database in its place
+	o.setOpen(e, false)
+	h.DropUnlessLarge()                                             // a large transaction would keep the lock
+	if m, isKnown := e.knownSize(); !isKnown && h.Writer() != nil { // so that LimitedSize need not open it again
+		if _, err := e.measure(h.Writer().Conn, m); err != nil {
+			e.log.Warn("measuring a database that is not in use", "err", err)
+		}
+	}
+	o.closeFiles(e, h)
 }
 
-// closeFiles closes all idle connections of a named database. The caller must hold e.applying.
-func (e *Engine) closeFiles() {
-	o := e.set.open
-	o.setAwake(e, false)
-	e.readers.renew()
-	if err := errors.Join(e.classifier.abandon(), e.checkpointer.disconnect()); err != nil {
+// closeFiles closes all idle connections of a named database.
+func (o *openFiles) closeFiles(e *Engine, h *txn.Hold) {
+	o.setOpen(e, false)
+	e.reads.Renew()
+	if err := e.checkpointer.Disconnect(); err != nil {
 		e.log.Warn("closing a database that is not in use", "err", err)
 	}
-	if e.writer != nil {
-		e.abandon() // the last connection moves the write-ahead log to the database
-	}
+	h.Abandon() // the last connection moves the write-ahead log to the database
 	e.changes.Rest()
 	o.setSize(e.id, e.Size())
 }
 
-// notify sends a signal to a channel with a buffer, unless it holds one.
-func notify(c chan<- struct{}) {
+// disconnect closes all connections of a named database without a checkpoint. cause must match ErrSwitched.
+func (o *openFiles) disconnect(e *Engine, cause error) error {
+	h := e.txns.Lock(txn.End)
+	defer h.Unlock()
+	return e.alone(h, cause, func() (err error) {
+		if w := h.Writer(); w != nil {
+			err = w.KeepLog()
+		}
+		o.closeFiles(e, h)
+		return err
+	})
+}
+
+// Open databases keep memory that no request uses: pages in their caches, and the schema and the statements of each
+// idle connection. They return it when the budget runs short, first the pages and then the connections. Results do not
+// depend on this.
+
+const (
+	// releaseStep is the size in bytes of the cached pages that are released at a time.
+	releaseStep = 1 << 20
+	// closeTimeout is the time for which a request waits until databases are closed.
+	closeTimeout = 2 * time.Second
+	// leastOpen is the number of named databases that stay open as long as the budget has any room.
+	leastOpen = 16
+)
+
+// reclaim frees unused memory for a request that needs so many bytes. It frees more, so that the next request does not
+// wait too.
+//
+// SQLite's allocator calls it, in rare cases with a lock of its file layer that closing a connection needs too.
+// Therefore another goroutine closes the connections, and reclaim does not wait for it forever.
+func (o *openFiles) reclaim(bytes int64) {
+	budget := o.root.config.Memory
+	room := bytes + budget.Capacity()/8
+	o.releasePages(room)
+	if budget.Room() >= bytes {
+		return
+	}
+	closed := make(chan struct{})
+	go func() {
+		defer close(closed)
+		o.closeIdle(nil, func() bool { return budget.Room() >= room })
+	}()
 	select {
-	case c <- struct{}{}:
-	default:
+	case <-closed:
+	case <-time.After(closeTimeout):
+	}
+}
+
+// keepWithinBudget frees unused memory before an engine works. The applier is never refused memory, so it does not call
+// reclaim. Half of the memory for requests stays free if possible, because open databases also take memory that the
+// budget does not count.
+func (o *openFiles) keepWithinBudget(working *Engine) {
+	budget := o.root.config.Memory
+	half := budget.Capacity() / 2
+	if budget.Room() >= half {
+		return
+	}
+	o.releasePages(half + half/4)
+	isEnough := func() bool { return budget.Room() >= half || budget.Room() >= 0 && o.count.Load() <= leastOpen }
+	if !isEnough() {
+		o.closeIdle(working, isEnough)
+	}
+}
+
+// releasePages frees the least recently used pages of all caches until the budget has room for so many bytes.
+func (o *openFiles) releasePages(room int64) {
+	budget, library := o.root.config.Memory, o.root.generation.Load().Version.Library
+	for range budget.Limit() / releaseStep { // other connections fill their caches meanwhile
+		if budget.Room() >= room || !library.ReleasePages(releaseStep) {
+			return
+		}
+	}
+}
+
+// closeIdle closes the idle connections of the least recently used databases until that is enough. It spares one
+// engine.
+func (o *openFiles) closeIdle(spared *Engine, isEnough func() bool) {
+	for _, e := range append(o.byLastUse(), o.root) {
+		switch {
+		case isEnough():
+			return
+		case e == spared || e.reads.IsLocked(): // a reader that is being opened may be the one that waits for memory
+		case e == o.root:
+			if h := e.txns.Lock(txn.IfFree); h != nil { // unless it applies entries
+				e.reads.Renew()
+				h.Unlock()
+			}
+		default:
+			o.closeIfIdle(e)
+		}
 	}
 }

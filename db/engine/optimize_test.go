@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -29,7 +30,7 @@ func TestOptimize(t *testing.T) {
 			if err := plain.Exec(change + "; pragma optimize" + plainArgument); err != nil {
 				t.Fatal(err)
 			}
-			want, err := queryAll(plain, statistics, func(stmt *sqlite.Stmt) string { return stmt.ColumnText(0) })
+			want, err := model.QueryAll(plain, statistics, func(stmt *sqlite.Stmt) string { return stmt.ColumnText(0) })
 			if got := rowsOf(t, e, statistics); err != nil || got != want[0] {
 				t.Errorf("optimize%s after change %d:\ngot  %s\nwant %s (%v)", argument, i, got, want, err)
 			}

@@ -2,20 +2,20 @@ package engine
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"sync"
 	"sync/atomic"
 
-	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
-// A named database whose file is damaged, missing or wrong has an outage on this node. Its engine refuses all use, and the Set
-// skips its entries, so that the other databases continue. Set.Repair, a copy from another node, a snapshot, a reset or a drop
-// ends the outage. Default has none: it describes the cluster, so its damage stops the node.
+// A named database whose file is damaged, missing or wrong has an outage on this node. Its engine refuses all use, and
+// the Set skips its entries, so that the other databases continue. Set.Repair, a copy from another node, a snapshot, a
+// reset or a drop ends the outage. Default has none: it describes the cluster, so its damage stops the node.
 
-// OutageError is the error of all uses of a database with an outage, and the result of its entries. It matches ErrQuarantined.
+// OutageError is the error of all uses of a database with an outage, and the result of its entries. It matches
+// ErrQuarantined.
 type OutageError struct {
 	Database Database
 	// Cause is what is wrong with the file. It is no part of the text, because it contains paths of the node.
@@ -31,7 +31,7 @@ type OutageError struct {
 func (e *OutageError) Tried() <-chan struct{} { return e.tried }
 
 // WasTried reports whether Tried is closed.
-func (e *OutageError) WasTried() bool { return isDone(e.tried) }
+func (e *OutageError) WasTried() bool { return model.IsDone(e.tried) }
 
 // endAttempt closes Tried. The caller must hold outageTable.mu.
 func (e *OutageError) endAttempt() {
@@ -42,10 +42,12 @@ func (e *OutageError) endAttempt() {
 
 func (e *OutageError) Error() string {
 	if !e.Lost {
-		return fmt.Sprintf("the database %q is damaged on this node, which tries to repair it from its log or from another node", e.Database.Name)
+		return fmt.Sprintf("the database %q is damaged on this node, "+
+			"which tries to repair it from its log or from another node", e.Database.Name)
 	}
-	return fmt.Sprintf("the database %q is damaged, and no node has an intact copy: replace it with `rsqld restore --database %[2]s` or "+
-		"`rsqld archive restore --database %[2]s`, which keep its users, or drop it", e.Database.Name, e.Database.Name)
+	return fmt.Sprintf("the database %q is damaged, and no node has an intact copy: "+
+		"replace it with `rsqld restore --database %[2]s` or `rsqld archive restore --database %[2]s`, "+
+		"which keep its users, or drop it", e.Database.Name, e.Database.Name)
 }
 
 // Is implements the interface of errors.Is.
@@ -83,7 +85,7 @@ func (o *outageTable) change(f func(map[DatabaseID]*OutageError)) {
 	}
 	for id, outage := range all {
 		if (*before)[id] != outage && !outage.WasTried() {
-			notify(o.begun)
+			model.Notify(o.begun)
 		}
 	}
 }
@@ -92,7 +94,8 @@ func (o *outageTable) end(id DatabaseID) {
 	o.change(func(all map[DatabaseID]*OutageError) { delete(all, id) })
 }
 
-// Outage returns the outage of a database, or nil. A file is checked when it is opened, so one that was not used may have none yet.
+// Outage returns the outage of a database, or nil. A file is checked when it is opened, so one that was not used may
+// have none yet.
 func (s *Set) Outage(id DatabaseID) *OutageError { return s.outages.of(id) }
 
 // OutageBegun returns a channel that holds a signal when an outage has begun or is retried. It is for one receiver.
@@ -101,7 +104,8 @@ func (s *Set) OutageBegun() <-chan struct{} { return s.outages.begun }
 // beginOutage stops the use of a named database, and returns its outage.
 func (s *Set) beginOutage(id DatabaseID, cause error) (o *OutageError) {
 	s.outages.change(func(all map[DatabaseID]*OutageError) {
-		if o = all[id]; o == nil {
+		o = all[id]
+		if o == nil {
 			o = s.newOutage(id, cause)
 			all[id] = o
 		}
@@ -110,24 +114,16 @@ func (s *Set) beginOutage(id DatabaseID, cause error) (o *OutageError) {
 }
 
 func (s *Set) newOutage(id DatabaseID, cause error) *OutageError {
-	d := s.catalog.Load().byID[id]
-	if d.ID = id; s.Quarantined() == nil {
+	d := s.catalog.Load().ByID[id]
+	d.ID = id
+	if s.Quarantined() == nil {
 		s.root.log.Error("a database is damaged: this node continues with the others", "database", d.Name, "err", cause)
 	}
 	return &OutageError{Database: d, Cause: cause, tried: make(chan struct{})}
 }
 
-// contain begins an outage if an error shows that the file of a named database is damaged or may not be written, and then
-// returns the outage. It returns other errors unchanged.
-func (m *membership) contain(err error) error {
-	if _, inDoubt := errors.AsType[*DoubtError](err); m.id == DefaultID || inDoubt || !Damaged(err) && sqliteCode(err) != sqlite.CodeReadOnly {
-		return err
-	}
-	return m.set.beginOutage(m.id, err)
-}
-
-// Refute begins an outage of the database in which an entry has an error that other replicas do not have. It returns false if
-// that is default.
+// Refute begins an outage of the database in which an entry has an error that other replicas do not have. It returns
+// false if that is default.
 func (s *Set) Refute(doubt *DoubtError) bool {
 	if doubt.database != DefaultID {
 		s.beginOutage(doubt.database, doubt.Err)
@@ -135,7 +131,8 @@ func (s *Set) Refute(doubt *DoubtError) bool {
 	return doubt.database != DefaultID
 }
 
-// SetLost ends the attempt to repair a database that has begun with an outage. lost reports that neither the log nor any voter can help.
+// SetLost ends the attempt to repair a database that has begun with an outage. lost reports that neither the log nor
+// any voter can help.
 func (s *Set) SetLost(o *OutageError, lost bool) {
 	s.outages.change(func(all map[DatabaseID]*OutageError) {
 		if id := o.Database.ID; all[id] == o {
@@ -168,7 +165,7 @@ func (s *Set) DamageOf(id DatabaseID) error {
 
 // DamagedDatabases returns the named databases for which DamageOf returns an error, in the order of their names.
 func (s *Set) DamagedDatabases() (damaged []Database) {
-	for _, d := range s.catalog.Load().all[1:] {
+	for _, d := range s.catalog.Load().All[1:] {
 		if s.DamageOf(d.ID) != nil {
 			damaged = append(damaged, d)
 		}
@@ -181,7 +178,7 @@ func (s *Set) Damage() error {
 	if err := s.root.Damage(); err != nil {
 		return err
 	}
-	for _, d := range s.catalog.Load().all[1:] {
+	for _, d := range s.catalog.Load().All[1:] {
 		if err := s.DamageOf(d.ID); err != nil {
 			return fmt.Errorf("database %q: %w", d.Name, err)
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
 )
@@ -41,9 +42,11 @@ var damages = map[string]func(x *accident, file string) error{
 	"missing":   func(_ *accident, file string) error { return os.RemoveAll(filepath.Dir(filepath.Dir(file))) },
 	"empty":     func(_ *accident, file string) error { return os.Truncate(file, 0) },
 	"truncated": func(_ *accident, file string) error { return os.Truncate(file, 8192) },
-	"older":     func(x *accident, file string) error { return overwrite(file, filepath.Join(x.old, "1", fileName)) },
-	"foreign":   func(x *accident, file string) error { return overwrite(file, x.s.files().first(x.b).file()) },
-	"default":   func(x *accident, file string) error { return overwrite(file, x.s.root.file()) },
+	"older": func(x *accident, file string) error {
+		return overwrite(file, filepath.Join(x.old, "1", files.FileName))
+	},
+	"foreign": func(x *accident, file string) error { return overwrite(file, x.s.files().First(x.b).File()) },
+	"default": func(x *accident, file string) error { return overwrite(file, x.s.root.file()) },
 }
 
 func overwrite(to, from string) error {
@@ -59,7 +62,7 @@ func newAccident(t *testing.T) *accident {
 	x.l.in(DefaultID, "create table t(v)")
 	x.a, x.b = x.l.create("a"), x.l.create("b")
 	x.l.mustSet(x.s)
-	noError(t, os.CopyFS(x.old, os.DirFS(x.s.files().first(x.a).dir)))
+	noError(t, os.CopyFS(x.old, os.DirFS(x.s.files().First(x.a).Dir)))
 	x.l.in(x.b, "create table t(v)")
 	x.l.in(x.a, "create table t(v)")
 	x.write()
@@ -83,7 +86,7 @@ func (x *accident) start() {
 }
 
 func (x *accident) damage(name string) {
-	noError(x, damages[name](x, x.s.files().first(x.a).file()))
+	noError(x, damages[name](x, x.s.files().First(x.a).File()))
 	x.start()
 }
 
@@ -173,8 +176,8 @@ func TestDamageDuringRest(t *testing.T) {
 				t.Parallel()
 				x := newAccident(t)
 				x.start()
-				engineOf(t, x.s, x.a).rest()
-				noError(t, damage(x, x.s.files().first(x.a).file()))
+				x.s.open.closeIfIdle(engineOf(t, x.s, x.a))
+				noError(t, damage(x, x.s.files().First(x.a).File()))
 				if writes {
 					x.write()
 				}
@@ -190,7 +193,7 @@ func TestDamageDuringRest(t *testing.T) {
 func TestDamagedPage(t *testing.T) {
 	t.Parallel()
 	x := newAccident(t)
-	file, saved := x.s.files().first(x.a).file(), filepath.Join(t.TempDir(), "saved")
+	file, saved := x.s.files().First(x.a).File(), filepath.Join(t.TempDir(), "saved")
 	content, err := os.ReadFile(file)
 	noError(t, errors.Join(err, overwrite(saved, file)))
 	clear(content[len(content)-4096:])
@@ -230,10 +233,10 @@ func TestForeignFileAhead(t *testing.T) {
 	t.Parallel()
 	x := newAccident(t)
 	position := filepath.Join(t.TempDir(), "position")
-	noError(t, overwrite(position, x.s.files().position()))
+	noError(t, overwrite(position, x.s.files().PositionFile()))
 	x.start()
 	x.write()
-	noError(t, errors.Join(x.s.Close(), overwrite(x.s.files().position(), position)))
+	noError(t, errors.Join(x.s.Close(), overwrite(x.s.files().PositionFile(), position)))
 	x.damage("foreign")
 	x.wantOutage()
 }
@@ -297,7 +300,7 @@ func TestOldDefaultIsRepaired(t *testing.T) {
 func TestNamedFileAsDefault(t *testing.T) {
 	t.Parallel()
 	x := newAccident(t)
-	noError(t, overwrite(x.s.root.file(), x.s.files().first(x.b).file()))
+	noError(t, overwrite(x.s.root.file(), x.s.files().First(x.b).File()))
 	x.start()
 	wantIs(t, x.s.Check(DefaultID), ErrQuarantined)
 	image := imageOf(t, x.twin)
@@ -309,10 +312,10 @@ func TestNamedFileAsDefault(t *testing.T) {
 func TestUnwritableFile(t *testing.T) {
 	t.Parallel()
 	x := newAccident(t)
-	file := x.s.files().first(x.a).file()
+	file := x.s.files().First(x.a).File()
 	content, err := os.ReadFile(file)
 	noError(t, err)
-	content[formatOffset] = 9 // the version that a writer needs
+	content[files.FormatOffset] = 9 // the version that a writer needs
 	noError(t, os.WriteFile(file, content, 0o600))
 	x.start()
 	x.write()

@@ -11,7 +11,7 @@ func TestReadReportsItsEntry(t *testing.T) {
 	s, l, a, _ := twoDatabases(t, Config{})
 	e := engineOf(t, s, a)
 	rowsOf(t, e, "select * from t") // opens a connection
-	unpublished := e.committed.Load()
+	unpublished := e.State()
 	want := l.in(a, "insert into t values(1)").ID.Index
 	l.mustSet(s)
 	defer e.committed.Store(e.committed.Swap(unpublished))

@@ -60,8 +60,9 @@ func TestLateInterrupt(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	s := &rows{onRow: func() error { // nothing steps: the interrupt finds no statement to strike
 		cancel()
-		for reader := range e.readers.busy {
-			for !reader.users.conn.Interrupted() {
+		reading, _ := e.Reads().Preparers()
+		for _, reader := range reading {
+			for !reader.Conn.Interrupted() {
 				runtime.Gosched()
 			}
 		}
@@ -184,7 +185,7 @@ func TestQuick(t *testing.T) {
 	if _, err := e.Query(t.Context(), SessionValues{}, manyRows, nil, inUse); err != nil {
 		t.Error(err)
 	}
-	_, resume := e.readers.blockWithoutReads(true)
+	_, resume := e.Reads().BlockWithoutReads(true)
 	if _, err := e.Quick(SessionValues{}, "select 1", nil, new(rows)); err != ErrLingers {
 		t.Errorf("while reads are held up: %v", err)
 	}
@@ -295,14 +296,14 @@ func TestLongReadsShareTheirTurns(t *testing.T) {
 	var long sync.WaitGroup
 	ctx, cancel := context.WithCancelCause(t.Context())
 	stopped := errors.New("stopped")
-	for range 2 * e.readers.turns.Size() {
+	for range 2 * e.limits.Turns.Size() {
 		long.Go(func() {
 			if _, err := e.Query(ctx, SessionValues{}, endless+"count(*) from n", nil, new(rows)); !errors.Is(err, stopped) {
 				t.Errorf("the long read: %v", err)
 			}
 		})
 	}
-	for e.readers.turns.Used() < e.readers.turns.Size() {
+	for e.limits.Turns.Used() < e.limits.Turns.Size() {
 		runtime.Gosched()
 	}
 	short, end := context.WithTimeout(t.Context(), 20*time.Second) // the bound of a test
@@ -342,7 +343,7 @@ func testSlowClient(t *testing.T, sql string) {
 	l.must(e, "update t set a = zeroblob(50000)")
 	for deadline := time.Now().Add(20 * time.Second); ; runtime.Gosched() {
 		// A checkpoint is complete as soon as no read needs what was there before.
-		if frames, done, err := e.writer.conn.WALCheckpoint(sqlite.CheckpointPassive); err != nil || time.Now().After(deadline) {
+		if frames, done, err := writerOf(e).Conn.WALCheckpoint(sqlite.CheckpointPassive); err != nil || time.Now().After(deadline) {
 			t.Fatalf("%d of %d frames are in the database: %v", done, frames, err)
 		} else if done == frames {
 			break

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 )
 
 // The newest result of each session is kept, regardless of its size and of how many entries follow, also after a restart and
@@ -20,10 +22,10 @@ func TestRecentResults(t *testing.T) {
 		sql    string
 		result *Result
 	}
-	const sessions = 2 * recentEntries / 3
+	const sessions = 2 * system.RecentEntries / 3
 	written := make([]write, sessions)
 	repeated := 0
-	for i := range 6 * recentEntries {
+	for i := range 6 * system.RecentEntries {
 		n := chance.IntN(sessions)
 		if chance.IntN(4) == 0 {
 			n = chance.IntN(10) // some sessions write often
@@ -61,7 +63,7 @@ func TestRecentResults(t *testing.T) {
 			e = openEngine(t, Config{Dir: e.config.Dir})
 		}
 	}
-	if repeated < recentEntries {
+	if repeated < system.RecentEntries {
 		t.Errorf("only %d writes were repeated", repeated)
 	}
 }

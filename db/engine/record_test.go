@@ -9,6 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/changes"
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -241,7 +242,7 @@ func applyEvents(t testing.TB, conn *sqlite.Conn, events [][]any) {
 		}
 		stmt, _, err := conn.Prepare(sql)
 		if err == nil {
-			if err = bind(stmt, wire.AppendRow(nil, args)); err == nil {
+			if err = model.Bind(stmt, wire.AppendRow(nil, args)); err == nil {
 				_, err = stmt.Step()
 			}
 			stmt.Release()
@@ -291,8 +292,8 @@ func mustEqualCopy(t testing.TB, file string, events [][]any) {
 		var rows []byte
 		for _, table := range []string{"t", "u", "w", "aborting", "parent", "child", "strict_child", "auto", "full", "g"} {
 			rows = append(rows, "\n"+table...)
-			err := queryInternal(conn, "SELECT rowid, * FROM "+table+" ORDER BY rowid", func(s *sqlite.Stmt) error {
-				rows = appendRow(rows, s, s.ColumnCount())
+			err := model.Query(conn, "SELECT rowid, * FROM "+table+" ORDER BY rowid", func(s *sqlite.Stmt) error {
+				rows = model.AppendRow(rows, s, s.ColumnCount())
 				return nil
 			})
 			if err != nil {

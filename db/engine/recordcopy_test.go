@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/changes"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/transport/wire"
 )
@@ -126,8 +127,8 @@ func mustHaveRow(t *testing.T, plain *sqlite.Conn, event []any) {
 
 func plainRows(t *testing.T, plain *sqlite.Conn, sql string) (all []byte) {
 	t.Helper()
-	err := queryInternal(plain, sql, func(s *sqlite.Stmt) error {
-		all = appendRow(all, s, s.ColumnCount())
+	err := model.Query(plain, sql, func(s *sqlite.Stmt) error {
+		all = model.AppendRow(all, s, s.ColumnCount())
 		return nil
 	})
 	if err != nil {

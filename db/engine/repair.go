@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -13,7 +16,7 @@ import (
 const repairChunk = 1 << 20
 
 // errRepairing ends the uses of a database that began before its outage.
-const errRepairing interruption = "the database is being repaired"
+const errRepairing model.Interruption = "the database is being repaired"
 
 // errRepairOvertaken ends a repair whose premises may have changed.
 var errRepairOvertaken = errors.New("a snapshot or a change of all databases has interrupted the repair")
@@ -25,25 +28,26 @@ type repair struct {
 	log    Log
 	// barriers is applier.barriers at the beginning, and began is the position then.
 	barriers uint64
-	began    position
+	began    files.Position
 	// isAlone reports that no other replica can have another result for an entry.
 	isAlone bool
-	// next is the next entry of the log. clock counts the age from the first one, and offset makes that the age of the cluster.
+	// next is the next entry of the log. clock counts the age from the first one, and offset makes that the age of the
+	// cluster.
 	next   raft.Index
-	clock  times
+	clock  system.Times
 	offset int64
 }
 
-// Repair ends the outage of a database if its file is intact, and the log has all entries that the file lacks. It opens the file
-// anew, which may have been replaced. isAlone reports whether this node is the only voter. If this node alone cannot repair the
-// database, Damaged is true for the error.
+// Repair ends the outage of a database if its file is intact, and the log has all entries that the file lacks. It opens
+// the file anew, which may have been replaced. isAlone reports whether this node is the only voter. If this node alone
+// cannot repair the database, Damaged is true for the error.
 func (s *Set) Repair(ctx context.Context, id DatabaseID, isAlone bool) error {
 	e, err := s.Load(id)
 	if err != nil || s.Outage(id) == nil {
 		return err
 	}
 	r := repair{set: s, engine: e, isAlone: isAlone}
-	if err := r.begin(ctx, e.reload); err != nil {
+	if err := r.begin(ctx, func() error { return s.named.reload(e) }); err != nil {
 		return err
 	}
 	return r.run(ctx, func() { s.outages.end(id) })
@@ -52,19 +56,21 @@ func (s *Set) Repair(ctx context.Context, id DatabaseID, isAlone bool) error {
 // errDefaultBehind is the reason of the quarantine of a node whose file of default lacks entries.
 var errDefaultBehind = errors.New("the file of the database default lacks entries")
 
-// checkDefault quarantines the node unless the file of default is where the ledger has it.
+// checkDefault quarantines the node unless the file of default is where the position has it.
 func (s *Set) checkDefault() {
-	file, g := s.root.committed.Load(), *s.root.generation.Load()
-	complete, why := s.checkPlace(DefaultID, g, file)
-	if at := file.base.Applied.Index; why == nil && at < complete {
-		why = fmt.Errorf("%w: %s ends at entry %d instead of %d; a start of the node repairs it if its log has them", errDefaultBehind, g.file(), at, complete)
+	file, g := s.root.State(), *s.root.generation.Load()
+	complete, why := s.named.checkPlace(DefaultID, g, file)
+	if at := file.Base.Applied.Index; why == nil && at < complete {
+		why = fmt.Errorf("%w: %s ends at entry %d instead of %d; a start of the node repairs it if its log has them",
+			errDefaultBehind, g.File(), at, complete)
 	}
 	if why != nil {
 		s.root.Quarantine(Chain{}, why)
 	}
 }
 
-// RepairDefault is Repair for default, which quarantines the node if its file lacks entries. It must precede all other uses of the Set.
+// RepairDefault is Repair for default, which quarantines the node if its file lacks entries. It must precede all other
+// uses of the Set.
 func (s *Set) RepairDefault(ctx context.Context) error {
 	if !errors.Is(s.Quarantined(), errDefaultBehind) {
 		return nil
@@ -75,14 +81,14 @@ func (s *Set) RepairDefault(ctx context.Context) error {
 	}
 	return r.run(ctx, func() {
 		s.root.resume()
-		s.useLedger(s.ledger)
+		s.usePosition(s.position)
 	})
 }
 
 // begin calls prepare between two entries.
 func (r *repair) begin(ctx context.Context, prepare func() error) error {
 	s := r.set
-	if err := s.halt(ctx); err != nil {
+	if err := s.applier.halt(ctx); err != nil {
 		return err
 	}
 	defer s.applying.release()
@@ -108,24 +114,24 @@ func (r *repair) check() error {
 }
 
 // reload closes all connections of a named database, and continues with the file that is on the disk now.
-func (e *Engine) reload() error {
-	if err := e.disconnect(errRepairing); err != nil {
+func (n *namedDatabases) reload(e *Engine) error {
+	if err := n.set.open.disconnect(e, errRepairing); err != nil {
 		return err
 	}
-	g, err := e.set.files().find(e.id)
+	g, err := n.set.files().Find(e.id)
 	if err != nil {
 		return err
 	}
 	file, err := e.stateOf(g)
 	if err != nil {
-		return g.asDamage(err)
+		return g.AsDamage(err)
 	}
-	if _, err := e.set.checkPlace(e.id, g, file); err != nil {
+	if _, err := n.checkPlace(e.id, g, file); err != nil {
 		return err
 	}
-	e.evict()
-	defer e.applying.Unlock()
-	e.switchTo(g, file)
+	h := e.txns.Lock(txn.End)
+	defer h.Unlock()
+	e.switchTo(h, g, file)
 	return nil
 }
 
@@ -137,7 +143,7 @@ func (r *repair) run(ctx context.Context, finish func()) error {
 	}
 	r.next = e.Applied() + 1
 	from := r.next
-	for entries := []decodedEntry(nil); ; {
+	for entries := []model.Entry(nil); ; {
 		if err := s.applying.acquireWithin(ctx); err != nil {
 			return err
 		}
@@ -147,11 +153,14 @@ func (r *repair) run(ctx context.Context, finish func()) error {
 			r.adopt()
 			finish()
 		}
-		if s.applying.release(); isDone {
-			e.log.Info("the database was repaired", "name", s.catalog.Load().byID[e.id].Name, "from", from, "index", complete)
-			_, err = s.sync()
+		s.applying.release()
+		if isDone {
+			e.log.Info("the database was repaired",
+				"name", s.catalog.Load().ByID[e.id].Name, "from", from, "index", complete)
+			_, _, err = s.syncer.sync()
 		}
-		if entries = rest; err == nil && !isDone && len(entries) == 0 {
+		entries = rest
+		if err == nil && !isDone && len(entries) == 0 {
 			entries, err = r.read(ctx, complete)
 		}
 		if err != nil || isDone {
@@ -160,119 +169,116 @@ func (r *repair) run(ctx context.Context, finish func()) error {
 	}
 }
 
-// step executes some of the entries, and returns the others and the entry that the file must have. The caller must hold Set.applying.
-func (r *repair) step(entries []decodedEntry) (rest []decodedEntry, complete raft.Index, err error) {
+// step executes some of the entries, and returns the others and the entry that the file must have. The caller must hold
+// Set.applying.
+func (r *repair) step(entries []model.Entry) (rest []model.Entry, complete raft.Index, err error) {
 	s, e := r.set, r.engine
 	if err := r.check(); err != nil {
 		return nil, 0, err
 	}
-	mark := s.ledger.marks[e.id]
+	stored := s.position.Chains[e.id]
 	if len(entries) > 0 {
 		batch := entries
-		for batch[len(batch)-1].ID.Index > mark.Index && batch[0].ID.Index <= mark.Index { // the file must stop at the mark
+		// the file must stop at the stored chain
+		for batch[len(batch)-1].ID.Index > stored.Index && batch[0].ID.Index <= stored.Index {
 			batch = batch[:len(batch)-1]
 		}
 		e.isRepairing.Store(true)
-		err = e.applyOwn(e.Applied(), batch, func(results []raft.Result, _ []Chain) { entries = entries[len(results):] })
+		err = e.applyOwn(e.Applied(), batch, func(results []raft.Result, _ []Chain) {
+			entries = entries[len(results):]
+		})
 		e.isRepairing.Store(false)
 	}
-	// Up to the mark, the chain shows whether an error was the result of its entry.
-	if doubt, is := errors.AsType[*DoubtError](err); is && (r.isAlone || doubt.Index <= mark.Index) {
+	// Up to the stored chain, that shows whether an error was the result of its entry.
+	if doubt, is := errors.AsType[*DoubtError](err); is && (r.isAlone || doubt.Index <= stored.Index) {
 		s.Confirm(doubt)
 		err = nil
 	}
-	if at := e.Chain(); err == nil && at.Index == mark.Index && at != mark {
-		err = foreignError(*e.generation.Load(), at.Index)
+	if at := e.Chain(); err == nil && at.Index == stored.Index && at != stored {
+		err = files.ForeignError(*e.generation.Load(), at.Index)
 	}
-	return entries, s.ledger.newestOf(e.id), err
+	return entries, s.position.NewestOf(e.id), err
 }
 
-// adopt gives the ledger the mark of the complete file. The caller must hold Set.applying.
+// adopt gives the position the result chain of the complete file. The caller must hold Set.applying.
 func (r *repair) adopt() {
 	s := r.set
 	s.syncing.acquire()
 	defer s.syncing.release()
-	s.durable = raft.Base{} // the next sync includes the file
+	s.syncer.durable = raft.Base{} // the next sync includes the file
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.ledger.setMark(r.engine.id, r.engine.Chain())
-	s.ledger.updateChain()
+	s.position.SetChain(r.engine.id, r.engine.Chain())
+	s.position.UpdateChain()
 	s.publish()
 }
 
 // read returns the entries of the database in the next part of the log, which ends at an entry or earlier.
-func (r *repair) read(ctx context.Context, last raft.Index) (own []decodedEntry, _ error) {
+func (r *repair) read(ctx context.Context, last raft.Index) (own []model.Entry, _ error) {
 	if r.log == nil {
 		if err := r.survey(ctx); err != nil {
 			return nil, err
 		}
 	}
 	if r.next > last {
-		return nil, foreignError(*r.engine.generation.Load(), r.engine.Applied())
+		return nil, files.ForeignError(*r.engine.generation.Load(), r.engine.Applied())
 	}
 	entries, err := r.entries(ctx, r.next, last)
 	for _, entry := range entries {
-		if r.next++; entry.command != nil {
-			r.clock.pass(entry.command.Time)
-			entry.age = r.clock.age + r.offset
+		r.next++
+		if entry.Command != nil {
+			r.clock.Pass(entry.Command.Time)
+			entry.Age = r.clock.Age + r.offset
 		}
-		if entry.database() == r.engine.id {
+		if entry.Database() == r.engine.id {
 			own = append(own, entry)
 		}
 	}
 	return own, err
 }
 
-// survey reads the log up to the position. It finds the age of the cluster at the end of the file, and returns an error if
-// an entry cannot be executed as it was at its time.
+// survey reads the log up to the position. It finds the age of the cluster at the end of the file, and returns an error
+// if an entry cannot be executed as it was at its time.
 func (r *repair) survey(ctx context.Context) error {
 	log := r.set.log.Load()
 	if log == nil {
 		return errors.New("the log is not available")
 	}
 	r.log = *log
-	id, end := r.engine.id, r.began.base.Applied
-	var clock times
+	id, end := r.engine.id, r.began.Base.Applied
+	var clock system.Times
 	for next, hasOwn := r.next, false; next <= end.Index; {
 		entries, err := r.entries(ctx, next, end.Index)
 		if err != nil {
 			return err
 		}
 		for _, entry := range entries {
-			if next++; entry.command != nil {
-				clock.pass(entry.command.Time)
+			next++
+			if entry.Command != nil {
+				clock.Pass(entry.Command.Time)
 			}
-			switch hasOwn = hasOwn || entry.database() == id; {
+			hasOwn = hasOwn || entry.Database() == id
+			switch {
 			case entry.ID.Index == end.Index && entry.ID != end:
 				return fmt.Errorf("the log has entry %v instead of %v", entry.ID, end)
-			case id != DefaultID && (entry.resets(id) || hasOwn && entry.changesHeritageOf(id)):
-				return damagef("entry %d has changed the settings or the database since the entries that the file lacks", entry.ID.Index)
+			case id != DefaultID && (entry.Resets(id) || hasOwn && entry.ChangesInheritedOf(id)):
+				return model.Damagef("entry %d has changed the settings or the database since the entries "+
+					"that the file lacks", entry.ID.Index)
 			}
 		}
 	}
-	r.offset = r.began.age - clock.age
+	r.offset = r.began.Age - clock.Age
 	return nil
 }
 
 // entries returns the entry first of the log, and some that follow it up to last.
-func (r *repair) entries(ctx context.Context, first, last raft.Index) ([]decodedEntry, error) {
+func (r *repair) entries(ctx context.Context, first, last raft.Index) ([]model.Entry, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
 	entries, err := r.log.Entries(first, last, repairChunk)
 	if err != nil {
-		return nil, damagef("the file lacks entry %d, which cannot be read from the log: %v", first, err)
+		return nil, model.Damagef("the file lacks entry %d, which cannot be read from the log: %v", first, err)
 	}
-	return new(entryDecoder).decode(first-1, entries, nil)
-}
-
-// changesHeritageOf reports whether an entry may change how the entries of a named database are executed.
-func (d *decodedEntry) changesHeritageOf(id DatabaseID) bool {
-	switch body := d.command.GetBody().(type) {
-	case *commandpb.Command_ChangeSettings, *commandpb.Command_SetTime, *commandpb.Command_SetExecution:
-		return true
-	case *commandpb.Command_LimitDatabase:
-		return DatabaseID(body.LimitDatabase.Id) == id
-	}
-	return false
+	return new(model.Decoder).Decode(entries)
 }

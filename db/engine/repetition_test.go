@@ -1,9 +1,12 @@
 package engine
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 )
 
 func TestConflicts(t *testing.T) {
@@ -89,7 +92,7 @@ func TestLongTransactionKeepsLock(t *testing.T) {
 		statement string
 		after     int
 	}{
-		{"select 1", maxRemembered},
+		{"select 1", txn.MaxObserved},
 		{fmt.Sprintf(count, 10_000), 2},
 		{"create table if not exists u(a)", 1},
 		{"select length(?)", 1},
@@ -98,10 +101,10 @@ func TestLongTransactionKeepsLock(t *testing.T) {
 		x := l.beginConcurrent(e)
 		var args []argument
 		if c.statement == "select length(?)" {
-			args = append(args, text(string(make([]byte, maxSmallBytes))))
+			args = append(args, text(string(make([]byte, txn.MaxSmallBytes))))
 		}
 		n := 0
-		for ; !x.KeepsLock() && n <= maxRemembered; n++ {
+		for ; !x.KeepsLock() && n <= txn.MaxObserved; n++ {
 			l.must(e, "update t set n = n + 2")
 			x.must(c.statement, args...)
 		}
@@ -143,7 +146,7 @@ func TestConcurrentTimeAfterNoChange(t *testing.T) {
 		"a read": func() {
 			reader := l.begin(e)
 			reader.must("select max(price) from bid where " + expired)
-			reader.Kill(errFinished)
+			reader.Kill(context.Canceled)
 		},
 	} {
 		l.must(e, "update auction set ends = unixepoch('subsec') + 5")

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -13,7 +15,7 @@ import (
 // reserving calls rewrite in an open transaction, on behalf of any owner.
 type reserving struct {
 	*interactive
-	ids reservedIDs
+	ids txn.ReservedIDs
 }
 
 func newReserving(t testing.TB, schema string) *reserving {
@@ -29,15 +31,17 @@ func newReserving(t testing.TB, schema string) *reserving {
 // rewrite also proves that the call leaves no trace in the writer.
 func (x *reserving) rewrite(owner *Transaction, s *sqlpb.Statement) *sqlpb.Statement {
 	x.t.Helper()
-	w := x.engine.writer
-	stmt, _, err := w.users.prepare(s.Sql)
+	w := writerOf(x.engine)
+	stmt, _, err := w.Preparer.Prepare(s.Sql)
 	if err != nil {
 		x.t.Fatalf("%s: %v", s.Sql, err)
 	}
-	defer w.users.done(stmt)
-	traces := func() string { return fmt.Sprint(w.conn.Counters(), w.users.facts, w.meter, w.conn.SchemaStamp()) }
+	defer w.Preparer.Done(stmt)
+	traces := func() string {
+		return fmt.Sprint(w.Conn.Counters(), w.Preparer.Analysis, w.Work(), w.VisitedRegisters(), w.Conn.SchemaStamp())
+	}
 	before := traces()
-	rewritten, err := x.ids.rewrite(w, owner, stmt, s)
+	rewritten, err := x.ids.Rewrite(w, owner, stmt, s)
 	if after := traces(); err != nil || after != before {
 		x.t.Fatalf("%s: %v; the writer was\n%s, and is\n%s", s.Sql, err, before, after)
 	}
@@ -51,12 +55,12 @@ func outcomeOf(t testing.TB, conn *sqlite.Conn, s *sqlpb.Statement) string {
 	for _, s := range []*sqlpb.Statement{s, {Sql: "select changes(), last_insert_rowid()"}, {Sql: "select * from t"}} {
 		stmt, _, err := conn.Prepare(s.Sql)
 		if err == nil {
-			err = bind(stmt, s.Args)
+			err = model.Bind(stmt, s.Args)
 		}
 		if err != nil {
 			t.Fatalf("%s: %v", s.Sql, err)
 		}
-		err = drain(stmt, func() error {
+		err = model.Drain(stmt, func() error {
 			for i := range stmt.ColumnCount() {
 				fmt.Fprintf(&out, "%s=%v:%s ", stmt.ColumnName(i), stmt.ColumnType(i), stmt.ColumnText(i))
 			}
@@ -140,7 +144,7 @@ func TestReservedIDsAreThoseOfSQLite(t *testing.T) {
 	}
 	// One reservedIDs sees all schemas, so that it must notice their changes.
 	x := newReserving(t, "savepoint empty")
-	conn := x.engine.writer.conn
+	conn := writerOf(x.engine).Conn
 	for _, test := range tests {
 		plain, err := sqlite.Open(":memory:", sqlite.Options{Create: true})
 		if err != nil {
@@ -167,7 +171,7 @@ func TestReservedIDsAreThoseOfSQLite(t *testing.T) {
 		}
 		if conn.HasTemporary() { // it remains until the end of the transaction
 			x = newReserving(t, "savepoint empty")
-			conn = x.engine.writer.conn
+			conn = writerOf(x.engine).Conn
 		} else if err := conn.Exec("rollback to empty"); err != nil {
 			t.Fatal(err)
 		}
@@ -189,7 +193,7 @@ func TestReservedIDsAreDistinct(t *testing.T) {
 	expect(b, "insert into main.T values(null), (null)", integer(9), integer(10))
 	expect(c, "insert into u default values", integer(1))
 	expect(a, "insert into t default values", integer(11))
-	x.ids.release(b)
+	x.ids.Release(b)
 	expect(c, "insert into t default values", integer(12))
 	x.must("insert into t values(20)")
 	expect(a, "insert into t default values", integer(21))
@@ -197,24 +201,24 @@ func TestReservedIDsAreDistinct(t *testing.T) {
 	expect(a, "insert into t default values", integer(13))
 	expect(b, "insert into t default values", integer(22))
 	for _, owner := range []*Transaction{a, b, c} {
-		x.ids.release(owner)
+		x.ids.Release(owner)
 	}
 	expect(b, "insert into t default values", integer(1))
 }
 
 func BenchmarkReservedIDs(b *testing.B) {
 	x := newReserving(b, "create table t(id integer primary key autoincrement, a, b)")
-	w, s := x.engine.writer, withArguments("insert into t(a, b) values(?, ?) returning id", integer(1), text("b"))
-	stmt, _, err := w.users.prepare(s.Sql)
+	w, s := writerOf(x.engine), withArguments("insert into t(a, b) values(?, ?) returning id", integer(1), text("b"))
+	stmt, _, err := w.Preparer.Prepare(s.Sql)
 	if err != nil {
 		b.Fatal(err)
 	}
-	defer w.users.done(stmt)
+	defer w.Preparer.Done(stmt)
 	for range 64 {
 		x.rewrite(new(Transaction), s)
 	}
 	for b.Loop() {
-		if rewritten, err := x.ids.rewrite(w, x.Transaction, stmt, s); rewritten == nil {
+		if rewritten, err := x.ids.Rewrite(w, x.Transaction, stmt, s); rewritten == nil {
 			b.Fatal(err)
 		}
 	}

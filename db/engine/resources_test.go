@@ -58,7 +58,7 @@ func TestResourcesOfTrials(t *testing.T) {
 	if _, err := l.try(t.Context(), e, "insert into t "+needsFiles); !errors.As(err, &limit) || limit.Setting != "--temp-max-bytes" {
 		t.Errorf("got error %v, want one that names --temp-max-bytes", err)
 	}
-	if used := e.temp.Used(); used != 0 {
+	if used := e.limits.Temp.Used(); used != 0 {
 		t.Errorf("%d bytes of temporary files are left", used)
 	}
 }
@@ -95,17 +95,17 @@ func TestTemporaryFilesOfReads(t *testing.T) {
 	if err := query(); !errors.As(err, &limit) || limit.Setting != "--temp-max-bytes" {
 		t.Errorf("got error %v, want one that names --temp-max-bytes", err)
 	}
-	e.temp = share.New(share.TemporarySpace, 100<<20)
+	e.limits.Temp = share.New(share.TemporarySpace, 100<<20)
 	if err := query(); err != nil {
 		t.Errorf("within the limit: %v", err)
 	}
-	e.freeSpace = func(string) (int64, error) { return DefaultReserve, nil }
+	e.disk.FreeSpace = func(string) (int64, error) { return DefaultReserve, nil }
 	if err := query(); !errors.Is(err, ErrTempSpace) {
 		t.Errorf("on a disk that is nearly full: got error %v", err)
 	}
-	e.temp = share.New(share.TemporarySpace, 1)
+	e.limits.Temp = share.New(share.TemporarySpace, 1)
 	l.must(e, "insert into t "+needsFiles)
-	if used := e.temp.Used(); used != 0 {
+	if used := e.limits.Temp.Used(); used != 0 {
 		t.Errorf("%d bytes of temporary files are left", used)
 	}
 }

@@ -1,15 +1,16 @@
 package engine
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
-	"slices"
-	"strings"
 
-	"github.com/rsqld/rsqld/db/changes"
-	"github.com/rsqld/rsqld/db/sqlite"
-	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/restorefile"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/raft/wal"
 )
 
@@ -20,129 +21,77 @@ import (
 // apply the entry again to the same bytes after a crash.
 
 // restore applies a Restore of a complete upload. The entry is always the only one of its batch.
-func (e *Engine) restore(entry decodedEntry) (*Result, error) {
-	size := e.Upload().Size
-	e.publishChanges(e.committed.Load()) // a failed attempt may have recorded the entry
-	next, r := e.generation.Load().upload(), &Result{Index: entry.ID.Index}
-	w, err := e.succeed(next, entry, r)
+func (e *Engine) restore(h *txn.Hold, entry model.Entry) (*Result, error) {
+	s := e.State()
+	// a failed attempt may have recorded the entry
+	e.changes.Publish(uint64(s.Base.Applied.Index), s.Limits.KeepChanges)
+	next, r := e.generation.Load().Upload(), &Result{Index: entry.ID.Index}
+	w, err := e.succeed(h, next, entry, r)
 	if err != nil {
 		return nil, fmt.Errorf("applying the restore of entry %v: %w", entry.ID, err)
 	}
-	e.use(next, &w.state)
-	e.writer = w
-	if err := w.finish(); err != nil {
+	e.switchTo(h, next, &w.State)
+	e.resume()
+	h.SetWriter(w)
+	if err := w.Finish(); err != nil {
 		e.log.Warn("the write-ahead log of SQLite will not be removed when the database is closed", "err", err)
 	}
-	e.log.Info("the database was restored", "index", entry.ID.Index, "bytes", size, "file", next.file())
+	e.log.Info("the database was restored", "index", entry.ID.Index, "bytes", s.Upload.Size, "file", next.File())
 	return r, nil
 }
 
 // succeed makes an uploaded file the current generation on disk, and returns its writer.
-func (e *Engine) succeed(g generation, entry decodedEntry, r *Result) (*writer, error) {
-	if err := beginLog(g.file()); err != nil {
+func (e *Engine) succeed(h *txn.Hold, g files.Generation, entry model.Entry, r *Result) (*writer.Writer, error) {
+	if err := files.BeginLog(g.File()); err != nil {
 		return nil, err
 	}
 	w, err := e.openWriter(g, true)
 	if err != nil {
 		return nil, err
 	}
-	err = w.inherit(e.writer, entry, r)
+	err = w.Succeed(h.Writer(), entry, r)
 	if err == nil {
-		err = syncFile(e.config.Files, g.file()+"-wal")
+		err = files.SyncFile(e.config.Files, g.File()+"-wal")
 	}
 	if err == nil {
-		err = g.commit(wal.OS())
+		err = g.Commit(wal.OS())
 	}
 	if err != nil {
-		return nil, errors.Join(err, w.close())
+		return nil, errors.Join(err, w.Close())
 	}
 	return w, nil
 }
 
-// beginLog sets the mode of a database to WAL (sqlite.org/fileformat2.html#file_format_version_numbers) and removes an
-// old write-ahead log. PRAGMA journal_mode would need a transaction, and a crash could leave its rollback journal.
-func beginLog(path string) error {
-	if err := removeIfExists(path + "-wal"); err != nil {
-		return err
-	}
-	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+// CheckUpload returns an error if an uploaded file is damaged, if replicas cannot restore it, or if they could diverge
+// after restoring it. The caller must prevent that the file is restored or dropped meanwhile. Errors that are caused by
+// the file wrap ErrNotRestorable.
+func (e *Engine) CheckUpload(ctx context.Context, u Upload) error {
+	next := e.generation.Load().Upload()
+	path := next.File()
+	sum, size, err := files.HashFile(path)
 	if err != nil {
 		return err
 	}
-	_, err = file.WriteAt([]byte{2, 2}, formatOffset)
-	return errors.Join(err, file.Close())
+	if sum != u.SHA256 || size != u.Size {
+		return fmt.Errorf("%w: it was damaged during the upload", ErrNotRestorable)
+	}
+	return restorefile.CheckRestorable(ctx, path, next.Version)
 }
 
-// clusterTables are the internal tables that describe the cluster, without their prefix.
-var clusterTables = []string{"settings", "members", "authorities", "tokens", "users", "user_tokens"}
+// RoomForUpload returns an error if the disk of this node has no room for a file.
+func (e *Engine) RoomForUpload(size int64) error { return e.disk.CheckRoom("file", size) }
 
-// beginAs begins a transaction that copies internal tables and the state of another database, except its upload.
-func (w *writer) beginAs(from *writer, tables []string) error {
-	if err := w.begin(); err != nil {
-		return err
+// removeDropped removes the file of an upload that the last batch dropped. It syncs the batch first, because entries
+// that are applied again after a power failure may need the file.
+func (e *Engine) removeDropped(w *writer.Writer, before Upload) error {
+	if before.First == 0 || e.Upload().First != 0 {
+		return nil
 	}
-	if from.state.hasCatalog() {
-		if err := w.conn.Exec(stripComments(catalogSQL)); err != nil {
-			return fmt.Errorf("creating the catalog: %w", err)
-		}
-		tables = append(slices.Clone(tables), "databases")
+	if err := w.Sync(); err != nil {
+		return fmt.Errorf("syncing the end of an upload: %w", err)
 	}
-	for _, table := range tables {
-		if err := copyRows(w.conn, from.conn, internalPrefix+"_"+table); err != nil {
-			return fmt.Errorf("copying table %s_%s: %w", internalPrefix, table, err)
-		}
+	if err := os.RemoveAll(e.generation.Load().Upload().Path()); err != nil {
+		e.log.Warn("the file of an ended upload remains until the next start", "err", err)
 	}
-	if err := w.storeExecution(from.state.execution); err != nil {
-		return err
-	}
-	w.state = from.state
-	w.state.upload = Upload{}
 	return nil
-}
-
-// inherit copies the internal tables and the state of another database, and records the entry as applied.
-func (w *writer) inherit(from *writer, entry decodedEntry, r *Result) error {
-	if err := w.beginAs(from, slices.Concat(clusterTables, []string{"sessions", "results"})); err != nil {
-		return err
-	}
-	s := &w.state
-	s.passEntry(entry)
-	s.noteApplied(entry, r)
-	if w.changes.on = from.changes.on; w.changes.on {
-		w.changes.begin(entry.ID.Index)
-		w.changes.addStatement(changes.Restore, "")
-		w.changes.end(false)
-	}
-	if err := w.commit(); err != nil {
-		return err
-	}
-	return w.load()
-}
-
-// copyRows copies the rows of an internal table in the order of its key.
-func copyRows(to, from *sqlite.Conn, table string) error {
-	columns, err := queryInt(from, fmt.Sprintf("SELECT count(*) FROM pragma_table_info('%s')", table))
-	if err != nil {
-		return err
-	}
-	insert := fmt.Sprintf("INSERT OR REPLACE INTO %s VALUES (?%s)", table, strings.Repeat(", ?", int(columns)-1))
-	return queryInternal(from, fmt.Sprintf("SELECT * FROM %s ORDER BY 1", table), func(stmt *sqlite.Stmt) error {
-		values := make([]any, columns)
-		for i := range values {
-			switch stmt.ColumnType(i) {
-			case sqlite.Integer:
-				values[i] = stmt.ColumnInt64(i)
-			case sqlite.Text:
-				values[i] = stmt.ColumnText(i)
-			default:
-				values[i] = stmt.ColumnBytes(i, nil)
-			}
-		}
-		return execInternal(to, insert, values...)
-	})
-}
-
-// restores returns the first index of the upload that the entry restores, or 0 if it is not a Restore.
-func (d *decodedEntry) restores() raft.Index {
-	return raft.Index(d.command.GetRestore().GetFirst())
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/durable"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -124,7 +125,7 @@ func TestRestore(t *testing.T) {
 			l := newLog(t)
 			l.bootstrap(map[string]string{SettingMaxRows: "12345"})
 			l.must(e, "create table gone(a); insert into gone values(1)")
-			session := sessionID(l.passed.age, 1)
+			session := sessionID(l.passed.Age, 1)
 			l.numbered(session, 1, "insert into gone values(2)")
 			l.apply(e)
 			members, chain := fmt.Sprint(e.Members()), e.Chain()
@@ -228,7 +229,7 @@ var oddRows = []string{
 	"create table a1(id integer primary key autoincrement, v)", "insert into a1 values(9223372036854775806, 1)",
 	"create table a2(id integer primary key autoincrement, v)", "insert into a2(v) values(1)", "update sqlite_sequence set seq = '7x' where name = 'a2'",
 	"create table a3(id integer primary key autoincrement, v)", "insert into sqlite_sequence values('a3', 1e19), ('a3', 5), (null, x'00')",
-	"create table wide(a, " + strings.Repeat(" ", leastValue) + "b)",
+	"create table wide(a, " + strings.Repeat(" ", model.LeastValue) + "b)",
 	"create table p(id integer primary key)", "create table c(p references p(gone), q references p)", "insert into c values(null, 5)",
 	"create table checked(a check(a > 0))", "pragma ignore_check_constraints=on", "insert into checked values(-1)",
 	"create table s(a, b)", "create index s_a on s(a)", "create index s_b on s(b)", "insert into s values(1, 1), (1, 2), (2, 1)", "analyze",
@@ -249,7 +250,7 @@ const oddWrites = `insert into named(a) values(5); insert into last default valu
 func TestEqualOddRestore(t *testing.T) {
 	t.Parallel()
 	l := newLog(t)
-	l.bootstrap(map[string]string{SettingMaxValue: fmt.Sprint(leastValue)})
+	l.bootstrap(map[string]string{SettingMaxValue: fmt.Sprint(model.LeastValue)})
 	l.restore(prepare(t, foreign(t, nil, oddRows...)))
 	for range 2 {
 		for _, sql := range strings.Split(oddWrites, ";") {

@@ -7,10 +7,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/restorefile"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
-// checkRestorable accepts the file that PrepareRestore creates. It refuses a database that was not prepared, and a
+// restorefile.CheckRestorable accepts the file that PrepareRestore creates. It refuses a database that was not prepared, and a
 // prepared one that was modified.
 func TestCheckRestorable(t *testing.T) {
 	t.Parallel()
@@ -18,7 +19,7 @@ func TestCheckRestorable(t *testing.T) {
 	if err != nil || r.Tables < 4 {
 		t.Fatal(r, err)
 	}
-	if err := checkRestorable(t.Context(), r.Path, Newest()); err != nil {
+	if err := restorefile.CheckRestorable(t.Context(), r.Path, Newest()); err != nil {
 		t.Error(err)
 	}
 	ours := []sqlite.Pragma{{Name: "page_size", Value: "4096"}, {Name: "auto_vacuum", Value: "2"}}
@@ -43,7 +44,7 @@ func TestCheckRestorable(t *testing.T) {
 		"it begins with \"\"": empty,
 		"malformed":           broken,
 	} {
-		err := checkRestorable(t.Context(), path, Newest())
+		err := restorefile.CheckRestorable(t.Context(), path, Newest())
 		if !errors.Is(err, ErrNotRestorable) || !strings.Contains(err.Error(), want) {
 			t.Errorf("want %q: %v", want, err)
 		}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/restorefile"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/testcluster/machine"
 )
@@ -17,7 +19,7 @@ func restored(t *testing.T, o RestoreOptions, path string) (*Engine, string) {
 	t.Helper()
 	r, err := o.Prepare(t.Context(), path, filepath.Join(t.TempDir(), "prepared"))
 	if err == nil {
-		err = checkRestorable(t.Context(), r.Path, Newest())
+		err = restorefile.CheckRestorable(t.Context(), r.Path, Newest())
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -78,7 +80,7 @@ func TestRestoreLink(t *testing.T) {
 // The warnings name exactly the objects with which statements fail.
 func TestRestoreWarnings(t *testing.T) {
 	t.Parallel()
-	_, warnings := restored(t, RestoreOptions{MaxValue: leastValue}, foreign(t, nil,
+	_, warnings := restored(t, RestoreOptions{MaxValue: model.LeastValue}, foreign(t, nil,
 		"create table bad_rows(a, b); insert into bad_rows values(zeroblob(1500000), zeroblob(1500000))",
 		"create table good(a, b as (a)); insert into good values(zeroblob(1000000)), (zeroblob(1000000)), (zeroblob(1000000))",
 		"create view bad_view as select name from pragma_table_info('good')", "create view good_view as select 'a' regexp 'b'",

@@ -6,59 +6,9 @@ import (
 	"math"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
-
-// The largest rowid is found for all depths of the b-tree and page sizes, on page 1, and for all column names.
-func TestLargestRowID(t *testing.T) {
-	t.Parallel()
-	const fill = "insert into t with recursive n(i) as (select 1 union all select i + 1 from n where i < 3000) select i, i, 'x' from n"
-	for _, size := range []string{"512", "4096", "65536"} {
-		for rowid, more := range map[int64]string{
-			3000:          "select 1",
-			math.MaxInt64: fmt.Sprintf("update t set id = %d where id = 3", int64(math.MaxInt64)),
-			-7:            "delete from t; insert into t(id) values(-7), (-8)",
-		} {
-			path := foreign(t, []sqlite.Pragma{{Name: "page_size", Value: size}}, "create table t(id integer primary key, rowid, oid)", fill, more)
-			conn := plainConn(t, path)
-			got, found, err := largestRowID(conn, 2)
-			if err != nil || !found || got != rowid {
-				t.Errorf("pages of %s: %d, %t, %v; want %d", size, got, found, err, rowid)
-			}
-			if got, found, err := largestRowID(conn, 1); err != nil || !found || got != 1 {
-				t.Errorf("pages of %s, the schema: %d, %t, %v", size, got, found, err)
-			}
-		}
-	}
-}
-
-// There is no largest rowid in a table without rows and in a b-tree of an index. A page of another type is an error.
-func TestLargestRowIDOfNone(t *testing.T) {
-	t.Parallel()
-	conn := plainConn(t, foreign(t, []sqlite.Pragma{{Name: "page_size", Value: "4096"}}, "create table t(a)", "create table w(k primary key) without rowid",
-		"insert into w values(1)", "create table blob(a)", "insert into blob values(zeroblob(9000))"))
-	for root := range int64(2) {
-		if _, found, err := largestRowID(conn, root+2); found || err != nil {
-			t.Errorf("page %d: %t, %v", root+2, found, err)
-		}
-	}
-	if _, _, err := largestRowID(conn, 99); !errors.Is(err, errTreePage) {
-		t.Errorf("page 99: %v", err)
-	}
-}
-
-func FuzzLastOfPage(f *testing.F) {
-	f.Add([]byte{5, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 9}, 0)
-	f.Add([]byte{13, 0, 0, 0, 1, 0, 10, 0, 0, 10, 1, 255, 255, 255, 255, 255, 255, 255, 255, 255}, 0)
-	f.Fuzz(func(t *testing.T, page []byte, header int) {
-		if header < 0 || header > fileHeaderSize {
-			return
-		}
-		if child, rowid, found, err := lastOfPage(page, header); err != nil && (child != 0 || rowid != 0 || found) || found && child != 0 {
-			t.Errorf("%d, %d, %t, %v", child, rowid, found, err)
-		}
-	})
-}
 
 // No statement can assign a rowid after which SQLite would choose a random one: neither the maximum in a user's table,
 // nor a value near it in a table to which SQLite itself adds rows.
@@ -83,5 +33,43 @@ func TestRowIDVeto(t *testing.T) {
 		if r := l.run(e, test.sql); errors.As(r.Err, &veto) != test.refused || r.Err != nil && !test.refused {
 			t.Errorf("%s: %v", test.sql, r.Err)
 		}
+	}
+}
+
+// The largest rowid is found for all depths of the b-tree and page sizes, on page 1, and for all column names.
+func TestLargestRowID(t *testing.T) {
+	t.Parallel()
+	const fill = "insert into t with recursive n(i) as (select 1 union all select i + 1 from n where i < 3000) select i, i, 'x' from n"
+	for _, size := range []string{"512", "4096", "65536"} {
+		for rowid, more := range map[int64]string{
+			3000:          "select 1",
+			math.MaxInt64: fmt.Sprintf("update t set id = %d where id = 3", int64(math.MaxInt64)),
+			-7:            "delete from t; insert into t(id) values(-7), (-8)",
+		} {
+			path := foreign(t, []sqlite.Pragma{{Name: "page_size", Value: size}}, "create table t(id integer primary key, rowid, oid)", fill, more)
+			conn := plainConn(t, path)
+			got, found, err := policy.LargestRowID(conn, 2)
+			if err != nil || !found || got != rowid {
+				t.Errorf("pages of %s: %d, %t, %v; want %d", size, got, found, err, rowid)
+			}
+			if got, found, err := policy.LargestRowID(conn, 1); err != nil || !found || got != 1 {
+				t.Errorf("pages of %s, the schema: %d, %t, %v", size, got, found, err)
+			}
+		}
+	}
+}
+
+// There is no largest rowid in a table without rows and in a b-tree of an index. A page of another type is an error.
+func TestLargestRowIDOfNone(t *testing.T) {
+	t.Parallel()
+	conn := plainConn(t, foreign(t, []sqlite.Pragma{{Name: "page_size", Value: "4096"}}, "create table t(a)", "create table w(k primary key) without rowid",
+		"insert into w values(1)", "create table blob(a)", "insert into blob values(zeroblob(9000))"))
+	for root := range int64(2) {
+		if _, found, err := policy.LargestRowID(conn, root+2); found || err != nil {
+			t.Errorf("page %d: %t, %v", root+2, found, err)
+		}
+	}
+	if _, _, err := policy.LargestRowID(conn, 99); !errors.Is(err, policy.ErrTreePage) {
+		t.Errorf("page 99: %v", err)
 	}
 }

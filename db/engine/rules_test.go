@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -18,7 +19,7 @@ func openAt(t *testing.T, version uint32) (*log, *Engine) {
 	l, e := newLog(t), openEngine(t, Config{})
 	l.bootstrap(nil)
 	for v := uint32(NewestVersion); v > version; v-- {
-		l.setExecution(Version{v - 1, sqlite.Newest})
+		l.setExecution(Version{Number: v - 1, Library: sqlite.Newest})
 	}
 	if l.apply(e); e.Execution() != version {
 		t.Fatalf("the execution version is %d instead of %d", e.Execution(), version)
@@ -39,7 +40,7 @@ func plainValue(t *testing.T, schema, failing, query string) (value string) {
 	if conn.Exec(failing) == nil {
 		t.Fatalf("%s succeeds in plain SQLite", failing)
 	}
-	err = queryInternal(conn, query, func(stmt *sqlite.Stmt) error { value = stmt.ColumnText(0); return nil })
+	err = model.Query(conn, query, func(stmt *sqlite.Stmt) error { value = stmt.ColumnText(0); return nil })
 	if err := errors.Join(err, conn.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -217,7 +218,7 @@ func TestReturnNeedsDefaults(t *testing.T) {
 		{SettingMaxResult, "2000000", 2, 3}, {SettingMaxResult, "", 2, 2},
 	} {
 		l.changeSetting(step.setting, step.value)
-		l.setExecution(Version{step.back, sqlite.Newest})
+		l.setExecution(Version{Number: step.back, Library: sqlite.Newest})
 		if r := l.apply(e)[1]; e.Execution() != step.want || (r.Err != nil) != (step.want != step.back) {
 			t.Errorf("with %s=%s: version %d, error %v", step.setting, step.value, e.Execution(), r.Err)
 		}
@@ -227,15 +228,15 @@ func TestReturnNeedsDefaults(t *testing.T) {
 func TestVersions(t *testing.T) {
 	t.Parallel()
 	earlier := new(sqlite.Library)
-	builtin := []Version{{2, sqlite.Newest}, {3, sqlite.Newest}, Newest()}
-	released := append([]Version{{1, earlier}}, builtin...)
+	builtin := []Version{{Number: 2, Library: sqlite.Newest}, {Number: 3, Library: sqlite.Newest}, Newest()}
+	released := append([]Version{{Number: 1, Library: earlier}}, builtin...)
 	for _, test := range []struct{ named, want []Version }{
 		{nil, builtin},
 		{[]Version{Newest()}, builtin},
-		{[]Version{{1, earlier}, Newest()}, released},
-		{[]Version{{NewestVersion - 1, earlier}, Newest()}, released},
-		{[]Version{{2, sqlite.Newest}}, []Version{{2, sqlite.Newest}}},
-		{[]Version{{1, earlier}}, []Version{{1, earlier}}},
+		{[]Version{{Number: 1, Library: earlier}, Newest()}, released},
+		{[]Version{{Number: NewestVersion - 1, Library: earlier}, Newest()}, released},
+		{[]Version{{Number: 2, Library: sqlite.Newest}}, []Version{{Number: 2, Library: sqlite.Newest}}},
+		{[]Version{{Number: 1, Library: earlier}}, []Version{{Number: 1, Library: earlier}}},
 	} {
 		if got := Versions(test.named); !slices.Equal(got, test.want) || !slices.Equal(Versions(got), got) {
 			t.Errorf("%v: got %v, want %v", test.named, got, test.want)

@@ -67,8 +67,8 @@ func TestSavepoints(t *testing.T) {
 		{"create virtual table f using fts5(a)", true},
 		{"insert into p values(15)", true},
 	} {
-		if l.must(e, test.sql); e.writer.left.savepoint != test.want {
-			t.Errorf("%s: savepoint is %t", test.sql, e.writer.left.savepoint)
+		if l.must(e, test.sql); writerOf(e).UsedSavepoint() != test.want {
+			t.Errorf("%s: savepoint is %t", test.sql, writerOf(e).UsedSavepoint())
 		}
 	}
 }

@@ -12,6 +12,10 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/dump"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -93,7 +97,7 @@ func (s *search) run() {
 	}
 	for _, x := range s.sessions {
 		if x != nil {
-			x.Kill(errFinished)
+			x.Kill(context.Canceled)
 		}
 	}
 	s.write("create table last(a); insert into last values(1)")
@@ -187,7 +191,7 @@ func (s *search) look(text string) {
 // await applies the entries for which the next call of a transaction would wait.
 func (s *search) await(x *interactive) {
 	for {
-		awaited, err := x.attempt(s.t.Context(), func(context.Context, *writer) error { return nil })
+		awaited, err := txn.Attempt(s.t.Context(), x.Transaction, func(context.Context, *writer.Writer) error { return nil })
 		if s.expectRegular(err); awaited == nil {
 			return
 		}
@@ -200,7 +204,7 @@ func (s *search) commit(i int, x *interactive) {
 	steps, err := x.Finish(s.t.Context())
 	s.note("%d: commit as entry %d -- %v", i, s.log.next(), err)
 	s.expectRegular(err)
-	if x.Kill(errFinished); steps != nil {
+	if x.Kill(context.Canceled); steps != nil {
 		s.log.expect(s.leader, s.log.command(&commandpb.Command{Body: &commandpb.Command_Transaction{Transaction: steps}}))
 	}
 }
@@ -218,7 +222,7 @@ func (s *search) abandon(i int, x *interactive) {
 		s.note("%d: %s -- %v", i, endless, err)
 	}
 	s.note("%d: rollback", i)
-	x.Kill(errFinished)
+	x.Kill(context.Canceled)
 }
 
 func (s *search) applyOne() {
@@ -232,7 +236,7 @@ func (s *search) applyOne() {
 
 // expectRegular fails the test for an error that is not caused by the statement.
 func (s *search) expectRegular(err error) {
-	if doubtful(err) {
+	if model.Doubtful(err) {
 		s.t.Fatal(err)
 	}
 }
@@ -266,12 +270,12 @@ func checkAndReload(ctx context.Context, file string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, conn.Close()) }()
-	problems, err := queryAll(conn, "PRAGMA integrity_check", func(stmt *sqlite.Stmt) string { return stmt.ColumnText(0) })
+	problems, err := model.QueryAll(conn, "PRAGMA integrity_check", func(stmt *sqlite.Stmt) string { return stmt.ColumnText(0) })
 	if err != nil || problems[0] != "ok" {
 		return fmt.Errorf("integrity_check returns %q, %v", problems, err)
 	}
 	var script strings.Builder
-	if err := errors.Join(dropInternal(conn), dump.Write(ctx, conn, &script, dump.Options{})); err != nil {
+	if err := errors.Join(files.DropInternal(conn), dump.Write(ctx, conn, &script, dump.Options{})); err != nil {
 		return fmt.Errorf("writing the dump: %w", err)
 	}
 	loaded, err := sqlite.Open(":memory:", sqlite.Options{Create: true})

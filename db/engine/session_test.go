@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -12,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -87,7 +86,7 @@ func TestWriteHappensOnce(t *testing.T) {
 		"insert into t(a) values(zeroblob(1000000)) returning a",
 		"select 1",
 	} {
-		session := sessionID(l.passed.age, byte(i))
+		session := sessionID(l.passed.Age, byte(i))
 		l.numbered(session, 3, text)
 		first := l.one(e)
 		rows := rowsOf(t, e, "select count(*), sum(id) from t")
@@ -107,14 +106,14 @@ func TestWriteHappensOnce(t *testing.T) {
 			t.Error("the chain stands still")
 		}
 	}
-	l.numbered(sessionID(l.passed.age, 200), 1, "insert into t(a) values('last')")
+	l.numbered(sessionID(l.passed.Age, 200), 1, "insert into t(a) values('last')")
 	first := l.one(e)
 	copied := openEngine(t, Config{})
 	image := snapshotOf(t, e)
 	if err := copied.Restore(image.Meta(), image); err != nil {
 		t.Fatal(err)
 	}
-	l.numbered(sessionID(l.passed.age-1_007_000_000, 200), 1, "insert into t(a) values('last')")
+	l.numbered(sessionID(l.passed.Age-1_007_000_000, 200), 1, "insert into t(a) values('last')")
 	same(t, l.one(copied), first)
 }
 
@@ -125,7 +124,7 @@ func TestSessionOrder(t *testing.T) {
 	l := newLog(t)
 	l.bootstrap(nil)
 	l.must(e, "create table t(a)")
-	session := sessionID(l.passed.age, 1)
+	session := sessionID(l.passed.Age, 1)
 	for _, seq := range []uint64{1, 2, 7} { // reads may have used the numbers between
 		l.numbered(session, seq, fmt.Sprintf("insert into t values(%d)", seq))
 		if r := l.one(e); r.Err != nil || r.Repeated {
@@ -162,7 +161,7 @@ func TestWritesOfOneRequest(t *testing.T) {
 	l := newLog(t)
 	l.bootstrap(nil)
 	l.must(e, "create table t(a)")
-	session := sessionID(l.passed.age, 1)
+	session := sessionID(l.passed.Age, 1)
 	write := func(seq, digest uint64, part uint32) *Result {
 		l.command(&commandpb.Command{Session: session, Seq: seq, Part: part, Digest: digest, Body: &commandpb.Command_Script{Script: &commandpb.Script{
 			Statements: []*sqlpb.Statement{{Sql: fmt.Sprintf("insert into t values('%d.%d')", seq, part)}}}}})
@@ -214,7 +213,7 @@ func TestSessionsExpire(t *testing.T) {
 	chance := rand.New(rand.NewPCG(5, 6))
 	seconds := 0
 	for i := range 300 {
-		session := sessionID(max(0, l.passed.age-chance.Int64N(int64(10*time.Minute))), byte(i))
+		session := sessionID(max(0, l.passed.Age-chance.Int64N(int64(10*time.Minute))), byte(i))
 		insert := fmt.Sprintf("insert into t values(%d)", i)
 		l.numbered(session, 1, insert)
 		if r := l.one(e); r.Err != nil {
@@ -223,7 +222,7 @@ func TestSessionsExpire(t *testing.T) {
 		// Repeat the write at ages near the limit.
 		age := time.Duration(chance.Int64N(int64(SessionLifetime * 3 / 2)))
 		l.grow(age)
-		for len(l.entries)%sweepInterval != sweepInterval-1 && i%100 == 99 { // the rows are deleted
+		for len(l.entries)%system.SweepInterval != system.SweepInterval-1 && i%100 == 99 { // the rows are deleted
 			l.script("select 1")
 		}
 		l.script("select 1")
@@ -242,7 +241,7 @@ func TestSessionsExpire(t *testing.T) {
 			seconds++
 		}
 		// A session that is too old and never had a row.
-		l.numbered(sessionID(max(0, l.passed.age-int64(SessionLifetime)-5e9), byte(i)), 1, "insert into t values('old')")
+		l.numbered(sessionID(max(0, l.passed.Age-int64(SessionLifetime)-5e9), byte(i)), 1, "insert into t values('old')")
 		if r := l.one(e); !errors.Is(r.Err, ErrSessionExpired) {
 			t.Fatalf("a session of long ago: %v", r.Err)
 		}
@@ -250,10 +249,10 @@ func TestSessionsExpire(t *testing.T) {
 	if got, want := rowsOf(t, e, "select count(*), count(distinct a) from t"), fmt.Sprintf("%d|300", 300+seconds); got != want {
 		t.Errorf("%s rows", got)
 	}
-	if n, err := queryInt(e.writer.conn, "select count(*) from _rsqld_sessions"); err != nil || n > 150 {
+	if n, err := model.QueryInt(writerOf(e).Conn, "select count(*) from _rsqld_sessions"); err != nil || n > 150 {
 		t.Errorf("%d sessions are kept, %v", n, err)
 	}
-	l.numbered(sessionID(l.passed.age+5e9, 1), 1, "insert into t values('ahead')")
+	l.numbered(sessionID(l.passed.Age+5e9, 1), 1, "insert into t values('ahead')")
 	if r := l.one(e); !errors.Is(r.Err, ErrSessionAhead) {
 		t.Errorf("a session of the future: %v", r.Err)
 	}
@@ -275,7 +274,7 @@ func TestHashedSession(t *testing.T) {
 		}
 		if !executed {
 			l.grow(SessionLifetime + time.Minute)
-			for range sweepInterval {
+			for range system.SweepInterval {
 				l.script("select 1")
 			}
 		}
@@ -321,24 +320,6 @@ func TestEqualSessions(t *testing.T) {
 	for _, r := range []replica{{name: "17", batch: 17, restarts: 100}, {name: "500", batch: 500}, {name: "61", batch: 61, restarts: 300}} {
 		if differs := l.difference(r.run(t, l), want); differs != "" {
 			t.Errorf("replica %s: %s", r.name, differs)
-		}
-	}
-}
-
-// Results are stored in the database, so appendResult must encode them exactly like package proto in older versions.
-func TestAppendResult(t *testing.T) {
-	t.Parallel()
-	results := []*Result{{}, {Err: errors.New("failed")}, {Session: new(SessionValues), Statements: make([]StatementResult, 2)}}
-	for _, s := range []StatementResult{
-		{RowsAffected: 300, LastInsertID: -1 << 63}, {Columns: []Column{{Name: "a"}}}, {Rows: []byte{0}}, {RowCount: 1}, {RowsDropped: true},
-	} {
-		results = append(results, &Result{Session: &SessionValues{ForeignKeys: true}, Statements: []StatementResult{{RowsAffected: 1}, s}})
-	}
-	for _, r := range results {
-		got, err := appendResult([]byte("before"), r)
-		want, wrong := proto.MarshalOptions{Deterministic: true}.MarshalAppend([]byte("before"), encodeResult(r))
-		if err := errors.Join(err, wrong); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("%+v is encoded as %x, want %x: %v", r, got, want, err)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -33,7 +34,7 @@ func TestSessionOfEntry(t *testing.T) {
 			l.script("insert into c values(99)")
 			want = append(want, nil)
 			if i%3 != 1 {
-				want[len(want)-1] = &sqlite.Error{Extended: codeForeignKey}
+				want[len(want)-1] = &sqlite.Error{Extended: model.CodeForeignKey}
 			}
 			if i%5 == 4 {
 				l.script("insert into k values(1)")
@@ -67,7 +68,7 @@ func TestForeignKeysInScript(t *testing.T) {
 	l.bootstrap(nil)
 	l.must(e, rebuilt)
 	l.session = session(true)
-	id := sessionID(l.passed.age, 1)
+	id := sessionID(l.passed.Age, 1)
 	for i, test := range []struct {
 		sql   string
 		after *SessionValues

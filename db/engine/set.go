@@ -9,33 +9,37 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/raft"
 )
 
 // Set contains all databases of a node, each with its own Engine, and applies the one log to them. It implements
 // raft.Snapshotter. Until the first entry about databases, it only passes calls to the engine of default.
 //
-// Methods that Engine has too describe or change the whole node. Entries, snapshots and the quarantine must reach the engines
-// only through the Set. The rules for concurrent calls are those of Engine.
+// Methods that Engine has too describe or change the whole node. Entries, snapshots and the quarantine must reach the
+// engines only through the Set. The rules for concurrent calls are those of Engine.
 type Set struct {
 	// root is the engine of default.
 	root *Engine
 
-	// applying is held while entries or a snapshot change the databases. syncing is held while the stored ledger is replaced, and
-	// loading while engines are added, removed or informed of a change. They are acquired in this order.
+	// applying is held while entries or a snapshot change the databases. syncing is held while the stored position is
+	// replaced, and loading while engines are added, removed or informed of a change. They are acquired in this order.
 	applying, syncing, loading lock
 	applier                    applier
-	// durable is the position in the stored ledger. It is guarded by syncing.
-	durable raft.Base
+	syncer                     syncer
+	named                      namedDatabases
 
-	// mu guards history and changes of ledger, which also need applying. ledger is nil while default has no catalog.
-	mu      sync.Mutex
-	ledger  *ledger
-	history chainHistory
-	// published is the position of the ledger, or nil if there is none.
-	published atomic.Pointer[position]
+	// mu guards history and changes of position, which also need applying. position is nil while default has no
+	// catalog.
+	mu       sync.Mutex
+	position *files.SetPosition
+	history  model.ChainHistory
+	// published is the published copy of position, or nil if there is none.
+	published atomic.Pointer[files.Position]
 	// catalog contains the databases whose files exist.
-	catalog atomic.Pointer[catalog]
+	catalog atomic.Pointer[system.Catalog]
 
 	// engines contains the *Engine of each named database that was used, by DatabaseID.
 	engines sync.Map
@@ -45,7 +49,7 @@ type Set struct {
 	open *openFiles
 	cuts cuts
 
-	// advanced holds a signal when the ledger is not durable.
+	// advanced holds a signal when the position is not durable.
 	advanced chan struct{}
 	closed   atomic.Bool
 	stop     chan struct{}
@@ -69,61 +73,70 @@ func (l lock) acquireWithin(ctx context.Context) error {
 	}
 }
 
-// OpenSet creates or opens the databases in a directory, see Open. It opens only the file of default. The caller must close the Set.
+// OpenSet creates or opens the databases in a directory, see Open. It opens only the file of default. The caller must
+// close the Set.
 func OpenSet(config Config) (_ *Set, err error) {
-	s := &Set{applying: newLock(), syncing: newLock(), loading: newLock(), advanced: make(chan struct{}, 1), stop: make(chan struct{})}
+	s := &Set{
+		applying: newLock(), syncing: newLock(), loading: newLock(), advanced: make(chan struct{}, 1),
+		stop: make(chan struct{}),
+	}
+	s.applier.set, s.syncer.set, s.named.set = s, s, s
 	s.outages.begun = make(chan struct{}, 1)
-	if s.root, err = openDefault(config, s); err != nil {
+	s.root, err = openDefault(config, setParent{s})
+	if err != nil {
 		return nil, err
 	}
 	s.open = newOpenFiles(s.root)
-	l, err := s.storedLedger()
+	l, err := s.storedPosition()
 	if err == nil {
-		err = s.files().removeOthers(l)
+		err = s.files().RemoveOthers(l)
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.root.close())
 	}
-	if s.useLedger(l); l != nil {
+	s.usePosition(l)
+	if l != nil {
 		s.checkDefault()
 	}
 	s.working.Go(func() { s.open.run(s.stop) })
-	s.working.Go(s.keepDurable)
+	s.working.Go(s.syncer.keepDurable)
 	return s, nil
 }
 
-// storedLedger returns the ledger that belongs to default, or nil if the node has no catalog. A crash during the first entry about
-// databases can leave a ledger without a catalog. If it has a named database, default lacks entries.
-func (s *Set) storedLedger() (*ledger, error) {
-	l, err := s.files().readLedger()
-	switch hasCatalog := s.root.committed.Load().hasCatalog(); {
+// storedPosition returns the position that belongs to default, or nil if the node has no catalog. A crash during the
+// first entry about databases can leave a position without a catalog. If it has a named database, default lacks
+// entries.
+func (s *Set) storedPosition() (*files.SetPosition, error) {
+	l, err := s.files().ReadPosition()
+	switch hasCatalog := s.root.State().HasCatalog(); {
 	case err != nil && (hasCatalog || !errors.Is(err, fs.ErrNotExist)):
 		return nil, fmt.Errorf("%w; restore that file, or replace this node", err)
-	case hasCatalog, l != nil && len(l.marks) > 1:
+	case hasCatalog, l != nil && len(l.Chains) > 1:
 		return l, nil
 	}
 	return nil, nil
 }
 
-// useLedger continues with a stored ledger, or without one, and looks for the files that it names.
-func (s *Set) useLedger(l *ledger) {
+// usePosition continues with a stored position, or without one, and looks for the files that it names.
+func (s *Set) usePosition(l *files.SetPosition) {
 	s.mu.Lock()
-	s.ledger, s.history = l, chainHistory{}
+	s.position, s.history = l, model.ChainHistory{}
 	s.mu.Unlock()
 	if l == nil {
 		s.outages.change(func(all map[DatabaseID]*OutageError) { clear(all) })
-		s.catalog.Store(onlyDefault)
+		s.catalog.Store(system.OnlyDefault)
 		s.published.Store(nil)
 		return
 	}
-	s.durable = l.base
-	s.catalog.Store(s.root.committed.Load().databases().restrict(l.marks))
+	s.syncer.durable = l.Base
+	s.catalog.Store(s.root.State().Databases().Restrict(l.Chains))
 	s.outages.change(func(all map[DatabaseID]*OutageError) {
 		clear(all)
-		for _, id := range l.ids()[1:] {
-			g, err := s.files().find(id)
-			if s.open.setSize(id, g.size()); !Damaged(err) && l.skipped[id] != 0 {
-				err = damagef("%s was damaged at entry %d", g.file(), l.skipped[id])
+		for _, id := range l.IDs()[1:] {
+			g, err := s.files().Find(id)
+			s.open.setSize(id, g.Size())
+			if !Damaged(err) && l.Skipped[id] != 0 {
+				err = model.Damagef("%s was damaged at entry %d", g.File(), l.Skipped[id])
 			}
 			if Damaged(err) {
 				all[id] = s.newOutage(id, err)
@@ -133,11 +146,11 @@ func (s *Set) useLedger(l *ledger) {
 	s.publish()
 }
 
-// publish makes the position of the ledger visible. The caller must hold s.applying.
-func (s *Set) publish() { s.published.Store(new(s.ledger.position)) }
+// publish makes the position visible. The caller must hold s.applying.
+func (s *Set) publish() { s.published.Store(new(s.position.Position)) }
 
 // files locates the files of the named databases.
-func (s *Set) files() namedFiles { return s.root.generation.Load().namedFiles() }
+func (s *Set) files() files.Named { return s.root.generation.Load().Named() }
 
 // Close waits for a running Apply, and closes all databases, see Engine.Close. Further calls have no effect.
 func (s *Set) Close() error {
@@ -147,14 +160,14 @@ func (s *Set) Close() error {
 	close(s.stop)
 	s.applying.acquire()
 	defer s.applying.release()
-	if _, err := s.sync(); err != nil {
+	if _, _, err := s.syncer.sync(); err != nil {
 		s.root.log.Warn("the next start applies the newest entries again", "err", err)
 	}
 	errs := []error{s.root.close()}
 	s.loading.acquire()
 	defer s.loading.release()
 	for _, e := range s.loaded() {
-		errs = append(errs, e.Close())
+		errs = append(errs, e.close())
 	}
 	s.working.Wait()
 	return errors.Join(errs...)
@@ -164,16 +177,16 @@ func (s *Set) Close() error {
 func (s *Set) Default() *Engine { return s.root }
 
 // Databases returns default, followed by the named databases in the order of their names.
-func (s *Set) Databases() []Database { return slices.Clone(s.catalog.Load().all) }
+func (s *Set) Databases() []Database { return slices.Clone(s.catalog.Load().All) }
 
 // Lookup returns the database with a name.
 func (s *Set) Lookup(name string) (Database, bool) {
-	d, exists := s.catalog.Load().byName[name]
+	d, exists := s.catalog.Load().ByName[name]
 	return d, exists
 }
 
-// Engine returns the engine of a database, or ErrNoDatabase. It is the same one until the database is dropped. The Set closes it.
-// If the database has an outage, Engine returns its cause.
+// Engine returns the engine of a database, or ErrNoDatabase. It is the same one until the database is dropped. The Set
+// closes it. If the database has an outage, Engine returns its cause.
 func (s *Set) Engine(id DatabaseID) (*Engine, error) {
 	e, err := s.Load(id)
 	if o := s.Outage(id); err == nil && o != nil {
@@ -182,14 +195,15 @@ func (s *Set) Engine(id DatabaseID) (*Engine, error) {
 	return e, err
 }
 
-// Load is Engine, but also returns the engine of a database with an outage, which refuses all use until the outage ends.
+// Load is Engine, but also returns the engine of a database with an outage, which refuses all use until the outage
+// ends.
 func (s *Set) Load(id DatabaseID) (*Engine, error) {
 	if e := s.engine(id); e != nil {
 		return e, nil
 	}
 	s.loading.acquire()
 	defer s.loading.release()
-	_, exists := s.catalog.Load().byID[id]
+	_, exists := s.catalog.Load().ByID[id]
 	switch e := s.engine(id); {
 	case e != nil:
 		return e, nil
@@ -200,7 +214,7 @@ func (s *Set) Load(id DatabaseID) (*Engine, error) {
 	case s.Quarantined() != nil: // it may have dropped its files
 		return nil, s.Quarantined()
 	}
-	e, err := s.openNamed(id)
+	e, err := s.named.openNamed(id)
 	if err != nil {
 		return nil, err
 	}
@@ -229,8 +243,8 @@ func (s *Set) loaded() (all []*Engine) {
 // Awake returns the engines whose files are open, beginning with default.
 func (s *Set) Awake() []*Engine { return append([]*Engine{s.root}, s.open.engines()...) }
 
-// retire forgets a database that is no longer in the catalog. Its engine is closed in the background, because that waits for
-// reads. Afterwards its files are deleted if remove is set. The caller must hold s.loading.
+// retire forgets a database that is no longer in the catalog. Its engine is closed in the background, because that
+// waits for reads. Afterwards its files are deleted if remove is set. The caller must hold s.loading.
 func (s *Set) retire(id DatabaseID, remove bool) {
 	e, files := s.engine(id), s.files()
 	s.engines.Delete(id)
@@ -241,10 +255,11 @@ func (s *Set) retire(id DatabaseID, remove bool) {
 	s.working.Go(func() {
 		var err error
 		if e != nil {
-			err = e.Close()
+			err = e.close()
 		}
-		if s.open.forget(id); remove {
-			err = errors.Join(err, files.remove(id))
+		s.open.forget(id)
+		if remove {
+			err = errors.Join(err, files.Remove(id))
 		}
 		if err != nil {
 			s.root.log.Warn("closing a database that was dropped", "database", uint64(id), "err", err)
@@ -280,7 +295,7 @@ func (s *Set) Base() (raft.Base, error) {
 		return raft.Base{}, ErrClosed
 	}
 	if p := s.published.Load(); p != nil {
-		return p.base, nil
+		return p.Base, nil
 	}
 	return s.root.Base()
 }

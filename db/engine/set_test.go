@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 )
 
 // twoDatabases returns a Set with the databases a and b. They and default have an empty table t.
@@ -47,7 +49,7 @@ func TestDatabasesAreSeparate(t *testing.T) {
 		t.Errorf("opening only default: %v", err)
 	}
 	s = openSet(t, Config{Dir: s.root.config.Dir})
-	if s.Chain() != chain || s.Applied() != l.next()-1 || s.LastTime() != l.time || s.Age() != l.passed.age || len(s.Awake()) != 1 {
+	if s.Chain() != chain || s.Applied() != l.next()-1 || s.LastTime() != l.time || s.Age() != l.passed.Age || len(s.Awake()) != 1 {
 		t.Errorf("after a restart: chain %v, index %d, time %d, age %d, %d open", s.Chain(), s.Applied(), s.LastTime(), s.Age(), len(s.Awake()))
 	}
 	got := fmt.Sprint(s.Databases(), rowsOf(t, engineOf(t, s, a), "select * from t"), ",", rowsOf(t, engineOf(t, s, b), "select * from t"))
@@ -70,11 +72,11 @@ func TestRefusedCreationLeavesNoFiles(t *testing.T) {
 	}
 	l.in(7, "create table t(v)")
 	wantIs(t, l.applySet(s).Err, ErrNoDatabase)
-	_, err := os.Stat(s.files().top())
+	_, err := os.Stat(s.files().Top())
 	wantIs(t, err, fs.ErrNotExist)
 	noError(t, s.Close())
-	if e := openEngine(t, Config{Dir: s.root.config.Dir}); e.Chain() != s.Chain() || e.committed.Load().format != FormatVersion {
-		t.Errorf("the file has the chain %v and format %d", e.Chain(), e.committed.Load().format)
+	if e := openEngine(t, Config{Dir: s.root.config.Dir}); e.Chain() != s.Chain() || e.State().Format != FormatVersion {
+		t.Errorf("the file has the chain %v and format %d", e.Chain(), e.State().Format)
 	}
 }
 
@@ -106,7 +108,7 @@ func TestDropDatabase(t *testing.T) {
 		t.Error("default was dropped")
 	}
 	noError(t, s.Close())
-	_, err = os.Stat(s.files().first(a).dir)
+	_, err = os.Stat(s.files().First(a).Dir)
 	wantIs(t, err, fs.ErrNotExist)
 }
 
@@ -155,7 +157,7 @@ func TestDatabasesInherit(t *testing.T) {
 	noError(t, s.Close())
 	s = openSet(t, Config{Dir: s.root.config.Dir})
 	engineOf(t, s, a)
-	engineOf(t, s, b).rest()
+	s.open.closeIfIdle(engineOf(t, s, b))
 	l.time -= int64(1000 * time.Hour)
 	l.changeSetting(SettingMaxRows, "1")
 	l.command(&commandpb.Command{Body: &commandpb.Command_SetTime{SetTime: new(commandpb.SetTime)}})
@@ -194,12 +196,12 @@ func TestSessionsOfDatabases(t *testing.T) {
 	l.mustSet(s)
 	// By its index, the second write would have the place of the ring that is overwritten first.
 	second := l.command(write(born, 2))
-	for range recentEntries - 1 {
+	for range system.RecentEntries - 1 {
 		l.in(b, "select 1")
 	}
 	l.in(a, "select 1")
 	l.mustSet(s)
-	engineOf(t, s, a).rest()
+	s.open.closeIfIdle(engineOf(t, s, a))
 	l.command(write(born, 2))
 	if r := l.applySet(s); !r.Repeated || r.Index != second.ID.Index || rowsOf(t, engineOf(t, s, a), "select count(*) from t") != "2" {
 		t.Errorf("the repeated write has the result %+v", r)
@@ -215,14 +217,15 @@ func TestIdleDatabasesRest(t *testing.T) {
 			t.Errorf("%d databases are open", len(s.Awake()))
 		}
 		size := s.Size()
-		time.Sleep(2 * restAfter)
+		time.Sleep(2 * idleTime)
 		synctest.Wait()
-		stored, err := s.files().readLedger()
+		stored, err := s.files().ReadPosition()
 		noError(t, err)
 		e := engineOf(t, s, a)
-		connected := e.writer != nil || len(e.readers.idle) > 0
-		if len(s.Awake()) != 1 || connected || stored.base.Applied.Index != l.next()-1 || s.Size() != size {
-			t.Errorf("%d databases are open, a is connected: %v; the stored position is %v; %d bytes of %d", len(s.Awake()), connected, stored.base.Applied, s.Size(), size)
+		reading, classifying := e.Reads().Preparers()
+		connected := writerOf(e) != nil || len(reading)+len(classifying) > 0
+		if len(s.Awake()) != 1 || connected || stored.Base.Applied.Index != l.next()-1 || s.Size() != size {
+			t.Errorf("%d databases are open, a is connected: %v; the stored position is %v; %d bytes of %d", len(s.Awake()), connected, stored.Base.Applied, s.Size(), size)
 		}
 	})
 }
@@ -233,14 +236,14 @@ func TestLostFileIsDamage(t *testing.T) {
 	s, l, a, b := twoDatabases(t, Config{})
 	noError(t, s.Close())
 	old := filepath.Join(t.TempDir(), "b")
-	noError(t, os.CopyFS(old, os.DirFS(s.files().first(b).dir)))
+	noError(t, os.CopyFS(old, os.DirFS(s.files().First(b).Dir)))
 	config := Config{Dir: s.root.config.Dir}
 	s = openSet(t, config)
 	l.in(b, "insert into t values(1)")
 	l.mustSet(s)
 	sound := imageOf(t, s)
 	noError(t, s.Close())
-	noError(t, errors.Join(os.RemoveAll(s.files().first(a).dir), os.RemoveAll(s.files().first(b).dir), os.Rename(old, s.files().first(b).dir)))
+	noError(t, errors.Join(os.RemoveAll(s.files().First(a).Dir), os.RemoveAll(s.files().First(b).Dir), os.Rename(old, s.files().First(b).Dir)))
 	if err := Check(config.Dir); !Damaged(err) {
 		t.Errorf("checking: %v", err)
 	}
@@ -258,7 +261,7 @@ func TestLostFileIsDamage(t *testing.T) {
 	if l.mustSet(s); s.Damage() != nil || rowsOf(t, engineOf(t, s, b), "select * from t") != "1 2" {
 		t.Errorf("after a snapshot: %v", s.Damage())
 	}
-	noError(t, errors.Join(s.Close(), Check(config.Dir), os.Remove(s.files().position())))
+	noError(t, errors.Join(s.Close(), Check(config.Dir), os.Remove(s.files().PositionFile())))
 	if _, err := OpenSet(config); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("opening without the position: %v", err)
 	}
@@ -272,7 +275,7 @@ func TestDatabasesRestWhileUsed(t *testing.T) {
 	var group sync.WaitGroup
 	for _, e := range []*Engine{engineOf(t, s, a), engineOf(t, s, b)} {
 		group.Go(func() {
-			for !isDone(stop) {
+			for !model.IsDone(stop) {
 				_, read := e.Query(t.Context(), SessionValues{}, "select count(*) from t", nil, new(rows))
 				_, classified := e.Classify(t.Context(), "insert into t values(1)")
 				_, held := s.Newest()
@@ -295,7 +298,7 @@ func TestDatabasesRestWhileUsed(t *testing.T) {
 func TestEmptyFileIsDamage(t *testing.T) {
 	t.Parallel()
 	s, _, a, _ := twoDatabases(t, Config{})
-	noError(t, errors.Join(s.Close(), os.Truncate(s.files().first(a).file(), 0)))
+	noError(t, errors.Join(s.Close(), os.Truncate(s.files().First(a).File(), 0)))
 	s = openSet(t, Config{Dir: s.root.config.Dir})
 	if _, err := s.Engine(a); !Damaged(err) || s.Damage() == nil {
 		t.Errorf("opening returns %v, and the damage is %v", err, s.Damage())

@@ -9,20 +9,22 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rsqld/rsqld/db/command"
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/raft"
 )
 
-// Entries of different databases do not affect each other. So a Set applies the entries of a database together, in one batch,
-// although those of others lie between them. The position follows in the order of the log.
+// Entries of different databases do not affect each other. So a Set applies the entries of a database together, in one
+// batch, although those of others lie between them. The position follows in the order of the log.
 //
-// A barrier is an entry that affects all databases. It is applied alone, and all files are synced before and after it. So no replay
-// executes an entry under the settings or the catalog of a later one.
+// A barrier is an entry that affects all databases. It is applied alone, and all files are synced before and after it.
+// So no replay executes an entry under the settings or the catalog of a later one.
 
 // applier is the state of Set.Apply. Except for halting, it is guarded by Set.applying.
 type applier struct {
-	decoder entryDecoder
+	set     *Set
+	decoder model.Decoder
 	// ahead contains the outcomes of applied entries that the position has not reached.
 	ahead map[raft.Index]outcomeOfEntry
 	// halting counts the goroutines that wait until ahead is empty. Meanwhile no file runs ahead.
@@ -34,35 +36,27 @@ type applier struct {
 	ended chan struct{}
 }
 
-// outcomeOfEntry is the result of an entry, and the mark of its database after it. The mark is zero if there is no such
-// database, or if the result is its *OutageError.
+// outcomeOfEntry is the result of an entry, and the result chain of its database after it. The chain is zero if there
+// is no such database, or if the result is its *OutageError.
 type outcomeOfEntry struct {
 	result raft.Result
-	mark   Chain
+	chain  Chain
 }
 
 // end informs those that wait for the end of a call that has changed the databases.
 func (a *applier) end(err error) {
-	if a.err = err; a.ended != nil {
+	a.err = err
+	if a.ended != nil {
 		close(a.ended)
 		a.ended = nil
 	}
 }
 
-// isBarrier reports whether an entry affects all databases.
-func (d *decodedEntry) isBarrier() bool {
-	switch d.command.GetBody().(type) {
-	case *commandpb.Command_ChangeSettings, *commandpb.Command_SetTime, *commandpb.Command_SetExecution:
-		return true
-	}
-	return command.ChangesCatalog(d.command)
-}
-
 // isAlone reports whether all entries before an entry, and none after it, must be applied when it is executed.
-func isAlone(d decodedEntry) bool { return d.isBarrier() || d.command.GetVerify() != nil }
+func isAlone(d model.Entry) bool { return d.IsBarrier() || d.Command.GetVerify() != nil }
 
-// Apply executes committed entries, each in its database, see Engine.Apply. The result of an entry that its file already has is nil.
-// That of an entry of a database with an outage is the *OutageError.
+// Apply executes committed entries, each in its database, see Engine.Apply. The result of an entry that its file
+// already has is nil. That of an entry of a database with an outage is the *OutageError.
 func (s *Set) Apply(entries []raft.Entry) (results []raft.Result, err error) {
 	s.applying.acquire()
 	defer s.applying.release()
@@ -70,76 +64,85 @@ func (s *Set) Apply(entries []raft.Entry) (results []raft.Result, err error) {
 	if s.closed.Load() {
 		return nil, ErrClosed
 	}
-	if s.ledger == nil {
-		if results, err = s.root.Apply(entries); !errors.Is(err, errNeedsSet) {
-			return results, err
-		} else if len(results) > 0 {
-			return results, nil
+	decoded, stop := s.applier.decoder.Decode(entries)
+	defer s.applier.decoder.Release()
+	if s.position == nil {
+		end := slices.IndexFunc(decoded, changesCatalog)
+		if end < 0 {
+			return s.root.applyDecoded(decoded, stop)
 		}
-		if err := s.beginLedger(); err != nil {
+		// Also without entries this opens the writer, so that the state is current.
+		results, err = s.root.applyDecoded(decoded[:end], nil)
+		if err != nil || end > 0 {
+			return results, err
+		}
+		if err := s.applier.beginPosition(); err != nil {
 			return nil, err
 		}
 	}
 	if err := cmp.Or(s.Quarantined(), s.root.suspension()); err != nil {
 		return nil, err
 	}
-	decoded, stop := s.applier.decoder.decode(s.ledger.base.Applied.Index, entries, nil)
-	defer s.applier.decoder.release()
 	if len(decoded) == 0 {
 		return nil, stop
 	}
-	defer notify(s.advanced)
+	if err := model.CheckIndex(decoded[0].ID, s.position.Base.Applied.Index+1); err != nil {
+		return nil, err
+	}
+	defer model.Notify(s.advanced)
 	if end := slices.IndexFunc(decoded, isAlone); end >= 0 {
 		decoded = decoded[:max(end, 1)]
 	}
-	setAges(decoded, s.ledger.times)
-	if decoded[0].isBarrier() {
-		return s.applyBarrier(decoded[0])
+	setAges(decoded, s.position.Times)
+	if decoded[0].IsBarrier() {
+		return s.applier.applyBarrier(decoded[0])
 	}
-	return s.applyRun(decoded)
+	return s.applier.applyRun(decoded)
 }
 
 // setAges gives each command the age of the cluster after it. t is as of the entry before the first.
-func setAges(entries []decodedEntry, t times) {
+func setAges(entries []model.Entry, t system.Times) {
 	for i := range entries {
-		if c := entries[i].command; c != nil {
-			t.pass(c.Time)
-			entries[i].age = t.age
+		if c := entries[i].Command; c != nil {
+			t.Pass(c.Time)
+			entries[i].Age = t.Age
 		}
 	}
 }
 
 // applyRun applies entries that are not barriers, until Config.BatchTime has passed.
-func (s *Set) applyRun(entries []decodedEntry) (results []raft.Result, err error) {
+func (a *applier) applyRun(entries []model.Entry) (results []raft.Result, err error) {
+	s := a.set
 	defer s.publish()
 	began := time.Now()
 	for i, entry := range entries {
-		o, isApplied := s.applier.ahead[entry.ID.Index]
+		o, isApplied := a.ahead[entry.ID.Index]
 		if !isApplied {
 			if err != nil || i > 0 && s.root.config.exceedsBatchTime(began) {
 				break
 			}
-			err = s.applyGroup(entries[i:])
-			if o, isApplied = s.applier.ahead[entry.ID.Index]; !isApplied {
+			err = s.applier.applyGroup(entries[i:])
+			o, isApplied = a.ahead[entry.ID.Index]
+			if !isApplied {
 				break
 			}
 		}
-		s.advance(entry, o, nil)
+		s.applier.advance(entry, o, nil)
 		results = append(results, o.result)
 	}
 	return results, err
 }
 
 // applyGroup applies the first entry, and later ones of the same database. It adds their outcomes to applier.ahead.
-func (s *Set) applyGroup(entries []decodedEntry) error {
-	a := &s.applier
+func (a *applier) applyGroup(entries []model.Entry) error {
+	s := a.set
 	if a.ahead == nil {
 		a.ahead = make(map[raft.Index]outcomeOfEntry)
 	}
-	id, index := entries[0].database(), entries[0].ID.Index
-	mark, exists := s.ledger.marks[id]
+	id, index := entries[0].Database(), entries[0].ID.Index
+	stored, exists := s.position.Chains[id]
 	if !exists {
-		a.ahead[index] = outcomeOfEntry{result: refusedResult(index, ErrNoDatabase)}
+		a.ahead[index] = outcomeOfEntry{result: model.RefusedResult(index, ErrNoDatabase)}
 		return nil
 	}
 	e, err := s.Load(id)
@@ -148,11 +151,12 @@ func (s *Set) applyGroup(entries []decodedEntry) error {
 	}
 	if s.Outage(id) == nil && e.Applied() < index {
 		s.cuts.keep(id)
-		err = e.contain(e.applyOwn(mark.Index, group(entries, a.halting.Load() > 0), func(results []raft.Result, chain []Chain) {
-			for i, r := range results {
-				a.ahead[chain[i].Index] = outcomeOfEntry{r, chain[i]}
-			}
-		}))
+		err = e.contain(e.applyOwn(stored.Index, group(entries, a.halting.Load() > 0),
+			func(results []raft.Result, chain []Chain) {
+				for i, r := range results {
+					a.ahead[chain[i].Index] = outcomeOfEntry{r, chain[i]}
+				}
+			}))
 	}
 	_, isApplied := a.ahead[index]
 	switch o := s.Outage(id); {
@@ -161,21 +165,22 @@ func (s *Set) applyGroup(entries []decodedEntry) error {
 	case o == nil && err != nil:
 		return err
 	case !isApplied: // the file has it from before a crash or a failure
-		a.ahead[index] = outcomeOfEntry{mark: e.Chain()}
+		a.ahead[index] = outcomeOfEntry{chain: e.Chain()}
 	}
 	return nil
 }
 
-// group returns the entries that have the database of the first one. If adjacent is set, it ends before any other entry.
-func group(entries []decodedEntry, adjacent bool) []decodedEntry {
-	id := entries[0].database()
-	end := slices.IndexFunc(entries, func(d decodedEntry) bool { return d.database() != id })
+// group returns the entries that have the database of the first one. If adjacent is set, it ends before any other
+// entry.
+func group(entries []model.Entry, adjacent bool) []model.Entry {
+	id := entries[0].Database()
+	end := slices.IndexFunc(entries, func(d model.Entry) bool { return d.Database() != id })
 	if end < 0 {
 		return entries
 	}
 	own := entries[:end:end]
 	for i := end; i < len(entries) && !adjacent; i++ {
-		if entries[i].database() == id {
+		if entries[i].Database() == id {
 			own = append(own, entries[i])
 		}
 	}
@@ -183,52 +188,57 @@ func group(entries []decodedEntry, adjacent bool) []decodedEntry {
 }
 
 // advance moves the position behind an applied entry. change, if not nil, adds or removes databases at the same time.
-func (s *Set) advance(entry decodedEntry, o outcomeOfEntry, change func(*ledger)) {
-	delete(s.applier.ahead, entry.ID.Index)
+func (a *applier) advance(entry model.Entry, o outcomeOfEntry, change func(*files.SetPosition)) {
+	s := a.set
+	delete(a.ahead, entry.ID.Index)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if o.mark != (Chain{}) {
-		s.ledger.setMark(entry.database(), o.mark)
+	if o.chain != (Chain{}) {
+		s.position.SetChain(entry.Database(), o.chain)
 	} else if _, isSkipped := o.result.(*OutageError); isSkipped {
-		s.ledger.skip(entry.database(), entry.ID.Index)
+		s.position.Skip(entry.Database(), entry.ID.Index)
 	}
 	if change != nil {
-		change(s.ledger)
+		change(s.position)
 	}
-	if s.ledger.advance(entry) {
-		s.history.add([]Chain{s.ledger.chain})
+	if s.position.Advance(entry) {
+		s.history.Add([]Chain{s.position.Chain})
 	}
 }
 
-// beginLedger prepares the first entry about databases.
-func (s *Set) beginLedger() error {
+// beginPosition prepares the first entry about databases.
+func (a *applier) beginPosition() error {
+	s := a.set
 	s.syncing.acquire()
 	defer s.syncing.release()
-	if err := s.files().begin(); err != nil {
+	if err := s.files().Begin(); err != nil {
 		return fmt.Errorf("creating the directory of the databases: %w", err)
 	}
-	s.useLedger(newLedger(s.root.committed.Load()))
-	s.durable = raft.Base{}
+	s.usePosition(files.NewSetPosition(s.root.State()))
+	s.syncer.durable = raft.Base{}
 	return nil
 }
 
-// endLedger undoes beginLedger after the entry was refused, so that the node has no further files.
-func (s *Set) endLedger() error {
+// endPosition undoes beginPosition after the entry was refused, so that the node has no further files.
+func (a *applier) endPosition() error {
+	s := a.set
 	s.syncing.acquire()
 	defer s.syncing.release()
-	clear(s.applier.ahead)
-	s.useLedger(nil)
-	return s.files().removeOthers(nil)
+	clear(a.ahead)
+	s.usePosition(nil)
+	return s.files().RemoveOthers(nil)
 }
 
-// applyBarrier applies a barrier to default, and lets the named databases follow. After an error without a result it can be repeated.
-func (s *Set) applyBarrier(entry decodedEntry) ([]raft.Result, error) {
-	s.applier.barriers++
-	if _, err := s.sync(); err != nil {
+// applyBarrier applies a barrier to default, and lets the named databases follow. After an error without a result it
+// can be repeated.
+func (a *applier) applyBarrier(entry model.Entry) ([]raft.Result, error) {
+	s := a.set
+	a.barriers++
+	if _, _, err := s.syncer.sync(); err != nil {
 		return nil, err
 	}
-	if _, isApplied := s.applier.ahead[entry.ID.Index]; !isApplied {
-		if err := s.applyGroup([]decodedEntry{entry}); err != nil {
+	if _, isApplied := a.ahead[entry.ID.Index]; !isApplied {
+		if err := a.applyGroup([]model.Entry{entry}); err != nil {
 			return nil, err
 		}
 	}
@@ -237,51 +247,53 @@ func (s *Set) applyBarrier(entry decodedEntry) ([]raft.Result, error) {
 			return nil, err
 		}
 	}
-	o := s.applier.ahead[entry.ID.Index]
-	if !s.root.committed.Load().hasCatalog() {
-		return []raft.Result{o.result}, s.endLedger()
+	o := a.ahead[entry.ID.Index]
+	if !s.root.State().HasCatalog() {
+		return []raft.Result{o.result}, a.endPosition()
 	}
-	created, dropped, err := s.followCatalog(entry)
+	created, dropped, err := s.applier.followCatalog(entry)
 	if err != nil {
 		return nil, err
 	}
-	s.advance(entry, o, func(l *ledger) {
-		for id, mark := range created {
-			l.setMark(id, mark)
+	a.advance(entry, o, func(l *files.SetPosition) {
+		for id, stored := range created {
+			l.SetChain(id, stored)
 			s.outages.end(id)
 		}
 		for _, id := range dropped {
-			l.removeMark(id)
+			l.RemoveChain(id)
 		}
 	})
-	_, err = s.sync()
+	_, _, err = s.syncer.sync()
 	s.loading.acquire()
 	defer s.loading.release()
-	s.catalog.Store(s.root.committed.Load().catalog)
+	s.catalog.Store(s.root.State().Catalog)
 	for _, id := range dropped {
-		s.retire(id, err == nil) // the stored ledger must not name missing files; otherwise the next start removes them
+		// the stored position must not name missing files; otherwise the next start removes them
+		s.retire(id, err == nil)
 	}
 	s.publish()
 	return []raft.Result{o.result}, err
 }
 
-// followCatalog informs the named databases of a barrier. It creates the file of a database that is new or reset, and returns its
-// mark. It also returns the databases that are no longer in the catalog.
-func (s *Set) followCatalog(entry decodedEntry) (created map[DatabaseID]Chain, dropped []DatabaseID, err error) {
-	root := s.root.committed.Load()
-	now := root.catalog
-	for id := range s.ledger.marks {
-		if _, exists := now.byID[id]; !exists {
+// followCatalog informs the named databases of a barrier. It creates the file of a database that is new or reset, and
+// returns its result chain. It also returns the databases that are no longer in the catalog.
+func (a *applier) followCatalog(entry model.Entry) (created map[DatabaseID]Chain, dropped []DatabaseID, err error) {
+	s := a.set
+	root := s.root.State()
+	now := root.Catalog
+	for id := range s.position.Chains {
+		if _, exists := now.ByID[id]; !exists {
 			s.cuts.keep(id)
 			dropped = append(dropped, id)
 		}
 	}
 	created = make(map[DatabaseID]Chain)
-	id, reset := DatabaseID(entry.ID.Index), DatabaseID(entry.command.GetResetDatabase().GetId())
-	if _, isNew := now.byID[id]; isNew {
-		created[id], err = s.createNamed(entry.ID)
-	} else if root.checkReset(reset) == nil && resetDatabases.in(root.execution.version) {
-		created[reset], err = s.resetNamed(reset, entry.ID)
+	id, reset := DatabaseID(entry.ID.Index), DatabaseID(entry.Command.GetResetDatabase().GetId())
+	if _, isNew := now.ByID[id]; isNew {
+		created[id], err = s.named.createNamed(entry.ID)
+	} else if root.CheckReset(reset) == nil && model.ResetDatabases.In(root.Execution.Version) {
+		created[reset], err = s.named.resetNamed(reset, entry.ID)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -292,30 +304,29 @@ func (s *Set) followCatalog(entry decodedEntry) (created map[DatabaseID]Chain, d
 		if slices.Contains(dropped, e.id) {
 			continue
 		}
-		if failed := e.contain(e.followDefault()); s.Outage(e.id) == nil {
+		if failed := e.contain(s.named.followDefault(e)); s.Outage(e.id) == nil {
 			err = errors.Join(err, failed)
 		}
 	}
-	if s.root.committed.Load().limits.keepChanges == 0 { // an engine deletes its own
-		err = errors.Join(err, s.files().removeChanges(func(id DatabaseID) bool { return s.engine(id) != nil }))
+	if s.root.State().Limits.KeepChanges == 0 { // an engine deletes its own
+		err = errors.Join(err, s.files().RemoveChanges(func(id DatabaseID) bool { return s.engine(id) != nil }))
 	}
 	return created, dropped, err
 }
 
 // halt acquires s.applying at a moment when this process has applied no entry after the position.
-func (s *Set) halt(ctx context.Context) error {
-	a := &s.applier
+func (a *applier) halt(ctx context.Context) error {
 	a.halting.Add(1)
 	defer a.halting.Add(-1)
 	for {
-		if err := s.applying.acquireWithin(ctx); err != nil || len(a.ahead) == 0 {
+		if err := a.set.applying.acquireWithin(ctx); err != nil || len(a.ahead) == 0 {
 			return err
 		}
 		if a.ended == nil {
 			a.ended = make(chan struct{})
 		}
 		ended, err := a.ended, a.err
-		s.applying.release()
+		a.set.applying.release()
 		if err != nil {
 			return err
 		}

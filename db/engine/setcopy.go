@@ -9,27 +9,31 @@ import (
 	"io"
 	"os"
 
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/raft/wal"
 	"github.com/rsqld/rsqld/snapshot"
 )
 
-// The copy of a named database has the layout of the snapshot of a single one: its pages, and the bytes of an unfinished upload.
+// The copy of a named database has the layout of the snapshot of a single one: its pages, and the bytes of an
+// unfinished upload.
 
-// CopyOf returns a copy of a named database for a node whose own file is damaged. It checks the structure of the file first. If
-// this node has no intact file either, Damaged is true for the error. The caller must close the image.
+// CopyOf returns a copy of a named database for a node whose own file is damaged. It checks the structure of the file
+// first. If this node has no intact file either, Damaged is true for the error. The caller must close the image.
 func (s *Set) CopyOf(ctx context.Context, id DatabaseID) (*snapshot.Image, error) {
 	e, err := s.Load(id)
 	if err != nil {
 		return nil, err
 	}
-	image, err := e.copyForPeer(ctx)
+	image, err := s.named.copyForPeer(ctx, e)
 	if o, is := errors.AsType[*OutageError](err); is {
 		return nil, fmt.Errorf("%v: %w", o, o.Cause)
 	}
 	return image, err
 }
 
-func (e *Engine) copyForPeer(ctx context.Context) (_ *snapshot.Image, err error) {
+func (n *namedDatabases) copyForPeer(ctx context.Context, e *Engine) (_ *snapshot.Image, err error) {
 	e.connecting.RLock()
 	defer e.connecting.RUnlock()
 	ctx, cancel := e.within(ctx)
@@ -37,11 +41,11 @@ func (e *Engine) copyForPeer(ctx context.Context) (_ *snapshot.Image, err error)
 	if err := cmp.Or(context.Cause(ctx), e.Quarantined(), e.Damage()); err != nil {
 		return nil, err
 	}
-	s, g, before := e.set, e.generation.Load(), e.committed.Load()
-	f, err := s.hold(s.files(), e.id)
+	g, before := e.generation.Load(), e.State()
+	f, err := files.HoldFile(n.set.files(), e.id)
 	if err == nil {
-		defer func() { err = errors.Join(err, f.close()) }()
-		err = e.expected.checkAgainst(*g, &f.state, before)
+		defer func() { err = errors.Join(err, f.Close()) }()
+		err = e.expected.checkAgainst(*g, &f.State, before)
 	}
 	switch {
 	case g != e.generation.Load():
@@ -49,29 +53,19 @@ func (e *Engine) copyForPeer(ctx context.Context) (_ *snapshot.Image, err error)
 	case err != nil:
 		return nil, e.contain(err)
 	}
-	if err := cmp.Or(e.roomFor(f.bytes+f.state.upload.Have), checkPages(ctx, f.conn)); err != nil {
+	if err := e.disk.RoomFor(f.Bytes + f.State.Upload.Have); err != nil {
+		return nil, err
+	}
+	if err := files.CheckPages(ctx, f.Conn); err != nil {
 		e.noteDamage(g, err)
 		return nil, err
 	}
-	return snapshot.Compose(ctx, e.config.SnapshotDir, e.Cluster(), f.state.base, func(to io.Writer) error {
-		if err := f.writeCopy(to); err != nil || g == e.generation.Load() {
+	return snapshot.Compose(ctx, e.config.SnapshotDir, e.Cluster(), f.State.Base, func(to io.Writer) error {
+		if err := f.WriteCopy(to); err != nil || g == e.generation.Load() {
 			return err
 		}
 		return errReplaced // a restore has written to the upload
 	})
-}
-
-// writeCopy writes the copy of the database.
-func (f *heldFile) writeCopy(to io.Writer) error {
-	w := &imageWriter{to: to}
-	if err := snapshot.WritePages(f.conn, w); err != nil || f.upload == nil {
-		return err
-	}
-	if err := w.padTo(snapshot.Behind(w.offset)); err != nil {
-		return err
-	}
-	_, err := io.CopyN(w, f.upload, f.state.upload.Have)
-	return err
 }
 
 // IncomingCopy is a file that receives the copy of a named database.
@@ -83,10 +77,10 @@ type IncomingCopy struct {
 
 // ReceiveCopy creates the file for a copy with a size. The caller must close the result.
 func (s *Set) ReceiveCopy(bytes int64) (*IncomingCopy, error) {
-	if err := s.root.checkRoom(s.root.config.Dir, "copy", bytes); err != nil {
+	if err := s.root.disk.CheckRoom("copy", bytes); err != nil {
 		return nil, err
 	}
-	file, err := os.CreateTemp(s.root.tempDir(), spoolPattern)
+	file, err := s.root.disk.CreateTemp()
 	if err != nil {
 		return nil, err
 	}
@@ -99,20 +93,20 @@ func (in *IncomingCopy) Close() error {
 	if errors.Is(err, os.ErrClosed) {
 		err = nil
 	}
-	return errors.Join(err, removeIfExists(in.file.Name()))
+	return errors.Join(err, files.RemoveIfExists(in.file.Name()))
 }
 
 // moveTo makes the complete copy the files of a generation, which is not the current one yet.
-func (in *IncomingCopy) moveTo(g generation) error {
+func (in *IncomingCopy) moveTo(g files.Generation) error {
 	info, err := os.Stat(in.file.Name())
 	if err == nil {
-		err = errors.Join(removeTree(g.path()), removeTree(g.upload().path()), g.begin())
+		err = errors.Join(files.RemoveTree(g.Path()), files.RemoveTree(g.Upload().Path()), g.Begin())
 	}
 	if err == nil {
-		err = os.Rename(in.file.Name(), g.file())
+		err = os.Rename(in.file.Name(), g.File())
 	}
 	if err == nil {
-		_, err = splitUpload(g, info.Size())
+		_, err = files.SplitUpload(g, info.Size())
 	}
 	return err
 }
@@ -121,70 +115,72 @@ func (in *IncomingCopy) finish() error {
 	return errors.Join(in.Flush(), in.file.Sync(), in.file.Close())
 }
 
-// Install makes the complete copy the file of a damaged database. The node must have applied the entries that the copy has. The
-// database then has an outage until Repair has executed the later ones.
+// Install makes the complete copy the file of a damaged database. The node must have applied the entries that the copy
+// has. The database then has an outage until Repair has executed the later ones.
 func (in *IncomingCopy) Install(ctx context.Context, id DatabaseID) error {
 	s := in.set
 	e, err := s.Load(id)
-	if err = errors.Join(err, in.finish()); err != nil {
+	err = errors.Join(err, in.finish())
+	if err != nil {
 		return err
 	}
-	if err := s.halt(ctx); err != nil {
+	if err := s.applier.halt(ctx); err != nil {
 		return err
 	}
 	defer s.applying.release()
 	damage := s.DamageOf(id)
-	if err := cmp.Or(context.Cause(e.lifetime.Load()), s.Quarantined()); err != nil || damage == nil || s.engine(id) != e {
+	err = cmp.Or(context.Cause(e.lifetime.Load()), s.Quarantined())
+	if err != nil || damage == nil || s.engine(id) != e {
 		return err
 	}
 	s.beginOutage(id, damage)
-	g := e.generation.Load().next()
+	g := e.generation.Load().Next()
 	if err := in.moveTo(g); err != nil {
 		return err
 	}
 	file, err := e.stateOf(g)
 	if err == nil {
-		_, err = s.checkPlace(id, g, file)
+		_, err = s.named.checkPlace(id, g, file)
 	}
-	if err == nil && file.base.Applied.Index > s.Applied() {
-		err = fmt.Errorf("the copy has entry %d, which this node has not reached", file.base.Applied.Index)
+	if err == nil && file.Base.Applied.Index > s.Applied() {
+		err = fmt.Errorf("the copy has entry %d, which this node has not reached", file.Base.Applied.Index)
 	}
 	if err != nil {
-		return errors.Join(err, removeTree(g.path()), removeTree(g.upload().path()))
+		return errors.Join(err, files.RemoveTree(g.Path()), files.RemoveTree(g.Upload().Path()))
 	}
 	return e.replaceFile(g, file)
 }
 
 // replaceFile makes a complete generation the current one of a named database.
-func (e *Engine) replaceFile(g generation, file *state) error {
-	e.evict()
-	defer e.applying.Unlock()
-	if err := g.commit(wal.OS()); err != nil {
+func (e *Engine) replaceFile(g files.Generation, file *system.State) error {
+	h := e.txns.Lock(txn.End)
+	defer h.Unlock()
+	if err := g.Commit(wal.OS()); err != nil {
 		return err
 	}
-	e.switchTo(g, file)
+	e.switchTo(h, g, file)
 	return nil
 }
 
 // carry copies the file of a database to the family of a snapshot that lacks it. It may be the only intact one.
-func (s *Set) carry(id DatabaseID, to generation) (err error) {
-	f, err := s.hold(s.files(), id)
+func (n *namedDatabases) carry(id DatabaseID, to files.Generation) (err error) {
+	f, err := files.HoldFile(n.set.files(), id)
 	if Damaged(err) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, f.close()) }()
-	in, err := s.ReceiveCopy(f.bytes + f.state.upload.Have)
+	defer func() { err = errors.Join(err, f.Close()) }()
+	in, err := n.set.ReceiveCopy(f.Bytes + f.State.Upload.Have)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, in.Close()) }()
-	if err := errors.Join(f.writeCopy(in), in.finish()); err != nil {
+	if err := errors.Join(f.WriteCopy(in), in.finish()); err != nil {
 		return err
 	}
 	if err := in.moveTo(to); err != nil {
 		return err
 	}
-	return to.commit(wal.OS())
+	return to.Commit(wal.OS())
 }

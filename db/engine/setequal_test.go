@@ -16,6 +16,8 @@ import (
 
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -53,7 +55,7 @@ func scriptsOnly(from *log) *log {
 	l := beginWorkload(from.t)
 	l.command(&commandpb.Command{Body: &commandpb.Command_LimitDatabase{LimitDatabase: new(commandpb.LimitDatabase)}})
 	for _, entry := range from.entries {
-		if d, err := decodeEntry(entry); err != nil || d.command.GetScript() != nil && !readsInternal.Match(entry.Data) {
+		if d, err := model.DecodeEntry(entry); err != nil || d.Command.GetScript() != nil && !readsInternal.Match(entry.Data) {
 			l.add(entry.Kind, entry.Data)
 		}
 	}
@@ -101,9 +103,9 @@ func TestEqualDatabases(t *testing.T) {
 
 // layoutsOf describes the use of every page of each database.
 func layoutsOf(t testing.TB, s *Set) (layouts []string) {
-	noError(t, s.eachFile(func(f *heldFile) error {
+	noError(t, s.eachFile(func(f *files.HeldFile) error {
 		const sql = "SELECT group_concat(concat_ws(' ', pageno, name, path, ncell, payload) ORDER BY pageno) FROM dbstat"
-		some, err := queryAll(f.conn, sql, func(stmt *sqlite.Stmt) string { return stmt.ColumnText(0) })
+		some, err := model.QueryAll(f.Conn, sql, func(stmt *sqlite.Stmt) string { return stmt.ColumnText(0) })
 		layouts = append(layouts, some...)
 		return err
 	}))
@@ -171,7 +173,7 @@ func powerFailure(t testing.TB, s *Set, random *rand.Rand, synced map[string]int
 // awaitRemoval waits until the files of a dropped database are deleted, which happens in the background.
 func awaitRemoval(s *Set, id DatabaseID) {
 	for {
-		if _, err := os.Stat(s.files().first(id).dir); err != nil {
+		if _, err := os.Stat(s.files().First(id).Dir); err != nil {
 			return
 		}
 		time.Sleep(time.Millisecond)
@@ -291,7 +293,7 @@ func TestSnapshotOfChangingDatabases(t *testing.T) {
 	}
 	c.write(100)
 	c.mustSet(s)
-	noError(t, s.halt(t.Context()))
+	noError(t, s.applier.halt(t.Context()))
 	held := s.beginCut(t.Context(), DefaultID)
 	s.applying.release()
 	at := s.Applied()
@@ -308,7 +310,7 @@ func TestSnapshotOfChangingDatabases(t *testing.T) {
 	noError(t, errors.Join(held.writeImage(&image), held.close()))
 
 	other := openSet(t, Config{})
-	noError(t, other.Restore(raft.SnapshotMeta{Base: held.ledger.base, Size: int64(image.Len())}, bytes.NewReader(image.Bytes())))
+	noError(t, other.Restore(raft.SnapshotMeta{Base: held.position.Base, Size: int64(image.Len())}, bytes.NewReader(image.Bytes())))
 	if want, _ := s.ChainAt(at); other.Chain() != want {
 		t.Fatalf("the snapshot has the chain %v, want %v", other.Chain(), want)
 	}
@@ -374,7 +376,7 @@ func TestVerifyCoversDatabases(t *testing.T) {
 	c.write(20)
 	c.mustSet(s)
 	c.mustSet(other)
-	conn, err := engineOf(t, other, c.ids[2]).generation.Load().open(sqlite.CheckpointOptions())
+	conn, err := engineOf(t, other, c.ids[2]).generation.Load().Open(sqlite.CheckpointOptions())
 	noError(t, err)
 	noError(t, errors.Join(conn.Exec("update t set v = -v"), conn.Close()))
 	id := c.verifySet()
@@ -384,42 +386,14 @@ func TestVerifyCoversDatabases(t *testing.T) {
 	}
 }
 
-// The parts of any image that is accepted lie within it, one after the other.
-func FuzzImage(f *testing.F) {
-	l := &ledger{marks: map[DatabaseID]Chain{DefaultID: {3, 1}, 2: {2, 7}}}
-	m, err := l.message()
-	noError(f, err)
-	m.Databases[0].Bytes, m.Databases[1].Bytes, m.Databases[1].UploadBytes = 4096, 4096, 1
-	b, err := encodePosition(m)
-	noError(f, err)
-	f.Add(b[:len(b)-4], uint8(3))
-	f.Fuzz(func(t *testing.T, message []byte, slots uint8) {
-		image := imageEndingWith(message, int(slots%8)*leastSlot)
-		l, parts, err := readImage(bytes.NewReader(image), int64(len(image)))
-		if err != nil {
-			return
-		}
-		end := int64(0)
-		for _, p := range parts {
-			if _, known := l.marks[p.id]; !known || p.offset < end || p.size <= 0 {
-				t.Fatalf("the parts are %v", parts)
-			}
-			end = p.offset + p.size
-		}
-		if end > int64(len(image)) || parts[0].id != DefaultID {
-			t.Fatalf("an image of %d bytes has the parts %v", len(image), parts)
-		}
-	})
-}
-
 // A database is created although default has committed its entry and has failed before it could read its new catalog.
 func TestCreationAfterFailure(t *testing.T) {
 	t.Parallel()
 	s, l, _, _ := twoDatabases(t, Config{})
-	id, before := l.create("c"), s.root.committed.Load()
-	entry, err := decodeEntry(l.entries[id-1])
-	noError(t, errors.Join(err, s.applyGroup([]decodedEntry{entry})))
-	s.root.abandon()
+	id, before := l.create("c"), s.root.State()
+	entry, err := model.DecodeEntry(l.entries[id-1])
+	noError(t, errors.Join(err, s.applier.applyGroup([]model.Entry{entry})))
+	abandon(s.root)
 	s.root.committed.Store(before)
 	l.in(id, "create table t(v)")
 	l.changeSetting(SettingMaxRows, "1000")

@@ -3,10 +3,8 @@ package engine
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"log/slog"
 	"path/filepath"
 	"testing"
@@ -133,10 +131,4 @@ func partIn(id DatabaseID, file []byte, from, to int) *commandpb.Command {
 
 func restoreIn(id DatabaseID, first raft.Index) *commandpb.Command {
 	return &commandpb.Command{Database: uint64(id), Body: &commandpb.Command_Restore{Restore: &commandpb.Restore{First: uint64(first)}}}
-}
-
-// imageEndingWith returns so many zeros, followed by a message with the right checksum and length.
-func imageEndingWith(message []byte, zeros int) []byte {
-	image := binary.LittleEndian.AppendUint32(append(make([]byte, zeros), message...), crc32.Checksum(message, castagnoli))
-	return binary.LittleEndian.AppendUint32(image, uint32(len(message)+crc32.Size))
 }

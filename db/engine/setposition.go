@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -16,34 +17,34 @@ const syncInterval = 10 * time.Second
 var ErrReplaying = errors.New("this node is applying its log again after a crash: try again later")
 
 // now returns the position of the node.
-func (s *Set) now() position {
-	single := s.root.committed.Load() // first, because it is the position only until a ledger is published
+func (s *Set) now() files.Position {
+	single := s.root.State() // first, because it is the position only until one is published
 	if p := s.published.Load(); p != nil {
 		return *p
 	}
-	return single.position()
+	return files.PositionOf(single)
 }
 
 // Applied returns the index up to which all entries are applied.
-func (s *Set) Applied() raft.Index { return s.now().base.Applied.Index }
+func (s *Set) Applied() raft.Index { return s.now().Base.Applied.Index }
 
 // AppliedTerm returns the term of that entry.
-func (s *Set) AppliedTerm() raft.Term { return s.now().base.Applied.Term }
+func (s *Set) AppliedTerm() raft.Term { return s.now().Base.Applied.Term }
 
 // LastTime returns the time of the cluster after that entry, in Unix nanoseconds.
-func (s *Set) LastTime() int64 { return s.now().time }
+func (s *Set) LastTime() int64 { return s.now().Time }
 
 // Age returns the age of the cluster after that entry.
-func (s *Set) Age() int64 { return s.now().age }
+func (s *Set) Age() int64 { return s.now().Age }
 
-// Chain returns the result chain of the node, which is the sum of those of its databases. While a replay skips entries that a
-// file already has, it returns an earlier one or zero.
-func (s *Set) Chain() Chain { return s.now().chain }
+// Chain returns the result chain of the node, which is the sum of those of its databases. While a replay skips entries
+// that a file already has, it returns an earlier one or zero.
+func (s *Set) Chain() Chain { return s.now().Chain }
 
 // Replaying reports whether Chain is behind Applied.
 func (s *Set) Replaying() bool {
 	p := s.now()
-	return p.chain.Index != p.base.Applied.Index
+	return p.Chain.Index != p.Base.Applied.Index
 }
 
 // ChainAt returns the result chain of the node after an earlier entry, see Engine.ChainAt.
@@ -52,29 +53,29 @@ func (s *Set) ChainAt(index raft.Index) (Chain, bool) {
 		return current, true
 	}
 	s.mu.Lock()
-	hash, kept := s.history.lookup(index)
+	hash, kept := s.history.Lookup(index)
 	s.mu.Unlock()
 	if kept {
-		return Chain{index, hash}, true
+		return Chain{Index: index, Hash: hash}, true
 	}
 	return s.root.earlierChain(index)
 }
 
-// copyLedger returns a copy of the ledger, or nil if there is none.
-func (s *Set) copyLedger() *ledger {
+// copyPosition returns a copy of the position, or nil if there is none.
+func (s *Set) copyPosition() *files.SetPosition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ledger == nil {
+	if s.position == nil {
 		return nil
 	}
-	return s.ledger.clone()
+	return s.position.Clone()
 }
 
 // Newest returns the newest entry that the node or any of its files has applied. It opens all files.
 func (s *Set) Newest() (raft.EntryID, error) {
-	newest := s.now().base.Applied
-	err := s.eachFile(func(f *heldFile) error {
-		if applied := f.state.base.Applied; applied.Index > newest.Index {
+	newest := s.now().Base.Applied
+	err := s.eachFile(func(f *files.HeldFile) error {
+		if applied := f.State.Base.Applied; applied.Index > newest.Index {
 			newest = applied
 		}
 		return nil
@@ -85,8 +86,8 @@ func (s *Set) Newest() (raft.EntryID, error) {
 // Durable makes the applied entries of all databases durable and returns their end, see Engine.Durable.
 func (s *Set) Durable() (raft.Base, error) {
 	for !s.closed.Load() {
-		if base, err := s.sync(); base != nil || err != nil {
-			return *base, err
+		if base, isStored, err := s.syncer.sync(); isStored || err != nil {
+			return base, err
 		}
 		if base, err := s.root.Durable(); err != nil || s.published.Load() == nil {
 			return base, err
@@ -95,41 +96,52 @@ func (s *Set) Durable() (raft.Base, error) {
 	return raft.Base{}, ErrClosed
 }
 
-// sync makes the ledger durable and returns its position, or nil if there is no ledger. It does not wait for entries or transactions.
-func (s *Set) sync() (*raft.Base, error) {
-	s.syncing.acquire()
-	defer s.syncing.release()
-	l := s.copyLedger()
-	if l == nil {
-		return nil, nil
-	}
-	if l.base.Applied != s.durable.Applied {
-		if err := s.store(l); err != nil {
-			return new(raft.Base), fmt.Errorf("making the applied entries durable: %w", err)
-		}
-		s.durable = l.base
-	}
-	return &l.base, nil
+// syncer makes the position of a Set durable.
+type syncer struct {
+	set *Set
+	// durable is the stored position. It is guarded by Set.syncing.
+	durable raft.Base
 }
 
-// store syncs the files that have changed since the last call, and then stores a ledger.
-func (s *Set) store(l *ledger) error {
-	files := s.root.config.Files
-	for id, mark := range l.marks {
+// sync makes the position durable and returns it. isStored is false if default has no catalog. sync does not wait for
+// entries or transactions.
+func (y *syncer) sync() (_ raft.Base, isStored bool, _ error) {
+	s := y.set
+	s.syncing.acquire()
+	defer s.syncing.release()
+	l := s.copyPosition()
+	if l == nil {
+		return raft.Base{}, false, nil
+	}
+	if l.Base.Applied != y.durable.Applied {
+		if err := s.syncer.store(l); err != nil {
+			return raft.Base{}, false, fmt.Errorf("making the applied entries durable: %w", err)
+		}
+		y.durable = l.Base
+	}
+	return l.Base, true, nil
+}
+
+// store syncs the files that have changed since the last call, and then stores a position.
+func (y *syncer) store(l *files.SetPosition) error {
+	s := y.set
+	for id, chain := range l.Chains {
 		e := s.engine(id)
-		if e == nil || mark.Index <= s.durable.Applied.Index {
+		if e == nil || chain.Index <= y.durable.Applied.Index {
 			continue
 		}
-		// All commits are in the write-ahead log or were synced by a checkpoint, which SQLite runs before it removes the log.
-		if err := syncFile(files, e.file()+"-wal"); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		// All commits are in the write-ahead log or were synced by a checkpoint, which SQLite runs before it removes
+		// the log.
+		if err := files.SyncFile(s.root.config.Files, e.file()+"-wal"); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return s.files().writeLedger(files, l)
+	return s.files().WritePosition(s.root.config.Files, l)
 }
 
-// keepDurable syncs the ledger syncInterval after it has advanced, until the Set is closed.
-func (s *Set) keepDurable() {
+// keepDurable syncs the position syncInterval after it has advanced, until the Set is closed.
+func (y *syncer) keepDurable() {
+	s := y.set
 	for {
 		select {
 		case <-s.advanced:
@@ -141,7 +153,7 @@ func (s *Set) keepDurable() {
 		case <-s.stop:
 			return
 		}
-		if _, err := s.sync(); err != nil {
+		if _, _, err := y.sync(); err != nil {
 			s.root.log.Warn("after a crash this node would apply more entries again", "err", err)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -19,7 +19,7 @@ func (s *Set) SizeOf(id DatabaseID) int64 {
 
 // Size returns the size of the files of all databases in bytes.
 func (s *Set) Size() (bytes int64) {
-	for _, d := range s.catalog.Load().all {
+	for _, d := range s.catalog.Load().All {
 		bytes += s.SizeOf(d.ID)
 	}
 	return bytes
@@ -53,12 +53,12 @@ func (s *Set) Suspend(why error) (resume func()) {
 	return resume
 }
 
-// DropRows makes room for a snapshot, see Engine.DropRows. It also deletes the files of the named databases. They may have entries
-// after through, which the log keeps until the position has reached them.
+// DropRows makes room for a snapshot, see Engine.DropRows. It also deletes the files of the named databases. They may
+// have entries after through, which the log keeps until the position has reached them.
 func (s *Set) DropRows(through raft.Index, why error, note func(generation string) error) error {
 	s.applying.acquire()
 	defer s.applying.release()
-	if s.ledger == nil {
+	if s.position == nil {
 		return s.root.DropRows(through, why, note)
 	}
 	if applied := s.Applied(); applied > through {
@@ -71,24 +71,11 @@ func (s *Set) DropRows(through raft.Index, why error, note func(generation strin
 	s.loading.acquire()
 	defer s.loading.release()
 	for _, e := range s.loaded() { // an open file keeps its space
-		err = errors.Join(err, e.disconnect(errRowsDropped))
+		err = errors.Join(err, s.open.disconnect(e, errRowsDropped))
 	}
-	for _, id := range s.ledger.ids()[1:] {
-		err = errors.Join(err, removeTree(s.files().first(id).dir))
+	for _, id := range s.position.IDs()[1:] {
+		err = errors.Join(err, files.RemoveTree(s.files().First(id).Dir))
 		s.open.setSize(id, 0)
 	}
 	return err
-}
-
-// disconnect closes all connections of a named database without a checkpoint. cause must match ErrSwitched.
-func (e *Engine) disconnect(cause error) error {
-	e.evict()
-	defer e.applying.Unlock()
-	return e.alone(cause, func() (err error) {
-		if e.writer != nil {
-			err = e.writer.conn.Config(sqlite.ConfigNoCheckpointOnClose, true)
-		}
-		e.closeFiles()
-		return err
-	})
 }

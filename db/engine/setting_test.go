@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 // The setting for foreign keys holds from the entry after Bootstrap on, whatever the batch, and the PRAGMA that equals
@@ -21,7 +22,7 @@ func TestForeignKeySetting(t *testing.T) {
 		l.script("insert into c values(1)")
 		l.script("pragma foreign_keys=" + value)
 		results := l.apply(e)
-		if failed := results[2].Extended == codeForeignKey; failed != (value == "on") || results[3].Err != nil {
+		if failed := results[2].Extended == model.CodeForeignKey; failed != (value == "on") || results[3].Err != nil {
 			t.Errorf("%s: the violation gave %v, the pragma %v", value, results[2].Err, results[3].Err)
 		}
 		if got := rowsOf(t, e, "pragma foreign_keys"); (got == "1") != (value == "on") {
@@ -111,7 +112,7 @@ func TestChangeSettings(t *testing.T) {
 		}
 		again := openEngine(t, Config{Dir: e.config.Dir})
 		s := again.Settings()
-		if s[SettingForeignKeys] != "on" || s[SettingMaxRows] != settingDefaults[SettingMaxRows] || s[SettingMaxValue] != "2097152" || len(s) != len(settingDefaults) {
+		if s[SettingForeignKeys] != "on" || s[SettingMaxRows] != model.SettingDefaults[SettingMaxRows] || s[SettingMaxValue] != "2097152" || len(s) != len(model.SettingDefaults) {
 			t.Errorf("settings %v", s)
 		}
 	}
@@ -175,7 +176,7 @@ func TestMendingOldViolations(t *testing.T) {
 				t.Fatalf("batch size %d: %v", size, err)
 			}
 			for i, one := range results {
-				if r := one.(*Result); (r.Extended == codeForeignKey) != want[applied+i] {
+				if r := one.(*Result); (r.Extended == model.CodeForeignKey) != want[applied+i] {
 					t.Errorf("batch size %d, entry %d: %v", size, r.Index, r.Err)
 				}
 			}

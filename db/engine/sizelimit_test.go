@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -28,7 +30,7 @@ func plainInt(t *testing.T, e *Engine, sql string) int64 {
 	t.Helper()
 	conn, err := sqlite.Open(e.file(), sqlite.Options{ReadOnly: true})
 	noError(t, err)
-	n, err := queryInt(conn, sql)
+	n, err := model.QueryInt(conn, sql)
 	noError(t, errors.Join(err, conn.Close()))
 	return n
 }
@@ -70,7 +72,7 @@ func TestShownSizeIsContent(t *testing.T) {
 	}
 	l.in(b, "insert into t values(zeroblob(50000))")
 	l.mustSet(s)
-	engineOf(t, s, b).rest()
+	s.open.closeIfIdle(engineOf(t, s, b))
 	if _, isKnown := engineOf(t, s, b).knownSize(); !isKnown {
 		t.Error("a database must be opened again for its size")
 	}
@@ -97,7 +99,7 @@ func TestStoredResultsAreBounded(t *testing.T) {
 	failed, e := l.applySet(s), engineOf(t, s, a)
 	for key := range byte(40) {
 		l.keyed(a, key, claim)
-		if l.mustSet(s); plainInt(t, e, results) > 2<<20+40*shortResultBytes {
+		if l.mustSet(s); plainInt(t, e, results) > 2<<20+40*system.ShortResultBytes {
 			t.Fatalf("%d results have %d bytes", key+1, plainInt(t, e, results))
 		}
 	}
@@ -249,7 +251,7 @@ func TestEqualAtSizeLimit(t *testing.T) {
 
 func TestSettingsInBytes(t *testing.T) {
 	t.Parallel()
-	for name := range settingDefaults {
+	for name := range model.SettingDefaults {
 		got, err := SettingsInBytes(map[string]string{name: "1.5GB"})
 		if want := map[bool]string{true: "1610612736", false: "1.5GB"}[strings.HasSuffix(name, "_bytes")]; err != nil || got[name] != want {
 			t.Errorf("%s is %q, %v; want %q", name, got[name], err, want)

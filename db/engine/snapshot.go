@@ -8,6 +8,11 @@ import (
 	"io"
 	"os"
 
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
@@ -26,28 +31,34 @@ func (e *Engine) Snapshot() (raft.SnapshotReader, error) {
 	if err := cmp.Or(e.Quarantined(), e.Damage()); err != nil {
 		return nil, err
 	}
-	g, s := e.generation.Load(), new(state)
-	conn, err := g.open(e.reserved(sqlite.CheckpointOptions()))
+	g, s := e.generation.Load(), new(system.State)
+	conn, err := g.Open(e.reserved(sqlite.CheckpointOptions()))
 	if err != nil {
 		return nil, fmt.Errorf("opening the database for a snapshot: %w", err)
 	}
 	image, err := snapshot.Take(e.lifetime.Load(), conn, e.config.SnapshotDir, e.Cluster(), func() (raft.Base, error) {
-		size, err := databaseSize(conn)
-		if err = errors.Join(err, e.roomFor(size), s.loadMeta(conn), s.loadUpload(conn)); s.hasCatalog() {
+		size, err := model.DatabaseSize(conn)
+		err = errors.Join(err, e.disk.RoomFor(size), s.LoadMeta(conn), s.LoadUpload(conn))
+		if s.HasCatalog() {
 			err = errNeedsSet
 		}
-		return s.base, err
+		return s.Base, err
 	})
-	if err == nil && s.upload.First != 0 {
-		err = e.appendUpload(image, g, s.upload)
+	if err == nil && s.Upload.First != 0 {
+		err = e.appendUpload(image, g, s.Upload)
 	}
-	if err := errors.Join(err, conn.Close()); err != nil {
-		if image != nil {
-			err = errors.Join(err, image.Close())
-		}
-		return nil, err
+	return finishImage(image, errors.Join(err, conn.Close()))
+}
+
+// finishImage returns an image, or closes it and returns the error of its creation.
+func finishImage(image *snapshot.Image, err error) (raft.SnapshotReader, error) {
+	if err == nil {
+		return image, nil
 	}
-	return image, nil
+	if image != nil {
+		err = errors.Join(err, image.Close())
+	}
+	return nil, err
 }
 
 // Gather adds pages of the current database to a snapshot that is being received, so that they need not be transferred
@@ -61,58 +72,40 @@ func (e *Engine) Gather(ctx context.Context, in *snapshot.Incoming) error {
 	}
 	ctx, cancel := e.within(ctx)
 	defer cancel()
-	conn, err := e.generation.Load().open(e.reserved(sqlite.CheckpointOptions()))
+	conn, err := e.generation.Load().Open(e.reserved(sqlite.CheckpointOptions()))
 	if err != nil {
 		return fmt.Errorf("opening the database to complete a snapshot: %w", err)
 	}
 	return errors.Join(in.Gather(ctx, conn), conn.Close())
 }
 
-// mover is content that can be renamed instead of copied, for example a *snapshot.Incoming.
-type mover interface{ MoveTo(path string) error }
-
 // Restore implements raft.Snapshotter. The content becomes a new generation, which is checked and synced before it
 // becomes the current one. After a crash, either the old or the new generation is the current one. Running reads
 // continue in the old generation, whose files are deleted after the last of them. The result chains of earlier indexes
 // are discarded, and a quarantine ends.
 func (e *Engine) Restore(meta raft.SnapshotMeta, content io.ReaderAt) error {
-	e.evict()
-	defer e.applying.Unlock()
+	h := e.txns.Lock(txn.End)
+	defer h.Unlock()
 	if e.closed.Load() {
 		return ErrClosed
 	}
-	next := e.generation.Load().next()
-	var installed *state
-	err := next.receive(meta.Size, content)
+	next := e.generation.Load().Next()
+	var installed *system.State
+	err := next.Receive(meta.Size, content)
 	if err == nil {
 		installed, err = e.installSingle(next, meta)
 	}
 	if err != nil {
-		return next.abandonSnapshot(meta, err)
+		return next.AbandonSnapshot(meta, err)
 	}
-	e.use(next, installed)
+	e.switchTo(h, next, installed)
+	e.resume()
 	return nil
 }
 
-// receive makes the content of a snapshot the file of the generation.
-func (g generation) receive(size int64, content io.ReaderAt) error {
-	if err := os.RemoveAll(g.path()); err != nil {
-		return err
-	}
-	if err := g.begin(); err != nil {
-		return err
-	}
-	return writeContent(g.file(), size, content)
-}
-
-// abandonSnapshot removes the generation of a snapshot that cannot be installed, and returns the error.
-func (g generation) abandonSnapshot(meta raft.SnapshotMeta, why error) error {
-	return errors.Join(fmt.Errorf("installing a snapshot of %v: %w", meta.Applied, why), os.RemoveAll(g.path()), os.RemoveAll(g.upload().path()))
-}
-
 // installSingle checks a received snapshot of one database, and makes its generation the current one for the next Open.
-func (e *Engine) installSingle(g generation, meta raft.SnapshotMeta) (*state, error) {
-	uploaded, err := splitUpload(g, meta.Size)
+func (e *Engine) installSingle(g files.Generation, meta raft.SnapshotMeta) (*system.State, error) {
+	uploaded, err := files.SplitUpload(g, meta.Size)
 	if err != nil {
 		return nil, fmt.Errorf("extracting the file of a restore from the snapshot: %w", err)
 	}
@@ -120,85 +113,61 @@ func (e *Engine) installSingle(g generation, meta raft.SnapshotMeta) (*state, er
 	switch {
 	case err != nil:
 		return nil, err
-	case s.hasCatalog():
+	case s.HasCatalog():
 		return nil, errNeedsSet
-	case s.base.Applied != meta.Applied || s.base.ConfigurationIndex != meta.ConfigurationIndex:
-		return nil, fmt.Errorf("the content ends at %v with configuration %d, and the snapshot is of %v with configuration %d",
-			s.base.Applied, s.base.ConfigurationIndex, meta.Applied, meta.ConfigurationIndex)
-	case uploaded != s.upload.Have:
-		return nil, fmt.Errorf("the snapshot has %d bytes of the file of a restore instead of %d", uploaded, s.upload.Have)
+	case s.Base.Applied != meta.Applied || s.Base.ConfigurationIndex != meta.ConfigurationIndex:
+		return nil, fmt.Errorf("the content ends at %v with configuration %d, and the snapshot is of %v with "+
+			"configuration %d", s.Base.Applied, s.Base.ConfigurationIndex, meta.Applied, meta.ConfigurationIndex)
+	case uploaded != s.Upload.Have:
+		return nil, fmt.Errorf("the snapshot has %d bytes of the file of a restore instead of %d",
+			uploaded, s.Upload.Have)
 	}
-	return s, g.commit(wal.OS())
-}
-
-func writeContent(path string, size int64, content io.ReaderAt) error {
-	if m, ok := content.(mover); ok {
-		return m.MoveTo(path)
-	}
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	n, err := io.Copy(file, io.NewSectionReader(content, 0, size))
-	if err == nil && n != size {
-		err = fmt.Errorf("the content ends at %d of %d bytes", n, size)
-	}
-	return errors.Join(err, file.Close())
+	return s, g.Commit(wal.OS())
 }
 
 // validate returns the state of a received database, or an error if it is not a database of this cluster.
-func (e *Engine) validate(g generation) (*state, error) {
-	stored, err := e.config.storedMeta(g.file())
+func (e *Engine) validate(g files.Generation) (*system.State, error) {
+	stored, err := e.config.storedMeta(g.File())
 	if err != nil {
 		return nil, err
 	}
-	if g.version, err = e.config.version(stored.execution); err != nil {
+	g.Version, err = e.config.version(stored.Execution)
+	if err != nil {
 		return nil, err
 	}
 	s, err := e.stateOf(g)
-	if own := e.Cluster(); err == nil && own != [16]byte{} && s.cluster != own {
-		return nil, fmt.Errorf("the content is of cluster %x, and this is cluster %x", s.cluster, own)
+	if own := e.Cluster(); err == nil && own != [16]byte{} && s.Cluster != own {
+		return nil, fmt.Errorf("the content is of cluster %x, and this is cluster %x", s.Cluster, own)
 	}
 	return s, err
 }
 
 // stateOf reads the state of a generation that is not in use.
-func (e *Engine) stateOf(g generation) (*state, error) {
+func (e *Engine) stateOf(g files.Generation) (*system.State, error) {
 	w, err := e.openWriter(g, false)
 	if err != nil {
 		return nil, err
 	}
-	s := w.state
-	return &s, w.close()
+	s := w.State
+	return &s, w.Close()
 }
 
-// use switches to a complete generation, which ends a quarantine and a suspension.
-func (e *Engine) use(next generation, installed *state) {
-	e.switchTo(next, installed)
-	e.resume()
-}
-
-// switchTo switches to a generation that is already the current one for the next Open. It cannot fail. The next Apply opens
-// the writer.
-func (e *Engine) switchTo(next generation, installed *state) {
+// switchTo switches to a generation that is already the current one for the next Open. It cannot fail. The next Apply
+// opens the writer.
+func (e *Engine) switchTo(h *txn.Hold, next files.Generation, installed *system.State) {
 	// Reads of the old file may continue with another version.
-	next.version, _ = e.config.version(installed.execution) // validate has returned the error
+	next.Version, _ = e.config.version(installed.Execution) // validate has returned the error
 	e.expected.switches.Add(1)
 	old := e.generation.Swap(&next)
-	if e.writer != nil {
-		e.abandon()
-	}
+	h.Abandon()
 	e.chains.Lock()
-	e.history = chainHistory{}
+	e.history = model.ChainHistory{}
 	e.chains.Unlock()
 	e.publish(installed, nil)
 	e.expected.switches.Add(1)
-	e.readers.renew()
-	removeOthers := func() error { return next.removeOthers(installed.upload) }
-	for _, leave := range []func() error{e.checkpointer.disconnect, e.classifier.abandon, removeOthers} {
-		if err := leave(); err != nil {
-			e.log.Warn("closing the database that a snapshot has replaced", "file", old.file(), "err", err)
-		}
+	e.reads.Renew()
+	if err := errors.Join(e.checkpointer.Disconnect(), next.RemoveOthers(installed.Upload)); err != nil {
+		e.log.Warn("closing the database that a snapshot has replaced", "file", old.File(), "err", err)
 	}
 }
 
@@ -209,32 +178,95 @@ func (e *Engine) switchTo(next generation, installed *state) {
 // It costs one sync of SQLite's write-ahead log, independent of running reads. After an error the durable state is
 // unknown, and the next call opens the database again, as after an error of Apply.
 func (e *Engine) Durable() (raft.Base, error) {
-	e.settle()
-	defer e.applying.Unlock()
-	if err := e.reopen(); err != nil {
+	h := e.txns.Lock(txn.Await)
+	defer h.Unlock()
+	if err := e.reopen(h); err != nil {
 		return raft.Base{}, err
 	}
-	if err := e.writer.sync(); err != nil {
-		e.abandon()
+	if err := h.Writer().Sync(); err != nil {
+		h.Abandon()
 		return raft.Base{}, fmt.Errorf("making the applied entries durable: %w", err)
 	}
-	return e.committed.Load().base, nil
+	return e.State().Base, nil
 }
 
-// sync commits once with synchronous=FULL, which syncs the whole write-ahead log and thereby all earlier commits. A
-// commit without a change writes and syncs nothing. Therefore sync changes a row, and commit restores it.
-func (w *writer) sync() error {
-	if err := w.conn.Exec("PRAGMA synchronous=FULL"); err != nil { // has no effect inside a transaction
+// appendUpload adds the uploaded bytes to a snapshot. They do not change until a Restore replaces the database, which
+// makes the snapshot invalid.
+func (e *Engine) appendUpload(image *snapshot.Image, g *files.Generation, u Upload) error {
+	file, err := os.Open(g.Upload().File())
+	if err != nil {
+		return fmt.Errorf("opening the file of a restore for a snapshot: %w", err)
+	}
+	err = image.Append(e.lifetime.Load(), io.NewSectionReader(file, 0, u.Have), u.Have)
+	if err == nil && e.generation.Load() != g {
+		err = errors.New("the database was replaced while a snapshot of it was made")
+	}
+	return errors.Join(err, file.Close())
+}
+
+// SnapshotSize returns the size in bytes that a snapshot would have now. fits reports whether the disk has space for
+// it.
+func (e *Engine) SnapshotSize() (bytes int64, fits bool, err error) {
+	e.connecting.RLock()
+	defer e.connecting.RUnlock()
+	if e.closed.Load() {
+		return 0, false, ErrClosed
+	}
+	conn, err := e.generation.Load().Open(e.reserved(sqlite.CheckpointOptions()))
+	if err != nil {
+		return 0, false, fmt.Errorf("opening the database to read its size: %w", err)
+	}
+	bytes, err = model.DatabaseSize(conn)
+	bytes += e.Upload().Have
+	return bytes, e.disk.RoomFor(bytes) == nil, errors.Join(err, conn.Close())
+}
+
+const errRowsDropped model.Interruption = "this node replaces its database by a snapshot: connect to another node"
+
+// DropRows makes room for a snapshot. It replaces the database by a generation that has the same position in the log,
+// members, users and settings, but none of the users' tables. That generation is quarantined because of why. DropRows
+// changes nothing if an entry after through is applied, because the caller has checked only that others have the
+// entries up to there.
+//
+// note must durably record that the generation with this name is quarantined. It is called before the generation
+// becomes the current one, so after a crash there is either the whole database or one that is known to lack its rows.
+// The quarantine begins when note has succeeded, even if DropRows then fails.
+func (e *Engine) DropRows(through raft.Index, why error, note func(generation string) error) error {
+	h := e.txns.Lock(txn.End)
+	defer h.Unlock()
+	if err := e.reopen(h); err != nil {
 		return err
 	}
-	if err := w.begin(); err != nil {
-		return err
+	if applied := e.Applied(); applied > through {
+		return fmt.Errorf("this node has meanwhile applied the entries up to %d", applied)
 	}
-	if err := execInternal(w.conn, "UPDATE _rsqld_meta SET entry_time = entry_time + 1"); err != nil {
-		return err
+	next := e.generation.Load().Next()
+	var hollow *system.State
+	err := os.RemoveAll(next.Path())
+	if err == nil {
+		err = e.create(next, func(w *writer.Writer) error {
+			hollow = &w.State
+			if err := w.CopyCluster(h.Writer()); err != nil {
+				return err
+			}
+			return w.EmptyLog(0) // only the database file is synced
+		})
 	}
-	if err := w.commit(); err != nil { // restores the row
-		return err
+	if err == nil {
+		err = note(next.Name())
 	}
-	return w.conn.Exec("PRAGMA synchronous=NORMAL")
+	if err != nil {
+		return errors.Join(fmt.Errorf("creating a database without rows: %w", err), os.RemoveAll(next.Path()))
+	}
+	refusal := fmt.Errorf("%w: %w", ErrQuarantined, why)
+	e.quarantined.Store(&refusal)
+	if err := next.Commit(wal.OS()); err != nil {
+		// The pointer may name next, which the next snapshot would overwrite.
+		return errors.Join(err, e.generation.Load().Commit(wal.OS()))
+	}
+	return e.alone(h, errRowsDropped, func() error { // an open file would keep its space
+		err := h.Writer().KeepLog()
+		e.switchTo(h, next, hollow)
+		return err
+	})
 }

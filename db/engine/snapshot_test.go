@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft/wal"
 	"github.com/rsqld/rsqld/snapshot"
@@ -282,13 +283,13 @@ func TestRestoreCrash(t *testing.T) {
 	// old one that was not removed.
 	g := *target.generation.Load()
 	for step, stage := range map[string]func(Config){
-		"unfinished": func(c Config) { mustWrite(t, filepath.Join(c.Dir, "2", fileName), []byte("half")) },
+		"unfinished": func(c Config) { mustWrite(t, filepath.Join(c.Dir, "2", files.FileName), []byte("half")) },
 		"unnamed": func(c Config) {
 			content := make([]byte, image.Meta().Size)
 			if _, err := image.ReadAt(content, 0); err != nil {
 				t.Fatal(err)
 			}
-			mustWrite(t, filepath.Join(c.Dir, "2", fileName), content)
+			mustWrite(t, filepath.Join(c.Dir, "2", files.FileName), content)
 		},
 	} {
 		config := copyFiles(t, target)
@@ -317,7 +318,7 @@ func TestRestoreCrash(t *testing.T) {
 	if err := target.Close(); err != nil {
 		t.Fatal(err)
 	}
-	mustWrite(t, filepath.Join(g.path(), fileName), []byte("the old one"))
+	mustWrite(t, filepath.Join(g.Path(), files.FileName), []byte("the old one"))
 	e := openEngine(t, Config{Dir: target.config.Dir})
 	if got := rowsOf(t, e, "select a from t"); got != "1" || len(generations(t, e.config.Dir)) != 1 {
 		t.Errorf("after the pointer: rows %s, generations %v", got, generations(t, e.config.Dir))

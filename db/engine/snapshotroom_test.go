@@ -4,6 +4,8 @@ import (
 	"errors"
 	"reflect"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // DropRows frees the space of the rows and keeps the state of the cluster. A kill before its note is written leaves the whole
@@ -19,7 +21,7 @@ func TestDropRows(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer pin.Close()
-	before, why := *e.committed.Load(), errors.New("the disk was full")
+	before, why := *e.State(), errors.New("the disk was full")
 
 	var killed Config
 	var noted string
@@ -32,15 +34,15 @@ func TestDropRows(t *testing.T) {
 	if e.Size() > 200<<10 || e.Generation() != noted {
 		t.Errorf("generation %s has %d bytes, and generation %s was noted", e.Generation(), e.Size(), noted)
 	}
-	restarted := openEngine(t, copyFiles(t, e)).committed.Load()
-	if !reflect.DeepEqual(restarted.base, before.base) || !reflect.DeepEqual(restarted.members, before.members) ||
-		restarted.cluster != before.cluster || restarted.execution != before.execution {
+	restarted := openEngine(t, copyFiles(t, e)).State()
+	if !reflect.DeepEqual(restarted.Base, before.Base) || !reflect.DeepEqual(restarted.Members, before.Members) ||
+		restarted.Cluster != before.Cluster || restarted.Execution != before.Execution {
 		t.Errorf("the state after a restart is %+v, want %+v", restarted, before)
 	}
 	if _, err := pin.Query(t.Context(), "select a from t", nil, &rows{}); !errors.Is(err, ErrSwitched) {
 		t.Errorf("an older read returns %v", err)
 	}
-	if _, err := e.readers.acquire(t.Context()); !errors.Is(err, why) {
+	if err := e.Reads().WithReader(t.Context(), func(*sqlite.Conn) error { return nil }); !errors.Is(err, why) {
 		t.Errorf("a read that has waited gets %v", err)
 	}
 

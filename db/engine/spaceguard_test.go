@@ -17,7 +17,7 @@ func TestReadsEndBeforeTheDiskIsFull(t *testing.T) {
 	for _, disk := range []int64{16 << 20, 1 << 30} {
 		t.Run(fmt.Sprint(disk>>20, " MiB"), func(t *testing.T) {
 			e := openEngine(t, Config{Reserve: reserve})
-			e.freeSpace = func(string) (int64, error) { return disk - e.Size(), nil }
+			e.disk.FreeSpace = func(string) (int64, error) { return disk - e.Size(), nil }
 			l := newLog(t)
 			l.must(e, "create table t(a)")
 			pin, err := e.Pin(t.Context(), e.NewSessionValues())
@@ -52,7 +52,7 @@ func TestWrittenAfterTruncation(t *testing.T) {
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(a); insert into t values(zeroblob(1000000))")
-	if err := e.writer.emptyLog(0); err != nil {
+	if err := writerOf(e).EmptyLog(0); err != nil {
 		t.Fatal(err)
 	}
 	before := e.Written()

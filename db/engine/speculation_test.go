@@ -9,6 +9,8 @@ import (
 
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -34,7 +36,7 @@ func (l *log) applyOne(e *Engine) *Result {
 
 // beginConcurrent begins a concurrent transaction on e.
 func (l *log) beginConcurrent(e *Engine) *interactive {
-	x := &interactive{t: l.t, l: l, seed: uint64(l.next())}
+	x := &interactive{engine: e, t: l.t, l: l, seed: uint64(l.next())}
 	x.Transaction = e.BeginConcurrent(e.NewSessionValues(), x.stamp())
 	return x
 }
@@ -143,7 +145,7 @@ func TestBarriers(t *testing.T) {
 		e, l := openWithTable(t, nil)
 		p := l.expect(e, l.script(script))
 		x := l.begin(e)
-		awaited, err := x.attempt(t.Context(), func(context.Context, *writer) error { return errors.New("it has run") })
+		awaited, err := txn.Attempt(t.Context(), x.Transaction, func(context.Context, *writer.Writer) error { return errors.New("it has run") })
 		if awaited != p || err != nil {
 			t.Errorf("%s: the transaction awaits %v (%v)", script, awaited, err)
 		}
@@ -168,12 +170,12 @@ func TestApplyInterruptsStatement(t *testing.T) {
 		applied <- err
 	}()
 	calls := 0
-	err := x.withWriter(t.Context(), func(_ context.Context, w *writer) error {
+	err := txn.Call(t.Context(), x.Transaction, func(_ context.Context, w *writer.Writer) error {
 		if calls++; calls > 1 {
 			return nil
 		}
 		close(started)
-		return w.conn.Exec("with recursive n(i) as (select 1 union all select i from n) insert into t select null, null from n where i = 2")
+		return w.Conn.Exec("with recursive n(i) as (select 1 union all select i from n) insert into t select null, null from n where i = 2")
 	})
 	if err := errors.Join(err, <-applied); err != nil || calls != 2 {
 		t.Fatalf("%d calls: %v", calls, err)
@@ -199,12 +201,14 @@ func TestEqualSpeculation(t *testing.T) {
 			l.applyOne(late)
 		}
 		for {
-			awaited, err := x.attempt(t.Context(), func(context.Context, *writer) error { return nil })
+			awaited, err := txn.Attempt(t.Context(), x.Transaction, func(context.Context, *writer.Writer) error { return nil })
 			if err != nil {
-				t.Fatalf("repeating %v: %v", x.steps, err)
+				t.Fatalf("repeating the transaction: %v", err)
 			}
 			if awaited == nil {
-				speculated += min(len(late.speculation.entries), 1)
+				h := late.Transactions().Lock(txn.Keep)
+				speculated += min(h.Speculated(), 1)
+				h.Unlock()
 				return
 			}
 			l.applyOne(late)
@@ -233,13 +237,13 @@ func TestEqualSpeculation(t *testing.T) {
 			}
 			statements++
 		}
-		want.Kill(errFinished)
+		want.Kill(context.Canceled)
 		if x.Err() != nil {
 			continue
 		}
 		prepare(x)
 		steps, err := x.Finish(t.Context())
-		if x.Kill(errFinished); err != nil || steps == nil {
+		if x.Kill(context.Canceled); err != nil || steps == nil {
 			continue
 		}
 		l.expect(late, l.command(&commandpb.Command{Body: &commandpb.Command_Transaction{Transaction: steps}}))

@@ -26,9 +26,9 @@ func TestSplittingIsLinear(t *testing.T) {
 		var classified, applied [2]int
 		for i, n := range []int{400, 1600} {
 			text := script(n)
-			before := e.writer.users.preparedBytes
+			before := writerOf(e).Preparer.PreparedBytes
 			l.must(e, text)
-			applied[i] = e.writer.users.preparedBytes - before
+			applied[i] = writerOf(e).Preparer.PreparedBytes - before
 			before = classifierOffered(e)
 			for rest := text; rest != ""; {
 				var err error
@@ -48,34 +48,11 @@ func TestSplittingIsLinear(t *testing.T) {
 
 func classifierOffered(e *Engine) int {
 	offered := 0
-	for _, conn := range e.classifier.idle {
-		offered += conn.users.preparedBytes
+	_, classifying := e.Reads().Preparers()
+	for _, conn := range classifying {
+		offered += conn.PreparedBytes
 	}
 	return offered
-}
-
-// The statements of a text take their arguments without copying them, or those that are left.
-func TestSplittingArgumentsIsLinear(t *testing.T) {
-	values := make([]argument, 10_000)
-	for i := range values {
-		values[i] = integer(int64(i))
-	}
-	s := withArguments("", values...)
-	parameters := make([]string, 2)
-	taken := 0
-	work := testing.AllocsPerRun(1, func() {
-		args := NewArguments(s)
-		for len(args.positional) > 0 {
-			row, err := args.Take(parameters, len(args.positional) < 5)
-			if err != nil {
-				t.Fatal(err)
-			}
-			taken += len(row)
-		}
-	})
-	if work > 0 || taken != 2*len(s.Args) {
-		t.Errorf("%v allocations, %d of %d bytes taken", work, taken, 2*len(s.Args))
-	}
 }
 
 // A NUL byte is refused where SQLite would come to it, whatever is before it; one that belongs to a later statement is

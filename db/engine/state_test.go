@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -20,7 +22,7 @@ func (l *log) setTime() raft.Entry {
 // sweep adds entries until one at which expired rows of sessions are removed.
 func (l *log) sweep() {
 	l.t.Helper()
-	for l.script("select 1"); len(l.entries)%sweepInterval != 0; {
+	for l.script("select 1"); len(l.entries)%system.SweepInterval != 0; {
 		l.script("select 1")
 	}
 }
@@ -31,7 +33,7 @@ func TestWrongClock(t *testing.T) {
 	t.Parallel()
 	e, l := founded(t)
 	l.must(e, "create table t(a)")
-	session := sessionID(l.passed.age, 1)
+	session := sessionID(l.passed.Age, 1)
 	l.numbered(session, 1, "insert into t values('once')")
 	first := l.one(e)
 	l.mint(e, "token--1", func(m *commandpb.MintToken) { m.Expires = l.time + int64(time.Hour) })
@@ -87,7 +89,7 @@ func TestAge(t *testing.T) {
 	t.Parallel()
 	e, l := founded(t)
 	l.must(e, "create table t(a)")
-	session := sessionID(l.passed.age, 1)
+	session := sessionID(l.passed.Age, 1)
 	l.numbered(session, 1, "insert into t values(1)")
 	l.time += int64(years)
 	l.script("select 1")
@@ -98,7 +100,7 @@ func TestAge(t *testing.T) {
 	if r := l.one(e); !errors.Is(r.Err, ErrSessionExpired) {
 		t.Errorf("an hour later: %+v", r)
 	}
-	if n, err := queryInt(e.writer.conn, "select count(*) from _rsqld_sessions"); err != nil || n != 0 {
+	if n, err := model.QueryInt(writerOf(e).Conn, "select count(*) from _rsqld_sessions"); err != nil || n != 0 {
 		t.Errorf("%d sessions are kept, %v", n, err)
 	}
 }
@@ -111,7 +113,7 @@ func TestEqualTime(t *testing.T) {
 	l.script("create table t(id integer primary key, at default (strftime('%f %s', 'now')))")
 	l.script("create table aborting(a unique on conflict rollback)")
 	for i := range 400 {
-		l.numbered(sessionID(l.passed.age, byte(i%7)), uint64(i+1), "insert into t default values returning *")
+		l.numbered(sessionID(l.passed.Age, byte(i%7)), uint64(i+1), "insert into t default values returning *")
 		switch i % 40 {
 		case 10:
 			l.time += int64(years)

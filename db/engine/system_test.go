@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -36,7 +38,7 @@ func TestBootstrap(t *testing.T) {
 		if token, known := e.Token([8]byte([]byte("standing"))); !known || !token.Standing || token.Uses != 0 {
 			t.Fatalf("the standing token: %+v, %t", token, known)
 		}
-		if e.Settings()[SettingMaxRows] != settingDefaults[SettingMaxRows] {
+		if e.Settings()[SettingMaxRows] != model.SettingDefaults[SettingMaxRows] {
 			t.Fatalf("settings %v", e.Settings())
 		}
 		if err := e.Close(); err != nil {
@@ -104,7 +106,7 @@ func TestRecover(t *testing.T) {
 	}
 	recover(survivor, "2-0123456789abcdef")
 	l.command(&commandpb.Command{Body: &commandpb.Command_ChangeSettings{ChangeSettings: &commandpb.ChangeSettings{
-		Settings: map[string]string{epochRow: ""}}}})
+		Settings: map[string]string{system.EpochRow: ""}}}})
 	if r := l.apply(e)[0]; r.Err == nil {
 		t.Error("the epoch was set like a setting")
 	}
@@ -112,7 +114,7 @@ func TestRecover(t *testing.T) {
 		t.Fatal(err)
 	}
 	e = openEngine(t, Config{Dir: e.config.Dir})
-	if _, isSetting := e.Settings()[epochRow]; isSetting || e.Epoch() != "2-0123456789abcdef" {
+	if _, isSetting := e.Settings()[system.EpochRow]; isSetting || e.Epoch() != "2-0123456789abcdef" {
 		t.Errorf("after a restart the epoch is %q and the settings are %v", e.Epoch(), e.Settings())
 	}
 }

@@ -67,7 +67,7 @@ func TestTemporaryObjectsEnd(t *testing.T) {
 		"another entry":               inTransaction(func(*interactive) { l.must(e, "select 1") }),
 	} {
 		run()
-		if e.writer.conn.HasTemporary() {
+		if writerOf(e).Conn.HasTemporary() {
 			t.Errorf("after %s the temporary database exists", name)
 		}
 		if now := e.config.Memory.Writer.Used(); now > used+500_000 {

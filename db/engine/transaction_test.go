@@ -13,10 +13,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 )
 
 // interactive runs a transaction for a test.
 type interactive struct {
+	engine *Engine
 	*Transaction
 	t    testing.TB
 	l    *log
@@ -26,7 +28,7 @@ type interactive struct {
 // begin begins a transaction on e.
 func (l *log) begin(e *Engine) *interactive {
 	l.t.Helper()
-	x := &interactive{t: l.t, l: l, seed: uint64(l.next())}
+	x := &interactive{engine: e, t: l.t, l: l, seed: uint64(l.next())}
 	session := e.NewSessionValues()
 	if l.session != nil {
 		session = *l.session
@@ -332,7 +334,7 @@ func TestAbandon(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	session := sessionID(l.passed.age, 1)
+	session := sessionID(l.passed.Age, 1)
 	ask := func(seq uint64) *Result {
 		l.command(&commandpb.Command{Session: session, Seq: seq, Body: &commandpb.Command_Abandon{Abandon: &commandpb.Abandon{}}})
 		return l.one(e)
@@ -369,7 +371,7 @@ func TestTransactionSpools(t *testing.T) {
 		t.Fatal(err)
 	}
 	files := func() []string {
-		found, err := filepath.Glob(filepath.Join(e.tempDir(), spoolPattern))
+		found, err := filepath.Glob(filepath.Join(e.disk.TempDir(), "spool-*"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -392,7 +394,7 @@ func TestTransactionSpools(t *testing.T) {
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
 	}
-	left := filepath.Join(e.tempDir(), "spool-1")
+	left := filepath.Join(e.disk.TempDir(), "spool-1")
 	if err := os.WriteFile(left, []byte("left"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -467,7 +469,7 @@ func TestMaxSavepoints(t *testing.T) {
 	t.Parallel()
 	l, e := openAt(t, NewestVersion)
 	x := l.begin(e)
-	x.must(strings.Repeat("savepoint s;", maxSavepoints))
+	x.must(strings.Repeat("savepoint s;", txn.MaxSavepoints))
 	_, err := x.try("savepoint s")
 	if limit, is := errors.AsType[*LimitError](err); !is || limit.Setting != "max_savepoints" {
 		t.Errorf("got %v", err)

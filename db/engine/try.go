@@ -4,37 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/read"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // maxTrials is the size of the pool of trials.
 const maxTrials = 2
-
-var (
-	// ErrTrialTimeout ends a trial that runs longer than Engine.ReaderTimeout (sql.reader_timeout).
-	ErrTrialTimeout = errors.New("the request ran longer than sql.reader_timeout allows: do it in smaller parts" + raiseReaderTimeout)
-	// ErrTrialSpace ends a trial whose changes do not fit on the disk of this node.
-	ErrTrialSpace = errors.New("no space for the changes of the request")
-)
-
-// Trial is the outcome of a script that was executed on a private view.
-type Trial struct {
-	// Result is the result that an entry with the script would have had when the trial began. It contains rows only if
-	// it is Repeated.
-	Result *Result
-	// Budget is the budget for that entry: twice the amounts of the trial, and at least the settings sql.light_*.
-	Budget *commandpb.Budget
-	// Light reports whether the settings sql.light_* are enough.
-	Light bool
-	// Bytes is the size of the changed pages.
-	Bytes int64
-}
 
 // Try executes a script on a private view of the database and discards its changes. Entries are applied meanwhile. The
 // statements have the same restrictions and limits as those of an entry, but no budget.
@@ -43,7 +25,8 @@ type Trial struct {
 // sql.max_bytes or the free disk space (ErrTrialSpace). Its memory and temporary files are limited as those of reads.
 func (e *Engine) Try(ctx context.Context, c *commandpb.Command) (t *Trial, err error) {
 	for {
-		if t, err = e.try(ctx, c); !errors.Is(err, ErrSwitched) {
+		t, err = e.try(ctx, c)
+		if !errors.Is(err, ErrSwitched) {
 			return t, err
 		}
 	}
@@ -53,30 +36,22 @@ func (e *Engine) try(ctx context.Context, c *commandpb.Command) (t *Trial, err e
 	if err := e.Quarantined(); err != nil {
 		return nil, err
 	}
-	job, user := jobOf(ctx), share.UserOf(ctx)
+	job, user := model.JobOf(ctx), share.UserOf(ctx)
 	ctx, end := e.within(ctx)
 	defer end()
 	ctx = share.WithUser(WithJob(ctx, job), user) // within drops the values
-	job.setQueued(true)
+	model.SetQueued(job, true)
 	if err := e.trials.Wait(ctx, user); err != nil {
-		return nil, waitError(ctx, err)
+		return nil, read.WaitError(ctx, err)
 	}
 	defer e.trials.Free(user, 1)
-	ctx, cancel := e.limitRead(ctx, ErrTrialTimeout)
+	ctx, cancel := e.reads.WithTimeout(ctx, ErrTrialTimeout)
 	defer cancel()
-	reader, err := e.readers.acquire(ctx)
-	if err != nil {
-		return nil, err
-	}
-	job.setQueued(false)
-	err = e.readers.run(reader, func() error {
-		err := reader.exclusively(func() (err error) {
-			t, err = e.tryOn(ctx, reader.users.conn, c)
-			return err
-		})
-		cause := context.Cause(ctx)
-		if cause != nil && (err != nil || t.Result.Code == sqlite.CodeInterrupt) {
-			err = fmt.Errorf("the request was interrupted: %w", cause)
+	err = e.reads.WithReader(ctx, func(conn *sqlite.Conn) (err error) {
+		model.SetQueued(job, false)
+		t, err = e.tryOn(ctx, conn, c)
+		if cause := context.Cause(ctx); cause != nil && (err != nil || t.Result.Code == sqlite.CodeInterrupt) {
+			return fmt.Errorf("the request was interrupted: %w", cause)
 		}
 		return err
 	})
@@ -85,12 +60,12 @@ func (e *Engine) try(ctx context.Context, c *commandpb.Command) (t *Trial, err e
 
 // tryOn executes a script on a view of a reader's snapshot.
 func (e *Engine) tryOn(ctx context.Context, snapshot *sqlite.Conn, c *commandpb.Command) (t *Trial, err error) {
-	if err := execInternal(snapshot, "BEGIN"); err != nil {
+	if err := model.Exec(snapshot, "BEGIN"); err != nil {
 		return nil, fmt.Errorf("taking a snapshot: %w", err)
 	}
-	defer func() { err = errors.Join(err, execInternal(snapshot, "ROLLBACK")) }()
+	defer func() { err = errors.Join(err, model.Exec(snapshot, "ROLLBACK")) }()
 	limit, fullErr := e.trialRoom()
-	file, err := os.CreateTemp(e.tempDir(), spoolPattern)
+	file, err := e.disk.CreateTemp()
 	if err != nil {
 		return nil, fmt.Errorf("trying a request: %w", err)
 	}
@@ -100,8 +75,12 @@ func (e *Engine) tryOn(ctx context.Context, snapshot *sqlite.Conn, c *commandpb.
 		return nil, fmt.Errorf("taking a snapshot: %w", err)
 	}
 	defer view.Close()
-	w := &writer{clock: sqlite.NewClock(), member: &e.membership, wrote: func(int64) {}, countsRows: true}
-	if err := w.open(file.Name(), e.tempOf(share.UserOf(ctx)).limited(sqlite.ViewOptions(w.clock, view))); err != nil {
+	clock := sqlite.NewClock()
+	options := e.reads.TempOf(share.UserOf(ctx)).Limited(sqlite.ViewOptions(clock, view))
+	w, err := writer.Open(file.Name(), options, writer.Config{
+		Database: e.id, Inherit: e.inherit, Clock: clock, CountsRows: true,
+	})
+	if err != nil {
 		return nil, err
 	}
 	t, err = e.runTrial(ctx, w, c)
@@ -119,7 +98,7 @@ func (e *Engine) tryOn(ctx context.Context, snapshot *sqlite.Conn, c *commandpb.
 	if err == nil {
 		t.Bytes = view.Written()
 	}
-	return t, errors.Join(err, w.close())
+	return t, errors.Join(err, w.Close())
 }
 
 // entrySpare is the disk space that a heavy entry leaves free for the log.
@@ -128,9 +107,9 @@ const entrySpare = 4 << 20
 // trialRoom returns the maximum size of the pages that a trial may change, and the error for a larger one. The entry
 // writes its pages twice, to the write-ahead log and to the database file.
 func (e *Engine) trialRoom() (limit int64, full error) {
-	limit = e.committed.Load().limits.maxBytes
-	full = &LimitError{SettingMaxBytes, limit, "bytes of changed pages in one entry"}
-	if free, err := e.freeSpace(e.config.Dir); err == nil && free < 2*limit+entrySpare {
+	limit = e.State().Limits.MaxBytes
+	full = model.TooLarge(SettingMaxBytes, limit, "bytes of changed pages in one entry")
+	if free, err := e.disk.Free(); err == nil && free < 2*limit+entrySpare {
 		limit = max(free-entrySpare, free/4) / 2 // a DELETE must be possible on a nearly full disk
 		full = fmt.Errorf("%w: %d MiB are free in %s, of which %d are reserved (limit disk.reserve)",
 			ErrTrialSpace, free>>20, e.config.Dir, e.config.Reserve>>20)
@@ -140,52 +119,25 @@ func (e *Engine) trialRoom() (limit int64, full error) {
 
 // runTrial executes a script with the writer of a view. Like a read, it takes turns, so that one core remains for the
 // applier.
-func (e *Engine) runTrial(ctx context.Context, w *writer, c *commandpb.Command) (*Trial, error) {
+func (e *Engine) runTrial(ctx context.Context, w *writer.Writer, c *commandpb.Command) (*Trial, error) {
 	user := share.UserOf(ctx)
-	if err := e.readers.step(ctx, user); err != nil {
+	if err := e.limits.BeginTurn(ctx, user); err != nil {
 		return nil, err
 	}
-	defer e.readers.stepped(user)
-	since, job := time.Now(), jobOf(ctx)
-	w.conn.SetProgress(stepsPerCount, func() bool {
-		job.add(stepsPerCount)
-		if time.Since(since) > sliceTime {
-			e.readers.yield(user)
-			since = time.Now()
-		}
-		return w.conn.TopLevel() && w.meter.tick()
+	defer e.limits.EndTurn(user)
+	defer model.InterruptOnDone(ctx, w.Conn.Interrupt)()
+	began, job := time.Now(), model.JobOf(ctx)
+	t, err := w.Try(c, e.nodeAge(c.Time), func(steps int64) {
+		model.AddSteps(job, steps)
+		began = e.limits.Yield(user, began)
 	})
-	defer interruptOnDone(ctx, w.conn.Interrupt)()
-	if err := w.begin(); err != nil {
-		return nil, err
+	if err == nil && !t.Result.Repeated && model.Doubtful(t.Result.Err) {
+		e.noteDamage(e.generation.Load(), t.Result.Err)
+		return nil, t.Result.Err
 	}
-	w.state.passEntry(decodedEntry{command: c, age: e.nodeAge(c.Time)})
-	index := w.state.base.Applied.Index
-	if r, err := w.recall(index, c); r != nil || err != nil {
-		return &Trial{Result: r}, err
-	}
-	r, err := w.run(index, c, unlimited)
-	if err == nil && doubtful(r.Err) {
-		e.noteDamage(e.generation.Load(), r.Err)
-		return nil, r.Err
-	}
-	if err != nil || r.Err != nil && !r.Partial {
-		return &Trial{Result: r}, err
-	}
-	m := &w.meter
-	light := !m.done.exceeds(m.limits.light) && m.operations <= lightOperations && w.conn.LargestBlock() <= m.lightValue()
-	t := &Trial{Result: r, Light: light, Budget: m.done.enough(m.limits.light)}
-	return t, w.conn.Flush()
+	return t, err
 }
 
-// enough returns the budget for a script that has done so much in a trial. Rows may change before its entry is applied.
-func (done budget) enough(least budget) *commandpb.Budget {
-	return &commandpb.Budget{
-		Steps: max(2*done.steps, least.steps), Rows: max(2*done.rows, least.rows), Bytes: max(2*done.bytes, least.bytes),
-	}
-}
-
-// UnlimitedBudget returns a budget for an entry that is bounded only by the settings sql.max_*.
-func UnlimitedBudget() *commandpb.Budget {
-	return &commandpb.Budget{Steps: math.MaxInt64, Rows: math.MaxInt64, Bytes: math.MaxInt64}
-}
+// ErrTrialTimeout ends a trial that runs longer than Engine.ReaderTimeout (sql.reader_timeout).
+var ErrTrialTimeout = errors.New("the request ran longer than sql.reader_timeout allows: do it in smaller parts" +
+	model.RaiseReaderTimeout)

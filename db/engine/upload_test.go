@@ -14,7 +14,7 @@ import (
 // uploadOf returns what has come of a file on an engine's disk, "" for no file.
 func uploadOf(t testing.TB, e *Engine) string {
 	t.Helper()
-	content, err := os.ReadFile(e.generation.Load().upload().file())
+	content, err := os.ReadFile(e.generation.Load().Upload().File())
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		t.Fatal(err)
 	}
@@ -71,11 +71,11 @@ func TestUploadWithoutRoom(t *testing.T) {
 	e, l := openEngine(t, Config{}), newLog(t)
 	l.bootstrap(nil)
 	l.part([]byte("content"), 0, 7)
-	e.freeSpace = func(string) (int64, error) { return DefaultReserve + 6, nil }
+	e.disk.FreeSpace = func(string) (int64, error) { return DefaultReserve + 6, nil }
 	if _, err := e.Apply(l.entries); !Full(err) || e.Applied() != 1 || !strings.Contains(err.Error(), "not enough room") {
 		t.Errorf("applied up to %d: %v", e.Applied(), err)
 	}
-	e.freeSpace = func(string) (int64, error) { return DefaultReserve + 7, nil }
+	e.disk.FreeSpace = func(string) (int64, error) { return DefaultReserve + 7, nil }
 	l.apply(e)
 	if got := uploadOf(t, e); got != "content" {
 		t.Errorf("the file is %q", got)

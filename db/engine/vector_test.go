@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/restorefile"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -144,7 +146,7 @@ func TestVectorSearchEndsAtMaxSteps(t *testing.T) {
 			l.apply(e)
 		}
 		l.must(e, search+" where rowid = 1")
-		steps = append(steps, e.writer.meter.done.steps)
+		steps = append(steps, writerOf(e).Work().Steps)
 		if limit, ok := errors.AsType[*LimitError](l.run(e, search).Err); !ok || limit.Setting != SettingMaxSteps {
 			t.Fatalf("the search has ended with %v", limit)
 		}
@@ -157,7 +159,7 @@ func TestVectorSearchEndsAtMaxSteps(t *testing.T) {
 
 func TestVersion2HasNoVectors(t *testing.T) {
 	t.Parallel()
-	version2 := Version{2, sqlite.Newest}
+	version2 := Version{Number: 2, Library: sqlite.Newest}
 	library := sqlite.Newest.Fingerprint()
 	if released := sha256.Sum256(append(library[:], 0, 0, 0, 2)); string(version2.Execution().Fingerprint) != string(released[:]) {
 		t.Error("the fingerprint of version 2 has changed")
@@ -171,7 +173,7 @@ func TestVersion2HasNoVectors(t *testing.T) {
 			t.Errorf("%s: the read has %s, and the write %v", sql, read, write)
 		}
 	}
-	l.setExecution(Version{uint32(vectorSearch), sqlite.Newest})
+	l.setExecution(Version{Number: uint32(model.VectorSearch), Library: sqlite.Newest})
 	l.must(e, "insert into t values (vector('[1]')); create table vector(vector vector(3))")
 	if err := e.CheckSchema(t.Context(), version2); err != nil || answerOf(t, e, "select vector_extract(v) from t") != "[1]" {
 		t.Fatalf("after the upgrade: %v", err)
@@ -207,10 +209,10 @@ func TestVectorIndexInCopies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := checkRestorable(t.Context(), prepared.Path, Newest()); err != nil {
+	if err := restorefile.CheckRestorable(t.Context(), prepared.Path, Newest()); err != nil {
 		t.Error(err)
 	}
-	if err := checkRestorable(t.Context(), prepared.Path, Version{2, sqlite.Newest}); !errors.Is(err, ErrNotRestorable) {
+	if err := restorefile.CheckRestorable(t.Context(), prepared.Path, Version{Number: 2, Library: sqlite.Newest}); !errors.Is(err, ErrNotRestorable) {
 		t.Errorf("version 2: %v", err)
 	}
 	l.restore(prepare(t, path))

@@ -4,13 +4,14 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -32,8 +33,8 @@ const (
 	// rowsPerTurn and bytesPerTurn limit how much is hashed before other readers can continue.
 	rowsPerTurn  = 256
 	bytesPerTurn = 1 << 20
-	// scheduledRate is the number of bytes per second that a scheduled verification reads. A row counts rowBytes more than
-	// its values.
+	// scheduledRate is the number of bytes per second that a scheduled verification reads. A row counts rowBytes more
+	// than its values.
 	scheduledRate, rowBytes = 16 << 20, 16
 	// leastRest is the shortest pause that it makes.
 	leastRest = 20 * time.Millisecond
@@ -41,7 +42,8 @@ const (
 
 // ErrVerificationUnknown means that this replica has no verification with the ID: it has not applied the entry yet, or
 // was restarted since.
-var ErrVerificationUnknown = errors.New("this node has no such verification: it was restarted since, or has not applied the entry yet")
+var ErrVerificationUnknown = errors.New("this node has no such verification: it was restarted since, " +
+	"or has not applied the entry yet")
 
 // ErrVerificationReplaced means that newer verifications canceled this one.
 var ErrVerificationReplaced = errors.New("newer verifications canceled this one")
@@ -80,30 +82,27 @@ type verificationRun struct {
 	err    error
 }
 
-// beginVerification starts the verification that the last entry of the newest batch requested, if any. The caller must
-// hold e.applying.
-func (e *Engine) beginVerification(w *writer) {
-	id := w.verify
-	if id == (verification{}) {
-		return
-	}
-	if w.verify = (verification{}); e.isRepairing.Load() { // the other databases are past the entry
+// beginVerification starts the verification that the last entry of the newest batch requested, if any.
+func (e *Engine) beginVerification(w *writer.Writer) {
+	id := verification(w.TakeVerification())
+	if id == (verification{}) || e.isRepairing.Load() { // in a repair, the other databases are past the entry
 		return
 	}
 	ctx, cancel := context.WithCancelCause(e.lifetime.Load())
-	v := &verificationRun{done: make(chan struct{}), cancel: cancel, index: w.state.base.Applied.Index}
+	v := &verificationRun{done: make(chan struct{}), cancel: cancel, index: w.State.Base.Applied.Index}
 	e.verifications.add(id, v)
-	conn, err := openSnapshotReader(*e.generation.Load())
+	conn, err := files.OpenSnapshotReader(*e.generation.Load())
 	if err != nil {
 		v.finish(err)
 		return
 	}
 	var named *cut
-	if w.state.hasCatalog() {
-		named = e.set.beginCut(ctx, DefaultID+1)
+	if w.State.HasCatalog() {
+		named = e.parent.beginCut(ctx, DefaultID+1)
 	}
 	h := &contentHasher{
-		ctx: ctx, readers: e.readers, rows: &v.rows, isComplete: w.follows(scheduledVerification), isSlow: id.isScheduled(),
+		ctx: ctx, limits: e.limits, rows: &v.rows, isComplete: w.Follows(model.ScheduledVerification),
+		isSlow: id.isScheduled(),
 	}
 	e.verifications.working.Go(func() {
 		began := time.Now()
@@ -126,15 +125,6 @@ func (v *verificationRun) finish(err error) {
 	close(v.done)
 }
 
-func (v *verificationRun) finished() bool {
-	select {
-	case <-v.done:
-		return true
-	default:
-		return false
-	}
-}
-
 func (s *verifications) add(id verification, v *verificationRun) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -152,34 +142,13 @@ func (s *verifications) add(id verification, v *verificationRun) {
 	s.known[id], s.order = v, append(s.order, id)
 	running := 0
 	for _, id := range slices.Backward(s.order) {
-		if v := s.known[id]; !v.finished() {
-			if running++; running > maxHashing {
+		if v := s.known[id]; !model.IsDone(v.done) {
+			running++
+			if running > maxHashing {
 				v.cancel(ErrVerificationReplaced)
 			}
 		}
 	}
-}
-
-// openSnapshotReader opens a connection with a snapshot of the current committed state. The snapshot ends when the
-// connection is closed.
-func openSnapshotReader(g generation) (*sqlite.Conn, error) {
-	conn, err := g.open(sqlite.CheckpointOptions())
-	if err != nil {
-		return nil, err
-	}
-	return holdSnapshot(conn)
-}
-
-// holdSnapshot begins a read transaction. It closes the connection after an error.
-func holdSnapshot(conn *sqlite.Conn) (*sqlite.Conn, error) {
-	err := conn.Exec("BEGIN")
-	if err == nil {
-		_, err = conn.SchemaVersion() // the first read creates the snapshot
-	}
-	if err != nil {
-		return nil, errors.Join(err, conn.Close())
-	}
-	return conn, nil
 }
 
 // Verification waits for the outcome of a verification. If ctx is canceled first, it returns the number of rows hashed
@@ -203,8 +172,8 @@ func (e *Engine) Verification(ctx context.Context, id [8]byte) (Verification, er
 	}
 }
 
-// ScheduledVerification returns the ID and the index of the newest scheduled verification that this replica has begun. The
-// index is 0 if there is none.
+// ScheduledVerification returns the ID and the index of the newest scheduled verification that this replica has begun.
+// The index is 0 if there is none.
 func (e *Engine) ScheduledVerification() (id [8]byte, index raft.Index) {
 	e.verifications.mu.Lock()
 	defer e.verifications.mu.Unlock()
@@ -214,37 +183,4 @@ func (e *Engine) ScheduledVerification() (id [8]byte, index raft.Index) {
 		}
 	}
 	return id, 0
-}
-
-// ErrQuarantined is wrapped by the errors of a quarantined database, whose content differs from that of other replicas.
-var ErrQuarantined = errors.New("this node's database is quarantined")
-
-// Quarantine stops the use of the database for the reason why: it applies and returns nothing until a snapshot replaces
-// it. Its content is not changed. found is the result chain that showed the difference. If the engine does not have
-// found in its history, a snapshot may have replaced the database since. Then Quarantine has no effect and returns
-// false. A zero found always matches.
-func (e *Engine) Quarantine(found Chain, why error) bool {
-	refusal := fmt.Errorf("%w: %w", ErrQuarantined, why)
-	e.evict() // waits for a running Apply or Restore
-	defer e.applying.Unlock()
-	if found != (Chain{}) {
-		if now, kept := e.ChainAt(found.Index); !kept || now != found {
-			return false
-		}
-	}
-	e.quarantined.Store(&refusal)
-	return true
-}
-
-// Quarantined returns the reason why the database is quarantined, wrapped in ErrQuarantined, or nil. It may be an *OutageError.
-func (e *Engine) Quarantined() error {
-	if why := e.quarantined.Load(); why != nil {
-		return *why
-	}
-	if e.id != DefaultID {
-		if o := e.set.Outage(e.id); o != nil {
-			return o
-		}
-	}
-	return nil
 }

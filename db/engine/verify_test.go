@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
@@ -88,11 +90,11 @@ func TestVerificationFindsWhatDiffers(t *testing.T) {
 		if err := copied.Close(); err != nil {
 			t.Fatal(err)
 		}
-		found, _, err := findGeneration(other.Dir)
+		found, _, err := files.FindGeneration(other.Dir)
 		if err != nil {
 			t.Fatal(err)
 		}
-		conn, err := sqlite.Open(found.file(), sqlite.Options{})
+		conn, err := sqlite.Open(found.File(), sqlite.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -162,8 +164,8 @@ func TestNewerVerificationsEndOlderOnes(t *testing.T) {
 	l := newLog(t)
 	l.bootstrap(nil)
 	e := openEngine(t, Config{})
-	for range e.readers.turns.Size() { // prevents hashing
-		if err := e.readers.step(t.Context(), share.User{}); err != nil {
+	for range e.limits.Turns.Size() { // prevents hashing
+		if err := e.limits.BeginTurn(t.Context(), share.User{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -174,8 +176,8 @@ func TestNewerVerificationsEndOlderOnes(t *testing.T) {
 	if _, err := e.Verification(t.Context(), [8]byte([]byte("verify 0"))); !errors.Is(err, ErrVerificationReplaced) {
 		t.Errorf("the oldest ended with %v", err)
 	}
-	for range e.readers.turns.Size() {
-		e.readers.stepped(share.User{})
+	for range e.limits.Turns.Size() {
+		e.limits.EndTurn(share.User{})
 	}
 	for i := range maxHashing {
 		verified(t, e, fmt.Sprintf("verify%2d", i+1))
@@ -209,7 +211,7 @@ func TestCloseEndsVerifications(t *testing.T) {
 		t.Fatal(err)
 	}
 	for id, v := range e.verifications.known {
-		if !v.finished() {
+		if !model.IsDone(v.done) {
 			t.Errorf("%s is not ended", id)
 		}
 	}
@@ -227,11 +229,11 @@ func TestVerificationOnItsWay(t *testing.T) {
 	e := openEngine(t, Config{})
 	l.must(e, "create table t(a); insert into t with recursive n(i) as (select 1 union all select i + 1 from n limit 1000) select i from n")
 	step := func() {
-		if err := e.readers.step(t.Context(), share.User{}); err != nil {
+		if err := e.limits.BeginTurn(t.Context(), share.User{}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for range e.readers.turns.Size() {
+	for range e.limits.Turns.Size() {
 		step()
 	}
 	l.verify("verify 1")
@@ -242,8 +244,8 @@ func TestVerificationOnItsWay(t *testing.T) {
 	if !errors.Is(err, context.Canceled) || v.Rows != 0 || v.Index != e.Applied() || v.Hash != [32]byte{} {
 		t.Errorf("before a row is hashed: %+v, %v", v, err)
 	}
-	for range e.readers.turns.Size() {
-		e.readers.stepped(share.User{})
+	for range e.limits.Turns.Size() {
+		e.limits.EndTurn(share.User{})
 	}
 	if v := verified(t, e, "verify 1"); v.Rows < 1000 || v.Index != e.Applied() {
 		t.Errorf("in the end: %+v", v)
@@ -257,7 +259,7 @@ func TestVerificationTurns(t *testing.T) {
 	l.bootstrap(nil)
 	e := openEngine(t, Config{})
 	l.must(e, "create table small(a); insert into small with recursive n(i) as (select 1 union all select i + 1 from n limit 1000) select i from n; create table large(a); insert into large select zeroblob(400000) from small limit 20")
-	conn, err := openSnapshotReader(*e.generation.Load())
+	conn, err := files.OpenSnapshotReader(*e.generation.Load())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,12 +9,15 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 )
 
 // versions are the newest version and the next one. Both have the same SQLite.
-func versions() []Version { return []Version{Newest(), {NewestVersion + 1, sqlite.Newest}} }
+func versions() []Version {
+	return []Version{Newest(), {Number: NewestVersion + 1, Library: sqlite.Newest}}
+}
 
 // setExecution adds a command that changes the execution version.
 
@@ -37,14 +40,12 @@ func (s *blockedSink) Row([]byte) error {
 	return nil
 }
 
-// connections returns the open connections to the database.
-func connections(e *Engine) []*sqlite.Conn {
-	list := []*sqlite.Conn{e.writer.conn}
-	for reader := range e.readers.busy {
-		list = append(list, reader.users.conn)
-	}
-	for _, compiler := range e.classifier.idle {
-		list = append(list, compiler.users.conn)
+// connectionsOf returns the open connections to the database.
+func connectionsOf(e *Engine) []*sqlite.Conn {
+	list := []*sqlite.Conn{writerOf(e).Conn}
+	reading, classifying := e.Reads().Preparers()
+	for _, p := range slices.Concat(reading, classifying) {
+		list = append(list, p.Conn)
 	}
 	return list
 }
@@ -77,7 +78,7 @@ func TestSetExecution(t *testing.T) {
 	if _, _, err := e.Next(t.Context(), "select 2"); err != nil {
 		t.Fatal(err)
 	}
-	before := connections(e)
+	before := connectionsOf(e)
 	l.setExecution(versions()[1])
 	l.script("insert into t values (0)")
 	for _, r := range l.apply(e) {
@@ -109,7 +110,7 @@ func TestSetExecution(t *testing.T) {
 	e = openEngine(t, config)
 	l.setExecution(versions()[0])
 	l.apply(e)
-	if got := e.Execution(); got != NewestVersion || e.Settings()[SettingUpgrade] != upgradeManual {
+	if got := e.Execution(); got != NewestVersion || e.Settings()[SettingUpgrade] != model.UpgradeManual {
 		t.Errorf("back: the version is %d, the setting %q", got, e.Settings()[SettingUpgrade])
 	}
 }
@@ -122,18 +123,18 @@ func TestSetExecutionFails(t *testing.T) {
 	l.bootstrap(nil)
 	l.apply(e)
 	l.setExecution(versions()[1])
-	decoded, err := e.decoder.decode(1, l.entries[1:], nil)
+	decoded, err := e.decoder.Decode(l.entries[1:])
 	if err == nil {
-		_, err = e.writer.applyBatch(decoded, func() bool { return false })
+		_, err = writerOf(e).ApplyBatch(decoded, func() bool { return false })
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	e.abandon()
+	abandon(e)
 	if _, err := e.Base(); err != nil {
 		t.Fatal(err)
 	}
-	if got := e.generation.Load().version.Number; got != NewestVersion+1 {
+	if got := e.generation.Load().Version.Number; got != NewestVersion+1 {
 		t.Errorf("the database is open with version %d", got)
 	}
 }
@@ -204,7 +205,7 @@ func TestExecutionSkipped(t *testing.T) {
 	l := newLog(t)
 	e := openEngine(t, Config{Dir: t.TempDir(), Versions: versions()})
 	l.bootstrap(nil)
-	l.setExecution(Version{NewestVersion + 2, sqlite.Newest})
+	l.setExecution(Version{Number: NewestVersion + 2, Library: sqlite.Newest})
 	if r := l.apply(e)[1]; r.Err == nil || e.Execution() != NewestVersion {
 		t.Errorf("error %v, version %d", r.Err, e.Execution())
 	}
@@ -230,7 +231,7 @@ func TestCheckSchema(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	failures, err := e.compileSchema(t.Context(), Newest(), objects)
+	failures, err := e.config.compileSchema(t.Context(), Newest(), objects)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -130,6 +130,6 @@ func (rp *Reporter) verifyMetrics() []metric.Family {
 		measure.Gauge("rsqld_verify_timestamp_seconds", "Unix time of that comparison, or before it of the first start of the node.",
 			float64(last.Time.Unix())),
 		measure.Gauge("rsqld_verify_interval_seconds", "The setting cluster.verify_interval, or 0 if it is off.",
-			rp.engine.VerifyInterval().Seconds()),
+			rp.engine.State().VerifyInterval().Seconds()),
 	}
 }

@@ -43,7 +43,7 @@ func (vf *Verifier) Monitor(ctx context.Context) {
 
 // isDue reports whether the time for the next verification has come. proposed is that of this node's last proposal.
 func (vf *Verifier) isDue(proposed time.Time) bool {
-	interval, last := vf.databases.Default().VerifyInterval(), vf.Last()
+	interval, last := vf.databases.Default().State().VerifyInterval(), vf.Last()
 	retry := min(interval, retryInterval)
 	if interval == 0 || vf.now().Sub(proposed).Abs() < retry {
 		return false
@@ -79,7 +79,7 @@ func (vf *Verifier) judge(ctx context.Context, id [8]byte, index raft.Index) {
 		return
 	}
 	v := compare(members, vf.replica.Status().Configuration.Voters)
-	if len(v.sound) == 0 && v.result == Incomplete && vf.now().Sub(vf.Last().Time) < vf.databases.Default().VerifyInterval() {
+	if len(v.sound) == 0 && v.result == Incomplete && vf.now().Sub(vf.Last().Time) < vf.databases.Default().State().VerifyInterval() {
 		return // this node has replayed an old entry, whose hashes the others no longer have
 	}
 	vf.record(Outcome{Time: vf.now(), Result: v.result, Nodes: v.names})

@@ -38,7 +38,9 @@ var engineReasons = []reason{
 		Set.HasSeveral Set.LimitedSize`, "the node limits what one database takes from the others"},
 	{"db/engine", `CheckSettingChanges ForeignKeysSetting ParseSize ParseSizeLimit SettingsInBytes SettingsOf
 		Engine.DatabaseSettings`, "the shell and the APIs check, name and copy settings"},
-	{"db/engine", "SettingVerifyInterval Engine.VerifyInterval Engine.ScheduledVerification",
+	{"db/engine", "SettingVerifyInterval Engine.ScheduledVerification",
 		"the node compares its content on a schedule"},
+	{"db/engine", "Engine.Reads Engine.State Engine.Transactions",
+		"through them, the node reaches new features of the engine without further names"},
 	{"db/engine", "RestoreOptions.Database", "a restore checks the file for its target"},
 }

@@ -1,0 +1,231 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strconv"
+
+	"github.com/rsqld/rsqld/db/changes"
+	"github.com/rsqld/rsqld/db/internal/engine/checkpoint"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/read"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/raft/wal"
+	"github.com/rsqld/rsqld/snapshot"
+)
+
+// errNeedsSet is returned by an Engine without a Set for entries and files of a cluster with named databases.
+var errNeedsSet = errors.New("the cluster has several databases: open them with engine.OpenSet")
+
+// Open creates or opens the database in a directory. First it tests SQLite, because replicas would diverge if its
+// behavior differed. It refuses a directory with several databases, which needs OpenSet. The caller must close the
+// Engine.
+func Open(config Config) (*Engine, error) { return openDefault(config, nil) }
+
+// openDefault opens the database "default" of a Set, or a single database if p is nil.
+func openDefault(config Config, p parent) (*Engine, error) {
+	config = config.withDefaults()
+	for _, v := range config.Versions {
+		if err := v.Library.SelfTest(); err != nil {
+			return nil, fmt.Errorf("testing SQLite %s: %w", v.Library.Version, err)
+		}
+		config.executions = append(config.executions, model.ExecutionOf(v.Execution()))
+	}
+	e := &Engine{shared: newShared(config), parent: p, config: config, log: config.Logger}
+	found, isNew, err := e.find()
+	if err == nil {
+		err = e.open(found, filepath.Join(config.Dir, files.ChangesName), func(h *txn.Hold) (*system.State, error) {
+			return e.openDefaultFile(h, found, isNew)
+		})
+	}
+	if err != nil {
+		return nil, fmt.Errorf("opening the database in %s: %w", config.Dir, err)
+	}
+	return e, nil
+}
+
+// find returns the current generation with its execution version. It refuses an unknown format before any data is
+// changed.
+func (e *Engine) find() (found files.Generation, isNew bool, err error) {
+	if err := e.disk.EmptyTempDir(); err != nil {
+		return found, false, err
+	}
+	found, isNew, err = files.FindGeneration(e.config.Dir)
+	if err != nil {
+		return found, false, err
+	}
+	stored := new(system.State)
+	if !isNew {
+		stored, err = e.config.storedMeta(found.File())
+		if err != nil {
+			return found, false, err
+		}
+	}
+	if stored.HasCatalog() && e.parent == nil {
+		return found, false, errNeedsSet
+	}
+	found.Version, err = e.config.version(stored.Execution)
+	if err != nil {
+		e.log.Error("this node applies no entries", "err", err)
+	}
+	return found, isNew, nil
+}
+
+// fileOpener opens the file of an engine, and returns its state.
+type fileOpener func(*txn.Hold) (*system.State, error)
+
+// open connects the parts of the engine. It opens the recorded changes in a directory, and a generation whose state
+// openFile returns.
+func (e *Engine) open(found files.Generation, changesDir string, openFile fileOpener) (err error) {
+	e.begin()
+	e.generation.Store(&found)
+	e.changes, err = changes.Open(changes.Config{Dir: changesDir, MaxBytes: e.config.MaxChangesBytes, Logger: e.log})
+	if err != nil {
+		return err
+	}
+	e.reads = read.NewPool(read.Source{
+		Limits: e.limits, Log: e.log, Open: e.openChecked, State: e.State, Generation: e.generation.Load,
+		Lifetime:      func() context.Context { return e.lifetime.Load() },
+		Refusal:       e.Quarantined,
+		KeepsIdle:     func(idle int) bool { return e.id == DefaultID || e.parent.keepsIdle(e, idle) },
+		HasNeighbours: func() bool { return e.parent != nil && e.parent.HasSeveral() },
+		Used:          e.markUsed, Failed: e.noteDamage,
+		Ended: func(number uint64) { e.checkpointer.ReadEnded(number) },
+	})
+	e.txns = txn.NewManager(txn.Config{
+		Open: func(h *txn.Hold) error { return errors.Join(e.Quarantined(), e.reopen(h)) },
+		BeforeBatch: func(w *writer.Writer) {
+			e.markUsed()
+			e.checkpointer.BeforeBatch(w)
+		},
+		State: e.State, Generation: e.generation.Load, AgeAfter: e.nodeAge, Failed: e.noteDamage,
+		Reads: e.reads, Memory: e.config.Memory, Log: e.log,
+	})
+	h := e.txns.Lock(txn.Keep)
+	defer h.Unlock()
+	s, err := openFile(h)
+	if err != nil {
+		return errors.Join(err, e.changes.Close())
+	}
+	e.publish(s, nil)
+	e.checkpointer = checkpoint.Start(checkpoint.Config{
+		Open: e.openForCheckpoint, Reads: e.reads, ReadTimeout: e.config.ReaderTimeout,
+		LogFile: func() string { return e.file() + "-wal" }, Written: e.Written, Log: e.log,
+	})
+	return nil
+}
+
+// openDefaultFile opens the writer of default, and removes what a crash has left of other generations.
+func (e *Engine) openDefaultFile(h *txn.Hold, found files.Generation, isNew bool) (*system.State, error) {
+	if isNew {
+		// The file is closed before its generation becomes the current one, so that it has no write-ahead log.
+		if err := e.create(found, func(*writer.Writer) error { return nil }); err != nil {
+			return nil, err
+		}
+		if err := found.Commit(wal.OS()); err != nil {
+			return nil, err
+		}
+		e.log.Info("database created", "file", found.File())
+	}
+	w, err := e.openWriter(found, false)
+	if err != nil {
+		return nil, err
+	}
+	incoming := snapshot.IncomingPath(e.config.SnapshotDir, w.State.Base.Applied.Index+1)
+	if err := errors.Join(found.Salvage(incoming), found.RemoveOthers(w.State.Upload)); err != nil {
+		return nil, errors.Join(err, w.Close())
+	}
+	h.SetWriter(w)
+	return &w.State, nil
+}
+
+// create creates the file of a generation, calls fill with its writer, and closes it.
+func (e *Engine) create(g files.Generation, fill func(*writer.Writer) error) error {
+	if err := g.Begin(); err != nil {
+		return err
+	}
+	w, err := e.openWriter(g, true)
+	if err != nil {
+		return err
+	}
+	return errors.Join(fill(w), w.Finish(), w.Close())
+}
+
+// openWriter opens the writer of a generation. If isNew is set, it creates the internal tables in the write-ahead log.
+// The database file then does not change before Writer.Finish.
+func (e *Engine) openWriter(g files.Generation, isNew bool) (*writer.Writer, error) {
+	clock := sqlite.NewClock()
+	o := e.reserved(model.Options(g.Version, sqlite.WriterOptions(clock)))
+	o.Create, o.Fault = isNew, e.config.faultIn(g)
+	o.Operations, o.Waiting = &e.activity.Operations, &e.activity.Waiting
+	o.Pragmas = append(o.Pragmas, e.config.keptLog())
+	o.Configs = append(o.Configs, sqlite.ConfigValue{Config: sqlite.ConfigNoCheckpointOnClose, On: isNew})
+	return writer.Open(g.File(), o, writer.Config{
+		Database: e.id, Inherit: e.inherit, Clock: clock, Activity: &e.activity.Activity, Changes: e.changes,
+		Inserted: e.txns.NoteInsert, ResolveDoubt: e.resolveDoubt,
+		WriteUpload: func(offset int64, content []byte) error {
+			if err := e.RoomForUpload(int64(len(content))); err != nil {
+				return err
+			}
+			return g.Upload().WritePart(e.config.Files, offset, content)
+		},
+		Wrote: func(bytes int64) {
+			e.written.Add(bytes)
+			e.writtenByAll.Add(bytes)
+		},
+	})
+}
+
+// openForCheckpoint opens the connection of the checkpointer.
+func (e *Engine) openForCheckpoint(pace *sqlite.Pace) (*sqlite.Conn, error) {
+	if !e.connecting.TryRLock() { // the engine is about to close this connection
+		return nil, checkpoint.ErrDisconnected
+	}
+	defer e.connecting.RUnlock()
+	g, o := *e.generation.Load(), e.reserved(sqlite.CheckpointOptions())
+	o.Pragmas, o.Pace, o.Fault = append(o.Pragmas, e.config.keptLog()), pace, e.config.faultIn(g)
+	return g.Open(o)
+}
+
+// writerCacheShare is the fraction of the memory limit that the page cache of the writer may have.
+const writerCacheShare = 16
+
+// namedCacheBytes is the maximum size of the writer's page cache for a named database, because many can be open.
+const namedCacheBytes = 4 << 20
+
+// reserved returns the options of a connection that applies the log or makes snapshots. Limits of this node never make
+// its statements fail, because every replica must execute them.
+func (e *Engine) reserved(o sqlite.Options) sqlite.Options {
+	o.Memory, o.TempDir = &e.config.Memory.Writer, e.disk.TempDir()
+	o.CacheBytes = min(o.CacheBytes, int(e.config.Memory.Limit()/writerCacheShare))
+	if e.id != DefaultID {
+		o.CacheBytes = min(o.CacheBytes, namedCacheBytes)
+	}
+	return o
+}
+
+// keptLog returns the pragma that sets Config.KeptLogBytes for a connection.
+func (c *Config) keptLog() sqlite.Pragma {
+	return sqlite.Pragma{Name: "journal_size_limit", Value: strconv.FormatInt(c.KeptLogBytes, 10)}
+}
+
+// faultIn returns Config.Fault for the files of a generation. All databases have the same base names, so named ones
+// report paths.
+func (c *Config) faultIn(g files.Generation) sqlite.FaultFunc {
+	fault := c.Fault
+	if fault == nil || g.Dir == c.Dir {
+		return fault
+	}
+	return func(op sqlite.FaultOp, file string, offset int64, n int) int {
+		if file != "" {
+			file = filepath.Join(g.Path(), file)
+		}
+		return fault(op, file, offset, n)
+	}
+}

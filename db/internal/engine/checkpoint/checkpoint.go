@@ -1,0 +1,346 @@
+package checkpoint
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/read"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+// Bytes is the size of SQLite's write-ahead log at which a checkpoint starts. If a read prevents the
+// checkpoint from finishing, the next one starts after the log has grown by the same size.
+const Bytes = 16 << 20
+
+// writebackBytes is the growth of the log after which its pages are written to the disk. Otherwise a checkpoint would
+// begin with a sync of Bytes, which delays the syncs of the Raft log by 30 to 50 ms.
+const writebackBytes = 1 << 20
+
+// Limits of the first step. A checkpoint after a long read copies gigabytes, and each sync delays all other syncs of
+// the disk. The delay must be shorter than a tick of the Raft core.
+const (
+	paceBytes    = 2 << 20
+	longestPause = 100 * time.Millisecond
+)
+
+// SQLite resets the log, that is, writes it from the beginning again, only when no read uses it. With overlapping reads
+// this never happens. If the log has resetBytes, the checkpointer waits for a moment without reads and then blocks new
+// reads until the log is reset. If it has blockReadsBytes, new reads are blocked immediately.
+const (
+	resetBytes      = 64 << 20
+	blockReadsBytes = 1 << 30
+	// tailTimeout limits the wait for the next batch, before which the writer moves the tail.
+	tailTimeout = time.Second
+	// The first step is repeated until at most maxTailFrames remain for the writer, but at most maxRounds times.
+	maxTailFrames = 256
+	maxRounds     = 8
+)
+
+// checkpointFrames is Bytes in frames.
+const checkpointFrames = Bytes / writer.FrameBytes
+
+// Config is what a checkpointer needs of its database.
+type Config struct {
+	// Open opens a connection with a pace. It returns ErrDisconnected while all connections are being closed.
+	Open func(*sqlite.Pace) (*sqlite.Conn, error)
+	// Reads are the reads that may keep the log. ReadTimeout limits the wait for their end.
+	Reads       *read.Pool
+	ReadTimeout time.Duration
+	// LogFile returns the path of the write-ahead log, and Written the number of bytes that commits have written.
+	LogFile func() string
+	Written func() int64
+	Log     *slog.Logger
+}
+
+// Checkpointer moves SQLite's write-ahead log to the database in two steps. The first step moves most of it on a
+// separate connection while the writer works. The second step moves the tail on the writer's connection between two
+// batches. SQLite resets the log only after all of it was moved, and only the writer can move the tail, because no
+// frames are added meanwhile.
+//
+// The second step alone (SQLite's automatic checkpoint) halves the rate of writes, and every thousandth batch waits for
+// the disk. The first step alone never reaches the end of the log, which then grows without limit.
+type Checkpointer struct {
+	config Config
+	wake   chan struct{}
+	// grown holds a signal when the log has grown by writebackBytes.
+	grown chan struct{}
+	// disconnects contains requests to close the goroutine's connection. The goroutine sends the error to the received
+	// channel.
+	disconnects chan chan error
+	stop        chan struct{}
+	done        sync.WaitGroup
+	// conn is the connection of the first step, or nil before the first use. Only the goroutine uses it, except to
+	// interrupt it.
+	conn atomic.Pointer[sqlite.Conn]
+
+	// running is true from the time when the goroutine is woken until it has finished.
+	running atomic.Bool
+	// tailPending reports whether the writer has to move the tail. tailDone receives a value after it has done so.
+	tailPending atomic.Bool
+	tailDone    chan struct{}
+	// logBytes is the length of the log in bytes when the goroutine was woken.
+	logBytes atomic.Int64
+	// blockingRead is the number of the oldest read at the start of the last checkpoint, which may have prevented it
+	// from finishing, or 0 if there is none.
+	blockingRead atomic.Uint64
+	// blockingReadEnded reports whether this read has ended.
+	blockingReadEnded atomic.Bool
+	// outlasting is the number of the oldest read when the wait for the end of all reads last failed, or 0. Only the
+	// goroutine uses it.
+	outlasting uint64
+	// nextFrames is the length of the log in frames at which the next checkpoint starts. It is guarded by
+	// the writer's lock.
+	nextFrames int
+	// writtenBack is the value of Config.Written at the last signal of grown. It is guarded by the writer's lock.
+	writtenBack int64
+	// failing reports whether the last checkpoint failed, so that only changes are logged.
+	failing atomic.Bool
+}
+
+// ErrDisconnected ends a checkpoint while all connections to the database are being closed.
+var ErrDisconnected = errors.New("the database is being closed")
+
+// Start starts the goroutine of a checkpointer, which the caller must close.
+func Start(config Config) *Checkpointer {
+	c := &Checkpointer{
+		config: config, wake: make(chan struct{}, 1), grown: make(chan struct{}, 1),
+		disconnects: make(chan chan error), tailDone: make(chan struct{}, 1), stop: make(chan struct{}),
+		nextFrames: checkpointFrames,
+	}
+	c.done.Go(c.loop)
+	return c
+}
+
+// AfterBatch starts a checkpoint if the log is long. The applier calls it.
+func (c *Checkpointer) AfterBatch(w *writer.Writer) {
+	if written := c.config.Written(); written-c.writtenBack >= writebackBytes {
+		c.writtenBack = written
+		model.Notify(c.grown)
+	}
+	if w.LogFrames() < checkpointFrames {
+		c.nextFrames = checkpointFrames // the log was reset
+		return
+	}
+	c.begin(w, checkpointFrames)
+}
+
+// begin wakes the goroutine if at least this number of frames are not in the database yet. The caller must hold
+// the writer's lock.
+func (c *Checkpointer) begin(w *writer.Writer, least int) {
+	if c.running.Load() || c.tailPending.Load() {
+		return
+	}
+	frames, inDatabase, err := w.Conn.WALCheckpoint(sqlite.CheckpointNoop)
+	if err != nil {
+		c.Report(fmt.Errorf("reading the length of the write-ahead log: %w", err))
+		return
+	}
+	if remaining := frames - inDatabase; remaining < least || frames < c.nextFrames && !c.blockingReadEnded.Load() {
+		return
+	}
+	c.nextFrames = frames + checkpointFrames
+	c.blockingRead.Store(c.config.Reads.Oldest())
+	c.blockingReadEnded.Store(false)
+	c.running.Store(true)
+	c.logBytes.Store(int64(frames) * writer.FrameBytes)
+	c.wake <- struct{}{}
+}
+
+// BeforeBatch moves the tail of the log. The applier calls it when no transaction is open.
+func (c *Checkpointer) BeforeBatch(w *writer.Writer) {
+	if !c.tailPending.Swap(false) {
+		return
+	}
+	_, _, err := w.Conn.WALCheckpoint(sqlite.CheckpointPassive)
+	if refused := w.Conn.TakeRefusal(); err == nil {
+		err = refused // no data is lost: the rows are in the log
+	}
+	c.Report(err)
+	model.Notify(c.tailDone)
+}
+
+// Shrink begins a checkpoint regardless of the length of the log, or completes it.
+func (c *Checkpointer) Shrink(w *writer.Writer) {
+	c.BeforeBatch(w)
+	c.nextFrames = 0
+	c.begin(w, 1)
+}
+
+// IsRunning reports whether the first step is running.
+func (c *Checkpointer) IsRunning() bool { return c.running.Load() }
+
+// Next returns the length of the log in frames at which the next checkpoint starts, and whether the last one has ended.
+func (c *Checkpointer) Next() (frames int, isIdle bool) {
+	return c.nextFrames, !c.running.Load() && !c.tailPending.Load()
+}
+
+// ReadEnded records the end of a read.
+func (c *Checkpointer) ReadEnded(began uint64) {
+	if c.blockingRead.CompareAndSwap(began, 0) {
+		c.blockingReadEnded.Store(true)
+	}
+}
+
+func (c *Checkpointer) loop() {
+	for {
+		select {
+		case <-c.wake:
+			c.checkpoint()
+			c.running.Store(false)
+		case <-c.grown:
+			if err := files.StartWriteback(c.config.LogFile()); err != nil {
+				c.config.Log.Debug("the next checkpoint has to write the whole write-ahead log of SQLite", "err", err)
+			}
+		case outcome := <-c.disconnects:
+			outcome <- c.closeConn()
+		case <-c.stop:
+			return
+		}
+	}
+}
+
+// Disconnect closes the checkpointer's connection before another database file replaces the current one. The caller
+// must hold the writer's lock.
+func (c *Checkpointer) Disconnect() error {
+	outcome := make(chan error, 1)
+	select {
+	case c.disconnects <- outcome:
+	case <-c.stop:
+		return model.ErrClosed
+	}
+	c.tailPending.Store(false)
+	c.nextFrames = checkpointFrames
+	return <-outcome
+}
+
+func (c *Checkpointer) closeConn() error {
+	if conn := c.conn.Swap(nil); conn != nil {
+		return conn.Close()
+	}
+	return nil
+}
+
+// Interrupt ends a running checkpoint, so that disconnect does not wait for it.
+func (c *Checkpointer) Interrupt() {
+	if conn := c.conn.Load(); conn != nil {
+		conn.Interrupt()
+	}
+}
+
+// checkpoint runs the first step and requests the second one. If the log is long, it also waits for the end of all
+// reads, so that SQLite can reset the log.
+func (c *Checkpointer) checkpoint() {
+	_, err := c.firstStep()
+	if length := c.logBytes.Load(); err == nil && length >= resetBytes && !c.readOutlasts() {
+		noReads, resume := c.config.Reads.BlockWithoutReads(length >= blockReadsBytes)
+		defer resume()
+		if c.wait(noReads, c.config.ReadTimeout) {
+			err = c.repeatFirstStep() // frames that were written meanwhile
+			defer c.wait(c.tailDone, tailTimeout)
+		} else {
+			c.outlasting = c.config.Reads.Oldest()
+		}
+	}
+	c.Report(err)
+	select {
+	case <-c.tailDone: // of an earlier checkpoint
+	default:
+	}
+	c.tailPending.Store(err == nil)
+}
+
+// readOutlasts reports whether a running read may take much longer than other reads should wait for the reset of the
+// log.
+func (c *Checkpointer) readOutlasts() bool {
+	return c.config.Reads.HasUnlimited() || c.outlasting != 0 && c.outlasting == c.config.Reads.Oldest()
+}
+
+// wait waits until done is closed or receives a value. It returns false after the timeout, and if the connection or the
+// checkpointer is closed.
+func (c *Checkpointer) wait(done <-chan struct{}, timeout time.Duration) bool {
+	select {
+	case <-done:
+		return true
+	case outcome := <-c.disconnects:
+		outcome <- c.closeConn()
+	case <-time.After(timeout):
+	case <-c.stop:
+	}
+	return false
+}
+
+// repeatFirstStep repeats the first step until few frames remain, because the writer adds frames meanwhile.
+func (c *Checkpointer) repeatFirstStep() error {
+	for range maxRounds {
+		if remaining, err := c.firstStep(); err != nil || remaining <= maxTailFrames {
+			return err
+		}
+	}
+	return nil
+}
+
+// firstStep runs the first step and returns the number of frames that remain.
+func (c *Checkpointer) firstStep() (remaining int, err error) {
+	if c.conn.Load() == nil {
+		conn, err := c.config.Open(&sqlite.Pace{Bytes: paceBytes, Pause: c.pause})
+		if err != nil {
+			return 0, err
+		}
+		c.conn.Store(conn)
+	}
+	if _, _, err := c.retryBusy(sqlite.CheckpointPassive); err != nil {
+		return 0, err
+	}
+	frames, done, err := c.retryBusy(sqlite.CheckpointNoop)
+	return frames - done, err
+}
+
+// retryBusy repeats a checkpoint that fails because the writer is changing the header of the WAL index. This takes only
+// a moment, but SQLite's busy timeout does not apply to passive checkpoints.
+func (c *Checkpointer) retryBusy(mode sqlite.CheckpointMode) (frames, done int, err error) {
+	for start := time.Now(); ; {
+		frames, done, err = c.conn.Load().WALCheckpoint(mode)
+		if model.SQLiteCode(err) != sqlite.CodeBusy || time.Since(start) > sqlite.BusyMillis*time.Millisecond {
+			return frames, done, err
+		}
+		c.pause(time.Millisecond)
+	}
+}
+
+// pause waits as long as the preceding disk access took, but at most longestPause, so that others can use the disk. It
+// ends early when the checkpointer is closed.
+func (c *Checkpointer) pause(took time.Duration) {
+	select {
+	case <-time.After(min(took, longestPause)):
+	case <-c.stop:
+	}
+}
+
+// Report logs when checkpoints begin to fail and when they succeed again. A failed checkpoint loses no data: the rows
+// remain in the log, which grows.
+func (c *Checkpointer) Report(err error) {
+	if errors.Is(err, ErrDisconnected) || model.Interrupted(err) {
+		return
+	}
+	if failing := err != nil; c.failing.Swap(failing) != failing {
+		if failing {
+			c.config.Log.Warn("the write-ahead log of SQLite cannot be moved into the database and grows", "err", err)
+		} else {
+			c.config.Log.Info("the write-ahead log of SQLite is moved into the database again")
+		}
+	}
+}
+
+// Close ends the goroutine and closes its connection.
+func (c *Checkpointer) Close() error {
+	close(c.stop)
+	c.done.Wait()
+	return c.closeConn()
+}

@@ -1,0 +1,152 @@
+package files
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/raft"
+)
+
+// ErrBackupDamaged reports that the copy of the database is damaged, and therefore the database too.
+var ErrBackupDamaged = errors.New("the copy of the database is damaged")
+
+// maxProblems is the maximum number of problems that an error lists.
+const maxProblems = 5
+
+// warningPrefixes contains the prefixes of problems in PRAGMA integrity_check that statements can cause in an undamaged
+// file.
+var warningPrefixes = []string{
+	"CHECK constraint failed in ", "NULL value in ", // ADD COLUMN accepts NOT NULL DEFAULT -NULL
+	"malformed inverted index for FTS", "unable to validate the inverted index for FTS",
+}
+
+// aboutIndex matches the problems in PRAGMA integrity_check that REINDEX repairs.
+var aboutIndex = regexp.MustCompile(
+	`^(row -?\d+ (missing|values differ) from|wrong # of entries in|non-unique entry in) index `)
+
+// ErrIndexes is wrapped by the error of a check that has found only such problems.
+var ErrIndexes = errors.New("REINDEX repairs these indexes")
+
+// IntegrityCheck is the PRAGMA that checks a database.
+type IntegrityCheck string
+
+const (
+	NoCheck    IntegrityCheck = ""
+	QuickCheck IntegrityCheck = "quick_check" // takes linear time, because it does not look up rows in indexes
+	FullCheck  IntegrityCheck = "integrity_check"
+)
+
+// Run returns ErrBackupDamaged for problems that are not warnings.
+func (check IntegrityCheck) Run(conn *sqlite.Conn) (warnings []string, err error) {
+	var problems []string
+	onlyIndexes := true
+	err = model.Query(conn, "PRAGMA "+string(check), func(stmt *sqlite.Stmt) error {
+		problem, list := stmt.ColumnText(0), &problems
+		if slices.ContainsFunc(warningPrefixes, func(prefix string) bool {
+			return strings.HasPrefix(problem, prefix)
+		}) {
+			list = &warnings
+		} else if !aboutIndex.MatchString(problem) {
+			onlyIndexes = false
+		}
+		if problem != "ok" && len(*list) < maxProblems {
+			*list = append(*list, problem)
+		}
+		return nil
+	})
+	if err == nil && len(problems) > 0 {
+		err = fmt.Errorf("%w: %s", ErrBackupDamaged, strings.Join(problems, "; "))
+		if onlyIndexes {
+			err = fmt.Errorf("%w: %w", err, ErrIndexes)
+		}
+	}
+	return warnings, err
+}
+
+// Check reads all databases in a directory, which must not be open, and returns an error if one is damaged.
+func Check(dir string) error {
+	g, isNew, err := FindGeneration(dir)
+	if err != nil || isNew {
+		return err
+	}
+	if err := g.Check(); err != nil {
+		return err
+	}
+	return g.Named().eachStored(func(_ model.DatabaseID, named Generation) error { return named.Check() })
+}
+
+// Check reads the whole database of a generation.
+func (g Generation) Check() error {
+	conn, err := g.Open(sqlite.CheckpointOptions())
+	if err != nil {
+		return err
+	}
+	_, err = FullCheck.Run(conn)
+	if errors.Is(err, ErrIndexes) {
+		err = nil // all copies may have them, and the database is usable
+	}
+	return errors.Join(err, conn.Close())
+}
+
+// CheckPages returns an error unless all pages and rows of a connection can be read.
+func CheckPages(ctx context.Context, conn *sqlite.Conn) error {
+	// PRAGMA quick_check begins its report about pages with this text. Its other rows are about constraints and
+	// indexes.
+	const aboutPages = "*** in database"
+	finish := model.InterruptOnDone(ctx, conn.Interrupt)
+	err := model.Query(conn, "PRAGMA quick_check", func(stmt *sqlite.Stmt) error {
+		if problem := stmt.ColumnText(0); strings.HasPrefix(problem, aboutPages) {
+			return model.Damagef("%s", problem)
+		}
+		return nil
+	})
+	finish()
+	if model.Deterministic(err) { // an expression of the schema fails for some row
+		return nil
+	}
+	return err
+}
+
+// BehindError is the damage of a file that ends before the entry want.
+func BehindError(g Generation, at, want raft.Index) error {
+	return model.Damagef("%s lacks entries: it ends at entry %d instead of %d", g.File(), at, want)
+}
+
+// ForeignError is the damage of a file that has entries of another history.
+func ForeignError(g Generation, at raft.Index) error {
+	return model.Damagef("%s, which ends at entry %d, belongs to another database or has another history", g.File(), at)
+}
+
+// CheckEnd returns damage unless a file that ends with the chain at continues one that has ended with the chain before.
+// The file cannot have entries after horizon.
+func (g Generation) CheckEnd(at, before model.Chain, horizon raft.Index) error {
+	switch {
+	case at.Index < before.Index:
+		return BehindError(g, at.Index, before.Index)
+	case at.Index == before.Index && at != before, at.Index > max(before.Index, horizon):
+		return ForeignError(g, at.Index)
+	}
+	return nil
+}
+
+// AsDamage returns an error for which Damaged is true, if the error of opening a file shows that it is missing or no
+// database of rsqld.
+func (g Generation) AsDamage(err error) error {
+	switch model.SQLiteCode(err) {
+	case sqlite.CodeError: // it lacks the internal tables, for example because it is empty
+		return model.Damagef("%v", err)
+	case sqlite.CodeCantOpen:
+		if _, gone := os.Stat(g.File()); errors.Is(gone, fs.ErrNotExist) {
+			return model.Damagef("%s is missing", g.File())
+		}
+	}
+	return err
+}

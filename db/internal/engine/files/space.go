@@ -1,0 +1,84 @@
+package files
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/raft/wal"
+)
+
+// fullErrors contains the errors of a full disk that do not come from SQLite.
+var fullErrors = []error{wal.ErrNoRoom, ErrBackupSpace, ErrTrialSpace, ErrTempSpace, syscall.ENOSPC, syscall.EFBIG}
+
+// Full reports whether err means that the disk is full.
+func Full(err error) bool {
+	if failed, ok := errors.AsType[*sqlite.Error](err); ok && failed.Code == sqlite.CodeFull && !failed.TableFull {
+		return true
+	}
+	return slices.ContainsFunc(fullErrors, func(full error) bool { return errors.Is(err, full) })
+}
+
+// ErrBackupSpace reports that a copy of the database would leave too little free disk space on the node.
+var ErrBackupSpace = errors.New("not enough room for a copy of the database")
+
+// ErrTempSpace reports that the temporary files of a read, trial or transaction exceed their limit or the disk space.
+var ErrTempSpace = errors.New("not enough room for temporary files")
+
+// ErrTrialSpace ends a trial whose changes do not fit on the disk of this node.
+var ErrTrialSpace = errors.New("no space for the changes of the request")
+
+func FreeSpace(dir string) (int64, error) {
+	free, _, err := DiskSpace(dir)
+	return free, err
+}
+
+// Disk is the space of a node for copies and temporary files.
+type Disk struct {
+	// Dir is the directory of the database default, and SnapshotDir that of snapshots and backups.
+	Dir, SnapshotDir string
+	// Reserve is the number of bytes that must stay free.
+	Reserve int64
+	// FreeSpace returns the free bytes in a directory. Tests replace it.
+	FreeSpace func(dir string) (int64, error)
+}
+
+// Free returns the free bytes beside the databases.
+func (d *Disk) Free() (int64, error) { return d.FreeSpace(d.Dir) }
+
+// RoomFor returns an error if a snapshot or backup of this size would fill the disk.
+func (d *Disk) RoomFor(bytes int64) error { return d.checkRoomIn(d.SnapshotDir, "copy", bytes) }
+
+// CheckRoom returns an error if a file of this size beside the databases would fill the disk. The error calls the file
+// what.
+func (d *Disk) CheckRoom(what string, bytes int64) error { return d.checkRoomIn(d.Dir, what, bytes) }
+
+func (d *Disk) checkRoomIn(dir, what string, bytes int64) error {
+	free, err := d.FreeSpace(dir)
+	if err == nil && free < bytes+d.Reserve {
+		err = fmt.Errorf("%w: %d MiB are free in %s, and the %s takes %d MiB and leaves %d", ErrBackupSpace,
+			free>>20, dir, what, bytes>>20, d.Reserve>>20)
+	}
+	return err
+}
+
+// TempDir returns the directory of the temporary files of SQLite and of the rows of transactions.
+func (d *Disk) TempDir() string { return filepath.Join(d.Dir, "tmp") }
+
+// CreateTemp creates a temporary file, which the caller removes.
+func (d *Disk) CreateTemp() (*os.File, error) { return os.CreateTemp(d.TempDir(), "spool-*") }
+
+// EmptyTempDir creates the directory of temporary files and removes files of an earlier process.
+func (d *Disk) EmptyTempDir() error {
+	if err := os.RemoveAll(d.TempDir()); err != nil {
+		return fmt.Errorf("removing old temporary files: %w", err)
+	}
+	if err := os.MkdirAll(d.TempDir(), directoryPerm); err != nil {
+		return fmt.Errorf("creating the directory of temporary files: %w", err)
+	}
+	return nil
+}

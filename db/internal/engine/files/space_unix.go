@@ -1,0 +1,19 @@
+//go:build unix
+
+package files
+
+import (
+	"fmt"
+
+	"golang.org/x/sys/unix"
+)
+
+// DiskSpace returns how many bytes this process may still write to the file system of a directory, and the size of the
+// file system.
+func DiskSpace(dir string) (free, size int64, err error) {
+	var stat unix.Statfs_t
+	if err := unix.Statfs(dir, &stat); err != nil {
+		return 0, 0, fmt.Errorf("reading the free space of %s: %w", dir, err)
+	}
+	return int64(stat.Bavail) * int64(stat.Bsize), int64(stat.Blocks) * int64(stat.Bsize), nil
+}

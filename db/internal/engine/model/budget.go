@@ -1,0 +1,53 @@
+package model
+
+import (
+	"math"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+)
+
+// Budget is an amount of work, either permitted or done.
+type Budget struct {
+	Steps, Rows, Bytes int64
+	// Light reports that this is the budget of an ordinary script, which also limits the size of values.
+	Light bool
+}
+
+// Unlimited is the budget of an entry that is bounded only by the settings sql.max_*.
+var Unlimited = Budget{Steps: math.MaxInt64, Rows: math.MaxInt64, Bytes: math.MaxInt64}
+
+// Exceeds reports whether an amount of work is larger than b.
+func (done Budget) Exceeds(b Budget) bool {
+	return done.Steps > b.Steps || done.Rows > b.Rows || done.Bytes > b.Bytes
+}
+
+// BudgetOf returns the budget of an entry. Only scripts have one.
+func (s *Settings) BudgetOf(c *commandpb.Command) Budget {
+	switch b := c.Budget; {
+	case b != nil:
+		return Budget{Steps: b.Steps, Rows: b.Rows, Bytes: b.Bytes}
+	case c.GetScript() != nil:
+		return Budget{Steps: s.Light.Steps, Rows: s.Light.Rows, Bytes: s.Light.Bytes, Light: true}
+	}
+	return Unlimited
+}
+
+// Enough returns the budget for a script that has done so much in a trial. Rows may change before its entry is applied.
+func (done Budget) Enough(least Budget) *commandpb.Budget {
+	return &commandpb.Budget{
+		Steps: max(2*done.Steps, least.Steps), Rows: max(2*done.Rows, least.Rows),
+		Bytes: max(2*done.Bytes, least.Bytes),
+	}
+}
+
+// UnlimitedBudget returns a budget for an entry that is bounded only by the settings sql.max_*.
+func UnlimitedBudget() *commandpb.Budget {
+	return &commandpb.Budget{Steps: math.MaxInt64, Rows: math.MaxInt64, Bytes: math.MaxInt64}
+}
+
+const (
+	// StepsPerTick is the number of steps of the virtual machine between two progress callbacks of a reader.
+	StepsPerTick = 1000
+	// StatementSteps is the cost of compiling a statement in steps. Each byte of its text adds one step.
+	StatementSteps = 500
+)

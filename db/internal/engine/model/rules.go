@@ -1,0 +1,122 @@
+package model
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/rsqld/rsqld/db/command"
+	"github.com/rsqld/rsqld/db/command/commandpb"
+)
+
+// A Rule is a way of executing entries that earlier execution versions do not have. Its value is the first version that
+// follows it. The code for earlier versions must stay as it is, including its faults and the texts of its errors,
+// because logs and archives contain entries whose results clients have received.
+type Rule uint32
+
+const (
+	// AtomicStatements: a failed script leaves nothing, also if SQLite does not undo its statement, and RAISE(FAIL)
+	// keeps all that SQLite keeps.
+	AtomicStatements Rule = 3
+	// NoIncidentalRows: only INSERT, UPDATE and DELETE report affected rows.
+	NoIncidentalRows Rule = 3
+	// WholeResults: a script returns all its rows, or fails at the setting sql.max_result_bytes.
+	WholeResults Rule = 3
+	// MigrationPragmas: PRAGMA legacy_alter_table is a value of the session, and the refusal of PRAGMA writable_schema
+	// names another way.
+	MigrationPragmas Rule = 3
+	// PipelinedCommits: the result chain includes the seed of each entry, and a transaction can name the chain before
+	// it.
+	PipelinedCommits Rule = 3
+	// transactionSettings: the kind of transactions and the time limits are settings.
+	transactionSettings Rule = 3
+	// GatheredStatistics: PRAGMA optimize analyzes tables.
+	GatheredStatistics Rule = 3
+	// LongValues: rows of data in VALUES lists have limits of their own, and do not count as tokens.
+	LongValues Rule = 3
+	// preferredLeaders: the nodes that should lead are a setting.
+	preferredLeaders Rule = 3
+	// VectorSearch: the functions for vectors exist.
+	VectorSearch Rule = 3
+	// NamedDatabases: a cluster can have further databases.
+	NamedDatabases Rule = 3
+
+	// StableExpressions: ALTER TABLE leaves no stored result of an expression whose meaning it changes, see
+	// policy/alter.go.
+	StableExpressions Rule = 4
+	// CheckedVectorIndexes: a vector index has a known form and known options, and checks copied rows too.
+	CheckedVectorIndexes Rule = 4
+	// LinearMeter: the meter takes constant time for each row, regardless of the size of the statement.
+	LinearMeter Rule = 4
+	// LinearCompilation: a statement with thousands of constants computes them at each use, and the comparisons of
+	// names are limited.
+	LinearCompilation Rule = 4
+	// ScheduledVerification: the leader makes all nodes compare their content at intervals, and the hash covers
+	// indexes.
+	ScheduledVerification Rule = 4
+	// ResetDatabases: a named database can be replaced by an empty one, which lets a restore replace a damaged one.
+	ResetDatabases Rule = 4
+	// databaseSettings: a database can have the settings sql.foreign_keys and sql.long_jobs.
+	databaseSettings Rule = 4
+	// LimitedContent: the limit of a database counts only its content and lets deletions pass, see system/sizelimit.go.
+	// Stored results have their own bound, and expire also if there are few entries.
+	LimitedContent Rule = 4
+)
+
+// SettingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database
+// that stores one.
+var SettingRules = map[string]Rule{
+	SettingMaxResult:       WholeResults,
+	SettingTransactions:    transactionSettings,
+	SettingTransactionTime: transactionSettings,
+	SettingReaderTimeout:   transactionSettings,
+	SettingLeaders:         preferredLeaders,
+	SettingMaxDatabases:    NamedDatabases,
+	SettingDatabaseBytes:   NamedDatabases,
+	SettingVerifyInterval:  ScheduledVerification,
+}
+
+// RuleOfSetting returns the rule that introduces a setting. isNew is false if all execution versions have it.
+func RuleOfSetting(name string) (r Rule, isNew bool) {
+	if _, ok := DatabaseOfSetting(name); ok {
+		return databaseSettings, true
+	}
+	r, isNew = SettingRules[name]
+	return r, isNew
+}
+
+// In reports whether an execution version follows the rule. Version 0, before Bootstrap, follows all rules.
+func (r Rule) In(version uint32) bool { return version == 0 || version >= uint32(r) }
+
+// needs returns the error for a feature of a rule that the execution version in use does not follow.
+func (r Rule) needs(feature string, version uint32) error {
+	return fmt.Errorf("%s needs execution version %d, and the cluster uses version %d: upgrade all nodes, "+
+		"see `rsqld upgrade`", feature, r, version)
+}
+
+// CheckSettingRules returns an error if an execution version does not have one of the settings.
+func CheckSettingRules(values map[string]string, version uint32) error {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if r, isNew := RuleOfSetting(name); isNew && !r.In(version) {
+			return r.needs("the setting "+name, version)
+		}
+	}
+	return nil
+}
+
+// CheckCommandRules returns an error if a command uses something that an execution version does not have.
+func CheckCommandRules(c *commandpb.Command, version uint32) error {
+	if t := c.GetTransaction(); t != nil && t.Chain != nil && !PipelinedCommits.In(version) {
+		return PipelinedCommits.needs("a pipelined commit", version)
+	}
+	if c.GetSessionValues().GetLegacyAlterTable() && !MigrationPragmas.In(version) {
+		return MigrationPragmas.needs("pragma legacy_alter_table=on", version)
+	}
+	if command.UsesDatabases(c) && !NamedDatabases.In(version) {
+		return NamedDatabases.needs("a named database", version)
+	}
+	if c.GetResetDatabase() != nil && !ResetDatabases.In(version) {
+		return ResetDatabases.needs("the restore of a damaged database", version)
+	}
+	return CheckSettingRules(c.GetChangeSettings().GetSettings(), version)
+}

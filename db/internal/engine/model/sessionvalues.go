@@ -1,0 +1,70 @@
+package model
+
+import (
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// SessionValues are values that SQLite keeps for each connection, and rsqld for each session. They are a part of
+// every read, transaction and entry, and are set on the connection before it executes anything. Therefore results do
+// not depend on earlier statements of the connection.
+type SessionValues struct {
+	// ForeignKeys reports whether foreign keys are enforced. PRAGMA foreign_keys sets it. As in SQLite, the pragma has
+	// no effect inside a transaction.
+	ForeignKeys bool
+	// Counters are the results of last_insert_rowid(), changes() and total_changes().
+	sqlite.Counters
+	// LegacyAlterTable is the value of PRAGMA legacy_alter_table, which also has an effect inside a transaction.
+	LegacyAlterTable bool
+}
+
+// SetPragmas gives a connection the values that pragmas set. No transaction of the session has run on it yet.
+func SetPragmas(conn *sqlite.Conn, v SessionValues) {
+	conn.SetDeferForeignKeys(false)
+	conn.SetForeignKeys(v.ForeignKeys)
+	conn.SetLegacyAlterTable(v.LegacyAlterTable)
+}
+
+// SessionValues returns the values of a new session with these settings.
+func (s Settings) SessionValues() SessionValues { return SessionValues{ForeignKeys: s.ForeignKeys} }
+
+// Message returns the values in the form that requests, responses and entries contain.
+func (v SessionValues) Message() *sqlpb.SessionValues {
+	return &sqlpb.SessionValues{
+		ForeignKeys: v.ForeignKeys, LastInsertRowid: v.LastInsertRowID, Changes: v.Changes,
+		TotalChanges: v.TotalChanges, LegacyAlterTable: v.LegacyAlterTable,
+	}
+}
+
+// DecodeSessionValues returns the values of a message, or fallback if it is nil.
+func DecodeSessionValues(m *sqlpb.SessionValues, fallback SessionValues) SessionValues {
+	if m == nil {
+		return fallback
+	}
+	return SessionValues{
+		m.ForeignKeys,
+		sqlite.Counters{LastInsertRowID: m.LastInsertRowid, Changes: m.Changes, TotalChanges: m.TotalChanges},
+		m.LegacyAlterTable,
+	}
+}
+
+// After returns the values after a statement outside of a transaction.
+func (v SessionValues) After(p Piece) SessionValues {
+	if p.ForeignKeys != nil {
+		v.ForeignKeys = *p.ForeignKeys
+	}
+	return v.AfterInTransaction(p)
+}
+
+// AfterInTransaction returns the values after a read in a transaction.
+func (v SessionValues) AfterInTransaction(p Piece) SessionValues {
+	if p.LegacyAlterTable != nil {
+		v.LegacyAlterTable = *p.LegacyAlterTable
+	}
+	return v
+}
+
+// SessionValuesOf returns the values on a connection.
+func SessionValuesOf(conn *sqlite.Conn) SessionValues {
+	return SessionValues{conn.ForeignKeys(), conn.Counters(), conn.LegacyAlterTable()}
+}

@@ -1,0 +1,31 @@
+package model
+
+import (
+	"fmt"
+	"maps"
+	"strconv"
+
+	"github.com/rsqld/rsqld/db/internal/size"
+)
+
+// sizeSettings are the settings whose values are numbers of bytes.
+var sizeSettings = []string{
+	SettingMaxBytes, SettingLightBytes, SettingMaxValue, SettingMaxResult, SettingMaxStatement,
+	SettingDatabaseBytes,
+}
+
+// SettingsInBytes returns a copy of settings in which sizes such as 1GiB are plain numbers. Commands must contain this
+// form, which all execution versions read.
+func SettingsInBytes(values map[string]string) (map[string]string, error) {
+	plain := maps.Clone(values)
+	for _, name := range sizeSettings {
+		if value := values[name]; value != "" && value != SettingDefaults[name] {
+			bytes, err := size.Parse(value)
+			if err != nil {
+				return nil, fmt.Errorf("setting %q: %w", name, err)
+			}
+			plain[name] = strconv.FormatInt(bytes, 10)
+		}
+	}
+	return plain, nil
+}

@@ -1,0 +1,118 @@
+package model
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/rsqld/rsqld/db/internal/vector"
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// An execution version determines the results of entries. It is a version of SQLite, the rules of this package (policy,
+// limits and functions) and the format of commands. All replicas execute each entry with the same version, also while
+// the nodes of a cluster are upgraded:
+//
+//   - Every program contains all versions that use the newest SQLite. The released program also contains version 1,
+//     with an earlier SQLite. The log determines which one is in use: Bootstrap sets the first one, and SetExecution
+//     changes it.
+//   - A change of this package that alters the result of an entry, even of a statement that was rejected before,
+//     belongs to a new version, see Rule.
+//   - A release increases NewestVersion by at most one.
+//
+// There is no list of SQLite versions that are considered equal, because no test can prove that they choose the same
+// query plans for unknown data.
+
+const (
+	// NewestVersion is the newest execution version.
+	NewestVersion = 4
+	// BuiltinVersion is the first version that uses sqlite.Newest.
+	BuiltinVersion = 2
+)
+
+// Version is an execution version that the program contains.
+type Version struct {
+	Number  uint32
+	Library *sqlite.Library
+}
+
+// Newest returns the newest version.
+func Newest() Version { return Version{NewestVersion, sqlite.Newest} }
+
+// Versions returns the versions of a program that names the given ones, or the newest if there are none. It adds the
+// earlier versions that use the newest SQLite, because a program must open what its earlier builds have stored.
+//
+// An earlier version with another SQLite becomes version 1, because programs that bring one have numbered it
+// NewestVersion-1.
+func Versions(named []Version) []Version {
+	all := slices.Clone(named)
+	if len(all) == 0 {
+		all = append(all, Newest())
+	}
+	for i, v := range all {
+		if v.Number < NewestVersion && v.Library != sqlite.Newest {
+			all[i].Number = BuiltinVersion - 1
+		}
+	}
+	for number := uint32(BuiltinVersion); number < min(all[len(all)-1].Number, NewestVersion); number++ {
+		i, found := slices.BinarySearchFunc(all, number, func(v Version, n uint32) int {
+			return cmp.Compare(v.Number, n)
+		})
+		if !found {
+			all = slices.Insert(all, i, Version{number, sqlite.Newest})
+		}
+	}
+	return all
+}
+
+// Execution returns the number of the version and a hash of results that it computes.
+func (v Version) Execution() *sqlpb.Execution {
+	library := v.Library.Fingerprint()
+	results := binary.BigEndian.AppendUint32(library[:], v.Number)
+	if VectorSearch.In(v.Number) {
+		vectors := vectorFingerprint()
+		results = append(results, vectors[:]...)
+	}
+	sum := sha256.Sum256(results)
+	return &sqlpb.Execution{Version: v.Number, Fingerprint: sum[:]}
+}
+
+var vectorFingerprint = sync.OnceValue(vector.Fingerprint)
+
+// Options returns o with the SQLite and the functions of the version.
+func Options(v Version, o sqlite.Options) sqlite.Options {
+	o.Library, o.NoVectors = v.Library, !VectorSearch.In(v.Number)
+	return o
+}
+
+var (
+	// ErrVersion reports that this program cannot execute the next entry, because it does not contain its execution
+	// version or computes it differently. A snapshot can help.
+	ErrVersion = errors.New("this program cannot execute the entries of the cluster")
+	// ErrUpgrade is also wrapped by the error if the version is newer than the program.
+	ErrUpgrade = errors.New("upgrade this node")
+	// ErrSwitched ends reads and copies when the execution version changes. They can be repeated. The errors of
+	// reads that the engine ends for the space on its disk match it too.
+	ErrSwitched = errors.New("the cluster has changed its execution version")
+)
+
+// Execution is the execution version that a database requires. The version is 0 before Bootstrap.
+type Execution struct {
+	Version     uint32
+	Fingerprint [sha256.Size]byte
+}
+
+func ExecutionOf(x *sqlpb.Execution) Execution {
+	e := Execution{Version: x.GetVersion()}
+	copy(e.Fingerprint[:], x.GetFingerprint())
+	return e
+}
+
+// Precedes reports whether SetExecution may change the version to next.
+func (x Execution) Precedes(next Execution) bool {
+	return x.Version == 0 || next.Version == x.Version+1 || next.Version+1 == x.Version
+}

@@ -1,0 +1,219 @@
+package policy
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/sqltext"
+)
+
+// Preparer prepares the statements of users on one connection and in one role. Like the connection, it must be used by
+// only one goroutine at a time.
+type Preparer struct {
+	Conn *sqlite.Conn
+	role Role
+	// Settings returns the current settings.
+	Settings func() model.Settings
+	// Analysis describe the statement that was prepared last. They can grow while it is executed, if SQLite recompiles
+	// it.
+	Analysis Analysis
+	// PreparedBytes is the number of bytes of text that were passed to SQLite. Tests use it to check the cost of
+	// splitting a script.
+	PreparedBytes int
+	// definitions limits what is compiled, unless it is nil.
+	definitions *definitions
+}
+
+func NewPreparer(conn *sqlite.Conn, r Role, current func() model.Settings) *Preparer {
+	p := &Preparer{Conn: conn, role: r, Settings: current}
+	switch r { // a reader gets what was classified
+	case RoleClassifier:
+		p.definitions = &definitions{conn: conn, maxTokens: MaxReadTokens}
+	case RoleWriter:
+		p.definitions = &definitions{conn: conn, maxTokens: MaxWriteTokens}
+	}
+	conn.SetAuthorizer(string(r), func(a sqlite.Action) sqlite.Decision {
+		if a.Op == sqlite.OpFunction && aggregates[strings.ToLower(a.Arg2)] && !conn.Nested() {
+			p.Analysis.aggregates++
+		}
+		return p.Analysis.authorize(a)
+	})
+	return p
+}
+
+// Prepare prepares the first statement of text and returns the text after it, which is empty if it contains only
+// comments. stmt is nil if text contains no statement. Otherwise the caller must release it with done. The error is a
+// *PolicyError, a *LimitError or an error of SQLite.
+//
+// To split a text, call Prepare with the rest until the rest is empty. The cost of each call is limited by the length
+// of its statement, not of the text.
+func (p *Preparer) Prepare(text string) (stmt *sqlite.Stmt, rest string, err error) {
+	violated, err := p.Conn.DeferredFKs()
+	if err != nil {
+		return nil, "", err
+	}
+	current := p.Settings()
+	p.Analysis = Analysis{
+		violated: violated != 0, recursiveTriggers: current.RecursiveTriggers, version: current.Version,
+		onReader: p.role == RoleReader,
+	}
+	p.Conn.LimitFactoring(model.LinearCompilation.In(current.Version))
+	if sqltext.First(text).Is("vacuum") {
+		if err := checkVacuum(text, p.role); err != nil {
+			return nil, "", err
+		}
+	}
+	stmt, rest, err = p.prepareFirst(text)
+	if err == nil {
+		stmt, err = p.substitute(stmt, text[:len(text)-len(rest)])
+	}
+	if err == nil {
+		p.Analysis.checkRows(text, stmt)
+		err = p.checkNumberedColumns()
+		if err == nil {
+			return stmt, sqltext.Skip(rest), nil
+		}
+		p.Done(stmt)
+	}
+	if p.Analysis.Refusal != nil {
+		err = p.Analysis.Refusal
+	}
+	if isParameterZero(text, err) {
+		return nil, "", err
+	}
+	return nil, "", p.Settings().Named(err)
+}
+
+// isParameterZero reports whether err rejects the parameter ?0. This error is not caused by a limit.
+func isParameterZero(text string, err error) bool {
+	var fromSQLite *sqlite.Error
+	if !errors.As(err, &fromSQLite) || !strings.HasPrefix(fromSQLite.Message, model.ParameterRange) ||
+		fromSQLite.Offset < 0 {
+		return false
+	}
+	number, err := strconv.Atoi(strings.TrimPrefix(sqltext.First(text[fromSQLite.Offset:]).Text, "?"))
+	return err == nil && number == 0
+}
+
+// prepareFirst prepares the first statement of text and returns the text after the part that SQLite has parsed. It uses
+// the cache if the text is a single statement.
+func (p *Preparer) prepareFirst(text string) (stmt *sqlite.Stmt, rest string, err error) {
+	statement, rest := sqltext.Split(text)
+	longest := p.Settings().MaxStatement
+	switch {
+	case int64(len(strings.TrimSuffix(statement, ";"))) > longest:
+		return nil, "", model.TooLarge(model.SettingMaxStatement, longest, "bytes in one SQL statement")
+	case strings.IndexByte(statement, 0) >= 0:
+		return nil, "", model.NotSupported("a NUL byte in SQL",
+			"SQLite would read the text only up to it; give the value as an argument")
+	}
+	if p.definitions != nil && (rest != "" || !p.Conn.IsCached(statement)) {
+		if err := p.definitions.check(statement, p.Analysis.version); err != nil {
+			return nil, "", err
+		}
+		p.Analysis.checkFunctionNames(statement)
+	}
+	p.PreparedBytes += len(statement)
+	prepare := p.Conn.Prepare
+	if rest == "" {
+		prepare = p.Conn.Cached
+	}
+	stmt, rest, err = prepare(statement)
+	return stmt, text[len(statement)-len(rest):], err
+}
+
+// substitute replaces a PRAGMA by the query that returns its result, and a statement that reads the schema by one that
+// does not see the internal tables.
+func (p *Preparer) substitute(stmt *sqlite.Stmt, text string) (*sqlite.Stmt, error) {
+	if p.Analysis.transaction != nil {
+		_ = stmt.Finalize() // it has not run
+		return nil, p.Analysis.transaction
+	}
+	answered := p.Analysis.replacement != "" && sqltext.First(text).Is("pragma")
+	if answered {
+		text = p.Analysis.replacement
+	}
+	if !answered && (!p.Analysis.readsSchema || p.Analysis.Schema) || p.role == RoleClassifier {
+		return stmt, nil
+	}
+	_ = stmt.Finalize() // it has not run
+	if p.role == RoleReader {
+		if err := p.HoldSchema(); err != nil {
+			return nil, err
+		}
+	}
+	found := p.Analysis
+	p.Analysis.aggregates = 0 // they are counted again
+	stmt, _, err := p.Conn.PrepareVisible(text)
+	if answered && err == nil {
+		p.Analysis = found // ignore the analysis of the query
+	}
+	return stmt, err
+}
+
+// checkNumberedColumns rejects writes that read a column with a random name. The name is not random if the column
+// belongs to a table, or to a view without a column whose name is the base.
+func (p *Preparer) checkNumberedColumns() error {
+	const where = ` WHERE s.type = 'view' AND s.name = ?1 COLLATE NOCASE AND c.name = ?2 COLLATE NOCASE`
+	for _, column := range p.Analysis.numberedColumns {
+		sql := fmt.Sprintf("SELECT 1 FROM %s.sqlite_schema AS s, pragma_table_xinfo(s.name, %[1]q) AS c",
+			column.database) + where
+		err := model.Query(p.Conn, sql, func(*sqlite.Stmt) error {
+			p.Analysis.readOnly = model.NotSupported("a column of "+column.table+" in a write whose name "+
+				"SQLite has made up", "the name is random; give each column of the view its own by AS")
+			return nil
+		}, column.table, column.base)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// HoldSchema begins a transaction, if none is open, so that the schema does not change before the read ends. The reader
+// ends the transaction when it is released.
+func (p *Preparer) HoldSchema() error {
+	if p.Conn.Autocommit() {
+		if err := p.Conn.Exec("BEGIN"); err != nil {
+			return err
+		}
+		p.Analysis.BeganTransaction = true
+	}
+	return p.Conn.Exec(ReadSchema)
+}
+
+// ReadSchema makes SQLite compare the schema in its memory with that of the file. It also takes the snapshot of a
+// transaction.
+const ReadSchema = "SELECT 1 FROM sqlite_schema LIMIT 1"
+
+// UpdateSchema reads the schema again if another connection has changed it. version is that of the committed schema.
+// SQLite compares them only when a statement runs. Before that, PRAGMAs and some errors depend on the old schema.
+func (p *Preparer) UpdateSchema(version int64) error {
+	if p.Conn.LoadedSchema() == version {
+		return nil
+	}
+	if err := p.Conn.Exec(ReadSchema); err != nil {
+		return fmt.Errorf("reading the schema: %w", err)
+	}
+	return nil
+}
+
+// Done releases a statement. It does not return uncacheable ones to the cache.
+func (p *Preparer) Done(stmt *sqlite.Stmt) {
+	if p.Analysis.Uncacheable() {
+		// Finalize returns the error of the last step, which the caller already has.
+		_ = stmt.Finalize()
+		return
+	}
+	stmt.Release()
+}
+
+// QueryDefinitions calls row for each row of an internal query on the schema, whose values may exceed
+// sql.max_value_bytes.
+func (p *Preparer) QueryDefinitions(sql string, row func(*sqlite.Stmt) error, args ...any) error {
+	return p.definitions.query(sql, row, args...)
+}

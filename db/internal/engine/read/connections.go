@@ -1,0 +1,247 @@
+package read
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+// connections contains read-only connections with one role. They are opened on demand and reused.
+type connections struct {
+	source *Source
+	role   policy.Role
+
+	mu sync.Mutex // guards the fields below
+	// idle contains open connections that are not in use, the most recently used one last.
+	idle []*reader
+	// busy contains the connections in use.
+	busy map[*reader]bool
+	// began is the number of uses that have started.
+	began uint64
+	// age is the number of calls of renew. Connections with a smaller age are closed instead of being reused.
+	age    int
+	closed bool
+	// ended counts the connections in use, so that close can wait for them.
+	ended sync.WaitGroup
+	// resumed is closed when the database may be opened again. It is nil if it may be opened now.
+	resumed chan struct{}
+	// blocked is closed when new reads may start again. It is nil if they may start now. noReads is closed, and blocked
+	// is set, at the first moment without a running read. It is nil unless the checkpointer waits for this moment.
+	blocked, noReads chan struct{}
+}
+
+func newConnections(source *Source, r policy.Role) *connections {
+	return &connections{source: source, role: r, busy: make(map[*reader]bool)}
+}
+
+// reader is a connection for reads.
+type reader struct {
+	// mu is held while the connection is used.
+	mu       sync.Mutex
+	preparer *policy.Preparer
+	age      int
+	// query is the read that uses the reader. It is nil between two reads, because the other statements of a Pin run
+	// without a turn.
+	query *query
+	// key identifies the schema and the settings for which the classifier has prepared the connection.
+	key classKey
+	// began is the number of the read that uses the reader.
+	began uint64
+	// temp counts the temporary files of the connection. Its user holds the slot, unless that is spare.
+	temp  *TempSpace
+	spare bool
+}
+
+// exclusively calls a function that uses the connection.
+func (r *reader) exclusively(use func() error) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return use()
+}
+
+// progress implements SQLite's progress callback.
+func (r *reader) progress() (stop bool) { return r.query != nil && r.query.tick() }
+
+// take returns an idle connection or a new one, which the caller must put back. If none may be used now, it returns the
+// channel to wait for instead.
+func (c *connections) take() (_ *reader, blocked <-chan struct{}, err error) {
+	c.source.Used()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var found *reader
+	switch last := len(c.idle) - 1; {
+	case c.closed:
+		return nil, nil, model.ErrClosed
+	case c.resumed != nil:
+		return nil, c.resumed, nil
+	case c.blocked != nil:
+		return nil, c.blocked, nil
+	case last >= 0:
+		found, c.idle = c.idle[last], c.idle[:last]
+	default:
+		found, err = c.open()
+		if err != nil {
+			return nil, nil, err
+		}
+	}
+	c.began++
+	found.began = c.began
+	c.busy[found] = true
+	c.ended.Add(1)
+	return found, nil, nil
+}
+
+// open opens a connection. The caller must hold c.mu.
+func (c *connections) open() (*reader, error) {
+	if err := c.source.Refusal(); err != nil { // the read may have waited for the removal of the rows
+		return nil, err
+	}
+	r := &reader{age: c.age, temp: &TempSpace{source: c.source}}
+	conn, err := c.source.Open(r.temp.Limited(sqlite.ReaderOptions()))
+	if err != nil {
+		return nil, fmt.Errorf("opening a reader: %w", err)
+	}
+	c.source.State().Limits.Limit(conn)
+	conn.SetProgress(model.StepsPerTick, r.progress)
+	r.preparer = policy.NewPreparer(conn, c.role, func() model.Settings { return c.source.State().Limits })
+	return r, nil
+}
+
+// put ends the use of a connection. No interrupt of it may be pending.
+func (c *connections) put(used *reader) (err error) {
+	defer c.ended.Done()
+	_ = used.exclusively(func() error {
+		conn := used.preparer.Conn
+		conn.ClearInterrupt()
+		if conn.Panicked() || !conn.Autocommit() && model.Exec(conn, "ROLLBACK") != nil {
+			used.age = -1 // close the connection, which releases its snapshot
+		}
+		return nil
+	})
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.closed && used.age == c.age && c.source.KeepsIdle(len(c.idle)) {
+		c.idle = append(c.idle, used)
+	} else {
+		c.mu.Unlock()
+		err = used.exclusively(used.preparer.Conn.Close) // while it is in busy, so that disconnect waits
+		c.mu.Lock()
+	}
+	delete(c.busy, used)
+	c.checkNoReads()
+	return err
+}
+
+// blockWithoutReads closes the returned channel when no read is running. From then on it blocks new reads until resume
+// is called. If now is set, it blocks new reads immediately.
+func (c *connections) blockWithoutReads(now bool) (noReads <-chan struct{}, resume func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.noReads = make(chan struct{})
+	if now {
+		c.blocked = make(chan struct{})
+	}
+	c.checkNoReads()
+	return c.noReads, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.blocked != nil {
+			close(c.blocked)
+		}
+		c.blocked, c.noReads = nil, nil
+	}
+}
+
+// checkNoReads closes noReads and blocks new reads if no read is running. The caller must hold c.mu.
+func (c *connections) checkNoReads() {
+	if len(c.busy) > 0 || c.noReads == nil || model.IsDone(c.noReads) {
+		return
+	}
+	close(c.noReads)
+	if c.blocked == nil {
+		c.blocked = make(chan struct{})
+	}
+}
+
+// oldest returns the number of the oldest running read, or 0 if there is none.
+func (c *connections) oldest() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var oldest uint64
+	for reader := range c.busy {
+		if oldest == 0 || reader.began < oldest {
+			oldest = reader.began
+		}
+	}
+	return oldest
+}
+
+// renew makes later reads use new connections, because the options of connections have changed.
+func (c *connections) renew() {
+	c.mu.Lock()
+	idle := c.idle
+	c.idle = nil
+	c.age++
+	c.mu.Unlock()
+	for _, reader := range idle {
+		if err := reader.preparer.Conn.Close(); err != nil {
+			c.source.Log.Warn("closing a reader", "err", err)
+		}
+	}
+}
+
+// disconnect interrupts running reads and closes all connections, also those of reads whose sinks wait for clients. New
+// reads wait until resume is called.
+func (c *connections) disconnect() (resume func(), err error) {
+	c.mu.Lock()
+	resumed, idle, busy := make(chan struct{}), c.idle, slices.Collect(maps.Keys(c.busy))
+	c.resumed, c.idle = resumed, nil
+	c.age++
+	c.mu.Unlock()
+	for _, reader := range busy {
+		reader.preparer.Conn.Interrupt()
+	}
+	var errs []error
+	for _, reader := range slices.Concat(idle, busy) {
+		errs = append(errs, reader.exclusively(reader.preparer.Conn.Close))
+	}
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.resumed = nil
+		close(resumed)
+	}, errors.Join(errs...)
+}
+
+// close interrupts running reads, waits for them and closes all connections.
+func (c *connections) close() error {
+	c.mu.Lock()
+	c.closed = true
+	idle := c.idle
+	c.idle = nil
+	for reader := range c.busy {
+		reader.preparer.Conn.Interrupt()
+	}
+	c.mu.Unlock()
+	var errs []error
+	for _, reader := range idle {
+		errs = append(errs, reader.preparer.Conn.Close())
+	}
+	c.ended.Wait()
+	return errors.Join(errs...)
+}
+
+// isLocked reports whether a goroutine holds c.mu.
+func (c *connections) isLocked() bool {
+	if !c.mu.TryLock() {
+		return true
+	}
+	c.mu.Unlock()
+	return false
+}

@@ -1,0 +1,364 @@
+package read
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
+	"github.com/rsqld/rsqld/db/internal/share"
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/raft"
+)
+
+// Sink receives the rows of a read. Its methods may block, for example if a client reads slowly, without delaying other
+// reads. If a method returns an error, the read ends and Query returns the error.
+type Sink interface {
+	// Columns is called once before the first row, except for statements without columns.
+	Columns([]model.Column) error
+	// Row is called for each row. packed is encoded as described in package wire. It is valid until Row returns.
+	Row(packed []byte) error
+}
+
+// QueryDone describes a completed read.
+type QueryDone struct {
+	// Index is the last entry of the database that the read has seen.
+	Index raft.Index
+	// Rows is the number of rows that were passed to the sink.
+	Rows int64
+	// Steps is the approximate number of steps of SQLite's virtual machine.
+	Steps int64
+}
+
+// Query executes a read statement on a snapshot of the database, see Engine.Query.
+func (p *Pool) Query(
+	ctx context.Context, v model.SessionValues, text string, args []byte, sink Sink,
+) (QueryDone, error) {
+	if err := p.source.Refusal(); err != nil {
+		return QueryDone{}, err
+	}
+	ctx, cancel := p.WithTimeout(ctx, model.ErrReaderTimeout)
+	defer cancel()
+	for {
+		q := p.newQuery(ctx, v, sink)
+		reader, err := p.acquire(ctx)
+		if err != nil {
+			return QueryDone{}, err
+		}
+		err = p.run(reader, func() error { return q.runOn(reader, text, args) })
+		if !errors.Is(err, model.ErrSwitched) || q.columnsSent {
+			return q.finish(err)
+		}
+	}
+}
+
+// ErrLingers reports that a read exceeds the limits of Quick.
+var ErrLingers = errors.New("the read takes too long for a quick one")
+
+// Quick is like Query for short reads. It never waits, see Engine.Quick.
+func (p *Pool) Quick(v model.SessionValues, text string, args []byte, sink Sink) (QueryDone, error) {
+	if err := p.source.Refusal(); err != nil {
+		return QueryDone{}, err
+	}
+	reader := p.tryAcquire()
+	if reader == nil {
+		return QueryDone{}, ErrLingers
+	}
+	q := p.newQuery(context.Background(), v, sink)
+	q.quick = true
+	return q.finish(p.run(reader, func() error { return q.runOn(reader, text, args) }))
+}
+
+// QuickFunc runs a quick read.
+type QuickFunc func(text string, args []byte, sink Sink) error
+
+// QuickSeveral calls f, which runs reads as Quick does. If hold is set, all of them read the same snapshot.
+func (p *Pool) QuickSeveral(v model.SessionValues, hold bool, f func(QuickFunc) error) error {
+	reader := p.tryAcquire()
+	if reader == nil {
+		return ErrLingers
+	}
+	return p.run(reader, func() error {
+		if hold {
+			if err := reader.exclusively(reader.preparer.HoldSchema); err != nil {
+				return err
+			}
+		}
+		return f(func(text string, args []byte, sink Sink) error {
+			q := p.newQuery(context.Background(), v, sink)
+			q.quick = true
+			_, err := q.finish(q.runOn(reader, text, args))
+			return err
+		})
+	})
+}
+
+// query is a running read.
+type query struct {
+	source  *Source
+	limits  *Limits
+	ctx     context.Context
+	job     *model.Job // may be nil
+	user    share.User // of the reader
+	session model.SessionValues
+	reader  *reader
+	sink    Sink
+	done    QueryDone
+	// quick makes the read return ErrLingers instead of waiting or running for a long time.
+	quick bool
+	// columns are passed to the sink before the first row. columnsSent reports whether this has happened.
+	columns     []model.Column
+	columnsSent bool
+	// packed contains rows that were not passed to the sink yet. ends contains the end offset of each row.
+	packed []byte
+	ends   []int
+
+	// stmt is the running statement, or nil. It is guarded by the mutex of the reader, which the read holds except
+	// while its sink may block.
+	stmt *sqlite.Stmt
+	// turnStart is the time when the read began its current turn.
+	turnStart time.Time
+}
+
+func (p *Pool) newQuery(ctx context.Context, v model.SessionValues, sink Sink) *query {
+	return &query{source: &p.source, limits: p.source.Limits, ctx: ctx, job: model.JobOf(ctx), session: v, sink: sink}
+}
+
+// runOn runs the read on a reader that the caller has acquired. It does not pass the last rows to the sink. The caller
+// calls finish for this, and may release the reader before.
+func (q *query) runOn(reader *reader, text string, args []byte) error {
+	q.reader, q.user, reader.query = reader, reader.temp.user, q
+	finish := func() {}
+	if !q.quick {
+		finish = model.InterruptOnDone(q.ctx, q.interrupt) // an interrupt must not affect the next read
+	}
+	life := q.source.Lifetime()
+	generation := q.source.Generation()
+	err := q.run(text, args)
+	if err != nil {
+		q.source.Failed(generation, err)
+	}
+	finish()
+	q.reader, reader.query = nil, nil
+	return q.translateError(err, life)
+}
+
+// finish passes the remaining rows to the sink, unless the read has failed.
+func (q *query) finish(err error) (QueryDone, error) {
+	if err == nil {
+		err = q.flush()
+	}
+	return q.done, err
+}
+
+// sinkError marks an error of the sink, which is returned unchanged.
+type sinkError struct{ error }
+
+// translateError replaces the error of an interrupted statement by the cause. life is the lifetime in which the read
+// began.
+func (q *query) translateError(err error, life context.Context) error {
+	if err == nil {
+		return nil
+	}
+	var fromSQLite *sqlite.Error
+	var fromSink sinkError
+	switch {
+	case errors.As(err, &fromSink):
+		return fromSink.error
+	case errors.As(err, &fromSQLite) && fromSQLite.Code == sqlite.CodeInterrupt:
+		if q.quick {
+			return ErrLingers
+		}
+		if cause := context.Cause(q.ctx); cause != nil {
+			return fmt.Errorf("the read was interrupted: %w", cause)
+		}
+		return fmt.Errorf("the read was interrupted: %w", context.Cause(life))
+	case errors.Is(err, sqlite.ErrClosed):
+		return fmt.Errorf("the read was interrupted: %w", cmp.Or(context.Cause(life), model.ErrSwitched))
+	}
+	return q.source.State().Limits.Named(err)
+}
+
+func (q *query) run(text string, args []byte) error {
+	if !q.quick { // a quick read is too short to need a turn
+		if err := q.limits.BeginTurn(q.ctx, q.user); err != nil {
+			return err
+		}
+		defer q.limits.EndTurn(q.user)
+	}
+	q.reader.mu.Lock()
+	defer q.reader.mu.Unlock()
+	q.turnStart = time.Now()
+	users := q.reader.preparer
+	model.SetPragmas(users.Conn, q.session)
+	users.Conn.SetCounters(q.session.Counters)
+	if err := users.UpdateSchema(q.source.State().SchemaVersion); err != nil {
+		return err
+	}
+	stmt, rest, err := q.prepare(text)
+	if err != nil || stmt == nil {
+		q.done.Index = q.source.State().Base.Applied.Index
+		return err
+	}
+	defer users.Done(stmt)
+	if policy.ClassOf(text, stmt, &users.Analysis) != model.Read {
+		return model.ErrNotRead
+	}
+	if rest != "" {
+		return model.ErrSeveral
+	}
+	all := model.PositionalArguments(args)
+	row, err := model.RowFor(&all, stmt, true)
+	if err != nil {
+		return err
+	}
+	if err := model.Bind(stmt, row); err != nil {
+		return err
+	}
+	q.stmt = stmt
+	defer func() { q.stmt = nil }()
+	return q.stream(stmt)
+}
+
+// holdPosition returns a statement at the row with the applied index. Until it is released, all statements of the
+// connection read the same snapshot. Engine.Applied may be earlier, so that the client's next read at another node
+// could go back.
+func holdPosition(conn *sqlite.Conn) (*sqlite.Stmt, error) {
+	stmt, err := conn.Internal("SELECT applied_index FROM _rsqld_meta")
+	if err != nil {
+		return nil, err
+	}
+	if _, err := stmt.Step(); err != nil {
+		stmt.Release()
+		return nil, err
+	}
+	return stmt, nil
+}
+
+// prepare prepares the statement. For a long text, the read releases its turn and waits for a place among the long
+// statements.
+func (q *query) prepare(text string) (stmt *sqlite.Stmt, rest string, err error) {
+	if q.quick || len(text) <= policy.ShortText {
+		return q.reader.preparer.Prepare(text)
+	}
+	q.limits.EndTurn(q.user)
+	defer q.limits.Turns.Await(q.user)
+	places := q.limits.placesFor(text)
+	if err := places.Wait(q.ctx, q.user); err != nil {
+		return nil, "", WaitError(q.ctx, err)
+	}
+	defer places.Free(q.user, 1)
+	return q.reader.preparer.Prepare(text)
+}
+
+// interrupt ends the statement at its next step, or immediately if the sink is blocking.
+func (q *query) interrupt() {
+	q.reader.preparer.Conn.Interrupt()
+	q.reader.mu.Lock()
+	defer q.reader.mu.Unlock()
+	if q.stmt != nil {
+		// An interrupted read returns the cause instead of this error.
+		_ = q.stmt.Reset()
+		q.stmt = nil
+		if users := q.reader.preparer; users.Analysis.BeganTransaction {
+			users.Conn.ClearInterrupt()
+			_ = users.Conn.Exec("ROLLBACK") // after an error, release repeats the rollback
+		}
+	}
+}
+
+// tick implements SQLite's progress callback. It returns true to end the statement. A long statement releases its turn
+// after sliceTime and waits for the next one. Otherwise a few long statements would delay all other reads.
+func (q *query) tick() (stop bool) {
+	if q.quick {
+		return true
+	}
+	q.done.Steps += model.StepsPerTick
+	model.AddSteps(q.job, model.StepsPerTick)
+	q.turnStart = q.limits.Yield(q.user, q.turnStart)
+	return false
+}
+
+// bufferBytes is the number of bytes of rows that are packed before they are passed to the sink. The read releases its
+// turn meanwhile. Doing this for each row would double the cost of a row.
+const bufferBytes = 32 << 10
+
+// stream runs the statement and passes all but the last rows to the sink. The caller must have a turn, and has one
+// afterwards.
+func (q *query) stream(stmt *sqlite.Stmt) error {
+	position, err := holdPosition(q.reader.preparer.Conn)
+	if err != nil {
+		return err
+	}
+	q.done.Index = raft.Index(position.ColumnInt64(0))
+	row, err := stmt.Step()
+	position.Release()
+	if err != nil {
+		return err
+	}
+	// after the step, which compiles the statement again if the schema has changed
+	q.columns = policy.TypedColumns(q.reader.preparer.Conn, stmt)
+	for row {
+		if q.stmt == nil { // ended while the sink was blocking
+			return fmt.Errorf("the read was interrupted: %w", context.Cause(q.ctx))
+		}
+		q.packed = model.AppendRow(q.packed, stmt, len(q.columns))
+		q.ends = append(q.ends, len(q.packed))
+		if len(q.packed) >= bufferBytes {
+			if q.quick {
+				return ErrLingers
+			}
+			if err := q.pause(); err != nil {
+				return err
+			}
+			if q.stmt == nil {
+				continue
+			}
+		}
+		row, err = stmt.Step()
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// pause releases the connection and the turn while the rows are passed to the sink, which may block. It acquires both
+// again before it returns, also if the context has ended or the sink panics, because the callers release them. This
+// does not take long, because other reads release their turns soon.
+func (q *query) pause() error {
+	q.reader.mu.Unlock()
+	q.limits.EndTurn(q.user)
+	defer func() {
+		q.limits.Turns.Await(q.user)
+		q.reader.mu.Lock()
+		q.turnStart = time.Now()
+	}()
+	if err := q.flush(); err != nil {
+		return sinkError{err}
+	}
+	return nil
+}
+
+// flush passes the packed rows to the sink, and the columns before the first row.
+func (q *query) flush() error {
+	if !q.columnsSent && len(q.columns) > 0 {
+		q.columnsSent = true
+		if err := q.sink.Columns(q.columns); err != nil {
+			return err
+		}
+	}
+	begin := 0
+	for _, end := range q.ends {
+		if err := q.sink.Row(q.packed[begin:end]); err != nil {
+			return err
+		}
+		q.done.Rows++
+		begin = end
+	}
+	q.packed, q.ends = q.packed[:0], q.ends[:0]
+	return nil
+}

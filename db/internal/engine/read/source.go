@@ -1,0 +1,78 @@
+package read
+
+import (
+	"context"
+	"log/slog"
+	"runtime"
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
+	"github.com/rsqld/rsqld/db/internal/share"
+	"github.com/rsqld/rsqld/db/memory"
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+// Source is what a Pool needs of its database. The functions may be called concurrently.
+type Source struct {
+	Limits *Limits
+	Log    *slog.Logger
+
+	// Open opens a connection to the current generation.
+	Open func(sqlite.Options) (*sqlite.Conn, error)
+	// State returns the committed state, and Generation the current generation.
+	State      func() *system.State
+	Generation func() *files.Generation
+	// Lifetime returns a context that ends before the connections are disconnected or closed.
+	Lifetime func() context.Context
+	// Refusal returns the reason why the database may not be used, or nil.
+	Refusal func() error
+	// KeepsIdle reports whether another connection may stay open beside so many idle ones.
+	KeepsIdle func(idle int) bool
+	// HasNeighbours reports whether the node has other databases.
+	HasNeighbours func() bool
+
+	// Used is called before each use of a connection.
+	Used func()
+	// Failed receives the error of each read that has one, which may show damage.
+	Failed func(*files.Generation, error)
+	// Ended receives the number of each read that has ended, see Pool.Oldest.
+	Ended func(number uint64)
+}
+
+// Limits are the limits of a node for the reads of all its databases. Two numbers are limited separately:
+//
+//   - The number of open reads (Slots). A client that does not receive its rows occupies a slot, but no turn.
+//   - The number of reads that run at the same time (Turns). It is one less than the number of cores, so that one core
+//     remains for the applier. A read releases its turn while its sink waits for the client, and every few milliseconds
+//     if other reads wait. Quick reads need no turn, because they take at most some tens of microseconds.
+//
+// With a single limit, slow clients could block all other reads unless the pool were very large.
+type Limits struct {
+	Slots, Turns *share.Pool
+	// Short and Long limit the short and the long statements that are compiled at the same time.
+	Short, Long *share.Pool
+	// Temp limits the bytes of temporary files on Disk.
+	Temp   *share.Pool
+	Disk   *files.Disk
+	Memory *memory.Budget
+	// Timeout is the maximum duration of a read unless sql.reader_timeout is set.
+	Timeout time.Duration
+}
+
+// NewLimits returns the limits for so many open reads and bytes of temporary files.
+func NewLimits(maxReaders int, maxTempBytes int64, d *files.Disk, m *memory.Budget, timeout time.Duration) *Limits {
+	spareCores := int64(max(1, cores()-1))
+	return &Limits{
+		Slots: share.New(share.Readers, int64(maxReaders)),
+		Turns: share.New(share.Turns, spareCores),
+		Short: share.New(share.Compilations, int64(2*cores())),
+		Long:  share.New(share.LongCompilations, spareCores),
+		Temp:  share.New(share.TemporarySpace, maxTempBytes),
+		Disk:  d, Memory: m, Timeout: timeout,
+	}
+}
+
+// cores returns the number of goroutines that can run at the same time. A program may set GOMAXPROCS above the cores of
+// the machine, for goroutines that wait for the disk.
+func cores() int { return min(runtime.GOMAXPROCS(0), runtime.NumCPU()) }

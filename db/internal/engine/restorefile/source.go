@@ -1,0 +1,137 @@
+package restorefile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/rsqld/rsqld/db/dump"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/raft/wal"
+)
+
+// RestoreOptions are the options of [RestoreOptions.Prepare].
+type RestoreOptions struct {
+	// MaxValue is the setting sql.max_value_bytes of the cluster. 0 means its default.
+	MaxValue int64
+	// Database is the name of the database that the file will replace, for the remedies in warnings. It may be empty.
+	Database string
+}
+
+// PrepareRestore is [RestoreOptions.Prepare] with the default options.
+func PrepareRestore(ctx context.Context, source, target string) (Restorable, error) {
+	return RestoreOptions{}.Prepare(ctx, source, target)
+}
+
+// Prepare creates the file target, which can replace the database of a cluster, from any SQLite database: a backup of
+// rsqld or a database of another program, in WAL mode or not, with any page size and text encoding. Rowids are
+// preserved. Internal tables of rsqld and of libSQL's vector indexes, and fts5vocab tables are omitted. Errors that are
+// caused by the source wrap ErrNotRestorable.
+//
+// Prepare also reads the -wal file of the source and changes neither. No process may write to the source meanwhile. It
+// does not compare indexes with their tables, because the leader does; see [Engine.CheckUpload].
+func (o RestoreOptions) Prepare(ctx context.Context, source, target string) (Restorable, error) {
+	r := Restorable{Path: target}
+	scratch := target + ".copy"
+	defer files.RemoveDatabase(scratch)
+	if err := files.CopyDatabase(source, scratch); err != nil {
+		return r, err
+	}
+	conn, err := sqlite.Open(scratch, scratchOptionsFor(scratch))
+	if err != nil {
+		return r, fmt.Errorf("%w: opening a copy of %s: %w", model.ErrNotRestorable, source, err)
+	}
+	stop := context.AfterFunc(ctx, conn.Interrupt)
+	err = r.inspect(conn, o)
+	if err == nil {
+		err = r.write(ctx, conn)
+	}
+	err = explainFunction(conn, err)
+	stop()
+	if err := errors.Join(notRestorable(err), conn.Close()); err != nil {
+		if cause := context.Cause(ctx); cause != nil {
+			err = cause
+		}
+		return r, errors.Join(err, files.RemoveIfExists(target))
+	}
+	r.SHA256, r.Size, err = files.HashFile(target)
+	return r, err
+}
+
+// inspect removes from a copy what a cluster omits. It returns an error for a database that replicas cannot use, or
+// after which they could diverge.
+func (r *Restorable) inspect(conn *sqlite.Conn, o RestoreOptions) error {
+	if err := r.dropOmitted(conn); err != nil {
+		return err
+	}
+	if err := r.schema(conn); err != nil {
+		return err
+	}
+	if err := r.checkContent(conn, files.QuickCheck); err != nil {
+		return err
+	}
+	return r.addWarnings(conn, o)
+}
+
+// dropOmitted drops the internal tables of another cluster, fts5vocab tables, and the graphs of libSQL's vector
+// indexes.
+func (r *Restorable) dropOmitted(conn *sqlite.Conn) error {
+	message, err := dump.DropVectorGraphs(conn)
+	if err != nil {
+		return err
+	}
+	if message != "" {
+		r.warn("%s", message)
+	}
+	objects, err := readObjects(conn)
+	for _, o := range objects {
+		switch {
+		case err != nil:
+		case o.name == "_rsqld_meta":
+			err = files.DropInternal(conn)
+		case o.module() == "fts5vocab":
+			r.warn("the fts5vocab table %q is left out: it has no data of its own, "+
+				"and a cluster does not have this module", o.name)
+			err = conn.Exec("DROP TABLE " + o.quoted())
+		}
+	}
+	return err
+}
+
+// write writes a database to r.Path with the page size, the format and the encoding of rsqld.
+func (r *Restorable) write(ctx context.Context, conn *sqlite.Conn) error {
+	format := fmt.Sprintf("PRAGMA page_size=%d; PRAGMA auto_vacuum=2;", sqlite.PageSize)
+	encoding, err := textEncoding(conn)
+	switch {
+	case err != nil:
+	case encoding == clusterEncoding:
+		err = conn.Exec(format + "VACUUM INTO " + dump.QuoteText(r.Path))
+	default:
+		r.warn("the texts are converted from %s to %s: their bytes and their binary order change",
+			encoding, clusterEncoding)
+		err = r.recode(ctx, conn, format)
+	}
+	if err != nil {
+		return fmt.Errorf("converting the database: %w", err)
+	}
+	return files.SyncFile(wal.OS(), r.Path)
+}
+
+// recode copies a database row by row, because VACUUM keeps the encoding.
+func (r *Restorable) recode(ctx context.Context, from *sqlite.Conn, format string) error {
+	options := scratchOptionsFor(r.Path)
+	options.Create = true
+	to, err := sqlite.Open(r.Path, options)
+	if err != nil {
+		return err
+	}
+	stop := context.AfterFunc(ctx, to.Interrupt)
+	err = to.Exec(format)
+	if err == nil {
+		err = dump.Copy(ctx, from, to)
+	}
+	stop()
+	return errors.Join(err, to.Close())
+}

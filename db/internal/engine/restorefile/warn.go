@@ -1,0 +1,143 @@
+package restorefile
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/sqltext"
+)
+
+func (r *Restorable) warn(format string, args ...any) {
+	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+}
+
+// addWarnings names the content that can be restored, but with which statements fail afterwards.
+func (r *Restorable) addWarnings(conn *sqlite.Conn, o RestoreOptions) error {
+	objects, err := readObjects(conn)
+	if err == nil && o.MaxValue == 0 {
+		o.MaxValue, err = strconv.ParseInt(model.SettingDefaults[model.SettingMaxValue], 10, 64)
+	}
+	if err != nil {
+		return err
+	}
+	size, err := model.DatabaseSize(conn)
+	for i := 0; i < len(objects) && err == nil; i++ {
+		if object := objects[i]; object.kind != "table" {
+			err = r.warnUnusable(conn, object)
+		} else if object.module() == "" && size > o.MaxValue {
+			err = r.warnLarge(conn, object, o.MaxValue)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if err := r.warnActions(conn, cmp.Or(o.Database, "DATABASE")); err != nil {
+		return err
+	}
+	return r.warnForeignKeys(conn)
+}
+
+// warnActions reports foreign keys that change rows. A program that has never turned foreign keys on does not expect
+// that.
+func (r *Restorable) warnActions(conn *sqlite.Conn, database string) error {
+	const acting = `SELECT count(DISTINCT t.name) FROM pragma_table_list AS t, pragma_foreign_key_list(t.name) AS k
+		WHERE t.schema = 'main' AND t.type = 'table' AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT')`
+	tables, err := model.QueryInt(conn, acting)
+	if err == nil && tables > 0 {
+		r.warn("foreign keys of %d tables have ON DELETE actions, which new sessions execute here by default, "+
+			"also for REPLACE and DROP TABLE; if the program has never turned foreign keys on, "+
+			"run `rsqld set %s=off`, or add foreign_keys=off to its data source name",
+			tables, model.ForeignKeysSetting(database))
+	}
+	return err
+}
+
+func (r *Restorable) warnForeignKeys(conn *sqlite.Conn) error {
+	violated, err := model.QueryInt(conn, "SELECT count(*) FROM pragma_foreign_key_check")
+	switch {
+	case model.Deterministic(err):
+		r.warn("foreign keys cannot be checked: %v", err)
+		return nil
+	case err == nil && violated > 0:
+		r.warn("%d rows violate foreign keys: PRAGMA foreign_key_check lists them", violated)
+	}
+	return err
+}
+
+// warnLarge looks for rows above a limit. octet_length does not read the values.
+func (r *Restorable) warnLarge(conn *sqlite.Conn, table schemaRow, limit int64) error {
+	columns, err := storedColumns(conn, table.name)
+	if err != nil {
+		return err
+	}
+	lengths := "coalesce(octet_length(" + strings.Join(columns, "), 0), coalesce(octet_length(") + "), 0)"
+	var largest int64
+	err = model.Query(conn, "SELECT "+lengths+" FROM "+table.quoted(), func(row *sqlite.Stmt) error {
+		size := int64(9 * (len(columns) + 1)) // bounds the header of the record
+		for i := range columns {
+			size += row.ColumnInt64(i)
+		}
+		largest = max(largest, size)
+		return nil
+	})
+	if largest > limit {
+		r.warn("table %q has a row of about %d bytes, which the cluster cannot read or change with %s=%d: "+
+			"run `rsqld set %[3]s=%[5]d`",
+			table.name, largest, model.SettingMaxValue, limit, min(largest, model.LargestValue))
+	}
+	return err
+}
+
+// storedColumns returns the quoted names of the columns that are not generated.
+func storedColumns(conn *sqlite.Conn, table string) ([]string, error) {
+	list := "PRAGMA table_info(" + schemaRow{name: table}.quoted() + ")"
+	return model.QueryAll(conn, list, func(row *sqlite.Stmt) string {
+		return schemaRow{name: row.ColumnText(1)}.quoted()
+	})
+}
+
+// warnUnusable compiles a statement that uses a view or a trigger. As in a cluster, the schema is not trusted.
+func (r *Restorable) warnUnusable(conn *sqlite.Conn, o schemaRow) (err error) {
+	use := "SELECT * FROM " + o.quoted()
+	if o.kind == "trigger" {
+		use, err = firingStatement(conn, o)
+	} else if o.kind != "view" {
+		return nil
+	}
+	if err == nil {
+		var stmt *sqlite.Stmt
+		stmt, err = conn.Internal(use)
+		if err == nil {
+			stmt.Release()
+		}
+	}
+	if model.Deterministic(err) {
+		r.warn("statements that use the %s %q will fail: %v", o.kind, o.name, err)
+		return nil
+	}
+	return err
+}
+
+// firingStatement returns a statement that fires a trigger.
+func firingStatement(conn *sqlite.Conn, trigger schemaRow) (string, error) {
+	table := schemaRow{name: trigger.table}.quoted()
+	s := sqltext.NewScanner(trigger.sql)
+	event := s.Next()
+	for event.Kind != sqltext.End && !event.Is("insert", "update", "delete") {
+		event = s.Next()
+	}
+	switch {
+	case event.Is("insert"):
+		return "INSERT INTO " + table + " DEFAULT VALUES", nil
+	case event.Is("delete"):
+		return "DELETE FROM " + table, nil
+	case s.Take("of"):
+		return "UPDATE " + table + " SET " + s.Next().Text + " = NULL", nil
+	}
+	columns, err := storedColumns(conn, trigger.table)
+	return "UPDATE " + table + " SET " + strings.Join(columns, " = NULL, ") + " = NULL", err
+}

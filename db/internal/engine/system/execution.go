@@ -1,0 +1,52 @@
+package system
+
+import (
+	"fmt"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+// checkReturn returns a refusal if the database contains something that an earlier execution version does not have.
+func (t *Tables) checkReturn(version uint32) error {
+	if t.State.HasCatalog() && !model.NamedDatabases.In(version) {
+		return model.Refuse(fmt.Errorf("execution version %d cannot open a cluster that has had named databases: "+
+			"back up each database, and restore it in a cluster of that version", version))
+	}
+	return model.Query(t.Conn, "SELECT name FROM _rsqld_settings ORDER BY name", func(stmt *sqlite.Stmt) error {
+		name := stmt.ColumnText(0)
+		if r, isNew := model.RuleOfSetting(name); isNew && !r.In(version) {
+			return model.Refuse(fmt.Errorf("execution version %d does not have the setting %s: "+
+				"reset it first with `rsqld set %[2]s=`", version, name))
+		}
+		return nil
+	})
+}
+
+// setExecution changes the execution version after the entry. To go back also disables automatic upgrades.
+func (t *Tables) setExecution(s *commandpb.SetExecution) error {
+	current, next := t.State.Execution, model.ExecutionOf(s.Execution)
+	switch {
+	case current.Version == 0:
+		return model.ErrNotBootstrapped
+	case !current.Precedes(next):
+		return model.Refuse(fmt.Errorf("execution version %d cannot follow version %d", next.Version, current.Version))
+	case next.Version < current.Version:
+		if err := t.checkReturn(next.Version); err != nil {
+			return err
+		}
+		if err := t.storeSettings(map[string]string{model.SettingUpgrade: model.UpgradeManual}); err != nil {
+			return err
+		}
+	}
+	return t.storeExecution(next)
+}
+
+// storeExecution stores the version of the following entries. The batch ends with this entry, and the engine opens the
+// file anew.
+func (t *Tables) storeExecution(next model.Execution) error {
+	t.State.Unsettled, t.State.Execution = true, next
+	return model.Exec(t.Conn, "UPDATE _rsqld_meta SET execution = ?, fingerprint = ?", int64(next.Version),
+		next.Fingerprint[:])
+}

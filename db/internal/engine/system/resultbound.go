@@ -1,0 +1,109 @@
+package system
+
+import (
+	"bytes"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+// Stored results do not count in the size of a database, so they have their own bound. If the long ones exceed it, the
+// oldest are shortened. A shortened result still tells that its write was executed or has failed, so no write is
+// executed twice.
+
+const (
+	// ShortResultBytes is the maximum size of an encoded result that is not long.
+	ShortResultBytes = 256
+	// shortMessageBytes is the maximum length of the message of an error in a shortened result.
+	shortMessageBytes = 160
+	// The long results of a database take at most a quarter of its limit, within these sizes. Without a limit they take
+	// the larger.
+	leastResultsBytes, mostResultsBytes = 2 * model.MaxResultBytes, 256 << 20
+)
+
+// resultsBound returns the maximum total size of the long results.
+func (s *State) resultsBound() int64 {
+	if s.MaxSize == 0 {
+		return mostResultsBytes
+	}
+	return min(max(s.MaxSize/4, leastResultsBytes), mostResultsBytes)
+}
+
+// boundResult makes room for the encoded result of a session's write, and returns the form in which it must be stored.
+func (t *Tables) boundResult(session, result []byte) ([]byte, error) {
+	size, bound := int64(len(result)), t.State.resultsBound()
+	switch {
+	case size <= ShortResultBytes || !t.Follows(model.LimitedContent):
+		return result, nil
+	case size > bound:
+		return shortenResult(result)
+	}
+	// The counter includes results that were replaced or have expired. So the table is read only after many bytes.
+	total, _, err := t.readCounter(resultsCounter)
+	if err == nil && total+size > bound {
+		total, err = t.shortenOldResults(session, min(bound-size, bound*3/4))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return result, t.storeCounter(resultsCounter, total+size, 0, t.State.Age)
+}
+
+// shortenOldResults keeps the newest long results that fit into so many bytes, and returns their size. It ignores the
+// result of a session that is about to be replaced.
+func (t *Tables) shortenOldResults(replaced []byte, room int64) (kept int64, err error) {
+	const sql = "SELECT id, " +
+		"length(result) FROM _rsqld_sessions WHERE length(result) > ? AND id <> ? ORDER BY entry DESC, id"
+	var old [][16]byte
+	err = model.Query(t.Conn, sql, func(stmt *sqlite.Stmt) error {
+		if size := stmt.ColumnInt64(1); len(old) == 0 && kept+size <= room {
+			kept += size
+		} else {
+			old = append(old, [16]byte(stmt.ColumnRaw(0)))
+		}
+		return nil
+	}, int64(ShortResultBytes), replaced)
+	for i := 0; i < len(old) && err == nil; i++ {
+		err = t.shortenResultOf(old[i][:])
+	}
+	return kept, err
+}
+
+func (t *Tables) shortenResultOf(session []byte) error {
+	var short []byte
+	err := model.Query(t.Conn, "SELECT result FROM _rsqld_sessions WHERE id = ?", func(stmt *sqlite.Stmt) (err error) {
+		short, err = shortenResult(stmt.ColumnRaw(0))
+		return err
+	}, session)
+	if err != nil {
+		return err
+	}
+	return model.Exec(t.Conn, "UPDATE _rsqld_sessions SET result = ? WHERE id = ?", short, session)
+}
+
+// shortenResult removes the results of the statements from an encoded result, or the SQL and the end of the message of
+// an error.
+func shortenResult(result []byte) ([]byte, error) {
+	stored := new(commandpb.StoredResult)
+	if err := proto.Unmarshal(result, stored); err != nil {
+		return nil, fmt.Errorf("reading a stored result: %w", err)
+	}
+	if e := stored.Error; e != nil {
+		e.Sql, e.Offset, e.Message = nil, -1, cutMessage(e.Message)
+	} else {
+		stored.Statements = []*commandpb.StoredStatement{{RowsDropped: true}}
+	}
+	return stored.MarshalVT()
+}
+
+// cutMessage returns the beginning of a long message. It does not split a character.
+func cutMessage(message []byte) []byte {
+	if len(message) <= shortMessageBytes {
+		return message
+	}
+	return append(bytes.ToValidUTF8(message[:shortMessageBytes], nil), "..."...)
+}

@@ -1,0 +1,207 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+// writerFunc is the work of one call of a Transaction. It may be called again after it was interrupted.
+type writerFunc func(context.Context, *writer.Writer) error
+
+// withWriter calls a function with the writer, which contains the pending entries and the earlier statements of the
+// transaction. The transaction ends if the function returns a *writer.FatalError, or if ctx ends during a write.
+func (t *Transaction) withWriter(ctx context.Context, f writerFunc) error {
+	for {
+		awaited, err := t.attempt(ctx, f)
+		if errors.Is(err, errPreempted) {
+			awaited = t.m.LastPending() // none follows while the caller has the lock
+		} else if awaited == nil {
+			return err
+		}
+		if awaited != nil {
+			select {
+			case <-awaited.done:
+			case <-ctx.Done():
+			case <-t.done:
+			}
+		}
+	}
+}
+
+// attempt calls f once. It returns a pending entry or errPreempted if f had no effect and must be called later.
+func (t *Transaction) attempt(ctx context.Context, f writerFunc) (awaited *Pending, err error) {
+	if err := t.Err(); err != nil {
+		return nil, err
+	}
+	if ctx.Err() != nil {
+		return nil, model.InterruptedError(ctx)
+	}
+	h := t.m.Lock(Keep)
+	defer h.Unlock()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	t.setInterrupt(h, cancel)
+	defer t.setInterrupt(h, nil)
+	returned := false
+	defer func() {
+		if !returned {
+			t.markEnded(errors.New("a statement panicked"))
+			h.Abandon()
+		}
+	}()
+	awaited, err = h.speculate(ctx, t)
+	if err != nil {
+		t.markEnded(err)
+		err = t.Err()
+	} else if awaited == nil {
+		err = t.call(ctx, h, f)
+	}
+	returned = true
+	return awaited, err
+}
+
+// setInterrupt sets the function that ends the running call, or nil after the call.
+func (t *Transaction) setInterrupt(h *Hold, interrupt context.CancelCauseFunc) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.interrupt = interrupt
+	if interrupt == nil {
+		h.m.running.Store(nil)
+		return
+	}
+	h.m.running.Store(t)
+	if t.endErr != nil {
+		interrupt(t.endErr)
+	}
+}
+
+// call makes the transaction the current one and calls f. Afterwards the transaction has ended, or is as before f, or
+// includes f.
+func (t *Transaction) call(ctx context.Context, h *Hold, f writerFunc) error {
+	w := h.writer
+	steps, bytes, history, savepoints := t.steps, t.bytes, t.readSet, t.savepoints
+	entered := t.m.current.Swap(t) == t
+	err := t.interruptible(ctx, w, func() error {
+		if !entered {
+			if err := t.enter(h); err != nil {
+				return &writer.FatalError{Err: err}
+			}
+			entered, history = true, t.readSet
+		}
+		return f(ctx, w)
+	})
+	cause := context.Cause(ctx)
+	fatal, isFatal := errors.AsType[*writer.FatalError](err)
+	switch {
+	case t.Err() != nil:
+		t.m.reservedIDs.Release(t) // f may have reserved some after the end
+		h.remove(t)
+		return t.Err()
+	case err != nil && (errors.Is(cause, errPreempted) || cause != nil && !entered):
+		t.steps, t.bytes, t.readSet, t.savepoints = steps, bytes, history, savepoints
+		h.dropSpeculation()
+		return model.InterruptedError(ctx)
+	case isFatal && cause != nil:
+		t.markEnded(cause)
+		h.remove(t)
+		return t.Err()
+	case isFatal:
+		t.fail(h, fatal.Err, entered)
+		return t.Err()
+	}
+	t.review(h)
+	if cause != nil && model.Interrupted(err) {
+		return model.InterruptedError(ctx) // before the statement started, or during a read
+	}
+	return err
+}
+
+// enter executes the earlier statements of the transaction on the speculative state.
+func (t *Transaction) enter(h *Hold) error {
+	w := h.writer
+	earliest, isSameState := w.State.Time, t.base == w.State.Chain.Hash
+	isOverdue := t.hasBase && !t.keepsLock && t.lockedTime != h.speculation.lockedTime
+	if isOverdue {
+		earliest = max(earliest, h.speculation.lockedTime)
+	}
+	t.time = max(t.time, earliest)
+	err := w.BeginSteps(t.time, t.values)
+	switch {
+	case err != nil:
+	case !t.hasBase:
+		t.readSet.origin = h.origin()
+	case isSameState && isOverdue:
+		err = t.readSet.validate(w, earliest)
+	case isSameState:
+		err = t.replaySteps(w)
+	case t.keepsLock:
+		err = ErrOvertaken
+	case t.readSet.origin != h.origin():
+		err = fmt.Errorf("%w: the schema", ErrConflict)
+	case t.hasLostID:
+		err = fmt.Errorf("%w: the next id", ErrConflict)
+	default:
+		err = t.readSet.validate(w, earliest)
+	}
+	if err == nil {
+		t.hasBase, t.base, t.basis = true, w.State.Chain.Hash, last(h.speculation.entries)
+		t.lockedTime = h.speculation.lockedTime
+	}
+	return err
+}
+
+// replaySteps executes the writes of the transaction again.
+func (t *Transaction) replaySteps(w *writer.Writer) error {
+	for _, step := range t.steps {
+		if err := w.Replay(step); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// review decides after a call whether the transaction is large, keeps the lock, and needs its read set.
+func (t *Transaction) review(h *Hold) {
+	w := h.writer
+	t.isLarge = t.isLarge || t.bytes > MaxSmallBytes || w.Work().Exceeds(w.State.Limits.Light) || w.StepsChangeSchema()
+	if !t.keepsLock && (t.isLarge || t.readSet.isLong()) {
+		t.keepLock(h)
+	}
+	if t.keepsLock {
+		h.speculation.lockedTime = t.time
+	}
+	if t.keepsLock && (t.basis == nil || t.Writes() || t.readSet.isLong()) { // IsCommitted will not compare reads
+		t.readSet.forget()
+	}
+}
+
+// fail ends the transaction because of a fatal error. byStatement is false if it has occurred before the new statement.
+func (t *Transaction) fail(h *Hold, why error, byStatement bool) {
+	t.markEnded(why)
+	if !model.Deterministic(why) && !errors.Is(why, ErrConflict) && !errors.Is(why, ErrOvertaken) {
+		t.m.config.Failed(t.m.config.Generation(), why)
+		h.Abandon() // SQLite's memory may be inconsistent after an error of the environment
+		return
+	}
+	_, fromSQLite := errors.AsType[*sqlite.Error](why)
+	t.rolledBack = byStatement && fromSQLite && h.writer.Conn.Autocommit()
+	h.remove(t)
+}
+
+// interruptible calls f and interrupts the connection if ctx ends. Unlike an entry, a transaction can fail because of
+// the memory limit of this node.
+func (t *Transaction) interruptible(ctx context.Context, w *writer.Writer, f func() error) error {
+	conn, budget := w.Conn, t.m.config.Memory
+	conn.ChargeTo(&budget.Requests)
+	defer conn.ChargeTo(&budget.Writer)
+	finish := model.InterruptOnDone(ctx, conn.Interrupt)
+	err := f()
+	finish()
+	conn.ClearInterrupt()
+	return err
+}

@@ -1,0 +1,72 @@
+package txn
+
+import (
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/read"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
+	"github.com/rsqld/rsqld/db/memory"
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+// Config is what a Manager needs of its database.
+type Config struct {
+	// Open returns the reason why the database may not be used. Otherwise it gives the Hold a writer, unless it has
+	// one.
+	Open func(*Hold) error
+	// BeforeBatch is called before the writer begins an SQLite transaction.
+	BeforeBatch func(*writer.Writer)
+	// State returns the committed state, and Generation the current generation.
+	State      func() *system.State
+	Generation func() *files.Generation
+	// AgeAfter returns the age of the cluster after a further entry with a clock, see model.Entry.Age.
+	AgeAfter func(clock int64) int64
+	// Failed receives the errors of the environment, which may show damage.
+	Failed func(*files.Generation, error)
+
+	Reads  *read.Pool
+	Memory *memory.Budget
+	Log    *slog.Logger
+}
+
+// Manager owns the writer of a database, and shares it between transactions and the callers of Lock. Its methods may be
+// called concurrently.
+type Manager struct {
+	config Config
+
+	// mu is the writer's lock. It guards hold.
+	mu   sync.Mutex
+	hold Hold
+
+	// exclusive is the open transaction that keeps the write lock of the caller, or nil.
+	exclusive atomic.Pointer[Transaction]
+	// current is the transaction whose statements follow the entries in the speculative state, or nil. running is the
+	// one whose call holds mu, or nil. Both change only under mu.
+	current, running atomic.Pointer[Transaction]
+	pending          pendingList
+	reservedIDs      ReservedIDs
+}
+
+// NewManager returns a Manager without a writer.
+func NewManager(config Config) *Manager {
+	m := &Manager{config: config}
+	m.hold.m = m
+	return m
+}
+
+// HasExclusive reports whether a transaction is open that keeps the write lock.
+func (m *Manager) HasExclusive() bool { return m.exclusive.Load() != nil }
+
+// EndExclusive interrupts and ends the transaction that keeps the write lock, if there is one. It does not wait.
+func (m *Manager) EndExclusive(why error) {
+	if t := m.exclusive.Load(); t != nil {
+		t.markEnded(why)
+	}
+}
+
+// NoteInsert must be called by the writer for each row that it inserts into a rowid table.
+func (m *Manager) NoteInsert(u sqlite.Update) { m.reservedIDs.noteInsert(u, m.current.Load()) }

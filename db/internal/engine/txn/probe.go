@@ -1,0 +1,22 @@
+package txn
+
+import (
+	"context"
+
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
+)
+
+// The tests of package engine, which apply whole logs, control the order of calls and entries through this file.
+
+// Call runs f like a statement of a transaction.
+func Call(ctx context.Context, t *Transaction, f func(context.Context, *writer.Writer) error) error {
+	return t.withWriter(ctx, f)
+}
+
+// Attempt is Call, but returns a pending entry instead of waiting for it.
+func Attempt(ctx context.Context, t *Transaction, f func(context.Context, *writer.Writer) error) (*Pending, error) {
+	return t.attempt(ctx, f)
+}
+
+// Speculated returns the number of pending entries in the speculative state.
+func (h *Hold) Speculated() int { return len(h.speculation.entries) }

@@ -1,0 +1,210 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/maphash"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/read"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+// A concurrent transaction lets others write between its statements. Before each statement and at its commit, it
+// repeats its earlier statements on the current speculative state. If all have the results that the client has
+// received, it could as well have begun now. Otherwise it has a conflict.
+
+// ErrConflict ends a concurrent transaction whose statements would have other results now.
+var ErrConflict = errors.New("another writer has changed what it has read")
+
+// Repeating takes quadratic time. Therefore a concurrent transaction keeps the lock after MaxObserved statements, and
+// after repeated work of maxRepeated. Each step of SQLite's virtual machine and each byte of a row counts 1, so this is
+// about 1 ms.
+const (
+	MaxObserved = 16
+	maxRepeated = 32 << 10
+)
+
+// readSet contains the statements of a transaction with the hashes of their results.
+type readSet struct {
+	// isComplete reports whether statements contains all statements so far. Once it is false, none are added.
+	isComplete bool
+	statements []observed
+	// bytes is the size of the statements, and repeated the work of their repetitions.
+	bytes, repeated int
+	// origin is that of the first statement.
+	origin origin
+}
+
+// observed is a statement with the hash of its result.
+type observed struct {
+	step *commandpb.Step
+	// isRead reports that the step is not a part of the entry.
+	isRead bool
+	result uint64
+}
+
+// origin contains what must not change under a concurrent transaction, although its results may be the same: statements
+// that failed to compile are not repeated, and reserved ids are safe only in the schema for which they were reserved.
+type origin struct {
+	generation    string
+	execution     model.Execution
+	schemaVersion int64
+}
+
+func (h *Hold) origin() origin {
+	return origin{h.m.config.Generation().Name(), h.writer.State.Execution, h.writer.State.SchemaVersion}
+}
+
+// add remembers a statement.
+func (h *readSet) add(r observed) {
+	if h.isComplete {
+		h.statements = append(h.statements, r)
+		h.bytes += r.step.SizeVT()
+	}
+}
+
+// isLong reports whether repeating the statements takes too much time or memory.
+func (h *readSet) isLong() bool {
+	return len(h.statements) >= MaxObserved || h.repeated > maxRepeated || h.bytes > MaxSmallBytes
+}
+
+// forget ends the read set.
+func (h *readSet) forget() { *h = readSet{} }
+
+// resultHash hashes the result of a statement. A nil pointer hashes nothing.
+type resultHash struct {
+	hash maphash.Hash
+	// bytes is the size of the rows.
+	bytes int
+}
+
+var resultSeed = maphash.MakeSeed()
+
+func newResultHash() *resultHash {
+	h := new(resultHash)
+	h.hash.SetSeed(resultSeed)
+	return h
+}
+
+// Columns implements Sink. They depend only on the schema.
+func (h *resultHash) Columns([]model.Column) error { return nil }
+
+// Row implements Sink.
+func (h *resultHash) Row(packed []byte) error {
+	if h != nil {
+		h.bytes += len(packed)
+		_, _ = h.hash.Write(packed) // it never fails
+	}
+	return nil
+}
+
+// ofRead returns the hash of a read that has ended with err.
+func (h *resultHash) ofRead(err error) uint64 {
+	if h == nil {
+		return 0
+	}
+	if err != nil {
+		_, _ = h.hash.WriteString(err.Error()) // it never fails
+	}
+	return h.hash.Sum64()
+}
+
+// ofWrite returns the hash of a write that has just ended. A failed one can change the last rowid too.
+func (h *resultHash) ofWrite(w *writer.Writer, o writer.StepOutcome, err error) uint64 {
+	return model.Mix(model.Mix(h.ofRead(err), uint64(o.RowsAffected)), uint64(w.Conn.LastInsertRowID()))
+}
+
+// validate executes the statements of the read set again, at no time before earliest. It returns ErrConflict if one has
+// another result. After any other error it is not known.
+func (h *readSet) validate(w *writer.Writer, earliest int64) error {
+	before := w.AllSteps()
+	defer func() { h.repeated += w.AllSteps() - before }()
+	for _, r := range h.statements {
+		if r.step.GetStatement() == nil {
+			if err := w.Replay(r.step); err != nil {
+				return err
+			}
+			continue
+		}
+		r.step.Time = max(r.step.Time, earliest)
+		hash := newResultHash()
+		result, err := r.repeat(w, hash)
+		h.repeated += hash.bytes
+		if err != nil && !model.Deterministic(err) {
+			return err
+		}
+		if _, isFatal := errors.AsType[*writer.FatalError](err); isFatal || result != r.result {
+			return ErrConflict
+		}
+	}
+	return nil
+}
+
+// repeat executes a statement again, and returns the hash of its result and its error.
+func (r observed) repeat(w *writer.Writer, hash *resultHash) (uint64, error) {
+	w.StepContext(r.step.Time, r.step.Seed)
+	var packed []byte
+	row := func(stmt *sqlite.Stmt) error {
+		packed = model.AppendRow(packed[:0], stmt, stmt.ColumnCount())
+		return hash.Row(packed)
+	}
+	if r.isRead {
+		err := w.RepeatRead(r.step.GetStatement(), row)
+		return hash.ofRead(err), err
+	}
+	got, err := w.ReplayStatement(r.step.GetStatement(), row)
+	return hash.ofWrite(w, got, err), err
+}
+
+// IsCommitted reports whether all results so far are those of committed rows. They are if no pending entry is under
+// them, and if the transaction has only read, and its reads have the same results on a snapshot of the applied entries.
+// IsCommitted does not wait. If it returns false, the caller can call AwaitEntries.
+func (t *Transaction) IsCommitted() bool {
+	if t.basis == nil {
+		return true
+	}
+	if !t.readSet.isComplete || t.Writes() {
+		return false
+	}
+	// An error means that the snapshot does not help.
+	return t.m.config.Reads.QuickSeveral(t.values, len(t.readSet.statements) > 1, t.compareReads) == nil
+}
+
+// compareReads returns an error unless the reads of the read set are short, and have the same results on one snapshot.
+func (t *Transaction) compareReads(quick read.QuickFunc) error {
+	for _, r := range t.readSet.statements {
+		if !r.isRead {
+			continue // a savepoint
+		}
+		hash := newResultHash()
+		if err := quick(r.step.GetStatement().Sql, r.step.GetStatement().Args, hash); err != nil {
+			return err
+		}
+		if hash.ofRead(nil) != r.result {
+			return ErrConflict
+		}
+	}
+	return nil
+}
+
+// AwaitEntries waits until the pending entries under the results so far are applied. It also works after the end of the
+// transaction. It returns the cause of ctx, or ErrOvertaken if other entries were applied or their fate is unknown.
+func (t *Transaction) AwaitEntries(ctx context.Context) error {
+	if t.basis == nil {
+		return nil
+	}
+	select {
+	case <-t.basis.done:
+	case <-ctx.Done():
+		return fmt.Errorf("waiting for the commits before the transaction: %w", context.Cause(ctx))
+	}
+	if t.basis.chain.Hash != t.base {
+		return ErrOvertaken
+	}
+	t.basis = nil
+	return nil
+}

@@ -1,0 +1,190 @@
+package txn
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/sqltext"
+)
+
+// rowidTable is a table of the main database in which an INSERT has the same effect with an unused explicit rowid as
+// with an automatic one.
+type rowidTable struct {
+	name string
+	// inserted contains the folded names of the columns that an INSERT without a list of columns has.
+	inserted []string
+	// ids contains the folded names of the rowid. It is not empty.
+	ids []string
+	// singleRows is set if a trigger may change the largest rowid between two rows of a statement.
+	singleRows bool
+	// autoincrement is set if the table has a row in sqlite_sequence after its first insert.
+	autoincrement bool
+	// lastIDQuery returns the largest rowid and, with autoincrement, the value in sqlite_sequence.
+	lastIDQuery string
+}
+
+// readRowidTable returns the table with a name, or nil if there is no such rowidTable.
+func readRowidTable(w *writer.Writer, name string) (*rowidTable, error) {
+	// Virtual tables have no root page. Only a table WITHOUT ROWID is also an index.
+	const definition = `SELECT name, sql FROM main.sqlite_schema
+		WHERE type = 'table' AND name = ?1 COLLATE NOCASE AND rootpage > 0
+		AND NOT EXISTS (SELECT 1 FROM pragma_index_info(?1, 'main'))`
+	var t rowidTable
+	var sql string
+	err := w.Preparer.QueryDefinitions(definition, func(stmt *sqlite.Stmt) error {
+		t.name, sql = stmt.ColumnText(0), stmt.ColumnText(1)
+		return nil
+	}, name)
+	if err != nil {
+		return nil, fmt.Errorf("reading the definition of the table %q: %w", name, err)
+	}
+	// With REPLACE, a row would overwrite one that has taken its id. IGNORE would drop it, or leave a gap.
+	if sql == "" || policy.IsSQLiteTable(name) || hasKeywords(sql, "on", "conflict") {
+		return nil, nil
+	}
+	if err := t.readColumns(w); err != nil {
+		return nil, fmt.Errorf("reading the columns of the table %q: %w", name, err)
+	}
+	triggers, err := readTriggers(w)
+	if err != nil {
+		return nil, fmt.Errorf("reading the triggers of the table %q: %w", name, err)
+	}
+	if len(t.ids) == 0 || !t.permits(triggers) {
+		return nil, nil
+	}
+	t.lastIDQuery = fmt.Sprintf("SELECT coalesce((SELECT max(%s) FROM main.%s), 0)",
+		sqltext.QuoteName(t.ids[0]), sqltext.QuoteName(t.name))
+	t.autoincrement = hasKeywords(sql, "autoincrement")
+	if t.autoincrement {
+		t.lastIDQuery += ", (SELECT seq FROM main.sqlite_sequence WHERE name = ?)"
+	}
+	return &t, nil
+}
+
+func (t *rowidTable) readColumns(w *writer.Writer) error {
+	// A primary key without an index is the rowid.
+	const columns = `SELECT name, hidden,
+		pk AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1, 'main') WHERE origin = 'pk')
+		FROM pragma_table_xinfo(?1, 'main') ORDER BY cid`
+	t.ids = []string{"rowid", "_rowid_", "oid"}
+	return w.Preparer.QueryDefinitions(columns, func(stmt *sqlite.Stmt) error {
+		name := sqltext.FoldName(stmt.ColumnText(0))
+		t.ids = slices.DeleteFunc(t.ids, func(id string) bool { return id == name })
+		if stmt.ColumnInt64(1) == 0 {
+			t.inserted = append(t.inserted, name)
+		}
+		if stmt.ColumnInt64(2) != 0 {
+			t.ids = slices.Insert(t.ids, 0, name)
+		}
+		return nil
+	}, t.name)
+}
+
+// readTriggers returns the definitions of all triggers by the folded names of their tables.
+func readTriggers(w *writer.Writer) (map[string][]string, error) {
+	triggers := make(map[string][]string)
+	const sql = "SELECT tbl_name, sql FROM main.sqlite_schema WHERE type = 'trigger'"
+	return triggers, w.Preparer.QueryDefinitions(sql, func(stmt *sqlite.Stmt) error {
+		table := sqltext.FoldName(stmt.ColumnText(0))
+		triggers[table] = append(triggers[table], stmt.ColumnText(1))
+		return nil
+	})
+}
+
+// permits reports whether the triggers permit explicit ids, and sets t.singleRows. It assumes that a trigger fires all
+// triggers of the tables that its body names.
+func (t *rowidTable) permits(triggers map[string][]string) bool {
+	own := sqltext.FoldName(t.name)
+	var fired []string
+	for _, sql := range triggers[own] {
+		if after, event := triggerEvent(sql); event.Is("insert") {
+			if !after {
+				return false // the trigger sees whether the id is automatic, and may skip the row
+			}
+			fired = append(fired, sql)
+		}
+	}
+	named := make(map[string]bool)
+	for i := 0; i < len(fired); i++ {
+		s := sqltext.NewScanner(fired[i])
+		for token := s.Next(); token.Kind != sqltext.End && !token.Is("begin"); {
+			token = s.Next()
+		}
+		var previous sqltext.Token
+		for token := s.Next(); token.Kind != sqltext.End; previous, token = token, s.Next() {
+			name, _ := token.Name()
+			name = sqltext.FoldName(name)
+			if previous.Is("into") && name == own || previous.Is("replace") && token.Text != "(" {
+				return false
+			}
+			t.singleRows = t.singleRows || token.Is("update", "delete")
+			if !named[name] {
+				named[name], fired = true, append(fired, triggers[name]...)
+			}
+		}
+	}
+	return true
+}
+
+// triggerEvent returns the keyword of the statement that fires a trigger, and whether the trigger runs after it. sql is
+// from sqlite_schema, where it always begins with CREATE TRIGGER and the bare name.
+func triggerEvent(sql string) (after bool, event sqltext.Token) {
+	s := sqltext.NewScanner(sql)
+	s.Take("create")
+	s.Take("trigger")
+	s.Next()
+	after = s.Take("after")
+	s.Take("before")
+	return after, s.Next()
+}
+
+// hasKeywords reports whether a text contains a sequence of keywords.
+func hasKeywords(text string, keywords ...string) bool {
+	s := sqltext.NewScanner(text)
+	for t := s.Next(); t.Kind != sqltext.End; t = s.Next() {
+		isMissing := func(keyword string) bool { return !s.Take(keyword) }
+		if t.Is(keywords[0]) && !slices.ContainsFunc(keywords[1:], isMissing) {
+			return true
+		}
+	}
+	return false
+}
+
+// withIDs returns a statement for the table with a parameter for the id of each row.
+func (t *rowidTable) withIDs(in *sqltext.Insert) (x sqltext.Extended, ok bool) {
+	columns := in.Columns
+	if columns == nil && !in.DefaultValues() {
+		columns = t.inserted
+	}
+	isID := func(column string) bool { return slices.Contains(t.ids, sqltext.FoldName(column)) }
+	switch position := slices.IndexFunc(columns, isID); {
+	case position < 0:
+		x, ok = in.AddColumn(t.ids[0], columns), true
+	case !slices.ContainsFunc(columns[position+1:], isID):
+		x, ok = in.ReplaceNull(position)
+	}
+	return x, ok && (len(x.After) == 1 || !t.singleRows)
+}
+
+// lastID returns the id that precedes the next automatic one (https://sqlite.org/autoinc.html).
+func (t *rowidTable) lastID(conn *sqlite.Conn) (id int64, err error) {
+	var args []any
+	if t.autoincrement {
+		args = []any{t.name}
+	}
+	err = model.Query(conn, t.lastIDQuery, func(stmt *sqlite.Stmt) error {
+		id = stmt.ColumnInt64(0)
+		if t.autoincrement {
+			id = max(id, stmt.ColumnInt64(1))
+		}
+		return nil
+	}, args...)
+	if err != nil {
+		return 0, fmt.Errorf("reading the largest id of the table %q: %w", t.name, err)
+	}
+	return id, nil
+}

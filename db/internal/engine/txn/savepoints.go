@@ -1,0 +1,137 @@
+package txn
+
+import (
+	"context"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
+	"github.com/rsqld/rsqld/db/sqltext"
+)
+
+// A request of several statements in a transaction is undone by a savepoint of its own, in the same stack as those of
+// the client. Releasing it would also release those that the request has set, so it remains below them until they are
+// gone. If the request releases an older savepoint or rolls back to one, it gets a new one, which undoes only the rest.
+
+// ownSavepoint is the name of the savepoints of requests.
+const ownSavepoint = model.InternalPrefix + "_request"
+
+// savepoints is a stack. A copy is not affected by later changes.
+type savepoints struct {
+	// request is that of the running request, or nil.
+	top, request *savepoint
+}
+
+type savepoint struct {
+	name  string // folded
+	below *savepoint
+}
+
+// move follows a statement that has succeeded.
+func (s *savepoints) move(m sqltext.Savepoint) {
+	name := sqltext.FoldName(m.Name)
+	if m.Verb == sqltext.SetSavepoint {
+		s.top = &savepoint{name, s.top}
+		return
+	}
+	for s.top != nil && s.top.name != name {
+		s.pop()
+	}
+	if s.top != nil && m.Verb == sqltext.ReleaseSavepoint {
+		s.pop()
+	}
+}
+
+func (s *savepoints) pop() {
+	if s.top == s.request {
+		s.request = nil
+	}
+	s.top = s.top.below
+}
+
+// Savepoint sets a savepoint of the caller, which SQL statements cannot access.
+func (t *Transaction) Savepoint(ctx context.Context) error {
+	return t.withWriter(ctx, func(_ context.Context, w *writer.Writer) error { return t.beginRequest(w) })
+}
+
+// RollbackTo rolls back to the newest savepoint of the caller, which remains. If it cannot, it rolls back the
+// transaction.
+func (t *Transaction) RollbackTo(ctx context.Context) error {
+	return t.withWriter(ctx, func(_ context.Context, w *writer.Writer) error {
+		return t.moveOwn(w, sqltext.RollbackTo)
+	})
+}
+
+// Release removes the newest savepoint of the caller. Those that statements have set after it remain.
+func (t *Transaction) Release(ctx context.Context) error {
+	return t.withWriter(ctx, func(_ context.Context, w *writer.Writer) error {
+		t.savepoints.request = nil
+		return t.releaseSpent(w)
+	})
+}
+
+func (t *Transaction) beginRequest(w *writer.Writer) error {
+	err := t.moveOwn(w, sqltext.SetSavepoint)
+	t.savepoints.request = t.savepoints.top
+	return err
+}
+
+// releaseSpent releases the savepoints of ended requests that have none of the client above them.
+func (t *Transaction) releaseSpent(w *writer.Writer) error {
+	for s := &t.savepoints; s.top != s.request && s.top.name == ownSavepoint; {
+		if err := t.moveOwn(w, sqltext.ReleaseSavepoint); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *Transaction) moveOwn(w *writer.Writer, verb sqltext.SavepointVerb) error {
+	m := sqltext.Savepoint{Verb: verb, Name: ownSavepoint}
+	if err := w.MoveSavepoint(m); err != nil {
+		return &writer.FatalError{Err: err} // the caller's request cannot be undone alone
+	}
+	t.recordSavepoint(m)
+	return nil
+}
+
+func (t *Transaction) recordSavepoint(m sqltext.Savepoint) {
+	t.record(savepointStep(m), 0)
+	t.savepoints.move(m)
+}
+
+// MaxSavepoints (max_savepoints) is the maximum number of open savepoints of a transaction. SQLite visits all of them
+// for each page that it changes. Only the leader checks the limit, so it affects no entry.
+const MaxSavepoints = 10_000
+
+// moveSavepoint executes a SAVEPOINT, RELEASE or ROLLBACK TO of the client.
+func (t *Transaction) moveSavepoint(w *writer.Writer, m sqltext.Savepoint) error {
+	if m.Verb == sqltext.SetSavepoint && w.Conn.Savepoints() > MaxSavepoints { // one is that of the entry
+		return model.TooLarge("max_savepoints", MaxSavepoints, "savepoints that are not released in one transaction")
+	}
+	if err := t.checkSize(savepointStep(m)); err != nil {
+		return err
+	}
+	if err := w.Savepoint(m); err != nil {
+		if !model.Deterministic(err) {
+			return &writer.FatalError{Err: err}
+		}
+		return err
+	}
+	inRequest := t.savepoints.request != nil
+	t.recordSavepoint(m)
+	if err := t.releaseSpent(w); err != nil || !inRequest || t.savepoints.request != nil {
+		return err
+	}
+	return t.beginRequest(w) // the statement has removed its savepoint
+}
+
+func savepointStep(m sqltext.Savepoint) *commandpb.Step {
+	switch m.Verb {
+	case sqltext.SetSavepoint:
+		return &commandpb.Step{Kind: &commandpb.Step_Savepoint{Savepoint: m.Name}}
+	case sqltext.ReleaseSavepoint:
+		return &commandpb.Step{Kind: &commandpb.Step_Release{Release: m.Name}}
+	}
+	return &commandpb.Step{Kind: &commandpb.Step_RollbackTo{RollbackTo: m.Name}}
+}

@@ -1,0 +1,276 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/read"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
+	"github.com/rsqld/rsqld/db/sqltext"
+)
+
+var (
+	// ErrTransactionOpen rejects a second transaction that keeps the lock.
+	ErrTransactionOpen = errors.New("another transaction is open")
+	// ErrOvertaken ends a transaction because the log has other entries than it has seen.
+	ErrOvertaken = errors.New("other entries of the log were applied")
+)
+
+// StepOptions are the options of a statement in a transaction.
+type StepOptions struct {
+	// UnixNano and Seed are the time and the seed of the random numbers for the statement. They are recorded with it. A
+	// time before that of the previous statement or entry is replaced by that time.
+	UnixNano int64
+	Seed     uint64
+	// ReadOnly makes a statement that writes fail with ErrNotRead.
+	ReadOnly bool
+}
+
+// Transaction is an interactive transaction. Its statements are executed one by one on the speculative state, and
+// recorded. Finish returns the recorded statements, which are proposed as one entry and executed like any other.
+//
+// The caller has a write lock, under which it announces no entries. It holds the lock during each call, and between the
+// calls if KeepsLock is true. An entry that was not announced before ends a transaction that keeps the lock. Only one
+// goroutine at a time may use a Transaction, except for Kill, Err and Done.
+type Transaction struct {
+	m *Manager
+	// values are those of the session before the transaction. time is that of its newest statement.
+	values model.SessionValues
+	time   int64
+	steps  []*commandpb.Step
+	// savepoints are those that the steps have left open.
+	savepoints savepoints
+	// bytes is the approximate size of the steps in an entry.
+	bytes int
+	// changed is the result of Changed.
+	changed uint64
+	scratch []byte
+	// rolledBack is set if a statement has rolled the transaction back, such as INSERT OR ROLLBACK.
+	rolledBack bool
+	// keepsLock and isLarge are the results of KeepsLock and IsLarge. They are changed only while the writer's lock is
+	// held.
+	keepsLock, isLarge bool
+	readSet            readSet
+	// hasLostID reports that another row has taken a reserved id. It is guarded by the writer's lock.
+	hasLostID bool
+	// base is the hash of the result chain of the state on which the statements have run last, if hasBase is set. basis
+	// is the last entry of that state, or nil if it is known to be applied.
+	hasBase bool
+	base    uint64
+	basis   *Pending
+	// lockedTime is speculation.lockedTime when the statements have run last.
+	lockedTime int64
+
+	mu sync.Mutex // guards the following fields
+	// interrupt ends the running statement. It is nil if there is none.
+	interrupt context.CancelCauseFunc
+	// endErr is the error of the transaction after its end, or nil.
+	endErr error
+	// done is closed when the transaction has ended.
+	done chan struct{}
+}
+
+// Begin begins a transaction of a session that keeps the lock. It returns ErrTransactionOpen if another one does. Other
+// errors are errors of the environment.
+func (m *Manager) Begin(v model.SessionValues, first StepOptions) (*Transaction, error) {
+	h := m.Lock(Keep)
+	defer h.Unlock()
+	if m.HasExclusive() {
+		return nil, ErrTransactionOpen
+	}
+	if err := m.config.Open(h); err != nil {
+		return nil, err
+	}
+	t := m.BeginConcurrent(v, first)
+	t.keepLock(h)
+	return t, nil
+}
+
+// BeginConcurrent begins a transaction that needs the lock only during its calls, until it becomes long. A call ends it
+// with ErrConflict if other entries have changed one of its results. See repetition.go.
+func (m *Manager) BeginConcurrent(v model.SessionValues, first StepOptions) *Transaction {
+	return &Transaction{
+		m: m, values: v, time: first.UnixNano, readSet: readSet{isComplete: true}, done: make(chan struct{}),
+	}
+}
+
+// keepLock makes the transaction the one that keeps the lock.
+func (t *Transaction) keepLock(*Hold) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.keepsLock = true
+	if t.endErr == nil {
+		t.m.exclusive.Store(t)
+	}
+}
+
+// KeepsLock reports whether the caller must hold the write lock until the transaction has ended. Then it has no
+// conflicts.
+func (t *Transaction) KeepsLock() bool { return t.keepsLock }
+
+// IsLarge reports whether the transaction has changed the schema, or has done more work than an ordinary script may.
+// Others should not speculate on its entry.
+func (t *Transaction) IsLarge() bool { return t.isLarge }
+
+// StepResult is the outcome of one statement of a transaction.
+type StepResult struct {
+	// Empty reports whether there was no statement, only comments.
+	Empty bool
+	// Wrote reports whether the statement was not a pure read.
+	Wrote bool
+	// MovedSavepoint reports whether it was a SAVEPOINT, RELEASE or ROLLBACK TO. Then Wrote is set too.
+	MovedSavepoint bool
+	// RowsAffected and LastInsertID are those of a StatementResult.
+	RowsAffected, LastInsertID int64
+	// Columns contains the columns of a statement that returns rows, and is otherwise nil. Rows contains the rows. The
+	// caller must close it.
+	Columns []model.Column
+	Rows    *read.Spool
+	// Session contains the values of the session after the statement, or nil if they did not change. A failed statement
+	// also sets them.
+	Session *model.SessionValues
+}
+
+// Run executes the first statement of a text with its arguments from args and returns the rest of the text. An error
+// that wraps ErrTransactionOver means that the transaction has ended. After other errors the transaction has the
+// rows that it has in SQLite, which undoes most failed statements. If ctx ends during a write, the transaction ends.
+func (t *Transaction) Run(
+	ctx context.Context, o StepOptions, text string, args *model.Arguments,
+) (r StepResult, rest string, err error) {
+	given := *args
+	err = t.withWriter(ctx, func(ctx context.Context, w *writer.Writer) error {
+		*args = given
+		t.time = max(t.time, o.UnixNano)
+		before := model.SessionValuesOf(w.Conn)
+		defer func() {
+			if now := w.SessionAfter(before); now != before {
+				r.Session = new(now)
+			}
+		}()
+		if move, tail, ok := sqltext.ParseSavepoint(text); ok {
+			r, rest = StepResult{Wrote: true, MovedSavepoint: true}, tail
+			return t.moveSavepoint(w, move)
+		}
+		r, rest, err = t.run(ctx, w, o, text, args)
+		return err
+	})
+	if err != nil && r.Rows != nil {
+		err = errors.Join(err, r.Rows.Close())
+		r.Rows = nil
+	}
+	return r, rest, err
+}
+
+// Finish ends the transaction and returns its steps, which have no effect until they are applied as an entry. It
+// returns nil if the transaction has changed nothing. If a deferred foreign key is violated, Finish returns an error
+// and the transaction remains open. Any other error is the reason why the transaction was rolled back.
+func (t *Transaction) Finish(ctx context.Context) (steps *commandpb.Transaction, err error) {
+	var violation error
+	err = t.Err()
+	if err == nil && t.Writes() {
+		err = t.withWriter(ctx, func(_ context.Context, w *writer.Writer) error {
+			violation = w.CheckForeignKeys()
+			if violation != nil {
+				return violation
+			}
+			if err := w.FlushVirtual(); err != nil {
+				return w.State.Limits.Named(err)
+			}
+			steps, t.changed = &commandpb.Transaction{Steps: t.steps}, uint64(w.Work().Bytes)
+			if t.basis != nil { // these entries may yet be refused or lost
+				steps.Chain = new(t.base)
+			}
+			return nil
+		})
+	}
+	if violation != nil && model.Deterministic(violation) {
+		return nil, err
+	}
+	t.Kill(errFinished)
+	return steps, err
+}
+
+var errFinished = errors.New("it has ended")
+
+// Changed returns the approximate size of the changes in bytes. The caller must have called Finish.
+func (t *Transaction) Changed() uint64 { return t.changed }
+
+// Writes reports whether a statement may have changed something.
+func (t *Transaction) Writes() bool {
+	for _, step := range t.steps {
+		if step.GetStatement() != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// Kill interrupts and rolls back the transaction with the error why. It has no effect after the end of the transaction.
+func (t *Transaction) Kill(why error) {
+	t.markEnded(why)
+	if t.m.current.Load() == t { // otherwise a call that makes it current sees the end
+		h := t.m.Lock(Keep)
+		defer h.Unlock()
+		h.remove(t)
+	}
+}
+
+// Done returns a channel that is closed when the transaction has ended.
+func (t *Transaction) Done() <-chan struct{} { return t.done }
+
+// Err returns the reason for the end of the transaction, wrapped with ErrTransactionOver, or nil if it is open.
+func (t *Transaction) Err() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.endErr
+}
+
+// RolledBack reports whether a statement has rolled the transaction back, as INSERT OR ROLLBACK does. In SQLite, no
+// transaction is open after it.
+func (t *Transaction) RolledBack() bool { return t.rolledBack }
+
+// markEnded ends the transaction and interrupts its statement. The speculative state may still contain its changes.
+func (t *Transaction) markEnded(why error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.endErr != nil {
+		return
+	}
+	t.endErr = &endError{why}
+	t.m.exclusive.CompareAndSwap(t, nil)
+	t.m.reservedIDs.Release(t)
+	close(t.done)
+	if t.interrupt != nil {
+		t.interrupt(t.endErr)
+	}
+}
+
+// interruptStatement interrupts the running call, if there is one.
+func (t *Transaction) interruptStatement(why error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.interrupt != nil {
+		t.interrupt(why)
+	}
+}
+
+// endError is ErrTransactionOver with its reason.
+type endError struct{ why error }
+
+func (e *endError) Error() string   { return model.ErrTransactionOver.Error() + ": " + e.why.Error() }
+func (e *endError) Unwrap() []error { return []error{model.ErrTransactionOver, e.why} }
+
+// Next is Engine.Next for a statement in the transaction, whose changes of the schema it sees.
+func (t *Transaction) Next(ctx context.Context, text string) (piece model.Piece, rest string, err error) {
+	if sqltext.First(text).Is("pragma") { // SQLite executes some while it prepares them
+		return t.m.config.Reads.Next(ctx, text)
+	}
+	err = t.withWriter(ctx, func(_ context.Context, w *writer.Writer) error {
+		piece, rest, err = w.Preparer.Classify(text)
+		return err
+	})
+	return piece, rest, err
+}

@@ -1,0 +1,149 @@
+package writer
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/sqltext"
+)
+
+// execute runs a statement under the limits of the cluster and returns the number of changed rows.
+func (w *Writer) execute(stmt *sqlite.Stmt, steps func() error) (changed int64, err error) {
+	w.rebuilds, err = w.Preparer.PrepareAlteration(stmt)
+	if err == nil {
+		err = w.Preparer.CheckVectorIndex(stmt)
+	}
+	if err != nil {
+		return 0, err
+	}
+	before, schema := w.Conn.TotalChanges(), w.Conn.SchemaStamp()
+	mark, version := w.changes.mark(), w.changes.schemaVersion(w.Preparer)
+	err = w.runMetered(stmt, w.optimizing(stmt, steps))
+	if err != nil {
+		w.checkKeptVectors(stmt, err)
+	}
+	w.left.add(&w.Preparer.Analysis, err != nil || w.Conn.SchemaStamp() != schema)
+	w.schemaChanged = w.schemaChanged || w.left.schema
+	if err == nil {
+		w.changes.recordSchema(w.Preparer, stmt, version)
+	} else if stmt.HasJournal() && !stmt.KeepsChanges() { // otherwise the recorded changes remain in the transaction
+		w.changes.undo(mark)
+	}
+	if on := w.Preparer.Analysis.LegacyAlterTable; on != nil {
+		w.Conn.SetLegacyAlterTable(*on)
+	}
+	switch {
+	case w.meter.breach != nil:
+		return 0, w.meter.breach
+	case err != nil && w.Preparer.Analysis.Refusal != nil: // SQLite has compiled the statement again
+		return 0, w.Preparer.Analysis.Refusal
+	case err != nil:
+		return 0, w.State.Limits.Named(err)
+	}
+	if w.Conn.TotalChanges() == before || w.changesRowsIncidentally(stmt) {
+		return 0, nil
+	}
+	return w.Conn.Changes(), nil
+}
+
+// compile prepares the first statement of a text of an entry. A long one takes seconds without a step.
+func (w *Writer) compile(text string) (stmt *sqlite.Stmt, rest string, err error) {
+	if w.config.Activity != nil {
+		w.config.Activity.BeginStatement()
+		defer w.config.Activity.endStatement(0)
+	}
+	return w.Preparer.Prepare(text)
+}
+
+// runMetered calls steps, which runs a statement, and counts its work.
+func (w *Writer) runMetered(stmt *sqlite.Stmt, steps func() error) error {
+	if w.config.Activity != nil {
+		w.config.Activity.BeginStatement()
+		defer func() { w.config.Activity.endStatement(stmt.Steps()) }()
+	}
+	return w.meter.run(steps)
+}
+
+// mayLeaveChanges reports whether changes of a statement may remain in the open transaction after it has ended with
+// err.
+func (w *Writer) mayLeaveChanges(stmt *sqlite.Stmt, err error) bool {
+	switch {
+	case err == nil, stmt.KeepsChanges():
+		return true
+	case !w.Follows(model.AtomicStatements), stmt.HasJournal(), stmt.ReadOnly():
+		return false
+	}
+	// SQLite checks these constraints before the first change of a statement without a journal. After other errors,
+	// such as a wrong type in a STRICT table or a value that is too large, the earlier rows remain.
+	_, extended := model.Codes(err)
+	return !slices.Contains(model.ForeseenConstraints, extended)
+}
+
+// changesRowsIncidentally reports whether the changed rows of a statement are side effects, such as the rows that FTS5
+// writes to its own tables and those that DROP TABLE deletes to check foreign keys. A cacheable write is an INSERT,
+// UPDATE or DELETE.
+func (w *Writer) changesRowsIncidentally(stmt *sqlite.Stmt) bool {
+	return w.Follows(model.NoIncidentalRows) && (stmt.ReadOnly() || w.Preparer.Analysis.Uncacheable() &&
+		!sqltext.First(stmt.SQL()).Is("insert", "replace", "update", "delete", "with"))
+}
+
+// inspect completes a statement that has succeeded, and checks what the authorizer does not see. After a change of the
+// statistics it reloads the schema, so that the following statements of the entry use them, also for R-tree tables.
+func (w *Writer) inspect(stmt *sqlite.Stmt) error {
+	if stmt.IsExplain() != 0 {
+		// The EXPLAIN of a write counts as running after its last row, and SQLite would refuse a savepoint.
+		if err := stmt.Reset(); err != nil {
+			return err
+		}
+	}
+	if err := w.rebuild(); err != nil {
+		return err
+	}
+	if w.Follows(model.CheckedVectorIndexes) && stmt.IsExplain() == 0 {
+		if err := stmt.CheckCopiedVectors(); err != nil {
+			return err
+		}
+	}
+	f := &w.Preparer.Analysis
+	if f.NewStatistics {
+		return w.forgetSchema()
+	}
+	if err := w.Preparer.CheckColumns(); err != nil {
+		return err
+	}
+	if f.IsAlter {
+		return w.CheckNames()
+	}
+	return nil
+}
+
+// rebuild executes the result of PrepareAlteration, under the limits of a statement.
+func (w *Writer) rebuild() error {
+	for _, text := range w.rebuilds {
+		stmt, _, err := w.Conn.Prepare(text)
+		if err != nil {
+			return err
+		}
+		err = w.runMetered(stmt, func() error { return model.Drain(stmt, func() error { return nil }) })
+		_ = stmt.Finalize() // it returns the error of the last step
+		err = cmp.Or(w.meter.breach, w.State.Limits.Named(err))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkKeptVectors checks the copied vectors of a statement that has failed with err, because a trigger can copy rows
+// before RAISE(FAIL). A wrong one becomes the breach of the entry, which then keeps nothing.
+func (w *Writer) checkKeptVectors(stmt *sqlite.Stmt, err error) {
+	if !w.Follows(model.CheckedVectorIndexes) || w.meter.breach != nil || !model.Deterministic(err) ||
+		w.Conn.Autocommit() || !w.mayLeaveChanges(stmt, err) {
+		return
+	}
+	if err := stmt.CheckCopiedVectors(); err != nil {
+		w.meter.fail(err)
+	}
+}

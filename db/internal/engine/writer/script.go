@@ -1,0 +1,206 @@
+package writer
+
+import (
+	"hash/maphash"
+	"slices"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+const (
+	// maxReturned is the size in bytes of the results after which Apply returns, so that its caller can release them.
+	maxReturned = 8 << 20
+	// resultOverhead is the size in bytes of the result of a statement without rows, and of each of its columns.
+	resultOverhead = 80
+)
+
+// script executes the statements of an entry until one fails.
+func (w *Writer) script(s *commandpb.Script, r *model.Result) error {
+	run := scriptRun{Writer: w, result: r, room: model.MaxResultBytes, isOneText: len(s.Statements) == 1}
+	if w.Follows(model.WholeResults) {
+		run.room = int(w.State.Limits.MaxResult)
+	}
+	before := model.SessionValuesOf(w.Conn)
+	defer func() {
+		if now := w.SessionAfter(before); now != before {
+			model.SetSession(r, now)
+		}
+	}()
+	for i, statement := range s.Statements {
+		r.Statement = i
+		if err := run.text(statement.Sql, model.NewArguments(statement)); err != nil {
+			r.Partial = r.Partial && len(s.Statements) == 1 && r.SQL == statement.Sql
+			return err
+		}
+	}
+	if run.createsTemporary {
+		return model.NotSupported("a temporary object at the end of a request", "it exists until the end of the "+
+			"request or transaction; begin a transaction first, or create an ordinary object")
+	}
+	r.Statement, r.SQL = 0, ""
+	return nil
+}
+
+// scriptRun is an execution of a script.
+type scriptRun struct {
+	*Writer
+	result *model.Result
+	// room is the number of bytes of rows that the entry may still return.
+	room int
+	// isOneText reports whether the script has only one text.
+	isOneText bool
+	// createsTemporary reports whether the last statement has created a temporary object.
+	createsTemporary bool
+	// columns contains the different lists of columns of a script with many results, by their hash.
+	columns map[uint64][]model.Column
+}
+
+// text executes the statements of a text, which share its arguments.
+func (x *scriptRun) text(text string, args model.Arguments) error {
+	for text != "" {
+		before := text
+		rest, err := x.next(text, &args)
+		x.result.SQL = before[:len(before)-len(rest)]
+		if err != nil {
+			return err
+		}
+		text = rest
+	}
+	return model.CheckAllTaken(&args)
+}
+
+// next executes the first statement of text and returns the text after it.
+func (x *scriptRun) next(text string, args *model.Arguments) (rest string, err error) {
+	stmt, rest, err := x.compile(text)
+	if err != nil || stmt == nil {
+		return rest, err
+	}
+	x.meter.addPrepare(text[:len(text)-len(rest)], stmt)
+	if x.meter.breach != nil {
+		x.Preparer.Done(stmt)
+		return rest, x.meter.breach
+	}
+	defer x.Preparer.Done(stmt)
+	if verdict := x.Preparer.Analysis.Verdict(); verdict != nil {
+		return rest, verdict
+	}
+	x.createsTemporary = x.Preparer.Analysis.CreatesTemporary && stmt.IsExplain() == 0
+	if on := x.Preparer.Analysis.ForeignKeys; on != nil {
+		// For SQLite a script is a transaction, in which the PRAGMA has no effect. For the session it is not, so the
+		// PRAGMA must affect the following statements.
+		x.Conn.SetForeignKeys(*on)
+	}
+	row, err := model.RowFor(args, stmt, false)
+	if err != nil {
+		return rest, err
+	}
+	if err := model.Bind(stmt, row); err != nil {
+		return rest, x.State.Limits.Named(err)
+	}
+	if err := x.protect(rest); err != nil {
+		return rest, err
+	}
+	return rest, x.run(stmt)
+}
+
+// protect opens the savepoint of the entry before a statement, if the entry needs one. rest is the text after the
+// statement.
+//
+// An entry with a single statement has no savepoint, which would take a quarter of its time. If it fails and may have
+// left changes, it aborts the batch. Changes of the schema, triggers, which can contain RAISE(FAIL), and virtual tables
+// always get a savepoint.
+func (x *scriptRun) protect(rest string) error {
+	if x.left.savepoint || x.isOneText && rest == "" && x.State.PlainSchema && !x.Preparer.Analysis.Uncacheable() {
+		return nil
+	}
+	return x.openSavepoint()
+}
+
+// run executes a statement and stores its result.
+func (x *scriptRun) run(stmt *sqlite.Stmt) error {
+	r := model.StatementResult{Columns: x.share(policy.Columns(stmt))}
+	before := x.Conn.TotalChanges()
+	changed, err := x.execute(stmt, func() error {
+		err := x.steps(stmt, &r)
+		x.left.unprotected = !x.left.savepoint && x.mayLeaveChanges(stmt, err)
+		return err
+	})
+	if err != nil {
+		x.result.Partial = x.meter.breach == nil && !x.Conn.Autocommit() && stmt.KeepsChanges() &&
+			(x.Follows(model.AtomicStatements) || x.Conn.TotalChanges() != before)
+		return err
+	}
+	r.RowsAffected, r.LastInsertID = changed, x.Conn.LastInsertRowID()
+	model.AddStatement(x.result, r)
+	x.returned += len(r.Rows) + resultOverhead*(1+len(r.Columns))
+	return x.inspect(stmt)
+}
+
+// share returns an equal list of columns of an earlier statement if there is one. A short statement can have 2000
+// columns.
+func (x *scriptRun) share(list []model.Column) []model.Column {
+	if len(list) == 0 || len(x.result.Statements) == 0 {
+		return list
+	}
+	var hash maphash.Hash
+	hash.SetSeed(columnsSeed)
+	for _, c := range list {
+		maphash.WriteComparable(&hash, c)
+	}
+	if known := x.columns[hash.Sum64()]; slices.Equal(known, list) {
+		return known
+	}
+	if x.columns == nil {
+		x.columns = make(map[uint64][]model.Column)
+	}
+	x.columns[hash.Sum64()] = list
+	return list
+}
+
+var columnsSeed = maphash.MakeSeed()
+
+// steps runs the statement and stores its rows. If they do not fit, the entry fails. Without the rule WholeResults, the
+// statement runs to its end and its rows are dropped.
+func (x *scriptRun) steps(stmt *sqlite.Stmt, r *model.StatementResult) error {
+	for {
+		row, err := stmt.Step()
+		if err != nil || !row {
+			x.room -= len(r.Rows)
+			if x.config.CountsRows {
+				r.Rows = nil
+			}
+			return err
+		}
+		if r.RowsDropped {
+			continue
+		}
+		begin := len(r.Rows)
+		r.Rows = model.AppendRowUpTo(r.Rows, stmt, len(r.Columns), x.room)
+		r.RowCount++
+		switch {
+		case len(r.Rows) > x.room && !x.Follows(model.WholeResults):
+			model.DropRows(r)
+		case len(r.Rows) > x.room:
+			x.meter.fail(model.TooLarge(model.SettingMaxResult, x.State.Limits.MaxResult,
+				"bytes of rows that a write returns"))
+			return nil
+		case len(r.Rows)-begin > model.MaxRowBytes:
+			x.meter.fail(model.TooLarge("max_row", model.MaxRowBytes, "bytes in one row that a write returns"))
+			return nil
+		case x.config.CountsRows:
+			x.room, r.Rows = x.room-len(r.Rows), r.Rows[:0]
+		case len(r.Rows) > model.MaxResultBytes && r.RowCount > 1 && cap(r.Rows)-len(r.Rows) < len(r.Rows)-begin:
+			// append would copy them at each further quarter
+			r.Rows = slices.Grow(r.Rows, min(len(r.Rows), x.room-len(r.Rows)))
+		}
+	}
+}
+
+// HasManyResults reports whether Apply should return, so that its caller can release the results.
+func (w *Writer) HasManyResults() bool { return w.returned > maxReturned }
+
+// ForgetResults records that the caller has received all results.
+func (w *Writer) ForgetResults() { w.returned = 0 }

@@ -1,0 +1,89 @@
+package writer
+
+import (
+	"cmp"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// These methods do work that only the leader does, in an SQLite transaction that is never committed.
+
+// Speculate executes a command exactly as a batch will, after which the cluster has an age. Its index is not known if
+// there are several databases, but no result depends on it. Changed rows are not recorded. isBarrier reports that the
+// entry would end a batch or has changed the schema. Then the caller must call RollBack.
+func (w *Writer) Speculate(c *commandpb.Command, age int64) (isBarrier bool, err error) {
+	w.changes.muted = true
+	defer func() { w.changes.muted = false }()
+	id := w.State.Base.Applied
+	id.Index++
+	entry := model.Entry{Entry: raft.Entry{ID: id, Kind: raft.EntryCommand}, Command: c, Age: age}
+	r, err := w.command(entry)
+	if err != nil || w.Conn.Autocommit() {
+		return true, err
+	}
+	err = w.Advance(entry, r)
+	return w.Conn.Autocommit() || w.schemaChanged || w.Conn.HasTemporary(), err
+}
+
+// BeginSteps prepares the steps of a transaction of a session, as its entry will at a time.
+func (w *Writer) BeginSteps(unixNano int64, v model.SessionValues) error {
+	w.left = connChanges{}
+	if err := w.openSavepoint(); err != nil {
+		return err
+	}
+	w.setContext(unixNano, 0, v)
+	w.meter.beginEntry(model.Unlimited)
+	return nil
+}
+
+// StepsChangeSchema reports whether the steps have changed the schema or used the temporary database.
+func (w *Writer) StepsChangeSchema() bool { return w.left.schema || w.Conn.HasTemporary() }
+
+// UndoSteps undoes all since BeginSteps. This is not possible after StepsChangeSchema, or after the end of the SQLite
+// transaction.
+func (w *Writer) UndoSteps() error {
+	if err := model.Once(w.own.undo); err != nil {
+		return err
+	}
+	if err := model.Once(w.own.release); err != nil {
+		return err
+	}
+	return w.restoreConnection(false)
+}
+
+// RollBack undoes all since begin, before which the writer had the state committed.
+func (w *Writer) RollBack(committed *system.State) (err error) {
+	if !w.Conn.Autocommit() {
+		err = model.Exec(w.Conn, "ROLLBACK")
+	}
+	w.RestoreState(committed)
+	if err == nil {
+		err = w.restoreConnection(w.schemaChanged)
+	}
+	return cmp.Or(err, w.Conn.TakeRefusal())
+}
+
+// Work returns the work of the current entry or of the steps since BeginSteps.
+func (w *Writer) Work() model.Budget { return w.meter.done }
+
+// AllSteps returns the approximate number of steps of SQLite's virtual machine since the writer was opened.
+func (w *Writer) AllSteps() int { return w.ticks * StepsPerCount }
+
+// RepeatRead executes a read and calls row for each of its rows.
+func (w *Writer) RepeatRead(s *sqlpb.Statement, row func(*sqlite.Stmt) error) error {
+	defer w.Conn.SetDeferForeignKeys(w.Conn.DeferForeignKeys()) // see Transaction.guardConnection
+	stmt, _, err := w.Preparer.Prepare(s.Sql)
+	if err != nil {
+		return err
+	}
+	defer w.Preparer.Done(stmt)
+	if err := model.Bind(stmt, s.Args); err != nil {
+		return err
+	}
+	return model.Drain(stmt, func() error { return row(stmt) })
+}

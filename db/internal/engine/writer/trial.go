@@ -1,0 +1,45 @@
+package writer
+
+import (
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+)
+
+// Trial is the outcome of a script that was executed on a private view.
+type Trial struct {
+	// Result is the result that an entry with the script would have had when the trial began. It contains rows only if
+	// it is Repeated.
+	Result *model.Result
+	// Budget is the budget for that entry: twice the amounts of the trial, and at least the settings sql.light_*.
+	Budget *commandpb.Budget
+	// Light reports whether the settings sql.light_* are enough.
+	Light bool
+	// Bytes is the size of the changed pages.
+	Bytes int64
+}
+
+// Try executes a script without a budget on a private view of the database, after which the cluster has an age. It
+// calls progress with the steps of SQLite's virtual machine since the last call.
+func (w *Writer) Try(c *commandpb.Command, age int64, progress func(steps int64)) (*Trial, error) {
+	w.Conn.SetProgress(StepsPerCount, func() bool {
+		progress(StepsPerCount)
+		return w.Conn.TopLevel() && w.meter.tick()
+	})
+	if err := w.Begin(); err != nil {
+		return nil, err
+	}
+	w.State.PassEntry(model.Entry{Command: c, Age: age})
+	index := w.State.Base.Applied.Index
+	r, err := w.Recall(index, c)
+	if r != nil || err != nil {
+		return &Trial{Result: r}, err
+	}
+	r, err = w.run(index, c, model.Unlimited)
+	if err != nil || r.Err != nil && !r.Partial {
+		return &Trial{Result: r}, err
+	}
+	m := &w.meter
+	light := !m.done.Exceeds(m.limits.Light) && m.operations <= lightOperations &&
+		w.Conn.LargestBlock() <= m.lightValue()
+	return &Trial{Result: r, Light: light, Budget: m.done.Enough(m.limits.Light)}, w.Conn.Flush()
+}

@@ -1,0 +1,248 @@
+package writer
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/rsqld/rsqld/db/changes"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/raft"
+)
+
+// Config contains all that a writer takes from its node. None of it may affect the result of an entry.
+type Config struct {
+	// Database is the database of the file. Inherit adds to a state that was read from it what it does not store.
+	Database model.DatabaseID
+	Inherit  func(*system.State)
+	// Clock is the one in the options of the connection. The writer sets it.
+	Clock *sqlite.Clock
+	// CountsRows is set in a trial, which needs only the size of the rows that statements return.
+	CountsRows bool
+
+	// The following fields are nil in a trial.
+
+	// Activity counts the signs of life of the writer.
+	Activity *Activity
+	// Changes receives the changed rows.
+	Changes *changes.Log
+	// WriteUpload writes the file of an upload.
+	WriteUpload system.UploadWriter
+	// Wrote receives the size in bytes of each commit.
+	Wrote func(bytes int64)
+	// Inserted is called for each inserted row of a rowid table.
+	Inserted func(sqlite.Update)
+	// ResolveDoubt returns nil if the doubtful error of an entry is its result. The entry has rolled the batch back.
+	ResolveDoubt func(*model.Result) error
+}
+
+// Writer is the connection that changes the database, with the state of its transaction. After an error of the
+// environment it is closed and another one is opened, because SQLite's memory may be inconsistent.
+type Writer struct {
+	system.Tables
+	// Preparer prepares the statements of users.
+	Preparer *policy.Preparer
+
+	config Config
+	meter  meter
+	// ticks counts the progress callbacks of all statements.
+	ticks int
+	own   ownStatements
+	// returned is the size in bytes of the results of statements since the last call of ForgetResults.
+	returned int
+	// schemaChanged reports whether a statement of the open transaction has changed the schema or the statistics.
+	schemaChanged bool
+	// committing is set during the writer's COMMIT. Other commits are rejected: if an error of the disk that SQLite did
+	// not report has ended the transaction of the batch, each following statement would commit individually.
+	committing bool
+	// entry is the current or last applied entry.
+	entry raft.EntryID
+	// frames is the length of the write-ahead log after the last commit.
+	frames int
+	// pages is the last result of Pages, or zero.
+	pages PageCounts
+	// verify is the verification that the last entry of the batch requests, or zero. The batch ends with this entry.
+	verify [8]byte
+	// changes records the changed rows.
+	changes recorder
+	// rebuilds contains the REINDEX statements that must follow the running statement.
+	rebuilds []string
+	// left describes the changes of the current entry to the state of the connection.
+	left connChanges
+	// omitted contains the determinism sources that a test disables.
+	omitted Source
+}
+
+// Open opens the writer of a file. It reads the settings from the database. With options.Create, it creates the
+// internal tables. Without an error the caller must close the writer.
+func Open(path string, options sqlite.Options, config Config) (*Writer, error) {
+	conn, err := sqlite.Open(path, options)
+	if err != nil {
+		return nil, fmt.Errorf("opening %s for writing: %w", path, err)
+	}
+	w := &Writer{config: config, changes: recorder{log: config.Changes}}
+	w.Tables = system.NewTables(conn, func() { w.schemaChanged, w.left.schema, w.left.stale = true, true, true })
+	if err := w.prepare(options.Create); err != nil {
+		return nil, errors.Join(fmt.Errorf("opening %s for writing: %w", path, err), conn.Close())
+	}
+	return w, nil
+}
+
+func (w *Writer) prepare(isNew bool) error {
+	if isNew {
+		if err := system.CreateSchema(w.Conn); err != nil {
+			return err
+		}
+	}
+	if err := w.Load(); err != nil {
+		return err
+	}
+	w.meter.conn, w.meter.limits = w.Conn, &w.State.Limits
+	w.Conn.SetProgress(StepsPerCount, func() bool {
+		w.ticks++
+		if w.config.Activity != nil {
+			w.config.Activity.ticks.Add(1)
+		}
+		return w.Conn.TopLevel() && w.meter.tick()
+	})
+	w.Conn.SetUpdateHook(func(u sqlite.Update) {
+		if w.uses(sourceVeto) {
+			w.meter.changed(u)
+		}
+		if u.Op == sqlite.OpInsert && w.config.Inserted != nil {
+			w.config.Inserted(u)
+		}
+	})
+	w.Conn.SetCommitHook(func(frames int) {
+		grown := frames - w.frames
+		if grown < 0 { // the log was reset
+			grown = frames
+		}
+		if w.config.Wrote != nil {
+			w.config.Wrote(int64(grown) * FrameBytes)
+		}
+		w.frames = frames
+	})
+	w.Conn.SetCommitGuard(func() bool { return w.committing })
+	w.Preparer = policy.NewPreparer(w.Conn, policy.RoleWriter, func() model.Settings { return w.State.Limits })
+	if err := w.forgetSchema(); err != nil {
+		return err
+	}
+	if err := errors.Join(w.own.prepare(w.Conn), w.PrepareStatements()); err != nil {
+		return err
+	}
+	return w.Conn.TakeRefusal()
+}
+
+// Load reads the state and applies its settings to the connection.
+func (w *Writer) Load() error {
+	s, err := system.LoadState(w.Conn)
+	if err != nil {
+		return err
+	}
+	w.config.Inherit(s)
+	if err := s.LoadContent(w.Conn); err != nil {
+		return err
+	}
+	w.Reset(s)
+	w.follow(s.Limits.KeepChanges > 0)
+	s.Limits.Limit(w.Conn)
+	if err := w.Conn.Exec("PRAGMA recursive_triggers=" + model.SwitchWord(s.Limits.RecursiveTriggers)); err != nil {
+		return fmt.Errorf("setting recursive_triggers: %w", err)
+	}
+	return nil
+}
+
+// follow enables or disables the recording of changes. The caller must clear the statement cache.
+func (w *Writer) follow(on bool) {
+	w.changes.on = on
+	if !on {
+		w.Conn.SetChangeHook(nil)
+		return
+	}
+	w.Conn.SetChangeHook(func(c *sqlite.Change) {
+		if w.meter.counting && w.Conn.TopLevel() { // and not an internal table, or that of a virtual one
+			w.changes.change(c)
+		}
+	})
+}
+
+// Begin begins the transaction of a batch.
+func (w *Writer) Begin() error {
+	w.schemaChanged = false
+	return model.Once(w.own.begin)
+}
+
+// commit stores the state and commits the transaction of a batch. The batch fails if the disk has reported any error,
+// even if SQLite has ignored it. After an error the writer must be opened again to find out whether the transaction was
+// committed.
+func (w *Writer) commit() error {
+	if err := w.StoreState(); err != nil {
+		return fmt.Errorf("storing the state of the batch: %w", err)
+	}
+	w.changes.finish(w.State.Base.Applied.Index)
+	if err := w.Conn.TakeRefusal(); err != nil {
+		return fmt.Errorf("the disk reported an error before the commit: %w", err)
+	}
+	w.committing = true
+	defer func() { w.committing = false }()
+	if err := model.Once(w.own.commit); err != nil {
+		return fmt.Errorf("committing the batch: %w", err)
+	}
+	return nil
+}
+
+// Settle removes temporary objects, and reads the state again if the committed batch has changed the cluster. The batch
+// remains committed after an error.
+func (w *Writer) Settle() error {
+	if err := w.restoreConnection(false); err != nil {
+		return err
+	}
+	if !w.IsStale() {
+		return nil
+	}
+	if err := w.Load(); err != nil {
+		return fmt.Errorf("reading the state after a batch: %w", err)
+	}
+	return w.Conn.TakeRefusal()
+}
+
+// Finish allows SQLite to move the write-ahead log of a new database to its file.
+func (w *Writer) Finish() error { return w.Conn.Config(sqlite.ConfigNoCheckpointOnClose, false) }
+
+func (w *Writer) Close() error {
+	if err := w.Conn.Close(); err != nil {
+		return fmt.Errorf("closing the writer: %w", err)
+	}
+	return nil
+}
+
+// ownStatements are the statements that the writer executes for each entry and each batch. They are prepared once for
+// each connection. SQLite recompiles them itself when the schema has changed.
+type ownStatements struct {
+	begin, commit      *sqlite.Stmt // around a batch
+	savepoint, release *sqlite.Stmt // around an entry
+	undo               *sqlite.Stmt // rolls back to the savepoint
+}
+
+func (o *ownStatements) prepare(conn *sqlite.Conn) error {
+	for _, own := range []struct {
+		stmt **sqlite.Stmt
+		sql  string
+	}{
+		{&o.begin, "BEGIN IMMEDIATE"},
+		{&o.commit, "COMMIT"},
+		{&o.savepoint, "SAVEPOINT _rsqld_entry"},
+		{&o.undo, "ROLLBACK TO _rsqld_entry"},
+		{&o.release, "RELEASE _rsqld_entry"},
+	} {
+		var err error
+		*own.stmt, err = conn.Internal(own.sql)
+		if err != nil {
+			return fmt.Errorf("preparing %q: %w", own.sql, err)
+		}
+	}
+	return nil
+}
