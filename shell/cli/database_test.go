@@ -196,9 +196,9 @@ func testSet(o operator) {
 	dsn := " --addr rsqld://" + o.cluster.Address(1) + "/shop "
 	o.fails(`sql -c ".use shop" -c ".set `+off+`"`, 1, refusal)
 	o.fails("set"+dsn+"sql.foreign_keys.shop=off "+off, 1, refusal)
-	w := o.command("set " + off)
+	w := o.command("set sql.foreign_keys=on") // scripts of earlier releases do this with the variable set
 	w.variables["RSQLD_DATABASE"] = "shop"
-	w.expect(o.T, 1, "", refusal)
+	w.expect(o.T, 0, "setting,value\nsql.foreign_keys,on\n", "")
 	o.prints(`sql --database shop -c "pragma foreign_keys"`, "1\n")
 	o.must("set" + dsn + "sql.foreign_keys.shop=off")
 	o.prints(`sql -c "pragma foreign_keys" -c ".use shop" -c "pragma foreign_keys"`, "1\n0\n")

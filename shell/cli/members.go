@@ -33,9 +33,6 @@ func clusterCommand(name, args string, most int, summary string) command {
 				case name == "cancel":
 					return usageError("no session given; usage: rsqld cancel SESSION; rsqld sessions lists them")
 				}
-				if name == "set" { // .set must know of the selection, to refuse a change of the whole cluster
-					t.database = e.env("RSQLD_DATABASE")
-				}
 				return e.runDot(ctx, t, append([]string{"." + name}, args...)...)
 			}
 		},

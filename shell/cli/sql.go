@@ -55,7 +55,7 @@ func sqlCommand() command {
 			flags.VarP(inputs{&list, true}, "file", "f", "run a file, - is stdin, may be repeated")
 			mode := choose(flags, "format", "", "output mode (default box on a terminal, else csv)", repl.Modes)
 			level := choose(flags, "level", "", levelUsage, repl.Levels)
-			flags.BoolVar(&options.KeepGoing, "keep-going", false, "continue after an error; the exit code is still 1")
+			flags.BoolVar(&options.KeepGoing, "keep-going", false, "continue after an error, except of .use; the exit code is still 1")
 			t.databaseFlag(flags, "use")
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
