@@ -90,13 +90,18 @@ func (e *Engine) open(found files.Generation, changesDir string, openFile fileOp
 		return err
 	}
 	e.reads = read.NewPool(read.Source{
-		Limits: e.limits, Log: e.log, Open: e.openChecked, State: e.State, Generation: e.generation.Load,
+		Limits:        e.limits,
+		Log:           e.log,
+		Open:          e.openChecked,
+		State:         e.State,
+		Generation:    e.generation.Load,
 		Lifetime:      func() context.Context { return e.lifetime.Load() },
 		Refusal:       e.Quarantined,
 		KeepsIdle:     func(idle int) bool { return e.id == DefaultID || e.parent.keepsIdle(e, idle) },
 		HasNeighbours: func() bool { return e.parent != nil && e.parent.HasSeveral() },
-		Used:          e.markUsed, Failed: e.noteDamage,
-		Ended: func(number uint64) { e.checkpointer.ReadEnded(number) },
+		Used:          e.markUsed,
+		Failed:        e.noteDamage,
+		Ended:         func(number uint64) { e.checkpointer.ReadEnded(number) },
 	})
 	e.txns = txn.NewManager(txn.Config{
 		Open: func(h *txn.Hold) error { return errors.Join(e.Quarantined(), e.reopen(h)) },

@@ -179,7 +179,7 @@ func (r *repair) step(entries []model.Entry) (rest []model.Entry, complete raft.
 	stored := s.position.Chains[e.id]
 	if len(entries) > 0 {
 		batch := entries
-		// the file must stop at the stored chain
+		// The file must stop at the stored chain.
 		for batch[len(batch)-1].ID.Index > stored.Index && batch[0].ID.Index <= stored.Index {
 			batch = batch[:len(batch)-1]
 		}

@@ -23,7 +23,7 @@ import (
 // restore applies a Restore of a complete upload. The entry is always the only one of its batch.
 func (e *Engine) restore(h *txn.Hold, entry model.Entry) (*Result, error) {
 	s := e.State()
-	// a failed attempt may have recorded the entry
+	// This removes the change that a failed attempt may have recorded for the entry.
 	e.changes.Publish(uint64(s.Base.Applied.Index), s.Limits.KeepChanges)
 	next, r := e.generation.Load().Upload(), &Result{Index: entry.ID.Index}
 	w, err := e.succeed(h, next, entry, r)

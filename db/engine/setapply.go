@@ -76,6 +76,9 @@ func (s *Set) Apply(entries []raft.Entry) (results []raft.Result, err error) {
 		if err != nil || end > 0 {
 			return results, err
 		}
+		if err := model.CheckIndex(decoded[0].ID, s.root.Applied()+1); err != nil {
+			return nil, err
+		}
 		if err := s.applier.beginPosition(); err != nil {
 			return nil, err
 		}
@@ -151,12 +154,13 @@ func (a *applier) applyGroup(entries []model.Entry) error {
 	}
 	if s.Outage(id) == nil && e.Applied() < index {
 		s.cuts.keep(id)
-		err = e.contain(e.applyOwn(stored.Index, group(entries, a.halting.Load() > 0),
-			func(results []raft.Result, chain []Chain) {
-				for i, r := range results {
-					a.ahead[chain[i].Index] = outcomeOfEntry{r, chain[i]}
-				}
-			}))
+		done := func(results []raft.Result, chain []Chain) {
+			for i, r := range results {
+				a.ahead[chain[i].Index] = outcomeOfEntry{r, chain[i]}
+			}
+		}
+		own := group(entries, a.halting.Load() > 0)
+		err = e.contain(e.applyOwn(stored.Index, own, done))
 	}
 	_, isApplied := a.ahead[index]
 	switch o := s.Outage(id); {
@@ -269,7 +273,7 @@ func (a *applier) applyBarrier(entry model.Entry) ([]raft.Result, error) {
 	defer s.loading.release()
 	s.catalog.Store(s.root.State().Catalog)
 	for _, id := range dropped {
-		// the stored position must not name missing files; otherwise the next start removes them
+		// The stored position must not name missing files. After an error, the next start removes them.
 		s.retire(id, err == nil)
 	}
 	s.publish()

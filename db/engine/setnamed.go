@@ -56,7 +56,7 @@ func (n *namedDatabases) openNamed(id DatabaseID) (*Engine, error) {
 	return e, nil
 }
 
-// openNamedFile opens the writer of a named database. err is the error of finding its file. If that is damaged or
+// openNamedFile opens the writer of a named database. err is the error of finding its file. If the file is damaged or
 // missing, an outage begins instead.
 func (n *namedDatabases) openNamedFile(e *Engine, h *txn.Hold, g files.Generation, err error) (*system.State, error) {
 	s := n.set

@@ -116,8 +116,9 @@ func (e *Engine) installSingle(g files.Generation, meta raft.SnapshotMeta) (*sys
 	case s.HasCatalog():
 		return nil, errNeedsSet
 	case s.Base.Applied != meta.Applied || s.Base.ConfigurationIndex != meta.ConfigurationIndex:
-		return nil, fmt.Errorf("the content ends at %v with configuration %d, and the snapshot is of %v with "+
-			"configuration %d", s.Base.Applied, s.Base.ConfigurationIndex, meta.Applied, meta.ConfigurationIndex)
+		return nil, fmt.Errorf("the content ends at %v with configuration %d, "+
+			"and the snapshot is of %v with configuration %d",
+			s.Base.Applied, s.Base.ConfigurationIndex, meta.Applied, meta.ConfigurationIndex)
 	case uploaded != s.Upload.Have:
 		return nil, fmt.Errorf("the snapshot has %d bytes of the file of a restore instead of %d",
 			uploaded, s.Upload.Have)

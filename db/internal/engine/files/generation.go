@@ -67,7 +67,7 @@ func (g Generation) Size() (size int64) {
 }
 
 // FindGeneration returns the current generation. If there is no pointer, isNew is true and g is the first generation,
-// which may be missing or incomplete. The caller must then create it and call commit.
+// which may be missing or incomplete. The caller must then create it and call Commit.
 func FindGeneration(dir string) (g Generation, isNew bool, err error) {
 	g = Generation{Dir: dir, Number: firstNumber}
 	text, err := readCurrent(filepath.Join(dir, CurrentName))

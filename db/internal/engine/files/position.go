@@ -148,7 +148,7 @@ func (p *SetPosition) Message() (m *commandpb.StoredPosition, err error) {
 	return m, err
 }
 
-// setPositionOf is the inverse of message.
+// setPositionOf is the inverse of Message.
 func setPositionOf(m *commandpb.StoredPosition) (p *SetPosition, err error) {
 	if m.Version != positionVersion && m.Version != SkippedVersion {
 		return nil, fmt.Errorf("it has version %d, and this program reads up to version %d: start a newer rsqld",

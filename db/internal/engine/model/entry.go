@@ -63,14 +63,14 @@ func (d *Entry) ChangesInheritedOf(id DatabaseID) bool {
 	return false
 }
 
-// maxKeptEntries is the maximum capacity of an Decoder between two calls of Apply.
+// maxKeptEntries is the maximum capacity of a Decoder between two calls of Apply.
 const maxKeptEntries = 4096
 
 // Decoder contains the entries of the running Apply. Its memory is reused.
 type Decoder struct{ decoded []Entry }
 
-// Decode decodes consecutive entries. If this program cannot execute one, decode returns an error and the entries
-// before it, which may be applied. The caller must call release after using them.
+// Decode decodes consecutive entries. If this program cannot execute one, Decode returns an error and the entries
+// before it, which may be applied. The caller must call Release after using them.
 func (x *Decoder) Decode(entries []raft.Entry) ([]Entry, error) {
 	x.decoded = x.decoded[:0]
 	for i, entry := range entries {

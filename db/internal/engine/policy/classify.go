@@ -24,7 +24,7 @@ func (p *Preparer) Classify(text string) (model.Piece, string, error) {
 	}
 	if piece.Class == model.Write {
 		piece.Optional = p.Analysis.Optimize != 0
-		// which scans sqlite_sequence
+		// An INSERT of values may scan sqlite_sequence, which does not count.
 		piece.Scans = stmt.Scans() && !p.Analysis.Uncacheable() && sqltext.ParseInsert(piece.SQL) == nil
 		if refusal := p.Analysis.Verdict(); refusal != nil {
 			return model.Piece{}, "", refusal

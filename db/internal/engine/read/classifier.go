@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/internal/share"
@@ -31,8 +32,9 @@ type classifier struct {
 
 // classKey identifies the conditions on which a class depends in addition to the text.
 type classKey struct {
-	schema int64
-	limits model.Settings
+	generation *files.Generation
+	schema     int64
+	limits     model.Settings
 }
 
 const (
@@ -102,7 +104,7 @@ func (c *classifier) lookup(text string) (piece model.Piece, known bool) {
 // key returns the current conditions.
 func (c *classifier) key() classKey {
 	s := c.source.State()
-	return classKey{s.SchemaVersion, s.Limits}
+	return classKey{c.source.Generation(), s.SchemaVersion, s.Limits}
 }
 
 // store caches the result for a text.
@@ -129,9 +131,11 @@ func (c *classifier) forget() {
 // it.
 func (c *classifier) compile(ctx context.Context, text string) (piece model.Piece, rest string, err error) {
 	var key classKey
+	var isCurrent bool // the connection may be one to a file that has just been replaced
 	err = c.use(ctx, func(r *reader) (err error) {
 		defer model.InterruptOnDone(ctx, r.preparer.Conn.Interrupt)()
 		key = c.key()
+		isCurrent = r.generation == key.generation
 		if err := r.update(key); err != nil {
 			return err
 		}
@@ -144,7 +148,7 @@ func (c *classifier) compile(ctx context.Context, text string) (piece model.Piec
 	if err != nil {
 		return model.Piece{}, "", err
 	}
-	if rest == "" {
+	if isCurrent && rest == "" {
 		c.store(key, text, piece)
 	}
 	return piece, rest, nil

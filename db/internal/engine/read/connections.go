@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -49,6 +50,8 @@ type reader struct {
 	// query is the read that uses the reader. It is nil between two reads, because the other statements of a Pin run
 	// without a turn.
 	query *query
+	// generation is the one that was current before the connection was opened.
+	generation *files.Generation
 	// key identifies the schema and the settings for which the classifier has prepared the connection.
 	key classKey
 	// began is the number of the read that uses the reader.
@@ -97,12 +100,13 @@ func (c *connections) take() (_ *reader, blocked <-chan struct{}, err error) {
 	return found, nil, nil
 }
 
-// open opens a connection. The caller must hold c.mu.
+// open opens a connection. The caller must hold c.mu, so that renew and disconnect wait for it: afterwards the file
+// may be removed, or opened with another SQLite.
 func (c *connections) open() (*reader, error) {
 	if err := c.source.Refusal(); err != nil { // the read may have waited for the removal of the rows
 		return nil, err
 	}
-	r := &reader{age: c.age, temp: &TempSpace{source: c.source}}
+	r := &reader{age: c.age, generation: c.source.Generation(), temp: &TempSpace{source: c.source}}
 	conn, err := c.source.Open(r.temp.Limited(sqlite.ReaderOptions()))
 	if err != nil {
 		return nil, fmt.Errorf("opening a reader: %w", err)

@@ -299,7 +299,7 @@ func (q *query) stream(stmt *sqlite.Stmt) error {
 	if err != nil {
 		return err
 	}
-	// after the step, which compiles the statement again if the schema has changed
+	// The step has compiled the statement again if the schema has changed, so the columns are known only now.
 	q.columns = policy.TypedColumns(q.reader.preparer.Conn, stmt)
 	for row {
 		if q.stmt == nil { // ended while the sink was blocking

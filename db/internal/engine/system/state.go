@@ -201,7 +201,7 @@ func (t *Times) Pass(clock int64) {
 	t.Clock, t.Time = clock, max(t.Time, clock)
 }
 
-// PassEntry is pass for a command. The entries of other databases have aged the cluster too.
+// PassEntry is Pass for a command. The entries of other databases have aged the cluster too.
 func (t *Times) PassEntry(entry model.Entry) {
 	t.Pass(entry.Command.Time)
 	t.Age = max(t.Age, entry.Age)

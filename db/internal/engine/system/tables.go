@@ -24,7 +24,7 @@ type Tables struct {
 	recent         recentResults
 }
 
-// NewTables returns the tables of a connection. The caller calls reset and PrepareStatements before it uses them.
+// NewTables returns the tables of a connection. The caller calls Reset and PrepareStatements before it uses them.
 func NewTables(conn *sqlite.Conn, onSchemaChange func()) Tables {
 	return Tables{Conn: conn, onSchemaChange: onSchemaChange}
 }

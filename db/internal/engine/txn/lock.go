@@ -101,7 +101,8 @@ func (m *Manager) lockAfterLarge() {
 	}
 }
 
-// DropUnlessLarge drops the speculative state, unless it contains a large open transaction. It reports whether it has.
+// DropUnlessLarge drops the speculative state, unless it contains a large open transaction. It reports whether it was
+// dropped.
 func (h *Hold) DropUnlessLarge() bool {
 	if t := h.m.current.Load(); t != nil && t.isLarge && t.Err() == nil {
 		return false

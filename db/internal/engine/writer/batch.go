@@ -123,7 +123,7 @@ func (w *Writer) redo(committed *system.State, entries []model.Entry) (*Batch, e
 	return b, nil
 }
 
-// record is advance, and adds the result to those of the batch.
+// record is Advance, and adds the result to those of the batch.
 func (b *Batch) record(entry model.Entry, r *model.Result) error {
 	if err := b.Advance(entry, r); err != nil {
 		return err

@@ -85,8 +85,13 @@ func (w *Writer) mayLeaveChanges(stmt *sqlite.Stmt, err error) bool {
 // writes to its own tables and those that DROP TABLE deletes to check foreign keys. A cacheable write is an INSERT,
 // UPDATE or DELETE.
 func (w *Writer) changesRowsIncidentally(stmt *sqlite.Stmt) bool {
-	return w.Follows(model.NoIncidentalRows) && (stmt.ReadOnly() || w.Preparer.Analysis.Uncacheable() &&
-		!sqltext.First(stmt.SQL()).Is("insert", "replace", "update", "delete", "with"))
+	return w.Follows(model.NoIncidentalRows) &&
+		(stmt.ReadOnly() || w.Preparer.Analysis.Uncacheable() && !changesRows(stmt.SQL()))
+}
+
+// changesRows reports whether the purpose of a statement may be to change rows.
+func changesRows(sql string) bool {
+	return sqltext.First(sql).Is("insert", "replace", "update", "delete", "with")
 }
 
 // inspect completes a statement that has succeeded, and checks what the authorizer does not see. After a change of the

@@ -193,7 +193,7 @@ func (x *scriptRun) steps(stmt *sqlite.Stmt, r *model.StatementResult) error {
 		case x.config.CountsRows:
 			x.room, r.Rows = x.room-len(r.Rows), r.Rows[:0]
 		case len(r.Rows) > model.MaxResultBytes && r.RowCount > 1 && cap(r.Rows)-len(r.Rows) < len(r.Rows)-begin:
-			// append would copy them at each further quarter
+			// With append alone, the rows would be copied at each further quarter.
 			r.Rows = slices.Grow(r.Rows, min(len(r.Rows), x.room-len(r.Rows)))
 		}
 	}

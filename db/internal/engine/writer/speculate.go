@@ -13,7 +13,7 @@ import (
 
 // These methods do work that only the leader does, in an SQLite transaction that is never committed.
 
-// Speculate executes a command exactly as a batch will, after which the cluster has an age. Its index is not known if
+// Speculate executes a command exactly as a batch will. age is that of the cluster after it. Its index is not known if
 // there are several databases, but no result depends on it. Changed rows are not recorded. isBarrier reports that the
 // entry would end a batch or has changed the schema. Then the caller must call RollBack.
 func (w *Writer) Speculate(c *commandpb.Command, age int64) (isBarrier bool, err error) {
@@ -30,7 +30,7 @@ func (w *Writer) Speculate(c *commandpb.Command, age int64) (isBarrier bool, err
 	return w.Conn.Autocommit() || w.schemaChanged || w.Conn.HasTemporary(), err
 }
 
-// BeginSteps prepares the steps of a transaction of a session, as its entry will at a time.
+// BeginSteps prepares the steps of a transaction with the time and the values that its entry will have.
 func (w *Writer) BeginSteps(unixNano int64, v model.SessionValues) error {
 	w.left = connChanges{}
 	if err := w.openSavepoint(); err != nil {
@@ -56,7 +56,7 @@ func (w *Writer) UndoSteps() error {
 	return w.restoreConnection(false)
 }
 
-// RollBack undoes all since begin, before which the writer had the state committed.
+// RollBack undoes all since Begin, before which the writer had the state committed.
 func (w *Writer) RollBack(committed *system.State) (err error) {
 	if !w.Conn.Autocommit() {
 		err = model.Exec(w.Conn, "ROLLBACK")

@@ -18,8 +18,8 @@ type Trial struct {
 	Bytes int64
 }
 
-// Try executes a script without a budget on a private view of the database, after which the cluster has an age. It
-// calls progress with the steps of SQLite's virtual machine since the last call.
+// Try executes a script without a budget on a private view of the database. age is that of the cluster after it.
+// Try calls progress with the steps of SQLite's virtual machine since the last call.
 func (w *Writer) Try(c *commandpb.Command, age int64, progress func(steps int64)) (*Trial, error) {
 	w.Conn.SetProgress(StepsPerCount, func() bool {
 		progress(StepsPerCount)
