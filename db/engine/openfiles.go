@@ -162,8 +162,9 @@ func (o *openFiles) closeIfIdle(e *Engine) {
 	}
 	// At once, so that another goroutine does not close a further database in its place.
 	o.setOpen(e, false)
-	h.DropUnlessLarge()                                             // it succeeds, because a large transaction would be the exclusive one
-	if m, isKnown := e.knownSize(); !isKnown && h.Writer() != nil { // so that LimitedSize need not open it again
+	h.DropUnlessLarge() // it succeeds, because a large transaction would be the exclusive one
+	// The measurement spares LimitedSize from opening the database again.
+	if m, isKnown := e.knownSize(); !isKnown && h.Writer() != nil {
 		if _, err := e.measure(h.Writer().Conn, m); err != nil {
 			e.log.Warn("measuring a database that is not in use", "err", err)
 		}

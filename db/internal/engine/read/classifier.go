@@ -24,7 +24,8 @@ type classifier struct {
 	source      *Source
 	connections *connections
 
-	mu sync.Mutex // guards the fields below
+	mu     sync.Mutex // guards the fields below
+	closed bool
 	// results contains the results for texts with a single statement. They are valid for resultsKey.
 	results    map[string]model.Piece
 	resultsKey classKey
@@ -114,6 +115,9 @@ func (c *classifier) store(key classKey, text string, piece model.Piece) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.closed {
+		return
+	}
 	if c.results == nil || c.resultsKey != key || len(c.results) >= knownTexts {
 		c.results, c.resultsKey = make(map[string]model.Piece), key
 	}
@@ -125,6 +129,14 @@ func (c *classifier) forget() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.results = nil
+}
+
+// close empties the cache for good, interrupts running compilations and waits for them.
+func (c *classifier) close() error {
+	c.mu.Lock()
+	c.closed, c.results = true, nil
+	c.mu.Unlock()
+	return c.connections.close()
 }
 
 // compile classifies the first statement of a text. It is interrupted when ctx ends. The caller must have a place for

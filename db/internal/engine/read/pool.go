@@ -61,8 +61,7 @@ func (p *Pool) Disconnect() (resume func(), err error) {
 
 // Close interrupts running reads, waits for them and closes all connections.
 func (p *Pool) Close() error {
-	defer p.classifier.forget()
-	return errors.Join(p.reading.close(), p.classifier.connections.close())
+	return errors.Join(p.reading.close(), p.classifier.close())
 }
 
 // ErrReadersBusy reports that the context of a read ended while it was waiting for one of Config.MaxReaders readers
