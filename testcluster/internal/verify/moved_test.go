@@ -3,6 +3,7 @@
 package verify
 
 import (
+	"cmp"
 	"fmt"
 	"go/importer"
 	"go/token"
@@ -17,11 +18,34 @@ import (
 	"github.com/rsqld/rsqld/testcluster/internal/release"
 )
 
-// movedType matches the report of apidiff about a type that has become an alias for one in an internal package. Programs do not
-// notice this as long as its members remain, which apidiff does not examine.
+// movedType matches the report of apidiff about a type that has become an alias for one in an internal package.
+// Programs do not notice this as long as its members remain, which apidiff does not examine.
 var movedType = regexp.MustCompile(`^- \.(/\S+)\.(\w+): changed from (\w+) to \S+/internal/\S+$`)
 
-// checkMoved reports whether a line of apidiff is about a moved type, and then compares its members with those in a release.
+// ofMovedType matches the report about a constant or a field of such a type. The package of the old type is omitted if
+// it is the same.
+var ofMovedType = regexp.MustCompile(`^- \.(/[^.]+)\.(\S+): changed from (?:(\S+)\.)?(\w+) to (\S+/internal/\S+)$`)
+
+// checkOfMoved reports whether a line of apidiff is about a constant or a field whose old type is an alias for its new
+// one. It compares the value of a constant with that in a release.
+func checkOfMoved(t *testing.T, source, line string) bool {
+	match := ofMovedType.FindStringSubmatch(strings.TrimSpace(line))
+	if match == nil {
+		return false
+	}
+	path, name := module+match[1], match[2]
+	if loadType(t, root, cmp.Or(match[3], path), match[4]).String() != match[5] {
+		return false
+	}
+	if before, is := loadObject(t, source, path, name).(*types.Const); is {
+		now, is := loadObject(t, root, path, name).(*types.Const)
+		return is && now.Val().ExactString() == before.Val().ExactString()
+	}
+	return true
+}
+
+// checkMoved reports whether a line of apidiff is about a moved type, and then compares its members with those in a
+// release.
 func checkMoved(t *testing.T, source, line string) bool {
 	// A signature with a moved type is reported with the same text twice. The type has a line of its own.
 	if _, change, found := strings.Cut(strings.TrimSpace(line), ": changed from "); found {
@@ -31,7 +55,7 @@ func checkMoved(t *testing.T, source, line string) bool {
 	}
 	match := movedType.FindStringSubmatch(strings.TrimSpace(line))
 	if match == nil || match[2] != match[3] {
-		return false
+		return checkOfMoved(t, source, line)
 	}
 	path, name := module+match[1], match[2]
 	have := members(loadType(t, root, path, name))
@@ -44,6 +68,11 @@ func checkMoved(t *testing.T, source, line string) bool {
 }
 
 func loadType(t *testing.T, source, path, name string) types.Type {
+	return types.Unalias(loadObject(t, source, path, name).Type())
+}
+
+// loadObject returns nil if the package does not have the name.
+func loadObject(t *testing.T, source, path, name string) types.Object {
 	loaded, err := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
 		file, err := release.Run(source, "go", "list", "-export", "-f", "{{.Export}}", path)
 		if err != nil {
@@ -52,10 +81,11 @@ func loadType(t *testing.T, source, path, name string) types.Type {
 		return os.Open(strings.TrimSpace(file))
 	}).Import(path)
 	check(t, err)
-	return types.Unalias(loaded.Scope().Lookup(name).Type())
+	return loaded.Scope().Lookup(name)
 }
 
-// members describes what a program can use of a type. The descriptions name no packages, because other types may have moved too.
+// members describes what a program can use of a type. The descriptions name no packages, because other types may have
+// moved too.
 func members(of types.Type) (list []string) {
 	text := func(t types.Type) string { return types.TypeString(t, func(*types.Package) string { return "" }) }
 	if types.Comparable(of) {
@@ -82,7 +112,8 @@ func members(of types.Type) (list []string) {
 					tuples[i] = append(tuples[i], text(variable.Type()))
 				}
 			}
-			list = append(list, fmt.Sprintf("%s %s %v, variadic: %t", prefix, method.Obj().Name(), tuples, signature.Variadic()))
+			list = append(list, fmt.Sprintf("%s %s %v, variadic: %t",
+				prefix, method.Obj().Name(), tuples, signature.Variadic()))
 		}
 	}
 	return list

@@ -7,6 +7,7 @@ package verify
 type reason struct{ pkg, names, why string }
 
 var reasons = []reason{
+	{"db/httpapi/rqlite", "Options.Selection", "package httpapi says how a request has selected its database"},
 	{"db/archive", "Uploader.Secure", "package db completes the archive before a leader stops"},
 	{"db/archive", "Restorer.Database", "the shell restores one database although another is damaged"},
 	{"db/command/commandpb", "ResetDatabase Command_ResetDatabase Command.GetResetDatabase", "generated for a command"},
