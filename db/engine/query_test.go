@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -322,7 +323,7 @@ func TestLongReadsShareTheirTurns(t *testing.T) {
 func TestSnapshotOfASlowClient(t *testing.T) {
 	t.Parallel()
 	for _, sql := range []string{"select a from t", "select a, name from t join sqlite_schema"} {
-		t.Run(sql, func(t *testing.T) { testSlowClient(t, sql) })
+		t.Run(sql, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { testSlowClient(t, sql) }) })
 	}
 }
 
@@ -341,13 +342,19 @@ func testSlowClient(t *testing.T, sql string) {
 	}()
 	<-inSink
 	l.must(e, "update t set a = zeroblob(50000)")
-	for deadline := time.Now().Add(20 * time.Second); ; runtime.Gosched() {
-		// A checkpoint is complete as soon as no read needs what was there before.
-		if frames, done, err := writerOf(e).Conn.WALCheckpoint(sqlite.CheckpointPassive); err != nil || time.Now().After(deadline) {
-			t.Fatalf("%d of %d frames are in the database: %v", done, frames, err)
-		} else if done == frames {
-			break
-		}
+	// A checkpoint is complete as soon as no read needs what was there before.
+	checkpoint := func() (isComplete bool) {
+		frames, done, err := writerOf(e).Conn.WALCheckpoint(sqlite.CheckpointPassive)
+		noError(t, err)
+		return done == frames
+	}
+	if checkpoint() {
+		t.Error("the read holds no snapshot")
+	}
+	time.Sleep(e.ReaderTimeout())
+	synctest.Wait()
+	if !checkpoint() {
+		t.Error("the read holds its snapshot after its time")
 	}
 	release()
 	if err := <-finished; !errors.Is(err, ErrReaderTimeout) {

@@ -8,12 +8,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // interactive runs a transaction for a test.
@@ -155,9 +155,10 @@ func TestTransactionOver(t *testing.T) {
 			_, err := x.try("insert into t(id) values(9223372036854775807)")
 			return err
 		}, "9223372036854775807"},
-		"a cancelled write": {func(_ *log, _ *Engine, x *interactive) error {
-			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
-			defer cancel()
+		"a cancelled write": {func(_ *log, e *Engine, x *interactive) error {
+			ctx, cancel := context.WithCancelCause(t.Context())
+			defer cancel(nil)
+			writerOf(e).Config().Inserted = func(sqlite.Update) { cancel(context.DeadlineExceeded) } // while it writes
 			_, _, err := x.Run(ctx, x.stamp(), endless, new(Arguments))
 			return err
 		}, "deadline exceeded"},
