@@ -33,10 +33,18 @@ func (sv *Server) AnnounceMembers() {
 
 // announce makes the session send a Moved when it executes no request.
 func (s *Session) announce() {
-	select {
-	case s.moved <- struct{}{}:
-	default: // a notification is already pending
+	if s.moved.Swap(true) {
+		return
 	}
+	go func() {
+		select {
+		case s.turn <- struct{}{}:
+			s.moved.Store(false)
+			s.sendMoved()
+			<-s.turn
+		case <-s.whileExists.Done():
+		}
+	}()
 }
 
 // sendMoved informs the client of the current leader and members.

@@ -1,8 +1,9 @@
 package session
 
 import (
-	"context"
 	"errors"
+	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/transport"
@@ -24,42 +25,41 @@ const (
 // errClientSilent ends a session whose client does not confirm frames.
 var errClientSilent = errors.New("its client does not answer")
 
-// probeClient watches the client until the returned function is called.
-func (s *Session) probeClient() (stop func()) {
-	stream, isRemote := s.stream.(*transport.Conn) // the relaying node watches the client of a relayed session
-	if !isRemote {
-		return func() {}
-	}
-	if _, _, known := stream.Unconfirmed(); !known {
-		return func() {}
-	}
-	ctx, cancel := context.WithCancel(stream.Context())
-	s.server.life.Go(func() {
-		if s.awaitSilence(ctx, stream) {
-			s.server.log.Info("a client that holds the write lock does not answer", "node", s.server.self.Node, "session", shownID(s.id), "client", s.describeClient())
-			s.stop(errClientSilent)
-			s.stream.Cancel(silentCode)
-		}
-	})
-	return cancel
+// probe watches the client of a session. Its timer is never stopped, like that of serveFrames.
+type probe struct {
+	timer  *time.Timer // nil before the first transaction
+	wanted atomic.Bool
 }
 
-// awaitSilence returns true when the client does not answer, and false when ctx has ended.
-func (s *Session) awaitSilence(ctx context.Context, stream *transport.Conn) bool {
-	ticker := time.NewTicker(clientProbe)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return false
-		}
-		late, idle, _ := stream.Unconfirmed()
-		if late > clientSilence {
-			return true
-		}
-		if idle {
-			s.Send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Pong{Pong: &sqlpb.Pong{}}})
-		}
+// setProbed sets whether the client is watched.
+func (s *Session) setProbed(wanted bool) {
+	p := &s.probe
+	stream, isRemote := s.stream.(*transport.Conn) // the relaying node watches the client of a relayed session
+	if p.wanted.Store(wanted); !wanted || !isRemote {
+		return
 	}
+	if p.timer == nil {
+		p.timer = time.AfterFunc(math.MaxInt64, func() { s.probeClient(stream) })
+	}
+	p.timer.Reset(clientProbe)
+}
+
+// probeClient ends the session if its client does not answer, and otherwise plans the next probe.
+func (s *Session) probeClient(stream *transport.Conn) {
+	if !s.probe.wanted.Load() {
+		return
+	}
+	switch late, idle, known := stream.Unconfirmed(); {
+	case !known:
+		return
+	case late > clientSilence:
+		s.server.log.Info("a client that holds the write lock does not answer",
+			"node", s.server.self.Node, "session", shownID(s.id), "client", s.describeClient())
+		s.stop(errClientSilent)
+		s.stream.Cancel(silentCode)
+		return
+	case idle:
+		s.Send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Pong{Pong: &sqlpb.Pong{}}})
+	}
+	s.probe.timer.Reset(clientProbe)
 }

@@ -12,9 +12,6 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// maxAccepted is the maximum number of a session's requests that have not ended: a Begin and the request that follows it.
-const maxAccepted = 2
-
 // request is a request that a session has read and not yet answered.
 type request struct {
 	id        uint64
@@ -43,19 +40,19 @@ type request struct {
 	frameBytes int // the part of the user's memory that the frame occupies
 }
 
-// accept handles a frame. It processes a Ping, a Cancel and a short read immediately. It returns any other request, which the
-// caller must pass on for execution. An error ends the session.
-func (s *Session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (*request, *fault.Error) {
+// accept handles a frame, which occupies frameBytes of the user's memory. It processes a Ping, a Cancel and a short read
+// immediately. It adds any other request to the accepted ones, and then returns true. An error ends the session.
+func (s *Session) accept(ctx context.Context, frame *sqlpb.ClientFrame, frameBytes int) (bool, *fault.Error) {
 	var r request
 	switch f := frame.Frame.(type) {
 	case *sqlpb.ClientFrame_Ping:
-		return nil, s.Send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Pong{Pong: &sqlpb.Pong{Id: f.Ping.Id}}})
+		return false, s.Send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Pong{Pong: &sqlpb.Pong{Id: f.Ping.Id}}})
 	case *sqlpb.ClientFrame_Cancel:
 		s.cancelRequest(f.Cancel.Id)
-		return nil, nil
+		return false, nil
 	case *sqlpb.ClientFrame_Execute:
 		if frames := s.quick(f.Execute); frames != nil {
-			return nil, s.Send(frames...)
+			return false, s.Send(frames...)
 		}
 		r = request{id: f.Execute.Id, kind: measure.ReadRequest, timeoutMs: f.Execute.TimeoutMs, patient: frame.WaitMs != 0}
 		job := s.jobOf(f.Execute.Statements)
@@ -77,28 +74,30 @@ func (s *Session) accept(ctx context.Context, frame *sqlpb.ClientFrame) (*reques
 		r = request{id: f.Rollback.Id, kind: measure.TransactionRequest, timeoutMs: f.Rollback.TimeoutMs, rollsBack: true}
 		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.rollbackTransaction(ctx, f.Rollback) }
 	case *sqlpb.ClientFrame_Hello:
-		return nil, fault.Protocol("a session has one hello")
+		return false, fault.Protocol("a session has one hello")
 	default:
-		return nil, fault.Protocol("a frame of a kind that this version does not know")
+		return false, fault.Protocol("a frame of a kind that this version does not know")
 	}
 	r.waitMs, r.lagMs, r.progress = frame.WaitMs, frame.LagMs, frame.Progress
-	return s.startRequest(ctx, r)
+	r.frameBytes = frameBytes
+	failed := s.startRequest(ctx, r)
+	return failed == nil, failed
 }
 
 // startRequest adds a request to the accepted ones. From then on its timeout runs and it can be cancelled, also while it
 // waits for a Begin.
-func (s *Session) startRequest(ctx context.Context, r request) (*request, *fault.Error) {
+func (s *Session) startRequest(ctx context.Context, r request) *fault.Error {
 	if r.id == 0 {
-		return nil, fault.Protocol("a request needs an id above zero")
+		return fault.Protocol("a request needs an id above zero")
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	followsBegin := len(s.accepted) == 1 && s.accepted[0].mayBeFollowed
 	if s.left != nil && !s.transacting && !followsBegin {
-		return nil, fault.ShuttingDown()
+		return fault.ShuttingDown()
 	}
 	if s.running() && !followsBegin {
-		return nil, fault.Protocol("request %d arrived while request %d runs: a session runs one at a time", r.id, s.accepted[0].id)
+		return fault.Protocol("request %d arrived while request %d runs: a session runs one at a time", r.id, s.accepted[0].id)
 	}
 	if !r.outlivesDrop {
 		ctx = s.whileExists
@@ -106,7 +105,7 @@ func (s *Session) startRequest(ctx context.Context, r request) (*request, *fault
 	r.arrived = time.Now()
 	r.ctx, r.cancel = r.limit(ctx, s.server.cluster)
 	s.accepted = append(s.accepted, &r)
-	return &r, nil
+	return nil
 }
 
 // limit returns a context with the time limits of the request.
@@ -129,20 +128,6 @@ func (r *request) limit(ctx context.Context, cl *cluster.Cluster) (context.Conte
 
 // running reports whether the session has a request that has not ended. The caller holds s.mu.
 func (s *Session) running() bool { return len(s.accepted) > 0 }
-
-// executeRequests executes the accepted requests in their order, until the reader has ended or a request has panicked.
-func (s *Session) executeRequests() {
-	for {
-		select {
-		case r, open := <-s.requests:
-			if !open || s.RecoverPanic(func() error { s.Send(s.runRequest(r)); return nil }) != nil {
-				return
-			}
-		case <-s.moved:
-			s.sendMoved()
-		}
-	}
-}
 
 // runRequest executes a request and returns its last frame. The request ends before this frame is sent, after which the
 // client may send its next request.

@@ -100,7 +100,7 @@ func (sv *Server) ServeRemote(ctx context.Context, in *transport.Session) {
 // serve serves a session until it ends.
 func (sv *Server) serve(ctx context.Context, s *Session) {
 	s.server, s.started = sv, time.Now()
-	s.requests, s.moved = make(chan *request, maxAccepted), make(chan struct{}, 1)
+	s.frameRead, s.turn = make(chan struct{}, 1), make(chan struct{}, 1)
 	ctx, leave, ok := sv.life.Enter(ctx)
 	if !ok {
 		s.Send(fault.Frame(0, fault.ShuttingDown()))
@@ -121,6 +121,7 @@ func (sv *Server) serve(ctx context.Context, s *Session) {
 	s.whileExists, unbind = s.store.WhileExists(ctx)
 	defer unbind()
 	// The session is added before the Welcome is sent, so that its client is informed of each later change of the cluster.
+	s.turn <- struct{}{}
 	sv.open.add(s)
 	s.auditLogin(nil)
 	defer sv.open.remove(s)
@@ -128,13 +129,12 @@ func (sv *Server) serve(ctx context.Context, s *Session) {
 		own.SetQuick(s.quickHere) // the client sends no request before it receives the Welcome
 	}
 	s.Send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Welcome{Welcome: sv.welcome(s)}})
-	go s.readFrames(ctx)
-	s.executeRequests()
+	<-s.turn
+	s.serveFrames(ctx)
 	s.endTransaction(errSessionEnded)
 	s.dropRelay()
-	for r := range s.requests { // waits for the reader; requests remain only after a panic
-		s.endRequest(r)
-	}
+	s.endRequests()
+	s.turn <- struct{}{} // no Moved follows the end
 	if sv.life.Context().Err() != nil {
 		// All requests that were read have been answered. This error tells the client that later ones were not executed.
 		s.Send(fault.Frame(0, fault.ShuttingDown()))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"runtime/debug"
 	"strings"
 	"sync"
@@ -85,10 +84,7 @@ func (unlimited) Hold(context.Context, int) error { return nil }
 func (unlimited) Free(int) {}
 
 // Session serves one SQL session, which is one stream. It runs one request at a time, and handles Cancel and Ping
-// during the request.
-//
-// One goroutine reads the stream and answers what needs no waiting. Another one executes the requests, and informs the
-// client of changes of the cluster between them.
+// during the request (frames.go).
 type Session struct {
 	binding
 	server    *Server
@@ -108,12 +104,12 @@ type Session struct {
 	// whileExists ends with the session, or when its database is dropped.
 	whileExists context.Context
 	// tx is the session's transaction, or nil. deferred is instead the Begin of one that has executed no statement, and holds
-	// neither the write lock nor a snapshot. stopProbes ends the probes of a client that holds the write lock. heldBytes is the
-	// part of the user's memory that the current answer occupies. Only the goroutine that executes the requests uses them.
-	tx         transaction
-	deferred   *sqlpb.Begin
-	stopProbes func()
-	heldBytes  int
+	// neither the write lock nor a snapshot. heldBytes is the part of the user's memory that the current answer occupies.
+	// withheld reports that the last answer was not flushed. Only the goroutine that executes the requests uses them.
+	tx        transaction
+	deferred  *sqlpb.Begin
+	heldBytes int
+	withheld  bool
 	// heavy reports whether the session's newest write was heavy. The next one is then tried first, because programs often
 	// repeat a statement with other values. Only the goroutine that executes the requests uses it.
 	heavy bool
@@ -126,14 +122,21 @@ type Session struct {
 	// migrates is the result of Migrates.
 	migrates atomic.Bool
 
-	// requests passes accepted requests to the goroutine that executes them. It has room for all of them. The reader closes it.
-	requests chan *request
-	moved    chan struct{} // holds a token while the client must be informed of a new leader or of other members
-	out      sync.Mutex    // guards the sending half of stream
+	// linger starts the second reader, which puts a token into frameRead after each frame.
+	linger    *time.Timer
+	frameRead chan struct{}
+	// turn holds a token while a request is executed or a Moved is sent. moved reports that a Moved waits for it.
+	turn  chan struct{}
+	moved atomic.Bool
+	probe probe
+	out   sync.Mutex // guards the sending half of stream
 
 	mu sync.Mutex // guards the fields below
 	// accepted contains the requests that have not ended, in their order. The first one runs.
 	accepted []*request
+	// reader reads the next frame. unattended reports that the first reader executes a request instead.
+	reader     reader
+	unattended bool
 	// statement is the newest statement. transacting reports that a transaction is open.
 	statement   string
 	transacting bool
@@ -149,45 +152,6 @@ func checkLevel(level sqlpb.Level) *fault.Error {
 		return fault.Protocol("this node does not know level %d", level)
 	}
 	return nil
-}
-
-// readFrames reads the stream until it ends or a frame ends the session. It then cancels the accepted requests.
-func (s *Session) readFrames(ctx context.Context) {
-	defer close(s.requests)
-	for s.RecoverPanic(func() error { return s.serveFrame(ctx) }) == nil {
-	}
-	s.stop(context.Cause(s.server.life.Context())) // the stream may end before ctx reports that the node closes
-}
-
-// serveFrame reads a frame, and answers it or passes its request on. An error ends the session.
-func (s *Session) serveFrame(ctx context.Context) error {
-	frame := new(sqlpb.ClientFrame)
-	err := s.stream.Recv(frame)
-	frameBytes := s.limits.FrameBytes()
-	var r *request
-	defer func() {
-		if r == nil { // a request keeps the memory until it ends
-			s.limits.Free(frameBytes)
-		}
-	}()
-	var failed *fault.Error
-	switch {
-	case err == nil:
-		r, failed = s.accept(ctx, frame)
-	case errors.Is(err, transport.ErrBuffers):
-		failed = fault.Busy(err.Error())
-	case !errors.Is(err, io.EOF) && ctx.Err() == nil && s.stream.Context().Err() == nil:
-		failed = fault.Protocol("reading a frame: %v", err)
-	}
-	if failed != nil {
-		s.Send(fault.Frame(0, failed))
-		return failed
-	}
-	if r != nil {
-		r.frameBytes = frameBytes
-		s.requests <- r
-	}
-	return err
 }
 
 // RecoverPanic calls f. If f panics, it ends the session and returns an error.
@@ -214,7 +178,9 @@ func (s *Session) panicked(value any) {
 
 // Send sends frames and flushes them. Callers may ignore its error, because the reader of the stream receives an error
 // too.
-func (s *Session) Send(frames ...*sqlpb.ServerFrame) *fault.Error {
+func (s *Session) Send(frames ...*sqlpb.ServerFrame) *fault.Error { return s.send(true, frames...) }
+
+func (s *Session) send(flush bool, frames ...*sqlpb.ServerFrame) *fault.Error {
 	s.out.Lock()
 	defer s.out.Unlock()
 	var err error
@@ -223,7 +189,7 @@ func (s *Session) Send(frames ...*sqlpb.ServerFrame) *fault.Error {
 			err = s.stream.Send(frame)
 		}
 	}
-	if err == nil {
+	if err == nil && flush {
 		err = s.stream.Flush()
 	}
 	if err != nil {

@@ -182,13 +182,8 @@ var (
 
 // open sets the session's transaction. nil means none.
 func (s *Session) open(tx transaction) {
-	if s.stopProbes != nil {
-		s.stopProbes()
-	}
-	s.tx, s.deferred, s.stopProbes = tx, nil, nil
-	if tx != nil && tx.writes() {
-		s.stopProbes = s.probeClient()
-	}
+	s.tx, s.deferred = tx, nil
+	s.setProbed(tx != nil && tx.writes())
 	s.setTransacting(tx != nil)
 }
 

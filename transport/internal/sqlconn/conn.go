@@ -153,6 +153,9 @@ func (c *Conn) Recv(m proto.Message) error {
 	return fmt.Errorf("receiving: %w", c.fail(err))
 }
 
+// Buffered returns the number of bytes that have arrived for the next Recv. It must not be called during Recv.
+func (c *Conn) Buffered() int { return c.receiver.In.Buffered() }
+
 // fail ends the context after an error of the connection. It returns the reason for the end, which is an earlier error
 // if there is one.
 func (c *Conn) fail(err error) error {
