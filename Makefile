@@ -210,6 +210,10 @@ figures: build ## Measure start, failover, distances, imports, long readers, sna
 bench: ## Measure all workloads on three processes, and reads in one (RSQLD_FLOOR names a program to write beside)
 	@$(GO) test -tags figures -timeout 1800s -count=1 -v -run TestFigureBench $(FIGURES) | $(call show,^(figure|FAIL|ok|panic|.*_test.go))
 
+versus: build ## Compare with replicated PostgreSQL (PG: its bin directory) or with the build OTHER of rsqld, for ROUNDS (5) of TIME (2s) of all or some ROWS (a module of its own)
+	@cd testcluster/versus && $(GO) test . >&2 && $(GO) build -o ../../bin/versus .
+	@bin/versus -rsqld $(BINARY) $(if $(PG),-pg "$(PG)") $(if $(OTHER),-other "$(OTHER)") $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(TIME),-for $(TIME)) $(ROWS)
+
 ##@ Release
 
 program: ## Build bin/rsqld as it is released, with the previous version of SQLite (a module of its own)

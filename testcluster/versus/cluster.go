@@ -1,0 +1,134 @@
+package main
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"net/url"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/rsqld/rsqld/db/driver"
+)
+
+// A cluster is three rsqld processes with the default settings. The first one is the leader.
+type cluster struct {
+	title      string
+	leader     string // its address
+	credential string // the file of the administrator
+	token      string // of the clients
+	nodes      [3]*process
+}
+
+func startCluster(h *host, name, program string) (*cluster, error) {
+	program, err := exec.LookPath(program)
+	if err == nil {
+		program, err = filepath.Abs(program)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("-%s must name a build of rsqld: %w", name, err)
+	}
+	data := func(node int) string { return filepath.Join(h.dir, fmt.Sprint(name, node+1)) }
+	c := &cluster{title: name, credential: filepath.Join(data(0), "admin.pem")}
+	for i := range c.nodes {
+		address, err := freeAddress()
+		if err != nil {
+			return nil, err
+		}
+		args := []string{"--data", data(i), "--listen", address}
+		if i == 0 {
+			c.leader = address
+		} else {
+			args = append(args, "--join", c.leader, "--join-token", "@"+filepath.Join(data(0), "join-token"))
+		}
+		node := fmt.Sprintf("node %d of %s", i+1, name)
+		if c.nodes[i], err = h.serve(node, nil, program, args...); err != nil {
+			return nil, err
+		}
+		err = h.await(node, func() error {
+			_, err := h.run(nil, program, "health", "--ready", "--addr", address, "--cred", c.credential)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if err := h.await("the voters of "+name, c.check); err != nil {
+		return nil, err
+	}
+	rows, err := c.control("user", "add", "app", "role=write")
+	if err != nil {
+		return nil, fmt.Errorf("adding a user to %s: %w", name, err)
+	}
+	c.token = fmt.Sprint(rows[0][0])
+	return c, nil
+}
+
+func (c *cluster) name() string      { return c.title }
+func (c *cluster) address() string   { return c.leader }
+func (c *cluster) serialKey() string { return "INTEGER PRIMARY KEY" }
+
+func (c *cluster) open(address string, concurrent bool) (*sql.DB, error) {
+	dsn := "rsqld://" + c.token + "@" + address + "/"
+	if concurrent {
+		dsn += "?txlock=concurrent"
+	}
+	return sql.Open("rsqld", dsn)
+}
+
+func (c *cluster) check() error {
+	rows, err := c.control("status")
+	if err != nil {
+		return fmt.Errorf("reading the status: %w", err)
+	}
+	status := make(map[any]any)
+	for _, row := range rows {
+		status[row[0]] = row[1]
+	}
+	if status["role"] != "leader" || status["voters"] != fmt.Sprint(len(c.nodes)) {
+		return fmt.Errorf("the first node is %v among %v voters, and not the leader of three: is the machine idle?", status["role"], status["voters"])
+	}
+	return nil
+}
+
+func (c *cluster) used() (leader, follower time.Duration, err error) {
+	var times [len(c.nodes)]time.Duration
+	for i, node := range c.nodes {
+		if times[i], err = processorTime(node.command.Process.Pid); err != nil {
+			return 0, 0, err
+		}
+	}
+	return times[0], (times[1] + times[2]) / 2, nil
+}
+
+// control returns the rows of a command that the administrator sends to the first node.
+func (c *cluster) control(verb string, args ...string) (rows [][]any, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	config, err := driver.ParseDSN("rsqld://" + c.leader + "/?discover=false&cred=" + url.QueryEscape(c.credential))
+	if err != nil {
+		return nil, err
+	}
+	connector, err := driver.NewConnector(config)
+	if err != nil {
+		return nil, err
+	}
+	defer connector.Close()
+	conn, err := connector.Open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	results, err := conn.Control(ctx, verb, args...)
+	if err != nil {
+		return nil, err
+	}
+	for results.NextResult() {
+		for results.Next() {
+			rows = append(rows, append([]any(nil), results.Row()...))
+		}
+	}
+	return rows, errors.Join(results.Err(), results.Close())
+}

@@ -1,0 +1,14 @@
+// Command versus runs the workloads of applications on two systems in turn, and prints their rates as a Markdown table.
+//
+//	versus -rsqld bin/rsqld [-pg DIRECTORY | -other PROGRAM] [-rounds 5] [-for 2s] [-v] [ROW…]
+//
+// One system is a cluster of three rsqld processes. The other one is PostgreSQL with two standbys, of which one must
+// acknowledge a commit, or with -other a cluster of another build of rsqld. All clients use database/sql and TLS on
+// loopback. PostgreSQL runs at READ COMMITTED, which favours it.
+//
+// An operation that rsqld ends with a conflict is repeated, and counts once. Any other error ends the comparison, and
+// so does a table that does not hold exactly what was acknowledged.
+//
+// The command needs Linux. It connects only to servers that it has started, and removes them and their files at its end.
+// It is a module of its own, so that users of rsqld do not download the driver of PostgreSQL.
+package main

@@ -1,0 +1,143 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+)
+
+type options struct {
+	rsqld    string
+	other    string
+	postgres string
+	rounds   int
+	duration time.Duration
+	verbose  bool
+	rows     []row
+}
+
+func main() {
+	log.SetFlags(0)
+	log.SetPrefix("versus: ")
+	var o options
+	flag.StringVar(&o.rsqld, "rsqld", "bin/rsqld", "the program to measure")
+	flag.StringVar(&o.other, "other", "", "another build of rsqld, which takes the place of PostgreSQL")
+	flag.StringVar(&o.postgres, "pg", os.Getenv("PG"), "the bin directory of PostgreSQL (default: $PG, else from PATH or pg_config)")
+	flag.IntVar(&o.rounds, "rounds", 5, "measurements of each system for a row")
+	flag.DurationVar(&o.duration, "for", 2*time.Second, "duration of a measurement")
+	flag.BoolVar(&o.verbose, "v", false, "print each measurement with its latencies to the standard error")
+	flag.Usage = func() {
+		fmt.Fprintf(os.Stderr, "usage: versus [flags] [ROW…]\n%s\n", rowSyntax)
+		flag.PrintDefaults()
+	}
+	flag.Parse()
+	if o.rounds < 1 || o.duration <= 0 {
+		log.Fatalf("%d rounds of %v measure nothing: both must be positive", o.rounds, o.duration)
+	}
+	var err error
+	if o.rows, err = chooseRows(flag.Args()); err != nil {
+		log.Fatal(err)
+	}
+	if err := run(o); err != nil {
+		log.Fatal(err)
+	}
+}
+
+// run compares the systems until that ends or a signal arrives, and then stops them. It abandons the operations in
+// progress: a context that can cancel them would change what they cost.
+func run(o options) (err error) {
+	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer cancel()
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // a closed output must not end the program before the servers
+	h, err := newHost()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, h.close()) }()
+	done := make(chan error, 1)
+	go func() { done <- compare(h, o, os.Stdout) }()
+	select {
+	case err := <-done:
+		if err != nil {
+			return errors.Join(err, h.failure())
+		}
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// compare prints each row of the table as soon as it is measured.
+func compare(h *host, o options, out io.Writer) error {
+	systems, err := startSystems(h, o)
+	if err != nil {
+		return err
+	}
+	t := table{names: [2]string{systems[0].name(), systems[1].name()}, costs: o.other != ""}
+	log.Printf("%d rows, each with the medians of %d rounds of %v; the files are in %s", len(o.rows), o.rounds, o.duration, h.dir)
+	if _, err := io.WriteString(out, t.header()); err != nil {
+		return err
+	}
+	for _, r := range o.rows {
+		samples, err := alternate(o.rounds, func(side int) (sample, error) {
+			s, err := measure(systems[side], r, o.duration)
+			if err != nil {
+				return s, fmt.Errorf("%v on %s: %w", r, t.names[side], err)
+			}
+			if o.verbose {
+				log.Printf("%v on %s: %v", r, t.names[side], s)
+			}
+			return s, nil
+		})
+		if err != nil {
+			return err
+		}
+		if _, err := io.WriteString(out, t.line(r, samples)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// startSystems starts both systems and fills their tables.
+func startSystems(h *host, o options) (systems [2]system, err error) {
+	if o.other != "" {
+		systems[1], err = startCluster(h, "other", o.other)
+	} else {
+		systems[1], err = startPostgres(h, o.postgres)
+	}
+	if err != nil {
+		return systems, err
+	}
+	if systems[0], err = startCluster(h, "rsqld", o.rsqld); err != nil {
+		return systems, err
+	}
+	for _, s := range systems {
+		if err := createTables(s); err != nil {
+			return systems, fmt.Errorf("creating the tables of %s: %w", s.name(), err)
+		}
+	}
+	return systems, nil
+}
+
+// alternate takes a sample of the sides 0 and 1 in each round. They take turns to be first, because a system leaves
+// work for the disk behind.
+func alternate(rounds int, take func(side int) (sample, error)) (samples [2][]sample, err error) {
+	for round := range rounds {
+		for _, side := range []int{round % 2, 1 - round%2} {
+			s, err := take(side)
+			if err != nil {
+				return samples, err
+			}
+			samples[side] = append(samples[side], s)
+		}
+	}
+	return samples, nil
+}

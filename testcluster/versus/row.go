@@ -1,0 +1,84 @@
+package main
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const rowSyntax = `A row is WORKLOAD:CLIENTS[:concurrent][:ROUNDTRIP], such as insert:16 or tpcb:64:concurrent:1ms.
+The name of a workload selects its rows of the standard table.`
+
+// A row is a workload with the conditions under which it is measured.
+type row struct {
+	workload   string
+	clients    int
+	concurrent bool          // rsqld uses txlock=concurrent
+	roundTrip  time.Duration // added between the clients and the server
+}
+
+// standardRows is the table of docs/performance.md.
+var standardRows = strings.Fields(`insert:1 insert:16 insert:64 bulk:4 read:1 read:16 page:1 page:16 report:1 report:4
+	create:1 checkout:1 tpcb:1 create:64 checkout:64 tpcb:64
+	create:64:concurrent checkout:64:concurrent tpcb:64:concurrent`)
+
+// chooseRows returns the rows that the arguments name, or the standard rows if there is no argument.
+func chooseRows(args []string) (rows []row, err error) {
+	if len(args) == 0 {
+		args = standardRows
+	}
+	for _, arg := range args {
+		texts := []string{arg}
+		if _, isName := workloads[arg]; isName {
+			texts = slices.DeleteFunc(slices.Clone(standardRows), func(text string) bool { return !strings.HasPrefix(text, arg+":") })
+		}
+		for _, text := range texts {
+			r, err := parseRow(text)
+			if err != nil {
+				return nil, fmt.Errorf("row %q: %w\n%s", text, err, rowSyntax)
+			}
+			rows = append(rows, r)
+		}
+	}
+	return rows, nil
+}
+
+func parseRow(text string) (r row, err error) {
+	fields := strings.Split(text, ":")
+	r.workload = fields[0]
+	if _, known := workloads[r.workload]; !known {
+		return r, fmt.Errorf("the workloads are %s", strings.Join(slices.Sorted(maps.Keys(workloads)), ", "))
+	}
+	if len(fields) > 1 {
+		r.clients, err = strconv.Atoi(fields[1])
+	}
+	if err != nil || r.clients < 1 || r.clients > maxClients {
+		return r, fmt.Errorf("the number of clients must be from 1 to %d", maxClients)
+	}
+	rest := fields[2:]
+	if len(rest) > 0 && rest[0] == "concurrent" {
+		r.concurrent, rest = true, rest[1:]
+	}
+	if len(rest) > 0 {
+		r.roundTrip, err = time.ParseDuration(rest[0])
+	}
+	if err != nil || r.roundTrip < 0 || len(rest) > 1 {
+		return r, fmt.Errorf("%q is not a round trip", strings.Join(rest, ":"))
+	}
+	return r, nil
+}
+
+// String returns the text that parseRow accepts.
+func (r row) String() string {
+	text := fmt.Sprintf("%s:%d", r.workload, r.clients)
+	if r.concurrent {
+		text += ":concurrent"
+	}
+	if r.roundTrip > 0 {
+		text += ":" + r.roundTrip.String()
+	}
+	return text
+}

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"database/sql"
+	"errors"
+	"fmt"
+)
+
+const (
+	branches = 10
+	tellers  = 10 * branches
+	accounts = 200_000
+)
+
+// balances are the tables of TPC-B in which each transaction changes a balance.
+var balances = []struct {
+	table string
+	rows  int
+}{{"branch", branches}, {"teller", tellers}, {"account", accounts}}
+
+func createTables(s system) (err error) {
+	key := s.serialKey()
+	statements := []string{
+		"CREATE TABLE note(id " + key + ", owner BIGINT, body TEXT)",
+		"CREATE TABLE purchase(id " + key + ", account BIGINT, seen BIGINT)",
+		"CREATE TABLE item(id " + key + ", purchase BIGINT REFERENCES purchase(id), amount BIGINT)",
+		"CREATE TABLE history(teller BIGINT, branch BIGINT, account BIGINT, delta BIGINT, at TIMESTAMP)",
+	}
+	for _, b := range balances {
+		statements = append(statements,
+			"CREATE TABLE "+b.table+"(id INTEGER PRIMARY KEY, balance BIGINT, filler TEXT)",
+			fmt.Sprintf("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d) INSERT INTO %s SELECT i, 0, '%84s' FROM n", b.rows, b.table, ""))
+	}
+	db, err := s.open(s.address(), false)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, db.Close()) }()
+	for _, statement := range statements {
+		if _, err := db.Exec(statement); err != nil {
+			return fmt.Errorf("%.40s: %w", statement, err)
+		}
+	}
+	return nil
+}
+
+// checkBalances returns an error unless the balances of each table add up to the history.
+func checkBalances(db *sql.DB) error {
+	for _, b := range balances {
+		n, err := number(db, "SELECT CAST((SELECT sum(balance) FROM "+b.table+") - (SELECT coalesce(sum(delta), 0) FROM history) AS BIGINT)")
+		if err != nil {
+			return err
+		}
+		if n != 0 {
+			return fmt.Errorf("the balances of %s differ from the history by %d", b.table, n)
+		}
+	}
+	return nil
+}

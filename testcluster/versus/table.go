@@ -1,0 +1,70 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A table formats the samples of two systems as Markdown.
+type table struct {
+	names [2]string
+	costs bool // with the processor time of an operation
+}
+
+func (t table) header() string {
+	cells := []string{"workload", "clients", t.names[0] + ", per second", t.names[1] + ", per second", "ratio"}
+	if t.costs {
+		for _, part := range partNames {
+			cells = append(cells, fmt.Sprintf("%s, µs (%s / %s)", part, t.names[0], t.names[1]))
+		}
+	}
+	return join(cells) + strings.Repeat("|---", len(cells)) + "|\n"
+}
+
+func (t table) line(r row, samples [2][]sample) string {
+	medians := func(value func(sample) float64) (first, second float64) {
+		return median(samples[0], value), median(samples[1], value)
+	}
+	first, second := medians(sample.rate)
+	cells := []string{label(r), strconv.Itoa(r.clients), grouped(first), grouped(second), fmt.Sprintf("%.2f", first/second)}
+	if t.costs {
+		for part := range partNames {
+			first, second := medians(func(s sample) float64 { return s.cost(part) })
+			cells = append(cells, fmt.Sprintf("%.1f / %.1f", first, second))
+		}
+	}
+	return join(cells)
+}
+
+func join(cells []string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
+
+func label(r row) string {
+	text := "`" + r.workload + "`" + workloads[r.workload].detail
+	if r.concurrent {
+		text += " with `txlock=concurrent`"
+	}
+	if r.roundTrip > 0 {
+		text += fmt.Sprintf(", %v to the clients", r.roundTrip)
+	}
+	return text
+}
+
+func median(samples []sample, value func(sample) float64) float64 {
+	var values []float64
+	for _, s := range samples {
+		values = append(values, value(s))
+	}
+	slices.Sort(values)
+	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
+}
+
+// grouped rounds a rate and separates its thousands.
+func grouped(rate float64) string {
+	text := fmt.Sprintf("%.0f", rate)
+	for i := len(text) - 3; i > 0; i -= 3 {
+		text = text[:i] + "," + text[i:]
+	}
+	return text
+}

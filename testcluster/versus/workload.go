@@ -1,0 +1,143 @@
+package main
+
+import (
+	"database/sql"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+)
+
+// A workload is one operation.
+type workload struct {
+	detail string // follows the name in the table
+	table  string // receives new rows, if it is set
+	rows   int    // that an operation adds to the table
+	do     func(*sql.DB, *rand.Rand) error
+}
+
+var workloads = map[string]workload{
+	"insert": {table: "note", rows: 1, do: func(db *sql.DB, r *rand.Rand) error {
+		_, err := db.Exec("INSERT INTO note(owner, body) VALUES ($1, $2)", r.IntN(accounts), "a short note")
+		return err
+	}},
+	"read": {detail: " by key", do: func(db *sql.DB, r *rand.Rand) error {
+		_, err := number(db, "SELECT balance FROM account WHERE id = $1", 1+r.IntN(accounts))
+		return err
+	}},
+	// page reads 100 consecutive rows, as a list in an application does.
+	"page": {detail: " of 100 rows", do: func(db *sql.DB, r *rand.Rand) error {
+		rows, err := db.Query("SELECT id, balance, filler FROM account WHERE id >= $1 ORDER BY id LIMIT 100", 1+r.IntN(accounts-100))
+		if err != nil {
+			return err
+		}
+		defer rows.Close()
+		count := 0
+		for ; rows.Next(); count++ {
+			var id, balance int64
+			var filler string
+			if err := rows.Scan(&id, &balance, &filler); err != nil {
+				return err
+			}
+		}
+		if rows.Err() == nil && count != 100 {
+			return fmt.Errorf("a page has %d rows", count)
+		}
+		return rows.Err()
+	}},
+	// report aggregates a tenth of the accounts.
+	"report": {detail: " over 20,000 rows", do: func(db *sql.DB, r *rand.Rand) error {
+		from := r.IntN(accounts - accounts/10)
+		_, err := number(db, "SELECT count(*) + max(balance) + min(length(filler)) FROM account WHERE id > $1 AND id <= $2", from, from+accounts/10)
+		return err
+	}},
+	// bulk stores 100 rows with one statement, as an ORM does with a slice.
+	"bulk": {detail: " of 100 rows", table: "note", rows: 100, do: func(db *sql.DB, r *rand.Rand) error {
+		args := make([]any, 0, 200)
+		for range 100 {
+			args = append(args, r.IntN(accounts), "a short note")
+		}
+		_, err := db.Exec(bulkInsert, args...)
+		return err
+	}},
+	// create is what an ORM sends to store one object.
+	"create": {table: "note", rows: 1, do: transaction(func(tx *sql.Tx, r *rand.Rand) error {
+		var id int64
+		return tx.QueryRow("INSERT INTO note(owner, body) VALUES ($1, $2) RETURNING id", r.IntN(accounts), "a short note").Scan(&id)
+	})},
+	// checkout reads a row, decides in the program, and stores a parent and a child.
+	"checkout": {table: "purchase", rows: 1, do: transaction(func(tx *sql.Tx, r *rand.Rand) error {
+		var balance, id int64
+		account := 1 + r.IntN(accounts)
+		if err := tx.QueryRow("SELECT balance FROM account WHERE id = $1", account).Scan(&balance); err != nil {
+			return err
+		}
+		if err := tx.QueryRow("INSERT INTO purchase(account, seen) VALUES ($1, $2) RETURNING id", account, balance).Scan(&id); err != nil {
+			return err
+		}
+		_, err := tx.Exec("INSERT INTO item(purchase, amount) VALUES ($1, $2)", id, 1+r.IntN(9))
+		return err
+	})},
+	// tpcb has the statements of the default script of pgbench.
+	"tpcb": {table: "history", rows: 1, do: transaction(func(tx *sql.Tx, r *rand.Rand) error {
+		account, teller, branch, delta := 1+r.IntN(accounts), 1+r.IntN(tellers), 1+r.IntN(branches), r.IntN(10001)-5000
+		var balance int64
+		if _, err := tx.Exec("UPDATE account SET balance = balance + $1 WHERE id = $2", delta, account); err != nil {
+			return err
+		}
+		if err := tx.QueryRow("SELECT balance FROM account WHERE id = $1", account).Scan(&balance); err != nil {
+			return err
+		}
+		if _, err := tx.Exec("UPDATE teller SET balance = balance + $1 WHERE id = $2", delta, teller); err != nil {
+			return err
+		}
+		if _, err := tx.Exec("UPDATE branch SET balance = balance + $1 WHERE id = $2", delta, branch); err != nil {
+			return err
+		}
+		_, err := tx.Exec("INSERT INTO history VALUES ($1, $2, $3, $4, CURRENT_TIMESTAMP)", teller, branch, account, delta)
+		return err
+	})},
+}
+
+var bulkInsert = func() string {
+	rows := make([]string, 100)
+	for i := range rows {
+		rows[i] = fmt.Sprintf("($%d, $%d)", 2*i+1, 2*i+2)
+	}
+	return "INSERT INTO note(owner, body) VALUES " + strings.Join(rows, ", ")
+}()
+
+func transaction(body func(*sql.Tx, *rand.Rand) error) func(*sql.DB, *rand.Rand) error {
+	return func(db *sql.DB, r *rand.Rand) error {
+		tx, err := db.Begin()
+		if err != nil {
+			return err
+		}
+		defer tx.Rollback()
+		if err := body(tx, r); err != nil {
+			return err
+		}
+		return tx.Commit()
+	}
+}
+
+func number(db *sql.DB, query string, args ...any) (n int64, err error) {
+	err = db.QueryRow(query, args...).Scan(&n)
+	return n, err
+}
+
+// count returns the rows of the workload's table.
+func (w workload) count(db *sql.DB) (int64, error) {
+	if w.table == "" {
+		return 0, nil
+	}
+	return number(db, "SELECT count(*) FROM "+w.table)
+}
+
+// checkRows returns an error unless the workload's table has grown by the rows of the acknowledged operations.
+func (w workload) checkRows(db *sql.DB, before int64, operations int) error {
+	after, err := w.count(db)
+	if want := int64(operations * w.rows); err == nil && after-before != want {
+		return fmt.Errorf("%d rows were acknowledged, but %s has %d new ones", want, w.table, after-before)
+	}
+	return err
+}
