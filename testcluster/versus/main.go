@@ -81,7 +81,7 @@ func compare(h *host, o options, out io.Writer) error {
 		return err
 	}
 	t := table{names: [2]string{systems[0].name(), systems[1].name()}, costs: o.other != ""}
-	log.Printf("%d rows, each with the medians of %d rounds of %v; the files are in %s", len(o.rows), o.rounds, o.duration, h.dir)
+	log.Printf("rows=%d rounds=%d for=%v files=%s", len(o.rows), o.rounds, o.duration, h.dir)
 	if _, err := io.WriteString(out, t.header()); err != nil {
 		return err
 	}
