@@ -83,6 +83,8 @@ func (e *Engine) asApplier(f func(h *txn.Hold, expired func() bool) error) (err 
 	began := time.Now()
 	e.activity.begin(began)
 	defer e.activity.end()
+	e.limits.BeginWrite()
+	defer e.limits.EndWrite()
 	if err := e.Quarantined(); err != nil && !e.isRepairing.Load() {
 		return err
 	}

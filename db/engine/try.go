@@ -117,8 +117,8 @@ func (e *Engine) trialRoom() (limit int64, full error) {
 	return limit, full
 }
 
-// runTrial executes a script with the writer of a view. Like a read, it takes turns, so that one core remains for the
-// applier.
+// runTrial executes a script with the writer of a view. Like a read, it takes turns, so that one core remains for
+// writes.
 func (e *Engine) runTrial(ctx context.Context, w *writer.Writer, c *commandpb.Command) (*Trial, error) {
 	user := share.UserOf(ctx)
 	if err := e.limits.BeginTurn(ctx, user); err != nil {

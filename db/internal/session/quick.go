@@ -113,6 +113,11 @@ func (a *quickAnswer) Row(packed []byte) error {
 	return nil
 }
 
+// AllRows replaces the calls of Row in a quick read.
+func (a *quickAnswer) AllRows(packed []byte, count int) {
+	a.rows.Packed, a.rows.Count = packed, uint32(count)
+}
+
 // end returns all frames of the answer. index is the index of an entry that the read has seen.
 func (a *quickAnswer) end(index raft.Index) []*sqlpb.ServerFrame {
 	if a.rows.Count > 0 {

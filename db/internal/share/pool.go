@@ -14,7 +14,9 @@ type Pool struct {
 	mu sync.Mutex // guards the fields below
 	// used is at most size+reserve. It is the sum of held, and of the units of TakeSpare.
 	used int64
-	held map[User]int64
+	// withheld is the part of size that is not given out.
+	withheld int64
+	held     map[User]int64
 	// queues contains the users who wait, in the order of the rotation. None of them can be admitted.
 	queues []*queue
 }
@@ -39,6 +41,14 @@ func (p *Pool) Used() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.used
+}
+
+// Withhold sets how many units of the size are not given out. It takes none back from a user.
+func (p *Pool) Withhold(units int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.withheld = units
+	p.serve()
 }
 
 // Take gives a user units until Free. It does not wait. Its error is an *Error.
@@ -112,7 +122,7 @@ func (p *Pool) FreeSpare() {
 
 // admits reports whether a user may take units now. The caller holds p.mu.
 func (p *Pool) admits(u User, units int64) bool {
-	beyond := p.used + units - p.size
+	beyond := p.used + units - (p.size - p.withheld)
 	return beyond <= 0 || beyond <= p.reserve && p.held[u]+units <= p.minimum
 }
 

@@ -59,6 +59,9 @@ type reader struct {
 	// temp counts the temporary files of the connection. Its user holds the slot, unless that is spare.
 	temp  *TempSpace
 	spare bool
+	// packed and ends are the buffers of query.
+	packed []byte
+	ends   []int
 }
 
 // exclusively calls a function that uses the connection.

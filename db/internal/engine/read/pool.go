@@ -28,6 +28,9 @@ func NewPool(source Source) *Pool {
 	return p
 }
 
+// Limits returns the limits of the node.
+func (p *Pool) Limits() *Limits { return p.source.Limits }
+
 // Oldest returns the number of the oldest running read, or 0 if there is none.
 func (p *Pool) Oldest() uint64 { return p.reading.oldest() }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -21,6 +22,11 @@ type Sink interface {
 	Columns([]model.Column) error
 	// Row is called for each row. packed is encoded as described in package wire. It is valid until Row returns.
 	Row(packed []byte) error
+}
+
+// wholeSink is a Sink that takes all rows of a quick read at once, and keeps their memory.
+type wholeSink interface {
+	AllRows(packed []byte, count int)
 }
 
 // QueryDone describes a completed read.
@@ -137,13 +143,25 @@ func (q *query) runOn(reader *reader, text string, args []byte) error {
 	}
 	life := q.source.Lifetime()
 	generation := q.source.Generation()
+	q.packed, q.ends = reader.packed[:0], reader.ends[:0]
 	err := q.run(text, args)
+	q.returnBuffers()
 	if err != nil {
 		q.source.Failed(generation, err)
 	}
 	finish()
 	q.reader, reader.query = nil, nil
 	return q.translateError(err, life)
+}
+
+// returnBuffers copies the last rows, so that the next read of the reader need not grow its buffers.
+func (q *query) returnBuffers() {
+	if cap(q.packed) > 2*bufferBytes {
+		q.reader.packed, q.reader.ends = nil, nil
+		return
+	}
+	q.reader.packed, q.reader.ends = q.packed, q.ends
+	q.packed, q.ends = slices.Clone(q.packed), slices.Clone(q.ends)
 }
 
 // finish passes the remaining rows to the sink, unless the read has failed.
@@ -350,6 +368,11 @@ func (q *query) flush() error {
 		if err := q.sink.Columns(q.columns); err != nil {
 			return err
 		}
+	}
+	if whole, is := q.sink.(wholeSink); is && q.quick {
+		whole.AllRows(q.packed, len(q.ends))
+		q.done.Rows = int64(len(q.ends))
+		return nil
 	}
 	begin := 0
 	for _, end := range q.ends {

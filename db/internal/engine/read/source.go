@@ -43,8 +43,8 @@ type Source struct {
 // Limits are the limits of a node for the reads of all its databases. Two numbers are limited separately:
 //
 //   - The number of open reads (Slots). A client that does not receive its rows occupies a slot, but no turn.
-//   - The number of reads that run at the same time (Turns). It is one less than the number of cores, so that one core
-//     remains for the applier. A read releases its turn while its sink waits for the client, and every few milliseconds
+//   - The number of reads that run at the same time (Turns). While the node writes, one core remains for that (see
+//     BeginWrite). A read releases its turn while its sink waits for the client, and every few milliseconds
 //     if other reads wait. Quick reads need no turn, because they take at most some tens of microseconds.
 //
 // With a single limit, slow clients could block all other reads unless the pool were very large.
@@ -58,18 +58,23 @@ type Limits struct {
 	Memory *memory.Budget
 	// Timeout is the maximum duration of a read unless sql.reader_timeout is set.
 	Timeout time.Duration
+
+	lastCore lastCore
 }
 
 // NewLimits returns the limits for so many open reads and bytes of temporary files.
 func NewLimits(maxReaders int, maxTempBytes int64, d *files.Disk, m *memory.Budget, timeout time.Duration) *Limits {
 	spareCores := int64(max(1, cores()-1))
+	// A processor of the runtime must remain, or the node would notice the network only every 10 ms.
+	turns := int64(max(1, min(runtime.NumCPU(), runtime.GOMAXPROCS(0)-1)))
 	return &Limits{
 		Slots: share.New(share.Readers, int64(maxReaders)),
-		Turns: share.New(share.Turns, spareCores),
+		Turns: share.New(share.Turns, turns),
 		Short: share.New(share.Compilations, int64(2*cores())),
 		Long:  share.New(share.LongCompilations, spareCores),
 		Temp:  share.New(share.TemporarySpace, maxTempBytes),
 		Disk:  d, Memory: m, Timeout: timeout,
+		lastCore: lastCore{turns: turns - spareCores},
 	}
 }
 

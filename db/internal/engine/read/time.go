@@ -14,6 +14,7 @@ const sliceTime = 5 * time.Millisecond
 
 // BeginTurn waits for a turn of a user. The caller must call EndTurn.
 func (l *Limits) BeginTurn(ctx context.Context, user share.User) error {
+	l.lendLastCore()
 	if ctx.Err() != nil || l.Turns.Wait(ctx, user) != nil {
 		return context.Cause(ctx)
 	}
@@ -23,12 +24,13 @@ func (l *Limits) BeginTurn(ctx context.Context, user share.User) error {
 // EndTurn releases a turn.
 func (l *Limits) EndTurn(user share.User) { l.Turns.Free(user, 1) }
 
-// Yield releases a turn that has lasted sliceTime, and waits for the next one. It returns the beginning of the current
-// turn.
+// Yield releases a turn that has lasted sliceTime or whose core a write needs, and waits for the next one. It returns
+// the beginning of the current turn.
 func (l *Limits) Yield(user share.User, began time.Time) time.Time {
-	if time.Since(began) < sliceTime {
+	if time.Since(began) < sliceTime && !l.lastCore.isRecalled() {
 		return began
 	}
+	l.lendLastCore()
 	l.EndTurn(user)
 	l.Turns.Await(user)
 	return time.Now()

@@ -43,6 +43,8 @@ func (t *Transaction) attempt(ctx context.Context, f writerFunc) (awaited *Pendi
 	}
 	h := t.m.Lock(Keep)
 	defer h.Unlock()
+	t.m.config.Reads.Limits().BeginWrite()
+	defer t.m.config.Reads.Limits().EndWrite()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	t.setInterrupt(h, cancel)

@@ -1,0 +1,53 @@
+//go:build !race
+
+package db_test
+
+import (
+	"database/sql"
+	"testing"
+
+	"github.com/rsqld/rsqld/db/rsqldtest"
+)
+
+// TestAllocations keeps the frequent requests from becoming slower unnoticed. Unlike times, allocations do not depend on the
+// load of the machine. They are those of a leader without followers, of the driver and of database/sql together. The race
+// detector would change them.
+func TestAllocations(t *testing.T) {
+	pool := rsqldtest.New(t)
+	pool.SetMaxOpenConns(1)
+	check := func(_ sql.Result, err error) {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	check(pool.Exec(`CREATE TABLE note(id INTEGER PRIMARY KEY, owner INTEGER, body TEXT);
+		WITH n(i) AS (SELECT 1 UNION SELECT i + 1 FROM n WHERE i < 2000) INSERT INTO note SELECT i, i, 'note ' || i FROM n`))
+	var owner int64
+	var body string
+	for _, test := range []struct {
+		name string
+		most float64
+		run  func()
+	}{
+		{"a write", 0, func() { check(pool.Exec("INSERT INTO note(owner, body) VALUES (?, ?)", 1000, "a note")) }},
+		{"a read", 0, func() { check(nil, pool.QueryRow("SELECT owner FROM note WHERE id = ?", 1000).Scan(&owner)) }},
+		{"a read of 100 rows", 0, func() {
+			rows, err := pool.Query("SELECT owner, body FROM note WHERE id > ? LIMIT 100", 1000)
+			for check(nil, err); rows.Next(); {
+				check(nil, rows.Scan(&owner, &body))
+			}
+			check(nil, rows.Err())
+		}},
+		{"a transaction", 0, func() {
+			tx, err := pool.Begin()
+			check(nil, err)
+			check(tx.Exec("UPDATE note SET owner = owner + 1 WHERE id = ?", 1000))
+			check(nil, tx.QueryRow("SELECT owner FROM note WHERE id = ?", 1000).Scan(&owner))
+			check(nil, tx.Commit())
+		}},
+	} {
+		if got := testing.AllocsPerRun(200, test.run); got > test.most {
+			t.Errorf("%s makes %v allocations, want at most %v", test.name, got, test.most)
+		}
+	}
+}
