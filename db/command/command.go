@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // The formats of commands that this program writes and executes.
@@ -107,10 +108,10 @@ func marshal(c *commandpb.Command) ([]byte, error) {
 	return proto.MarshalOptions{Deterministic: true}.Marshal(c)
 }
 
-// unmarshal is the inverse of marshal. Other commands than scripts are decoded twice, unless they are large.
+// unmarshal is the inverse of marshal. Other commands than scripts and transactions are decoded twice, unless they are large.
 func unmarshal(data []byte, c *commandpb.Command) error {
 	const large = 16 << 10
-	if len(data) < large && c.UnmarshalVT(data) == nil && isValidScript(c) {
+	if len(data) < large && c.UnmarshalVT(data) == nil && (isValidScript(c) || isValidTransaction(c)) {
 		return nil
 	}
 	return proto.Unmarshal(data, c)
@@ -118,11 +119,18 @@ func unmarshal(data []byte, c *commandpb.Command) error {
 
 // isValidScript reports whether c is a script whose strings are UTF-8. The code of vtprotobuf does not check them.
 func isValidScript(c *commandpb.Command) bool {
-	invalid := func(s string) bool { return !utf8.ValidString(s) }
-	for _, s := range c.GetScript().GetStatements() {
-		if invalid(s.GetSql()) || slices.ContainsFunc(s.GetNames(), invalid) {
-			return false
-		}
-	}
-	return c.GetScript() != nil
+	return c.GetScript() != nil && !slices.ContainsFunc(c.GetScript().Statements, hasInvalidText)
 }
+
+// isValidTransaction is isValidScript for a transaction.
+func isValidTransaction(c *commandpb.Command) bool {
+	return c.GetTransaction() != nil && !slices.ContainsFunc(c.GetTransaction().Steps, func(s *commandpb.Step) bool {
+		return hasInvalidText(s.GetStatement()) || isInvalid(s.GetSavepoint()+s.GetRelease()+s.GetRollbackTo())
+	})
+}
+
+func hasInvalidText(s *sqlpb.Statement) bool {
+	return isInvalid(s.GetSql()) || slices.ContainsFunc(s.GetNames(), isInvalid)
+}
+
+func isInvalid(text string) bool { return !utf8.ValidString(text) }

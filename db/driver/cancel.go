@@ -25,8 +25,9 @@ func (k *canceller) start(ctx context.Context, c *Conn, id uint64) {
 	k.mu.Lock()
 	k.ctx, k.ended = ctx, false
 	k.mu.Unlock()
-	s := c.stream
-	k.unhook = context.AfterFunc(ctx, func() { k.cancel(c, s, id) })
+	if s := c.stream; ctx.Done() != nil {
+		k.unhook = context.AfterFunc(ctx, func() { k.cancel(c, s, id) })
+	}
 }
 
 // deadlineMargin is how long the driver waits for the answer after a deadline before it sends a Cancel. The node enforces the

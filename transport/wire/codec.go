@@ -19,8 +19,8 @@ type generated interface {
 	UnmarshalVT([]byte) error
 }
 
-// isFrequent reports whether m is an Execute or a frame with Execute, Columns, Rows or Done, with only valid strings and
-// without unknown fields.
+// isFrequent reports whether m is an Execute or a frame with Execute, Begin, Commit, Columns, Rows or Done, with only
+// valid strings and without unknown fields.
 func isFrequent(m proto.Message) bool {
 	switch m := m.(type) {
 	case *sqlpb.Execute:
@@ -28,11 +28,21 @@ func isFrequent(m proto.Message) bool {
 			return !isPlain(s, s.GetNames()...) || !utf8.ValidString(s.GetSql())
 		})
 	case *sqlpb.ClientFrame:
-		return isPlain(m) && isFrequent(m.GetExecute())
+		return isPlain(m) && isFrequentRequest(m)
 	case *sqlpb.ServerFrame:
 		return isPlain(m) && isFrequentAnswer(m)
 	}
 	return false
+}
+
+func isFrequentRequest(m *sqlpb.ClientFrame) bool {
+	if b := m.GetBegin(); b != nil {
+		return isPlain(b) && isPlain(b.SessionValues)
+	}
+	if c := m.GetCommit(); c != nil {
+		return isPlain(c)
+	}
+	return isFrequent(m.GetExecute())
 }
 
 func isFrequentAnswer(m *sqlpb.ServerFrame) bool {

@@ -165,7 +165,7 @@ func (d *RowDecoder) Next(dst []any) bool {
 	d.left--
 	d.row++
 	for i := range d.columns {
-		value, err := d.value()
+		value, err := d.value(dst[i])
 		if err != "" {
 			d.fail("row %d, value %d: %s", d.row, i+1, err)
 			return false
@@ -182,8 +182,9 @@ func (d *RowDecoder) fail(format string, args ...any) {
 	d.err = fmt.Errorf("%w: "+format, append([]any{ErrRow}, args...)...)
 }
 
-// value decodes one value. problem is empty on success.
-func (d *RowDecoder) value() (value any, problem string) {
+// value decodes one value. problem is empty on success. It returns previous if that is equal, which saves its
+// allocations: the columns of joined and sorted rows often repeat a value.
+func (d *RowDecoder) value(previous any) (value any, problem string) {
 	v, rest, problem := cut(d.packed)
 	if problem != "" {
 		return nil, problem
@@ -191,10 +192,16 @@ func (d *RowDecoder) value() (value any, problem string) {
 	d.packed = rest
 	switch v.Class {
 	case Integer:
+		if same, is := previous.(int64); is && same == v.Integer {
+			return previous, ""
+		}
 		return v.Integer, ""
 	case Real:
 		return v.Real, ""
 	case Text:
+		if same, is := previous.(string); is && same == string(v.Bytes) {
+			return previous, ""
+		}
 		return string(v.Bytes), ""
 	case Blob:
 		return v.Bytes, ""

@@ -63,7 +63,7 @@ func (ck *Clock) State() (wrong bool, lead time.Duration) { return ck.clocks.sta
 // lead.
 func (ck *Clock) Judge(wall int64) (wrong bool, lead time.Duration) {
 	configuration := ck.replica.Status().Configuration
-	voters := slices.Concat(configuration.Voters, configuration.Outgoing)
+	voters := append(append(make([]raft.ID, 0, usualVoters), configuration.Voters...), configuration.Outgoing...)
 	slices.Sort(voters)
 	lead, _ = ck.clocks.ahead(ck.self.Node, slices.Compact(voters), wall, time.Now())
 	wrong, changed := ck.clocks.judge(lead)

@@ -66,6 +66,9 @@ func (c *Clocks) of(peer raft.ID, at time.Time) (unixNano int64, known bool) {
 	return h.clock + int64(at.Sub(h.at)), ok && at.Sub(h.at) <= clockMemory
 }
 
+// usualVoters is the capacity of lists of voters, which each write would otherwise allocate.
+const usualVoters = 8
+
 // ahead returns the difference between wall, this node's clock at the time at, and the median of the voters' clocks. A
 // voter without a message within clockMemory counts as far ahead, and of two medians the later one is used. Therefore
 // only a majority of the voters can show that a node is ahead, and a majority always remains that is not: wrong clocks
@@ -74,7 +77,7 @@ func (c *Clocks) of(peer raft.ID, at time.Time) (unixNano int64, known bool) {
 func (c *Clocks) ahead(self raft.ID, voters []raft.ID, wall int64, at time.Time) (lead time.Duration, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var leads []time.Duration
+	leads := make([]time.Duration, 0, usualVoters)
 	for _, id := range voters {
 		if id == self {
 			leads = append(leads, 0)

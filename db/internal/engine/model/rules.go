@@ -118,5 +118,8 @@ func CheckCommandRules(c *commandpb.Command, version uint32) error {
 	if c.GetResetDatabase() != nil && !ResetDatabases.In(version) {
 		return ResetDatabases.needs("the restore of a damaged database", version)
 	}
-	return CheckSettingRules(c.GetChangeSettings().GetSettings(), version)
+	if change := c.GetChangeSettings(); change != nil {
+		return CheckSettingRules(change.Settings, version)
+	}
+	return nil
 }
