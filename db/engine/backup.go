@@ -29,7 +29,7 @@ type BackupStage string
 const (
 	BackupCopying  BackupStage = "copying"  // copying the pages of one read transaction
 	BackupCleaning BackupStage = "cleaning" // removing the engine's tables and free pages
-	BackupChecking BackupStage = "checking" // running PRAGMA integrity_check
+	BackupChecking BackupStage = "checking" // checking pages, rows and indexes
 	BackupReady    BackupStage = "ready"
 )
 

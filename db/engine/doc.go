@@ -88,6 +88,7 @@
 //	policy       compiles and classifies a statement, or refuses it
 //	system       the internal tables and their state
 //	writer       executes entries on one connection
+//	indexcheck   compares indexes with their tables in linear time
 //	files        generations, their directories, and the position of several databases
 //	restorefile  checks a file for a restore
 //	read         connections for reads and classification

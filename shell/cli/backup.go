@@ -26,6 +26,7 @@ func backupCommand() command {
 				if args[0] == "-" && e.StdoutTerminal {
 					return usageError("cannot write a database to a terminal: give a file name, or redirect stdout")
 				}
+				tuneCollector() // each piece of the file is garbage at once
 				line := []string{".backup"}
 				if *force {
 					line = append(line, "--force")

@@ -14,17 +14,16 @@ import (
 	"github.com/rsqld/rsqld/testcluster/internal/process"
 )
 
-// usedBy returns the processor time of this process or of its ended children.
-func usedBy(t *testing.T, who int) time.Duration {
+// usedByChildren returns the processor time of the ended children of this process.
+func usedByChildren(t *testing.T) time.Duration {
 	var usage syscall.Rusage
-	harness.Must(t, syscall.Getrusage(who, &usage))
+	harness.Must(t, syscall.Getrusage(syscall.RUSAGE_CHILDREN, &usage))
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// indexedFile creates a database whose tables have an index and rows of about 250 bytes. It also returns the processor time of its
-// integrity check.
-func indexedFile(t *testing.T, tables, rows int) (path string, check time.Duration) {
-	path = filepath.Join(t.TempDir(), "source.db")
+// indexedFile creates a database whose tables have an index and rows of about 250 bytes.
+func indexedFile(t *testing.T, tables, rows int) string {
+	path := filepath.Join(t.TempDir(), "source.db")
 	conn, err := sqlite.Open(path, sqlite.Options{Create: true})
 	harness.Must(t, err)
 	defer conn.Close()
@@ -35,26 +34,23 @@ func indexedFile(t *testing.T, tables, rows int) (path string, check time.Durati
 			select i, i * 7919 %% 100003, hex(randomblob(108)) from n; create index i%[1]d on t%[1]d(number)`, i, rows)))
 	}
 	harness.Must(t, conn.Exec("commit"))
-	before := usedBy(t, syscall.RUSAGE_SELF)
-	harness.Must(t, conn.Exec("pragma integrity_check"))
-	return path, usedBy(t, syscall.RUSAGE_SELF) - before
+	return path
 }
 
-// transferCosts returns the processor time of the client and the node for each command, without the full integrity check.
+// transferCosts returns the processor time of the client and the node for each command.
 func transferCosts(t *testing.T, tables, rows int) map[string]time.Duration {
-	source, check := indexedFile(t, tables, rows)
+	source := indexedFile(t, tables, rows)
 	dir, costs := t.TempDir(), make(map[string]time.Duration)
 	measure := func(name string, node *process.Process, args ...string) {
-		before := process.CPU(t, node) + usedBy(t, syscall.RUSAGE_CHILDREN)
+		before := process.CPU(t, node) + usedByChildren(t)
 		if out, code := process.RunWithin(t, 20*harness.Patience, "", append(args, "--addr", node.Address, "--cred", process.AdminOf(node))...); code != 0 {
 			t.Fatalf("%s exits with %d:\n%s", name, code, out)
 		}
-		costs[name] = process.CPU(t, node) + usedBy(t, syscall.RUSAGE_CHILDREN) - before
+		costs[name] = process.CPU(t, node) + usedByChildren(t) - before
 	}
 	first := process.New(t, "first").Start()
 	measure("restore", first, "restore", "--yes", source)
-	costs["restore"] -= check
-	measure("backup", first, "backup", "--quick", filepath.Join(dir, "b.sqlite"))
+	measure("backup", first, "backup", filepath.Join(dir, "b.sqlite"))
 	measure("dump", first, "dump", filepath.Join(dir, "d.sql"))
 	first.Kill()
 	second := process.New(t, "second").Start()

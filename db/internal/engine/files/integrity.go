@@ -10,8 +10,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rsqld/rsqld/db/internal/engine/indexcheck"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -35,40 +37,83 @@ var aboutIndex = regexp.MustCompile(
 // ErrIndexes is wrapped by the error of a check that has found only such problems.
 var ErrIndexes = errors.New("REINDEX repairs these indexes")
 
-// IntegrityCheck is the PRAGMA that checks a database.
+// IntegrityCheck is a check of a database. It finds what the PRAGMA of this name finds.
 type IntegrityCheck string
 
 const (
 	NoCheck    IntegrityCheck = ""
-	QuickCheck IntegrityCheck = "quick_check" // takes linear time, because it does not look up rows in indexes
+	QuickCheck IntegrityCheck = "quick_check" // does not compare indexes with their tables
 	FullCheck  IntegrityCheck = "integrity_check"
 )
 
-// Run returns ErrBackupDamaged for problems that are not warnings.
+// Run returns ErrBackupDamaged for problems that are not warnings. The connection must not be in a transaction.
 func (check IntegrityCheck) Run(conn *sqlite.Conn) (warnings []string, err error) {
-	var problems []string
-	onlyIndexes := true
-	err = model.Query(conn, "PRAGMA "+string(check), func(stmt *sqlite.Stmt) error {
-		problem, list := stmt.ColumnText(0), &problems
-		if slices.ContainsFunc(warningPrefixes, func(prefix string) bool {
-			return strings.HasPrefix(problem, prefix)
-		}) {
-			list = &warnings
-		} else if !aboutIndex.MatchString(problem) {
-			onlyIndexes = false
-		}
-		if problem != "ok" && len(*list) < maxProblems {
-			*list = append(*list, problem)
-		}
-		return nil
-	})
-	if err == nil && len(problems) > 0 {
-		err = fmt.Errorf("%w: %s", ErrBackupDamaged, strings.Join(problems, "; "))
-		if onlyIndexes {
+	var found findings
+	err = found.add(conn, "PRAGMA quick_check")
+	if err == nil && check == FullCheck {
+		err = found.addIndexes(conn)
+	}
+	if err == nil && len(found.problems) > 0 {
+		err = fmt.Errorf("%w: %s", ErrBackupDamaged, strings.Join(found.problems, "; "))
+		if !found.exceedsIndexes {
 			err = fmt.Errorf("%w: %w", err, ErrIndexes)
 		}
 	}
-	return warnings, err
+	return found.warnings, err
+}
+
+// findings contains the first results of a check.
+type findings struct {
+	problems, warnings []string
+	// exceedsIndexes is set if REINDEX does not repair all problems.
+	exceedsIndexes bool
+}
+
+// add adds the results of a PRAGMA.
+func (f *findings) add(conn *sqlite.Conn, pragma string) error {
+	return model.Query(conn, pragma, func(stmt *sqlite.Stmt) error {
+		result, list := stmt.ColumnText(0), &f.problems
+		switch {
+		case result == "ok":
+			return nil
+		case slices.ContainsFunc(warningPrefixes, func(prefix string) bool { return strings.HasPrefix(result, prefix) }):
+			list = &f.warnings
+		case !aboutIndex.MatchString(result):
+			f.exceedsIndexes = true
+		}
+		if len(*list) < maxProblems {
+			*list = append(*list, result)
+		}
+		return nil
+	})
+}
+
+// addIndexes extends the results of quick_check to those of integrity_check. That PRAGMA reads pages for each row if an
+// index exceeds the page cache, so it runs only where a faster comparison leaves a doubt.
+func (f *findings) addIndexes(conn *sqlite.Conn) error {
+	const full = "PRAGMA integrity_check"
+	if len(f.problems) > 0 {
+		*f = findings{}
+		return f.add(conn, full)
+	}
+	// SQLite refuses to compile some functions in an index that a query may call.
+	compiled, err := conn.Internal(full)
+	if err != nil {
+		return err
+	}
+	compiled.Release()
+	tables, err := indexcheck.Unproven(conn)
+	if err != nil {
+		return err
+	}
+	warnings := f.warnings // each check of a table repeats its warnings
+	for _, table := range tables {
+		if err := f.add(conn, "PRAGMA main.integrity_check("+sqltext.QuoteName(table)+")"); err != nil {
+			return err
+		}
+	}
+	f.warnings = warnings
+	return nil
 }
 
 // Check reads all databases in a directory, which must not be open, and returns an error if one is damaged.
