@@ -102,6 +102,8 @@ func TestFullCheck(t *testing.T) {
 		{script: indexed + redefine("t(a)", "t(a, b)"), want: "index i"},
 		{script: indexed + redefine("t(a)", "t(a) where b > 1"), want: "ok"},
 		{script: "create table t(a, b); create index i on t(a, b)" + rows + redefine("i on t(a, b)", "i on t(a)"), want: "index i"},
+		{script: "create table t(id integer primary key, a); create index i on t(a, id); insert into t values(0x4142, 'one')" +
+			redefine("t(a, id)", "t(a)"), from: "oneABAB", to: "oneABAC", want: "rowid not at end-of-record"},
 		{script: "create table t(a, b); create index i on t(a) where b > 1" + rows + redefine("> 1", "> 0"), want: "row 2 missing"},
 		{script: "create table t(a, b); create index i on t(a) where b > 1" + rows + redefine(" where b > 1", ""), want: "wrong # of entries"},
 		{script: "create table t(a collate nocase, b); create index i on t(a)" + rows, from: "one", to: "One", want: "values differ"},
