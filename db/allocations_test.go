@@ -29,16 +29,16 @@ func TestAllocations(t *testing.T) {
 		most float64
 		run  func()
 	}{
-		{"a write", 0, func() { check(pool.Exec("INSERT INTO note(owner, body) VALUES (?, ?)", 1000, "a note")) }},
-		{"a read", 0, func() { check(nil, pool.QueryRow("SELECT owner FROM note WHERE id = ?", 1000).Scan(&owner)) }},
-		{"a read of 100 rows", 0, func() {
+		{"a write", 80, func() { check(pool.Exec("INSERT INTO note(owner, body) VALUES (?, ?)", 1000, "a note")) }},
+		{"a read", 33, func() { check(nil, pool.QueryRow("SELECT owner FROM note WHERE id = ?", 1000).Scan(&owner)) }},
+		{"a read of 100 rows", 340, func() {
 			rows, err := pool.Query("SELECT owner, body FROM note WHERE id > ? LIMIT 100", 1000)
 			for check(nil, err); rows.Next(); {
 				check(nil, rows.Scan(&owner, &body))
 			}
 			check(nil, rows.Err())
 		}},
-		{"a transaction", 0, func() {
+		{"a transaction", 256, func() {
 			tx, err := pool.Begin()
 			check(nil, err)
 			check(tx.Exec("UPDATE note SET owner = owner + 1 WHERE id = ?", 1000))

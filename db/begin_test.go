@@ -85,6 +85,18 @@ func TestBeginIsFollowedAtOnce(t *testing.T) {
 	}
 }
 
+// The answer to a Begin waits for the request that has arrived with it, but not for a frame that has no answer.
+func TestBeginIsFollowedByCancel(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	r := greetedAs(t, openNode(t, dir), credential(t, dir, identity.RoleWrite), good)
+	if err := r.Send(&sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Begin{Begin: &sqlpb.Begin{Id: 2}}}); err != nil {
+		t.Fatal(err)
+	}
+	r.cancel(1)
+	r.answer().well(t, isOpen)
+}
+
 // Programs recognize an error of the lock by its class, by SQLite's code and by SQLite's text, also if the deadline of
 // their context ends the wait.
 func TestBusyIsNotCancelled(t *testing.T) {

@@ -46,7 +46,7 @@ func TestSessionPanics(t *testing.T) {
 	}
 	other := open(t, n, dir)
 	mustRun(t, other, "insert into t values(1)")
-	if logged.count("a session panicked") != 1 || logged.count("session.(*Session).serveFrames") == 0 {
+	if logged.count("a session panicked") != 1 || logged.count("session.(*frameLoop).run") == 0 {
 		t.Errorf("the log has no stack of the panic")
 	}
 }

@@ -14,18 +14,27 @@ import (
 // processors increased the throughput of 64 writers by a factor of 1.8.
 const leastProcessors = 4
 
-// tuneScheduler adapts Go's scheduler to a machine with fewer than leastProcessors cores, unless the user has set GOMAXPROCS.
+// tuneScheduler adapts Go's scheduler to the machine, unless the user has set GOMAXPROCS.
 func tuneScheduler() {
-	if os.Getenv("GOMAXPROCS") == "" && needsProcessors(runtime.GOMAXPROCS(0), runtime.NumCPU()) {
-		runtime.GOMAXPROCS(leastProcessors)
+	processors, cores := runtime.GOMAXPROCS(0), runtime.NumCPU()
+	wanted := wantedProcessors(processors, cores)
+	if os.Getenv("GOMAXPROCS") != "" || wanted == processors {
+		return
+	}
+	runtime.GOMAXPROCS(wanted)
+	if cores < leastProcessors {
 		raiseTimerSlack()
 	}
 }
 
-// needsProcessors reports whether to raise the runtime's default of GOMAXPROCS. A default below the number of cores is the CPU
-// quota of a cgroup. More threads would use that up early, and the kernel would then stop them all.
-func needsProcessors(processors, cores int) bool {
-	return processors < leastProcessors && processors == cores
+// wantedProcessors returns GOMAXPROCS for the runtime's default. One processor remains for the network while reads use all
+// cores. A default below the number of cores is the CPU quota of a cgroup. More threads would use that up early, and the kernel
+// would then stop them all.
+func wantedProcessors(processors, cores int) int {
+	if processors != cores {
+		return processors
+	}
+	return max(leastProcessors, cores+1)
 }
 
 // quietQUIC keeps quic-go from printing that the buffers of a socket are small, unless the user has decided otherwise. A node

@@ -18,13 +18,10 @@ func TestTuneCollector(t *testing.T) {
 	}
 }
 
-func TestNeedsProcessors(t *testing.T) {
-	for _, test := range []struct {
-		processors, cores int
-		want              bool
-	}{{1, 1, true}, {2, 2, true}, {4, 4, false}, {2, 3, false}, {2, 64, false}} {
-		if got := needsProcessors(test.processors, test.cores); got != test.want {
-			t.Errorf("%d processors on %d cores: %t, want %t", test.processors, test.cores, got, test.want)
+func TestWantedProcessors(t *testing.T) {
+	for _, test := range []struct{ processors, cores, want int }{{1, 1, 4}, {2, 2, 4}, {4, 4, 5}, {2, 3, 2}, {2, 64, 2}} {
+		if got := wantedProcessors(test.processors, test.cores); got != test.want {
+			t.Errorf("%d processors on %d cores become %d, want %d", test.processors, test.cores, got, test.want)
 		}
 	}
 }

@@ -28,127 +28,151 @@ const (
 	noReader // the session has ended
 )
 
-// serveFrames reads frames and executes requests, until the stream ends, a frame ends the session or a request panics.
-func (s *Session) serveFrames(ctx context.Context) {
-	// The timer is postponed and never stopped, because adding a timer to the runtime wakes a thread too.
-	s.linger = time.AfterFunc(lingerTime, func() { s.standIn(ctx) })
-	for r := s.nextRequest(ctx); r != nil; r = s.nextRequest(ctx) {
-		if s.RecoverPanic(func() error { s.serveRequest(r); return nil }) != nil {
+// frameLoop reads the frames of a session and executes its requests.
+type frameLoop struct {
+	session *Session
+	// linger starts the second reader, which puts a token into frameRead after each frame.
+	linger    *time.Timer
+	frameRead chan struct{}
+	// withheld reports that the last answer was not flushed. Only the first reader uses it.
+	withheld bool
+	// reader reads the next frame. unattended reports that the first reader executes a request instead. Both are guarded
+	// by session.mu.
+	reader     reader
+	unattended bool
+}
+
+func newFrameLoop(s *Session) *frameLoop {
+	return &frameLoop{session: s, frameRead: make(chan struct{}, 1)}
+}
+
+// run reads frames and executes requests, until the stream ends, a frame ends the session or a request panics.
+func (l *frameLoop) run(ctx context.Context) {
+	// The timer is postponed and never stopped, because adding a timer to the runtime may wake a thread too.
+	l.linger = time.AfterFunc(lingerTime, func() { l.standIn(ctx) })
+	for r := l.nextRequest(ctx); r != nil; r = l.nextRequest(ctx) {
+		if l.session.RecoverPanic(func() error { l.serveRequest(r); return nil }) != nil {
 			return
 		}
 	}
 }
 
 // nextRequest returns the first accepted request. It returns nil if there will be none.
-func (s *Session) nextRequest(ctx context.Context) *request {
+func (l *frameLoop) nextRequest(ctx context.Context) *request {
 	for reads := 0; ; {
-		switch r, reader := s.firstAccepted(); {
+		switch r, reader := l.firstAccepted(); {
 		case r != nil:
 			return r
 		case reader == noReader:
 			return nil
 		case reader == secondReader:
-			<-s.frameRead
-		case reads > 0 && s.withheld: // the next frame was no request
-			s.withheld = false
-			s.Send()
+			<-l.frameRead
+		case reads > 0 && l.withheld: // the next frame was no request
+			l.withheld = false
+			l.session.Send()
 		default:
 			reads++
-			if !s.readFrame(ctx) {
-				s.setReader(noReader)
+			if !l.readFrame(ctx) {
+				l.setReader(noReader)
 			}
 		}
 	}
 }
 
 // serveRequest executes a request and sends its last frame.
-func (s *Session) serveRequest(r *request) {
-	s.setUnattended(true)
-	defer s.setUnattended(false)
-	s.linger.Reset(lingerTime)
+func (l *frameLoop) serveRequest(r *request) {
+	s := l.session
+	l.setUnattended(true)
+	defer l.setUnattended(false)
+	l.linger.Reset(lingerTime)
 	s.turn <- struct{}{}
 	defer func() { <-s.turn }()
 	last := s.runRequest(r)
 	// The answer to a Begin shares a system call with the answer to the request that has arrived with it.
-	s.withheld = r.mayBeFollowed && s.hasNextFrame()
-	s.send(!s.withheld, last)
+	l.withheld = r.mayBeFollowed && l.hasNextFrame()
+	s.send(!l.withheld, last)
 }
 
 // standIn reads frames while a request lingers.
-func (s *Session) standIn(ctx context.Context) {
+func (l *frameLoop) standIn(ctx context.Context) {
+	s := l.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.unattended || s.reader != firstReader {
+	if !l.unattended || l.reader != firstReader {
 		return
 	}
-	for s.reader = secondReader; s.reader == secondReader; {
+	for l.reader = secondReader; l.reader == secondReader; {
 		s.mu.Unlock()
-		continues := s.readFrame(ctx)
+		continues := l.readFrame(ctx)
 		s.mu.Lock()
 		if !continues {
-			s.reader = noReader
-		} else if !s.unattended {
-			s.reader = firstReader
+			l.reader = noReader
+		} else if !l.unattended {
+			l.reader = firstReader
 		}
 		select {
-		case s.frameRead <- struct{}{}:
+		case l.frameRead <- struct{}{}:
 		default:
 		}
 	}
 }
 
 // endRequests waits until no goroutine reads, and ends the requests that remain after a panic.
-func (s *Session) endRequests() {
-	for r, reader := s.firstAccepted(); r != nil || reader == secondReader; r, reader = s.firstAccepted() {
+func (l *frameLoop) endRequests() {
+	for r, reader := l.firstAccepted(); r != nil || reader == secondReader; r, reader = l.firstAccepted() {
 		if r != nil {
-			s.endRequest(r)
+			l.session.endRequest(r)
 		} else {
-			<-s.frameRead
+			<-l.frameRead
 		}
 	}
 }
 
 // firstAccepted returns the first accepted request or nil, and the goroutine that reads the next one.
-func (s *Session) firstAccepted() (*request, reader) {
+func (l *frameLoop) firstAccepted() (*request, reader) {
+	s := l.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.running() {
-		return s.accepted[0], s.reader
+		return s.accepted[0], l.reader
 	}
-	return nil, s.reader
+	return nil, l.reader
 }
 
-func (s *Session) setReader(r reader) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.reader = r
+func (l *frameLoop) setReader(r reader) {
+	l.session.mu.Lock()
+	defer l.session.mu.Unlock()
+	l.reader = r
 }
 
-func (s *Session) setUnattended(is bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.unattended = is
+func (l *frameLoop) setUnattended(is bool) {
+	l.session.mu.Lock()
+	defer l.session.mu.Unlock()
+	l.unattended = is
 }
 
 // hasNextFrame reports whether the first goroutine reads the next frame, and that has begun to arrive.
-func (s *Session) hasNextFrame() bool {
+func (l *frameLoop) hasNextFrame() bool {
+	s := l.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	stream, isRemote := s.stream.(*transport.Conn)
-	return isRemote && s.reader == firstReader && stream.Buffered() > 0
+	return isRemote && l.reader == firstReader && stream.Buffered() > 0
 }
 
 // readFrame reads a frame, and answers it or accepts its request. If that ends the session, it cancels the accepted
 // requests and returns false.
-func (s *Session) readFrame(ctx context.Context) (continues bool) {
-	if s.RecoverPanic(func() error { return s.serveFrame(ctx) }) == nil {
+func (l *frameLoop) readFrame(ctx context.Context) (continues bool) {
+	s := l.session
+	if s.RecoverPanic(func() error { return l.serveFrame(ctx) }) == nil {
 		return true
 	}
 	s.stop(context.Cause(s.server.life.Context())) // the stream may end before ctx reports that the node closes
 	return false
 }
 
-func (s *Session) serveFrame(ctx context.Context) error {
+func (l *frameLoop) serveFrame(ctx context.Context) error {
+	s := l.session
 	frame := new(sqlpb.ClientFrame)
 	err := s.stream.Recv(frame)
 	frameBytes, isKept := s.limits.FrameBytes(), false

@@ -42,7 +42,7 @@ func (s *Session) announce() {
 			s.moved.Store(false)
 			s.sendMoved()
 			<-s.turn
-		case <-s.whileExists.Done():
+		case <-s.stream.Context().Done():
 		}
 	}()
 }

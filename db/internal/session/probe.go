@@ -25,28 +25,29 @@ const (
 // errClientSilent ends a session whose client does not confirm frames.
 var errClientSilent = errors.New("its client does not answer")
 
-// probe watches the client of a session. Its timer is never stopped, like that of serveFrames.
+// probe watches the client of a session. Its timer is never stopped, like that of frameLoop.
 type probe struct {
-	timer  *time.Timer // nil before the first transaction
-	wanted atomic.Bool
+	session *Session
+	timer   *time.Timer // nil before the first transaction
+	wanted  atomic.Bool
 }
 
-// setProbed sets whether the client is watched.
-func (s *Session) setProbed(wanted bool) {
-	p := &s.probe
-	stream, isRemote := s.stream.(*transport.Conn) // the relaying node watches the client of a relayed session
+// set sets whether the client is watched.
+func (p *probe) set(wanted bool) {
+	stream, isRemote := p.session.stream.(*transport.Conn) // the relaying node watches the client of a relayed session
 	if p.wanted.Store(wanted); !wanted || !isRemote {
 		return
 	}
 	if p.timer == nil {
-		p.timer = time.AfterFunc(math.MaxInt64, func() { s.probeClient(stream) })
+		p.timer = time.AfterFunc(math.MaxInt64, func() { p.check(stream) })
 	}
 	p.timer.Reset(clientProbe)
 }
 
-// probeClient ends the session if its client does not answer, and otherwise plans the next probe.
-func (s *Session) probeClient(stream *transport.Conn) {
-	if !s.probe.wanted.Load() {
+// check ends the session if its client does not answer, and otherwise plans the next probe.
+func (p *probe) check(stream *transport.Conn) {
+	s := p.session
+	if !p.wanted.Load() {
 		return
 	}
 	switch late, idle, known := stream.Unconfirmed(); {
@@ -61,5 +62,5 @@ func (s *Session) probeClient(stream *transport.Conn) {
 	case idle:
 		s.Send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Pong{Pong: &sqlpb.Pong{}}})
 	}
-	s.probe.timer.Reset(clientProbe)
+	p.timer.Reset(clientProbe)
 }

@@ -100,7 +100,7 @@ func (sv *Server) ServeRemote(ctx context.Context, in *transport.Session) {
 // serve serves a session until it ends.
 func (sv *Server) serve(ctx context.Context, s *Session) {
 	s.server, s.started = sv, time.Now()
-	s.frameRead, s.turn = make(chan struct{}, 1), make(chan struct{}, 1)
+	s.turn, s.probe.session = make(chan struct{}, 1), s
 	ctx, leave, ok := sv.life.Enter(ctx)
 	if !ok {
 		s.Send(fault.Frame(0, fault.ShuttingDown()))
@@ -130,10 +130,11 @@ func (sv *Server) serve(ctx context.Context, s *Session) {
 	}
 	s.Send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Welcome{Welcome: sv.welcome(s)}})
 	<-s.turn
-	s.serveFrames(ctx)
+	loop := newFrameLoop(s)
+	loop.run(ctx)
 	s.endTransaction(errSessionEnded)
 	s.dropRelay()
-	s.endRequests()
+	loop.endRequests()
 	s.turn <- struct{}{} // no Moved follows the end
 	if sv.life.Context().Err() != nil {
 		// All requests that were read have been answered. This error tells the client that later ones were not executed.

@@ -84,7 +84,7 @@ func (unlimited) Hold(context.Context, int) error { return nil }
 func (unlimited) Free(int) {}
 
 // Session serves one SQL session, which is one stream. It runs one request at a time, and handles Cancel and Ping
-// during the request (frames.go).
+// during the request (see frameLoop).
 type Session struct {
 	binding
 	server    *Server
@@ -105,11 +105,10 @@ type Session struct {
 	whileExists context.Context
 	// tx is the session's transaction, or nil. deferred is instead the Begin of one that has executed no statement, and holds
 	// neither the write lock nor a snapshot. heldBytes is the part of the user's memory that the current answer occupies.
-	// withheld reports that the last answer was not flushed. Only the goroutine that executes the requests uses them.
+	// Only the goroutine that executes the requests uses them.
 	tx        transaction
 	deferred  *sqlpb.Begin
 	heldBytes int
-	withheld  bool
 	// heavy reports whether the session's newest write was heavy. The next one is then tried first, because programs often
 	// repeat a statement with other values. Only the goroutine that executes the requests uses it.
 	heavy bool
@@ -122,9 +121,6 @@ type Session struct {
 	// migrates is the result of Migrates.
 	migrates atomic.Bool
 
-	// linger starts the second reader, which puts a token into frameRead after each frame.
-	linger    *time.Timer
-	frameRead chan struct{}
 	// turn holds a token while a request is executed or a Moved is sent. moved reports that a Moved waits for it.
 	turn  chan struct{}
 	moved atomic.Bool
@@ -134,9 +130,6 @@ type Session struct {
 	mu sync.Mutex // guards the fields below
 	// accepted contains the requests that have not ended, in their order. The first one runs.
 	accepted []*request
-	// reader reads the next frame. unattended reports that the first reader executes a request instead.
-	reader     reader
-	unattended bool
 	// statement is the newest statement. transacting reports that a transaction is open.
 	statement   string
 	transacting bool

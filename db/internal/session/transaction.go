@@ -183,7 +183,7 @@ var (
 // open sets the session's transaction. nil means none.
 func (s *Session) open(tx transaction) {
 	s.tx, s.deferred = tx, nil
-	s.setProbed(tx != nil && tx.writes())
+	s.probe.set(tx != nil && tx.writes())
 	s.setTransacting(tx != nil)
 }
 

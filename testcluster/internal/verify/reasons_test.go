@@ -25,6 +25,7 @@ var reasons = []reason{
 	{"transport", "Config.Known Config.OnKnown KnownAddresses Endpoint.Unresolved",
 		"the node stores and reports the addresses of its peers"},
 	{"transport", "Config.SessionPool SessionPool Guest.Bind", "the node shares its sessions among users"},
+	{"transport", "Conn.Buffered", "a session answers two requests that have arrived together with one system call"},
 	{"transport", "Config.Seed", "simulations must be repeatable"},
 	{"transport/client", "IsLookup TCP WithTimeout", "db and shell cannot import transport/internal/names"},
 }
