@@ -69,6 +69,10 @@ type Conn struct {
 	minIndex uint64
 	// tx is the state of the open transaction.
 	tx txStatus
+	// journal is that of the open transaction, or nil if it cannot be repeated.
+	journal *journal
+	// busyTimeout replaces Config.BusyTimeout unless it is 0.
+	busyTimeout time.Duration
 	// streaming are the results of the last request until their last frame was received. Their frames come first on the
 	// stream.
 	streaming *Results
@@ -255,6 +259,10 @@ func (c *Conn) SetLevel(level Level) error {
 	c.level = level
 	return nil
 }
+
+// SetBusyTimeout replaces Config.BusyTimeout for this session, as PRAGMA busy_timeout does in SQLite. If it exceeds
+// DefaultBusyTimeout, it is also the default of Config.WaitTimeout. Zero restores the configuration.
+func (c *Conn) SetBusyTimeout(d time.Duration) { c.busyTimeout = max(d, 0) }
 
 // SetMinIndex makes reads at [LevelSession] see at least the state at a log index, which another client has received.
 // If the node does not reach this state in time, the error is [ErrStale]. It applies until the Conn returns to its pool.

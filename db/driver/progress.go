@@ -43,5 +43,9 @@ func (c *Conn) waitMs(ctx context.Context) uint32 {
 	if _, has := ctx.Deadline(); has {
 		return 0
 	}
-	return milliseconds(cmp.Or(c.connector.config.Timeout, c.connector.config.WaitTimeout))
+	wait := cmp.Or(c.connector.config.Timeout, c.connector.config.WaitTimeout)
+	if wait == 0 && c.busyTimeout > DefaultBusyTimeout { // a shorter wait for a commit would make its outcome unknown
+		wait = c.busyTimeout
+	}
+	return milliseconds(wait)
 }

@@ -72,12 +72,33 @@ func (c *Conn) execute(ctx context.Context, r Request) (*Results, error) {
 	if err != nil {
 		return nil, err
 	}
+	packed := packedRequest{
+		statements: statements, single: len(statements) == 1 && r.all(isSingle), reads: r.ReadOnly || r.all(sqltext.IsSelect),
+		level: cmp.Or(r.Level, c.isolation, c.level), maxStaleness: cmp.Or(r.MaxStaleness, c.connector.config.MaxStaleness),
+		acknowledged: r.Acknowledged, atomic: r.Atomic, readOnly: r.ReadOnly, heavy: r.Heavy, key: r.Key,
+	}
+	if c.journal != nil {
+		return c.journal.execute(ctx, packed)
+	}
+	return c.executePacked(ctx, packed)
+}
+
+// packedRequest is a Request with its defaults, which refers to no memory of the caller.
+type packedRequest struct {
+	statements   []*sqlpb.Statement
+	key          string
+	level        Level
+	maxStaleness time.Duration
+	// single and reads are the fields of a call.
+	single, reads, acknowledged, atomic, readOnly, heavy bool
+}
+
+func (c *Conn) executePacked(ctx context.Context, r packedRequest) (*Results, error) {
 	within, begin, err := c.useTransaction(ctx)
 	if err != nil {
 		return nil, err
 	}
-	level := cmp.Or(r.Level, c.isolation, c.level)
-	call := &call{conn: c, single: len(statements) == 1 && r.all(isSingle), reads: r.ReadOnly || r.all(sqltext.IsSelect), atomic: r.Atomic, transacts: true, within: within, begin: begin}
+	call := &call{conn: c, single: r.single, reads: r.reads, atomic: r.atomic, transacts: true, within: within, begin: begin}
 	call.failover = failover{left: maxMoves, begin: begin}
 	if call.reads {
 		c.reads++
@@ -86,20 +107,19 @@ func (c *Conn) execute(ctx context.Context, r Request) (*Results, error) {
 	call.writes = !call.reads
 	call.numbered = call.writes && !inTransaction
 	call.reads = call.reads || begin != nil // a transaction whose first answer is lost has no effect
-	if r.Key != "" && call.numbered && !call.repeatable() {
+	if r.key != "" && call.numbered && !call.repeatable() {
 		return nil, protocolError("a request with a key must be atomic or a single statement")
 	}
-	wanted, maxStaleness := cmp.Or(level, c.connector.config.Level), cmp.Or(r.MaxStaleness, c.connector.config.MaxStaleness)
-	atomic, readOnly, heavy, key, acknowledged := r.Atomic, r.ReadOnly, r.Heavy, r.Key, r.Acknowledged // without the rest of r, which then needs no heap
+	wanted := cmp.Or(r.level, c.connector.config.Level)
 	call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame {
 		if !call.begun { // a repeated request must be identical
 			call.values, call.begun = c.values, true
 		}
 		f := new(executeFrame)
 		f.execute = sqlpb.Execute{
-			Id: id, Statements: statements, Atomic: atomic, Level: levels[level], Seq: call.seq, TimeoutMs: c.timeoutMs(ctx),
-			MaxStalenessMs: milliseconds(maxStaleness), ReadOnly: readOnly, Heavy: heavy, InTransaction: inTransaction,
-			Repeated: call.unknown != nil, SessionValues: call.values, Key: key, Acknowledged: acknowledged,
+			Id: id, Statements: r.statements, Atomic: r.atomic, Level: levels[r.level], Seq: call.seq, TimeoutMs: c.timeoutMs(ctx),
+			MaxStalenessMs: milliseconds(r.maxStaleness), ReadOnly: r.readOnly, Heavy: r.heavy, InTransaction: inTransaction,
+			Repeated: call.unknown != nil, SessionValues: call.values, Key: r.key, Acknowledged: r.acknowledged,
 		}
 		if wanted == LevelSession {
 			f.execute.MinIndex = c.Index()

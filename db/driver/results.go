@@ -47,13 +47,14 @@ type Results struct {
 	buffered bool
 	failure  error
 
-	columns []Column
-	rows    *wire.RowDecoder // of the current frame, or nil
-	row     []any
-	current bool // the current result has begun and its Done was not read
-	done    Done
-	err     error
-	closed  bool
+	columns   []Column
+	described []*sqlpb.Column  // columns as they were received
+	rows      *wire.RowDecoder // of the current frame, or nil
+	row       []any
+	current   bool // the current result has begun and its Done was not read
+	done      Done
+	err       error
+	closed    bool
 }
 
 // NextResult moves to the next statement's result and skips the remaining rows of the current one. It returns false if
@@ -73,6 +74,7 @@ func (r *Results) NextResult() bool {
 		for i, column := range f.Columns.Columns {
 			r.columns[i] = Column{Name: column.Name, DeclaredType: column.DeclaredType}
 		}
+		r.described = f.Columns.Columns
 		r.row, r.current = make([]any, len(r.columns)), true
 	case *sqlpb.ServerFrame_Done:
 		r.end(f.Done)
@@ -85,6 +87,9 @@ func (r *Results) NextResult() bool {
 
 // Columns returns the columns of the current result. It is empty if the statement returns no rows.
 func (r *Results) Columns() []Column { return r.columns }
+
+// IsInferred reports whether the declared type of a column is that of the argument of max or min. SQLite reports none for it.
+func (r *Results) IsInferred(column int) bool { return r.described[column].Inferred }
 
 // Next moves to the next row of the current result. It returns false if there is no other row or after an error, which
 // Err returns.
@@ -280,22 +285,37 @@ func (r *Results) buffer() {
 	if r == nil {
 		return
 	}
-	size := 0
 	r.buffered = true
-	for r.more {
-		frame, err := r.call.receive(new(sqlpb.ServerFrame))
-		if err != nil {
-			r.failure = r.streamError(err)
-			return
-		}
-		if size += len(frame.GetRows().GetPacked()); size > MaxBuffered {
+	for size := 0; r.more; {
+		if size += r.enqueue(); size > MaxBuffered {
+			r.queue = r.queue[:len(r.queue)-1]
 			r.failure = r.overflow()
-			return
-		}
-		if r.failure = r.track(frame); r.failure == nil {
-			r.queue = append(r.queue, frame)
 		}
 	}
+}
+
+// prefetch is buffer for results that have at most limit bytes of rows. Otherwise it leaves the rest in the stream and returns
+// false.
+func (r *Results) prefetch(limit int) (whole bool) {
+	for r.more {
+		if limit < 0 {
+			return false
+		}
+		limit -= r.enqueue()
+	}
+	r.buffered = true
+	return true
+}
+
+// enqueue moves a frame from the stream to the queue, or stores the error. It returns the size of its rows.
+func (r *Results) enqueue() (size int) {
+	frame, err := r.call.receive(new(sqlpb.ServerFrame))
+	if err != nil {
+		r.failure = r.streamError(err)
+	} else if r.failure = r.track(frame); r.failure == nil {
+		r.queue = append(r.queue, frame)
+	}
+	return len(frame.GetRows().GetPacked())
 }
 
 // overflow drops the rest of results that exceed MaxBuffered, and returns their error.

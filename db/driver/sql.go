@@ -152,6 +152,7 @@ func (c *Conn) ResetSession(ctx context.Context) error {
 		return nil
 	}
 	if c.tx.state != TxNone { // begun by the text BEGIN, which database/sql does not notice
+		c.journal = nil
 		_ = c.Rollback(ctx) // it always ends the transaction, and nobody is left to act on its results
 	}
 	c.database.replaceable = true
@@ -211,6 +212,7 @@ func (c *Conn) IsValid() bool {
 	isOpen := c.tx.state != TxNone
 	c.loan = loan{continues: isOpen && (c.loan.continues || c.loan.texts == 1)}
 	if isOpen && !c.loan.continues && !c.closed {
+		c.journal = nil
 		_ = c.Rollback(context.Background()) // it always ends the transaction, and nobody is left to act on its results
 	}
 	c.setIdle(true)

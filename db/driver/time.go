@@ -20,21 +20,25 @@ const (
 	// TimeZoned stores a time in UTC followed by +00:00, as mattn/go-sqlite3 stores a time in UTC. Like that driver,
 	// database/sql then returns an integer in a column of times as a Unix time.
 	TimeZoned TimeFormat = "zoned"
+	// TimeString stores a time in UTC followed by +0000 UTC, as modernc.org/sqlite stores a time in UTC by default.
+	TimeString TimeFormat = "string"
 )
 
+// zoneSuffixes contains what follows a time in each format.
+var zoneSuffixes = map[TimeFormat]string{"": "", TimePlain: "", TimeZoned: "+00:00", TimeString: " +0000 UTC"}
+
 func checkTimeFormat(format TimeFormat) error {
-	switch format {
-	case "", TimePlain, TimeZoned:
+	if _, known := zoneSuffixes[format]; known {
 		return nil
 	}
-	return fmt.Errorf("unknown time format %q: use plain or zoned", format)
+	return fmt.Errorf("unknown time format %q: use plain, zoned or string", format)
 }
 
 // toValue is [wire.ToValue] with times in this format.
 func (f TimeFormat) toValue(arg any) (any, error) {
 	value, err := wire.ToValue(arg)
 	text, isText := value.(string)
-	if f != TimeZoned || !isText {
+	if !isText || zoneSuffixes[f] == "" {
 		return value, err
 	}
 	given := reflect.TypeOf(arg)
@@ -42,7 +46,7 @@ func (f TimeFormat) toValue(arg any) (any, error) {
 		given = given.Elem()
 	}
 	if given == reflect.TypeFor[time.Time]() {
-		return text + "+00:00", nil
+		return text + zoneSuffixes[f], nil
 	}
 	return value, nil
 }

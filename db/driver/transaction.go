@@ -120,15 +120,15 @@ type TxOptions struct {
 	ReadOnly bool
 	// Level is the consistency level of the snapshot. If it is empty, the level of the session applies.
 	Level Level
-	// Immediate selects [TxLockImmediate], and Concurrent selects [TxLockConcurrent]. At most one may be set. Without
-	// them, Config.TxLock applies. Concurrent has no effect with ReadOnly.
-	Immediate, Concurrent bool
+	// Immediate selects [TxLockImmediate], Concurrent [TxLockConcurrent], and Exclusive [TxLockExclusive]. Concurrent
+	// excludes the others. Without them, Config.TxLock applies. Concurrent and Exclusive have no effect with ReadOnly.
+	Immediate, Concurrent, Exclusive bool
 }
 
 // withLock returns the options with a kind of transaction, unless they have one.
 func (o TxOptions) withLock(lock TxLock) TxOptions {
-	if !o.ReadOnly && !o.Immediate && !o.Concurrent {
-		o.Immediate, o.Concurrent = lock == TxLockImmediate, lock == TxLockConcurrent
+	if !o.ReadOnly && !o.Immediate && !o.Concurrent && !o.Exclusive {
+		o.Immediate, o.Concurrent, o.Exclusive = lock == TxLockImmediate, lock == TxLockConcurrent, lock == TxLockExclusive
 	}
 	return o
 }
@@ -137,9 +137,21 @@ func (o TxOptions) withLock(lock TxLock) TxOptions {
 // Unless the options say otherwise, the node receives it together with the first statement, which takes the write lock
 // of the cluster. It waits for other transactions until Config.BusyTimeout has passed or its context ends. The error is
 // then [ErrBusy] and names the session with the open transaction, and the statement can be repeated. Requests in a
-// transaction have no write numbers, are never repeated, and fail with RetryTransaction if their node is lost.
+// transaction have no write numbers, and fail with RetryTransaction if their node is lost, unless Config.RepeatTransactions
+// can repeat them.
 func (c *Conn) BeginTransaction(ctx context.Context, o TxOptions) error {
-	return c.begin(ctx, o.withLock(c.connector.config.TxLock))
+	return c.beginRecorded(ctx, o.withLock(c.connector.config.TxLock))
+}
+
+// beginRecorded is begin for a transaction of the program, which has a journal if it may be repeated.
+func (c *Conn) beginRecorded(ctx context.Context, o TxOptions) error {
+	values := c.values
+	err := c.begin(ctx, o)
+	if err == nil && c.connector.config.RepeatTransactions {
+		o.Level = cmp.Or(o.Level, c.level)
+		c.journal = &journal{conn: c, options: o, values: values}
+	}
+	return err
 }
 
 // begin begins a transaction, regardless of Config.TxLock.
@@ -149,6 +161,9 @@ func (c *Conn) begin(ctx context.Context, o TxOptions) error {
 	}
 	if o.Immediate && o.Concurrent {
 		return protocolError("a transaction cannot be both immediate and concurrent")
+	}
+	if o.Exclusive && o.Concurrent {
+		return protocolError("a transaction cannot be both exclusive and concurrent")
 	}
 	if c.tx.unsent {
 		return sqlError("cannot start a transaction within a transaction")
@@ -174,8 +189,8 @@ func (c *Conn) begin(ctx context.Context, o TxOptions) error {
 // beginFrame returns the frame that begins a transaction.
 func (c *Conn) beginFrame(ctx context.Context, id uint64, o *TxOptions) *sqlpb.ClientFrame {
 	begin := &sqlpb.Begin{Id: id, ReadOnly: o.ReadOnly, Immediate: o.Immediate, Level: levels[cmp.Or(o.Level, c.level)], MinIndex: c.Index(),
-		TimeoutMs: milliseconds(c.connector.config.BusyTimeout), MaxStalenessMs: milliseconds(c.connector.config.MaxStaleness), SessionValues: c.values,
-		Concurrent: o.Concurrent && !o.ReadOnly, Provisional: !o.ReadOnly}
+		TimeoutMs: milliseconds(cmp.Or(c.busyTimeout, c.connector.config.BusyTimeout)), MaxStalenessMs: milliseconds(c.connector.config.MaxStaleness), SessionValues: c.values,
+		Concurrent: o.Concurrent && !o.ReadOnly, Exclusive: o.Exclusive && !o.ReadOnly, Provisional: !o.ReadOnly}
 	if _, has := ctx.Deadline(); has && (o.ReadOnly || o.Immediate) {
 		begin.TimeoutMs = min(begin.TimeoutMs, c.timeoutMs(ctx))
 	}
@@ -212,6 +227,9 @@ func (c *Conn) useTransaction(ctx context.Context) (within bool, begin *TxOption
 // a deadline it stops doing so Config.CommitTimeout after the loss. The error is then [ErrOutcomeUnknown]. After any other
 // error the transaction was rolled back; RetryTransaction means that it may be run again.
 func (c *Conn) Commit(ctx context.Context) error {
+	if c.journal != nil {
+		return c.journal.keep(ctx, func() error { return c.Commit(ctx) })
+	}
 	if c.tx.state == TxNone {
 		return noTransaction("commit")
 	}
@@ -269,8 +287,10 @@ type CommitID struct {
 	Database uint64
 }
 
-// NextCommit returns the id of the open transaction's commit.
+// NextCommit returns the id of the open transaction's commit. The transaction is not repeated from then on, because its commit
+// would have another id.
 func (c *Conn) NextCommit() (id CommitID) {
+	c.journal = nil
 	copy(id.Session[:], c.session)
 	id.Seq, id.Database = c.seq+1, c.database.id
 	return id
@@ -310,6 +330,9 @@ func (c *Conn) commitError(err error) error {
 // transaction are provisional. An error with RetryTransaction means that they could not be confirmed, for example because the
 // node was lost: the caller must not act on them, and may run the transaction again.
 func (c *Conn) Rollback(ctx context.Context) error {
+	if c.journal != nil {
+		return c.journal.keep(ctx, func() error { return c.Rollback(ctx) })
+	}
 	if c.tx.state == TxNone {
 		return noTransaction("rollback")
 	}

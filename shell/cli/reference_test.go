@@ -36,6 +36,7 @@ const otherVariables = `
 |---|---|
 | ´RSQLD_TOKEN´ of ´start´ | the join token of a node with ´--join´ that has no other one and no secret. Clients ignore a join token in it |
 | ´AWS_…´, ´HTTPS_PROXY´, ´SSL_CERT_FILE´ | the [storage of the archive](archive-storage.md) |
+| ´RSQLD_FILES´, ´RSQLD_FILES_COMMAND´ | the databases of a [program that was written for SQLite](move.md#files) |
 | ´GOMAXPROCS´, ´GOGC´, ´GOMEMLIMIT´ | [Go's runtime](performance.md#gos-runtime) |
 | ´VISUAL´, ´EDITOR´, ´PAGER´, ´NO_COLOR´, ´TERM´ | the editor, the pager and the colours of the shell |
 | ´XDG_STATE_HOME´ | the shell keeps its history in ´rsqld/history´ below it, by default below ´~/.local/state´ |

@@ -4,10 +4,9 @@
 //
 //	go run ./testcluster/suites [NAME …]
 //
-// A suite gets the data source name of the cluster in the environment variable RSQLD_DSN. A suite that opens database
-// files gets a cluster for each of them from the web service at RSQLD_FILES. The packages moderncsqlite and sqlite3
-// register the driver of rsqld under the name that a suite uses, and do not change statements, results or errors. The
-// package absent replaces drivers of databases that are not tested.
+// A suite gets the data source name of the cluster in the environment variable RSQLD_DSN. One that imports a driver for
+// SQLite gets its stand-in from db/standin, by a line in its go.mod. If it chooses its own files, each of them gets a
+// cluster through RSQLD_FILES_COMMAND. The package absent replaces drivers of databases that are not tested.
 //
 // The file expected.txt beside each go.mod contains the tests that are expected to fail, one per line, each followed by
 // the reason: a rule of the SQL policy or a guarantee. The suite fails if another test fails or an expected failure

@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net/http"
+	"net/url"
 	"os"
 	"slices"
 	"sync"
@@ -45,6 +47,23 @@ func (f *files) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.names[i] = name
 	}
 	io.WriteString(w, dsn(f.clusters[i]))
+}
+
+// serviceVariable has the URL of files. With it, this program is the RSQLD_FILES_COMMAND of a stand-in.
+const serviceVariable = "RSQLD_SUITES_SERVICE"
+
+// askService prints the data source name for a file, or ends the program with the error.
+func askService(service, name string) {
+	answer, err := http.Get(service + "/?name=" + url.QueryEscape(name))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer answer.Body.Close()
+	text, err := io.ReadAll(answer.Body)
+	if err != nil || answer.StatusCode != http.StatusOK {
+		log.Fatalf("%s: %s (%v)", answer.Status, text, err)
+	}
+	fmt.Println(string(text))
 }
 
 // drops is a query for the statements that empty a database, children first. DROP TABLE also removes the statistics.

@@ -28,10 +28,16 @@ const (
 	// leastEntries is the minimum number of entries that a suite must write, because some tests pass without a
 	// database.
 	leastEntries = 20
+	// suiteFile is the name of the file for suites that can be given one.
+	suiteFile = "suite.db"
 )
 
 func main() {
 	flag.Parse()
+	if service := os.Getenv(serviceVariable); service != "" {
+		askService(service, flag.Arg(0))
+		return
+	}
 	if err := run(context.Background(), flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "suites:", err)
 		os.Exit(1)
@@ -54,7 +60,7 @@ type suite struct {
 
 var suites = []suite{
 	{name: "sqlx", args: []string{"github.com/jmoiron/sqlx"}},
-	{name: "xorm", args: []string{"xorm.io/xorm/tests", "-args", "-db=sqlite3", "-conn_str=rsqld", "-ignore_update_limit=true"}},
+	{name: "xorm", args: []string{"xorm.io/xorm/tests", "-args", "-db=sqlite3", "-conn_str=" + suiteFile, "-ignore_update_limit=true"}},
 	{name: "gorm", args: []string{"."}},
 	{name: "gorm-concurrent", args: []string{"."}, module: "gorm", keys: "&txlock=concurrent"},
 	{name: "migrate", args: []string{"."}},
@@ -109,9 +115,17 @@ func (s *suite) alone(ctx context.Context) (o outcome, moves int, err error) {
 		stop := cluster.MoveLeader(ctx, moveInterval)
 		defer func() { moves += stop() }()
 	}
-	service := httptest.NewServer(&files{clusters: clusters, names: make([]string, len(clusters))})
-	defer service.Close()
-	o, err = s.run(ctx, clusters, "RSQLD_DSN="+dsn(clusters[0])+s.keys, "RSQLD_FILES="+service.URL)
+	environment := []string{"RSQLD_DSN=" + dsn(clusters[0]) + s.keys, "RSQLD_FILES=" + suiteFile + "=" + dsn(clusters[0])}
+	if s.files > 0 {
+		self, err := os.Executable()
+		if err != nil {
+			return o, 0, err
+		}
+		service := httptest.NewServer(&files{clusters: clusters, names: make([]string, len(clusters))})
+		defer service.Close()
+		environment = append(environment, "RSQLD_FILES_COMMAND="+self, serviceVariable+"="+service.URL)
+	}
+	o, err = s.run(ctx, clusters, environment...)
 	return o, moves, err
 }
 
@@ -140,7 +154,7 @@ func (s *suite) run(ctx context.Context, clusters []*testcluster.Cluster, enviro
 	}
 	command := exec.CommandContext(ctx, "go", append([]string{"test", "-count=1", "-json", "-p=1", "-timeout=15m"}, s.args...)...)
 	command.Dir = s.dir
-	command.Env = append(os.Environ(), "SQLX_SQLITE_DSN=rsqld", "SQLX_POSTGRES_DSN=skip", "SQLX_MYSQL_DSN=skip", "GOFLAGS=-mod=mod", "CGO_ENABLED=0")
+	command.Env = append(os.Environ(), "SQLX_SQLITE_DSN="+suiteFile, "SQLX_POSTGRES_DSN=skip", "SQLX_MYSQL_DSN=skip", "GOFLAGS=-mod=mod", "CGO_ENABLED=0")
 	command.Env = append(command.Env, environment...)
 	var complaints bytes.Buffer
 	command.Stderr = &complaints

@@ -30,8 +30,9 @@ type load struct {
 func (c *Cluster) Load() {
 	for i := range Programs {
 		d := c.databases[(c.options.Seed+uint64(i))%uint64(len(c.databases))]
-		// The last program stays at its node while that works. The others follow the readiness of the nodes.
-		config := driver.Config{Database: d.name, Spread: i < Programs-1}
+		// The last program stays at its node while that works. The others follow the readiness of the nodes. The first one
+		// repeats lost transactions.
+		config := driver.Config{Database: d.name, Spread: i < Programs-1, RepeatTransactions: i == 0}
 		var nodes []int
 		for j := range c.nodes {
 			nodes = append(nodes, 1+(i+j)%len(c.nodes))

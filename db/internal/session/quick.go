@@ -139,7 +139,7 @@ func (m *columnsMessage) set(request uint64, columns []engine.Column) *sqlpb.Ser
 	memory := make([]sqlpb.Column, len(columns))
 	m.message.Id, m.message.Columns, m.frame.Columns = request, make([]*sqlpb.Column, len(columns)), &m.message
 	for i, c := range columns {
-		memory[i].Name, memory[i].DeclaredType = c.Name, c.DeclaredType
+		memory[i].Name, memory[i].DeclaredType, memory[i].Inferred = c.Name, c.DeclaredType, c.Inferred
 		m.message.Columns[i] = &memory[i]
 	}
 	return &m.frame

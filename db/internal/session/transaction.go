@@ -257,7 +257,7 @@ func (e *execution) transact(ctx context.Context) *fault.Error {
 			enter = s.pinSnapshot
 		}
 		b := s.deferred
-		b.Concurrent = b.Concurrent || e.session.engine.ConcurrentTransactions()
+		b.Concurrent = b.Concurrent || !b.Exclusive && e.session.engine.ConcurrentTransactions()
 		b.WritesFirst = b.Provisional && acceptsProvisional(e.level) && changesRows(e.request.Statements[0].Sql)
 		if _, failed := enter(ctx, b); failed != nil {
 			if failed.Class == sqlpb.Class_CLASS_SESSION {

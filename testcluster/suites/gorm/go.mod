@@ -3,12 +3,12 @@ module github.com/rsqld/rsqld/testcluster/suites/gorm
 go 1.26.0
 
 replace (
-	github.com/mattn/go-sqlite3 => ../sqlite3
+	github.com/mattn/go-sqlite3 => ../../../db/standin/mattn
 	github.com/rsqld/rsqld => ../../..
 )
 
 require (
-	github.com/rsqld/rsqld v0.0.0
+	github.com/rsqld/rsqld v0.3.0
 	gorm.io/driver/sqlite v1.6.0
 	gorm.io/gorm v1.31.2
 )

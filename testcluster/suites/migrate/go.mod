@@ -25,6 +25,6 @@ require (
 )
 
 replace (
-	github.com/mattn/go-sqlite3 => ../sqlite3
+	github.com/mattn/go-sqlite3 => ../../../db/standin/mattn
 	github.com/rsqld/rsqld => ../../..
 )

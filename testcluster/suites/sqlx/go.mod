@@ -5,6 +5,6 @@ go 1.26.0
 require github.com/jmoiron/sqlx v1.4.0
 
 replace (
-	github.com/mattn/go-sqlite3 => ../sqlite3
+	github.com/mattn/go-sqlite3 => ../../../db/standin/mattn
 	github.com/rsqld/rsqld => ../../..
 )

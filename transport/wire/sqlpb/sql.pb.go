@@ -11,11 +11,12 @@
 package sqlpb
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1268,6 +1269,7 @@ type Begin struct {
 	// on. The client must not act on them before Commit or Rollback has succeeded.
 	Provisional   bool `protobuf:"varint,10,opt,name=provisional,proto3" json:"provisional,omitempty"`
 	WritesFirst   bool `protobuf:"varint,11,opt,name=writes_first,json=writesFirst,proto3" json:"writes_first,omitempty"` // with immediate: the first statement is a write, so the leader need not confirm that it leads
+	Exclusive     bool `protobuf:"varint,12,opt,name=exclusive,proto3" json:"exclusive,omitempty"`                        // the setting sql.transactions does not make the transaction concurrent
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1375,6 +1377,13 @@ func (x *Begin) GetProvisional() bool {
 func (x *Begin) GetWritesFirst() bool {
 	if x != nil {
 		return x.WritesFirst
+	}
+	return false
+}
+
+func (x *Begin) GetExclusive() bool {
+	if x != nil {
+		return x.Exclusive
 	}
 	return false
 }
@@ -1841,6 +1850,7 @@ type Column struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	DeclaredType  string                 `protobuf:"bytes,2,opt,name=declared_type,json=declaredType,proto3" json:"declared_type,omitempty"` // in upper case; empty for expressions
+	Inferred      bool                   `protobuf:"varint,3,opt,name=inferred,proto3" json:"inferred,omitempty"`                            // declared_type is that of the argument of max or min
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1887,6 +1897,13 @@ func (x *Column) GetDeclaredType() string {
 		return x.DeclaredType
 	}
 	return ""
+}
+
+func (x *Column) GetInferred() bool {
+	if x != nil {
+		return x.Inferred
+	}
+	return false
 }
 
 // Rows contains complete rows. A frame ends with the row that makes it larger than 64 KiB.
@@ -2331,7 +2348,7 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x0esession_values\x18\f \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\x12\x14\n" +
 	"\x05heavy\x18\r \x01(\bR\x05heavy\x12\x10\n" +
 	"\x03key\x18\x0e \x01(\tR\x03key\x12\"\n" +
-	"\facknowledged\x18\x0f \x01(\bR\facknowledged\"\x8c\x03\n" +
+	"\facknowledged\x18\x0f \x01(\bR\facknowledged\"\xaa\x03\n" +
 	"\x05Begin\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tread_only\x18\x02 \x01(\bR\breadOnly\x12)\n" +
@@ -2347,7 +2364,8 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"concurrent\x12 \n" +
 	"\vprovisional\x18\n" +
 	" \x01(\bR\vprovisional\x12!\n" +
-	"\fwrites_first\x18\v \x01(\bR\vwritesFirst\"I\n" +
+	"\fwrites_first\x18\v \x01(\bR\vwritesFirst\x12\x1c\n" +
+	"\texclusive\x18\f \x01(\bR\texclusive\"I\n" +
 	"\x06Commit\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1d\n" +
@@ -2378,10 +2396,11 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x04data\x18\x05 \x03(\fR\x04data\"I\n" +
 	"\aColumns\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12.\n" +
-	"\acolumns\x18\x02 \x03(\v2\x14.rsqld.sql.v1.ColumnR\acolumns\"A\n" +
+	"\acolumns\x18\x02 \x03(\v2\x14.rsqld.sql.v1.ColumnR\acolumns\"]\n" +
 	"\x06Column\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12#\n" +
-	"\rdeclared_type\x18\x02 \x01(\tR\fdeclaredType\"D\n" +
+	"\rdeclared_type\x18\x02 \x01(\tR\fdeclaredType\x12\x1a\n" +
+	"\binferred\x18\x03 \x01(\bR\binferred\"D\n" +
 	"\x04Rows\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x16\n" +

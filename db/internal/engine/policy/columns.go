@@ -46,6 +46,7 @@ func TypedColumns(conn *sqlite.Conn, stmt *sqlite.Stmt) []model.Column {
 	for i := range list {
 		if list[i].DeclaredType == "" {
 			list[i].DeclaredType = strings.ToUpper(plain.ColumnDeclType(i))
+			list[i].Inferred = list[i].DeclaredType != ""
 		}
 	}
 	return list

@@ -1,8 +1,8 @@
-module github.com/mattn/go-sqlite3
+module github.com/rsqld/rsqld/db/standin/modernc
 
 go 1.26.0
 
-require github.com/rsqld/rsqld v0.0.0
+require github.com/rsqld/rsqld v0.3.0
 
 require (
 	github.com/planetscale/vtprotobuf v0.6.0 // indirect
@@ -11,4 +11,5 @@ require (
 	google.golang.org/protobuf v1.36.12 // indirect
 )
 
+// This applies only to builds within the repository.
 replace github.com/rsqld/rsqld => ../../..

@@ -1,0 +1,89 @@
+package sqlite3
+
+// Primary result codes (https://sqlite.org/rescode.html).
+var (
+	ErrError      ErrNo = 1
+	ErrInternal   ErrNo = 2
+	ErrPerm       ErrNo = 3
+	ErrAbort      ErrNo = 4
+	ErrBusy       ErrNo = 5
+	ErrLocked     ErrNo = 6
+	ErrNomem      ErrNo = 7
+	ErrReadonly   ErrNo = 8
+	ErrInterrupt  ErrNo = 9
+	ErrIoErr      ErrNo = 10
+	ErrCorrupt    ErrNo = 11
+	ErrNotFound   ErrNo = 12
+	ErrFull       ErrNo = 13
+	ErrCantOpen   ErrNo = 14
+	ErrProtocol   ErrNo = 15
+	ErrEmpty      ErrNo = 16
+	ErrSchema     ErrNo = 17
+	ErrTooBig     ErrNo = 18
+	ErrConstraint ErrNo = 19
+	ErrMismatch   ErrNo = 20
+	ErrMisuse     ErrNo = 21
+	ErrNoLFS      ErrNo = 22
+	ErrAuth       ErrNo = 23
+	ErrFormat     ErrNo = 24
+	ErrRange      ErrNo = 25
+	ErrNotADB     ErrNo = 26
+	ErrNotice     ErrNo = 27
+	ErrWarning    ErrNo = 28
+)
+
+// Extended result codes.
+var (
+	ErrAbortRollback          ErrNoExtended = 516
+	ErrBusyRecovery           ErrNoExtended = 261
+	ErrBusySnapshot           ErrNoExtended = 517
+	ErrLockedSharedCache      ErrNoExtended = 262
+	ErrReadonlyRecovery       ErrNoExtended = 264
+	ErrReadonlyCantLock       ErrNoExtended = 520
+	ErrReadonlyRollback       ErrNoExtended = 776
+	ErrReadonlyDbMoved        ErrNoExtended = 1032
+	ErrIoErrRead              ErrNoExtended = 266
+	ErrIoErrShortRead         ErrNoExtended = 522
+	ErrIoErrWrite             ErrNoExtended = 778
+	ErrIoErrFsync             ErrNoExtended = 1034
+	ErrIoErrDirFsync          ErrNoExtended = 1290
+	ErrIoErrTruncate          ErrNoExtended = 1546
+	ErrIoErrFstat             ErrNoExtended = 1802
+	ErrIoErrUnlock            ErrNoExtended = 2058
+	ErrIoErrRDlock            ErrNoExtended = 2314
+	ErrIoErrDelete            ErrNoExtended = 2570
+	ErrIoErrBlocked           ErrNoExtended = 2826
+	ErrIoErrNoMem             ErrNoExtended = 3082
+	ErrIoErrAccess            ErrNoExtended = 3338
+	ErrIoErrCheckReservedLock ErrNoExtended = 3594
+	ErrIoErrLock              ErrNoExtended = 3850
+	ErrIoErrClose             ErrNoExtended = 4106
+	ErrIoErrDirClose          ErrNoExtended = 4362
+	ErrIoErrSHMOpen           ErrNoExtended = 4618
+	ErrIoErrSHMSize           ErrNoExtended = 4874
+	ErrIoErrSHMLock           ErrNoExtended = 5130
+	ErrIoErrSHMMap            ErrNoExtended = 5386
+	ErrIoErrSeek              ErrNoExtended = 5642
+	ErrIoErrDeleteNoent       ErrNoExtended = 5898
+	ErrIoErrMMap              ErrNoExtended = 6154
+	ErrIoErrGetTempPath       ErrNoExtended = 6410
+	ErrIoErrConvPath          ErrNoExtended = 6666
+	ErrCorruptVTab            ErrNoExtended = 267
+	ErrCantOpenNoTempDir      ErrNoExtended = 270
+	ErrCantOpenIsDir          ErrNoExtended = 526
+	ErrCantOpenFullPath       ErrNoExtended = 782
+	ErrCantOpenConvPath       ErrNoExtended = 1038
+	ErrConstraintCheck        ErrNoExtended = 275
+	ErrConstraintCommitHook   ErrNoExtended = 531
+	ErrConstraintForeignKey   ErrNoExtended = 787
+	ErrConstraintFunction     ErrNoExtended = 1043
+	ErrConstraintNotNull      ErrNoExtended = 1299
+	ErrConstraintPrimaryKey   ErrNoExtended = 1555
+	ErrConstraintTrigger      ErrNoExtended = 1811
+	ErrConstraintUnique       ErrNoExtended = 2067
+	ErrConstraintVTab         ErrNoExtended = 2323
+	ErrConstraintRowID        ErrNoExtended = 2579
+	ErrNoticeRecoverWAL       ErrNoExtended = 283
+	ErrNoticeRecoverRollback  ErrNoExtended = 539
+	ErrWarningAutoIndex       ErrNoExtended = 284
+)

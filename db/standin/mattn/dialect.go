@@ -1,0 +1,110 @@
+package sqlite3
+
+import (
+	"cmp"
+	"database/sql/driver"
+	"fmt"
+	"strings"
+	"time"
+
+	rsqld "github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/sqltext"
+	"github.com/rsqld/rsqld/db/standin"
+)
+
+// SQLiteTimestampFormats contains the layouts of the texts that are read as times. Times are stored with the first one.
+var SQLiteTimestampFormats = standin.TimeLayouts()
+
+// dialect implements [standin.Dialect].
+type dialect struct {
+	zone *time.Location // into which times are converted when they are read, or nil
+}
+
+// Bind gives each statement as many arguments as it has parameters. A named one applies to all statements, and its place
+// remains NULL unless it fills it.
+func (dialect) Bind(parameters []string, args []driver.NamedValue, earlier int) ([]any, error) {
+	if left := len(args) - earlier; left < len(parameters) {
+		return nil, fmt.Errorf("not enough args to execute query: want %d got %d", len(parameters), left)
+	}
+	values := make([]any, len(parameters))
+	bindNamed := func(arg driver.NamedValue) {
+		for i, parameter := range parameters {
+			if parameter != "" && parameter[0] != '?' && parameter[1:] == arg.Name {
+				values[i] = arg.Value
+			}
+		}
+	}
+	end := earlier + len(parameters)
+	for i, arg := range args[earlier:end] {
+		if arg.Name == "" {
+			values[i] = arg.Value
+		} else {
+			bindNamed(arg)
+		}
+	}
+	for i, arg := range args {
+		if arg.Name != "" && (i < earlier || i >= end) {
+			bindNamed(arg)
+		}
+	}
+	return values, nil
+}
+
+func (dialect) Stored(t time.Time) any { return t.Format(SQLiteTimestampFormats[0]) }
+
+func (d dialect) Converter(declared string) func(any) any {
+	switch {
+	case isTime(declared):
+		return d.toTime
+	case declared == "BOOLEAN":
+		return toBool
+	}
+	return nil
+}
+
+func isTime(declared string) bool {
+	switch declared {
+	case "DATE", "DATETIME", "TIMESTAMP":
+		return true
+	}
+	return strings.HasPrefix(declared, "TIMESTAMP") && strings.Join(strings.Fields(declared), " ") == "TIMESTAMP WITH TIME ZONE"
+}
+
+// toTime converts integers and texts. A text that is no time becomes the zero time.
+func (d dialect) toTime(value any) any {
+	var t time.Time
+	switch v := value.(type) {
+	case int64:
+		t = time.Unix(0, v*int64(time.Millisecond)).UTC() // it overflows after the year 2262, as in the real driver
+		if standin.IsSeconds(v) {
+			t = time.Unix(v, 0).UTC()
+		}
+	case string:
+		t, _ = standin.ParseTime(SQLiteTimestampFormats, strings.TrimSuffix(v, "Z"), time.UTC)
+	default:
+		return value
+	}
+	if d.zone != nil {
+		return t.In(d.zone)
+	}
+	return t
+}
+
+func toBool(value any) any {
+	if n, is := value.(int64); is {
+		return n > 0
+	}
+	return value
+}
+
+func (dialect) Rows(r *standin.Rows) driver.Rows { return &SQLiteRows{r} }
+
+// Prepared drops all but the first statement.
+func (dialect) Prepared(text string) (part string, inputs int) {
+	first, _ := sqltext.Split(sqltext.Skip(text))
+	return first, len(sqltext.Parameters(first))
+}
+
+func (dialect) Error(e *rsqld.Error) error {
+	return Error{Code: ErrNo(e.Code), ExtendedCode: ErrNoExtended(cmp.Or(e.ExtendedCode, e.Code)), cause: e}
+}

@@ -1,0 +1,63 @@
+package standin
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	rsqld "github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/sqltext"
+)
+
+// pragmas contains the settings of a connection that a node does not keep.
+type pragmas struct {
+	// busyMs is the value of busy_timeout. 0 selects that of the data source name.
+	busyMs    int
+	queryOnly bool
+}
+
+// intercept executes the pragmas busy_timeout and query_only, and returns a statement that has their result. It returns any
+// other statement unchanged.
+func (p *pragmas) intercept(session *rsqld.Conn, statement string) string {
+	switch name, value := parsePragma(statement); {
+	case name == "busy_timeout":
+		if value != "" {
+			ms, _ := strconv.ParseInt(value, 10, 32) // SQLite takes anything else for 0
+			p.busyMs = int(max(ms, 0))
+			session.SetBusyTimeout(time.Duration(p.busyMs) * time.Millisecond)
+		}
+		return fmt.Sprintf("SELECT %d AS timeout", p.busyMs)
+	case name == "query_only" && value == "":
+		return fmt.Sprintf("SELECT %t AS query_only", p.queryOnly)
+	case name == "query_only":
+		number, _ := strconv.Atoi(value)
+		p.queryOnly = number > 0 || slices.Contains(onTexts, value)
+		return "PRAGMA query_only=off" // the value of the node, which returns no rows
+	}
+	return statement
+}
+
+// parsePragma returns the name and the value of a PRAGMA in lower case. Both are empty for another statement.
+func parsePragma(statement string) (name, value string) {
+	s := sqltext.NewScanner(statement)
+	if !s.Take("pragma") {
+		return "", ""
+	}
+	first, next := s.Next(), s.Next()
+	if next.Text == "." {
+		first, next = s.Next(), s.Next()
+	}
+	name, _ = first.Name()
+	if next.Text == "=" || next.Text == "(" {
+		given := s.Next()
+		if given.Text == "+" {
+			given = s.Next()
+		}
+		var isName bool
+		if value, isName = given.Name(); !isName {
+			value = given.Text
+		}
+	}
+	return sqltext.FoldName(name), sqltext.FoldName(value)
+}

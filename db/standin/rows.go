@@ -1,0 +1,107 @@
+package standin
+
+import (
+	"bytes"
+	"context"
+	"database/sql/driver"
+	"io"
+
+	rsqld "github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/sqltext"
+)
+
+// Rows implements [driver.Rows] for one statement. Its zero value has no columns and no rows.
+type Rows struct {
+	ctx       context.Context
+	conn      *Conn
+	statement string
+	results   *rsqld.Results
+
+	names, types []string
+	converters   []func(any) any
+	// hasRow reports that results is at a row, and isAhead that Next has not returned it yet.
+	hasRow, isAhead bool
+}
+
+// newRows receives the first row, because the other drivers return its error with the query.
+func newRows(ctx context.Context, c *Conn, statement string, results *rsqld.Results) (*Rows, error) {
+	r := &Rows{ctx: ctx, conn: c, statement: statement, results: results, isAhead: true}
+	results.NextResult()
+	count := len(results.Columns())
+	r.names, r.types, r.converters = make([]string, count), make([]string, count), make([]func(any) any, count)
+	for i, column := range results.Columns() {
+		if r.names[i] = column.Name; !results.IsInferred(i) {
+			r.types[i] = column.DeclaredType
+		}
+		r.converters[i] = c.dialect.Converter(r.types[i])
+	}
+	return r, r.advance()
+}
+
+// advance moves to the next row.
+func (r *Rows) advance() error {
+	if r.hasRow = r.results.Next(); r.hasRow {
+		return nil
+	}
+	if done := r.results.Done(); done.Wrote && sqltext.Verb(r.statement).Is("insert", "replace", "update", "delete") {
+		r.conn.last = Result{done.LastInsertID, done.RowsAffected}
+	}
+	return r.results.Err()
+}
+
+// drain skips the remaining rows.
+func (r *Rows) drain() error {
+	for r.hasRow {
+		if err := r.advance(); err != nil {
+			return r.conn.convert(r.ctx, err, 0)
+		}
+	}
+	return r.Close()
+}
+
+// Next implements [driver.Rows].
+func (r *Rows) Next(row []driver.Value) error {
+	if r.hasRow && !r.isAhead {
+		if err := r.advance(); err != nil {
+			return r.conn.convert(r.ctx, err, 0)
+		}
+	}
+	if r.isAhead = false; !r.hasRow {
+		return io.EOF
+	}
+	for i, value := range r.results.Row()[:len(row)] {
+		if blob, is := value.([]byte); is {
+			value = bytes.Clone(blob) // the program would keep all rows of the frame
+		}
+		if convert := r.converters[i]; convert != nil {
+			value = convert(value)
+		}
+		row[i] = value
+	}
+	return nil
+}
+
+// Columns implements [driver.Rows].
+func (r *Rows) Columns() []string { return r.names }
+
+// ColumnTypeDatabaseTypeName implements [driver.RowsColumnTypeDatabaseTypeName]. The type is in upper case.
+func (r *Rows) ColumnTypeDatabaseTypeName(column int) string { return r.types[column] }
+
+// ColumnTypeNullable implements [driver.RowsColumnTypeNullable]. Both drivers report that each column may be NULL.
+func (r *Rows) ColumnTypeNullable(int) (nullable, ok bool) { return true, true }
+
+// Stored returns a value of the current row without conversion, or nil if there is no row.
+func (r *Rows) Stored(column int) any {
+	if !r.hasRow {
+		return nil
+	}
+	return r.results.Row()[column]
+}
+
+// Close implements [driver.Rows].
+func (r *Rows) Close() error {
+	if r.hasRow = false; r.results == nil {
+		return nil
+	}
+	return r.results.Close()
+}

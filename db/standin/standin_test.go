@@ -1,0 +1,149 @@
+package standin
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	rsqld "github.com/rsqld/rsqld/db/driver"
+)
+
+// These tests need no node, so that programs download no SQLite for them. testcluster/internal/standins has the others.
+
+// resolve returns the data source name of rsqld for one of another driver.
+func resolve(t *testing.T, text string) (string, error) {
+	name, err := ParseName(text)
+	if err != nil {
+		return "", err
+	}
+	return dsnOf(t.Context(), name.file)
+}
+
+func TestFiles(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	t.Setenv(FilesVariable, "a.db=rsqld://h1,h2/a?spread=true; x/a.db=rsqld://h/x\n"+
+		filepath.Join(dir, "my file=1.db")+"=rsqld://h/m;twice.db=rsqld://h/1;twice.db=rsqld://h/2;")
+	for _, test := range []struct{ name, want string }{
+		{"var/a.db", "rsqld://h1,h2/a?spread=true"},
+		{"file:./var/a.db?_fk=1&mode=rwc", "rsqld://h1,h2/a?spread=true"},
+		{"x/a.db", "rsqld://h/x"},
+		{"file:my%20file=1.db#part", "rsqld://h/m"},
+		{"file:rsqld://h/d?_fk=1&level=strong&cache=shared", "rsqld://h/d?level=strong"},
+		{"other/a.db", "matches both"},
+		{"twice.db", "several entries"},
+		{"b.db", "RSQLD_FILES='b.db=rsqld://"},
+		{"file::memory:?cache=shared", "no database in memory"},
+		{"file:a.db?vfs=mine", "the key vfs is not supported"},
+		{"file:a.db?mode=write", "use ro, rw, rwc"},
+	} {
+		got, err := resolve(t, test.name)
+		if err == nil && got != test.want || err != nil && !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%s is %q (%v), want %q", test.name, got, err, test.want)
+		}
+	}
+}
+
+func TestCommand(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("the command is a shell script")
+	}
+	script := filepath.Join(t.TempDir(), "files")
+	text := "#!/bin/sh\ncase $1 in /a*) echo rsqld://h$1;; /b) echo b;; *) echo no such tenant >&2; exit 1;; esac\n"
+	if err := os.WriteFile(script, []byte(text), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv(FilesVariable, "/a1=rsqld://h/first")
+	t.Setenv(commandVariable, script)
+	for name, want := range map[string]string{
+		"/a1": "rsqld://h/first", "/a2": "rsqld://h/a2", "/b": "does not begin with rsqld://", "/c": "no such tenant",
+	} {
+		if got, err := resolve(t, name); got != want && (err == nil || !strings.Contains(err.Error(), want)) {
+			t.Errorf("%s is %q (%v), want %q", name, got, err, want)
+		}
+	}
+}
+
+func TestDefaults(t *testing.T) {
+	c, err := configOf("rsqld://h")
+	if err != nil || c.Level != rsqld.LevelLinearizable || c.TxLock != rsqld.TxLockExclusive || *c.ForeignKeys || !c.RepeatTransactions {
+		t.Errorf("the defaults are %+v (%v)", c, err)
+	}
+	if c, err := configOf("rsqld://h?repeat_transactions=false&level=session"); err != nil || c.RepeatTransactions || c.Level != "session" {
+		t.Errorf("the keys give %+v (%v)", c, err)
+	}
+	if _, err := configOf("rsqld://h?time_format=plain"); err == nil {
+		t.Error("a key without an effect is accepted")
+	}
+}
+
+// None of these mistakes reaches the network.
+func TestErrorsHaveNoToken(t *testing.T) {
+	const secret = "abcdefghijklmnopqrstuvwxyz234567"
+	const token = "rsqld_app_" + secret + "_" + secret
+	for _, test := range []struct{ files, name string }{
+		{"a.db=" + token + "@h", "a.db"},
+		{"rsqld://" + token + "@h", "a.db"},
+		{"a.db=rsqld://" + token + "@h,b.db=rsqld://" + token + "@h", "a.db"},
+		{"a.db=rsqld://" + token, "a.db"},
+		{"a.db=rsqld://" + token + ":h", "a.db"},
+		{"a.db=rsqld://h/" + token, "a.db"},
+		{"a.db=rsqld://h?level=" + token, "a.db"},
+		{"a.db=rsqld://h?cred=" + token, "a.db"},
+		{"", filepath.Join("data", "rsqld://"+token+"@h")},
+		{"", filepath.Join("data", "rsqld://"+secret+"@h")},
+		{"", "rsqld://" + token + "@h?_txlock=" + token},
+		{"", "rsqld://" + token + "@h?unknown=1"},
+		{"", "rsqld:/" + token + "@h"},
+		{"", token + "@h"},
+	} {
+		t.Setenv(FilesVariable, test.files)
+		name, err := ParseName(test.name)
+		if err == nil {
+			_, err = Open(t.Context(), name, nil, nil)
+		}
+		if err == nil || strings.Contains(err.Error(), secret[:12]) || errors.Is(err, rsqld.ErrUnreachable) {
+			t.Errorf("%q with %q: %v", test.name, test.files, err)
+		}
+	}
+}
+
+func TestCallbacks(t *testing.T) {
+	all := callbacks{{"function", "fold"}: true, {"function", "regexp"}: true, {"collation", "natural"}: true}
+	for statement, isRefused := range map[string]bool{
+		`SELECT FOLD (a)`: true, `SELECT "fold"(a)`: true, `SELECT a NOT REGEXP b`: true, `SELECT a COLLATE 'natural'`: true,
+		`SELECT 1 FROM a JOIN b ON fold(a.x)`: true, `CREATE INDEX i ON t(fold(a))`: true,
+		`SELECT fold, 'fold(a)' FROM a NATURAL JOIN b -- fold(a)`: false, `INSERT INTO fold(a) VALUES (1)`: false,
+		`CREATE INDEX i ON fold(a)`: false, `SELECT a LIKE b COLLATE fold`: false,
+	} {
+		if err := all.check(statement); errors.Is(err, errors.ErrUnsupported) != isRefused {
+			t.Errorf("%s: %v", statement, err)
+		}
+	}
+}
+
+func FuzzTexts(f *testing.F) {
+	for _, seed := range []string{"a.db=rsqld://h/a;b", "file://localhost/a%20b?mode=ro&_fk=1", "PRAGMA main.busy_timeout(+5)", "pragma '", `fold("`} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		all, _ := parseFiles(text) // an error is a valid result
+		for _, m := range all {
+			if m.file == "" || !strings.HasPrefix(m.dsn, scheme) {
+				t.Errorf("the entry %+v is incomplete", m)
+			}
+		}
+		if name, err := ParseName(text); err == nil && name.file == "" {
+			t.Error("a name has no file")
+		}
+		if name, _ := parsePragma(text); name != "" && !strings.Contains(strings.ToLower(text), "pragma") {
+			t.Errorf("it is the pragma %s", name)
+		}
+		if err := (callbacks{{"function", "fold"}: true}).check(text); err != nil && !strings.Contains(strings.ToLower(text), "fold") {
+			t.Error(err)
+		}
+	})
+}

@@ -1,0 +1,23 @@
+module calls
+
+go 1.26.0
+
+require (
+	github.com/mattn/go-sqlite3 v1.14.55
+	modernc.org/sqlite v1.61.1
+)
+
+require (
+	github.com/planetscale/vtprotobuf v0.6.0 // indirect
+	github.com/rsqld/rsqld v0.3.0 // indirect
+	golang.org/x/sys v0.49.0 // indirect
+	golang.org/x/text v0.42.0 // indirect
+	google.golang.org/protobuf v1.36.12 // indirect
+)
+
+// These let the program be checked without cgo. The tests build a copy without them.
+replace (
+	github.com/mattn/go-sqlite3 => ../../../../db/standin/mattn
+	github.com/rsqld/rsqld => ../../../..
+	modernc.org/sqlite => ../../../../db/standin/modernc
+)

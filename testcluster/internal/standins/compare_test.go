@@ -1,0 +1,128 @@
+//go:build verify
+
+package standins
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/rsqld/rsqld/testcluster"
+)
+
+var rates = flag.Bool("rates", false, "also compare the rates of the stand-ins with that of the driver rsqld")
+
+// difference is a scenario whose result differs from that of the real driver.
+type difference struct {
+	// scenario may begin with one of the drivers. shows is a part of the result of the stand-in.
+	scenario, shows string
+	// row is a part of the row of docs/move.md that describes it.
+	row string
+}
+
+var differences = []difference{
+	{"the name :memory:", "no database in memory", "`:memory:`"},
+	{"the name ", "no database in memory", "an empty name"},
+	{"the keys mode=memory", "no database in memory", "`mode=memory`"},
+	{"the name unmapped.db", "RSQLD_FILES='unmapped.db=rsqld://TOKEN@HOST", "a file without a database"},
+	{"a function", "function double is not supported", "a function or a collation"},
+	{"a function replaces that of SQLite", "function abs is not supported", "a function or a collation"},
+	{"a collation replaces that of SQLite", "collation nocase is not supported", "a function or a collation"},
+	{"a commit hook", "a commit hook is not supported", "hooks for commits"},
+	{"a copy", "rsqld backup", "`Serialize`"},
+	{"mattn: the keys _cslike=1", "is not supported", "`_case_sensitive_like`"},
+	{"mattn: the keys _defer_fk=1", "is not supported", "`_defer_foreign_keys`"},
+	{"mattn: the keys _rt=1", "sql.recursive_triggers", "`_recursive_triggers`"},
+	{"mattn: the keys _secure_delete=1", "is not supported", "`_secure_delete`"},
+	{"modernc: the keys _dqs=0", "is not supported", "`_dqs=0`"},
+	{"modernc: the keys _pragma=case_sensitive_like(1)", "is not supported", "a `_pragma` that"},
+	{"a refused statement", "attach is not supported", "`ATTACH`"},
+	{"the keys _txlock=never", "use deferred", "a wrong value of a key"},
+	{"a locked database", "database is locked", "names the holder"},
+	{"a transaction after one that has read", "database is locked", "a transaction that has only read"},
+	{"a write in a read-only transaction", "readonly database", "`ReadOnly`"},
+	{"a wrong statement is prepared in a transaction", "prepared true", "`Prepare` within a transaction"},
+	{"an error after rows", "integer overflow", "rows before an error"},
+	{"mattn: a comment after a query", "int64 1", "several statements"},
+	{"modernc: a write after a query", "", "several statements"},
+	{"mattn: RETURNING without rows", "changed 2", "`RETURNING`"},
+	{"mattn: a type in lower case", "DATETIME", "`DatabaseTypeName`"},
+	{"the journal mode", "wal", "`PRAGMA journal_mode`"},
+	{"modernc: the description of a code", "SQLITE_BUSY", "`ErrorCodeString`"},
+}
+
+// startCluster returns the data source name of a database, with %s for its name. Both defaults that programs for SQLite do not
+// expect are in effect: foreign keys, and concurrent transactions.
+func startCluster(t *testing.T, databases ...string) string {
+	c, err := testcluster.Start(t.Context(), testcluster.Config{Nodes: 3, Dir: t.TempDir(), Seed: 1})
+	check(t, err)
+	t.Cleanup(func() { check(t, c.Close()) })
+	for _, name := range databases {
+		check(t, c.Node(1).CreateDatabase(t.Context(), name))
+	}
+	admin, err := c.Node(1).Connector().Open(t.Context())
+	check(t, err)
+	results, err := admin.Control(t.Context(), "set", "sql.transactions=concurrent")
+	check(t, err)
+	check(t, results.Close())
+	check(t, admin.Close())
+	return "rsqld://" + c.Address(2) + "/%s?cred=" + c.Credential()
+}
+
+// results runs the program calls in an empty directory.
+func results(t *testing.T, program string, environment ...string) (all map[string]string, files []os.DirEntry) {
+	dir := t.TempDir()
+	check(t, json.Unmarshal([]byte(run(t, dir, environment, program)), &all))
+	files, err := os.ReadDir(dir)
+	check(t, err)
+	return all, files
+}
+
+// TestSameAsTheDrivers proves that a program sees the same values, types and errors with the stand-ins as with the real drivers,
+// except for the differences in the manual.
+func TestSameAsTheDrivers(t *testing.T) {
+	want, _ := results(t, buildReal(t))
+	program, dsn := buildReplaced(t), startCluster(t, "mattn", "modernc")
+	got, files := results(t, program, "RSQLD_FILES=mattn.db="+fmt.Sprintf(dsn, "mattn")+"; ./modernc.db="+fmt.Sprintf(dsn, "modernc"))
+	if len(files) > 0 || len(got) != len(want) {
+		t.Errorf("the program has created the files %v and run %d scenarios, want none and %d", files, len(got), len(want))
+	}
+	page, err := os.ReadFile(filepath.Join(root, "docs", "move.md"))
+	check(t, err)
+	for _, name := range slices.Sorted(maps.Keys(want)) {
+		i := slices.IndexFunc(differences, func(d difference) bool { return d.scenario == name || strings.HasSuffix(name, ": "+d.scenario) })
+		switch {
+		case i < 0 && got[name] != want[name]:
+			t.Errorf("%s differs:\n%s", name, firstDifference(got[name], want[name]))
+		case i < 0:
+		case got[name] == want[name] || !strings.Contains(got[name], differences[i].shows):
+			t.Errorf("%s has the result\n%s\nwant %q, and another one than\n%s", name, got[name], differences[i].shows, want[name])
+		case !strings.Contains(string(page), differences[i].row):
+			t.Errorf("%s: the manual has no row with %q", name, differences[i].row)
+		}
+	}
+	for _, d := range differences {
+		if _, exists := want[d.scenario]; !exists && want["mattn: "+d.scenario] == "" {
+			t.Errorf("there is no scenario %q", d.scenario)
+		}
+	}
+	if *rates {
+		fmt.Print(run(t, t.TempDir(), nil, program, "rates", fmt.Sprintf(dsn, "mattn")+"&level=linearizable&target=leader"))
+	}
+}
+
+// firstDifference returns the first line that differs, after the line before it.
+func firstDifference(got, want string) string {
+	a, b := strings.Split("\n"+got+"(end)", "\n"), strings.Split("\n"+want+"(end)", "\n")
+	i := 0
+	for a[i] == b[i] {
+		i++
+	}
+	return fmt.Sprintf("after %s\ngot  %s\nwant %s", a[i-1], a[i], b[i])
+}
