@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -40,6 +41,17 @@ type journalEntry struct {
 	answer  [sha256.Size]byte
 }
 
+// beginRecorded begins a transaction of the program, with a journal if it may be repeated.
+func beginRecorded(ctx context.Context, c *Conn, o TxOptions) error {
+	values := c.values
+	err := c.begin(ctx, o)
+	if err == nil && c.connector.config.RepeatTransactions {
+		o.Level = cmp.Or(o.Level, c.level)
+		c.journal = &journal{conn: c, options: o, values: values}
+	}
+	return err
+}
+
 // execute executes a request in the transaction, and records it.
 func (j *journal) execute(ctx context.Context, request packedRequest) (results *Results, err error) {
 	whole := false
@@ -62,7 +74,7 @@ func (j *journal) execute(ctx context.Context, request packedRequest) (results *
 
 // receive executes a request and receives its answer. whole is false if a part of it is still in the stream.
 func (j *journal) receive(ctx context.Context, request packedRequest) (results *Results, whole bool, err error) {
-	results, err = j.conn.executePacked(ctx, request)
+	results, err = request.execute(ctx, j.conn)
 	if err != nil {
 		return nil, true, err
 	}

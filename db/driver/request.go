@@ -80,7 +80,7 @@ func (c *Conn) execute(ctx context.Context, r Request) (*Results, error) {
 	if c.journal != nil {
 		return c.journal.execute(ctx, packed)
 	}
-	return c.executePacked(ctx, packed)
+	return packed.execute(ctx, c)
 }
 
 // packedRequest is a Request with its defaults, which refers to no memory of the caller.
@@ -93,7 +93,8 @@ type packedRequest struct {
 	single, reads, acknowledged, atomic, readOnly, heavy bool
 }
 
-func (c *Conn) executePacked(ctx context.Context, r packedRequest) (*Results, error) {
+// execute executes the request without recording it.
+func (r packedRequest) execute(ctx context.Context, c *Conn) (*Results, error) {
 	within, begin, err := c.useTransaction(ctx)
 	if err != nil {
 		return nil, err

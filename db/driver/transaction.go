@@ -140,18 +140,7 @@ func (o TxOptions) withLock(lock TxLock) TxOptions {
 // transaction have no write numbers, and fail with RetryTransaction if their node is lost, unless Config.RepeatTransactions
 // can repeat them.
 func (c *Conn) BeginTransaction(ctx context.Context, o TxOptions) error {
-	return c.beginRecorded(ctx, o.withLock(c.connector.config.TxLock))
-}
-
-// beginRecorded is begin for a transaction of the program, which has a journal if it may be repeated.
-func (c *Conn) beginRecorded(ctx context.Context, o TxOptions) error {
-	values := c.values
-	err := c.begin(ctx, o)
-	if err == nil && c.connector.config.RepeatTransactions {
-		o.Level = cmp.Or(o.Level, c.level)
-		c.journal = &journal{conn: c, options: o, values: values}
-	}
-	return err
+	return beginRecorded(ctx, c, o.withLock(c.connector.config.TxLock))
 }
 
 // begin begins a transaction, regardless of Config.TxLock.
@@ -264,7 +253,7 @@ func (c *Conn) Commit(ctx context.Context) error {
 	c.tx = txStatus{}
 	if err == nil {
 		if !begun.readOnly {
-			c.markStored()
+			c.storedAt = time.Now()
 		}
 		return nil
 	}
