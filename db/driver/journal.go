@@ -66,7 +66,7 @@ func (j *journal) execute(ctx context.Context, request packedRequest) (results *
 		j.bytes += s.SizeVT()
 	}
 	j.entries = append(j.entries, journalEntry{request, hashAnswer(results, err)})
-	if !whole || j.bytes > maxJournalBytes {
+	if !whole || j.bytes > maxJournalBytes || isAccident(err) || results != nil && isAccident(results.failure) {
 		j.conn.journal = nil
 	}
 	return results, err
@@ -138,6 +138,13 @@ func (j *journal) repeat(ctx context.Context) error {
 func isLoss(err error) bool {
 	failed, is := errors.AsType[*Error](err)
 	return is && failed.Retry != RetryNever && (failed.Class == ClassNoQuorum || failed.Class == ClassShuttingDown)
+}
+
+// isAccident reports whether the error of a request depends on the moment, as that of a deadline does. Its repetition would have
+// another answer, and might run for long.
+func isAccident(err error) bool {
+	failed, is := errors.AsType[*Error](err)
+	return is && (failed.Class == ClassCancelled || failed.Class == ClassBusy)
 }
 
 // hashAnswer returns a hash of all that a program can see of a request, except log indexes. The results must be unread.

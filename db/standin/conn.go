@@ -142,6 +142,9 @@ func (c *Conn) execute(ctx context.Context, statement string, values []any) (*Ro
 			values[i] = c.dialect.Stored(t)
 		}
 	}
+	if err := c.pragmas.deferKeys(ctx, c.session); err != nil {
+		return nil, err
+	}
 	statement = c.pragmas.intercept(c.session, statement)
 	results, err := c.session.Execute(ctx, rsqld.Request{SQL: statement, Args: values, ReadOnly: c.isReadOnly()})
 	if err != nil {

@@ -1,6 +1,7 @@
 package standin
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -15,6 +16,8 @@ type pragmas struct {
 	// busyMs is the value of busy_timeout. 0 selects that of the data source name.
 	busyMs    int
 	queryOnly bool
+	// defersKeys is set if defer_foreign_keys was turned on for a transaction that has not executed a statement yet.
+	defersKeys bool
 }
 
 // intercept executes the pragmas busy_timeout and query_only, and returns a statement that has their result. It returns any
@@ -31,11 +34,33 @@ func (p *pragmas) intercept(session *rsqld.Conn, statement string) string {
 	case name == "query_only" && value == "":
 		return fmt.Sprintf("SELECT %t AS query_only", p.queryOnly)
 	case name == "query_only":
-		number, _ := strconv.Atoi(value)
-		p.queryOnly = number > 0 || slices.Contains(onTexts, value)
+		p.queryOnly = isOn(value)
 		return "PRAGMA query_only=off" // the value of the node, which returns no rows
+	case session.Transaction() != rsqld.TxNone:
+	case name == "defer_foreign_keys" && value != "":
+		p.defersKeys = isOn(value)
+	case name == "" && !sqltext.ParseControl(statement).Begins():
+		p.defersKeys = false // the statement is the next transaction
 	}
 	return statement
+}
+
+// deferKeys applies a defer_foreign_keys from before the open transaction.
+func (p *pragmas) deferKeys(ctx context.Context, session *rsqld.Conn) error {
+	if !p.defersKeys || session.Transaction() == rsqld.TxNone {
+		return nil
+	}
+	p.defersKeys = false
+	results, err := session.Execute(ctx, rsqld.Request{SQL: "PRAGMA defer_foreign_keys=on"})
+	if err != nil {
+		return err
+	}
+	return results.Close()
+}
+
+func isOn(value string) bool {
+	number, _ := strconv.Atoi(value)
+	return number > 0 || slices.Contains(onTexts, value)
 }
 
 // parsePragma returns the name and the value of a PRAGMA in lower case. Both are empty for another statement.

@@ -23,12 +23,14 @@ func (c *Conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx
 	if err := c.session.BeginTransaction(ctx, o); err != nil {
 		return nil, c.convert(ctx, err, 0)
 	}
+	c.pragmas.defersKeys = c.pragmas.defersKeys && !o.ReadOnly
 	return &Tx{c}, nil
 }
 
 // Commit implements [driver.Tx]. The transaction has ended in any case.
 func (t *Tx) Commit() error {
 	ctx, c := context.Background(), t.conn
+	c.pragmas.defersKeys = false
 	err := c.session.Commit(ctx)
 	if !c.AutoCommit() { // a deferred foreign key is violated
 		if unconfirmed := c.session.Rollback(ctx); unconfirmed != nil {
@@ -41,5 +43,6 @@ func (t *Tx) Commit() error {
 // Rollback implements [driver.Tx].
 func (t *Tx) Rollback() error {
 	ctx := context.Background()
+	t.conn.pragmas.defersKeys = false
 	return t.conn.convert(ctx, t.conn.session.Rollback(ctx), 0)
 }

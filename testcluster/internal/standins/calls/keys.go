@@ -44,6 +44,13 @@ func keys() (all []scenario) {
 			p.use(drivers[p.driver], name)
 			p.exec("UPDATE t SET n = n + 1")
 		}
+	}}, scenario{name: "keys that are deferred before BEGIN", keys: "?_pragma=foreign_keys(1)&_fk=1", run: func(p *program) {
+		p.exec("CREATE TABLE late(id REFERENCES t)")
+		for _, between := range []string{"PRAGMA foreign_keys", "DELETE FROM late"} {
+			p.exec("PRAGMA defer_foreign_keys=on")
+			p.exec(between)
+			p.transact(nil, commit, func() { p.exec("INSERT INTO late VALUES (77)") })
+		}
 	}}, scenario{name: "the pragma busy_timeout", run: func(p *program) {
 		p.query("PRAGMA busy_timeout = 1500")
 		p.query("PRAGMA busy_timeout")
