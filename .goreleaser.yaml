@@ -20,6 +20,7 @@ archives:
       - {goos: windows, formats: [zip]}
     files: [LICENSE, README.md, CHANGELOG.md, CONTRIBUTING.md, SECURITY.md, docs/*.md, docs/images/*,
       docs/examples/client/main.go, docs/examples/embedded/main.go, docs/examples/notes/notes.go, docs/examples/pocketbase/*,
+      docs/examples/kine/*,
       deploy/*.yaml, deploy/monitoring/*, transport/wire/*.proto, db/engine/DESIGN.md, raft/wal/DESIGN.md, snapshot/DESIGN.md]
 
 # deploy/packages/nfpm.yaml describes the same package for `make package`.
@@ -48,6 +49,7 @@ nfpms:
       - {src: "docs/examples/client/main.go", dst: /usr/share/doc/rsqld/docs/examples/client/main.go, file_info: {mode: 0644}}
       - {src: "docs/examples/embedded/main.go", dst: /usr/share/doc/rsqld/docs/examples/embedded/main.go, file_info: {mode: 0644}}
       - {src: "docs/examples/notes/notes.go", dst: /usr/share/doc/rsqld/docs/examples/notes/notes.go, file_info: {mode: 0644}}
+      - {src: "docs/examples/kine/*", dst: /usr/share/doc/rsqld/docs/examples/kine/, file_info: {mode: 0644}}
       - {src: "docs/examples/pocketbase/*", dst: /usr/share/doc/rsqld/docs/examples/pocketbase/, file_info: {mode: 0644}}
       - {src: "deploy/*.yaml", dst: /usr/share/doc/rsqld/deploy/, file_info: {mode: 0644}}
       - {src: "deploy/monitoring/*", dst: /usr/share/doc/rsqld/deploy/monitoring/, file_info: {mode: 0644}}

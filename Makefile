@@ -181,8 +181,11 @@ upgrade: ## Upgrade three nodes under load, forward and back, while random ones 
 archive: ## Restore 20 random moments of a cluster whose leaders and object store fail for TIME (10m), encrypted with KEY=1 (a module of its own: builds versitygw)
 	@cd testcluster/s3 && $(GO) vet . && $(GO) test -count=1 -timeout 0 -v . -lasting $(or $(TIME),10m) $(if $(filter-out 0 no off false,$(KEY)),-key) | $(call show,^ *(archive: |--- |FAIL|ok|panic|[a-z_]*_test.go))
 
-suites: ## Run the tests of well-known tools against a cluster whose leader moves (downloads them)
+suites: kine ## Run the tests of well-known tools against a cluster whose leader moves, and make kine (downloads them)
 	@$(GO) run ./testcluster/suites
+
+kine: build ## Run two kine servers on three nodes whose leader is killed ten times (downloads kine)
+	@cd docs/examples/kine && RSQLD=$(CURDIR)/$(BINARY) $(GO) test -vet=off -count=1 -v . | $(call show,^ *(---|FAIL|panic)|_test.go)
 
 clients: ## Run clients of libSQL and rqlite, and the examples of their pages in docs (downloads them; needs Node.js, Python, PHP and curl)
 	@cd testcluster/clients/node && npm ci --silent && npx tsc
@@ -253,7 +256,8 @@ release: ## Build programs, packages, the container image and an SBOM in bin/rel
 PACKAGE := bin/package
 # MANUAL is the manual with all files to which it links.
 MANUAL := LICENSE *.md docs/*.md docs/images/* docs/examples/client/main.go docs/examples/embedded/main.go docs/examples/notes/notes.go \
-	docs/examples/pocketbase/* deploy/*.yaml deploy/monitoring/* transport/wire/*.proto db/engine/DESIGN.md raft/wal/DESIGN.md snapshot/DESIGN.md
+	docs/examples/kine/* docs/examples/pocketbase/* \
+	deploy/*.yaml deploy/monitoring/* transport/wire/*.proto db/engine/DESIGN.md raft/wal/DESIGN.md snapshot/DESIGN.md
 package: SYSTEM = $(shell $(GO) env GOOS)
 package: ARCH = $(shell $(GO) env GOARCH)
 package: ## Build an archive for this platform in bin/package, and on Linux a Debian package

@@ -25,6 +25,7 @@ contents:
   - {src: "docs/examples/client/main.go", dst: /usr/share/doc/rsqld/docs/examples/client/main.go, file_info: {mode: 0644}}
   - {src: "docs/examples/embedded/main.go", dst: /usr/share/doc/rsqld/docs/examples/embedded/main.go, file_info: {mode: 0644}}
   - {src: "docs/examples/notes/notes.go", dst: /usr/share/doc/rsqld/docs/examples/notes/notes.go, file_info: {mode: 0644}}
+  - {src: "docs/examples/kine/*", dst: /usr/share/doc/rsqld/docs/examples/kine/, file_info: {mode: 0644}}
   - {src: "docs/examples/pocketbase/*", dst: /usr/share/doc/rsqld/docs/examples/pocketbase/, file_info: {mode: 0644}}
   - {src: "deploy/*.yaml", dst: /usr/share/doc/rsqld/deploy/, file_info: {mode: 0644}}
   - {src: "deploy/monitoring/*", dst: /usr/share/doc/rsqld/deploy/monitoring/, file_info: {mode: 0644}}

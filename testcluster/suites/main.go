@@ -70,6 +70,7 @@ var suites = []suite{
 	{name: "goosetests", args: []string{"-parallel=1", "-run=^(TestProvider|TestEmbed|TestGlobals|TestMigrat)",
 		"-skip=^TestProviderRun$/^apply$/^no_versioning$|^TestProviderRun$/^tx_partial_errors$", "github.com/pressly/goose/v3"}, files: 2},
 	{name: "pocketbase", args: []string{"-parallel=1", "github.com/pocketbase/pocketbase/core"}, files: 4, still: true},
+	{name: "openfga", args: []string{"."}},
 }
 
 func run(ctx context.Context, names []string) error {
