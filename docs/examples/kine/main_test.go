@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -48,11 +49,14 @@ func startKine(t *testing.T, dsn string) *kine {
 	return k
 }
 
-// supervise restarts a server that has ended because a compaction could not commit, as kine does by design.
+// failedCompaction matches the message with which kine ends by design if it cannot finish the transaction of a compaction.
+var failedCompaction = regexp.MustCompile(`level=fatal msg="Transaction (commit|rollback) failed`)
+
+// supervise restarts a server after a failed compaction. Any other end fails the test.
 func (k *kine) supervise() {
 	select {
 	case <-k.ended:
-		if last := k.tail(5); !strings.Contains(last, "Transaction commit failed") {
+		if last := k.tail(5); !failedCompaction.MatchString(last) {
 			k.t.Fatalf("kine has ended:\n%s", last)
 		}
 		k.restarts++
