@@ -173,7 +173,7 @@ func (n *Node) assembleService() {
 		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Databases: n.databases,
 		Disk: n.disk, Endpoint: n.endpoint, Journal: n.journal, Keyring: n.keyring, Life: n.life, Measured: n.measured,
 		Progress: n.progress, Replica: n.replica, Self: n.self, Sessions: n.sessions, Space: n.space, Tracer: n.tracer,
-		Verifier: n.verifier, Version: Version, Volume: n.volume, WAL: n.wal,
+		Stores: n.stores, Uploader: n.archive.Load, Verifier: n.verifier, Version: Version, Volume: n.volume, WAL: n.wal,
 	})
 	n.admin = admin.New(admin.Config{
 		Access: n.access, Address: n.address, Clock: n.clock, Cluster: n.cluster, Databases: n.databases, Disk: n.disk,

@@ -118,6 +118,7 @@ func (a *API) routes() {
 		a.mux.Handle("/console/", a.options.Console)
 	}
 	a.mux.Handle("GET /debug/pprof/", a.forCluster(identity.RoleAdmin, profiles(), bodies{}))
+	a.userRoutes()
 	a.libsqlRoutes()
 	a.rqliteRoutes()
 }

@@ -63,7 +63,9 @@ var boundRoutes = map[string]boundRoute{
 	"/metrics": {request: "GET /metrics"}, "/v1/watch": {request: "GET /v1/watch"}, "/v1/path": {request: "GET /v1/path?index=9"},
 	"/debug/pprof/": {request: "GET /debug/pprof/goroutine"}, "/debug/pprof/cmdline": {request: "GET /debug/pprof/cmdline"},
 	"/debug/pprof/profile": {request: "GET /debug/pprof/profile?seconds=1"}, "/debug/pprof/symbol": {request: "GET /debug/pprof/symbol"},
-	"/debug/pprof/trace":           {request: "GET /debug/pprof/trace"},
+	"/debug/pprof/trace": {request: "GET /debug/pprof/trace"},
+	"/v1/users":          {request: "GET /v1/users"}, "/v1/users/{name}": {request: "POST /v1/users/NAME"},
+	"/v1/users/{name}/tokens":      {request: "POST /v1/users/NAME/tokens"},
 	"/v1/namespaces/{name}/create": {request: "POST /v1/namespaces/NAME/create"}, "/v1/namespaces/{name}": {request: "DELETE /v1/namespaces/NAME"},
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/shell/internal/lifetime"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
@@ -41,7 +42,7 @@ func archiveCommand() command {
 		define: func(flags *pflag.FlagSet) action {
 			t := target{leader: true}
 			var o restoreOptions
-			flags.StringVar(&o.time, "time", "", "restore the state at `TIME`, such as 2026-12-17T14:02:00Z (default: the newest)")
+			flags.StringVar(&o.time, "time", "", "restore the state at `TIME`, such as 2026-12-17T14:02:00Z, or 5m for five minutes ago (default: the newest)")
 			flags.Uint64Var(&o.index, "index", 0, "restore the state after the log entry with this `INDEX`")
 			flags.StringVar(&o.epoch, "epoch", "", "use the history of this `EPOCH`, as archive list shows it (default: the one that contains the moment)")
 			flags.Uint64Var(&o.from, "accept-gaps-before", 0, "verify accepts known gaps before the entry with this `INDEX`")
@@ -183,6 +184,10 @@ func (o *restoreOptions) target() (t archive.Target, err error) {
 	case o.time == "":
 		return archive.Target{Index: raft.Index(o.index)}, nil
 	}
+	if ago, err := lifetime.Parse(o.time); err == nil && ago != "never" {
+		d, err := time.ParseDuration(ago)
+		return archive.Target{Time: time.Now().Add(-d).UTC()}, err
+	}
 	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999", "2006-01-02 15:04"} {
 		if t.Time, err = time.ParseInLocation(layout, o.time, time.UTC); err != nil {
 			continue
@@ -192,7 +197,7 @@ func (o *restoreOptions) target() (t archive.Target, err error) {
 		}
 		return t, nil
 	}
-	return t, usageError("--time %q is not a time such as 2026-12-17T14:02:00Z or \"2026-12-17 14:02\" (UTC)", o.time)
+	return t, usageError("--time %q is not a time such as 2026-12-17T14:02:00Z or \"2026-12-17 14:02\" (UTC), or a time ago such as 5m, 2h or 3d", o.time)
 }
 
 // listArchive prints what can be restored, when databases were created and dropped, and the gaps as warnings.

@@ -26,6 +26,11 @@ const archivedCopy = "the archived copy"
 // restoreArchive restores a moment to a file, to a new cluster or to a running one.
 func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err error) {
 	o := j.options
+	if o.output == "" && o.data == "" {
+		if j.cluster, err = e.resolve(j.cluster); err != nil {
+			return err
+		}
+	}
 	named, err := j.cluster.selected()
 	if err != nil {
 		return err
@@ -92,8 +97,8 @@ func (e *Environment) checkDestination(j *archiveJob) error {
 		}
 	}
 	if o.output == "" && o.data == "" && !o.yes && !(e.StdinTerminal && e.StderrTerminal) {
-		return usageError("this replaces the whole database %s of the cluster at %s: confirm it with --yes, or use -o FILE or --data DIR",
-			j.cluster.database, j.cluster.address)
+		return usageError("this replaces the whole database %s of %s: confirm it with --yes, or use -o FILE or --data DIR",
+			j.cluster.database, j.cluster.shown())
 	}
 	return nil
 }
@@ -124,7 +129,7 @@ func (e *Environment) confirmOtherDatabase(ctx context.Context, j *archiveJob, d
 	if j.options.yes {
 		return nil
 	}
-	agreed, err := e.confirm(ctx, "restore it into the other database? [y/N] ")
+	agreed, err := e.confirm(ctx, "restore it into the other database of "+j.cluster.shown()+"? [y/N] ")
 	if err == nil && !agreed {
 		return errors.New("nothing was changed")
 	}
@@ -204,7 +209,7 @@ func (e *Environment) foundFrom(ctx context.Context, dir string, f *founding) er
 	}
 	t := target{address: n.Address(), credential: filepath.Join(part, "admin.pem"), leader: true}
 	if err = e.copyDatabases(ctx, t, f); err == nil && limits != nil {
-		err = e.runDot(ctx, t, append([]string{".set"}, limits...)...)
+		_, err = e.ask(ctx, t, "set", limits...)
 	}
 	if err = errors.Join(err, n.Close(ctx)); err == nil {
 		err = errors.Join(os.Rename(part, dir), os.Remove(outer), wal.OS().SyncDir(filepath.Dir(outer)))
@@ -248,7 +253,7 @@ func (e *Environment) copyDatabase(ctx context.Context, cluster target, f *found
 		err = e.runDot(ctx, cluster, ".database", "limit", d.Name, fmt.Sprint(d.MaxBytes))
 	}
 	if pairs := f.former.settingsOf(d); err == nil && pairs != nil {
-		err = e.runDot(ctx, cluster, append([]string{".set"}, pairs...)...)
+		_, err = e.ask(ctx, cluster, "set", pairs...)
 	}
 	return err
 }

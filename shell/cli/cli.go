@@ -58,23 +58,18 @@ func usageError(format string, args ...any) error {
 	return &exit{exitUsage, fmt.Errorf(format, args...)}
 }
 
-func commands() []command {
-	return []command{
-		startCommand(), initCommand(), sqlCommand(), demoCommand(), benchCommand(),
-		clusterCommand("nodes", "", 0, "list the members of the cluster"),
-		clusterCommand("promote", "ID|NAME", 1, "make a learner a voter"),
-		clusterCommand("demote", "ID|NAME", 1, "make a voter a permanent learner"),
-		clusterCommand("replace", "OLD NEW", 2, "remove a voter and promote a learner in its place, in one step"),
-		clusterCommand("remove", "ID|NAME", 1, "remove a member permanently"),
-		clusterCommand("transfer", "[ID|NAME]", 1, "transfer the leadership"),
-		clusterCommand("time", "[now]", 1, "compare the cluster's time with the nodes' clocks; now sets it to the leader's"),
-		clusterCommand("sessions", "", 0, "list the sessions of the cluster, what they execute, and which of them block writers"),
-		clusterCommand("top", "", 0, "list the statements that took the most time since the nodes started"),
-		clusterCommand("cancel", "SESSION", 1, "end the statement or the transaction of a session"),
-		clusterCommand("verify", "", 0, "compare a hash of the databases on all nodes at the same log index"),
-		clusterCommand("set", "NAME=VALUE …", 64, "change settings of the cluster"),
-		databaseCommand(), backupCommand(), restoreCommand(), archiveCommand(), dumpCommand(), tokenCommand(), userCommand(), caCommand(), healthCommand(), inspectCommand(), recoverCommand(), migrateCommand(), upgradeCommand(), versionCommand(), helpCommand(),
+func commands() (all []command) {
+	for _, group := range commandGroups() {
+		all = append(all, group.commands...)
 	}
+	return all
+}
+
+func commandNames() (names []string) {
+	for _, c := range commands() {
+		names = append(names, c.name)
+	}
+	return names
 }
 
 // Main runs the command in e.Args and returns the exit code.
@@ -102,14 +97,12 @@ func Main(e Environment) int {
 }
 
 func findCommand(name string) (command, error) {
-	var names []string
 	for _, c := range commands() {
 		if c.name == name {
 			return c, nil
 		}
-		names = append(names, c.name)
 	}
-	if near := repl.Nearest(name, names); near != "" {
+	if near := repl.Nearest(name, commandNames()); near != "" {
 		return command{}, usageError("unknown command %q; did you mean %s?", name, near)
 	}
 	if strings.ContainsAny(name, "./") {

@@ -33,6 +33,9 @@ func connect(t target) (cluster, error) {
 	if err := t.identify(&config); err != nil {
 		return nil, err
 	}
+	if t.only != "" {
+		config.Addresses, config.NoDiscovery, config.Target = []string{t.only}, true, ""
+	}
 	config.Level = cmp.Or(driver.Level(t.level), config.Level)
 	if t.leader {
 		config.Target = driver.TargetLeader

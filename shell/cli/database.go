@@ -20,7 +20,7 @@ type databaseOptions struct {
 
 func databaseCommand() command {
 	return command{
-		name: "database", args: "list | create NAME | drop NAME | limit NAME SIZE|off", most: 3,
+		name: "database", args: "list | create NAME | drop NAME | limit NAME SIZE|off", most: 3, actions: databaseActions,
 		summary: "list, create or drop databases, or limit the size of one",
 		define: func(flags *pflag.FlagSet) action {
 			var t target

@@ -124,7 +124,7 @@ func testSelect(o operator) {
 	w.expect(o.T, 0, "blog\n", "")
 
 	list, _ := o.must("database list " + dsn + "/missing")
-	mustContain(o.T, list, "name,id,bytes,max_bytes,users\ndefault,0,", "\nblog,", "\nshop,")
+	mustContain(o.T, list, "name,id,bytes,max_bytes,users,reads,writes,seconds\ndefault,0,", "\nblog,", "\nshop,")
 	var rows []struct{ Name string }
 	text, _ := o.must("sql --format json -c .databases")
 	if err := json.Unmarshal([]byte(text), &rows); err != nil || fmt.Sprint(rows) != "[{default} {blog} {shop}]" {
@@ -142,7 +142,7 @@ func testBoundUser(o operator) {
 	dsn := " rsqld://" + strings.TrimSpace(token) + "@" + o.cluster.Address(1)
 	o.prints("sql"+as+readName+" -c .use -c .tables", "shop\nshop\nt\n")
 	o.prints("sql"+as+` -c ".use shop"`+readName, "shop\n")
-	o.prints("health"+as, "ok\n")
+	o.command("health"+as).expect(o.T, 0, "ok\n", "answered by n1")
 	for _, other := range []string{"blog", "default", "missing"} {
 		w := o.command("sql" + dsn + "/" + other + readName)
 		delete(w.variables, "RSQLD_CRED")
@@ -264,8 +264,8 @@ func testRestoreDatabase(o operator) {
 	o.must("backup --database shop " + file)
 	o.fails("restore --yes --database copy "+file, 2, "`rsqld database create copy`")
 	o.withDatabases("copy")
-	mustContain(o.T, o.answering("restore "+file, strings.NewReader("n\n")).output(o.T, 1), "not blog, copy, shop", "replace database default? ")
-	mustContain(o.T, o.answering("restore --database copy "+file, strings.NewReader("y\n")).output(o.T, 0), "database copy of cluster", "replace database copy? ")
+	mustContain(o.T, o.answering("restore "+file, strings.NewReader("n\n")).output(o.T, 1), "not blog, copy, shop", "replace database default of the cluster at ")
+	mustContain(o.T, o.answering("restore --database copy "+file, strings.NewReader("y\n")).output(o.T, 0), "database copy of cluster", "replace database copy of the cluster at ")
 	o.prints("sql"+readName+` -c ".use copy"`+readName, "default\nshop\n")
 }
 
@@ -288,7 +288,7 @@ func testDrop(o operator) {
 	o.fails("database drop --yes olds", 1, `did you mean "old"?`)
 	o.fails("database drop --yes default", 1, "cannot be dropped")
 	mustContain(o.T, o.answering("database drop old", strings.NewReader("")).output(o.T, 1),
-		"database old holds ", " KiB: all of it will be deleted, with its 1 user: olga\ndrop database old? [y/N] ", "nothing was changed")
+		"database old holds ", " KiB: all of it will be deleted, with its 1 user: olga\ndrop database old of the cluster at ", "nothing was changed")
 	o.prints("sql --database old"+readName, "old\n")
 
 	replace := onRead(func() string {

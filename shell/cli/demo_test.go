@@ -81,7 +81,7 @@ func TestDemoScript(t *testing.T) {
 	if got, want := strings.Join(f.done, ", "), "kill 2, restart 2, partition [[1] [2 3]], heal, slow 3 200ms, add false, add true"; got != want {
 		t.Errorf("done is %s, want %s", got, want)
 	}
-	if want := (target{address: "127.0.0.1:5001,127.0.0.1:5002,127.0.0.1:5003", credential: "demo.pem", level: ""}); w.target != want {
+	if want := (target{address: "127.0.0.1:5001,127.0.0.1:5002,127.0.0.1:5003", credential: "demo.pem", isResolved: true}); w.target != want {
 		t.Errorf("it connects to %+v", w.target)
 	}
 	f.gone(t)

@@ -40,6 +40,10 @@ type Environment struct {
 	// that have no flag.
 	Configure func(*db.Config)
 
+	// logins and packageData are directories with credentials. They are empty in tests.
+	logins      logins
+	packageData string
+
 	connect   func(target) (cluster, error)
 	open      func(context.Context, db.Config) (node, error)
 	listen    func(network, address string) (net.Listener, error)
@@ -58,6 +62,7 @@ func OS() Environment {
 	e := Environment{
 		Args: os.Args[1:], Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
 		LookupEnv: os.LookupEnv, Notify: notify, Exit: os.Exit,
+		logins: userLogins(), packageData: packageData,
 		connect: connect, open: openNode, listen: net.Listen, startDemo: startDemo,
 	}
 	_, e.StdinTerminal = terminalWidth(os.Stdin)

@@ -95,8 +95,8 @@ var immediate = []string{"command", "file", "config"}
 // commandLineOnly is the annotation of a flag whose variable has another meaning in other commands.
 const commandLineOnly = "command line only"
 
-// rivals are flags of which the environment sets none if the command line has the other: both identify the user.
-var rivals = map[string]string{"cred": "token", "token": "cred"}
+// rivals contains for a flag those on the command line that keep the environment from setting it: they select the user or the cluster too.
+var rivals = map[string][]string{"cred": {"token", "login"}, "token": {"cred", "login"}, "addr": {"login"}, "login": {"cred", "token"}}
 
 // variableOf returns the environment variable that sets a flag, if there is one.
 func variableOf(flag *pflag.Flag) (name string, has bool) {
@@ -117,7 +117,8 @@ func fillFlags(flags *pflag.FlagSet, lookup func(string) (string, bool), config 
 			return
 		}
 		value, ok := lookup(name)
-		if !ok || failed != nil || given[rivals[flag.Name]] || flag.Name == "token" && isJoinToken(value) {
+		hasRival := slices.ContainsFunc(rivals[flag.Name], func(rival string) bool { return given[rival] })
+		if !ok || failed != nil || hasRival || flag.Name == "token" && isJoinToken(value) {
 			return
 		}
 		values := []string{value}

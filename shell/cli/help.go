@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -11,7 +12,7 @@ import (
 
 func helpCommand() command {
 	return command{
-		name: "help", args: "[COMMAND]", most: 1, summary: "show this list, or the flags of a command",
+		name: "help", args: "[COMMAND [ACTION]]", most: 2, summary: "show this list, or the flags of a command",
 		define: func(*pflag.FlagSet) action {
 			return func(_ context.Context, e *Environment, args []string) error {
 				if len(args) == 0 {
@@ -19,6 +20,9 @@ func helpCommand() command {
 					return nil
 				}
 				c, err := findCommand(args[0])
+				if err == nil && len(args) > 1 && c.actions != nil {
+					err = checkAction(args[1:], usageLine(c), c.actions)
+				}
 				if err == nil {
 					printHelp(e.Stdout, c)
 				}
@@ -44,9 +48,12 @@ func usageLine(c command) string {
 }
 
 func printCommands(w io.Writer) {
-	fmt.Fprint(w, "rsqld is a replicated SQL database in one program.\n\nCommands (without one: start):\n")
-	for _, c := range commands() {
-		fmt.Fprintf(w, "  %-10s %s\n", c.name, c.summary)
+	fmt.Fprintln(w, "rsqld is a replicated SQL database in one program. Without a command, it runs start.")
+	for _, group := range commandGroups() {
+		fmt.Fprintf(w, "\n%s:\n", group.title)
+		for _, c := range group.commands {
+			fmt.Fprintf(w, "  %-10s %s\n", c.name, c.summary)
+		}
 	}
 	fmt.Fprint(w, `
 rsqld help COMMAND shows the flags of a command. Each flag is also an environment variable, for example
@@ -64,13 +71,32 @@ func printHelp(w io.Writer, c command) {
 	if c.actions != nil {
 		fmt.Fprintf(w, "actions: %s\n", strings.Join(c.actions, ", "))
 	}
-	flags, _ := c.flags()
-	if flags.HasFlags() {
-		// All switches are off by default: the hint of pflag that =false turns one off is useless.
-		usages := strings.ReplaceAll(flags.FlagUsagesWrapped(110), "[=true|false]", strings.Repeat(" ", len("[=true|false]")))
-		fmt.Fprintf(w, "\nflags:\n%s", usages)
+	fmt.Fprint(w, "\nexamples:\n")
+	for _, example := range examples[c.name] {
+		fmt.Fprintln(w, "  rsqld", example)
 	}
+	printFlags(w, c)
 	if c.name == "set" {
 		printSettings(w)
+	}
+}
+
+// printFlags prints the flags of a command in their groups.
+func printFlags(w io.Writer, c command) {
+	groups := append([]flagGroup{{title: "flags"}}, flagGroups(c)...)
+	sets := make([]pflag.FlagSet, len(groups))
+	flags, _ := c.flags()
+	flags.VisitAll(func(f *pflag.Flag) {
+		i := slices.IndexFunc(groups, func(g flagGroup) bool {
+			return slices.ContainsFunc(g.prefixes, func(prefix string) bool { return strings.HasPrefix(f.Name, prefix) })
+		})
+		sets[max(i, 0)].AddFlag(f)
+	})
+	for i := range sets {
+		if sets[i].HasAvailableFlags() {
+			// All switches are off by default: the hint of pflag that =false turns one off is useless.
+			usages := strings.ReplaceAll(sets[i].FlagUsagesWrapped(110), "[=true|false]", strings.Repeat(" ", len("[=true|false]")))
+			fmt.Fprintf(w, "\n%s:\n%s", groups[i].title, usages)
+		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/datadriven"
 
@@ -51,4 +53,29 @@ func TestSummaries(t *testing.T) {
 			t.Errorf("%s has summary %q and usage %q", c.name, c.summary, usageLine(c))
 		}
 	}
+}
+
+// TestExamples proves that each command has examples that the program accepts.
+func TestExamples(t *testing.T) {
+	for _, c := range commands() {
+		if len(examples[c.name]) == 0 {
+			t.Errorf("%s has no example", c.name)
+		}
+		for _, example := range examples[c.name] {
+			if err := parseDocumented(shellWord.FindAllString(example, -1)); err != nil {
+				t.Errorf("rsqld %s: %v", example, err)
+			}
+		}
+	}
+}
+
+func TestTimeAgo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for text, ago := range map[string]time.Duration{"5m": 5 * time.Minute, "1h30m": 90 * time.Minute, "2d": 48 * time.Hour, "-5m": 0, "never": 0, "5": 0} {
+			got, err := (&restoreOptions{time: text}).target()
+			if (err != nil) != (ago == 0) || err == nil && time.Since(got.Time) != ago {
+				t.Errorf("--time %s selects %v, %v", text, got.Time, err)
+			}
+		}
+	})
 }

@@ -76,9 +76,10 @@ func (e *Environment) health(ctx context.Context, t target, ready bool) (err err
 		}
 	})
 	if err != nil {
-		return err
+		return fmt.Errorf("%w (answered by %s at %s)", err, client.NodeName(), client.Address())
 	}
 	fmt.Fprintln(e.Stdout, "ok")
+	fmt.Fprintln(e.Stderr, repl.Visible(fmt.Sprintf("answered by %s at %s", client.NodeName(), client.Address())))
 	for _, warning := range warnings {
 		fmt.Fprintln(e.Stderr, "warning:", warning)
 	}

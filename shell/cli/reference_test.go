@@ -39,12 +39,13 @@ const otherVariables = `
 | ´RSQLD_FILES´, ´RSQLD_FILES_COMMAND´ | the databases of a [program that was written for SQLite](move.md#files) |
 | ´GOMAXPROCS´, ´GOGC´, ´GOMEMLIMIT´ | [Go's runtime](performance.md#gos-runtime) |
 | ´VISUAL´, ´EDITOR´, ´PAGER´, ´NO_COLOR´, ´TERM´ | the editor, the pager and the colours of the shell |
+| ´XDG_CONFIG_HOME´ | on Linux, [logins](operations.md#log-in) are in ´rsqld/logins´ below it, by default below ´~/.config´ |
 | ´XDG_STATE_HOME´ | the shell keeps its history in ´rsqld/history´ below it, by default below ´~/.local/state´ |
 | ´TMPDIR´ | temporary files of restores, dumps and imports |
 `
 
 // connectionFlags are listed once for all commands that have --addr.
-var connectionFlags = []string{"addr", "cred", "token"}
+var connectionFlags = []string{"addr", "cred", "token", "login"}
 
 // TestReference proves that the reference of the manual is what the program says. With -rewrite, it writes the page.
 func TestReference(t *testing.T) {

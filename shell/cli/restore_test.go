@@ -33,7 +33,7 @@ func TestRestoreCommand(t *testing.T) {
 		w.cluster.answer = func(context.Context, driver.Request) ([][]any, error) { return [][]any{{int64(2)}}, nil }
 		w.cluster.rows = map[string][][]any{"status": {{"cluster", "c1"}, {"db_bytes", "1"}}}
 		code := w.run() // the fake accepts no file
-		if got := strings.Contains(strings.Join(w.cluster.control, "|"), "upload"); got != sent || code != 1 || !strings.Contains(w.err.String(), "replace database default? [y/N] ") {
+		if got := strings.Contains(strings.Join(w.cluster.control, "|"), "upload"); got != sent || code != 1 || !strings.Contains(w.err.String(), "replace database default of the cluster at 127.0.0.1:4001? [y/N] ") {
 			t.Errorf("the answer %q: sent %t, exit %d, %s", answer, got, code, w.err.String())
 		}
 	}

@@ -15,6 +15,10 @@ import (
 
 // withShell opens a session and runs a shell with it. It returns the exit error of the program.
 func (e *Environment) withShell(ctx context.Context, t target, options repl.Options, run func(*repl.Shell) error) error {
+	t, err := e.resolve(t)
+	if err != nil {
+		return err
+	}
 	selected, err := t.selected()
 	if err != nil {
 		return err
@@ -23,7 +27,7 @@ func (e *Environment) withShell(ctx context.Context, t target, options repl.Opti
 	if err != nil {
 		return err
 	}
-	options.Selected = selected != ""
+	options.Selected, options.Cluster = selected != "", t.shown()
 	options.Open = func(ctx context.Context, database string) (repl.Client, error) {
 		return openSession(ctx, cluster, database)
 	}

@@ -50,6 +50,7 @@ func sqlCommand() command {
 		define: func(flags *pflag.FlagSet) action {
 			var t target
 			var list []input
+			var all allDatabases
 			var options repl.Options
 			flags.VarP(inputs{&list, false}, "command", "c", "run an SQL text or a dot command, may be repeated")
 			flags.VarP(inputs{&list, true}, "file", "f", "run a file, - is stdin, may be repeated")
@@ -57,10 +58,11 @@ func sqlCommand() command {
 			level := choose(flags, "level", "", levelUsage, repl.Levels)
 			flags.BoolVar(&options.KeepGoing, "keep-going", false, "continue after an error, except of .use; the exit code is still 1")
 			t.databaseFlag(flags, "use")
+			all.flags(flags)
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
 				for i, arg := range args {
-					if i > 0 || strings.ContainsAny(arg, " ;") {
+					if i > 0 || arg == "" || strings.ContainsAny(arg, " ;") {
 						return usageError("unexpected argument %q; use -c to run SQL", arg)
 					}
 					if t.address = arg; isFile(arg) {
@@ -69,6 +71,12 @@ func sqlCommand() command {
 				}
 				t.level = *level
 				options.Mode, options.Level = *mode, t.readLevel()
+				switch {
+				case all.enabled:
+					return e.sqlInAll(ctx, t, all, options, list)
+				case all != allDatabases{}:
+					return usageError("--match and --journal need --all-databases")
+				}
 				return e.sql(ctx, t, options, list)
 			}
 		},

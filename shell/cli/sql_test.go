@@ -47,7 +47,7 @@ func TestSQLTerminal(t *testing.T) {
 func TestConnecting(t *testing.T) {
 	w := newWorld("sql", "10.0.0.1:4001", "--cred", "c.pem", "--level", "strong", "-c", "select 1")
 	w.run()
-	if want := (target{address: "10.0.0.1:4001", credential: "c.pem", level: "strong"}); w.target != want {
+	if want := (target{address: "10.0.0.1:4001", credential: "c.pem", level: "strong", isResolved: true}); w.target != want {
 		t.Errorf("it connects to %+v, want %+v", w.target, want)
 	}
 	if got := w.cluster.seen[0].Level; got != "strong" {
@@ -56,13 +56,13 @@ func TestConnecting(t *testing.T) {
 	w = newWorld("nodes")
 	w.variables["RSQLD_ADDR"] = "10.0.0.2:4001"
 	w.run()
-	if want := (target{address: "10.0.0.2:4001", credential: "admin.pem", level: ""}); w.target != want {
+	if want := (target{address: "10.0.0.2:4001", credential: "admin.pem", isResolved: true}); w.target != want {
 		t.Errorf("it connects to %+v, want %+v", w.target, want)
 	}
 	w = newWorld("sql", "-c", "select 1")
 	delete(w.variables, "RSQLD_CRED")
 	t.Chdir(t.TempDir())
-	w.expect(t, 2, "", "no credential: use --cred FILE or RSQLD_CRED, or a user's token with --token @FILE or RSQLD_TOKEN; ./rsqld-data/admin.pem does not exist")
+	w.expect(t, 2, "", "no credential: use --cred FILE or RSQLD_CRED, or a user's token with --token @FILE or RSQLD_TOKEN, or store one with `rsqld login`; ./rsqld-data/admin.pem does not exist")
 	if err := errors.Join(os.Mkdir("rsqld-data", 0o700), os.WriteFile(filepath.FromSlash(defaultCredential), nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
@@ -90,12 +90,12 @@ func TestMembers(t *testing.T) {
 		`promote "a\b;--" `: {`promote "a\b;--"`, "x\n\"promote \"\"a\\b;--\"\"\"\n"},
 	} {
 		w := newWorld(strings.Fields(args)...)
-		w.expect(t, 0, want[1], "")
+		w.expect(t, 0, want[1], map[string]string{"health": "answered by n1 at 127.0.0.1:4001"}[args])
 		if len(w.cluster.control) != 1 || w.cluster.control[0] != want[0] {
 			t.Errorf("%q asks for %q, want %q", args, w.cluster.control, want[0])
 		}
 	}
-	newWorld("health", "--ready").expect(t, 1, "", "rsqld health: no quorum\n")
+	newWorld("health", "--ready").expect(t, 1, "", "rsqld health: no quorum (answered by n1 at 127.0.0.1:4001)\n")
 }
 
 // TestInteractivePrecondition proves that input is read as a script unless stdin and stdout are terminals.

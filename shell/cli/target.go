@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io/fs"
-	"os"
 	"strings"
 	"time"
 
@@ -26,7 +24,9 @@ const (
 
 // target describes the cluster that a command uses.
 type target struct {
-	address    string               // host:port, several separated by commas, or a DSN
+	address    string               // host:port, several separated by commas, or a DSN; empty if not given
+	only       string               // replaces the addresses in address; may be empty
+	login      string               // name of a stored login; empty if not given
 	credential string               // path; empty if not given
 	token      string               // token of a user, or @FILE; empty if not given
 	held       *identity.Credential // takes precedence over both; may be nil
@@ -35,11 +35,18 @@ type target struct {
 	whole      bool                 // the command is about the cluster, and ignores the database in a DSN
 	level      string               // of reads; empty if not given
 	leader     bool                 // prefer the leader
+	isResolved bool                 // see Environment.resolve
 }
 
-// flags defines --addr, --cred and --token.
+// flags defines the flags that select a cluster and a user.
 func (t *target) flags(flags *pflag.FlagSet) {
-	flags.StringVar(&t.address, "addr", defaultAddress, "address of a node, `HOST:PORT`, or several separated by commas")
+	t.addressFlags(flags)
+	flags.Var((*nonEmpty)(&t.login), "login", "use the stored login `NAME` (default: the current one, if no other credential is given)")
+}
+
+// addressFlags defines --addr, --cred and --token.
+func (t *target) addressFlags(flags *pflag.FlagSet) {
+	flags.Var((*nonEmpty)(&t.address), "addr", "address of a node, `HOST:PORT`, or several separated by commas (default: that of the login, or "+defaultAddress+")")
 	flags.StringVar(&t.credential, "cred", "", "`FILE` with the credential (default ./"+defaultCredential+")")
 	flags.StringVar(&t.token, "token", "", "`TOKEN` of a user instead of a credential, or @FILE to read it from a file")
 }
@@ -76,8 +83,8 @@ func (t target) findCredential() (string, error) {
 	if t.credential != "" {
 		return t.credential, nil
 	}
-	if _, err := os.Stat(defaultCredential); errors.Is(err, fs.ErrNotExist) {
-		return "", usageError("no credential: use --cred FILE or RSQLD_CRED, or a user's token with --token @FILE or RSQLD_TOKEN; ./%s does not exist"+
+	if !hasLocalCredential() {
+		return "", usageError("no credential: use --cred FILE or RSQLD_CRED, or a user's token with --token @FILE or RSQLD_TOKEN, or store one with `rsqld login`; ./%s does not exist"+
 			" (the first node of a cluster writes admin.pem into its data directory)", defaultCredential)
 	}
 	return defaultCredential, nil
@@ -85,6 +92,10 @@ func (t target) findCredential() (string, error) {
 
 // dial connects to the cluster and opens a session. The caller must close both.
 func (e *Environment) dial(ctx context.Context, t target) (cluster, repl.Client, error) {
+	t, err := e.resolve(t)
+	if err != nil {
+		return nil, nil, err
+	}
 	database, err := t.selected()
 	if err != nil {
 		return nil, nil, err

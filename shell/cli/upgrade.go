@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spf13/pflag"
 )
@@ -18,7 +19,11 @@ func upgradeCommand() command {
 				if *back {
 					line = append(line, "back")
 				}
-				return e.runDot(ctx, t, line...)
+				err := e.runDot(ctx, t, line...)
+				if err == nil && *back {
+					fmt.Fprintln(e.Stderr, "next: start the previous program on one node after the other. The setting cluster.upgrade is now manual.")
+				}
+				return err
 			}
 		},
 	}

@@ -76,7 +76,7 @@ func (e *Environment) user(ctx context.Context, t target, o userOptions, args []
 		if err != nil {
 			return err
 		}
-		if t.credential, t.token, t.held, t.data = "", "", credential, o.data; t.address == defaultAddress {
+		if t.credential, t.token, t.login, t.held, t.data = "", "", "", credential, o.data; t.address == "" || t.address == defaultAddress {
 			t.address = address
 		}
 	}

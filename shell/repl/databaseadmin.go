@@ -127,6 +127,9 @@ func (s *Shell) dropDatabase(ctx context.Context, c Client, o databaseOrder) err
 
 // requireYes asks whether to do something, and returns an error unless the user agrees.
 func (s *Shell) requireYes(ctx context.Context, action string) error {
+	if s.Cluster != "" {
+		action += " of " + visibleText(s.Cluster, "")
+	}
 	agreed, err := s.Confirm(ctx, action+"? [y/N] ")
 	if err == nil && !agreed {
 		return errors.New("nothing was changed")

@@ -30,6 +30,8 @@ type Options struct {
 	Open func(ctx context.Context, database string) (Client, error)
 	// Selected is set if the user has named the database of Client. Otherwise backups, dumps and restores name the other ones.
 	Selected bool
+	// Cluster, if not empty, names the cluster in questions, such as "the cluster at db1:4001".
+	Cluster string
 	// RestoreName, if not empty, replaces the path of a temporary file in the messages of .restore.
 	RestoreName string
 

@@ -11,21 +11,30 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/raft"
 )
 
-// listDatabases implements the verb that lists the databases, and for a bound user only its own. It needs no quorum.
+// listDatabases implements the verb that lists the databases, and for a bound user only its own, without its load. It needs no quorum.
 func (c *caller) listDatabases(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
 	ad := c.admin
+	var work map[engine.DatabaseID]measure.Work
+	if !c.bound {
+		work = ad.clusterWork(ctx)
+	}
 	ctx, cancel := context.WithTimeout(ctx, ad.cluster.AnswerTimeout(cluster.QueryTimeout))
 	defer cancel()
 	_ = ad.progress.CatchUpBriefly(ctx) // without a leader, the list is as old as the node's data
-	t := &session.Table{Columns: []string{"name", "id", "bytes", "max_bytes", "users"}}
+	t := &session.Table{Columns: []string{"name", "id", "bytes", "max_bytes", "users", "reads", "writes", "seconds"}}
 	users := ad.boundUsers()
 	for _, d := range ad.databases.Databases() {
 		if !c.bound || d.ID == c.session.Database().ID {
-			t.Rows = append(t.Rows, []any{d.Name, int64(d.ID), ad.report.Bytes(d.ID), orNull(ad.report.MaxBytes(d)), users[d.Name]})
+			load := []any{nil, nil, nil}
+			if w := work[d.ID]; !c.bound {
+				load = []any{w.Reads, w.Writes, float64(w.Time.Milliseconds()) / 1000}
+			}
+			t.Rows = append(t.Rows, append([]any{d.Name, int64(d.ID), ad.report.Bytes(d.ID), orNull(ad.report.MaxBytes(d)), users[d.Name]}, load...))
 		}
 	}
 	return t, nil

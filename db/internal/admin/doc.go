@@ -15,5 +15,6 @@
 //   - snapshot: requests a snapshot
 //   - sessions_here, top_here, cancel_here: the part of one node in sessions, statements and cancel. An argument adds
 //     the column database to the first two: *, or for top_here the id of one
+//   - condition, load: the part of one node in survey and may_stop; its part in databases
 //   - watch, trace: the state of a node, and the times of an entry, for the web console
 package admin

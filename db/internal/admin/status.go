@@ -218,9 +218,5 @@ func (c *caller) trace(ctx context.Context, _ raft.Term, args []string) (*sessio
 	if err != nil {
 		return nil, fault.Protocol("%.64q is not a log index", args[0])
 	}
-	text, err := json.Marshal(c.admin.report.Moments(ctx, index))
-	if err != nil {
-		return nil, fault.Protocol("encoding the times of an entry: %v", err)
-	}
-	return &session.Table{Columns: []string{"moments"}, Rows: [][]any{{string(text)}}}, nil
+	return jsonTable("moments", c.admin.report.Moments(ctx, index))
 }

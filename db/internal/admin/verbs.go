@@ -11,6 +11,9 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
+// runFunc executes a verb. term is 0 unless the verb runs on the leader.
+type runFunc func(c *caller, ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error)
+
 // verb is a command of the control protocol.
 type verb struct {
 	Role    identity.Role // minimum role
@@ -23,7 +26,7 @@ type verb struct {
 	repeats bool          // may be sent to the leader again after an unknown outcome
 	Minimum int           // number of arguments
 	maximum int
-	run     func(c *caller, ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error)
+	run     runFunc
 	// stream sends the result itself and returns its last frame. It is used if run is nil.
 	stream func(c *caller, ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame
 }
@@ -35,6 +38,10 @@ var Verbs = map[string]verb{
 	"settime":       {audited: true, Role: identity.RoleAdmin, leader: true, run: (*caller).setTime},
 	"leader":        {Role: identity.RoleRead, bound: true, run: (*caller).leader},
 	"health":        {Role: identity.RoleRead, bound: true, run: (*caller).health},
+	"survey":        {Role: identity.RoleRead, run: ofNode((*Admin).survey)},
+	"may_stop":      {Role: identity.RoleRead, Minimum: 1, maximum: 1, run: ofNode((*Admin).mayStop)},
+	"condition":     {Role: identity.RoleRead, peers: true, Learner: true, run: ofNode((*Admin).condition)},
+	"load":          {Role: identity.RoleRead, peers: true, Learner: true, run: ofNode((*Admin).load)},
 	"http":          {Role: identity.RoleRead, peers: true, run: (*caller).http},
 	"reads":         {Role: identity.RoleRead, peers: true, Learner: true, run: (*caller).reads},
 	"whoami":        {Role: identity.RoleRead, bound: true, run: (*caller).whoami},
@@ -77,6 +84,13 @@ var Verbs = map[string]verb{
 	"trace":         {Role: identity.RoleRead, peers: true, Learner: true, Minimum: 1, maximum: 1, run: (*caller).trace},
 	"upgrade":       {audited: true, Role: identity.RoleAdmin, leader: true, maximum: 1, run: (*caller).upgrade},
 	"announce":      {Role: identity.RoleAdmin, leader: true, peers: true, Learner: true, Minimum: 2, maximum: 2, run: (*caller).announce},
+}
+
+// ofNode returns the function of a verb whose result is the same for all callers.
+func ofNode(run func(*Admin, context.Context, []string) (*session.Table, *fault.Error)) runFunc {
+	return func(c *caller, ctx context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
+		return run(c.admin, ctx, args)
+	}
 }
 
 func (c *caller) prepare(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {

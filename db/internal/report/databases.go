@@ -2,6 +2,8 @@ package report
 
 import (
 	"cmp"
+	"fmt"
+	"slices"
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/measure"
@@ -52,4 +54,26 @@ func (rp *Reporter) databaseMetrics() []metric.Family {
 		measure.Gauge("rsqld_damaged_databases", "Named databases that are known to be damaged on this node.", float64(len(rp.DamagedDatabases()))),
 		sizes, files, limits,
 	}
+}
+
+// busiest is the number of databases whose load the metrics contain.
+const busiest = 20
+
+// loadMetrics returns the metrics of the databases that have taken the most time on this node.
+func (rp *Reporter) loadMetrics() []metric.Family {
+	counter := func(name, help string) metric.Family {
+		return metric.Family{Name: name, Kind: metric.Counter, Labels: []string{"database"}, Help: help}
+	}
+	seconds := counter("rsqld_database_seconds_total", fmt.Sprintf("Time in which this node has executed requests, for the %d databases with the most.", busiest))
+	reads := counter("rsqld_database_reads_total", "Reads that this node has executed in these databases.")
+	writes := counter("rsqld_database_writes_total", "Writes that this node has executed in these databases as the leader.")
+	work, all := rp.stores.Work(), slices.Clone(rp.databases.Databases())
+	slices.SortStableFunc(all, func(a, b engine.Database) int { return cmp.Compare(work[b.ID].Time, work[a.ID].Time) })
+	for _, d := range all[:min(len(all), busiest)] {
+		w, labels := work[d.ID], []string{d.Name}
+		seconds.Values = append(seconds.Values, metric.Value{Labels: labels, Number: w.Time.Seconds()})
+		reads.Values = append(reads.Values, metric.Value{Labels: labels, Number: float64(w.Reads)})
+		writes.Values = append(writes.Values, metric.Value{Labels: labels, Number: float64(w.Writes)})
+	}
+	return []metric.Family{seconds, reads, writes}
 }

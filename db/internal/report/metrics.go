@@ -14,7 +14,7 @@ import (
 
 // Metrics returns the metrics of requests, the log and the storage.
 func (rp *Reporter) Metrics() []metric.Family {
-	return slices.Concat(rp.workMetrics(), rp.raftMetrics(), rp.storageMetrics(), rp.databaseMetrics(), rp.verifyMetrics())
+	return slices.Concat(rp.workMetrics(), rp.raftMetrics(), rp.storageMetrics(), rp.databaseMetrics(), rp.loadMetrics(), rp.verifyMetrics())
 }
 
 // workMetrics returns the metrics of requests and sessions.

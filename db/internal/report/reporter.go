@@ -3,12 +3,14 @@ package report
 import (
 	"sync/atomic"
 
+	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/session"
+	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/internal/trust"
 	"github.com/rsqld/rsqld/db/internal/verify"
@@ -38,10 +40,13 @@ type Config struct {
 	Sessions  *session.Server
 	Space     *disk.Reports
 	Tracer    *watch.Tracer
-	Verifier  *verify.Verifier
-	Version   string
-	Volume    *disk.Volume
-	WAL       *wal.WAL
+	Stores    *store.Stores
+	// Uploader returns that of the archive, or nil.
+	Uploader func() *archive.Uploader
+	Verifier *verify.Verifier
+	Version  string
+	Volume   *disk.Volume
+	WAL      *wal.WAL
 }
 
 // Reporter describes the state of a node.
@@ -64,6 +69,8 @@ type Reporter struct {
 	sessions  *session.Server
 	space     *disk.Reports
 	tracer    *watch.Tracer
+	stores    *store.Stores
+	uploader  func() *archive.Uploader
 	verifier  *verify.Verifier
 	version   string
 	volume    *disk.Volume
@@ -80,7 +87,7 @@ func New(c Config) *Reporter {
 		address: c.Address, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, disk: c.Disk,
 		endpoint: c.Endpoint, databases: c.Databases, engine: c.Databases.Default(), journal: c.Journal, keyring: c.Keyring, life: c.Life,
 		measured: c.Measured, progress: c.Progress, replica: c.Replica, self: c.Self, sessions: c.Sessions,
-		space: c.Space, tracer: c.Tracer, verifier: c.Verifier,
+		space: c.Space, stores: c.Stores, tracer: c.Tracer, uploader: c.Uploader, verifier: c.Verifier,
 		version: c.Version, volume: c.Volume, wal: c.WAL,
 	}
 	rp.hub = watch.NewHub(source{rp})

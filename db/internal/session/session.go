@@ -270,13 +270,14 @@ func (s *Session) traceRequest(done *sqlpb.Done, took time.Duration) {
 }
 
 // measureStatement counts the statements of a request that this node has executed, and logs them if they were slow.
-func (s *Session) measureStatement(x *sqlpb.Execute, use metric.Use) {
+func (s *Session) measureStatement(x *sqlpb.Execute, writes bool, use metric.Use) {
 	if len(x.Statements) == 0 {
 		return
 	}
 	sv, text := s.server, x.Statements[0].Sql
 	use.Database = uint64(s.Database().ID)
 	sv.measured.Statements.Add(text, use)
+	s.store.Load().Add(writes, use.Duration-use.Waited)
 	if sv.slowStatement == 0 || use.Duration < sv.slowStatement {
 		return
 	}

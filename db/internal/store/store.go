@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/task"
 )
 
@@ -36,6 +37,7 @@ type Store struct {
 	uploads    Uploads
 	// vacuumer is used only by MaintainSpace.
 	vacuumer vacuumer
+	load     measure.Load
 }
 
 func newStore(exists context.Context, sh *shared, e *engine.Engine) *Store {
@@ -47,6 +49,9 @@ func newStore(exists context.Context, sh *shared, e *engine.Engine) *Store {
 
 // Engine returns the engine of the database.
 func (st *Store) Engine() *engine.Engine { return st.engine }
+
+// Load returns the counters of the database.
+func (st *Store) Load() *measure.Load { return &st.load }
 
 // Uploads returns the part that restores the database from a file.
 func (st *Store) Uploads() *Uploads { return &st.uploads }

@@ -132,6 +132,17 @@ func (ss *Stores) Of(id engine.DatabaseID) (*Store, *fault.Error) {
 	return st, nil
 }
 
+// Work returns what this node has executed in each database that it has used since its start.
+func (ss *Stores) Work() map[engine.DatabaseID]measure.Work {
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	work := make(map[engine.DatabaseID]measure.Work, len(ss.byID))
+	for id, st := range ss.byID {
+		work[id] = st.load.Work()
+	}
+	return work
+}
+
 func (ss *Stores) forget(id engine.DatabaseID) {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()

@@ -3,6 +3,7 @@
 
 import { addressed, database, request, setDatabase } from "./api.js";
 import { byId, fill, html, write } from "./dom.js";
+import * as load from "./load.js";
 
 const choice = /** @type {HTMLSelectElement} */ (byId("database"));
 let bound = false;
@@ -23,9 +24,10 @@ export async function identify() {
 /** refresh shows the databases if there is a choice. A dropped one stays selected, so that no statement reaches another one by surprise. */
 export async function refresh() {
   if (bound) return;
-  /** @type {{databases: {name: string}[]} | undefined} */
+  /** @type {{databases: load.Database[]} | undefined} */
   const answer = await request("/v1/databases").then((response) => response.json()).catch(() => undefined); // the summary shows a lost connection
   if (!answer) return;
+  load.draw(answer.databases);
   const names = answer.databases.map((d) => d.name), missing = !names.includes(database());
   if (missing) names.unshift(database());
   if (listed !== (listed = String(names))) fill(choice, names.map((name) => html("option", { value: name }, name)));
@@ -47,5 +49,6 @@ export function start(changed) {
     changed(false);
   });
   addEventListener("nodatabase", refresh);
+  byId("show-load").addEventListener("click", refresh);
   addEventListener("focus", () => listed && refresh());
 }

@@ -22,6 +22,7 @@ var reasons = []reason{
 	{"db/sqltext", "Verb", "the engine finds the verb behind a WITH, with the one scanner of SQL"},
 	{"db/watch", "Report.Compared Report.Comparison", "fields of the JSON for the console"},
 	{"shell/repl", "Options.RestoreName Shell.RestoreName", "package cli names the source of a restore"},
+	{"shell/repl", "Options.Cluster Shell.Cluster", "package cli names the cluster in questions"},
 	{"transport", "Config.Known Config.OnKnown KnownAddresses Endpoint.Unresolved",
 		"the node stores and reports the addresses of its peers"},
 	{"transport", "Config.SessionPool SessionPool Guest.Bind", "the node shares its sessions among users"},

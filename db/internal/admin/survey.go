@@ -1,0 +1,115 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/report"
+	"github.com/rsqld/rsqld/db/internal/session"
+	"github.com/rsqld/rsqld/db/internal/survey"
+	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// conditionTimeout limits the time in which a member describes itself. It may first wait for its readiness.
+const conditionTimeout = cluster.ReadyWait + time.Second
+
+// survey implements the verb that describes the whole cluster as JSON. It needs no quorum.
+func (ad *Admin) survey(ctx context.Context, _ []string) (*session.Table, *fault.Error) {
+	return jsonTable("survey", ad.view(ctx).Judge())
+}
+
+// mayStop implements the verb that tells whether the cluster keeps its majority without a member. The result is the name of the
+// member, and NULL or the reason why it must not be stopped.
+func (ad *Admin) mayStop(ctx context.Context, args []string) (*session.Table, *fault.Error) {
+	view := ad.view(ctx)
+	id, failed := ad.cluster.ParseMember(args[0])
+	if failed != nil {
+		return nil, failed
+	}
+	row := []any{ad.cluster.MemberName(id), nil}
+	if err := view.MayStop(id); err != nil {
+		row[1] = err.Error()
+	}
+	return &session.Table{Columns: []string{"node", "refusal"}, Rows: [][]any{row}}, nil
+}
+
+// condition implements the verb by which a peer asks for this node's part of a survey.
+func (ad *Admin) condition(ctx context.Context, _ []string) (*session.Table, *fault.Error) {
+	return jsonTable("condition", ad.report.Condition(ctx))
+}
+
+// jsonTable returns a table with one column and one row.
+func jsonTable(column string, value any) (*session.Table, *fault.Error) {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return nil, fault.Protocol("encoding the %s: %v", column, err)
+	}
+	return &session.Table{Columns: []string{column}, Rows: [][]any{{string(text)}}}, nil
+}
+
+// view asks all members for their conditions, and adds what this node knows about the cluster.
+func (ad *Admin) view(ctx context.Context) *survey.View {
+	catchingUp, cancel := context.WithTimeout(ctx, ad.cluster.AnswerTimeout(cluster.ReadyWait))
+	defer cancel()
+	v := &survey.View{Confirmed: ad.progress.AwaitNewest(catchingUp) == nil, Interval: ad.engine.State().VerifyInterval()}
+	v.Nodes = task.InParallel(ad.cluster.Members(), func(m cluster.Member) survey.Node {
+		return survey.Node{ID: m.ID, Name: m.Name, Address: m.Address, Permanent: m.Learner, Condition: ad.conditionOf(ctx, m.ID)}
+	})
+	v.Configuration = ad.replica.Status().Configuration // last, so that it contains a change that has ended meanwhile
+	v.Cluster, v.Asked, v.Execution = ad.self.Cluster, ad.cluster.MemberName(ad.self.Node), ad.engine.Execution()
+	last := ad.verifier.Last()
+	v.Comparison = survey.Comparison{Age: ad.clock.Now().Sub(last.Time).Seconds(), Result: string(last.Result), Text: last.String()}
+	for _, d := range ad.databases.Databases() {
+		if v.Databases++; ad.report.MaxBytes(d) > 0 {
+			v.Limited = append(v.Limited, survey.Usage{Name: d.Name, Bytes: ad.report.Bytes(d.ID), Max: ad.report.MaxBytes(d)})
+		}
+	}
+	for _, w := range []survey.Warning{
+		{Text: ad.clock.Warning(), Remedy: "check the clocks with `rsqld time` first"},
+		{Text: ad.members.LeadersWarning(), Remedy: "name only voters"},
+		{Text: ad.upgrader.Warning(), Remedy: "complete the upgrade: replace the programs of the remaining nodes, and run `rsqld upgrade`"},
+	} {
+		if w.Text != "" {
+			v.Warnings = append(v.Warnings, w)
+		}
+	}
+	return v
+}
+
+// conditionOf returns what a member says about itself.
+func (ad *Admin) conditionOf(ctx context.Context, id raft.ID) (c survey.Condition) {
+	if id == ad.self.Node {
+		return ad.report.Condition(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, ad.cluster.AnswerTimeout(conditionTimeout))
+	defer cancel()
+	rows, failed := ad.cluster.Ask(ctx, id, "condition")
+	if failed != nil && failed.Class == sqlpb.Class_CLASS_PROTOCOL {
+		return ad.earlierCondition(ctx, id)
+	}
+	if text, ok := cluster.OnlyValue[string](rows); !ok || json.Unmarshal([]byte(text), &c) != nil {
+		return survey.Condition{Role: survey.Unreachable}
+	}
+	return c
+}
+
+// earlierCondition returns the condition of a member whose program does not know the verb condition.
+func (ad *Admin) earlierCondition(ctx context.Context, id raft.ID) survey.Condition {
+	state := ad.cluster.QueryState(ctx, id)
+	if state == nil {
+		return survey.Condition{Role: survey.Unreachable}
+	}
+	c := survey.Condition{Applied: raft.Index(state[2].(int64)), Commit: raft.Index(state[3].(int64))}
+	c.Role, _ = state[0].(string)
+	c.Version, _ = state[4].(string)
+	_, failed := ad.cluster.Ask(ctx, id, "health")
+	if c.Ready = failed == nil; !c.Ready {
+		c.Findings = []survey.Warning{{Text: failed.Message, Remedy: report.NotReadyRemedy}}
+	}
+	return c
+}

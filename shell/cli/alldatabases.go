@@ -1,0 +1,244 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/pflag"
+
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/shell/repl"
+)
+
+// allDatabases contains the flags with which sql runs a script in many databases.
+type allDatabases struct {
+	enabled        bool
+	match, journal string
+}
+
+func (a *allDatabases) flags(flags *pflag.FlagSet) {
+	flags.BoolVar(&a.enabled, "all-databases", false, "run the script of -f or -c in each database, as one transaction")
+	flags.Var((*nonEmpty)(&a.match), "match", "with --all-databases: only the databases whose names match one of the `PATTERNS`, such as 'shop-*,blog'")
+	flags.Var((*nonEmpty)(&a.journal), "journal", "with --all-databases: record the finished databases in `FILE`, and skip those that it contains")
+	for _, name := range []string{"all-databases", "match", "journal"} {
+		flags.Lookup(name).Annotations = map[string][]string{commandLineOnly: nil}
+	}
+}
+
+// rollout runs a migration in one database after the other.
+type rollout struct {
+	env       *Environment
+	options   repl.Options
+	migration migration
+	cluster   cluster
+	journal   *journal
+
+	done, earlier             int
+	failed, unknown, notBegun []string
+}
+
+// errOutcomeUnknown marks the error of a commit that may have succeeded.
+var errOutcomeUnknown = errors.New("the script may have been committed")
+
+func (e *Environment) sqlInAll(ctx context.Context, t target, a allDatabases, options repl.Options, list []input) (err error) {
+	if selected, err := t.selected(); err != nil || selected != "" || options.KeepGoing {
+		return usageError("--all-databases excludes --keep-going and a selected database, also one in RSQLD_DATABASE or the address")
+	}
+	r := &rollout{env: e, options: options}
+	if r.migration, err = readMigration(list); err != nil {
+		return err
+	}
+	ctx, stop := e.untilSignal(ctx, &exit{exitInterrupted, errors.New("interrupted")}, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	t.leader = true
+	cluster, client, err := e.dial(ctx, t)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, cluster.Close()) }()
+	id, names, err := matchingDatabases(ctx, client, a.match)
+	if err = errors.Join(err, client.Close()); err != nil {
+		return err
+	}
+	r.cluster = cluster
+	if r.journal, err = openJournal(a.journal, id, r.migration.sum); err != nil {
+		return err
+	}
+	stopped := r.run(ctx, names)
+	return errors.Join(stopped, r.summary(a.journal), r.journal.Close())
+}
+
+// matchingDatabases returns the id of the cluster, and the names of the databases that match one of the patterns. They include all
+// whose creation was acknowledged.
+func matchingDatabases(ctx context.Context, c repl.Client, patterns string) (cluster string, names []string, err error) {
+	var bound any
+	err = errors.Join(
+		repl.Execute(ctx, c, driver.Request{SQL: "SELECT count(*) FROM sqlite_schema", Level: driver.LevelLinearizable}, nil),
+		repl.Control(ctx, c, "whoami", nil, func(row []any) { bound = row[len(row)-1] }),
+		repl.Control(ctx, c, "databases", nil, func(row []any) { names = append(names, fmt.Sprint(row[0])) }),
+		repl.Control(ctx, c, "status", nil, func(row []any) {
+			if len(row) == 2 && row[0] == "cluster" {
+				cluster = fmt.Sprint(row[1])
+			}
+		}))
+	switch {
+	case err != nil:
+		return "", nil, fmt.Errorf("listing the databases: %w; no database was changed", err)
+	case bound != nil:
+		return "", nil, usageError("the user is bound to the database %v, and --all-databases needs one that is not; no database was changed", bound)
+	case patterns != "":
+		names, err = matching(names, strings.Split(patterns, ","))
+	}
+	return cluster, names, err
+}
+
+// matching returns the names that match one of the patterns. Each pattern must match a name.
+func matching(names, patterns []string) (found []string, err error) {
+	matched := map[string]bool{}
+	for _, pattern := range patterns {
+		count := 0
+		for _, name := range names {
+			is, err := path.Match(strings.TrimSpace(pattern), name)
+			if err != nil {
+				return nil, usageError("--match %q: %v; * matches any characters, and ? one", pattern, err)
+			}
+			if is {
+				matched[name] = true
+				count++
+			}
+		}
+		if count == 0 {
+			return nil, usageError("no database matches %q, so none was changed: `rsqld database list` shows the names", pattern)
+		}
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return !matched[name] }), nil
+}
+
+// run migrates the databases. It stops with an error at an interrupt, or if the next database would fail for the same reason.
+func (r *rollout) run(ctx context.Context, names []string) (stopped error) {
+	for i, name := range names {
+		switch state := r.journal.states[name]; {
+		case state == committed:
+			r.earlier++
+		case state == committing:
+			r.unknown = append(r.unknown, name)
+		case stopped != nil:
+			r.notBegun = append(r.notBegun, name)
+		default:
+			stopped = r.step(ctx, name, fmt.Sprintf("%d/%d %s", i+1, len(names), name))
+		}
+	}
+	return stopped
+}
+
+// step migrates one database, and reports the result after a label.
+func (r *rollout) step(ctx context.Context, name, label string) (stop error) {
+	var rows bytes.Buffer
+	var unrecorded error
+	err := r.migrate(ctx, name, &rows, func() error {
+		unrecorded = r.journal.record(committing, name)
+		return unrecorded
+	})
+	result := "done"
+	switch {
+	case err == nil:
+		r.done++
+		stop = errors.Join(r.journal.record(committed, name), r.printRows(name, &rows))
+	case errors.Is(err, errOutcomeUnknown):
+		r.unknown, result = append(r.unknown, name), "unknown: "+err.Error()
+	default:
+		r.failed, result = append(r.failed, name), "failed: "+err.Error()
+		if stop = unrecorded; stop == nil {
+			stop = r.journal.record(rolledBack, name)
+		}
+	}
+	fmt.Fprintf(r.env.Stderr, "%s: %s\n", label, repl.Visible(result))
+	if stop = cmp.Or(stop, context.Cause(ctx)); stop == nil && (errors.Is(err, driver.ErrUnreachable) || errors.Is(err, driver.ErrNoQuorum)) {
+		return errors.New("the cluster is not available")
+	}
+	return stop
+}
+
+func (r *rollout) printRows(name string, rows *bytes.Buffer) error {
+	if rows.Len() == 0 {
+		return nil
+	}
+	_, err := io.Copy(r.env.Stdout, io.MultiReader(strings.NewReader("-- "+name+"\n"), rows))
+	return err
+}
+
+// migrate runs the transaction in one database, in a session whose end rolls it back after an error. It commits if beforeCommit succeeds.
+func (r *rollout) migrate(ctx context.Context, name string, rows io.Writer, beforeCommit func() error) error {
+	client, err := openSession(ctx, r.cluster, name)
+	if err != nil {
+		return err
+	}
+	defer client.Close() // its error would not change the outcome of the transaction
+	for _, statement := range append(slices.Clone(r.migration.pragmas), "BEGIN IMMEDIATE") {
+		if err := repl.Execute(ctx, client, driver.Request{SQL: statement}, nil); err != nil {
+			return err
+		}
+	}
+	if err := r.runBody(ctx, client, rows); err != nil {
+		return err
+	}
+	if err := beforeCommit(); err != nil {
+		return err
+	}
+	// An interrupt would leave the outcome unknown. waitTimeout bounds the wait.
+	err = repl.Execute(context.WithoutCancel(ctx), client, driver.Request{SQL: "COMMIT"}, nil)
+	if errors.Is(err, driver.ErrOutcomeUnknown) {
+		return fmt.Errorf("%w: %w", errOutcomeUnknown, err)
+	}
+	return err
+}
+
+// runBody executes the statements in a shell, whose messages become the error.
+func (r *rollout) runBody(ctx context.Context, client repl.Client, rows io.Writer) error {
+	var messages strings.Builder
+	options := r.options
+	options.Client, options.Stdout, options.Stderr, options.Terminal = client, rows, &messages, r.env.StdoutTerminal
+	shell, err := repl.New(options)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(shell.Script(ctx, r.migration.name, strings.NewReader(r.migration.body)), shell.Close()); err != nil {
+		return errors.New(cmp.Or(strings.TrimPrefix(strings.TrimSpace(messages.String()), "error: "), err.Error()))
+	}
+	return nil
+}
+
+// summary prints what is done, and returns an error that names what is not.
+func (r *rollout) summary(journal string) error {
+	open := slices.Concat(r.failed, r.notBegun)
+	fmt.Fprintf(r.env.Stderr, "done: %d, done before: %d, failed: %d, not begun: %d, unknown: %d\n",
+		r.done, r.earlier, len(r.failed), len(r.notBegun), len(r.unknown))
+	var lines []string
+	switch {
+	case open == nil:
+	case journal != "":
+		lines = append(lines, fmt.Sprintf("these databases are unchanged: %s; the same command runs the script in only them", repl.SomeNames(open)))
+	default:
+		lines = append(lines, "some databases are unchanged; to run the script in only them, use --match "+strings.Join(open, ","))
+	}
+	if r.unknown != nil {
+		remedy := "run the script with --match in those that lack its changes"
+		if journal != "" {
+			remedy = fmt.Sprintf("add a line `%s NAME` or `%s NAME` for each to %s", committed, rolledBack, journal)
+		}
+		lines = append(lines, fmt.Sprintf("the outcome is unknown in %s: look at their content, and %s", strings.Join(r.unknown, ", "), remedy))
+	}
+	if lines == nil {
+		return nil
+	}
+	return errors.New(strings.Join(lines, "\n"))
+}

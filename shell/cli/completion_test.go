@@ -1,0 +1,25 @@
+package cli
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+// TestBashCompletion runs the script in bash.
+func TestBashCompletion(t *testing.T) {
+	if _, err := exec.LookPath("bash"); err != nil {
+		t.Skip("this test needs bash")
+	}
+	script := newWorld("completion", "bash").output(t, 0)
+	for line, want := range map[string]string{
+		"sta": "start status", "database cr": "create", "status --ma": "--may-stop", "--join-": "--join-token --join-secret",
+		"help logo": "logout", "restore file": "",
+	} {
+		call := "COMP_WORDS=(rsqld " + line + "); COMP_CWORD=$((${#COMP_WORDS[@]}-1)); _rsqld; echo \"${COMPREPLY[*]}\""
+		got, err := exec.CommandContext(t.Context(), "bash", "-c", script+call).CombinedOutput()
+		if err != nil || strings.TrimSpace(string(got)) != want {
+			t.Errorf("%s is completed to %q, %v, want %q", line, got, err, want)
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/rsqld/rsqld/raft/wal"
+)
+
+// The states of a database in a journal.
+const (
+	committing = "committing" // the outcome is unknown
+	committed  = "done"
+	rolledBack = "failed"
+)
+
+// journal records in which databases a migration has run. Its first line identifies the cluster and the script. Each further line has
+// a state and a name, and the last one of a name applies. Without a file, a journal records nothing.
+type journal struct {
+	file   *os.File
+	states map[string]string
+}
+
+// openJournal opens or creates the journal of a script for a cluster. path may be empty.
+func openJournal(path, cluster, sum string) (_ *journal, err error) {
+	j := &journal{states: map[string]string{}}
+	if path == "" {
+		return j, nil
+	}
+	if j.file, err = os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600); err != nil {
+		return nil, asUsage(err)
+	}
+	if err := j.load(fmt.Sprintf("rsqld journal 1 cluster %s script %s", cluster, sum)); err != nil {
+		return nil, errors.Join(usageError("the journal %s: %w; no database was changed", path, err), j.Close())
+	}
+	return j, nil
+}
+
+func (j *journal) load(head string) error {
+	if info, err := j.file.Stat(); err != nil || !info.Mode().IsRegular() {
+		return errors.Join(err, errors.New("it is not a regular file"))
+	}
+	content, err := io.ReadAll(j.file)
+	switch {
+	case err != nil:
+		return err
+	case len(content) == 0:
+		return errors.Join(j.append(head), wal.OS().SyncDir(filepath.Dir(j.file.Name())))
+	}
+	if j.states, err = parseJournal(string(content), head); err != nil || strings.HasSuffix(string(content), "\n") {
+		return err
+	}
+	return j.append("")
+}
+
+// parseJournal returns the state of each database in a journal.
+func parseJournal(text, head string) (map[string]string, error) {
+	lines := strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n")
+	if strings.TrimSpace(lines[0]) != head {
+		return nil, errors.New("it is not that of this script and cluster: use another file")
+	}
+	states := map[string]string{}
+	for i, line := range lines[1:] {
+		switch words := strings.Fields(line); {
+		case len(words) == 0:
+		case len(words) == 2 && (words[0] == committing || words[0] == committed || words[0] == rolledBack):
+			states[words[1]] = words[0]
+		default:
+			return nil, fmt.Errorf("line %d is not `%s NAME` or `%s NAME`: correct or remove it", i+2, committed, rolledBack)
+		}
+	}
+	return states, nil
+}
+
+// record makes the state of a database durable.
+func (j *journal) record(state, database string) error {
+	if j.file == nil {
+		return nil
+	}
+	if err := j.append(state + " " + database); err != nil {
+		return fmt.Errorf("writing the journal: %w", err)
+	}
+	return nil
+}
+
+// append writes a line completely or not at all, because a part of a name may be another name.
+func (j *journal) append(line string) error {
+	size, err := j.file.Seek(0, io.SeekEnd)
+	if err != nil {
+		return err
+	}
+	if _, err := j.file.WriteString(line + "\n"); err != nil {
+		return errors.Join(err, j.file.Truncate(size))
+	}
+	return j.file.Sync()
+}
+
+// Close closes the file.
+func (j *journal) Close() error {
+	if j.file == nil {
+		return nil
+	}
+	return j.file.Close()
+}

@@ -1,0 +1,95 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/transport/identity"
+)
+
+// packageData is the data directory of the service that the packages install.
+const packageData = "/var/lib/rsqld"
+
+// resolve returns a target with an address. Without a credential of its own, it has that of the first of these that exists: the login
+// of --login, the default data directory, the current login, and the node of the package. The two last ones and --login also have an
+// address, which applies unless the user has given one.
+func (e *Environment) resolve(t target) (_ target, err error) {
+	given := t.held != nil || t.token != "" || t.credential != "" || t.hasCredentialInAddress()
+	switch {
+	case t.isResolved:
+	case t.login != "" && given:
+		return t, usageError("--login or RSQLD_LOGIN excludes another credential: give one of them")
+	case t.login != "":
+		t, err = e.withLogin(t, t.login)
+	case !given && !hasLocalCredential():
+		t, err = e.withStoredCredential(t)
+	}
+	t.address, t.isResolved = cmp.Or(t.address, defaultAddress), true
+	return t, err
+}
+
+// withStoredCredential completes a target by the current login or the keys of the package's node, if there are any.
+func (e *Environment) withStoredCredential(t target) (target, error) {
+	name, err := e.logins.current()
+	switch {
+	case err != nil:
+		return t, usageError("reading the name of the current login: %w", err)
+	case name != "":
+		return e.withLogin(t, name)
+	case e.packageData == "" || !isFile(filepath.Join(e.packageData, "node.json")): // other users may not see it
+		return t, nil
+	}
+	credential, address, err := db.KeyHolder(e.packageData)
+	if err != nil {
+		return t, usageError("no credential: use `rsqld login`; %w", err)
+	}
+	t.held, t.data, t.address = credential, e.packageData, cmp.Or(t.address, address)
+	return t, nil
+}
+
+func (e *Environment) withLogin(t target, name string) (target, error) {
+	stored, err := e.logins.load(name)
+	if err != nil {
+		return t, err
+	}
+	t.login = name
+	return stored.complete(t)
+}
+
+// complete gives a target the credential of a login, and its address unless the target has one.
+func (l login) complete(t target) (_ target, err error) {
+	t.address, t.token = cmp.Or(t.address, l.Address), l.Token
+	if l.Certificate != "" {
+		t.held, err = identity.ParseCredential([]byte(l.Certificate))
+	}
+	return t, err
+}
+
+func (t target) hasCredentialInAddress() bool {
+	config, err := driver.ParseDSN(t.address)
+	return err == nil && (config.Token != "" || config.Credential != "")
+}
+
+func hasLocalCredential() bool {
+	_, err := os.Stat(defaultCredential)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// shown returns the name of a resolved target for questions.
+func (t target) shown() string {
+	if t.login != "" {
+		return "the cluster " + t.login + " at " + t.withoutToken()
+	}
+	return "the cluster at " + t.withoutToken()
+}
+
+// at returns the target for one member of the cluster.
+func (t target) at(address string) target {
+	t.only = address
+	return t
+}
