@@ -90,8 +90,8 @@ func Open(path string) (*Dir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the data directory's lock: %w", err)
 	}
-	err = lockFile(lock)
-	for begun := time.Now(); errors.Is(err, ErrInUse) && time.Since(begun) < lockWait; err = lockFile(lock) {
+	err = LockFile(lock)
+	for begun := time.Now(); errors.Is(err, ErrInUse) && time.Since(begun) < lockWait; err = LockFile(lock) {
 		time.Sleep(lockRetry)
 	}
 	if err != nil {

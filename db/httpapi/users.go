@@ -40,6 +40,9 @@ func (a *API) changeUser(action string, known ...string) http.HandlerFunc {
 		if err := identity.CheckName(name); err != nil {
 			return nil, badRequest("%v", err)
 		}
+		if r.URL.RawQuery != "" {
+			return nil, badRequest("the options belong into a JSON body and not into the URL, and nothing was changed")
+		}
 		options, err := readOptions(r.Body)
 		if err != nil {
 			return nil, err

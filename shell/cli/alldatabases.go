@@ -41,6 +41,8 @@ type rollout struct {
 	migration migration
 	cluster   cluster
 	journal   *journal
+	// keys contains for each name that of the journal, which tells the database from an earlier one with this name.
+	keys map[string]string
 
 	done, earlier             int
 	failed, unknown, notBegun []string
@@ -53,7 +55,7 @@ func (e *Environment) sqlInAll(ctx context.Context, t target, a allDatabases, op
 	if selected, err := t.selected(); err != nil || selected != "" || options.KeepGoing {
 		return usageError("--all-databases excludes --keep-going and a selected database, also one in RSQLD_DATABASE or the address")
 	}
-	r := &rollout{env: e, options: options}
+	r := &rollout{env: e, options: options, keys: map[string]string{}}
 	if r.migration, err = readMigration(list); err != nil {
 		return err
 	}
@@ -65,7 +67,7 @@ func (e *Environment) sqlInAll(ctx context.Context, t target, a allDatabases, op
 		return err
 	}
 	defer func() { err = errors.Join(err, cluster.Close()) }()
-	id, names, err := matchingDatabases(ctx, client, a.match)
+	id, names, err := r.list(ctx, client, a.match)
 	if err = errors.Join(err, client.Close()); err != nil {
 		return err
 	}
@@ -77,14 +79,17 @@ func (e *Environment) sqlInAll(ctx context.Context, t target, a allDatabases, op
 	return errors.Join(stopped, r.summary(a.journal), r.journal.Close())
 }
 
-// matchingDatabases returns the id of the cluster, and the names of the databases that match one of the patterns. They include all
+// list returns the id of the cluster, and the names of the databases that match one of the patterns. They include all
 // whose creation was acknowledged.
-func matchingDatabases(ctx context.Context, c repl.Client, patterns string) (cluster string, names []string, err error) {
+func (r *rollout) list(ctx context.Context, c repl.Client, patterns string) (cluster string, names []string, err error) {
 	var bound any
 	err = errors.Join(
 		repl.Execute(ctx, c, driver.Request{SQL: "SELECT count(*) FROM sqlite_schema", Level: driver.LevelLinearizable}, nil),
 		repl.Control(ctx, c, "whoami", nil, func(row []any) { bound = row[len(row)-1] }),
-		repl.Control(ctx, c, "databases", nil, func(row []any) { names = append(names, fmt.Sprint(row[0])) }),
+		repl.Control(ctx, c, "databases", nil, func(row []any) {
+			name := fmt.Sprint(row[0])
+			names, r.keys[name] = append(names, name), fmt.Sprint(name, "/", row[1])
+		}),
 		repl.Control(ctx, c, "status", nil, func(row []any) {
 			if len(row) == 2 && row[0] == "cluster" {
 				cluster = fmt.Sprint(row[1])
@@ -126,11 +131,11 @@ func matching(names, patterns []string) (found []string, err error) {
 // run migrates the databases. It stops with an error at an interrupt, or if the next database would fail for the same reason.
 func (r *rollout) run(ctx context.Context, names []string) (stopped error) {
 	for i, name := range names {
-		switch state := r.journal.states[name]; {
+		switch state := r.journal.states[r.keys[name]]; {
 		case state == committed:
 			r.earlier++
 		case state == committing:
-			r.unknown = append(r.unknown, name)
+			r.unknown = append(r.unknown, r.keys[name])
 		case stopped != nil:
 			r.notBegun = append(r.notBegun, name)
 		default:
@@ -145,20 +150,20 @@ func (r *rollout) step(ctx context.Context, name, label string) (stop error) {
 	var rows bytes.Buffer
 	var unrecorded error
 	err := r.migrate(ctx, name, &rows, func() error {
-		unrecorded = r.journal.record(committing, name)
+		unrecorded = r.journal.record(committing, r.keys[name])
 		return unrecorded
 	})
 	result := "done"
 	switch {
 	case err == nil:
 		r.done++
-		stop = errors.Join(r.journal.record(committed, name), r.printRows(name, &rows))
+		stop = errors.Join(r.journal.record(committed, r.keys[name]), r.printRows(name, &rows))
 	case errors.Is(err, errOutcomeUnknown):
-		r.unknown, result = append(r.unknown, name), "unknown: "+err.Error()
+		r.unknown, result = append(r.unknown, r.keys[name]), "unknown: "+err.Error()
 	default:
 		r.failed, result = append(r.failed, name), "failed: "+err.Error()
 		if stop = unrecorded; stop == nil {
-			stop = r.journal.record(rolledBack, name)
+			stop = r.journal.record(rolledBack, r.keys[name])
 		}
 	}
 	fmt.Fprintf(r.env.Stderr, "%s: %s\n", label, repl.Visible(result))
@@ -183,7 +188,7 @@ func (r *rollout) migrate(ctx context.Context, name string, rows io.Writer, befo
 		return err
 	}
 	defer client.Close() // its error would not change the outcome of the transaction
-	for _, statement := range append(slices.Clone(r.migration.pragmas), "BEGIN IMMEDIATE") {
+	for _, statement := range append(slices.Clone(r.migration.pragmas), r.migration.begin()) {
 		if err := repl.Execute(ctx, client, driver.Request{SQL: statement}, nil); err != nil {
 			return err
 		}
@@ -233,7 +238,7 @@ func (r *rollout) summary(journal string) error {
 	if r.unknown != nil {
 		remedy := "run the script with --match in those that lack its changes"
 		if journal != "" {
-			remedy = fmt.Sprintf("add a line `%s NAME` or `%s NAME` for each to %s", committed, rolledBack, journal)
+			remedy = fmt.Sprintf("add a line `%s NAME/ID` or `%s NAME/ID` for each to %s", committed, rolledBack, journal)
 		}
 		lines = append(lines, fmt.Sprintf("the outcome is unknown in %s: look at their content, and %s", strings.Join(r.unknown, ", "), remedy))
 	}

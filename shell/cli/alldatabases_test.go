@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -39,9 +40,15 @@ func TestAllDatabases(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	writeFile(t, dir, "m.log", strings.TrimSuffix(string(text), "\ndone b\n"))
+	writeFile(t, dir, "m.log", string(text[:bytes.LastIndex(text, []byte("\ndone b/"))]))
 	mustContain(t, o.command(migrate).output(t, 1), "done: 0, done before: 3", "the outcome is unknown in b")
 
+	other, err := openJournal(filepath.Join(dir, "used.log"), "cluster", "sum")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	o.fails(count+" --journal "+other.file.Name(), 2, "another command is using it")
 	o.fails(count+" --journal "+journal, 2, "not that of this script")
 	o.fails(count+" --journal "+script, 2, "not that of this script")
 	o.fails(count+" --match a1,c*", 2, `no database matches "c*"`)
@@ -61,6 +68,12 @@ func TestAllDatabases(t *testing.T) {
 	}
 	mustContain(t, fmt.Sprint(run(ctx, &w.Environment, nil)), "use --match a1,a2,b")
 	counts(3, 2, 2, 2)
+
+	o.must("database drop a1 --yes")
+	o.withDatabases("a1")
+	mustContain(t, o.command(migrate+" --match a?").output(t, 0), "done: 1, done before: 1")
+	token, _ = o.must("user add reader --role read")
+	o.must(count + " --token @" + writeFile(t, dir, "token", token))
 }
 
 // onWrite is an output that calls a function.
@@ -107,9 +120,9 @@ func FuzzMigration(f *testing.F) {
 }
 
 func FuzzJournal(f *testing.F) {
-	f.Add("committing a\r\ndone a\n\nfailed b")
+	f.Add("committing a/1\r\ndone a/1\n\nfailed b/2")
 	f.Fuzz(func(t *testing.T, lines string) {
-		if states, err := parseJournal("head\n"+lines+"\ndone last", "head"); err == nil && states["last"] != committed {
+		if states, err := parseJournal("head\n"+lines+"\ndone last/3", "head"); err == nil && states["last/3"] != committed {
 			t.Errorf("after %q, the states are %v", lines, states)
 		}
 	})

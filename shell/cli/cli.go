@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -150,6 +151,9 @@ func (e *Environment) run(c command, args []string) error {
 	return act(context.Background(), e, args)
 }
 
+// userTokens matches a token that the user has given in place of a name.
+var userTokens = regexp.MustCompile(`rsqld_[^\s/]*_[[:alnum:]]{20,}\w*`)
+
 // report prints an error and returns the exit code.
 func (e *Environment) report(c command, err error) int {
 	if err == nil {
@@ -163,7 +167,7 @@ func (e *Environment) report(c command, err error) int {
 	if c.name != "" && c.name != "start" {
 		program += " " + c.name
 	}
-	fmt.Fprintf(e.Stderr, "%s: %s\n", program, repl.Visible(err.Error()))
+	fmt.Fprintf(e.Stderr, "%s: %s\n", program, repl.Visible(userTokens.ReplaceAllString(err.Error(), "TOKEN")))
 	return code
 }
 

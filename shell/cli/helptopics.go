@@ -67,7 +67,7 @@ var examples = map[string][]string{
 	"upgrade":    {"upgrade", "upgrade --back"},
 	"backup":     {"backup --database shop shop.sqlite"},
 	"restore":    {"restore --database shop shop.sqlite"},
-	"archive":    {"archive list /mnt/archive", "archive restore /mnt/archive --time 5m -o before.sqlite"},
+	"archive":    {"archive list file:///mnt/archive", "archive restore file:///mnt/archive --time 5m -o before.sqlite"},
 	"dump":       {"dump --database shop"},
 	"inspect":    {"inspect n1"},
 	"recover":    {"recover n1"},

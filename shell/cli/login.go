@@ -82,6 +82,7 @@ func (e *Environment) login(ctx context.Context, t target, name string) error {
 	if err == nil && (len(rows) != 1 || len(rows[0]) < 2) {
 		err = fmt.Errorf("the node describes the user as %v", rows)
 	}
+	former, _ := e.logins.load(name) // a missing or damaged one is replaced too
 	if err == nil {
 		err = e.logins.store(name, stored)
 	}
@@ -89,6 +90,9 @@ func (e *Environment) login(ctx context.Context, t target, name string) error {
 		return fmt.Errorf("%w; no login was stored", err)
 	}
 	fmt.Fprintln(e.Stderr, repl.Visible(fmt.Sprintf("stored the login %s: user %v with the role %v", name, rows[0][0], rows[0][1])))
+	if former.Address != "" && former.Address != stored.Address {
+		fmt.Fprintf(e.Stderr, "it replaces the one for %s\n", repl.Visible(former.Address))
+	}
 	return e.useLogin(name)
 }
 

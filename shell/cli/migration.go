@@ -46,6 +46,16 @@ func readMigration(list []input) (m migration, err error) {
 	return m, nil
 }
 
+// begin returns the statement that begins the transaction. Queries alone need no right to write.
+func (m migration) begin() string {
+	for statement := range sqltext.Statements(m.body) {
+		if !sqltext.IsSelect(statement) {
+			return "BEGIN IMMEDIATE"
+		}
+	}
+	return "BEGIN"
+}
+
 // The parts of a script, in their order.
 const (
 	beforeTransaction = iota

@@ -6,8 +6,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/raft/wal"
 )
 
@@ -19,7 +21,7 @@ const (
 )
 
 // journal records in which databases a migration has run. Its first line identifies the cluster and the script. Each further line has
-// a state and a name, and the last one of a name applies. Without a file, a journal records nothing.
+// a state and a database as NAME/ID, and the last one of a database applies. Without a file, a journal records nothing.
 type journal struct {
 	file   *os.File
 	states map[string]string
@@ -44,6 +46,11 @@ func (j *journal) load(head string) error {
 	if info, err := j.file.Stat(); err != nil || !info.Mode().IsRegular() {
 		return errors.Join(err, errors.New("it is not a regular file"))
 	}
+	if err := datadir.LockFile(j.file); errors.Is(err, datadir.ErrInUse) {
+		return errors.New("another command is using it")
+	} else if err != nil {
+		return err
+	}
 	content, err := io.ReadAll(j.file)
 	switch {
 	case err != nil:
@@ -67,10 +74,10 @@ func parseJournal(text, head string) (map[string]string, error) {
 	for i, line := range lines[1:] {
 		switch words := strings.Fields(line); {
 		case len(words) == 0:
-		case len(words) == 2 && (words[0] == committing || words[0] == committed || words[0] == rolledBack):
+		case len(words) == 2 && slices.Contains([]string{committing, committed, rolledBack}, words[0]) && strings.Contains(words[1], "/"):
 			states[words[1]] = words[0]
 		default:
-			return nil, fmt.Errorf("line %d is not `%s NAME` or `%s NAME`: correct or remove it", i+2, committed, rolledBack)
+			return nil, fmt.Errorf("line %d is not `%s NAME/ID` or `%s NAME/ID`: correct or remove it", i+2, committed, rolledBack)
 		}
 	}
 	return states, nil
@@ -87,7 +94,7 @@ func (j *journal) record(state, database string) error {
 	return nil
 }
 
-// append writes a line completely or not at all, because a part of a name may be another name.
+// append writes a line completely or not at all, because a part of an id is another id.
 func (j *journal) append(line string) error {
 	size, err := j.file.Seek(0, io.SeekEnd)
 	if err != nil {

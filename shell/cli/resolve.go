@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
@@ -26,7 +27,10 @@ func (e *Environment) resolve(t target) (_ target, err error) {
 		return t, usageError("--login or RSQLD_LOGIN excludes another credential: give one of them")
 	case t.login != "":
 		t, err = e.withLogin(t, t.login)
-	case !given && !hasLocalCredential():
+	case given || hasLocalCredential():
+	case t.isEmptied: // a stored credential may have more rights than the intended one
+		return t, usageError("no credential: --cred, --token or its variable is empty; unset it to use a login")
+	default:
 		t, err = e.withStoredCredential(t)
 	}
 	t.address, t.isResolved = cmp.Or(t.address, defaultAddress), true
@@ -82,10 +86,11 @@ func hasLocalCredential() bool {
 
 // shown returns the name of a resolved target for questions.
 func (t target) shown() string {
+	first, _, _ := strings.Cut(t.withoutToken(), ",")
 	if t.login != "" {
-		return "the cluster " + t.login + " at " + t.withoutToken()
+		return "the cluster " + t.login + " at " + first
 	}
-	return "the cluster at " + t.withoutToken()
+	return "the cluster at " + first
 }
 
 // at returns the target for one member of the cluster.

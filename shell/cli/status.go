@@ -97,6 +97,9 @@ func (e *Environment) askAnyNode(ctx context.Context, t target, columns int, ver
 	if isUnknownVerb(err) {
 		rows, err = e.askNewerNode(ctx, t, verb, args)
 	}
+	if errors.Is(err, driver.ErrDenied) {
+		return nil, asUsage(err) // the code 1 means a warning
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ func TestStatus(t *testing.T) {
 	token, _ := o.must("user add ann --role admin --database shop")
 	w := o.command("status")
 	w.variables["RSQLD_TOKEN"] = strings.TrimSpace(token)
-	w.expect(t, 1, "", "concerns the whole cluster")
+	w.expect(t, 2, "", "concerns the whole cluster")
 
 	// The list adds the read of the learner to the three writes of the leader.
 	list, _ := o.must("database list")

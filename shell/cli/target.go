@@ -35,6 +35,7 @@ type target struct {
 	whole      bool                 // the command is about the cluster, and ignores the database in a DSN
 	level      string               // of reads; empty if not given
 	leader     bool                 // prefer the leader
+	isEmptied  bool                 // --cred or --token was given an empty value, as from an unset variable
 	isResolved bool                 // see Environment.resolve
 }
 
@@ -47,8 +48,23 @@ func (t *target) flags(flags *pflag.FlagSet) {
 // addressFlags defines --addr, --cred and --token.
 func (t *target) addressFlags(flags *pflag.FlagSet) {
 	flags.Var((*nonEmpty)(&t.address), "addr", "address of a node, `HOST:PORT`, or several separated by commas (default: that of the login, or "+defaultAddress+")")
-	flags.StringVar(&t.credential, "cred", "", "`FILE` with the credential (default ./"+defaultCredential+")")
-	flags.StringVar(&t.token, "token", "", "`TOKEN` of a user instead of a credential, or @FILE to read it from a file")
+	flags.Var(credentialValue{&t.credential, t}, "cred", "`FILE` with the credential (default ./"+defaultCredential+")")
+	flags.Var(credentialValue{&t.token, t}, "token", "`TOKEN` of a user instead of a credential, or @FILE to read it from a file")
+}
+
+// credentialValue is the value of --cred or --token.
+type credentialValue struct {
+	value  *string
+	target *target
+}
+
+func (v credentialValue) String() string { return *v.value }
+func (v credentialValue) Type() string   { return "string" }
+
+// Set implements [pflag.Value].
+func (v credentialValue) Set(value string) error {
+	*v.value, v.target.isEmptied = value, v.target.isEmptied || value == ""
+	return nil
 }
 
 // databaseFlag defines --database for a command that does something with one database, such as "back up".

@@ -13,7 +13,7 @@ import (
 )
 
 // NotReadyRemedy is the remedy for a node that is not ready, unless a more specific one is known.
-const NotReadyRemedy = "a node that has been away catches up by itself; if this lasts, its log names the cause"
+const NotReadyRemedy = "correct this cause, for which its log has details; a node that only lags catches up by itself"
 
 // Condition describes this node for a survey of the cluster.
 func (rp *Reporter) Condition(ctx context.Context) survey.Condition {

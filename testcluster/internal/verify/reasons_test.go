@@ -13,6 +13,7 @@ var reasons = []reason{
 	{"db/command/commandpb", "ResetDatabase Command_ResetDatabase Command.GetResetDatabase", "generated for a command"},
 	{"db/command/commandpb", "StoredDatabase.Skipped StoredDatabase.GetSkipped", "generated for the stored position"},
 	{"db/datadir", "Dir.Addresses Dir.SaveAddresses Quarantine.Content", "the node stores them in its directory"},
+	{"db/datadir", "LockFile", "the shell locks the journal of a migration"},
 	{"db/httpapi/hrana", "Drain Options.Refresh", "package httpapi stops and configures the handler"},
 	{"db/memory", "Budget.Capacity Budget.Room Budget.SetReclaim", "the engine fits its caches into the budget"},
 	{"db/offline", "Choice.Damaged Choice.Donors Copy.Damaged", "the shell reports damaged databases of stopped nodes"},
