@@ -26,11 +26,6 @@ const archivedCopy = "the archived copy"
 // restoreArchive restores a moment to a file, to a new cluster or to a running one.
 func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err error) {
 	o := j.options
-	if o.output == "" && o.data == "" {
-		if j.cluster, err = e.resolve(j.cluster); err != nil {
-			return err
-		}
-	}
 	named, err := j.cluster.selected()
 	if err != nil {
 		return err
@@ -88,15 +83,22 @@ func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err er
 	return err
 }
 
-// checkDestination returns an error if a restore would replace something without the user's consent.
-func (e *Environment) checkDestination(j *archiveJob) error {
+// checkDestination returns an error if a restore would replace something without the user's consent. It resolves the target of
+// a restore into a running cluster.
+func (e *Environment) checkDestination(j *archiveJob) (err error) {
 	o := j.options
 	for _, path := range []string{o.output, o.data} {
 		if _, err := os.Lstat(path); path != "" && !errors.Is(err, fs.ErrNotExist) {
 			return usageError("%s exists already: choose another path", path)
 		}
 	}
-	if o.output == "" && o.data == "" && !o.yes && !(e.StdinTerminal && e.StderrTerminal) {
+	if o.output != "" || o.data != "" {
+		return nil
+	}
+	if j.cluster, err = e.resolve(j.cluster); err != nil {
+		return err
+	}
+	if !o.yes && !(e.StdinTerminal && e.StderrTerminal) {
 		return usageError("this replaces the whole database %s of %s: confirm it with --yes, or use -o FILE or --data DIR",
 			j.cluster.database, j.cluster.shown())
 	}

@@ -23,7 +23,7 @@ func checkNewNames(t *testing.T, source, report string) {
 	unused := make(map[string]bool)
 	for _, group := range slices.Concat(reasons, engineReasons) {
 		for _, name := range strings.Fields(group.names) {
-			unused[group.pkg+"."+name] = true
+			unused[strings.TrimSuffix(group.pkg+"."+name, "..")] = true
 		}
 	}
 	listed := maps.Clone(unused)

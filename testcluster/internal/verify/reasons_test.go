@@ -3,7 +3,7 @@
 package verify
 
 // reason says why some names are exported that the newest release lacks, although their package is not for users. A
-// member has the form Type.Member. A new release empties the lists.
+// member has the form Type.Member, and a dot is the package itself. A new release empties the lists.
 type reason struct{ pkg, names, why string }
 
 var reasons = []reason{
@@ -20,6 +20,7 @@ var reasons = []reason{
 	{"db/sqlite", `Conn.DeferForeignKeys Conn.SetDeferForeignKeys Conn.LimitFactoring Conn.Registers Conn.Savepoints
 		Library.ReleasePages Options.Waiting Stmt.CheckCopiedVectors Stmt.ParamNames`,
 		"the engine needs them, and only the binding may reach into SQLite"},
+	{"db/standin", ".", "the stand-ins have the import paths of other modules, so they cannot import an internal package"},
 	{"db/sqltext", "Verb", "the engine finds the verb behind a WITH, with the one scanner of SQL"},
 	{"db/watch", "Report.Compared Report.Comparison", "fields of the JSON for the console"},
 	{"shell/repl", "Options.RestoreName Shell.RestoreName", "package cli names the source of a restore"},
@@ -27,8 +28,9 @@ var reasons = []reason{
 	{"transport", "Config.Known Config.OnKnown KnownAddresses Endpoint.Unresolved",
 		"the node stores and reports the addresses of its peers"},
 	{"transport", "Config.SessionPool SessionPool Guest.Bind", "the node shares its sessions among users"},
-	{"transport", "Conn.Buffered", "a session answers two requests that have arrived together with one system call"},
+	{"transport/internal/sqlconn", "Conn.Buffered", "a session answers two requests that have arrived together with one system call"},
 	{"transport", "Config.Seed", "simulations must be repeatable"},
+	{"transport/wire/sqlpb", "Begin.Exclusive Begin.GetExclusive Column.Inferred Column.GetInferred", "generated for two messages"},
 	{"transport/client", "IsLookup TCP WithTimeout", "db and shell cannot import transport/internal/names"},
 }
 
@@ -46,5 +48,6 @@ var engineReasons = []reason{
 		"the node compares its content on a schedule"},
 	{"db/engine", "Engine.Reads Engine.State Engine.Transactions",
 		"through them, the node reaches new features of the engine without further names"},
+	{"db/engine", "Column.Inferred", "a stand-in converts only the values of columns whose types SQLite declares"},
 	{"db/engine", "RestoreOptions.Database", "a restore checks the file for its target"},
 }
