@@ -201,7 +201,7 @@ func (r *rollout) migrate(ctx context.Context, name string, rows io.Writer, befo
 	}
 	// An interrupt would leave the outcome unknown. waitTimeout bounds the wait.
 	err = repl.Execute(context.WithoutCancel(ctx), client, driver.Request{SQL: "COMMIT"}, nil)
-	if errors.Is(err, driver.ErrOutcomeUnknown) {
+	if errors.Is(err, driver.ErrOutcomeUnknown) || errors.Is(err, driver.ErrExecuted) {
 		return fmt.Errorf("%w: %w", errOutcomeUnknown, err)
 	}
 	return err

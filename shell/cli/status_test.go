@@ -7,12 +7,10 @@ import (
 )
 
 func TestStatus(t *testing.T) {
-	o := newOperator(t, 1)
+	o := newOperator(t, 0)
 	o.withDatabases("shop")
-	o.must("sql --level linearizable --database shop --addr " + o.cluster.Address(2) + readName) // the learner is ready
 	screen, _ := o.must("status")
-	mustContain(t, screen, "The cluster is well. It tolerates no failure", " leader ", " learner ", "archive            none")
-	o.prints("status --may-stop 2", "n2 may be stopped: the cluster keeps its majority\n")
+	mustContain(t, screen, "The cluster is well. It tolerates no failure", " leader ", "archive            none")
 	o.fails("status --may-stop n1", 1, "do not stop n1: a majority needs every voter")
 	o.fails("status --may-stop n7", 1, `there is no node "n7"`)
 	o.fails(`status --may-stop ""`, 2, "must not be empty")
@@ -21,7 +19,7 @@ func TestStatus(t *testing.T) {
 	o.must(`sql --database shop -c "insert into t values(zeroblob(970000))"`)
 	mustContain(t, o.command("status").output(t, 1), "The cluster is degraded", "warning: the database shop has 9", "remedy: delete rows")
 	var s survey
-	if text := o.command("status --json").output(t, 1); json.Unmarshal([]byte(text), &s) != nil || s.Well || len(s.Nodes) != 2 || s.Databases != 2 {
+	if text := o.command("status --json").output(t, 1); json.Unmarshal([]byte(text), &s) != nil || s.Well || len(s.Nodes) != 1 || s.Databases != 2 {
 		t.Errorf("the JSON is %s", text)
 	}
 
@@ -29,8 +27,14 @@ func TestStatus(t *testing.T) {
 	w := o.command("status")
 	w.variables["RSQLD_TOKEN"] = strings.TrimSpace(token)
 	w.expect(t, 2, "", "concerns the whole cluster")
+}
 
-	// The list adds the read of the learner to the three writes of the leader.
-	list, _ := o.must("database list")
-	mustContain(t, list, ",1048576,1,1,3,")
+func TestMayStop(t *testing.T) {
+	for args, want := range map[string]string{
+		"": "n2 may be stopped: the cluster keeps its majority\n", "--json": `{"may_stop":true,"node":"n2","reason":null}` + "\n",
+	} {
+		w := newWorld(strings.Fields("status --may-stop 2 " + args)...)
+		w.cluster.rows = map[string][][]any{"may_stop": {{"n2", nil}}}
+		w.expect(t, 0, want, "")
+	}
 }

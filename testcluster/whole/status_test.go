@@ -1,12 +1,14 @@
 package whole
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -119,6 +121,8 @@ func TestStopWhenPermitted(t *testing.T) {
 	Start(t, Options{Nodes: 4, Seed: 1}, func(c *Cluster) {
 		admin := c.Admin()
 		c.must(admin.Exec("create table t(a)"))
+		var changes sync.WaitGroup
+		defer changes.Wait()
 		answers := map[bool]int{}
 		for range 40 {
 			n := c.Node(1 + c.random.IntN(4))
@@ -126,12 +130,14 @@ func TestStopWhenPermitted(t *testing.T) {
 			case !n.Up():
 				n.Start()
 			case c.random.IntN(3) == 0 && len(c.running()) == 4:
-				go func() { // it may be refused, and overlaps with the next steps
-					if conn, err := c.Connector(driver.Config{}).Open(c.Context()); err == nil {
-						_, err = collect(conn.Control(c.Context(), []string{"promote", "demote"}[n.number%2], fmt.Sprint("n", n.number)))
-						c.Logf("changing the role of %v: %v", n, errors.Join(err, conn.Close()))
-					}
-				}()
+				conn, err := c.Connector(driver.Config{}).Open(c.Context())
+				c.must(err)
+				changes.Go(func() { // it may be refused, and overlaps with the next steps
+					ctx, cancel := context.WithTimeout(c.Context(), patience)
+					defer cancel()
+					_, err := collect(conn.Control(ctx, []string{"promote", "demote"}[n.number%2], fmt.Sprint("n", n.number)))
+					c.Logf("changing the role of %v: %v", n, errors.Join(err, conn.Close()))
+				})
 			default:
 				permitted := c.askAt(asked, "may_stop", fmt.Sprint("n", n.number))[1] == nil
 				if answers[permitted]++; permitted {
@@ -140,8 +146,26 @@ func TestStopWhenPermitted(t *testing.T) {
 				}
 			}
 		}
-		if answers[true] < 3 || answers[false] < 3 {
+		if c.Log(answers); answers[true] < 3 || answers[false] < 3 {
 			c.Errorf("the answers are %v", answers)
+		}
+	})
+}
+
+// TestLoadOfDatabases proves that the list of databases counts each request once, whichever node has received and executed it.
+func TestLoadOfDatabases(t *testing.T) {
+	Start(t, Options{}, func(c *Cluster) {
+		admin := c.Admin()
+		c.must(admin.Control("database", "create", "shop"))
+		for _, n := range c.Nodes() {
+			client := c.ClientWith(driver.Config{Database: "shop"}, n.number)
+			c.must(client.Exec(fmt.Sprintf("create table t%d(a)", n.number)))
+			c.must(errors.Join(client.Exec("select * from t1"), client.Exec("select count(*) from t1")))
+		}
+		list, err := collect(admin.conn.Control(c.Context(), "databases"))
+		c.must(err)
+		if shop := list[0].rows[1]; shop[5] != int64(6) || shop[6] != int64(3) {
+			c.Errorf("after 6 reads and 3 writes, the list has %v", shop)
 		}
 	})
 }
