@@ -29,9 +29,7 @@ func (a *allDatabases) flags(flags *pflag.FlagSet) {
 	flags.BoolVar(&a.enabled, "all-databases", false, "run the script of -f or -c in each database, as one transaction")
 	flags.Var((*nonEmpty)(&a.match), "match", "with --all-databases: only the databases whose names match one of the `PATTERNS`, such as 'shop-*,blog'")
 	flags.Var((*nonEmpty)(&a.journal), "journal", "with --all-databases: record the finished databases in `FILE`, and skip those that it contains")
-	for _, name := range []string{"all-databases", "match", "journal"} {
-		flags.Lookup(name).Annotations = map[string][]string{commandLineOnly: nil}
-	}
+	withoutVariables(flags, "all-databases", "match", "journal")
 }
 
 // rollout runs a migration in one database after the other.
@@ -188,7 +186,7 @@ func (r *rollout) migrate(ctx context.Context, name string, rows io.Writer, befo
 		return err
 	}
 	defer client.Close() // its error would not change the outcome of the transaction
-	for _, statement := range append(slices.Clone(r.migration.pragmas), r.migration.begin()) {
+	for _, statement := range r.migration.opening {
 		if err := repl.Execute(ctx, client, driver.Request{SQL: statement}, nil); err != nil {
 			return err
 		}

@@ -92,8 +92,15 @@ func (e *Environment) warnVisible(flags *pflag.FlagSet, names []string) {
 // immediate flags belong to one call; neither the environment nor a configuration file sets them.
 var immediate = []string{"command", "file", "config"}
 
-// commandLineOnly is the annotation of a flag whose variable has another meaning in other commands.
+// commandLineOnly is the annotation of a flag that no variable sets.
 const commandLineOnly = "command line only"
+
+// withoutVariables marks flags that select what one call does, or whose variables have another meaning in other commands.
+func withoutVariables(flags *pflag.FlagSet, names ...string) {
+	for _, name := range names {
+		flags.Lookup(name).Annotations = map[string][]string{commandLineOnly: nil}
+	}
+}
 
 // rivals contains for a flag those on the command line that keep the environment from setting it: they select the user or the cluster too.
 var rivals = map[string][]string{"cred": {"token", "login"}, "token": {"cred", "login"}, "addr": {"login"}, "login": {"cred", "token"}}

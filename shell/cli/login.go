@@ -25,9 +25,7 @@ func loginCommand() command {
 			list := flags.Bool("list", false, "list the stored logins; * marks the current one")
 			use := flags.Bool("use", false, "make the stored login NAME the current one")
 			t.addressFlags(flags)
-			for _, name := range []string{"list", "use"} {
-				flags.Lookup(name).Annotations = map[string][]string{commandLineOnly: nil}
-			}
+			withoutVariables(flags, "list", "use")
 			return func(ctx context.Context, e *Environment, args []string) error {
 				switch {
 				case *list && (*use || len(args) > 0), *use && len(args) == 0:

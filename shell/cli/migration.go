@@ -15,8 +15,8 @@ import (
 type migration struct {
 	// name is that of its file, or empty.
 	name string
-	// pragmas are executed before the transaction, in which they would have no effect.
-	pragmas []string
+	// opening contains the pragmas that would have no effect in the transaction, followed by its BEGIN.
+	opening []string
 	// body contains the other statements on their original lines.
 	body string
 	// sum identifies the script.
@@ -78,7 +78,7 @@ func parseMigration(text string) (migration, error) {
 		case strings.HasPrefix(sqltext.Skip(statement), "."):
 			return m, fmt.Errorf("line %d has a command of the shell, and --all-databases runs only SQL", line)
 		case slices.Contains(sessionPragmas, pragma) && part == beforeTransaction:
-			m.pragmas = append(m.pragmas, statement)
+			m.opening = append(m.opening, statement)
 		case pragma == "foreign_keys" && sqltext.Skip(after) == "", slices.Contains(sessionPragmas, pragma) && part == afterTransaction:
 			// It restores the session, which ends anyway.
 		case pragma == "foreign_keys":
@@ -103,5 +103,6 @@ func parseMigration(text string) (migration, error) {
 		return m, errors.New("the script has no statement for a database")
 	}
 	m.body = body.String()
+	m.opening = append(m.opening, m.begin())
 	return m, nil
 }

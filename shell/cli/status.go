@@ -28,7 +28,7 @@ func statusCommand() command {
 			var node string
 			asJSON := flags.Bool("json", false, "print one JSON object")
 			flags.Var((*nonEmpty)(&node), "may-stop", "only tell whether the cluster keeps its majority without the node `ID|NAME`")
-			flags.Lookup("may-stop").Annotations = map[string][]string{commandLineOnly: nil}
+			withoutVariables(flags, "may-stop")
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, _ []string) error {
 				ctx, stop := e.untilSignal(ctx, &exit{exitInterrupted, errors.New("interrupted")}, os.Interrupt)

@@ -39,7 +39,7 @@ func userCommand() command {
 			t.flags(flags)
 			flags.StringVar(&o.role, "role", "", "permissions of the user, `ROLE`: read, write or admin (default of add: write)")
 			flags.Var((*nonEmpty)(&o.database), "database", "with add: bind the user to the database `NAME`, which its token then selects (default: the user may use all)")
-			flags.Lookup("database").Annotations = map[string][]string{commandLineOnly: nil}
+			withoutVariables(flags, "database")
 			flags.StringVar(&o.ttl, "ttl", "", "lifetime of the token, or with set of the user, `DURATION` such as 90d, or never (the default)")
 			flags.StringVar(&o.label, "label", "", "description of the token in lists, `TEXT`")
 			flags.StringVarP(&o.output, "output", "o", "", "write a certificate to `FILE` instead of printing a token")

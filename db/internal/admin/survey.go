@@ -20,7 +20,9 @@ const conditionTimeout = cluster.ReadyWait + time.Second
 
 // survey implements the verb that describes the whole cluster as JSON. It needs no quorum.
 func (ad *Admin) survey(ctx context.Context, _ []string) (*session.Table, *fault.Error) {
-	return jsonTable("survey", ad.view(ctx).Judge())
+	view := ad.view(ctx)
+	ad.describeCluster(view)
+	return jsonTable("survey", view.Judge())
 }
 
 // mayStop implements the verb that tells whether the cluster keeps its majority without a member. The result is the name of the
@@ -52,16 +54,22 @@ func jsonTable(column string, value any) (*session.Table, *fault.Error) {
 	return &session.Table{Columns: []string{column}, Rows: [][]any{{string(text)}}}, nil
 }
 
-// view asks all members for their conditions, and adds what this node knows about the cluster.
+// view asks all members for their conditions. The result suffices for MayStop.
 func (ad *Admin) view(ctx context.Context) *survey.View {
 	catchingUp, cancel := context.WithTimeout(ctx, ad.cluster.AnswerTimeout(cluster.ReadyWait))
 	defer cancel()
-	v := &survey.View{Confirmed: ad.progress.AwaitNewest(catchingUp) == nil, Interval: ad.engine.State().VerifyInterval()}
+	v := &survey.View{Confirmed: ad.progress.AwaitNewest(catchingUp) == nil}
 	v.Nodes = task.InParallel(ad.cluster.Members(), func(m cluster.Member) survey.Node {
 		return survey.Node{ID: m.ID, Name: m.Name, Address: m.Address, Permanent: m.Learner, Condition: ad.conditionOf(ctx, m.ID)}
 	})
 	v.Configuration = ad.replica.Status().Configuration // last, so that it contains a change that has ended meanwhile
-	v.Cluster, v.Asked, v.Execution = ad.self.Cluster, ad.cluster.MemberName(ad.self.Node), ad.engine.Execution()
+	v.Asked = ad.cluster.MemberName(ad.self.Node)
+	return v
+}
+
+// describeCluster adds what this node knows about the cluster and its databases.
+func (ad *Admin) describeCluster(v *survey.View) {
+	v.Cluster, v.Execution, v.Interval = ad.self.Cluster, ad.engine.Execution(), ad.engine.State().VerifyInterval()
 	last := ad.verifier.Last()
 	v.Comparison = survey.Comparison{Age: ad.clock.Now().Sub(last.Time).Seconds(), Result: string(last.Result), Text: last.String()}
 	for _, d := range ad.databases.Databases() {
@@ -78,7 +86,6 @@ func (ad *Admin) view(ctx context.Context) *survey.View {
 			v.Warnings = append(v.Warnings, w)
 		}
 	}
-	return v
 }
 
 // conditionOf returns what a member says about itself.
