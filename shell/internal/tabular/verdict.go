@@ -111,9 +111,11 @@ func mostlyYears(rows []record, column int) bool {
 }
 
 // isSeries reports whether the numbers of a record count columns. They are neighbours and integers: at least three in
-// order, two that begin with 0 or 1, or two years with a usual distance.
+// order, two that begin with 0 or 1, or two years with a usual distance. A series that has years and other numbers
+// leaves out no number.
 func (r record) isSeries() bool {
 	var series []int
+	years := 0
 	first := slices.Index(r.classes, numeral)
 	for i, cell := range r.cells {
 		if r.class(i) != numeral {
@@ -124,14 +126,18 @@ func (r record) isSeries() bool {
 			return false
 		}
 		series = append(series, n)
+		if yearForm.MatchString(cell) {
+			years++
+		}
 	}
 	switch n := len(series); {
 	case n == 1:
 		return series[0] == 0 && len(r.cells) == 2 // a series of pandas
 	case n == 2:
-		years := yearForm.MatchString(r.cells[first]) && yearForm.MatchString(r.cells[first+1])
 		step := series[1] - series[0]
-		return step == 1 && series[0] <= 1 || years && slices.Contains([]int{1, 5, 10}, max(step, -step))
+		return step == 1 && series[0] <= 1 || years == n && slices.Contains([]int{1, 5, 10}, max(step, -step))
+	case years > 0 && years < n && slices.Max(series)-slices.Min(series) >= n:
+		return false
 	case n > 2 && series[0] > series[1]:
 		slices.Reverse(series)
 	}

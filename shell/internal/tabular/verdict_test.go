@@ -27,3 +27,14 @@ func TestJudgeAboveManyRows(t *testing.T) {
 		}
 	}
 }
+
+// The numbers of a row may be in order by chance.
+func TestJudgeSeries(t *testing.T) {
+	rows := []record{{cells: []string{"A7", "1948", "1985"}}, {cells: []string{"12", "647", "748"}},
+		{cells: []string{"B-204", "188", "35"}}}
+	for first, want := range map[string]verdict{"12,1928,2012": isRow, "1910,1928,2012": isHeader} {
+		if got := judge(classified([]record{{cells: strings.Split(first, ",")}})[0], rows); got != want {
+			t.Errorf("%q: verdict %d, want %d", first, got, want)
+		}
+	}
+}
