@@ -67,6 +67,13 @@ func (a archived) now() time.Time {
 	return now.UTC()
 }
 
+// restoreKey is archive.Config.RestoreKey. The archive continues without a key, because only one option of a restore needs
+// it. A voter that lacks the authority's key logs that itself.
+func (a archived) restoreKey() (authority, key []byte) {
+	authority, key, _ = a.trust.RestoreKey()
+	return authority, key
+}
+
 // ArchiveProgram describes a program with the execution versions of Config.Versions for an archive.
 func ArchiveProgram(versions []engine.Version) archive.Program {
 	return archive.Program{Version: Version, Executions: versions}
@@ -79,7 +86,7 @@ func (n *Node) startArchive() {
 	}
 	u := archive.NewUploader(archive.Config{Store: n.config.Archive, Source: archived{n}, Cluster: n.self.Cluster,
 		Epoch: n.self.Epoch.String(), Program: ArchiveProgram(n.config.Versions), Keep: n.config.ArchiveKeep,
-		Now: archived{n}.now, Databases: n.databases.Databases, Logger: n.log})
+		Now: archived{n}.now, Databases: n.databases.Databases, RestoreKey: archived{n}.restoreKey, Logger: n.log})
 	n.archive.Store(u)
 	n.life.Go(func() { u.Run(n.life.Context()) })
 }

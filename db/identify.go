@@ -52,6 +52,7 @@ func (n *Node) identify(ctx context.Context, conn net.PacketConn) error {
 	}
 	n.keyring = trust.NewKeyring(trust.KeyringConfig{
 		ClusterID: n.clusterID, Dir: n.dir, Log: n.log, MemberKey: n.memberKey, Self: n.self,
+		Predecessors:        func() [][]byte { return n.engine.State().Predecessors },
 		CertificateLifetime: n.config.CertificateLifetime,
 	})
 	return n.keyring.Load()

@@ -91,6 +91,7 @@ var floors = map[string]int{
 	"/db/httpapi/internal/shape":     61,
 
 	"/shell/internal/wholefile": 41,
+	"/shell/internal/backupdir": 62,
 
 	"/transport/client":           50,
 	"/transport/internal/sqlconn": 45,

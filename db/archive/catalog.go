@@ -44,16 +44,24 @@ func eventOf(entry raft.Entry) (Event, bool) {
 	e := Event{Index: entry.ID.Index, Time: time.Unix(0, c.Time).UTC()}
 	switch body := c.Body.(type) {
 	case *commandpb.Command_CreateDatabase:
+		if body.CreateDatabase.GetUnfinished() {
+			return Event{}, false
+		}
 		e.Database, e.Name = engine.DatabaseID(e.Index), body.CreateDatabase.GetName()
+	case *commandpb.Command_FinishDatabase:
+		e.Database, e.Name = engine.DatabaseID(body.FinishDatabase.GetId()), body.FinishDatabase.GetName()
 	case *commandpb.Command_DropDatabase:
 		e.Database, e.Name, e.Drop = engine.DatabaseID(body.DropDatabase.GetId()), body.DropDatabase.GetName(), true
 	}
-	return e, e.Database != engine.DefaultID
+	return e, e.Database != engine.DefaultID && !engine.Database{Name: e.Name}.IsUnfinished()
 }
 
 var eventFields = sync.OnceValue(func() []protowire.Number {
 	fields := new(commandpb.Command).ProtoReflect().Descriptor().Fields()
-	return []protowire.Number{fields.ByName("create_database").Number(), fields.ByName("drop_database").Number()}
+	return []protowire.Number{
+		fields.ByName("create_database").Number(), fields.ByName("finish_database").Number(),
+		fields.ByName("drop_database").Number(),
+	}
 })
 
 // hasEventField spares the leader from decoding every command again.

@@ -34,6 +34,8 @@ type keeper struct {
 	// snapshot is the index of the newest snapshot, and executed the value of Source.Executed when this node first saw it.
 	snapshot raft.Index
 	executed time.Duration
+	// restoreKey is the name of the restore key that this node has stored last.
+	restoreKey string
 }
 
 func newKeeper(s *shared, shipper *shipper) *keeper {
@@ -75,7 +77,10 @@ func (k *keeper) checkIfDue(ctx context.Context) error {
 		return nil
 	}
 	if time.Now().Before(k.due) && execution == k.execution && !status.recheck {
-		return k.err
+		if k.err != nil {
+			return k.err
+		}
+		return k.storeRestoreKey(ctx)
 	}
 	k.update(func(s *Status) { s.recheck = false })
 	k.execution = execution
@@ -187,6 +192,10 @@ func (k *keeper) needsSnapshot(h *History) bool {
 }
 
 func (k *keeper) uploadSnapshot(ctx context.Context, h *History) error {
+	k.restoreKey = ""
+	if err := k.storeRestoreKey(ctx); err != nil {
+		return err
+	}
 	began := time.Now()
 	reader, err := k.config.Source.Snapshot()
 	if err != nil {

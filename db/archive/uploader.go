@@ -47,7 +47,9 @@ type Config struct {
 	Now func() time.Time
 	// Databases, if not nil, returns the databases after all applied entries. With it, the archive records its Events.
 	Databases func() []engine.Database
-	Logger    *slog.Logger
+	// RestoreKey, if not nil, returns the certificate of the newest authority and a key for ReadRestoreKey, which may be nil.
+	RestoreKey func() (authority, key []byte)
+	Logger     *slog.Logger
 }
 
 const (

@@ -22,9 +22,10 @@ const (
 
 // LeastVersion returns the lowest format that has all fields of a command. A leader writes this one, so that earlier programs
 // can execute all commands that do not need a later one. Format 2 adds SessionValues.legacy_alter_table, Transaction.chain and
-// databases. Format 3 adds ResetDatabase.
+// databases. Format 3 adds ResetDatabase, unfinished databases and SetPredecessors.
 func LeastVersion(c *commandpb.Command) uint32 {
-	if c.GetResetDatabase() != nil {
+	if c.GetResetDatabase() != nil || c.GetCreateDatabase().GetUnfinished() || c.GetFinishDatabase() != nil ||
+		c.GetSetPredecessors() != nil {
 		return 3
 	}
 	if t := c.GetTransaction(); t != nil && t.Chain != nil || c.GetSessionValues().GetLegacyAlterTable() || UsesDatabases(c) {
@@ -36,10 +37,11 @@ func LeastVersion(c *commandpb.Command) uint32 {
 // UsesDatabases reports whether a command changes a named database or the catalog of databases.
 func UsesDatabases(c *commandpb.Command) bool { return c.GetDatabase() != 0 || ChangesCatalog(c) }
 
-// ChangesCatalog reports whether a command creates, drops, resets or limits a database, or binds a user to one.
+// ChangesCatalog reports whether a command creates, finishes, drops, resets or limits a database, or binds a user to one.
 func ChangesCatalog(c *commandpb.Command) bool {
 	switch body := c.GetBody().(type) {
-	case *commandpb.Command_CreateDatabase, *commandpb.Command_DropDatabase, *commandpb.Command_LimitDatabase, *commandpb.Command_ResetDatabase:
+	case *commandpb.Command_CreateDatabase, *commandpb.Command_DropDatabase, *commandpb.Command_LimitDatabase,
+		*commandpb.Command_ResetDatabase, *commandpb.Command_FinishDatabase:
 		return true
 	case *commandpb.Command_SetUser:
 		return body.SetUser.GetUser().GetDatabase() != ""

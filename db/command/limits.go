@@ -68,6 +68,10 @@ func check(c *commandpb.Command) error {
 		return cmp.Or(checkDatabaseName(body.CreateDatabase.GetName()), checkMaxBytes(body.CreateDatabase.GetMaxBytes()))
 	case *commandpb.Command_DropDatabase:
 		return checkDatabaseName(body.DropDatabase.GetName())
+	case *commandpb.Command_FinishDatabase:
+		return checkSettings(map[string]string{body.FinishDatabase.GetName(): body.FinishDatabase.GetForeignKeys()})
+	case *commandpb.Command_SetPredecessors:
+		return checkPredecessors(body.SetPredecessors.GetCertificates())
 	case *commandpb.Command_LimitDatabase:
 		return checkMaxBytes(body.LimitDatabase.GetMaxBytes())
 	case *commandpb.Command_Bootstrap:
@@ -203,6 +207,19 @@ func checkAuthority(a *commandpb.Authority, request int) error {
 		return length("request for an authority", len(a.Request), request)
 	case (a.Number == 1) != (request == 0) || a.Number == 0:
 		return fmt.Errorf("%w: %d is not a valid number for this authority", ErrMalformed, a.Number)
+	}
+	return nil
+}
+
+func checkPredecessors(certificates [][]byte) error {
+	const most = 256
+	if len(certificates) > most {
+		return tooLarge("certificates of predecessors", len(certificates), most)
+	}
+	for _, der := range certificates {
+		if len(der) > MaxCertificateBytes {
+			return tooLarge("bytes of a predecessor's certificate", len(der), MaxCertificateBytes)
+		}
 	}
 	return nil
 }

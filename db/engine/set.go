@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -177,7 +176,17 @@ func (s *Set) Close() error {
 func (s *Set) Default() *Engine { return s.root }
 
 // Databases returns default, followed by the named databases in the order of their names.
-func (s *Set) Databases() []Database { return slices.Clone(s.catalog.Load().All) }
+func (s *Set) Databases() []Database { return s.catalog.Load().Finished() }
+
+// Unfinished returns the databases that Databases omits, because they are filled before they get their names.
+func (s *Set) Unfinished() (found []Database) {
+	for _, d := range s.catalog.Load().All {
+		if d.IsUnfinished() {
+			found = append(found, d)
+		}
+	}
+	return found
+}
 
 // Lookup returns the database with a name.
 func (s *Set) Lookup(name string) (Database, bool) {

@@ -144,6 +144,7 @@ func (a *API) libsqlRoutes() {
 	a.mux.Handle("GET /v2", protocol)
 	a.mux.Handle("GET /v3", protocol)
 	a.mux.Handle("POST /v1/namespaces/{name}/create", a.forCluster(identity.RoleAdmin, a.changeDatabase("create", createArguments), optionsBody))
+	a.mux.Handle("POST /v1/namespaces/{from}/fork/{name}", a.forCluster(identity.RoleAdmin, a.changeDatabase("create", createArguments), optionsBody))
 	a.mux.Handle("DELETE /v1/namespaces/{name}", a.forCluster(identity.RoleAdmin, a.changeDatabase("drop", dropArguments), optionsBody))
 }
 

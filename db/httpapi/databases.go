@@ -38,7 +38,7 @@ func (a *API) databases(w http.ResponseWriter, r *http.Request) {
 var optionsBody = bodies{types: jsonBody.types, max: 64 << 10}
 
 // changeDatabase returns the handler of a path of libSQL's admin API. It executes an action of the command "database", whose
-// further arguments come from the options in the body.
+// further arguments come from the options in the body. A path with a source creates a copy.
 func (a *API) changeDatabase(action string, arguments func(namespaceOptions) ([]string, error)) http.Handler {
 	change := func(r *http.Request) error {
 		name := r.PathValue("name")
@@ -52,6 +52,15 @@ func (a *API) changeDatabase(action string, arguments func(namespaceOptions) ([]
 		args, err := arguments(options)
 		if err != nil {
 			return err
+		}
+		if from := r.PathValue("from"); from != "" {
+			if r.URL.RawQuery != "" {
+				return badRequest("a fork has the present content, and nothing was created: restore earlier moments from the archive")
+			}
+			if err := checkName(from); err != nil {
+				return err
+			}
+			args = append(args, "from="+from)
 		}
 		_, err = a.control(r, "database", append([]string{action, name}, args...)...)
 		return err

@@ -1,6 +1,8 @@
 // Package restore sends a file to a cluster, which then replaces its whole database by it. The file must have been
 // prepared by engine.PrepareRestore. The package is internal to rsqld.
 //
+// An Inventory contains the rest of what a restore of all databases needs: limits, settings and users.
+//
 // The file is uploaded in pieces. An upload that was interrupted continues where it ended. The content of the cluster does
 // not change before the whole file has arrived and was checked.
 package restore

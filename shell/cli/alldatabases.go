@@ -99,13 +99,13 @@ func (r *rollout) list(ctx context.Context, c repl.Client, patterns string) (clu
 	case bound != nil:
 		return "", nil, usageError("the user is bound to the database %v, and --all-databases needs one that is not; no database was changed", bound)
 	case patterns != "":
-		names, err = matching(names, strings.Split(patterns, ","))
+		names, err = matching(names, strings.Split(patterns, ","), "`rsqld database list` shows the names")
 	}
 	return cluster, names, err
 }
 
-// matching returns the names that match one of the patterns. Each pattern must match a name.
-func matching(names, patterns []string) (found []string, err error) {
+// matching returns the names that match one of the patterns. Each pattern must match a name, or the error has the advice.
+func matching(names, patterns []string, advice string) (found []string, err error) {
 	matched := map[string]bool{}
 	for _, pattern := range patterns {
 		count := 0
@@ -120,7 +120,7 @@ func matching(names, patterns []string) (found []string, err error) {
 			}
 		}
 		if count == 0 {
-			return nil, usageError("no database matches %q, so none was changed: `rsqld database list` shows the names", pattern)
+			return nil, usageError("no database matches %q, so none was changed: %s", pattern, advice)
 		}
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return !matched[name] }), nil

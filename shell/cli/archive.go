@@ -27,12 +27,12 @@ var archiveActions = []string{"list", "verify", "restore", "key"}
 
 // restoreOptions are the flags of archive restore.
 type restoreOptions struct {
-	store        archiveStore
-	time, work   string
-	epoch        string
-	index, from  uint64
-	output, data string
-	yes          bool
+	store           archiveStore
+	time, work      string
+	epoch           string
+	index, from     uint64
+	output, data    string
+	yes, keepTokens bool
 }
 
 func archiveCommand() command {
@@ -50,6 +50,8 @@ func archiveCommand() command {
 			flags.StringVar(&o.data, "data", "", "create the data directory `DIR` of a new cluster. Without --data and -o, the running cluster at --addr is restored")
 			flags.StringVar(&o.work, "work", "", "`DIR` for temporary files; an interrupted restore with the same one continues (default: in the system's temporary directory)")
 			flags.BoolVar(&o.yes, "yes", false, "do not ask before a running cluster is restored")
+			flags.BoolVar(&o.keepTokens, "keep-tokens", false, "with --data: restore the users, and "+keepTokensUsage)
+			withoutVariables(flags, "keep-tokens")
 			o.store.flags(flags)
 			t.flags(flags)
 			flags.Var((*nonEmpty)(&t.database), "database", "restore the database `NAME` (default: default, and all of them with --data)")
@@ -75,7 +77,7 @@ func (e *Environment) archive(ctx context.Context, t target, o *restoreOptions, 
 	}
 	ctx, stop := e.untilSignal(ctx, &exit{exitInterrupted, errors.New("interrupted")}, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	progress := startArchiveProgress(e.Stderr)
+	progress := startProgress(e.Stderr, "listing the archive")
 	defer progress.stop()
 	histories, err := o.read(ctx, store)
 	switch {
@@ -110,7 +112,7 @@ func (o *restoreOptions) read(ctx context.Context, store archive.Store) ([]archi
 
 // find returns the history with a moment, and all histories as it has last read them. For a time of the last seconds, it waits
 // until a running leader has archived it.
-func (o *restoreOptions) find(ctx context.Context, store archive.Store, histories []archive.History, moment archive.Target, progress *archiveProgress) ([]archive.History, *archive.History, error) {
+func (o *restoreOptions) find(ctx context.Context, store archive.Store, histories []archive.History, moment archive.Target, progress *stageProgress) ([]archive.History, *archive.History, error) {
 	const pause, longest = 2 * time.Second, 70 * time.Second
 	for began := time.Now(); ; {
 		history, err := archive.Find(histories, moment)
@@ -139,7 +141,7 @@ type archiveJob struct {
 	history   *archive.History
 	moment    archive.Target
 	restorer  *archive.Restorer
-	progress  *archiveProgress
+	progress  *stageProgress
 }
 
 // useArchive executes verify or restore in a directory for temporary files.
@@ -181,6 +183,8 @@ func (o *restoreOptions) target() (t archive.Target, err error) {
 		return t, usageError("--time and --index exclude each other")
 	case o.output != "" && o.data != "":
 		return t, usageError("--output and --data exclude each other")
+	case o.keepTokens && o.data == "":
+		return t, usageError("--keep-tokens needs --data: a file has no users, and a running cluster keeps its own")
 	case o.time == "":
 		return archive.Target{Index: raft.Index(o.index)}, nil
 	}
@@ -201,7 +205,7 @@ func (o *restoreOptions) target() (t archive.Target, err error) {
 }
 
 // listArchive prints what can be restored, when databases were created and dropped, and the gaps as warnings.
-func (e *Environment) listArchive(ctx context.Context, store archive.Store, histories []archive.History, progress *archiveProgress) error {
+func (e *Environment) listArchive(ctx context.Context, store archive.Store, histories []archive.History, progress *stageProgress) error {
 	for i := range histories {
 		if err := histories[i].Inspect(ctx, store); err != nil {
 			return err

@@ -157,7 +157,7 @@ func commandLine(words ...string) string {
 }
 
 // checkDatabases checks the content of all databases. Its error names each one that is damaged.
-func checkDatabases(ctx context.Context, set *engine.Set, progress *archiveProgress) (damage error) {
+func checkDatabases(ctx context.Context, set *engine.Set, progress *stageProgress) (damage error) {
 	for _, d := range set.Databases() {
 		backup, err := backUp(ctx, set, d, progress)
 		if err == nil {
@@ -175,7 +175,7 @@ func checkDatabases(ctx context.Context, set *engine.Set, progress *archiveProgr
 func isDamage(err error) bool { return errors.Is(err, engine.ErrBackupDamaged) || engine.Damaged(err) }
 
 // backUp returns a checked copy of a database. The caller must close it.
-func backUp(ctx context.Context, set *engine.Set, d engine.Database, progress *archiveProgress) (backup *engine.Backup, err error) {
+func backUp(ctx context.Context, set *engine.Set, d engine.Database, progress *stageProgress) (backup *engine.Backup, err error) {
 	database, err := set.Engine(d.ID)
 	if set.Outage(d.ID) != nil {
 		return nil, fmt.Errorf("database %s was damaged or missing in each snapshot that leads to this moment: %w", d.Name, engine.ErrBackupDamaged)

@@ -7,15 +7,14 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
-	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/raft/wal"
+	"github.com/rsqld/rsqld/db/restore"
 	"github.com/rsqld/rsqld/shell/internal/wholefile"
 	"github.com/rsqld/rsqld/shell/repl"
 )
@@ -56,20 +55,19 @@ func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err er
 	}
 	j.progress.stop() // the restore of a file reports its own
 	e.printRestored(j, set, named)
-	root := set.Default()
-	old := formerCluster{root.ChangedSettings(), root.DatabaseSettings(), root.Users().All(), root.Members()}
+	old := formerCluster{restore.TakeInventory(set.Default()), len(set.Default().Members())}
+	if named != "" || o.data == "" {
+		old.Inventory = restrict(old.Inventory, func(other restore.Database) bool { return other.ID == d.ID })
+	}
 	switch {
 	case o.output != "":
-		if old.printSettings(e.Stdout, "a file has no settings; the cluster had", d); d.ID != engine.DefaultID {
-			old.printReturn(e.Stdout, d, file)
+		if old.printSettings(e.Stdout, "a file has no settings; the cluster had"); d.ID != engine.DefaultID {
+			old.printReturn(e.Stdout, old.Databases[0], file)
 		}
 	case o.data != "":
-		f := founding{set: set, databases: set.Databases(), former: old, file: file, progress: j.progress}
-		if named != "" {
-			f.databases = []engine.Database{d}
-		}
-		if err = e.foundFrom(ctx, o.data, &f); err == nil {
-			old.printSteps(e.Stdout, o.data, f.databases)
+		f := founding{job: j, set: set, former: old, file: file}
+		if err = e.foundFrom(ctx, &f); err == nil {
+			f.former.printSteps(e.Stdout, o.data, o.keepTokens)
 			err = f.omissions()
 		}
 	default:
@@ -77,7 +75,7 @@ func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err er
 			return err
 		}
 		if err = e.restore(ctx, j.cluster, file, archivedCopy, o.yes); err == nil {
-			old.printSettings(e.Stdout, "the running cluster keeps its settings; at that moment they were", d)
+			old.printSettings(e.Stdout, "the running cluster keeps its settings; at that moment they were")
 		}
 	}
 	return err
@@ -146,13 +144,19 @@ func (e *Environment) printRestored(j *archiveJob, set *engine.Set, named string
 	}
 	at := time.Unix(0, set.LastTime()).UTC()
 	fmt.Fprintf(e.Stdout, "restored %s after entry %d, of %s, in epoch %s\n", what, set.Applied(), at.Format(time.RFC3339Nano), j.history.Epoch)
-	if others := set.Databases()[1:]; named == "" && j.options.data == "" && len(others) > 0 {
-		fmt.Fprintf(e.Stderr, "note: this is only the database default, without %s; --database NAME restores another one\n", repl.SomeNames(namesOf(others)))
+	others := slices.DeleteFunc(namesOf(set.Databases()), func(name string) bool { return name == j.cluster.database })
+	switch {
+	case len(others) == 0:
+	case named == "" && j.options.data == "":
+		fmt.Fprintf(e.Stderr, "note: this is only the database default, without %s; --database NAME restores another one\n", repl.SomeNames(others))
+	case named != "" && j.options.data != "":
+		fmt.Fprintf(e.Stderr, "note: the new cluster gets only the database %s, without %s; omit --database and RSQLD_DATABASE for all\n",
+			named, repl.SomeNames(others))
 	}
 }
 
 // saveBackup writes a plain SQLite file with the content of a database. Only its owner can read it.
-func saveBackup(ctx context.Context, set *engine.Set, d engine.Database, path string, progress *archiveProgress) (err error) {
+func saveBackup(ctx context.Context, set *engine.Set, d engine.Database, path string, progress *stageProgress) (err error) {
 	backup, err := backUp(ctx, set, d, progress)
 	if err != nil {
 		return err
@@ -167,95 +171,4 @@ func saveBackup(ctx context.Context, set *engine.Set, d engine.Database, path st
 		return errors.Join(err, file.Drop())
 	}
 	return file.Finish()
-}
-
-// founding is the content of a new cluster.
-type founding struct {
-	set       *engine.Set
-	databases []engine.Database
-	former    formerCluster
-	// file is a path for the copy of one database.
-	file     string
-	progress *archiveProgress
-	// damage contains the errors of the databases that were omitted, and removed from databases.
-	damage []error
-}
-
-// omissions returns an error that names the databases which the new cluster lacks, or nil.
-func (f *founding) omissions() error {
-	if f.damage == nil {
-		return nil
-	}
-	return fmt.Errorf("the new cluster is complete except for these databases; restore each from an earlier moment, with --database and --time:\n%w",
-		errors.Join(f.damage...))
-}
-
-// foundFrom founds a new cluster in a data directory. The directory appears when it is complete.
-func (e *Environment) foundFrom(ctx context.Context, dir string, f *founding) error {
-	outer := filepath.Clean(dir) + ".part"
-	if err := os.RemoveAll(outer); err != nil { // of an interrupted restore
-		return err
-	}
-	// A limit may have been lowered below what exists, so the limits are set last.
-	initial := maps.Clone(f.former.settings)
-	var limits []string
-	for name, highest := range map[string]string{engine.SettingMaxDatabases: "10000", engine.SettingDatabaseBytes: "off"} {
-		if value, changed := initial[name]; changed {
-			initial[name], limits = highest, append(limits, name+"="+value)
-		}
-	}
-	part := filepath.Join(outer, filepath.Base(dir)) // the last element is the name of the node
-	n, err := e.open(ctx, db.Config{Data: part, Listen: "127.0.0.1:0", Settings: initial})
-	if err != nil {
-		return err
-	}
-	t := target{address: n.Address(), credential: filepath.Join(part, "admin.pem"), leader: true}
-	if err = e.copyDatabases(ctx, t, f); err == nil && limits != nil {
-		_, err = e.ask(ctx, t, "set", limits...)
-	}
-	if err = errors.Join(err, n.Close(ctx)); err == nil {
-		err = errors.Join(os.Rename(part, dir), os.Remove(outer), wal.OS().SyncDir(filepath.Dir(outer)))
-	}
-	return err
-}
-
-// copyDatabases gives a new cluster the databases that are not damaged. It fails if there is none.
-func (e *Environment) copyDatabases(ctx context.Context, cluster target, f *founding) error {
-	var copied []engine.Database
-	for _, d := range f.databases {
-		err := saveBackup(ctx, f.set, d, f.file, f.progress)
-		if isDamage(err) {
-			f.damage = append(f.damage, err)
-			continue
-		}
-		if err == nil {
-			err = e.copyDatabase(ctx, cluster, f, d)
-		}
-		if err != nil {
-			return err
-		}
-		copied = append(copied, d)
-	}
-	if f.databases = copied; copied == nil {
-		return errors.Join(f.damage...)
-	}
-	return nil
-}
-
-// copyDatabase gives a new cluster a database with the content of f.file, its limit and its settings.
-func (e *Environment) copyDatabase(ctx context.Context, cluster target, f *founding, d engine.Database) (err error) {
-	if d.ID != engine.DefaultID {
-		err = e.runDot(ctx, cluster, ".database", "create", d.Name)
-	}
-	if t := cluster; err == nil {
-		t.database = d.Name
-		err = e.restore(ctx, t, f.file, archivedCopy, true)
-	}
-	if err == nil && d.MaxBytes != 0 {
-		err = e.runDot(ctx, cluster, ".database", "limit", d.Name, fmt.Sprint(d.MaxBytes))
-	}
-	if pairs := f.former.settingsOf(d); err == nil && pairs != nil {
-		_, err = e.ask(ctx, cluster, "set", pairs...)
-	}
-	return err
 }

@@ -11,15 +11,28 @@ const localUsage = "use the state of the node without asking a quorum; it may be
 
 func backupCommand() command {
 	return command{
-		name: "backup", args: "FILE|-", most: 1, summary: "write a database to a plain SQLite file, or to stdout",
+		name: "backup", args: "FILE|- | --all DIR", most: 1,
+		summary: "write a database to a plain SQLite file or to stdout, or all of them to a directory",
 		define: func(flags *pflag.FlagSet) action {
 			var t target
-			force := flags.Bool("force", false, "replace FILE if it exists, when the new file is complete")
+			all := flags.Bool("all", false, "write all databases to the directory DIR, with their limits, the settings and the users")
+			withoutVariables(flags, "all")
+			force := flags.Bool("force", false, "replace FILE or the backup in DIR if it exists, when the new one is complete")
 			quick := flags.Bool("quick", false, "check the copy with quick_check, which does not compare indexes with their tables")
 			local := flags.Bool("local", false, localUsage)
 			t.databaseFlag(flags, "back up")
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
+				if *all {
+					if err := checkAll(t, args, "backup"); err != nil {
+						return err
+					}
+					if *local {
+						return usageError("--all excludes --local, because the users need a quorum: back up each database with --database")
+					}
+					tuneCollector()
+					return e.backUpAll(ctx, t, args[0], *force, *quick)
+				}
 				if len(args) == 0 {
 					return usageError("no file given; usage: rsqld backup FILE, or - for stdout")
 				}
@@ -38,4 +51,15 @@ func backupCommand() command {
 			}
 		},
 	}
+}
+
+// checkAll checks the arguments of backup or restore with --all.
+func checkAll(t target, args []string, command string) error {
+	if len(args) == 0 || args[0] == "-" || args[0] == "" {
+		return usageError("no directory given; usage: rsqld %s --all DIR", command)
+	}
+	if selected, err := t.selected(); err != nil || selected != "" {
+		return usageError("--all excludes a selected database, also one in RSQLD_DATABASE or the address")
+	}
+	return nil
 }

@@ -14,18 +14,20 @@ var databaseActions = []string{"list", "create", "drop", "limit"}
 
 // databaseOptions contains the flags of database.
 type databaseOptions struct {
-	maxSize string
-	yes     bool
+	maxSize, from string
+	yes           bool
 }
 
 func databaseCommand() command {
 	return command{
 		name: "database", args: "list | create NAME | drop NAME | limit NAME SIZE|off", most: 3, actions: databaseActions,
-		summary: "list, create or drop databases, or limit the size of one",
+		summary: "list, create, copy or drop databases, or limit the size of one",
 		define: func(flags *pflag.FlagSet) action {
 			var t target
 			var o databaseOptions
 			flags.Var((*nonEmpty)(&o.maxSize), "max-size", "with create: maximum `SIZE` of the database, like 1GiB (default: the setting databases.max_bytes)")
+			flags.Var((*nonEmpty)(&o.from), "from", "with create: copy the content and the maximum size of the database `NAME`")
+			withoutVariables(flags, "from")
 			flags.BoolVar(&o.yes, "yes", false, "with drop: do not ask")
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
@@ -52,6 +54,8 @@ func (o databaseOptions) line(args []string) ([]string, error) {
 	switch action := args[0]; {
 	case o.maxSize != "" && action != "create":
 		return nil, usageError("--max-size applies to create; `rsqld database limit NAME SIZE` changes it")
+	case o.from != "" && action != "create":
+		return nil, usageError("--from applies to create")
 	case action == "list" && len(args) > 1:
 		return nil, usageError("database list takes no argument")
 	case action == "list":
@@ -69,6 +73,9 @@ func (o databaseOptions) line(args []string) ([]string, error) {
 	case o.maxSize != "":
 		_, err = engine.ParseSizeLimit(o.maxSize)
 		line = append(line, "--max-size", o.maxSize)
+	}
+	if err == nil && o.from != "" {
+		line, err = append(line, "--from", o.from), repl.CheckDatabaseName(o.from)
 	}
 	if err == nil {
 		err = repl.CheckDatabaseName(args[1])

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 
 	"github.com/spf13/pflag"
 
@@ -14,25 +15,44 @@ import (
 
 func restoreCommand() command {
 	return command{
-		name: "restore", args: "FILE|-", most: 1, summary: "replace the whole content of a database by a SQLite file or a dump",
+		name: "restore", args: "FILE|- | --all DIR", most: 1,
+		summary: "replace the whole content of a database by a SQLite file or a dump, or restore a backup of all",
 		define: func(flags *pflag.FlagSet) action {
 			t := target{leader: true} // avoids that another node relays the file
 			yes := flags.Bool("yes", false, "do not ask")
+			var all restoreAll
+			all.flags(flags)
 			t.databaseFlag(flags, "replace")
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
+				if all.enabled {
+					if err := checkAll(t, args, "restore"); err != nil {
+						return err
+					}
+				}
 				switch {
+				case !all.enabled && (all.keepTokens || all.match != ""):
+					return usageError("--keep-tokens and --match need --all; the restore of one file changes no user")
 				case len(args) == 0:
 					return usageError("no file given; usage: rsqld restore FILE, or - for stdin")
 				case args[0] == "-" && e.StdinTerminal:
 					return usageError("cannot read a database from a terminal: give a file name, or redirect stdin")
 				case !*yes && !(e.StdinTerminal && e.StderrTerminal):
 					return usageError("a restore replaces the whole content of a database: confirm it with --yes")
+				case all.enabled:
+					return e.restoreAll(ctx, t, args[0], all, *yes)
+				case isDirectory(args[0]):
+					return usageError("%s is a directory: give a file, or use --all for the directory of `rsqld backup --all`", args[0])
 				}
 				return e.restore(ctx, t, args[0], "", *yes)
 			}
 		},
 	}
+}
+
+func isDirectory(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
 }
 
 // restore replaces a database by a SQLite file. It asks the user unless yes is set. shown replaces the path in messages, unless

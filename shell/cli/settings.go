@@ -53,6 +53,8 @@ var clusterSettings = []clusterSetting{
 	{engine.SettingUpgrade, "auto", "auto, manual",
 		"whether the leader changes to the next execution version when all nodes contain it"},
 	{engine.SettingVerifyInterval, "24h", "off, 1s or more", "the time between two comparisons of all nodes"},
+	{"cluster.restore_key", "on", "on, off",
+		"whether backup --all and the archive get the key that --keep-tokens needs for the shell and the Go driver"},
 	{engine.SettingKeepChanges, "off", "off, 1m or more", "how long the nodes keep changed rows for the change feed"},
 	{engine.SettingMaxDatabases, "1000", "0 to 10000", "the number of databases besides default"},
 	{engine.SettingDatabaseBytes, "off", "off, 1048576 or more",

@@ -18,7 +18,8 @@ var databaseActions = []string{"create", "drop", "limit", "list"}
 // databaseOrder contains the arguments of .database.
 type databaseOrder struct {
 	action, name string
-	maxBytes     int64 // 0: no limit of its own
+	maxBytes     int64  // 0: no limit of its own
+	from         string // the database that create copies
 	yes          bool
 }
 
@@ -31,15 +32,17 @@ func parseDatabaseOrder(args []string) (o databaseOrder, err error) {
 		return o, err
 	}
 	o.action = args[0]
-	var words, sizes []string
+	var words, sizes, sources []string
+	values := map[string]*[]string{"--max-size": &sizes, "--from": &sources}
 	for rest := args[1:]; len(rest) > 0; rest = rest[1:] {
 		switch option, value, valued := strings.Cut(rest[0], "="); {
 		case o.action == "drop" && rest[0] == "--yes":
 			o.yes = true
-		case o.action == "create" && option == "--max-size" && valued:
-			sizes = append(sizes, value)
-		case o.action == "create" && option == "--max-size" && len(rest) > 1:
-			sizes, rest = append(sizes, rest[1]), rest[1:]
+		case o.action == "create" && values[option] != nil && (valued || len(rest) > 1):
+			if !valued {
+				value, rest = rest[1], rest[1:]
+			}
+			*values[option] = append(*values[option], value)
 		default:
 			words = append(words, rest[0])
 		}
@@ -50,12 +53,15 @@ func parseDatabaseOrder(args []string) (o databaseOrder, err error) {
 	if o.action == "limit" && len(words) == 2 {
 		words, sizes = words[:1], words[1:]
 	}
-	if o.action == "list" || len(words) != 1 || len(sizes) > 1 || o.action == "limit" && sizes == nil {
+	if o.action == "list" || len(words) != 1 || len(sizes) > 1 || len(sources) > 1 || o.action == "limit" && sizes == nil {
 		return o, fmt.Errorf("usage: %s", databaseCommands()[2].synopsis())
 	}
 	o.name = words[0]
 	if err = CheckDatabaseName(o.name); err == nil && sizes != nil {
 		o.maxBytes, err = engine.ParseSizeLimit(sizes[0])
+	}
+	if err == nil && sources != nil {
+		o.from, err = sources[0], CheckDatabaseName(sources[0])
 	}
 	return o, err
 }
@@ -80,7 +86,14 @@ func dotDatabase(ctx context.Context, s *Shell, args []string) error {
 		case o.maxBytes > 0:
 			verb = append(verb, "max_bytes="+limit)
 		}
-		return Control(ctx, c, "database", verb, nil)
+		if o.from == "" {
+			return Control(ctx, c, "database", verb, nil)
+		}
+		err := Control(ctx, c, "database", append(verb, "from="+o.from), nil)
+		if errors.Is(err, driver.ErrOutcomeUnknown) || errors.Is(err, driver.ErrCancelled) {
+			return fmt.Errorf("%w; the copy is complete if `rsqld database list` shows it, and otherwise absent", err)
+		}
+		return err
 	})
 }
 

@@ -36,6 +36,8 @@ type Identity struct {
 	// MemberKey returns the public key (PKIX, DER) of a member, or nil if it is not known. If the function is nil, only
 	// the signature of an authority identifies a member.
 	MemberKey func(raft.ID) []byte
+	// Predecessors returns further certificates (DER) that the node presents to clients, see [Endorse]. It may be nil.
+	Predecessors func() [][]byte
 }
 
 // newIdentity checks that certificate, authorities and key match. It does not check the validity period, because a node

@@ -113,14 +113,25 @@ func (p pinned) Matches(caDER []byte) bool { return fingerprint(caDER) == p.fing
 func (p *pinned) Pin(ca *x509.Certificate) { p.fingerprint = fingerprint(ca.Raw) }
 
 // tls returns the configuration for connecting to a node with a protocol. It accepts a node of the cluster whose
-// authority has the fingerprint, and sends no client certificate.
+// authority has the fingerprint, or of a cluster that was restored from it. It sends no client certificate.
 func (p pinned) tls(protocol string) *tls.Config {
 	return dialTLS(protocol, func(state tls.ConnectionState) error {
 		for _, ca := range state.PeerCertificates[min(1, len(state.PeerCertificates)):] {
 			if p.Matches(ca.Raw) {
-				return verify(state, trust{authorities: []*x509.Certificate{ca}}, nodes, x509.ExtKeyUsageServerAuth)
+				return verify(state, trustFrom(ca, state.PeerCertificates), nodes, x509.ExtKeyUsageServerAuth)
 			}
 		}
 		return fmt.Errorf("%w: the node belongs to another cluster than the token, or the cluster has replaced its authority since the token was created", ErrUntrusted)
 	})
+}
+
+// trustFrom returns whom a token of an authority trusts, if a server has presented a chain.
+func trustFrom(ca *x509.Certificate, chain []*x509.Certificate) trust {
+	own, _, _ := authorityOf(ca) // verify reports both errors
+	if cluster, _, _ := holder(chain[0]); cluster != own {
+		if found := successors(ca, chain[1:], cluster); found != nil {
+			return trust{authorities: found}
+		}
+	}
+	return trust{authorities: []*x509.Certificate{ca}}
 }

@@ -48,7 +48,7 @@ func (i *Identity) Renewed(request *Request, certificateDER []byte, authorities 
 	if err != nil {
 		return nil, err
 	}
-	renewed.MemberKey = i.MemberKey
+	renewed.MemberKey, renewed.Predecessors = i.MemberKey, i.Predecessors
 	if renewed.Node != i.Node || renewed.Cluster != i.Cluster {
 		return nil, fmt.Errorf("the certificate belongs to node %d of cluster %x, but this is node %d of cluster %x", renewed.Node, renewed.Cluster, i.Node, i.Cluster)
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/rsqld/rsqld/raft"
@@ -42,7 +43,7 @@ func (i *Identity) ServerTLS(protocols ...string) *tls.Config {
 	if len(protocols) == 0 {
 		protocols = []string{ProtocolPeer, ProtocolShared, ProtocolSQL, ProtocolJoin}
 	}
-	return &tls.Config{
+	config := &tls.Config{
 		MinVersion:   tls.VersionTLS13,
 		Certificates: []tls.Certificate{i.Certificate},
 		NextProtos:   protocols,
@@ -59,6 +60,15 @@ func (i *Identity) ServerTLS(protocols ...string) *tls.Config {
 			return verify(state, i.trust(), wanted, x509.ExtKeyUsageClientAuth)
 		},
 	}
+	if i.Predecessors != nil && slices.Contains(protocols, ProtocolSQL) {
+		config.Certificates = nil // they would take precedence
+		config.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+			extended := i.Certificate
+			extended.Certificate = slices.Concat(extended.Certificate, i.Predecessors())
+			return &extended, nil
+		}
+	}
+	return config
 }
 
 func (i *Identity) trust() trust { return trust{i.Authorities.Trusted, i.MemberKey} }

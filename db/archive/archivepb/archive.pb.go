@@ -466,6 +466,59 @@ func (x *Outline) GetChunks() [][]byte {
 	return nil
 }
 
+// RestoreKey lets a restored cluster keep the tokens of one authority valid. No other restore needs it.
+type RestoreKey struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Origin        *Origin                `protobuf:"bytes,1,opt,name=origin,proto3" json:"origin,omitempty"`
+	Pem           []byte                 `protobuf:"bytes,2,opt,name=pem,proto3" json:"pem,omitempty"` // its certificate and the private key
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreKey) Reset() {
+	*x = RestoreKey{}
+	mi := &file_db_archive_archive_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreKey) ProtoMessage() {}
+
+func (x *RestoreKey) ProtoReflect() protoreflect.Message {
+	mi := &file_db_archive_archive_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreKey.ProtoReflect.Descriptor instead.
+func (*RestoreKey) Descriptor() ([]byte, []int) {
+	return file_db_archive_archive_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *RestoreKey) GetOrigin() *Origin {
+	if x != nil {
+		return x.Origin
+	}
+	return nil
+}
+
+func (x *RestoreKey) GetPem() []byte {
+	if x != nil {
+		return x.Pem
+	}
+	return nil
+}
+
 var File_db_archive_archive_proto protoreflect.FileDescriptor
 
 const file_db_archive_archive_proto_rawDesc = "" +
@@ -500,7 +553,11 @@ const file_db_archive_archive_proto_rawDesc = "" +
 	"\x06blocks\x18\x02 \x01(\fR\x06blocks\x12\x18\n" +
 	"\acontent\x18\x03 \x01(\fR\acontent\"!\n" +
 	"\aOutline\x12\x16\n" +
-	"\x06chunks\x18\x01 \x03(\fR\x06chunksB-Z+github.com/rsqld/rsqld/db/archive/archivepbb\x06proto3"
+	"\x06chunks\x18\x01 \x03(\fR\x06chunks\"P\n" +
+	"\n" +
+	"RestoreKey\x120\n" +
+	"\x06origin\x18\x01 \x01(\v2\x18.rsqld.archive.v1.OriginR\x06origin\x12\x10\n" +
+	"\x03pem\x18\x02 \x01(\fR\x03pemB-Z+github.com/rsqld/rsqld/db/archive/archivepbb\x06proto3"
 
 var (
 	file_db_archive_archive_proto_rawDescOnce sync.Once
@@ -514,26 +571,28 @@ func file_db_archive_archive_proto_rawDescGZIP() []byte {
 	return file_db_archive_archive_proto_rawDescData
 }
 
-var file_db_archive_archive_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_db_archive_archive_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_db_archive_archive_proto_goTypes = []any{
-	(*Origin)(nil),   // 0: rsqld.archive.v1.Origin
-	(*Log)(nil),      // 1: rsqld.archive.v1.Log
-	(*Entry)(nil),    // 2: rsqld.archive.v1.Entry
-	(*Snapshot)(nil), // 3: rsqld.archive.v1.Snapshot
-	(*Part)(nil),     // 4: rsqld.archive.v1.Part
-	(*Patch)(nil),    // 5: rsqld.archive.v1.Patch
-	(*Outline)(nil),  // 6: rsqld.archive.v1.Outline
+	(*Origin)(nil),     // 0: rsqld.archive.v1.Origin
+	(*Log)(nil),        // 1: rsqld.archive.v1.Log
+	(*Entry)(nil),      // 2: rsqld.archive.v1.Entry
+	(*Snapshot)(nil),   // 3: rsqld.archive.v1.Snapshot
+	(*Part)(nil),       // 4: rsqld.archive.v1.Part
+	(*Patch)(nil),      // 5: rsqld.archive.v1.Patch
+	(*Outline)(nil),    // 6: rsqld.archive.v1.Outline
+	(*RestoreKey)(nil), // 7: rsqld.archive.v1.RestoreKey
 }
 var file_db_archive_archive_proto_depIdxs = []int32{
 	0, // 0: rsqld.archive.v1.Log.origin:type_name -> rsqld.archive.v1.Origin
 	2, // 1: rsqld.archive.v1.Log.entries:type_name -> rsqld.archive.v1.Entry
 	0, // 2: rsqld.archive.v1.Snapshot.origin:type_name -> rsqld.archive.v1.Origin
 	5, // 3: rsqld.archive.v1.Part.patches:type_name -> rsqld.archive.v1.Patch
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	0, // 4: rsqld.archive.v1.RestoreKey.origin:type_name -> rsqld.archive.v1.Origin
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_db_archive_archive_proto_init() }
@@ -547,7 +606,7 @@ func file_db_archive_archive_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_db_archive_archive_proto_rawDesc), len(file_db_archive_archive_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

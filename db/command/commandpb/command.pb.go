@@ -10,14 +10,12 @@
 package commandpb
 
 import (
+	sqlpb "github.com/rsqld/rsqld/transport/wire/sqlpb"
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-
-	sqlpb "github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 const (
@@ -82,7 +80,7 @@ func (x SetUser_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetUser_Action.Descriptor instead.
 func (SetUser_Action) EnumDescriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{24, 0}
+	return file_db_command_command_proto_rawDescGZIP(), []int{26, 0}
 }
 
 type StoredError_Kind int32
@@ -137,7 +135,7 @@ func (x StoredError_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StoredError_Kind.Descriptor instead.
 func (StoredError_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{33, 0}
+	return file_db_command_command_proto_rawDescGZIP(), []int{35, 0}
 }
 
 type Command struct {
@@ -177,6 +175,8 @@ type Command struct {
 	//	*Command_DropDatabase
 	//	*Command_LimitDatabase
 	//	*Command_ResetDatabase
+	//	*Command_FinishDatabase
+	//	*Command_SetPredecessors
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -496,6 +496,24 @@ func (x *Command) GetResetDatabase() *ResetDatabase {
 	return nil
 }
 
+func (x *Command) GetFinishDatabase() *FinishDatabase {
+	if x != nil {
+		if x, ok := x.Body.(*Command_FinishDatabase); ok {
+			return x.FinishDatabase
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSetPredecessors() *SetPredecessors {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SetPredecessors); ok {
+			return x.SetPredecessors
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -592,6 +610,14 @@ type Command_ResetDatabase struct {
 	ResetDatabase *ResetDatabase `protobuf:"bytes,36,opt,name=reset_database,json=resetDatabase,proto3,oneof"`
 }
 
+type Command_FinishDatabase struct {
+	FinishDatabase *FinishDatabase `protobuf:"bytes,37,opt,name=finish_database,json=finishDatabase,proto3,oneof"`
+}
+
+type Command_SetPredecessors struct {
+	SetPredecessors *SetPredecessors `protobuf:"bytes,38,opt,name=set_predecessors,json=setPredecessors,proto3,oneof"`
+}
+
 func (*Command_Script) isCommand_Body() {}
 
 func (*Command_MintToken) isCommand_Body() {}
@@ -637,6 +663,10 @@ func (*Command_DropDatabase) isCommand_Body() {}
 func (*Command_LimitDatabase) isCommand_Body() {}
 
 func (*Command_ResetDatabase) isCommand_Body() {}
+
+func (*Command_FinishDatabase) isCommand_Body() {}
+
+func (*Command_SetPredecessors) isCommand_Body() {}
 
 // Script is SQL that is executed whole or not at all.
 type Script struct {
@@ -1165,6 +1195,7 @@ type CreateDatabase struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	MaxBytes      int64                  `protobuf:"varint,2,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"` // zero: the setting databases.max_bytes applies
+	Unfinished    bool                   `protobuf:"varint,3,opt,name=unfinished,proto3" json:"unfinished,omitempty"`             // the catalog has a dot before its name until FinishDatabase, so that no client can use it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1213,6 +1244,74 @@ func (x *CreateDatabase) GetMaxBytes() int64 {
 	return 0
 }
 
+func (x *CreateDatabase) GetUnfinished() bool {
+	if x != nil {
+		return x.Unfinished
+	}
+	return false
+}
+
+// FinishDatabase gives an unfinished database its name. It is refused if another database has the name by now.
+type FinishDatabase struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`                                  // that of its creation
+	ForeignKeys   string                 `protobuf:"bytes,3,opt,name=foreign_keys,json=foreignKeys,proto3" json:"foreign_keys,omitempty"` // its setting sql.foreign_keys.NAME, or empty
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishDatabase) Reset() {
+	*x = FinishDatabase{}
+	mi := &file_db_command_command_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishDatabase) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishDatabase) ProtoMessage() {}
+
+func (x *FinishDatabase) ProtoReflect() protoreflect.Message {
+	mi := &file_db_command_command_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishDatabase.ProtoReflect.Descriptor instead.
+func (*FinishDatabase) Descriptor() ([]byte, []int) {
+	return file_db_command_command_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *FinishDatabase) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *FinishDatabase) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *FinishDatabase) GetForeignKeys() string {
+	if x != nil {
+		return x.ForeignKeys
+	}
+	return ""
+}
+
 // DropDatabase deletes a named database, and the users that are bound to it.
 type DropDatabase struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1224,7 +1323,7 @@ type DropDatabase struct {
 
 func (x *DropDatabase) Reset() {
 	*x = DropDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[10]
+	mi := &file_db_command_command_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1236,7 +1335,7 @@ func (x *DropDatabase) String() string {
 func (*DropDatabase) ProtoMessage() {}
 
 func (x *DropDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[10]
+	mi := &file_db_command_command_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1249,7 +1348,7 @@ func (x *DropDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropDatabase.ProtoReflect.Descriptor instead.
 func (*DropDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{10}
+	return file_db_command_command_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DropDatabase) GetId() uint64 {
@@ -1277,7 +1376,7 @@ type LimitDatabase struct {
 
 func (x *LimitDatabase) Reset() {
 	*x = LimitDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[11]
+	mi := &file_db_command_command_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1289,7 +1388,7 @@ func (x *LimitDatabase) String() string {
 func (*LimitDatabase) ProtoMessage() {}
 
 func (x *LimitDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[11]
+	mi := &file_db_command_command_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1302,7 +1401,7 @@ func (x *LimitDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitDatabase.ProtoReflect.Descriptor instead.
 func (*LimitDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{11}
+	return file_db_command_command_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *LimitDatabase) GetId() uint64 {
@@ -1329,7 +1428,7 @@ type ResetDatabase struct {
 
 func (x *ResetDatabase) Reset() {
 	*x = ResetDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[12]
+	mi := &file_db_command_command_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1341,7 +1440,7 @@ func (x *ResetDatabase) String() string {
 func (*ResetDatabase) ProtoMessage() {}
 
 func (x *ResetDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[12]
+	mi := &file_db_command_command_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1354,7 +1453,7 @@ func (x *ResetDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetDatabase.ProtoReflect.Descriptor instead.
 func (*ResetDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{12}
+	return file_db_command_command_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ResetDatabase) GetId() uint64 {
@@ -1379,7 +1478,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_db_command_command_proto_msgTypes[13]
+	mi := &file_db_command_command_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1391,7 +1490,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[13]
+	mi := &file_db_command_command_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1404,7 +1503,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{13}
+	return file_db_command_command_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Bootstrap) GetCluster() []byte {
@@ -1462,7 +1561,7 @@ type Authority struct {
 
 func (x *Authority) Reset() {
 	*x = Authority{}
-	mi := &file_db_command_command_proto_msgTypes[14]
+	mi := &file_db_command_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1474,7 +1573,7 @@ func (x *Authority) String() string {
 func (*Authority) ProtoMessage() {}
 
 func (x *Authority) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[14]
+	mi := &file_db_command_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1487,7 +1586,7 @@ func (x *Authority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authority.ProtoReflect.Descriptor instead.
 func (*Authority) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{14}
+	return file_db_command_command_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Authority) GetNumber() uint64 {
@@ -1529,7 +1628,7 @@ type TrustAuthority struct {
 
 func (x *TrustAuthority) Reset() {
 	*x = TrustAuthority{}
-	mi := &file_db_command_command_proto_msgTypes[15]
+	mi := &file_db_command_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1541,7 +1640,7 @@ func (x *TrustAuthority) String() string {
 func (*TrustAuthority) ProtoMessage() {}
 
 func (x *TrustAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[15]
+	mi := &file_db_command_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1554,7 +1653,7 @@ func (x *TrustAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustAuthority.ProtoReflect.Descriptor instead.
 func (*TrustAuthority) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{15}
+	return file_db_command_command_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TrustAuthority) GetAuthority() *Authority {
@@ -1575,7 +1674,7 @@ type RetireAuthority struct {
 
 func (x *RetireAuthority) Reset() {
 	*x = RetireAuthority{}
-	mi := &file_db_command_command_proto_msgTypes[16]
+	mi := &file_db_command_command_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1587,7 +1686,7 @@ func (x *RetireAuthority) String() string {
 func (*RetireAuthority) ProtoMessage() {}
 
 func (x *RetireAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[16]
+	mi := &file_db_command_command_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1600,7 +1699,7 @@ func (x *RetireAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireAuthority.ProtoReflect.Descriptor instead.
 func (*RetireAuthority) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{16}
+	return file_db_command_command_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RetireAuthority) GetSuccessor() uint64 {
@@ -1617,6 +1716,52 @@ func (x *RetireAuthority) GetForce() bool {
 	return false
 }
 
+// SetPredecessors replaces the certificates with which the tokens of former clusters accept this one. It is refused while the
+// authority is replaced. RetireAuthority deletes them together with these tokens.
+type SetPredecessors struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Certificates  [][]byte               `protobuf:"bytes,1,rep,name=certificates,proto3" json:"certificates,omitempty"` // X.509, DER
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetPredecessors) Reset() {
+	*x = SetPredecessors{}
+	mi := &file_db_command_command_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetPredecessors) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetPredecessors) ProtoMessage() {}
+
+func (x *SetPredecessors) ProtoReflect() protoreflect.Message {
+	mi := &file_db_command_command_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetPredecessors.ProtoReflect.Descriptor instead.
+func (*SetPredecessors) Descriptor() ([]byte, []int) {
+	return file_db_command_command_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *SetPredecessors) GetCertificates() [][]byte {
+	if x != nil {
+		return x.Certificates
+	}
+	return nil
+}
+
 // ChangeSettings changes settings of the cluster, all of them or none. An empty value is the default.
 type ChangeSettings struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1627,7 +1772,7 @@ type ChangeSettings struct {
 
 func (x *ChangeSettings) Reset() {
 	*x = ChangeSettings{}
-	mi := &file_db_command_command_proto_msgTypes[17]
+	mi := &file_db_command_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1639,7 +1784,7 @@ func (x *ChangeSettings) String() string {
 func (*ChangeSettings) ProtoMessage() {}
 
 func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[17]
+	mi := &file_db_command_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1652,7 +1797,7 @@ func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettings.ProtoReflect.Descriptor instead.
 func (*ChangeSettings) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{17}
+	return file_db_command_command_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ChangeSettings) GetSettings() map[string]string {
@@ -1672,7 +1817,7 @@ type Verify struct {
 
 func (x *Verify) Reset() {
 	*x = Verify{}
-	mi := &file_db_command_command_proto_msgTypes[18]
+	mi := &file_db_command_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1684,7 +1829,7 @@ func (x *Verify) String() string {
 func (*Verify) ProtoMessage() {}
 
 func (x *Verify) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[18]
+	mi := &file_db_command_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1697,7 +1842,7 @@ func (x *Verify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verify.ProtoReflect.Descriptor instead.
 func (*Verify) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{18}
+	return file_db_command_command_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Verify) GetId() []byte {
@@ -1720,7 +1865,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_db_command_command_proto_msgTypes[19]
+	mi := &file_db_command_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1732,7 +1877,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[19]
+	mi := &file_db_command_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1745,7 +1890,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{19}
+	return file_db_command_command_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Member) GetId() uint64 {
@@ -1799,7 +1944,7 @@ type MintToken struct {
 
 func (x *MintToken) Reset() {
 	*x = MintToken{}
-	mi := &file_db_command_command_proto_msgTypes[20]
+	mi := &file_db_command_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1811,7 +1956,7 @@ func (x *MintToken) String() string {
 func (*MintToken) ProtoMessage() {}
 
 func (x *MintToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[20]
+	mi := &file_db_command_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1824,7 +1969,7 @@ func (x *MintToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MintToken.ProtoReflect.Descriptor instead.
 func (*MintToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{20}
+	return file_db_command_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *MintToken) GetId() []byte {
@@ -1886,7 +2031,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_db_command_command_proto_msgTypes[21]
+	mi := &file_db_command_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1898,7 +2043,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[21]
+	mi := &file_db_command_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1911,7 +2056,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{21}
+	return file_db_command_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RevokeToken) GetId() []byte {
@@ -1933,7 +2078,7 @@ type UseToken struct {
 
 func (x *UseToken) Reset() {
 	*x = UseToken{}
-	mi := &file_db_command_command_proto_msgTypes[22]
+	mi := &file_db_command_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1945,7 +2090,7 @@ func (x *UseToken) String() string {
 func (*UseToken) ProtoMessage() {}
 
 func (x *UseToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[22]
+	mi := &file_db_command_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1958,7 +2103,7 @@ func (x *UseToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseToken.ProtoReflect.Descriptor instead.
 func (*UseToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{22}
+	return file_db_command_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *UseToken) GetId() []byte {
@@ -1993,7 +2138,7 @@ type SetMember struct {
 
 func (x *SetMember) Reset() {
 	*x = SetMember{}
-	mi := &file_db_command_command_proto_msgTypes[23]
+	mi := &file_db_command_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2005,7 +2150,7 @@ func (x *SetMember) String() string {
 func (*SetMember) ProtoMessage() {}
 
 func (x *SetMember) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[23]
+	mi := &file_db_command_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2018,7 +2163,7 @@ func (x *SetMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMember.ProtoReflect.Descriptor instead.
 func (*SetMember) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{23}
+	return file_db_command_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SetMember) GetMember() *Member {
@@ -2048,7 +2193,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_db_command_command_proto_msgTypes[24]
+	mi := &file_db_command_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2060,7 +2205,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[24]
+	mi := &file_db_command_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2073,7 +2218,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{24}
+	return file_db_command_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SetUser) GetAction() SetUser_Action {
@@ -2117,7 +2262,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_db_command_command_proto_msgTypes[25]
+	mi := &file_db_command_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2129,7 +2274,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[25]
+	mi := &file_db_command_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2142,7 +2287,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{25}
+	return file_db_command_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *User) GetName() string {
@@ -2193,7 +2338,7 @@ type UserToken struct {
 
 func (x *UserToken) Reset() {
 	*x = UserToken{}
-	mi := &file_db_command_command_proto_msgTypes[26]
+	mi := &file_db_command_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2205,7 +2350,7 @@ func (x *UserToken) String() string {
 func (*UserToken) ProtoMessage() {}
 
 func (x *UserToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[26]
+	mi := &file_db_command_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2218,7 +2363,7 @@ func (x *UserToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserToken.ProtoReflect.Descriptor instead.
 func (*UserToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{26}
+	return file_db_command_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *UserToken) GetHash() []byte {
@@ -2260,7 +2405,7 @@ type Recover struct {
 
 func (x *Recover) Reset() {
 	*x = Recover{}
-	mi := &file_db_command_command_proto_msgTypes[27]
+	mi := &file_db_command_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2272,7 +2417,7 @@ func (x *Recover) String() string {
 func (*Recover) ProtoMessage() {}
 
 func (x *Recover) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[27]
+	mi := &file_db_command_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2285,7 +2430,7 @@ func (x *Recover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recover.ProtoReflect.Descriptor instead.
 func (*Recover) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{27}
+	return file_db_command_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Recover) GetEpoch() string {
@@ -2312,7 +2457,7 @@ type SetExecution struct {
 
 func (x *SetExecution) Reset() {
 	*x = SetExecution{}
-	mi := &file_db_command_command_proto_msgTypes[28]
+	mi := &file_db_command_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2324,7 +2469,7 @@ func (x *SetExecution) String() string {
 func (*SetExecution) ProtoMessage() {}
 
 func (x *SetExecution) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[28]
+	mi := &file_db_command_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2337,7 +2482,7 @@ func (x *SetExecution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExecution.ProtoReflect.Descriptor instead.
 func (*SetExecution) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{28}
+	return file_db_command_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SetExecution) GetExecution() *sqlpb.Execution {
@@ -2356,7 +2501,7 @@ type SetTime struct {
 
 func (x *SetTime) Reset() {
 	*x = SetTime{}
-	mi := &file_db_command_command_proto_msgTypes[29]
+	mi := &file_db_command_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2368,7 +2513,7 @@ func (x *SetTime) String() string {
 func (*SetTime) ProtoMessage() {}
 
 func (x *SetTime) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[29]
+	mi := &file_db_command_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2381,7 +2526,7 @@ func (x *SetTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTime.ProtoReflect.Descriptor instead.
 func (*SetTime) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{29}
+	return file_db_command_command_proto_rawDescGZIP(), []int{31}
 }
 
 // StoredResult is the stored result of the last write of a session, for a client that repeats the request.
@@ -2396,7 +2541,7 @@ type StoredResult struct {
 
 func (x *StoredResult) Reset() {
 	*x = StoredResult{}
-	mi := &file_db_command_command_proto_msgTypes[30]
+	mi := &file_db_command_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2408,7 +2553,7 @@ func (x *StoredResult) String() string {
 func (*StoredResult) ProtoMessage() {}
 
 func (x *StoredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[30]
+	mi := &file_db_command_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2421,7 +2566,7 @@ func (x *StoredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredResult.ProtoReflect.Descriptor instead.
 func (*StoredResult) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{30}
+	return file_db_command_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *StoredResult) GetStatements() []*StoredStatement {
@@ -2459,7 +2604,7 @@ type StoredStatement struct {
 
 func (x *StoredStatement) Reset() {
 	*x = StoredStatement{}
-	mi := &file_db_command_command_proto_msgTypes[31]
+	mi := &file_db_command_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2471,7 +2616,7 @@ func (x *StoredStatement) String() string {
 func (*StoredStatement) ProtoMessage() {}
 
 func (x *StoredStatement) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[31]
+	mi := &file_db_command_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2484,7 +2629,7 @@ func (x *StoredStatement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredStatement.ProtoReflect.Descriptor instead.
 func (*StoredStatement) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{31}
+	return file_db_command_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *StoredStatement) GetRowsAffected() int64 {
@@ -2539,7 +2684,7 @@ type StoredColumn struct {
 
 func (x *StoredColumn) Reset() {
 	*x = StoredColumn{}
-	mi := &file_db_command_command_proto_msgTypes[32]
+	mi := &file_db_command_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2551,7 +2696,7 @@ func (x *StoredColumn) String() string {
 func (*StoredColumn) ProtoMessage() {}
 
 func (x *StoredColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[32]
+	mi := &file_db_command_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2564,7 +2709,7 @@ func (x *StoredColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredColumn.ProtoReflect.Descriptor instead.
 func (*StoredColumn) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{32}
+	return file_db_command_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StoredColumn) GetName() string {
@@ -2597,7 +2742,7 @@ type StoredError struct {
 
 func (x *StoredError) Reset() {
 	*x = StoredError{}
-	mi := &file_db_command_command_proto_msgTypes[33]
+	mi := &file_db_command_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2609,7 +2754,7 @@ func (x *StoredError) String() string {
 func (*StoredError) ProtoMessage() {}
 
 func (x *StoredError) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[33]
+	mi := &file_db_command_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2622,7 +2767,7 @@ func (x *StoredError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredError.ProtoReflect.Descriptor instead.
 func (*StoredError) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{33}
+	return file_db_command_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *StoredError) GetKind() StoredError_Kind {
@@ -2693,7 +2838,7 @@ type StoredPosition struct {
 
 func (x *StoredPosition) Reset() {
 	*x = StoredPosition{}
-	mi := &file_db_command_command_proto_msgTypes[34]
+	mi := &file_db_command_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2705,7 +2850,7 @@ func (x *StoredPosition) String() string {
 func (*StoredPosition) ProtoMessage() {}
 
 func (x *StoredPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[34]
+	mi := &file_db_command_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2718,7 +2863,7 @@ func (x *StoredPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPosition.ProtoReflect.Descriptor instead.
 func (*StoredPosition) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{34}
+	return file_db_command_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *StoredPosition) GetVersion() uint32 {
@@ -2798,7 +2943,7 @@ type StoredDatabase struct {
 
 func (x *StoredDatabase) Reset() {
 	*x = StoredDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[35]
+	mi := &file_db_command_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2810,7 +2955,7 @@ func (x *StoredDatabase) String() string {
 func (*StoredDatabase) ProtoMessage() {}
 
 func (x *StoredDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[35]
+	mi := &file_db_command_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2823,7 +2968,7 @@ func (x *StoredDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDatabase.ProtoReflect.Descriptor instead.
 func (*StoredDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{35}
+	return file_db_command_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *StoredDatabase) GetId() uint64 {
@@ -2872,7 +3017,7 @@ var File_db_command_command_proto protoreflect.FileDescriptor
 
 const file_db_command_command_proto_rawDesc = "" +
 	"\n" +
-	"\x18db/command/command.proto\x12\x10rsqld.command.v1\x1a\x1etransport/wire/statement.proto\"\x90\x0e\n" +
+	"\x18db/command/command.proto\x12\x10rsqld.command.v1\x1a\x1etransport/wire/statement.proto\"\xad\x0f\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12\x12\n" +
@@ -2911,7 +3056,9 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\x0fcreate_database\x18! \x01(\v2 .rsqld.command.v1.CreateDatabaseH\x00R\x0ecreateDatabase\x12E\n" +
 	"\rdrop_database\x18\" \x01(\v2\x1e.rsqld.command.v1.DropDatabaseH\x00R\fdropDatabase\x12H\n" +
 	"\x0elimit_database\x18# \x01(\v2\x1f.rsqld.command.v1.LimitDatabaseH\x00R\rlimitDatabase\x12H\n" +
-	"\x0ereset_database\x18$ \x01(\v2\x1f.rsqld.command.v1.ResetDatabaseH\x00R\rresetDatabaseB\x06\n" +
+	"\x0ereset_database\x18$ \x01(\v2\x1f.rsqld.command.v1.ResetDatabaseH\x00R\rresetDatabase\x12K\n" +
+	"\x0ffinish_database\x18% \x01(\v2 .rsqld.command.v1.FinishDatabaseH\x00R\x0efinishDatabase\x12N\n" +
+	"\x10set_predecessors\x18& \x01(\v2!.rsqld.command.v1.SetPredecessorsH\x00R\x0fsetPredecessorsB\x06\n" +
 	"\x04body\"A\n" +
 	"\x06Script\x127\n" +
 	"\n" +
@@ -2949,10 +3096,17 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04have\x18\x02 \x01(\x04R\x04have\"\x1f\n" +
 	"\aRestore\x12\x14\n" +
-	"\x05first\x18\x01 \x01(\x04R\x05first\"A\n" +
+	"\x05first\x18\x01 \x01(\x04R\x05first\"a\n" +
 	"\x0eCreateDatabase\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
-	"\tmax_bytes\x18\x02 \x01(\x03R\bmaxBytes\"2\n" +
+	"\tmax_bytes\x18\x02 \x01(\x03R\bmaxBytes\x12\x1e\n" +
+	"\n" +
+	"unfinished\x18\x03 \x01(\bR\n" +
+	"unfinished\"W\n" +
+	"\x0eFinishDatabase\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12!\n" +
+	"\fforeign_keys\x18\x03 \x01(\tR\vforeignKeys\"2\n" +
 	"\fDropDatabase\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"<\n" +
@@ -2980,7 +3134,9 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\tauthority\x18\x01 \x01(\v2\x1b.rsqld.command.v1.AuthorityR\tauthority\"E\n" +
 	"\x0fRetireAuthority\x12\x1c\n" +
 	"\tsuccessor\x18\x01 \x01(\x04R\tsuccessor\x12\x14\n" +
-	"\x05force\x18\x02 \x01(\bR\x05force\"\x99\x01\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\"5\n" +
+	"\x0fSetPredecessors\x12\"\n" +
+	"\fcertificates\x18\x01 \x03(\fR\fcertificates\"\x99\x01\n" +
 	"\x0eChangeSettings\x12J\n" +
 	"\bsettings\x18\x01 \x03(\v2..rsqld.command.v1.ChangeSettings.SettingsEntryR\bsettings\x1a;\n" +
 	"\rSettingsEntry\x12\x10\n" +
@@ -3103,7 +3259,7 @@ func file_db_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_db_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_db_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_db_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_db_command_command_proto_goTypes = []any{
 	(SetUser_Action)(0),         // 0: rsqld.command.v1.SetUser.Action
 	(StoredError_Kind)(0),       // 1: rsqld.command.v1.StoredError.Kind
@@ -3117,92 +3273,96 @@ var file_db_command_command_proto_goTypes = []any{
 	(*DropUpload)(nil),          // 9: rsqld.command.v1.DropUpload
 	(*Restore)(nil),             // 10: rsqld.command.v1.Restore
 	(*CreateDatabase)(nil),      // 11: rsqld.command.v1.CreateDatabase
-	(*DropDatabase)(nil),        // 12: rsqld.command.v1.DropDatabase
-	(*LimitDatabase)(nil),       // 13: rsqld.command.v1.LimitDatabase
-	(*ResetDatabase)(nil),       // 14: rsqld.command.v1.ResetDatabase
-	(*Bootstrap)(nil),           // 15: rsqld.command.v1.Bootstrap
-	(*Authority)(nil),           // 16: rsqld.command.v1.Authority
-	(*TrustAuthority)(nil),      // 17: rsqld.command.v1.TrustAuthority
-	(*RetireAuthority)(nil),     // 18: rsqld.command.v1.RetireAuthority
-	(*ChangeSettings)(nil),      // 19: rsqld.command.v1.ChangeSettings
-	(*Verify)(nil),              // 20: rsqld.command.v1.Verify
-	(*Member)(nil),              // 21: rsqld.command.v1.Member
-	(*MintToken)(nil),           // 22: rsqld.command.v1.MintToken
-	(*RevokeToken)(nil),         // 23: rsqld.command.v1.RevokeToken
-	(*UseToken)(nil),            // 24: rsqld.command.v1.UseToken
-	(*SetMember)(nil),           // 25: rsqld.command.v1.SetMember
-	(*SetUser)(nil),             // 26: rsqld.command.v1.SetUser
-	(*User)(nil),                // 27: rsqld.command.v1.User
-	(*UserToken)(nil),           // 28: rsqld.command.v1.UserToken
-	(*Recover)(nil),             // 29: rsqld.command.v1.Recover
-	(*SetExecution)(nil),        // 30: rsqld.command.v1.SetExecution
-	(*SetTime)(nil),             // 31: rsqld.command.v1.SetTime
-	(*StoredResult)(nil),        // 32: rsqld.command.v1.StoredResult
-	(*StoredStatement)(nil),     // 33: rsqld.command.v1.StoredStatement
-	(*StoredColumn)(nil),        // 34: rsqld.command.v1.StoredColumn
-	(*StoredError)(nil),         // 35: rsqld.command.v1.StoredError
-	(*StoredPosition)(nil),      // 36: rsqld.command.v1.StoredPosition
-	(*StoredDatabase)(nil),      // 37: rsqld.command.v1.StoredDatabase
-	nil,                         // 38: rsqld.command.v1.Bootstrap.SettingsEntry
-	nil,                         // 39: rsqld.command.v1.ChangeSettings.SettingsEntry
-	(*sqlpb.SessionValues)(nil), // 40: rsqld.sql.v1.SessionValues
-	(*sqlpb.Statement)(nil),     // 41: rsqld.sql.v1.Statement
-	(*sqlpb.Execution)(nil),     // 42: rsqld.sql.v1.Execution
+	(*FinishDatabase)(nil),      // 12: rsqld.command.v1.FinishDatabase
+	(*DropDatabase)(nil),        // 13: rsqld.command.v1.DropDatabase
+	(*LimitDatabase)(nil),       // 14: rsqld.command.v1.LimitDatabase
+	(*ResetDatabase)(nil),       // 15: rsqld.command.v1.ResetDatabase
+	(*Bootstrap)(nil),           // 16: rsqld.command.v1.Bootstrap
+	(*Authority)(nil),           // 17: rsqld.command.v1.Authority
+	(*TrustAuthority)(nil),      // 18: rsqld.command.v1.TrustAuthority
+	(*RetireAuthority)(nil),     // 19: rsqld.command.v1.RetireAuthority
+	(*SetPredecessors)(nil),     // 20: rsqld.command.v1.SetPredecessors
+	(*ChangeSettings)(nil),      // 21: rsqld.command.v1.ChangeSettings
+	(*Verify)(nil),              // 22: rsqld.command.v1.Verify
+	(*Member)(nil),              // 23: rsqld.command.v1.Member
+	(*MintToken)(nil),           // 24: rsqld.command.v1.MintToken
+	(*RevokeToken)(nil),         // 25: rsqld.command.v1.RevokeToken
+	(*UseToken)(nil),            // 26: rsqld.command.v1.UseToken
+	(*SetMember)(nil),           // 27: rsqld.command.v1.SetMember
+	(*SetUser)(nil),             // 28: rsqld.command.v1.SetUser
+	(*User)(nil),                // 29: rsqld.command.v1.User
+	(*UserToken)(nil),           // 30: rsqld.command.v1.UserToken
+	(*Recover)(nil),             // 31: rsqld.command.v1.Recover
+	(*SetExecution)(nil),        // 32: rsqld.command.v1.SetExecution
+	(*SetTime)(nil),             // 33: rsqld.command.v1.SetTime
+	(*StoredResult)(nil),        // 34: rsqld.command.v1.StoredResult
+	(*StoredStatement)(nil),     // 35: rsqld.command.v1.StoredStatement
+	(*StoredColumn)(nil),        // 36: rsqld.command.v1.StoredColumn
+	(*StoredError)(nil),         // 37: rsqld.command.v1.StoredError
+	(*StoredPosition)(nil),      // 38: rsqld.command.v1.StoredPosition
+	(*StoredDatabase)(nil),      // 39: rsqld.command.v1.StoredDatabase
+	nil,                         // 40: rsqld.command.v1.Bootstrap.SettingsEntry
+	nil,                         // 41: rsqld.command.v1.ChangeSettings.SettingsEntry
+	(*sqlpb.SessionValues)(nil), // 42: rsqld.sql.v1.SessionValues
+	(*sqlpb.Statement)(nil),     // 43: rsqld.sql.v1.Statement
+	(*sqlpb.Execution)(nil),     // 44: rsqld.sql.v1.Execution
 }
 var file_db_command_command_proto_depIdxs = []int32{
-	40, // 0: rsqld.command.v1.Command.session_values:type_name -> rsqld.sql.v1.SessionValues
+	42, // 0: rsqld.command.v1.Command.session_values:type_name -> rsqld.sql.v1.SessionValues
 	4,  // 1: rsqld.command.v1.Command.budget:type_name -> rsqld.command.v1.Budget
 	3,  // 2: rsqld.command.v1.Command.script:type_name -> rsqld.command.v1.Script
-	22, // 3: rsqld.command.v1.Command.mint_token:type_name -> rsqld.command.v1.MintToken
-	24, // 4: rsqld.command.v1.Command.use_token:type_name -> rsqld.command.v1.UseToken
-	25, // 5: rsqld.command.v1.Command.set_member:type_name -> rsqld.command.v1.SetMember
-	15, // 6: rsqld.command.v1.Command.bootstrap:type_name -> rsqld.command.v1.Bootstrap
-	19, // 7: rsqld.command.v1.Command.change_settings:type_name -> rsqld.command.v1.ChangeSettings
-	20, // 8: rsqld.command.v1.Command.verify:type_name -> rsqld.command.v1.Verify
+	24, // 3: rsqld.command.v1.Command.mint_token:type_name -> rsqld.command.v1.MintToken
+	26, // 4: rsqld.command.v1.Command.use_token:type_name -> rsqld.command.v1.UseToken
+	27, // 5: rsqld.command.v1.Command.set_member:type_name -> rsqld.command.v1.SetMember
+	16, // 6: rsqld.command.v1.Command.bootstrap:type_name -> rsqld.command.v1.Bootstrap
+	21, // 7: rsqld.command.v1.Command.change_settings:type_name -> rsqld.command.v1.ChangeSettings
+	22, // 8: rsqld.command.v1.Command.verify:type_name -> rsqld.command.v1.Verify
 	5,  // 9: rsqld.command.v1.Command.transaction:type_name -> rsqld.command.v1.Transaction
 	7,  // 10: rsqld.command.v1.Command.abandon:type_name -> rsqld.command.v1.Abandon
 	10, // 11: rsqld.command.v1.Command.restore:type_name -> rsqld.command.v1.Restore
-	29, // 12: rsqld.command.v1.Command.recover:type_name -> rsqld.command.v1.Recover
-	26, // 13: rsqld.command.v1.Command.set_user:type_name -> rsqld.command.v1.SetUser
-	23, // 14: rsqld.command.v1.Command.revoke_token:type_name -> rsqld.command.v1.RevokeToken
-	31, // 15: rsqld.command.v1.Command.set_time:type_name -> rsqld.command.v1.SetTime
-	17, // 16: rsqld.command.v1.Command.trust_authority:type_name -> rsqld.command.v1.TrustAuthority
-	18, // 17: rsqld.command.v1.Command.retire_authority:type_name -> rsqld.command.v1.RetireAuthority
-	30, // 18: rsqld.command.v1.Command.set_execution:type_name -> rsqld.command.v1.SetExecution
+	31, // 12: rsqld.command.v1.Command.recover:type_name -> rsqld.command.v1.Recover
+	28, // 13: rsqld.command.v1.Command.set_user:type_name -> rsqld.command.v1.SetUser
+	25, // 14: rsqld.command.v1.Command.revoke_token:type_name -> rsqld.command.v1.RevokeToken
+	33, // 15: rsqld.command.v1.Command.set_time:type_name -> rsqld.command.v1.SetTime
+	18, // 16: rsqld.command.v1.Command.trust_authority:type_name -> rsqld.command.v1.TrustAuthority
+	19, // 17: rsqld.command.v1.Command.retire_authority:type_name -> rsqld.command.v1.RetireAuthority
+	32, // 18: rsqld.command.v1.Command.set_execution:type_name -> rsqld.command.v1.SetExecution
 	8,  // 19: rsqld.command.v1.Command.upload_part:type_name -> rsqld.command.v1.UploadPart
 	9,  // 20: rsqld.command.v1.Command.drop_upload:type_name -> rsqld.command.v1.DropUpload
 	11, // 21: rsqld.command.v1.Command.create_database:type_name -> rsqld.command.v1.CreateDatabase
-	12, // 22: rsqld.command.v1.Command.drop_database:type_name -> rsqld.command.v1.DropDatabase
-	13, // 23: rsqld.command.v1.Command.limit_database:type_name -> rsqld.command.v1.LimitDatabase
-	14, // 24: rsqld.command.v1.Command.reset_database:type_name -> rsqld.command.v1.ResetDatabase
-	41, // 25: rsqld.command.v1.Script.statements:type_name -> rsqld.sql.v1.Statement
-	6,  // 26: rsqld.command.v1.Transaction.steps:type_name -> rsqld.command.v1.Step
-	41, // 27: rsqld.command.v1.Step.statement:type_name -> rsqld.sql.v1.Statement
-	21, // 28: rsqld.command.v1.Bootstrap.member:type_name -> rsqld.command.v1.Member
-	38, // 29: rsqld.command.v1.Bootstrap.settings:type_name -> rsqld.command.v1.Bootstrap.SettingsEntry
-	22, // 30: rsqld.command.v1.Bootstrap.token:type_name -> rsqld.command.v1.MintToken
-	16, // 31: rsqld.command.v1.Bootstrap.authority:type_name -> rsqld.command.v1.Authority
-	42, // 32: rsqld.command.v1.Bootstrap.execution:type_name -> rsqld.sql.v1.Execution
-	16, // 33: rsqld.command.v1.TrustAuthority.authority:type_name -> rsqld.command.v1.Authority
-	39, // 34: rsqld.command.v1.ChangeSettings.settings:type_name -> rsqld.command.v1.ChangeSettings.SettingsEntry
-	21, // 35: rsqld.command.v1.UseToken.member:type_name -> rsqld.command.v1.Member
-	21, // 36: rsqld.command.v1.SetMember.member:type_name -> rsqld.command.v1.Member
-	0,  // 37: rsqld.command.v1.SetUser.action:type_name -> rsqld.command.v1.SetUser.Action
-	27, // 38: rsqld.command.v1.SetUser.user:type_name -> rsqld.command.v1.User
-	28, // 39: rsqld.command.v1.SetUser.token:type_name -> rsqld.command.v1.UserToken
-	21, // 40: rsqld.command.v1.Recover.survivor:type_name -> rsqld.command.v1.Member
-	42, // 41: rsqld.command.v1.SetExecution.execution:type_name -> rsqld.sql.v1.Execution
-	33, // 42: rsqld.command.v1.StoredResult.statements:type_name -> rsqld.command.v1.StoredStatement
-	35, // 43: rsqld.command.v1.StoredResult.error:type_name -> rsqld.command.v1.StoredError
-	40, // 44: rsqld.command.v1.StoredResult.session_values:type_name -> rsqld.sql.v1.SessionValues
-	34, // 45: rsqld.command.v1.StoredStatement.columns:type_name -> rsqld.command.v1.StoredColumn
-	1,  // 46: rsqld.command.v1.StoredError.kind:type_name -> rsqld.command.v1.StoredError.Kind
-	37, // 47: rsqld.command.v1.StoredPosition.databases:type_name -> rsqld.command.v1.StoredDatabase
-	48, // [48:48] is the sub-list for method output_type
-	48, // [48:48] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	13, // 22: rsqld.command.v1.Command.drop_database:type_name -> rsqld.command.v1.DropDatabase
+	14, // 23: rsqld.command.v1.Command.limit_database:type_name -> rsqld.command.v1.LimitDatabase
+	15, // 24: rsqld.command.v1.Command.reset_database:type_name -> rsqld.command.v1.ResetDatabase
+	12, // 25: rsqld.command.v1.Command.finish_database:type_name -> rsqld.command.v1.FinishDatabase
+	20, // 26: rsqld.command.v1.Command.set_predecessors:type_name -> rsqld.command.v1.SetPredecessors
+	43, // 27: rsqld.command.v1.Script.statements:type_name -> rsqld.sql.v1.Statement
+	6,  // 28: rsqld.command.v1.Transaction.steps:type_name -> rsqld.command.v1.Step
+	43, // 29: rsqld.command.v1.Step.statement:type_name -> rsqld.sql.v1.Statement
+	23, // 30: rsqld.command.v1.Bootstrap.member:type_name -> rsqld.command.v1.Member
+	40, // 31: rsqld.command.v1.Bootstrap.settings:type_name -> rsqld.command.v1.Bootstrap.SettingsEntry
+	24, // 32: rsqld.command.v1.Bootstrap.token:type_name -> rsqld.command.v1.MintToken
+	17, // 33: rsqld.command.v1.Bootstrap.authority:type_name -> rsqld.command.v1.Authority
+	44, // 34: rsqld.command.v1.Bootstrap.execution:type_name -> rsqld.sql.v1.Execution
+	17, // 35: rsqld.command.v1.TrustAuthority.authority:type_name -> rsqld.command.v1.Authority
+	41, // 36: rsqld.command.v1.ChangeSettings.settings:type_name -> rsqld.command.v1.ChangeSettings.SettingsEntry
+	23, // 37: rsqld.command.v1.UseToken.member:type_name -> rsqld.command.v1.Member
+	23, // 38: rsqld.command.v1.SetMember.member:type_name -> rsqld.command.v1.Member
+	0,  // 39: rsqld.command.v1.SetUser.action:type_name -> rsqld.command.v1.SetUser.Action
+	29, // 40: rsqld.command.v1.SetUser.user:type_name -> rsqld.command.v1.User
+	30, // 41: rsqld.command.v1.SetUser.token:type_name -> rsqld.command.v1.UserToken
+	23, // 42: rsqld.command.v1.Recover.survivor:type_name -> rsqld.command.v1.Member
+	44, // 43: rsqld.command.v1.SetExecution.execution:type_name -> rsqld.sql.v1.Execution
+	35, // 44: rsqld.command.v1.StoredResult.statements:type_name -> rsqld.command.v1.StoredStatement
+	37, // 45: rsqld.command.v1.StoredResult.error:type_name -> rsqld.command.v1.StoredError
+	42, // 46: rsqld.command.v1.StoredResult.session_values:type_name -> rsqld.sql.v1.SessionValues
+	36, // 47: rsqld.command.v1.StoredStatement.columns:type_name -> rsqld.command.v1.StoredColumn
+	1,  // 48: rsqld.command.v1.StoredError.kind:type_name -> rsqld.command.v1.StoredError.Kind
+	39, // 49: rsqld.command.v1.StoredPosition.databases:type_name -> rsqld.command.v1.StoredDatabase
+	50, // [50:50] is the sub-list for method output_type
+	50, // [50:50] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_db_command_command_proto_init() }
@@ -3234,6 +3394,8 @@ func file_db_command_command_proto_init() {
 		(*Command_DropDatabase)(nil),
 		(*Command_LimitDatabase)(nil),
 		(*Command_ResetDatabase)(nil),
+		(*Command_FinishDatabase)(nil),
+		(*Command_SetPredecessors)(nil),
 	}
 	file_db_command_command_proto_msgTypes[3].OneofWrappers = []any{}
 	file_db_command_command_proto_msgTypes[4].OneofWrappers = []any{
@@ -3248,7 +3410,7 @@ func file_db_command_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_db_command_command_proto_rawDesc), len(file_db_command_command_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   38,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

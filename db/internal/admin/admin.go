@@ -210,7 +210,7 @@ func (c *caller) runOnLeader(ctx context.Context, v verb, request *sqlpb.Control
 // subjectOf returns the names in the arguments of an audited verb.
 func subjectOf(verb string, args []string) string {
 	switch verb {
-	case "rotate":
+	case "rotate", "restore_user":
 		return args[0]
 	case "user":
 		names := slices.Clone(args[:min(2, len(args))])
@@ -226,7 +226,7 @@ func subjectOf(verb string, args []string) string {
 			names[i], _, _ = strings.Cut(arg, "=")
 		}
 		return strings.Join(names, " ")
-	case "backup", "restore", "dump":
+	case "backup", "restore", "dump", "predecessors":
 		return ""
 	}
 	return strings.Join(args, " ")

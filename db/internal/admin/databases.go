@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,16 +63,18 @@ type databaseRequest struct {
 	action, name string
 	// number is the maximum size, or for a drop the id. It is 0 if it is not specified.
 	number int64
+	// from is the database that a creation copies, or empty.
+	from string
 }
 
 // databaseActions contains for each action the prefix of its number, and its form for errors.
 var databaseActions = map[string]struct{ prefix, form string }{
-	"create": {"max_bytes=", "create NAME [max_bytes=BYTES]"},
+	"create": {"max_bytes=", "create NAME [max_bytes=BYTES] [from=NAME]"},
 	"drop":   {"id=", "drop NAME [id=ID]"},
 	"limit":  {"", "limit NAME BYTES"},
 }
 
-// parseDatabaseRequest parses one to three arguments.
+// parseDatabaseRequest parses one to four arguments.
 func parseDatabaseRequest(args []string) (r databaseRequest, err error) {
 	r.action = args[0]
 	action, known := databaseActions[r.action]
@@ -88,8 +91,17 @@ func parseDatabaseRequest(args []string) (r databaseRequest, err error) {
 	if r.action == "drop" && r.name == engine.DefaultDatabase {
 		return r, errors.New(`the database "default" cannot be dropped, because it contains the members, users and settings: drop its tables instead`)
 	}
+	if from, is := strings.CutPrefix(args[len(args)-1], "from="); is && r.action == "create" {
+		if err := engine.CheckDatabaseName(from); err != nil {
+			return r, err
+		}
+		r.from, args = from, args[:len(args)-1]
+	}
 	if len(args) < 3 {
 		return r, nil
+	}
+	if len(args) > 3 {
+		return r, fmt.Errorf("%.64q is not valid here: use database %s", args[3], action.form)
 	}
 	digits, ok := strings.CutPrefix(args[2], action.prefix)
 	number, err := strconv.ParseUint(digits, 10, 63)
@@ -107,7 +119,7 @@ func (c *caller) database(ctx context.Context, term raft.Term, args []string) (*
 		return nil, fault.Protocol("%v", err)
 	}
 	if r.action == "create" {
-		return c.admin.createDatabase(ctx, term, r.name, r.number)
+		return c.admin.createDatabase(ctx, term, r)
 	}
 	d, failed := c.admin.sessions.Find(ctx, r.name)
 	switch {
@@ -122,29 +134,23 @@ func (c *caller) database(ctx context.Context, term raft.Term, args []string) (*
 	return c.admin.dropDatabase(ctx, term, d)
 }
 
-func (ad *Admin) createDatabase(ctx context.Context, term raft.Term, name string, maxBytes int64) (*session.Table, *fault.Error) {
-	exists := fault.Exists("the database %q already exists: `rsqld database list` shows the databases", name)
-	if _, known := ad.databases.Lookup(name); known {
-		return nil, exists
+func (ad *Admin) createDatabase(ctx context.Context, term raft.Term, r databaseRequest) (*session.Table, *fault.Error) {
+	var id engine.DatabaseID
+	var failed *fault.Error
+	if r.from == "" {
+		id, failed = ad.stores.Create(ctx, term, &commandpb.CreateDatabase{Name: r.name, MaxBytes: r.number})
+	} else if from, missing := ad.sessions.Find(ctx, r.from); missing != nil {
+		return nil, missing
+	} else {
+		id, failed = ad.stores.Copier().Copy(ctx, term, from, r.name, cmp.Or(r.number, from.MaxBytes))
 	}
-	result, failed := ad.stores.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_CreateDatabase{
-		CreateDatabase: &commandpb.CreateDatabase{Name: name, MaxBytes: maxBytes}}})
-	switch {
-	case failed != nil:
-		return nil, failed
-	case errors.Is(result.Err, engine.ErrDatabaseExists): // another request was faster
-		return nil, exists
-	case result.Err != nil:
-		return nil, fault.FromEntry(result)
-	}
-	return &session.Table{Columns: []string{"name", "id"}, Rows: [][]any{{name, int64(result.Index)}}}, nil
+	return &session.Table{Columns: []string{"name", "id"}, Rows: [][]any{{r.name, int64(id)}}}, failed
 }
 
 // dropDatabase drops a database. The result contains the number of users that were removed with it.
 func (ad *Admin) dropDatabase(ctx context.Context, term raft.Term, d engine.Database) (*session.Table, *fault.Error) {
 	t := &session.Table{Columns: []string{"name", "id", "users"}, Rows: [][]any{{d.Name, int64(d.ID), ad.boundUsers()[d.Name]}}}
-	return t, ad.stores.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_DropDatabase{
-		DropDatabase: &commandpb.DropDatabase{Id: uint64(d.ID), Name: d.Name}}})
+	return t, ad.stores.Drop(ctx, term, d)
 }
 
 // limitDatabase stores d.MaxBytes. The result contains the limit that applies afterwards.

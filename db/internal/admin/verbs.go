@@ -58,7 +58,10 @@ var Verbs = map[string]verb{
 	"token":         {audited: true, Role: identity.RoleAdmin, leader: true, maximum: 3, run: (*caller).token},
 	"user":          {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: 8, run: (*caller).user},
 	"databases":     {Role: identity.RoleRead, bound: true, run: (*caller).listDatabases},
-	"database":      {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: 3, run: (*caller).database},
+	"database":      {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: 4, run: (*caller).database},
+	"inventory":     {audited: true, Role: identity.RoleAdmin, leader: true, repeats: true, maximum: 1, run: ofNode((*Admin).inventory)},
+	"restore_user":  {audited: true, Role: identity.RoleAdmin, leader: true, repeats: true, Minimum: 2, maximum: 2, run: ofLeader((*Admin).restoreUser)},
+	"predecessors":  {audited: true, bytes: true, Role: identity.RoleAdmin, leader: true, repeats: true, maximum: identity.MaxPredecessors, run: ofLeader((*Admin).setPredecessors)},
 	"rotate":        {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: 2, run: (*caller).rotate},
 	"authority":     {Role: identity.RoleRead, peers: true, Learner: true, run: (*caller).authority},
 	"authority_key": {Role: identity.RoleAdmin, peers: true, run: (*caller).authorityKey},
@@ -90,6 +93,13 @@ var Verbs = map[string]verb{
 func ofNode(run func(*Admin, context.Context, []string) (*session.Table, *fault.Error)) runFunc {
 	return func(c *caller, ctx context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
 		return run(c.admin, ctx, args)
+	}
+}
+
+// ofLeader is ofNode for a verb that proposes entries.
+func ofLeader(run func(*Admin, context.Context, raft.Term, []string) (*session.Table, *fault.Error)) runFunc {
+	return func(c *caller, ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
+		return run(c.admin, ctx, term, args)
 	}
 }
 

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
@@ -43,6 +44,39 @@ func (ss *Stores) Propose(ctx context.Context, term raft.Term, c *commandpb.Comm
 func (ss *Stores) Change(ctx context.Context, term raft.Term, c *commandpb.Command) *fault.Error {
 	_, failed := fault.Succeeded(ss.Propose(ctx, term, c))
 	return failed
+}
+
+// Create creates a database and returns its id.
+func (ss *Stores) Create(ctx context.Context, term raft.Term, c *commandpb.CreateDatabase) (engine.DatabaseID, *fault.Error) {
+	if _, known := ss.databases.Lookup(c.Name); known {
+		return 0, existsError(c.Name)
+	}
+	index, failed := ss.takeName(ctx, term, c.Name, &commandpb.Command{Body: &commandpb.Command_CreateDatabase{CreateDatabase: c}})
+	return engine.DatabaseID(index), failed
+}
+
+// takeName applies a command that gives a database its name, and returns its index.
+func (ss *Stores) takeName(ctx context.Context, term raft.Term, name string, c *commandpb.Command) (raft.Index, *fault.Error) {
+	result, failed := ss.Propose(ctx, term, c)
+	switch {
+	case failed != nil:
+		return 0, failed
+	case errors.Is(result.Err, engine.ErrDatabaseExists): // another request was faster
+		return 0, existsError(name)
+	case result.Err != nil:
+		return 0, fault.FromEntry(result)
+	}
+	return result.Index, nil
+}
+
+func existsError(name string) *fault.Error {
+	return fault.Exists("the database %q already exists: `rsqld database list` shows the databases", name)
+}
+
+// Drop drops a database, unless it has another name by then.
+func (ss *Stores) Drop(ctx context.Context, term raft.Term, d engine.Database) *fault.Error {
+	return ss.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_DropDatabase{
+		DropDatabase: &commandpb.DropDatabase{Id: uint64(d.ID), Name: d.Name}}})
 }
 
 // Submit is Propose for the caller of Quiesce.

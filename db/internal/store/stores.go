@@ -72,7 +72,8 @@ type Stores struct {
 	quarantine    *heal.Quarantine
 	updateFitness func()
 	// first is the Store of the database default.
-	first *Store
+	first  *Store
+	copier *Copier
 	// commands is held with a multiLock on several databases.
 	commands fairLock
 	// answerTimeout is Cluster.AnswerTimeout.
@@ -93,12 +94,17 @@ func New(c Config) *Stores {
 		writes: share.New(share.Writes, maxPendingWrites),
 	}
 	first := newStore(context.Background(), sh, c.Databases.Default())
-	return &Stores{
+	ss := &Stores{
 		shared: sh, quarantine: c.Quarantine, updateFitness: c.UpdateFitness,
 		commands: fairLock{idleTimeout: c.TransactionIdle}, answerTimeout: c.Cluster.AnswerTimeout,
 		first: first, byID: map[engine.DatabaseID]*Store{engine.DefaultID: first},
 	}
+	ss.copier = &Copier{stores: ss, turns: make(chan struct{}, maxCopies)}
+	return ss
 }
+
+// Copier returns what creates copies of databases.
+func (ss *Stores) Copier() *Copier { return ss.copier }
 
 // Default returns the Store of the database default.
 func (ss *Stores) Default() *Store { return ss.first }

@@ -61,8 +61,8 @@ func (r *fileState) idle(u engine.Upload, now time.Time) time.Duration {
 	return now.Sub(r.since)
 }
 
-// RemoveAbandoned removes abandoned uploads while this node is the leader. It finds an upload while the files of its database are
-// open, and watches it from then on.
+// RemoveAbandoned removes abandoned uploads and copies while this node is the leader. It finds an upload while the files of its
+// database are open, and watches it from then on.
 func (ss *Stores) RemoveAbandoned(ctx context.Context) {
 	watched := make(map[*Store]bool)
 	for {
@@ -79,6 +79,7 @@ func (ss *Stores) RemoveAbandoned(ctx context.Context) {
 				delete(watched, st)
 			}
 		}
+		ss.copier.dropAbandoned(ctx)
 		if !task.Sleep(ctx, transport.UntilNext(uploadInterval)) {
 			return
 		}

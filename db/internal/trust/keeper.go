@@ -61,8 +61,9 @@ type Keeper struct {
 	dialSocket func() (net.PacketConn, error)
 	join       []string
 
-	renewal  chan struct{}          // wakes Run
-	followed atomic.Pointer[string] // the authorities that Run has applied, as text
+	renewal    chan struct{}              // wakes Run
+	followed   atomic.Pointer[string]     // the authorities that Run has applied, as text
+	restoreKey atomic.Pointer[restoreKey] // nil before its first use
 }
 
 // New returns a Keeper. It starts no goroutine.

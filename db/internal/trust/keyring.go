@@ -14,11 +14,12 @@ import (
 
 // KeyringConfig contains what a Keyring depends on.
 type KeyringConfig struct {
-	ClusterID identity.Cluster
-	Dir       *datadir.Dir
-	Log       *slog.Logger
-	MemberKey func(id raft.ID) []byte
-	Self      datadir.Node
+	ClusterID    identity.Cluster
+	Dir          *datadir.Dir
+	Log          *slog.Logger
+	MemberKey    func(id raft.ID) []byte
+	Predecessors func() [][]byte
+	Self         datadir.Node
 
 	// The options are those of db.Config.
 	CertificateLifetime time.Duration
@@ -26,11 +27,12 @@ type KeyringConfig struct {
 
 // Keyring contains the node's certificate and the keys of authorities, in memory and in the data directory.
 type Keyring struct {
-	clusterID identity.Cluster
-	dir       *datadir.Dir
-	log       *slog.Logger
-	memberKey func(id raft.ID) []byte
-	self      datadir.Node
+	clusterID    identity.Cluster
+	dir          *datadir.Dir
+	log          *slog.Logger
+	memberKey    func(id raft.ID) []byte
+	predecessors func() [][]byte
+	self         datadir.Node
 
 	certificateLifetime time.Duration
 
@@ -43,7 +45,7 @@ type Keyring struct {
 func NewKeyring(c KeyringConfig) *Keyring {
 	return &Keyring{
 		clusterID: c.ClusterID, dir: c.Dir, log: c.Log, memberKey: c.MemberKey, self: c.Self,
-		certificateLifetime: c.CertificateLifetime,
+		predecessors: c.Predecessors, certificateLifetime: c.CertificateLifetime,
 	}
 }
 
@@ -58,7 +60,7 @@ func (kr *Keyring) Load() error {
 		return fmt.Errorf("the certificate in %s belongs to node %d of cluster %x, but node.json to node %d of cluster %x",
 			kr.dir.File("tls"), id.Node, id.Cluster, kr.self.Node, kr.clusterID)
 	}
-	id.MemberKey = kr.memberKey
+	id.MemberKey, id.Predecessors = kr.memberKey, kr.predecessors
 	kr.identity.Store(id)
 	keys, err := identity.LoadKeys(kr.dir.File("tls"))
 	if err != nil {

@@ -3,6 +3,7 @@ package model
 import (
 	"fmt"
 	"regexp"
+	"strings"
 )
 
 // DatabaseID identifies a database. It is the index of the entry that created it, so a name that is used again has
@@ -23,6 +24,12 @@ type Database struct {
 	// MaxBytes is the maximum size of the database. If it is 0, the setting databases.max_bytes applies.
 	MaxBytes int64
 }
+
+// UnfinishedName returns the name that a database has in the catalog while it is filled. No client can select it.
+func UnfinishedName(name string) string { return "." + name }
+
+// IsUnfinished reports whether the database still has an UnfinishedName.
+func (d Database) IsUnfinished() bool { return strings.HasPrefix(d.Name, UnfinishedName("")) }
 
 var databaseName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}$`)
 

@@ -59,6 +59,8 @@ func (d *Entry) ChangesInheritedOf(id DatabaseID) bool {
 		return true
 	case *commandpb.Command_LimitDatabase:
 		return DatabaseID(body.LimitDatabase.Id) == id
+	case *commandpb.Command_FinishDatabase:
+		return DatabaseID(body.FinishDatabase.Id) == id && body.FinishDatabase.ForeignKeys != ""
 	}
 	return false
 }

@@ -61,6 +61,10 @@ const (
 	// LimitedContent: the limit of a database counts only its content and lets deletions pass, see system/sizelimit.go.
 	// Stored results have their own bound, and expire also if there are few entries.
 	LimitedContent Rule = 4
+	// UnfinishedDatabases: a database can be filled before it gets its name.
+	UnfinishedDatabases Rule = 4
+	// Predecessors: the tokens of a cluster can stay valid in one that was restored from it.
+	Predecessors Rule = 4
 )
 
 // SettingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database
@@ -74,6 +78,7 @@ var SettingRules = map[string]Rule{
 	SettingMaxDatabases:    NamedDatabases,
 	SettingDatabaseBytes:   NamedDatabases,
 	SettingVerifyInterval:  ScheduledVerification,
+	SettingRestoreKey:      Predecessors,
 }
 
 // RuleOfSetting returns the rule that introduces a setting. isNew is false if all execution versions have it.
@@ -117,6 +122,12 @@ func CheckCommandRules(c *commandpb.Command, version uint32) error {
 	}
 	if c.GetResetDatabase() != nil && !ResetDatabases.In(version) {
 		return ResetDatabases.needs("the restore of a damaged database", version)
+	}
+	if (c.GetCreateDatabase().GetUnfinished() || c.GetFinishDatabase() != nil) && !UnfinishedDatabases.In(version) {
+		return UnfinishedDatabases.needs("the copy of a database", version)
+	}
+	if c.GetSetPredecessors() != nil && !Predecessors.In(version) {
+		return Predecessors.needs("to keep the tokens of another cluster", version)
 	}
 	if change := c.GetChangeSettings(); change != nil {
 		return CheckSettingRules(change.Settings, version)

@@ -76,6 +76,9 @@ const (
 	// SettingVerifyInterval is the time between two comparisons of the content of all nodes: a duration (default 24h),
 	// or off.
 	SettingVerifyInterval = "cluster.verify_interval"
+	// SettingRestoreKey determines whether backups of all databases and the archive get the key with which a restored
+	// cluster keeps the tokens valid: on (default) or off.
+	SettingRestoreKey = "cluster.restore_key"
 
 	// SettingKeepChanges is how long all nodes keep the changes of rows for the change feed: off (default) or a
 	// duration. Nodes record the changes of the entries after the one that enables it.
@@ -114,6 +117,7 @@ type Settings struct {
 	LearnerRole       uint8
 	LearnerRoleSet    bool
 	ManualUpgrade     bool
+	RestoreKey        bool
 	// VerifyInterval is 0 if it is off.
 	VerifyInterval time.Duration
 	// Leaders has no spaces around its commas. It is not a slice, so that settings are comparable.
@@ -152,6 +156,7 @@ var SettingDefaults = map[string]string{
 	SettingLeaders:           "",
 	SettingUpgrade:           upgradeAuto,
 	SettingVerifyInterval:    "24h",
+	SettingRestoreKey:        "on",
 	SettingKeepChanges:       "off",
 	SettingMaxDatabases:      "1000",
 	SettingDatabaseBytes:     "off",
@@ -256,6 +261,8 @@ func (s *Settings) parse(name, value string) (err error) {
 		}
 	case SettingVerifyInterval:
 		s.VerifyInterval, err = parseDurationOr("off", value, leastVerifyInterval)
+	case SettingRestoreKey:
+		s.RestoreKey, err = parseSwitch(value)
 	case SettingKeepChanges:
 		s.KeepChanges, err = parseDurationOr("off", value, leastKeepChanges)
 	case SettingMaxDatabases:

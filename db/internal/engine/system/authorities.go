@@ -103,7 +103,7 @@ func (t *Tables) retireAuthority(r *commandpb.RetireAuthority) error {
 			return err
 		}
 	}
-	return nil
+	return t.deletePredecessors()
 }
 
 // staleCredentialsError lists the credentials that prevent the retirement of an authority.

@@ -35,6 +35,11 @@ func newCatalog(all []model.Database) *Catalog {
 	return c
 }
 
+// Finished returns the databases that clients can use, in the order of All.
+func (c *Catalog) Finished() []model.Database {
+	return slices.DeleteFunc(slices.Clone(c.All), model.Database.IsUnfinished)
+}
+
 // Restrict returns the catalog of those databases that have a result chain.
 func (c *Catalog) Restrict(chains map[model.DatabaseID]model.Chain) *Catalog {
 	if len(c.All) == 0 { // it is that of a named database, whose file has taken the place of default
@@ -114,14 +119,46 @@ func (t *Tables) createDatabase(index raft.Index, c *commandpb.CreateDatabase) e
 		return model.Refuse(err)
 	}
 	known := t.State.Databases()
-	if _, exists := known.ByName[c.Name]; exists {
-		return fmt.Errorf("database %q: %w", c.Name, model.ErrDatabaseExists)
+	name := c.Name
+	if c.Unfinished {
+		name = model.UnfinishedName(name)
+	}
+	if err := cmp.Or(known.checkVacant(c.Name), known.checkVacant(name)); err != nil {
+		return err
 	}
 	if limit := t.State.Limits.MaxDatabases; int64(len(known.All)) > limit {
 		return model.Refuse(fmt.Errorf("the cluster may have %d named databases: drop one, or raise the setting %s",
 			limit, model.SettingMaxDatabases))
 	}
-	return t.changeCatalog("INSERT INTO _rsqld_databases VALUES (?, ?, ?)", int64(index), c.Name, c.MaxBytes)
+	return t.changeCatalog("INSERT INTO _rsqld_databases VALUES (?, ?, ?)", int64(index), name, c.MaxBytes)
+}
+
+func (c *Catalog) checkVacant(name string) error {
+	if _, exists := c.ByName[name]; exists {
+		return fmt.Errorf("database %q: %w", name, model.ErrDatabaseExists)
+	}
+	return nil
+}
+
+// finishDatabase gives an unfinished database its name and its setting.
+func (t *Tables) finishDatabase(c *commandpb.FinishDatabase) error {
+	known := t.State.Databases()
+	if known.ByID[model.DatabaseID(c.Id)].Name != model.UnfinishedName(c.Name) {
+		return model.ErrNoDatabase
+	}
+	if err := known.checkVacant(c.Name); err != nil {
+		return err
+	}
+	if c.ForeignKeys != "" {
+		setting := map[string]string{model.ForeignKeysSetting(c.Name): c.ForeignKeys}
+		if err := model.CheckSettingChanges(setting); err != nil {
+			return model.Refuse(err)
+		}
+		if err := t.storeSettings(setting); err != nil {
+			return err
+		}
+	}
+	return t.changeCatalog("UPDATE _rsqld_databases SET name = ? WHERE id = ?", c.Name, int64(c.Id))
 }
 
 // dropDatabase removes a database from the catalog. Its users and settings are removed too, so that they do not apply

@@ -1,7 +1,9 @@
 package system
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -14,8 +16,16 @@ func (t *Tables) checkReturn(version uint32) error {
 		return model.Refuse(fmt.Errorf("execution version %d cannot open a cluster that has had named databases: "+
 			"back up each database, and restore it in a cluster of that version", version))
 	}
+	if slices.ContainsFunc(t.State.Databases().All, model.Database.IsUnfinished) &&
+		!model.UnfinishedDatabases.In(version) {
+		return model.Refuse(errors.New("a database is being copied: try again afterwards"))
+	}
 	return model.Query(t.Conn, "SELECT name FROM _rsqld_settings ORDER BY name", func(stmt *sqlite.Stmt) error {
 		name := stmt.ColumnText(0)
+		if name == predecessorsRow && !model.Predecessors.In(version) {
+			return model.Refuse(fmt.Errorf("execution version %d cannot keep the tokens of another cluster: "+
+				"replace them first, see `rsqld ca rotate`", version))
+		}
 		if r, isNew := model.RuleOfSetting(name); isNew && !r.In(version) {
 			return model.Refuse(fmt.Errorf("execution version %d does not have the setting %s: "+
 				"reset it first with `rsqld set %[2]s=`", version, name))

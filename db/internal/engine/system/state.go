@@ -53,9 +53,11 @@ type State struct {
 	// Keys contains the public keys of all nodes that ever joined.
 	Keys        map[raft.ID][]byte
 	Authorities []Authority // newest first
-	Tokens      map[[8]byte]Token
-	Users       *Users
-	Upload      Upload
+	// Predecessors are the certificates of SetPredecessors.
+	Predecessors [][]byte
+	Tokens       map[[8]byte]Token
+	Users        *Users
+	Upload       Upload
 	// Unsettled reports that the open transaction has changed the settings. They take effect after its commit.
 	Unsettled bool
 	// SchemaVersion is SQLite's schema cookie, which every change of the schema changes.
@@ -144,7 +146,11 @@ func (s *State) loadSettings(conn *sqlite.Conn) error {
 		return err
 	}
 	s.Epoch = stored[EpochRow]
+	if s.Predecessors, err = decodePredecessors(stored[predecessorsRow]); err != nil {
+		return err
+	}
 	delete(stored, EpochRow)
+	delete(stored, predecessorsRow)
 	stored, s.DatabaseSettings = model.SplitSettings(stored)
 	s.Settings = model.WithDefaults(stored)
 	for name, r := range model.SettingRules {

@@ -74,6 +74,8 @@ func (t *Tables) ApplyCommand(c *commandpb.Command, r *model.Result) (err error)
 		return t.trustAuthority(r.Index, body.TrustAuthority.Authority)
 	case *commandpb.Command_RetireAuthority:
 		return t.retireAuthority(body.RetireAuthority)
+	case *commandpb.Command_SetPredecessors:
+		return t.setPredecessors(body.SetPredecessors.Certificates)
 	case *commandpb.Command_SetTime:
 		return t.setTime(r.Index)
 	case *commandpb.Command_SetExecution:
@@ -82,6 +84,8 @@ func (t *Tables) ApplyCommand(c *commandpb.Command, r *model.Result) (err error)
 		return t.recover(body.Recover)
 	case *commandpb.Command_CreateDatabase:
 		return t.createDatabase(r.Index, body.CreateDatabase)
+	case *commandpb.Command_FinishDatabase:
+		return t.finishDatabase(body.FinishDatabase)
 	case *commandpb.Command_DropDatabase:
 		return t.dropDatabase(body.DropDatabase)
 	case *commandpb.Command_ResetDatabase:

@@ -2,6 +2,7 @@ package system
 
 import (
 	"fmt"
+	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -61,6 +62,9 @@ func (u *Users) Token(hash [32]byte) (UserToken, bool) {
 	token, known := u.tokens[hash]
 	return token, known
 }
+
+// Tokens yields all tokens with the SHA-256 of their secrets, in no order.
+func (u *Users) Tokens() iter.Seq2[[32]byte, UserToken] { return maps.All(u.tokens) }
 
 // All returns the users sorted by name.
 func (u *Users) All() []User {

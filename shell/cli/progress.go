@@ -11,11 +11,11 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 )
 
-// archiveProgressInterval is the time between two lines of progress.
-const archiveProgressInterval = 2 * time.Second
+// progressInterval is the time between two lines of progress.
+const progressInterval = 2 * time.Second
 
-// archiveProgress prints what an archive command is doing. It has a clock of its own, because a single step can take minutes.
-type archiveProgress struct {
+// stageProgress prints what a long command is doing. It has a clock of its own, because a single step can take minutes.
+type stageProgress struct {
 	stage atomic.Pointer[string]
 	// stop returns after the last line. It may be called repeatedly.
 	stop func()
@@ -24,15 +24,15 @@ type archiveProgress struct {
 	output io.Writer
 }
 
-func startArchiveProgress(w io.Writer) *archiveProgress {
-	p := &archiveProgress{output: w}
-	p.set("listing the archive")
+func startProgress(w io.Writer, stage string) *stageProgress {
+	p := &stageProgress{output: w}
+	p.set(stage)
 	quit := make(chan struct{})
 	var printing sync.WaitGroup
 	printing.Go(func() {
 		for began := time.Now(); ; {
 			select {
-			case <-time.After(archiveProgressInterval):
+			case <-time.After(progressInterval):
 				p.printf("%s (%v)\n", *p.stage.Load(), time.Since(began).Round(time.Second))
 			case <-quit:
 				return
@@ -46,15 +46,15 @@ func startArchiveProgress(w io.Writer) *archiveProgress {
 	return p
 }
 
-func (p *archiveProgress) printf(format string, args ...any) {
+func (p *stageProgress) printf(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	fmt.Fprintf(p.output, format, args...)
 }
 
-func (p *archiveProgress) set(stage string) { p.stage.Store(&stage) }
+func (p *stageProgress) set(stage string) { p.stage.Store(&stage) }
 
-func (p *archiveProgress) objects(done archive.Progress) {
+func (p *stageProgress) objects(done archive.Progress) {
 	stage := fmt.Sprintf("%d of %d objects were read", done.Objects, done.Total)
 	if done.Index > 0 {
 		stage += fmt.Sprintf(", at entry %d", done.Index)
@@ -62,7 +62,7 @@ func (p *archiveProgress) objects(done archive.Progress) {
 	p.set(stage)
 }
 
-func (p *archiveProgress) backup(database string, s engine.BackupState) {
+func (p *stageProgress) backup(database string, s engine.BackupState) {
 	if s.Stage == engine.BackupReady {
 		p.set("the database " + database + " is checked")
 	} else {

@@ -1,0 +1,147 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/restore"
+	"github.com/rsqld/rsqld/shell/internal/backupdir"
+	"github.com/rsqld/rsqld/shell/repl"
+)
+
+// restoreAll contains the flags with which restore reads a backup of all databases.
+type restoreAll struct {
+	enabled, keepTokens bool
+	match               string
+}
+
+func (a *restoreAll) flags(flags *pflag.FlagSet) {
+	flags.BoolVar(&a.enabled, "all", false, "restore the databases, limits, settings and users in the directory of backup --all")
+	flags.BoolVar(&a.keepTokens, "keep-tokens", false, "with --all: "+keepTokensUsage)
+	flags.Var((*nonEmpty)(&a.match), "match", "with --all: only the databases whose names match one of the `PATTERNS`, and the users bound to them")
+	withoutVariables(flags, "all", "keep-tokens", "match")
+}
+
+// memberSettings describe the members of a cluster, which a backup does not contain.
+var memberSettings = []string{engine.SettingLeaders, engine.SettingTargetVoters, engine.SettingReplaceAfter}
+
+func (e *Environment) restoreAll(ctx context.Context, t target, dir string, a restoreAll, yes bool) (err error) {
+	ctx, stop := e.untilSignal(ctx, &exit{exitInterrupted, errors.New("interrupted")}, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	backup, err := backupdir.Open(dir)
+	if err != nil {
+		return err
+	}
+	r := &clusterRestore{file: func(d restore.Database) (engine.Restorable, error) { return backup.File(d.Name) }}
+	if r.saved, err = e.selectSaved(backup, a.match); err != nil {
+		return err
+	}
+	if t, err = e.resolve(t); err != nil {
+		return err
+	}
+	if r.campaign, err = e.beginCampaign(ctx, t, nil); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, r.Close()) }()
+	if r.present, _, err = r.inventory(ctx); err != nil {
+		return fmt.Errorf("%w; nothing was changed", err)
+	}
+	if err := e.confirmRestoreAll(ctx, t, backup, r, yes); err != nil {
+		return err
+	}
+	r.progress = startProgress(e.Stderr, "restoring the settings")
+	defer r.progress.stop()
+	users := userRestore{r.campaign, r.present, a.keepTokens}
+	var key []byte
+	if a.keepTokens {
+		key, err = backup.RestoreKey()
+	}
+	if err == nil {
+		err = users.inherit(ctx, r.saved, key)
+	}
+	if err != nil {
+		return fmt.Errorf("keeping the tokens: %w; no database or user was changed", err)
+	}
+	if err := r.run(ctx); err != nil {
+		return fmt.Errorf("%w; %d of %d databases are restored, and no user: the same command begins again",
+			err, len(r.done), len(r.saved.Databases))
+	}
+	// The users come last, so that no client writes to a database before it is restored.
+	err = users.run(ctx, r.restored())
+	if err != nil && !errors.Is(err, errOtherRights) {
+		return fmt.Errorf("%w; %d of %d databases are restored, but not all users: the same command begins again",
+			err, len(r.done), len(r.saved.Databases))
+	}
+	r.progress.stop()
+	return errors.Join(err, e.summarizeRestore(backup, r, a))
+}
+
+// selectSaved returns what is restored of a backup.
+func (e *Environment) selectSaved(backup *backupdir.Backup, patterns string) (restore.Inventory, error) {
+	saved := backup.Inventory
+	if patterns != "" {
+		names, err := matching(databaseNames(saved), strings.Split(patterns, ","), "the manifest of the backup has the names")
+		saved = restrict(saved, func(d restore.Database) bool { return slices.Contains(names, d.Name) })
+		saved.Settings = nil
+		saved.Users = slices.DeleteFunc(saved.Users, func(u restore.User) bool { return u.Database == "" })
+		return saved, err
+	}
+	saved.Settings = maps.Clone(saved.Settings)
+	for _, name := range memberSettings {
+		if value, isSet := saved.Settings[name]; isSet {
+			fmt.Fprintf(e.Stderr, "note: the cluster keeps its setting %s; in the backup it is %s\n", name, repl.Visible(value))
+			delete(saved.Settings, name)
+		}
+	}
+	return saved, nil
+}
+
+// confirmRestoreAll prints what will be replaced, and asks unless yes is set.
+func (e *Environment) confirmRestoreAll(ctx context.Context, t target, backup *backupdir.Backup, r *clusterRestore, yes bool) error {
+	fmt.Fprintf(e.Stderr, "the backup of %s from cluster %.8s brings databases: %d, users: %d\n",
+		backup.Time.Format(time.RFC3339), repl.Visible(backup.Cluster), len(r.saved.Databases), len(r.saved.Users))
+	if backup.Superseded {
+		fmt.Fprintln(e.Stderr, "warning: a later backup is running, has failed or was interrupted; this is the last complete one")
+	}
+	existing := databaseNames(r.present)
+	replaced := slices.DeleteFunc(databaseNames(r.saved), func(name string) bool { return !slices.Contains(existing, name) })
+	if len(replaced) > 0 {
+		fmt.Fprintf(e.Stderr, "all content of these databases will be replaced: %s\n", repl.SomeNames(replaced))
+	}
+	if yes {
+		return nil
+	}
+	agreed, err := e.confirm(ctx, "restore it into "+t.shown()+"? [y/N] ")
+	if err == nil && !agreed {
+		return errors.New("nothing was changed")
+	}
+	return err
+}
+
+// summarizeRestore prints what is restored, and returns an error that names what is not.
+func (e *Environment) summarizeRestore(backup *backupdir.Backup, r *clusterRestore, a restoreAll) (err error) {
+	users := r.restored().Users
+	fmt.Fprintf(e.Stderr, "restored databases: %d, users: %d\n", len(r.done), len(users))
+	if !a.keepTokens && slices.ContainsFunc(users, func(u restore.User) bool { return len(u.Tokens) > 0 }) {
+		fmt.Fprintln(e.Stderr, "note: no token was restored: `rsqld user token NAME` creates one, and --keep-tokens restores the saved ones")
+	}
+	if len(r.failures) > 0 {
+		err = fmt.Errorf("some databases and their users are not restored; after the repair, restore only them with --match %s",
+			strings.Join(slices.Sorted(maps.Keys(r.failures)), ","))
+	}
+	if a.match == "" && len(backup.Failed) > 0 {
+		err = errors.Join(err, fmt.Errorf("this backup is incomplete: restore %s from an earlier one, with --match",
+			repl.Visible(repl.SomeNames(backup.Failed))))
+	}
+	return err
+}

@@ -1,0 +1,76 @@
+package backupdir
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/rsqld/rsqld/db/engine"
+)
+
+// Backup is the backup whose manifest is in a directory.
+type Backup struct {
+	Manifest
+	// Superseded reports that a later backup has begun, and is not complete.
+	Superseded bool
+
+	dir string
+}
+
+// Open reads the manifest in a directory.
+func Open(dir string) (*Backup, error) {
+	b := &Backup{dir: dir, Superseded: exists(filepath.Join(dir, incompleteName))}
+	path := filepath.Join(dir, manifestName)
+	text, err := os.ReadFile(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && b.Superseded:
+		return nil, fmt.Errorf("%s has no complete backup: the one in %s is running, has failed or was interrupted",
+			dir, filepath.Join(dir, incompleteName))
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, fmt.Errorf("%s does not exist: give the directory of `rsqld backup --all`", path)
+	case err != nil:
+		return nil, fmt.Errorf("reading the manifest of the backup: %w", err)
+	}
+	if b.Manifest, err = parseManifest(text); err != nil {
+		return nil, fmt.Errorf("the manifest %s: %w", path, err)
+	}
+	return b, nil
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// File reads the file of a database, and returns it if it has the content that was saved.
+func (b *Backup) File(database string) (r engine.Restorable, err error) {
+	r.Path = filepath.Join(b.dir, b.Directory, database+suffix)
+	file, err := os.Open(r.Path)
+	if err != nil {
+		return r, err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	hash := sha256.New()
+	if r.Size, err = io.Copy(hash, file); err != nil {
+		return r, err
+	}
+	r.SHA256 = [sha256.Size]byte(hash.Sum(nil))
+	if saved := b.Files[database]; saved.Bytes != r.Size || saved.SHA256 != hex.EncodeToString(r.SHA256[:]) {
+		return r, fmt.Errorf("%s was damaged or changed after the backup", r.Path)
+	}
+	return r, nil
+}
+
+// RestoreKey returns the restore key, or nil if there is none.
+func (b *Backup) RestoreKey() ([]byte, error) {
+	key, err := os.ReadFile(filepath.Join(b.dir, b.Directory, keyName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return key, err
+}

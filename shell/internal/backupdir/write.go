@@ -1,0 +1,221 @@
+package backupdir
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/restore"
+	"github.com/rsqld/rsqld/raft/wal"
+	"github.com/rsqld/rsqld/shell/internal/wholefile"
+)
+
+// Writer writes a backup. The caller must close it.
+type Writer struct {
+	dir   string
+	lock  *os.File
+	began time.Time
+	files map[string]File
+}
+
+// Begin begins a backup of a cluster in a directory, which it creates if necessary. A complete backup in it is an
+// error unless force is set.
+func Begin(dir string, cluster restore.Inventory, force bool) (_ *Writer, err error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	if err := checkOwn(dir); err != nil {
+		return nil, err
+	}
+	w := &Writer{dir: dir, began: time.Now().UTC().Truncate(time.Second), files: make(map[string]File)}
+	if w.lock, err = os.OpenFile(filepath.Join(dir, lockName), os.O_RDWR|os.O_CREATE, 0o600); err != nil {
+		return nil, err
+	}
+	if err = datadir.LockFile(w.lock); errors.Is(err, datadir.ErrInUse) {
+		err = fmt.Errorf("another backup is writing to %s", dir)
+	}
+	if err == nil {
+		err = checkReplaceable(dir, cluster, force)
+	}
+	if err == nil {
+		err = w.Discard()
+	}
+	if err != nil {
+		return nil, errors.Join(err, w.Close())
+	}
+	return w, nil
+}
+
+// checkOwn refuses a directory with files of others, which might have the names of those that a backup deletes.
+func checkOwn(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil || exists(filepath.Join(dir, lockName)) || exists(filepath.Join(dir, manifestName)) {
+		return err
+	}
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" }) {
+		return fmt.Errorf("%s has other files and no backup: give an empty directory or a new one", dir)
+	}
+	return nil
+}
+
+// checkReplaceable also keeps a scheduled backup of a new cluster from replacing that of the lost one.
+func checkReplaceable(dir string, cluster restore.Inventory, force bool) error {
+	if !exists(filepath.Join(dir, manifestName)) {
+		return nil
+	}
+	last, err := Open(dir)
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w; give another directory", err)
+	case !force:
+		return fmt.Errorf("%s has the backup of %s: use --force to replace it when the new one is complete",
+			dir, last.Time.Format(time.RFC3339))
+	case last.Cluster == cluster.Cluster:
+		return nil
+	}
+	for _, d := range last.Databases {
+		if !slices.ContainsFunc(cluster.Databases, func(now restore.Database) bool { return now.Name == d.Name }) {
+			return fmt.Errorf("%s has a backup of another cluster, whose database %s this one lacks: "+
+				"move that backup away, or give another directory", dir, d.Name)
+		}
+	}
+	return nil
+}
+
+// Incomplete returns the directory of the files until Finish has succeeded.
+func (w *Writer) Incomplete() string { return filepath.Join(w.dir, incompleteName) }
+
+// Discard deletes the files that were written. Their empty directory shows that a backup has not succeeded.
+func (w *Writer) Discard() error {
+	if err := os.RemoveAll(w.Incomplete()); err != nil {
+		return err
+	}
+	return os.Mkdir(w.Incomplete(), 0o700)
+}
+
+// ErrWrite is wrapped by the errors of Add that its function has not caused.
+var ErrWrite = errors.New("writing the backup")
+
+// Add writes the file of a database with a function that returns its log index. It may be repeated after an error.
+func (w *Writer) Add(database string, write func(io.Writer) (index uint64, err error)) (File, error) {
+	file, err := wholefile.Restart(filepath.Join(w.Incomplete(), database+suffix))
+	if err != nil {
+		return File{}, fmt.Errorf("%w: %w", ErrWrite, err)
+	}
+	hash, counted := sha256.New(), &counter{Writer: file}
+	index, err := write(io.MultiWriter(hash, counted))
+	if err != nil {
+		return File{}, errors.Join(err, file.Drop())
+	}
+	if err := file.Finish(); err != nil {
+		return File{}, fmt.Errorf("%w: %w", ErrWrite, err)
+	}
+	w.files[database] = File{Bytes: counted.bytes, SHA256: hex.EncodeToString(hash.Sum(nil)), Index: index}
+	return w.files[database], nil
+}
+
+// counter counts the bytes of a file, and marks its errors.
+type counter struct {
+	io.Writer
+	bytes int64
+}
+
+func (c *counter) Write(p []byte) (int, error) {
+	n, err := c.Writer.Write(p)
+	if c.bytes += int64(n); err != nil {
+		err = fmt.Errorf("%w: %w", ErrWrite, err)
+	}
+	return n, err
+}
+
+// Finish writes the manifest for an inventory, all of whose databases were added, and deletes the files of others.
+// The backup replaces the last complete one, unless some databases have failed. key may be empty.
+func (w *Writer) Finish(in restore.Inventory, key []byte, failed []string) error {
+	m := Manifest{Format: format, Time: w.began, Directory: ".", Files: map[string]File{}, Failed: failed, Inventory: in}
+	for _, d := range in.Databases {
+		m.Files[d.Name] = w.files[d.Name]
+	}
+	for name := range w.files {
+		if _, listed := m.Files[name]; listed {
+			continue
+		}
+		if err := os.Remove(filepath.Join(w.Incomplete(), name+suffix)); err != nil {
+			return err
+		}
+	}
+	if len(key) > 0 {
+		if err := writeFile(filepath.Join(w.Incomplete(), keyName), key); err != nil {
+			return err
+		}
+	}
+	if len(failed) > 0 {
+		return m.write(w.Incomplete())
+	}
+	return w.commit(m)
+}
+
+func (w *Writer) commit(m Manifest) error {
+	entries, err := os.ReadDir(w.dir)
+	if err != nil {
+		return err
+	}
+	var earlier []string
+	var last uint64
+	for _, entry := range entries {
+		if found := filesName.FindStringSubmatch(entry.Name()); found != nil {
+			number, _ := strconv.ParseUint(found[1], 10, 64) // it has at most 18 digits
+			earlier, last = append(earlier, entry.Name()), max(last, number)
+		}
+	}
+	m.Directory = fmt.Sprint("databases-", last+1)
+	if err := os.Rename(w.Incomplete(), filepath.Join(w.dir, m.Directory)); err != nil {
+		return err
+	}
+	if err := wal.OS().SyncDir(w.dir); err != nil {
+		return err
+	}
+	if err := m.write(w.dir); err != nil {
+		return err
+	}
+	for _, name := range earlier {
+		if err := os.RemoveAll(filepath.Join(w.dir, name)); err != nil {
+			return fmt.Errorf("%w: %w", ErrLeftOver, err)
+		}
+	}
+	return nil
+}
+
+// ErrLeftOver is wrapped by the error of Finish if the backup is complete.
+var ErrLeftOver = errors.New("the backup is complete, but files of the earlier one remain")
+
+func (m *Manifest) write(dir string) error {
+	text, err := json.MarshalIndent(m, "", "  ")
+	if err != nil {
+		return err
+	}
+	return writeFile(filepath.Join(dir, manifestName), append(text, '\n'))
+}
+
+func writeFile(path string, content []byte) error {
+	file, err := wholefile.Restart(path)
+	if err != nil {
+		return err
+	}
+	if _, err := file.Write(content); err != nil {
+		return errors.Join(err, file.Drop())
+	}
+	return file.Finish()
+}
+
+// Close releases the directory.
+func (w *Writer) Close() error { return w.lock.Close() }
