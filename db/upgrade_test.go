@@ -79,6 +79,7 @@ func TestUpgrade(t *testing.T) {
 		}
 		refuses(t, c.open(0), "start the new program on node ", "upgrade")
 		refuses(t, c.open(0), "needs execution version 4", "set", "cluster.verify_interval=1h")
+		refuses(t, c.open(0), "needs execution version 4", "database", "create", "copy", "from=default")
 		c.awaitExecution(3, 0, 1, 2)
 		c.replace(2, newProgram)
 		c.awaitExecution(4, 0, 1, 2)

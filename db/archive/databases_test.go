@@ -160,7 +160,11 @@ func FuzzEventOf(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c, _ := command.Decode(data) // c is nil after an error
 		_, found := eventOf(raft.Entry{ID: raft.EntryID{Index: 9}, Data: data})
-		if want := c.GetCreateDatabase() != nil || c.GetDropDatabase().GetId() != 0; found != want {
+		named := func(id uint64, name string) bool { return id != 0 && !strings.HasPrefix(name, ".") }
+		create, finish, drop := c.GetCreateDatabase(), c.GetFinishDatabase(), c.GetDropDatabase()
+		want := create != nil && !create.Unfinished && named(9, create.Name) || named(finish.GetId(), finish.GetName()) ||
+			named(drop.GetId(), drop.GetName())
+		if found != want {
 			t.Errorf("found is %v for %v", found, c)
 		}
 	})

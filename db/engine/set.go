@@ -175,18 +175,8 @@ func (s *Set) Close() error {
 // Default returns the engine of the database "default", which also describes the cluster.
 func (s *Set) Default() *Engine { return s.root }
 
-// Databases returns default, followed by the named databases in the order of their names.
+// Databases returns default, followed by the named databases in the order of their names. It omits unfinished ones.
 func (s *Set) Databases() []Database { return s.catalog.Load().Finished() }
-
-// Unfinished returns the databases that Databases omits, because they are filled before they get their names.
-func (s *Set) Unfinished() (found []Database) {
-	for _, d := range s.catalog.Load().All {
-		if d.IsUnfinished() {
-			found = append(found, d)
-		}
-	}
-	return found
-}
 
 // Lookup returns the database with a name.
 func (s *Set) Lookup(name string) (Database, bool) {

@@ -131,8 +131,16 @@ func newIndexLog(t testing.TB, seed uint64, databases int) *indexLog {
 }
 
 func (c *indexLog) addDatabase() {
-	id := c.create(fmt.Sprint("d", c.next()))
+	name, create := fmt.Sprint("d", c.next()), c.create
+	isCopy := len(c.ids)%2 == 1
+	if isCopy {
+		create = c.createUnfinished
+	}
+	id := create(name)
 	c.in(id, "create table t(v)")
+	if isCopy {
+		c.finishDatabase(id, name, "off")
+	}
 	c.ids = append(c.ids, id)
 }
 

@@ -67,6 +67,7 @@ var boundRoutes = map[string]boundRoute{
 	"/v1/users":          {request: "GET /v1/users"}, "/v1/users/{name}": {request: "POST /v1/users/NAME"},
 	"/v1/users/{name}/tokens":      {request: "POST /v1/users/NAME/tokens"},
 	"/v1/namespaces/{name}/create": {request: "POST /v1/namespaces/NAME/create"}, "/v1/namespaces/{name}": {request: "DELETE /v1/namespaces/NAME"},
+	"/v1/namespaces/{from}/fork/{name}": {request: "POST /v1/namespaces/NAME/fork/copy"},
 }
 
 var pathLiteral = regexp.MustCompile(`"(?:[A-Z]+ )?(/[\w{][\w{}$./-]*)"`)

@@ -151,6 +151,19 @@ func TestNamespaces(t *testing.T) {
 	s.expect("DELETE", "/v1/namespaces/default", with(admin, ""), http.StatusBadRequest, "default")
 }
 
+func TestForkNamespace(t *testing.T) {
+	s := serve(t, db.Config{}, httpapi.Options{})
+	admin, writer := s.control("user", "add", "operator", "role=admin"), s.control("user", "add", "app")
+	s.write(writer, "default", "create table t as select 7")
+	const fork = "/v1/namespaces/default/fork/shop"
+	s.expect("POST", fork, with(writer, ""), http.StatusForbidden, "admin")
+	s.expect("POST", fork+"?timestamp=2026-01-01T00:00:00", with(admin, ""), http.StatusBadRequest, "nothing was created")
+	s.expect("POST", "/v1/namespaces/missing/fork/shop", with(admin, ""), http.StatusNotFound, "missing")
+	s.expect("POST", fork, with(admin, `{"max_db_size":"2 MiB"}`), http.StatusOK, "")
+	s.expect("GET", "/v1/databases", with(writer, ""), http.StatusOK, `"max_bytes":2097152,"name":"shop"`)
+	s.expect("GET", "/db/query?q=select+*+from+t", with(writer, "", "x-namespace", "shop"), http.StatusOK, "[[7]]")
+}
+
 // A stream stays in its database at every node. The result of its commit is lost with the database, and a new one of the same name
 // does not claim that it was rolled back.
 func TestStreamKeepsItsDatabase(t *testing.T) {

@@ -40,7 +40,7 @@ func restoreCommand() command {
 				case !*yes && !(e.StdinTerminal && e.StderrTerminal):
 					return usageError("a restore replaces the whole content of a database: confirm it with --yes")
 				case all.enabled:
-					return e.restoreAll(ctx, t, args[0], all, *yes)
+					return all.run(ctx, e, t, args[0], *yes)
 				case isDirectory(args[0]):
 					return usageError("%s is a directory: give a file, or use --all for the directory of `rsqld backup --all`", args[0])
 				}

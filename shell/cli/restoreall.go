@@ -19,10 +19,13 @@ import (
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
-// restoreAll contains the flags with which restore reads a backup of all databases.
+// restoreAll restores a backup of all databases into a running cluster.
 type restoreAll struct {
 	enabled, keepTokens bool
 	match               string
+
+	env    *Environment
+	backup *backupdir.Backup
 }
 
 func (a *restoreAll) flags(flags *pflag.FlagSet) {
@@ -35,15 +38,15 @@ func (a *restoreAll) flags(flags *pflag.FlagSet) {
 // memberSettings describe the members of a cluster, which a backup does not contain.
 var memberSettings = []string{engine.SettingLeaders, engine.SettingTargetVoters, engine.SettingReplaceAfter}
 
-func (e *Environment) restoreAll(ctx context.Context, t target, dir string, a restoreAll, yes bool) (err error) {
+func (a *restoreAll) run(ctx context.Context, e *Environment, t target, dir string, yes bool) (err error) {
 	ctx, stop := e.untilSignal(ctx, &exit{exitInterrupted, errors.New("interrupted")}, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	backup, err := backupdir.Open(dir)
-	if err != nil {
+	a.env = e
+	if a.backup, err = backupdir.Open(dir); err != nil {
 		return err
 	}
-	r := &clusterRestore{file: func(d restore.Database) (engine.Restorable, error) { return backup.File(d.Name) }}
-	if r.saved, err = e.selectSaved(backup, a.match); err != nil {
+	r := &clusterRestore{file: func(d restore.Database) (engine.Restorable, error) { return a.backup.File(d.Name) }}
+	if r.saved, err = a.selectSaved(); err != nil {
 		return err
 	}
 	if t, err = e.resolve(t); err != nil {
@@ -56,7 +59,7 @@ func (e *Environment) restoreAll(ctx context.Context, t target, dir string, a re
 	if r.present, _, err = r.inventory(ctx); err != nil {
 		return fmt.Errorf("%w; nothing was changed", err)
 	}
-	if err := e.confirmRestoreAll(ctx, t, backup, r, yes); err != nil {
+	if err := a.confirm(ctx, t, r, yes); err != nil {
 		return err
 	}
 	r.progress = startProgress(e.Stderr, "restoring the settings")
@@ -64,7 +67,7 @@ func (e *Environment) restoreAll(ctx context.Context, t target, dir string, a re
 	users := userRestore{r.campaign, r.present, a.keepTokens}
 	var key []byte
 	if a.keepTokens {
-		key, err = backup.RestoreKey()
+		key, err = a.backup.RestoreKey()
 	}
 	if err == nil {
 		err = users.inherit(ctx, r.saved, key)
@@ -83,14 +86,14 @@ func (e *Environment) restoreAll(ctx context.Context, t target, dir string, a re
 			err, len(r.done), len(r.saved.Databases))
 	}
 	r.progress.stop()
-	return errors.Join(err, e.summarizeRestore(backup, r, a))
+	return errors.Join(err, a.summarize(r))
 }
 
 // selectSaved returns what is restored of a backup.
-func (e *Environment) selectSaved(backup *backupdir.Backup, patterns string) (restore.Inventory, error) {
-	saved := backup.Inventory
-	if patterns != "" {
-		names, err := matching(databaseNames(saved), strings.Split(patterns, ","), "the manifest of the backup has the names")
+func (a *restoreAll) selectSaved() (restore.Inventory, error) {
+	saved := a.backup.Inventory
+	if a.match != "" {
+		names, err := matching(databaseNames(saved), strings.Split(a.match, ","), "the manifest of the backup has the names")
 		saved = restrict(saved, func(d restore.Database) bool { return slices.Contains(names, d.Name) })
 		saved.Settings = nil
 		saved.Users = slices.DeleteFunc(saved.Users, func(u restore.User) bool { return u.Database == "" })
@@ -99,49 +102,49 @@ func (e *Environment) selectSaved(backup *backupdir.Backup, patterns string) (re
 	saved.Settings = maps.Clone(saved.Settings)
 	for _, name := range memberSettings {
 		if value, isSet := saved.Settings[name]; isSet {
-			fmt.Fprintf(e.Stderr, "note: the cluster keeps its setting %s; in the backup it is %s\n", name, repl.Visible(value))
+			fmt.Fprintf(a.env.Stderr, "note: the cluster keeps its setting %s; in the backup it is %s\n", name, repl.Visible(value))
 			delete(saved.Settings, name)
 		}
 	}
 	return saved, nil
 }
 
-// confirmRestoreAll prints what will be replaced, and asks unless yes is set.
-func (e *Environment) confirmRestoreAll(ctx context.Context, t target, backup *backupdir.Backup, r *clusterRestore, yes bool) error {
-	fmt.Fprintf(e.Stderr, "the backup of %s from cluster %.8s brings databases: %d, users: %d\n",
-		backup.Time.Format(time.RFC3339), repl.Visible(backup.Cluster), len(r.saved.Databases), len(r.saved.Users))
-	if backup.Superseded {
-		fmt.Fprintln(e.Stderr, "warning: a later backup is running, has failed or was interrupted; this is the last complete one")
+// confirm prints what will be replaced, and asks unless yes is set.
+func (a *restoreAll) confirm(ctx context.Context, t target, r *clusterRestore, yes bool) error {
+	fmt.Fprintf(a.env.Stderr, "the backup of %s from cluster %.8s brings databases: %d, users: %d\n",
+		a.backup.Time.Format(time.RFC3339), repl.Visible(a.backup.Cluster), len(r.saved.Databases), len(r.saved.Users))
+	if a.backup.Superseded {
+		fmt.Fprintln(a.env.Stderr, "warning: a later backup is running, has failed or was interrupted; this is the last complete one")
 	}
 	existing := databaseNames(r.present)
 	replaced := slices.DeleteFunc(databaseNames(r.saved), func(name string) bool { return !slices.Contains(existing, name) })
 	if len(replaced) > 0 {
-		fmt.Fprintf(e.Stderr, "all content of these databases will be replaced: %s\n", repl.SomeNames(replaced))
+		fmt.Fprintf(a.env.Stderr, "all content of these databases will be replaced: %s\n", repl.SomeNames(replaced))
 	}
 	if yes {
 		return nil
 	}
-	agreed, err := e.confirm(ctx, "restore it into "+t.shown()+"? [y/N] ")
+	agreed, err := a.env.confirm(ctx, "restore it into "+t.shown()+"? [y/N] ")
 	if err == nil && !agreed {
 		return errors.New("nothing was changed")
 	}
 	return err
 }
 
-// summarizeRestore prints what is restored, and returns an error that names what is not.
-func (e *Environment) summarizeRestore(backup *backupdir.Backup, r *clusterRestore, a restoreAll) (err error) {
+// summarize prints what is restored, and returns an error that names what is not.
+func (a *restoreAll) summarize(r *clusterRestore) (err error) {
 	users := r.restored().Users
-	fmt.Fprintf(e.Stderr, "restored databases: %d, users: %d\n", len(r.done), len(users))
+	fmt.Fprintf(a.env.Stderr, "restored databases: %d, users: %d\n", len(r.done), len(users))
 	if !a.keepTokens && slices.ContainsFunc(users, func(u restore.User) bool { return len(u.Tokens) > 0 }) {
-		fmt.Fprintln(e.Stderr, "note: no token was restored: `rsqld user token NAME` creates one, and --keep-tokens restores the saved ones")
+		fmt.Fprintln(a.env.Stderr, "note: no token was restored: `rsqld user token NAME` creates one, and --keep-tokens restores the saved ones")
 	}
 	if len(r.failures) > 0 {
 		err = fmt.Errorf("some databases and their users are not restored; after the repair, restore only them with --match %s",
 			strings.Join(slices.Sorted(maps.Keys(r.failures)), ","))
 	}
-	if a.match == "" && len(backup.Failed) > 0 {
+	if a.match == "" && len(a.backup.Failed) > 0 {
 		err = errors.Join(err, fmt.Errorf("this backup is incomplete: restore %s from an earlier one, with --match",
-			repl.Visible(repl.SomeNames(backup.Failed))))
+			repl.Visible(repl.SomeNames(a.backup.Failed))))
 	}
 	return err
 }

@@ -24,7 +24,7 @@ func databaseCommands() []Command {
 		{".use", "[NAME]", "continue in another database; this begins a new session. Without NAME, show the current one", 0, 1, dotUse},
 		{".databases", "", "list the databases of the cluster", 0, 0, dotDatabases},
 		{".database", "list | create NAME [--from NAME] [--max-size SIZE] | drop NAME [--yes] | limit NAME SIZE|off",
-			"create or drop a database, or limit its size; off selects the setting databases.max_bytes", 0, 4, dotDatabase},
+			"create, copy or drop a database, or limit its size; off selects the setting databases.max_bytes", 0, 6, dotDatabase},
 	}
 }
 

@@ -107,10 +107,12 @@ func TestDatabasesAtPrompt(t *testing.T) {
 
 func TestDatabaseOrder(t *testing.T) {
 	for line, want := range map[string]string{
-		"":                                   "{list  0 false} <nil>",
-		"create --max-size 1KB a":            "{create a 1024 false} <nil>",
-		"drop --yes a":                       "{drop a 0 true} <nil>",
-		"limit a off":                        "{limit a 0 false} <nil>",
+		"":                                   "{list  0  false} <nil>",
+		"create --max-size 1KB a":            "{create a 1024  false} <nil>",
+		"drop --yes a":                       "{drop a 0  true} <nil>",
+		"create a --from b":                  "{create a 0 b false} <nil>",
+		"create a --from=b --from=c":         "usage:",
+		"limit a off":                        "{limit a 0  false} <nil>",
 		"create a --max-size":                "usage:",
 		"create a --max-size=1 --max-size=2": "usage:",
 		"create a --yes":                     "usage:",

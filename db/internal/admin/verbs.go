@@ -61,7 +61,7 @@ var Verbs = map[string]verb{
 	"database":      {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: 4, run: (*caller).database},
 	"inventory":     {audited: true, Role: identity.RoleAdmin, leader: true, repeats: true, maximum: 1, run: ofNode((*Admin).inventory)},
 	"restore_user":  {audited: true, Role: identity.RoleAdmin, leader: true, repeats: true, Minimum: 2, maximum: 2, run: ofLeader((*Admin).restoreUser)},
-	"predecessors":  {audited: true, bytes: true, Role: identity.RoleAdmin, leader: true, repeats: true, maximum: identity.MaxPredecessors, run: ofLeader((*Admin).setPredecessors)},
+	"predecessors":  {audited: true, bytes: true, Role: identity.RoleAdmin, leader: true, repeats: true, Minimum: 1, maximum: identity.MaxPredecessors, run: ofLeader((*Admin).setPredecessors)},
 	"rotate":        {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: 2, run: (*caller).rotate},
 	"authority":     {Role: identity.RoleRead, peers: true, Learner: true, run: (*caller).authority},
 	"authority_key": {Role: identity.RoleAdmin, peers: true, run: (*caller).authorityKey},

@@ -22,13 +22,9 @@ import (
 // file would need less of the log, but would stop the writes of all databases meanwhile.
 type Copier struct {
 	stores *Stores
-	// turns limits the running copies, each of which needs the space of a backup.
-	turns chan struct{}
 	// running contains the unfinished names of the copies that this node makes.
 	running sync.Map
 }
-
-const maxCopies = 2
 
 // Copy creates the database name with the content and the setting of foreign keys that from has now, and returns its
 // id. This node is the leader.
@@ -40,12 +36,6 @@ func (cp *Copier) Copy(
 		return 0, fault.Busy(fmt.Sprintf("another request is creating the database %q", name))
 	}
 	defer cp.running.Delete(unfinished)
-	select {
-	case cp.turns <- struct{}{}:
-		defer func() { <-cp.turns }()
-	case <-ctx.Done():
-		return 0, notCreated(name, fault.Ended(ctx))
-	}
 	if failed := cp.drop(ctx, term, unfinished); failed != nil { // of an earlier attempt
 		return 0, notCreated(name, failed)
 	}
@@ -82,16 +72,8 @@ func (cp *Copier) fill(ctx context.Context, term raft.Term, from, to engine.Data
 	if failed != nil {
 		return failed
 	}
-	backup, err := source.engine.QuickBackup(ctx, func(engine.BackupState) {}) // Check compares the indexes
-	if err != nil {
-		return copyError(ctx, err)
-	}
 	uploads := target.Uploads()
-	failed = uploads.send(ctx, term, backup)
-	if err := backup.Close(); err != nil && failed == nil {
-		failed = copyError(ctx, err)
-	}
-	if failed != nil {
+	if failed := uploads.sendBackupOf(ctx, term, source); failed != nil {
 		return failed
 	}
 	release, failed := uploads.Claim()
@@ -104,6 +86,25 @@ func (cp *Copier) fill(ctx context.Context, term raft.Term, from, to engine.Data
 		return failed
 	}
 	return uploads.Restore(ctx, term, u, new(sqlpb.Done))
+}
+
+// sendBackupOf uploads the content of another database.
+func (us *Uploads) sendBackupOf(ctx context.Context, term raft.Term, source *Store) (failed *fault.Error) {
+	select {
+	case source.copying <- struct{}{}:
+		defer func() { <-source.copying }()
+	case <-ctx.Done():
+		return fault.Ended(ctx)
+	}
+	backup, err := source.engine.QuickBackup(ctx, func(engine.BackupState) {}) // Check compares the indexes
+	if err != nil {
+		return copyError(ctx, err)
+	}
+	failed = us.send(ctx, term, backup)
+	if err := backup.Close(); err != nil && failed == nil {
+		return copyError(ctx, err)
+	}
+	return failed
 }
 
 // send uploads a backup.
@@ -132,6 +133,11 @@ func copyError(ctx context.Context, err error) *fault.Error {
 		return fault.Ended(ctx)
 	case errors.Is(err, engine.ErrClosed), errors.Is(err, engine.ErrNoDatabase), errors.Is(err, engine.ErrSwitched):
 		return fault.FromEngine(err)
+	case errors.Is(err, engine.ErrBackupSpace), engine.Full(err):
+		return &fault.Error{
+			Class: sqlpb.Class_CLASS_DISK_FULL, Code: fault.CodeFull, Extended: fault.CodeFull,
+			Message: fault.FullText + "on the leader: " + err.Error(),
+		}
 	}
 	return fault.Protocol("on the leader: %v", err)
 }
@@ -152,8 +158,8 @@ func (cp *Copier) dropAbandoned(ctx context.Context) {
 	if leader != ss.self.Node {
 		return
 	}
-	for _, d := range ss.databases.Unfinished() {
-		if _, isRunning := cp.running.Load(d.Name); isRunning {
+	for _, d := range ss.first.engine.State().Databases().All {
+		if _, isRunning := cp.running.Load(d.Name); isRunning || !d.IsUnfinished() {
 			continue
 		}
 		if failed := ss.Drop(ctx, term, d); failed != nil && ctx.Err() == nil {

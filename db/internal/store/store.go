@@ -35,13 +35,15 @@ type Store struct {
 	// submitting counts the calls of submit.
 	submitting atomic.Int64
 	uploads    Uploads
+	// copying is held while a Copier has a backup of the database, which needs as much space again.
+	copying chan struct{}
 	// vacuumer is used only by MaintainSpace.
 	vacuumer vacuumer
 	load     measure.Load
 }
 
 func newStore(exists context.Context, sh *shared, e *engine.Engine) *Store {
-	st := &Store{shared: sh, engine: e, exists: exists}
+	st := &Store{shared: sh, engine: e, exists: exists, copying: make(chan struct{}, 1)}
 	st.writeLock.idleTimeout, st.beginLock.idleTimeout = sh.transactionIdle, sh.transactionIdle
 	st.uploads = Uploads{shared: sh, engine: e, store: st}
 	return st

@@ -99,7 +99,7 @@ func New(c Config) *Stores {
 		commands: fairLock{idleTimeout: c.TransactionIdle}, answerTimeout: c.Cluster.AnswerTimeout,
 		first: first, byID: map[engine.DatabaseID]*Store{engine.DefaultID: first},
 	}
-	ss.copier = &Copier{stores: ss, turns: make(chan struct{}, maxCopies)}
+	ss.copier = &Copier{stores: ss}
 	return ss
 }
 

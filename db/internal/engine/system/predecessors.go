@@ -2,6 +2,7 @@ package system
 
 import (
 	"encoding/hex"
+	"fmt"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -19,21 +20,11 @@ func (t *Tables) setPredecessors(certificates [][]byte) error {
 	if len(known) > 1 {
 		return model.ErrRotating
 	}
-	if len(certificates) == 0 {
-		return t.deletePredecessors()
-	}
-	var words []string
-	for _, der := range certificates {
-		words = append(words, hex.EncodeToString(der))
-	}
 	const sql = "INSERT OR REPLACE INTO _rsqld_settings VALUES (?, ?)"
-	return model.Exec(t.Conn, sql, predecessorsRow, strings.Join(words, " "))
+	return model.Exec(t.Conn, sql, predecessorsRow, strings.Trim(fmt.Sprintf("%x", certificates), "[]"))
 }
 
 func (t *Tables) deletePredecessors() error {
-	if !t.Follows(model.Predecessors) {
-		return nil
-	}
 	return model.Exec(t.Conn, "DELETE FROM _rsqld_settings WHERE name = ?", predecessorsRow)
 }
 

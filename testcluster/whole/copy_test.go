@@ -1,0 +1,66 @@
+package whole
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/rsqld/rsqld/db/driver"
+)
+
+// A copy is complete or absent wherever its leader dies, and the next leader removes what is left of it.
+func TestCopyIsCompleteOrAbsent(t *testing.T) {
+	t.Parallel()
+	Run(t, Options{}, func(c *Cluster) {
+		const items = 3
+		c.createWithItems("template")
+		for range items {
+			c.must(c.in("template", c.Leader()).Exec("insert into item(x) values(zeroblob(400000))"))
+		}
+		named, absent := 1, 0
+		settle := func(name string, err error) {
+			c.Helper()
+			switch again := c.Admin().Control("database", "create", name); {
+			case errors.Is(again, driver.ErrUnique):
+				if c.in(name, c.Leader()).wantItems(items); err != nil && !errors.Is(err, driver.ErrOutcomeUnknown) {
+					c.Errorf("%s exists after: %v", name, err)
+				}
+			case again != nil || err == nil:
+				c.Errorf("the copy %s: %v; its name: %v", name, err, again)
+			default:
+				absent++
+			}
+			named++
+			for _, n := range c.nodes {
+				c.Eventually("no file of an unfinished copy", func() bool { return len(n.namedFiles()) == named })
+			}
+		}
+		for operations := 1; operations < 450; operations += 53 {
+			name, leader := fmt.Sprint("copy", operations), c.Leader()
+			client, result := c.Client(c.Follower().number), make(chan error, 1)
+			go func() { result <- client.Control("database", "create", name, "from=template") }()
+			leader.DieWithin(operations, operations%2 == 0)
+			err := <-result
+			leader.Start()
+			settle(name, err)
+		}
+		if absent == 0 || absent == named-1 {
+			c.Errorf("%d of %d copies are absent, which proves nothing", absent, named-1)
+		}
+
+		before := absent
+		for after := 500 * time.Microsecond; after < 3*time.Millisecond; after *= 2 {
+			name := fmt.Sprint("cancelled", after.Microseconds())
+			ctx, cancel := context.WithCancel(c.Context())
+			time.AfterFunc(after, cancel)
+			settle(name, c.Client(c.Leader().number).control(ctx, "database", "create", name, "from=template"))
+		}
+		if absent == before {
+			c.Error("no cancellation has stopped a copy")
+		}
+		admin := c.Admin()
+		c.Eventually("equal hashes", func() bool { return c.hasEqualHashes(admin) })
+	})
+}
