@@ -44,7 +44,7 @@ func TestSignUp(t *testing.T) {
 	s.expect("GET", "/v1/users", with(admin, ""), http.StatusOK, `"database":"shop"`)
 
 	s.expect("POST", ann+"/tokens?role=read", with(admin, ""), http.StatusBadRequest, "JSON body")
-	second, third := s.newToken(ann+"/tokens", admin, `{"role":"read"}`), s.newToken(ann+"/tokens", admin, "")
+	second, third := s.newToken(ann+"/tokens", admin, `{"role":"read","ttl":"90d"}`), s.newToken(ann+"/tokens", admin, "")
 	s.expect("GET", read, with(second, ""), http.StatusOK, "of ann")
 	s.expect("DELETE", ann+"/tokens", with(admin, ""), http.StatusOK, "")
 	s.expect("GET", read, with(third, ""), http.StatusUnauthorized, "")

@@ -46,7 +46,8 @@ func (r *record) sentence(name func(id string) string) (kind, text string) {
 	case "removed entries that conflict with the leader's log":
 		return "election", fmt.Sprintf("%s removed the entries from %s to %s, which were never committed.", node, v["index"], v["last"])
 	case "slow statement":
-		return "slow", fmt.Sprintf("A statement took %s on %s, of which it waited %s for other writers. `rsqld top` lists the statements.", v["dur"], node, v["waited"])
+		return "slow", fmt.Sprintf("A statement took %s on %s, of which it waited %s for other writers. The command rsqld top lists the statements.",
+			inMilliseconds(v["dur"]), node, inMilliseconds(v["waited"]))
 	case "node is up":
 		return "note", fmt.Sprintf("%s runs.", node)
 	}
@@ -109,4 +110,13 @@ func members(configuration string, name func(id string) string) string {
 		return fmt.Sprintf("The voters are %s. The learners are %s.", lists["voters"], lists["learners"])
 	}
 	return fmt.Sprintf("The voters are %s.", lists["voters"])
+}
+
+// inMilliseconds rounds the text of a duration.
+func inMilliseconds(text string) string {
+	d, err := time.ParseDuration(text)
+	if err != nil {
+		return text
+	}
+	return d.Round(time.Millisecond).String()
 }

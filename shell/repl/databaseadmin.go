@@ -76,7 +76,7 @@ func dotDatabase(ctx context.Context, s *Shell, args []string) error {
 	case s.Client.Transaction() != driver.TxNone: // the command could wait for its write lock
 		return fmt.Errorf("cannot %s a database in a transaction: end it with COMMIT or ROLLBACK first", o.action)
 	}
-	return s.administer(ctx, func(c Client) error {
+	err = s.administer(ctx, func(c Client) error {
 		verb, limit := []string{o.action, o.name}, strconv.FormatInt(o.maxBytes, 10)
 		switch {
 		case o.action == "drop":
@@ -95,6 +95,10 @@ func dotDatabase(ctx context.Context, s *Shell, args []string) error {
 		}
 		return err
 	})
+	if err == nil && o.action == "create" && s.typed {
+		fmt.Fprintf(s.Stderr, "-- created: .use %s selects it\n", o.name)
+	}
+	return err
 }
 
 // dropDatabase prints what will be deleted, and asks unless o.yes is set. The cluster refuses the drop if the name belongs to

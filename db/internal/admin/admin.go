@@ -133,8 +133,8 @@ func (c *caller) control(ctx context.Context, request *sqlpb.Control) *sqlpb.Ser
 	case !known || v.peers && !c.session.Relayed:
 		return fault.Frame(request.Id, fault.Protocol("%.64q is not a command of this node", request.Verb))
 	case c.bound && !v.bound:
-		return fault.Frame(request.Id, fault.Denied("%s concerns the whole cluster, but %s is bound to the database %q: use a user without a database",
-			request.Verb, c.session.Account.Name, c.session.Database().Name))
+		return fault.Frame(request.Id, fault.Denied("this command concerns the whole cluster, but %s is bound to the database %q: use a user without a database",
+			c.session.Account.Name, c.session.Database().Name))
 	case c.session.Role() < v.Role && !(v.Learner && c.session.Account.Own && c.session.Role() > 0):
 		return fault.Frame(request.Id, c.roleError(request.Verb, v))
 	case len(args) < v.Minimum || len(args) > v.maximum:

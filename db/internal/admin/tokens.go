@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -36,11 +37,16 @@ const (
 	minTokenPrefix = 4
 )
 
-// parseLifetime parses a lifetime.
+// parseLifetime parses a duration, or a number of days.
 func parseLifetime(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
+	if digits, inDays := strings.CutSuffix(text, "d"); inDays {
+		var days uint64
+		days, err = strconv.ParseUint(digits, 10, 16)
+		d = time.Duration(days) * 24 * time.Hour
+	}
 	if err != nil || d <= 0 || d > maxLifetime {
-		return 0, fmt.Errorf("%.64q is not a duration above zero and up to 100 years, like 90m or 2160h", text)
+		return 0, fmt.Errorf("%.64q is not a duration above zero and up to 100 years, like 90m or 90d", text)
 	}
 	return d, nil
 }

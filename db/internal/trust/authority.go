@@ -14,7 +14,7 @@ import (
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
-// The cluster's authority is replaced in two steps. Each step is an entry of the log. docs/internals.md describes the
+// The cluster's authority is replaced in two steps. Each step is an entry of the log. docs/protocol.md describes the
 // protocol and its reasons.
 //
 // Begin: the leader creates the successor's key, stores it, and sends it to the other voters. After a majority of the
