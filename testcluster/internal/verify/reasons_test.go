@@ -12,6 +12,13 @@ var reasons = []reason{
 	{"db/archive", "Restorer.Database", "the shell restores one database although another is damaged"},
 	{"db/command/commandpb", "ResetDatabase Command_ResetDatabase Command.GetResetDatabase", "generated for a command"},
 	{"db/command/commandpb", "StoredDatabase.Skipped StoredDatabase.GetSkipped", "generated for the stored position"},
+	{"db/command/commandpb", `FinishDatabase Command_FinishDatabase Command.GetFinishDatabase CreateDatabase.Unfinished
+		CreateDatabase.GetUnfinished SetPredecessors Command_SetPredecessors Command.GetSetPredecessors`, "generated for commands"},
+	{"db/archive/archivepb", "RestoreKey", "generated for an object"},
+	{"db/archive", "Config.RestoreKey ReadRestoreKey", "the node stores restore keys, and the shell reads them"},
+	{"db/restore", "Inventory Database User Token TakeInventory", "the node and the shell exchange the inventory of a cluster"},
+	{"transport/identity", "Authority.NewRestoreKey CheckPredecessors Endorse Identity.Predecessors MaxPredecessors",
+		"the node and the shell keep the tokens of a former cluster valid"},
 	{"db/datadir", "Dir.Addresses Dir.SaveAddresses Quarantine.Content", "the node stores them in its directory"},
 	{"db/datadir", "LockFile", "the shell locks the journal of a migration"},
 	{"db/httpapi/hrana", "Drain Options.Refresh", "package httpapi stops and configures the handler"},
@@ -48,6 +55,7 @@ var engineReasons = []reason{
 		"the node compares its content on a schedule"},
 	{"db/engine", "Engine.Reads Engine.State Engine.Transactions",
 		"through them, the node reaches new features of the engine without further names"},
+	{"db/engine", "Database.IsUnfinished Users.Tokens", "the node copies databases, and takes the inventory of the cluster"},
 	{"db/engine", "Column.Inferred", "a stand-in converts only the values of columns whose types SQLite declares"},
 	{"db/engine", "RestoreOptions.Database", "a restore checks the file for its target"},
 }
