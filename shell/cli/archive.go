@@ -54,7 +54,7 @@ func archiveCommand() command {
 			withoutVariables(flags, "keep-tokens")
 			o.store.flags(flags)
 			t.flags(flags)
-			flags.Var((*nonEmpty)(&t.database), "database", "restore the database `NAME` (default: default, and all of them with --data)")
+			flags.Var((*nonEmpty)(&t.database), "database", "restore the database `NAME` (default: that of a bound user, else default; all of them with --data)")
 			return func(ctx context.Context, e *Environment, args []string) error { return e.archive(ctx, t, &o, args) }
 		},
 	}

@@ -84,7 +84,7 @@ func (f *founding) fill(ctx context.Context, c campaign) (err error) {
 	if !f.job.options.keepTokens {
 		return nil
 	}
-	return f.keepTokens(ctx, userRestore{c, r.present, true})
+	return f.keepTokens(ctx, &userRestore{campaign: c, present: r.present, keepTokens: true})
 }
 
 // prepare returns the content of a database. It replaces the files of the previous one.
@@ -106,7 +106,7 @@ func (f *founding) prepare(ctx context.Context, d restore.Database, progress *st
 }
 
 // keepTokens restores the users with the restore key of the newest authority that has a usable one.
-func (f *founding) keepTokens(ctx context.Context, users userRestore) error {
+func (f *founding) keepTokens(ctx context.Context, users *userRestore) error {
 	var key []byte
 	for _, authority := range f.former.Authorities {
 		found, err := archive.ReadRestoreKey(ctx, f.job.restorer.Store, authority)
@@ -120,7 +120,7 @@ func (f *founding) keepTokens(ctx context.Context, users userRestore) error {
 			key = found
 		}
 	}
-	if err := users.inherit(ctx, f.former.Inventory, key); err != nil {
+	if err := users.prepare(f.former.Inventory, key); err != nil {
 		return err
 	}
 	err := users.run(ctx, f.former.Inventory)

@@ -139,5 +139,5 @@ func (b *clusterBackup) finish(ctx context.Context) error {
 }
 
 func (b *clusterBackup) abandon(cause error) error {
-	return errors.Join(fmt.Errorf("%w; no backup was made, and an earlier one in %s is unchanged", cause, b.dir), b.files.Discard())
+	return errors.Join(fmt.Errorf("%w; no backup in %s was made or replaced", cause, b.dir), b.files.Discard())
 }

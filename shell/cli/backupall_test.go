@@ -77,6 +77,13 @@ func TestBackUpAndRestoreAll(t *testing.T) {
 	restored.fails("sql"+reader+` -c "delete from t"`, 1, "role")
 	restored.fails("sql"+revoked+readName, 2, "revoked")
 
+	restored.must("user revoke bob")
+	restored.must("user add late --database blog")
+	_, said = restored.must("restore --all --yes --keep-tokens " + dir)
+	mustContain(t, said, "differ from the saved ones: bob\n", "will read its rows: late\n")
+	restored.fails("sql"+bob+readName, 2, "revoked")
+	restored.must("user token bob")
+
 	t.Run("twice", func(t *testing.T) {
 		operator{t, restored.cluster}.must("backup --all --force " + dir)
 		third := newOperator(t, 0)
@@ -143,7 +150,7 @@ func TestRestoreAllInPlace(t *testing.T) {
 	}
 	writeFile(t, filepath.Dir(path), "b.sqlite", strings.Replace(string(intact), "CREATE", "create", 1))
 	restore := "restore --all --yes --keep-tokens " + dir
-	mustContain(t, o.command(restore).output(t, 1), "b.sqlite was damaged or changed", "keep their present rights and tokens: ann", "--match b")
+	mustContain(t, o.command(restore).output(t, 1), "b.sqlite was damaged or changed", "differ from the saved ones: ann", "--match b")
 	o.fails("sql"+ann+readName, 2, "revoked")
 	o.prints("sql --database a"+readName, "a\n")
 
@@ -153,6 +160,12 @@ func TestRestoreAllInPlace(t *testing.T) {
 	o.must(restore + " --match b")
 	o.prints("sql"+bob+readName, "b\n")
 	o.prints("sql --database c"+readName, "later\n")
+
+	o.must("database drop a --yes")
+	o.must("database create a --max-size 2MiB")
+	o.must("user add other --database a")
+	mustContain(t, o.command(restore+" --match a").output(t, 1), "belongs to another database now, which other can read")
+	o.fails("sql --database a"+readName, 1, "no such table")
 
 	o.must("ca rotate")
 	o.must("ca rotate --finish --force")
@@ -205,6 +218,35 @@ func TestBackUpAllDuringChanges(t *testing.T) {
 	restored.fails("sql"+ann+readName, 2, "another cluster")
 }
 
+// An interrupted restore leaves the limit of its database, also if the saved one exceeds its own.
+func TestRestoreAllIsInterrupted(t *testing.T) {
+	o, dir := newOperator(t, 0), t.TempDir()
+	o.withDatabases("a", "big")
+	o.must(`sql --database big -c "insert into t values(zeroblob(1500000))"`)
+	o.must("database limit big 1MiB")
+	o.must("backup --all " + dir)
+	o.must("database limit big 3MiB")
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	w := o.command("restore --all --yes " + dir)
+	w.connect = func(t target) (cluster, error) {
+		c, err := connect(t)
+		return intercepted{c, func(database string) {
+			if database == "big" {
+				interrupt()
+			}
+		}}, err
+	}
+	flags, run := restoreCommand().flags()
+	if err := errors.Join(flags.Parse(w.Args[1:]), fillFlags(flags, w.LookupEnv, false)); err != nil {
+		t.Fatal(err)
+	}
+	mustContain(t, fmt.Sprint(run(ctx, &w.Environment, flags.Args())), "2 of 3 databases are restored, and no user")
+	if got := o.listed("database list", 0, 3); got != "default  a  big 3145728 " {
+		t.Error(got)
+	}
+}
+
 func TestCopyDatabase(t *testing.T) {
 	o := newOperator(t, 0)
 	o.withDatabases("default", "shop")
@@ -229,7 +271,7 @@ func TestCopyDatabase(t *testing.T) {
 
 	o.fails("database create trial --from shop", 1, "already exists")
 	o.fails("database create x --from shpo", 1, `did you mean "shop"`)
-	o.fails("database create x --from shop --max-size 1MiB", 1, `the copy "x" was not created`)
+	o.fails("database create x --from shop --max-size 1MiB", 1, `another limit; the copy "x" was not created`)
 	o.fails("database create x --from shop"+bound, 1, "bound")
 	o.fails("database drop x --from shop", 2, "applies to create")
 	o.prints("database create x --from root", "")

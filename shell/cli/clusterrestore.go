@@ -28,9 +28,6 @@ type clusterRestore struct {
 	failures map[string]error
 }
 
-// unlimited replaces the limit of a database that is larger than its limit, while it is restored.
-const unlimited = 1 << 62
-
 // run restores the settings and the databases. It continues after an error that concerns only one database.
 func (r *clusterRestore) run(ctx context.Context) error {
 	r.failures = make(map[string]error)
@@ -91,7 +88,7 @@ func (r *clusterRestore) restoreDatabase(ctx context.Context, d restore.Database
 	common := cmp.Or(r.saved.Settings[engine.SettingDatabaseBytes], r.present.Settings[engine.SettingDatabaseBytes])
 	commonBytes, _ := strconv.ParseInt(common, 10, 64) // 0 for off
 	if most := cmp.Or(limit, commonBytes); most > 0 && file.Size > most {
-		limit = unlimited
+		limit = file.Size // until it is restored
 	}
 	present, err := r.provide(ctx, d.Name, limit)
 	if err != nil {
@@ -106,8 +103,12 @@ func (r *clusterRestore) restoreDatabase(ctx context.Context, d restore.Database
 		_, err := sender.Send(ctx)
 		return err
 	})
-	if limit != d.MaxBytes {
-		err = errors.Join(err, r.limit(ctx, d.Name, d.MaxBytes))
+	final := d.MaxBytes
+	if err != nil && present.Name != "" {
+		final = present.MaxBytes
+	}
+	if limit != final {
+		err = errors.Join(err, r.limit(context.WithoutCancel(ctx), d.Name, final))
 	}
 	if err != nil {
 		return err
@@ -119,7 +120,7 @@ func (r *clusterRestore) restoreDatabase(ctx context.Context, d restore.Database
 	return r.set(ctx, own, present.Settings)
 }
 
-// provide makes a database exist with a limit. It returns the database as it was before.
+// provide makes a database exist with a limit. It returns the database as it was before, or zero.
 func (r *clusterRestore) provide(ctx context.Context, name string, limit int64) (present restore.Database, err error) {
 	if i := slices.IndexFunc(r.present.Databases, func(d restore.Database) bool { return d.Name == name }); i >= 0 {
 		if present = r.present.Databases[i]; present.MaxBytes != limit {

@@ -45,7 +45,8 @@ func (a *restoreAll) run(ctx context.Context, e *Environment, t target, dir stri
 	if a.backup, err = backupdir.Open(dir); err != nil {
 		return err
 	}
-	r := &clusterRestore{file: func(d restore.Database) (engine.Restorable, error) { return a.backup.File(d.Name) }}
+	r := new(clusterRestore)
+	r.file = func(d restore.Database) (engine.Restorable, error) { return a.file(r.present, d) }
 	if r.saved, err = a.selectSaved(); err != nil {
 		return err
 	}
@@ -64,16 +65,16 @@ func (a *restoreAll) run(ctx context.Context, e *Environment, t target, dir stri
 	}
 	r.progress = startProgress(e.Stderr, "restoring the settings")
 	defer r.progress.stop()
-	users := userRestore{r.campaign, r.present, a.keepTokens}
+	users := &userRestore{campaign: r.campaign, present: r.present, keepTokens: a.keepTokens}
 	var key []byte
 	if a.keepTokens {
 		key, err = a.backup.RestoreKey()
 	}
 	if err == nil {
-		err = users.inherit(ctx, r.saved, key)
+		err = users.prepare(r.saved, key)
 	}
 	if err != nil {
-		return fmt.Errorf("keeping the tokens: %w; no database or user was changed", err)
+		return fmt.Errorf("keeping the tokens: %w; nothing was changed", err)
 	}
 	if err := r.run(ctx); err != nil {
 		return fmt.Errorf("%w; %d of %d databases are restored, and no user: the same command begins again",
@@ -87,6 +88,31 @@ func (a *restoreAll) run(ctx context.Context, e *Environment, t target, dir stri
 	}
 	r.progress.stop()
 	return errors.Join(err, a.summarize(r))
+}
+
+// file returns the content of a database, unless its name belongs to another database with other users now.
+func (a *restoreAll) file(present restore.Inventory, d restore.Database) (engine.Restorable, error) {
+	file, err := a.backup.File(d.Name)
+	if others := a.otherUsers(present, d); err == nil && others != nil && present.Cluster == a.backup.Cluster {
+		err = fmt.Errorf("the name belongs to another database now, which %s can read: drop that one, or use `rsqld restore --database NAME %s`",
+			repl.SomeNames(others), file.Path)
+	}
+	return file, err
+}
+
+// otherUsers returns the users who would get the rows of a saved database only because theirs has the same name.
+func (a *restoreAll) otherUsers(present restore.Inventory, d restore.Database) (names []string) {
+	hasID := func(other restore.Database) bool { return other.ID == d.ID }
+	if present.Cluster == a.backup.Cluster && slices.ContainsFunc(present.Databases, hasID) {
+		return nil
+	}
+	for _, u := range present.Users {
+		isSaved := func(saved restore.User) bool { return saved.Name == u.Name && saved.Database == d.Name }
+		if u.Database == d.Name && !slices.ContainsFunc(a.backup.Users, isSaved) {
+			names = append(names, u.Name)
+		}
+	}
+	return names
 }
 
 // selectSaved returns what is restored of a backup.
@@ -120,6 +146,18 @@ func (a *restoreAll) confirm(ctx context.Context, t target, r *clusterRestore, y
 	replaced := slices.DeleteFunc(databaseNames(r.saved), func(name string) bool { return !slices.Contains(existing, name) })
 	if len(replaced) > 0 {
 		fmt.Fprintf(a.env.Stderr, "all content of these databases will be replaced: %s\n", repl.SomeNames(replaced))
+	}
+	var others []string
+	for _, d := range r.saved.Databases {
+		others = append(others, a.otherUsers(r.present, d)...)
+	}
+	if others != nil && r.present.Cluster != a.backup.Cluster {
+		fmt.Fprintf(a.env.Stderr, "warning: these users are not in the backup, and will read its rows: %s\n", repl.SomeNames(others))
+	}
+	kept := maps.Clone(r.present.Settings)
+	maps.DeleteFunc(kept, func(name, _ string) bool { return a.backup.Settings[name] != "" })
+	if a.match == "" && len(kept) > 0 {
+		fmt.Fprintf(a.env.Stderr, "note: the cluster keeps these settings, which the backup lacks: %s\n", strings.Join(pairsOf(kept), " "))
 	}
 	if yes {
 		return nil

@@ -24,7 +24,7 @@ const MaxPredecessors = 32
 
 const restoreKeyPath = "/restore-key"
 
-// NewRestoreKey creates a key for [Endorse], and returns it with its certificate as PEM. Whoever has it can pose as a
+// NewRestoreKey creates a key for [Endorse], and returns it with its certificate as PEM. Its holder can impersonate a
 // node to the clients whose tokens belong to the authority.
 func (a *Authority) NewRestoreKey() ([]byte, error) {
 	key, uri := newKey(), clusterURI(a.Cluster)
@@ -43,19 +43,19 @@ func isRestoreKey(c *x509.Certificate) bool {
 	return !c.IsCA && len(c.URIs) == 1 && c.URIs[0].Path == restoreKeyPath
 }
 
-// Endorse returns the predecessors with which the tokens of a former cluster accept the authority next. former contains
-// the authorities and the predecessors of that cluster. All certificates are DER.
-func Endorse(restoreKey []byte, former [][]byte, next []byte) ([][]byte, error) {
-	signer, key, err := parseRestoreKey(restoreKey)
-	if err != nil {
-		return nil, err
+// Endorse returns the predecessors of the cluster with the authority next, completed so that the tokens of a former
+// cluster accept it. former contains the authorities and the predecessors of that cluster, the newest authority first.
+// Without a restore key, Endorse adds these and no proof. All certificates are DER.
+func Endorse(restoreKey []byte, former, predecessors [][]byte, next []byte) ([][]byte, error) {
+	all := slices.Clone(predecessors)
+	for _, der := range former {
+		if !slices.ContainsFunc(all, func(other []byte) bool { return bytes.Equal(other, der) }) {
+			all = append(all, der)
+		}
 	}
-	known, err := parsePredecessors(former)
-	if err != nil {
-		return nil, err
-	}
-	if !slices.ContainsFunc(known, func(ca *x509.Certificate) bool { return ca.IsCA && hasSigned(ca, signer) }) {
-		return nil, errors.New("the restore key belongs to another cluster or authority")
+	known, err := parsePredecessors(all)
+	if err != nil || len(restoreKey) == 0 || len(former) == 0 {
+		return all, err
 	}
 	ca, err := parseCertificate("the authority's certificate", next)
 	if err != nil {
@@ -65,11 +65,24 @@ func Endorse(restoreKey []byte, former [][]byte, next []byte) ([][]byte, error) 
 	if err != nil {
 		return nil, err
 	}
+	newest := known[slices.IndexFunc(all, func(der []byte) bool { return bytes.Equal(der, former[0]) })]
+	isNext := func(c *x509.Certificate) bool { return bytes.Equal(c.RawSubjectPublicKeyInfo, ca.RawSubjectPublicKeyInfo) }
+	if slices.ContainsFunc(successors(newest, known, cluster), isNext) {
+		return all, nil
+	}
+	signer, key, err := parseRestoreKey(restoreKey)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(known, func(ca *x509.Certificate) bool { return ca.IsCA && hasSigned(ca, signer) }) {
+		return nil, errors.New("the restore key belongs to another cluster or authority")
+	}
 	endorsed, err := signAuthority(authorityTemplate(cluster, number), signer, ca.PublicKey, key)
 	if err != nil {
 		return nil, err
 	}
-	return slices.Concat(former, [][]byte{signer.Raw, endorsed.Raw}), nil
+	all = append(all, signer.Raw, endorsed.Raw)
+	return all, CheckPredecessors(all)
 }
 
 func parseRestoreKey(content []byte) (*x509.Certificate, ed25519.PrivateKey, error) {

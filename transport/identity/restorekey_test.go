@@ -11,7 +11,14 @@ import (
 // restoredFrom returns the authority of a new cluster, and its predecessors.
 func restoredFrom(t testing.TB, id byte, last *Authority, former [][]byte) (*Authority, [][]byte) {
 	next := must(NewAuthority(Cluster{id}))(t)
-	return next, must(Endorse(must(last.NewRestoreKey())(t), former, next.Certificate.Raw))(t)
+	var predecessors [][]byte
+	for _, key := range [][]byte{nil, must(last.NewRestoreKey())(t), must(last.NewRestoreKey())(t)} {
+		predecessors = must(Endorse(key, former, predecessors, next.Certificate.Raw))(t)
+	}
+	if len(predecessors) != len(former)+2 {
+		t.Errorf("%d certificates for %d after repeated restores", len(predecessors), len(former))
+	}
+	return next, predecessors
 }
 
 func presenting(node *Identity, predecessors [][]byte) *tls.Config {
@@ -59,7 +66,7 @@ func TestRestoreKeyGivesNoAccess(t *testing.T) {
 		t.Fatal(err)
 	}
 	twin := must(NewAuthority(w.authority.Cluster))(t)
-	endorsed := must(Endorse(content, own, twin.Certificate.Raw))(t)
+	endorsed := must(Endorse(content, own, nil, twin.Certificate.Raw))(t)
 	direct := &Authority{Cluster: twin.Cluster, Certificate: certificate, key: key}
 	for what, chain := range map[string]tls.Certificate{
 		"the key itself":            pair(certificate, key),
@@ -80,7 +87,7 @@ func TestRestoreKeyGivesNoAccess(t *testing.T) {
 		leaf.PrivateKey.(ed25519.PrivateKey)))(t)
 	accepted(t, "an authority that a node has signed",
 		presenting(must(w.strangers.NewIdentity(1))(t), append(own, leaf.Leaf.Raw, forged.Raw)), tokenOf(t, w.authority), "belongs to cluster")
-	if _, err := Endorse(must(w.strangers.NewRestoreKey())(t), own, twin.Certificate.Raw); err == nil {
+	if _, err := Endorse(must(w.strangers.NewRestoreKey())(t), own, nil, twin.Certificate.Raw); err == nil {
 		t.Error("the key of another cluster is accepted")
 	}
 	for _, list := range [][][]byte{{leaf.Leaf.Raw}, {[]byte("x")}, slices.Repeat(own, MaxPredecessors+1)} {
@@ -95,7 +102,7 @@ func FuzzRestoreKey(f *testing.F) {
 	f.Add(must(w.authority.NewRestoreKey())(f), w.authority.Certificate.Raw)
 	f.Add(w.client.PEM(), w.strangers.Certificate.Raw)
 	f.Fuzz(func(t *testing.T, key, former []byte) {
-		if list, err := Endorse(key, [][]byte{former}, w.strangers.Certificate.Raw); err == nil && CheckPredecessors(list) != nil {
+		if list, err := Endorse(key, [][]byte{former}, nil, w.strangers.Certificate.Raw); err == nil && CheckPredecessors(list) != nil {
 			t.Errorf("a node would refuse the result: %v", CheckPredecessors(list))
 		}
 	})

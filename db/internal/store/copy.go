@@ -58,6 +58,9 @@ func notCreated(name string, cause *fault.Error) *fault.Error {
 	if failed.Class == sqlpb.Class_CLASS_OUTCOME_UNKNOWN {
 		failed.Class, failed.Message = sqlpb.Class_CLASS_NO_QUORUM, "the leader has failed or changed"
 	}
+	if failed.Class == sqlpb.Class_CLASS_TOO_LARGE {
+		failed.Message += "; --max-size gives the copy another limit"
+	}
 	failed.Message, failed.Unchanged = fmt.Sprintf("%s; the copy %q was not created", failed.Message, name), true
 	return &failed
 }

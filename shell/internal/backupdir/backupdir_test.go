@@ -98,12 +98,18 @@ func TestReplacement(t *testing.T) {
 
 	_, err = Begin(dir, in, false)
 	refused(t, err, "--force")
-	_, err = Begin(dir, inventoryOf("c2", "a"), true)
-	refused(t, err, "whose database b this one lacks")
+	restored, partly := inventoryOf("c2", "a", "b"), inventoryOf("c2", "a")
+	restored.Predecessors, partly.Predecessors = in.Authorities, in.Authorities
+	for _, other := range []restore.Inventory{inventoryOf("c2", "a", "b"), partly} {
+		_, err = Begin(dir, other, true)
+		refused(t, err, "of another cluster")
+	}
 	_, err = Begin(filepath.Dir(dir), in, true)
 	refused(t, err, "has other files")
 
-	save(t, dir, inventoryOf("c2", "a", "b"), "second")
+	check(t, os.WriteFile(filepath.Join(dir, "databases-1", "notes"), nil, 0o600))
+	save(t, dir, restored, "second")
+	save(t, dir, restored, "second")
 	holds(t, dir, "second", false)
 	var names []string
 	check(t, filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
@@ -112,7 +118,8 @@ func TestReplacement(t *testing.T) {
 		}
 		return err
 	}))
-	if got := strings.Join(names, " "); got != "nightly databases-3 a.sqlite b.sqlite restore.key manifest.json rsqld.lock" {
+	const want = "nightly databases-1 notes databases-2 a.sqlite b.sqlite databases-4 a.sqlite b.sqlite restore.key manifest.json rsqld.lock"
+	if got := strings.Join(names, " "); got != want {
 		t.Error(got)
 	}
 }
@@ -138,6 +145,7 @@ func TestWrongManifests(t *testing.T) {
 		{`"write"`, `"root"`, "unknown role"},
 		{`"abab`, `"`, "SHA-256"},
 		{"\n}\n", "", "damaged"},
+		{"{", "\xff\xfe{", "UTF-8"},
 	} {
 		_, err := parseManifest([]byte(strings.Replace(text, c.old, c.new, 1)))
 		refused(t, err, c.says)

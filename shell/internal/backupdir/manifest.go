@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"time"
+	"unicode/utf8"
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/restore"
@@ -50,6 +51,9 @@ type File struct {
 
 func parseManifest(text []byte) (m Manifest, err error) {
 	text = bytes.TrimPrefix(text, []byte("\ufeff"))
+	if !utf8.Valid(text) {
+		return m, errors.New("it is damaged, or was not saved as UTF-8")
+	}
 	var head struct {
 		Format int `json:"rsqld_backup"`
 	}

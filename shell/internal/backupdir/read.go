@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/rsqld/rsqld/db/engine"
 )
@@ -31,7 +32,9 @@ func Open(dir string) (*Backup, error) {
 	case errors.Is(err, fs.ErrNotExist) && b.Superseded:
 		return nil, fmt.Errorf("%s has no complete backup: the one in %s is running, has failed or was interrupted",
 			dir, filepath.Join(dir, incompleteName))
-	case errors.Is(err, fs.ErrNotExist):
+	case errors.Is(err, fs.ErrNotExist) && filepath.Base(dir) == incompleteName:
+		return nil, fmt.Errorf("the backup in %s is running or was interrupted: restore its files one by one", dir)
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		return nil, fmt.Errorf("%s does not exist: give the directory of `rsqld backup --all`", path)
 	case err != nil:
 		return nil, fmt.Errorf("reading the manifest of the backup: %w", err)

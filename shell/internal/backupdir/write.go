@@ -1,6 +1,7 @@
 package backupdir
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -26,6 +27,8 @@ type Writer struct {
 	lock  *os.File
 	began time.Time
 	files map[string]File
+	// last is the backup that this one replaces, or nil.
+	last *Backup
 }
 
 // Begin begins a backup of a cluster in a directory, which it creates if necessary. A complete backup in it is an
@@ -45,7 +48,7 @@ func Begin(dir string, cluster restore.Inventory, force bool) (_ *Writer, err er
 		err = fmt.Errorf("another backup is writing to %s", dir)
 	}
 	if err == nil {
-		err = checkReplaceable(dir, cluster, force)
+		w.last, err = replaceable(dir, cluster, force)
 	}
 	if err == nil {
 		err = w.Discard()
@@ -68,28 +71,32 @@ func checkOwn(dir string) error {
 	return nil
 }
 
-// checkReplaceable also keeps a scheduled backup of a new cluster from replacing that of the lost one.
-func checkReplaceable(dir string, cluster restore.Inventory, force bool) error {
+// replaceable returns the backup in a directory, or nil. It also keeps the scheduled backup of a new cluster from
+// replacing that of the lost one.
+func replaceable(dir string, cluster restore.Inventory, force bool) (*Backup, error) {
 	if !exists(filepath.Join(dir, manifestName)) {
-		return nil
+		return nil, nil
 	}
 	last, err := Open(dir)
 	switch {
 	case err != nil:
-		return fmt.Errorf("%w; give another directory", err)
+		return nil, fmt.Errorf("%w; give another directory", err)
+	case last.Cluster != cluster.Cluster && !last.isRestoredIn(cluster):
+		return nil, fmt.Errorf("%s has a backup of another cluster: move it away, or give another directory", dir)
 	case !force:
-		return fmt.Errorf("%s has the backup of %s: use --force to replace it when the new one is complete",
+		return nil, fmt.Errorf("%s has the backup of %s: use --force to replace it when the new one is complete",
 			dir, last.Time.Format(time.RFC3339))
-	case last.Cluster == cluster.Cluster:
-		return nil
 	}
-	for _, d := range last.Databases {
-		if !slices.ContainsFunc(cluster.Databases, func(now restore.Database) bool { return now.Name == d.Name }) {
-			return fmt.Errorf("%s has a backup of another cluster, whose database %s this one lacks: "+
-				"move that backup away, or give another directory", dir, d.Name)
-		}
+	return last, nil
+}
+
+// isRestoredIn reports whether another cluster has kept the tokens of the backup, and has all its databases.
+func (b *Backup) isRestoredIn(cluster restore.Inventory) bool {
+	isLacking := func(d restore.Database) bool {
+		return !slices.ContainsFunc(cluster.Databases, func(now restore.Database) bool { return now.Name == d.Name })
 	}
-	return nil
+	return slices.ContainsFunc(cluster.Predecessors, func(der []byte) bool { return bytes.Equal(der, b.Authorities[0]) }) &&
+		!slices.ContainsFunc(b.Databases, isLacking)
 }
 
 // Incomplete returns the directory of the files until Finish has succeeded.
@@ -169,12 +176,11 @@ func (w *Writer) commit(m Manifest) error {
 	if err != nil {
 		return err
 	}
-	var earlier []string
 	var last uint64
 	for _, entry := range entries {
 		if found := filesName.FindStringSubmatch(entry.Name()); found != nil {
 			number, _ := strconv.ParseUint(found[1], 10, 64) // it has at most 18 digits
-			earlier, last = append(earlier, entry.Name()), max(last, number)
+			last = max(last, number)
 		}
 	}
 	m.Directory = fmt.Sprint("databases-", last+1)
@@ -187,12 +193,30 @@ func (w *Writer) commit(m Manifest) error {
 	if err := m.write(w.dir); err != nil {
 		return err
 	}
-	for _, name := range earlier {
-		if err := os.RemoveAll(filepath.Join(w.dir, name)); err != nil {
-			return fmt.Errorf("%w: %w", ErrLeftOver, err)
-		}
+	if w.last == nil {
+		return nil
+	}
+	if err := w.last.removeFiles(); err != nil {
+		return fmt.Errorf("%w: %w", ErrLeftOver, err)
 	}
 	return nil
+}
+
+// removeFiles deletes the files that the manifest lists, and their directory unless it has others.
+func (b *Backup) removeFiles() error {
+	dir, names := filepath.Join(b.dir, b.Directory), []string{keyName}
+	for name := range b.Files {
+		names = append(names, name+suffix)
+	}
+	for _, name := range names {
+		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	if others, err := os.ReadDir(dir); len(others) > 0 || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return os.Remove(dir)
 }
 
 // ErrLeftOver is wrapped by the error of Finish if the backup is complete.

@@ -31,7 +31,7 @@ func TestAllDatabasesOnFullDisks(t *testing.T) {
 	if out, err := backUp(); err != nil {
 		t.Fatal(out, err)
 	}
-	if out, err := backUp(); err == nil || !strings.Contains(out, "no space left on device; no backup was made, and an earlier one") {
+	if out, err := backUp(); err == nil || !strings.Contains(out, "no space left on device; no backup in") {
 		t.Errorf("a backup without space: %v\n%s", err, out)
 	}
 	dir := filepath.Join(t.TempDir(), "copied")
