@@ -56,7 +56,7 @@ func printCommands(w io.Writer) {
 		}
 	}
 	fmt.Fprint(w, `
-rsqld help COMMAND shows the flags of a command. Each flag is also an environment variable, for example
+rsqld help COMMAND shows the flags of a command. Most flags are also environment variables, for example
 RSQLD_LOG_LEVEL for --log-level. The command line has precedence over the environment, and the environment
 over a configuration file.
 `, exitCodes)

@@ -37,7 +37,11 @@ func TestCopyIsCompleteOrAbsent(t *testing.T) {
 				c.Eventually("no file of an unfinished copy", func() bool { return len(n.namedFiles()) == named })
 			}
 		}
-		for operations := 1; operations < 450; operations += 53 {
+		step := 23
+		if testing.Short() {
+			step = 220
+		}
+		for operations := 1; operations < 450; operations += step {
 			name, leader := fmt.Sprint("copy", operations), c.Leader()
 			client, result := c.Client(c.Follower().number), make(chan error, 1)
 			go func() { result <- client.Control("database", "create", name, "from=template") }()

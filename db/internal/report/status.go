@@ -54,7 +54,7 @@ func (rp *Reporter) CheckReady(ctx context.Context, lag, wait time.Duration) *fa
 	notReady := func(format string, args ...any) *fault.Error {
 		return &fault.Error{Class: sqlpb.Class_CLASS_STALE, Message: "not ready: " + fmt.Sprintf(format, args...)}
 	}
-	if err := cmp.Or(rp.databases.Quarantined(), rp.engine.Damage()); err != nil {
+	if err := cmp.Or(rp.replica.Err(), rp.databases.Quarantined(), rp.engine.Damage()); err != nil {
 		return notReady("%v", err)
 	}
 	if err := rp.replica.ApplyErr(); err != nil {

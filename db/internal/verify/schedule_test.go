@@ -62,4 +62,9 @@ func TestOutcomeIsStored(t *testing.T) {
 	if got := start().Last(); got.Result != "" || !got.Time.Equal(now) {
 		t.Errorf("after damage the outcome is %v of %v", got, got.Time)
 	}
+	dir.Path = dir.File("missing")
+	unstored := start()
+	if unstored.record(Outcome{Time: now, Result: Equal}); unstored.Last().Result != Equal {
+		t.Errorf("an outcome that cannot be stored is forgotten: %v", unstored.Last())
+	}
 }

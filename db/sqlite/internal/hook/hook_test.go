@@ -1,10 +1,12 @@
 package hook
 
 import (
+	"fmt"
 	"os/exec"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	lib "modernc.org/sqlite/lib"
 
@@ -36,5 +38,22 @@ func TestInstallTooLate(t *testing.T) {
 	}
 	if _, err := Install(lib.Xsqlite3_config, lib.Xsqlite3_test_control); err == nil || !strings.Contains(err.Error(), "has used modernc.org/sqlite/lib") {
 		t.Errorf("Install after the first use returns %v", err)
+	}
+}
+
+func TestSystemLocaltime(t *testing.T) {
+	tls := libc.NewTLS()
+	defer tls.Close()
+	const size = 128 // of a time_t and a struct tm
+	seconds := tls.Alloc(size)
+	defer tls.Free(size)
+	want, tm := time.Unix(1_800_000_000, 0), seconds+8
+	*at[int64](seconds) = want.Unix()
+	if code := SystemLocaltime(tls, seconds, tm); code != 0 {
+		t.Fatalf("the result is %d", code)
+	}
+	got := at[[6]int32](tm)
+	if text := fmt.Sprint(1900+got[5], 1+got[4], got[3], got[2], got[1], got[0]); text != want.Format("2006 1 2 ")+fmt.Sprint(want.Clock()) {
+		t.Errorf("got %s, want %v", text, want)
 	}
 }
