@@ -99,3 +99,15 @@ func TestHashingRows(t *testing.T) {
 		t.Error("a row that is too short is accepted")
 	}
 }
+
+func TestAwaitHashIsCancelled(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	h := awaitHash(ctx, func(context.Context) (hashing, *fault.Error) {
+		cancel()
+		return hashing{rows: 7, applied: 9}, nil
+	})
+	if h.hash != "" || h.why != fault.Ended(ctx).Error() {
+		t.Errorf("got %+v", h)
+	}
+}
