@@ -56,6 +56,7 @@ var engineReasons = []reason{
 	{"db/engine", "Engine.Reads Engine.State Engine.Transactions",
 		"through them, the node reaches new features of the engine without further names"},
 	{"db/engine", "Database.IsUnfinished Users.Tokens", "the node copies databases, and takes the inventory of the cluster"},
+	{"db/internal/engine/model", "Database.IsUnfinished", "the same method, where it is declared"},
 	{"db/engine", "Column.Inferred", "a stand-in converts only the values of columns whose types SQLite declares"},
 	{"db/engine", "RestoreOptions.Database", "a restore checks the file for its target"},
 }
