@@ -66,7 +66,9 @@ func Endorse(restoreKey []byte, former, predecessors [][]byte, next []byte) ([][
 		return nil, err
 	}
 	newest := known[slices.IndexFunc(all, func(der []byte) bool { return bytes.Equal(der, former[0]) })]
-	isNext := func(c *x509.Certificate) bool { return bytes.Equal(c.RawSubjectPublicKeyInfo, ca.RawSubjectPublicKeyInfo) }
+	isNext := func(c *x509.Certificate) bool {
+		return bytes.Equal(c.RawSubjectPublicKeyInfo, ca.RawSubjectPublicKeyInfo)
+	}
 	if slices.ContainsFunc(successors(newest, known, cluster), isNext) {
 		return all, nil
 	}
