@@ -69,8 +69,10 @@ fmt:
 	@unformatted=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); \
 	if [ -n "$$unformatted" ]; then echo "not gofmt-ed:"; echo "$$unformatted"; exit 1; fi
 
+# go list downloads the modules of the tests too. Otherwise vet would, and its messages about that would count as reports.
 compile:
 	@echo "compile (a few minutes the first time, most of them for SQLite)"
+	@$(GO) list -deps -test $(PACKAGES) >/dev/null
 	@$(GO) build $(PACKAGES)
 
 # db/sqlite holds pointers into C memory as uintptr, which vet's unsafeptr check cannot follow. These reports are filtered,
