@@ -27,8 +27,8 @@ type allDatabases struct {
 
 func (a *allDatabases) flags(flags *pflag.FlagSet) {
 	flags.BoolVar(&a.enabled, "all-databases", false, "run the script of -f or -c in each database, as one transaction")
-	flags.Var((*nonEmpty)(&a.match), "match", "with --all-databases: only the databases whose names match one of the `PATTERNS`, such as 'shop-*,blog'")
-	flags.Var((*nonEmpty)(&a.journal), "journal", "with --all-databases: record the finished databases in `FILE`, and skip those that it contains")
+	flags.Var(commaList{(*nonEmpty)(&a.match)}, "match", "with --all-databases: only the databases whose names match one of the `PATTERNS`, such as 'shop-*,blog'")
+	flags.Var(single{(*nonEmpty)(&a.journal)}, "journal", "with --all-databases: record the finished databases in `FILE`, and skip those that it contains")
 	withoutVariables(flags, "all-databases", "match", "journal")
 }
 

@@ -52,6 +52,8 @@ func TestAllDatabases(t *testing.T) {
 	o.fails(count+" --journal "+journal, 2, "not that of this script")
 	o.fails(count+" --journal "+script, 2, "not that of this script")
 	o.fails(count+" --match a1,c*", 2, `no database matches "c*"`)
+	mustContain(t, o.command(count+" --match a1 --match b").output(t, 0), "1/2 a1: done", "2/2 b: done")
+	o.fails(count+" --journal "+writeFile(t, dir, "wide.log", "\xff\xfer\x00s\x00"), 2, "save it as UTF-8")
 	o.fails(count+" --database b", 2, "excludes")
 	o.fails("sql --match b"+readName, 2, "need --all-databases")
 	o.fails(`sql --all-databases -c "delete from t; insert into missing values(1)"`, 1, "use --match default,a1,a2,b")

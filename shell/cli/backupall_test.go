@@ -99,6 +99,22 @@ func TestBackUpAndRestoreAll(t *testing.T) {
 	t.Run("running program", func(t *testing.T) { testRunningProgram(t, ann, old, restored) })
 }
 
+// A user who was restored without tokens looks like one whose tokens were revoked. The remedy of the warning works.
+func TestTokensOfLaterRestore(t *testing.T) {
+	old, restored := newOperator(t, 0), newOperator(t, 0)
+	old.withDatabases("a", "b")
+	old.must("user add ann --database a")
+	bob := old.token("user add bob --database b")
+	restore := "restore --all --yes " + savedFrom(old)
+	restored.must(restore)
+	restored.must(restore + " --keep-tokens --match a")
+	_, said := restored.must(restore + " --keep-tokens --match b")
+	mustContain(t, said, "the saved tokens of bob stay invalid", "rsqld user remove")
+	restored.must("user remove bob")
+	restored.must(restore + " --keep-tokens --match b")
+	restored.prints("sql"+bob+readName, "b\n")
+}
+
 // savedFrom returns the backup of a cluster with a token.
 func savedFrom(o operator) string {
 	dir := o.TempDir()

@@ -8,7 +8,8 @@ import (
 
 func caCommand() command {
 	return command{
-		name: "ca", args: "rotate", most: 1, summary: "replace the key that signs all certificates, in two steps; --finish is the second one",
+		name: "ca", args: "rotate", most: 1, actions: []string{"rotate"},
+		summary: "replace the key that signs all certificates, in two steps; --finish is the second one",
 		define: func(flags *pflag.FlagSet) action {
 			var t target
 			t.flags(flags)

@@ -14,7 +14,7 @@ func TestBashCompletion(t *testing.T) {
 	script := newWorld("completion", "bash").output(t, 0)
 	for line, want := range map[string]string{
 		"sta": "start status", "database cr": "create", "status --ma": "--may-stop", "--join-": "--join-token --join-secret",
-		"help logo": "logout", "restore file": "",
+		"help logo": "logout", "restore file": "", "ca r": "rotate", "time n": "now", "token l": "list",
 	} {
 		call := "COMP_WORDS=(rsqld " + line + "); COMP_CWORD=$((${#COMP_WORDS[@]}-1)); _rsqld; echo \"${COMPREPLY[*]}\""
 		got, err := exec.CommandContext(t.Context(), "bash", "-c", script+call).CombinedOutput()

@@ -5,12 +5,10 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
 
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/userfile"
 	"github.com/rsqld/rsqld/shell/repl"
 )
@@ -190,67 +188,3 @@ func fillFromFile(flags *pflag.FlagSet) error {
 	}
 	return nil
 }
-
-// choice is the value of a flag that accepts one of several words.
-type choice struct {
-	value *string
-	words []string
-}
-
-// choose defines a flag that accepts one of words.
-func choose(flags *pflag.FlagSet, name, value, usage string, words []string) *string {
-	flags.Var(&choice{&value, words}, name, usage+": "+strings.Join(words, ", "))
-	return &value
-}
-
-func (c *choice) String() string { return *c.value }
-func (c *choice) Type() string   { return "word" }
-
-// Set implements [pflag.Value].
-func (c *choice) Set(value string) error {
-	for _, word := range c.words {
-		if strings.EqualFold(word, value) {
-			*c.value = word
-			return nil
-		}
-	}
-	return fmt.Errorf("use one of %s", strings.Join(c.words, ", "))
-}
-
-// nonEmpty is the value of a flag for which an unset variable of a script must not select the default.
-type nonEmpty string
-
-func (v *nonEmpty) String() string { return string(*v) }
-func (v *nonEmpty) Type() string   { return "string" }
-
-// Set implements [pflag.Value].
-func (v *nonEmpty) Set(value string) error {
-	if value == "" {
-		return errors.New("it must not be empty")
-	}
-	*v = nonEmpty(value)
-	return nil
-}
-
-// byteSize is the value of a flag in bytes, for example 512MiB.
-type byteSize int64
-
-// Set implements pflag.Value.
-func (s *byteSize) Set(text string) error {
-	n, err := engine.ParseSize(text)
-	if err == nil {
-		*s = byteSize(n)
-	}
-	return err
-}
-
-// String implements pflag.Value.
-func (s *byteSize) String() string {
-	if *s == 0 {
-		return ""
-	}
-	return strconv.FormatInt(int64(*s), 10)
-}
-
-// Type implements pflag.Value.
-func (*byteSize) Type() string { return "size" }

@@ -12,9 +12,9 @@ import (
 )
 
 // clusterCommand returns a command that runs the dot command with the same name.
-func clusterCommand(name, args string, most int, summary string) command {
+func clusterCommand(name, args string, most int, summary string, actions ...string) command {
 	return command{
-		name: name, args: args, most: most, summary: summary,
+		name: name, args: args, most: most, summary: summary, actions: actions,
 		define: func(flags *pflag.FlagSet) action {
 			var t target
 			if name == "top" {

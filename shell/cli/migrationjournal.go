@@ -66,6 +66,9 @@ func (j *journal) load(head string) error {
 
 // parseJournal returns the state of each database in a journal.
 func parseJournal(text, head string) (map[string]string, error) {
+	if strings.ContainsRune(text, 0) { // decoding it would not help, because new lines are appended in UTF-8
+		return nil, errors.New("it has zero bytes, as text in UTF-16 has: save it as UTF-8")
+	}
 	lines := strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n")
 	if strings.TrimSpace(lines[0]) != head {
 		return nil, errors.New("it is not that of this script and cluster: use another file")

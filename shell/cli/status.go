@@ -27,7 +27,7 @@ func statusCommand() command {
 			var t target
 			var node string
 			asJSON := flags.Bool("json", false, "print one JSON object")
-			flags.Var((*nonEmpty)(&node), "may-stop", "only tell whether the cluster keeps its majority without the node `ID|NAME`")
+			flags.Var(single{(*nonEmpty)(&node)}, "may-stop", "only tell whether the cluster keeps its majority without the node `ID|NAME`")
 			withoutVariables(flags, "may-stop")
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, _ []string) error {

@@ -14,6 +14,7 @@ func TestStatus(t *testing.T) {
 	o.fails("status --may-stop n1", 1, "do not stop n1: a majority needs every voter")
 	o.fails("status --may-stop n7", 1, `there is no node "n7"`)
 	o.fails(`status --may-stop ""`, 2, "must not be empty")
+	o.fails("status --may-stop n1 --may-stop n2", 2, `already has the value "n1"`)
 
 	o.must("database limit shop 1MiB")
 	o.must(`sql --database shop -c "insert into t values(zeroblob(970000))"`)
@@ -27,6 +28,14 @@ func TestStatus(t *testing.T) {
 	w := o.command("status")
 	w.variables["RSQLD_TOKEN"] = strings.TrimSpace(token)
 	w.expect(t, 2, "", "concerns the whole cluster")
+}
+
+func TestStatusWithoutLeader(t *testing.T) {
+	var screen strings.Builder
+	if err := (survey{Tolerates: -1, Nodes: []surveyedNode{{Role: "follower"}}}).print(&screen); err != nil {
+		t.Fatal(err)
+	}
+	mustContain(t, screen.String(), "No majority", "unknown without a leader")
 }
 
 func TestMayStop(t *testing.T) {

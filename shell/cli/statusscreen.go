@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -52,6 +53,8 @@ func (s survey) print(w io.Writer) error {
 	archive, comparison := "none at the leader", s.Comparison.Text
 	if s.Archive != nil {
 		archive = fmt.Sprintf("has all writes that are older than %v", wholeSeconds(s.Archive.Age))
+	} else if !slices.ContainsFunc(s.Nodes, func(n surveyedNode) bool { return n.Role == "leader" }) {
+		archive = "unknown without a leader"
 	}
 	if s.Comparison.Result != "" {
 		comparison += fmt.Sprintf(", %v ago", wholeSeconds(s.Comparison.Age))

@@ -14,7 +14,8 @@ type tokenOptions struct {
 
 func tokenCommand() command {
 	return command{
-		name: "token", args: "[list | revoke ID]", most: 2, summary: "print a token that admits one node, list the join tokens, or revoke one",
+		name: "token", args: "[list | revoke ID]", most: 2, actions: []string{"list", "revoke"},
+		summary: "print a token that admits one node, list the join tokens, or revoke one",
 		define: func(flags *pflag.FlagSet) action {
 			var t target
 			var o tokenOptions

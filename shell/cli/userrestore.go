@@ -23,7 +23,7 @@ type userRestore struct {
 	keepTokens bool
 
 	// hadTokens reports that the cluster has made the backup or was restored from that cluster with its tokens. A saved
-	// token that an existing user lacks was then revoked.
+	// token that an existing user lacks may then have been revoked, of which a cluster keeps no record.
 	hadTokens    bool
 	predecessors [][]byte
 }
@@ -68,7 +68,7 @@ func (r *userRestore) run(ctx context.Context, saved restore.Inventory) error {
 	for _, u := range r.present.Users {
 		present[u.Name] = u
 	}
-	var unchanged, refused []string
+	var unchanged, revoked, refused []string
 	for i, u := range saved.Users {
 		r.progress.set(fmt.Sprintf("restoring user %d of %d", i+1, len(saved.Users)))
 		known, exists := present[u.Name]
@@ -83,6 +83,9 @@ func (r *userRestore) run(ctx context.Context, saved restore.Inventory) error {
 			continue
 		case exists && !u.SameRights(known), isRevoked:
 			unchanged = append(unchanged, u.Name)
+			if isRevoked && r.keepTokens {
+				revoked = append(revoked, u.Name)
+			}
 			continue
 		case hasOthers:
 			unchanged = append(unchanged, u.Name)
@@ -99,6 +102,10 @@ func (r *userRestore) run(ctx context.Context, saved restore.Inventory) error {
 	}
 	if unchanged != nil {
 		r.progress.printf("note: these users keep rights or tokens that differ from the saved ones: %s\n", repl.SomeNames(unchanged))
+	}
+	if revoked != nil {
+		r.progress.printf("warning: the saved tokens of %s stay invalid, because they may have been revoked here; "+
+			"if they were not, run `rsqld user remove NAME` and restore again\n", repl.SomeNames(revoked))
 	}
 	if refused != nil {
 		return fmt.Errorf("%w: %s; give them new ones with `rsqld user token`", errOtherRights, repl.SomeNames(refused))

@@ -9,6 +9,7 @@
 // An operation that rsqld ends with a conflict is repeated, and counts once. Any other error ends the comparison, and
 // so does a table that does not hold exactly what was acknowledged.
 //
-// The command needs Linux. It connects only to servers that it has started, and removes them and their files at its end.
-// It is a module of its own, so that users of rsqld do not download the driver of PostgreSQL.
+// The command needs Linux. It connects only to servers that it has started, and removes them and their files at its end,
+// also after an error or Ctrl-C. It is a module of its own, so that users of rsqld do not download the driver of
+// PostgreSQL.
 package main

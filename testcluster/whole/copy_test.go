@@ -59,7 +59,11 @@ func TestCopyIsCompleteOrAbsent(t *testing.T) {
 			name := fmt.Sprint("cancelled", after.Microseconds())
 			ctx, cancel := context.WithCancel(c.Context())
 			time.AfterFunc(after, cancel)
-			settle(name, c.Client(c.Leader().number).control(ctx, "database", "create", name, "from=template"))
+			err := c.Client(c.Leader().number).control(ctx, "database", "create", name, "from=template")
+			if errors.Is(err, driver.ErrNoQuorum) {
+				c.Errorf("the copy %s blames the cluster: %v", name, err)
+			}
+			settle(name, err)
 		}
 		if absent == before {
 			c.Error("no cancellation has stopped a copy")

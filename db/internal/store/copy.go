@@ -37,14 +37,14 @@ func (cp *Copier) Copy(
 	}
 	defer cp.running.Delete(unfinished)
 	if failed := cp.drop(ctx, term, unfinished); failed != nil { // of an earlier attempt
-		return 0, notCreated(name, failed)
+		return 0, notCreated(ctx, name, failed)
 	}
 	id, failed := ss.Create(ctx, term, &commandpb.CreateDatabase{Name: name, MaxBytes: maxBytes, Unfinished: true})
 	if failed == nil {
 		failed = cp.fill(ctx, term, from.ID, id)
 	}
 	if failed != nil {
-		return 0, notCreated(name, failed)
+		return 0, notCreated(ctx, name, failed)
 	}
 	foreignKeys := ss.first.engine.State().DatabaseSettings[model.ForeignKeysSetting(from.Name)]
 	_, failed = ss.takeName(ctx, term, name, &commandpb.Command{Body: &commandpb.Command_FinishDatabase{
@@ -53,7 +53,10 @@ func (cp *Copier) Copy(
 }
 
 // notCreated returns the error of a step before the last one. Its own outcome does not matter to the client.
-func notCreated(name string, cause *fault.Error) *fault.Error {
+func notCreated(ctx context.Context, name string, cause *fault.Error) *fault.Error {
+	if ctx.Err() != nil { // the step may report an unknown outcome, or a lost leader
+		cause = fault.Ended(ctx)
+	}
 	failed := *cause
 	if failed.Class == sqlpb.Class_CLASS_OUTCOME_UNKNOWN {
 		failed.Class, failed.Message = sqlpb.Class_CLASS_NO_QUORUM, "the leader has failed or changed"

@@ -100,10 +100,10 @@ func TestReplacement(t *testing.T) {
 	refused(t, err, "--force")
 	restored, partly := inventoryOf("c2", "a", "b"), inventoryOf("c2", "a")
 	restored.Predecessors, partly.Predecessors = in.Authorities, in.Authorities
-	for _, other := range []restore.Inventory{inventoryOf("c2", "a", "b"), partly} {
-		_, err = Begin(dir, other, true)
-		refused(t, err, "of another cluster")
-	}
+	_, err = Begin(dir, inventoryOf("c2", "a", "b"), true)
+	refused(t, err, "of another cluster")
+	_, err = Begin(dir, partly, true)
+	refused(t, err, "of another cluster, whose database b this one lacks")
 	_, err = Begin(filepath.Dir(dir), in, true)
 	refused(t, err, "has other files")
 

@@ -33,7 +33,8 @@ func Open(dir string) (*Backup, error) {
 		return nil, fmt.Errorf("%s has no complete backup: the one in %s is running, has failed or was interrupted",
 			dir, filepath.Join(dir, incompleteName))
 	case errors.Is(err, fs.ErrNotExist) && filepath.Base(dir) == incompleteName:
-		return nil, fmt.Errorf("the backup in %s is running or was interrupted: restore its files one by one", dir)
+		return nil, fmt.Errorf("the backup in %s is running, has failed or was interrupted: "+
+			"if it has files, restore them one by one", dir)
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		return nil, fmt.Errorf("%s does not exist: give the directory of `rsqld backup --all`", path)
 	case err != nil:

@@ -78,25 +78,33 @@ func replaceable(dir string, cluster restore.Inventory, force bool) (*Backup, er
 		return nil, nil
 	}
 	last, err := Open(dir)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, fmt.Errorf("%w; give another directory", err)
-	case last.Cluster != cluster.Cluster && !last.isRestoredIn(cluster):
-		return nil, fmt.Errorf("%s has a backup of another cluster: move it away, or give another directory", dir)
-	case !force:
+	}
+	if err := last.checkOwner(cluster); err != nil {
+		return nil, fmt.Errorf("%w: move it away, or give another directory", err)
+	}
+	if !force {
 		return nil, fmt.Errorf("%s has the backup of %s: use --force to replace it when the new one is complete",
 			dir, last.Time.Format(time.RFC3339))
 	}
 	return last, nil
 }
 
-// isRestoredIn reports whether another cluster has kept the tokens of the backup, and has all its databases.
-func (b *Backup) isRestoredIn(cluster restore.Inventory) bool {
-	isLacking := func(d restore.Database) bool {
-		return !slices.ContainsFunc(cluster.Databases, func(now restore.Database) bool { return now.Name == d.Name })
+// checkOwner returns an error unless a cluster has made the backup, or has kept its tokens and has all its databases.
+func (b *Backup) checkOwner(cluster restore.Inventory) error {
+	if b.Cluster == cluster.Cluster {
+		return nil
 	}
-	return slices.ContainsFunc(cluster.Predecessors, func(der []byte) bool { return bytes.Equal(der, b.Authorities[0]) }) &&
-		!slices.ContainsFunc(b.Databases, isLacking)
+	if !slices.ContainsFunc(cluster.Predecessors, func(der []byte) bool { return bytes.Equal(der, b.Authorities[0]) }) {
+		return fmt.Errorf("%s has a backup of another cluster", b.dir)
+	}
+	for _, d := range b.Databases {
+		if !slices.ContainsFunc(cluster.Databases, func(now restore.Database) bool { return now.Name == d.Name }) {
+			return fmt.Errorf("%s has a backup of another cluster, whose database %s this one lacks", b.dir, d.Name)
+		}
+	}
+	return nil
 }
 
 // Incomplete returns the directory of the files until Finish has succeeded.
