@@ -83,6 +83,7 @@ func (c *Client) Restore(b *Backup, between func(left int)) error {
 			between(left)
 		}
 	}
+	defer c.cluster.load.takeTurn()()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	if err := c.control(ctx, "restore", b.args...); err != nil {

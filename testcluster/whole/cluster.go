@@ -92,6 +92,7 @@ func Start(t *testing.T, o Options, test func(*Cluster)) {
 	run := func(t *testing.T) {
 		c := &Cluster{T: t, options: o, dir: dir, Tally: o.Tally, random: generator(o.Seed, "faults"),
 			Network: newNetwork(generator(o.Seed, "network")), History: &History{begun: time.Now()}}
+		c.load.turn = make(chan struct{}, 1)
 		c.survive = func(_ string, unsynced int) int { return c.random.IntN(unsynced + 1) }
 		for _, name := range append([]string{driver.DefaultDatabase}, o.Databases...) {
 			c.databases = append(c.databases, &database{name: name, ledger: c.newLedger()})

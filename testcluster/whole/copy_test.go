@@ -55,11 +55,14 @@ func TestCopyIsCompleteOrAbsent(t *testing.T) {
 		}
 
 		before := absent
-		for after := 500 * time.Microsecond; after < 3*time.Millisecond; after *= 2 {
-			name := fmt.Sprint("cancelled", after.Microseconds())
+		c.Network.Place(20*time.Millisecond, 0) // a node reads a Cancel only while a request lasts
+		for after := 25 * time.Millisecond; after <= 100*time.Millisecond; after *= 2 {
+			name := fmt.Sprint("cancelled", after.Milliseconds())
+			client := c.Client(c.Leader().number)
+			c.must(client.conn.Ping(c.Context())) // so that the cancellation meets the copy, not the handshake
 			ctx, cancel := context.WithCancel(c.Context())
 			time.AfterFunc(after, cancel)
-			err := c.Client(c.Leader().number).control(ctx, "database", "create", name, "from=template")
+			err := client.control(ctx, "database", "create", name, "from=template")
 			if errors.Is(err, driver.ErrNoQuorum) {
 				c.Errorf("the copy %s blames the cluster: %v", name, err)
 			}

@@ -141,6 +141,7 @@ func (c *Cluster) interrupt(way Way, spared int) {
 // one or several databases.
 func (c *Cluster) losePending() {
 	const clients = 6
+	defer c.load.takeTurn()()
 	c.Network.Place(10*time.Millisecond, 0)
 	defer c.Network.Place(0, 0)
 	ready := c.readyDatabases()

@@ -23,6 +23,14 @@ type load struct {
 	clients               sync.WaitGroup
 	// crowds contains the results of Crowd.
 	crowds []func()
+	// turn holds a token while the clients of a fault write, or a restore takes effect. A mutex would stop virtual time.
+	turn chan struct{}
+}
+
+// takeTurn keeps the writes of a fault apart from a restore, because a Ledger cannot tell which of them it has undone.
+func (l *load) takeTurn() (release func()) {
+	l.turn <- struct{}{}
+	return func() { <-l.turn }
 }
 
 // Load executes random requests until the test ends. Then the cluster has no faults, and each client must be able to
