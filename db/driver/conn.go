@@ -71,7 +71,7 @@ type Conn struct {
 	tx txStatus
 	// journal is that of the open transaction, or nil if it cannot be repeated.
 	journal *journal
-	// busyTimeout replaces Config.BusyTimeout unless it is 0.
+	// busyTimeout is the value of SetBusyTimeout.
 	busyTimeout time.Duration
 	// streaming are the results of the last request until their last frame was received. Their frames come first on the
 	// stream.
@@ -257,8 +257,9 @@ func (c *Conn) SetLevel(level Level) error {
 	return nil
 }
 
-// SetBusyTimeout replaces Config.BusyTimeout for this session, as PRAGMA busy_timeout does in SQLite. If it exceeds
-// DefaultBusyTimeout, it is also the default of Config.WaitTimeout. Zero restores the configuration.
+// SetBusyTimeout bounds the wait of this session's transactions for other writers, as PRAGMA busy_timeout does in SQLite. It does
+// not shorten the wait for an election. If it exceeds DefaultBusyTimeout, it is also the default of Config.WaitTimeout. Zero
+// restores the configuration. Nodes before 0.3.0 wait at least for Config.BusyTimeout.
 func (c *Conn) SetBusyTimeout(d time.Duration) { c.busyTimeout = max(d, 0) }
 
 // SetMinIndex makes reads at [LevelSession] see at least the state at a log index, which another client has received.

@@ -178,8 +178,9 @@ func (c *Conn) begin(ctx context.Context, o TxOptions) error {
 // beginFrame returns the frame that begins a transaction.
 func (c *Conn) beginFrame(ctx context.Context, id uint64, o *TxOptions) *sqlpb.ClientFrame {
 	begin := &sqlpb.Begin{Id: id, ReadOnly: o.ReadOnly, Immediate: o.Immediate, Level: levels[cmp.Or(o.Level, c.level)], MinIndex: c.Index(),
-		TimeoutMs: milliseconds(cmp.Or(c.busyTimeout, c.connector.config.BusyTimeout)), MaxStalenessMs: milliseconds(c.connector.config.MaxStaleness), SessionValues: c.values,
-		Concurrent: o.Concurrent && !o.ReadOnly, Exclusive: o.Exclusive && !o.ReadOnly, Provisional: !o.ReadOnly}
+		TimeoutMs: milliseconds(max(c.busyTimeout, c.connector.config.BusyTimeout)), MaxStalenessMs: milliseconds(c.connector.config.MaxStaleness), SessionValues: c.values,
+		Concurrent: o.Concurrent && !o.ReadOnly, Exclusive: o.Exclusive && !o.ReadOnly, Provisional: !o.ReadOnly,
+		LockTimeoutMs: milliseconds(c.busyTimeout)}
 	if _, has := ctx.Deadline(); has && (o.ReadOnly || o.Immediate) {
 		begin.TimeoutMs = min(begin.TimeoutMs, c.timeoutMs(ctx))
 	}
@@ -471,6 +472,10 @@ func (c *Conn) savepoint(ctx context.Context, r Request, s sqltext.Savepoint) (*
 		return c.empty(), nil
 	}
 	results, err := c.execute(ctx, r)
+	if err != nil && s.Verb == sqltext.RollbackTo && at == 0 && c.Transaction() == TxFailed {
+		// All changes are undone. An error would keep the program from the RELEASE, which reports it and ends the transaction.
+		results, err = c.empty(), nil
+	}
 	if err != nil {
 		if begins {
 			err = errors.Join(err, c.Rollback(ctx))

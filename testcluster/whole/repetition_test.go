@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
 )
@@ -55,6 +56,31 @@ func TestRepeatedTransaction(t *testing.T) {
 				c.Errorf("%s leaves %v (%v), want %s", test.name, rows, err, test.want)
 			}
 			c.must(pool.Close())
+			leader.Start()
+		}
+	})
+}
+
+// A short wait for other writers neither ends the wait for an election, nor is it extended by it.
+func TestShortBusyTimeout(t *testing.T) {
+	Run(t, Options{Seed: 1}, func(c *Cluster) {
+		c.Leader().Exec("CREATE TABLE a(n)")
+		for i, at := range []func() *Node{c.Leader, c.Follower} {
+			leader, config := c.Leader(), driver.Config{Addresses: []string{at().Address()}, RepeatTransactions: true}
+			holder := c.ClientWith(config).conn
+			holder.SetBusyTimeout(time.Millisecond)
+			c.must(c.execute(holder, "BEGIN; INSERT INTO a VALUES (1)"))
+
+			waiter, began := c.ClientWith(config).conn, time.Now()
+			waiter.SetBusyTimeout(20 * time.Millisecond)
+			if err := c.execute(waiter, "BEGIN IMMEDIATE"); !errors.Is(err, driver.ErrBusy) || time.Since(began) > time.Second/2 {
+				c.Errorf("the second writer after %v: %v", time.Since(began), err)
+			}
+			leader.Kill()
+			c.must(c.execute(holder, "INSERT INTO a VALUES (2); COMMIT"))
+			if rows, err := c.Leader().Query(driver.LevelStrong, "SELECT n FROM a"); err != nil || len(rows) != 2*(i+1) {
+				c.Errorf("the rows are %v (%v)", rows, err)
+			}
 			leader.Start()
 		}
 	})

@@ -2,17 +2,20 @@ package session
 
 import (
 	"context"
+	"strings"
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // readOnlyTx is a transaction that reads one snapshot of this node.
 type readOnlyTx struct {
-	session *Session
-	pin     *engine.Pin
+	session    *Session
+	pin        *engine.Pin
+	savepoints savepointNames
 }
 
 func (t *readOnlyTx) writes() bool { return false }
@@ -35,8 +38,17 @@ func (t *readOnlyTx) commit(context.Context, *sqlpb.Commit) (raft.Index, *fault.
 	return t.pin.Index(), nil
 }
 
+// Next implements store.Preparer. It also accepts savepoint statements, which a reader of the engine refuses.
+func (t *readOnlyTx) Next(ctx context.Context, text string) (engine.Piece, string, error) {
+	if _, rest, is := sqltext.ParseSavepoint(text); is {
+		return engine.Piece{SQL: strings.TrimSuffix(text, rest), Class: engine.Read}, sqltext.Skip(rest), nil
+	}
+	return t.session.engine.Next(ctx, text)
+}
+
 func (t *readOnlyTx) run(ctx context.Context, e *execution) *fault.Error {
 	all := e.statements()
+	all.in = t
 	for all.next(ctx) {
 		if failed := t.runStatement(ctx, e, &all); failed != nil {
 			return fault.AtStatement(all.index(), all.piece.SQL, failed)
@@ -58,6 +70,12 @@ func (t *readOnlyTx) runStatement(ctx context.Context, e *execution, all *statem
 	row, err := all.arguments()
 	if err != nil {
 		return fault.FromEngine(err)
+	}
+	if s, _, is := sqltext.ParseSavepoint(all.piece.SQL); is {
+		if failed := t.savepoints.move(s); failed != nil {
+			return failed
+		}
+		return e.finish(&sqlpb.Done{Index: uint64(t.pin.Index())})
 	}
 	if all.piece.LegacyAlterTable != nil {
 		values := t.pin.Session().AfterInTransaction(all.piece)

@@ -120,7 +120,7 @@ func (s *Session) beginAtLeader(ctx context.Context, b *sqlpb.Begin, leader raft
 	if leader == s.server.self.Node {
 		t, failed := s.store.Begin(ctx, term, s, store.BeginOptions{
 			Values: s.engine.DecodeSessionValues(b.SessionValues), Concurrent: b.Concurrent, Confirm: !b.WritesFirst,
-			Immediate: b.Immediate,
+			Immediate: b.Immediate, LockTimeout: time.Duration(b.LockTimeoutMs) * time.Millisecond,
 		})
 		if failed != nil {
 			return 0, failed
@@ -131,7 +131,7 @@ func (s *Session) beginAtLeader(ctx context.Context, b *sqlpb.Begin, leader raft
 	if failed := s.server.progress.RefuseStuck(); failed != nil {
 		return 0, failed
 	}
-	relayed := &sqlpb.Begin{Id: b.Id, Immediate: true, SessionValues: b.SessionValues,
+	relayed := &sqlpb.Begin{Id: b.Id, Immediate: true, SessionValues: b.SessionValues, LockTimeoutMs: b.LockTimeoutMs,
 		Concurrent: b.Concurrent, Provisional: b.Provisional, WritesFirst: b.WritesFirst}
 	call := relayCall{session: s, id: b.Id, frame: &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Begin{Begin: relayed}}}
 	if failed := call.run(ctx, leader); failed != nil {

@@ -32,6 +32,16 @@ type BeginOptions struct {
 	Confirm bool
 	// Immediate reports that no request follows at once. A concurrent transaction then releases the lock.
 	Immediate bool
+	// LockTimeout bounds the wait for other writers unless it is 0.
+	LockTimeout time.Duration
+}
+
+// queueing returns the context of the wait for other writers.
+func (o BeginOptions) queueing(ctx context.Context) (context.Context, context.CancelFunc) {
+	if o.LockTimeout == 0 {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, o.LockTimeout)
 }
 
 // Begin begins a read-write transaction on this node, which is the leader of term. It waits for the write lock.
@@ -49,10 +59,12 @@ func (st *Store) Begin(ctx context.Context, term raft.Term, owner Owner, o Begin
 			return nil, failed
 		}
 	}
+	queueing, stop := o.queueing(ctx)
+	defer stop()
 	concurrent, leave := o.Concurrent && pipelines, func() {}
 	if concurrent {
 		if !st.beginLock.tryEnter() {
-			if failed := st.beginLock.enter(ctx); failed != nil {
+			if failed := st.beginLock.enter(queueing); failed != nil {
 				return nil, failed
 			}
 		}
@@ -62,7 +74,7 @@ func (st *Store) Begin(ctx context.Context, term raft.Term, owner Owner, o Begin
 			st.beginLock.leave()
 		}
 	}
-	failed := t.lock(ctx)
+	failed := t.lock(ctx, queueing)
 	if failed == nil && o.Confirm && !concurrent {
 		failed = t.confirmLeader(ctx)
 	}

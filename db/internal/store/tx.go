@@ -100,17 +100,17 @@ func (t *Tx) enter(ctx context.Context) *fault.Error {
 	}
 	ctx, cancel := t.store.cluster.Bounded(ctx)
 	defer cancel()
-	failed := t.lock(ctx)
+	failed := t.lock(ctx, ctx)
 	if failed != nil && failed.Class != sqlpb.Class_CLASS_BUSY && failed.Class != sqlpb.Class_CLASS_CANCELLED {
 		return t.end(failed)
 	}
 	return failed
 }
 
-// lock acquires the write lock and aligns the log.
-func (t *Tx) lock(ctx context.Context) *fault.Error {
+// lock acquires the write lock and aligns the log. queueing, a child of ctx, bounds the wait for other writers.
+func (t *Tx) lock(ctx, queueing context.Context) *fault.Error {
 	st, began := t.store, time.Now()
-	failed := st.writeLock.acquire(ctx, &t.holder)
+	failed := st.writeLock.acquire(queueing, &t.holder)
 	st.measured.Waits.Since(began)
 	if failed != nil {
 		return failed

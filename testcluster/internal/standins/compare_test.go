@@ -48,6 +48,7 @@ var differences = []difference{
 	{"a transaction after one that has read", "database is locked", "a transaction that has only read"},
 	{"a write in a read-only transaction", "readonly database", "`ReadOnly`"},
 	{"a wrong statement is prepared in a transaction", "prepared true", "`Prepare` within a transaction"},
+	{"a temporary table", "begin a transaction first", "a temporary table outside"},
 	{"an error after rows", "integer overflow", "rows before an error"},
 	{"mattn: a comment after a query", "int64 1", "several statements"},
 	{"modernc: a write after a query", "", "several statements"},

@@ -37,7 +37,8 @@ var reasons = []reason{
 	{"transport", "Config.SessionPool SessionPool Guest.Bind", "the node shares its sessions among users"},
 	{"transport/internal/sqlconn", "Conn.Buffered", "a session answers two requests that have arrived together with one system call"},
 	{"transport", "Config.Seed", "simulations must be repeatable"},
-	{"transport/wire/sqlpb", "Begin.Exclusive Begin.GetExclusive Column.Inferred Column.GetInferred", "generated for two messages"},
+	{"transport/wire/sqlpb", `Begin.Exclusive Begin.GetExclusive Begin.LockTimeoutMs Begin.GetLockTimeoutMs Column.Inferred
+		Column.GetInferred`, "generated for two messages"},
 	{"transport/client", "IsLookup TCP WithTimeout", "db and shell cannot import transport/internal/names"},
 }
 

@@ -11,12 +11,11 @@
 package sqlpb
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1267,9 +1266,11 @@ type Begin struct {
 	Concurrent bool `protobuf:"varint,9,opt,name=concurrent,proto3" json:"concurrent,omitempty"`
 	// provisional permits results that depend on entries that are not committed yet, from the first write of the transaction
 	// on. The client must not act on them before Commit or Rollback has succeeded.
-	Provisional   bool `protobuf:"varint,10,opt,name=provisional,proto3" json:"provisional,omitempty"`
-	WritesFirst   bool `protobuf:"varint,11,opt,name=writes_first,json=writesFirst,proto3" json:"writes_first,omitempty"` // with immediate: the first statement is a write, so the leader need not confirm that it leads
-	Exclusive     bool `protobuf:"varint,12,opt,name=exclusive,proto3" json:"exclusive,omitempty"`                        // the setting sql.transactions does not make the transaction concurrent
+	Provisional bool `protobuf:"varint,10,opt,name=provisional,proto3" json:"provisional,omitempty"`
+	WritesFirst bool `protobuf:"varint,11,opt,name=writes_first,json=writesFirst,proto3" json:"writes_first,omitempty"` // with immediate: the first statement is a write, so the leader need not confirm that it leads
+	Exclusive   bool `protobuf:"varint,12,opt,name=exclusive,proto3" json:"exclusive,omitempty"`                        // the setting sql.transactions does not make the transaction concurrent
+	// lock_timeout_ms bounds only the wait for other writers, while timeout_ms also includes an election. Zero: no further limit.
+	LockTimeoutMs uint32 `protobuf:"varint,13,opt,name=lock_timeout_ms,json=lockTimeoutMs,proto3" json:"lock_timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1386,6 +1387,13 @@ func (x *Begin) GetExclusive() bool {
 		return x.Exclusive
 	}
 	return false
+}
+
+func (x *Begin) GetLockTimeoutMs() uint32 {
+	if x != nil {
+		return x.LockTimeoutMs
+	}
+	return 0
 }
 
 // Commit ends the session's transaction. Done reports that it is committed. A repeated Commit with the same seq, to any
@@ -2348,7 +2356,7 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x0esession_values\x18\f \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\x12\x14\n" +
 	"\x05heavy\x18\r \x01(\bR\x05heavy\x12\x10\n" +
 	"\x03key\x18\x0e \x01(\tR\x03key\x12\"\n" +
-	"\facknowledged\x18\x0f \x01(\bR\facknowledged\"\xaa\x03\n" +
+	"\facknowledged\x18\x0f \x01(\bR\facknowledged\"\xd2\x03\n" +
 	"\x05Begin\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tread_only\x18\x02 \x01(\bR\breadOnly\x12)\n" +
@@ -2365,7 +2373,8 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\vprovisional\x18\n" +
 	" \x01(\bR\vprovisional\x12!\n" +
 	"\fwrites_first\x18\v \x01(\bR\vwritesFirst\x12\x1c\n" +
-	"\texclusive\x18\f \x01(\bR\texclusive\"I\n" +
+	"\texclusive\x18\f \x01(\bR\texclusive\x12&\n" +
+	"\x0flock_timeout_ms\x18\r \x01(\rR\rlockTimeoutMs\"I\n" +
 	"\x06Commit\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1d\n" +

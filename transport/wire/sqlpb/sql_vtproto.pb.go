@@ -6,10 +6,9 @@ package sqlpb
 
 import (
 	fmt "fmt"
-	io "io"
-
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	io "io"
 )
 
 const (
@@ -933,6 +932,11 @@ func (m *Begin) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.LockTimeoutMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LockTimeoutMs))
+		i--
+		dAtA[i] = 0x68
 	}
 	if m.Exclusive {
 		i--
@@ -2247,6 +2251,9 @@ func (m *Begin) SizeVT() (n int) {
 	}
 	if m.Exclusive {
 		n += 2
+	}
+	if m.LockTimeoutMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.LockTimeoutMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -5004,6 +5011,25 @@ func (m *Begin) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Exclusive = bool(v != 0)
+		case 13:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LockTimeoutMs", wireType)
+			}
+			m.LockTimeoutMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.LockTimeoutMs |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -143,6 +143,19 @@ var transactions = []scenario{
 			p.note(rows.Err())
 		})
 	}},
+	{name: "savepoints of a reader", keys: "?mode=ro", run: func(p *program) {
+		savepoints := func() {
+			for _, text := range []string{
+				"SAVEPOINT a", "SAVEPOINT b; SAVEPOINT A", "RELEASE a", "ROLLBACK TO b", "SELECT * FROM t", "ROLLBACK TO a", "RELEASE b",
+				"RELEASE a", "ROLLBACK TO a",
+			} {
+				p.exec(text)
+			}
+		}
+		p.transact(nil, commit, savepoints)
+		savepoints()
+	}},
+	{name: "a temporary table", run: func(p *program) { p.exec("CREATE TEMP TABLE z(a); DROP TABLE z") }},
 	{name: "a write in a read-only transaction", run: func(p *program) {
 		p.transact(&sql.TxOptions{ReadOnly: true}, commit, func() { p.exec("DELETE FROM t") })
 	}},
