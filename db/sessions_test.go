@@ -44,6 +44,13 @@ func TestManySessions(t *testing.T) {
 	}
 	first := open(1)[0]
 	mustRun(t, first, "create table t(id integer primary key, by integer)")
+	// After a request of more than 10 ms, a session keeps a second goroutine until its next frame.
+	settle := func() {
+		if err := first.Ping(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	settle()
 	before := measure()
 	sessions := open(idle)
 	after := measure()
@@ -95,6 +102,7 @@ func TestManySessions(t *testing.T) {
 			t.Error(err)
 		}
 	}
+	settle()
 	eventually(t, "goroutines to end", func() error {
 		if now := runtime.NumGoroutine(); now > before.goroutines {
 			return fmt.Errorf("%d goroutines run, but there were %d before", now, before.goroutines)
