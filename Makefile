@@ -47,11 +47,14 @@ run: build ## Build, then run a cluster of three nodes with a shell in front of 
 test: lint unit ## Run the static checks and the short tests of all packages
 
 # Many tests wait for timeouts, so more of them run than there are processors. The longest packages begin first, so that none
-# runs alone at the end.
+# runs alone at the end. Linking takes a sixth of the time, so bin/tests keeps the programs (1 GB). GOGC is that of a node.
 LONGEST := ./db $(PROCESS) ./testcluster/whole ./db/engine ./transport ./testcluster/internal/oracle ./testcluster ./db/sqlite
+# The last elements of these paths must differ, because they name the programs.
+TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PACKAGES))
+unit: export GOGC = 400
 unit:
 	@echo "short tests (two to four minutes; make long runs those that are skipped)"
-	@$(call suite,test,-short -p 4 -parallel 4 -timeout 20m $(LONGEST) $(PACKAGES))
+	@$(call suite,test,-short -o bin/tests/ -ldflags '-s -w' -p 4 -parallel 4 -timeout 20m $(LONGEST) $(TESTED))
 	@echo "the ten slowest tests:"
 	@$(GO) run $(GOTESTSUM) tool slowest --jsonfile bin/test.json --num 10 | sed 's|^$(MODULE)/|  |'
 
@@ -69,11 +72,12 @@ fmt:
 	@unformatted=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); \
 	if [ -n "$$unformatted" ]; then echo "not gofmt-ed:"; echo "$$unformatted"; exit 1; fi
 
-# go list downloads the modules of the tests too. Otherwise vet would, and its messages about that would count as reports.
+# The first command downloads the modules of the tests too. Otherwise vet would, and its messages about that would count as
+# reports. The second one compiles, without linking every program as go build does.
 compile:
 	@echo "compile (a few minutes the first time, most of them for SQLite)"
 	@$(GO) list -deps -test $(PACKAGES) >/dev/null
-	@$(GO) build $(PACKAGES)
+	@$(GO) list -export $(PACKAGES) >/dev/null
 
 # db/sqlite holds pointers into C memory as uintptr, which vet's unsafeptr check cannot follow. These reports are filtered,
 # because a second run with other flags would analyse all dependencies again.
