@@ -389,7 +389,7 @@ func TestRandom(t *testing.T) {
 		"elections", "crashes", "commits", "reads", "configurations", "joint configurations", "truncations", "transfers",
 		"loads", "damaged disks", "compactions", "idle ticks",
 	} {
-		if *seeds >= 250 && total[name] < 25 {
+		if *firstSeed == 0 && *seeds >= 250 && total[name] < 25 { // other seeds may have few by chance
 			t.Errorf("only %d %s: the test has no effect on them", total[name], name)
 		}
 	}
