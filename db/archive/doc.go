@@ -16,7 +16,7 @@
 // # Contract
 //
 //   - Only applied entries are stored. They are committed, so objects of several leaders never contradict each other.
-//   - Objects are compressed and checksummed, and except for restore keys never change. A restore also compares the results of
+//   - Objects are compressed and checksummed, and never change. A restore also compares the results of
 //     the entries with those that the cluster computed.
 //   - An error of the object store affects no request. The log keeps the entries that are not archived up to its limit. Beyond
 //     it, the archive has a gap: it continues with a new snapshot, and Status.Gaps counts it.

@@ -15,7 +15,7 @@ import (
 // The names of the objects contain everything that is needed to plan a restore:
 //
 //	cluster, whose content is CLUSTER
-//	restore-key/AUTHORITY                  see restorekey.go
+//	restore-key/AUTHORITY/HASH             see restorekey.go
 //	CLUSTER/EPOCH/log/FIRST-LAST-TIME
 //	CLUSTER/EPOCH/catalog/FIRST-LAST-TIME  an excerpt of the log, see catalog.go
 //	CLUSTER/EPOCH/snapshot/INDEX-PARENT-TIME/manifest, outline-N and part-N

@@ -34,8 +34,6 @@ type keeper struct {
 	// snapshot is the index of the newest snapshot, and executed the value of Source.Executed when this node first saw it.
 	snapshot raft.Index
 	executed time.Duration
-	// restoreKey is the name of the restore key that this node has stored last.
-	restoreKey string
 }
 
 func newKeeper(s *shared, shipper *shipper) *keeper {
@@ -192,7 +190,7 @@ func (k *keeper) needsSnapshot(h *History) bool {
 }
 
 func (k *keeper) uploadSnapshot(ctx context.Context, h *History) error {
-	k.restoreKey = ""
+	k.restoreKey.Store(nil)
 	if err := k.storeRestoreKey(ctx); err != nil {
 		return err
 	}

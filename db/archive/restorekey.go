@@ -3,41 +3,59 @@ package archive
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"io/fs"
 
 	"github.com/rsqld/rsqld/db/archive/archivepb"
 )
 
-// restoreKeyName returns the name of the restore key of an authority. Two epochs can have different authorities with
-// the same number, so the name is a hash of the certificate.
-func restoreKeyName(authority []byte) string {
-	return fmt.Sprintf("restore-key/%.16x", sha256.Sum256(authority))
+// restoreKeyDir returns the prefix of the restore keys of an authority. Two epochs can have different authorities with
+// the same number, so it is a hash of the certificate.
+//
+// Each process that leads adds a key of its own, and any of them serves. So one remains readable after the key that
+// encrypts the archive was changed.
+func restoreKeyDir(authority []byte) string {
+	return fmt.Sprintf("restore-key/%.16x/", sha256.Sum256(authority))
 }
 
-// ReadRestoreKey returns the key that Config.RestoreKey has returned for the certificate of an authority. The error
-// wraps [io/fs.ErrNotExist] if the archive has none.
+// ReadRestoreKey returns a key that Config.RestoreKey has returned for the certificate of an authority. The error
+// wraps [fs.ErrNotExist] if the archive has none, and [ErrDamaged] or [ErrKey] if none is readable.
 func ReadRestoreKey(ctx context.Context, store Store, authority []byte) ([]byte, error) {
-	var object archivepb.RestoreKey
-	if err := get(ctx, store, restoreKeyName(authority), &object); err != nil {
-		return nil, err
+	dir := restoreKeyDir(authority)
+	objects, err := store.List(ctx, dir)
+	if err != nil {
+		return nil, readError(dir, err)
 	}
-	return object.Pem, new(Program).check(object.Origin)
+	unreadable := readError(dir, fs.ErrNotExist)
+	for _, o := range objects {
+		var key archivepb.RestoreKey
+		switch err := get(ctx, store, o.Name, &key); {
+		case errors.Is(err, ErrDamaged), errors.Is(err, ErrKey):
+			unreadable = err
+		case err != nil:
+			return nil, err
+		default:
+			return key.Pem, new(Program).check(key.Origin)
+		}
+	}
+	return nil, unreadable
 }
 
 // storeRestoreKey stores the restore key of the newest authority, unless this node has done so since its last
-// snapshot. The repetition replaces an object that is lost, or encrypted with a former key. The archive must be claimed.
-func (k *keeper) storeRestoreKey(ctx context.Context) error {
-	if k.config.RestoreKey == nil {
+// snapshot. The repetition replaces an object that is lost. The archive must be claimed.
+func (s *shared) storeRestoreKey(ctx context.Context) error {
+	if s.config.RestoreKey == nil {
 		return nil
 	}
-	authority, key := k.config.RestoreKey()
-	name := restoreKeyName(authority)
-	if key == nil || name == k.restoreKey {
+	authority, key := s.config.RestoreKey()
+	name := fmt.Sprintf("%s%.8x", restoreKeyDir(authority), sha256.Sum256(key))
+	if stored := s.restoreKey.Load(); key == nil || stored != nil && *stored == name {
 		return nil
 	}
-	if _, err := put(ctx, k.store, name, &archivepb.RestoreKey{Origin: k.config.Program.origin(), Pem: key}); err != nil {
+	if _, err := put(ctx, s.store, name, &archivepb.RestoreKey{Origin: s.config.Program.origin(), Pem: key}); err != nil {
 		return err
 	}
-	k.restoreKey = name
+	s.restoreKey.Store(&name)
 	return nil
 }

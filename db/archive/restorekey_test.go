@@ -1,15 +1,17 @@
 package archive
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 )
 
-// The archive has the restore key of each authority before its first snapshot, soon after a rotation, and after it was emptied.
+// The archive has the restore key of each authority before its first snapshot, after a rotation, and after it was emptied.
 func TestRestoreKeys(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
@@ -34,6 +36,58 @@ func TestRestoreKeys(t *testing.T) {
 	n.run("insert into t(b) values ('x')")
 	n.archive(u)
 	has("second")
+}
+
+// withoutRestoreKeys is a Store that fails to store restore keys.
+type withoutRestoreKeys struct{ Store }
+
+func (s withoutRestoreKeys) Put(ctx context.Context, name string, content []byte) error {
+	if strings.HasPrefix(name, "restore-key/") {
+		return fs.ErrPermission
+	}
+	return s.Store.Put(ctx, name, content)
+}
+
+// An entry may contain a token of the newest authority, so a leader that ends at any moment must have stored the key first.
+func TestRestoreKeyPrecedesEntries(t *testing.T) {
+	t.Parallel()
+	n := newNode(t)
+	first := newTestUploader(n)
+	n.archive(first)
+	n.run("insert into t(b) values ('x')")
+	rotated := first.config
+	rotated.RestoreKey = func() ([]byte, []byte) { return []byte("second"), []byte("key") }
+	failing := rotated
+	failing.Store = withoutRestoreKeys{rotated.Store}
+	err := NewUploader(failing).Flush(t.Context())
+	if _, last := historyOf(t, first).run(); !errors.Is(err, fs.ErrPermission) || last > first.Status().Archived {
+		t.Errorf("without the key, the archive ends with entry %d: %v", last, err)
+	}
+	n.do(NewUploader(rotated).Flush)
+	if key, err := ReadRestoreKey(t.Context(), rotated.Store, []byte("second")); err != nil || string(key) != "key" {
+		t.Errorf("after the last upload: %q, %v", key, err)
+	}
+}
+
+// An authority outlives the key that encrypts the archive. Each process has a restore key of its own.
+func TestRestoreKeyFollowsArchiveKey(t *testing.T) {
+	t.Parallel()
+	n, a, old, next := newNode(t), newSealedArchive(t), newKey(t), newKey(t)
+	authority := []byte("first")
+	lead := func(process string, store Store) {
+		n.run("insert into t(b) values ('x')")
+		n.archive(NewUploader(Config{Store: store, Source: n, Cluster: "c", Epoch: "0",
+			RestoreKey: func() ([]byte, []byte) { return authority, []byte(process) }}))
+	}
+	lead("before", a.with(old))
+	_, err := ReadRestoreKey(t.Context(), a.with(next), authority)
+	a.refuses(err, "needs the key")
+	lead("after", a.with(next, old))
+	for want, store := range map[string]Store{"before": a.with(old), "after": a.with(next)} {
+		if key, err := ReadRestoreKey(t.Context(), store, authority); err != nil || string(key) != want {
+			t.Errorf("%s the change: %q, %v", want, key, err)
+		}
+	}
 }
 
 // A copy is created when it gets its name. An abandoned one is no event.

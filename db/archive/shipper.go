@@ -192,6 +192,9 @@ func (s *shipper) put(ctx context.Context, entries []raft.Entry, chain engine.Ch
 	if err := s.claim(ctx); err != nil { // the store may be a directory that was emptied or unmounted
 		return err
 	}
+	if err := s.storeRestoreKey(ctx); err != nil { // the entries may contain tokens of a new authority
+		return err
+	}
 	if err := s.putExcerpt(ctx, entries, at); err != nil { // first, because the next leader continues after the span
 		return err
 	}

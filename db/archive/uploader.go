@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
@@ -48,6 +49,7 @@ type Config struct {
 	// Databases, if not nil, returns the databases after all applied entries. With it, the archive records its Events.
 	Databases func() []engine.Database
 	// RestoreKey, if not nil, returns the certificate of the newest authority and a key for ReadRestoreKey, which may be nil.
+	// It is called concurrently, and each distinct key is stored.
 	RestoreKey func() (authority, key []byte)
 	Logger     *slog.Logger
 }
@@ -172,6 +174,8 @@ type shared struct {
 	store  *watched
 	// spanBytes is the size of the entries of a span, which only a single entry exceeds.
 	spanBytes int
+	// restoreKey is the name of the restore key that this node has stored last, or nil.
+	restoreKey atomic.Pointer[string]
 
 	mu     sync.Mutex // guards status
 	status Status

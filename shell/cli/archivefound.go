@@ -105,25 +105,34 @@ func (f *founding) prepare(ctx context.Context, d restore.Database, progress *st
 	return file, err
 }
 
-// keepTokens restores the users with the restore key of the newest authority that has a usable one.
-func (f *founding) keepTokens(ctx context.Context, users *userRestore) error {
-	var key []byte
-	for _, authority := range f.former.Authorities {
-		found, err := archive.ReadRestoreKey(ctx, f.job.restorer.Store, authority)
-		switch {
+// restoreKey returns the key of the newest authority that has a usable one, or nil.
+func (f *founding) restoreKey(ctx context.Context, progress *stageProgress) ([]byte, error) {
+	for i, authority := range f.former.Authorities {
+		switch key, err := archive.ReadRestoreKey(ctx, f.job.restorer.Store, authority); {
 		case errors.Is(err, fs.ErrNotExist):
 		case errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrKey):
-			users.progress.printf("warning: %v\n", err)
-		case err != nil:
-			return err
-		case key == nil:
-			key = found
+			progress.printf("warning: %v\n", err)
+		case err == nil && i > 0:
+			progress.printf("warning: the newest authority has no restore key, so tokens made since `rsqld ca rotate` " +
+				"are valid only over HTTP; the shell and the Go driver need new ones\n")
+			return key, nil
+		default:
+			return key, err
 		}
+	}
+	return nil, nil
+}
+
+// keepTokens restores the users with their tokens.
+func (f *founding) keepTokens(ctx context.Context, users *userRestore) error {
+	key, err := f.restoreKey(ctx, users.progress)
+	if err != nil {
+		return err
 	}
 	if err := users.prepare(f.former.Inventory, key); err != nil {
 		return err
 	}
-	err := users.run(ctx, f.former.Inventory)
+	err = users.run(ctx, f.former.Inventory)
 	if errors.Is(err, errOtherRights) { // only the first administrator can exist
 		users.progress.printf("warning: %v\n", err)
 		return nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -175,23 +176,20 @@ func valueInFile(t *testing.T, path, sql string) string {
 func TestArchiveKeepsTokens(t *testing.T) {
 	long(t)
 	t.Parallel()
-	o, store := operator{t}, "file://"+filepath.ToSlash(t.TempDir())
+	o, root := operator{t}, t.TempDir()
+	store, keys := "file://"+filepath.ToSlash(root), filepath.Join(root, "restore-key")
 	p := New(t, "n1", "--archive", store).Start()
 	customers := signUp(t, p, 3)
 	revoked, later, kept := customers[0], customers[1], customers[2]
 	harness.Must(t, kept.write(t.Context(), p))
 	o.at(p, "user", "revoke", revoked.name)
 	archivedBy(t, p, store)
+	older, err := os.ReadDir(keys)
+	harness.Must(t, err)
 	o.at(p, "ca", "rotate")
 	rotated := &customer{name: kept.name, token: strings.Fields(o.at(p, "user", "token", kept.name))[0]}
 	index := archivedBy(t, p, store)
 	o.at(p, "user", "revoke", later.name)
-	p.eventually("to archive the second restore key", func(context.Context) error {
-		if keys, err := filepath.Glob(filepath.Join(strings.TrimPrefix(store, "file://"), "restore-key", "*")); len(keys) != 2 {
-			return fmt.Errorf("the keys are %v: %v", keys, err)
-		}
-		return nil
-	})
 	p.Kill()
 
 	first := New(t, "first")
@@ -210,4 +208,16 @@ func TestArchiveKeepsTokens(t *testing.T) {
 	}
 	o.run(0, []string{"archive", "restore", store, "--database", kept.name, "--data", New(t, "one").Data},
 		"gets only the database c002, without default, c000, c001")
+
+	all, err := os.ReadDir(keys)
+	harness.Must(t, err)
+	for _, authority := range all {
+		if authority.Name() != older[0].Name() {
+			harness.Must(t, os.RemoveAll(filepath.Join(keys, authority.Name())))
+		}
+	}
+	partly := New(t, "partly")
+	o.run(0, []string{"archive", "restore", store, "--keep-tokens", "--index", index, "--data", partly.Data},
+		"the newest authority has no restore key")
+	kept.check(t, partly.Start(), 1, later)
 }
