@@ -134,6 +134,9 @@ func (b *clusterBackup) finish(ctx context.Context) error {
 	case later != nil:
 		b.progress.printf("note: created during the backup, and not in it: %s\n", repl.SomeNames(later))
 	}
+	if b.files.Kept != "" {
+		b.progress.printf("note: the backup of the former cluster remains in %s until you delete it\n", b.files.Kept)
+	}
 	b.progress.printf("the backup in %s is complete: databases: %d, users: %d\n", b.dir, len(last.Databases), len(last.Users))
 	return nil
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,9 +23,12 @@ type userRestore struct {
 	present    restore.Inventory
 	keepTokens bool
 
-	// hadTokens reports that the cluster has made the backup or was restored from that cluster with its tokens. A saved
-	// token that an existing user lacks may then have been revoked, of which a cluster keeps no record.
-	hadTokens    bool
+	// hadTokens reports that the cluster may have had the saved tokens. One that an existing user lacks may then have been
+	// revoked, of which a cluster keeps no record.
+	hadTokens bool
+	// isRotated reports that the backup is of another cluster, and that this one has retired an authority. That has ended
+	// single tokens, and deleted the predecessors.
+	isRotated    bool
 	predecessors [][]byte
 }
 
@@ -33,19 +37,29 @@ func hasCertificate(list [][]byte, der []byte) bool {
 	return slices.ContainsFunc(list, func(other []byte) bool { return bytes.Equal(other, der) })
 }
 
+// lineage returns the certificates of a cluster's authorities, and of those whose tokens it has kept.
+func lineage(in restore.Inventory) [][]byte { return slices.Concat(in.Authorities, in.Predecessors) }
+
+// isFirstAuthority reports whether a cluster was founded with a certificate.
+func isFirstAuthority(der []byte) bool {
+	ca, err := x509.ParseCertificate(der)
+	return err == nil && identity.Number(ca) == 1
+}
+
 // prepare checks that the cluster can keep the tokens of an inventory, and computes its predecessors. key may be nil.
 func (r *userRestore) prepare(former restore.Inventory, key []byte) (err error) {
 	hasTokens := slices.ContainsFunc(former.Users, func(u restore.User) bool { return len(u.Tokens) > 0 })
 	isRetired := func(der []byte) bool { return !hasCertificate(r.present.Authorities, der) }
 	isSame := former.Cluster == r.present.Cluster
-	r.hadTokens = isSame || slices.ContainsFunc(former.Authorities, func(der []byte) bool {
-		return hasCertificate(r.present.Predecessors, der)
+	r.isRotated = !isSame && !slices.ContainsFunc(r.present.Authorities, isFirstAuthority)
+	r.hadTokens = isSame || r.isRotated || slices.ContainsFunc(lineage(former), func(der []byte) bool {
+		return hasCertificate(lineage(r.present), der)
 	})
 	switch {
 	case !r.keepTokens, !hasTokens:
 		return nil
 	case isSame && slices.ContainsFunc(former.Authorities, isRetired):
-		return errors.New("the cluster has replaced its authority since, which has ended these tokens: omit --keep-tokens")
+		return errors.New("the cluster has replaced its authority since, which has ended these tokens or some of them: omit --keep-tokens")
 	case isSame:
 		return nil
 	case len(r.present.Authorities) != 1:
@@ -54,8 +68,7 @@ func (r *userRestore) prepare(former restore.Inventory, key []byte) (err error) 
 		r.progress.printf("warning: there is no restore key, so the tokens are valid only over HTTP; " +
 			"the shell and the Go driver need new ones\n")
 	}
-	r.predecessors, err = identity.Endorse(key, slices.Concat(former.Authorities, former.Predecessors),
-		r.present.Predecessors, r.present.Authorities[0])
+	r.predecessors, err = identity.Endorse(key, lineage(former), r.present.Predecessors, r.present.Authorities[0])
 	return err
 }
 
@@ -72,7 +85,7 @@ func (r *userRestore) run(ctx context.Context, saved restore.Inventory) error {
 	for i, u := range saved.Users {
 		r.progress.set(fmt.Sprintf("restoring user %d of %d", i+1, len(saved.Users)))
 		known, exists := present[u.Name]
-		isRevoked := exists && r.hadTokens && wasRevoked(u, known)
+		isRevoked := exists && r.mayBeRevoked(u, known)
 		hasOthers := slices.ContainsFunc(known.Tokens, func(t restore.Token) bool { return !hasToken(u, t) })
 		if !r.keepTokens {
 			u.Tokens = nil
@@ -128,9 +141,10 @@ func hasToken(u restore.User, t restore.Token) bool {
 	return slices.ContainsFunc(u.Tokens, func(own restore.Token) bool { return own.SHA256 == t.SHA256 })
 }
 
-// wasRevoked reports whether a user had tokens and has none of them now. A revocation ends all tokens of a user.
-func wasRevoked(then, now restore.User) bool {
-	return len(then.Tokens) > 0 && !slices.ContainsFunc(then.Tokens, func(t restore.Token) bool { return hasToken(now, t) })
+// mayBeRevoked reports whether the cluster may have ended saved tokens of a user. A revocation ends all of them.
+func (r *userRestore) mayBeRevoked(then, now restore.User) bool {
+	lacking := len(slices.DeleteFunc(slices.Clone(then.Tokens), func(t restore.Token) bool { return hasToken(now, t) }))
+	return r.hadTokens && lacking > 0 && (lacking == len(then.Tokens) || r.isRotated)
 }
 
 func (r *userRestore) restoreUser(ctx context.Context, u restore.User) error {

@@ -107,9 +107,10 @@ func TestReplacement(t *testing.T) {
 	_, err = Begin(filepath.Dir(dir), in, true)
 	refused(t, err, "has other files")
 
-	check(t, os.WriteFile(filepath.Join(dir, "databases-1", "notes"), nil, 0o600))
 	save(t, dir, restored, "second")
+	check(t, os.WriteFile(filepath.Join(dir, "databases-3", "notes"), nil, 0o600))
 	save(t, dir, restored, "second")
+	holds(t, filepath.Join(dir, "databases-1"), "first", false)
 	holds(t, dir, "second", false)
 	var names []string
 	check(t, filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
@@ -118,10 +119,20 @@ func TestReplacement(t *testing.T) {
 		}
 		return err
 	}))
-	const want = "nightly databases-1 notes databases-2 a.sqlite b.sqlite databases-4 a.sqlite b.sqlite restore.key manifest.json rsqld.lock"
+	const want = "nightly databases-1 a.sqlite b.sqlite manifest.json restore.key databases-2 a.sqlite b.sqlite " +
+		"databases-3 notes databases-4 a.sqlite b.sqlite restore.key manifest.json rsqld.lock"
 	if got := strings.Join(names, " "); got != want {
 		t.Error(got)
 	}
+}
+
+// The new files can get the name of earlier ones that were moved away.
+func TestFilesOfLastBackupAreGone(t *testing.T) {
+	dir, in := t.TempDir(), inventoryOf("c1", "a", "b")
+	save(t, dir, in, "first")
+	check(t, os.RemoveAll(filepath.Join(dir, "databases-1")))
+	save(t, dir, in, "second")
+	holds(t, dir, "second", false)
 }
 
 func savedManifest(t testing.TB) string {

@@ -6,7 +6,7 @@
 //	rsqld.lock         locked while a backup runs
 //
 // A backup is complete when manifest.json is replaced, which is atomic. Only then are the files of the earlier one
-// deleted. Only the owner can read any file.
+// deleted. Those of another cluster remain, with their manifest. Only the owner can read any file.
 //
 // The package does not talk to a cluster.
 package backupdir

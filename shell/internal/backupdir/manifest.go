@@ -36,6 +36,8 @@ type Manifest struct {
 	Directory string `json:"directory"`
 	// Files has an entry for each database of the inventory.
 	Files map[string]File `json:"files"`
+	// KeySHA256 is the hash of the restore key, if there is one.
+	KeySHA256 string `json:"restore_key_sha256,omitempty"`
 	// Failed names the databases that could not be saved. Such a backup stays in incomplete/.
 	Failed []string `json:"failed,omitempty"`
 	restore.Inventory

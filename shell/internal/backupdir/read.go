@@ -72,9 +72,15 @@ func (b *Backup) File(database string) (r engine.Restorable, err error) {
 
 // RestoreKey returns the restore key, or nil if there is none.
 func (b *Backup) RestoreKey() ([]byte, error) {
-	key, err := os.ReadFile(filepath.Join(b.dir, b.Directory, keyName))
-	if errors.Is(err, fs.ErrNotExist) {
+	path := filepath.Join(b.dir, b.Directory, keyName)
+	key, err := os.ReadFile(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
+	case err == nil && hashOfKey(key) != b.KeySHA256:
+		return nil, fmt.Errorf("%s was damaged or changed after the backup: move it away to keep the tokens only for HTTP", path)
 	}
 	return key, err
 }
+
+func hashOfKey(key []byte) string { return fmt.Sprintf("%x", sha256.Sum256(key)) }

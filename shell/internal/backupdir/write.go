@@ -23,6 +23,9 @@ import (
 
 // Writer writes a backup. The caller must close it.
 type Writer struct {
+	// Kept is the directory in which Finish has left the backup of another cluster, or empty.
+	Kept string
+
 	dir   string
 	lock  *os.File
 	began time.Time
@@ -96,7 +99,8 @@ func (b *Backup) checkOwner(cluster restore.Inventory) error {
 	if b.Cluster == cluster.Cluster {
 		return nil
 	}
-	if !slices.ContainsFunc(cluster.Predecessors, func(der []byte) bool { return bytes.Equal(der, b.Authorities[0]) }) {
+	isRestored := slices.ContainsFunc(cluster.Predecessors, func(der []byte) bool { return bytes.Equal(der, b.Authorities[0]) })
+	if !isRestored || b.Directory == "." { // then keepLast has no place for its manifest
 		return fmt.Errorf("%s has a backup of another cluster", b.dir)
 	}
 	for _, d := range b.Databases {
@@ -169,6 +173,7 @@ func (w *Writer) Finish(in restore.Inventory, key []byte, failed []string) error
 		}
 	}
 	if len(key) > 0 {
+		m.KeySHA256 = hashOfKey(key)
 		if err := writeFile(filepath.Join(w.Incomplete(), keyName), key); err != nil {
 			return err
 		}
@@ -179,7 +184,24 @@ func (w *Writer) Finish(in restore.Inventory, key []byte, failed []string) error
 	return w.commit(m)
 }
 
+// keepLast gives the files of the last backup a manifest of their own, unless they are gone.
+func (w *Writer) keepLast() error {
+	m, dir := w.last.Manifest, filepath.Join(w.dir, w.last.Directory)
+	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	m.Directory, w.Kept = ".", dir
+	return m.write(dir)
+}
+
 func (w *Writer) commit(m Manifest) error {
+	// Equal names do not prove that another cluster has all rows: default always exists, and a restore can fail.
+	if w.last != nil && w.last.Cluster != m.Cluster {
+		if err := w.keepLast(); err != nil {
+			return err
+		}
+		w.last = nil
+	}
 	entries, err := os.ReadDir(w.dir)
 	if err != nil {
 		return err
@@ -201,7 +223,7 @@ func (w *Writer) commit(m Manifest) error {
 	if err := m.write(w.dir); err != nil {
 		return err
 	}
-	if w.last == nil {
+	if w.last == nil || w.last.Directory == m.Directory { // its files were gone, so the name was free
 		return nil
 	}
 	if err := w.last.removeFiles(); err != nil {
