@@ -198,7 +198,7 @@ func (r *Restorer) CheckFrom(ctx context.Context, first raft.Index) error {
 			}
 		}
 	}
-	return errors.Join(found...)
+	return errors.Join(append(found, checkRestoreKeys(ctx, r.Store))...)
 }
 
 // history checks all objects of a history and excludes the unusable ones. It returns the errors of damaged aids: outlines and

@@ -168,7 +168,7 @@ func (k *keeper) report(h *History) {
 	_, err := h.plan(Target{})
 	k.update(func(s *Status) {
 		if s.Verified, s.Missing, s.restorable = h.Verified, missing, err == nil && !s.recheck; emptied {
-			s.Gaps++
+			s.Gaps, s.LastGap = s.Gaps+1, time.Now()
 		}
 	})
 }

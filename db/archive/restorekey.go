@@ -10,13 +10,15 @@ import (
 	"github.com/rsqld/rsqld/db/archive/archivepb"
 )
 
+const restoreKeys = "restore-key/"
+
 // restoreKeyDir returns the prefix of the restore keys of an authority. Two epochs can have different authorities with
 // the same number, so it is a hash of the certificate.
 //
 // Each process that leads adds a key of its own, and any of them serves. So one remains readable after the key that
 // encrypts the archive was changed.
 func restoreKeyDir(authority []byte) string {
-	return fmt.Sprintf("restore-key/%.16x/", sha256.Sum256(authority))
+	return fmt.Sprintf("%s%.16x/", restoreKeys, sha256.Sum256(authority))
 }
 
 // ReadRestoreKey returns a key that Config.RestoreKey has returned for the certificate of an authority. The error
@@ -40,6 +42,24 @@ func ReadRestoreKey(ctx context.Context, store Store, authority []byte) ([]byte,
 		}
 	}
 	return nil, unreadable
+}
+
+// checkRestoreKeys returns an error that names the damaged restore keys. They do not expire, so some may be encrypted
+// with a key that is no longer in use.
+func checkRestoreKeys(ctx context.Context, store Store) (damage error) {
+	objects, err := store.List(ctx, restoreKeys)
+	if err != nil {
+		return readError(restoreKeys, err)
+	}
+	for _, o := range objects {
+		switch err := get(ctx, store, o.Name, new(archivepb.RestoreKey)); {
+		case errors.Is(err, ErrDamaged):
+			damage = errors.Join(damage, fmt.Errorf("%w; delete it, and restart the leader to store another restore key", err))
+		case err != nil && !errors.Is(err, ErrKey):
+			return errors.Join(damage, err)
+		}
+	}
+	return damage
 }
 
 // storeRestoreKey stores the restore key of the newest authority, unless this node has done so since its last

@@ -42,7 +42,7 @@ func TestRestoreKeys(t *testing.T) {
 type withoutRestoreKeys struct{ Store }
 
 func (s withoutRestoreKeys) Put(ctx context.Context, name string, content []byte) error {
-	if strings.HasPrefix(name, "restore-key/") {
+	if strings.HasPrefix(name, restoreKeys) {
 		return fs.ErrPermission
 	}
 	return s.Store.Put(ctx, name, content)
@@ -87,6 +87,25 @@ func TestRestoreKeyFollowsArchiveKey(t *testing.T) {
 		if key, err := ReadRestoreKey(t.Context(), store, authority); err != nil || string(key) != want {
 			t.Errorf("%s the change: %q, %v", want, key, err)
 		}
+		a.must(checkRestoreKeys(t.Context(), store))
+	}
+}
+
+// A check names a damaged restore key, and a restore uses another one.
+func TestDamagedRestoreKey(t *testing.T) {
+	t.Parallel()
+	n, authority := newNode(t), []byte("first")
+	u := newTestUploader(n)
+	u.config.RestoreKey = func() ([]byte, []byte) { return authority, []byte("key") }
+	n.archive(u)
+	r, damaged := Restorer{Store: u.config.Store, Dir: t.TempDir()}, restoreKeyDir(authority)+"0"
+	n.do(r.Check)
+	u.config.Store.(memory)[damaged] = []byte("garbage")
+	if err := r.Check(t.Context()); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), damaged) {
+		t.Errorf("the check: %v", err)
+	}
+	if key, err := ReadRestoreKey(t.Context(), r.Store, authority); err != nil || string(key) != "key" {
+		t.Errorf("the other key: %q, %v", key, err)
 	}
 }
 

@@ -181,7 +181,8 @@ func (s *shipper) skip(ctx context.Context, applied raft.Index) error {
 	}
 	s.update(func(status *Status) {
 		if status.First, status.Archived = resume+1, resume; isNew {
-			status.Gaps, status.restorable, status.recheck = status.Gaps+1, false, true
+			status.Gaps, status.LastGap = status.Gaps+1, time.Now()
+			status.restorable, status.recheck = false, true
 		}
 	})
 	return nil

@@ -57,3 +57,15 @@ func TestDirectoryRefusesDanglingLinks(t *testing.T) {
 		}
 	}
 }
+
+// What a killed leader has written in part is no object.
+func TestDirectoryHidesPartialFiles(t *testing.T) {
+	dir := t.TempDir()
+	store := Directory(dir)
+	if err := errors.Join(store.Put(t.Context(), "a/b", nil), os.WriteFile(filepath.Join(dir, "a", partial+"c"), nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if found, err := store.List(t.Context(), "a/"); err != nil || !slices.Equal(found, []Object{{Name: "a/b"}}) {
+		t.Error(found, err)
+	}
+}

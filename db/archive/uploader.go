@@ -81,6 +81,8 @@ type Status struct {
 	Current time.Time
 	// Gaps counts the times at which entries had left the log before they were archived, or the archive was found empty.
 	Gaps int
+	// LastGap is the last of these times, or zero.
+	LastGap time.Time
 	// Missing is the number of entries in the Gaps of the history, as of the last check by this node as the leader.
 	Missing uint64
 	// Waiting is for how long the oldest running call to the store has had no answer.

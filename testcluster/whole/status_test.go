@@ -79,6 +79,16 @@ var statusCauses = []struct {
 		c.must(c.Admin().Control("demote", "n3"))
 	}},
 	{"n1: runs without the archive", func(c *Cluster) { restartWithArchive(c.Node(3), c.TempDir()) }},
+	{"has found the archive emptied", func(c *Cluster) {
+		dir := filepath.Join(c.TempDir(), "archive")
+		for _, n := range c.Nodes() {
+			restartWithArchive(n, dir)
+		}
+		time.Sleep(10 * time.Second)
+		c.must(os.Rename(dir, dir+".moved"))
+		_, err := c.Node(1).Control("database", "create", "later")
+		c.must(err)
+	}},
 	{"cannot write to the archive", func(c *Cluster) {
 		file := filepath.Join(c.TempDir(), "file")
 		c.must(os.WriteFile(file, nil, 0o600))

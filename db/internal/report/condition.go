@@ -66,7 +66,8 @@ func (rp *Reporter) archiveState() *survey.Archive {
 		return nil
 	}
 	s := uploader.Status()
-	state := &survey.Archive{Age: time.Since(s.Current).Seconds(), Missing: s.Missing}
+	state := &survey.Archive{Age: time.Since(s.Current).Seconds(), Missing: s.Missing,
+		RecentGap: time.Since(s.LastGap) < survey.GapTime}
 	if s.Err != nil {
 		state.Error = s.Err.Error()
 	}

@@ -10,6 +10,8 @@ import (
 const (
 	maxArchiveAge     = 5 * time.Minute
 	nearlyFullPercent = 90
+	// GapTime is for how long a node reports a gap. An emptied archive has no record of what it lacks.
+	GapTime = 24 * time.Hour
 	// comparisonGrace is the time that a comparison may be late, after two intervals.
 	comparisonGrace = time.Hour
 )
@@ -76,6 +78,7 @@ func (v *View) missingLinks() (warnings []Warning) {
 
 func (v *View) archiveWarnings() (warnings []Warning) {
 	const checkStore = "check the storage of the archive, and the credentials for it"
+	const list = "`rsqld archive list ADDRESS` shows which moments can be restored"
 	used := slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Archive != nil })
 	for _, n := range v.Nodes {
 		switch a := n.Archive; {
@@ -88,8 +91,10 @@ func (v *View) archiveWarnings() (warnings []Warning) {
 		case seconds(a.Age) > maxArchiveAge:
 			warnings = append(warnings, Warning{n.Name, fmt.Sprintf("has not archived the writes of the last %v", seconds(a.Age)), checkStore})
 		case a.Missing > 0:
-			warnings = append(warnings, Warning{Text: fmt.Sprintf("the archive lacks %d entries", a.Missing),
-				Remedy: "`rsqld archive list ADDRESS` shows which moments can be restored"})
+			warnings = append(warnings, Warning{Text: fmt.Sprintf("the archive lacks %d entries", a.Missing), Remedy: list})
+		}
+		if a := n.Archive; a != nil && a.RecentGap {
+			warnings = append(warnings, Warning{n.Name, "has found the archive emptied or with a gap in the last day", list})
 		}
 	}
 	return warnings

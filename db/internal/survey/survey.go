@@ -72,6 +72,8 @@ type Archive struct {
 	Age float64 `json:"age_seconds"`
 	// Missing is the number of entries that have not expired and cannot be restored.
 	Missing uint64 `json:"missing_entries"`
+	// RecentGap reports that the node has noticed a gap or an emptied archive within GapTime.
+	RecentGap bool `json:"recent_gap,omitempty"`
 	// Error is that of the last attempt.
 	Error string `json:"error,omitempty"`
 }

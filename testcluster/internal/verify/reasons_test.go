@@ -9,6 +9,7 @@ type reason struct{ pkg, names, why string }
 var reasons = []reason{
 	{"db/httpapi/rqlite", "Options.Selection", "package httpapi says how a request has selected its database"},
 	{"db/archive", "Uploader.Secure", "package db completes the archive before a leader stops"},
+	{"db/archive", "Status.LastGap", "rsqld status reports an archive that was emptied"},
 	{"db/archive", "Restorer.Database", "the shell restores one database although another is damaged"},
 	{"db/command/commandpb", "ResetDatabase Command_ResetDatabase Command.GetResetDatabase", "generated for a command"},
 	{"db/command/commandpb", "StoredDatabase.Skipped StoredDatabase.GetSkipped", "generated for the stored position"},
