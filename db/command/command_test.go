@@ -37,6 +37,12 @@ func trust(number uint64, change func(*commandpb.Authority)) *commandpb.Command 
 	return &commandpb.Command{Version: 1, Body: &commandpb.Command_TrustAuthority{TrustAuthority: &commandpb.TrustAuthority{Authority: a}}}
 }
 
+func user(change func(*commandpb.SetUser)) *commandpb.Command {
+	s := &commandpb.SetUser{Action: commandpb.SetUser_ACTION_CREATE, User: &commandpb.User{Name: "app", Role: 1}}
+	change(s)
+	return &commandpb.Command{Version: 2, Body: &commandpb.Command_SetUser{SetUser: s}}
+}
+
 func execution() *sqlpb.Execution { return &sqlpb.Execution{Version: 2, Fingerprint: make([]byte, 32)} }
 
 // commands returns one valid command of each kind.
@@ -140,6 +146,19 @@ func TestRefusals(t *testing.T) {
 			Settings: map[string]string{"a": long}}}}, command.ErrTooLarge, "1025 bytes of a setting, the limit is 1024"},
 		{"long address", &commandpb.Command{Version: 1, Body: &commandpb.Command_SetMember{SetMember: &commandpb.SetMember{Member: &commandpb.Member{Address: long}}}},
 			command.ErrTooLarge, "1025 bytes of a member's name or address, the limit is 1024"},
+		{"a database for the whole cluster", &commandpb.Command{Version: 2, Database: 7, Body: &commandpb.Command_SetMember{
+			SetMember: &commandpb.SetMember{Member: member()}}}, command.ErrMalformed, "names database 7 and concerns the whole cluster"},
+		{"negative size", &commandpb.Command{Version: 2, Body: &commandpb.Command_LimitDatabase{
+			LimitDatabase: &commandpb.LimitDatabase{MaxBytes: -1}}}, command.ErrMalformed, "-1 is not a size"},
+		{"empty step", &commandpb.Command{Version: 1, Body: &commandpb.Command_Transaction{
+			Transaction: &commandpb.Transaction{Steps: []*commandpb.Step{{}}}}}, command.ErrMalformed, "step 0 has an unknown kind"},
+		{"many predecessors", &commandpb.Command{Version: 3, Body: &commandpb.Command_SetPredecessors{
+			SetPredecessors: &commandpb.SetPredecessors{Certificates: make([][]byte, 257)}}}, command.ErrTooLarge, "257 certificates"},
+		{"unknown action", user(func(s *commandpb.SetUser) { s.Action = 99 }), command.ErrMalformed, "action for the user"},
+		{"user without name", user(func(s *commandpb.SetUser) { s.User.Name = "" }), command.ErrMalformed, "the user has no name"},
+		{"long user", user(func(s *commandpb.SetUser) { s.User.Name = long }), command.ErrTooLarge, "1025 bytes of a user's name"},
+		{"long database", user(func(s *commandpb.SetUser) { s.User.Database = long }), command.ErrTooLarge, "1025 bytes of a database's name"},
+		{"unknown role", user(func(s *commandpb.SetUser) { s.User.Role = 4 }), command.ErrMalformed, "4 is not a role"},
 		{"text is not UTF-8", &commandpb.Command{Version: 1, Body: &commandpb.Command_Script{Script: &commandpb.Script{
 			Statements: []*sqlpb.Statement{{Sql: "select '\xff'"}}}}}, command.ErrMalformed, "UTF-8"},
 		{"too many statements", &commandpb.Command{Version: 1, Body: &commandpb.Command_Script{Script: &commandpb.Script{

@@ -28,6 +28,9 @@ func TestJournal(t *testing.T) {
 		log.Info("done", "audit", "user", "user", "secret")
 		log.Warn("refused a connection from 192.0.2.1:1234")
 		log.Warn("the disk has little space", "free", 1)
+		log.Warn("the archive cannot be written", "err", "access denied")
+		log.Info("transferring leadership", "peer", 1)
+		log.Warn("slow statement", "dur", 1500400*time.Microsecond, "waited", time.Second, "sql", "select 'secret'")
 		log.Debug("voted")
 		events, count := j.Since(0, 2, func(id string) string { return "n" + id })
 		want := []string{
@@ -37,6 +40,9 @@ func TestJournal(t *testing.T) {
 			"n2 reaches no majority any more, and steps down.",
 			"The voters are n1, n2. The learners are n3.",
 			"n2: the disk has little space",
+			"n2: the archive cannot be written: access denied",
+			"n2 transfers its leadership to n1.",
+			"A statement took 1.5s on n2, of which it waited 1s for other writers. The command rsqld top lists the statements.",
 		}
 		var got []string
 		for _, e := range events {

@@ -21,10 +21,16 @@ func IsLookup(err error) bool { return names.IsLookup(err) }
 // TCP returns a function that connects to host:port. It tries all addresses of a name, and remembers them for the time in which DNS
 // fails.
 func TCP() func(ctx context.Context, address string) (net.Conn, error) {
-	book := names.NewBook(context.Background(), nil)
+	return dialerOf(nil, func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", to.String())
+	})
+}
+
+// dialerOf is TCP with a resolver, which may be nil, and a function that connects to one address.
+func dialerOf(resolver names.Resolver, dial func(context.Context, netip.AddrPort) (net.Conn, error),
+) func(ctx context.Context, address string) (net.Conn, error) {
+	book := names.NewBook(context.Background(), resolver)
 	return func(ctx context.Context, address string) (net.Conn, error) {
-		return names.Dial(ctx, book, address, func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "tcp", to.String())
-		}, func(unused net.Conn) { unused.Close() })
+		return names.Dial(ctx, book, address, dial, func(unused net.Conn) { unused.Close() })
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -106,4 +107,20 @@ func FuzzRestoreKey(f *testing.F) {
 			t.Errorf("a node would refuse the result: %v", CheckPredecessors(list))
 		}
 	})
+}
+
+// Another file in the place of the restore key is refused.
+func TestWrongRestoreKey(t *testing.T) {
+	former, next := must(NewAuthority(Cluster{1}))(t), must(NewAuthority(Cluster{2}))(t)
+	certificate, key := encodePEM(blockCertificate, former.Certificate.Raw), encodePEM(blockKey, former.KeyDER())
+	for says, content := range map[string][]byte{
+		"must contain a certificate and a key":    certificate,
+		"is not the certificate of a restore key": slices.Concat(certificate, key),
+		"belongs to another cluster":              must(next.NewRestoreKey())(t),
+	} {
+		_, err := Endorse(content, [][]byte{former.Certificate.Raw}, nil, next.Certificate.Raw)
+		if err == nil || !strings.Contains(err.Error(), says) {
+			t.Errorf("got %v, want %q", err, says)
+		}
+	}
 }

@@ -66,3 +66,31 @@ func TestInteractiveIdle(t *testing.T) {
 		s.expectRows(t, 1, 1)
 	})
 }
+
+// The rest of a transaction whose stream is gone is not executed on its own.
+func TestInteractiveLost(t *testing.T) {
+	withServers(t, 1, func(t *testing.T, s *servers) {
+		s.pipeline(t, 1, executeBody("create table t(a)")).expect(t, http.StatusOK, `"type":"ok"`)
+		for _, test := range []struct{ sql, result, transaction string }{
+			{"insert into t values(1)", "TRANSACTION_LOST", "failed"},
+			{"commit", "TRANSACTION_LOST", "none"},
+			{"rollback", `"type":"step_end"`, "none"},
+		} {
+			a := s.post(t, 1, "/v1/session", fmt.Sprintf(`{"lost":true,"stmt":{"sql":%q}}`, test.sql))
+			a.expect(t, http.StatusOK, test.result)
+			a.expect(t, http.StatusOK, fmt.Sprintf(`"transaction":%q`, test.transaction))
+		}
+		s.expectRows(t, 1, 0)
+	})
+}
+
+// A statement runs only in the database with the id that the client expects.
+func TestInteractiveDatabaseID(t *testing.T) {
+	withServers(t, 1, func(t *testing.T, s *servers) {
+		s.pipeline(t, 1, executeBody("create table t(a)")).expect(t, http.StatusOK, `"type":"ok"`)
+		const insert = `{"database_id":"%d","stmt":{"sql":"insert into t values(1)"}}`
+		s.post(t, 1, "/v1/session", fmt.Sprintf(insert, 7)).expect(t, http.StatusConflict, "DATABASE_REPLACED")
+		s.post(t, 1, "/v1/session", fmt.Sprintf(insert, 0)).expect(t, http.StatusOK, `"type":"step_end"`)
+		s.expectRows(t, 1, 1)
+	})
+}
