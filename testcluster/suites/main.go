@@ -155,7 +155,7 @@ func (s *suite) run(ctx context.Context, clusters []*testcluster.Cluster, enviro
 	}
 	command := exec.CommandContext(ctx, "go", append([]string{"test", "-count=1", "-json", "-p=1", "-timeout=15m"}, s.args...)...)
 	command.Dir = s.dir
-	command.Env = append(os.Environ(), "SQLX_SQLITE_DSN="+suiteFile, "SQLX_POSTGRES_DSN=skip", "SQLX_MYSQL_DSN=skip", "GOFLAGS=-mod=mod", "CGO_ENABLED=0")
+	command.Env = append(os.Environ(), "SQLX_SQLITE_DSN="+suiteFile, "SQLX_POSTGRES_DSN=skip", "SQLX_MYSQL_DSN=skip", "CGO_ENABLED=0")
 	command.Env = append(command.Env, environment...)
 	var complaints bytes.Buffer
 	command.Stderr = &complaints

@@ -9,6 +9,7 @@ require (
 	github.com/golang/snappy v0.0.4 // indirect
 	github.com/rsqld/rsqld v0.0.0-00010101000000-000000000000 // indirect
 	github.com/syndtr/goleveldb v1.0.0 // indirect
+	golang.org/x/text v0.42.0 // indirect
 	modernc.org/sqlite v1.61.1 // indirect
 	xorm.io/builder v0.3.13 // indirect
 )
