@@ -64,6 +64,9 @@ quick: lint ## Like make test, without whole nodes, simulators and the engine
 	@$(GO) test -vet=off -short -p 4 -timeout 600s $$($(GO) list ./db/sqlite ./transport $(PACKAGES) | grep -vE '$(NOT_QUICK)')
 	@$(GO) test -vet=off -run '^TestFloors$$' ./testcluster
 
+# The compiler and the analysers need less processor time if they collect garbage rarely.
+lint: export GOGC = 400
+lint: export GOMEMLIMIT = 3GiB
 lint: fmt vet ## Check the format, and run vet and staticcheck
 	@echo "staticcheck (a minute or two the first time, to analyse the dependencies)"
 	@$(GO) run $(STATICCHECK) $(PACKAGES)
@@ -122,9 +125,10 @@ RACE_FLAGS := -race -cpu 1 -gcflags=all=-d=checkptr=0 '-gcflags=modernc.org/...=
 CONCURRENT := ./testcluster/whole ./db ./db/engine ./testcluster ./transport/... ./db/httpapi/... ./db/archive/... ./db/driver/... \
 	./db/internal/... ./db/changes ./db/memory ./db/watch ./raft/replica ./snapshot
 race: export CGO_ENABLED = 1
+race: export GOGC = 400
 race: ## Run the short tests of the packages with goroutines under the race detector (needs a C compiler)
 	@echo "short tests under the race detector (about ten minutes)"
-	@$(call suite,race,-short -p 2 -timeout 30m $(RACE_FLAGS) $(CONCURRENT))
+	@$(call suite,race,-short -p 3 -timeout 30m $(RACE_FLAGS) $(CONCURRENT))
 
 # One package at a time, because each one starts clusters or compilers.
 verify: ## Test the promises to earlier releases with their programs, and check all modules and build tags (needs the full git history)

@@ -91,12 +91,13 @@ func TestSource(t *testing.T) {
 	list, err := release.Run(root, "git", "ls-tree", "-r", "--name-only", first.Commit)
 	check(t, err)
 	older, modules := strings.Fields(list), files(t, "*go.mod")
-	all := map[variant][]string{}
+	all, tags := map[variant][]string{}, map[string]bool{}
 	for _, name := range files(t, "*.go") {
 		if v := variantOf(t, name, modules); v.system == runtime.GOOS || !slices.Contains(older, name) {
-			all[v] = append(all[v], name)
+			all[v], tags[v.tag] = append(all[v], name), true
 		}
 	}
+	delete(tags, "")
 	// The main module without tags comes first. Once vet has analysed a package as a dependency, it caches that there
 	// are no findings in it.
 	order := func(a, b variant) int {
@@ -105,7 +106,7 @@ func TestSource(t *testing.T) {
 	for _, v := range slices.SortedFunc(maps.Keys(all), order) {
 		t.Run(v.String(), func(t *testing.T) {
 			a := analysis{variant: v, workspace: v.workspace(t)}
-			a.vet(t, all[v])
+			a.vet(t, slices.Sorted(maps.Keys(tags)), all[v])
 			a.staticcheck(t, tool, all[v])
 		})
 	}
@@ -136,7 +137,6 @@ type analysis struct {
 
 // run runs a tool on the packages of some files. The tools need less processor time if they collect garbage rarely.
 func (a analysis) run(names []string, tool string, args ...string) (string, error) {
-	args = append(args, "-tags="+a.tag)
 	for _, name := range names {
 		if dir := filepath.Join(root, path.Dir(name)); !slices.Contains(args, dir) {
 			args = append(args, dir)
@@ -152,9 +152,14 @@ var cPointer = regexp.MustCompile(`(?m)^(.*/)?db/sqlite/\w+\.go:\d+:\d+: possibl
 // download matches a note of the go command.
 var download = regexp.MustCompile(`(?m)^go: downloading .*\n`)
 
-// vet reports all findings but those of cPointer. With a flag that omits them, it would analyse all dependencies again.
-func (a analysis) vet(t *testing.T, names []string) {
-	_, err := a.run(names, "go", "vet")
+// vet reports all findings but those of cPointer. It analyses all dependencies again for each combination of flags. So
+// it gets no flag, as in `make lint`, or all tags. staticcheck proves that each tag compiles alone.
+func (a analysis) vet(t *testing.T, tags, names []string) {
+	args := []string{"vet"}
+	if a.tag != "" {
+		args = append(args, "-tags="+strings.Join(tags, ","))
+	}
+	_, err := a.run(names, "go", args...)
 	if err == nil {
 		return
 	}
@@ -168,7 +173,7 @@ func (a analysis) vet(t *testing.T, names []string) {
 // staticcheck reports the findings in the packages of some files. Only other variants may use the code in their other
 // files, so it may be unused.
 func (a analysis) staticcheck(t *testing.T, tool string, names []string) {
-	findings, err := a.run(names, tool)
+	findings, err := a.run(names, tool, "-tags="+a.tag)
 	if exit, is := errors.AsType[*exec.ExitError](err); err != nil && (!is || exit.ExitCode() != 1 || findings == "") {
 		t.Fatal(err)
 	}
