@@ -70,8 +70,7 @@ func TestArchive(t *testing.T) {
 	t.Parallel()
 	store := archive.Directory(t.TempDir())
 	configure := func(_ int, config *db.Config) { config.Archive = store }
-	// All archives of a process share an encoder, whose channel must not belong to a bubble.
-	withCluster(t, whole.Options{RealTime: true, Configure: configure}, func(t *testing.T, c *cluster) {
+	withCluster(t, whole.Options{Configure: configure}, func(t *testing.T, c *cluster) {
 		conn := c.open(0)
 		mustRun(t, conn, "create table t(a integer primary key, b)")
 		type moment struct {
@@ -148,7 +147,7 @@ func TestArchiveOfBriefLeader(t *testing.T) {
 	t.Parallel()
 	store := archive.Directory(t.TempDir())
 	configure := func(_ int, config *db.Config) { config.Archive = store }
-	withCluster(t, whole.Options{Nodes: 1, RealTime: true, Configure: configure}, func(t *testing.T, c *cluster) {
+	withCluster(t, whole.Options{Nodes: 1, Configure: configure}, func(t *testing.T, c *cluster) {
 		conn := c.open(0)
 		mustRun(t, conn, "create table t as select 7 as a")
 		if err := errors.Join(conn.Close(), c.nodes[0].Close(t.Context())); err != nil {

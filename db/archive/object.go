@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"sync"
 
 	"github.com/klauspost/compress/zstd"
 	"google.golang.org/protobuf/proto"
@@ -29,14 +28,11 @@ const (
 // ErrDamaged is wrapped by errors about an object whose content is not the one that was stored.
 var ErrDamaged = errors.New("damaged object")
 
-var (
-	newEncoder = sync.OnceValues(func() (*zstd.Encoder, error) {
-		return zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false))
-	})
-	newDecoder = sync.OnceValues(func() (*zstd.Decoder, error) {
-		return zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxObject))
-	})
-)
+// newEncoder returns an encoder for one object. A shared one would have a channel that only one bubble of
+// testing/synctest may use, and so would a shared decoder.
+func newEncoder() (*zstd.Encoder, error) {
+	return zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false))
+}
 
 // encode returns the content of an object. It refuses what decode would refuse.
 func encode(m proto.Message) ([]byte, error) {
@@ -58,10 +54,11 @@ func encode(m proto.Message) ([]byte, error) {
 
 // decode is the inverse of encode. All its errors wrap ErrDamaged.
 func decode(content []byte, m proto.Message) error {
-	decoder, err := newDecoder()
+	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxObject))
 	if err != nil {
 		return err
 	}
+	defer decoder.Close()
 	compressed, err := checkHash(content)
 	if err != nil {
 		return err

@@ -44,13 +44,6 @@ const (
 // repeated drop whose first one has expired.
 func TestSim(t *testing.T) {
 	t.Parallel()
-	content, err := encode(new(archivepb.Log)) // the shared encoder and decoder have channels, which must not belong to a bubble
-	if err == nil {
-		err = decode(content, new(archivepb.Log))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
 	count := *seeds
 	if testing.Short() {
 		count = 3 // each kind of store
