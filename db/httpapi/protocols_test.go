@@ -144,7 +144,7 @@ func testLostNode(t *testing.T, nodes []*service, reader string) {
 	a.control("remove", fmt.Sprint(removed.node.ID()))
 	b.want(200, `"type":"error"`)(b.pipeline(writer, stream, "commit"))
 	b.want(200, `"value":"3"`)(b.pipeline(writer, "", "insert into t select 7 where false", "select count(*) from t"))
-	removed.await("/readyz", bearer(reader), http.StatusServiceUnavailable, "no quorum")
+	removed.await("/readyz", bearer(reader), http.StatusServiceUnavailable, "was removed from the cluster")
 	removed.want(200, `"code":"NO_QUORUM"`)(removed.pipeline(writer, "", "insert into t values(8)"))
 }
 
