@@ -128,7 +128,7 @@ race: export CGO_ENABLED = 1
 race: export GOGC = 400
 race: ## Run the short tests of the packages with goroutines under the race detector (needs a C compiler)
 	@echo "short tests under the race detector (about ten minutes)"
-	@$(call suite,race,-short -p 3 -timeout 30m $(RACE_FLAGS) $(CONCURRENT))
+	@$(call suite,race,-short -p 2 -timeout 30m $(RACE_FLAGS) $(CONCURRENT))
 
 # One package at a time, because each one starts clusters or compilers.
 verify: ## Test the promises to earlier releases with their programs, and check all modules and build tags (needs the full git history)
