@@ -35,10 +35,14 @@ func TestStreamTokens(t *testing.T) {
 	withServers(t, 3, func(t *testing.T, s *servers) {
 		s.pipeline(t, 1, executeBody("create table t(a)"))
 		first := tokenOf(t, s.pipeline(t, 1, beginBody, "Authorization", "ann"))
+		forged := first[:len(first)-1] + "-"
+		if forged == first {
+			forged = first[:len(first)-1] + "A"
+		}
 		for name, request := range map[string]answer{
 			"another user":                 s.pipeline(t, 1, continued(first, "select 1"), "Authorization", "bob"),
 			"another user at another node": s.pipeline(t, 2, continued(first, "select 1"), "Authorization", "bob"),
-			"forged":                       s.pipeline(t, 1, continued(first[:len(first)-1]+"-", "select 1"), "Authorization", "ann"),
+			"forged":                       s.pipeline(t, 1, continued(forged, "select 1"), "Authorization", "ann"),
 			"unknown node":                 s.pipeline(t, 2, continued("Z"+first[1:], "select 1"), "Authorization", "ann"),
 		} {
 			if request.status != http.StatusNotFound || !strings.Contains(request.body, "STREAM_NOT_FOUND") {
