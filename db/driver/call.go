@@ -222,6 +222,7 @@ func (r *call) send(ctx context.Context) error {
 		frames = []*sqlpb.ClientFrame{c.beginFrame(ctx, r.beginID, r.begin), request}
 	}
 	err := c.send(c.stream, frames...)
+	r.cancel.sent()
 	switch {
 	case err == nil:
 		return nil

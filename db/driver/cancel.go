@@ -12,6 +12,8 @@ import (
 // canceller sends a Cancel when the context of a request ends. If the node does not react, it closes the stream.
 type canceller struct {
 	unhook func() bool
+	// unsent is held from start until sent, because a node ignores a Cancel that precedes its request.
+	unsent sync.Mutex
 
 	mu    sync.Mutex // guards what follows
 	ctx   context.Context
@@ -19,9 +21,11 @@ type canceller struct {
 	grace *time.Timer
 }
 
-// start watches ctx during an attempt. It first ends the watch of the previous attempt.
+// start watches ctx during an attempt. It first ends the watch of the previous attempt. The caller sends the
+// request, and then calls sent.
 func (k *canceller) start(ctx context.Context, c *Conn, id uint64) {
 	k.end()
+	k.unsent.Lock()
 	k.mu.Lock()
 	k.ctx, k.ended = ctx, false
 	k.mu.Unlock()
@@ -29,6 +33,9 @@ func (k *canceller) start(ctx context.Context, c *Conn, id uint64) {
 		k.unhook = context.AfterFunc(ctx, func() { k.cancel(c, s, id) })
 	}
 }
+
+// sent permits the Cancel.
+func (k *canceller) sent() { k.unsent.Unlock() }
 
 // deadlineMargin is how long the driver waits for the answer after a deadline before it sends a Cancel. The node enforces the
 // deadline itself, and its error contains what the request waited for.
@@ -58,6 +65,8 @@ func (k *canceller) send(c *Conn, s Stream, id uint64, grace time.Duration) {
 	}
 	k.grace = time.AfterFunc(grace, func() { s.Close() })
 	k.mu.Unlock()
+	k.unsent.Lock()
+	defer k.unsent.Unlock()
 	// The node ignores the Cancel if the request with this id has ended.
 	if err := c.send(s, &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Cancel{Cancel: &sqlpb.Cancel{Id: id}}}); err != nil {
 		s.Close()
