@@ -7,7 +7,6 @@ import (
 	"errors"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
@@ -20,6 +19,8 @@ type tcpNode struct {
 	*transport.Endpoint
 	id      raft.ID
 	members func() []*sqlpb.Member
+	// onWait is called when a client sends a Ping during an endless statement.
+	onWait func()
 }
 
 func listen(t *testing.T, authority *identity.Authority, id raft.ID) *tcpNode {
@@ -45,7 +46,7 @@ func (n *tcpNode) session(ctx context.Context, s *transport.Session) {
 	go func() {
 		defer close(requests)
 		defer close(cancelled)
-		for {
+		for isEndless := false; ; {
 			frame := new(sqlpb.ClientFrame)
 			if s.Recv(frame) != nil || s.Admit(s.Principal.Name, false) != nil {
 				return
@@ -54,6 +55,13 @@ func (n *tcpNode) session(ctx context.Context, s *transport.Session) {
 				cancelled <- id
 				continue
 			}
+			if frame.GetPing() != nil {
+				if isEndless {
+					n.onWait()
+				}
+				continue
+			}
+			isEndless = frame.GetExecute() != nil && frame.GetExecute().Statements[0].Sql == "select endless"
 			select {
 			case requests <- frame:
 			case <-ctx.Done():
@@ -109,7 +117,8 @@ func TestTCP(t *testing.T) {
 	members := func() []*sqlpb.Member {
 		return []*sqlpb.Member{{Id: 1, Name: "n1", Address: one.Addr().String()}, {Id: 2, Name: "n2", Address: two.Addr().String()}}
 	}
-	one.members, two.members = members, members
+	ctx, cancel := context.WithCancel(t.Context()) // after a deadline, the driver would leave a node that the machine delays
+	one.members, two.members, one.onWait = members, members, cancel
 	credential := filepath.Join(t.TempDir(), "app.pem")
 	content, err := authority.SignClient("app", identity.RoleWrite)
 	if err != nil {
@@ -146,8 +155,6 @@ func TestTCP(t *testing.T) {
 		t.Errorf("sum %d, %v", sum, rows.Err())
 	}
 
-	ctx, cancel := context.WithCancel(t.Context()) // after a deadline, the driver would leave a node that the machine delays
-	time.AfterFunc(20*time.Millisecond, cancel)
 	if _, err := c.Execute(ctx, Request{SQL: "select endless"}); !errors.Is(err, ErrCancelled) || !errors.Is(err, context.Canceled) {
 		t.Errorf("cancelled: %v", err)
 	}
