@@ -84,6 +84,15 @@ func TestPinEnds(t *testing.T) {
 			t.Error(err)
 		}
 	}
+}
+
+// A snapshot ends with its engine.
+func TestPinEndsWithEngine(t *testing.T) {
+	t.Parallel()
+	e := openEngine(t, Config{MaxReaders: 1})
+	l := newLog(t)
+	l.bootstrap(nil)
+	l.must(e, "create table t(a)")
 	p := pin(t, e)
 	if err := e.Close(); err != nil {
 		t.Fatal(err)

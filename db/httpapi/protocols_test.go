@@ -19,11 +19,13 @@ import (
 func serveThree(t *testing.T) []*service {
 	t.Helper()
 	const idle = 200 * time.Millisecond // the commands of an administrator wait so long for an idle transaction
-	first := serve(t, db.Config{TransactionIdle: idle}, httpapi.Options{})
+	config := db.Config{TransactionIdle: idle, ElectionTimeout: 2 * time.Second}
+	first := serve(t, config, httpapi.Options{})
+	config.Join, config.Token = []string{first.node.Address()}, "@"+filepath.Join(first.data, "join-token")
 	first.node.SetHTTPAddress(strings.Replace(first.url, "http", "https", 1))
 	services := []*service{first}
 	for range 2 {
-		services = append(services, serve(t, db.Config{TransactionIdle: idle, Join: []string{first.node.Address()}, Token: "@" + filepath.Join(first.data, "join-token")}, httpapi.Options{}))
+		services = append(services, serve(t, config, httpapi.Options{}))
 	}
 	for _, s := range services {
 		eventually(t, patience, func() error {
