@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/klauspost/compress/zstd"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
@@ -24,7 +23,7 @@ func readLog(content []byte, span Span, program *Program, f func(piece *archivep
 	if err != nil {
 		return err
 	}
-	decoder, err := zstd.NewReader(bytes.NewReader(compressed), zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxObject))
+	decoder, err := newDecoder(bytes.NewReader(compressed))
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 
 	"github.com/klauspost/compress/zstd"
@@ -52,9 +53,14 @@ func encode(m proto.Message) ([]byte, error) {
 	return append(content, sum[:]...), nil
 }
 
+// newDecoder returns a decoder with bounded memory and without goroutines. r may be nil for DecodeAll.
+func newDecoder(r io.Reader) (*zstd.Decoder, error) {
+	return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxObject))
+}
+
 // decode is the inverse of encode. All its errors wrap ErrDamaged.
 func decode(content []byte, m proto.Message) error {
-	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxObject))
+	decoder, err := newDecoder(nil)
 	if err != nil {
 		return err
 	}
