@@ -16,6 +16,9 @@ func TestInvalidConfig(t *testing.T) {
 	t.Parallel()
 	for says, config := range map[string]db.Config{
 		"idle transactions for -1ns":   {TransactionIdle: -1},
+		"-1 readers":                   {MaxReaders: -1},
+		"readers for -1ns":             {ReaderTimeout: -1},
+		"max_statements 1000000":       {MaxStatements: 1_000_000},
 		"--slow -1ns":                  {SlowStatement: -1},
 		"certificates for -1ns":        {CertificateLifetime: -1},
 		"disk.reserve -1":              {DiskReserve: -1},

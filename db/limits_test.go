@@ -23,13 +23,6 @@ func TestReaderLimits(t *testing.T) {
 		t.Errorf("an endless read ended with %v", err)
 	}
 	expect(t, conn, driver.Request{SQL: "select 1"}, "[[1]]")
-	for name, config := range map[string]db.Config{"a negative number of readers": {MaxReaders: -1}, "a negative time": {ReaderTimeout: -1},
-		"more statements than an entry can contain": {MaxStatements: 1_000_000}} {
-		config.Data = t.TempDir()
-		if _, err := db.Open(t.Context(), config); !errors.Is(err, db.ErrUsage) {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
 }
 
 // A read waits while all readers are in use, and fails with an error that names the limit if its deadline passes. A

@@ -2,6 +2,7 @@ package memory
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -29,5 +30,35 @@ func TestBudget(t *testing.T) {
 	}
 	if unlimited := new(Account); !unlimited.Take(1 << 62) {
 		t.Error("an account without a budget is limited")
+	}
+}
+
+// A request that lacks room gets memory that others do not use, unless it can never fit.
+func TestReclaim(t *testing.T) {
+	b := New(Least)
+	var asked []int64
+	b.SetReclaim(func(bytes int64) {
+		asked = append(asked, bytes)
+		b.Requests.Free(100)
+	})
+	for _, step := range []struct {
+		bytes, room int64
+		fits        bool
+	}{
+		{bytes: b.Capacity(), fits: true},
+		{bytes: 60, fits: true, room: 40},
+		{bytes: 500, room: 140},
+		{bytes: b.Capacity() + 1, room: 140},
+	} {
+		if fits := b.Requests.Take(step.bytes); fits != step.fits || b.Room() != step.room {
+			t.Errorf("got %v and room for %d bytes, want %+v", fits, b.Room(), step)
+		}
+	}
+	b.SetReclaim(nil)
+	if b.Requests.Take(141) {
+		t.Error("memory is reclaimed without a function")
+	}
+	if want := []int64{60, 500}; !slices.Equal(asked, want) {
+		t.Errorf("the budget has asked for %v bytes, want %v", asked, want)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/driver"
 )
 
 // The flags of TestWhole.
@@ -45,6 +46,24 @@ func TestWhole(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestEachFault is an example of every fault from which TestWhole selects. After each one, the cluster accepts a write
+// and has all earlier ones.
+func TestEachFault(t *testing.T) {
+	t.Parallel()
+	Run(t, Options{Databases: []string{"a", "b"}}, func(c *Cluster) {
+		c.Leader().Exec("create table survived(fault)")
+		for i, f := range faults {
+			c.History.Note("fault", "%s", f.name)
+			f.run(c)
+			c.Leader().Exec("insert into survived values(?)", f.name)
+			rows, err := c.anyNode().Query(driver.LevelLinearizable, "select count(*) from survived")
+			if err != nil || rows[0][0] != int64(i+1) {
+				c.Fatalf("%s: got %v, %v; want %d rows", f.name, rows, err, i+1)
+			}
+		}
+	})
 }
 
 // variety returns clusters of different sizes. Some have such short logs that a node that was stopped needs a snapshot.

@@ -70,3 +70,49 @@ func TestErrorFits(t *testing.T) {
 		t.Errorf("the message has %d bytes, the statement %d", len(e.Message), len(e.Sql))
 	}
 }
+
+// A client repeats a whole transaction only if it is certain that the commit has failed, and if that can help.
+func TestWholeTransaction(t *testing.T) {
+	for _, test := range []struct {
+		err        *Error
+		isRepeated bool
+		isDenied   bool
+	}{
+		{err: Busy("x"), isRepeated: true, isDenied: true},
+		{err: NoLeader("x").WholeTransaction(), isRepeated: true, isDenied: true},
+		{err: &Error{Class: sqlpb.Class_CLASS_DISK_FULL, Retry: sqlpb.Retry_RETRY_SAME}, isDenied: true},
+		{err: &Error{Class: sqlpb.Class_CLASS_SQL, Message: "FOREIGN KEY constraint failed"}},
+		{err: OutcomeUnknown(errors.New("x"))},
+	} {
+		got := test.err.WholeTransaction()
+		denials := strings.Count(got.Error(), "was not committed")
+		if (got.Retry == sqlpb.Retry_RETRY_TRANSACTION) != test.isRepeated || (denials > 0) != test.isDenied || denials > 1 {
+			t.Errorf("%v: got %q with %v", got.Class, got, got.Retry)
+		}
+	}
+}
+
+// The refusal of a later attempt does not deny a write that an earlier one may have executed.
+func TestFinal(t *testing.T) {
+	for name, test := range map[string]struct {
+		last    *Error
+		decides bool
+	}{
+		"no leader":             {last: NoLeader("x")},
+		"expired result":        {last: &Error{Class: sqlpb.Class_CLASS_SESSION}},
+		"result of the entry":   {last: &Error{Class: sqlpb.Class_CLASS_SQL, Index: 7}, decides: true},
+		"abandoned transaction": {last: &Error{Retry: sqlpb.Retry_RETRY_TRANSACTION}, decides: true},
+	} {
+		unknown := OutcomeUnknown(errors.New("x"))
+		want := unknown
+		if test.decides {
+			want = test.last
+		}
+		if got := test.last.Final(unknown); got != want {
+			t.Errorf("%s: got %v, want %v", name, got.Class, want.Class)
+		}
+		if got := test.last.Final(nil); got != test.last {
+			t.Errorf("%s as the only attempt: got %v", name, got)
+		}
+	}
+}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -22,7 +23,7 @@ func noteNode(t *testing.T, path string) *Quarantine {
 	if err != nil {
 		t.Fatal(err)
 	}
-	qt := &Quarantine{dir: dir, log: slog.New(slog.NewTextHandler(t.Output(), nil))}
+	qt := &Quarantine{dir: dir, volume: disk.NewVolume(disk.VolumeConfig{Dir: dir}), log: slog.New(slog.NewTextHandler(t.Output(), nil))}
 	if qt.databases, err = engine.OpenSet(engine.Config{Dir: dir.File("db"), Logger: qt.log}); err != nil {
 		t.Fatal(err)
 	}
@@ -78,6 +79,26 @@ func TestQuarantineIsRecalled(t *testing.T) {
 	}
 	if _, err := qt.databases.Apply([]raft.Entry{empty(2)}); !errors.Is(err, engine.ErrQuarantined) {
 		t.Errorf("applying ended with %v", err)
+	}
+}
+
+// A node keeps rows that are newer than those which it has compared with the voters. After it has dropped its rows, a
+// restart does not serve the empty database.
+func TestDroppedRowsAreRecalled(t *testing.T) {
+	path := t.TempDir()
+	t.Run("first run", func(t *testing.T) {
+		qt := noteNode(t, path)
+		apply(t, qt, empty(1), empty(2))
+		if err := qt.dropRows(1); err == nil || qt.hasDroppedRows() || qt.hasNote(t) {
+			t.Errorf("newer rows are not kept: %v", err)
+		}
+		if err := qt.dropRows(2); err != nil || !qt.hasDroppedRows() {
+			t.Errorf("the rows are not dropped: %v", err)
+		}
+	})
+	qt := noteNode(t, path)
+	if qt.Restore(); !qt.hasDroppedRows() {
+		t.Errorf("the quarantine after a restart is %v", qt.databases.Quarantined())
 	}
 }
 
