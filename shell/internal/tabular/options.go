@@ -2,16 +2,12 @@ package tabular
 
 import (
 	"fmt"
-	"io"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/sqltext"
 )
-
-// Source returns the text of a file from its beginning. After an error, a reader must repeat it.
-type Source func() io.Reader
 
 // Format is the syntax of a file. The zero value lets the content decide.
 type Format int

@@ -1,6 +1,7 @@
 package tabular
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -68,6 +69,15 @@ type Default string
 
 // Scan reads a whole file and returns how to load it.
 func Scan(source Source, options Options) (*Plan, error) {
+	watched := &watchedSource{source: source}
+	p, err := scanFile(watched.open, options)
+	if watched.err != nil && !errors.Is(err, watched.err) {
+		return nil, fmt.Errorf("reading %s: %w", options.Name, watched.err)
+	}
+	return p, err
+}
+
+func scanFile(source Source, options Options) (*Plan, error) {
 	sample, err := io.ReadAll(io.LimitReader(source(), sampleSize))
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", options.Name, err)
