@@ -80,6 +80,10 @@ func FuzzReadLog(f *testing.F) {
 	for i := range len(valid) + 1 {
 		f.Add(valid[:i])
 	}
+	// Unknown fields: of 4 and 8 bytes, of an invalid type, and of 4 GiB.
+	for _, field := range []string{"\x7d1234", "\x7912345678", "\x7f", "\x7a\x80\x80\x80\x80\x10"} {
+		f.Add(append([]byte(field), valid...))
+	}
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		var want archivepb.Log
 		malformed := proto.Unmarshal(raw, &want)

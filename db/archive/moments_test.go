@@ -30,6 +30,20 @@ func listing(t *testing.T, objects ...string) []History {
 	return historiesOf(listed)
 }
 
+// A restore waits only for a time after the end of a history, and only as long as a running leader may be silent.
+func TestExpected(t *testing.T) {
+	h, end := listing(t, "0 snapshot 10 0 0", "0 log 11 50 2", "0 current 50 0 4")[0], epoch0.Add(4*time.Hour)
+	for _, reached := range []Target{{}, {Index: 60}, {Time: end}} {
+		if got := h.Expected(reached); !got.IsZero() {
+			t.Errorf("%+v is expected at %v", reached, got)
+		}
+	}
+	const silence = slowIntervals * defaultInterval
+	if wait := h.Expected(Target{Time: end.Add(24 * time.Hour)}).Sub(end); wait <= silence || wait > 2*silence {
+		t.Errorf("a restore waits for %v, and an idle leader is silent for %v", wait, silence)
+	}
+}
+
 // TestFind proves that an epoch ends where the next one begins, and a history with its last sign of life.
 func TestFind(t *testing.T) {
 	histories := listing(t, "0 snapshot 10 0 0", "0 log 11 50 2", "0 current 50 0 4", "0 log 51 52 30", // the lost members went on

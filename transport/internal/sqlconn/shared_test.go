@@ -216,3 +216,19 @@ func FuzzShared(f *testing.F) {
 		}
 	})
 }
+
+// A channel that has ended its own direction refuses writes, and the other end reads to its end.
+func TestChannelCloseWrite(t *testing.T) {
+	p := newSharedPipe(t)
+	defer p.close()
+	client, node := p.open()
+	if err := node.CloseWrite(); err != nil {
+		t.Fatal(err)
+	}
+	if n, err := node.Write([]byte("late")); n != 0 || !errors.Is(err, net.ErrClosed) {
+		t.Errorf("a later write returns %d, %v", n, err)
+	}
+	if got, err := io.ReadAll(client); len(got) > 0 || err != nil {
+		t.Errorf("the other end receives %q, %v", got, err)
+	}
+}
