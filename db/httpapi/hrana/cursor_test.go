@@ -78,7 +78,9 @@ func TestCursorKeepsSession(t *testing.T) {
 func TestDroppedCursor(t *testing.T) {
 	s := start(t, 2)
 	s.pipeline(t, 1, executeBody("create table t(a)"))
-	const long = "with recursive n(x) as (select 1 union all select x+1 from n limit 300) select zeroblob(100000) from n" // more than sockets hold
+	// As JSON, the rows are more than sockets hold. Between the nodes, which transfer the rest of them within cursorTimeout,
+	// they have a sixth of that size.
+	const long = "with recursive n(x) as (select 1 union all select x+1 from n limit 300) select printf('%.*c', 16000, char(1)) from n"
 	drop := func(node int, begin string, statements ...string) string {
 		token := tokenOf(t, s.pipeline(t, node, begin))
 		response, err := s.client.Post(s.http[0].URL+"/v3/cursor", "application/json", strings.NewReader(cursorOf(token, statements...)))
