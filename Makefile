@@ -23,7 +23,7 @@ suite = mkdir -p bin; disk=$${TMPDIR:-/tmp}; files=$$disk; \
 	if df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 2097152 {room = 1} END {exit !room}'; then files=/dev/shm; fi; \
 	files=$$(mktemp -d "$$files/rsqld.XXXX") || exit 1; trap 'rm -rf "$$files"' EXIT; trap 'exit 130' INT TERM; \
 	RSQLD_TEST_DISK=$$disk $(GO) run $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --hide-summary skipped \
-		--jsonfile bin/$(1).json -- -exec "env 'TMPDIR=$$files'" -vet=off -count=1 $(2)
+		--jsonfile bin/$(1).json -- -exec "env 'TMPDIR=$$files'" -vet=off -ldflags '-s -w' -count=1 $(2)
 
 .DEFAULT_GOAL := help
 .PHONY: $(shell sed -n 's/^\([a-z-]*\):.*/\1/p' Makefile)
@@ -54,7 +54,7 @@ TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPat
 unit: export GOGC = 400
 unit:
 	@echo "short tests (two to four minutes; make long runs those that are skipped)"
-	@$(call suite,test,-short -o bin/tests/ -ldflags '-s -w' -p 4 -parallel 4 -timeout 20m $(LONGEST) $(TESTED))
+	@$(call suite,test,-short -o bin/tests/ -p 4 -parallel 4 -timeout 20m $(LONGEST) $(TESTED))
 	@echo "the ten slowest tests:"
 	@$(GO) run $(GOTESTSUM) tool slowest --jsonfile bin/test.json --num 10 | sed 's|^$(MODULE)/|  |'
 
@@ -126,6 +126,7 @@ CONCURRENT := ./testcluster/whole ./db ./db/engine ./testcluster ./transport/...
 	./db/internal/... ./db/changes ./db/memory ./db/watch ./raft/replica ./snapshot
 race: export CGO_ENABLED = 1
 race: export GOGC = 400
+race: export GORACE = atexit_sleep_ms=0
 race: ## Run the short tests of the packages with goroutines under the race detector (needs a C compiler)
 	@echo "short tests under the race detector (about ten minutes)"
 	@$(call suite,race,-short -p 2 -timeout 30m $(RACE_FLAGS) $(CONCURRENT))
@@ -133,6 +134,10 @@ race: ## Run the short tests of the packages with goroutines under the race dete
 # One package at a time, because each one starts clusters or compilers.
 verify: ## Test the promises to earlier releases with their programs, and check all modules and build tags (needs the full git history)
 	@$(GO) test -vet=off -tags verify -p 1 -timeout 60m -count=1 $$(git grep -l --untracked '^//go:build verify' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
+
+# The part of verify that waits for no timeout, so that it can run at a low priority beside other tests.
+verify-source:
+	@$(GO) test -vet=off -tags verify -timeout 60m -count=1 -run '^Test(Source|ModulesAreTidy)$$' ./testcluster/internal/verify
 
 test-page: build ## Test the web console in a real browser (needs Chromium and npm)
 	@cd testcluster/page && npm ci --silent && $(GO) vet . && RSQLD=$(CURDIR)/$(BINARY) $(GO) test -timeout 600s -count=1 -v . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))
