@@ -48,8 +48,7 @@ test: lint unit ## Run the static checks and the short tests of all packages
 
 # Many tests wait for timeouts, so more of them run than there are processors. The longest packages begin first, so that none
 # runs alone at the end. Linking takes a sixth of the time, so bin/tests keeps the programs (1 GB). GOGC is that of a node.
-LONGEST := ./db $(PROCESS) ./testcluster/whole ./db/engine ./transport ./testcluster/internal/oracle ./testcluster ./db/httpapi \
-	./db/sqlite ./testcluster/sim ./shell/cli
+LONGEST := ./db $(PROCESS) ./testcluster/whole ./db/engine ./transport ./testcluster/internal/oracle ./testcluster ./db/sqlite
 # The last elements of these paths must differ, because they name the programs.
 TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PACKAGES))
 unit: export GOGC = 400
