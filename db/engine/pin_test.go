@@ -65,10 +65,7 @@ func TestPin(t *testing.T) {
 // A snapshot that is open for too long is released automatically, also during a read, and returns ErrPinTimeout.
 func TestPinEnds(t *testing.T) {
 	t.Parallel()
-	e := openEngine(t, Config{MaxReaders: 1, ReaderTimeout: 50 * time.Millisecond})
-	l := newLog(t)
-	l.bootstrap(nil)
-	l.must(e, "create table t(a)")
+	e, _ := withTable(t, Config{MaxReaders: 1, ReaderTimeout: 50 * time.Millisecond})
 	for _, sql := range []string{"with recursive n(i) as (select 1 union all select i + 1 from n) select count(*) from n", ""} {
 		p := pin(t, e)
 		if sql != "" {
@@ -89,10 +86,7 @@ func TestPinEnds(t *testing.T) {
 // A snapshot ends with its engine.
 func TestPinEndsWithEngine(t *testing.T) {
 	t.Parallel()
-	e := openEngine(t, Config{MaxReaders: 1})
-	l := newLog(t)
-	l.bootstrap(nil)
-	l.must(e, "create table t(a)")
+	e, _ := withTable(t, Config{MaxReaders: 1})
 	p := pin(t, e)
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
