@@ -79,3 +79,51 @@ func TestExplainAfterVirtualWrite(t *testing.T) {
 		}
 	}
 }
+
+// SQLite raises its estimate of a small table when it compiles CREATE INDEX. If that remained, PRAGMA optimize would take
+// the table for one that has shrunk, and analyze it only on the node that has compiled the statement.
+func TestIndexThatIsOnlyCompiled(t *testing.T) {
+	t.Parallel()
+	const (
+		analyzed = "create table Small(a unique); insert into small values (1), (2); analyze; insert into small values (3)"
+		create   = "create index i on SMALL(a)"
+		before   = "2 1"
+	)
+	optimized := func(l *log, e *Engine) string {
+		l.must(e, "pragma optimize")
+		return rowsOf(t, e, "select stat from sqlite_stat1")
+	}
+	for name, compile := range map[string]func(*interactive){
+		"explained": func(x *interactive) { x.must("explain " + create) },
+		"planned":   func(x *interactive) { x.must("explain query plan " + create) },
+		"classified": func(x *interactive) {
+			if _, _, err := x.Next(t.Context(), create); err != nil {
+				t.Fatal(err)
+			}
+		},
+		"malformed": func(x *interactive) {
+			if _, err := x.try(create + " garbage"); err == nil {
+				t.Fatal("no syntax error")
+			}
+		},
+	} {
+		for version := uint32(model.GatheredStatistics); version <= NewestVersion; version++ {
+			l, e := openAt(t, version)
+			l.must(e, analyzed)
+			x := l.begin(e)
+			compile(x)
+			x.Kill(context.Canceled)
+			if got := optimized(l, e); got != before {
+				t.Errorf("%s in a transaction of version %d: the statistics are %s", name, version, got)
+			}
+		}
+	}
+	for version, want := range map[uint32]string{3: "3 1", 4: before} { // old entries keep their results
+		l, e := openAt(t, version)
+		l.must(e, analyzed)
+		l.must(e, "explain query plan "+create)
+		if got := optimized(l, e); got != want {
+			t.Errorf("planned in an entry of version %d: the statistics are %s, want %s", version, got, want)
+		}
+	}
+}

@@ -44,6 +44,8 @@ const (
 	// StableExpressions: ALTER TABLE leaves no stored result of an expression whose meaning it changes, see
 	// policy/alter.go.
 	StableExpressions Rule = 4
+	// StableEstimates: a CREATE INDEX that is compiled and does not run leaves the estimated size of its table.
+	StableEstimates Rule = 4
 	// CheckedVectorIndexes: a vector index has a known form and known options, and checks copied rows too.
 	CheckedVectorIndexes Rule = 4
 	// LinearMeter: the meter takes constant time for each row, regardless of the size of the statement.

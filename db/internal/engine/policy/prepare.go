@@ -26,6 +26,8 @@ type Preparer struct {
 	PreparedBytes int
 	// definitions limits what is compiled, unless it is nil.
 	definitions *definitions
+	// restoreEstimate undoes the effect of compiling a CREATE INDEX, unless it is nil.
+	restoreEstimate func()
 }
 
 func NewPreparer(conn *sqlite.Conn, r Role, current func() model.Settings) *Preparer {
@@ -40,6 +42,9 @@ func NewPreparer(conn *sqlite.Conn, r Role, current func() model.Settings) *Prep
 		if a.Op == sqlite.OpFunction && aggregates[strings.ToLower(a.Arg2)] && !conn.Nested() {
 			p.Analysis.aggregates++
 		}
+		if (a.Op == sqlite.OpCreateIndex || a.Op == sqlite.OpCreateTempIndex) && !conn.Nested() {
+			p.restoreEstimate = conn.SaveRowEstimate(a.DB, a.Arg2)
+		}
 		return p.Analysis.authorize(a)
 	})
 	return p
@@ -52,6 +57,23 @@ func NewPreparer(conn *sqlite.Conn, r Role, current func() model.Settings) *Prep
 // To split a text, call Prepare with the rest until the rest is empty. The cost of each call is limited by the length
 // of its statement, not of the text.
 func (p *Preparer) Prepare(text string) (stmt *sqlite.Stmt, rest string, err error) {
+	p.restoreEstimate = nil
+	stmt, rest, err = p.prepare(text)
+	if p.restoreEstimate != nil {
+		p.restoreEstimate()
+	}
+	return stmt, rest, err
+}
+
+// PrepareInEntry is Prepare for a statement that every node compiles.
+func (p *Preparer) PrepareInEntry(text string) (stmt *sqlite.Stmt, rest string, err error) {
+	if model.StableEstimates.In(p.Settings().Version) {
+		return p.Prepare(text)
+	}
+	return p.prepare(text)
+}
+
+func (p *Preparer) prepare(text string) (stmt *sqlite.Stmt, rest string, err error) {
 	violated, err := p.Conn.DeferredFKs()
 	if err != nil {
 		return nil, "", err

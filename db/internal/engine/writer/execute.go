@@ -54,7 +54,7 @@ func (w *Writer) compile(text string) (stmt *sqlite.Stmt, rest string, err error
 		w.config.Activity.BeginStatement()
 		defer w.config.Activity.endStatement(0)
 	}
-	return w.Preparer.Prepare(text)
+	return w.Preparer.PrepareInEntry(text)
 }
 
 // runMetered calls steps, which runs a statement, and counts its work.
