@@ -26,7 +26,7 @@ var reasons = []reason{
 	{"db/memory", "Budget.Capacity Budget.Room Budget.SetReclaim", "the engine fits its caches into the budget"},
 	{"db/offline", "Choice.Damaged Choice.Donors Copy.Damaged", "the shell reports damaged databases of stopped nodes"},
 	{"db/sqlite", `Conn.DeferForeignKeys Conn.SetDeferForeignKeys Conn.LimitFactoring Conn.Registers Conn.Savepoints
-		Conn.SaveRowEstimate Library.ReleasePages Options.Waiting Stmt.CheckCopiedVectors Stmt.ParamNames`,
+		Library.ReleasePages Options.Waiting RowEstimate RowEstimateOf Stmt.CheckCopiedVectors Stmt.ParamNames`,
 		"the engine needs them, and only the binding may reach into SQLite"},
 	{"db/standin", ".", "the stand-ins have the import paths of other modules, so they cannot import an internal package"},
 	{"db/sqltext", "Verb", "the engine finds the verb behind a WITH, with the one scanner of SQL"},
