@@ -132,12 +132,14 @@ race: ## Run the short tests of the packages with goroutines under the race dete
 	@$(call suite,race,-short -p 2 -timeout 30m $(RACE_FLAGS) $(CONCURRENT))
 
 # One package at a time, because each one starts clusters or compilers.
-verify: ## Test the promises to earlier releases with their programs, and check all modules and build tags (needs the full git history)
-	@$(GO) test -vet=off -tags verify -p 1 -timeout 60m -count=1 $$(git grep -l --untracked '^//go:build verify' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
+ANALYSES := ^Test(Source|ModulesAreTidy|API)$$
+verify: verify-source ## Test the promises to earlier releases with their programs, and check all modules and build tags (needs the full git history)
+	@$(GO) test -vet=off -tags verify -p 1 -timeout 60m -count=1 -skip '$(ANALYSES)' \
+		$$(git grep -l --untracked '^//go:build verify' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
 
 # The part of verify that waits for no timeout, so that it can run at a low priority beside other tests.
 verify-source:
-	@$(GO) test -vet=off -tags verify -timeout 60m -count=1 -run '^Test(Source|ModulesAreTidy)$$' ./testcluster/internal/verify
+	@$(GO) test -vet=off -tags verify -timeout 60m -count=1 -run '$(ANALYSES)' ./testcluster/internal/verify
 
 test-page: build ## Test the web console in a real browser (needs Chromium and npm)
 	@cd testcluster/page && npm ci --silent && $(GO) vet . && RSQLD=$(CURDIR)/$(BINARY) $(GO) test -timeout 600s -count=1 -v . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))
