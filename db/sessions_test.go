@@ -27,8 +27,12 @@ func measure() usage {
 // A thousand idle sessions and two hundred active ones on one connection use a limited number of goroutines and bytes
 // per session, and release them when they are closed.
 func TestManySessions(t *testing.T) {
-	const idle, active, requests = 1000, 200, 50
+	const idle, active = 1000, 200
 	const mostGoroutines, mostBytes = 4, 64 << 10 // of a session, both its ends
+	requests := 50
+	if testing.Short() {
+		requests = 6
+	}
 	dir := t.TempDir()
 	n := openNode(t, dir)
 	connector := newConnector(t, n, driver.Config{Credential: dir + "/admin.pem"})

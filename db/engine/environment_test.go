@@ -120,7 +120,11 @@ func (o *outage) apply(t *testing.T, l *log, e *Engine, batch int, cachePages in
 // results, the chain, the rows and the recorded changes of a replica without faults.
 func TestOutageAtEveryOperation(t *testing.T) {
 	t.Parallel()
-	l := hostileLog(t, 100, map[string]string{SettingKeepChanges: "1h"})
+	entries := 100
+	if testing.Short() {
+		entries = 40
+	}
+	l := hostileLog(t, entries, map[string]string{SettingKeepChanges: "1h"})
 	want := replicas[0].run(t, l)
 	if want.err != nil {
 		t.Fatal(want.err)

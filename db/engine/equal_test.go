@@ -48,6 +48,14 @@ var replicas = []replica{
 	{name: "61", batch: 61, restarts: 150, snapshots: true, cachePages: 1000},
 }
 
+// comparedReplicas returns all replicas, or with -short the one that leads and the one that restarts and restores snapshots.
+func comparedReplicas() []replica {
+	if testing.Short() {
+		return []replica{replicas[0], replicas[3]}
+	}
+	return replicas
+}
+
 // outcome is the result of applying a log.
 type outcome struct {
 	results []*Result
@@ -192,14 +200,14 @@ func differingTables(t testing.TB, files ...string) (tables []string) {
 	return tables
 }
 
-// mustBeEqual applies the log on all replicas and returns their common outcome.
+// mustBeEqual applies the log on the compared replicas and returns their common outcome.
 func (l *log) mustBeEqual(t testing.TB) outcome {
 	t.Helper()
 	want := replicas[0].run(t, l)
 	if want.err != nil {
 		t.Fatal(want.err)
 	}
-	for _, r := range replicas[1:] {
+	for _, r := range comparedReplicas()[1:] {
 		if differs := l.difference(r.run(t, l), want); differs != "" {
 			t.Fatalf("replica %s: %s", r.name, differs)
 		}
@@ -289,6 +297,9 @@ func TestEqualHostile(t *testing.T) {
 // If one source of determinism is disabled, the replicas differ, or one of them detects it. This shows that the tests
 // of equality can detect each kind of error.
 func TestEqualFailsWithout(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it applies its log sixteen times")
+	}
 	t.Parallel()
 	l := hostileLog(t, 300, nil)
 	l.script(strings.Repeat("insert into t(a, at) values('late', strftime('%f'));", 3))

@@ -17,7 +17,7 @@ func TestEqualPages(t *testing.T) {
 	w := &workload{Rand: rand.New(rand.NewPCG(11, 0))}
 	l := w.log(t, 600)
 	var want []byte
-	for _, r := range replicas {
+	for _, r := range comparedReplicas() {
 		r.overwrite = true
 		o := r.run(t, l)
 		if o.err != nil {

@@ -28,7 +28,7 @@ func TestSearch(t *testing.T) {
 	t.Parallel()
 	seeds := *searchSeeds
 	if testing.Short() {
-		seeds = 20
+		seeds = 10
 	}
 	for seed := *workloadSeed; seed < *workloadSeed+seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -418,8 +418,11 @@ func TestEqualTransactions(t *testing.T) {
 	leader := openEngine(t, Config{})
 	l.bootstrap(map[string]string{SettingMaxSteps: "50000", SettingMaxRows: "500", SettingMaxValue: "2097152"})
 	l.must(leader, workloadSchema)
-	committed, over := 0, 0
-	for i := range *workloadEntries / 2 {
+	transactions, committed, over := *workloadEntries/2, 0, 0
+	if testing.Short() {
+		transactions = 200
+	}
+	for i := range transactions {
 		if i%25 == 24 {
 			l.script(revive, tidy)
 			l.apply(leader)
@@ -460,7 +463,7 @@ func TestEqualTransactions(t *testing.T) {
 		t.Errorf("the replica that ran the transactions: tables %v differ", tables)
 	}
 	t.Logf("equal: seed=%d entries=%d transactions=%d over=%d unequal=0", *workloadSeed, len(l.entries), committed, over)
-	if committed < *workloadEntries/8 || over < *workloadEntries/50 {
+	if committed < transactions/4 || over < transactions/25 {
 		t.Errorf("%d committed, %d over: the workload proves little", committed, over)
 	}
 }

@@ -10,8 +10,11 @@ import (
 // After the failure of a leader, the remaining nodes elect another one at any distance. In half of the worlds, the last
 // node is distant and all others are near each other.
 func TestElectionAtDistance(t *testing.T) {
-	const worlds = 80
-	for seed := range uint64(worlds) {
+	worlds := uint64(80)
+	if testing.Short() {
+		worlds = 8
+	}
+	for seed := range worlds {
 		w := peaceful(seed)
 		if seed < worlds/2 {
 			w.network.distances.ways = oneFar(raft.ID(len(w.nodes)), 200*time.Millisecond)

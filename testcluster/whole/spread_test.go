@@ -33,6 +33,9 @@ func TestReadsScale(t *testing.T) {
 		"idle pool":      {8, 20 * time.Millisecond, 0}, // a few connections do most of the work
 	} {
 		t.Run(name, func(t *testing.T) {
+			if testing.Short() && test.roundTrip > 0 {
+				t.Skip("too long for -short")
+			}
 			Run(t, withLearners, func(c *Cluster) {
 				c.Network.Place(0, test.roundTrip)
 				spread := c.Pool(driver.Config{Spread: true}, test.readers, test.rest, 1)

@@ -4,7 +4,9 @@ import (
 	"database/sql"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -137,7 +139,11 @@ func TestLostPragmas(t *testing.T) {
 		"rename after its end":     {[]string{view, legacyOn, legacyOff}, rename, ""},
 		"rename with the pragma":   {[]string{view, legacyOn}, legacyOn + ";" + rename, ""},
 	} {
-		for form, send := range forms {
+		chosen := slices.Sorted(maps.Keys(forms))
+		if testing.Short() { // each case has one form, always the same
+			chosen = chosen[len(name)%len(chosen):][:1]
+		}
+		for _, form := range chosen {
 			t.Run(name+"/"+form, func(t *testing.T) {
 				t.Parallel()
 				withServers(t, 1, func(t *testing.T, s *servers) {
@@ -146,7 +152,7 @@ func TestLostPragmas(t *testing.T) {
 						s.alone(t, 1, text)
 					}
 					statements := strings.Split(test.last, ";")
-					got := send(t, s, 1, statements)
+					got := forms[form](t, s, 1, statements)
 					got.expect(t, http.StatusOK, test.remedy)
 					switch {
 					case test.remedy == "" && strings.Contains(got.body, `"message"`):

@@ -67,6 +67,9 @@ func TestFullDisks(t *testing.T) {
 			"delete from t where id in (select id from t order by id limit 20000)", 5},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if test.deletions > 1 {
+				long(t)
+			}
 			t.Parallel()
 			nodes := smallTrio(t, 160)
 			ctx := t.Context() // the size of the disks bounds the work, and each wait has its own limit
