@@ -96,6 +96,7 @@ func TestImportFlags(t *testing.T) {
 		{"--by-columns --path $.a[0] --key id", `{"a": [{"n": {"x": 1}}]}`, "at a.0, new table (id TEXT, n INTEGER)"},
 		{"--type 'a=b=f32_blob(1)'", `{"a=b": "0000803f"}`, "new table (a=b F32_BLOB(1))"},
 		{"--type 'a=TEXT); DROP TABLE u'", "a\n", "is not NAME=TYPE"},
+		{"", `{"a": 1, "": 2}`, `new table (a INTEGER, "" INTEGER)`},
 		{"--empty nothing", "a\n", "is not null or text"},
 		{"--path a..b", "{}", "is not a path"},
 		{"--csv --path a", "a\n", "are for JSON"},

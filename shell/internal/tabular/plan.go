@@ -1,6 +1,7 @@
 package tabular
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -203,7 +204,7 @@ func (p *Plan) Summary() string {
 	}
 	if p.creates() {
 		for _, column := range p.Columns {
-			types = append(types, strings.TrimSpace(fmt.Sprintf("%.40s %s", column.Name, column.Type)))
+			types = append(types, strings.TrimSpace(fmt.Sprintf("%.40s %s", cmp.Or(column.Name, `""`), column.Type)))
 		}
 		facts = append(facts, "new table ("+list(types)+")")
 	}
