@@ -93,3 +93,25 @@ func TestNullInAddedColumn(t *testing.T) {
 		t.Errorf("the warnings are %q", b.Warnings)
 	}
 }
+
+// In a table with a column named false, plain SQLite adds a CHECK that its rows violate. The dump of that table does not load.
+func TestCheckBesideColumnFalse(t *testing.T) {
+	t.Parallel()
+	for _, add := range []string{"alter table t add check(a < 5)", "alter table main.T add constraint small check(a < 5)"} {
+		l, e := openAt(t, NewestVersion)
+		l.must(e, "create table t(a, [False]); insert into t(a) values (5)")
+		for _, step := range []struct{ text, want string }{
+			{add, "rename the column"},
+			{"alter table t rename [false] to b; " + add, "constraint failed"},
+		} {
+			l.script(step.text)
+			if err := l.one(e).Err; err == nil || !strings.Contains(err.Error(), step.want) {
+				t.Errorf("%s: got %v, want %q", step.text, err, step.want)
+			}
+		}
+		l.must(e, "delete from t; alter table t rename [false] to b; "+add+"; alter table t rename b to [false]")
+
+		l, e = openAt(t, 3) // old entries keep their results
+		l.must(e, "create table t(a, false); insert into t(a) values (5)", add)
+	}
+}

@@ -22,7 +22,7 @@ var builtinNames = []string{"true", "false", "rowid", "oid", "_rowid_"}
 // timeKeywords are valid names of columns, but always mean the time in an expression.
 var timeKeywords = []string{"current_date", "current_time", "current_timestamp"}
 
-// alteration is a change of the columns of a table.
+// alteration is a change of the columns of a table, or a new CHECK.
 type alteration struct {
 	// table is the table, and column the folded name that is added or removed.
 	database, table, column string
@@ -30,9 +30,11 @@ type alteration struct {
 	verb string
 	// becomesTime is the folded old name of a column that is renamed to one of timeKeywords without quotes.
 	becomesTime string
+	// addsCheck reports whether a CHECK is added, and no column.
+	addsCheck bool
 }
 
-// parseAlteration returns the change of a valid ALTER TABLE, or false if it does not change the columns.
+// parseAlteration returns the change of a valid ALTER TABLE, or false if it is no alteration.
 func parseAlteration(sql, database, table string) (a alteration, ok bool) {
 	s := sqltext.NewScanner(sqltext.Skip(sql))
 	if !s.Take("alter") {
@@ -45,7 +47,10 @@ func parseAlteration(sql, database, table string) (a alteration, ok bool) {
 		s.Next()
 		t = s.Next()
 	}
-	if !t.Is("add", "rename", "drop") || s.Take("to", "constraint", "check") {
+	if t.Is("add") && s.Take("constraint", "check") {
+		return alteration{database: database, table: table, addsCheck: true}, true
+	}
+	if !t.Is("add", "rename", "drop") || s.Take("to", "constraint") {
 		return a, false
 	}
 	s.Take("column")
@@ -127,6 +132,16 @@ func (a alteration) affects(create string) bool {
 	return false
 }
 
+// checkTestable returns an error if SQLite cannot test the rows of the table for a new CHECK. It looks for those in
+// which the expression "IS FALSE", and takes this word for a column if there is one.
+func (a alteration) checkTestable(conn *sqlite.Conn) error {
+	const named = "SELECT 1 FROM pragma_table_xinfo(?1, ?2) WHERE name = 'false' COLLATE NOCASE"
+	return model.Query(conn, named, func(*sqlite.Stmt) error {
+		return model.NotSupported(fmt.Sprintf("a new CHECK beside the column \"false\" of %q", a.table),
+			"SQLite would not test the existing rows correctly; rename the column first")
+	}, a.table, a.database)
+}
+
 // PrepareAlteration must be called before the prepared statement runs. It returns the REINDEX statements that must
 // follow it, or an error if it must not run.
 func (p *Preparer) PrepareAlteration(stmt *sqlite.Stmt) (rebuilds []string, err error) {
@@ -137,6 +152,9 @@ func (p *Preparer) PrepareAlteration(stmt *sqlite.Stmt) (rebuilds []string, err 
 	a, ok := parseAlteration(stmt.SQL(), f.alteredIn, f.alteredTable)
 	if !ok {
 		return nil, nil
+	}
+	if a.addsCheck {
+		return nil, a.checkTestable(p.Conn)
 	}
 	schema := sqltext.QuoteName(a.database)
 	objects := "SELECT type, name, sql FROM " + schema +
