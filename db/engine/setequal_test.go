@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command"
@@ -195,8 +196,13 @@ func logSize(t testing.TB, e *Engine) int64 {
 }
 
 // After a power failure in which eight files lose different numbers of entries, the replay executes each entry exactly once.
+// The time is virtual, so that syncInterval does not pass and only the test makes entries durable.
 func TestCrashLeavesExactPrefixes(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testCrashLeavesExactPrefixes)
+}
+
+func testCrashLeavesExactPrefixes(t *testing.T) {
 	c, s := newIndexLog(t, 1, 8), openSet(t, Config{})
 	refusals := 0
 	for round := range 6 {
