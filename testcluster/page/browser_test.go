@@ -143,6 +143,15 @@ func (b *browser) emulate(preference, value string) {
 	})
 }
 
+// prepare executes a script before those of each page that the tab opens.
+func (b *browser) prepare(script string) {
+	b.Helper()
+	given := cdppage.AddScriptToEvaluateOnNewDocumentParams{Source: script}
+	if _, err := chromedp.Call(b.ctx, cdppage.AddScriptToEvaluateOnNewDocument, given); err != nil {
+		b.Fatal(err)
+	}
+}
+
 // front makes a tab the visible one.
 func front(ctx context.Context, _ *chromedp.Target) (chromedp.Void, error) {
 	_, err := chromedp.Call(ctx, cdppage.BringToFront, cdp.Empty{})

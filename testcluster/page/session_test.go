@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	cdppage "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 )
 
@@ -78,10 +77,7 @@ func TestSessionState(t *testing.T) {
 
 	b.answers("begin", "")
 	duplicate := newTab(t, b.ctx)
-	inherit := cdppage.AddScriptToEvaluateOnNewDocumentParams{Source: `Object.assign(sessionStorage, ` + evaluate[string](b, "JSON.stringify(sessionStorage)") + `)`}
-	if _, err := chromedp.Call(duplicate.ctx, cdppage.AddScriptToEvaluateOnNewDocument, inherit); err != nil {
-		t.Fatal(err)
-	}
+	duplicate.prepare(`Object.assign(sessionStorage, ` + evaluate[string](b, "JSON.stringify(sessionStorage)") + `)`)
 	duplicate.do(chromedp.Navigate(n.url))
 	duplicate.until(`document.querySelector("#tables a")`)
 	duplicate.answers(values, "1|0|0|0|0")

@@ -112,6 +112,7 @@ async function act(step) {
 
 /** advance goes to the next step if the condition of the current one is true. */
 export function advance() {
+  if (byId("lessons").querySelector(".choices :disabled")) render(); // the first state has arrived
   const step = lesson?.steps[lesson.at];
   if (!step?.done || lesson.busy || !step.done(states.current, lesson.memory, states.events.filter((e) => e.at > lesson.since))) return;
   lesson.at++;
@@ -120,7 +121,7 @@ export function advance() {
 }
 
 function render() {
-  const chosen = lessons.map((l, i) => html("button", { type: "button", "aria-pressed": String(lesson?.index === i), onclick: () => begin(i) }, `${i + 1} ${l.title}`));
+  const chosen = lessons.map((l, i) => html("button", { type: "button", disabled: !states.current, "aria-pressed": String(lesson?.index === i), onclick: () => begin(i) }, `${i + 1} ${l.title}`));
   const steps = lesson?.steps.slice(0, lesson.at + 1).map((step, i) => html("li", { class: i < lesson.at ? "done" : "now" }, html("span", {}, step.text),
     i === lesson.at && step.label && lesson.acted !== step && html("button", { type: "button", class: "primary", disabled: lesson.busy, onclick: () => act(step) }, step.label)));
   const complete = lesson && lesson.at === lesson.steps.length;

@@ -14,9 +14,12 @@ let redraw;
 /** time returns the time that the picture shows, or null for now. */
 export const time = () => shown;
 
+/** present returns the time of the newest state, or 0 before the first one. */
+const present = (states) => states.current?.t ?? 0;
+
 function show(at, states) {
-  const now = states.current?.t ?? 0;
-  shown = at === null || at >= now ? null : Math.max(at, states.all[0]?.t ?? 0);
+  const now = present(states);
+  shown = at === null || !states.current || at >= now ? null : Math.max(at, states.all[0]?.t ?? 0);
   const seconds = shown === null ? 0 : (shown - now) / 1000;
   byId("time").value = seconds;
   write(byId("moment"), shown === null ? "" : `${seconds.toFixed(1)} s`);
@@ -57,8 +60,8 @@ export function start(states, draw) {
   redraw = draw;
   byId("time").addEventListener("input", (event) => {
     stop();
-    show(Number(event.target.value) === 0 ? null : states.current.t + Number(event.target.value) * 1000, states);
+    show(Number(event.target.value) === 0 ? null : present(states) + Number(event.target.value) * 1000, states);
   });
   byId("live").addEventListener("click", () => show(null, states));
-  byId("play").addEventListener("click", () => (playing ? stop() : replay(shown ?? states.current.t - 10000 + lead, states)));
+  byId("play").addEventListener("click", () => (playing ? stop() : replay(shown ?? present(states) - 10000 + lead, states)));
 }

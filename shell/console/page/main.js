@@ -153,7 +153,7 @@ databases.start((chosen) => {
   navigate();
 });
 events.start(states, draw);
-sql.start({ state: () => states.current, replay: (path) => picture.trace(path, states.current) });
+sql.start({ state: () => states.current, replay: (path) => drawn && picture.trace(path, states.current) });
 let refused;
 await demo.login().catch((error) => (refused = error.message));
 if (demo.isDemo()) demo.start(states, sql.type);

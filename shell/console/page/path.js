@@ -7,9 +7,9 @@ const words = {
   committed: "committed it: a majority has it", applied: "has applied it", answered: "sent the answer",
 };
 
-/** view returns the steps of a write. took is the time in microseconds that the browser has measured. */
+/** view returns the steps of a write. took is the time in microseconds that the browser has measured. The first state may not have arrived. */
 export function view(path, took, state, replay) {
-  const name = (id) => state.members.find((m) => m.id === id)?.name ?? `n${id}`;
+  const name = (id) => state?.members.find((m) => m.id === id)?.name ?? `Node ${id}`;
   const answered = path.marks.find((m) => m.what === "answered")?.at ?? took;
   const travel = Math.max(0, took - answered) / 2; // the browser knows only the sum of both ways
   const steps = [{ at: 0, text: "The browser sent the request" }];

@@ -145,9 +145,9 @@ function drawCuts(state, members, places) {
   set(picture, { "data-cuts": lines.length });
 }
 
-/** fly moves a dot from a to b. */
+/** fly moves a dot from a to b, if both nodes have a place in the picture. */
 function fly(a, b, kind, time) {
-  if (calm.matches || document.hidden) return Promise.resolve();
+  if (!a || !b || calm.matches || document.hidden) return Promise.resolve();
   const dot = layers.messages.appendChild(svg("circle", { class: kind, r: 4.5 }));
   const place = ({ x, y }) => `translate(${x}px, ${y}px)`;
   return dot.animate([{ transform: place(a) }, { transform: place(b) }], { duration: Math.max(time, 1), easing: "ease-in-out" }).finished.finally(() => dot.remove());

@@ -1,0 +1,50 @@
+package page
+
+import (
+	"testing"
+
+	"github.com/chromedp/chromedp"
+)
+
+// holdBack delays the stream of states until held.stream.resolve(), and the pictures until held.screen.resolve().
+const holdBack = `{
+	const { fetch, requestAnimationFrame } = window;
+	window.held = { stream: Promise.withResolvers(), screen: Promise.withResolvers() };
+	window.fetch = async (url, options) => {
+		const response = await fetch(url, options);
+		if (url.endsWith("/watch")) {
+			held.isWatching = true;
+			await held.stream.promise;
+		}
+		return response;
+	};
+	window.requestAnimationFrame = (draw) => held.screen.promise.then(() => requestAnimationFrame(draw));
+}`
+
+// The page works before the first state of the cluster has arrived, and before it is drawn.
+func TestBeforeFirstPicture(t *testing.T) {
+	url := startDemo(t, "3")
+	b := startBrowser(t)
+	b.look(1440, 900, "light")
+	b.prepare(holdBack)
+	b.do(chromedp.Navigate(url))
+	b.until("held.isWatching") // nodes record the path of a write only for a watcher
+	use := func(write string) {
+		b.answers(write, "")
+		b.click(".path button")
+		b.enter("#time", 0, "-5")
+		b.click("#play")
+		b.enter("#time", 0, "0")
+	}
+
+	use("create table early(n)")
+	b.until(`document.querySelector(".choices button").disabled`)
+
+	evaluate[bool](b, "held.stream.resolve(), true")
+	b.click(".choices button")
+	use("insert into early values(1)")
+
+	evaluate[bool](b, "held.screen.resolve(), true")
+	b.until(`document.querySelector(".node.leader") && document.querySelector(".steps .now")`)
+	use("insert into early values(2)")
+}
