@@ -235,6 +235,7 @@ func (b *browser) export(within, format string) string {
 // run types a text into the editor and executes it.
 func (b *browser) run(sql string) {
 	b.Helper()
-	b.do(chromedp.SetValue("#text", sql), chromedp.Click("#run"))
+	b.do(chromedp.SetValue("#text", sql))
+	b.click("#run")
 	b.until(`!document.querySelector("#run").disabled`)
 }

@@ -7,13 +7,15 @@ import (
 )
 
 // holdBack delays the stream of states until held.stream.resolve(), and the pictures until held.screen.resolve().
+// held.text is what the node has sent.
 const holdBack = `{
 	const { fetch, requestAnimationFrame } = window;
-	window.held = { stream: Promise.withResolvers(), screen: Promise.withResolvers() };
+	window.held = { text: "", stream: Promise.withResolvers(), screen: Promise.withResolvers() };
 	window.fetch = async (url, options) => {
 		const response = await fetch(url, options);
 		if (url.endsWith("/watch")) {
-			held.isWatching = true;
+			response.clone().body.pipeThrough(new TextDecoderStream())
+				.pipeTo(new WritableStream({ write: (text) => { held.text += text; } }));
 			await held.stream.promise;
 		}
 		return response;
@@ -23,12 +25,12 @@ const holdBack = `{
 
 // The page works before the first state of the cluster has arrived, and before it is drawn.
 func TestBeforeFirstPicture(t *testing.T) {
-	url := startDemo(t, "3")
+	url := startDemo(t, "1")
 	b := startBrowser(t)
 	b.look(1440, 900, "light")
 	b.prepare(holdBack)
 	b.do(chromedp.Navigate(url))
-	b.until("held.isWatching") // nodes record the path of a write only for a watcher
+	b.until(`held.text.includes('"role":"leader"')`) // a node records the path of a write only while it reports
 	use := func(write string) {
 		b.answers(write, "")
 		b.click(".path button")
@@ -47,4 +49,14 @@ func TestBeforeFirstPicture(t *testing.T) {
 	evaluate[bool](b, "held.screen.resolve(), true")
 	b.until(`document.querySelector(".node.leader") && document.querySelector(".steps .now")`)
 	use("insert into early values(2)")
+}
+
+// A click on Run does not miss the button because the list of tables arrives at that moment.
+func TestButtonsStayInPlace(t *testing.T) {
+	b := startNode(t).signIn("write")
+	const place = `String(document.querySelector("#run").offsetTop - document.querySelector("#sql-title").offsetTop)`
+	before := evaluate[string](b, place)
+	b.run("create table item(name)")
+	b.shows("#tables", "item")
+	b.expect("the place of Run", evaluate[string](b, place), before)
 }

@@ -36,7 +36,8 @@ const (
 // stop runs a statement that does not end, and stops it when the node has had the request for a second.
 func (b *browser) stop(sql string) {
 	b.Helper()
-	b.do(chromedp.SetValue("#text", sql), chromedp.Click("#run"))
+	b.do(chromedp.SetValue("#text", sql))
+	b.click("#run")
 	b.shows("#results", "Running for")
 	b.click("#stop")
 	b.shows("#results .error", "The statement was stopped.")
