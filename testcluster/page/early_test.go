@@ -60,3 +60,29 @@ func TestButtonsStayInPlace(t *testing.T) {
 	b.shows("#tables", "item")
 	b.expect("the place of Run", evaluate[string](b, place), before)
 }
+
+// The editor waits until it knows the database of its user. Stop ends the wait for the path of a write.
+func TestSlowAnswers(t *testing.T) {
+	b := startNode(t).signIn("write")
+	b.prepare(`{
+		const { fetch } = window;
+		window.held = {};
+		window.fetch = async (url, options) => {
+			const name = url.match(/^\/v1\/(user|path)/)?.[1];
+			if (name) await new Promise((release) => {
+				held[name] = release;
+				options.signal?.addEventListener("abort", release);
+			});
+			return fetch(url, options);
+		};
+	}`)
+	b.do(chromedp.Reload())
+	b.until(`Boolean(held.user) && document.querySelector("#run").disabled`)
+	evaluate[bool](b, "held.user(), true")
+	b.enter("#text", 0, "create table item(name)")
+	b.click("#run")
+	b.until("Boolean(held.path)")
+	b.click("#stop")
+	b.until(`!document.querySelector("#run").disabled`)
+	b.expect("the results", evaluate[string](b, `document.querySelector("#results").textContent`), "Done.")
+}

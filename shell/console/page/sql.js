@@ -43,7 +43,7 @@ function label() {
 
 /** run executes the statements of a text until one fails, and shows their results. It returns true if none has failed. */
 export async function run(sql = chosen(), explain = false) {
-  if (running) return false;
+  if (byId("run").disabled) return false;
   const statements = split(sql);
   if (!statements.length) return text.focus();
   running = new AbortController();
@@ -125,12 +125,12 @@ function one(result, sql, explain) {
 /** showPath asks the nodes for the way of the last write. */
 async function showPath({ index, began }) {
   try {
-    const path = await (await request(`/v1/path?index=${index}`)).json();
+    const path = await (await request(`/v1/path?index=${index}`, { signal: running.signal })).json();
     if (!path.marks.length) return;
     results.append(view(path, took(began), options.state(), () => options.replay(path)));
     options.replay(path);
   } catch (error) {
-    results.append(failure({ message: `The path of this write is not known: ${error.message}` }));
+    if (!running.signal.aborted) results.append(failure({ message: `The path of this write is not known: ${error.message}` }));
   }
 }
 
@@ -154,12 +154,13 @@ export async function tables() {
   }
 }
 
-/** reset removes all that belongs to another database. The text of the editor stays. */
+/** reset removes all that belongs to another database. The text of the editor stays. Nothing runs before the first call. */
 export function reset() {
   names = [];
   fill(results);
   fill(byId("tables"));
   fillHistory();
+  busy(Boolean(running));
   showSession();
 }
 
