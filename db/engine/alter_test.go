@@ -115,3 +115,18 @@ func TestCheckBesideColumnFalse(t *testing.T) {
 		l.must(e, "create table t(a, false); insert into t(a) values (5)", add)
 	}
 }
+
+// SQLite lets ALTER TABLE add an expression that fails for a stored row. That prevents no backup.
+func TestAddedExpressionThatFails(t *testing.T) {
+	t.Parallel()
+	for add, want := range map[string]string{"check(a > date('now'))": "date() in a CHECK", "b text as (a ->> 'b')": "malformed JSON"} {
+		l, e := openAt(t, NewestVersion)
+		l.must(e, "create table t(a unique); insert into t values('x'); alter table t add "+add)
+		b, err := e.Backup(t.Context(), func(BackupState) {})
+		noError(t, err)
+		if noError(t, b.Close()); len(b.Warnings) != 1 || !strings.Contains(b.Warnings[0], want) {
+			t.Errorf("%s: the warnings are %q", add, b.Warnings)
+		}
+		noError(t, Check(copyFiles(t, e).Dir))
+	}
+}

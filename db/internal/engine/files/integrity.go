@@ -50,7 +50,9 @@ const (
 func (check IntegrityCheck) Run(conn *sqlite.Conn) (warnings []string, err error) {
 	var found findings
 	err = found.add(conn, "PRAGMA quick_check")
-	if err == nil && check == FullCheck {
+	if model.SQLiteCode(err) == sqlite.CodeError {
+		err = found.addEachTable(conn, check)
+	} else if err == nil && check == FullCheck {
 		err = found.addIndexes(conn)
 	}
 	if err == nil && len(found.problems) > 0 {
@@ -84,6 +86,28 @@ func (f *findings) add(conn *sqlite.Conn, pragma string) error {
 		if len(*list) < maxProblems {
 			*list = append(*list, result)
 		}
+		return nil
+	})
+}
+
+// addEachTable continues a quick_check that has checked the pages and has then ended with an error. ALTER TABLE can add
+// a CHECK or a generated column that fails for a stored row, which is no damage.
+func (f *findings) addEachTable(conn *sqlite.Conn, check IntegrityCheck) error {
+	pragma := "PRAGMA main." + string(check)
+	compiled, err := conn.Internal(pragma)
+	if err != nil {
+		return err // the schema is the cause, and no row
+	}
+	compiled.Release()
+	f.warnings = nil // each check of a table repeats its warnings
+	return model.Query(conn, "SELECT name FROM main.sqlite_schema WHERE type = 'table'", func(row *sqlite.Stmt) error {
+		table := sqltext.QuoteName(row.ColumnText(0))
+		err := f.add(conn, pragma+"("+table+")")
+		if model.SQLiteCode(err) != sqlite.CodeError {
+			return err
+		}
+		f.warnings = append(f.warnings,
+			fmt.Sprintf("only the pages of the table %s were checked, because an expression fails for a row: %v", table, err))
 		return nil
 	})
 }

@@ -131,6 +131,30 @@ func TestFullCheck(t *testing.T) {
 	}
 }
 
+// An expression that fails for a row hides no damage of the file or of another table.
+func TestDamageBesideFailingExpression(t *testing.T) {
+	const failing = `create table f(a); insert into f values('x'); alter table f add b text as (a ->> 'b');
+		create table t(a); create index i on t(a + 1); insert into t values(1); pragma writable_schema=on; `
+	for damage, want := range map[string]string{
+		"delete from sqlite_schema where name = 'i'":                            "never used",
+		"update sqlite_schema set sql = replace(sql, '+ 1', '+ 2')":             "missing from index",
+		"update sqlite_schema set sql = replace(sql, 'a ->>', 'absent(a) ->>')": "absent",
+	} {
+		path := filepath.Join(t.TempDir(), "db")
+		if err := os.WriteFile(path, fileOf(t, failing+damage), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		conn, err := sqlite.Open(path, sqlite.CheckpointOptions())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = FullCheck.Run(conn)
+		if err = errors.Join(err, conn.Close()); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", damage, err, want)
+		}
+	}
+}
+
 // manyIndexes has trees of several levels, overflow pages, and values of all storage classes.
 const manyIndexes = `begin; create table t(a, b text collate nocase, c real, d not null unique);
 	create index ta on t(a desc); create unique index tb on t(b, c); create index tc on t(c + 1, b collate rtrim) where d % 2;
