@@ -94,11 +94,9 @@ func (f *findings) add(conn *sqlite.Conn, pragma string) error {
 // a CHECK or a generated column that fails for a stored row, which is no damage.
 func (f *findings) addEachTable(conn *sqlite.Conn, check IntegrityCheck) error {
 	pragma := "PRAGMA main." + string(check)
-	compiled, err := conn.Internal(pragma)
-	if err != nil {
+	if err := model.TryCompile(conn, pragma); err != nil {
 		return err // the schema is the cause, and no row
 	}
-	compiled.Release()
 	f.warnings = nil // each check of a table repeats its warnings
 	return model.Query(conn, "SELECT name FROM main.sqlite_schema WHERE type = 'table'", func(row *sqlite.Stmt) error {
 		table := sqltext.QuoteName(row.ColumnText(0))
@@ -121,11 +119,9 @@ func (f *findings) addIndexes(conn *sqlite.Conn) error {
 		return f.add(conn, full)
 	}
 	// SQLite refuses to compile some functions in an index that a query may call.
-	compiled, err := conn.Internal(full)
-	if err != nil {
+	if err := model.TryCompile(conn, full); err != nil {
 		return err
 	}
-	compiled.Release()
 	tables, err := indexcheck.Unproven(conn)
 	if err != nil {
 		return err

@@ -137,3 +137,12 @@ const InternalPrefix = sqlite.InternalPrefix
 
 // IsInternal reports whether a name is reserved for the engine's own tables.
 func IsInternal(name string) bool { return sqlite.IsInternal(name) }
+
+// TryCompile returns the error with which SQLite refuses to compile a statement. It does not run the statement.
+func TryCompile(conn *sqlite.Conn, sql string) error {
+	stmt, err := conn.Internal(sql)
+	if err == nil {
+		stmt.Release()
+	}
+	return err
+}

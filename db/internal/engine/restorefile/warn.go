@@ -109,11 +109,7 @@ func (r *Restorable) warnUnusable(conn *sqlite.Conn, o schemaRow) (err error) {
 		return nil
 	}
 	if err == nil {
-		var stmt *sqlite.Stmt
-		stmt, err = conn.Internal(use)
-		if err == nil {
-			stmt.Release()
-		}
+		err = model.TryCompile(conn, use)
 	}
 	if model.Deterministic(err) {
 		r.warn("statements that use the %s %q will fail: %v", o.kind, o.name, err)
