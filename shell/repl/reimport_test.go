@@ -105,6 +105,24 @@ func TestReimport(t *testing.T) {
 	}
 }
 
+// A comma and a space in quotation marks are no sign that another program has written the file.
+func TestReimportOfOneQuotedColumn(t *testing.T) {
+	for name, rows := range map[string][][]any{
+		"a, b":    {{""}, {"c"}, {"d"}, {"e\nf"}, {"g, h"}, {nil}},
+		"address": {{"Main St, 5\nOslo, NO"}, {nil}, {"High St, 7\nYork, UK"}, {nil}},
+	} {
+		c := newCluster(t)
+		if err := c.conn.Exec("CREATE TABLE t(" + sqltext.QuoteName(name) + " TEXT)"); err != nil {
+			t.Fatal(err)
+		}
+		said, err := importText(t, c, exportedText(t, "csv", []driver.Column{{Name: name}}, rows), "")
+		got, failure := c.run(driver.Request{SQL: "SELECT * FROM t ORDER BY rowid"})
+		if err != nil || failure != nil || !reflect.DeepEqual(got, rows) {
+			t.Errorf("got %q, %v, %v; want %q\n%s", got, err, failure, rows, said)
+		}
+	}
+}
+
 // importText imports a text from standard input into the table t, and returns all output.
 func importText(t *testing.T, client Client, text, flags string) (said string, err error) {
 	t.Helper()

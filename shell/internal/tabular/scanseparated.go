@@ -76,6 +76,9 @@ func (s *separatedFile) scan(source Source) error {
 	if err := s.findFields(source); err != nil {
 		return err
 	}
+	if len(s.fields) == 1 && !s.dialect.aligned() {
+		s.dialect.spaced = false // a trial without quoting may have found the spaces inside of values
+	}
 	var t tally
 	err := s.options.eachRecord(source, s.dialect, func(r record) error {
 		s.observe(r, &t)
