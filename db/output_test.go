@@ -129,6 +129,40 @@ func testCounters(t *testing.T, conn *driver.Conn) {
 	expect(t, conn, driver.Request{SQL: content}, plain.row(t, content))
 }
 
+// A write that fails in its trial on the leader leaves the counters and pragmas that it leaves in SQLite.
+func TestSessionAfterFailedTrial(t *testing.T) {
+	t.Parallel()
+	const (
+		tables = "create table t(a unique)"
+		before = "pragma foreign_keys=on; pragma legacy_alter_table=off; insert into t values(null), (null)"
+		fails  = "insert into t values(1), (1); alter table t add b" // ALTER TABLE needs a trial
+		write  = "delete from t where false; "
+	)
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
+		for node := range c.nodes {
+			conn, plain := c.open(node), openPlain(t)
+			for _, sql := range []string{
+				tables,
+				before, fails,
+				before, write + "pragma foreign_keys=off; pragma legacy_alter_table=on; " + fails,
+				before, "pragma foreign_keys=off; " + write + "pragma foreign_keys=on; " + fails,
+				"drop table t",
+			} {
+				want := plain.Exec(sql)
+				if _, err := run(t, conn, driver.Request{SQL: sql, Atomic: true}); (err != nil) != (want != nil) {
+					t.Fatalf("%s: %v; SQLite: %v", sql, err, want)
+				}
+				if want == nil {
+					continue
+				}
+				for _, query := range []string{"select last_insert_rowid(), changes(), total_changes()", "pragma foreign_keys", "pragma legacy_alter_table"} {
+					expect(t, conn, driver.Request{SQL: query}, plain.row(t, query))
+				}
+			}
+		}
+	})
+}
+
 // transacting contains texts that begin and end transactions. Each group ends outside of a transaction.
 var transacting = [][]string{
 	{"begin; insert into t values(1); insert into t values(2); commit"},

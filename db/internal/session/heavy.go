@@ -156,8 +156,7 @@ func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *command
 	case tried.Result.Repeated:
 		return tried.Result, nil
 	case tried.Result.Err != nil && !tried.Result.Partial:
-		tried.Result.Index = 0 // no entry has this error
-		return e.refuseScript(ctx, term, fault.FromEntry(tried.Result))
+		return e.refuseTried(ctx, term, tried.Result)
 	}
 	e.remember(c.GetScript(), tried.Light)
 	c.Budget = tried.Budget
@@ -230,6 +229,18 @@ func (e *execution) runTrial(ctx context.Context, c *commandpb.Command) (*engine
 		return tried, err
 	}
 	return nil, context.Cause(ctx)
+}
+
+// refuseTried is refuseScript for a script that has failed in its trial. It returns the failure as a result, so that the session
+// gets the counters and pragmas that a failed entry would leave.
+func (e *execution) refuseTried(ctx context.Context, term raft.Term, tried *engine.Result) (*engine.Result, *fault.Error) {
+	tried.Index = 0 // no entry has this error
+	cause := fault.FromEntry(tried)
+	if earlier, failed := e.refuseScript(ctx, term, cause); failed != cause {
+		return earlier, failed
+	}
+	tried.Index = cause.Index // of the entry that has abandoned earlier attempts, if there is one
+	return tried, nil
 }
 
 // refuseScript returns the error of a script that was not proposed. If the request was sent before, an earlier attempt may
