@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
@@ -20,6 +21,14 @@ type fakeDisk struct{ free atomic.Int64 }
 const fakeDiskSize = 8 << 30
 
 func (d *fakeDisk) space() (free, size int64, err error) { return d.free.Load(), fakeDiskSize, nil }
+
+// onDisks returns the options of a cluster whose nodes have these disks, which are empty at first.
+func onDisks(disks []fakeDisk) whole.Options {
+	return whole.Options{Configure: func(node int, config *db.Config) {
+		disks[node-1].free.Store(fakeDiskSize)
+		config.DiskSpace = disks[node-1].space
+	}}
+}
 
 // A node that has no free space besides the reserve accepts deletions and settings, and refuses other writes. Its database
 // file becomes smaller after a deletion.
@@ -89,11 +98,7 @@ func TestReserveWithFullText(t *testing.T) {
 func TestReserveOfMajority(t *testing.T) {
 	t.Parallel()
 	disks := make([]fakeDisk, 3)
-	configure := func(node int, config *db.Config) {
-		disks[node-1].free.Store(fakeDiskSize)
-		config.DiskSpace = disks[node-1].space
-	}
-	withCluster(t, whole.Options{Configure: configure}, func(t *testing.T, c *cluster) {
+	withCluster(t, onDisks(disks), func(t *testing.T, c *cluster) {
 		first := c.leader()
 		conn := c.open(first)
 		mustRun(t, conn, "create table t(a)")
@@ -128,6 +133,30 @@ func TestReserveOfMajority(t *testing.T) {
 			_, err := run(t, conn, driver.Request{SQL: "insert into t values(3)"})
 			return err
 		})
+	})
+}
+
+// A restore and a copy are refused while a follower has no space. They succeed right after it has got some, although it reports
+// that later.
+func TestUploadAfterFreeingSpace(t *testing.T) {
+	t.Parallel()
+	file := prepare(t, sqliteFile(t, "create table t(a)"))
+	disks := make([]fakeDisk, 3)
+	withCluster(t, onDisks(disks), func(t *testing.T, c *cluster) {
+		conn, follower := c.open(c.leader()), (c.leader()+1)%len(disks)
+		refusal := fmt.Sprintf("the file needs 1 MiB, but node %d has 255 MiB free", c.nodes[follower].ID())
+		for _, request := range [][]string{
+			{"database", "create", "copy", "from=default"},
+			{"upload", file.args[0], file.args[1], "0", string(file.content)},
+		} {
+			disks[follower].free.Store(db.DefaultDiskReserve - 1)
+			time.Sleep(2 * time.Second) // until the leader knows
+			refuses(t, conn, refusal, request[0], request[1:]...)
+			disks[follower].free.Store(fakeDiskSize)
+			if _, err := control(t, conn, request[0], request[1:]...); err != nil {
+				t.Errorf("%s with space: %v", request[0], err)
+			}
+		}
 	})
 }
 

@@ -5,14 +5,12 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/restore"
@@ -188,7 +186,7 @@ func (us *Uploads) Prepare(ctx context.Context, term raft.Term, f file) *fault.E
 			return failed
 		}
 	}
-	return us.checkMembersSpace(uint64(f.Size))
+	return us.disk.AwaitFileSpace(ctx, uint64(f.Size))
 }
 
 // Claim keeps the file from being removed or restored by others until release is called.
@@ -201,19 +199,6 @@ func (us *Uploads) Claim() (release func(), failed *fault.Error) {
 
 // IsChecked reports whether Check has accepted a file. The caller has claimed it.
 func (us *Uploads) IsChecked(u engine.Upload) bool { return us.file.checked == u.First }
-
-// checkMembersSpace returns an error if a member reports too little disk space for a new file of this size.
-func (us *Uploads) checkMembersSpace(size uint64) *fault.Error {
-	us.disk.Check()
-	for _, m := range us.cluster.Members() {
-		if s := us.disk.SpaceOf(m.ID); s.Free > 0 && s.Free < size+s.Reserve {
-			return &fault.Error{Class: sqlpb.Class_CLASS_DISK_FULL, Code: fault.CodeFull, Extended: fault.CodeFull, Unchanged: true, Message: fmt.Sprintf(
-				fault.FullText+"the file has %s, but node %d has %s free and reserves %s (limit disk.reserve); free space on its disk, or remove the node",
-				disk.SizeText(size), m.ID, disk.SizeText(s.Free), disk.SizeText(s.Reserve))}
-		}
-	}
-	return nil
-}
 
 // Check checks an uploaded file, because replicas could diverge after restoring a file that PrepareRestore did not
 // create. A file that cannot be restored is removed. The caller has claimed the file.

@@ -1,7 +1,6 @@
 package process
 
 import (
-	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,7 +12,7 @@ import (
 )
 
 // TestAllDatabasesOnFullDisks proves that a backup, a restore and a copy without space say what they have done, and
-// succeed when there is some.
+// succeed as soon as there is some.
 func TestAllDatabasesOnFullDisks(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -41,22 +40,14 @@ func TestAllDatabasesOnFullDisks(t *testing.T) {
 	at := []string{"--addr", nodes[0].Address, "--cred", AdminOf(nodes[0])}
 	withoutSpace := func(args []string, says ...string) {
 		t.Helper()
-		var fillers []string
-		for _, p := range nodes { // the reserve of 16 MiB remains
-			filler := p.inside(filepath.Join(p.Data, "filler"))
-			p.fillDisk()
-			info, err := os.Stat(filler)
-			harness.Must(t, err)
-			harness.Must(t, os.Truncate(filler, info.Size()-20<<20))
-			fillers = append(fillers, filler)
+		var frees []func()
+		for _, p := range nodes {
+			frees = append(frees, p.fillDiskExcept(20<<20)) // the reserve has 16 MiB
 		}
 		o.run(1, append(args, at...), says...)
-		for _, filler := range fillers {
-			harness.Must(t, os.Remove(filler))
+		for _, free := range frees {
+			free()
 		}
-		harness.Eventually(t, "space", func(ctx context.Context) error {
-			return harness.Execute(ctx, nodes[0].Config(), "create table if not exists room as select zeroblob(7000000); drop table room")
-		})
 		o.run(0, append(args, at...))
 	}
 	withoutSpace([]string{"restore", "--all", "--yes", dir}, "disk is full", "of 3 databases are restored, and no user")

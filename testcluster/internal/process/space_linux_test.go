@@ -145,6 +145,16 @@ func (p *Process) fillDisk() (free func()) {
 	}
 }
 
+// fillDiskExcept is like fillDisk, but leaves so many bytes free. The process never sees less.
+func (p *Process) fillDiskExcept(bytes int) (free func()) {
+	p.t.Helper()
+	var disk syscall.Statfs_t
+	harness.Must(p.t, syscall.Statfs(p.inside(p.Data), &disk))
+	name := p.inside(filepath.Join(p.Data, "filler"))
+	harness.Must(p.t, os.WriteFile(name, make([]byte, int(disk.Bavail)*int(disk.Bsize)-bytes), 0o600))
+	return func() { harness.Must(p.t, os.Remove(name)) }
+}
+
 // TestFollowerOnFullDisk proves that a follower with a full disk is not ready, loses nothing, and continues
 // automatically when the disk has space. Writes on other nodes are not affected.
 func TestFollowerOnFullDisk(t *testing.T) {
