@@ -105,21 +105,37 @@ func TestReimport(t *testing.T) {
 	}
 }
 
-// A comma and a space in quotation marks are no sign that another program has written the file.
+// Separators and spaces in quotation marks are no sign that another program has written the file.
 func TestReimportOfOneQuotedColumn(t *testing.T) {
 	for name, rows := range map[string][][]any{
 		"a, b":    {{""}, {"c"}, {"d"}, {"e\nf"}, {"g, h"}, {nil}},
+		"c, d":    {{";\r\n;"}, {nil}},
 		"address": {{"Main St, 5\nOslo, NO"}, {nil}, {"High St, 7\nYork, UK"}, {nil}},
 	} {
 		c := newCluster(t)
 		if err := c.conn.Exec("CREATE TABLE t(" + sqltext.QuoteName(name) + " TEXT)"); err != nil {
 			t.Fatal(err)
 		}
-		said, err := importText(t, c, exportedText(t, "csv", []driver.Column{{Name: name}}, rows), "")
-		got, failure := c.run(driver.Request{SQL: "SELECT * FROM t ORDER BY rowid"})
-		if err != nil || failure != nil || !reflect.DeepEqual(got, rows) {
-			t.Errorf("got %q, %v, %v; want %q\n%s", got, err, failure, rows, said)
-		}
+		expectReimport(t, c, []driver.Column{{Name: name}}, rows)
+	}
+}
+
+// Spaces at the beginning of all values of a column are kept, also below a header of quoted names.
+func TestReimportOfLeadingSpaces(t *testing.T) {
+	c, rows := newCluster(t), [][]any{{"e", " f"}, {"g", " h"}}
+	if err := c.conn.Exec(`CREATE TABLE t("a, b" TEXT, "c, d" TEXT)`); err != nil {
+		t.Fatal(err)
+	}
+	expectReimport(t, c, []driver.Column{{Name: "a, b"}, {Name: "c, d"}}, rows)
+}
+
+// expectReimport imports the CSV export of rows into the empty table t, which must then have them.
+func expectReimport(t *testing.T, c *plainCluster, columns []driver.Column, rows [][]any) {
+	t.Helper()
+	said, err := importText(t, c, exportedText(t, "csv", columns, rows), "")
+	got, failure := c.run(driver.Request{SQL: "SELECT * FROM t ORDER BY rowid"})
+	if err != nil || failure != nil || !reflect.DeepEqual(got, rows) {
+		t.Errorf("got %q, %v, %v; want %q\n%s", got, err, failure, rows, said)
 	}
 }
 

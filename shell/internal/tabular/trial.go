@@ -39,7 +39,7 @@ func (o *Options) try(sample []byte, d dialect) trial {
 // retryUnquoted repeats the trials that a stray quotation mark may have spoiled, unless one shows that values are
 // quoted. Only the separator is decided here, and the meaning of the marks from the whole file.
 func (o *Options) retryUnquoted(sample []byte, trials []trial) {
-	quotes := func(t trial) bool { return t.plausible() && !t.malformed && t.hasQuoted() }
+	quotes := func(t trial) bool { return (t.plausible() || o.namesOnlyColumn(t)) && !t.malformed && t.hasQuoted() }
 	if o.Quotes != 0 || slices.ContainsFunc(trials, quotes) {
 		return
 	}
@@ -125,8 +125,12 @@ func usualWidth(records []record) (width int) {
 	return width
 }
 
-// followedBySpaces reports whether several records have spaces after their separators, and none lacks one.
+// followedBySpaces reports whether several records have spaces after their separators, and none lacks one. A quoted value
+// may lack it, but not all names in the header of an existing table, which the shell exports like that.
 func (t trial) followedBySpaces() bool {
+	if t.names > 1 && len(t.records) > 0 && t.records[0].filled() > 1 && !t.records[0].spaced {
+		return false
+	}
 	spaced := 0
 	for _, r := range t.records {
 		if r.tight {
@@ -168,14 +172,19 @@ func (t trial) commasAreDecimal() bool {
 	return !slices.ContainsFunc(t.records, hasText)
 }
 
+// namesOnlyColumn reports whether the table has one column, and the first record of a trial is its name.
+func (o *Options) namesOnlyColumn(t trial) bool {
+	return len(o.Table) == 1 && len(t.records) > 0 && len(t.records[0].cells) == 1 &&
+		newMatcher(o.Table).match(t.records[0]).isHeader()
+}
+
 // choose returns the dialect of the best trial.
 func (o *Options) choose(trials []trial) (dialect, error) {
 	usual := trials[slices.Index(separators, o.usualSeparator())]
 	if named := best(trials, func(t trial) int { return t.names }); len(named) == 1 {
 		return named[0].dialect, nil
 	}
-	namesColumn := func(r record) bool { return len(r.cells) == 1 && newMatcher(o.Table).match(r).isHeader() }
-	if len(o.Table) == 1 && (usual.width == 0 || namesColumn(usual.records[0])) {
+	if len(o.Table) == 1 && usual.width == 0 || o.namesOnlyColumn(usual) {
 		return usual.dialect, nil
 	}
 	if !slices.ContainsFunc(trials, trial.plausible) {
