@@ -80,6 +80,21 @@ func TestWrongIndexOnAllNodes(t *testing.T) {
 	}
 }
 
+// SQLite computes the entry of an index from JSON while it stores a text (docs/recovery.md). All nodes get the same wrong index,
+// and REINDEX repairs it. The expression that the manual advises gives a correct one.
+func TestIndexOfStoredJSON(t *testing.T) {
+	simulate(t, whole.Options{}, func(t *testing.T, c *whole.Cluster) {
+		c.Leader().Exec(`create table t(id integer primary key, b); create index wrong on t(json_quote(b));
+			create table u(a); create index advised on u(json_quote(a || ''));
+			insert into t values(1, 'x'); update t set b = json_quote(b); insert into u values('x'); update u set a = json_quote(a)`)
+		sameContent(c)
+		awaitValue(c, "pragma integrity_check(t)", "row 1 missing from index wrong", c.Nodes()...)
+		awaitValue(c, "pragma integrity_check(u)", "ok", c.Nodes()...)
+		c.Leader().Exec("reindex")
+		awaitValue(c, "pragma integrity_check", "ok", c.Nodes()...)
+	})
+}
+
 // atomically executes statements as one entry.
 func atomically(c *whole.Cluster, n *whole.Node, sql string) ([][]any, error) {
 	results, err := sessionAt(c, n).Execute(c.Context(), driver.Request{SQL: sql, Atomic: true})

@@ -68,7 +68,8 @@ func (g *grammar) literal() string {
 	return g.pick("null", "'a'", "'B '", `"a"`, "1.0", "2.5", "x'01'", "true", "'[1]'", "vector('[1,2]')", "vector('[1,2,3]')")
 }
 
-// expression returns a deterministic expression that fails for no row.
+// expression returns a deterministic expression that fails for no row. It returns JSON as plain text, because SQLite itself can
+// write a wrong index when it stores a JSON value (docs/recovery.md, TestIndexOfStoredJSON).
 func (g *grammar) expression() string {
 	switch g.IntN(12) {
 	case 0:
@@ -76,8 +77,8 @@ func (g *grammar) expression() string {
 	case 1, 2:
 		return fmt.Sprint(g.expression(), g.pick(" + ", " || ", " = ", " < ", " is not ", " or ", " like "), g.expression())
 	case 3:
-		return fmt.Sprintf(g.pick("lower(%s)", "typeof(%s)", "(%s is null)", "cast(%s as real)", "(%s collate nocase)", "json_quote(%s)",
-			"case when %s then 1 end", "(%s in (1, 'a'))", "quote(%s)"), g.expression())
+		return fmt.Sprintf(g.pick("lower(%s)", "typeof(%s)", "(%s is null)", "cast(%s as real)", "(%s collate nocase)",
+			"(json_quote(%s) || '')", "case when %s then 1 end", "(%s in (1, 'a'))", "quote(%s)"), g.expression())
 	}
 	return g.column()
 }
