@@ -146,6 +146,7 @@ func TestSessionAfterFailedTrial(t *testing.T) {
 				before, fails,
 				before, write + "pragma foreign_keys=off; pragma legacy_alter_table=on; " + fails,
 				before, "pragma foreign_keys=off; " + write + "pragma foreign_keys=on; " + fails,
+				before, write + "pragma legacy_alter_table=on; insert into t values(1), (1)", // the same without a trial
 				"drop table t",
 			} {
 				want := plain.Exec(sql)

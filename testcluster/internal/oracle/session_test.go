@@ -186,7 +186,7 @@ func (r *sessionRun) explainFailure(m *model, before history, t text, next int) 
 	id, changes, total := m.number("select last_insert_rowid()"), m.number("select changes()"), m.number("select total_changes()")-m.surplus
 	var others []history
 	for kept := range len(t) - 1 {
-		pragmas := slices.DeleteFunc(slices.Clone(t[kept:]), func(s spelled) bool { return !s.setsForeignKeys() })
+		pragmas := slices.DeleteFunc(slices.Clone(t[kept:]), func(s spelled) bool { return !s.setsPragma() })
 		undone := before.thenText(slices.Concat(t[:kept], pragmas, t[len(t)-1:]))
 		others = append(others, undone, undone.then(func(m *model) { m.setCounters(id, changes, total) }))
 	}

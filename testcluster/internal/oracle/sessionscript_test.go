@@ -31,8 +31,8 @@ func (s spelled) reads() bool {
 	return strings.HasPrefix(s.plain, "select") || strings.HasPrefix(s.plain, "pragma") && !strings.ContainsAny(s.plain, "=(")
 }
 
-func (s spelled) setsForeignKeys() bool {
-	return strings.Contains(s.plain, "foreign_keys") && !s.reads()
+func (s spelled) setsPragma() bool {
+	return strings.HasPrefix(s.plain, "pragma") && !s.reads()
 }
 
 func (t text) reads() bool { return t[len(t)-1].reads() }
