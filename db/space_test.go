@@ -144,7 +144,7 @@ func TestUploadAfterFreeingSpace(t *testing.T) {
 	disks := make([]fakeDisk, 3)
 	withCluster(t, onDisks(disks), func(t *testing.T, c *cluster) {
 		conn, follower := c.open(c.leader()), (c.leader()+1)%len(disks)
-		refusal := fmt.Sprintf("the file needs 1 MiB, but node %d has 255 MiB free", c.nodes[follower].ID())
+		refusal := fmt.Sprintf("the file has 1 MiB, but node %d has 255 MiB free", c.nodes[follower].ID())
 		for _, request := range [][]string{
 			{"database", "create", "copy", "from=default"},
 			{"upload", file.args[0], file.args[1], "0", string(file.content)},

@@ -44,7 +44,7 @@ func (m *Monitor) checkFileSpace(size uint64, members ...raft.ID) *fault.Error {
 		if s := m.SpaceOf(id); s.Free > 0 && s.Free < size+s.Reserve {
 			roundedUp := size + 1<<20 - 1
 			return &fault.Error{Class: sqlpb.Class_CLASS_DISK_FULL, Code: fault.CodeFull, Extended: fault.CodeFull, Unchanged: true, Message: fmt.Sprintf(
-				fault.FullText+"the file needs %s, but node %d has %s free and reserves %s (limit disk.reserve); free space on its disk, or remove the node",
+				fault.FullText+"the file has %s, but node %d has %s free and reserves %s (limit disk.reserve); free space on its disk, or remove the node",
 				SizeText(roundedUp), id, SizeText(s.Free), SizeText(s.Reserve))}
 		}
 	}
