@@ -52,6 +52,8 @@ const (
 	digits                // a digit, or _ between two
 	hexDigit              // 0 to 9, a to f
 	hexDigits             // a hexDigit, or _ between two
+	filler                // a semicolon, or the beginning of white space
+	simple                // is no semicolon, and opens no quotation, comment or named parameter
 )
 
 var classes = func() (c [256]uint8) {
@@ -67,6 +69,12 @@ var classes = func() (c [256]uint8) {
 			c[b] = name | digits | hexDigits
 		case 'a' <= b|0x20 && b|0x20 <= 'z' || b == '$' || b >= 0x80:
 			c[b] = name
+		}
+		if strings.ContainsRune("; \t\r\n\f", rune(b)) {
+			c[b] |= filler
+		}
+		if !strings.ContainsRune(";'\"`[-/:@#$", rune(b)) {
+			c[b] |= simple
 		}
 	}
 	return c

@@ -78,9 +78,10 @@ func Split(text string) (statement, rest string) {
 	if first < 0 {
 		return text, ""
 	}
-	if strings.TrimLeft(text[first:], "; \t\r\n\f") == "" {
+	if span(text, first, filler) == len(text) {
 		return text[:first+1], "" // no need to scan, whatever token contains the semicolon
 	}
+	isSimple := span(text, 0, simple) == first // then this semicolon is a token, and ends any statement but a trigger
 	var b Boundary
 	for s := NewScanner(text); ; {
 		t := s.Token()
@@ -89,6 +90,9 @@ func Split(text string) (statement, rest string) {
 		}
 		if b.Add(t) {
 			return text[:s.pos], Skip(text[s.pos:])
+		}
+		if isSimple && b.state == plain && s.pos <= first {
+			return text[:first+1], Skip(text[first+1:])
 		}
 	}
 }

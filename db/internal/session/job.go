@@ -16,7 +16,7 @@ import (
 // A change of the schema and a check of the database take as long as the database is large, and cannot be done in parts. If
 // an administrator sends one, only a deadline of the request itself or a cancellation ends it, unless the administrator is confined.
 
-// jobKind is the kind of such a request.
+// jobKind is the kind of such a request, which is the greatest kind of its statements.
 type jobKind uint8
 
 const (
@@ -40,26 +40,32 @@ func (s *Session) jobOf(statements []*sqlpb.Statement) jobKind {
 func kindOf(statements []*sqlpb.Statement) (kind jobKind) {
 	for _, text := range statements {
 		for statement, rest := "", text.GetSql(); rest != ""; {
-			if statement, rest = sqltext.Split(rest); changesSchema(statement) {
-				return schemaJob
-			} else if isCheck(statement) {
-				kind = checkJob
+			statement, rest = sqltext.Split(rest)
+			if kind = max(kind, kindOfStatement(statement)); kind == schemaJob {
+				return kind
 			}
 		}
 	}
 	return kind
 }
 
-// changesSchema reports whether a statement changes the schema, its indexes or its statistics.
-func changesSchema(statement string) bool {
-	return sqltext.First(statement).Is("create", "alter", "drop", "reindex", "analyze") || pragmaName(statement) == "optimize"
+// kindOfStatement returns the kind of a request with one statement. Of most statements it reads only the keyword, because a
+// script may have a million.
+func kindOfStatement(statement string) jobKind {
+	switch keyword := sqltext.First(statement); {
+	case keyword.Is("create", "alter", "drop", "reindex", "analyze"), keyword.Is("pragma") && pragmaName(statement) == "optimize":
+		return schemaJob
+	case keyword.Is("pragma") && slices.Contains(checks, pragmaName(statement)), keyword.Is("select") && selectsCheck(statement):
+		return checkJob
+	}
+	return noJob
 }
 
-// isCheck reports whether a statement is one of the checks, or selects from its table-valued function.
-func isCheck(statement string) bool {
-	if !sqltext.First(statement).Is("select") {
-		return slices.Contains(checks, pragmaName(statement))
-	}
+// changesSchema reports whether a statement changes the schema, its indexes or its statistics.
+func changesSchema(statement string) bool { return kindOfStatement(statement) == schemaJob }
+
+// selectsCheck reports whether a query uses the table-valued function of one of the checks.
+func selectsCheck(statement string) bool {
 	const prefix = "pragma_"
 	if !strings.Contains(statement, "_check") && !strings.Contains(statement, "_CHECK") { // saves scanning ordinary reads
 		return false

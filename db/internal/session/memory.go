@@ -65,7 +65,7 @@ func (sv *Server) reserveResults(ctx context.Context, script *commandpb.Script) 
 			break
 		}
 		for range sqltext.Statements(s.Sql) {
-			if statements++; int64(statements)*statementResultBytes > sv.memory.Limit() || ctx.Err() != nil {
+			if statements++; int64(statements)*statementResultBytes > sv.memory.Capacity() || ctx.Err() != nil {
 				break
 			}
 		}
