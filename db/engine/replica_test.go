@@ -162,8 +162,8 @@ func TestRedoFindsNondeterminism(t *testing.T) {
 	l.must(e, "create table t(id integer primary key); insert into t values(1)")
 	l.script("insert into t values(random()); insert into t values(random())")
 	l.script("insert or rollback into t values(1)")
-	conn := writerOf(e).Conn
-	conn.SetUpdateHook(func(sqlite.Update) { conn.SeedRandom(rand.Uint64()) })
+	conn, seeds := writerOf(e).Conn, rand.NewPCG(1, 1)
+	conn.SetUpdateHook(func(sqlite.Update) { conn.SeedRandom(seeds.Uint64()) })
 	if results, err := e.Apply(l.entries[1:]); err == nil || !strings.Contains(err.Error(), "this node is not deterministic") || len(results) != 0 {
 		t.Errorf("%d results, error %v", len(results), err)
 	}
