@@ -35,7 +35,7 @@ func (r *realm) client(n *node) *client {
 
 // sharing makes the sessions share connections, except for own of them.
 func (c *client) sharing(own int) *client {
-	c.dialer = NewDialer(c.credential, SessionOptions{}, own)
+	c.dialer = NewDialer(c.credential, c.node.options, own)
 	return c
 }
 
@@ -43,7 +43,7 @@ func (c *client) dial(ctx context.Context) (*Conn, error) {
 	if c.dialer != nil {
 		return c.dialer.Dial(ctx, c.node.sessions)
 	}
-	return DialSQL(ctx, c.node.sessions, c.credential, SessionOptions{})
+	return DialSQL(ctx, c.node.sessions, c.credential, c.node.options)
 }
 
 // open opens a session, which ends with the test.
@@ -133,13 +133,23 @@ func TestNodeDies(t *testing.T) {
 	}
 }
 
-// A client gives up a node that does not answer, and waits for one that answers only pings.
+// A client gives up a node that does not answer, although its kernel confirms all data.
 func TestNodeIsSilent(t *testing.T) {
 	r := newRealm(t)
-	const idle = 200 * time.Millisecond
-	for name, serve := range map[string]func(context.Context, *Session){
-		"hangs": func(ctx context.Context, s *Session) { <-ctx.Done() },
-		"works": func(ctx context.Context, s *Session) {
+	n := r.start(1, serving(func(ctx context.Context, s *Session) { <-ctx.Done() }))
+	n.options.Idle = 200 * time.Millisecond
+	s := r.client(n).open(t)
+	say(t, s, ping(1))
+	if err := s.Recv(new(sqlpb.ServerFrame)); !errors.Is(err, sqlconn.ErrSilent) {
+		t.Errorf("the client gets %v", err)
+	}
+}
+
+// A client waits for a node that answers only pings.
+func TestNodeAnswersPings(t *testing.T) {
+	simulate(t, func(t *testing.T, r *realm) {
+		const idle = 200 * time.Millisecond
+		n := r.start(1, serving(func(ctx context.Context, s *Session) {
 			late := time.After(5 * idle)
 			for frame := new(sqlpb.ClientFrame); s.Recv(frame) == nil; {
 				select {
@@ -149,25 +159,10 @@ func TestNodeIsSilent(t *testing.T) {
 					say(t, s, pong(0))
 				}
 			}
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			c := r.client(r.start(1, serving(serve)))
-			s, err := DialSQL(timeout(t), c.node.sessions, c.credential, SessionOptions{Idle: idle})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer s.Close()
-			say(t, s, ping(1))
-			var frame sqlpb.ServerFrame
-			for err == nil && frame.GetPong().GetId() != 7 {
-				err = s.Recv(&frame)
-			}
-			if hangs := name == "hangs"; hangs != errors.Is(err, sqlconn.ErrSilent) || !hangs && err != nil {
-				t.Errorf("the client gets %v", err)
-			}
-		})
-	}
+		}))
+		n.options.Idle = idle
+		echoes(t, r.client(n).open(t), 7)
+	})
 }
 
 // A client resumes the TLS session of an earlier connection. The node still verifies its certificate.

@@ -2,84 +2,12 @@ package transport
 
 import (
 	"errors"
-	"net"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
-
-	"github.com/quic-go/quic-go/testutils/simnet"
 
 	"github.com/rsqld/rsqld/raft"
 )
-
-// network is a simulated network with a latency of a millisecond. It drops packets to an address without a socket.
-type network struct {
-	simnet.PerfectRouter
-	sockets int
-	// largest is the size above which packets are lost, and pace the time that each byte occupies the network. Zero
-	// means no limit.
-	largest, pace atomic.Int64
-
-	mu   sync.Mutex           // guards free
-	free map[string]time.Time // by sender: when its previous packets have left
-}
-
-func (n *network) SendPacket(p simnet.Packet) error {
-	size := int64(len(p.Data))
-	if largest := n.largest.Load(); largest != 0 && size > largest {
-		return nil
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	const longestQueue = 100 * time.Millisecond
-	wait := max(0, time.Until(n.free[p.From.String()])) + time.Duration(size*n.pace.Load())
-	if wait > longestQueue {
-		return nil
-	}
-	n.free[p.From.String()] = time.Now().Add(wait)
-	time.AfterFunc(wait+time.Millisecond, func() { _ = n.PerfectRouter.SendPacket(p) })
-	return nil
-}
-
-// listen opens a socket. Port 0 selects a new address.
-func (n *network) listen(address string) (net.PacketConn, error) {
-	resolved, err := net.ResolveUDPAddr("udp", address)
-	if err != nil {
-		return nil, err
-	}
-	if resolved.Port == 0 {
-		n.sockets++
-		resolved.Port = 1000 + n.sockets
-	}
-	resolved.IP = resolved.IP.To4() // the router compares bytes
-	return simnet.NewBlockingSimConn(resolved, n), nil
-}
-
-// unusedAddress is an address without a socket.
-const unusedAddress = "127.0.0.1:9"
-
-// simulate runs a test in virtual time, so that a delay of the machine is not mistaken for the end of a process.
-func simulate(t *testing.T, test func(*testing.T, *realm)) {
-	t.Helper()
-	simulateNetwork(t, func(t *testing.T, r *realm, _ *network) { test(t, r) })
-}
-
-// simulateNetwork is simulate for a test that changes the network.
-func simulateNetwork(t *testing.T, test func(*testing.T, *realm, *network)) {
-	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
-		r := newRealm(t)
-		sockets := &network{free: make(map[string]time.Time)}
-		r.listen = func(address string) (net.PacketConn, net.Listener, error) {
-			socket, err := sockets.listen(address)
-			return socket, nil, err
-		}
-		test(t, r, sockets)
-	})
-}
 
 func start(incarnation uint64) func(*Config) {
 	return func(c *Config) { c.Incarnation = incarnation }

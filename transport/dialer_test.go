@@ -125,30 +125,32 @@ func (s mutedSocket) Write(p []byte) (int, error) {
 // A client waits for a node that answers the pings of a shared connection. If the node is silent, all sessions end, although
 // others keep sending. The next session gets a new connection.
 func TestSharedNodeIsSilent(t *testing.T) {
-	const idle = 200 * time.Millisecond
-	r := newRealm(t)
-	c := r.client(r.start(1, serving(echo)))
-	var muted atomic.Bool
-	c.dialer = NewDialer(c.credential, SessionOptions{Idle: idle, Dial: func(ctx context.Context, address string) (net.Conn, error) {
-		socket, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-		return mutedSocket{socket, &muted}, err
-	}}, 0)
-	waiting, sending := c.open(t), c.open(t)
-	echoes(t, waiting, 1)
-	ended := make(chan error, 1)
-	go func() { ended <- waiting.Recv(new(sqlpb.ServerFrame)) }()
-	select {
-	case err := <-ended:
-		t.Fatalf("the client has given up a node that answers: %v", err)
-	case <-time.After(5 * idle):
-	}
-	muted.Store(true)
-	await(t, "the sessions to end", func() bool { return errors.Join(sending.Send(ping(2)), sending.Flush()) != nil })
-	if err := awaitValue(t, "the error", ended); !errors.Is(err, sqlconn.ErrSilent) {
-		t.Errorf("the waiting session has the error %v", err)
-	}
-	muted.Store(false)
-	echoes(t, c.open(t), 3)
+	simulate(t, func(t *testing.T, r *realm) {
+		const idle = 200 * time.Millisecond
+		c := r.client(r.start(1, serving(echo)))
+		var muted atomic.Bool
+		dial := func(ctx context.Context, address string) (net.Conn, error) {
+			socket, err := c.node.options.Dial(ctx, address)
+			return mutedSocket{socket, &muted}, err
+		}
+		c.dialer = NewDialer(c.credential, SessionOptions{Idle: idle, Dial: dial}, 0)
+		waiting, sending := c.open(t), c.open(t)
+		echoes(t, waiting, 1)
+		ended := make(chan error, 1)
+		go func() { ended <- waiting.Recv(new(sqlpb.ServerFrame)) }()
+		select {
+		case err := <-ended:
+			t.Fatalf("the client has given up a node that answers: %v", err)
+		case <-time.After(5 * idle):
+		}
+		muted.Store(true)
+		await(t, "the sessions to end", func() bool { return errors.Join(sending.Send(ping(2)), sending.Flush()) != nil })
+		if err := awaitValue(t, "the error", ended); !errors.Is(err, sqlconn.ErrSilent) {
+			t.Errorf("the waiting session has the error %v", err)
+		}
+		muted.Store(false)
+		echoes(t, c.open(t), 3)
+	})
 }
 
 // If the node does not accept a channel in time, Dial fails as for a connection, and the other sessions continue.

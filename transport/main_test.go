@@ -3,6 +3,8 @@ package transport
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
+	"flag"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -24,12 +26,19 @@ const patience = 20 * time.Second
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+var seed = flag.Uint64("seed", 1, "the seed of the incarnations of nodes")
+
+// serial provides the numbers that must differ: those of clusters and heartbeats.
+var serial atomic.Uint64
+
 // realm contains the authority of a cluster and the log of its nodes.
 type realm struct {
 	t          testing.TB
 	authority  *identity.Authority
 	identities map[raft.ID]*identity.Identity
 	logs       *logs
+	// incarnations are in no order, as if clocks were set back.
+	incarnations rand.Source
 	// listen opens the sockets of nodes. The listener for clients may be nil.
 	listen func(address string) (net.PacketConn, net.Listener, error)
 }
@@ -37,14 +46,13 @@ type realm struct {
 func newRealm(t testing.TB) *realm {
 	t.Helper()
 	var cluster identity.Cluster
-	for i := range cluster {
-		cluster[i] = byte(rand.Uint32())
-	}
+	binary.BigEndian.PutUint64(cluster[:], serial.Add(1))
 	authority, err := identity.NewAuthority(cluster)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &realm{t: t, authority: authority, identities: make(map[raft.ID]*identity.Identity), logs: new(logs), listen: OpenSockets}
+	return &realm{t: t, authority: authority, identities: make(map[raft.ID]*identity.Identity), logs: new(logs),
+		incarnations: rand.NewPCG(*seed, 0), listen: OpenSockets}
 }
 
 // newCredential returns the credential of a client.
@@ -94,7 +102,8 @@ type node struct {
 	*Endpoint
 	t        testing.TB
 	conn     *faultyConn
-	sessions string // address for clients
+	sessions string         // address for clients
+	options  SessionOptions // with which clients reach it
 	messages chan raft.Message
 	lost     chan raft.ID
 	cloned   chan error
@@ -123,7 +132,8 @@ func (r *realm) begin(id raft.ID, address string, changes ...func(*Config)) *nod
 	}
 	n := &node{t: r.t, conn: &faultyConn{PacketConn: socket}, messages: make(chan raft.Message, 4096), lost: make(chan raft.ID, 64), cloned: make(chan error, 64)}
 	config := Config{
-		Conn: n.conn, Identity: r.identity(id), Executions: executions("same everywhere"), Execution: func() uint32 { return 2 }, Incarnation: rand.Uint64() | 1, Logger: r.logs.logger(),
+		Conn: n.conn, Identity: r.identity(id), Executions: executions("same everywhere"), Execution: func() uint32 { return 2 },
+		Incarnation: r.incarnations.Uint64() | 1, Logger: r.logs.logger(),
 		OnMessage: func(m raft.Message) {
 			select {
 			case n.messages <- m:
@@ -136,6 +146,9 @@ func (r *realm) begin(id raft.ID, address string, changes ...func(*Config)) *nod
 	}
 	if sessions != nil {
 		config.Listeners, n.sessions = []net.Listener{sessions}, sessions.Addr().String()
+	}
+	if pipes, simulated := sessions.(*pipeListener); simulated {
+		n.options.Dial = pipes.dial
 	}
 	for _, change := range changes {
 		change(&config)
@@ -211,7 +224,7 @@ func (n *node) reach(other *node) {
 	ticker := time.NewTicker(5 * time.Millisecond)
 	defer ticker.Stop()
 	deadline := time.After(patience)
-	mark := rand.Uint64()
+	mark := serial.Add(1)
 	for {
 		n.Send(raft.Heartbeat{Envelope: raft.Envelope{From: n.self, To: other.self, Term: 1}, Round: mark})
 		select {

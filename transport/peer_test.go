@@ -201,34 +201,36 @@ func TestPeerRestarts(t *testing.T) {
 
 // A silent peer is considered disconnected on both sides. When the network works again, the nodes reconnect.
 func TestCutAndHeal(t *testing.T) {
-	r := newRealm(t)
-	a, b := r.start(1, impatient), r.start(2, impatient)
-	meet(t, a, b)
-	accepted := "node=1 peer=2" // QUIC alone would need 5 s to detect it there
-	if a.linkTo(2).dialled {
-		accepted = "node=2 peer=1"
-	}
-	b.conn.cut.Store(true)
-	await(t, "both to notice the cut", func() bool { return !a.Connected(2) && !b.Connected(1) })
-	r.logs.await(t, "lost the connection with a peer", accepted, "no packets were received for 300ms")
-	r.logs.await(t, "no connection with a peer", "node=1 peer=2", "no answer")
-	b.conn.cut.Store(false)
-	a.reach(b)
-	b.reach(a)
+	simulate(t, func(t *testing.T, r *realm) {
+		a, b := r.start(1, impatient), r.start(2, impatient)
+		meet(t, a, b)
+		accepted := "node=1 peer=2" // QUIC alone would need 5 s to detect it there
+		if a.linkTo(2).dialled {
+			accepted = "node=2 peer=1"
+		}
+		b.conn.cut.Store(true)
+		await(t, "both to notice the cut", func() bool { return !a.Connected(2) && !b.Connected(1) })
+		r.logs.await(t, "lost the connection with a peer", accepted, "no packets were received for 300ms")
+		r.logs.await(t, "no connection with a peer", "node=1 peer=2", "no answer")
+		b.conn.cut.Store(false)
+		a.reach(b)
+		b.reach(a)
+	})
 }
 
 // Idle peers stay connected because they exchange their clocks.
 func TestIdlePeersStayConnected(t *testing.T) {
-	r := newRealm(t)
-	a, b := r.start(1, impatient), r.start(2, impatient)
-	meet(t, a, b)
-	link := a.linkTo(2)
-	clocks := a.counters.clocks.Load()
-	// Eight messages take four times as long as the silence after which the connection would end.
-	await(t, "clocks", func() bool { return a.counters.clocks.Load() >= clocks+8 })
-	if a.linkTo(2) != link || b.linkTo(1) == nil {
-		t.Error("the connection did not stay")
-	}
+	simulate(t, func(t *testing.T, r *realm) {
+		a, b := r.start(1, impatient), r.start(2, impatient)
+		meet(t, a, b)
+		link := a.linkTo(2)
+		clocks := a.counters.clocks.Load()
+		// Eight messages take four times as long as the silence after which the connection would end.
+		await(t, "clocks", func() bool { return a.counters.clocks.Load() >= clocks+8 })
+		if a.linkTo(2) != link || b.linkTo(1) == nil {
+			t.Error("the connection did not stay")
+		}
+	})
 }
 
 // A peer that was removed from the set is disconnected and not dialled. It may still dial this node.
@@ -498,36 +500,37 @@ func TestDeadPeerLeaves(t *testing.T) {
 
 // Idle nodes receive each other's wall clock and age. These messages are not delivered to the core.
 func TestIdlePeersTellTheirClocks(t *testing.T) {
-	r := newRealm(t)
-	type told struct {
-		peer  raft.ID
-		clock int64
-	}
-	heard, aged := make(chan told, 1), make(chan int64, 1)
-	wrong := time.Unix(1_000_000_000, 0)
-	a := r.start(1, impatient, func(c *Config) {
-		c.OnClock = func(peer raft.ID, clock int64) { offer(heard, told{peer, clock}) }
-		c.OnAge = func(_ raft.ID, age int64) { offer(aged, age) }
-	})
-	b := r.start(2, impatient, func(c *Config) {
-		c.Now = func() time.Time { return wrong }
-		c.Age = func() int64 { return 42 }
-	})
-	meet(t, a, b)
-	if got := <-aged; got != 42 {
-		t.Errorf("node 1 heard the age %d, want 42", got)
-	}
-	for range 3 {
-		got := awaitValue(t, "a clock", heard)
-		if want := (told{2, wrong.UnixNano()}); got != want {
-			t.Errorf("node 1 heard %v, want %v", got, want)
+	simulate(t, func(t *testing.T, r *realm) {
+		type told struct {
+			peer  raft.ID
+			clock int64
 		}
-	}
-	select {
-	case m := <-a.messages:
-		t.Errorf("the core of node 1 got %v", m)
-	case m := <-b.messages:
-		t.Errorf("the core of node 2 got %v", m)
-	default:
-	}
+		heard, aged := make(chan told, 1), make(chan int64, 1)
+		wrong := time.Unix(1_000_000_000, 0)
+		a := r.start(1, impatient, func(c *Config) {
+			c.OnClock = func(peer raft.ID, clock int64) { offer(heard, told{peer, clock}) }
+			c.OnAge = func(_ raft.ID, age int64) { offer(aged, age) }
+		})
+		b := r.start(2, impatient, func(c *Config) {
+			c.Now = func() time.Time { return wrong }
+			c.Age = func() int64 { return 42 }
+		})
+		meet(t, a, b)
+		if got := <-aged; got != 42 {
+			t.Errorf("node 1 heard the age %d, want 42", got)
+		}
+		for range 3 {
+			got := awaitValue(t, "a clock", heard)
+			if want := (told{2, wrong.UnixNano()}); got != want {
+				t.Errorf("node 1 heard %v, want %v", got, want)
+			}
+		}
+		select {
+		case m := <-a.messages:
+			t.Errorf("the core of node 1 got %v", m)
+		case m := <-b.messages:
+			t.Errorf("the core of node 2 got %v", m)
+		default:
+		}
+	})
 }

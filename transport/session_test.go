@@ -270,31 +270,33 @@ func TestSessionLimit(t *testing.T) {
 
 // A stream is closed if its first frame is not complete in time.
 func TestFirstFrameTimeout(t *testing.T) {
-	r := newRealm(t)
-	errs := make(chan error, 1)
-	n := r.start(1, serving(func(_ context.Context, s *Session) { errs <- s.Recv(new(sqlpb.ClientFrame)) }),
-		func(c *Config) { c.Limits.FirstFrame = 100 * time.Millisecond })
-	s := r.client(n).open(t)
-	if _, err := endOf(s).Writer().Write([]byte{200}); err != nil {
-		t.Fatal(err)
-	}
-	if err := <-errs; !errors.Is(err, ErrFirstFrame) {
-		t.Errorf("the session's first Recv: %v", err)
-	}
-	if err := s.Recv(new(sqlpb.ServerFrame)); err != io.EOF {
-		t.Errorf("the client's Recv: %v", err)
-	}
+	simulate(t, func(t *testing.T, r *realm) {
+		errs := make(chan error, 1)
+		n := r.start(1, serving(func(_ context.Context, s *Session) { errs <- s.Recv(new(sqlpb.ClientFrame)) }),
+			func(c *Config) { c.Limits.FirstFrame = 100 * time.Millisecond })
+		s := r.client(n).open(t)
+		if _, err := endOf(s).Writer().Write([]byte{200}); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-errs; !errors.Is(err, ErrFirstFrame) {
+			t.Errorf("the session's first Recv: %v", err)
+		}
+		if err := s.Recv(new(sqlpb.ServerFrame)); err != io.EOF {
+			t.Errorf("the client's Recv: %v", err)
+		}
+	})
 }
 
 func TestLaterFramesHaveNoDeadline(t *testing.T) {
-	const within = 50 * time.Millisecond
-	r := newRealm(t)
-	n := r.start(1, serving(echo), func(c *Config) { c.Limits.FirstFrame = within })
-	s := r.client(n).open(t)
-	say(t, s, ping(1))
-	hear(t, s)
-	<-time.After(2 * within)
-	echoes(t, s, 2)
+	simulate(t, func(t *testing.T, r *realm) {
+		const within = 50 * time.Millisecond
+		n := r.start(1, serving(echo), func(c *Config) { c.Limits.FirstFrame = within })
+		s := r.client(n).open(t)
+		say(t, s, ping(1))
+		hear(t, s)
+		<-time.After(2 * within)
+		echoes(t, s, 2)
+	})
 }
 
 // A stream that has closed its sending direction detects the loss of its connection, although no goroutine receives.

@@ -74,7 +74,14 @@ func (s *sink) wait(t testing.TB) {
 // pair starts two nodes. The second one passes its snapshots to the sink that open returns.
 func pair(t testing.TB, open func(*peerpb.SnapshotManifest) (SnapshotSink, error), changes ...func(*Config)) (from, to *node) {
 	t.Helper()
-	r := newRealm(t)
+	return newRealm(t).pair(open, changes...)
+}
+
+// pair is the function pair in a given realm.
+func (r *realm) pair(open func(*peerpb.SnapshotManifest) (SnapshotSink, error),
+	changes ...func(*Config)) (from, to *node) {
+	t := r.t
+	t.Helper()
 	from = r.start(1, changes...)
 	to = r.start(2, append(changes, func(c *Config) {
 		c.OnSnapshot = func(peer raft.ID, manifest *peerpb.SnapshotManifest) (SnapshotSink, error) {
@@ -151,45 +158,48 @@ func TestSnapshotRefused(t *testing.T) {
 // Both ends cancel a transfer without progress, a transfer whose sender cannot read a chunk, and one whose caller
 // cancels it. The receiver's sink is always closed.
 func TestSnapshotBreaksOff(t *testing.T) {
-	sinks := make(chan *sink, 8)
-	from, to := pair(t, func(*peerpb.SnapshotManifest) (SnapshotSink, error) {
-		s := newSink(0, 1, 2)
-		sinks <- s
-		return s, nil
-	}, func(c *Config) { c.Limits.SnapshotStall = 200 * time.Millisecond })
-	gate := make(chan struct{})
-	defer close(gate)
-	unreadable := errors.New("cannot be read")
-	ctx, cancel := context.WithCancelCause(t.Context())
-	enough := errors.New("enough")
-	for name, send := range map[string]func() (SnapshotTally, error){
-		"unreadable": func() (SnapshotTally, error) {
-			return from.SendSnapshot(t.Context(), 2, &peerpb.SnapshotManifest{}, chunks{count: 3, fail: map[int]error{2: unreadable}})
-		},
-		"cancelled": func() (SnapshotTally, error) {
-			slow := newSlowChunks(func() { cancel(enough) })
-			return from.SendSnapshot(ctx, 2, &peerpb.SnapshotManifest{}, slow)
-		},
-	} {
-		_, err := send()
-		if !errors.Is(err, unreadable) && !errors.Is(err, enough) {
-			t.Errorf("%s: %v", name, err)
+	simulate(t, func(t *testing.T, r *realm) {
+		sinks := make(chan *sink, 8)
+		from, to := r.pair(func(*peerpb.SnapshotManifest) (SnapshotSink, error) {
+			s := newSink(0, 1, 2)
+			sinks <- s
+			return s, nil
+		}, func(c *Config) { c.Limits.SnapshotStall = 200 * time.Millisecond })
+		gate := make(chan struct{})
+		defer close(gate)
+		unreadable := errors.New("cannot be read")
+		ctx, cancel := context.WithCancelCause(t.Context())
+		enough := errors.New("enough")
+		for name, send := range map[string]func() (SnapshotTally, error){
+			"unreadable": func() (SnapshotTally, error) {
+				failing := chunks{count: 3, fail: map[int]error{2: unreadable}}
+				return from.SendSnapshot(t.Context(), 2, &peerpb.SnapshotManifest{}, failing)
+			},
+			"cancelled": func() (SnapshotTally, error) {
+				slow := newSlowChunks(func() { cancel(enough) })
+				return from.SendSnapshot(ctx, 2, &peerpb.SnapshotManifest{}, slow)
+			},
+		} {
+			_, err := send()
+			if !errors.Is(err, unreadable) && !errors.Is(err, enough) {
+				t.Errorf("%s: %v", name, err)
+			}
+			(<-sinks).wait(t)
 		}
-		(<-sinks).wait(t)
-	}
-	stalled := make(chan error, 1)
-	go func() {
-		_, err := from.SendSnapshot(t.Context(), 2, &peerpb.SnapshotManifest{}, chunks{count: 3, gate: gate})
-		stalled <- err
-	}()
-	(<-sinks).wait(t) // the receiver cancels the transfer while the sender is still reading
-	gate <- struct{}{}
-	if err := <-stalled; err == nil {
-		t.Error("a snapshot that stalled counts as installed")
-	}
-	if n := to.Counters().Disconnected; n != 0 {
-		t.Errorf("%d connections were closed, with all that else goes over them", n)
-	}
+		stalled := make(chan error, 1)
+		go func() {
+			_, err := from.SendSnapshot(t.Context(), 2, &peerpb.SnapshotManifest{}, chunks{count: 3, gate: gate})
+			stalled <- err
+		}()
+		(<-sinks).wait(t) // the receiver cancels the transfer while the sender is still reading
+		gate <- struct{}{}
+		if err := <-stalled; err == nil {
+			t.Error("a snapshot that stalled counts as installed")
+		}
+		if n := to.Counters().Disconnected; n != 0 {
+			t.Errorf("%d connections were closed, with all that else goes over them", n)
+		}
+	})
 }
 
 // slowChunks calls a function before its second chunk.
