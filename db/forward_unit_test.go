@@ -22,7 +22,7 @@ func TestWhatDoesNotPrepareIsTheLeadersToJudge(t *testing.T) {
 	defer cancel()
 	dir := t.TempDir()
 	first := openUnitWith(t, Config{Data: filepath.Join(dir, "n1"), Settings: map[string]string{"sql.max_statement_bytes": "2000"}})
-	second := openUnitWith(t, Config{Data: filepath.Join(dir, "n2"), Learner: true, Timeout: 500 * time.Millisecond,
+	second := openUnitWith(t, Config{Data: filepath.Join(dir, "n2"), Learner: true,
 		Join: []string{first.Address()}, Token: "@" + filepath.Join(dir, "n1", "join-token")})
 	open := func(n *Node) *driver.Conn {
 		connector, err := driver.NewConnector(driver.Config{Addresses: []string{n.Address()}, Credential: filepath.Join(dir, "n1", "admin.pem")})

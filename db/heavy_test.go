@@ -62,6 +62,7 @@ func TestCancelInTransaction(t *testing.T) {
 	expect(t, conn, driver.Request{SQL: "select count(*) from t"}, "[[1000]]")
 	r.begin(&sqlpb.Begin{Immediate: true}).well(t, isOpen)
 	r.execute(&sqlpb.Execute{InTransaction: true}, endlessInsert)
+	awaitRunning(r)
 	if _, err := control(t, conn, "cancel", hex.EncodeToString(r.session[8:12])); err != nil {
 		t.Error(err)
 	}

@@ -19,12 +19,13 @@ import (
 func TestJoin(t *testing.T) {
 	log := new(lines)
 	first := t.TempDir()
-	n1 := openWith(t, db.Config{Data: first, Logger: log.logger()})
+	n1 := openWith(t, db.Config{Data: first, ElectionTimeout: steadyElections, Logger: log.logger()})
 	id, err := identity.Load(filepath.Join(first, "tls"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	config := db.Config{Data: t.TempDir(), Listen: "127.0.0.1:0", Name: "second", Join: []string{"127.0.0.1:1", n1.Address()}}
+	config.ElectionTimeout = steadyElections
 	for _, test := range []struct{ token, says string }{
 		{identity.NewToken(id.CA).String(), "the join token is not one of this cluster's, or was revoked or replaced"},
 		{"", "joining needs a token"},

@@ -29,6 +29,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // patience limits each wait of a test. It is much longer than any of them takes.
 const patience = 20 * time.Second
 
+// steadyElections is the election timeout of several voters in real time. A busy machine does not reach it.
+const steadyElections = 2 * time.Second
+
 // eventually repeats try until it succeeds.
 func eventually(t testing.TB, what string, try func() error) {
 	t.Helper()

@@ -428,23 +428,25 @@ func (d *drill) useUpCompilations() {
 	}
 }
 
-// The neighbour works until its transaction is ended, and then commits one that has worked for most of the limit.
+// The neighbour works until its transaction is ended, and then commits one with most of that work. The short limit
+// does not apply to the second one, because the same work may take longer.
 func (d *drill) runLongestTransaction() {
 	mustControl(d, d.operator, "set", "sql.transaction_time=2s")
-	defer mustControl(d, d.operator, "set", "sql.transaction_time=")
 	work := driver.Request{SQL: "insert into t with recursive c(x) as (select 1 union all select x + 1 from c limit 20000) select count(*) from c"}
 	conn := d.session(d.shop)
 	mustRun(d, conn, "begin")
 	var err error
-	for began := time.Now(); err == nil && time.Since(began) < patience; {
+	statements := 0
+	for began := time.Now(); err == nil && time.Since(began) < patience; statements++ {
 		_, err = run(d, conn, work)
 	}
 	if !strings.Contains(fmt.Sprint(err), "its commit would delay the other databases") {
 		d.Fatalf("%s: a transaction without an end: %v", d.step, err)
 	}
+	mustControl(d, d.operator, "set", "sql.transaction_time=")
 	conn = d.session(d.shop)
 	mustRun(d, conn, "begin")
-	for began := time.Now(); time.Since(began) < 1500*time.Millisecond; {
+	for range statements * 3 / 4 {
 		mustRun(d, conn, work.SQL)
 	}
 	mustRun(d, conn, "commit")

@@ -188,8 +188,9 @@ func TestRecoverSkip(t *testing.T) {
 	if _, err := offline.Recover(c); err != nil {
 		t.Fatal(err)
 	}
-	survivor := openWith(t, db.Config{Data: dir})
-	second := openWith(t, db.Config{Data: t.TempDir(), Join: []string{survivor.Address()}, Token: "@" + filepath.Join(dir, "join-token")})
+	survivor := openWith(t, db.Config{Data: dir, ElectionTimeout: steadyElections})
+	second := openWith(t, db.Config{Data: t.TempDir(), ElectionTimeout: steadyElections,
+		Join: []string{survivor.Address()}, Token: "@" + filepath.Join(dir, "join-token")})
 	for _, n := range []*db.Node{survivor, second} {
 		expect(t, open(t, n, dir), driver.Request{SQL: "select group_concat(x) from t", Level: driver.LevelStrong}, "[[before,after]]")
 	}

@@ -37,7 +37,7 @@ func TestSessionPanics(t *testing.T) {
 		t.Fatal(err)
 	}
 	armed.Store(true)
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	_, err := conn.Execute(ctx, driver.Request{SQL: "insert into t values(zeroblob(20000000))"}) // more than the cache
 	armed.Store(false)
@@ -57,7 +57,7 @@ func TestApplyPanicStopsNode(t *testing.T) {
 	conn := open(t, n, dir)
 	mustRun(t, conn, "create table t(a)")
 	armed.Store(true)
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	if _, err := conn.Execute(ctx, driver.Request{SQL: "insert into t values(1)"}); err == nil {
 		t.Error("the write succeeds")

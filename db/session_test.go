@@ -14,6 +14,7 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/testcluster/whole"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -231,20 +232,21 @@ func TestConnectionEndsRequest(t *testing.T) {
 // The session of a client that does not read its rows is closed shortly after the read has ended, here by its deadline.
 func TestStalledClient(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	n := openNode(t, dir)
-	r := greeted(t, n, dir)
-	// A read that ends before its rows fill the window of the stream leaves a healthy session. The first row fills it.
-	r.execute(&sqlpb.Execute{TimeoutMs: 1000},
-		"with recursive c(x) as (select 1 union all select x + 1 from c) select zeroblob(1000000) from c")
-	admin := open(t, n, dir)
-	eventually(t, "the end of the session", func() error {
-		if list, err := control(t, admin, "sessions"); err != nil || len(list) != 1 {
-			return fmt.Errorf("%d sessions, %v", len(list), err)
-		}
-		return nil
+	withCluster(t, whole.Options{Nodes: 1}, func(t *testing.T, c *cluster) {
+		n, dir := c.nodes[0], c.dir(0)
+		r := greeted(t, n, dir)
+		// A read that ends before its rows fill the window of the stream leaves a healthy session.
+		r.execute(&sqlpb.Execute{TimeoutMs: 1000},
+			"with recursive c(x) as (select 1 union all select x + 1 from c) select zeroblob(1000000) from c")
+		admin := open(t, n, dir)
+		c.Until("the end of the session", func() error {
+			if list, err := control(t, admin, "sessions"); err != nil || len(list) != 1 {
+				return fmt.Errorf("%d sessions, %v", len(list), err)
+			}
+			return nil
+		})
+		expect(t, admin, driver.Request{SQL: "select 1"}, "[[1]]")
 	})
-	expect(t, admin, driver.Request{SQL: "select 1"}, "[[1]]")
 }
 
 // ownID returns a session ID of a user with a creation time.

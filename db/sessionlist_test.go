@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -37,14 +38,19 @@ func TestSessions(t *testing.T) {
 			asker := c.open((i + 1) % 3)
 			r := c.raw(i)
 			id := hex.EncodeToString(r.session[8:12])
-			list := func() []string { return mustControl(t, asker, "sessions") }
-			if row := rowOf(t, list(), r.session); !strings.Contains(row, "tester 127.0.0.1:") || !strings.Contains(row, fmt.Sprintf(" %d session idle ", c.nodes[i].ID())) {
-				t.Errorf("an idle session is listed as %q", row)
+			// A list lacks the sessions of a node that answers late.
+			awaitRow := func(parts ...string) {
+				c.Until(fmt.Sprintf("a row with %q", parts), func() error {
+					row := rowOf(t, mustControl(t, asker, "sessions"), r.session)
+					if slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(row, part) }) {
+						return fmt.Errorf("listed as %q", row)
+					}
+					return nil
+				})
 			}
+			awaitRow("tester 127.0.0.1:", fmt.Sprintf(" %d session idle ", c.nodes[i].ID()))
 			r.begin(&sqlpb.Begin{Immediate: true}).well(t, isOpen)
-			if row := rowOf(t, list(), r.session); !strings.Contains(row, "idle in a transaction") || !strings.HasSuffix(row, " holds default]") {
-				t.Errorf("a session with a transaction is listed as %q", row)
-			}
+			awaitRow("idle in a transaction", " holds default]")
 			if _, err := control(t, asker, "cancel", id[:6]); err != nil {
 				t.Error(err)
 			}
@@ -57,12 +63,7 @@ func TestSessions(t *testing.T) {
 			r.rollback().well(t, isNone)
 			endless := "with recursive n(i) as (select 1 union all select i + 1 from n) select count(*) from n"
 			r.execute(&sqlpb.Execute{Level: sqlpb.Level_LEVEL_STRONG}, endless)
-			c.Until("the statement to be listed", func() error {
-				if row := rowOf(t, list(), r.session); !strings.Contains(row, "running") || !strings.Contains(row, endless) {
-					return fmt.Errorf("listed as %q", row)
-				}
-				return nil
-			})
+			awaitRow("running", endless)
 			if _, err := control(t, asker, "cancel", id); err != nil {
 				t.Error(err)
 			}

@@ -263,28 +263,30 @@ func TestSessionIsRenewed(t *testing.T) {
 // TestPing proves that a ping finds another node if the session's node has stopped, and returns the reason if all have
 // stopped.
 func TestPing(t *testing.T) {
-	f := newFake(2)
-	c := f.open(t, Config{})
-	if err := c.Ping(t.Context()); err != nil || c.Node() != 1 {
-		t.Errorf("ping: %v at node %d", err, c.Node())
-	}
-	f.nodes[0].kill()
-	if err := c.Ping(t.Context()); err != nil || c.Node() != 2 {
-		t.Errorf("after a loss: %v at node %d", err, c.Node())
-	}
-	f.nodes[1].kill()
-	if err := c.Ping(t.Context()); !errors.Is(err, ErrUnreachable) {
-		t.Errorf("after all losses: %v", err)
-	}
-	f.set(func() {
-		f.nodes[0].down = false
-		f.nodes[0].serve = func(*fakeSession, *sqlpb.ClientFrame) {}
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake(2)
+		c := f.open(t, Config{})
+		if err := c.Ping(t.Context()); err != nil || c.Node() != 1 {
+			t.Errorf("ping: %v at node %d", err, c.Node())
+		}
+		f.nodes[0].kill()
+		if err := c.Ping(t.Context()); err != nil || c.Node() != 2 {
+			t.Errorf("after a loss: %v at node %d", err, c.Node())
+		}
+		f.nodes[1].kill()
+		if err := c.Ping(t.Context()); !errors.Is(err, ErrUnreachable) {
+			t.Errorf("after all losses: %v", err)
+		}
+		f.set(func() {
+			f.nodes[0].down = false
+			f.nodes[0].serve = func(*fakeSession, *sqlpb.ClientFrame) {}
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+		defer cancel()
+		if err := c.Ping(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("without an answer: %v", err)
+		}
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
-	defer cancel()
-	if err := c.Ping(ctx); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("without an answer: %v", err)
-	}
 }
 
 // TestClosed proves that requests on a closed session and a closed Connector return ErrClosed.

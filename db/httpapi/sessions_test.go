@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
@@ -92,9 +94,12 @@ func (s *service) eventuallyUnauthorized(token, reason string) {
 
 // A token that expires ends the idle sessions of its user.
 func TestExpiry(t *testing.T) {
-	s := serve(t, db.Config{}, httpapi.Options{})
-	token := s.control("user", "add", "guest", "ttl=1s")
+	var ahead atomic.Int64
+	clock := func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+	s := serve(t, db.Config{Clock: clock}, httpapi.Options{})
+	token := s.control("user", "add", "guest", "ttl=1h")
 	s.expect("GET", "/sql", statement(token, "select 1"), http.StatusOK, "1")
+	ahead.Store(int64(time.Hour))
 	s.eventuallyUnauthorized(token, "expired")
 }
 

@@ -43,10 +43,16 @@ type servers struct {
 // withServers runs a test in virtual time on a cluster with an HTTP server for each node.
 func withServers(t *testing.T, nodes int, test func(*testing.T, *servers)) {
 	t.Helper()
+	withStreamIdle(t, nodes, 0, test)
+}
+
+// withStreamIdle is withServers with a duration after which idle streams end.
+func withStreamIdle(t *testing.T, nodes int, idle time.Duration, test func(*testing.T, *servers)) {
+	t.Helper()
 	whole.Start(t, whole.Options{Nodes: nodes}, func(c *whole.Cluster) {
 		s := &servers{cluster: c, client: &http.Client{Transport: c.HTTPTransport()}}
 		for _, n := range c.Nodes() {
-			s.http = append(s.http, n.Serve(s.handler(n, 0)))
+			s.http = append(s.http, n.Serve(s.handler(n, idle)))
 		}
 		test(c.T, s)
 	})

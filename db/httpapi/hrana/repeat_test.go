@@ -2,6 +2,7 @@ package hrana_test
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -9,6 +10,8 @@ import (
 	"testing"
 	"time"
 )
+
+var seed = flag.Uint64("seed", 1, "the seed of TestRepeatedWrites")
 
 // TestRepeatedWrites proves that writes with a key are executed once, although their clients lose many responses, repeat
 // them at other nodes, and the leader is killed.
@@ -50,7 +53,8 @@ func (s *servers) writeOnce(t *testing.T, writer, number int) {
 	if number%2 == 0 {
 		body = atomicBody(insert)
 	}
-	wait, node := time.Duration(1+rand.IntN(10))*time.Millisecond, rand.IntN(3)
+	random := rand.New(rand.NewPCG(*seed, uint64(writer)<<32|uint64(number)))
+	wait, node := time.Duration(1+random.IntN(10))*time.Millisecond, random.IntN(3)
 	for end := time.Now().Add(patience); time.Now().Before(end); wait = min(2*wait, patience) {
 		ctx, cancel := context.WithTimeout(t.Context(), wait)
 		node = node%3 + 1

@@ -176,12 +176,14 @@ func TestLostAnswer(t *testing.T) {
 
 // TestIdleStream proves that an idle stream ends together with its transaction.
 func TestIdleStream(t *testing.T) {
-	s := startWith(t, 1, 50*time.Millisecond)
-	s.pipeline(t, 1, executeBody("create table t(a)"))
-	token := tokenOf(t, s.pipeline(t, 1, beginBody))
-	// This write waits for the end of the transaction.
-	s.pipeline(t, 1, executeBody("insert into t values(7)", "select group_concat(a) from t")).expect(t, http.StatusOK, `"value":"7"`)
-	s.pipeline(t, 1, continued(token, "commit")).expect(t, http.StatusGone, "STREAM_EXPIRED")
+	withStreamIdle(t, 1, 50*time.Millisecond, func(t *testing.T, s *servers) {
+		s.pipeline(t, 1, executeBody("create table t(a)"))
+		token := tokenOf(t, s.pipeline(t, 1, beginBody))
+		// This write waits for the end of the transaction.
+		s.pipeline(t, 1, executeBody("insert into t values(7)", "select group_concat(a) from t")).
+			expect(t, http.StatusOK, `"value":"7"`)
+		s.pipeline(t, 1, continued(token, "commit")).expect(t, http.StatusGone, "STREAM_EXPIRED")
+	})
 }
 
 // TestLeavingClient proves that a client which leaves during a request leaves no transaction.

@@ -3,6 +3,7 @@ package share
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -98,15 +99,17 @@ func TestErrorNamesHolders(t *testing.T) {
 	}
 }
 
+var seed = flag.Uint64("seed", 1, "the seed of TestWaitsThatEnd")
+
 // Callers that give up at any moment, also while they are served, lose no unit.
 func TestWaitsThatEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := New(Trials, 2)
+		p, random := New(Trials, 2), rand.New(rand.NewPCG(*seed, 0))
 		var callers sync.WaitGroup
 		for i := range 200 {
-			u := NewUser(fmt.Sprint(i%10), "")
+			u, wait := NewUser(fmt.Sprint(i%10), ""), time.Duration(random.IntN(30))*time.Second
 			callers.Go(func() {
-				ctx, cancel := context.WithTimeout(t.Context(), time.Duration(rand.IntN(30))*time.Second)
+				ctx, cancel := context.WithTimeout(t.Context(), wait)
 				defer cancel()
 				if err := p.Wait(ctx, u); err != nil {
 					if !errors.Is(err, context.DeadlineExceeded) {
