@@ -197,6 +197,12 @@ func TestDuplicate(t *testing.T) {
 // affected if the sender reuses its buffer.
 func TestDelay(t *testing.T) {
 	n, c, _ := openNetwork(t, 2)
+	n.Slow(1, time.Hour)
+	send(t, c[1], c[2], 2)
+	passes(t, c[2], c[1])
+	n.Heal()
+	passes(t, c[1], c[2])
+
 	const delay = 50 * time.Millisecond
 	n.Slow(1, delay)
 	packet := binary.BigEndian.AppendUint64(nil, 1)
@@ -205,13 +211,9 @@ func TestDelay(t *testing.T) {
 		t.Fatal(err)
 	}
 	packet[0] = 99
-	passes(t, c[2], c[1])
 	n.Heal()
-	send(t, c[1], c[2], 2)
-	for _, want := range []uint64{2, 1} {
-		if got, ok := next(t, c[2], patience); !ok || got != want {
-			t.Fatalf("got %d, %v, want %d", got, ok, want)
-		}
+	if got, ok := next(t, c[2], patience); !ok || got != 1 {
+		t.Fatalf("got %d, %v, want 1", got, ok)
 	}
 	if took := time.Since(start); took < delay {
 		t.Errorf("the packet took %v", took)

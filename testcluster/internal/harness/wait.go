@@ -48,9 +48,12 @@ func EventuallyWithin(t *testing.T, patience time.Duration, what string, try fun
 	defer cancel()
 	ticker := time.NewTicker(20 * time.Millisecond)
 	defer ticker.Stop()
-	for {
-		once, stop := context.WithTimeout(ctx, 3*time.Second)
+	for limit := 3 * time.Second; ; {
+		once, stop := context.WithTimeout(ctx, limit)
 		err := try(once)
+		if once.Err() != nil {
+			limit *= 2 // the attempt may have been slow, and not stuck
+		}
 		stop()
 		if err == nil {
 			return

@@ -21,8 +21,10 @@ type driverDoor struct{ conn *driver.Conn }
 func (d driverDoor) send(ctx context.Context, r request) (a answer, err error) {
 	if r.has(endless) {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, cancelAfter)
+		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()
+		// After a deadline, the driver would soon close the session of a node that is slow to answer.
+		defer time.AfterFunc(cancelAfter, cancel).Stop()
 	}
 	text, args := r.text()
 	results, err := d.conn.Execute(ctx, driver.Request{SQL: text, Args: args, Atomic: r.grouping == atomic})

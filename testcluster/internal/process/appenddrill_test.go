@@ -9,10 +9,8 @@ import (
 	"time"
 )
 
-var (
-	transactionsSeed = flag.Uint64("seed", 1, "seed of the transactions and faults of TestDrillTransactions")
-	transactionsLast = flag.Duration("transactions.last", lasting(4*time.Second, 10*time.Minute), "how long TestDrillTransactions injects faults")
-)
+var transactionsLast = flag.Duration("transactions.last", lasting(4*time.Second, 10*time.Minute),
+	"how long TestDrillTransactions injects faults")
 
 // TestDrillTransactions proves that the results of pipelined and concurrent transactions are strictly serializable while
 // processes are killed, paused and disconnected, members change, backups are restored, and finally all members but one are lost.
@@ -24,12 +22,12 @@ var (
 func TestDrillTransactions(t *testing.T) {
 	long(t)
 	t.Parallel()
-	f := startFaults(t, *transactionsSeed)
+	f := startFaults(t, *seed)
 	databases := drillDatabases(t, f.config())
 	committed := make(progress, len(databases))
 	var all []*appenders // each database has its own history
 	for i, database := range databases {
-		seed := *transactionsSeed + uint64(i)<<32
+		seed := *seed + uint64(i)<<32
 		config := within(database, f.config())
 		all = append(all, startAppenders(t, seed, max(4, 12/len(databases)), config, &committed[i], &f.paused))
 	}
@@ -78,7 +76,7 @@ func TestDrillTransactions(t *testing.T) {
 		}
 	}
 	verified(t, f.nodes()...)
-	line := fmt.Sprintf("seed=%d anomalies=%d transactions=%d committed=%d%s%s", *transactionsSeed, anomalies, transactions, committed.total(),
+	line := fmt.Sprintf("seed=%d anomalies=%d transactions=%d committed=%d%s%s", *seed, anomalies, transactions, committed.total(),
 		counted(f.counts), counted(failures))
 	t.Log(line)
 	report("transactions seconds=%.0f %s", transactionsLast.Seconds(), line)

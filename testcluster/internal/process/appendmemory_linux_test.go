@@ -49,7 +49,7 @@ func TestDrillTransactionsMemory(t *testing.T) {
 		}
 		connector, err := driver.NewConnector(config)
 		harness.Must(t, err)
-		pool, random := sql.OpenDB(connector), rand.New(rand.NewPCG(*transactionsSeed, uint64(client)))
+		pool, random := sql.OpenDB(connector), rand.New(rand.NewPCG(*seed, uint64(client)))
 		group.Go(func() {
 			defer pool.Close()
 			for !harness.IsClosed(stop) {

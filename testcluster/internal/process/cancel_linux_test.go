@@ -107,6 +107,9 @@ func TestCancelledWrite(t *testing.T) {
 	ctx := harness.Timeout(t, 2*harness.Patience)
 	const writes, parts = 60, 2000
 	outcome := make(map[int64]string)
+	random := rand.New(rand.NewPCG(*seed, 0))
+	// The deadlines grow until a write is proposed in time, because that depends on the machine.
+	longest, proposed := 12*time.Millisecond, false
 	err := harness.WithConn(ctx, follower.Config(), func(c *driver.Conn) error {
 		for id := range int64(writes) {
 			if id == writes*2/3 {
@@ -125,7 +128,7 @@ func TestCancelledWrite(t *testing.T) {
 				}
 				defer held.Close()
 			}
-			ended, stop := context.WithTimeout(ctx, time.Duration(rand.Int64N(int64(12*time.Millisecond))))
+			ended, stop := context.WithTimeout(ctx, time.Duration(random.Int64N(int64(longest))))
 			_, err := harness.Query(ended, c, driver.LevelSession,
 				"insert into w with recursive n(i) as (select 1 union all select i + 1 from n where i < ?) select ?, i from n", parts, id)
 			stop()
@@ -138,6 +141,10 @@ func TestCancelledWrite(t *testing.T) {
 				outcome[id] = "not done"
 			default:
 				return fmt.Errorf("write %d returns %w", id, err)
+			}
+			proposed = proposed || outcome[id] != "not done"
+			if !proposed {
+				longest += longest / 4
 			}
 		}
 		return nil

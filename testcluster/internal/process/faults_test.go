@@ -92,7 +92,7 @@ func (f *faults) create(args ...string) *Process {
 		f.t.Fatal(err)
 	}
 	f.t.Cleanup(func() { gateway.Close() })
-	p := New(f.t, fmt.Sprint("n", number), args...)
+	p := New(f.t, fmt.Sprint("n", number), append(args, defaultElections)...) // short faults must cause elections
 	p.Address, p.listen = f.network.Address(number), gateway.Process()
 	f.mu.Lock()
 	f.numbers[p] = number

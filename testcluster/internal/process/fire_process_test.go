@@ -5,7 +5,6 @@ package process
 import (
 	"context"
 	"flag"
-	"math/rand/v2"
 	"syscall"
 	"testing"
 	"time"
@@ -22,15 +21,16 @@ func TestDrillFire(t *testing.T) {
 	config := configFor(nodes...)
 	config.Spread = true
 	f := startFires(t, config, nodes[0].Config(), nodes[1].Config(), nodes[2].Config())
+	var random chance
 	kills, pauses, moves := 0, 0, 0
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	for end := time.Now().Add(*fireLasts); time.Now().Before(end); <-ticker.C {
-		victim := nodes[rand.IntN(3)]
-		if rand.IntN(2) == 0 {
+		victim := nodes[random.intN(3)]
+		if random.intN(2) == 0 {
 			victim = LeaderOf(t, nodes...)
 		}
-		switch rand.IntN(3) {
+		switch random.intN(3) {
 		case 0:
 			victim.Kill()
 			kills++

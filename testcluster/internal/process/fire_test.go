@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -76,6 +75,7 @@ type fire struct {
 	config driver.Config // all addresses
 	stop   chan struct{}
 	group  sync.WaitGroup
+	random chance
 
 	next                   atomic.Int64
 	acked, unsure          sync.Map // of keys
@@ -189,8 +189,8 @@ func (f *fire) insert(ctx context.Context, db *sql.DB) {
 // transfer transfers an amount between two accounts in a transaction, and inserts a key for the transfer.
 func (f *fire) transfer(ctx context.Context, db *sql.DB) {
 	key := f.next.Add(1)
-	from, to := rand.IntN(accounts), rand.IntN(accounts)
-	amount := rand.IntN(20)
+	from, to := f.random.intN(accounts), f.random.intN(accounts)
+	amount := f.random.intN(20)
 	err := driver.RunTx(ctx, db, nil, func(tx *sql.Tx) error {
 		var total int
 		if err := tx.QueryRowContext(ctx, "select sum(balance) from account").Scan(&total); err != nil {
@@ -228,7 +228,7 @@ func (f *fire) sum(level driver.Level) func(context.Context, *sql.DB) {
 	return func(ctx context.Context, db *sql.DB) {
 		var total, again int
 		err := db.QueryRowContext(ctx, "select sum(balance) from account").Scan(&total)
-		if err == nil && rand.IntN(4) == 0 {
+		if err == nil && f.random.intN(4) == 0 {
 			var tx *sql.Tx
 			if tx, err = db.BeginTx(ctx, &sql.TxOptions{ReadOnly: true}); err == nil {
 				var changed bool
@@ -259,7 +259,7 @@ func (f *fire) sum(level driver.Level) func(context.Context, *sql.DB) {
 // register writes and reads registers, and records the results in the history.
 func (f *fire) register(client int) func(context.Context, *sql.DB) {
 	return func(ctx context.Context, db *sql.DB) {
-		write := rand.IntN(2) == 0
+		write := f.random.intN(2) == 0
 		value := uint64(f.next.Add(1))
 		f.mu.Lock()
 		if f.operations++; f.operations > keyOperations {

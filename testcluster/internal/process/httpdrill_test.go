@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"strings"
@@ -23,6 +22,7 @@ type breaker struct {
 	target *Process
 	socket net.Listener
 	broken *atomic.Int64 // counts closed connections
+	random chance
 	group  sync.WaitGroup
 }
 
@@ -64,7 +64,7 @@ func (b *breaker) connect(client net.Conn) {
 	const most = 10_000 // about fifteen requests
 	var copying sync.WaitGroup
 	relay := func(to, from net.Conn) {
-		copied, _ := io.CopyN(to, from, rand.Int64N(most))
+		copied, _ := io.CopyN(to, from, int64(b.random.intN(most)))
 		if copied > 0 {
 			b.broken.Add(1)
 		}

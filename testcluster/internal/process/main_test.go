@@ -6,19 +6,24 @@ import (
 	"testing"
 )
 
+// defaultElections is the flag that gives a process the default election timeout, for tests that concern elections.
+const defaultElections = "--election-timeout=0"
+
 func TestMain(m *testing.M) {
 	if len(os.Args) > 2 && os.Args[1] == configured {
 		os.Exit(runConfigured(os.Args[2], os.Args[4:]))
 	}
 	flag.Parse()
-	if testing.Short() {
-		// The tests of other packages run at the same time, and their load must cause no election.
-		commonArgs = []string{"--election-timeout", "2s"}
+	if !soaking {
+		// Other load on the machine must cause no election. The variable also reaches the nodes that scripts start.
+		if err := os.Setenv("RSQLD_ELECTION_TIMEOUT", "2s"); err != nil {
+			panic(err)
+		}
 	}
 	os.Exit(RunTests(m))
 }
 
-// long leaves a test to `make long`.
+// long skips a test under -short.
 func long(t *testing.T) {
 	t.Helper()
 	if testing.Short() {

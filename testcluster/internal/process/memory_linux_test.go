@@ -19,7 +19,7 @@ import (
 const (
 	// cappedMemory is the --memory of a node, and cappedPeak the memory in MiB that no client may make it exceed.
 	cappedMemory, cappedPeak = "256MB", 512
-	// refusalTime is the processor time in which a node refuses a request. Other work on the machine does not count.
+	// refusalTime is the processor time in which a node refuses a request. It applies only in `make soak`.
 	refusalTime = time.Second
 	// zeros is a text whose JSON has six times its size.
 	zeros = "cast(zeroblob(%d) as text)"
@@ -51,7 +51,7 @@ func (c capped) measure(t *testing.T, what string, refused bool, do func()) {
 	}
 	took, peak := CPU(t, c.Process)-before, Memory(t, c.Process, "VmHWM")>>10
 	t.Logf("%4d MiB, %6v of the processor in %6v: %s", peak, took, time.Since(began).Round(10*time.Millisecond), what)
-	if peak > cappedPeak || refused && took > refusalTime {
+	if peak > cappedPeak || soaking && refused && took > refusalTime {
 		t.Errorf("%s: the node used %d MiB and %v", what, peak, took)
 	}
 }

@@ -41,7 +41,7 @@ func TestUpgradePaused(t *testing.T) {
 // startMixed starts three nodes with the old program, and upgrades the last one.
 func startMixed(t *testing.T, old, current string) (nodes []*Process) {
 	for i := range 3 {
-		p := New(t, fmt.Sprint("n", i+1))
+		p := New(t, fmt.Sprint("n", i+1), defaultElections)
 		if i > 0 {
 			p.Joins(nodes[0], nodes[0])
 		}

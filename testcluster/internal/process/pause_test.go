@@ -12,7 +12,7 @@ import (
 // continues, it follows the leader without causing an election.
 func TestDrillPausedNode(t *testing.T) {
 	long(t)
-	nodes := Trio(t)
+	nodes := Trio(t, defaultElections)
 	w := startDrillWriters(t, 6, configFor(nodes...))
 	for _, role := range []string{"follower", "leader"} {
 		w.awaitAcks(100)

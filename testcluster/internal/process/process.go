@@ -38,9 +38,6 @@ type Process struct {
 	Logs    *harness.SyncBuffer
 }
 
-// commonArgs are flags of all processes.
-var commonArgs []string
-
 // freeAddress returns a loopback address for a process.
 func freeAddress(t *testing.T) string {
 	t.Helper()
@@ -75,7 +72,7 @@ func (p *Process) Start() *Process {
 // Launch runs the process without waiting.
 func (p *Process) Launch() {
 	p.t.Helper()
-	args := slices.Concat([]string{"--data", p.Data, "--listen", cmp.Or(p.listen, p.Address), "--http", "off"}, commonArgs, p.args)
+	args := slices.Concat([]string{"--data", p.Data, "--listen", cmp.Or(p.listen, p.Address), "--http", "off"}, p.args)
 	if p.listen != "" {
 		args = append(args, "--advertise", p.Address)
 	}
