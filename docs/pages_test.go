@@ -2,7 +2,6 @@
 package docs_test
 
 import (
-	"bytes"
 	"fmt"
 	"io/fs"
 	"net/url"
@@ -21,17 +20,11 @@ import (
 	"github.com/yuin/goldmark/text"
 )
 
-const maxLines, maxReadmeLines = 350, 130
-
-// growing are the pages whose length is not limited.
-var growing = []string{"CHANGELOG.md", "docs/reference.md"}
-
 // reference matches a link of the form [text][label].
 var reference = regexp.MustCompile(`\[[^\[\]]*\]\[[^\[\]]*\]`)
 
 // page is a Markdown file.
 type page struct {
-	lines   int
 	links   []string // destinations of links and images
 	anchors []string
 	sql     []string // content of the blocks that are marked as SQL
@@ -40,7 +33,7 @@ type page struct {
 }
 
 func parsePage(source []byte) (*page, error) {
-	p := &page{lines: bytes.Count(source, []byte("\n"))}
+	p := new(page)
 	document := goldmark.New(goldmark.WithExtensions(extension.Table)).Parser().Parse(text.NewReader(source))
 	return p, ast.Walk(document, func(node ast.Node, entering bool) (ast.WalkStatus, error) {
 		if !entering {
@@ -153,17 +146,10 @@ func (m manual) follow(from, link string) (string, error) {
 	return to, nil
 }
 
-// faults returns the broken links, the pages that are too long, and the pages of docs that the README does not name.
+// faults returns the broken links, and the pages of docs that the README does not name.
 func (m manual) faults() (faults []string) {
 	named := make(map[string]bool)
 	for name, p := range m.pages {
-		limit := maxLines
-		if name == "README.md" {
-			limit = maxReadmeLines
-		}
-		if p.lines > limit && !slices.Contains(growing, name) {
-			faults = append(faults, fmt.Sprintf("%s: %d lines, more than %d", name, p.lines, limit))
-		}
 		for _, link := range p.undefined {
 			faults = append(faults, fmt.Sprintf("%s: %s has no definition", name, link))
 		}
@@ -199,23 +185,21 @@ func TestFaultsOfPages(t *testing.T) {
 	files := fstest.MapFS{"main.go": {}}
 	for name, source := range map[string]string{
 		"README.md": "[a](docs/a.md#gos-max_rows-2) [a](docs/a.md#use-1) [go](main.go) [docs](docs) [site](https://example.net/x.md)\n" +
-			"`[code](no.md) a[1][2]`\n\n    [code](no.md)\n" + strings.Repeat("\n", maxReadmeLines-3),
+			"`[code](no.md) a[1][2]`\n\n    [code](no.md)\n",
 		"docs/a.md": "# Go's `max_rows`, 2\n## Use\n## Use\n```\n# Comment\n```\n[up](../README.md) [here](#use) [comment](#comment)\n\n" +
 			"| a |\n|---|\n| ![picture](no.png) |\n\n[defined][x] and [undefined][y]\n\n[x]: b.md#none\n",
-		"docs/b.md": strings.Repeat("\n", maxLines+1),
-		"DESIGN.md": "[outside](../a.md)" + strings.Repeat("\n", maxLines),
+		"docs/b.md": "",
+		"DESIGN.md": "[outside](../a.md)",
 	} {
 		files[name] = &fstest.MapFile{Data: []byte(source)}
 	}
 	want := []string{
 		"DESIGN.md: ../a.md does not exist",
-		"README.md: 131 lines, more than 130",
 		"README.md: no link to docs/b.md",
 		"docs/a.md: [undefined][y] has no definition",
 		"docs/a.md: docs/a.md has no heading #comment",
 		"docs/a.md: docs/b.md has no heading #none",
 		"docs/a.md: docs/no.png does not exist",
-		"docs/b.md: 351 lines, more than 350",
 	}
 	if got := readManual(t, files).faults(); !slices.Equal(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))

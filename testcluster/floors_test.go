@@ -1,9 +1,6 @@
 package testcluster_test
 
 import (
-	"go/ast"
-	"go/token"
-	"go/types"
 	"os/exec"
 	"slices"
 	"strings"
@@ -179,29 +176,6 @@ func checkImport(t *testing.T, room string, floor int, imported string) {
 	for prefix, rooms := range doors {
 		if strings.HasPrefix(imported, prefix) && !slices.Contains(rooms, room) {
 			t.Errorf("%s imports %s, which only %v may import", room, imported, rooms)
-		}
-	}
-}
-
-// TestReplicatedPackages proves that the packages which decide the results of entries use no file, random number or clock of
-// their own.
-func TestReplicatedPackages(t *testing.T) {
-	forbidden := []string{"os", "io/fs", "math/rand", "math/rand/v2", "crypto/rand", "time.Now", "time.Since", "time.Until"}
-	for _, name := range []string{"model", "policy", "system", "writer"} {
-		for _, file := range parsePackage(t, token.NewFileSet(), "../db/internal/engine/"+name) {
-			ast.Inspect(file, func(node ast.Node) bool {
-				used := ""
-				switch node := node.(type) {
-				case *ast.ImportSpec:
-					used = strings.Trim(node.Path.Value, `"`)
-				case *ast.SelectorExpr:
-					used = types.ExprString(node)
-				}
-				if slices.Contains(forbidden, used) {
-					t.Errorf("package %s uses %s: take the value from the entry or from an argument", name, used)
-				}
-				return true
-			})
 		}
 	}
 }

@@ -81,8 +81,7 @@
 //
 // # Parts
 //
-// Engine and Set connect the packages below db/internal/engine. Each imports only those above it here. The first four
-// are replicated: they contain all that decides the result of an entry, and read no clock, file or random number.
+// Engine and Set connect the packages below db/internal/engine. Each imports only those above it here.
 //
 //	model        values, errors, settings and the rules of the execution versions
 //	policy       compiles and classifies a statement, or refuses it
@@ -94,6 +93,17 @@
 //	read         connections for reads and classification
 //	checkpoint   moves the write-ahead log to the database
 //	txn          owns the writer, and runs transactions on it
+//
+// # Replicated code
+//
+// A change of the following code can change the result of an entry, and then needs a new execution version:
+//
+//   - model, policy, system and writer;
+//   - what they use to decode and execute an entry: db/command, the values of transport/wire, db/sqltext,
+//     db/internal/size, db/internal/vector, and db/sqlite with its SQL functions and virtual tables;
+//   - apply.go, setapply.go and setnamed.go, which give an entry its database, its age and its settings.
+//
+// This code takes no result from the clock, the environment or the random numbers of its node.
 //
 // # Concurrency
 //

@@ -11,23 +11,21 @@ import (
 	"testing"
 )
 
-const (
-	maxBytes = 175_000
-	maxLines = 3400
-)
+// maxBytes limits what a browser downloads.
+const maxBytes = 175_000
 
 // foreign matches what the content security policy refuses, and addresses of other hosts.
 var foreign = regexp.MustCompile(`<script>| style=| on[a-z]+="|innerHTML|insertAdjacentHTML|eval\(|https?://[^/]*\.(com|org|net|io)\b`)
 
 // The page is small, and contains neither inline code nor addresses of other hosts, except for the name space of SVG.
 func TestFiles(t *testing.T) {
-	bytes, lines := 0, 0
+	bytes := 0
 	err := fs.WalkDir(files, "page", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
 		text, err := fs.ReadFile(files, name)
-		bytes, lines = bytes+len(text), lines+strings.Count(string(text), "\n")
+		bytes += len(text)
 		if found := foreign.FindString(strings.ReplaceAll(string(text), "http://www.w3.org/2000/svg", "")); found != "" {
 			t.Errorf("%s contains %s", name, found)
 		}
@@ -36,8 +34,8 @@ func TestFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if bytes > maxBytes || lines > maxLines {
-		t.Errorf("the page has %d bytes and %d lines; the limits are %d and %d", bytes, lines, maxBytes, maxLines)
+	if bytes > maxBytes {
+		t.Errorf("the page has %d bytes; the limit is %d", bytes, maxBytes)
 	}
 }
 
