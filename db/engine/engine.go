@@ -21,8 +21,8 @@ import (
 // Engine is one database on one node. See the package documentation for its contract.
 type Engine struct {
 	*shared
-	// parent is nil for an Engine that Open has returned.
-	parent parent
+	// set is nil for an Engine that Open has returned.
+	set    *Set
 	id     DatabaseID
 	config Config
 	log    *slog.Logger
@@ -136,8 +136,8 @@ func (e *Engine) Changes() *changes.Log { return e.changes }
 // files. A read whose sink waits for a client ends only when the sink returns, so the caller must disconnect the
 // clients first. Further calls have no effect. Closing the database "default" of a Set closes the Set.
 func (e *Engine) Close() error {
-	if e.parent != nil && e.id == DefaultID {
-		return e.parent.Close()
+	if e.set != nil && e.id == DefaultID {
+		return e.set.Close()
 	}
 	return e.close()
 }

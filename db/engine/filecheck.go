@@ -26,10 +26,7 @@ func (s *Set) UseLog(log Log) { s.log.Store(&log) }
 
 // checkPlace compares the state of a file with the position. It returns an error unless the file belongs to the
 // database. complete is the entry that the file must have.
-func (n *namedDatabases) checkPlace(
-	id DatabaseID, g files.Generation, file *system.State,
-) (complete raft.Index, _ error) {
-	s := n.set
+func (s *Set) checkPlace(id DatabaseID, g files.Generation, file *system.State) (complete raft.Index, _ error) {
 	s.mu.Lock()
 	stored, complete, position, exists := s.position.PlaceOf(id)
 	s.mu.Unlock()
@@ -41,15 +38,15 @@ func (n *namedDatabases) checkPlace(
 		at.Index > complete && at.Index <= position,
 		id == DefaultID && len(file.Databases().All) == 0,
 		id != DefaultID && (file.Cluster != s.root.Cluster() || at.Index < raft.Index(id)),
-		at.Index != stored.Index && s.named.isOfOther(at, id):
+		at.Index != stored.Index && s.isOfOther(at, id):
 		return 0, files.ForeignError(g, at.Index)
 	}
 	return complete, nil
 }
 
 // isOfOther reports whether the log shows that an entry is not one of a database. The log may lack the entry.
-func (n *namedDatabases) isOfOther(entry raft.EntryID, id DatabaseID) bool {
-	log := n.set.log.Load()
+func (s *Set) isOfOther(entry raft.EntryID, id DatabaseID) bool {
+	log := s.log.Load()
 	if log == nil || entry.Index == raft.Index(id) {
 		return false
 	}
@@ -62,8 +59,8 @@ func (n *namedDatabases) isOfOther(entry raft.EntryID, id DatabaseID) bool {
 }
 
 // checkComplete is checkPlace, and also returns an error if the file lacks entries.
-func (n *namedDatabases) checkComplete(id DatabaseID, g files.Generation, file *system.State) error {
-	complete, err := n.checkPlace(id, g, file)
+func (s *Set) checkComplete(id DatabaseID, g files.Generation, file *system.State) error {
+	complete, err := s.checkPlace(id, g, file)
 	if at := file.Base.Applied.Index; err == nil && at < complete {
 		return files.BehindError(g, at, complete)
 	}

@@ -28,8 +28,8 @@ var errNeedsSet = errors.New("the cluster has several databases: open them with 
 // Engine.
 func Open(config Config) (*Engine, error) { return openDefault(config, nil) }
 
-// openDefault opens the database "default" of a Set, or a single database if p is nil.
-func openDefault(config Config, p parent) (*Engine, error) {
+// openDefault opens the database "default" of a Set, or a single database if s is nil.
+func openDefault(config Config, s *Set) (*Engine, error) {
 	config = config.withDefaults()
 	for _, v := range config.Versions {
 		if err := v.Library.SelfTest(); err != nil {
@@ -37,7 +37,7 @@ func openDefault(config Config, p parent) (*Engine, error) {
 		}
 		config.executions = append(config.executions, model.ExecutionOf(v.Execution()))
 	}
-	e := &Engine{shared: newShared(config), parent: p, config: config, log: config.Logger}
+	e := &Engine{shared: newShared(config), set: s, config: config, log: config.Logger}
 	found, isNew, err := e.find()
 	if err == nil {
 		err = e.open(found, filepath.Join(config.Dir, files.ChangesName), func(h *txn.Hold) (*system.State, error) {
@@ -67,7 +67,7 @@ func (e *Engine) find() (found files.Generation, isNew bool, err error) {
 			return found, false, err
 		}
 	}
-	if stored.HasCatalog() && e.parent == nil {
+	if stored.HasCatalog() && e.set == nil {
 		return found, false, errNeedsSet
 	}
 	found.Version, err = e.config.version(stored.Execution)
@@ -97,8 +97,8 @@ func (e *Engine) open(found files.Generation, changesDir string, openFile fileOp
 		Generation:    e.generation.Load,
 		Lifetime:      func() context.Context { return e.lifetime.Load() },
 		Refusal:       e.Quarantined,
-		KeepsIdle:     func(idle int) bool { return e.id == DefaultID || e.parent.keepsIdle(e, idle) },
-		HasNeighbours: func() bool { return e.parent != nil && e.parent.HasSeveral() },
+		KeepsIdle:     func(idle int) bool { return e.id == DefaultID || e.set.open.keepsIdle(e, idle) },
+		HasNeighbours: func() bool { return e.set != nil && e.set.HasSeveral() },
 		Used:          e.markUsed,
 		Failed:        e.noteDamage,
 		Ended:         func(number uint64) { e.checkpointer.ReadEnded(number) },

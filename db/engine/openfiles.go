@@ -57,6 +57,11 @@ func (o *openFiles) markUsed(e *Engine) {
 	}
 }
 
+// keepsIdle reports whether a named database may keep another idle connection. The open databases divide the readers.
+func (o *openFiles) keepsIdle(e *Engine, idle int) bool {
+	return e.isOpen.Load() && idle*int(o.count.Load()) < e.config.MaxReaders
+}
+
 func (o *openFiles) setOpen(e *Engine, is bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -47,7 +47,7 @@ func (s *Set) Repair(ctx context.Context, id DatabaseID, isAlone bool) error {
 		return err
 	}
 	r := repair{set: s, engine: e, isAlone: isAlone}
-	if err := r.begin(ctx, func() error { return s.named.reload(e) }); err != nil {
+	if err := r.begin(ctx, func() error { return s.reload(e) }); err != nil {
 		return err
 	}
 	return r.run(ctx, func() { s.outages.end(id) })
@@ -59,7 +59,7 @@ var errDefaultBehind = errors.New("the file of the database default lacks entrie
 // checkDefault quarantines the node unless the file of default is where the position has it.
 func (s *Set) checkDefault() {
 	file, g := s.root.State(), *s.root.generation.Load()
-	complete, why := s.named.checkPlace(DefaultID, g, file)
+	complete, why := s.checkPlace(DefaultID, g, file)
 	if at := file.Base.Applied.Index; why == nil && at < complete {
 		why = fmt.Errorf("%w: %s ends at entry %d instead of %d; a start of the node repairs it if its log has them",
 			errDefaultBehind, g.File(), at, complete)
@@ -88,7 +88,7 @@ func (s *Set) RepairDefault(ctx context.Context) error {
 // begin calls prepare between two entries.
 func (r *repair) begin(ctx context.Context, prepare func() error) error {
 	s := r.set
-	if err := s.applier.halt(ctx); err != nil {
+	if err := s.halt(ctx); err != nil {
 		return err
 	}
 	defer s.applying.release()
@@ -114,11 +114,11 @@ func (r *repair) check() error {
 }
 
 // reload closes all connections of a named database, and continues with the file that is on the disk now.
-func (n *namedDatabases) reload(e *Engine) error {
-	if err := n.set.open.disconnect(e, errRepairing); err != nil {
+func (s *Set) reload(e *Engine) error {
+	if err := s.open.disconnect(e, errRepairing); err != nil {
 		return err
 	}
-	g, err := n.set.files().Find(e.id)
+	g, err := s.files().Find(e.id)
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (n *namedDatabases) reload(e *Engine) error {
 	if err != nil {
 		return g.AsDamage(err)
 	}
-	if _, err := n.checkPlace(e.id, g, file); err != nil {
+	if _, err := s.checkPlace(e.id, g, file); err != nil {
 		return err
 	}
 	h := e.txns.Lock(txn.End)
@@ -157,7 +157,7 @@ func (r *repair) run(ctx context.Context, finish func()) error {
 		if isDone {
 			e.log.Info("the database was repaired",
 				"name", s.catalog.Load().ByID[e.id].Name, "from", from, "index", complete)
-			_, _, err = s.syncer.sync()
+			_, _, err = s.sync()
 		}
 		entries = rest
 		if err == nil && !isDone && len(entries) == 0 {
@@ -205,7 +205,7 @@ func (r *repair) adopt() {
 	s := r.set
 	s.syncing.acquire()
 	defer s.syncing.release()
-	s.syncer.durable = raft.Base{} // the next sync includes the file
+	s.durable = raft.Base{} // the next sync includes the file
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.position.SetChain(r.engine.id, r.engine.Chain())

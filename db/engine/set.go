@@ -27,8 +27,8 @@ type Set struct {
 	// replaced, and loading while engines are added, removed or informed of a change. They are acquired in this order.
 	applying, syncing, loading lock
 	applier                    applier
-	syncer                     syncer
-	named                      namedDatabases
+	// durable is the stored position. It is guarded by syncing.
+	durable raft.Base
 
 	// mu guards history and changes of position, which also need applying. position is nil while default has no
 	// catalog.
@@ -79,9 +79,8 @@ func OpenSet(config Config) (_ *Set, err error) {
 		applying: newLock(), syncing: newLock(), loading: newLock(), advanced: make(chan struct{}, 1),
 		stop: make(chan struct{}),
 	}
-	s.applier.set, s.syncer.set, s.named.set = s, s, s
 	s.outages.begun = make(chan struct{}, 1)
-	s.root, err = openDefault(config, setParent{s})
+	s.root, err = openDefault(config, s)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +97,7 @@ func OpenSet(config Config) (_ *Set, err error) {
 		s.checkDefault()
 	}
 	s.working.Go(func() { s.open.run(s.stop) })
-	s.working.Go(s.syncer.keepDurable)
+	s.working.Go(s.keepDurable)
 	return s, nil
 }
 
@@ -127,7 +126,7 @@ func (s *Set) usePosition(l *files.SetPosition) {
 		s.published.Store(nil)
 		return
 	}
-	s.syncer.durable = l.Base
+	s.durable = l.Base
 	s.catalog.Store(s.root.State().Databases().Restrict(l.Chains))
 	s.outages.change(func(all map[DatabaseID]*OutageError) {
 		clear(all)
@@ -159,7 +158,7 @@ func (s *Set) Close() error {
 	close(s.stop)
 	s.applying.acquire()
 	defer s.applying.release()
-	if _, _, err := s.syncer.sync(); err != nil {
+	if _, _, err := s.sync(); err != nil {
 		s.root.log.Warn("the next start applies the newest entries again", "err", err)
 	}
 	errs := []error{s.root.close()}
@@ -213,7 +212,7 @@ func (s *Set) Load(id DatabaseID) (*Engine, error) {
 	case s.Quarantined() != nil: // it may have dropped its files
 		return nil, s.Quarantined()
 	}
-	e, err := s.named.openNamed(id)
+	e, err := s.openNamed(id)
 	if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,6 @@ import (
 
 // applier is the state of Set.Apply. Except for halting, it is guarded by Set.applying.
 type applier struct {
-	set     *Set
 	decoder model.Decoder
 	// ahead contains the outcomes of applied entries that the position has not reached.
 	ahead map[raft.Index]outcomeOfEntry
@@ -79,7 +78,7 @@ func (s *Set) Apply(entries []raft.Entry) (results []raft.Result, err error) {
 		if err := model.CheckIndex(decoded[0].ID, s.root.Applied()+1); err != nil {
 			return nil, err
 		}
-		if err := s.applier.beginPosition(); err != nil {
+		if err := s.beginPosition(); err != nil {
 			return nil, err
 		}
 	}
@@ -98,9 +97,9 @@ func (s *Set) Apply(entries []raft.Entry) (results []raft.Result, err error) {
 	}
 	setAges(decoded, s.position.Times)
 	if decoded[0].IsBarrier() {
-		return s.applier.applyBarrier(decoded[0])
+		return s.applyBarrier(decoded[0])
 	}
-	return s.applier.applyRun(decoded)
+	return s.applyRun(decoded)
 }
 
 // setAges gives each command the age of the cluster after it. t is as of the entry before the first.
@@ -114,38 +113,36 @@ func setAges(entries []model.Entry, t system.Times) {
 }
 
 // applyRun applies entries that are not barriers, until Config.BatchTime has passed.
-func (a *applier) applyRun(entries []model.Entry) (results []raft.Result, err error) {
-	s := a.set
+func (s *Set) applyRun(entries []model.Entry) (results []raft.Result, err error) {
 	defer s.publish()
 	began := time.Now()
 	for i, entry := range entries {
-		o, isApplied := a.ahead[entry.ID.Index]
+		o, isApplied := s.applier.ahead[entry.ID.Index]
 		if !isApplied {
 			if err != nil || i > 0 && s.root.config.exceedsBatchTime(began) {
 				break
 			}
-			err = s.applier.applyGroup(entries[i:])
-			o, isApplied = a.ahead[entry.ID.Index]
+			err = s.applyGroup(entries[i:])
+			o, isApplied = s.applier.ahead[entry.ID.Index]
 			if !isApplied {
 				break
 			}
 		}
-		s.applier.advance(entry, o, nil)
+		s.advance(entry, o, nil)
 		results = append(results, o.result)
 	}
 	return results, err
 }
 
 // applyGroup applies the first entry, and later ones of the same database. It adds their outcomes to applier.ahead.
-func (a *applier) applyGroup(entries []model.Entry) error {
-	s := a.set
-	if a.ahead == nil {
-		a.ahead = make(map[raft.Index]outcomeOfEntry)
+func (s *Set) applyGroup(entries []model.Entry) error {
+	if s.applier.ahead == nil {
+		s.applier.ahead = make(map[raft.Index]outcomeOfEntry)
 	}
 	id, index := entries[0].Database(), entries[0].ID.Index
 	stored, exists := s.position.Chains[id]
 	if !exists {
-		a.ahead[index] = outcomeOfEntry{result: model.RefusedResult(index, ErrNoDatabase)}
+		s.applier.ahead[index] = outcomeOfEntry{result: model.RefusedResult(index, ErrNoDatabase)}
 		return nil
 	}
 	e, err := s.Load(id)
@@ -156,20 +153,20 @@ func (a *applier) applyGroup(entries []model.Entry) error {
 		s.cuts.keep(id)
 		done := func(results []raft.Result, chain []Chain) {
 			for i, r := range results {
-				a.ahead[chain[i].Index] = outcomeOfEntry{r, chain[i]}
+				s.applier.ahead[chain[i].Index] = outcomeOfEntry{r, chain[i]}
 			}
 		}
-		own := group(entries, a.halting.Load() > 0)
+		own := group(entries, s.applier.halting.Load() > 0)
 		err = e.contain(e.applyOwn(stored.Index, own, done))
 	}
-	_, isApplied := a.ahead[index]
+	_, isApplied := s.applier.ahead[index]
 	switch o := s.Outage(id); {
 	case o != nil && !isApplied:
-		a.ahead[index] = outcomeOfEntry{result: o}
+		s.applier.ahead[index] = outcomeOfEntry{result: o}
 	case o == nil && err != nil:
 		return err
 	case !isApplied: // the file has it from before a crash or a failure
-		a.ahead[index] = outcomeOfEntry{chain: e.Chain()}
+		s.applier.ahead[index] = outcomeOfEntry{chain: e.Chain()}
 	}
 	return nil
 }
@@ -192,9 +189,8 @@ func group(entries []model.Entry, adjacent bool) []model.Entry {
 }
 
 // advance moves the position behind an applied entry. change, if not nil, adds or removes databases at the same time.
-func (a *applier) advance(entry model.Entry, o outcomeOfEntry, change func(*files.SetPosition)) {
-	s := a.set
-	delete(a.ahead, entry.ID.Index)
+func (s *Set) advance(entry model.Entry, o outcomeOfEntry, change func(*files.SetPosition)) {
+	delete(s.applier.ahead, entry.ID.Index)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if o.chain != (Chain{}) {
@@ -211,38 +207,35 @@ func (a *applier) advance(entry model.Entry, o outcomeOfEntry, change func(*file
 }
 
 // beginPosition prepares the first entry about databases.
-func (a *applier) beginPosition() error {
-	s := a.set
+func (s *Set) beginPosition() error {
 	s.syncing.acquire()
 	defer s.syncing.release()
 	if err := s.files().Begin(); err != nil {
 		return fmt.Errorf("creating the directory of the databases: %w", err)
 	}
 	s.usePosition(files.NewSetPosition(s.root.State()))
-	s.syncer.durable = raft.Base{}
+	s.durable = raft.Base{}
 	return nil
 }
 
 // endPosition undoes beginPosition after the entry was refused, so that the node has no further files.
-func (a *applier) endPosition() error {
-	s := a.set
+func (s *Set) endPosition() error {
 	s.syncing.acquire()
 	defer s.syncing.release()
-	clear(a.ahead)
+	clear(s.applier.ahead)
 	s.usePosition(nil)
 	return s.files().RemoveOthers(nil)
 }
 
 // applyBarrier applies a barrier to default, and lets the named databases follow. After an error without a result it
 // can be repeated.
-func (a *applier) applyBarrier(entry model.Entry) ([]raft.Result, error) {
-	s := a.set
-	a.barriers++
-	if _, _, err := s.syncer.sync(); err != nil {
+func (s *Set) applyBarrier(entry model.Entry) ([]raft.Result, error) {
+	s.applier.barriers++
+	if _, _, err := s.sync(); err != nil {
 		return nil, err
 	}
-	if _, isApplied := a.ahead[entry.ID.Index]; !isApplied {
-		if err := a.applyGroup([]model.Entry{entry}); err != nil {
+	if _, isApplied := s.applier.ahead[entry.ID.Index]; !isApplied {
+		if err := s.applyGroup([]model.Entry{entry}); err != nil {
 			return nil, err
 		}
 	}
@@ -251,15 +244,15 @@ func (a *applier) applyBarrier(entry model.Entry) ([]raft.Result, error) {
 			return nil, err
 		}
 	}
-	o := a.ahead[entry.ID.Index]
+	o := s.applier.ahead[entry.ID.Index]
 	if !s.root.State().HasCatalog() {
-		return []raft.Result{o.result}, a.endPosition()
+		return []raft.Result{o.result}, s.endPosition()
 	}
-	created, dropped, err := s.applier.followCatalog(entry)
+	created, dropped, err := s.followCatalog(entry)
 	if err != nil {
 		return nil, err
 	}
-	a.advance(entry, o, func(l *files.SetPosition) {
+	s.advance(entry, o, func(l *files.SetPosition) {
 		for id, stored := range created {
 			l.SetChain(id, stored)
 			s.outages.end(id)
@@ -268,7 +261,7 @@ func (a *applier) applyBarrier(entry model.Entry) ([]raft.Result, error) {
 			l.RemoveChain(id)
 		}
 	})
-	_, _, err = s.syncer.sync()
+	_, _, err = s.sync()
 	s.loading.acquire()
 	defer s.loading.release()
 	s.catalog.Store(s.root.State().Catalog)
@@ -282,8 +275,7 @@ func (a *applier) applyBarrier(entry model.Entry) ([]raft.Result, error) {
 
 // followCatalog informs the named databases of a barrier. It creates the file of a database that is new or reset, and
 // returns its result chain. It also returns the databases that are no longer in the catalog.
-func (a *applier) followCatalog(entry model.Entry) (created map[DatabaseID]Chain, dropped []DatabaseID, err error) {
-	s := a.set
+func (s *Set) followCatalog(entry model.Entry) (created map[DatabaseID]Chain, dropped []DatabaseID, err error) {
 	root := s.root.State()
 	now := root.Catalog
 	for id := range s.position.Chains {
@@ -295,9 +287,9 @@ func (a *applier) followCatalog(entry model.Entry) (created map[DatabaseID]Chain
 	created = make(map[DatabaseID]Chain)
 	id, reset := DatabaseID(entry.ID.Index), DatabaseID(entry.Command.GetResetDatabase().GetId())
 	if _, isNew := now.ByID[id]; isNew {
-		created[id], err = s.named.createNamed(entry.ID)
+		created[id], err = s.createNamed(entry.ID)
 	} else if root.CheckReset(reset) == nil && model.ResetDatabases.In(root.Execution.Version) {
-		created[reset], err = s.named.resetNamed(reset, entry.ID)
+		created[reset], err = s.resetNamed(reset, entry.ID)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -308,7 +300,7 @@ func (a *applier) followCatalog(entry model.Entry) (created map[DatabaseID]Chain
 		if slices.Contains(dropped, e.id) {
 			continue
 		}
-		if failed := e.contain(s.named.followDefault(e)); s.Outage(e.id) == nil {
+		if failed := e.contain(s.followDefault(e)); s.Outage(e.id) == nil {
 			err = errors.Join(err, failed)
 		}
 	}
@@ -319,18 +311,18 @@ func (a *applier) followCatalog(entry model.Entry) (created map[DatabaseID]Chain
 }
 
 // halt acquires s.applying at a moment when this process has applied no entry after the position.
-func (a *applier) halt(ctx context.Context) error {
-	a.halting.Add(1)
-	defer a.halting.Add(-1)
+func (s *Set) halt(ctx context.Context) error {
+	s.applier.halting.Add(1)
+	defer s.applier.halting.Add(-1)
 	for {
-		if err := a.set.applying.acquireWithin(ctx); err != nil || len(a.ahead) == 0 {
+		if err := s.applying.acquireWithin(ctx); err != nil || len(s.applier.ahead) == 0 {
 			return err
 		}
-		if a.ended == nil {
-			a.ended = make(chan struct{})
+		if s.applier.ended == nil {
+			s.applier.ended = make(chan struct{})
 		}
-		ended, err := a.ended, a.err
-		a.set.applying.release()
+		ended, err := s.applier.ended, s.applier.err
+		s.applying.release()
 		if err != nil {
 			return err
 		}

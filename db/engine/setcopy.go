@@ -26,14 +26,14 @@ func (s *Set) CopyOf(ctx context.Context, id DatabaseID) (*snapshot.Image, error
 	if err != nil {
 		return nil, err
 	}
-	image, err := s.named.copyForPeer(ctx, e)
+	image, err := s.copyForPeer(ctx, e)
 	if o, is := errors.AsType[*OutageError](err); is {
 		return nil, fmt.Errorf("%v: %w", o, o.Cause)
 	}
 	return image, err
 }
 
-func (n *namedDatabases) copyForPeer(ctx context.Context, e *Engine) (_ *snapshot.Image, err error) {
+func (s *Set) copyForPeer(ctx context.Context, e *Engine) (_ *snapshot.Image, err error) {
 	e.connecting.RLock()
 	defer e.connecting.RUnlock()
 	ctx, cancel := e.within(ctx)
@@ -42,7 +42,7 @@ func (n *namedDatabases) copyForPeer(ctx context.Context, e *Engine) (_ *snapsho
 		return nil, err
 	}
 	g, before := e.generation.Load(), e.State()
-	f, err := files.HoldFile(n.set.files(), e.id)
+	f, err := files.HoldFile(s.files(), e.id)
 	if err == nil {
 		defer func() { err = errors.Join(err, f.Close()) }()
 		err = e.expected.checkAgainst(*g, &f.State, before)
@@ -124,7 +124,7 @@ func (in *IncomingCopy) Install(ctx context.Context, id DatabaseID) error {
 	if err != nil {
 		return err
 	}
-	if err := s.applier.halt(ctx); err != nil {
+	if err := s.halt(ctx); err != nil {
 		return err
 	}
 	defer s.applying.release()
@@ -140,7 +140,7 @@ func (in *IncomingCopy) Install(ctx context.Context, id DatabaseID) error {
 	}
 	file, err := e.stateOf(g)
 	if err == nil {
-		_, err = s.named.checkPlace(id, g, file)
+		_, err = s.checkPlace(id, g, file)
 	}
 	if err == nil && file.Base.Applied.Index > s.Applied() {
 		err = fmt.Errorf("the copy has entry %d, which this node has not reached", file.Base.Applied.Index)
@@ -163,15 +163,15 @@ func (e *Engine) replaceFile(g files.Generation, file *system.State) error {
 }
 
 // carry copies the file of a database to the family of a snapshot that lacks it. It may be the only intact one.
-func (n *namedDatabases) carry(id DatabaseID, to files.Generation) (err error) {
-	f, err := files.HoldFile(n.set.files(), id)
+func (s *Set) carry(id DatabaseID, to files.Generation) (err error) {
+	f, err := files.HoldFile(s.files(), id)
 	if Damaged(err) {
 		return nil
 	} else if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	in, err := n.set.ReceiveCopy(f.Bytes + f.State.Upload.Have)
+	in, err := s.ReceiveCopy(f.Bytes + f.State.Upload.Have)
 	if err != nil {
 		return err
 	}

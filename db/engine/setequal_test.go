@@ -307,7 +307,7 @@ func TestSnapshotOfChangingDatabases(t *testing.T) {
 	}
 	c.write(100)
 	c.mustSet(s)
-	noError(t, s.applier.halt(t.Context()))
+	noError(t, s.halt(t.Context()))
 	held := s.beginCut(t.Context(), DefaultID)
 	s.applying.release()
 	at := s.Applied()
@@ -406,7 +406,7 @@ func TestCreationAfterFailure(t *testing.T) {
 	s, l, _, _ := twoDatabases(t, Config{})
 	id, before := l.create("c"), s.root.State()
 	entry, err := model.DecodeEntry(l.entries[id-1])
-	noError(t, errors.Join(err, s.applier.applyGroup([]model.Entry{entry})))
+	noError(t, errors.Join(err, s.applyGroup([]model.Entry{entry})))
 	abandon(s.root)
 	s.root.committed.Store(before)
 	l.in(id, "create table t(v)")

@@ -13,13 +13,10 @@ import (
 	"github.com/rsqld/rsqld/raft/wal"
 )
 
-// namedDatabases creates, opens, checks and replaces the files of the named databases of a Set.
-type namedDatabases struct{ set *Set }
-
 // followDefault makes a named database use what it inherits from default now. If that has changed, its open transaction
 // ends.
-func (n *namedDatabases) followDefault(e *Engine) error {
-	if e.State().IsCurrentWith(n.set.root.State(), e.id) {
+func (s *Set) followDefault(e *Engine) error {
+	if e.State().IsCurrentWith(s.root.State(), e.id) {
 		return nil
 	}
 	h := e.txns.Lock(txn.End)
@@ -37,18 +34,17 @@ func (n *namedDatabases) followDefault(e *Engine) error {
 }
 
 // openNamed opens the engine of a named database.
-func (n *namedDatabases) openNamed(id DatabaseID) (*Engine, error) {
-	s := n.set
+func (s *Set) openNamed(id DatabaseID) (*Engine, error) {
 	root := s.root
 	g, missing := s.files().Find(id)
 	if missing != nil && !Damaged(missing) {
 		return nil, missing
 	}
 	e := &Engine{
-		shared: root.shared, parent: setParent{s}, id: id, dropped: make(chan struct{}),
+		shared: root.shared, set: s, id: id, dropped: make(chan struct{}),
 		config: root.config, log: root.log.With("database", uint64(id)),
 	}
-	openFile := func(h *txn.Hold) (*system.State, error) { return s.named.openNamedFile(e, h, g, missing) }
+	openFile := func(h *txn.Hold) (*system.State, error) { return s.openNamedFile(e, h, g, missing) }
 	if err := e.open(g, s.files().ChangesDir(id), openFile); err != nil {
 		return nil, fmt.Errorf("opening the database in %s: %w", g.Dir, err)
 	}
@@ -58,13 +54,12 @@ func (n *namedDatabases) openNamed(id DatabaseID) (*Engine, error) {
 
 // openNamedFile opens the writer of a named database. err is the error of finding its file. If the file is damaged or
 // missing, an outage begins instead.
-func (n *namedDatabases) openNamedFile(e *Engine, h *txn.Hold, g files.Generation, err error) (*system.State, error) {
-	s := n.set
+func (s *Set) openNamedFile(e *Engine, h *txn.Hold, g files.Generation, err error) (*system.State, error) {
 	var w *writer.Writer
 	if err == nil && s.Outage(e.id) == nil {
 		w, err = e.openWriter(g, false)
 		w, err = checkedWriter(w, g.AsDamage(err), func(file *system.State) error {
-			if err := n.checkComplete(e.id, g, file); err != nil {
+			if err := s.checkComplete(e.id, g, file); err != nil {
 				return err
 			}
 			return g.RemoveOthers(file.Upload)
@@ -80,7 +75,7 @@ func (n *namedDatabases) openNamedFile(e *Engine, h *txn.Hold, g files.Generatio
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.named.stateWithoutFile(e.id, s.position.Chains[e.id]), nil
+	return s.stateWithoutFile(e.id, s.position.Chains[e.id]), nil
 }
 
 // checkedWriter returns the results of openWriter if check accepts the state of the file. Otherwise it closes the
@@ -96,22 +91,21 @@ func checkedWriter(w *writer.Writer, err error, check func(*system.State) error)
 }
 
 // stateWithoutFile returns the state of a named database with an outage.
-func (n *namedDatabases) stateWithoutFile(id DatabaseID, chain Chain) *system.State {
-	named := &system.State{Format: CatalogFormat, Cluster: n.set.root.Cluster(), Chain: chain}
+func (s *Set) stateWithoutFile(id DatabaseID, chain Chain) *system.State {
+	named := &system.State{Format: CatalogFormat, Cluster: s.root.Cluster(), Chain: chain}
 	named.Base.Applied.Index = chain.Index
-	named.Inherit(n.set.root.State(), id)
+	named.Inherit(s.root.State(), id)
 	return named
 }
 
 // createNamed creates the file of the database that an entry has added to the catalog, and returns its result chain. It
 // replaces what an earlier attempt has left.
-func (n *namedDatabases) createNamed(entry raft.EntryID) (Chain, error) {
-	s := n.set
+func (s *Set) createNamed(entry raft.EntryID) (Chain, error) {
 	g := s.files().First(DatabaseID(entry.Index))
 	if err := files.RemoveTree(g.Dir); err != nil {
 		return Chain{}, err
 	}
-	chain, err := s.named.createEmpty(g, entry)
+	chain, err := s.createEmpty(g, entry)
 	if err != nil {
 		return Chain{}, err
 	}
@@ -120,8 +114,7 @@ func (n *namedDatabases) createNamed(entry raft.EntryID) (Chain, error) {
 }
 
 // resetNamed replaces the file of a database by an empty one as of an entry, and returns its result chain.
-func (n *namedDatabases) resetNamed(id DatabaseID, entry raft.EntryID) (Chain, error) {
-	s := n.set
+func (s *Set) resetNamed(id DatabaseID, entry raft.EntryID) (Chain, error) {
 	s.cuts.keep(id)
 	e, err := s.Load(id)
 	if err != nil {
@@ -131,7 +124,7 @@ func (n *namedDatabases) resetNamed(id DatabaseID, entry raft.EntryID) (Chain, e
 	if err := files.RemoveTree(g.Path()); err != nil {
 		return Chain{}, err
 	}
-	chain, err := s.named.createEmpty(g, entry)
+	chain, err := s.createEmpty(g, entry)
 	if err != nil {
 		return Chain{}, err
 	}
@@ -143,9 +136,9 @@ func (n *namedDatabases) resetNamed(id DatabaseID, entry raft.EntryID) (Chain, e
 }
 
 // createEmpty creates a generation of a named database whose first entry is given, and returns its result chain.
-func (n *namedDatabases) createEmpty(g files.Generation, entry raft.EntryID) (chain Chain, _ error) {
-	err := n.set.root.create(g, func(w *writer.Writer) error {
-		err := w.CreateNamed(n.set.root.Cluster(), entry)
+func (s *Set) createEmpty(g files.Generation, entry raft.EntryID) (chain Chain, _ error) {
+	err := s.root.create(g, func(w *writer.Writer) error {
+		err := w.CreateNamed(s.root.Cluster(), entry)
 		chain = w.State.Chain
 		return err
 	})

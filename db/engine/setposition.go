@@ -86,7 +86,7 @@ func (s *Set) Newest() (raft.EntryID, error) {
 // Durable makes the applied entries of all databases durable and returns their end, see Engine.Durable.
 func (s *Set) Durable() (raft.Base, error) {
 	for !s.closed.Load() {
-		if base, isStored, err := s.syncer.sync(); isStored || err != nil {
+		if base, isStored, err := s.sync(); isStored || err != nil {
 			return base, err
 		}
 		if base, err := s.root.Durable(); err != nil || s.published.Load() == nil {
@@ -96,38 +96,29 @@ func (s *Set) Durable() (raft.Base, error) {
 	return raft.Base{}, ErrClosed
 }
 
-// syncer makes the position of a Set durable.
-type syncer struct {
-	set *Set
-	// durable is the stored position. It is guarded by Set.syncing.
-	durable raft.Base
-}
-
 // sync makes the position durable and returns it. isStored is false if default has no catalog. sync does not wait for
 // entries or transactions.
-func (y *syncer) sync() (_ raft.Base, isStored bool, _ error) {
-	s := y.set
+func (s *Set) sync() (_ raft.Base, isStored bool, _ error) {
 	s.syncing.acquire()
 	defer s.syncing.release()
 	l := s.copyPosition()
 	if l == nil {
 		return raft.Base{}, false, nil
 	}
-	if l.Base.Applied != y.durable.Applied {
-		if err := s.syncer.store(l); err != nil {
+	if l.Base.Applied != s.durable.Applied {
+		if err := s.storePosition(l); err != nil {
 			return raft.Base{}, false, fmt.Errorf("making the applied entries durable: %w", err)
 		}
-		y.durable = l.Base
+		s.durable = l.Base
 	}
 	return l.Base, true, nil
 }
 
-// store syncs the files that have changed since the last call, and then stores a position.
-func (y *syncer) store(l *files.SetPosition) error {
-	s := y.set
+// storePosition syncs the files that have changed since the last call, and then stores a position.
+func (s *Set) storePosition(l *files.SetPosition) error {
 	for id, chain := range l.Chains {
 		e := s.engine(id)
-		if e == nil || chain.Index <= y.durable.Applied.Index {
+		if e == nil || chain.Index <= s.durable.Applied.Index {
 			continue
 		}
 		// All commits are in the write-ahead log or were synced by a checkpoint, which SQLite runs before it removes
@@ -140,8 +131,7 @@ func (y *syncer) store(l *files.SetPosition) error {
 }
 
 // keepDurable syncs the position syncInterval after it has advanced, until the Set is closed.
-func (y *syncer) keepDurable() {
-	s := y.set
+func (s *Set) keepDurable() {
 	for {
 		select {
 		case <-s.advanced:
@@ -153,7 +143,7 @@ func (y *syncer) keepDurable() {
 		case <-s.stop:
 			return
 		}
-		if _, _, err := y.sync(); err != nil {
+		if _, _, err := s.sync(); err != nil {
 			s.root.log.Warn("after a crash this node would apply more entries again", "err", err)
 		}
 	}

@@ -45,7 +45,7 @@ func (s *Set) snapshotAll() (raft.SnapshotReader, error) {
 	if err := cmp.Or(context.Cause(life), s.Quarantined(), root.Damage()); err != nil {
 		return nil, err
 	}
-	if err := s.applier.halt(life); err != nil {
+	if err := s.halt(life); err != nil {
 		return nil, err
 	}
 	var c *cut
@@ -162,7 +162,7 @@ func (s *Set) Restore(meta raft.SnapshotMeta, content io.ReaderAt) error {
 	s.cuts.cancel(errReplaced)
 	s.published.Store(new(s.now())) // until all engines have switched
 	root.switchTo(h, next, in.states[DefaultID])
-	s.named.switchNamed(in)
+	s.switchNamed(in)
 	clear(s.applier.ahead)
 	s.applier.barriers++
 	s.applier.end(nil)
@@ -211,7 +211,7 @@ func (s *Set) install(g *files.Generation, meta raft.SnapshotMeta, content io.Re
 		return in, fmt.Errorf("the content ends at %v with configuration %d", base.Applied, base.ConfigurationIndex)
 	}
 	for id, chain := range in.position.Chains {
-		file, err := s.named.installed(*g, id, in.position)
+		file, err := s.installed(*g, id, in.position)
 		switch {
 		case err != nil:
 			return in, err
@@ -228,19 +228,19 @@ func (s *Set) install(g *files.Generation, meta raft.SnapshotMeta, content io.Re
 
 // installed returns the state of a database in the family of a snapshot, or nil if its engine is not loaded. If the
 // snapshot lacks the database, the family gets the file of this node.
-func (n *namedDatabases) installed(g files.Generation, id DatabaseID, at *files.SetPosition) (*system.State, error) {
+func (s *Set) installed(g files.Generation, id DatabaseID, at *files.SetPosition) (*system.State, error) {
 	own, isLacking := g.Named().First(id), at.Skipped[id] != 0
 	if isLacking {
-		if err := n.carry(id, own); err != nil {
+		if err := s.carry(id, own); err != nil {
 			return nil, err
 		}
 	}
-	switch e := n.set.engine(id); {
+	switch e := s.engine(id); {
 	case e == nil:
 		return nil, nil
 	case isLacking:
-		return n.stateWithoutFile(id, at.Chains[id]), nil
-	case e == n.set.root:
+		return s.stateWithoutFile(id, at.Chains[id]), nil
+	case e == s.root:
 		return e.validate(g)
 	default:
 		return e.stateOf(own)
@@ -249,8 +249,7 @@ func (n *namedDatabases) installed(g files.Generation, id DatabaseID, at *files.
 
 // switchNamed lets the engines of named databases continue with the files of a snapshot, after default has. It cannot
 // fail.
-func (n *namedDatabases) switchNamed(in installation) {
-	s := n.set
+func (s *Set) switchNamed(in installation) {
 	var remaining map[DatabaseID]Chain
 	if in.position != nil {
 		remaining = in.position.Chains

@@ -104,5 +104,5 @@ func (s *Set) Confines(database string) bool {
 // Set.Confines.
 func (e *Engine) LongJobsAdvice() string {
 	return fmt.Sprintf("ask the operator for `rsqld set %s.%s=on`",
-		model.SettingLongJobs, e.parent.defaultState().Databases().ByID[e.id].Name)
+		model.SettingLongJobs, e.set.root.State().Databases().ByID[e.id].Name)
 }

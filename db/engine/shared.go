@@ -76,7 +76,7 @@ func (e *Engine) Quarantined() error {
 		return *why
 	}
 	if e.id != DefaultID {
-		if o := e.parent.Outage(e.id); o != nil {
+		if o := e.set.Outage(e.id); o != nil {
 			return o
 		}
 	}

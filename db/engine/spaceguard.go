@@ -52,8 +52,8 @@ func (e *Engine) guardSpace(h *txn.Hold) {
 	if model.SQLiteCode(err) == sqlite.CodeBusy {
 		e.log.Warn("ending the reads of this node: they keep the write-ahead log of SQLite, " +
 			"for which the disk has no more space")
-		if e.parent != nil {
-			e.parent.cancelCuts(errCrowded)
+		if e.set != nil {
+			e.set.cuts.cancel(errCrowded)
 		}
 		err = e.alone(h, errCrowded, func() error { return h.Writer().EmptyLog(guardGraceMillis) })
 	}

@@ -98,7 +98,7 @@ func (e *Engine) beginVerification(w *writer.Writer) {
 	}
 	var named *cut
 	if w.State.HasCatalog() {
-		named = e.parent.beginCut(ctx, DefaultID+1)
+		named = e.set.beginCut(ctx, DefaultID+1)
 	}
 	h := &contentHasher{
 		ctx: ctx, limits: e.limits, rows: &v.rows, isComplete: w.Follows(model.ScheduledVerification),
