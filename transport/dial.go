@@ -147,7 +147,7 @@ func (e *Endpoint) attempt(ctx context.Context, p *peer, attempt int) (conn *qui
 		remote = conn.RemoteAddr()
 		e.admission.know(p.id, remote.String())
 		e.noteReached()
-		logWrongAnswer(e, p.id, address, remote)
+		e.logWrongAnswer(p.id, address, remote)
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()

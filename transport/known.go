@@ -37,7 +37,7 @@ func (e *Endpoint) rememberOrigin(p *peer, l *link) {
 }
 
 // logWrongAnswer logs if a member was reached at an address that DNS does not give for its name.
-func logWrongAnswer(e *Endpoint, member raft.ID, address string, reached net.Addr) {
+func (e *Endpoint) logWrongAnswer(member raft.ID, address string, reached net.Addr) {
 	at, isUDP := reached.(*net.UDPAddr)
 	if answer := e.names.Answer(address); isUDP && answer != nil && !slices.Contains(answer, at.AddrPort().Addr().Unmap()) {
 		e.log.Warn("a peer answers at a remembered address, not where DNS says: check the record", "node", e.self, "peer", member,

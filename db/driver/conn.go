@@ -96,6 +96,9 @@ func elapsed(since, now time.Time) time.Duration {
 	return max(now.Sub(since), now.Round(0).Sub(since.Round(0)))
 }
 
+// markStored records that the cluster has stored a write of the session.
+func (c *Conn) markStored() { c.storedAt = time.Now() }
+
 // discardSession closes a session that the cluster has deleted. The next request opens a new one.
 func (c *Conn) discardSession() {
 	c.closeStream()

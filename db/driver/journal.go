@@ -42,7 +42,7 @@ type journalEntry struct {
 }
 
 // beginRecorded begins a transaction of the program, with a journal if it may be repeated.
-func beginRecorded(ctx context.Context, c *Conn, o TxOptions) error {
+func (c *Conn) beginRecorded(ctx context.Context, o TxOptions) error {
 	values := c.values
 	err := c.begin(ctx, o)
 	if err == nil && c.connector.config.RepeatTransactions {
@@ -74,7 +74,7 @@ func (j *journal) execute(ctx context.Context, request packedRequest) (results *
 
 // receive executes a request and receives its answer. whole is false if a part of it is still in the stream.
 func (j *journal) receive(ctx context.Context, request packedRequest) (results *Results, whole bool, err error) {
-	results, err = request.execute(ctx, j.conn)
+	results, err = j.conn.executePacked(ctx, request)
 	if err != nil {
 		return nil, true, err
 	}

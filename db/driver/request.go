@@ -78,7 +78,7 @@ func (c *Conn) execute(ctx context.Context, r Request) (*Results, error) {
 	if c.journal != nil {
 		return c.journal.execute(ctx, packed)
 	}
-	return packed.execute(ctx, c)
+	return c.executePacked(ctx, packed)
 }
 
 // packedRequest is a Request with its defaults, which refers to no memory of the caller.
@@ -91,8 +91,8 @@ type packedRequest struct {
 	single, reads, acknowledged, atomic, readOnly, heavy bool
 }
 
-// execute executes the request without recording it.
-func (r packedRequest) execute(ctx context.Context, c *Conn) (*Results, error) {
+// executePacked executes a request without recording it.
+func (c *Conn) executePacked(ctx context.Context, r packedRequest) (*Results, error) {
 	within, begin, err := c.useTransaction(ctx)
 	if err != nil {
 		return nil, err

@@ -3,7 +3,6 @@ package driver
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/rsqld/rsqld/db/driver/internal/balance"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -185,7 +184,7 @@ func (r *Results) track(frame *sqlpb.ServerFrame) error {
 		r.call.updateTransaction(f.Done.Transaction, nil)
 		r.call.updateValues(f.Done.SessionValues)
 		if f.Done.Wrote {
-			r.call.conn.storedAt = time.Now()
+			r.call.conn.markStored()
 		}
 		if !f.Done.More {
 			r.finish()

@@ -50,7 +50,7 @@ func (c *Conn) BeginTx(ctx context.Context, opts driver.TxOptions) (driver.Tx, e
 	if sql.IsolationLevel(opts.Isolation) == sql.LevelLinearizable && o.Level != LevelStrong {
 		o.Level, isolation = LevelLinearizable, LevelLinearizable
 	}
-	if err := beginRecorded(ctx, c, o.withLock(cmp.Or(lock, c.connector.config.TxLock))); err != nil {
+	if err := c.beginRecorded(ctx, o.withLock(cmp.Or(lock, c.connector.config.TxLock))); err != nil {
 		return nil, err
 	}
 	c.isolation = isolation

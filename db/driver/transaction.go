@@ -140,7 +140,7 @@ func (o TxOptions) withLock(lock TxLock) TxOptions {
 // transaction have no write numbers, and fail with RetryTransaction if their node is lost, unless Config.RepeatTransactions
 // can repeat them.
 func (c *Conn) BeginTransaction(ctx context.Context, o TxOptions) error {
-	return beginRecorded(ctx, c, o.withLock(c.connector.config.TxLock))
+	return c.beginRecorded(ctx, o.withLock(c.connector.config.TxLock))
 }
 
 // begin begins a transaction, regardless of Config.TxLock.
@@ -254,7 +254,7 @@ func (c *Conn) Commit(ctx context.Context) error {
 	c.tx = txStatus{}
 	if err == nil {
 		if !begun.readOnly {
-			c.storedAt = time.Now()
+			c.markStored()
 		}
 		return nil
 	}

@@ -60,10 +60,10 @@ func isCommand(line string) bool {
 func (s *Shell) dot(ctx context.Context, name string, number int, line string) error {
 	line = strings.TrimSpace(line)
 	before := s.failures
-	if err := runDot(ctx, s, name, number, line); err != nil || s.failures == before || s.reading == nil {
+	if err := s.runDot(ctx, name, number, line); err != nil || s.failures == before || s.reading == nil {
 		return err
 	}
-	if command, _, err := findCommand(s, line); err != nil || command.Name != ".use" {
+	if command, _, err := s.findCommand(line); err != nil || command.Name != ".use" {
 		return nil // the error is printed
 	}
 	fmt.Fprintf(s.Stderr, "-- the script ends here, because its statements would run in database %s\n", s.database())
@@ -71,7 +71,7 @@ func (s *Shell) dot(ctx context.Context, name string, number int, line string) e
 }
 
 // runDot runs a dot command and prints its error.
-func runDot(ctx context.Context, s *Shell, name string, number int, line string) error {
+func (s *Shell) runDot(ctx context.Context, name string, number int, line string) error {
 	s.printSource(line)
 	once, err := s.beginOnce("")
 	if err != nil {
@@ -98,7 +98,7 @@ func (s *Shell) dispatch(ctx context.Context, line string) error {
 }
 
 // findCommand returns the command of a line and the text after its name.
-func findCommand(s *Shell, line string) (command Command, rest string, err error) {
+func (s *Shell) findCommand(line string) (command Command, rest string, err error) {
 	if line, err = translate(line); err != nil {
 		return command, "", err
 	}
@@ -112,7 +112,7 @@ func findCommand(s *Shell, line string) (command Command, rest string, err error
 
 // parse returns the command of a line and its arguments.
 func (s *Shell) parse(line string) (command Command, args []string, err error) {
-	command, rest, err := findCommand(s, line)
+	command, rest, err := s.findCommand(line)
 	if err != nil {
 		return command, nil, err
 	}

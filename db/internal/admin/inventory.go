@@ -20,18 +20,18 @@ import (
 
 // inventory implements the verb that returns the JSON of a restore.Inventory. With the argument "key", it also returns
 // a restore key unless the cluster makes none.
-func (ad *Admin) inventory(_ context.Context, args []string) (*session.Table, *fault.Error) {
+func (c *caller) inventory(_ context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
 	var key []byte
 	if len(args) > 0 {
 		if args[0] != "key" {
 			return nil, fault.Protocol("%.64q is not an argument of inventory: use key or none", args[0])
 		}
 		var err error
-		if _, key, err = ad.trust.RestoreKey(); err != nil && !errors.Is(err, trust.ErrNoRestoreKey) {
+		if _, key, err = c.admin.trust.RestoreKey(); err != nil && !errors.Is(err, trust.ErrNoRestoreKey) {
 			return nil, fault.Busy(err.Error())
 		}
 	}
-	text, err := json.Marshal(restore.TakeInventory(ad.engine))
+	text, err := json.Marshal(restore.TakeInventory(c.admin.engine))
 	if err != nil {
 		return nil, fault.Protocol("encoding the inventory: %v", err)
 	}
@@ -39,7 +39,7 @@ func (ad *Admin) inventory(_ context.Context, args []string) (*session.Table, *f
 }
 
 // setPredecessors implements the verb whose arguments are the certificates of identity.Endorse.
-func (ad *Admin) setPredecessors(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
+func (c *caller) setPredecessors(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
 	change := new(commandpb.SetPredecessors)
 	for _, der := range args {
 		change.Certificates = append(change.Certificates, []byte(der))
@@ -47,13 +47,13 @@ func (ad *Admin) setPredecessors(ctx context.Context, term raft.Term, args []str
 	if err := identity.CheckPredecessors(change.Certificates); err != nil {
 		return nil, fault.Protocol("%v", err)
 	}
-	return &session.Table{}, ad.stores.Change(ctx, term, &commandpb.Command{
+	return &session.Table{}, c.admin.stores.Change(ctx, term, &commandpb.Command{
 		Body: &commandpb.Command_SetPredecessors{SetPredecessors: change}})
 }
 
 // restoreUser implements the verb that creates a user unless it exists, and adds the tokens that no user has. Its
 // arguments are the name and the JSON of a restore.User.
-func (ad *Admin) restoreUser(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
+func (c *caller) restoreUser(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
 	var u restore.User
 	err := json.Unmarshal([]byte(args[1]), &u)
 	if u.Name = args[0]; err == nil {
@@ -66,7 +66,7 @@ func (ad *Admin) restoreUser(ctx context.Context, term raft.Term, args []string)
 		Name: u.Name, Role: storedRole(u.Role), Disabled: u.Disabled, Expires: storedTime(u.Expires), Database: u.Database,
 	}
 	var changes []*commandpb.SetUser
-	switch known, exists := ad.engine.Users().Get(u.Name); {
+	switch known, exists := c.admin.engine.Users().Get(u.Name); {
 	case !exists:
 		changes = append(changes, &commandpb.SetUser{Action: commandpb.SetUser_ACTION_CREATE, User: user})
 	case uint32(known.Role) != user.Role, known.Database != user.Database, known.Disabled != user.Disabled,
@@ -75,7 +75,7 @@ func (ad *Admin) restoreUser(ctx context.Context, term raft.Term, args []string)
 	}
 	for _, t := range u.Tokens {
 		hash, _ := hex.DecodeString(t.SHA256) // see Check
-		if _, exists := ad.engine.Users().Token([32]byte(hash)); exists {
+		if _, exists := c.admin.engine.Users().Token([32]byte(hash)); exists {
 			continue
 		}
 		token := &commandpb.UserToken{Hash: hash, Label: t.Label, Role: storedRole(t.Role), Expires: storedTime(t.Expires)}
@@ -88,7 +88,7 @@ func (ad *Admin) restoreUser(ctx context.Context, term raft.Term, args []string)
 	}
 	for _, change := range changes {
 		command := &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: change}}
-		if failed := ad.stores.Change(ctx, term, command); failed != nil {
+		if failed := c.admin.stores.Change(ctx, term, command); failed != nil {
 			return nil, failed
 		}
 	}

@@ -10,12 +10,13 @@ import (
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/raft"
 )
 
 // load implements the verb by which a peer asks what this node has executed in each database.
-func (ad *Admin) load(context.Context, []string) (*session.Table, *fault.Error) {
+func (c *caller) load(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
 	t := &session.Table{Columns: []string{"id", "reads", "writes", "nanoseconds"}}
-	for id, w := range ad.stores.Work() {
+	for id, w := range c.admin.stores.Work() {
 		t.Rows = append(t.Rows, []any{int64(id), w.Reads, w.Writes, int64(w.Time)})
 	}
 	return t, nil

@@ -19,21 +19,21 @@ import (
 const conditionTimeout = cluster.ReadyWait + time.Second
 
 // survey implements the verb that describes the whole cluster as JSON. It needs no quorum.
-func (ad *Admin) survey(ctx context.Context, _ []string) (*session.Table, *fault.Error) {
-	view := ad.view(ctx)
-	ad.describeCluster(view)
+func (c *caller) survey(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
+	view := c.admin.view(ctx)
+	c.admin.describeCluster(view)
 	return jsonTable("survey", view.Judge())
 }
 
 // mayStop implements the verb that tells whether the cluster keeps its majority without a member. The result is the name of the
 // member, and NULL or the reason why it must not be stopped.
-func (ad *Admin) mayStop(ctx context.Context, args []string) (*session.Table, *fault.Error) {
-	view := ad.view(ctx)
-	id, failed := ad.cluster.ParseMember(args[0])
+func (c *caller) mayStop(ctx context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
+	view := c.admin.view(ctx)
+	id, failed := c.admin.cluster.ParseMember(args[0])
 	if failed != nil {
 		return nil, failed
 	}
-	row := []any{ad.cluster.MemberName(id), nil}
+	row := []any{c.admin.cluster.MemberName(id), nil}
 	if err := view.MayStop(id); err != nil {
 		row[1] = err.Error()
 	}
@@ -41,8 +41,8 @@ func (ad *Admin) mayStop(ctx context.Context, args []string) (*session.Table, *f
 }
 
 // condition implements the verb by which a peer asks for this node's part of a survey.
-func (ad *Admin) condition(ctx context.Context, _ []string) (*session.Table, *fault.Error) {
-	return jsonTable("condition", ad.report.Condition(ctx))
+func (c *caller) condition(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
+	return jsonTable("condition", c.admin.report.Condition(ctx))
 }
 
 // jsonTable returns a table with one column and one row.

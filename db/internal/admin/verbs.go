@@ -38,10 +38,10 @@ var Verbs = map[string]verb{
 	"settime":       {audited: true, Role: identity.RoleAdmin, leader: true, run: (*caller).setTime},
 	"leader":        {Role: identity.RoleRead, bound: true, run: (*caller).leader},
 	"health":        {Role: identity.RoleRead, bound: true, run: (*caller).health},
-	"survey":        {Role: identity.RoleRead, run: ofNode((*Admin).survey)},
-	"may_stop":      {Role: identity.RoleRead, Minimum: 1, maximum: 1, run: ofNode((*Admin).mayStop)},
-	"condition":     {Role: identity.RoleRead, peers: true, Learner: true, run: ofNode((*Admin).condition)},
-	"load":          {Role: identity.RoleRead, peers: true, Learner: true, run: ofNode((*Admin).load)},
+	"survey":        {Role: identity.RoleRead, run: (*caller).survey},
+	"may_stop":      {Role: identity.RoleRead, Minimum: 1, maximum: 1, run: (*caller).mayStop},
+	"condition":     {Role: identity.RoleRead, peers: true, Learner: true, run: (*caller).condition},
+	"load":          {Role: identity.RoleRead, peers: true, Learner: true, run: (*caller).load},
 	"http":          {Role: identity.RoleRead, peers: true, run: (*caller).http},
 	"reads":         {Role: identity.RoleRead, peers: true, Learner: true, run: (*caller).reads},
 	"whoami":        {Role: identity.RoleRead, bound: true, run: (*caller).whoami},
@@ -59,9 +59,9 @@ var Verbs = map[string]verb{
 	"user":          {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: 8, run: (*caller).user},
 	"databases":     {Role: identity.RoleRead, bound: true, run: (*caller).listDatabases},
 	"database":      {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: 4, run: (*caller).database},
-	"inventory":     {audited: true, Role: identity.RoleAdmin, leader: true, repeats: true, maximum: 1, run: ofNode((*Admin).inventory)},
-	"restore_user":  {audited: true, Role: identity.RoleAdmin, leader: true, repeats: true, Minimum: 2, maximum: 2, run: ofLeader((*Admin).restoreUser)},
-	"predecessors":  {audited: true, bytes: true, Role: identity.RoleAdmin, leader: true, repeats: true, Minimum: 1, maximum: identity.MaxPredecessors, run: ofLeader((*Admin).setPredecessors)},
+	"inventory":     {audited: true, Role: identity.RoleAdmin, leader: true, repeats: true, maximum: 1, run: (*caller).inventory},
+	"restore_user":  {audited: true, Role: identity.RoleAdmin, leader: true, repeats: true, Minimum: 2, maximum: 2, run: (*caller).restoreUser},
+	"predecessors":  {audited: true, bytes: true, Role: identity.RoleAdmin, leader: true, repeats: true, Minimum: 1, maximum: identity.MaxPredecessors, run: (*caller).setPredecessors},
 	"rotate":        {audited: true, Role: identity.RoleAdmin, leader: true, Minimum: 1, maximum: 2, run: (*caller).rotate},
 	"authority":     {Role: identity.RoleRead, peers: true, Learner: true, run: (*caller).authority},
 	"authority_key": {Role: identity.RoleAdmin, peers: true, run: (*caller).authorityKey},
@@ -87,20 +87,6 @@ var Verbs = map[string]verb{
 	"trace":         {Role: identity.RoleRead, peers: true, Learner: true, Minimum: 1, maximum: 1, run: (*caller).trace},
 	"upgrade":       {audited: true, Role: identity.RoleAdmin, leader: true, maximum: 1, run: (*caller).upgrade},
 	"announce":      {Role: identity.RoleAdmin, leader: true, peers: true, Learner: true, Minimum: 2, maximum: 2, run: (*caller).announce},
-}
-
-// ofNode returns the function of a verb whose result is the same for all callers.
-func ofNode(run func(*Admin, context.Context, []string) (*session.Table, *fault.Error)) runFunc {
-	return func(c *caller, ctx context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
-		return run(c.admin, ctx, args)
-	}
-}
-
-// ofLeader is ofNode for a verb that proposes entries.
-func ofLeader(run func(*Admin, context.Context, raft.Term, []string) (*session.Table, *fault.Error)) runFunc {
-	return func(c *caller, ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
-		return run(c.admin, ctx, term, args)
-	}
 }
 
 func (c *caller) prepare(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
