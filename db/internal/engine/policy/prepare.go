@@ -26,8 +26,8 @@ type Preparer struct {
 	PreparedBytes int
 	// definitions limits what is compiled, unless it is nil.
 	definitions *definitions
-	// estimate is that of the table of a CREATE INDEX, from before its compilation.
-	estimate sqlite.RowEstimate
+	// restoreEstimate undoes the effect of compiling a CREATE INDEX, unless it is nil.
+	restoreEstimate func()
 }
 
 func NewPreparer(conn *sqlite.Conn, r Role, current func() model.Settings) *Preparer {
@@ -43,7 +43,7 @@ func NewPreparer(conn *sqlite.Conn, r Role, current func() model.Settings) *Prep
 			p.Analysis.aggregates++
 		}
 		if (a.Op == sqlite.OpCreateIndex || a.Op == sqlite.OpCreateTempIndex) && !conn.Nested() {
-			p.estimate = sqlite.RowEstimateOf(conn, a.DB, a.Arg2)
+			p.restoreEstimate = conn.SaveRowEstimate(a.DB, a.Arg2)
 		}
 		return p.Analysis.authorize(a)
 	})
@@ -57,9 +57,11 @@ func NewPreparer(conn *sqlite.Conn, r Role, current func() model.Settings) *Prep
 // To split a text, call Prepare with the rest until the rest is empty. The cost of each call is limited by the length
 // of its statement, not of the text.
 func (p *Preparer) Prepare(text string) (stmt *sqlite.Stmt, rest string, err error) {
-	p.estimate = sqlite.RowEstimate{}
+	p.restoreEstimate = nil
 	stmt, rest, err = p.prepare(text)
-	p.estimate.Restore()
+	if p.restoreEstimate != nil {
+		p.restoreEstimate()
+	}
 	return stmt, rest, err
 }
 
