@@ -53,7 +53,7 @@ func benchmarkApply(b *testing.B, schema, keep string, size int) {
 	b.ResetTimer()
 	before := cpuTime(b)
 	for i := 0; i < b.N; i += size {
-		if _, err := e.Apply(entries[i:min(i+size, b.N)]); err != nil {
+		if _, err := e.set.Apply(entries[i:min(i+size, b.N)]); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -102,7 +102,7 @@ func BenchmarkPipelinedTransaction(b *testing.B) {
 				session[0] = 0x80 // a key, which does not expire
 				l.expect(e, l.command(&commandpb.Command{Session: session, Seq: seq, Body: &commandpb.Command_Transaction{Transaction: steps}}))
 				if pending := l.entries[e.Applied():]; len(pending) == 16 {
-					if results, err := e.Apply(pending[:8]); err != nil || results[0].(*Result).Err != nil {
+					if results, err := e.set.Apply(pending[:8]); err != nil || results[0].(*Result).Err != nil {
 						b.Fatal(err, results)
 					}
 				}

@@ -189,7 +189,7 @@ func TestShrinkTruncatesTheLog(t *testing.T) {
 	l.must(e, "create table t(a)")
 	fill(l, e, 5)
 	for deadline := time.Now().Add(20 * time.Second); ; runtime.Gosched() {
-		if err := e.Shrink(); err != nil {
+		if err := e.set.Shrink(); err != nil {
 			t.Fatal(err)
 		}
 		file, err := os.Stat(e.file() + "-wal")

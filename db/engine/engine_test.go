@@ -70,7 +70,7 @@ func TestApplyAndQuery(t *testing.T) {
 
 func mustBase(t testing.TB, e *Engine) raft.Base {
 	t.Helper()
-	base, err := e.Base()
+	base, err := e.set.Base()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +123,7 @@ func TestEntriesThatStop(t *testing.T) {
 		e := openEngine(t, Config{})
 		l := newLog(t)
 		first := l.script("create table t(a)")
-		results, err := e.Apply([]raft.Entry{first, test.entry})
+		results, err := e.set.Apply([]raft.Entry{first, test.entry})
 		if err == nil || !strings.Contains(err.Error(), test.says) || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%s: got %v, want one sentence with %q", test.name, err, test.says)
 		}
@@ -155,7 +155,7 @@ func TestCrashLeavesAnExactPrefix(t *testing.T) {
 			t.Fatalf("at index %d: got %s, want %s", applied, got, want)
 		}
 		l.script("insert into t select max(i)+1, '' from t")
-		results, err := again.Apply(l.entries[applied:])
+		results, err := again.set.Apply(l.entries[applied:])
 		if err != nil || results[0].(*Result).Err != nil {
 			t.Fatalf("the copy does not go on: %v", err)
 		}
@@ -177,8 +177,8 @@ func TestGenerations(t *testing.T) {
 		if err := os.WriteFile(current, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if e, err := Open(Config{Dir: dir}); err == nil {
-			e.Close()
+		if s, err := OpenSet(Config{Dir: dir}); err == nil {
+			s.Close()
 			t.Errorf("opened with the pointer %q", text)
 		}
 	}
@@ -193,7 +193,8 @@ func TestGenerations(t *testing.T) {
 	if err := errors.Join(os.Remove(current), os.Mkdir(filepath.Join(dir, "2"), 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(Config{Dir: dir}); err == nil || !strings.Contains(err.Error(), "holds generation 2 and no file") {
+	_, err := OpenSet(Config{Dir: dir})
+	if err == nil || !strings.Contains(err.Error(), "holds generation 2 and no file") {
 		t.Errorf("with two generations and no pointer: %v", err)
 	}
 }
@@ -227,11 +228,11 @@ func TestEnvironmentErrors(t *testing.T) {
 			abandon(e)
 		}
 		if broken = true; test.op != sqlite.FaultSync { // WAL and NORMAL sync only when the log begins
-			results, err := e.Apply(l.entries[1:])
+			results, err := e.set.Apply(l.entries[1:])
 			if err == nil || len(results) != 0 {
 				t.Fatalf("%s: %d results, error %v", test.name, len(results), err)
 			}
-			if _, err := e.Apply(l.entries[1:]); err == nil {
+			if _, err := e.set.Apply(l.entries[1:]); err == nil {
 				t.Fatalf("%s: a second call succeeds on the broken disk", test.name)
 			}
 		}
@@ -272,7 +273,7 @@ func TestDiskFullInAStatement(t *testing.T) {
 		t.Fatal(err)
 	}
 	broken = true
-	if results, err := e.Apply(l.entries[1:]); err == nil || len(results) != 0 || !Full(err) {
+	if results, err := e.set.Apply(l.entries[1:]); err == nil || len(results) != 0 || !Full(err) {
 		t.Fatalf("%d results, error %v", len(results), err)
 	}
 	if got := mustBase(t, e).Applied.Index; got != 1 {
@@ -291,8 +292,8 @@ func TestClosed(t *testing.T) {
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
 	}
-	_, errApply := e.Apply(nil)
-	_, errBase := e.Base()
+	_, errApply := e.set.Apply(nil)
+	_, errBase := e.set.Base()
 	_, errClassify := e.Classify(t.Context(), "select 1")
 	_, errQuery := e.Query(t.Context(), SessionValues{}, "select 1", nil, new(rows))
 	for i, err := range []error{errApply, errBase, errClassify, errQuery} {

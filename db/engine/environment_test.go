@@ -93,7 +93,7 @@ func (o *outage) apply(t *testing.T, l *log, e *Engine, batch int, cachePages in
 		entries := l.entries[first:min(first+batch, len(l.entries))]
 		chain := e.Chain()
 		o.arm(at)
-		got, err := e.Apply(entries)
+		got, err := e.set.Apply(entries)
 		failed := o.disarm()
 		for _, one := range got {
 			result, _ := one.(*Result)
@@ -164,7 +164,7 @@ func churn(l *log, e *Engine, megabytes int) error {
 	for range megabytes {
 		l.script("insert into t(a) select randomblob(100000) from (values(1), (2), (3), (4), (5), (6), (7), (8), (9), (10))")
 		l.script("delete from t where id % 9 or id < (select max(id) from t) - 90")
-		if _, err := e.Apply(l.entries[e.Applied():]); err != nil {
+		if _, err := e.set.Apply(l.entries[e.Applied():]); err != nil {
 			return err
 		}
 	}
@@ -214,7 +214,7 @@ func TestCheckpointOutage(t *testing.T) {
 			}
 			other := openEngine(t, Config{})
 			for int(other.Applied()) < len(l.entries) {
-				if _, err := other.Apply(l.entries[other.Applied():]); err != nil {
+				if _, err := other.set.Apply(l.entries[other.Applied():]); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -253,7 +253,7 @@ func TestOpenWritesNothing(t *testing.T) {
 	}
 	o.arm(1)
 	l.script("insert into t(a) values('next')")
-	if _, err := copied.Apply(l.entries[copied.Applied():]); !Full(err) {
+	if _, err := copied.set.Apply(l.entries[copied.Applied():]); !Full(err) {
 		t.Errorf("an entry on the full disk: %v", err)
 	}
 	o.disarm()

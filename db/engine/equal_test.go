@@ -79,7 +79,7 @@ func (r replica) run(t testing.TB, l *log) (o outcome) {
 		if !r.uses(writer.SourceClock) {
 			writerOf(e).Config().Clock.SetUnixNano(time.Now().UnixNano())
 		}
-		got, err := e.Apply(batch)
+		got, err := e.set.Apply(batch)
 		if err != nil {
 			o.err = fmt.Errorf("replica %s stopped at entry %d (%s): %w", r.name, e.Applied()+1, l.text(int(e.Applied())), err)
 			return o
@@ -136,7 +136,7 @@ func lead(t testing.TB, e *Engine, w *workload) {
 func (r replica) moved(t testing.TB, e *Engine) *Engine {
 	t.Helper()
 	image, next := snapshotOf(t, e), r.open(t, Config{})
-	if err := next.Restore(image.Meta(), delivered(t, image, next.config.SnapshotDir)); err != nil {
+	if err := next.set.Restore(image.Meta(), delivered(t, image, next.config.SnapshotDir)); err != nil {
 		t.Fatal(err)
 	}
 	closedFile(t, e)

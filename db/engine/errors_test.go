@@ -98,12 +98,12 @@ func TestDamageFoundByARead(t *testing.T) {
 	if err := e.Damage(); !Damaged(err) {
 		t.Errorf("afterwards the engine says %v", err)
 	}
-	if taken, err := e.Snapshot(); err == nil {
+	if taken, err := e.set.Snapshot(); err == nil {
 		t.Error("it gives its pages to others", taken.Close())
 	}
 	l.must(e, "insert into whole values(2)") // entries that do not use the damaged page are applied
 
-	if err := e.Restore(image.Meta(), delivered(t, image, e.config.SnapshotDir)); err != nil {
+	if err := e.set.Restore(image.Meta(), delivered(t, image, e.config.SnapshotDir)); err != nil {
 		t.Fatal(err)
 	}
 	if err := e.Damage(); err != nil {

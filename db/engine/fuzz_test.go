@@ -54,12 +54,12 @@ func FuzzApply(f *testing.F) {
 			return
 		}
 		entries := []raft.Entry{{ID: raft.EntryID{Term: 1, Index: next}, Kind: raft.EntryNoop}, {ID: raft.EntryID{Term: 1, Index: next + 1}, Data: data}}
-		got, err := together.Apply(entries)
+		got, err := together.set.Apply(entries)
 		if err != nil {
 			t.Fatalf("%q stops the node: %v", text, err)
 		}
-		_, errFirst := alone.Apply(entries[:1])
-		want, err := alone.Apply(entries[1:])
+		_, errFirst := alone.set.Apply(entries[:1])
+		want, err := alone.set.Apply(entries[1:])
 		if err != nil || errFirst != nil {
 			t.Fatalf("%q stops the node: %v, %v", text, errFirst, err)
 		}

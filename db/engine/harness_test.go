@@ -3,7 +3,6 @@ package engine
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,25 +19,11 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// openEngine opens an engine that the test closes at its end.
+// openEngine opens a Set, as a node does, and returns its database "default". Entries, snapshots and the quarantine
+// must reach it through Engine.set. Closing it closes the Set.
 func openEngine(t testing.TB, config Config) *Engine {
 	t.Helper()
-	if config.Dir == "" {
-		config.Dir = filepath.Join(t.TempDir(), "db")
-	}
-	if config.Logger == nil {
-		config.Logger = slog.New(slog.DiscardHandler)
-	}
-	e, err := Open(config)
-	if err != nil {
-		t.Fatalf("opening: %v", err)
-	}
-	t.Cleanup(func() {
-		if err := e.Close(); err != nil {
-			t.Errorf("closing: %v", err)
-		}
-	})
-	return e
+	return openSet(t, config).Default()
 }
 
 // log makes entries as a leader would.
@@ -165,7 +150,7 @@ func row(args ...argument) []byte { return withArguments("", args...).Args }
 // apply applies the entries that e has not applied and returns their results.
 func (l *log) apply(e *Engine) []*Result {
 	l.t.Helper()
-	results, err := e.Apply(l.entries[e.Applied():])
+	results, err := e.set.Apply(l.entries[e.Applied():])
 	if err != nil {
 		l.t.Fatalf("applying: %v", err)
 	}

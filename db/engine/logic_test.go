@@ -68,7 +68,7 @@ func (s engineSide) apply(sql string) (*Result, error) {
 	s.log.entries = s.log.entries[:0:0]
 	s.log.script(sql)
 	s.log.entries[0].ID.Index = s.engine.Applied() + 1
-	results, err := s.engine.Apply(s.log.entries)
+	results, err := s.engine.set.Apply(s.log.entries)
 	if err != nil {
 		s.log.t.Fatalf("applying %q: %v", sql, err)
 	}

@@ -29,7 +29,7 @@ func TestEndlessWriteIsTooLarge(t *testing.T) {
 		e := openEngine(t, Config{})
 		for int(e.Applied()) < len(l.entries) {
 			applied := int(e.Applied())
-			results, err := e.Apply(l.entries[applied:min(applied+size, len(l.entries))])
+			results, err := e.set.Apply(l.entries[applied:min(applied+size, len(l.entries))])
 			if err != nil {
 				t.Fatal(err)
 			}

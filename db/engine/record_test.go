@@ -195,7 +195,7 @@ func TestChangesOfSchema(t *testing.T) {
 	}
 	l.must(e, "drop table u; create table t(after, image)")
 	image := snapshotOf(t, e)
-	if err := behind.Restore(image.Meta(), delivered(t, image, behind.config.SnapshotDir)); err != nil {
+	if err := behind.set.Restore(image.Meta(), delivered(t, image, behind.config.SnapshotDir)); err != nil {
 		t.Fatal(err)
 	}
 	expect(behind, "insert into t values(1, 2)", "t[rowid after image] [rowid]")
@@ -345,7 +345,7 @@ func TestChangesAfterReplacement(t *testing.T) {
 	l.apply(behind)
 	l.must(e, "insert into t values(1)")
 	image := snapshotOf(t, e)
-	if err := behind.Restore(image.Meta(), delivered(t, image, behind.config.SnapshotDir)); err != nil {
+	if err := behind.set.Restore(image.Meta(), delivered(t, image, behind.config.SnapshotDir)); err != nil {
 		t.Fatal(err)
 	}
 	var gone *changes.GoneError

@@ -142,7 +142,7 @@ func TestPendingWritesOfFTS5(t *testing.T) {
 		l.script("create virtual table made using fts5(body); insert into made values('y')")
 		l.script("insert into t values(last_insert_rowid(), changes(), total_changes())")
 		for int(e.Applied()) < len(l.entries) {
-			if _, err := e.Apply(l.entries[e.Applied():min(int(e.Applied())+size, len(l.entries))]); err != nil {
+			if _, err := e.set.Apply(l.entries[e.Applied():min(int(e.Applied())+size, len(l.entries))]); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -164,7 +164,8 @@ func TestRedoFindsNondeterminism(t *testing.T) {
 	l.script("insert or rollback into t values(1)")
 	conn, seeds := writerOf(e).Conn, rand.NewPCG(1, 1)
 	conn.SetUpdateHook(func(sqlite.Update) { conn.SeedRandom(seeds.Uint64()) })
-	if results, err := e.Apply(l.entries[1:]); err == nil || !strings.Contains(err.Error(), "this node is not deterministic") || len(results) != 0 {
+	results, err := e.set.Apply(l.entries[1:])
+	if err == nil || !strings.Contains(err.Error(), "this node is not deterministic") || len(results) != 0 {
 		t.Errorf("%d results, error %v", len(results), err)
 	}
 	if got := mustBase(t, e).Applied.Index; got != 1 {

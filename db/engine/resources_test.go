@@ -150,7 +150,7 @@ func TestApplyPanics(t *testing.T) {
 	f.armed = true
 	entry := l.script("insert into t values(zeroblob(20000000))")
 	for range 2 {
-		results, err := e.Apply(l.entries[entry.ID.Index-1:])
+		results, err := e.set.Apply(l.entries[entry.ID.Index-1:])
 		if panicked := (*PanicError)(nil); !errors.As(err, &panicked) || panicked.Entry != entry.ID || len(results) != 0 {
 			t.Errorf("%d results, error %v, want one that names entry %v", len(results), err, entry.ID)
 		}

@@ -110,7 +110,7 @@ func TestWriteHappensOnce(t *testing.T) {
 	first := l.one(e)
 	copied := openEngine(t, Config{})
 	image := snapshotOf(t, e)
-	if err := copied.Restore(image.Meta(), image); err != nil {
+	if err := copied.set.Restore(image.Meta(), image); err != nil {
 		t.Fatal(err)
 	}
 	l.numbered(sessionID(l.passed.Age-1_007_000_000, 200), 1, "insert into t(a) values('last')")

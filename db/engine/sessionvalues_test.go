@@ -42,7 +42,7 @@ func TestSessionOfEntry(t *testing.T) {
 			}
 		}
 		for applied := 0; applied < len(l.entries); applied = int(e.Applied()) {
-			results, err := e.Apply(l.entries[applied:min(applied+size, len(l.entries))])
+			results, err := e.set.Apply(l.entries[applied:min(applied+size, len(l.entries))])
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -21,7 +21,9 @@ func openSet(t testing.TB, config Config) *Set {
 	if config.Dir == "" {
 		config.Dir = filepath.Join(t.TempDir(), "db")
 	}
-	config.Logger = slog.New(slog.DiscardHandler)
+	if config.Logger == nil {
+		config.Logger = slog.New(slog.DiscardHandler)
+	}
 	s, err := OpenSet(config)
 	noError(t, err)
 	t.Cleanup(func() { noError(t, s.Close()) })

@@ -96,7 +96,7 @@ func TestChangeSettings(t *testing.T) {
 		want := []bool{true, false, false, false, false, true, true, true, true, false, false, true, false, false, true}
 		for int(e.Applied()) < len(l.entries) {
 			applied := int(e.Applied())
-			results, err := e.Apply(l.entries[applied:min(applied+size, len(l.entries))])
+			results, err := e.set.Apply(l.entries[applied:min(applied+size, len(l.entries))])
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -171,7 +171,7 @@ func TestMendingOldViolations(t *testing.T) {
 		want := []bool{false, false, false, true, false, false, false, true, false, false}
 		for int(e.Applied()) < len(l.entries) {
 			applied := int(e.Applied())
-			results, err := e.Apply(l.entries[applied:min(applied+size, len(l.entries))])
+			results, err := e.set.Apply(l.entries[applied:min(applied+size, len(l.entries))])
 			if err != nil {
 				t.Fatalf("batch size %d: %v", size, err)
 			}

@@ -21,7 +21,7 @@ import (
 // snapshotOf takes a snapshot and closes it at the end of the test.
 func snapshotOf(t testing.TB, e *Engine) *snapshot.Image {
 	t.Helper()
-	taken, err := e.Snapshot()
+	taken, err := e.set.Snapshot()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func differing(t testing.TB, image *snapshot.Image, to *Engine) (*snapshot.Incom
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := to.Gather(t.Context(), in); err != nil {
+	if err := to.set.Gather(t.Context(), in); err != nil {
 		t.Fatal(err)
 	}
 	return in, bring(t, image, in)
@@ -107,12 +107,12 @@ func TestEqualAfterSnapshot(t *testing.T) {
 	var size, travelled int64
 	for applied := 0; applied < len(l.entries); applied = int(whole.Applied()) {
 		batch := l.entries[applied:min(applied+1+chance.IntN(40), len(l.entries))]
-		want, err := whole.Apply(batch)
+		want, err := whole.set.Apply(batch)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if int(behind.Applied()) == applied && chance.IntN(2) == 0 {
-			got, err := behind.Apply(batch)
+			got, err := behind.set.Apply(batch)
 			if err != nil || !reflect.DeepEqual(got, want) {
 				t.Fatalf("entries from %d on: %v, results differ: %v", applied+1, err, !reflect.DeepEqual(got, want))
 			}
@@ -120,7 +120,7 @@ func TestEqualAfterSnapshot(t *testing.T) {
 		}
 		image := snapshotOf(t, whole)
 		in, sent := differing(t, image, behind)
-		if err := behind.Restore(image.Meta(), in); err != nil {
+		if err := behind.set.Restore(image.Meta(), in); err != nil {
 			t.Fatal(err)
 		}
 		size, travelled = size+image.Meta().Size, travelled+sent
@@ -181,7 +181,7 @@ func TestSnapshotBesideWritesAndReads(t *testing.T) {
 	var seen []string
 	_, err := target.Query(t.Context(), SessionValues{}, "select id from t", nil, &rows{onRow: func() error {
 		if len(seen) == 0 {
-			if err := target.Restore(image.Meta(), image); err != nil {
+			if err := target.set.Restore(image.Meta(), image); err != nil {
 				t.Fatal(err)
 			}
 			seen = append(seen, rowsOf(t, target, "select count(*), max(id) from t"))
@@ -236,13 +236,13 @@ func TestRestoreRefused(t *testing.T) {
 	short := image.Meta()
 	short.Size += 4096
 	for name, try := range map[string]func() error{
-		"another entry": func() error { return target.Restore(wrong, image) },
-		"too short":     func() error { return target.Restore(short, bytes.NewReader(content)) },
-		"no database":   func() error { return target.Restore(image.Meta(), bytes.NewReader(make([]byte, len(content)))) },
+		"another entry": func() error { return target.set.Restore(wrong, image) },
+		"too short":     func() error { return target.set.Restore(short, bytes.NewReader(content)) },
+		"no database":   func() error { return target.set.Restore(image.Meta(), bytes.NewReader(make([]byte, len(content)))) },
 		"broken disk": func() error {
 			broken.Store(true)
 			defer broken.Store(false)
-			return target.Restore(image.Meta(), image)
+			return target.set.Restore(image.Meta(), image)
 		},
 	} {
 		if err := try(); err == nil || !strings.Contains(err.Error(), "installing a snapshot of") {
@@ -261,7 +261,7 @@ func TestRestoreRefused(t *testing.T) {
 	foreign.found("fedcba9876543210", nil)
 	foreign.must(stranger, "create table t(a)")
 	theirs := snapshotOf(t, stranger)
-	if err := target.Restore(theirs.Meta(), theirs); err == nil || !strings.Contains(err.Error(), "of cluster") {
+	if err := target.set.Restore(theirs.Meta(), theirs); err == nil || !strings.Contains(err.Error(), "of cluster") {
 		t.Errorf("another cluster's: %v", err)
 	}
 }
@@ -312,7 +312,7 @@ func TestRestoreCrash(t *testing.T) {
 			}
 		}
 	}
-	if err := target.Restore(image.Meta(), image); err != nil {
+	if err := target.set.Restore(image.Meta(), image); err != nil {
 		t.Fatal(err)
 	}
 	if err := target.Close(); err != nil {
@@ -342,7 +342,7 @@ func TestSnapshotEndsWithTheEngine(t *testing.T) {
 	l.must(e, "create table t(b); insert into t with recursive n(i) as (select 1 union all select i + 1 from n where i < 900) select randomblob(20000) from n")
 	outcome := make(chan error, 1)
 	go func() {
-		image, err := e.Snapshot()
+		image, err := e.set.Snapshot()
 		if err == nil {
 			err = image.Close()
 		}
@@ -352,7 +352,7 @@ func TestSnapshotEndsWithTheEngine(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-outcome // both success and an error are correct
-	if _, err := e.Snapshot(); !errors.Is(err, ErrClosed) {
+	if _, err := e.set.Snapshot(); !errors.Is(err, ErrClosed) {
 		t.Errorf("after Close: %v", err)
 	}
 	if left, _ := filepath.Glob(filepath.Join(e.config.SnapshotDir, "outgoing-*")); len(left) != 0 {
@@ -398,7 +398,7 @@ func TestDurable(t *testing.T) {
 	base, chain, changed := mustBase(t, e), e.Chain(), e.LastTime()
 	for range 2 {
 		before = syncs.Load()
-		if durable, err := e.Durable(); err != nil || durable.Applied.Index != 4 {
+		if durable, err := e.set.Durable(); err != nil || durable.Applied.Index != 4 {
 			t.Fatalf("durable up to %v, %v, want 4", durable, err)
 		}
 		if syncs.Load() == before || writes.Load() != 0 {
@@ -414,7 +414,7 @@ func TestDurable(t *testing.T) {
 	}
 	broken.Store(true)
 	var failed *sqlite.Error
-	if _, err := e.Durable(); !errors.As(err, &failed) || failed.Code != sqlite.CodeIOErr {
+	if _, err := e.set.Durable(); !errors.As(err, &failed) || failed.Code != sqlite.CodeIOErr {
 		t.Errorf("on a broken disk: %v", err)
 	}
 	broken.Store(false)
@@ -424,7 +424,7 @@ func TestDurable(t *testing.T) {
 	if syncs.Load() != before {
 		t.Error("Apply syncs after a Durable that failed")
 	}
-	if durable, err := e.Durable(); err != nil || durable.Applied.Index != 6 {
+	if durable, err := e.set.Durable(); err != nil || durable.Applied.Index != 6 {
 		t.Errorf("afterwards: %v, %v", durable, err)
 	}
 }

@@ -25,7 +25,7 @@ func TestDropRows(t *testing.T) {
 
 	var killed Config
 	var noted string
-	if err := e.DropRows(e.Applied(), why, func(generation string) error { killed, noted = copyFiles(t, e), generation; return nil }); err != nil {
+	if err := e.set.DropRows(e.Applied(), why, func(generation string) error { killed, noted = copyFiles(t, e), generation; return nil }); err != nil {
 		t.Fatal(err)
 	}
 	if whole := openEngine(t, killed); whole.Generation() == noted || rowsOf(t, whole, "select length(a) from t") != "3000000" {
@@ -47,12 +47,12 @@ func TestDropRows(t *testing.T) {
 	}
 
 	l.must(donor, "update t set a = 7")
-	image, err := donor.Snapshot()
+	image, err := donor.set.Snapshot()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer image.Close()
-	if err := e.Restore(image.Meta(), image); err != nil {
+	if err := e.set.Restore(image.Meta(), image); err != nil {
 		t.Fatal(err)
 	}
 	if l.must(e, "insert into t values(8)"); rowsOf(t, e, "select a from t") != "7 8" {
@@ -68,10 +68,10 @@ func TestDropRowsRefused(t *testing.T) {
 	l.bootstrap(nil)
 	l.must(e, "create table t(a); insert into t values(1)")
 	why, full := errors.New("the disk was full"), errors.New("no space for the note")
-	if err := e.DropRows(e.Applied(), why, func(string) error { return full }); !errors.Is(err, full) {
+	if err := e.set.DropRows(e.Applied(), why, func(string) error { return full }); !errors.Is(err, full) {
 		t.Errorf("without a note: %v", err)
 	}
-	if err := e.DropRows(e.Applied()-1, why, func(string) error { return nil }); err == nil {
+	if err := e.set.DropRows(e.Applied()-1, why, func(string) error { return nil }); err == nil {
 		t.Error("rows were dropped that others may lack")
 	}
 	if l.must(e, "insert into t values(2)"); rowsOf(t, e, "select a from t") != "1 2" {

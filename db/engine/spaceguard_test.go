@@ -68,8 +68,8 @@ func TestSuspend(t *testing.T) {
 	l := newLog(t)
 	l.must(e, "create table t(a)")
 	why := errors.New("a snapshot is arriving")
-	resume := e.Suspend(why)
-	if results, err := e.Apply([]raft.Entry{l.script("insert into t values(1)")}); len(results) != 0 || !errors.Is(err, why) {
+	resume := e.set.Suspend(why)
+	if results, err := e.set.Apply([]raft.Entry{l.script("insert into t values(1)")}); len(results) != 0 || !errors.Is(err, why) {
 		t.Errorf("Apply returns %d results and %v", len(results), err)
 	}
 	resume()

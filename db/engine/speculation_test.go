@@ -27,7 +27,7 @@ func (l *log) expect(e *Engine, entry raft.Entry) *Pending {
 // applyOne applies the next entry that e has not applied, and returns its result.
 func (l *log) applyOne(e *Engine) *Result {
 	l.t.Helper()
-	results, err := e.Apply(l.entries[e.Applied():][:1])
+	results, err := e.set.Apply(l.entries[e.Applied():][:1])
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -77,7 +77,7 @@ func TestSpeculation(t *testing.T) {
 		t.Error("the unused space is not known")
 	}
 	x.must("update t set n = n + 100 where id = 1")
-	if _, err := e.Durable(); err != nil {
+	if _, err := e.set.Durable(); err != nil {
 		t.Fatal(err)
 	}
 	x.queue()
@@ -166,7 +166,7 @@ func TestApplyInterruptsStatement(t *testing.T) {
 	started, applied := make(chan struct{}), make(chan error)
 	go func() {
 		<-started
-		_, err := e.Apply(l.entries[e.Applied():])
+		_, err := e.set.Apply(l.entries[e.Applied():])
 		applied <- err
 	}()
 	calls := 0

@@ -169,7 +169,7 @@ func TestTransactionOver(t *testing.T) {
 			return x.Err()
 		}, "closed"},
 		"quarantine": {func(_ *log, e *Engine, x *interactive) error {
-			e.Quarantine(Chain{}, errors.New("it differs"))
+			e.set.Quarantine(Chain{}, errors.New("it differs"))
 			return x.Err()
 		}, "entries"},
 	} {

@@ -72,7 +72,7 @@ func TestUploadWithoutRoom(t *testing.T) {
 	l.bootstrap(nil)
 	l.part([]byte("content"), 0, 7)
 	e.disk.FreeSpace = func(string) (int64, error) { return DefaultReserve + 6, nil }
-	if _, err := e.Apply(l.entries); !Full(err) || e.Applied() != 1 || !strings.Contains(err.Error(), "not enough room") {
+	if _, err := e.set.Apply(l.entries); !Full(err) || e.Applied() != 1 || !strings.Contains(err.Error(), "not enough room") {
 		t.Errorf("applied up to %d: %v", e.Applied(), err)
 	}
 	e.disk.FreeSpace = func(string) (int64, error) { return DefaultReserve + 7, nil }
@@ -104,11 +104,11 @@ func TestRestoreFails(t *testing.T) {
 			return 0
 		}})
 		last := len(l.entries) - 1
-		if _, err := e.Apply(l.entries[:last]); err != nil {
+		if _, err := e.set.Apply(l.entries[:last]); err != nil {
 			t.Fatal(err)
 		}
 		restoring = true
-		_, err := e.Apply(l.entries[last:])
+		_, err := e.set.Apply(l.entries[last:])
 		restoring = false
 		if err == nil {
 			break

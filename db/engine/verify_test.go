@@ -46,7 +46,7 @@ func TestVerification(t *testing.T) {
 		e := openEngine(t, Config{})
 		for int(e.Applied()) < len(l.entries) {
 			applied := int(e.Applied())
-			if _, err := e.Apply(l.entries[applied:min(applied+batch, len(l.entries))]); err != nil {
+			if _, err := e.set.Apply(l.entries[applied:min(applied+batch, len(l.entries))]); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -199,7 +199,7 @@ func TestCloseEndsVerifications(t *testing.T) {
 			if i == 20 {
 				close(some)
 			}
-			if _, err := e.Apply([]raft.Entry{entry}); err != nil {
+			if _, err := e.set.Apply([]raft.Entry{entry}); err != nil {
 				stopped <- err
 				return
 			}
@@ -291,7 +291,7 @@ func TestVerificationIsKnownBeforeApplied(t *testing.T) {
 	applied := make(chan error, 1)
 	go func() {
 		for _, entry := range l.entries {
-			if _, err := e.Apply([]raft.Entry{entry}); err != nil {
+			if _, err := e.set.Apply([]raft.Entry{entry}); err != nil {
 				applied <- err
 				return
 			}

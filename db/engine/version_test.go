@@ -131,7 +131,7 @@ func TestSetExecutionFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	abandon(e)
-	if _, err := e.Base(); err != nil {
+	if _, err := e.set.Base(); err != nil {
 		t.Fatal(err)
 	}
 	if got := e.generation.Load().Version.Number; got != NewestVersion+1 {
@@ -150,7 +150,7 @@ func TestExecutionMissing(t *testing.T) {
 	l.setExecution(versions()[1])
 	l.script("insert into t values (1)")
 	for range 2 {
-		results, err := e.Apply(l.entries[e.Applied():])
+		results, err := e.set.Apply(l.entries[e.Applied():])
 		if !errors.Is(err, ErrVersion) || !strings.Contains(err.Error(), "it contains versions 2, 3 and 4; upgrade this node") || e.Applied() != 2 {
 			t.Fatalf("%d results, applied %d, error %v", len(results), e.Applied(), err)
 		}
@@ -168,7 +168,7 @@ func TestExecutionMissing(t *testing.T) {
 	config.Versions = nil
 	e = openEngine(t, config)
 	l.script("insert into t values (2)")
-	if _, err := e.Apply(l.entries[e.Applied():]); !errors.Is(err, ErrVersion) || e.Applied() != 4 {
+	if _, err := e.set.Apply(l.entries[e.Applied():]); !errors.Is(err, ErrVersion) || e.Applied() != 4 {
 		t.Fatalf("applied %d, error %v", e.Applied(), err)
 	}
 }
@@ -187,7 +187,7 @@ func TestExecutionTooNew(t *testing.T) {
 	e = openEngine(t, config)
 	l.add(raft.EntryNoop, nil)
 	l.script("create table t(a)")
-	if _, err := e.Apply(l.entries[1:]); !errors.Is(err, ErrVersion) || !strings.Contains(err.Error(), "start the previous program") || e.Applied() != 2 {
+	if _, err := e.set.Apply(l.entries[1:]); !errors.Is(err, ErrVersion) || !strings.Contains(err.Error(), "start the previous program") || e.Applied() != 2 {
 		t.Fatalf("applied %d, error %v", e.Applied(), err)
 	}
 	l.entries = l.entries[:2]
