@@ -9,7 +9,7 @@ require (
 
 require (
 	github.com/planetscale/vtprotobuf v0.6.0 // indirect
-	github.com/rsqld/rsqld v0.3.0 // indirect
+	github.com/rsqld/rsqld v0.4.0 // indirect
 	golang.org/x/sys v0.49.0 // indirect
 	golang.org/x/text v0.42.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
