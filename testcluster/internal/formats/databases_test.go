@@ -2,6 +2,7 @@ package formats
 
 import (
 	"log/slog"
+	"strings"
 	"testing"
 
 	"github.com/rsqld/rsqld/db/archive"
@@ -15,15 +16,20 @@ func checkDatabases(t *testing.T, set *engine.Set, shop [][]any) {
 	defer func() { check(t, set.Close()) }()
 	databases := set.Databases()
 	checkDecoded(t, databases, []engine.Database{{Name: "default"}, {ID: 4, Name: "shop", MaxBytes: 1 << 30}}, nil)
-	for i, want := range [][][]any{{{"default"}}, shop} {
-		e, err := set.Engine(databases[i].ID)
-		check(t, err)
-		var packed packedRows
-		_, err = e.Query(t.Context(), engine.SessionValues{}, "SELECT place FROM t", nil, &packed)
-		check(t, err)
-		rows, err := wire.DecodeRows(packed, 1, len(want))
-		checkDecoded(t, rows, want, err)
-	}
+	checkPlaces(t, set, engine.DefaultID, [][]any{{"default"}})
+	checkPlaces(t, set, 4, shop)
+}
+
+// checkPlaces checks the rows of one database.
+func checkPlaces(t *testing.T, set *engine.Set, id engine.DatabaseID, want [][]any) {
+	t.Helper()
+	e, err := set.Engine(id)
+	check(t, err)
+	var packed packedRows
+	_, err = e.Query(t.Context(), engine.SessionValues{}, "SELECT place FROM t", nil, &packed)
+	check(t, err)
+	rows, err := wire.DecodeRows(packed, 1, len(want))
+	checkDecoded(t, rows, want, err)
 }
 
 // TestDatabasesAreOpened opens the directory db of a stopped node.
@@ -44,4 +50,17 @@ func TestDatabasesAreRestored(t *testing.T) {
 	set, err := restorer.RestoreSet(t.Context(), history, archive.Target{})
 	check(t, err)
 	checkDatabases(t, set, [][]any{{"shop"}, {"log"}})
+}
+
+// TestOutageIsOpened opens a directory whose position has version 2. The file of shop is intact, but lacks an entry
+// that the node has skipped, so it must not be served.
+func TestOutageIsOpened(t *testing.T) {
+	set, err := engine.OpenSet(engine.Config{Dir: copySample(t, "databases-2"), Logger: slog.New(slog.DiscardHandler)})
+	check(t, err)
+	defer func() { check(t, set.Close()) }()
+	checkPlaces(t, set, engine.DefaultID, [][]any{{"default"}, {"meanwhile"}})
+	if _, err := set.Engine(4); err == nil || !strings.Contains(err.Error(), "damaged at entry 10") {
+		t.Errorf("the database with a skipped entry has the error %v", err)
+	}
+	checkDecoded(t, set.DamagedDatabases(), []engine.Database{{ID: 4, Name: "shop", MaxBytes: 1 << 30}}, nil)
 }

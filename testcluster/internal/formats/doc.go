@@ -5,4 +5,7 @@
 //
 // Two encodings are not exported, and have their samples beside their code: the digests of requests (TestDigestSamples) and the
 // stored results of sessions (TestResultSamples).
+//
+// The files of the shell have no samples here: a backup of all databases, logins and journals belong to a cluster and
+// its keys. The program of each release writes them in TestStores of package verify.
 package formats
