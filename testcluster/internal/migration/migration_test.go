@@ -61,10 +61,13 @@ func (w *world) single(writes int) (rows string, acknowledged int) {
 func (w *world) cluster(writes int) (rows string, acknowledged int) {
 	w.credential = w.path("n1", "admin.pem")
 	join := []string{"--join", w.address("n1"), "--token", "@n1/join-token"}
-	n1, n2, n3 := w.up(w.old, "n1"), w.up(w.old, "n2", join...), w.up(w.old, "n3", join...)
+	old := w.patientOld()
+	n1, n2, n3 := w.up(old, "n1"), w.up(old, "n2", join...), w.up(old, "n3", join...)
 	w.voters(w.old, "n1")
 	w.run(w.writer, "first", w.dsn("n1"))
 	n1.end(syscall.SIGKILL)
+	// The writer would not wait for the election.
+	w.awaitSuccess(w.old, "n2", "sql", "--level", "strong", "-c", "SELECT * FROM raw")
 	w.run(w.writer, "second", w.dsn("n2"))
 	rows = w.rows(w.old, "n2")
 	w.client(w.old, "n2", "backup", "cluster.sqlite")
@@ -89,24 +92,11 @@ func TestSingleNode(t *testing.T) {
 	program := w.current()
 	rows, acknowledged := w.single(300)
 	w.copy("early", "single/db")
-	interrupted := 0
-	for delay := time.Duration(0); ; delay += delay/3 + time.Millisecond {
-		began := time.Now()
-		p := w.start(program, "single")
-		w.eventually("the migration begins", func() bool {
-			staging, err := os.Stat(w.path("single", "migration.incomplete"))
-			return err == nil && staging.ModTime().After(began) || w.converted("single")
-		})
-		time.Sleep(delay)
-		p.end(syscall.SIGKILL)
-		if w.converted("single") {
-			break
-		}
-		interrupted++
-	}
-	if interrupted == 0 {
-		t.Error("no kill has interrupted the migration")
-	}
+	w.copy("single", "unconverted")
+	w.eventually("a kill interrupts the migration", func() bool { // on a busy machine, the first kill can be too late
+		w.copy("unconverted", "single")
+		return w.convertWithKills(program) > 0
+	})
 	w.up(program, "single")
 	w.expect(program, "single", rows, acknowledged)
 	w.up(program, "learner", "--join", w.address("single"), "--token", "@learner-token", "--learner")
@@ -121,6 +111,24 @@ func TestSingleNode(t *testing.T) {
 	w.run(program, "user", "revoke", "admin", "--data", "single")
 	if _, err := release.Run(w.dir, program, "nodes", "--addr", w.address("single"), "--cred", "old.pem"); err == nil || !strings.Contains(err.Error(), "revoked") {
 		t.Errorf("the revoked admin.pem: %v", err)
+	}
+}
+
+// convertWithKills starts and kills the node single until it is converted. It counts the interrupted migrations.
+func (w *world) convertWithKills(program string) (interrupted int) {
+	for delay := time.Duration(0); ; delay += delay/3 + time.Millisecond {
+		began := time.Now()
+		p := w.start(program, "single")
+		w.eventually("the migration begins", func() bool {
+			staging, err := os.Stat(w.path("single", "migration.incomplete"))
+			return err == nil && staging.ModTime().After(began) || w.converted("single")
+		})
+		time.Sleep(delay)
+		p.end(syscall.SIGKILL)
+		if w.converted("single") {
+			return interrupted
+		}
+		interrupted++
 	}
 }
 
@@ -158,6 +166,9 @@ func TestCluster(t *testing.T) {
 
 // TestSamples proves that the stored samples of package migrate can be written again, and does so with the flag -samples.
 func TestSamples(t *testing.T) {
+	if testing.Short() && *samples == "" {
+		t.Skip("-short omits packing the stores, which the other tests write and convert")
+	}
 	w := newWorld(t)
 	w.single(3)
 	w.cluster(3)

@@ -5,8 +5,8 @@ package migration
 
 import (
 	"bufio"
+	"encoding/json"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -58,6 +58,27 @@ func (w *world) current() string {
 	return program
 }
 
+// patientOld builds the old program with an election timeout of 2 s, for which it has no flag. Otherwise a busy machine
+// causes elections, which end the transactions of the writer.
+func (w *world) patientOld() string {
+	source, err := release.All[0].Source()
+	w.must(err)
+	original, dir := filepath.Join(source, "db", "config.go"), w.TempDir()
+	text, err := os.ReadFile(original)
+	w.must(err)
+	before, after, found := strings.Cut(string(text), "DefaultElectionTimeout = 150 * time.Millisecond")
+	if !found {
+		w.Fatalf("%s has no election timeout", original)
+	}
+	changed, overlay, program := filepath.Join(dir, "config"), filepath.Join(dir, "overlay"), filepath.Join(dir, "rsqld")
+	w.must(os.WriteFile(changed, []byte(before+"DefaultElectionTimeout = 2 * time.Second"+after), 0o600))
+	replacements, err := json.Marshal(map[string]any{"Replace": map[string]string{original: changed}})
+	w.must(err)
+	w.must(os.WriteFile(overlay, replacements, 0o600))
+	w.must(release.Build(source, ".", program, "-overlay="+overlay))
+	return program
+}
+
 func (w *world) path(names ...string) string {
 	return filepath.Join(append([]string{w.dir}, names...)...)
 }
@@ -71,16 +92,15 @@ func (w *world) copy(from, to string) {
 // address returns the address of a node, which is free when it is first used.
 func (w *world) address(node string) string {
 	if w.addresses[node] == "" {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		address, err := release.FreeAddress()
 		w.must(err)
-		w.addresses[node] = l.Addr().String()
-		w.must(l.Close())
+		w.addresses[node] = address
 	}
 	return w.addresses[node]
 }
 
 func (w *world) dsn(node string) string {
-	return fmt.Sprintf("rsqld://%s/?cred=%s", w.address(node), w.credential)
+	return fmt.Sprintf("rsqld://%s/?busy_timeout=1m&cred=%s", w.address(node), w.credential)
 }
 
 func (w *world) run(program string, args ...string) string {
@@ -110,6 +130,7 @@ type process struct{ *exec.Cmd }
 // spawn starts a process, which ends with the test.
 func (w *world) spawn(c *exec.Cmd) process {
 	c.Dir, c.Stderr = w.dir, w.Output()
+	c.Env = append(c.Environ(), "RSQLD_ELECTION_TIMEOUT=2s")
 	w.must(c.Start())
 	p := process{c}
 	w.Cleanup(func() { p.end(syscall.SIGKILL) })
@@ -131,14 +152,16 @@ func (w *world) start(program, node string, flags ...string) process {
 func (w *world) up(program, node string, flags ...string) process {
 	w.Helper()
 	p := w.start(program, node, flags...)
-	w.ready(program, node)
+	w.awaitSuccess(program, node, "health", "--ready")
 	return p
 }
 
-func (w *world) ready(program, node string) {
+// awaitSuccess runs a command that needs a state which the cluster reaches by itself.
+func (w *world) awaitSuccess(program, node string, args ...string) {
 	w.Helper()
-	w.eventually(node+" is ready", func() bool {
-		_, err := release.Run(w.dir, program, "health", "--ready", "--addr", w.address(node), "--cred", w.credential)
+	args = append(args, "--addr", w.address(node), "--cred", w.credential)
+	w.eventually(fmt.Sprint(node, args), func() bool {
+		_, err := release.Run(w.dir, program, args...)
 		return err == nil
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -22,6 +23,12 @@ type Release struct {
 	Execution int
 	// Databases and ArchiveKey report whether the release has named databases and encrypted archives.
 	Databases, ArchiveKey bool
+	// Outages reports whether a node continues without a damaged database.
+	Outages bool
+	// BackupAll reports whether the release has `backup --all` and restore keys.
+	BackupAll bool
+	// Logins and Journals report whether the shell stores logins, and journals of `sql --all-databases`.
+	Logins, Journals bool
 }
 
 // All lists the releases, oldest first.
@@ -29,7 +36,14 @@ var All = []Release{
 	{Commit: "72cd5932f63a950e261e11e29acda062d4fef879", StoresOnly: true},
 	BeforeDatabases,
 	{Commit: "46308c21334e786c0ca9a22bfb790103e6b81252", Execution: 3, Databases: true, ArchiveKey: true},
+	{
+		Commit: "ee7004b81c94ddb21433f8a6d515e5cdcfbc488c", Execution: 4, Databases: true, ArchiveKey: true,
+		Outages: true, BackupAll: true, Logins: true, Journals: true,
+	},
 }
+
+// Newest returns the last release.
+func Newest() Release { return All[len(All)-1] }
 
 // BeforeDatabases is the last release without named databases.
 var BeforeDatabases = Release{Commit: "d47e74e1b1482b0962bb5c0e91ee5fa7da9c4eef", Execution: 2}
@@ -105,8 +119,9 @@ func Checkout() (string, error) {
 
 // Build compiles target, a main package or the path of a Go file, with the module in dir. The program has no
 // information for debuggers, which takes much of the time of the linker.
-func Build(dir, target, output string) error {
-	_, err := Run(dir, "go", "build", "-ldflags=-s -w", "-o", output, target)
+func Build(dir, target, output string, flags ...string) error {
+	args := slices.Concat([]string{"build", "-ldflags=-s -w", "-o", output}, flags, []string{target})
+	_, err := Run(dir, "go", args...)
 	return err
 }
 

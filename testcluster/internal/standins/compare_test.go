@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rsqld/rsqld/testcluster"
 )
@@ -61,7 +62,8 @@ var differences = []difference{
 // startCluster returns the data source name of a database, with %s for its name. Both defaults that programs for SQLite do not
 // expect are in effect: foreign keys, and concurrent transactions.
 func startCluster(t *testing.T, databases ...string) string {
-	c, err := testcluster.Start(t.Context(), testcluster.Config{Nodes: 3, Dir: t.TempDir(), Seed: 1})
+	config := testcluster.Config{Nodes: 3, Dir: t.TempDir(), Seed: 1, ElectionTimeout: 2 * time.Second}
+	c, err := testcluster.Start(t.Context(), config)
 	check(t, err)
 	t.Cleanup(func() { check(t, c.Close()) })
 	for _, name := range databases {
@@ -88,6 +90,9 @@ func results(t *testing.T, program string, environment ...string) (all map[strin
 // TestSameAsTheDrivers proves that a program sees the same values, types and errors with the stand-ins as with the real drivers,
 // except for the differences in the manual.
 func TestSameAsTheDrivers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short omits the comparison, which compiles the real drivers and a published copy of the checkout")
+	}
 	want, _ := results(t, buildReal(t))
 	program, dsn := buildReplaced(t), startCluster(t, "mattn", "modernc")
 	got, files := results(t, program, "RSQLD_FILES=mattn.db="+fmt.Sprintf(dsn, "mattn")+"; ./modernc.db="+fmt.Sprintf(dsn, "modernc"))

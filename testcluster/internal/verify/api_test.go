@@ -32,12 +32,10 @@ func TestAPI(t *testing.T) {
 		if !withClients(r) {
 			continue
 		}
-		// apidiff needs the compiled packages. It must not compile them while another test does so.
-		old, err := released[r]()
+		source, err := r.Source()
 		check(t, err)
-		source := old.source
 		before := export(t, source)
-		if r == release.All[len(release.All)-1] {
+		if r == release.Newest() {
 			report, err := release.Run(root, tool, "-m", before, current)
 			check(t, err)
 			checkNewNames(t, source, report)

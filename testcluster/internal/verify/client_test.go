@@ -11,7 +11,7 @@ import (
 
 // TestDriver proves that a program works with a new cluster, with the driver of its release and after it was built again.
 func TestDriver(t *testing.T) {
-	forReleases(t, withClients, func(t *testing.T, old, current programs) {
+	forClients(t, func(t *testing.T, old, current programs) {
 		for name, p := range map[string]programs{"released": old, "rebuilt": current} {
 			t.Run(name, func(t *testing.T) {
 				nodes := startCluster(t, newNode(t, current.rsqld))
@@ -50,7 +50,7 @@ func (p programs) useDatabases(t *testing.T, n *node) {
 
 // TestKeys proves that the driver knows the keys that data source names of a release can have.
 func TestKeys(t *testing.T) {
-	forReleases(t, withClients, func(t *testing.T, old, current programs) {
+	forClients(t, func(t *testing.T, old, current programs) {
 		keys := func(p programs) []string {
 			refusal := p.use(t, "keys", "rsqld://127.0.0.1/?level=local")
 			_, list, found := strings.Cut(strings.TrimSpace(refusal), "The keys are ")
@@ -70,7 +70,7 @@ func TestKeys(t *testing.T) {
 
 // TestShell proves that scripts can use the rsqld of a release as the client of a new node.
 func TestShell(t *testing.T) {
-	forReleases(t, withClients, func(t *testing.T, old, current programs) {
+	forClients(t, func(t *testing.T, old, current programs) {
 		n := newNode(t, current.rsqld).start(t)
 		n.rsqld = old.rsqld
 		n.run(t, "sql", "-c", "CREATE TABLE t(a); INSERT INTO t VALUES (7)")
@@ -83,6 +83,9 @@ func TestShell(t *testing.T) {
 		}
 		if old.Databases {
 			n.administerDatabases(t)
+		}
+		if old.BackupAll {
+			n.administerAll(t)
 		}
 	})
 }
@@ -108,14 +111,31 @@ func (n *node) administerDatabases(t *testing.T) {
 	n.checkDatabaseList(t, "blog,3145728,0,", "default,,0,")
 }
 
+// administerAll uses the commands for the whole cluster. The table t contains 7 in default, and 8 in blog.
+func (n *node) administerAll(t *testing.T) {
+	n.run(t, "database", "create", "trial", "--from", "blog")
+	n.run(t, "sql", "--all-databases", "-c", "UPDATE t SET a = a + 10")
+	n.run(t, "backup", "--all", backupOfAll)
+	n.run(t, "sql", "--all-databases", "-c", "DELETE FROM t")
+	n.run(t, "restore", "--all", backupOfAll, "--yes")
+	for database, want := range map[string]string{"": "17", "blog": "18", "trial": "18"} {
+		n.in(database).expect(t, "SELECT a FROM t", want)
+	}
+	// The exit code depends on the machine, because a nearly full disk is a warning.
+	if screen, err := n.try("status"); !strings.Contains(screen, n.address) || !strings.Contains(screen, "leader") {
+		t.Errorf("the status is\n%s(%v)", screen, err)
+	}
+}
+
 // TestEnvironment proves that a service starts with variables instead of flags.
 func TestEnvironment(t *testing.T) {
 	current, err := checkout()
 	check(t, err)
 	first := newNode(t, current.rsqld).start(t)
 	second := first.sibling(t, "n2")
-	second.process = spawn(t, first.dir, []string{"RSQLD_DATA=" + second.dir, "RSQLD_NAME=service", "RSQLD_JOIN=" + first.address,
-		"RSQLD_JOIN_TOKEN=@" + filepath.Join(first.dir, "join-token"), "RSQLD_LEARNER=true"}, current.rsqld, "--listen", second.address)
+	variables := append([]string{"RSQLD_DATA=" + second.dir, "RSQLD_NAME=service", "RSQLD_JOIN=" + first.address,
+		"RSQLD_JOIN_TOKEN=@" + filepath.Join(first.dir, "join-token"), "RSQLD_LEARNER=true"}, patientNodes...)
+	second.process = spawn(t, first.dir, variables, current.rsqld, "--listen", second.address)
 	second.awaitSuccess(t, "health", "--ready")
 	list, err := execute(scratch, []string{"RSQLD_CRED=" + first.credential}, current.rsqld, "nodes", "--addr", first.address)
 	if err != nil || !strings.Contains(list, ",service,") || !strings.Contains(list, "learner") {

@@ -54,7 +54,7 @@ func (o option) uses() (uses [][]string) {
 
 // TestCommandLine proves that the commands, flags and environment variables of a release are accepted. No command is executed.
 func TestCommandLine(t *testing.T) {
-	forReleases(t, withClients, func(t *testing.T, old, current programs) {
+	forClients(t, func(t *testing.T, old, current programs) {
 		help, err := release.Run(scratch, old.rsqld, "help")
 		check(t, err)
 		variables, flags := 0, []string{}
@@ -86,7 +86,10 @@ func TestCommandLine(t *testing.T) {
 		if len(flags) < 100 || variables < 30 {
 			t.Errorf("the help has only %d flags and %d variables", len(flags), variables)
 		}
-		features := map[string]bool{"database --max-size": old.Databases, "start --archive-key": old.ArchiveKey}
+		features := map[string]bool{
+			"database --max-size": old.Databases, "start --archive-key": old.ArchiveKey,
+			"backup --all": old.BackupAll, "login --use": old.Logins, "sql --journal": old.Journals,
+		}
 		for flag, has := range features {
 			if slices.Contains(flags, flag) != has {
 				t.Errorf("the help and release.All disagree about %s", flag)

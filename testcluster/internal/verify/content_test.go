@@ -50,7 +50,18 @@ func (s *stores) rows(t *testing.T, n *node) string {
 	if s.old.Execution >= 3 {
 		queries += version3Rows
 	}
+	if s.old.Execution >= 4 {
+		queries += version4Rows
+	}
 	return n.run(t, "sql", "--format", "csv", "--level", "strong", "-c", queries)
+}
+
+// checkRows compares the rows of some databases.
+func (s *stores) checkRows(t *testing.T, n *node, want map[string]string) {
+	t.Helper()
+	for name, rows := range want {
+		sameLines(t, fmt.Sprintf("rows of the database %q", name), s.rows(t, n.in(name)), rows)
+	}
 }
 
 // read returns the content of a node that was started with one of the stores.

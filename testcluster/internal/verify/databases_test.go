@@ -14,7 +14,8 @@ import (
 // are:
 //
 //   - gone, which is dropped with its user former before the node is stopped,
-//   - draft, which is dropped before the node is killed, and
+//   - draft, which is dropped before the node is killed,
+//   - fork, a copy of blog that is made before the node is killed, from execution version 4 on, and
 //   - blog, which is dropped and created again before the node is killed.
 const shop = "shop"
 
@@ -33,6 +34,17 @@ func (s *stores) databases(t *testing.T, n *node) []string {
 		}
 	}
 	return names
+}
+
+func (n *node) databaseID(t *testing.T, name string) string {
+	t.Helper()
+	for _, row := range columns(n.run(t, "database", "list"), 0, 1) {
+		if id, found := strings.CutPrefix(row, name+","); found {
+			return strings.TrimSuffix(id, ",")
+		}
+	}
+	t.Fatalf("there is no database %s", name)
+	return ""
 }
 
 // lasting returns the databases that are never dropped. Each has a backup, a dump and a load.
@@ -68,6 +80,9 @@ func (s *stores) changeDatabases(t *testing.T, n *node) {
 	n.run(t, "database", "create", "blog")
 	s.old.use(t, "schema", dsn(n.in("blog")))
 	s.fill(t, n.in("blog"), "another")
+	if s.old.Execution >= 4 {
+		n.run(t, "database", "create", "fork", "--from", "blog")
+	}
 }
 
 // checkDatabaseList checks the name, the size limit and the number of users of each database, in the order of names.
@@ -85,6 +100,9 @@ func (s *stores) checkDatabases(t *testing.T, n *node, state string) {
 	limit, others, round := secondLimit, []string{"blog,,0,", "default,,0,"}, "anotherblog"
 	if state == stopped {
 		limit, others, round = firstLimit, append(others, "draft,,0,"), "firstblog"
+	} else if s.old.Execution >= 4 {
+		others = append(others, "fork,,0,")
+		sameLines(t, "rows of the copy", s.rows(t, n.in("fork")), s.rows(t, n.in("blog")))
 	}
 	n.checkDatabaseList(t, append(others, fmt.Sprintf("shop,%d,1,", limit))...)
 	n.in("blog").expect(t, "SELECT DISTINCT k FROM pairs", round)
@@ -116,9 +134,7 @@ func (s *stores) checkArchivedDatabases(t *testing.T, current programs, want map
 	check(t, err)
 	n.start(t)
 	n.checkDatabaseList(t, "blog,,0,", "default,,0,", "draft,,0,", fmt.Sprintf("shop,%d,0,", firstLimit))
-	for name, rows := range want {
-		sameLines(t, fmt.Sprintf("rows of the database %q", name), s.rows(t, n.in(name)), rows)
-	}
+	s.checkRows(t, n, want)
 	n.in(shop).checkLimit(t, firstLimit)
 
 	n.run(t, "database", "create", "gone")

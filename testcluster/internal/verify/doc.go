@@ -11,9 +11,13 @@
 //     HTTP routes remain.
 //   - TestDriver, TestShell: the old driver and the old rsqld work with new nodes.
 //   - TestStores: a data directory opens whole: stopped, killed under load, and with its databases behind its log. So
-//     do backups, dumps and archives.
+//     do backups, dumps, archives, restore keys, logins, journals of migrations, and a directory with an outage.
+//   - TestStoppedByIndex: a cluster that a wrong index has stopped runs again.
 //   - TestRollingUpgrade: three nodes are upgraded one by one under writes.
 //   - TestSource, TestModulesAreTidy: all modules and build tags pass vet, staticcheck and go mod tidy -diff.
+//
+// With -short, the tests of clients, the command line, routes and the rolling upgrade use only the newest release. The
+// API and the stores are always those of all releases. TestAPI, TestSource and TestModulesAreTidy start no node.
 //
 // The program of each release writes its stores during the test, and reads them to determine what the new program
 // must find. The list of releases names the features of each, and the tests check with the old program that the

@@ -3,9 +3,12 @@
 package verify
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/engine"
 )
 
 // checkExecution checks that a node uses the execution version of the release. A later program may change to a newer
@@ -18,6 +21,18 @@ func (s *stores) checkExecution(t *testing.T, n *node) {
 	if got := n.status(t, "execution"); got != strconv.Itoa(s.old.Execution) {
 		t.Errorf("the execution version is %s, want %d", got, s.old.Execution)
 	}
+}
+
+// awaitUpgrade waits until a node uses the newest execution version. Each change of the version interrupts reads.
+func (n *node) awaitUpgrade(t *testing.T) *node {
+	t.Helper()
+	await(t, "the newest execution version", func() error {
+		if got := n.status(t, "execution"); got != fmt.Sprint(engine.NewestVersion) {
+			return fmt.Errorf("the node uses version %s", got)
+		}
+		return nil
+	})
+	return n
 }
 
 // maxResultBytes is the value of a setting that execution version 2 does not have.
@@ -49,4 +64,37 @@ func (n *node) checkVersion3(t *testing.T) {
 	t.Helper()
 	n.expect(t, "SELECT DISTINCT hex(v), distance FROM vectors", "0000404000008040,5.0")
 	n.expect(t, "SELECT sum(n = 2) / sum(n = 1), max(n) FROM listed", "3000,2")
+}
+
+// version4Settings are settings that execution version 3 does not have.
+var version4Settings = []string{"cluster.verify_interval=77h", "sql.foreign_keys.shop=on", "sql.long_jobs.shop=on"}
+
+// version4Rows selects everything that writeVersion4 stores.
+const version4Rows = `
+SELECT rowid, * FROM altered ORDER BY rowid;`
+
+// writeVersion4 executes statements that have another result in execution version 3. There, the index keeps the text
+// 'email' for each row, and the table gets a check that its row violates.
+func (n *node) writeVersion4(t *testing.T) {
+	t.Helper()
+	n.run(t, "sql", "-c", `
+DROP TABLE IF EXISTS altered;
+CREATE TABLE altered(a, "false");
+INSERT INTO altered(a) VALUES (5);
+CREATE INDEX altered_email ON altered("email");
+ALTER TABLE altered ADD email DEFAULT 'added'`)
+	n.refuses(t, "rename the column", "sql", "-c", "ALTER TABLE altered ADD CHECK (a < 5)")
+}
+
+// checkVersion4 checks the results of writeVersion4, and version4Settings.
+func (n *node) checkVersion4(t *testing.T) {
+	t.Helper()
+	n.expect(t, "SELECT a FROM altered INDEXED BY altered_email WHERE email = 'added'", "5")
+	n.expect(t, "PRAGMA integrity_check(altered)", "ok")
+	for _, setting := range version4Settings {
+		name, want, _ := strings.Cut(setting, "=")
+		if got := n.status(t, "setting."+name); got != want {
+			t.Errorf("%s is %s, want %s", name, got, want)
+		}
+	}
 }

@@ -71,8 +71,15 @@ func loadType(t *testing.T, source, path, name string) types.Type {
 	return types.Unalias(loadObject(t, source, path, name).Type())
 }
 
+// loadedPackages contains the packages that loadObject has read, by source and path. Only TestAPI uses it.
+var loadedPackages = map[[2]string]*types.Package{}
+
 // loadObject returns nil if the package does not have the name.
 func loadObject(t *testing.T, source, path, name string) types.Object {
+	key := [2]string{source, path}
+	if loaded := loadedPackages[key]; loaded != nil {
+		return loaded.Scope().Lookup(name)
+	}
 	loaded, err := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
 		file, err := release.Run(source, "go", "list", "-export", "-f", "{{.Export}}", path)
 		if err != nil {
@@ -81,6 +88,7 @@ func loadObject(t *testing.T, source, path, name string) types.Object {
 		return os.Open(strings.TrimSpace(file))
 	}).Import(path)
 	check(t, err)
+	loadedPackages[key] = loaded
 	return loaded.Scope().Lookup(name)
 }
 

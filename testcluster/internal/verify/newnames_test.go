@@ -21,7 +21,10 @@ var addition = regexp.MustCompile(`^- (?:\./|package ` + regexp.QuoteMeta(module
 // report of apidiff.
 func checkNewNames(t *testing.T, source, report string) {
 	unused := make(map[string]bool)
-	for _, group := range slices.Concat(reasons, engineReasons) {
+	for _, group := range reasons {
+		if group.why == "" {
+			t.Errorf("the names %s of %s have no reason", group.names, group.pkg)
+		}
 		for _, name := range strings.Fields(group.names) {
 			unused[strings.TrimSuffix(group.pkg+"."+name, "..")] = true
 		}

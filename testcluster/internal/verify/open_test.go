@@ -20,7 +20,7 @@ func TestStores(t *testing.T) {
 			s.checkFeatures(t, n, state)
 			n.kill(t)
 			t.Run(state, func(t *testing.T) {
-				n := s.open(t, current, state)
+				n := s.open(t, current, state).awaitUpgrade(t)
 				s.read(t, n).compare(t, want[state])
 				s.checkUsers(t, n)
 				s.checkFeatures(t, n, state)
@@ -40,6 +40,20 @@ func TestStores(t *testing.T) {
 		s.checkFiles(t, current, want[stopped].rows)
 		if s.old.Databases {
 			t.Run("archived cluster", func(t *testing.T) { s.checkArchivedDatabases(t, current, want[stopped].rows) })
+		}
+		if s.old.BackupAll {
+			t.Run("backup of all", func(t *testing.T) { s.checkBackupOfAll(t, current, want[stopped].rows) })
+			t.Run("archived restore key", func(t *testing.T) { s.checkArchivedKey(t, current, want[stopped].rows) })
+			t.Run("restored cluster", func(t *testing.T) { s.checkSuccessor(t, current, want[stopped].rows) })
+		}
+		if s.old.Outages {
+			t.Run("outage", func(t *testing.T) { s.checkOutage(t, current, want[stopped].rows) })
+		}
+		if s.old.Logins {
+			t.Run("logins", func(t *testing.T) { s.checkLogins(t, current) })
+		}
+		if s.old.Journals {
+			t.Run("journal", func(t *testing.T) { s.checkJournal(t, current) })
 		}
 		if s.feed {
 			t.Run("back", func(t *testing.T) { s.checkReturn(t, current, want[stopped]) })
@@ -63,6 +77,11 @@ func (s *stores) checkFeatures(t *testing.T, n *node, state string) {
 		}
 		if got := n.status(t, "setting.sql.max_result_bytes"); got != maxResultBytes {
 			t.Errorf("sql.max_result_bytes is %s, want %s", got, maxResultBytes)
+		}
+	}
+	if s.old.Execution >= 4 {
+		for _, name := range s.lasting() {
+			n.in(name).checkVersion4(t)
 		}
 	}
 }

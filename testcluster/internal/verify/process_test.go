@@ -7,15 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/rsqld/rsqld/testcluster/internal/release"
 )
 
 // patience ends a wait or a command that would never end.
@@ -47,28 +47,11 @@ func try(dir, program string, args ...string) (string, error) {
 	return string(out), err
 }
 
-var triedPorts atomic.Int64
-
-// freeAddress returns an address whose ports for TCP and UDP are unused. They are below the ports that the system assigns to
-// connections, so they stay free while a node restarts.
 func freeAddress(t *testing.T) string {
 	t.Helper()
-	const first, count = 10000, 10000
-	for range count {
-		address := fmt.Sprint("127.0.0.1:", first+(int64(os.Getpid())*100+triedPorts.Add(1))%count)
-		stream, err := net.Listen("tcp", address)
-		if err != nil {
-			continue
-		}
-		packets, err := net.ListenPacket("udp", address)
-		check(t, stream.Close())
-		if err == nil {
-			check(t, packets.Close())
-			return address
-		}
-	}
-	t.Fatal("no port is free")
-	return ""
+	address, err := release.FreeAddress()
+	check(t, err)
+	return address
 }
 
 // process is a program in the background. It ends with its test at the latest.
@@ -104,9 +87,7 @@ func spawn(t *testing.T, dir string, variables []string, program string, args ..
 
 func (p *process) output(t *testing.T) string {
 	t.Helper()
-	content, err := os.ReadFile(p.log)
-	check(t, err)
-	return string(content)
+	return readFile(t, p.log)
 }
 
 // mustRun ends the test if the process has ended.

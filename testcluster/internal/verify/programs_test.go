@@ -89,6 +89,7 @@ func forReleases(t *testing.T, selects func(release.Release) bool, test func(t *
 			continue
 		}
 		t.Run(r.String(), func(t *testing.T) {
+			t.Parallel()
 			current, err := checkout()
 			check(t, err)
 			old, err := released[r]()
@@ -96,6 +97,16 @@ func forReleases(t *testing.T, selects func(release.Release) bool, test func(t *
 			test(t, old, current)
 		})
 	}
+}
+
+// forClients runs a test for each release whose clients and peers must work, and with -short only for the newest.
+func forClients(t *testing.T, test func(t *testing.T, old, current programs)) {
+	selects := withClients
+	if testing.Short() {
+		t.Log("-short omits the releases before", release.Newest())
+		selects = func(r release.Release) bool { return r == release.Newest() }
+	}
+	forReleases(t, selects, test)
 }
 
 // withClients selects the releases whose API, clients and peers must work.

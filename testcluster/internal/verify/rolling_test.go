@@ -3,18 +3,15 @@
 package verify
 
 import (
-	"fmt"
 	"path/filepath"
 	"slices"
 	"testing"
-
-	"github.com/rsqld/rsqld/db/engine"
 )
 
 // TestRollingUpgrade upgrades three nodes one by one under writes. The mixed cluster works under an old and under a new leader.
 // If the release has them, a bound user also writes to a named database, and the leaders share an encrypted archive.
 func TestRollingUpgrade(t *testing.T) {
-	forReleases(t, withClients, func(t *testing.T, old, current programs) {
+	forClients(t, func(t *testing.T, old, current programs) {
 		first := newNode(t, old.rsqld)
 		if old.ArchiveKey {
 			first.addArchive(t, old)
@@ -35,6 +32,9 @@ func TestRollingUpgrade(t *testing.T) {
 			n.awaitSuccess(t, "transfer", filepath.Base(n.dir))
 			awaitWrites(30)
 		}
+		for _, n := range nodes {
+			n.awaitUpgrade(t)
+		}
 		for database, writer := range writers {
 			check(t, writer.input.Close())
 			writer.wait(t)
@@ -42,12 +42,6 @@ func TestRollingUpgrade(t *testing.T) {
 				n.in(database).checkWrites(t, writer.acknowledged(t))
 			}
 		}
-		await(t, "the newest execution version", func() error {
-			if got := first.status(t, "execution"); got != fmt.Sprint(engine.NewestVersion) {
-				return fmt.Errorf("the cluster uses version %s", got)
-			}
-			return nil
-		})
 		first.run(t, "verify")
 		if old.Databases {
 			first.checkDatabaseList(t, "default,,0,", "shop,1073741824,1,")

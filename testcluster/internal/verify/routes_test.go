@@ -8,8 +8,6 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -47,15 +45,26 @@ var databaseRequests = []request{
 	{"GET /v1/changes", "", shop}, {"GET /db/backup", "", shop}, {"DELETE /v1/namespaces/blog"},
 }
 
+// version4Requests are valid for releases with execution version 4.
+var version4Requests = []request{
+	{"POST /v1/session", hranaStatement}, {"POST /v1/namespaces/shop/fork/trial"},
+	{"POST /v1/users/ann", `{"database": "trial", "role": "write", "ttl": "90d", "label": "first"}`},
+	{"POST /v1/users/ann/tokens", `{"role": "read", "ttl": "1d", "label": "second"}`}, {"GET /v1/users"},
+	{"DELETE /v1/users/ann/tokens"}, {"DELETE /v1/users/ann"},
+}
+
 // boundUser selects the database shop by the token of a user who is bound to it.
 const boundUser = "(bound user)"
 
 // TestRoutes proves that each HTTP route of a release answers with the same status and type, and with all members of its JSON.
 func TestRoutes(t *testing.T) {
-	forReleases(t, withClients, func(t *testing.T, old, current programs) {
+	forClients(t, func(t *testing.T, old, current programs) {
 		valid := requests
 		if old.Databases {
 			valid = slices.Concat(requests, databaseRequests)
+		}
+		if old.Execution >= 4 {
+			valid = slices.Concat(valid, version4Requests)
 		}
 		checkAllRoutes(t, old, valid)
 		want, got := answers(t, old, old.rsqld, valid), answers(t, old, current.rsqld, valid)
@@ -77,9 +86,13 @@ var registered = regexp.MustCompile(`"((?:GET|POST|PUT|DELETE) /[^"]*)"`)
 
 // checkAllRoutes checks that there is a request for each route of a release.
 func checkAllRoutes(t *testing.T, old programs, valid []request) {
-	source, err := os.ReadFile(filepath.Join(old.source, "db", "httpapi", "api.go"))
-	check(t, err)
-	for _, route := range registered.FindAllStringSubmatch(string(source), -1) {
+	var routes [][]string
+	for _, path := range glob(t, old.source, "db/httpapi/*.go") {
+		if !strings.HasSuffix(path, "_test.go") {
+			routes = append(routes, registered.FindAllStringSubmatch(readFile(t, path), -1)...)
+		}
+	}
+	for _, route := range routes {
 		mux := http.NewServeMux()
 		mux.Handle(route[1], http.NotFoundHandler())
 		matches := func(r request) bool {

@@ -27,7 +27,7 @@ func TestStoppedByIndex(t *testing.T) {
 		check(t, os.CopyFS(recovered.dir, os.DirFS(first.dir)))
 		_, err := try(scratch, current.rsqld, "recover", "--yes", recovered.dir)
 		check(t, err)
-		recovered.start(t).checkRepair(t)
+		recovered.start(t).awaitUpgrade(t).checkRepair(t)
 		recovered.stop(t)
 
 		restored := newNode(t, current.rsqld)
@@ -41,6 +41,7 @@ func TestStoppedByIndex(t *testing.T) {
 		}
 		for _, n := range nodes {
 			n.awaitSuccess(t, "health", "--ready")
+			n.awaitUpgrade(t)
 		}
 		first.checkRepair(t)
 		first.run(t, "verify")

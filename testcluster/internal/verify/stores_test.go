@@ -71,6 +71,9 @@ func (s *stores) fill(t *testing.T, n *node, round string) {
 	if s.old.Execution >= 3 {
 		n.writeVersion3(t)
 	}
+	if s.old.Execution >= 4 {
+		n.writeVersion4(t)
+	}
 }
 
 func (s *stores) writeStopped(t *testing.T) {
@@ -82,6 +85,9 @@ func (s *stores) writeStopped(t *testing.T) {
 	}
 	if s.old.Databases {
 		s.createDatabases(t, n)
+	}
+	if s.old.Execution >= 4 {
+		n.run(t, append([]string{"set"}, version4Settings...)...)
 	}
 	if s.feed {
 		n.run(t, "set", "changes.keep=24h")
@@ -105,6 +111,9 @@ func (s *stores) writeStopped(t *testing.T) {
 	for _, name := range s.lasting() {
 		n.in(name).run(t, "backup", s.file(name+"backup"))
 		n.in(name).run(t, "dump", s.file(name+"dump"))
+	}
+	if s.old.BackupAll {
+		n.run(t, "backup", "--all", s.file(backupOfAll))
 	}
 	s.awaitArchive(t, n)
 	n.stop(t)
@@ -158,14 +167,6 @@ func (s *stores) copy(t *testing.T, from, to string) {
 	if copyDir(t, from, to); s.archive {
 		copyDir(t, from+".archive", to+".archive")
 	}
-}
-
-// copyDir replaces a directory by a copy of another one, with the permissions and times of its files.
-func copyDir(t *testing.T, from, to string) {
-	t.Helper()
-	check(t, os.RemoveAll(to))
-	_, err := try(scratch, "cp", "-pR", from, to)
-	check(t, err)
 }
 
 func applied(t *testing.T, n *node) int {

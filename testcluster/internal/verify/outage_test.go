@@ -1,0 +1,103 @@
+//go:build verify
+
+package verify
+
+import (
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+)
+
+// outage is the state of a node that has lost the file of shop, and has skipped acknowledged entries of it.
+const outage = "outage"
+
+// checkOutage opens the state outage, and ends the outage in each way that a single node has. before contains the rows
+// of the state stopped.
+func (s *stores) checkOutage(t *testing.T, current programs, before map[string]string) {
+	want := maps.Clone(before)
+	lost := s.writeOutage(t, want)
+	others := maps.Clone(want)
+	delete(others, shop)
+	t.Run("log", func(t *testing.T) {
+		n := s.open(t, current, outage)
+		n.awaitOutage(t)
+		s.checkRows(t, n, others)
+		n.stop(t)
+		copyDir(t, filepath.Join(s.file(stopped), lost), filepath.Join(n.dir, lost))
+		n.start(t).in(shop).awaitSuccess(t, "sql", "-c", "SELECT * FROM counter")
+		s.checkRows(t, n, want)
+	})
+	t.Run("archive", func(t *testing.T) {
+		n := s.open(t, current, outage)
+		n.awaitOutage(t)
+		n.run(t, "set", "cluster.upgrade=auto")
+		stored := archive{dir: s.file(outage + ".archive"), key: n.archive.key}
+		n.awaitUpgrade(t).in(shop).run(t, stored.after("archive", "--yes", "restore")...)
+		s.checkRows(t, n, want)
+		s.checkDatabases(t, n, stopped)
+	})
+}
+
+// writeOutage lets the release write the state outage, and updates the rows of the databases that it changes. It
+// returns the path of the lost file within the data directory.
+func (s *stores) writeOutage(t *testing.T, rows map[string]string) (lost string) {
+	n := s.open(t, s.old, stopped)
+	n.run(t, "set", "cluster.upgrade=manual") // the log repairs a file only in the execution version of its entries
+	s.fill(t, n.in(shop), "skipped")
+	rows[shop] = s.rows(t, n.in(shop))
+	id := n.databaseID(t, shop)
+	n.awaitArchive(t)
+	n.stop(t)
+
+	copyDir(t, filepath.Join(s.file(stopped), "db"), filepath.Join(n.dir, "db"))
+	file := glob(t, n.dir, "db/databases/*/"+id+"/*/main.sqlite")[0]
+	check(t, os.Remove(file))
+	n.start(t).awaitOutage(t)
+	s.fill(t, n, "meanwhile")
+	rows[""] = s.rows(t, n)
+	n.awaitArchive(t)
+	n.stop(t)
+	checkSkipped(t, n.dir, id)
+	s.copy(t, n.dir, s.file(outage))
+	return strings.TrimPrefix(file, n.dir)
+}
+
+// awaitOutage waits until the node has found that it cannot repair shop.
+func (n *node) awaitOutage(t *testing.T) {
+	t.Helper()
+	await(t, "the outage", func() error {
+		n.mustRun(t)
+		_, err := n.in(shop).try("sql", "-c", "SELECT * FROM counter")
+		if err == nil {
+			t.Fatal("the node serves a database without its file")
+		}
+		if strings.Contains(err.Error(), "no node has an intact copy") {
+			return nil
+		}
+		return err
+	})
+}
+
+// checkSkipped checks that the position in a data directory has version 2, and skipped entries of just one database.
+func checkSkipped(t *testing.T, dir, id string) {
+	t.Helper()
+	stored, position := readFile(t, glob(t, dir, "db/databases/*/position")[0]), new(commandpb.StoredPosition)
+	check(t, proto.Unmarshal([]byte(stored[:len(stored)-crc32.Size]), position))
+	var skipped []string
+	for _, d := range position.Databases {
+		if d.Skipped > d.Index {
+			skipped = append(skipped, fmt.Sprint(d.Id))
+		}
+	}
+	if position.Version != 2 || strings.Join(skipped, " ") != id {
+		t.Fatalf("the position is %v, want version 2 with skipped entries of the database %s", position, id)
+	}
+}
