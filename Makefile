@@ -17,19 +17,27 @@ export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -trimpath)
 # status of a pipe is that of its last command.
 show = awk '/$(1)/; /^ok/ {passed=1} /^ *(--- )?FAIL/ {failed=1} END {exit failed || !passed}'
 
-# suite runs `go test $(2)`, with a line for each package and a count at the end. bin/$(1).json receives all results. The files of
-# the tests are in memory if /dev/shm has 2 GiB free, except those of real processes.
-suite = mkdir -p bin; disk=$${TMPDIR:-/tmp}; files=$$disk; \
+# gotest runs `go test` with the flags $(1) on the packages $(2) and their own flags $(3). It prints a line for each package and a
+# count, and bin/TARGET.json receives all results. PKG and RUN narrow it to one package and one test, and with these it adds a
+# command for each failure to bin/repeat.
+gotest = mkdir -p "$(CURDIR)/bin"; results="$(CURDIR)/bin/$@.json"; : >"$$results"; \
+	$(GO) run $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --hide-summary skipped --jsonfile "$$results" -- \
+		-vet=off -ldflags '-s -w' -count=1 $(1) $(if $(RUN),-run '^$(RUN)$$') $(or $(PKG),$(2)) $(3) || { \
+	awk -v make='make $@$(if $(SEED), SEED=$(SEED))' -v module=$$($(GO) list -m) -f "$(CURDIR)/.ci/repeat.awk" "$$results" | \
+		tee -a "$(CURDIR)/bin/repeat"; exit 1; }
+
+# suite is gotest for the tests of the kind $(1), see testcluster/internal/pick, or for all. The files of the tests are in memory
+# if /dev/shm has 2 GiB free, except those of real processes.
+suite = disk=$${TMPDIR:-/tmp}; files=$$disk; \
 	if df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 2097152 {room = 1} END {exit !room}'; then files=/dev/shm; fi; \
 	files=$$(mktemp -d "$$files/rsqld.XXXX") || exit 1; trap 'rm -rf "$$files"' EXIT; trap 'exit 130' INT TERM; \
-	RSQLD_TEST_DISK=$$disk $(GO) run $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --hide-summary skipped \
-		--jsonfile bin/$(1).json -- -exec "env 'TMPDIR=$$files'" -vet=off -ldflags '-s -w' -count=1 $(2)
+	export RSQLD_TEST_DISK=$$disk; $(call gotest,-exec "env 'TMPDIR=$$files' $(if $(1),'$(CURDIR)/bin/pick' $(1))" $(2),$(3),$(4))
 
 .DEFAULT_GOAL := help
 .PHONY: $(shell sed -n 's/^\([a-z-]*\):.*/\1/p' Makefile)
 
 help:
-	@awk -F':.*## ' '/^##@ /{print substr($$0, 5)} /^[a-z-]+:.*## /{printf "  make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^##@ /{print substr($$0, 5)} /^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 ##@ Everyday
 
@@ -53,10 +61,10 @@ LONGEST := ./db $(PROCESS) ./testcluster/whole ./db/engine ./transport ./testclu
 TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PACKAGES))
 unit: export GOGC = 400
 unit:
-	@echo "short tests (two to four minutes; make long runs those that are skipped)"
-	@$(call suite,test,-short -o bin/tests/ -p 4 -parallel 4 -timeout 20m $(LONGEST) $(TESTED))
+	@echo "short tests (two to four minutes; make long and make drills run those that are skipped)"
+	@$(call suite,,-short -o bin/tests/ -p 4 -parallel 4 -timeout 20m,$(LONGEST) $(TESTED))
 	@echo "the ten slowest tests:"
-	@$(GO) run $(GOTESTSUM) tool slowest --jsonfile bin/test.json --num 10 | sed 's|^$(MODULE)/|  |'
+	@$(GO) run $(GOTESTSUM) tool slowest --jsonfile bin/unit.json --num 10 | sed 's|^$(MODULE)/|  |'
 
 # Packages that start whole nodes or simulate, and the engine with its long comparisons, are left to `make test`.
 NOT_QUICK := /(db|db/archive|db/engine|db/httpapi(/hrana|/rqlite)?|nodetest|testcluster(/.*)?)$$
@@ -105,17 +113,25 @@ clean: ## Remove what was built
 
 ##@ Long
 
-# tests lists the packages whose tests contain a text.
-tests = $(sort $(patsubst %/,./%,$(dir $(shell git grep -lF --untracked '$(1)' -- '*_test.go'))))
-comma := ,
-# SEARCHES are the tests that use the flag -seed. With their own seeds they also check that they are not too harmless.
-SEARCHES := ^Test(Random.*|Search|Sim|Whole|MessyFiles|Reimport|MarkdownKeepsText|(Interleaved|Session)?SameAsSQLite|DrillTransactions|Equal(Random|WithoutSavepoints|Transactions|Speculation|Databases))$$
-long: SEED ?= $(shell printf %d 0x$$(git rev-parse HEAD | cut -c1-7))
-long: ## Run the tests that make test shortens or skips, and search with a SEED that comes from the commit
-	@echo "long tests, one package at a time (about ten minutes)"
-	@$(call suite,long,-p 1 -timeout 30m $(call tests,testing.Short()))
-	@echo "searches (a few minutes); make long SEED=$(SEED) repeats them"
-	@$(call suite,search,-p 1 -timeout 30m -run '$(SEARCHES)' $(call tests,"seed"$(comma)) -seed $(SEED))
+pick:
+	@$(GO) build -o bin/pick ./testcluster/internal/pick
+
+# with lists the packages below the directories $(2) whose tests match the expression $(1), except those below $(3) and those with
+# a target of their own.
+with = $(sort $(patsubst %/,./%,$(dir $(filter %_test.go,$(shell git grep -lE --untracked '$(1)' -- $(2) \
+	$(foreach dir,$(3) $(PROCESS) $(VERIFIED) testcluster/page testcluster/internal/pick,':!$(dir)'))))))
+
+long search: export GOGC = 400
+long: pick ## Run the tests that make test shortens or skips, with their fixed seeds, except those on real processes
+	@$(call suite,long,-p 2 -timeout 30m,$(call with,testing\.Short,.))
+
+search: SEED ?= 1
+search: pick ## Run the tests that have a seed with SEED, in all packages or in those BELOW some directories
+	@$(call suite,seeded,-p 2 -timeout 30m,$(call with,flag\.[A-Za-z0-9]+."seed",$(or $(BELOW),.),$(EXCEPT)),-seed $(SEED))
+
+drills: SEED ?= 1
+drills: pick ## Run the tests on real processes that make test skips, with SEED
+	@$(call suite,long,-timeout 30m,$(PROCESS),-seed $(SEED))
 
 # SQLite and its C library are not instrumented: the detector cannot see their heap, and they would take minutes to compile.
 # SQLite's driver is instrumented, or the linker may keep its copy of sync.Map, whose synchronization the detector would not see.
@@ -124,26 +140,33 @@ RACE_FLAGS := -race -cpu 1 -gcflags=all=-d=checkptr=0 '-gcflags=modernc.org/...=
 	-gcflags=modernc.org/sqlite=-d=checkptr=0
 CONCURRENT := ./testcluster/whole ./db ./db/engine ./testcluster ./transport/... ./db/httpapi/... ./db/archive/... ./db/driver/... \
 	./db/internal/... ./db/changes ./db/memory ./db/watch ./raft/replica ./snapshot
-race: export CGO_ENABLED = 1
-race: export GOGC = 400
-race: export GORACE = atexit_sleep_ms=0
+race race-fast: export CGO_ENABLED = 1
+race race-fast: export GOGC = 400
+race race-fast: export GORACE = atexit_sleep_ms=0
 race: ## Run the short tests of the packages with goroutines under the race detector (needs a C compiler)
-	@echo "short tests under the race detector (about ten minutes)"
-	@$(call suite,race,-short -p 2 -timeout 30m $(RACE_FLAGS) $(CONCURRENT))
+	@$(call suite,,-short -p 2 -timeout 30m $(RACE_FLAGS),$(CONCURRENT))
+
+race-fast: pick ## Like make race, without the slowest tests
+	@$(call suite,fast,-short -p 2 -timeout 30m $(RACE_FLAGS),$(CONCURRENT))
 
 # One package at a time, because each one starts clusters or compilers.
+VERIFIED = $(sort $(patsubst %/,./%,$(dir $(shell git grep -l --untracked '^//go:build verify' -- '*_test.go'))))
 ANALYSES := ^Test(Source|ModulesAreTidy|API)$$
-verify: verify-source ## Test the promises to earlier releases with their programs, and check all modules and build tags (needs the full git history)
-	@$(GO) test -vet=off -tags verify -p 1 -timeout 60m -count=1 -skip '$(ANALYSES)' \
-		$$(git grep -l --untracked '^//go:build verify' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
+verify: $(if $(PKG),,verify-source) ## Test the promises to earlier releases with their programs (needs the full git history)
+	@$(call gotest,-tags verify -p 1 -timeout 60m -skip '$(ANALYSES)',$(VERIFIED))
 
-# The part of verify that waits for no timeout, so that it can run at a low priority beside other tests.
-verify-source:
-	@$(GO) test -vet=off -tags verify -timeout 60m -count=1 -run '$(ANALYSES)' ./testcluster/internal/verify
+verify-newest: ## Like make verify, with the stored data of all releases, but the clients and nodes of only the newest
+	@$(call gotest,-short -tags verify -p 1 -timeout 60m -skip '$(ANALYSES)',$(VERIFIED))
+
+verify-source: ## Check the released API, and all modules and build tags
+	@$(call gotest,-tags verify -timeout 60m -run '$(ANALYSES)',./testcluster/internal/verify)
 
 test-page: build ## Test the web console in a real browser (needs Chromium and npm)
-	@cd testcluster/page && npm ci --silent && $(GO) vet . && RSQLD=$(CURDIR)/$(BINARY) $(GO) test -timeout 600s -count=1 -v . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))
-	@$(GO) test -vet=off -count=1 -run '^TestEditorSameAsSQLite$$' ./testcluster/internal/oracle -editor
+	@cd testcluster/page && npm ci --silent
+	@cd testcluster/page || exit 1; export RSQLD="$(CURDIR)/$(BINARY)"; $(call gotest,-timeout 30m,.)
+
+test-editor: ## Compare the sessions of the console's editor with plain SQLite (needs Node.js)
+	@$(call gotest,-run '^TestEditorSameAsSQLite$$',./testcluster/internal/oracle,-editor)
 
 SEEDS ?= 300
 ARCHIVE_SEEDS ?= 1000

@@ -16,7 +16,7 @@ var editor = flag.Bool("editor", false, "compare the JavaScript of the console's
 // TestEditorSameAsSQLite is TestSessionSameAsSQLite for the editor of the web console.
 func TestEditorSameAsSQLite(t *testing.T) {
 	if !*editor {
-		t.Skip("make test-page runs this test")
+		t.Skip("make test-editor runs this test")
 	}
 	compareSessions(t, []sessionClient{{name: "editor", run: editorSession, grouping: untilError}})
 }
