@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
@@ -16,8 +17,10 @@ import (
 func TestBindingOfRelayedSession(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	leader := openUnitWith(t, Config{Data: dir})
-	member := openUnitWith(t, Config{Data: t.TempDir(), Name: "second", Join: []string{leader.address}, Token: "@" + filepath.Join(dir, "join-token")})
+	const steady = 2 * time.Second // a busy machine causes no election
+	leader := openUnitWith(t, Config{Data: dir, ElectionTimeout: steady})
+	member := openUnitWith(t, Config{Data: t.TempDir(), Name: "second", ElectionTimeout: steady,
+		Join: []string{leader.address}, Token: "@" + filepath.Join(dir, "join-token")})
 	if failed := member.progress.AwaitNewest(t.Context()); failed != nil {
 		t.Fatal(failed)
 	}

@@ -24,6 +24,9 @@ func TestWhatDoesNotPrepareIsTheLeadersToJudge(t *testing.T) {
 	first := openUnitWith(t, Config{Data: filepath.Join(dir, "n1"), Settings: map[string]string{"sql.max_statement_bytes": "2000"}})
 	second := openUnitWith(t, Config{Data: filepath.Join(dir, "n2"), Learner: true,
 		Join: []string{first.Address()}, Token: "@" + filepath.Join(dir, "n1", "join-token")})
+	if err := second.replica.WaitApplied(ctx, first.databases.Applied()); err != nil {
+		t.Fatal(err)
+	}
 	open := func(n *Node) *driver.Conn {
 		connector, err := driver.NewConnector(driver.Config{Addresses: []string{n.Address()}, Credential: filepath.Join(dir, "n1", "admin.pem")})
 		if err != nil {

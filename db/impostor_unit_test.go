@@ -209,8 +209,8 @@ func pairOfNodes(t *testing.T, learner bool) (first *Node, second string) {
 	t.Helper()
 	dir := t.TempDir()
 	second = filepath.Join(dir, "n2")
-	first = openUnitWith(t, Config{Data: filepath.Join(dir, "n1")})
-	other := openUnitWith(t, Config{Data: second, Learner: learner, Join: []string{first.address}, Token: "@" + first.JoinToken()})
+	first = openUnitWith(t, Config{Data: filepath.Join(dir, "n1"), ElectionTimeout: time.Second})
+	other := openUnitWith(t, Config{Data: second, ElectionTimeout: time.Second, Learner: learner, Join: []string{first.address}, Token: "@" + first.JoinToken()})
 	wait := &impostor{T: t}
 	wait.await("the second node", func() bool {
 		c := first.replica.Status().Configuration

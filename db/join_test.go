@@ -17,6 +17,7 @@ import (
 // A join with an unknown token fails with a clear error and one log line on the member, and the directory can then join
 // with the right token. A node that is already a member needs no token.
 func TestJoin(t *testing.T) {
+	t.Parallel()
 	log := new(lines)
 	first := t.TempDir()
 	n1 := openWith(t, db.Config{Data: first, ElectionTimeout: steadyElections, Logger: log.logger()})

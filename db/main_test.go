@@ -123,6 +123,9 @@ func openWith(t testing.TB, config db.Config) *db.Node {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if len(config.Join) > 0 { // a client would wait only briefly for the node to catch up
+		eventually(t, "the node to be ready", func() error { return n.Ready(t.Context(), patience) })
+	}
 	return n
 }
 

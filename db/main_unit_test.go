@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -20,7 +19,6 @@ func openUnit(t testing.TB) *Node {
 func openUnitWith(t testing.TB, config Config) *Node {
 	t.Helper()
 	config.Listen = "127.0.0.1:0"
-	config.ElectionTimeout = 2 * time.Second // a busy machine causes no election
 	n, err := Open(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)

@@ -150,6 +150,7 @@ func (c *cluster) testGrown(t *testing.T, done offline.Recovered) {
 // An entry that no node can execute stops a cluster. A recovery that skips the entry keeps the writes before and after it,
 // also on nodes that join later, and tells a client that repeats the skipped request that it was not executed.
 func TestRecoverSkip(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	var poisoned atomic.Bool
 	reached, fail := make(chan struct{}, 1), make(chan struct{})

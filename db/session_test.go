@@ -134,7 +134,6 @@ func TestRequestErrors(t *testing.T) {
 		{"read only", &sqlpb.Execute{ReadOnly: true, Seq: 1}, []string{"create table no(x)"}, sqlpb.Class_CLASS_DENIED, "read-only"},
 		{"read only later", &sqlpb.Execute{ReadOnly: true, Seq: 1}, []string{"select 1; create table no(x)"}, sqlpb.Class_CLASS_DENIED, "read-only"},
 		{"policy", &sqlpb.Execute{Seq: 1}, []string{"attach 'x' as y"}, sqlpb.Class_CLASS_DENIED, "attach is not supported"},
-		{"ahead", &sqlpb.Execute{MinIndex: 1 << 40, TimeoutMs: 30}, []string{"select 1"}, sqlpb.Class_CLASS_STALE, "has applied up to index"},
 		{"deadline", &sqlpb.Execute{TimeoutMs: 30}, []string{endless}, sqlpb.Class_CLASS_CANCELLED, "interrupted: the deadline passed before the request was complete; nothing was changed"},
 		{"wide row", &sqlpb.Execute{}, []string{"select zeroblob(20000000), zeroblob(20000000)"}, sqlpb.Class_CLASS_TOO_LARGE, "a row of 4000001"},
 		{"large value", &sqlpb.Execute{}, []string{"select zeroblob(40000000)"}, sqlpb.Class_CLASS_TOO_LARGE, "the limit of the setting sql.max_value_bytes"},
@@ -187,6 +186,24 @@ func TestPingAndCancel(t *testing.T) {
 	if a := r.answer(); fmt.Sprint(a.rows) != "[[alive]]" {
 		t.Errorf("after the cancellation the session returns %v", a)
 	}
+}
+
+// A read whose deadline passes while it waits for an index is stale, and does not end its session.
+func TestReadAheadOfNode(t *testing.T) {
+	t.Parallel()
+	withCluster(t, whole.Options{Nodes: 1}, func(t *testing.T, c *cluster) {
+		r := c.raw(0)
+		id := r.execute(&sqlpb.Execute{MinIndex: 1 << 40, TimeoutMs: 30}, "select 1")
+		e := r.answer().err
+		if e.GetId() != id || e.Class != sqlpb.Class_CLASS_STALE ||
+			!strings.Contains(e.Message, "has applied up to index") {
+			t.Errorf("the error is %v", e)
+		}
+		r.execute(&sqlpb.Execute{}, "select 1")
+		if a := r.answer(); fmt.Sprint(a.rows) != "[[1]]" {
+			t.Errorf("the next request returns %v", a)
+		}
+	})
 }
 
 // A request and a Ping that follows it are both answered, whichever ends first.
