@@ -144,7 +144,9 @@ func TestSharedNodeIsSilent(t *testing.T) {
 		case <-time.After(5 * idle):
 		}
 		muted.Store(true)
-		await(t, "the sessions to end", func() bool { return errors.Join(sending.Send(ping(2)), sending.Flush()) != nil })
+		await(t, "the sessions to end", func() bool {
+			return errors.Join(sending.Send(ping(2)), sending.Flush()) != nil
+		})
 		if err := awaitValue(t, "the error", ended); !errors.Is(err, sqlconn.ErrSilent) {
 			t.Errorf("the waiting session has the error %v", err)
 		}

@@ -132,7 +132,8 @@ func (r *realm) begin(id raft.ID, address string, changes ...func(*Config)) *nod
 	}
 	n := &node{t: r.t, conn: &faultyConn{PacketConn: socket}, messages: make(chan raft.Message, 4096), lost: make(chan raft.ID, 64), cloned: make(chan error, 64)}
 	config := Config{
-		Conn: n.conn, Identity: r.identity(id), Executions: executions("same everywhere"), Execution: func() uint32 { return 2 },
+		Conn: n.conn, Identity: r.identity(id), Executions: executions("same everywhere"),
+		Execution:   func() uint32 { return 2 },
 		Incarnation: r.incarnations.Uint64() | 1, Logger: r.logs.logger(),
 		OnMessage: func(m raft.Message) {
 			select {

@@ -76,7 +76,8 @@ func TestDrillTransactions(t *testing.T) {
 		}
 	}
 	verified(t, f.nodes()...)
-	line := fmt.Sprintf("seed=%d anomalies=%d transactions=%d committed=%d%s%s", *seed, anomalies, transactions, committed.total(),
+	line := fmt.Sprintf("seed=%d anomalies=%d transactions=%d committed=%d%s%s",
+		*seed, anomalies, transactions, committed.total(),
 		counted(f.counts), counted(failures))
 	t.Log(line)
 	report("transactions seconds=%.0f %s", transactionsLast.Seconds(), line)

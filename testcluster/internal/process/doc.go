@@ -2,7 +2,7 @@
 // paused and killed.
 //
 // A [Process] is one node, and [Trio] starts a cluster of three. [RunTests] builds the program once for the tests of a package.
-// The tags soak, crash, upgrade, clients and monitoring add the tests that are too long for `make long` or need other programs.
+// The tags soak, crash, upgrade, clients and monitoring add the tests that take many minutes or need other programs.
 //
 // The package measures no speed: package figures does, with the same processes.
 package process

@@ -16,7 +16,7 @@ import (
 )
 
 // `make soak` runs the drills, which are the tests whose names begin with TestDrill. With the build tag soak, each
-// drill takes its full time, checks time limits and prints a summary line. `make long` runs them without the tag:
+// drill takes its full time, checks time limits and prints a summary line. Without the tag
 // they are short, and those that need an otherwise idle machine are excluded.
 //
 // The cluster of a drill has several databases, which share its clients. Most other tests have only the default database.

@@ -34,5 +34,6 @@ func manualScript(t *testing.T) string {
 
 // TestOperations executes the commands of the manual against the nodes that they start. It replaces only the ports.
 func TestOperations(t *testing.T) {
+	t.Parallel()
 	runScript(t, t.TempDir(), manualScript(t))
 }
