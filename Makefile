@@ -153,10 +153,10 @@ race-fast: pick ## Like make race, without the slowest tests
 VERIFIED = $(sort $(patsubst %/,./%,$(dir $(shell git grep -l --untracked '^//go:build verify' -- '*_test.go'))))
 ANALYSES := ^Test(Source|ModulesAreTidy|API)$$
 verify: $(if $(PKG),,verify-source) ## Test the promises to earlier releases with their programs (needs the full git history)
-	@$(call gotest,-tags verify -p 1 -timeout 60m -skip '$(ANALYSES)',$(VERIFIED))
+	@$(call gotest,-tags verify -p 1 -parallel 4 -timeout 60m -skip '$(ANALYSES)',$(VERIFIED))
 
 verify-newest: ## Like make verify, with the stored data of all releases, but the clients and nodes of only the newest
-	@$(call gotest,-short -tags verify -p 1 -timeout 60m -skip '$(ANALYSES)',$(VERIFIED))
+	@$(call gotest,-short -tags verify -p 1 -parallel 4 -timeout 60m -skip '$(ANALYSES)',$(VERIFIED))
 
 verify-source: ## Check the released API, and all modules and build tags
 	@$(call gotest,-tags verify -timeout 60m -run '$(ANALYSES)',./testcluster/internal/verify)
