@@ -17,13 +17,16 @@ const (
 	// FirstVersion is the format that every program executes.
 	FirstVersion = 1
 	// Version is the newest format.
-	Version = 3
+	Version = 4
 )
 
 // LeastVersion returns the lowest format that has all fields of a command. A leader writes this one, so that earlier programs
 // can execute all commands that do not need a later one. Format 2 adds SessionValues.legacy_alter_table, Transaction.chain and
-// databases. Format 3 adds ResetDatabase, unfinished databases and SetPredecessors.
+// databases. Format 3 adds ResetDatabase, unfinished databases and SetPredecessors. Format 4 adds Verdict and Failure.
 func LeastVersion(c *commandpb.Command) uint32 {
+	if c.GetVerdict() != nil || c.GetFailure() != nil {
+		return 4
+	}
 	if c.GetResetDatabase() != nil || c.GetCreateDatabase().GetUnfinished() || c.GetFinishDatabase() != nil ||
 		c.GetSetPredecessors() != nil {
 		return 3

@@ -104,6 +104,16 @@ func check(c *commandpb.Command) error {
 		return checkAuthority(body.TrustAuthority.GetAuthority(), RequestBytes)
 	case *commandpb.Command_RetireAuthority:
 		return checkSuccessor(body.RetireAuthority.GetSuccessor())
+	case *commandpb.Command_Verdict:
+		if body.Verdict.GetIndex() == 0 || len(body.Verdict.GetReplacement()) == 0 {
+			return fmt.Errorf("%w: the verdict has no entry or no replacement", ErrMalformed)
+		}
+		return nil
+	case *commandpb.Command_Failure:
+		if body.Failure.GetExtended() <= 0 {
+			return fmt.Errorf("%w: the failure has no code", ErrMalformed)
+		}
+		return nil
 	case *commandpb.Command_Abandon:
 		if len(c.Session) == 0 || c.Seq == 0 {
 			return fmt.Errorf("%w: the write to abandon has no session or no number", ErrMalformed)
@@ -117,7 +127,8 @@ func check(c *commandpb.Command) error {
 func changesOneDatabase(c *commandpb.Command) bool {
 	switch c.Body.(type) {
 	case *commandpb.Command_Script, *commandpb.Command_Transaction, *commandpb.Command_Abandon,
-		*commandpb.Command_UploadPart, *commandpb.Command_DropUpload, *commandpb.Command_Restore:
+		*commandpb.Command_UploadPart, *commandpb.Command_DropUpload, *commandpb.Command_Restore,
+		*commandpb.Command_Verdict, *commandpb.Command_Failure:
 		return true
 	}
 	return false

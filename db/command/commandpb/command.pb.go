@@ -80,7 +80,7 @@ func (x SetUser_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetUser_Action.Descriptor instead.
 func (SetUser_Action) EnumDescriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{26, 0}
+	return file_db_command_command_proto_rawDescGZIP(), []int{28, 0}
 }
 
 type StoredError_Kind int32
@@ -135,7 +135,7 @@ func (x StoredError_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StoredError_Kind.Descriptor instead.
 func (StoredError_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{35, 0}
+	return file_db_command_command_proto_rawDescGZIP(), []int{37, 0}
 }
 
 type Command struct {
@@ -177,6 +177,8 @@ type Command struct {
 	//	*Command_ResetDatabase
 	//	*Command_FinishDatabase
 	//	*Command_SetPredecessors
+	//	*Command_Verdict
+	//	*Command_Failure
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -514,6 +516,24 @@ func (x *Command) GetSetPredecessors() *SetPredecessors {
 	return nil
 }
 
+func (x *Command) GetVerdict() *Verdict {
+	if x != nil {
+		if x, ok := x.Body.(*Command_Verdict); ok {
+			return x.Verdict
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetFailure() *Failure {
+	if x != nil {
+		if x, ok := x.Body.(*Command_Failure); ok {
+			return x.Failure
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -618,6 +638,14 @@ type Command_SetPredecessors struct {
 	SetPredecessors *SetPredecessors `protobuf:"bytes,38,opt,name=set_predecessors,json=setPredecessors,proto3,oneof"`
 }
 
+type Command_Verdict struct {
+	Verdict *Verdict `protobuf:"bytes,39,opt,name=verdict,proto3,oneof"`
+}
+
+type Command_Failure struct {
+	Failure *Failure `protobuf:"bytes,40,opt,name=failure,proto3,oneof"`
+}
+
 func (*Command_Script) isCommand_Body() {}
 
 func (*Command_MintToken) isCommand_Body() {}
@@ -667,6 +695,10 @@ func (*Command_ResetDatabase) isCommand_Body() {}
 func (*Command_FinishDatabase) isCommand_Body() {}
 
 func (*Command_SetPredecessors) isCommand_Body() {}
+
+func (*Command_Verdict) isCommand_Body() {}
+
+func (*Command_Failure) isCommand_Body() {}
 
 // Script is SQL that is executed whole or not at all.
 type Script struct {
@@ -1022,6 +1054,112 @@ func (*Abandon) Descriptor() ([]byte, []int) {
 	return file_db_command_command_proto_rawDescGZIP(), []int{5}
 }
 
+// Verdict replaces an earlier entry of its database that the voters cannot execute. It is valid in every execution version.
+type Verdict struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`            // of that entry
+	Replacement   []byte                 `protobuf:"bytes,2,opt,name=replacement,proto3" json:"replacement,omitempty"` // a Command with a Failure, which is executed in its place
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Verdict) Reset() {
+	*x = Verdict{}
+	mi := &file_db_command_command_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Verdict) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Verdict) ProtoMessage() {}
+
+func (x *Verdict) ProtoReflect() protoreflect.Message {
+	mi := &file_db_command_command_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
+func (*Verdict) Descriptor() ([]byte, []int) {
+	return file_db_command_command_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Verdict) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *Verdict) GetReplacement() []byte {
+	if x != nil {
+		return x.Replacement
+	}
+	return nil
+}
+
+// Failure changes no row, and has an error as its result. Only a Verdict and an archive contain it.
+type Failure struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Extended      int32                  `protobuf:"zigzag32,1,opt,name=extended,proto3" json:"extended,omitempty"` // SQLite's extended result code
+	Message       string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Failure) Reset() {
+	*x = Failure{}
+	mi := &file_db_command_command_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Failure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Failure) ProtoMessage() {}
+
+func (x *Failure) ProtoReflect() protoreflect.Message {
+	mi := &file_db_command_command_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Failure.ProtoReflect.Descriptor instead.
+func (*Failure) Descriptor() ([]byte, []int) {
+	return file_db_command_command_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Failure) GetExtended() int32 {
+	if x != nil {
+		return x.Extended
+	}
+	return 0
+}
+
+func (x *Failure) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
 // UploadPart is the next part of a file that will replace the content of the cluster. There is one such file at a time. A part changes
 // nothing unless it begins where the uploaded bytes end.
 type UploadPart struct {
@@ -1036,7 +1174,7 @@ type UploadPart struct {
 
 func (x *UploadPart) Reset() {
 	*x = UploadPart{}
-	mi := &file_db_command_command_proto_msgTypes[6]
+	mi := &file_db_command_command_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1048,7 +1186,7 @@ func (x *UploadPart) String() string {
 func (*UploadPart) ProtoMessage() {}
 
 func (x *UploadPart) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[6]
+	mi := &file_db_command_command_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1061,7 +1199,7 @@ func (x *UploadPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPart.ProtoReflect.Descriptor instead.
 func (*UploadPart) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{6}
+	return file_db_command_command_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *UploadPart) GetSha256() []byte {
@@ -1103,7 +1241,7 @@ type DropUpload struct {
 
 func (x *DropUpload) Reset() {
 	*x = DropUpload{}
-	mi := &file_db_command_command_proto_msgTypes[7]
+	mi := &file_db_command_command_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1115,7 +1253,7 @@ func (x *DropUpload) String() string {
 func (*DropUpload) ProtoMessage() {}
 
 func (x *DropUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[7]
+	mi := &file_db_command_command_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1128,7 +1266,7 @@ func (x *DropUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropUpload.ProtoReflect.Descriptor instead.
 func (*DropUpload) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{7}
+	return file_db_command_command_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DropUpload) GetFirst() uint64 {
@@ -1155,7 +1293,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_db_command_command_proto_msgTypes[8]
+	mi := &file_db_command_command_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1167,7 +1305,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[8]
+	mi := &file_db_command_command_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1180,7 +1318,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{8}
+	return file_db_command_command_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Restore) GetFirst() uint64 {
@@ -1202,7 +1340,7 @@ type CreateDatabase struct {
 
 func (x *CreateDatabase) Reset() {
 	*x = CreateDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[9]
+	mi := &file_db_command_command_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1214,7 +1352,7 @@ func (x *CreateDatabase) String() string {
 func (*CreateDatabase) ProtoMessage() {}
 
 func (x *CreateDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[9]
+	mi := &file_db_command_command_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1227,7 +1365,7 @@ func (x *CreateDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDatabase.ProtoReflect.Descriptor instead.
 func (*CreateDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{9}
+	return file_db_command_command_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CreateDatabase) GetName() string {
@@ -1263,7 +1401,7 @@ type FinishDatabase struct {
 
 func (x *FinishDatabase) Reset() {
 	*x = FinishDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[10]
+	mi := &file_db_command_command_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1275,7 +1413,7 @@ func (x *FinishDatabase) String() string {
 func (*FinishDatabase) ProtoMessage() {}
 
 func (x *FinishDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[10]
+	mi := &file_db_command_command_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1288,7 +1426,7 @@ func (x *FinishDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishDatabase.ProtoReflect.Descriptor instead.
 func (*FinishDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{10}
+	return file_db_command_command_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FinishDatabase) GetId() uint64 {
@@ -1323,7 +1461,7 @@ type DropDatabase struct {
 
 func (x *DropDatabase) Reset() {
 	*x = DropDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[11]
+	mi := &file_db_command_command_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1335,7 +1473,7 @@ func (x *DropDatabase) String() string {
 func (*DropDatabase) ProtoMessage() {}
 
 func (x *DropDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[11]
+	mi := &file_db_command_command_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1348,7 +1486,7 @@ func (x *DropDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropDatabase.ProtoReflect.Descriptor instead.
 func (*DropDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{11}
+	return file_db_command_command_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DropDatabase) GetId() uint64 {
@@ -1376,7 +1514,7 @@ type LimitDatabase struct {
 
 func (x *LimitDatabase) Reset() {
 	*x = LimitDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[12]
+	mi := &file_db_command_command_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1388,7 +1526,7 @@ func (x *LimitDatabase) String() string {
 func (*LimitDatabase) ProtoMessage() {}
 
 func (x *LimitDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[12]
+	mi := &file_db_command_command_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1401,7 +1539,7 @@ func (x *LimitDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitDatabase.ProtoReflect.Descriptor instead.
 func (*LimitDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{12}
+	return file_db_command_command_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LimitDatabase) GetId() uint64 {
@@ -1428,7 +1566,7 @@ type ResetDatabase struct {
 
 func (x *ResetDatabase) Reset() {
 	*x = ResetDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[13]
+	mi := &file_db_command_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1440,7 +1578,7 @@ func (x *ResetDatabase) String() string {
 func (*ResetDatabase) ProtoMessage() {}
 
 func (x *ResetDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[13]
+	mi := &file_db_command_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1453,7 +1591,7 @@ func (x *ResetDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetDatabase.ProtoReflect.Descriptor instead.
 func (*ResetDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{13}
+	return file_db_command_command_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ResetDatabase) GetId() uint64 {
@@ -1478,7 +1616,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_db_command_command_proto_msgTypes[14]
+	mi := &file_db_command_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1490,7 +1628,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[14]
+	mi := &file_db_command_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1503,7 +1641,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{14}
+	return file_db_command_command_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Bootstrap) GetCluster() []byte {
@@ -1561,7 +1699,7 @@ type Authority struct {
 
 func (x *Authority) Reset() {
 	*x = Authority{}
-	mi := &file_db_command_command_proto_msgTypes[15]
+	mi := &file_db_command_command_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1573,7 +1711,7 @@ func (x *Authority) String() string {
 func (*Authority) ProtoMessage() {}
 
 func (x *Authority) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[15]
+	mi := &file_db_command_command_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1586,7 +1724,7 @@ func (x *Authority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authority.ProtoReflect.Descriptor instead.
 func (*Authority) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{15}
+	return file_db_command_command_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Authority) GetNumber() uint64 {
@@ -1628,7 +1766,7 @@ type TrustAuthority struct {
 
 func (x *TrustAuthority) Reset() {
 	*x = TrustAuthority{}
-	mi := &file_db_command_command_proto_msgTypes[16]
+	mi := &file_db_command_command_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1640,7 +1778,7 @@ func (x *TrustAuthority) String() string {
 func (*TrustAuthority) ProtoMessage() {}
 
 func (x *TrustAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[16]
+	mi := &file_db_command_command_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1653,7 +1791,7 @@ func (x *TrustAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustAuthority.ProtoReflect.Descriptor instead.
 func (*TrustAuthority) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{16}
+	return file_db_command_command_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TrustAuthority) GetAuthority() *Authority {
@@ -1674,7 +1812,7 @@ type RetireAuthority struct {
 
 func (x *RetireAuthority) Reset() {
 	*x = RetireAuthority{}
-	mi := &file_db_command_command_proto_msgTypes[17]
+	mi := &file_db_command_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1686,7 +1824,7 @@ func (x *RetireAuthority) String() string {
 func (*RetireAuthority) ProtoMessage() {}
 
 func (x *RetireAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[17]
+	mi := &file_db_command_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1699,7 +1837,7 @@ func (x *RetireAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireAuthority.ProtoReflect.Descriptor instead.
 func (*RetireAuthority) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{17}
+	return file_db_command_command_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RetireAuthority) GetSuccessor() uint64 {
@@ -1727,7 +1865,7 @@ type SetPredecessors struct {
 
 func (x *SetPredecessors) Reset() {
 	*x = SetPredecessors{}
-	mi := &file_db_command_command_proto_msgTypes[18]
+	mi := &file_db_command_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1739,7 +1877,7 @@ func (x *SetPredecessors) String() string {
 func (*SetPredecessors) ProtoMessage() {}
 
 func (x *SetPredecessors) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[18]
+	mi := &file_db_command_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1752,7 +1890,7 @@ func (x *SetPredecessors) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPredecessors.ProtoReflect.Descriptor instead.
 func (*SetPredecessors) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{18}
+	return file_db_command_command_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SetPredecessors) GetCertificates() [][]byte {
@@ -1772,7 +1910,7 @@ type ChangeSettings struct {
 
 func (x *ChangeSettings) Reset() {
 	*x = ChangeSettings{}
-	mi := &file_db_command_command_proto_msgTypes[19]
+	mi := &file_db_command_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1784,7 +1922,7 @@ func (x *ChangeSettings) String() string {
 func (*ChangeSettings) ProtoMessage() {}
 
 func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[19]
+	mi := &file_db_command_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1797,7 +1935,7 @@ func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettings.ProtoReflect.Descriptor instead.
 func (*ChangeSettings) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{19}
+	return file_db_command_command_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ChangeSettings) GetSettings() map[string]string {
@@ -1817,7 +1955,7 @@ type Verify struct {
 
 func (x *Verify) Reset() {
 	*x = Verify{}
-	mi := &file_db_command_command_proto_msgTypes[20]
+	mi := &file_db_command_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1829,7 +1967,7 @@ func (x *Verify) String() string {
 func (*Verify) ProtoMessage() {}
 
 func (x *Verify) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[20]
+	mi := &file_db_command_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1842,7 +1980,7 @@ func (x *Verify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verify.ProtoReflect.Descriptor instead.
 func (*Verify) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{20}
+	return file_db_command_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Verify) GetId() []byte {
@@ -1865,7 +2003,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_db_command_command_proto_msgTypes[21]
+	mi := &file_db_command_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1877,7 +2015,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[21]
+	mi := &file_db_command_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1890,7 +2028,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{21}
+	return file_db_command_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Member) GetId() uint64 {
@@ -1944,7 +2082,7 @@ type MintToken struct {
 
 func (x *MintToken) Reset() {
 	*x = MintToken{}
-	mi := &file_db_command_command_proto_msgTypes[22]
+	mi := &file_db_command_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1956,7 +2094,7 @@ func (x *MintToken) String() string {
 func (*MintToken) ProtoMessage() {}
 
 func (x *MintToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[22]
+	mi := &file_db_command_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1969,7 +2107,7 @@ func (x *MintToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MintToken.ProtoReflect.Descriptor instead.
 func (*MintToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{22}
+	return file_db_command_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MintToken) GetId() []byte {
@@ -2031,7 +2169,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_db_command_command_proto_msgTypes[23]
+	mi := &file_db_command_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2043,7 +2181,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[23]
+	mi := &file_db_command_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2056,7 +2194,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{23}
+	return file_db_command_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RevokeToken) GetId() []byte {
@@ -2078,7 +2216,7 @@ type UseToken struct {
 
 func (x *UseToken) Reset() {
 	*x = UseToken{}
-	mi := &file_db_command_command_proto_msgTypes[24]
+	mi := &file_db_command_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2090,7 +2228,7 @@ func (x *UseToken) String() string {
 func (*UseToken) ProtoMessage() {}
 
 func (x *UseToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[24]
+	mi := &file_db_command_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2103,7 +2241,7 @@ func (x *UseToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseToken.ProtoReflect.Descriptor instead.
 func (*UseToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{24}
+	return file_db_command_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *UseToken) GetId() []byte {
@@ -2138,7 +2276,7 @@ type SetMember struct {
 
 func (x *SetMember) Reset() {
 	*x = SetMember{}
-	mi := &file_db_command_command_proto_msgTypes[25]
+	mi := &file_db_command_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2150,7 +2288,7 @@ func (x *SetMember) String() string {
 func (*SetMember) ProtoMessage() {}
 
 func (x *SetMember) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[25]
+	mi := &file_db_command_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2163,7 +2301,7 @@ func (x *SetMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMember.ProtoReflect.Descriptor instead.
 func (*SetMember) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{25}
+	return file_db_command_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SetMember) GetMember() *Member {
@@ -2193,7 +2331,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_db_command_command_proto_msgTypes[26]
+	mi := &file_db_command_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2205,7 +2343,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[26]
+	mi := &file_db_command_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2218,7 +2356,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{26}
+	return file_db_command_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SetUser) GetAction() SetUser_Action {
@@ -2262,7 +2400,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_db_command_command_proto_msgTypes[27]
+	mi := &file_db_command_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2274,7 +2412,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[27]
+	mi := &file_db_command_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2287,7 +2425,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{27}
+	return file_db_command_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *User) GetName() string {
@@ -2338,7 +2476,7 @@ type UserToken struct {
 
 func (x *UserToken) Reset() {
 	*x = UserToken{}
-	mi := &file_db_command_command_proto_msgTypes[28]
+	mi := &file_db_command_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2350,7 +2488,7 @@ func (x *UserToken) String() string {
 func (*UserToken) ProtoMessage() {}
 
 func (x *UserToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[28]
+	mi := &file_db_command_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2363,7 +2501,7 @@ func (x *UserToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserToken.ProtoReflect.Descriptor instead.
 func (*UserToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{28}
+	return file_db_command_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *UserToken) GetHash() []byte {
@@ -2405,7 +2543,7 @@ type Recover struct {
 
 func (x *Recover) Reset() {
 	*x = Recover{}
-	mi := &file_db_command_command_proto_msgTypes[29]
+	mi := &file_db_command_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2417,7 +2555,7 @@ func (x *Recover) String() string {
 func (*Recover) ProtoMessage() {}
 
 func (x *Recover) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[29]
+	mi := &file_db_command_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2430,7 +2568,7 @@ func (x *Recover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recover.ProtoReflect.Descriptor instead.
 func (*Recover) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{29}
+	return file_db_command_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Recover) GetEpoch() string {
@@ -2457,7 +2595,7 @@ type SetExecution struct {
 
 func (x *SetExecution) Reset() {
 	*x = SetExecution{}
-	mi := &file_db_command_command_proto_msgTypes[30]
+	mi := &file_db_command_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2469,7 +2607,7 @@ func (x *SetExecution) String() string {
 func (*SetExecution) ProtoMessage() {}
 
 func (x *SetExecution) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[30]
+	mi := &file_db_command_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2482,7 +2620,7 @@ func (x *SetExecution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExecution.ProtoReflect.Descriptor instead.
 func (*SetExecution) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{30}
+	return file_db_command_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SetExecution) GetExecution() *sqlpb.Execution {
@@ -2501,7 +2639,7 @@ type SetTime struct {
 
 func (x *SetTime) Reset() {
 	*x = SetTime{}
-	mi := &file_db_command_command_proto_msgTypes[31]
+	mi := &file_db_command_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2513,7 +2651,7 @@ func (x *SetTime) String() string {
 func (*SetTime) ProtoMessage() {}
 
 func (x *SetTime) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[31]
+	mi := &file_db_command_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2526,7 +2664,7 @@ func (x *SetTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTime.ProtoReflect.Descriptor instead.
 func (*SetTime) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{31}
+	return file_db_command_command_proto_rawDescGZIP(), []int{33}
 }
 
 // StoredResult is the stored result of the last write of a session, for a client that repeats the request.
@@ -2541,7 +2679,7 @@ type StoredResult struct {
 
 func (x *StoredResult) Reset() {
 	*x = StoredResult{}
-	mi := &file_db_command_command_proto_msgTypes[32]
+	mi := &file_db_command_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2553,7 +2691,7 @@ func (x *StoredResult) String() string {
 func (*StoredResult) ProtoMessage() {}
 
 func (x *StoredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[32]
+	mi := &file_db_command_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2566,7 +2704,7 @@ func (x *StoredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredResult.ProtoReflect.Descriptor instead.
 func (*StoredResult) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{32}
+	return file_db_command_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StoredResult) GetStatements() []*StoredStatement {
@@ -2604,7 +2742,7 @@ type StoredStatement struct {
 
 func (x *StoredStatement) Reset() {
 	*x = StoredStatement{}
-	mi := &file_db_command_command_proto_msgTypes[33]
+	mi := &file_db_command_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2616,7 +2754,7 @@ func (x *StoredStatement) String() string {
 func (*StoredStatement) ProtoMessage() {}
 
 func (x *StoredStatement) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[33]
+	mi := &file_db_command_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2629,7 +2767,7 @@ func (x *StoredStatement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredStatement.ProtoReflect.Descriptor instead.
 func (*StoredStatement) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{33}
+	return file_db_command_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *StoredStatement) GetRowsAffected() int64 {
@@ -2684,7 +2822,7 @@ type StoredColumn struct {
 
 func (x *StoredColumn) Reset() {
 	*x = StoredColumn{}
-	mi := &file_db_command_command_proto_msgTypes[34]
+	mi := &file_db_command_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2696,7 +2834,7 @@ func (x *StoredColumn) String() string {
 func (*StoredColumn) ProtoMessage() {}
 
 func (x *StoredColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[34]
+	mi := &file_db_command_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2709,7 +2847,7 @@ func (x *StoredColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredColumn.ProtoReflect.Descriptor instead.
 func (*StoredColumn) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{34}
+	return file_db_command_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *StoredColumn) GetName() string {
@@ -2742,7 +2880,7 @@ type StoredError struct {
 
 func (x *StoredError) Reset() {
 	*x = StoredError{}
-	mi := &file_db_command_command_proto_msgTypes[35]
+	mi := &file_db_command_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2754,7 +2892,7 @@ func (x *StoredError) String() string {
 func (*StoredError) ProtoMessage() {}
 
 func (x *StoredError) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[35]
+	mi := &file_db_command_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2767,7 +2905,7 @@ func (x *StoredError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredError.ProtoReflect.Descriptor instead.
 func (*StoredError) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{35}
+	return file_db_command_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *StoredError) GetKind() StoredError_Kind {
@@ -2823,7 +2961,7 @@ func (x *StoredError) GetSql() []byte {
 // of a snapshot.
 type StoredPosition struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
-	Version            uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // 1, or 2 if a database has skipped
+	Version            uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // 1; 2 if a database has skipped; 3 if one has doubtful
 	AppliedIndex       uint64                 `protobuf:"varint,2,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
 	AppliedTerm        uint64                 `protobuf:"varint,3,opt,name=applied_term,json=appliedTerm,proto3" json:"applied_term,omitempty"`
 	ConfigurationIndex uint64                 `protobuf:"varint,4,opt,name=configuration_index,json=configurationIndex,proto3" json:"configuration_index,omitempty"`
@@ -2838,7 +2976,7 @@ type StoredPosition struct {
 
 func (x *StoredPosition) Reset() {
 	*x = StoredPosition{}
-	mi := &file_db_command_command_proto_msgTypes[36]
+	mi := &file_db_command_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2850,7 +2988,7 @@ func (x *StoredPosition) String() string {
 func (*StoredPosition) ProtoMessage() {}
 
 func (x *StoredPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[36]
+	mi := &file_db_command_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2863,7 +3001,7 @@ func (x *StoredPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPosition.ProtoReflect.Descriptor instead.
 func (*StoredPosition) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{36}
+	return file_db_command_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *StoredPosition) GetVersion() uint32 {
@@ -2937,13 +3075,14 @@ type StoredDatabase struct {
 	Bytes         int64                  `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`                                // of its pages in a snapshot
 	UploadBytes   int64                  `protobuf:"varint,5,opt,name=upload_bytes,json=uploadBytes,proto3" json:"upload_bytes,omitempty"` // of the file of its unfinished restore in a snapshot
 	Skipped       uint64                 `protobuf:"varint,6,opt,name=skipped,proto3" json:"skipped,omitempty"`                            // its newest entry, if its file is damaged; a snapshot then has no bytes of it
+	Doubtful      uint64                 `protobuf:"varint,7,opt,name=doubtful,proto3" json:"doubtful,omitempty"`                          // the first skipped entry, if the file is intact and that entry awaits its verdict
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StoredDatabase) Reset() {
 	*x = StoredDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[37]
+	mi := &file_db_command_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2955,7 +3094,7 @@ func (x *StoredDatabase) String() string {
 func (*StoredDatabase) ProtoMessage() {}
 
 func (x *StoredDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[37]
+	mi := &file_db_command_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2968,7 +3107,7 @@ func (x *StoredDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDatabase.ProtoReflect.Descriptor instead.
 func (*StoredDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{37}
+	return file_db_command_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *StoredDatabase) GetId() uint64 {
@@ -3013,11 +3152,18 @@ func (x *StoredDatabase) GetSkipped() uint64 {
 	return 0
 }
 
+func (x *StoredDatabase) GetDoubtful() uint64 {
+	if x != nil {
+		return x.Doubtful
+	}
+	return 0
+}
+
 var File_db_command_command_proto protoreflect.FileDescriptor
 
 const file_db_command_command_proto_rawDesc = "" +
 	"\n" +
-	"\x18db/command/command.proto\x12\x10rsqld.command.v1\x1a\x1etransport/wire/statement.proto\"\xad\x0f\n" +
+	"\x18db/command/command.proto\x12\x10rsqld.command.v1\x1a\x1etransport/wire/statement.proto\"\x9b\x10\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12\x12\n" +
@@ -3058,7 +3204,9 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\x0elimit_database\x18# \x01(\v2\x1f.rsqld.command.v1.LimitDatabaseH\x00R\rlimitDatabase\x12H\n" +
 	"\x0ereset_database\x18$ \x01(\v2\x1f.rsqld.command.v1.ResetDatabaseH\x00R\rresetDatabase\x12K\n" +
 	"\x0ffinish_database\x18% \x01(\v2 .rsqld.command.v1.FinishDatabaseH\x00R\x0efinishDatabase\x12N\n" +
-	"\x10set_predecessors\x18& \x01(\v2!.rsqld.command.v1.SetPredecessorsH\x00R\x0fsetPredecessorsB\x06\n" +
+	"\x10set_predecessors\x18& \x01(\v2!.rsqld.command.v1.SetPredecessorsH\x00R\x0fsetPredecessors\x125\n" +
+	"\averdict\x18' \x01(\v2\x19.rsqld.command.v1.VerdictH\x00R\averdict\x125\n" +
+	"\afailure\x18( \x01(\v2\x19.rsqld.command.v1.FailureH\x00R\afailureB\x06\n" +
 	"\x04body\"A\n" +
 	"\x06Script\x127\n" +
 	"\n" +
@@ -3084,7 +3232,13 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\rrows_affected\x18\b \x01(\x12R\frowsAffected\x12$\n" +
 	"\x0elast_insert_id\x18\t \x01(\x12R\flastInsertIdB\x06\n" +
 	"\x04kind\"\t\n" +
-	"\aAbandon\"j\n" +
+	"\aAbandon\"A\n" +
+	"\aVerdict\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12 \n" +
+	"\vreplacement\x18\x02 \x01(\fR\vreplacement\"?\n" +
+	"\aFailure\x12\x1a\n" +
+	"\bextended\x18\x01 \x01(\x11R\bextended\x12\x18\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"j\n" +
 	"\n" +
 	"UploadPart\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x12\n" +
@@ -3237,14 +3391,15 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\x04time\x18\x06 \x01(\x03R\x04time\x12\x14\n" +
 	"\x05clock\x18\a \x01(\x03R\x05clock\x12\x10\n" +
 	"\x03age\x18\b \x01(\x03R\x03age\x12>\n" +
-	"\tdatabases\x18\t \x03(\v2 .rsqld.command.v1.StoredDatabaseR\tdatabases\"\x9f\x01\n" +
+	"\tdatabases\x18\t \x03(\v2 .rsqld.command.v1.StoredDatabaseR\tdatabases\"\xbb\x01\n" +
 	"\x0eStoredDatabase\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05chain\x18\x03 \x01(\x06R\x05chain\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\x12!\n" +
 	"\fupload_bytes\x18\x05 \x01(\x03R\vuploadBytes\x12\x18\n" +
-	"\askipped\x18\x06 \x01(\x04R\askippedB-Z+github.com/rsqld/rsqld/db/command/commandpbb\x06proto3"
+	"\askipped\x18\x06 \x01(\x04R\askipped\x12\x1a\n" +
+	"\bdoubtful\x18\a \x01(\x04R\bdoubtfulB-Z+github.com/rsqld/rsqld/db/command/commandpbb\x06proto3"
 
 var (
 	file_db_command_command_proto_rawDescOnce sync.Once
@@ -3259,7 +3414,7 @@ func file_db_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_db_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_db_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_db_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_db_command_command_proto_goTypes = []any{
 	(SetUser_Action)(0),         // 0: rsqld.command.v1.SetUser.Action
 	(StoredError_Kind)(0),       // 1: rsqld.command.v1.StoredError.Kind
@@ -3269,100 +3424,104 @@ var file_db_command_command_proto_goTypes = []any{
 	(*Transaction)(nil),         // 5: rsqld.command.v1.Transaction
 	(*Step)(nil),                // 6: rsqld.command.v1.Step
 	(*Abandon)(nil),             // 7: rsqld.command.v1.Abandon
-	(*UploadPart)(nil),          // 8: rsqld.command.v1.UploadPart
-	(*DropUpload)(nil),          // 9: rsqld.command.v1.DropUpload
-	(*Restore)(nil),             // 10: rsqld.command.v1.Restore
-	(*CreateDatabase)(nil),      // 11: rsqld.command.v1.CreateDatabase
-	(*FinishDatabase)(nil),      // 12: rsqld.command.v1.FinishDatabase
-	(*DropDatabase)(nil),        // 13: rsqld.command.v1.DropDatabase
-	(*LimitDatabase)(nil),       // 14: rsqld.command.v1.LimitDatabase
-	(*ResetDatabase)(nil),       // 15: rsqld.command.v1.ResetDatabase
-	(*Bootstrap)(nil),           // 16: rsqld.command.v1.Bootstrap
-	(*Authority)(nil),           // 17: rsqld.command.v1.Authority
-	(*TrustAuthority)(nil),      // 18: rsqld.command.v1.TrustAuthority
-	(*RetireAuthority)(nil),     // 19: rsqld.command.v1.RetireAuthority
-	(*SetPredecessors)(nil),     // 20: rsqld.command.v1.SetPredecessors
-	(*ChangeSettings)(nil),      // 21: rsqld.command.v1.ChangeSettings
-	(*Verify)(nil),              // 22: rsqld.command.v1.Verify
-	(*Member)(nil),              // 23: rsqld.command.v1.Member
-	(*MintToken)(nil),           // 24: rsqld.command.v1.MintToken
-	(*RevokeToken)(nil),         // 25: rsqld.command.v1.RevokeToken
-	(*UseToken)(nil),            // 26: rsqld.command.v1.UseToken
-	(*SetMember)(nil),           // 27: rsqld.command.v1.SetMember
-	(*SetUser)(nil),             // 28: rsqld.command.v1.SetUser
-	(*User)(nil),                // 29: rsqld.command.v1.User
-	(*UserToken)(nil),           // 30: rsqld.command.v1.UserToken
-	(*Recover)(nil),             // 31: rsqld.command.v1.Recover
-	(*SetExecution)(nil),        // 32: rsqld.command.v1.SetExecution
-	(*SetTime)(nil),             // 33: rsqld.command.v1.SetTime
-	(*StoredResult)(nil),        // 34: rsqld.command.v1.StoredResult
-	(*StoredStatement)(nil),     // 35: rsqld.command.v1.StoredStatement
-	(*StoredColumn)(nil),        // 36: rsqld.command.v1.StoredColumn
-	(*StoredError)(nil),         // 37: rsqld.command.v1.StoredError
-	(*StoredPosition)(nil),      // 38: rsqld.command.v1.StoredPosition
-	(*StoredDatabase)(nil),      // 39: rsqld.command.v1.StoredDatabase
-	nil,                         // 40: rsqld.command.v1.Bootstrap.SettingsEntry
-	nil,                         // 41: rsqld.command.v1.ChangeSettings.SettingsEntry
-	(*sqlpb.SessionValues)(nil), // 42: rsqld.sql.v1.SessionValues
-	(*sqlpb.Statement)(nil),     // 43: rsqld.sql.v1.Statement
-	(*sqlpb.Execution)(nil),     // 44: rsqld.sql.v1.Execution
+	(*Verdict)(nil),             // 8: rsqld.command.v1.Verdict
+	(*Failure)(nil),             // 9: rsqld.command.v1.Failure
+	(*UploadPart)(nil),          // 10: rsqld.command.v1.UploadPart
+	(*DropUpload)(nil),          // 11: rsqld.command.v1.DropUpload
+	(*Restore)(nil),             // 12: rsqld.command.v1.Restore
+	(*CreateDatabase)(nil),      // 13: rsqld.command.v1.CreateDatabase
+	(*FinishDatabase)(nil),      // 14: rsqld.command.v1.FinishDatabase
+	(*DropDatabase)(nil),        // 15: rsqld.command.v1.DropDatabase
+	(*LimitDatabase)(nil),       // 16: rsqld.command.v1.LimitDatabase
+	(*ResetDatabase)(nil),       // 17: rsqld.command.v1.ResetDatabase
+	(*Bootstrap)(nil),           // 18: rsqld.command.v1.Bootstrap
+	(*Authority)(nil),           // 19: rsqld.command.v1.Authority
+	(*TrustAuthority)(nil),      // 20: rsqld.command.v1.TrustAuthority
+	(*RetireAuthority)(nil),     // 21: rsqld.command.v1.RetireAuthority
+	(*SetPredecessors)(nil),     // 22: rsqld.command.v1.SetPredecessors
+	(*ChangeSettings)(nil),      // 23: rsqld.command.v1.ChangeSettings
+	(*Verify)(nil),              // 24: rsqld.command.v1.Verify
+	(*Member)(nil),              // 25: rsqld.command.v1.Member
+	(*MintToken)(nil),           // 26: rsqld.command.v1.MintToken
+	(*RevokeToken)(nil),         // 27: rsqld.command.v1.RevokeToken
+	(*UseToken)(nil),            // 28: rsqld.command.v1.UseToken
+	(*SetMember)(nil),           // 29: rsqld.command.v1.SetMember
+	(*SetUser)(nil),             // 30: rsqld.command.v1.SetUser
+	(*User)(nil),                // 31: rsqld.command.v1.User
+	(*UserToken)(nil),           // 32: rsqld.command.v1.UserToken
+	(*Recover)(nil),             // 33: rsqld.command.v1.Recover
+	(*SetExecution)(nil),        // 34: rsqld.command.v1.SetExecution
+	(*SetTime)(nil),             // 35: rsqld.command.v1.SetTime
+	(*StoredResult)(nil),        // 36: rsqld.command.v1.StoredResult
+	(*StoredStatement)(nil),     // 37: rsqld.command.v1.StoredStatement
+	(*StoredColumn)(nil),        // 38: rsqld.command.v1.StoredColumn
+	(*StoredError)(nil),         // 39: rsqld.command.v1.StoredError
+	(*StoredPosition)(nil),      // 40: rsqld.command.v1.StoredPosition
+	(*StoredDatabase)(nil),      // 41: rsqld.command.v1.StoredDatabase
+	nil,                         // 42: rsqld.command.v1.Bootstrap.SettingsEntry
+	nil,                         // 43: rsqld.command.v1.ChangeSettings.SettingsEntry
+	(*sqlpb.SessionValues)(nil), // 44: rsqld.sql.v1.SessionValues
+	(*sqlpb.Statement)(nil),     // 45: rsqld.sql.v1.Statement
+	(*sqlpb.Execution)(nil),     // 46: rsqld.sql.v1.Execution
 }
 var file_db_command_command_proto_depIdxs = []int32{
-	42, // 0: rsqld.command.v1.Command.session_values:type_name -> rsqld.sql.v1.SessionValues
+	44, // 0: rsqld.command.v1.Command.session_values:type_name -> rsqld.sql.v1.SessionValues
 	4,  // 1: rsqld.command.v1.Command.budget:type_name -> rsqld.command.v1.Budget
 	3,  // 2: rsqld.command.v1.Command.script:type_name -> rsqld.command.v1.Script
-	24, // 3: rsqld.command.v1.Command.mint_token:type_name -> rsqld.command.v1.MintToken
-	26, // 4: rsqld.command.v1.Command.use_token:type_name -> rsqld.command.v1.UseToken
-	27, // 5: rsqld.command.v1.Command.set_member:type_name -> rsqld.command.v1.SetMember
-	16, // 6: rsqld.command.v1.Command.bootstrap:type_name -> rsqld.command.v1.Bootstrap
-	21, // 7: rsqld.command.v1.Command.change_settings:type_name -> rsqld.command.v1.ChangeSettings
-	22, // 8: rsqld.command.v1.Command.verify:type_name -> rsqld.command.v1.Verify
+	26, // 3: rsqld.command.v1.Command.mint_token:type_name -> rsqld.command.v1.MintToken
+	28, // 4: rsqld.command.v1.Command.use_token:type_name -> rsqld.command.v1.UseToken
+	29, // 5: rsqld.command.v1.Command.set_member:type_name -> rsqld.command.v1.SetMember
+	18, // 6: rsqld.command.v1.Command.bootstrap:type_name -> rsqld.command.v1.Bootstrap
+	23, // 7: rsqld.command.v1.Command.change_settings:type_name -> rsqld.command.v1.ChangeSettings
+	24, // 8: rsqld.command.v1.Command.verify:type_name -> rsqld.command.v1.Verify
 	5,  // 9: rsqld.command.v1.Command.transaction:type_name -> rsqld.command.v1.Transaction
 	7,  // 10: rsqld.command.v1.Command.abandon:type_name -> rsqld.command.v1.Abandon
-	10, // 11: rsqld.command.v1.Command.restore:type_name -> rsqld.command.v1.Restore
-	31, // 12: rsqld.command.v1.Command.recover:type_name -> rsqld.command.v1.Recover
-	28, // 13: rsqld.command.v1.Command.set_user:type_name -> rsqld.command.v1.SetUser
-	25, // 14: rsqld.command.v1.Command.revoke_token:type_name -> rsqld.command.v1.RevokeToken
-	33, // 15: rsqld.command.v1.Command.set_time:type_name -> rsqld.command.v1.SetTime
-	18, // 16: rsqld.command.v1.Command.trust_authority:type_name -> rsqld.command.v1.TrustAuthority
-	19, // 17: rsqld.command.v1.Command.retire_authority:type_name -> rsqld.command.v1.RetireAuthority
-	32, // 18: rsqld.command.v1.Command.set_execution:type_name -> rsqld.command.v1.SetExecution
-	8,  // 19: rsqld.command.v1.Command.upload_part:type_name -> rsqld.command.v1.UploadPart
-	9,  // 20: rsqld.command.v1.Command.drop_upload:type_name -> rsqld.command.v1.DropUpload
-	11, // 21: rsqld.command.v1.Command.create_database:type_name -> rsqld.command.v1.CreateDatabase
-	13, // 22: rsqld.command.v1.Command.drop_database:type_name -> rsqld.command.v1.DropDatabase
-	14, // 23: rsqld.command.v1.Command.limit_database:type_name -> rsqld.command.v1.LimitDatabase
-	15, // 24: rsqld.command.v1.Command.reset_database:type_name -> rsqld.command.v1.ResetDatabase
-	12, // 25: rsqld.command.v1.Command.finish_database:type_name -> rsqld.command.v1.FinishDatabase
-	20, // 26: rsqld.command.v1.Command.set_predecessors:type_name -> rsqld.command.v1.SetPredecessors
-	43, // 27: rsqld.command.v1.Script.statements:type_name -> rsqld.sql.v1.Statement
-	6,  // 28: rsqld.command.v1.Transaction.steps:type_name -> rsqld.command.v1.Step
-	43, // 29: rsqld.command.v1.Step.statement:type_name -> rsqld.sql.v1.Statement
-	23, // 30: rsqld.command.v1.Bootstrap.member:type_name -> rsqld.command.v1.Member
-	40, // 31: rsqld.command.v1.Bootstrap.settings:type_name -> rsqld.command.v1.Bootstrap.SettingsEntry
-	24, // 32: rsqld.command.v1.Bootstrap.token:type_name -> rsqld.command.v1.MintToken
-	17, // 33: rsqld.command.v1.Bootstrap.authority:type_name -> rsqld.command.v1.Authority
-	44, // 34: rsqld.command.v1.Bootstrap.execution:type_name -> rsqld.sql.v1.Execution
-	17, // 35: rsqld.command.v1.TrustAuthority.authority:type_name -> rsqld.command.v1.Authority
-	41, // 36: rsqld.command.v1.ChangeSettings.settings:type_name -> rsqld.command.v1.ChangeSettings.SettingsEntry
-	23, // 37: rsqld.command.v1.UseToken.member:type_name -> rsqld.command.v1.Member
-	23, // 38: rsqld.command.v1.SetMember.member:type_name -> rsqld.command.v1.Member
-	0,  // 39: rsqld.command.v1.SetUser.action:type_name -> rsqld.command.v1.SetUser.Action
-	29, // 40: rsqld.command.v1.SetUser.user:type_name -> rsqld.command.v1.User
-	30, // 41: rsqld.command.v1.SetUser.token:type_name -> rsqld.command.v1.UserToken
-	23, // 42: rsqld.command.v1.Recover.survivor:type_name -> rsqld.command.v1.Member
-	44, // 43: rsqld.command.v1.SetExecution.execution:type_name -> rsqld.sql.v1.Execution
-	35, // 44: rsqld.command.v1.StoredResult.statements:type_name -> rsqld.command.v1.StoredStatement
-	37, // 45: rsqld.command.v1.StoredResult.error:type_name -> rsqld.command.v1.StoredError
-	42, // 46: rsqld.command.v1.StoredResult.session_values:type_name -> rsqld.sql.v1.SessionValues
-	36, // 47: rsqld.command.v1.StoredStatement.columns:type_name -> rsqld.command.v1.StoredColumn
-	1,  // 48: rsqld.command.v1.StoredError.kind:type_name -> rsqld.command.v1.StoredError.Kind
-	39, // 49: rsqld.command.v1.StoredPosition.databases:type_name -> rsqld.command.v1.StoredDatabase
-	50, // [50:50] is the sub-list for method output_type
-	50, // [50:50] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	12, // 11: rsqld.command.v1.Command.restore:type_name -> rsqld.command.v1.Restore
+	33, // 12: rsqld.command.v1.Command.recover:type_name -> rsqld.command.v1.Recover
+	30, // 13: rsqld.command.v1.Command.set_user:type_name -> rsqld.command.v1.SetUser
+	27, // 14: rsqld.command.v1.Command.revoke_token:type_name -> rsqld.command.v1.RevokeToken
+	35, // 15: rsqld.command.v1.Command.set_time:type_name -> rsqld.command.v1.SetTime
+	20, // 16: rsqld.command.v1.Command.trust_authority:type_name -> rsqld.command.v1.TrustAuthority
+	21, // 17: rsqld.command.v1.Command.retire_authority:type_name -> rsqld.command.v1.RetireAuthority
+	34, // 18: rsqld.command.v1.Command.set_execution:type_name -> rsqld.command.v1.SetExecution
+	10, // 19: rsqld.command.v1.Command.upload_part:type_name -> rsqld.command.v1.UploadPart
+	11, // 20: rsqld.command.v1.Command.drop_upload:type_name -> rsqld.command.v1.DropUpload
+	13, // 21: rsqld.command.v1.Command.create_database:type_name -> rsqld.command.v1.CreateDatabase
+	15, // 22: rsqld.command.v1.Command.drop_database:type_name -> rsqld.command.v1.DropDatabase
+	16, // 23: rsqld.command.v1.Command.limit_database:type_name -> rsqld.command.v1.LimitDatabase
+	17, // 24: rsqld.command.v1.Command.reset_database:type_name -> rsqld.command.v1.ResetDatabase
+	14, // 25: rsqld.command.v1.Command.finish_database:type_name -> rsqld.command.v1.FinishDatabase
+	22, // 26: rsqld.command.v1.Command.set_predecessors:type_name -> rsqld.command.v1.SetPredecessors
+	8,  // 27: rsqld.command.v1.Command.verdict:type_name -> rsqld.command.v1.Verdict
+	9,  // 28: rsqld.command.v1.Command.failure:type_name -> rsqld.command.v1.Failure
+	45, // 29: rsqld.command.v1.Script.statements:type_name -> rsqld.sql.v1.Statement
+	6,  // 30: rsqld.command.v1.Transaction.steps:type_name -> rsqld.command.v1.Step
+	45, // 31: rsqld.command.v1.Step.statement:type_name -> rsqld.sql.v1.Statement
+	25, // 32: rsqld.command.v1.Bootstrap.member:type_name -> rsqld.command.v1.Member
+	42, // 33: rsqld.command.v1.Bootstrap.settings:type_name -> rsqld.command.v1.Bootstrap.SettingsEntry
+	26, // 34: rsqld.command.v1.Bootstrap.token:type_name -> rsqld.command.v1.MintToken
+	19, // 35: rsqld.command.v1.Bootstrap.authority:type_name -> rsqld.command.v1.Authority
+	46, // 36: rsqld.command.v1.Bootstrap.execution:type_name -> rsqld.sql.v1.Execution
+	19, // 37: rsqld.command.v1.TrustAuthority.authority:type_name -> rsqld.command.v1.Authority
+	43, // 38: rsqld.command.v1.ChangeSettings.settings:type_name -> rsqld.command.v1.ChangeSettings.SettingsEntry
+	25, // 39: rsqld.command.v1.UseToken.member:type_name -> rsqld.command.v1.Member
+	25, // 40: rsqld.command.v1.SetMember.member:type_name -> rsqld.command.v1.Member
+	0,  // 41: rsqld.command.v1.SetUser.action:type_name -> rsqld.command.v1.SetUser.Action
+	31, // 42: rsqld.command.v1.SetUser.user:type_name -> rsqld.command.v1.User
+	32, // 43: rsqld.command.v1.SetUser.token:type_name -> rsqld.command.v1.UserToken
+	25, // 44: rsqld.command.v1.Recover.survivor:type_name -> rsqld.command.v1.Member
+	46, // 45: rsqld.command.v1.SetExecution.execution:type_name -> rsqld.sql.v1.Execution
+	37, // 46: rsqld.command.v1.StoredResult.statements:type_name -> rsqld.command.v1.StoredStatement
+	39, // 47: rsqld.command.v1.StoredResult.error:type_name -> rsqld.command.v1.StoredError
+	44, // 48: rsqld.command.v1.StoredResult.session_values:type_name -> rsqld.sql.v1.SessionValues
+	38, // 49: rsqld.command.v1.StoredStatement.columns:type_name -> rsqld.command.v1.StoredColumn
+	1,  // 50: rsqld.command.v1.StoredError.kind:type_name -> rsqld.command.v1.StoredError.Kind
+	41, // 51: rsqld.command.v1.StoredPosition.databases:type_name -> rsqld.command.v1.StoredDatabase
+	52, // [52:52] is the sub-list for method output_type
+	52, // [52:52] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_db_command_command_proto_init() }
@@ -3396,6 +3555,8 @@ func file_db_command_command_proto_init() {
 		(*Command_ResetDatabase)(nil),
 		(*Command_FinishDatabase)(nil),
 		(*Command_SetPredecessors)(nil),
+		(*Command_Verdict)(nil),
+		(*Command_Failure)(nil),
 	}
 	file_db_command_command_proto_msgTypes[3].OneofWrappers = []any{}
 	file_db_command_command_proto_msgTypes[4].OneofWrappers = []any{
@@ -3410,7 +3571,7 @@ func file_db_command_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_db_command_command_proto_rawDesc), len(file_db_command_command_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   40,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

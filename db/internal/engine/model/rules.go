@@ -67,6 +67,9 @@ const (
 	UnfinishedDatabases Rule = 4
 	// Predecessors: the tokens of a cluster can stay valid in one that was restored from it.
 	Predecessors Rule = 4
+
+	// LoggedVerdicts: no doubtful error is the result of an entry unless a Verdict in the log says so.
+	LoggedVerdicts Rule = 5
 )
 
 // SettingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database
