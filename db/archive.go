@@ -27,7 +27,11 @@ func (a archived) Applied() (engine.Chain, time.Time) {
 }
 
 func (a archived) Entries(first, last raft.Index, maxBytes int) ([]raft.Entry, error) {
-	return a.wal.Entries(first, last, maxBytes)
+	entries, err := a.wal.Entries(first, last, maxBytes)
+	if err != nil {
+		return nil, err
+	}
+	return a.databases.Verdicts().Replace(entries)
 }
 
 func (a archived) Snapshot() (raft.SnapshotReader, error) {
@@ -44,10 +48,12 @@ func (a archived) Snapshot() (raft.SnapshotReader, error) {
 	return image, nil
 }
 
-// checkRepairs postpones a snapshot that would lack a database which the node has not tried to repair yet.
+// checkRepairs postpones a snapshot that would lack a database which the node has not tried to repair yet, or which waits
+// for a verdict.
 func (a archived) checkRepairs() error {
+	waiting := a.databases.Waiting()
 	for _, d := range a.databases.DamagedDatabases() {
-		if outage := a.databases.Outage(d.ID); outage != nil && !outage.WasTried() {
+		if outage := a.databases.Outage(d.ID); outage != nil && (!outage.WasTried() || waiting[d.ID] != 0) {
 			return fmt.Errorf("%v: %w", outage, engine.ErrReplaying)
 		}
 	}

@@ -52,6 +52,11 @@ func restoredFile(t *testing.T, store archive.Store, h *archive.History, dir str
 		t.Fatal(err)
 	}
 	defer e.Close()
+	return backupOf(t, e)
+}
+
+func backupOf(t *testing.T, e *engine.Engine) []byte {
+	t.Helper()
 	b, err := e.Backup(t.Context(), func(engine.BackupState) {})
 	if err != nil {
 		t.Fatal(err)

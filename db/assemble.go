@@ -75,8 +75,9 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 	}
 	n.replica, err = replica.Open(replica.Config{
 		Archived: archivedIndex,
-		ID:       n.self.Node, Seed: n.config.seed(), WAL: measure.TraceLog(log, n.tracer), Recovered: recovered,
-		Machine:         heal.Machine(n.measured.Machine(n.databases, n.tracer), n.onDoubt),
+		ID:       n.self.Node, Seed: n.config.seed(), Recovered: recovered,
+		WAL:             measure.TraceLog(heal.Log(log, n.databases.Verdicts()), n.tracer),
+		Machine:         heal.Machine(n.measured.Machine(n.databases, n.tracer), n.onDoubt, n.databases.Waiting),
 		Transport:       measure.TraceTransport(n.endpoint, n.tracer),
 		Snapshots:       snapshotSender{n},
 		OnApplied:       n.onApplied,
@@ -87,6 +88,10 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 		return errors.Join(fmt.Errorf("starting the replica: %w", err), log.Close())
 	}
 	n.wal = log
+	n.databases.Verdicts().Follow(func() raft.Index {
+		status := n.replica.Status()
+		return min(status.Commit, status.Stable)
+	})
 	running.Store(n.replica)
 	return nil
 }
@@ -124,19 +129,24 @@ func (n *Node) assembleView() {
 
 // assembleChanges creates the parts that change the database, the certificates and the members.
 func (n *Node) assembleChanges() {
-	n.healer = heal.New(heal.Config{
-		Arrivals: n.arrivals, Cluster: n.cluster, ClusterID: n.clusterID, Databases: n.databases, Endpoint: n.endpoint,
-		Life: n.life, Log: n.log, Quarantine: n.quarantine, Replica: n.replica, Self: n.self,
-		UpdateFitness: n.updateFitness, Versions: n.versions, Volume: n.volume, DiskReserve: n.config.DiskReserve,
-	})
-	n.repairer = heal.NewRepairer(heal.RepairerConfig{
-		Cluster: n.cluster, Databases: n.databases, Endpoint: n.endpoint, Log: n.log, Replica: n.replica, Self: n.self.Node,
-	})
 	n.stores = store.New(store.Config{
 		Clock: n.clock, Cluster: n.cluster, Databases: n.databases, Disk: n.disk, Life: n.life, Log: n.log,
 		Measured: n.measured, Quarantine: n.quarantine, Replica: n.replica, Self: n.self,
 		UpdateFitness: n.updateFitness, Volume: n.volume, TransactionIdle: n.config.TransactionIdle,
 		TransactionTime: n.config.TransactionTime,
+	})
+	n.judge = heal.NewJudge(heal.JudgeConfig{
+		Cluster: n.cluster, Databases: n.databases, Endpoint: n.endpoint, Log: n.log, Propose: n.stores.ProposeVerdict,
+		Replica: n.replica, Self: n.self.Node,
+	})
+	n.healer = heal.New(heal.Config{
+		Arrivals: n.arrivals, Cluster: n.cluster, ClusterID: n.clusterID, Databases: n.databases, Endpoint: n.endpoint,
+		Judge: n.judge, Life: n.life, Log: n.log, Quarantine: n.quarantine, Replica: n.replica, Self: n.self,
+		UpdateFitness: n.updateFitness, Versions: n.versions, Volume: n.volume, DiskReserve: n.config.DiskReserve,
+	})
+	n.repairer = heal.NewRepairer(heal.RepairerConfig{
+		Cluster: n.cluster, Databases: n.databases, Endpoint: n.endpoint, Judge: n.judge, Log: n.log,
+		Replica: n.replica, Self: n.self.Node,
 	})
 	n.upgrader = store.NewUpgrader(store.UpgraderConfig{
 		Cluster: n.cluster, Databases: n.databases, Endpoint: n.endpoint, Log: n.log, Replica: n.replica, Self: n.self,
@@ -153,7 +163,7 @@ func (n *Node) assembleChanges() {
 	n.members = member.New(member.Config{
 		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Endpoint: n.endpoint,
 		Engine: n.engine, Log: n.log, Replica: n.replica, Secret: n.secret, Self: n.self, Stores: n.stores,
-		Trust: n.trust, Upgrader: n.upgrader,
+		Trust: n.trust, Upgrader: n.upgrader, Databases: n.databases,
 	})
 	n.verifier = verify.New(verify.Config{
 		Cluster: n.cluster, Databases: n.databases, Endpoint: n.endpoint, Log: n.log, Replica: n.replica, Self: n.self,
@@ -174,10 +184,11 @@ func (n *Node) assembleService() {
 		Disk: n.disk, Endpoint: n.endpoint, Journal: n.journal, Keyring: n.keyring, Life: n.life, Measured: n.measured,
 		Progress: n.progress, Replica: n.replica, Self: n.self, Sessions: n.sessions, Space: n.space, Tracer: n.tracer,
 		Stores: n.stores, Uploader: n.archive.Load, Verifier: n.verifier, Version: Version, Volume: n.volume, WAL: n.wal,
+		Judge: n.judge,
 	})
 	n.admin = admin.New(admin.Config{
 		Access: n.access, Address: n.address, Clock: n.clock, Cluster: n.cluster, Databases: n.databases, Disk: n.disk,
-		Endpoint: n.endpoint, Healer: n.healer, Keyring: n.keyring, Log: n.log, Measured: n.measured,
+		Endpoint: n.endpoint, Healer: n.healer, Judge: n.judge, Keyring: n.keyring, Log: n.log, Measured: n.measured,
 		Members: n.members, Memory: n.memory, Peers: n.peers, Progress: n.progress, Replica: n.replica,
 		Report: n.report, Self: n.self, Sessions: n.sessions, Stores: n.stores, Trust: n.trust, Upgrader: n.upgrader,
 		Verifier: n.verifier, Version: Version, ChangesClients: n.config.ChangesClients,

@@ -57,8 +57,11 @@ func (n *Node) onSnapshot(from raft.ID, manifest *peerpb.SnapshotManifest) (tran
 	return n.healer.ReceiveSnapshot(from, manifest)
 }
 
-func (n *Node) onDoubt(doubt *engine.DoubtError) bool {
-	return task.IsClosed(n.opened) && n.healer.Confirm(doubt)
+func (n *Node) onDoubt(doubt *engine.DoubtError) error {
+	if !n.awaitOpen(n.life.Context()) {
+		return doubt
+	}
+	return n.judge.Resolve(n.life.Context(), doubt)
 }
 
 func (n *Node) onAge(peer raft.ID, age int64) {

@@ -71,6 +71,7 @@ type Node struct {
 	clock    *cluster.Clock
 	progress *cluster.Progress
 	healer   *heal.Healer
+	judge    *heal.Judge
 	repairer *heal.Repairer
 	stores   *store.Stores
 	upgrader *store.Upgrader

@@ -3,13 +3,13 @@ package db_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
@@ -51,23 +51,29 @@ func TestSessionPanics(t *testing.T) {
 	}
 }
 
-// A panic while an entry is applied stops the node, with an error that names the entry.
-func TestApplyPanicStopsNode(t *testing.T) {
+// If not even the failure of an entry can be stored, the node waits and names the entry. The verdict outlasts a restart.
+func TestEveryCommitPanics(t *testing.T) {
 	n, dir, armed, _ := panicking(t)
 	conn := open(t, n, dir)
 	mustRun(t, conn, "create table t(a)")
 	armed.Store(true)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	if _, err := conn.Execute(ctx, driver.Request{SQL: "insert into t values(1)"}); err == nil {
+	ctx, cancel := context.WithCancel(t.Context())
+	want, ended := fmt.Sprint("waits at entry ", conn.Index()+1), make(chan error, 1)
+	go func() {
+		_, err := conn.Execute(ctx, driver.Request{SQL: "insert into t values(1)"})
+		ended <- err
+	}()
+	eventually(t, "the wait", func() error {
+		if why := fmt.Sprint(n.Status().Unfit); !strings.Contains(why, want) || !strings.Contains(why, "a test") {
+			return errors.New(why)
+		}
+		return n.Err()
+	})
+	cancel()
+	if err := <-ended; err == nil {
 		t.Error("the write succeeds")
 	}
-	select {
-	case <-n.Done():
-	case <-time.After(time.Minute): // the bound of a test
-		t.Fatal("the node continues")
-	}
-	if panicked := (*engine.PanicError)(nil); !errors.As(n.Err(), &panicked) || panicked.Entry.Index == 0 {
-		t.Errorf("the node stopped with %v", n.Err())
-	}
+	armed.Store(false)
+	closeNode(t, n)
+	expect(t, open(t, openNode(t, dir), dir), driver.Request{SQL: "insert into t values(2); select * from t"}, "[[2]]")
 }

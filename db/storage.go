@@ -24,6 +24,9 @@ func (n *Node) openStorage(ctx context.Context) (*wal.WAL, wal.Recovered, error)
 		return nil, recovered, err
 	}
 	n.databases.UseLog(log)
+	if err := heal.ReadVerdicts(log, n.databases); err != nil {
+		return nil, recovered, errors.Join(err, log.Close())
+	}
 	if err := n.databases.RepairDefault(ctx); err != nil {
 		n.log.Error("the log cannot repair the database default: this node needs a snapshot", "node", n.self.Node, "err", err)
 	}
@@ -85,7 +88,7 @@ func (n *Node) openDatabases(ctx context.Context) (err error) {
 	}
 	config := engine.Config{Dir: n.dir.File("db"), SnapshotDir: copies, Files: n.config.LogFiles, Logger: n.log, Fault: n.config.SQLFault,
 		MaxReaders: n.config.MaxReaders, ReaderTimeout: n.config.ReaderTimeout, Reserve: n.config.DiskReserve, KeptLogBytes: n.config.keptLogBytes,
-		Versions: n.config.Versions, BatchTime: batchTime, ConfirmErrors: true,
+		Versions: n.config.Versions, BatchTime: batchTime, ConfirmErrors: true, ApplyFault: n.config.applyFault,
 		Memory: n.memory, MaxTempBytes: n.config.MaxTempBytes, MaxChangesBytes: n.config.ChangesMaxBytes}
 	for {
 		if n.databases, err = engine.OpenSet(config); err == nil {

@@ -98,6 +98,7 @@ var floors = map[string]int{
 	"/db/internal/engine/model":       51,
 	"/db/internal/engine/policy":      52,
 	"/db/internal/engine/indexcheck":  52,
+	"/db/internal/engine/verdict":     52,
 	"/db/internal/engine/system":      53,
 	"/db/internal/engine/writer":      54,
 	"/db/internal/engine/files":       55,

@@ -15,6 +15,7 @@ import (
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -34,7 +35,7 @@ type Event struct {
 
 // eventOf returns what an entry attempts, if it is an Event.
 func eventOf(entry raft.Entry) (Event, bool) {
-	if entry.Kind != raft.EntryCommand || !hasEventField(entry.Data) {
+	if !model.HasField(entry, eventFields()...) { // spares the leader from decoding every command again
 		return Event{}, false
 	}
 	c, err := command.Decode(entry.Data)
@@ -63,17 +64,6 @@ var eventFields = sync.OnceValue(func() []protowire.Number {
 		fields.ByName("drop_database").Number(),
 	}
 })
-
-// hasEventField spares the leader from decoding every command again.
-func hasEventField(data []byte) bool {
-	for wanted := eventFields(); ; {
-		number, _, length := protowire.ConsumeField(data)
-		if length < 0 || slices.Contains(wanted, number) {
-			return length >= 0
-		}
-		data = data[length:]
-	}
-}
 
 // excerptOf returns the excerpt of applied entries, or nil if it is empty. The log has no results, so the present databases
 // show which entries have succeeded. The creation of a database that is dropped by now is left out: its id tells the entry.

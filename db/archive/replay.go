@@ -12,10 +12,14 @@ import (
 )
 
 // replay executes the entries of a plan and compares the results with those of the cluster.
-func (r *Restorer) replay(ctx context.Context, set *engine.Set, p plan, done *Progress) error {
+func (r *Restorer) replay(ctx context.Context, set *engine.Set, h *History, p plan, done *Progress) error {
 	x := executor{set: set, last: p.last}
+	ahead := lookahead{restorer: r, book: set.Verdicts(), spans: h.after(p.base().Index), settled: set.Applied()}
 	for _, span := range p.log {
 		if min(span.Last, p.last) > x.end() {
+			if err := ahead.settle(ctx, span.Last); err != nil {
+				return err
+			}
 			if err := r.readLog(ctx, span, func(piece *archivepb.Log) error { return x.add(ctx, piece) }); err != nil {
 				return err
 			}

@@ -87,7 +87,7 @@ func (r *Restorer) restoreAny(ctx context.Context, h *History, t Target) (*engin
 		if err != nil {
 			return nil, p, errors.Join(append(causes, err)...)
 		}
-		set, err := r.restore(ctx, p, t)
+		set, err := r.restore(ctx, &view, p, t)
 		if !view.exclude(err) {
 			return set, p, err
 		}
@@ -102,7 +102,7 @@ func (r *Restorer) restoreAny(ctx context.Context, h *History, t Target) (*engin
 	}
 }
 
-func (r *Restorer) restore(ctx context.Context, p plan, t Target) (set *engine.Set, err error) {
+func (r *Restorer) restore(ctx context.Context, h *History, p plan, t Target) (set *engine.Set, err error) {
 	for _, dir := range []string{r.objects(), r.temporary()} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return nil, err
@@ -124,7 +124,7 @@ func (r *Restorer) restore(ctx context.Context, p plan, t Target) (set *engine.S
 	}
 	if err == nil {
 		done.Objects = len(p.snapshots)
-		err = r.replay(ctx, set, p, &done)
+		err = r.replay(ctx, set, h, p, &done)
 	}
 	if err == nil {
 		return set, nil

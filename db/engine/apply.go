@@ -11,19 +11,20 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/raft"
 )
 
 // Apply executes committed entries in order, see raft.Machine. The result of a command is a *Result, that of other
 // entries is nil. The first entry must follow the last applied one.
 //
-// An error means that this node cannot continue now: its disk or memory failed, or the program is too old for an entry.
-// Nothing is stored for the entries without results. The next call opens the database again and may succeed. Until
-// then, Applied may be less than the index of the last result.
+// An error means that this node cannot continue now: its disk or memory failed, the program is too old for an entry, or
+// an entry is in doubt (DoubtError). Nothing is stored for the entries without results. The next call opens the database
+// again and may succeed. Until then, Applied may be less than the index of the last result.
 //
 // A transaction that keeps the lock ends, unless the entries were pending when it began. A long statement runs again.
 func (e *Engine) Apply(entries []raft.Entry) ([]raft.Result, error) {
-	decoded, stop := e.decoder.Decode(entries)
+	decoded, stop := e.decode(&e.decoder, entries)
 	defer e.decoder.Release()
 	if i := slices.IndexFunc(decoded, changesCatalog); i >= 0 {
 		stop = fmt.Errorf("entry %v cannot be applied and nothing after it: %w", decoded[i].ID, errNeedsSet)
@@ -75,8 +76,9 @@ func (e *Engine) asApplier(f func(h *txn.Hold, expired func() bool) error) (err 
 	h := e.txns.Lock(txn.Apply)
 	defer h.Unlock()
 	defer func() {
-		if value := recover(); value != nil {
-			err = e.panicked(h, value)
+		if value := recover(); value != nil { // before a batch or after its commit, so no entry has failed
+			err = e.panicked(e.State().Base.Applied, value)
+			h.Abandon()
 		}
 		e.guard.starved = err != nil && Full(err)
 	}()
@@ -108,7 +110,7 @@ func (e *Engine) applyAll(
 		results, chain, err := e.applyNext(h, entries, expired)
 		done(results, chain)
 		entries = entries[len(results):]
-		if err != nil || len(entries) == 0 || expired() {
+		if err != nil || len(entries) == 0 || len(results) > 0 && expired() {
 			return err
 		}
 	}
@@ -116,26 +118,35 @@ func (e *Engine) applyAll(
 }
 
 // applyNext applies a restore or a batch at the beginning of entries. Its results are committed, also if it returns an
-// error.
+// error. It returns neither if the entries must be tried again.
 func (e *Engine) applyNext(h *txn.Hold, entries []model.Entry, expired func() bool) ([]raft.Result, []Chain, error) {
 	first := &entries[0]
 	if err := e.checkVersion(first); err != nil {
 		return nil, nil, fmt.Errorf("entry %v cannot be applied: %w", first.ID, err)
 	}
+	if doubt := e.standingDoubt(first); doubt != nil {
+		return nil, nil, doubt
+	}
 	before := e.State().Upload
 	if before.Whole() && first.Restores() == before.First {
 		r, err := e.restore(h, *first)
 		if err != nil {
-			return nil, nil, err
+			return nil, nil, e.rollBack(h, entries[:1], err)
 		}
 		return []raft.Result{r}, []Chain{e.Chain()}, nil
 	}
+	if first.ID.Index <= e.suspicion.through {
+		entries = entries[:1]
+	}
 	e.checkpointer.BeforeBatch(h.Writer())
 	e.guardSpace(h)
-	b, err := h.Writer().ApplyBatch(e.executable(entries), expired)
+	var b *writer.Batch
+	err := e.attempt(first.ID, func() (err error) {
+		b, err = h.Writer().ApplyBatch(e.executable(entries), expired)
+		return err
+	})
 	if err != nil {
-		h.Abandon()
-		return nil, nil, err
+		return nil, nil, e.rollBack(h, entries, err)
 	}
 	if err := b.Settle(); err != nil {
 		h.Abandon()
@@ -155,14 +166,35 @@ func (e *Engine) applyNext(h *txn.Hold, entries []model.Entry, expired func() bo
 	return b.Results, b.Chain, nil
 }
 
-// panicked handles a panic in Apply. The engine applies no more entries, because this one would panic again.
-func (e *Engine) panicked(h *txn.Hold, value any) error {
-	e.panicErr = &PanicError{Value: value}
-	if h.Writer() != nil {
-		e.panicErr.Entry = h.Writer().LastEntry()
-		h.Abandon()
+// rollBack closes the writer after the error of a batch. It returns nil if another one must try the entries again.
+func (e *Engine) rollBack(h *txn.Hold, batch []model.Entry, err error) error {
+	err = h.Writer().Explain(err)
+	h.Abandon()
+	if _, inDoubt := errors.AsType[*DoubtError](err); inDoubt || model.Environmental(err) || Full(err) {
+		return err
 	}
+	if failed := e.reopen(h); failed != nil {
+		return errors.Join(failed, err)
+	}
+	if e.Applied() >= batch[0].ID.Index { // the commit has succeeded, and only the results are lost
+		return err
+	}
+	return e.examine(batch, err)
+}
+
+// attempt calls f for an entry, and turns a panic into an error.
+func (e *Engine) attempt(entry raft.EntryID, f func() error) (err error) {
+	defer func() {
+		if value := recover(); value != nil {
+			err = e.panicked(entry, value)
+		}
+	}()
+	return f()
+}
+
+// panicked logs a panic with its stack. Only a deferred function may call it.
+func (e *Engine) panicked(entry raft.EntryID, value any) error {
 	e.log.Error("applying an entry panicked",
-		"index", e.panicErr.Entry.Index, "term", e.panicErr.Entry.Term, "panic", value, "stack", string(debug.Stack()))
-	return e.panicErr
+		"index", entry.Index, "term", entry.Term, "panic", value, "stack", string(debug.Stack()))
+	return &PanicError{Entry: entry, Value: value}
 }

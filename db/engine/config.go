@@ -39,9 +39,12 @@ type Config struct {
 	// BatchTime is the time after which Apply starts no further entry and returns its results, so that clients do not
 	// wait for the whole batch. 0 means no limit.
 	BatchTime time.Duration
-	// ConfirmErrors makes Apply return a *DoubtError until the caller has asked other replicas, and has called
-	// Set.Confirm. Without it, such an error is the result of its entry at once.
+	// ConfirmErrors makes Apply return a *DoubtError until the caller has asked other replicas, and has a verdict or has
+	// called Set.Confirm. Without it, a statement's error about a wrong index is the result of its entry at once, and
+	// any other doubt in a named database begins an outage.
 	ConfirmErrors bool
+	// ApplyFault injects failures into the steps of applying an entry, for tests.
+	ApplyFault model.Fault
 	// Memory is the memory budget of the node. The default is one with the limit memory.Default.
 	Memory *memory.Budget
 	// MaxTempBytes is the maximum total size of temporary files of reads and transactions (--temp-max-bytes). The

@@ -29,16 +29,16 @@
 //
 // # Errors
 //
-// There are two kinds of errors:
+// There are three kinds of errors:
 //
 //   - Errors of the entry: a violated constraint, a syntax error, a PolicyError, an exceeded limit (sql.max_rows,
 //     sql.max_steps). The entry is rolled back and the error is its [Result], which is the same on every replica.
 //   - Errors of the node: the disk is full or fails, there is not enough memory, or the program is too old for the
 //     entry. Then nothing is stored, Apply returns the error, and the next call opens the file again and retries.
+//   - All other errors, and panics. The other nodes decide whether the entry fails or this node is damaged: see
+//     [DoubtError], and "Entries that fail" in DESIGN.md.
 //
-// An error is of the second kind unless it is known to be of the first. For a few errors, such as that of an index
-// which disagrees with its table, the other nodes decide this: see [DoubtError]. All results are added to a hash chain
-// ([Engine.Chain]), which replicas compare to detect a divergence.
+// All results are added to a hash chain ([Engine.Chain]), which replicas compare to detect a divergence.
 //
 // # Versions
 //
@@ -87,6 +87,7 @@
 //	policy       compiles and classifies a statement, or refuses it
 //	system       the internal tables and their state
 //	writer       executes entries on one connection
+//	verdict      replaces the entries that no voter can execute
 //	indexcheck   compares indexes with their tables in linear time
 //	files        generations, their directories, and the position of several databases
 //	restorefile  checks a file for a restore

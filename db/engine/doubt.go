@@ -3,24 +3,27 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"slices"
-	"sync"
+	"strings"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/verdict"
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 )
 
-// Some errors of SQL do not tell their cause. A statement that finds an index in disagreement with its table fails on
-// one node if that node's file is damaged, and on all nodes if earlier statements have caused the disagreement. Taken
-// for an error of the node, the second case would stop the cluster. Taken for the result, the first would give a wrong
-// answer. So such an error becomes the result only if the file is intact, and the other nodes have the same error.
+// An unforeseen error does not tell whether one node has it or all. Taken for an error of the node, it could stop the
+// cluster. Taken for the result, it could be a wrong answer. So the engine only finds the entry, and its caller asks
+// the other nodes. See "Entries that fail" in DESIGN.md.
 
-// DoubtError is the error of Apply for an entry whose SQL has failed on an intact file, in a way that other nodes may
-// or may not share. See Config.ConfirmErrors.
+// DoubtError is the error of Apply for an entry that has failed on an intact file, in a way that other nodes may or may
+// not share. See Config.ConfirmErrors.
 type DoubtError struct {
 	Index raft.Index
-	// Extended is the extended code of Err.
+	// Extended is the extended code of Err. It is negative if Err is not an error of SQLite.
 	Extended int
 	Err      error
+	// Case is nil if the execution version makes the error a result without a verdict.
+	Case *verdict.Case
 
 	database DatabaseID
 }
@@ -31,69 +34,130 @@ func (e *DoubtError) Error() string {
 
 func (e *DoubtError) Unwrap() error { return e.Err }
 
-// maxDoubts is the number of the newest doubts that a node remembers for peers that lag.
-const maxDoubts = 1024
-
-// doubts contains the doubtful errors of a node since its start.
-type doubts struct {
-	mu   sync.Mutex
-	list []doubt
+// suspicion narrows the error of a batch down to one entry. It is guarded by the writer's lock.
+type suspicion struct {
+	// through is the last entry that the batch may have had. Up to it, each entry is a batch.
+	through raft.Index
+	// first is the first entry of the batch. If it fails again, it has failed alone and on a new connection.
+	first raft.Index
 }
 
-type doubt struct {
-	index     raft.Index
-	extended  int
-	confirmed bool
-}
-
-// find returns the doubt about an entry, or nil. The caller holds mu.
-func (ds *doubts) find(index raft.Index) *doubt {
-	if i := slices.IndexFunc(ds.list, func(d doubt) bool { return d.index == index }); i >= 0 {
-		return &ds.list[i]
+// examine handles the doubtful error of a batch. It returns nil if the entries must be executed again.
+func (e *Engine) examine(batch []model.Entry, err error) error {
+	if Damaged(err) {
+		if damage := e.checkStructure(e.lifetime.Load()); damage != nil {
+			return errors.Join(err, damage)
+		}
 	}
+	first, last := batch[0].ID.Index, batch[len(batch)-1].ID.Index
+	if e.suspicion.first == first {
+		return e.raiseDoubt(batch[0], err)
+	}
+	e.log.Warn("a batch has failed: its entries are executed one at a time", "index", first, "err", err)
+	e.suspicion = suspicion{through: max(e.suspicion.through, last), first: first}
 	return nil
 }
 
-// note records an error, and reports whether it was confirmed before.
-func (ds *doubts) note(index raft.Index, extended int) (confirmed bool) {
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	if d := ds.find(index); d != nil {
-		d.extended, d.confirmed = extended, d.confirmed && d.extended == extended
-		return d.confirmed
+// raiseDoubt returns the error of Apply for an entry that has failed alone.
+func (e *Engine) raiseDoubt(entry model.Entry, cause error) (err error) {
+	d := &DoubtError{Index: entry.ID.Index, Extended: verdict.Failed, Err: cause, database: e.id}
+	code, text := sqlite.CodeInternal, cause.Error()
+	if panicked, is := errors.AsType[*PanicError](cause); is {
+		d.Extended, text = verdict.Panicked, fmt.Sprint("panic: ", panicked.Value)
+	} else if failed, is := errors.AsType[*sqlite.Error](cause); is {
+		d.Extended, text = failed.Extended, failed.Message
 	}
-	ds.list = append(ds.list[max(0, len(ds.list)+1-maxDoubts):], doubt{index: index, extended: extended})
-	return false
+	if Damaged(cause) { // other codes would make clients retry, or blame their statement
+		code = d.Extended
+	} else {
+		text += "; this is a fault in rsqld, please report it"
+	}
+	d.Case, err = verdict.NewCase(entry, code, strings.ReplaceAll(text, e.config.Dir, ""))
+	if err != nil || !d.Case.CanFail() && Damaged(cause) {
+		e.doubt.Store(nil)
+		return errors.Join(cause, err)
+	}
+	e.doubt.Store(d)
+	return d
 }
 
-// forgetOpen removes the doubts that were not confirmed, because a snapshot has replaced the file that had them.
-func (ds *doubts) forgetOpen() {
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	ds.list = slices.DeleteFunc(ds.list, func(d doubt) bool { return !d.confirmed })
+// standingDoubt returns the doubt about an entry that this process must not execute again, or nil. A verdict may rest on
+// its failure, and a panic in SQLite leaks the connection.
+func (e *Engine) standingDoubt(entry *model.Entry) *DoubtError {
+	d := e.doubt.Load()
+	if d == nil || d.Case.Entry != entry.ID || d.Case.IsFailure != (entry.Command.GetFailure() != nil) ||
+		!d.Case.CanFail() && d.Extended != verdict.Panicked {
+		return nil
+	}
+	return d
 }
 
-// Confirm makes an error the result of its entry at the next call of Apply.
+// decode returns the entries that can be executed next, after their verdicts. stop is the error of the entry after them.
+func (e *Engine) decode(decoder *model.Decoder, entries []raft.Entry) (decoded []model.Entry, stop error) {
+	e.verdicts.Committed(entries)
+	entries, stop = e.verdicts.Replace(entries)
+	if stop != nil {
+		return nil, stop
+	}
+	decoder.Fault = e.config.ApplyFault
+	decoded, stop = decoder.Decode(entries)
+	if len(decoded) > 0 {
+		if d := e.standingDoubt(&decoded[0]); d != nil { // of default, also if the entry now names another database
+			return nil, d
+		}
+	}
+	switch {
+	case !errors.Is(stop, model.ErrUndecodable):
+		return decoded, stop
+	case len(decoded) > 0: // the doubt begins when the entry is the next one
+		return decoded, nil
+	}
+	return nil, e.raiseDoubt(model.Entry{Entry: entries[0]}, stop)
+}
+
+// Verdicts returns the verdicts that Apply and Repair obey. The caller adds those that lie ahead in its log.
+func (s *Set) Verdicts() *verdict.Book { return &s.root.verdicts }
+
+// Confirm makes an error the result of its entry at the next call of Apply. Only a verdict in the log makes that durable.
 func (s *Set) Confirm(e *DoubtError) {
-	ds := &s.root.doubts
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	if d := ds.find(e.Index); d != nil && d.extended == e.Extended {
-		d.confirmed = true
+	switch {
+	case e.Case == nil:
+		s.root.doubts.confirm(e.Index, e.Extended)
+	case e.Case.CanFail():
+		s.Verdicts().Decide(e.Case)
 	}
 }
 
-// DoubtAt returns the extended code of the doubtful error that this node has or had at an entry. It is 0 if the node
-// has applied the entry and remembers no such error. known is false if the node has not tried the entry yet, or may
-// have skipped it.
-func (s *Set) DoubtAt(index raft.Index) (extended int, known bool) {
-	ds, applied := &s.root.doubts, s.Applied() >= index && !s.mayHaveSkipped(index)
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	if d := ds.find(index); d != nil && (d.confirmed || !applied) {
-		return d.extended, true
+// Doubts returns the doubts with a Case that keep databases from continuing. That of default is the first one.
+func (s *Set) Doubts() (open []*DoubtError) {
+	for _, e := range append([]*Engine{s.root}, s.loaded()...) {
+		if d := e.doubt.Load(); d != nil && e.Applied() < d.Index && !s.hasPassed(d.Index) {
+			open = append(open, d)
+		}
 	}
-	return 0, applied
+	return open
+}
+
+// DoubtAt returns DoubtError.Extended of the doubtful error that this node has or had at an entry. It is 0 if the node
+// has applied the entry and remembers neither such an error nor a verdict. known is false if the node has not tried the
+// entry yet, or may have skipped it.
+func (s *Set) DoubtAt(index raft.Index) (extended int, known bool) {
+	hasPassed := s.hasPassed(index)
+	if _, isReplaced := s.Verdicts().Has(index); isReplaced && hasPassed {
+		return verdict.Replaced, true
+	}
+	for _, d := range s.Doubts() {
+		if d.Index == index {
+			return d.Extended, true
+		}
+	}
+	extended = s.root.doubts.at(index, hasPassed)
+	return extended, extended != 0 || hasPassed
+}
+
+// hasPassed reports whether the file of an entry is known to contain it.
+func (s *Set) hasPassed(index raft.Index) bool {
+	return s.Applied() >= index && !s.mayHaveSkipped(index)
 }
 
 // mayHaveSkipped reports whether an applied entry may belong to a database with an outage.
@@ -108,15 +172,4 @@ func (s *Set) mayHaveSkipped(index raft.Index) bool {
 		}
 	}
 	return false
-}
-
-// resolveDoubt returns nil if the doubtful error of an entry is its result. The entry has rolled the batch back.
-func (e *Engine) resolveDoubt(r *Result) error {
-	if err := e.checkStructure(e.lifetime.Load()); err != nil {
-		return errors.Join(r.Err, err)
-	}
-	if e.config.ConfirmErrors && !e.doubts.note(r.Index, r.Extended) {
-		return &DoubtError{Index: r.Index, Extended: r.Extended, Err: r.Err, database: e.id}
-	}
-	return nil
 }

@@ -29,12 +29,14 @@ type Engine struct {
 
 	// generation is the current generation. Restore replaces it.
 	generation atomic.Pointer[files.Generation]
-	// txns owns the writer. Its lock also guards panicErr and guard.
+	// txns owns the writer. Its lock also guards suspicion and guard.
 	txns *txn.Manager
 	// decoder belongs to Apply.
-	decoder model.Decoder
-	// panicErr is the error of a panic in Apply, or nil.
-	panicErr *PanicError
+	decoder   model.Decoder
+	suspicion suspicion
+	// doubt is the newest doubt with a Case, or nil. needsCopy reports that no verdict will end it.
+	doubt     atomic.Pointer[DoubtError]
+	needsCopy atomic.Bool
 	// changes contains the changes of the entries if the setting changes.keep is not off.
 	changes *changes.Log
 
@@ -89,9 +91,6 @@ func (e *Engine) Base() (raft.Base, error) {
 func (e *Engine) reopen(h *txn.Hold) error {
 	if e.closed.Load() {
 		return ErrClosed
-	}
-	if e.panicErr != nil {
-		return e.panicErr
 	}
 	if h.Writer() != nil {
 		return nil

@@ -173,12 +173,12 @@ func (e *Engine) openWriter(g files.Generation, isNew bool) (*writer.Writer, err
 	o.Configs = append(o.Configs, sqlite.ConfigValue{Config: sqlite.ConfigNoCheckpointOnClose, On: isNew})
 	return writer.Open(g.File(), o, writer.Config{
 		Database: e.id, Inherit: e.inherit, Clock: clock, Activity: &e.activity.Activity, Changes: e.changes,
-		Inserted: e.txns.NoteInsert, ResolveDoubt: e.resolveDoubt,
+		Inserted: e.txns.NoteInsert, ResolveDoubt: e.resolveDoubt, Fault: e.config.ApplyFault,
 		WriteUpload: func(offset int64, content []byte) error {
 			if err := e.RoomForUpload(int64(len(content))); err != nil {
-				return err
+				return model.OfEnvironment(err)
 			}
-			return g.Upload().WritePart(e.config.Files, offset, content)
+			return model.OfEnvironment(g.Upload().WritePart(e.config.Files, offset, content))
 		},
 		Wrote: func(bytes int64) {
 			e.written.Add(bytes)

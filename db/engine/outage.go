@@ -41,6 +41,10 @@ func (e *OutageError) endAttempt() {
 }
 
 func (e *OutageError) Error() string {
+	if entry := e.Entry(); entry != 0 && !e.Lost {
+		return fmt.Sprintf("the database %q waits on this node, which cannot execute entry %d: "+
+			"if that lasts, `rsqld status` names the remedy", e.Database.Name, entry)
+	}
 	if !e.Lost {
 		return fmt.Sprintf("the database %q is damaged on this node, "+
 			"which tries to repair it from its log or from another node", e.Database.Name)
@@ -116,19 +120,15 @@ func (s *Set) beginOutage(id DatabaseID, cause error) (o *OutageError) {
 func (s *Set) newOutage(id DatabaseID, cause error) *OutageError {
 	d := s.catalog.Load().ByID[id]
 	d.ID = id
-	if s.Quarantined() == nil {
+	o := &OutageError{Database: d, Cause: cause, tried: make(chan struct{})}
+	switch {
+	case o.Entry() != 0:
+		s.root.log.Error("a database waits at an entry: this node continues with the others",
+			"database", d.Name, "index", o.Entry(), "err", cause)
+	case s.Quarantined() == nil:
 		s.root.log.Error("a database is damaged: this node continues with the others", "database", d.Name, "err", cause)
 	}
-	return &OutageError{Database: d, Cause: cause, tried: make(chan struct{})}
-}
-
-// Refute begins an outage of the database in which an entry has an error that other replicas do not have. It returns
-// false if that is default.
-func (s *Set) Refute(doubt *DoubtError) bool {
-	if doubt.database != DefaultID {
-		s.beginOutage(doubt.database, doubt.Err)
-	}
-	return doubt.database != DefaultID
+	return o
 }
 
 // SetLost ends the attempt to repair a database that has begun with an outage. lost reports that neither the log nor

@@ -43,10 +43,13 @@ func (e *Engine) markUsed() {
 }
 
 // contain begins an outage if an error shows that the file of a named database is damaged or may not be written, and
-// then returns the outage. It returns other errors unchanged.
+// then returns the outage. So it does for a doubt that nobody will judge. It returns other errors unchanged.
 func (e *Engine) contain(err error) error {
-	_, inDoubt := errors.AsType[*DoubtError](err)
-	if e.id == DefaultID || inDoubt || !Damaged(err) && model.SQLiteCode(err) != sqlite.CodeReadOnly {
+	isUnusable := Damaged(err) || model.SQLiteCode(err) == sqlite.CodeReadOnly
+	if _, inDoubt := errors.AsType[*DoubtError](err); inDoubt {
+		isUnusable = !e.config.ConfirmErrors
+	}
+	if e.id == DefaultID || !isUnusable {
 		return err
 	}
 	return e.set.beginOutage(e.id, err)

@@ -47,10 +47,14 @@ func (s *Set) Repair(ctx context.Context, id DatabaseID, isAlone bool) error {
 		return err
 	}
 	r := repair{set: s, engine: e, isAlone: isAlone}
-	if err := r.begin(ctx, func() error { return s.reload(e) }); err != nil {
-		return err
+	err = r.begin(ctx, func() error { return s.reload(e) })
+	if err == nil {
+		err = r.run(ctx, func() { s.outages.end(id) })
 	}
-	return r.run(ctx, func() { s.outages.end(id) })
+	if _, inDoubt := errors.AsType[*DoubtError](err); Damaged(err) && !inDoubt {
+		e.needsCopy.Store(true)
+	}
+	return err
 }
 
 // errDefaultBehind is the reason of the quarantine of a node whose file of default lacks entries.
@@ -141,7 +145,7 @@ func (r *repair) run(ctx context.Context, finish func()) error {
 	if err := e.checkFile(ctx); err != nil {
 		return err
 	}
-	r.next = e.Applied() + 1
+	r.next = s.copyPosition().NextAfter(e.id, e.Applied())
 	from := r.next
 	for entries := []model.Entry(nil); ; {
 		if err := s.applying.acquireWithin(ctx); err != nil {
@@ -189,10 +193,13 @@ func (r *repair) step(entries []model.Entry) (rest []model.Entry, complete raft.
 		})
 		e.isRepairing.Store(false)
 	}
-	// Up to the stored chain, that shows whether an error was the result of its entry.
-	if doubt, is := errors.AsType[*DoubtError](err); is && (r.isAlone || doubt.Index <= stored.Index) {
-		s.Confirm(doubt)
+	switch doubt, is := errors.AsType[*DoubtError](err); {
+	case !is:
+	case doubt.Case == nil && (r.isAlone || doubt.Index <= stored.Index):
+		s.Confirm(doubt) // the stored chain shows whether the error was the result of its entry
 		err = nil
+	case doubt.Index <= stored.Index:
+		err = model.Damagef("this node cannot execute entry %d again: %v", doubt.Index, doubt.Err)
 	}
 	if at := e.Chain(); err == nil && at.Index == stored.Index && at != stored {
 		err = files.ForeignError(*e.generation.Load(), at.Index)
@@ -246,6 +253,9 @@ func (r *repair) survey(ctx context.Context) error {
 	}
 	r.log = *log
 	id, end := r.engine.id, r.began.Base.Applied
+	if err := r.noteVerdicts(ctx); err != nil {
+		return err
+	}
 	var clock system.Times
 	for next, hasOwn := r.next, false; next <= end.Index; {
 		entries, err := r.entries(ctx, next, end.Index)
@@ -271,8 +281,33 @@ func (r *repair) survey(ctx context.Context) error {
 	return nil
 }
 
-// entries returns the entry first of the log, and some that follow it up to last.
+// noteVerdicts reads the verdicts up to the position. The Set has the later ones.
+func (r *repair) noteVerdicts(ctx context.Context) error {
+	for next, last := r.next, r.began.Base.Applied.Index; next <= last; {
+		entries, err := r.stored(ctx, next, last)
+		if err != nil {
+			return err
+		}
+		r.set.Verdicts().Committed(entries)
+		next += raft.Index(len(entries))
+	}
+	return nil
+}
+
+// entries is stored, but returns the entries as they are executed.
 func (r *repair) entries(ctx context.Context, first, last raft.Index) ([]model.Entry, error) {
+	entries, err := r.stored(ctx, first, last)
+	if err == nil {
+		entries, err = r.set.Verdicts().Replace(entries)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return new(model.Decoder).Decode(entries)
+}
+
+// stored returns the entry first of the log, and some that follow it up to last.
+func (r *repair) stored(ctx context.Context, first, last raft.Index) ([]raft.Entry, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -280,5 +315,5 @@ func (r *repair) entries(ctx context.Context, first, last raft.Index) ([]model.E
 	if err != nil {
 		return nil, model.Damagef("the file lacks entry %d, which cannot be read from the log: %v", first, err)
 	}
-	return new(model.Decoder).Decode(entries)
+	return entries, nil
 }

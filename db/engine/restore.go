@@ -43,21 +43,27 @@ func (e *Engine) restore(h *txn.Hold, entry model.Entry) (*Result, error) {
 // succeed makes an uploaded file the current generation on disk, and returns its writer.
 func (e *Engine) succeed(h *txn.Hold, g files.Generation, entry model.Entry, r *Result) (*writer.Writer, error) {
 	if err := files.BeginLog(g.File()); err != nil {
+		return nil, model.OfEnvironment(err)
+	}
+	var w *writer.Writer
+	err := e.attempt(entry.ID, func() (err error) {
+		w, err = e.openWriter(g, true)
+		if err != nil {
+			return err
+		}
+		return w.Succeed(h.Writer(), entry, r)
+	})
+	if w == nil {
 		return nil, err
 	}
-	w, err := e.openWriter(g, true)
-	if err != nil {
-		return nil, err
-	}
-	err = w.Succeed(h.Writer(), entry, r)
 	if err == nil {
-		err = files.SyncFile(e.config.Files, g.File()+"-wal")
+		err = model.OfEnvironment(files.SyncFile(e.config.Files, g.File()+"-wal"))
 	}
 	if err == nil {
-		err = g.Commit(wal.OS())
+		err = model.OfEnvironment(g.Commit(wal.OS()))
 	}
 	if err != nil {
-		return nil, errors.Join(err, w.Close())
+		return nil, errors.Join(w.Explain(err), w.Close())
 	}
 	return w, nil
 }

@@ -133,11 +133,13 @@ func (s *Set) usePosition(l *files.SetPosition) {
 		for _, id := range l.IDs()[1:] {
 			g, err := s.files().Find(id)
 			s.open.setSize(id, g.Size())
-			if !Damaged(err) && l.Skipped[id] != 0 {
-				err = model.Damagef("%s was damaged at entry %d", g.File(), l.Skipped[id])
-			}
-			if Damaged(err) {
+			switch {
+			case Damaged(err):
 				all[id] = s.newOutage(id, err)
+			case l.Doubtful[id] != 0:
+				all[id] = s.newOutage(id, awaitedEntry(l.Doubtful[id]))
+			case l.Skipped[id] != 0:
+				all[id] = s.newOutage(id, model.Damagef("%s was damaged at entry %d", g.File(), l.Skipped[id]))
 			}
 		}
 	})

@@ -63,7 +63,7 @@ func (s *Set) Apply(entries []raft.Entry) (results []raft.Result, err error) {
 	if s.closed.Load() {
 		return nil, ErrClosed
 	}
-	decoded, stop := s.applier.decoder.Decode(entries)
+	decoded, stop := s.root.decode(&s.applier.decoder, entries)
 	defer s.applier.decoder.Release()
 	if s.position == nil {
 		end := slices.IndexFunc(decoded, changesCatalog)
@@ -195,8 +195,11 @@ func (s *Set) advance(entry model.Entry, o outcomeOfEntry, change func(*files.Se
 	defer s.mu.Unlock()
 	if o.chain != (Chain{}) {
 		s.position.SetChain(entry.Database(), o.chain)
-	} else if _, isSkipped := o.result.(*OutageError); isSkipped {
+	} else if outage, isSkipped := o.result.(*OutageError); isSkipped {
 		s.position.Skip(entry.Database(), entry.ID.Index)
+		if outage.Entry() == entry.ID.Index {
+			s.position.Doubt(entry.Database(), entry.ID.Index)
+		}
 	}
 	if change != nil {
 		change(s.position)
@@ -230,12 +233,19 @@ func (s *Set) endPosition() error {
 // applyBarrier applies a barrier to default, and lets the named databases follow. After an error without a result it
 // can be repeated.
 func (s *Set) applyBarrier(entry model.Entry) ([]raft.Result, error) {
+	if err := s.CheckWaiting(entry); err != nil {
+		return nil, err
+	}
 	s.applier.barriers++
 	if _, _, err := s.sync(); err != nil {
 		return nil, err
 	}
 	if _, isApplied := s.applier.ahead[entry.ID.Index]; !isApplied {
-		if err := s.applyGroup([]model.Entry{entry}); err != nil {
+		err := s.applyGroup([]model.Entry{entry})
+		if _, inDoubt := errors.AsType[*DoubtError](err); inDoubt && !s.root.State().HasCatalog() {
+			err = errors.Join(err, s.endPosition()) // its replacement creates no catalog
+		}
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -27,7 +27,7 @@ func (s *Set) CopyOf(ctx context.Context, id DatabaseID) (*snapshot.Image, error
 		return nil, err
 	}
 	image, err := s.copyForPeer(ctx, e)
-	if o, is := errors.AsType[*OutageError](err); is {
+	if o, is := errors.AsType[*OutageError](err); is && (o.Entry() == 0 || o.Lost) {
 		return nil, fmt.Errorf("%v: %w", o, o.Cause)
 	}
 	return image, err

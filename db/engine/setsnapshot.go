@@ -88,7 +88,7 @@ func (c *cut) writeImage(to io.Writer) (err error) {
 		}
 		return w.AddPages(f)
 	}, func(id DatabaseID, damage error) error {
-		m.Version, described[0].Skipped = files.SkippedVersion, uint64(c.position.NewestOf(id))
+		m.Version, described[0].Skipped = max(m.Version, files.SkippedVersion), uint64(c.position.NewestOf(id))
 		described = described[1:]
 		c.set.root.log.Warn("a snapshot lacks a database that is damaged",
 			"database", c.set.catalog.Load().ByID[id].Name, "err", damage)

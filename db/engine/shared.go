@@ -8,6 +8,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/read"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
+	"github.com/rsqld/rsqld/db/internal/engine/verdict"
 	"github.com/rsqld/rsqld/db/internal/share"
 )
 
@@ -20,6 +21,7 @@ type shared struct {
 
 	activity activity
 	doubts   doubts
+	verdicts verdict.Book
 	// writtenByAll is the sum of Engine.written.
 	writtenByAll atomic.Int64
 	// quarantined is the reason why the node rejects entries and reads, or nil.

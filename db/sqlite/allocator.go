@@ -188,6 +188,7 @@ func mallocBlock(tls *libc.TLS, n int32) uintptr {
 	switch {
 	case t == nil:
 	case p == 0:
+		t.refused = true
 		t.account.Free(occupied(n))
 	default:
 		*headerOf(p) |= t.number << 32
@@ -262,6 +263,7 @@ func reallocBlock(tls *libc.TLS, p uintptr, n int32) uintptr {
 	base := libc.Xrealloc(tls, p-smallHeader, libc.Tsize_t(n)+smallHeader)
 	if base == 0 {
 		if t != nil {
+			t.refused = true
 			t.account.Free(occupied(n))
 		}
 		return 0

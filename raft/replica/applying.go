@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"time"
 
 	"github.com/rsqld/rsqld/raft"
@@ -11,6 +12,10 @@ const (
 	firstRetry = 100 * time.Millisecond
 	lastRetry  = time.Second
 )
+
+// ErrNeedsLeader is matched by a failure of the state machine that only a further entry can end. Unlike other failures
+// it leaves the node fit to lead, because all nodes may have it.
+var ErrNeedsLeader = errors.New("the state machine waits for a further entry")
 
 // applying is the state of the applier for the handler.
 type applying struct {
@@ -30,7 +35,7 @@ func (h *Handler) Applied(index raft.Index) {
 }
 
 // ApplyFailed reports a failure of the state machine's environment, such as a full disk or a damaged file. The node is
-// unfit to lead until ApplyResumed. It still votes and acknowledges entries.
+// unfit to lead until ApplyResumed, except for ErrNeedsLeader. It still votes and acknowledges entries.
 func (h *Handler) ApplyFailed(err error) {
 	if h.err != nil {
 		return

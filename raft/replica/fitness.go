@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
@@ -59,7 +60,8 @@ func (h *Handler) onlyLastResort() bool { return h.fitness.refused || h.room.err
 // updateFitness informs the core when the fitness has changed.
 func (h *Handler) updateFitness() {
 	f := &h.fitness
-	unfit := h.applying.err != nil || h.stall.resigned || h.onlyLastResort() && h.role != raft.Leader && !f.lapsed
+	cannotApply := h.applying.err != nil && !errors.Is(h.applying.err, ErrNeedsLeader)
+	unfit := cannotApply || h.stall.resigned || h.onlyLastResort() && h.role != raft.Leader && !f.lapsed
 	if unfit != f.unfit {
 		f.unfit = unfit
 		h.node.SetFit(!unfit)

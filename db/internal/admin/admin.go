@@ -43,6 +43,7 @@ type Config struct {
 	Endpoint  *transport.Endpoint
 	Databases *engine.Set
 	Healer    *heal.Healer
+	Judge     *heal.Judge
 	Keyring   *trust.Keyring
 	Log       *slog.Logger
 	Measured  *measure.Counters
@@ -76,6 +77,7 @@ type Admin struct {
 	databases *engine.Set
 	engine    *engine.Engine // of the database default
 	healer    *heal.Healer
+	judge     *heal.Judge
 	keyring   *trust.Keyring
 	log       *slog.Logger
 	measured  *measure.Counters
@@ -105,6 +107,7 @@ func New(c Config) *Admin {
 	return &Admin{
 		access: c.Access, address: c.Address, clock: c.Clock, cluster: c.Cluster, disk: c.Disk, endpoint: c.Endpoint,
 		databases: c.Databases, engine: c.Databases.Default(), healer: c.Healer, keyring: c.Keyring, log: c.Log, measured: c.Measured, members: c.Members,
+		judge:  c.Judge,
 		memory: c.Memory, peers: c.Peers, progress: c.Progress, replica: c.Replica, report: c.Report, self: c.Self,
 		sessions: c.Sessions, stores: c.Stores, trust: c.Trust, upgrader: c.Upgrader,
 		verifier: c.Verifier, version: c.Version, maxClockAhead: c.MaxClockAhead,

@@ -59,7 +59,7 @@ func (c *caller) doubt(_ context.Context, _ raft.Term, args []string) (*session.
 	if err != nil {
 		return nil, fault.Protocol("%q is not an index", args[0])
 	}
-	return &session.Table{Columns: []string{"code"}, Rows: c.admin.healer.DoubtRows(raft.Index(at))}, nil
+	return &session.Table{Columns: []string{"code"}, Rows: c.admin.judge.Testify(raft.Index(at))}, nil
 }
 
 // snapshot implements the verb by which a peer requests a snapshot of an index or a later one. The answer confirms the

@@ -27,8 +27,8 @@ const (
 	chainTimeout = 2 * time.Second
 )
 
-// verdict is the result of a comparison of chains.
-type verdict struct {
+// comparison is the result of judgeChains.
+type comparison struct {
 	// diverged reports that this node must stop. right is the chain of a majority, and sound contains the voters with
 	// this chain. If sound is empty, no chain has a majority.
 	diverged bool
@@ -38,7 +38,7 @@ type verdict struct {
 
 // judgeChains compares the chain of a node with the known chains of the voters at the same index. If the node is a
 // voter, chains contains its own chain too.
-func judgeChains(mine uint64, voters []raft.ID, chains map[raft.ID]uint64) verdict {
+func judgeChains(mine uint64, voters []raft.ID, chains map[raft.ID]uint64) comparison {
 	majority := len(voters)/2 + 1
 	who := make(map[uint64][]raft.ID)
 	known, most := 0, 0
@@ -51,11 +51,11 @@ func judgeChains(mine uint64, voters []raft.ID, chains map[raft.ID]uint64) verdi
 	}
 	for chain, ids := range who {
 		if len(ids) >= majority {
-			return verdict{diverged: chain != mine, right: chain, sound: ids}
+			return comparison{diverged: chain != mine, right: chain, sound: ids}
 		}
 	}
 	// Voters without an answer may still complete a majority.
-	return verdict{diverged: most+len(voters)-known < majority}
+	return comparison{diverged: most+len(voters)-known < majority}
 }
 
 // MonitorChains compares chains while entries are applied, until the node closes.

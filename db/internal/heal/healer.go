@@ -16,6 +16,7 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
+	"github.com/rsqld/rsqld/db/internal/engine/verdict"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
@@ -32,6 +33,7 @@ type Config struct {
 	ClusterID     identity.Cluster
 	Endpoint      *transport.Endpoint
 	Databases     *engine.Set
+	Judge         *Judge
 	Life          *task.Lifetime
 	Log           *slog.Logger
 	Quarantine    *Quarantine
@@ -52,6 +54,7 @@ type Healer struct {
 	clusterID     identity.Cluster
 	endpoint      *transport.Endpoint
 	databases     *engine.Set
+	judge         *Judge
 	life          *task.Lifetime
 	log           *slog.Logger
 	quarantine    *Quarantine
@@ -70,7 +73,7 @@ type Healer struct {
 func New(c Config) *Healer {
 	return &Healer{
 		arrivals: c.Arrivals, cluster: c.Cluster, clusterID: c.ClusterID, databases: c.Databases, endpoint: c.Endpoint,
-		life: c.Life, log: c.Log, quarantine: c.Quarantine, replica: c.Replica, self: c.Self,
+		judge: c.Judge, life: c.Life, log: c.Log, quarantine: c.Quarantine, replica: c.Replica, self: c.Self,
 		updateFitness: c.UpdateFitness, versions: c.Versions, volume: c.Volume, diskReserve: c.DiskReserve,
 	}
 }
@@ -131,11 +134,7 @@ func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
 	hl.updateFitness() // reads may have found damage
 	quarantined := hl.databases.Quarantined()
 	failed := cmp.Or(quarantined, hl.databases.Default().Damage(), hl.replica.ApplyErr())
-	if panicked := (*engine.PanicError)(nil); errors.As(failed, &panicked) {
-		hl.replica.Fail(panicked)
-		return
-	}
-	if errors.Is(failed, engine.ErrUpgrade) {
+	if errors.Is(failed, engine.ErrUpgrade) || errors.Is(failed, verdict.ErrAwaited) {
 		return // a snapshot does not help
 	}
 	if failed == nil {
@@ -151,7 +150,7 @@ func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
 	}
 	full, delay := hl.volume.LacksSpace(failed), healDelay
 	switch {
-	case quarantined != nil, engine.Damaged(failed), errors.Is(failed, engine.ErrVersion):
+	case quarantined != nil, engine.Damaged(failed), errors.Is(failed, engine.ErrVersion), errors.Is(failed, errRefuted):
 		delay = 0
 	case full:
 		delay = fullDelay
@@ -204,7 +203,7 @@ func (hl *Healer) requestSnapshot(ctx context.Context, now time.Time, failed err
 // donors returns the connected nodes that may have a correct database, with the leader first.
 func (hl *Healer) donors() []raft.ID {
 	status := hl.replica.Status()
-	donors := slices.Clone(status.Configuration.Voters)
+	donors := hl.judge.withExecutors(slices.Clone(status.Configuration.Voters))
 	if q := (datadir.Quarantine{}); errors.As(hl.databases.Quarantined(), &q) {
 		donors = q.Donors(donors)
 	}
@@ -219,6 +218,9 @@ func (hl *Healer) donors() []raft.ID {
 func (hl *Healer) OfferSnapshot(peer raft.ID, index raft.Index) *fault.Error {
 	if err := cmp.Or(hl.databases.Quarantined(), hl.databases.Default().Damage(), hl.replica.ApplyErr()); err != nil {
 		return fault.Busy(fmt.Sprintf("this node cannot send a snapshot: %v", err))
+	}
+	if doubt := hl.judge.DoubtIn(engine.DefaultID); doubt != nil {
+		return fault.Busy(fmt.Sprintf("this node cannot execute entry %d either", doubt.Index))
 	}
 	if !hl.requests.sending.TryLock() {
 		return fault.Busy("this node is sending another snapshot")

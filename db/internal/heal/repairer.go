@@ -12,6 +12,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/engine/verdict"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
@@ -35,6 +36,7 @@ type RepairerConfig struct {
 	Cluster   *cluster.Cluster
 	Databases *engine.Set
 	Endpoint  *transport.Endpoint
+	Judge     *Judge
 	Log       *slog.Logger
 	Replica   *replica.Replica
 	Self      raft.ID
@@ -87,7 +89,7 @@ func (rp *Repairer) repairAll(ctx context.Context) {
 		}
 		if !time.Now().Before(a.at) {
 			err := rp.repair(ctx, d)
-			if err == nil || ctx.Err() != nil {
+			if err == nil || ctx.Err() != nil || errors.Is(err, verdict.ErrAwaited) {
 				continue
 			}
 			delay := min(max(2*a.delay, healInterval), maxRepairRetry)
@@ -107,14 +109,16 @@ func (rp *Repairer) repair(ctx context.Context, d engine.Database) error {
 	hasOutage := outage != nil
 	var own error
 	if hasOutage {
-		if own = rp.Databases.Repair(ctx, d.ID, isAlone); own == nil {
-			return nil
+		own = rp.replay(ctx, d.ID, isAlone)
+		if own == nil || errors.Is(own, verdict.ErrAwaited) {
+			rp.Databases.SetLost(outage, false)
+			return own
 		}
 	} else if time.Since(rp.copied[d.ID]) < relapseTime && rp.dismiss(ctx, d.ID) {
 		return nil
 	}
 	errs, isLost := []error{own}, hasOutage && engine.Damaged(own) && len(configuration.Voters) > 0
-	for _, donor := range donors {
+	for _, donor := range rp.Judge.withExecutors(donors) {
 		err := rp.copyFrom(ctx, donor, d.ID)
 		if err == nil {
 			rp.copied[d.ID] = time.Now()
@@ -131,6 +135,21 @@ func (rp *Repairer) repair(ctx context.Context, d engine.Database) error {
 		return nil
 	}
 	return cmp.Or(errors.Join(errs...), rp.Databases.DamageOf(d.ID))
+}
+
+// replay repairs a database from the log, and has each entry judged that fails meanwhile.
+func (rp *Repairer) replay(ctx context.Context, id engine.DatabaseID, isAlone bool) error {
+	for doubt := rp.Judge.DoubtIn(id); ; {
+		if doubt != nil {
+			if err := rp.Judge.decide(ctx, doubt); err != nil {
+				return err
+			}
+		}
+		err := rp.Databases.Repair(ctx, id, isAlone)
+		if !errors.As(err, &doubt) || doubt.Case == nil {
+			return err
+		}
+	}
 }
 
 // dismiss forgets the damage that a read has found if the file is intact, and reports whether the database has none now.

@@ -25,6 +25,7 @@ type Config struct {
 	Address   string
 	Clock     *cluster.Clock
 	Cluster   *cluster.Cluster
+	Databases *engine.Set
 	ClusterID identity.Cluster
 	Endpoint  *transport.Endpoint
 	Engine    *engine.Engine
@@ -42,6 +43,7 @@ type Manager struct {
 	address   string
 	clock     *cluster.Clock
 	cluster   *cluster.Cluster
+	databases *engine.Set
 	clusterID identity.Cluster
 	endpoint  *transport.Endpoint
 	engine    *engine.Engine
@@ -62,7 +64,8 @@ type Manager struct {
 func New(c Config) *Manager {
 	return &Manager{
 		address: c.Address, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, endpoint: c.Endpoint,
-		engine: c.Engine, log: c.Log, replica: c.Replica, secret: c.Secret, self: c.Self, stores: c.Stores,
+		databases: c.Databases,
+		engine:    c.Engine, log: c.Log, replica: c.Replica, secret: c.Secret, self: c.Self, stores: c.Stores,
 		trust: c.Trust, upgrader: c.Upgrader,
 	}
 }

@@ -35,7 +35,7 @@ func (mg *Manager) adjustVoters(ctx context.Context) (peer raft.ID, failed *faul
 		return fresh, failed
 	}
 	away := mg.missingVoter(&status, after)
-	if away == 0 {
+	if away == 0 || len(mg.databases.Waiting()) > 0 { // it may be the only node that has executed a write
 		return 0, nil
 	}
 	if failed = mg.swapVoter(ctx, fresh, away); failed == nil {

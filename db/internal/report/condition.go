@@ -52,7 +52,12 @@ func (rp *Reporter) findings() (found []survey.Warning) {
 	if failed := rp.clock.NotReady(); failed != nil {
 		add(failed.Message, "synchronize its clock with NTP")
 	}
-	if names := rp.DamagedDatabases(); names != nil {
+	found = append(found, rp.judge.Warnings()...)
+	names := slices.DeleteFunc(rp.DamagedDatabases(), func(name string) bool {
+		d, _ := rp.databases.Lookup(name)
+		return rp.judge.DoubtIn(d.ID) != nil
+	})
+	if len(names) > 0 {
 		add("has damaged databases: "+strings.Join(names, ", "),
 			"it fetches them from another node; if none has a copy, use `rsqld restore --database NAME FILE`")
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
+	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/store"
@@ -31,6 +32,7 @@ type Config struct {
 	Endpoint  *transport.Endpoint
 	Databases *engine.Set
 	Journal   *watch.Journal
+	Judge     *heal.Judge
 	Keyring   *trust.Keyring
 	Life      *task.Lifetime
 	Measured  *measure.Counters
@@ -60,6 +62,7 @@ type Reporter struct {
 	databases *engine.Set
 	engine    *engine.Engine // of the database default
 	journal   *watch.Journal
+	judge     *heal.Judge
 	keyring   *trust.Keyring
 	life      *task.Lifetime
 	measured  *measure.Counters
@@ -86,6 +89,7 @@ func New(c Config) *Reporter {
 	rp := &Reporter{
 		address: c.Address, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, disk: c.Disk,
 		endpoint: c.Endpoint, databases: c.Databases, engine: c.Databases.Default(), journal: c.Journal, keyring: c.Keyring, life: c.Life,
+		judge:    c.Judge,
 		measured: c.Measured, progress: c.Progress, replica: c.Replica, self: c.Self, sessions: c.Sessions,
 		space: c.Space, stores: c.Stores, tracer: c.Tracer, uploader: c.Uploader, verifier: c.Verifier,
 		version: c.Version, volume: c.Volume, wal: c.WAL,

@@ -43,6 +43,8 @@ type SetPosition struct {
 	// Skipped contains the newest entry of each database that the position has passed during an outage. The result
 	// chain after it is not known, and so that of the node is not.
 	Skipped map[model.DatabaseID]raft.Index
+	// Doubtful contains the first skipped entry of each database whose outage has begun because that entry failed.
+	Doubtful map[model.DatabaseID]raft.Index
 	// sum is the sum of the hashes of Chains, and the hash of the node's result chain. newest is their highest index.
 	sum    uint64
 	newest raft.Index
@@ -57,7 +59,7 @@ func NewSetPosition(s *system.State) *SetPosition {
 
 func (p *SetPosition) Clone() *SetPosition {
 	c := *p
-	c.Chains, c.Skipped = maps.Clone(p.Chains), maps.Clone(p.Skipped)
+	c.Chains, c.Skipped, c.Doubtful = maps.Clone(p.Chains), maps.Clone(p.Skipped), maps.Clone(p.Doubtful)
 	return &c
 }
 
@@ -68,6 +70,7 @@ func (p *SetPosition) SetChain(id model.DatabaseID, chain model.Chain) {
 	p.sum += chain.Hash - p.Chains[id].Hash
 	p.Chains[id], p.newest = chain, max(p.newest, chain.Index)
 	delete(p.Skipped, id)
+	delete(p.Doubtful, id)
 }
 
 // Skip records that the file of a database may lack an entry.
@@ -76,6 +79,23 @@ func (p *SetPosition) Skip(id model.DatabaseID, entry raft.Index) {
 		p.Skipped = make(map[model.DatabaseID]raft.Index)
 	}
 	p.Skipped[id] = max(entry, p.NewestOf(id))
+}
+
+// Doubt records that the first skipped entry of a database has failed.
+func (p *SetPosition) Doubt(id model.DatabaseID, entry raft.Index) {
+	if p.Doubtful == nil {
+		p.Doubtful = make(map[model.DatabaseID]raft.Index)
+	}
+	p.Doubtful[id] = entry
+}
+
+// NextAfter returns the first entry that a file of a database may lack if it ends at an index. The log may no longer
+// reach back to the end of a database that was idle. p may be nil.
+func (p *SetPosition) NextAfter(id model.DatabaseID, end raft.Index) raft.Index {
+	if p == nil || end < p.Chains[id].Index {
+		return end + 1
+	}
+	return max(end+1, p.Doubtful[id])
 }
 
 // PlaceOf returns the stored chain and the newest entry of a database, and the position of the node. p may be nil.
@@ -96,6 +116,7 @@ func (p *SetPosition) RemoveChain(id model.DatabaseID) {
 	p.sum -= p.Chains[id].Hash
 	delete(p.Chains, id)
 	delete(p.Skipped, id)
+	delete(p.Doubtful, id)
 }
 
 // Advance moves the position behind an entry whose chains are set. It reports whether the result chain is known there.
@@ -122,10 +143,11 @@ func (p *SetPosition) UpdateChain() (isKnown bool) {
 	return isKnown
 }
 
-// The versions of commandpb.StoredPosition. The first one is written if it suffices, so that earlier programs read it.
+// The versions of commandpb.StoredPosition. The lowest one that suffices is written, so that earlier programs read it.
 const (
 	positionVersion = 1
 	SkippedVersion  = 2
+	doubtfulVersion = 3
 )
 
 // Message returns the stored form of the position.
@@ -140,9 +162,13 @@ func (p *SetPosition) Message() (m *commandpb.StoredPosition, err error) {
 	if len(p.Skipped) > 0 {
 		m.Version = SkippedVersion
 	}
+	if len(p.Doubtful) > 0 {
+		m.Version = doubtfulVersion
+	}
 	for _, id := range p.IDs() {
 		m.Databases = append(m.Databases, &commandpb.StoredDatabase{
 			Id: uint64(id), Index: uint64(p.Chains[id].Index), Chain: p.Chains[id].Hash, Skipped: uint64(p.Skipped[id]),
+			Doubtful: uint64(p.Doubtful[id]),
 		})
 	}
 	return m, err
@@ -150,9 +176,9 @@ func (p *SetPosition) Message() (m *commandpb.StoredPosition, err error) {
 
 // setPositionOf is the inverse of Message.
 func setPositionOf(m *commandpb.StoredPosition) (p *SetPosition, err error) {
-	if m.Version != positionVersion && m.Version != SkippedVersion {
+	if m.Version < positionVersion || m.Version > doubtfulVersion {
 		return nil, fmt.Errorf("it has version %d, and this program reads up to version %d: start a newer rsqld",
-			m.Version, SkippedVersion)
+			m.Version, doubtfulVersion)
 	}
 	p = &SetPosition{Chains: make(map[model.DatabaseID]model.Chain, len(m.Databases))}
 	p.Base.Applied = raft.EntryID{Index: raft.Index(m.AppliedIndex), Term: raft.Term(m.AppliedTerm)}
@@ -171,6 +197,9 @@ func setPositionOf(m *commandpb.StoredPosition) (p *SetPosition, err error) {
 		p.SetChain(model.DatabaseID(d.Id), model.Chain{Index: raft.Index(d.Index), Hash: d.Chain})
 		if d.Skipped != 0 && d.Id != uint64(model.DefaultID) {
 			p.Skip(model.DatabaseID(d.Id), raft.Index(d.Skipped))
+			if d.Doubtful != 0 {
+				p.Doubt(model.DatabaseID(d.Id), raft.Index(d.Doubtful))
+			}
 		}
 	}
 	if _, has := p.Chains[model.DefaultID]; !has {

@@ -1,7 +1,11 @@
 package model
 
 import (
+	"errors"
 	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
@@ -65,11 +69,29 @@ func (d *Entry) ChangesInheritedOf(id DatabaseID) bool {
 	return false
 }
 
+// HasField reports whether an entry is a command with one of some fields, without decoding it.
+func HasField(entry raft.Entry, fields ...protowire.Number) bool {
+	for data := entry.Data; entry.Kind == raft.EntryCommand; {
+		number, _, length := protowire.ConsumeField(data)
+		if length < 0 || slices.Contains(fields, number) {
+			return length >= 0
+		}
+		data = data[length:]
+	}
+	return false
+}
+
 // maxKeptEntries is the maximum capacity of a Decoder between two calls of Apply.
 const maxKeptEntries = 4096
 
 // Decoder contains the entries of the running Apply. Its memory is reused.
-type Decoder struct{ decoded []Entry }
+type Decoder struct {
+	Fault   Fault
+	decoded []Entry
+}
+
+// ErrUndecodable is wrapped by the error of an entry that this program should be able to decode, and cannot.
+var ErrUndecodable = errors.New("it cannot be decoded")
 
 // Decode decodes consecutive entries. If this program cannot execute one, Decode returns an error and the entries
 // before it, which may be applied. The caller must call Release after using them.
@@ -79,13 +101,30 @@ func (x *Decoder) Decode(entries []raft.Entry) ([]Entry, error) {
 		if err := CheckIndex(entry.ID, entries[0].ID.Index+raft.Index(i)); err != nil {
 			return x.decoded, err
 		}
-		d, err := DecodeEntry(entry)
+		d, err := x.decodeOne(entry)
 		if err != nil {
 			return x.decoded, fmt.Errorf("entry %v cannot be applied and nothing after it: %w", entry.ID, err)
 		}
 		x.decoded = append(x.decoded, d)
 	}
 	return x.decoded, nil
+}
+
+func (x *Decoder) decodeOne(entry raft.Entry) (d Entry, err error) {
+	defer func() {
+		if value := recover(); value != nil {
+			err = &PanicError{Entry: entry.ID, Value: value}
+		}
+		newer, hasVersion := errors.AsType[*command.VersionError](err)
+		if err != nil && entry.Kind == raft.EntryCommand && (!hasVersion || newer.Version == 0) {
+			err = fmt.Errorf("%w: %w", ErrUndecodable, err)
+		}
+	}()
+	d, err = DecodeEntry(entry)
+	if err != nil {
+		return d, err
+	}
+	return d, x.Fault.At(StepDecode, d)
 }
 
 // CheckIndex returns an error unless an entry has the index of the next one that must be applied.

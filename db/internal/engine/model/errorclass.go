@@ -60,7 +60,7 @@ var refusals = []error{
 }
 
 // Deterministic reports whether err depends only on the entry and the rows, and is therefore the result of the entry.
-// Unknown errors are errors of the environment, for which no result is stored.
+// No result is stored for other errors.
 func Deterministic(err error) bool {
 	if fromSQLite, ok := errors.AsType[*sqlite.Error](err); ok {
 		return fromSQLite.TableFull || fromSQLite.Extended == codeLockedVTable ||

@@ -126,7 +126,7 @@ type ArgumentError struct {
 
 func (e *ArgumentError) Error() string { return e.Reason }
 
-// PanicError is the error of Apply after a panic. The engine applies no more entries.
+// PanicError is the error of Apply after a panic. Before the commit, it is the cause of a doubt.
 type PanicError struct {
 	Entry raft.EntryID
 	Value any

@@ -16,6 +16,8 @@ const (
 	ceilingCounter counter = iota + 1
 	// resultsCounter is at least the total size of the long results.
 	resultsCounter
+	// failedCounter is the index of the newest Failure.
+	failedCounter
 )
 
 // readCounter returns zeros for a counter that is not stored.

@@ -2,6 +2,7 @@ package writer
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
@@ -55,7 +56,7 @@ func (w *Writer) ApplyBatch(entries []model.Entry, expired func() bool) (*Batch,
 			break
 		}
 	}
-	return b, w.commit()
+	return b, w.commit(entries[:len(b.Results)]...)
 }
 
 // applyAborted applies the entries before one that aborted the batch again, and stores the error of the aborting entry.
@@ -64,7 +65,7 @@ func (w *Writer) applyAborted(
 ) (*Batch, error) {
 	none := &Batch{Writer: w}
 	if model.Doubtful(r.Err) {
-		err := w.Conn.TakeRefusal()
+		err := model.OfEnvironment(w.Conn.TakeRefusal())
 		if err == nil {
 			err = w.config.ResolveDoubt(r)
 		}
@@ -86,7 +87,7 @@ func (w *Writer) applyAborted(
 	if err := b.record(aborting, r); err != nil {
 		return none, fmt.Errorf("recording entry %v: %w", aborting.ID, err)
 	}
-	return b, w.commit()
+	return b, w.commit(append(slices.Clip(before), aborting)...)
 }
 
 // lastChain returns the chain after the last entry of the batch.
@@ -125,21 +126,26 @@ func (w *Writer) redo(committed *system.State, entries []model.Entry) (*Batch, e
 
 // record is Advance, and adds the result to those of the batch.
 func (b *Batch) record(entry model.Entry, r *model.Result) error {
+	if err := b.config.Fault.At(model.StepExecute, entry); err != nil {
+		return err
+	}
 	if err := b.Advance(entry, r); err != nil {
 		return err
 	}
 	b.Chain = append(b.Chain, b.State.Chain)
 	if r == nil {
 		b.Results = append(b.Results, nil)
-		return nil
+	} else {
+		b.Results = append(b.Results, r)
 	}
-	b.Results = append(b.Results, r)
-	return nil
+	return b.config.Fault.At(model.StepRecord, entry)
 }
 
-// apply executes an entry. It returns only errors of the environment. Errors of a command are in its result.
+// apply executes an entry. The known errors of a command are in its result.
 func (b *Batch) apply(entry model.Entry) (*model.Result, error) {
-	b.entry = entry.ID
+	if err := b.config.Fault.At(model.StepBegin, entry); err != nil {
+		return nil, err
+	}
 	switch {
 	case entry.Command != nil:
 		return b.command(entry)
@@ -157,6 +163,3 @@ func (w *Writer) TakeVerification() (id [8]byte) {
 	id, w.verify = w.verify, id
 	return id
 }
-
-// LastEntry returns the current or last applied entry.
-func (w *Writer) LastEntry() raft.EntryID { return w.entry }

@@ -26,7 +26,7 @@ func (w *Writer) Succeed(from *Writer, entry model.Entry, r *model.Result) error
 		w.changes.addStatement(changes.Restore, "")
 		w.changes.end(false)
 	}
-	if err := w.commit(); err != nil {
+	if err := w.commit(entry); err != nil {
 		return err
 	}
 	return w.Load()

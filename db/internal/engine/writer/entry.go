@@ -20,6 +20,9 @@ func (w *Writer) command(entry model.Entry) (*model.Result, error) {
 	if entry.Database() != w.config.Database { // no database was ever created
 		return model.RefusedResult(index, model.ErrNoDatabase), nil
 	}
+	if c.GetFailure() != nil || c.GetVerdict() != nil {
+		return w.judged(index, c)
+	}
 	if r, err := w.Recall(index, c); r != nil || err != nil {
 		return r, err
 	}
@@ -37,6 +40,15 @@ func (w *Writer) command(entry model.Entry) (*model.Result, error) {
 	}
 	w.changes.end(r.Err != nil && !r.Partial)
 	return r, w.endEntry(r)
+}
+
+// judged executes a Failure or a Verdict. It uses as little as possible of what the failed entry has used.
+func (w *Writer) judged(index raft.Index, c *commandpb.Command) (*model.Result, error) {
+	model.SetPragmas(w.Conn, model.SessionValues{})
+	if v := c.GetVerdict(); v != nil {
+		return &model.Result{Index: index}, w.CheckVerdict(v)
+	}
+	return w.Fail(index, c)
 }
 
 // run executes a command. If it fails, endEntry must undo its changes.
@@ -70,7 +82,7 @@ func (w *Writer) run(index raft.Index, c *commandpb.Command, b model.Budget) (*m
 	}
 	if model.Doubtful(r.Err) && (c.GetScript() != nil || c.GetTransaction() != nil) {
 		r.Partial, w.left.unprotected = false, true // SQLite refuses further writes in this transaction
-	} else if err := w.environmentError(r); err != nil {
+	} else if err := w.unforeseenError(r); err != nil {
 		return nil, err
 	}
 	if r.Err != nil {
@@ -176,8 +188,8 @@ func (w *Writer) CheckForeignKeys() error {
 	return nil
 }
 
-// environmentError returns the error of an entry if the environment has caused it.
-func (w *Writer) environmentError(r *model.Result) error {
+// unforeseenError returns the error of an entry unless all nodes are known to have it.
+func (w *Writer) unforeseenError(r *model.Result) error {
 	switch {
 	case r.Err == nil && w.Conn.Autocommit():
 		return errMissingError

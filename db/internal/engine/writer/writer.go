@@ -9,7 +9,6 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/sqlite"
-	"github.com/rsqld/rsqld/raft"
 )
 
 // Config contains all that a writer takes from its node. None of it may affect the result of an entry.
@@ -36,6 +35,7 @@ type Config struct {
 	Inserted func(sqlite.Update)
 	// ResolveDoubt returns nil if the doubtful error of an entry is its result. The entry has rolled the batch back.
 	ResolveDoubt func(*model.Result) error
+	Fault        model.Fault
 }
 
 // Writer is the connection that changes the database, with the state of its transaction. After an error of the
@@ -57,8 +57,6 @@ type Writer struct {
 	// committing is set during the writer's COMMIT. Other commits are rejected: if an error of the disk that SQLite did
 	// not report has ended the transaction of the batch, each following statement would commit individually.
 	committing bool
-	// entry is the current or last applied entry.
-	entry raft.EntryID
 	// frames is the length of the write-ahead log after the last commit.
 	frames int
 	// pages is the last result of Pages, or zero.
@@ -85,7 +83,7 @@ func Open(path string, options sqlite.Options, config Config) (*Writer, error) {
 	w := &Writer{config: config, changes: recorder{log: config.Changes}}
 	w.Tables = system.NewTables(conn, func() { w.schemaChanged, w.left.schema, w.left.stale = true, true, true })
 	if err := w.prepare(options.Create); err != nil {
-		return nil, errors.Join(fmt.Errorf("opening %s for writing: %w", path, err), conn.Close())
+		return nil, errors.Join(fmt.Errorf("opening %s for writing: %w", path, w.Explain(err)), conn.Close())
 	}
 	return w, nil
 }
@@ -172,19 +170,31 @@ func (w *Writer) follow(on bool) {
 // Begin begins the transaction of a batch.
 func (w *Writer) Begin() error {
 	w.schemaChanged = false
-	return model.Once(w.own.begin)
+	return model.OfEnvironment(model.Once(w.own.begin)) // the file may be locked or read-only
+}
+
+// Explain marks an error as one of the environment if the disk has refused an operation, which SQLite may report as
+// anything.
+func (w *Writer) Explain(err error) error {
+	if refused := w.Conn.TakeRefusal(); refused != nil && !model.Environmental(err) {
+		return model.OfEnvironment(errors.Join(err, refused))
+	}
+	return err
 }
 
 // commit stores the state and commits the transaction of a batch. The batch fails if the disk has reported any error,
 // even if SQLite has ignored it. After an error the writer must be opened again to find out whether the transaction was
 // committed.
-func (w *Writer) commit() error {
+func (w *Writer) commit(entries ...model.Entry) error {
 	if err := w.StoreState(); err != nil {
 		return fmt.Errorf("storing the state of the batch: %w", err)
 	}
 	w.changes.finish(w.State.Base.Applied.Index)
+	if err := w.config.Fault.At(model.StepStore, entries...); err != nil {
+		return err
+	}
 	if err := w.Conn.TakeRefusal(); err != nil {
-		return fmt.Errorf("the disk reported an error before the commit: %w", err)
+		return fmt.Errorf("the disk reported an error before the commit: %w", model.OfEnvironment(err))
 	}
 	w.committing = true
 	defer func() { w.committing = false }()

@@ -8,26 +8,6 @@ import (
 	"github.com/rsqld/rsqld/raft"
 )
 
-func TestJudgeDoubt(t *testing.T) {
-	const mine, other = 779, 11
-	for _, test := range []struct {
-		voters             int
-		codes              []int
-		confirmed, refuted bool
-	}{
-		{1, []int{mine}, true, false},
-		{3, []int{mine}, false, false},
-		{3, []int{mine, mine}, true, false},
-		{3, []int{mine, other}, false, false},
-		{3, []int{mine, mine, 0}, false, true},
-		{4, []int{mine, mine}, false, false},
-	} {
-		if confirmed, refuted := judgeDoubt(mine, test.voters, test.codes); confirmed != test.confirmed || refuted != test.refuted {
-			t.Errorf("%+v: confirmed %t, refuted %t", test, confirmed, refuted)
-		}
-	}
-}
-
 // doubting applies the entries before a doubtful one, and that one too once it is confirmed.
 type doubting struct {
 	raft.Snapshotter
@@ -54,11 +34,14 @@ func TestMachineConfirms(t *testing.T) {
 		results  int
 	}{{1, true, 2}, {2, true, 1}, {1, false, 0}, {2, false, 1}} {
 		d := &doubting{at: test.at}
-		results, err := Machine(d, func(*engine.DoubtError) bool {
+		results, err := Machine(d, func(doubt *engine.DoubtError) error {
 			d.confirmed = test.confirms
-			return d.confirmed
-		}).Apply(entries)
-		if len(results) != test.results || (err == nil) != test.confirms {
+			if d.confirmed {
+				return nil
+			}
+			return doubt
+		}, nil).Apply(entries)
+		if len(results) != test.results || (err == nil) != (test.results > 0) {
 			t.Errorf("%+v: %d results, error %v", test, len(results), err)
 		}
 	}

@@ -1,0 +1,102 @@
+package heal
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/verdict"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/raft/replica"
+	"github.com/rsqld/rsqld/raft/wal"
+)
+
+// Machine returns a state machine that applies entries with m, and calls resolve for a doubtful error. If that returns
+// nil, it continues. waiting is engine.Set.Waiting.
+func Machine(
+	m raft.Snapshotter, resolve func(*engine.DoubtError) error, waiting func() map[engine.DatabaseID]raft.Index,
+) raft.Snapshotter {
+	return judgedMachine{m, resolve, waiting}
+}
+
+type judgedMachine struct {
+	raft.Snapshotter
+	resolve func(*engine.DoubtError) error
+	waiting func() map[engine.DatabaseID]raft.Index
+}
+
+// Apply implements raft.Machine.
+func (m judgedMachine) Apply(entries []raft.Entry) ([]raft.Result, error) {
+	for {
+		results, err := m.Snapshotter.Apply(entries)
+		if doubt, is := errors.AsType[*engine.DoubtError](err); is {
+			if len(results) > 0 { // their clients need not wait
+				return results, nil
+			}
+			err = m.resolve(doubt)
+			if err == nil {
+				continue
+			}
+		}
+		if errors.Is(err, verdict.ErrAwaited) {
+			err = needsLeader{err}
+		}
+		return results, err
+	}
+}
+
+// needsLeader is an error that matches replica.ErrNeedsLeader.
+type needsLeader struct{ error }
+
+func (e needsLeader) Unwrap() []error { return []error{e.error, replica.ErrNeedsLeader} }
+
+// Durable implements raft.Snapshotter. The replica compacts its log up to the index, which therefore stays before the
+// entries that waiting databases have skipped.
+func (m judgedMachine) Durable() (raft.Base, error) {
+	// A repair that ends meanwhile may not be synced, and a wait that begins meanwhile may be.
+	before := m.waiting()
+	base, err := m.Snapshotter.Durable()
+	for _, waiting := range []map[engine.DatabaseID]raft.Index{before, m.waiting()} {
+		for _, first := range waiting {
+			base.Applied.Index = min(base.Applied.Index, first-1)
+		}
+	}
+	return base, err
+}
+
+// scanBytes is the number of bytes of the log that ReadVerdicts reads at once.
+const scanBytes = 1 << 20
+
+// ReadVerdicts gives the databases the verdicts in the part of a log that they have not applied.
+func ReadVerdicts(log *wal.WAL, databases *engine.Set) error {
+	first, last := log.Bounds()
+	for next := max(first, databases.Applied()+1); next <= last; {
+		entries, err := log.Entries(next, last, scanBytes)
+		if err != nil {
+			return fmt.Errorf("reading the entries that are not applied: %w", err)
+		}
+		databases.Verdicts().Stored(entries)
+		next += raft.Index(len(entries))
+	}
+	return nil
+}
+
+// Log returns a log that tells a book of each verdict that it stores.
+func Log(log replica.Log, book *verdict.Book) replica.Log { return judgedLog{log, book} }
+
+type judgedLog struct {
+	replica.Log
+	book *verdict.Book
+}
+
+func (l judgedLog) Append(writes ...*raft.Write) error {
+	for _, w := range writes {
+		l.book.Stored(w.Entries)
+	}
+	return l.Log.Append(writes...)
+}
+
+func (l judgedLog) Compact(through raft.Index) error {
+	l.book.Forget(through)
+	return l.Log.Compact(through)
+}
