@@ -182,8 +182,9 @@ func (e *Engine) rollBack(h *txn.Hold, batch []model.Entry, err error) error {
 	return e.examine(batch, err)
 }
 
-// attempt calls f for an entry, and turns a panic into an error.
+// attempt calls f for an entry, and turns a panic into an error. A wild pointer in SQLite is a panic too.
 func (e *Engine) attempt(entry raft.EntryID, f func() error) (err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if value := recover(); value != nil {
 			err = e.panicked(entry, value)

@@ -74,12 +74,24 @@ func (ug *Upgrader) Run(ctx context.Context) {
 		if !exists || ug.engine.ManualUpgrade() || ug.replica.Status().Role != raft.Leader || len(ug.lackingVersion(next)) > 0 {
 			continue
 		}
+		if ug.awaitsRepair() {
+			continue
+		}
 		_, term, _ := ug.replica.Leader()
 		if failed := ug.setExecution(ctx, term, next); failed != nil && failed.Error() != logged && ctx.Err() == nil {
 			logged = failed.Error()
 			ug.log.Info("could not change the execution version yet", "version", next.Number, "err", failed)
 		}
 	}
+}
+
+// awaitsRepair reports whether this node may still repair a database from its log, which it cannot across a change of
+// the version.
+func (ug *Upgrader) awaitsRepair() bool {
+	return slices.ContainsFunc(ug.databases.DamagedDatabases(), func(d engine.Database) bool {
+		outage := ug.databases.Outage(d.ID)
+		return outage != nil && !outage.Lost
+	})
 }
 
 // ExecutionInUse returns the execution version that the cluster uses, with this node's fingerprint.

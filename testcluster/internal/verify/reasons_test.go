@@ -8,4 +8,10 @@ type reason struct{ pkg, names, why string }
 
 var reasons = []reason{
 	{"db/sqlite", "Conn.SaveRowEstimate", "the engine needs it, and only the binding may reach into SQLite"},
+	{"db/command/commandpb", `Verdict Command_Verdict Command.GetVerdict Failure Command_Failure Command.GetFailure
+		StoredDatabase.Doubtful StoredDatabase.GetDoubtful`, "generated for two commands and the stored position"},
+	{"db/engine", `DoubtError.Case OutageError.Entry Set.CheckWaiting Set.Doubts Set.Postpone Set.Verdicts Set.Waiting`,
+		"the node judges the entries that the engine cannot execute"},
+	{"db/engine", "Config.ApplyFault", "the tests of the node let each step of an entry fail"},
+	{"raft/replica", "ErrNeedsLeader", "a node that waits for a verdict must be able to append it"},
 }
