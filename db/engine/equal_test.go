@@ -252,7 +252,9 @@ func tableHashes(t testing.TB, file string) map[string]string {
 	}
 	hash("", "select name, type, sql, rootpage from sqlite_schema order by name, type")
 	var tables []string
-	must("select name from sqlite_schema where type = 'table'", func(s *sqlite.Stmt) error {
+	// A full-text table with external content has no rows of its own, and its content may not exist.
+	const stored = "select name from sqlite_schema where type = 'table' and sql not like '%using fts5(%content=%'"
+	must(stored, func(s *sqlite.Stmt) error {
 		tables = append(tables, s.ColumnText(0))
 		return nil
 	})

@@ -16,6 +16,10 @@ type grammar struct {
 	columns, pragmas []string
 	// quotes contains the formats of a name, some of them several times.
 	quotes []string
+	// tables contains the names of tables in the same way.
+	tables []string
+	// binds reports whether a literal may be a parameter.
+	binds bool
 }
 
 func newGrammar(random *rand.Rand) *grammar {
@@ -24,6 +28,7 @@ func newGrammar(random *rand.Rand) *grammar {
 	for range 3 {
 		g.quotes = append(g.quotes, g.pick("%s", `"%s"`, `"%s"`, "`%s`", "[%s]"))
 	}
+	g.tables = strings.Fields(g.pick("t t t u u u v", "t t t t t u v", "t u v v v"))
 	all, writing := policy.PragmaNames()
 	g.pragmas = []string{g.pick(writing...), g.pick(writing...), g.pick(all...), g.pick("optimize", "foreign_keys", "legacy_alter_table")}
 	return g
@@ -57,11 +62,55 @@ func (g *grammar) quoted(name string) string {
 
 func (g *grammar) column() string { return g.quoted(g.pick(g.columns...)) }
 
-func (g *grammar) table() string { return g.quoted(g.pick("t", "t", "t", "u", "u", "u", "v")) }
+func (g *grammar) table() string { return g.quoted(g.pick(g.tables...)) }
+
+// source returns the name of anything that may have rows.
+func (g *grammar) source() string {
+	if g.IntN(4) > 0 {
+		return g.table()
+	}
+	return g.pick(g.object(), g.object(), "sqlite_schema", "v_"+g.pick("content", "docsize", "data", "rowid"))
+}
+
+// withParameters returns a generator of statements that may have parameters.
+func (g *grammar) withParameters(generate func() string) func() string {
+	return func() string {
+		g.binds = true
+		defer func() { g.binds = false }()
+		return generate()
+	}
+}
+
+// arguments returns values for the parameters of a text.
+func (g *grammar) arguments(sql string) []argument {
+	values := []any{int64(0), int64(1), int64(2), int64(7), 2.5, nil, "a", "a%", "a*", "%", strings.Repeat("b ", 300)}
+	args := make([]argument, strings.Count(sql, "?"))
+	for i := range args {
+		args[i].value = values[g.IntN(len(values))]
+	}
+	return args
+}
+
+// condition returns an expression, often one for which the query planner can use an index.
+func (g *grammar) condition() string {
+	if g.IntN(2) == 0 {
+		return g.expression()
+	}
+	operator := g.pick(" = ", " > ", " <= ", " is ", " like ", " glob ", " match ")
+	return g.pick(g.column(), g.name()) + operator + g.literal() + g.maybe(4, g.pick(" and ", " or ")+g.expression())
+}
+
+// name returns a name of any kind.
+func (g *grammar) name() string {
+	return g.pick(g.column(), g.table(), "id", g.pick("rowid", "oid", "rank", "name"))
+}
 
 func (g *grammar) object() string { return g.quoted(g.pick("x", "y", "z", "w")) }
 
 func (g *grammar) literal() string {
+	if g.binds && g.IntN(2) == 0 {
+		return "?"
+	}
 	if g.IntN(3) > 0 {
 		return fmt.Sprint(g.IntN(9))
 	}
@@ -92,7 +141,7 @@ func (g *grammar) value() string {
 
 func (g *grammar) reference() string {
 	action := func() string { return g.pick("cascade", "restrict", "set null", "set default", "no action") }
-	return " references " + g.table() + g.maybe(20, "("+g.column()+")") + g.maybe(3, " on delete "+action()) +
+	return " references " + g.pick(g.table(), g.source()) + g.maybe(20, "("+g.column()+")") + g.maybe(3, " on delete "+action()) +
 		g.maybe(5, " on update "+action()) + g.maybe(5, " deferrable initially deferred")
 }
 
@@ -119,12 +168,21 @@ func (g *grammar) createTable(name string) string {
 		g.maybe(8, g.pick(" strict", " without rowid"))
 }
 
+func (g *grammar) createView() string {
+	return "create view " + g.pick(g.table(), g.object(), g.object()) + " as " + g.query()
+}
+
+func (g *grammar) createVirtual(name string) string {
+	return "create virtual table " + name + " using " + g.pick("fts5(id, a, b)", "fts5(id, a, detail=none)",
+		"fts5(a, content="+g.pick(g.source(), g.object())+", content_rowid=id)", "rtree(id, a, b)")
+}
+
 func (g *grammar) createIndex() string {
 	terms := g.list(2, func() string { return g.expression() + g.maybe(6, " desc") })
 	if g.IntN(5) == 0 {
 		terms = "libsql_vector_idx(" + g.column() + ")"
 	}
-	return "create " + g.maybe(6, "unique ") + "index " + g.object() + " on " + g.table() + "(" + terms + ")" + g.maybe(3, " where "+g.expression())
+	return "create " + g.maybe(6, "unique ") + "index " + g.object() + " on " + g.source() + "(" + terms + ")" + g.maybe(3, " where "+g.expression())
 }
 
 func (g *grammar) alterTable() string {
@@ -141,13 +199,13 @@ func (g *grammar) definition() string {
 	case 0:
 		return g.createTable(g.table())
 	case 1:
-		return g.pick("create table "+g.table()+" as "+g.query(), "create view "+g.pick(g.table(), g.object())+" as "+g.query())
+		return g.pick("create table "+g.table()+" as "+g.query(), g.createView())
 	case 2:
 		body := g.pick(g.change(), g.change(), "select raise("+g.pick("fail", "abort", "rollback")+", 'no') where new."+g.column()+" = 3")
 		return fmt.Sprint("create trigger ", g.object(), g.pick(" before ", " after ", " instead of "), g.pick("insert", "update", "delete"),
 			" on ", g.table(), " begin ", strings.Split(body, " returning ")[0], "; end")
 	case 3:
-		return "create virtual table " + g.table() + " using " + g.pick("fts5(id, a, b)", "fts5(id, a, detail=none)", "rtree(id, a, b)")
+		return g.createVirtual(g.table())
 	case 4:
 		return g.pick("drop table "+g.table(), "drop index "+g.object(), "drop trigger "+g.object(), "drop view "+g.table())
 	case 5:
@@ -159,13 +217,21 @@ func (g *grammar) definition() string {
 }
 
 func (g *grammar) query() string {
-	return "select " + g.pick("*", g.list(2, g.expression), "id, count(*)") + " from " + g.table() + g.maybe(2, " where "+g.expression()) +
-		g.maybe(4, " order by 1") + g.maybe(4, " limit 2")
+	return g.selection(g.pick("*", "*", g.list(2, g.expression), g.list(3, g.name), "id, count(*)"))
+}
+
+func (g *grammar) selection(columns string) string {
+	from := g.source()
+	if g.IntN(8) == 0 {
+		from = "(" + g.selection(g.list(8, func() string { return g.pick("*", "*", "a") })) + ")"
+	}
+	return "select " + columns + " from " + from + g.maybe(2, " where "+g.condition()) +
+		g.maybe(4, " order by "+g.pick("1", g.name())) + g.maybe(4, " limit "+g.pick("2", g.literal()))
 }
 
 // change returns an INSERT, an UPDATE or a DELETE.
 func (g *grammar) change() string {
-	or, where, returning := g.maybe(6, " or "+g.conflict()), g.maybe(2, " where "+g.expression()), g.maybe(10, " returning *")
+	or, where, returning := g.maybe(6, " or "+g.conflict()), g.maybe(2, " where "+g.condition()), g.maybe(10, " returning *")
 	switch g.IntN(10) {
 	case 0:
 		return "delete from " + g.table() + where + returning
@@ -176,6 +242,10 @@ func (g *grammar) change() string {
 	case 4:
 		return "insert into " + g.table() + "(id, a) values " + g.list(3, func() string { return "(" + g.value() + ", " + g.value() + ")" }) +
 			g.maybe(2, " on conflict do "+g.pick("nothing", "update set "+g.column()+" = "+g.expression()))
+	case 5:
+		return "insert" + or + " into " + g.table() + "(a) " + g.selection(g.name())
+	case 6:
+		return "insert into " + g.table() + "(" + g.name() + ") values (" + g.pick("'rebuild'", "'optimize'") + ")"
 	}
 	return "insert" + or + " into " + g.table() + "(" + g.pick("a", g.column()) + ") values (" + g.value() + ")" + returning
 }

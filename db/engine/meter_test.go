@@ -1,11 +1,15 @@
 package engine
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"math"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -86,7 +90,7 @@ func TestStepsAreCountedAlike(t *testing.T) {
 	}
 }
 
-// Statements that FTS5 executes inside a statement do not use its budget.
+// Statements that FTS5 executes for its own tables do not use the budget.
 func TestNestedStepsDoNotCount(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Config{})
@@ -176,4 +180,45 @@ func TestSampledValuesCount(t *testing.T) {
 	if r := l.run(e, "insert into wide(a) select zeroblob(50000 + a) from t"); !errors.Is(r.Err, ErrHeavy) {
 		t.Errorf("got %v", r.Err)
 	}
+}
+
+// An endless view that FTS5 reads ends with the context of a read, a trial and a transaction, and at the limit of a trial.
+func TestEndlessContent(t *testing.T) {
+	t.Parallel()
+	const rebuild = "insert into f(f) values('rebuild')"
+	open := func(maxSteps int64) (*Engine, *log) {
+		e, l := openWithTable(t, map[string]string{SettingMaxSteps: fmt.Sprint(maxSteps)})
+		l.must(e, `create view v as with recursive n(i) as (select 1 union all select i from n) select 1 id, sum(i) a from n;
+			create virtual table f using fts5(a, content=v, content_rowid=id)`)
+		return e, l
+	}
+	c := &commandpb.Command{Body: &commandpb.Command_Script{Script: new(commandpb.Script)}}
+	c.GetScript().Statements = append(c.GetScript().Statements, withArguments(rebuild))
+	e, _ := open(10_000)
+	if trial, err := e.Try(t.Context(), c); err != nil || !errors.As(trial.Result.Err, new(*LimitError)) {
+		t.Errorf("the trial returns %+v, %v", trial, err)
+	}
+	e, l := open(1 << 60)
+	inTransaction := func(ctx context.Context, sql string) error {
+		x, args := l.begin(e), NewArguments(withArguments(sql))
+		defer x.Kill(context.Canceled)
+		_, _, err := x.Run(ctx, x.stamp(), sql, &args)
+		return err
+	}
+	for name, run := range map[string]func(context.Context) error{
+		"read": func(ctx context.Context) error {
+			_, err := e.Query(ctx, e.NewSessionValues(), "select * from f", nil, new(rows))
+			return err
+		},
+		"trial":                  func(ctx context.Context) error { _, err := e.Try(ctx, c); return err },
+		"read of a transaction":  func(ctx context.Context) error { return inTransaction(ctx, "select * from f") },
+		"write of a transaction": func(ctx context.Context) error { return inTransaction(ctx, rebuild) },
+	} {
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
+		if err := run(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("%s: %v", name, err)
+		}
+		cancel()
+	}
+	l.must(e, "delete from t")
 }

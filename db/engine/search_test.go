@@ -24,6 +24,8 @@ var searchSeeds = flag.Uint64("seeds", 300, "the number of seeds of TestSearch w
 // TestSearch looks for SQL that splits the replicas or stops them. Several sessions use the same texts on a leader, and abandon
 // half of their transactions. Afterwards the leader, a follower and a replay of the log must have the same content, which
 // SQLite must find intact, and which must accept a write and load from its dump.
+//
+// The leader also compares the result and the counted work of each entry with those of a new connection.
 func TestSearch(t *testing.T) {
 	t.Parallel()
 	seeds := *searchSeeds
@@ -46,6 +48,8 @@ type search struct {
 	t      *testing.T
 	log    *log
 	leader *Engine
+	// fresh opens its writer again for each entry.
+	fresh *Engine
 	// texts are those that the sessions reuse. One in changing statements changes the schema.
 	texts    []string
 	changing int
@@ -63,6 +67,7 @@ func newSearch(t *testing.T, seed uint64) *search {
 			t.Log("\n" + strings.Join(s.events, "\n"))
 		}
 	})
+	s.fresh = openEngine(t, Config{})
 	s.changing = []int{3, 6, 40}[s.IntN(3)]
 	s.texts = make([]string, 2+s.IntN(6))
 	s.log.bootstrap(map[string]string{SettingMaxSteps: "20000", SettingMaxRows: "200"})
@@ -79,6 +84,12 @@ func (s *search) run() {
 		s.write(s.valid(func() string { return s.createTable(table) }))
 		s.write("insert into " + table + "(id) values (1), (2)")
 		s.applyOne()
+		s.applyOne()
+	}
+	for range s.IntN(6) {
+		s.write(s.valid(func() string {
+			return s.pick(s.createIndex(), s.createIndex(), s.createView(), s.createVirtual("v"))
+		}))
 		s.applyOne()
 	}
 	for range 150 {
@@ -120,7 +131,7 @@ func (s *search) statement() string {
 	}
 	text := &s.texts[s.IntN(len(s.texts))]
 	if *text == "" || s.IntN(4) == 0 && !s.compiles(*text) {
-		*text = s.valid(s.change)
+		*text = s.valid(s.withParameters([]func() string{s.change, s.change, s.change, s.query}[s.IntN(4)]))
 	}
 	return *text
 }
@@ -160,8 +171,9 @@ func (s *search) act(i int) {
 			text = s.pick("savepoint s", "rollback to s", "release s")
 		}
 		s.await(x)
-		_, err := x.try(text)
-		s.note("%d: %s -- %v", i, text, err)
+		args := s.arguments(text)
+		_, err := x.try(text, args...)
+		s.note("%d: %s %v -- %v", i, text, args, err)
 		s.expectRegular(err)
 	case n == 1:
 		s.commit(i, x)
@@ -172,17 +184,24 @@ func (s *search) act(i int) {
 
 // write proposes a script.
 func (s *search) write(text string) {
-	s.note("entry %d: %s", s.log.next(), text)
-	s.log.expect(s.leader, s.log.script(text))
+	args := s.arguments(text)
+	if s.IntN(5) == 0 {
+		s.note("the next entry has no foreign keys")
+		s.log.session = new(SessionValues)
+	}
+	s.note("entry %d: %s %v", s.log.next(), text, args)
+	s.log.expect(s.leader, s.log.statement(text, args...))
+	s.log.session = nil
 }
 
 // look classifies a text, and reads with it or tries it.
 func (s *search) look(text string) {
-	s.note("look: %s", text)
-	_, err := s.leader.Query(s.t.Context(), s.leader.NewSessionValues(), text, nil, new(rows))
+	args := s.arguments(text)
+	s.note("look: %s %v", text, args)
+	_, err := s.leader.Query(s.t.Context(), s.leader.NewSessionValues(), text, row(args...), new(rows))
 	if errors.Is(err, ErrNotRead) {
 		c := &commandpb.Command{Time: s.log.time, Body: &commandpb.Command_Script{Script: new(commandpb.Script)}}
-		c.GetScript().Statements = append(c.GetScript().Statements, withArguments(text))
+		c.GetScript().Statements = append(c.GetScript().Statements, withArguments(text, args...))
 		_, err = s.leader.Try(s.t.Context(), c)
 	}
 	s.expectRegular(err)
@@ -232,6 +251,25 @@ func (s *search) applyOne() {
 	if s.expectRegular(r.Err); errors.Is(r.Err, ErrStepDiffers) {
 		s.t.Errorf("entry %d differs from its transaction: %v", r.Index, r.Err)
 	}
+	abandon(s.fresh)
+	s.compare("new connection", s.log.applyOne(s.fresh), r)
+	if r.Index == 1 { // Bootstrap opens another writer
+		return
+	}
+	if got, want := writerOf(s.fresh).Counts(), writerOf(s.leader).Counts(); got != want {
+		s.t.Fatalf("entry %d counts %+v on the new connection, and %+v on the leader", r.Index, got, want)
+	}
+}
+
+// compare fails the test unless a replica has the result of the leader.
+func (s *search) compare(replica string, got, want *Result) {
+	describe := func(r *Result) string {
+		return fmt.Sprintf("%v, partial %t, %d steps, %+v, %+v", r.Err, r.Partial, r.Steps, r.Statements, r.Session)
+	}
+	if describe(got) != describe(want) {
+		s.t.Fatalf("entry %d returns\n%s on the %s, and\n%s on the leader",
+			want.Index, describe(got), replica, describe(want))
+	}
 }
 
 // expectRegular fails the test for an error that is not caused by the statement.
@@ -241,18 +279,19 @@ func (s *search) expectRegular(err error) {
 	}
 }
 
-// check compares the leader with two other replicas, and lets plain SQLite check its file.
+// check compares the leader with three other replicas, and lets plain SQLite check its file.
 func (s *search) check() {
 	file := closedFile(s.t, s.leader)
+	if tables := differingTables(s.t, file, closedFile(s.t, s.fresh)); len(tables) > 0 {
+		s.t.Fatalf("the tables %v of the new connections differ from those of the leader", tables)
+	}
 	for _, r := range []replica{{name: "follower", batch: 3, restarts: 25}, {name: "replay", batch: 500}} {
 		o := r.run(s.t, s.log)
 		if o.err != nil {
 			s.t.Fatal(o.err)
 		}
 		for i, got := range o.results {
-			if want := s.results[i]; fmt.Sprint(got.Err) != fmt.Sprint(want.Err) {
-				s.t.Fatalf("entry %d returns %v on the %s, and %v on the leader", i+1, got.Err, r.name, want.Err)
-			}
+			s.compare(r.name, got, s.results[i])
 		}
 		if tables := differingTables(s.t, file, o.file); len(tables) > 0 {
 			s.t.Fatalf("the tables %v of the %s differ from those of the leader", tables, r.name)

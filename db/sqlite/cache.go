@@ -50,7 +50,7 @@ func (k *cache) acquire(key cacheKey, stamp SchemaStamp) *Stmt {
 		return nil
 	}
 	k.unlink(s)
-	if s.stamp != stamp {
+	if s.stamp != stamp || s.isExpired() {
 		s.finalize()
 		return nil
 	}

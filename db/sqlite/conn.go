@@ -31,6 +31,7 @@ type Conn struct {
 
 	authorizer authorizer
 	hooks      hooks
+	isolation  isolation
 	like       like
 	// polygons are geopoly_overlap() and geopoly_within(), whose addresses SQLite has.
 	polygons [2]functionCall

@@ -162,7 +162,7 @@ func (c *Conn) SetCommitGuard(allow func() bool) {
 
 // SetProgress sets the function that is called after about every n steps of a statement. If it returns true, the
 // statement ends with CodeInterrupt. n < 1 or a nil function removes it. The function must not panic, and may use only
-// TopLevel, RegisterBytes and Stop of the connection.
+// TopLevel, InNestedUserSQL, RegisterBytes and Stop of the connection.
 //
 // The steps of each run are counted from 0. Therefore the same program makes the same number of calls for the same
 // rows, regardless of earlier statements.
@@ -178,9 +178,9 @@ func (c *Conn) SetProgress(n int, f func() bool) {
 }
 
 // TopLevel reports whether the current steps belong to the statement that Step runs, and not to a nested statement
-// (FTS5, R-tree, loading the schema), to internal SQL or to the compiler. Only steps at the top level are counted
-// equally on all replicas: the others depend on what a connection has in memory. Only a hook or a progress callback may
-// call it.
+// (FTS5, R-tree, loading the schema), to internal SQL or to the compiler. Only these steps and those of InNestedUserSQL
+// are counted equally on all replicas: the others depend on what a connection has in memory. Only a hook or a progress
+// callback may call it.
 //
 // SQLite counts nested statements, except those of sqlite3_blob_reopen, with which FTS5 reads its index. Their progress
 // callbacks are recognized by the number of stack frames: the statement that Step runs has one.

@@ -28,7 +28,7 @@ func (c *Conn) Cached(sql string) (stmt *Stmt, tail string, err error) {
 // IsCached reports whether Cached has a compiled statement for sql.
 func (c *Conn) IsCached(sql string) bool {
 	s := c.cache.entries[cacheKey{policy: c.authorizer.key, flags: c.compiledFlags(), sql: sql}]
-	return s != nil && s.next != nil && s.stamp == c.SchemaStamp()
+	return s != nil && s.next != nil && s.stamp == c.SchemaStamp() && !s.isExpired()
 }
 
 // Internal is like Cached, but for SQL of this program: the authorizer does not check it, also when SQLite compiles it
@@ -85,6 +85,10 @@ func (c *Conn) cached(key cacheKey) (*Stmt, string, error) {
 	s, tail, err := c.prepare(key.sql, key.internal, lib.SQLITE_PREPARE_PERSISTENT)
 	if s != nil && len(key.sql) <= maxCachedSQL {
 		s.key, s.cacheable, s.tail = key, true, tail
+		if c.isolation.on {
+			// As after Release, Step then compiles it again if its plan may depend on the arguments.
+			c.lib.ClearBindings(c.tls, s.handle)
+		}
 	}
 	return s, tail, err
 }
@@ -135,6 +139,13 @@ func (c *Conn) prepare(sql string, internal bool, flags uint32) (*Stmt, string, 
 	}
 	s := &Stmt{c: c, handle: handle, internal: internal, unfactored: unfactored, stamp: c.SchemaStamp()}
 	c.statements[s] = struct{}{}
+	for range s.operationsOnValues() {
+		s.valueOperations++
+	}
+	if c.isolation.on && !internal {
+		c.followSchema()
+		s.nests = s.findNesting()
+	}
 	return s, tail, nil
 }
 

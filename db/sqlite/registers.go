@@ -18,10 +18,29 @@ const minRegisterValue = 512
 // belongs to the register. At the end of a run SQLite releases this memory but keeps pointers to other memory, which
 // make a cached statement differ from a new one.
 func (c *Conn) RegisterBytes() (bytes int64) {
+	c.eachMeasured(func(handle uintptr) { bytes += c.lib.registerBytes(handle) })
+	return bytes
+}
+
+// eachMeasured visits the running statement, and within InNestedUserSQL also its nested statements.
+func (c *Conn) eachMeasured(visit func(handle uintptr)) {
 	if c.running == 0 {
-		return 0
+		return
 	}
-	for i, p := int32(0), *c.lib.Registers.of(c.running); i < *c.lib.NRegisters.of(c.running); i, p = i+1, p+unsafe.Sizeof(lib.TMem{}) {
+	visit(c.running)
+	if !c.InNestedUserSQL() {
+		return
+	}
+	for handle := range c.allStatements() {
+		if v := at[lib.TVdbe](handle); handle != c.running && v.FeVdbeState == lib.VDBE_RUN_STATE && !fillsCache(v) {
+			visit(handle)
+		}
+	}
+}
+
+func (l *Library) registerBytes(handle uintptr) (bytes int64) {
+	for i := range uintptr(*l.NRegisters.of(handle)) {
+		p := *l.Registers.of(handle) + i*unsafe.Sizeof(lib.TMem{})
 		m := at[lib.TMem](p)
 		if m.Fflags&(lib.MEM_Str|lib.MEM_Blob) == 0 || m.Fflags&lib.MEM_Dyn == 0 && (m.FszMalloc == 0 || m.Fz != m.FzMalloc) {
 			continue
@@ -38,32 +57,51 @@ func (c *Conn) RegisterBytes() (bytes int64) {
 }
 
 // Registers returns the number of registers that RegisterBytes visits.
-func (c *Conn) Registers() int {
-	if c.running == 0 {
-		return 0
-	}
-	return int(*c.lib.NRegisters.of(c.running))
+func (c *Conn) Registers() (count int) {
+	c.eachMeasured(func(handle uintptr) { count += int(*c.lib.NRegisters.of(handle)) })
+	return count
 }
 
 // ValueOperations returns how many operations in the program of the statement, and in those of its triggers, process whole
 // texts or blobs. Between two progress callbacks, each operation that is not in a loop can run once.
+//
+// The result is that of the program without arguments, also after Step has compiled another one for them.
 func (s *Stmt) ValueOperations() int {
 	if s.handle == 0 {
 		return 0
 	}
-	if s.valueOperations == 0 {
-		s.valueOperations = 1
-		for range s.operationsOnValues() {
-			s.valueOperations++
+	return s.valueOperations
+}
+
+// ShortenTexts lets edit replace the constant texts in the program of a statement that has not run, such as the rows of
+// PRAGMA table_info. No text may become longer. It affects only the newest SQLite.
+func (s *Stmt) ShortenTexts(edit func(texts []string) error) error {
+	if s.handle == 0 || !s.c.lib.isNewest() {
+		return nil
+	}
+	var addresses []uintptr
+	var texts []string
+	for _, op := range s.c.lib.program(s.handle) {
+		if op.opcode == lib.OP_String8 && op.p4type == lib.P4_DYNAMIC {
+			addresses, texts = append(addresses, op.p4), append(texts, goString(op.p4))
 		}
 	}
-	return s.valueOperations - 1
+	if err := edit(texts); err != nil {
+		return err
+	}
+	for i, text := range texts {
+		if len(text) > len(terminated(addresses[i])) {
+			return newError(CodeMisuse, -1, "the text %q is longer than the one that it replaces", text)
+		}
+		copy(view(addresses[i], len(text)+1), text+"\x00")
+	}
+	return nil
 }
 
 // operation is the structure VdbeOp, which is equal in all builds except for the names in a union.
 type operation struct {
 	opcode uint8
-	_      int8   // p4type
+	p4type int8
 	_      uint16 // p5
 	p1     int32
 	p2, p3 int32

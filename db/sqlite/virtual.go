@@ -3,6 +3,7 @@ package sqlite
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"sync"
 	"unsafe"
 
@@ -70,10 +71,32 @@ func (l *Library) replaceFullText(tls *libc.TLS, base *lib.Tsqlite3_module) {
 	m := at[lib.Tsqlite3_module](methods)
 	*m = f.base
 	update, rollback := updateMethod(l.fullTextUpdate), rollbackMethod(l.fullTextRollback)
-	rollbackTo, integrity := rollbackToMethod(l.fullTextRollbackTo), integrityMethod(l.fullTextIntegrity)
+	rollbackTo, integrity := l.unlessWriting(l.fullTextRollbackTo), integrityMethod(l.fullTextIntegrity)
 	m.FxUpdate, m.FxRollback, m.FxRollbackTo, m.FxIntegrity = pointer(update), pointer(rollback), pointer(rollbackTo), pointer(integrity)
-	f.keep = []any{update, rollback, rollbackTo, integrity}
+	filter := filterMethod(l.fullTextFilter)
+	if l.isNewest() {
+		m.FxFilter = pointer(filter)
+	}
+	savepoint := l.unlessWriting(function[rollbackToMethod](base.FxSavepoint))
+	release := l.unlessWriting(function[rollbackToMethod](base.FxRelease))
+	m.FxSavepoint, m.FxRelease = pointer(savepoint), pointer(release)
+	f.keep = []any{update, rollback, rollbackTo, integrity, filter, savepoint, release}
 	f.methods = methods
+}
+
+// unlessWriting returns a method for savepoints that ignores those of the statements with which the table writes its
+// index. They open one if a user has attached a foreign key or an index to a shadow table. FTS5 would then write the
+// index again, until the stack overflows.
+func (l *Library) unlessWriting(method rollbackToMethod) rollbackToMethod {
+	return func(tls *libc.TLS, table uintptr, savepoint int32) int32 {
+		x := at[lib.TFts5Index](at[lib.TFts5Table](table).FpIndex)
+		for _, stmt := range [...]uintptr{x.FpWriter, x.FpDeleter, x.FpIdxWriter, x.FpIdxDeleter, x.FpDeleteFromIdx} {
+			if stmt != 0 && *l.State.of(stmt) == lib.VDBE_RUN_STATE {
+				return lib.SQLITE_OK
+			}
+		}
+		return method(tls, table, savepoint)
+	}
 }
 
 // module returns the connection's entry for a module of virtual tables, or nil if there is none.
@@ -110,6 +133,16 @@ func (l *Library) fullTextUpdate(tls *libc.TLS, table uintptr, argc int32, argv,
 		}
 	}
 	return function[updateMethod](l.fullText.base.FxUpdate)(tls, table, argc, argv, rowid)
+}
+
+// fullTextFilter is xFilter. It answers the query '*reads' with 0 instead of the number of pages that the connection
+// has read.
+func (l *Library) fullTextFilter(tls *libc.TLS, cursor uintptr, plan int32, name uintptr, n int32, argv uintptr) int32 {
+	c := at[lib.TFts5Cursor](cursor)
+	at[lib.TFts5Index](at[lib.TFts5Table](c.Fbase.FpVtab).FpIndex).FnRead = math.MinInt32
+	rc := function[filterMethod](l.fullText.base.FxFilter)(tls, cursor, plan, name, n, argv)
+	c.FiSpecial = max(c.FiSpecial, 0)
+	return rc
 }
 
 // fullTextRollback is xRollback.

@@ -54,3 +54,20 @@ func TestFullTextIntegrityOfReader(t *testing.T) {
 		}
 	}
 }
+
+// A full-text table can be written, whatever a user has attached to its shadow tables.
+func TestFullTextWithAttachments(t *testing.T) {
+	for _, attachment := range []string{
+		"CREATE TABLE c(p REFERENCES f_data)",
+		"CREATE TABLE c(p, q, FOREIGN KEY(p, q) REFERENCES f_idx)",
+		"CREATE INDEX i ON f_data(length(block))",
+	} {
+		c := inMemory(t)
+		mustExec(t, c, "PRAGMA foreign_keys=on; CREATE VIRTUAL TABLE f USING fts5(a);"+attachment+`; BEGIN;
+			INSERT INTO f VALUES ('one'); SAVEPOINT s; INSERT INTO f VALUES ('one two');
+			INSERT INTO f(f) VALUES ('optimize'); COMMIT`)
+		if got := ask(t, c, "SELECT count(*) FROM f('one')") + ask(t, c, "PRAGMA integrity_check"); got != "2ok" {
+			t.Errorf("%s: %s", attachment, got)
+		}
+	}
+}

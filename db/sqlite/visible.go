@@ -27,6 +27,20 @@ func IsInternal(name string) bool {
 // SQLite finds a table by its name in a hash table of the connection. While the statement is compiled, the entry of the
 // schema table refers to the view, and the entry of an internal table, the alias, refers to the schema table.
 func (c *Conn) PrepareVisible(sql string) (stmt *Stmt, tail string, err error) {
+	return c.PrepareVisibleWith(sql, VisibleOptions{FixedPlan: true})
+}
+
+// VisibleOptions are the options of PrepareVisibleWith.
+type VisibleOptions struct {
+	// FixedPlan makes the query plan independent of the arguments. Otherwise Step may compile the statement again, and
+	// it sees the internal tables.
+	FixedPlan bool
+	// RowIDAliases adds oid and _rowid_ to the schema table. They conflict with such columns of other tables.
+	RowIDAliases bool
+}
+
+// PrepareVisibleWith is PrepareVisible with options.
+func (c *Conn) PrepareVisibleWith(sql string, o VisibleOptions) (stmt *Stmt, tail string, err error) {
 	if c.db == 0 {
 		return nil, "", ErrClosed
 	}
@@ -50,6 +64,13 @@ func (c *Conn) PrepareVisible(sql string) (stmt *Stmt, tail string, err error) {
 	// reference count prevents that SQLite frees the table.
 	view, table := at[lib.TTable](address), at[lib.TTable](schema.Fdata)
 	*view = *v.schema
+	if o.RowIDAliases {
+		*view = *v.aliased
+	}
+	if o.FixedPlan {
+		defer c.setFlag(lib.SQLITE_EnableQPSG, c.flag(lib.SQLITE_EnableQPSG))
+		c.setFlag(lib.SQLITE_EnableQPSG, true)
+	}
 	view.FzName, view.Ftnum, view.FpSchema, view.FnTabRef = table.FzName, table.Ftnum, table.FpSchema, 1<<15
 	stamp, internal := c.SchemaStamp(), alias.Fdata
 	alias.Fdata, schema.Fdata = schema.Fdata, address
@@ -72,16 +93,18 @@ const (
 	// visibleSQL defines the view of the schema table, and uses it and the lists. The view is temporary because
 	// SQLite resolves the names of such a view when it is used.
 	visibleSQL = `CREATE TABLE ` + schemaAlias + `(type text, name text, tbl_name text, rootpage int, sql text);
-		CREATE TEMP VIEW visible AS SELECT rowid, * FROM main.` + schemaAlias + ` WHERE tbl_name NOT LIKE '\` + InternalPrefix + `%' ESCAPE '\';
-		SELECT * FROM visible, pragma_table_list, pragma_database_list`
+		CREATE TEMP VIEW visible AS SELECT rowid, ` + visibleRows + `;
+		CREATE TEMP VIEW aliased AS SELECT rowid, rowid AS oid, rowid AS _rowid_, ` + visibleRows + `;
+		SELECT * FROM visible, aliased, pragma_table_list, pragma_database_list`
+	visibleRows = `* FROM main.` + schemaAlias + ` WHERE tbl_name NOT LIKE '\` + InternalPrefix + `%' ESCAPE '\'`
 )
 
 // visible contains the definitions that all connections of a library share. They belong to a database that is never
 // closed.
 type visible struct {
 	lib *Library
-	// schema is the view of the schema table. Connections use copies.
-	schema *lib.TTable
+	// schema is the view of the schema table, and aliased that with all names of the rowid. Connections use copies.
+	schema, aliased *lib.TTable
 	// tableList is the table-valued function pragma_table_list, and methods are its methods with those of this file.
 	tableList *lib.TModule
 	methods   uintptr
@@ -115,7 +138,13 @@ func (l *Library) compileVisible() (*visible, error) {
 		return nil, errNoMemory
 	}
 	v := &visible{lib: l, schema: at[lib.TTable](view.Fdata), tableList: list, methods: methods, base: *at[lib.Tsqlite3_module](list.FpModule)}
-	at[lib.TColumn](v.schema.FaCol).FcolFlags |= lib.COLFLAG_HIDDEN // "*" does not include the rowid
+	v.aliased = at[lib.TTable](c.tableEntry(1, "aliased").Fdata)
+	for view, rowIDs := range map[*lib.TTable]int{v.schema: 1, v.aliased: 3} {
+		columns := unsafe.Slice(at[lib.TColumn](view.FaCol), rowIDs)
+		for i := range columns {
+			columns[i].FcolFlags |= lib.COLFLAG_HIDDEN // "*" does not include the rowid
+		}
+	}
 	m := at[lib.Tsqlite3_module](methods)
 	*m = v.base
 	filter, next := filterMethod(v.filter), nextMethod(v.next)
@@ -126,8 +155,7 @@ func (l *Library) compileVisible() (*visible, error) {
 
 // tableEntry returns the entry of a table of the main (0) or the temporary (1) database, or nil if there is none.
 func (c *Conn) tableEntry(database int, name string) *lib.THashElem {
-	databases := unsafe.Slice(at[lib.TDb](*c.lib.Databases.of(c.db)), 2)
-	for p := at[lib.TSchema](databases[database].FpSchema).FtblHash.Ffirst; p != 0; p = at[lib.THashElem](p).Fnext {
+	for p := c.schema(database).FtblHash.Ffirst; p != 0; p = at[lib.THashElem](p).Fnext {
 		if entry := at[lib.THashElem](p); string(terminated(entry.FpKey)) == name {
 			return entry
 		}

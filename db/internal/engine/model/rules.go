@@ -70,6 +70,11 @@ const (
 
 	// LoggedVerdicts: no doubtful error is the result of an entry unless a Verdict in the log says so.
 	LoggedVerdicts Rule = 5
+	// IsolatedStatements: each statement computes the columns of its views, no table gets a random column name, and
+	// sqlite_schema has all names of its rowid and hides the internal tables regardless of arguments.
+	IsolatedStatements Rule = 5
+	// NestedLimits: the limits and the policy apply to nested statements that can run SQL of a user.
+	NestedLimits Rule = 5
 )
 
 // SettingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database

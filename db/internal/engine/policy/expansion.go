@@ -33,6 +33,8 @@ type definitions struct {
 	conn *sqlite.Conn
 	// maxTokens is the limit for the statements of this connection.
 	maxTokens int
+	// nested reports whether the content of a full-text table counts for each use of the table.
+	nested bool
 	// stamp identifies the schema of the following fields.
 	stamp sqlite.SchemaStamp
 	// expands reports whether the schema contains views or generated columns.
@@ -67,6 +69,9 @@ func (d *definitions) check(statement string, version uint32) error {
 	}
 	if onlyNames(statement) {
 		return nil
+	}
+	if nested := model.NestedLimits.In(version); nested != d.nested {
+		d.nested, d.byName = nested, nil
 	}
 	if err := d.invalidate(); err != nil {
 		return err
@@ -228,6 +233,9 @@ func (d *definitions) define(x *definition) {
 	x.measured = true
 	if !x.isView {
 		x.columns = 1 + strings.Count(x.sql, ",")
+		if d.nested && strings.HasPrefix(x.sql, " CREATE VIRTUAL TABLE ") {
+			x.size, _ = d.measure(x.sql, false)
+		}
 		return
 	}
 	x.size, x.columns = d.measure(x.sql, false)

@@ -28,6 +28,8 @@ type Preparer struct {
 	definitions *definitions
 	// restoreEstimate undoes the effect of compiling a CREATE INDEX, unless it is nil.
 	restoreEstimate func()
+	// readsSchemaRowID reports whether the last statement reads the rowid of the schema table.
+	readsSchemaRowID bool
 }
 
 func NewPreparer(conn *sqlite.Conn, r Role, current func() model.Settings) *Preparer {
@@ -44,6 +46,9 @@ func NewPreparer(conn *sqlite.Conn, r Role, current func() model.Settings) *Prep
 		}
 		if (a.Op == sqlite.OpCreateIndex || a.Op == sqlite.OpCreateTempIndex) && !conn.Nested() {
 			p.restoreEstimate = conn.SaveRowEstimate(a.DB, a.Arg2)
+		}
+		if a.Op == sqlite.OpRead && a.Arg1 == "sqlite_master" && a.Arg2 == "ROWID" {
+			p.readsSchemaRowID = true
 		}
 		return p.Analysis.authorize(a)
 	})
@@ -83,6 +88,10 @@ func (p *Preparer) prepare(text string) (stmt *sqlite.Stmt, rest string, err err
 		violated: violated != 0, recursiveTriggers: current.RecursiveTriggers, version: current.Version,
 		onReader: p.role == RoleReader,
 	}
+	p.readsSchemaRowID = false
+	if p.role == RoleWriter && model.IsolatedStatements.In(current.Version) {
+		p.Conn.ForgetViews()
+	}
 	p.Conn.LimitFactoring(model.LinearCompilation.In(current.Version))
 	if sqltext.First(text).Is("vacuum") {
 		if err := checkVacuum(text, p.role); err != nil {
@@ -96,6 +105,10 @@ func (p *Preparer) prepare(text string) (stmt *sqlite.Stmt, rest string, err err
 	if err == nil {
 		p.Analysis.checkRows(text, stmt)
 		err = p.checkNumberedColumns()
+		if err == nil && p.role == RoleWriter && stmt != nil && p.Analysis.pragma == pragmaReads &&
+			sqltext.First(text).Is("pragma") { // it may list the columns of a view
+			err = stmt.ShortenTexts(func(texts []string) error { return p.renumber(texts, stmt.SQL(), "") })
+		}
 		if err == nil {
 			return stmt, sqltext.Skip(rest), nil
 		}
@@ -170,7 +183,9 @@ func (p *Preparer) substitute(stmt *sqlite.Stmt, text string) (*sqlite.Stmt, err
 	}
 	found := p.Analysis
 	p.Analysis.aggregates = 0 // they are counted again
-	stmt, _, err := p.Conn.PrepareVisible(text)
+	exact := p.role == RoleReader || model.IsolatedStatements.In(found.version)
+	options := sqlite.VisibleOptions{FixedPlan: exact, RowIDAliases: exact && p.readsSchemaRowID}
+	stmt, _, err := p.Conn.PrepareVisibleWith(text, options)
 	if answered && err == nil {
 		p.Analysis = found // ignore the analysis of the query
 	}

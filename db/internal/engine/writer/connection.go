@@ -34,6 +34,7 @@ func (w *Writer) restoreConnection(staleSchema bool) error {
 // from the entry.
 func (w *Writer) setContext(unixNano int64, seed uint64, v model.SessionValues) {
 	w.StepContext(unixNano, seed)
+	w.Conn.ForgetViews()
 	if w.uses(sourceState) {
 		w.Conn.SetCounters(v.Counters)
 	}

@@ -21,6 +21,10 @@ func (w *Writer) execute(stmt *sqlite.Stmt, steps func() error) (changed int64, 
 	before, schema := w.Conn.TotalChanges(), w.Conn.SchemaStamp()
 	mark, version := w.changes.mark(), w.changes.schemaVersion(w.Preparer)
 	err = w.runMetered(stmt, w.optimizing(stmt, steps))
+	w.meter.exactSteps += stmt.Steps()
+	if verdict := w.Preparer.Analysis.Verdict(); verdict != nil && w.meter.countsNested(stmt) {
+		w.meter.breach = verdict // of a nested statement, whose values may have caused any other error
+	}
 	if err != nil {
 		w.checkKeptVectors(stmt, err)
 	}
@@ -116,6 +120,9 @@ func (w *Writer) inspect(stmt *sqlite.Stmt) error {
 		return w.forgetSchema()
 	}
 	if err := w.Preparer.CheckColumns(); err != nil {
+		return err
+	}
+	if err := w.Preparer.CheckRandomNames(stmt); err != nil {
 		return err
 	}
 	if f.IsAlter {

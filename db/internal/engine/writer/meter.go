@@ -21,13 +21,19 @@ const (
 	// records that FTS5 and R-tree keep in memory, so that the limit does not apply only to a node that has to read
 	// them.
 	leastLightValue = 128 << 10
+	// endlessSteps is the number of nested steps of a statement, some minutes of work, after which a node gives up if
+	// the execution version has no limit for them.
+	endlessSteps = 4_000_000_000
 )
+
+// errEndless is doubtful, and so not a result by itself: the statement may have ended on another node.
+var errEndless = errors.New("a view or trigger that a virtual table runs does not end")
 
 // meter counts the work of an entry, compares it with the entry's budget and the limits of the cluster, and rejects
 // rowids after which SQLite would choose a random one. The counts depend only on the entry and the rows before it:
 //
-//   - Steps are counted only while a statement of the entry runs, and not in nested statements of FTS5 or R-tree, whose
-//     number depends on cached data.
+//   - Steps are counted only while a statement of the entry runs. Those of its nested statements count if these can
+//     run SQL of a user, except the ones that fill the caches of FTS5 and R-tree.
 //   - SQLite's step counter is reset before each run, so that the progress callback is called at the same steps for new
 //     and for cached statements.
 //   - The schema is read when a statement is prepared, and not while it runs. The cache returns only statements that
@@ -51,6 +57,12 @@ type meter struct {
 	visited int64
 	// operations is the number of operations of the entry that can process a large value.
 	operations int64
+	// nests reports whether the entry has nested statements with further such operations.
+	nests bool
+	// unlimited counts the nested steps of the running statement without the rule NestedLimits, up to endless.
+	unlimited, endless int64
+	// exactSteps is the number of steps of the entry at the top level, not rounded. Tests compare it.
+	exactSteps int64
 	// before is the value of total_changes() at the beginning of the entry.
 	before int64
 	// breach is the first error of the entry: ErrHeavy, a *LimitError or a *VetoError. It replaces the error of the
@@ -61,7 +73,7 @@ type meter struct {
 // beginEntry resets the counts.
 func (m *meter) beginEntry(b model.Budget) {
 	m.steps, m.operations, m.done, m.budget, m.breach = 0, 0, model.Budget{}, b, nil
-	m.before = m.conn.TotalChanges()
+	m.before, m.nests, m.exactSteps = m.conn.TotalChanges(), false, 0
 }
 
 // lightValue returns the maximum size of a value in an ordinary script.
@@ -71,6 +83,9 @@ func (m *meter) beginEntry(b model.Budget) {
 // exhausted. Therefore the product of the size and the number of such operations is limited to the setting
 // sql.light_bytes.
 func (m *meter) lightValue() int64 {
+	if m.nests {
+		return min(m.limits.MaxValue, leastLightValue)
+	}
 	return min(m.limits.MaxValue, max(leastLightValue, m.limits.Light.Bytes/max(1, m.operations)))
 }
 
@@ -84,7 +99,7 @@ func (m *meter) run(steps func() error) error {
 		m.conn.Limit(sqlite.LimitLength, int(limit))
 		defer m.conn.Limit(sqlite.LimitLength, int(m.limits.MaxValue))
 	}
-	m.steps, m.unmeasured, m.counting = 0, 0, true
+	m.steps, m.unlimited, m.unmeasured, m.counting = 0, 0, 0, true
 	err := steps()
 	var fromSQLite *sqlite.Error
 	if limit < m.limits.MaxValue && errors.As(err, &fromSQLite) && fromSQLite.Code == sqlite.CodeTooBig {
@@ -108,16 +123,31 @@ func (m *meter) endStatement() {
 func (m *meter) addPrepare(text string, stmt *sqlite.Stmt) {
 	m.done.Steps += model.StatementSteps + int64(len(text))
 	m.operations += int64(stmt.ValueOperations())
+	m.nests = m.nests || m.countsNested(stmt)
 	if m.budget.Light && m.operations > lightOperations {
 		m.fail(model.ErrHeavy)
 	}
 	m.check()
 }
 
+// countsNested reports whether the limits apply to the nested statements of a statement.
+func (m *meter) countsNested(stmt *sqlite.Stmt) bool {
+	return stmt.NestsUserSQL() && model.NestedLimits.In(m.limits.Version)
+}
+
 // tick implements SQLite's progress callback. It returns true to interrupt the statement.
 func (m *meter) tick() bool {
-	if !m.counting {
+	nested := m.conn.InNestedUserSQL()
+	if !m.counting || !nested && !m.conn.TopLevel() {
 		return false
+	}
+	if nested && !model.NestedLimits.In(m.limits.Version) {
+		m.unlimited += StepsPerCount
+		if m.unlimited <= max(m.endless, m.limits.MaxSteps) {
+			return false
+		}
+		m.fail(errEndless)
+		return true
 	}
 	m.steps += StepsPerCount
 	m.done.Steps += StepsPerCount

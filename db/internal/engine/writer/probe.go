@@ -1,5 +1,7 @@
 package writer
 
+import "github.com/rsqld/rsqld/db/internal/engine/model"
+
 // The tests of package engine, which apply whole logs, observe and disturb the writer through this file.
 
 // Source is a value or check that makes the results of an entry equal on all replicas. The package
@@ -31,3 +33,14 @@ func (w *Writer) UsedSavepoint() bool { return w.left.savepoint }
 
 // VisitedRegisters returns the number of registers that the meter has measured.
 func (w *Writer) VisitedRegisters() int64 { return w.meter.visited }
+
+// Counts are all that the meter has counted for an entry.
+type Counts struct {
+	model.Budget
+	Operations, ExactSteps, LightValue int64
+}
+
+// Counts returns those of the last entry that was executed.
+func (w *Writer) Counts() Counts {
+	return Counts{w.meter.done, w.meter.operations, w.meter.exactSteps, w.meter.lightValue()}
+}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
-	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -121,7 +120,11 @@ func (x *scriptRun) protect(rest string) error {
 
 // run executes a statement and stores its result.
 func (x *scriptRun) run(stmt *sqlite.Stmt) error {
-	r := model.StatementResult{Columns: x.share(policy.Columns(stmt))}
+	columns, err := x.Preparer.StableColumns(stmt)
+	if err != nil {
+		return err
+	}
+	r := model.StatementResult{Columns: x.share(columns)}
 	before := x.Conn.TotalChanges()
 	changed, err := x.execute(stmt, func() error {
 		err := x.steps(stmt, &r)

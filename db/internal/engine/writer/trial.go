@@ -23,7 +23,7 @@ type Trial struct {
 func (w *Writer) Try(c *commandpb.Command, age int64, progress func(steps int64)) (*Trial, error) {
 	w.Conn.SetProgress(StepsPerCount, func() bool {
 		progress(StepsPerCount)
-		return w.Conn.TopLevel() && w.meter.tick()
+		return w.meter.tick()
 	})
 	if err := w.Begin(); err != nil {
 		return nil, err

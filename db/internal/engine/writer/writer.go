@@ -97,13 +97,13 @@ func (w *Writer) prepare(isNew bool) error {
 	if err := w.Load(); err != nil {
 		return err
 	}
-	w.meter.conn, w.meter.limits = w.Conn, &w.State.Limits
+	w.meter.conn, w.meter.limits, w.meter.endless = w.Conn, &w.State.Limits, endlessSteps
 	w.Conn.SetProgress(StepsPerCount, func() bool {
 		w.ticks++
 		if w.config.Activity != nil {
 			w.config.Activity.ticks.Add(1)
 		}
-		return w.Conn.TopLevel() && w.meter.tick()
+		return w.meter.tick()
 	})
 	w.Conn.SetUpdateHook(func(u sqlite.Update) {
 		if w.uses(sourceVeto) {
@@ -147,6 +147,7 @@ func (w *Writer) Load() error {
 	w.Reset(s)
 	w.follow(s.Limits.KeepChanges > 0)
 	s.Limits.Limit(w.Conn)
+	w.Conn.IsolateRuns(w.Follows(model.NestedLimits))
 	if err := w.Conn.Exec("PRAGMA recursive_triggers=" + model.SwitchWord(s.Limits.RecursiveTriggers)); err != nil {
 		return fmt.Errorf("setting recursive_triggers: %w", err)
 	}

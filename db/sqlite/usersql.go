@@ -1,0 +1,124 @@
+package sqlite
+
+import (
+	"bytes"
+	"strings"
+
+	"modernc.org/libc"
+	lib "modernc.org/sqlite/lib"
+)
+
+// Most nested statements read or write one row of a shadow table. This file finds the statements whose nested
+// statements can run views, triggers or expressions of a user, and so may take any time.
+
+// NestsUserSQL reports whether nested statements of the statement can run SQL of a user. It needs IsolateRuns.
+func (s *Stmt) NestsUserSQL() bool { return s.nests }
+
+// InNestedUserSQL reports whether the current steps belong to a nested statement of one with NestsUserSQL. Like those
+// of TopLevel, they are counted equally on all replicas, if the interval of SetProgress is at least 100 steps. Only a
+// hook or a progress callback may call it.
+func (c *Conn) InNestedUserSQL() bool {
+	return c.isolation.nesting && c.running != 0 && *c.lib.NVdbeExec.of(c.db) > 1 && *c.lib.Parse.of(c.db) == 0 &&
+		at[lib.Tsqlite3](c.db).Finit1.Fbusy == 0
+}
+
+// findNesting computes NestsUserSQL from the program.
+func (s *Stmt) findNesting() bool {
+	c := s.c
+	if c.isolation.entangled { // any statement can make a virtual table write its buffered rows
+		return true
+	}
+	for program := range s.programs() {
+		for i := range program {
+			switch op := &program[i]; op.opcode {
+			case lib.OP_VOpen, lib.OP_VUpdate:
+				if c.readsUserSQL(op.p4) {
+					return true
+				}
+			case lib.OP_Function:
+				// It reads tables by their names, which can be those of views.
+				if hasPrefix(at[lib.TFuncDef](at[lib.Tsqlite3_context](op.p4).FpFunc).FzName, "rtreecheck") {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+// readsUserSQL reports whether a VTable is a PRAGMA, with which ALTER TABLE evaluates constraints, or a full-text table
+// whose content is anything but stored columns.
+func (c *Conn) readsUserSQL(vtable uintptr) bool {
+	table := c.fullTextOf(vtable)
+	if table == nil {
+		const prefix = "pragma_" // the module has the spelling of its first use
+		name := terminated(at[lib.TModule](at[lib.TVTable](vtable).FpMod).FzName)
+		return len(name) > len(prefix) && bytes.EqualFold(name[:len(prefix)], []byte(prefix))
+	}
+	config := at[lib.TFts5Config](table.Fp.FpConfig)
+	if config.FeContent != lib.FTS5_CONTENT_EXTERNAL {
+		return false
+	}
+	_, quoted, _ := strings.Cut(goString(config.FzContent), ".'") // 'main'.'name'
+	name, done := c.lend(strings.ReplaceAll(strings.TrimSuffix(quoted, "'"), "''", "'"))
+	defer done()
+	for t := range tablesOf(c.schema(0)) {
+		if lib.Xsqlite3_stricmp(c.tls, t.FzName, name) == 0 {
+			return t.FeTabType != lib.TABTYP_NORM || t.FtabFlags&lib.TF_HasVirtual != 0
+		}
+	}
+	return true
+}
+
+// isEntangled reports whether a write to a shadow table can run SQL of a user, because the table has a trigger or an
+// index with an expression, or is the parent of a foreign key.
+func (c *Conn) isEntangled() bool {
+	schema := c.schema(0)
+	for t := range tablesOf(schema) {
+		if t.FtabFlags&lib.TF_Shadow == 0 {
+			continue
+		}
+		if t.FpTrigger != 0 {
+			return true
+		}
+		for p := t.FpIndex; p != 0; p = at[lib.TIndex](p).FpNext {
+			if index := at[lib.TIndex](p); index.FaColExpr != 0 || index.FpPartIdxWhere != 0 {
+				return true
+			}
+		}
+		for p := schema.FfkeyHash.Ffirst; p != 0; p = at[lib.THashElem](p).Fnext {
+			if lib.Xsqlite3_stricmp(c.tls, at[lib.THashElem](p).FpKey, t.FzName) == 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// fillsCache reports whether a module runs a statement only if it lacks the result in memory: that of a blob, or the
+// one for the version or the options of a full-text table.
+func fillsCache(v *lib.TVdbe) bool {
+	return v.FzSql == 0 || hasPrefix(v.FzSql, "PRAGMA 'main'.data_version") ||
+		hasPrefix(v.FzSql, "SELECT k, v FROM 'main'.")
+}
+
+// skipCacheFill is called for each row of each statement. Those that fill a cache take a few steps for a row, so with
+// a reset counter they never call the progress callback, which does not tell its statement.
+func skipCacheFill(tls *libc.TLS, _ uint32, _, stmt, _ uintptr) int32 {
+	v := at[lib.TVdbe](stmt)
+	// The statement of the user can have any text.
+	if fillsCache(v) && (v.FzSql == 0 || at[lib.Tsqlite3](v.Fdb).FnVdbeExec > 1) {
+		lib.Xsqlite3_stmt_status(tls, stmt, lib.SQLITE_STMTSTATUS_VM_STEP, 1)
+	}
+	return 0
+}
+
+// hasPrefix reports whether a C string begins with prefix.
+func hasPrefix(text uintptr, prefix string) bool {
+	for i := range len(prefix) {
+		if *at[byte](text + uintptr(i)) != prefix[i] {
+			return false
+		}
+	}
+	return true
+}
