@@ -15,6 +15,8 @@
 //	PRAGMA legacy_alter_table              the same
 //	the schema and statistics in memory    read again after an entry that changed them
 //	options of full-text tables in memory  read again after a rollback
+//	the number of a full-text cursor       counted from 1 in each statement
+//	random names of equal columns          consecutive numbers, or an error
 //	the next rowid after the largest       an error (SQLite would choose a random one)
 //
 // Statements whose result would differ between nodes fail with a [PolicyError], which contains an alternative: access

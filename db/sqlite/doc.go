@@ -20,6 +20,7 @@
 //   - random numbers: random() and randomblob() use a generator that [Conn.SeedRandom] initializes;
 //   - state of earlier statements: [Conn.SetCounters] sets last_insert_rowid(), changes() and total_changes(), and
 //     full-text tables keep nothing in memory that a new connection would not read, see virtual.go;
+//   - what SQLite has compiled earlier: [Conn.IsolateRuns] and [Conn.ForgetViews] discard it where it has an effect;
 //   - time zone: 'localtime' and 'utc' are UTC and do not depend on TZ;
 //   - schema: [Conn.PrepareVisible] compiles statements that do not see the program's own tables, see visible.go;
 //   - permissions: [Conn.SetAuthorizer] checks every action of a statement when it is compiled;
