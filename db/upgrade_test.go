@@ -13,10 +13,10 @@ import (
 	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
-// Two programs: the old one ends with the previous execution version, and the new one also contains the newest.
+// Two programs: the new one has a further execution version, which brings settings and commands.
 var (
 	oldProgram = []engine.Version{{Number: 3, Library: sqlite.Newest}}
-	newProgram = engine.Versions(nil)
+	newProgram = engine.Versions([]engine.Version{{Number: 4, Library: sqlite.Newest}})
 )
 
 // replace stops a node and starts it with another program.

@@ -67,7 +67,7 @@ func TestDatabaseSettingIsChecked(t *testing.T) {
 	}
 	l.changeSetting(name, "off")
 	want("the setting sql.foreign_keys.default needs execution version 4, and the cluster uses version 3")
-	l.setExecution(Newest())
+	l.setExecution(Version{Number: 4, Library: sqlite.Newest})
 	l.changeSetting(name, "no")
 	want("neither on nor off")
 	l.changeSetting(ForeignKeysSetting("shop"), "off")

@@ -101,18 +101,15 @@ func (e *Engine) decode(decoder *model.Decoder, entries []raft.Entry) (decoded [
 	}
 	decoder.Fault = e.config.ApplyFault
 	decoded, stop = decoder.Decode(entries)
-	if len(decoded) > 0 {
-		if d := e.standingDoubt(&decoded[0]); d != nil { // of default, also if the entry now names another database
+	switch {
+	case len(decoded) > 0:
+		if d := e.standingDoubt(&decoded[0]); d != nil { // of default, even if the entry now names another database
 			return nil, d
 		}
+	case errors.Is(stop, model.ErrUndecodable): // the doubt begins when the entry is the next one
+		return nil, e.raiseDoubt(model.Entry{Entry: entries[0]}, stop)
 	}
-	switch {
-	case !errors.Is(stop, model.ErrUndecodable):
-		return decoded, stop
-	case len(decoded) > 0: // the doubt begins when the entry is the next one
-		return decoded, nil
-	}
-	return nil, e.raiseDoubt(model.Entry{Entry: entries[0]}, stop)
+	return decoded, stop
 }
 
 // Verdicts returns the verdicts that Apply and Repair obey. The caller adds those that lie ahead in its log.

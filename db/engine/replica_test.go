@@ -153,8 +153,8 @@ func TestPendingWritesOfFTS5(t *testing.T) {
 	}
 }
 
-// If an entry aborts the batch and the entries before it have other results when they are repeated, Apply returns an
-// error and stores nothing.
+// If an entry aborts the batch and the entries before it have other results when they are repeated, Apply stores
+// neither, and executes them on a new connection.
 func TestRedoFindsNondeterminism(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Config{})
@@ -164,12 +164,11 @@ func TestRedoFindsNondeterminism(t *testing.T) {
 	l.script("insert or rollback into t values(1)")
 	conn, seeds := writerOf(e).Conn, rand.NewPCG(1, 1)
 	conn.SetUpdateHook(func(sqlite.Update) { conn.SeedRandom(seeds.Uint64()) })
-	results, err := e.set.Apply(l.entries[1:])
-	if err == nil || !strings.Contains(err.Error(), "this node is not deterministic") || len(results) != 0 {
-		t.Errorf("%d results, error %v", len(results), err)
-	}
-	if got := mustBase(t, e).Applied.Index; got != 1 {
-		t.Errorf("the base moved to %d", got)
+	undisturbed := openEngine(t, Config{})
+	l.apply(e)
+	l.apply(undisturbed)
+	if got, want := rowsOf(t, e, "select * from t"), rowsOf(t, undisturbed, "select * from t"); got != want {
+		t.Errorf("the rows are %s, want %s", got, want)
 	}
 }
 

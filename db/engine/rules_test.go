@@ -209,7 +209,7 @@ func TestVersion2Refuses(t *testing.T) {
 // A cluster returns to the previous version only without the settings that it lacks.
 func TestReturnNeedsDefaults(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, 4)
 	for _, step := range []struct {
 		setting, value string
 		back, want     uint32
@@ -228,7 +228,10 @@ func TestReturnNeedsDefaults(t *testing.T) {
 func TestVersions(t *testing.T) {
 	t.Parallel()
 	earlier := new(sqlite.Library)
-	builtin := []Version{{Number: 2, Library: sqlite.Newest}, {Number: 3, Library: sqlite.Newest}, Newest()}
+	builtin := []Version{
+		{Number: 2, Library: sqlite.Newest}, {Number: 3, Library: sqlite.Newest}, {Number: 4, Library: sqlite.Newest},
+		Newest(),
+	}
 	released := append([]Version{{Number: 1, Library: earlier}}, builtin...)
 	for _, test := range []struct{ named, want []Version }{
 		{nil, builtin},

@@ -212,7 +212,7 @@ func TestSizeLimitOfVersion3(t *testing.T) {
 	if bytes := plainInt(t, e, "select sum(length(result)) from _rsqld_sessions"); bytes < 3_000_000 {
 		t.Errorf("the results have only %d bytes", bytes)
 	}
-	l.setExecution(Newest())
+	l.setExecution(Version{Number: 4, Library: Newest().Library})
 	l.must(e, "insert into t values(zeroblob(800000))")
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/verdict"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
@@ -29,10 +30,11 @@ type judgedMachine struct {
 func (m judgedMachine) Apply(entries []raft.Entry) ([]raft.Result, error) {
 	for {
 		results, err := m.Snapshotter.Apply(entries)
-		if doubt, is := errors.AsType[*engine.DoubtError](err); is {
-			if len(results) > 0 { // their clients need not wait
-				return results, nil
-			}
+		doubt, inDoubt := errors.AsType[*engine.DoubtError](err)
+		if len(results) > 0 && (inDoubt || errors.Is(err, model.ErrUndecodable)) {
+			return results, nil // their clients need not wait, and the next call meets the entry again
+		}
+		if inDoubt {
 			err = m.resolve(doubt)
 			if err == nil {
 				continue

@@ -2,7 +2,6 @@ package model
 
 import (
 	"errors"
-	"io/fs"
 	"syscall"
 
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -26,7 +25,7 @@ func OfEnvironment(err error) error {
 //
 // SQL alone can cause SQLITE_BUSY, SQLITE_READONLY and SQLITE_NOMEM, so these codes are no proof.
 func Environmental(err error) bool {
-	if errors.As(err, new(environmentError)) || errors.As(err, new(syscall.Errno)) || errors.As(err, new(*fs.PathError)) {
+	if errors.As(err, new(environmentError)) || errors.As(err, new(syscall.Errno)) {
 		return true
 	}
 	failed, is := errors.AsType[*sqlite.Error](err)

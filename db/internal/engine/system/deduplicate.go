@@ -190,7 +190,9 @@ func checkRepeated(index raft.Index, c *commandpb.Command, row sessionRow) (*mod
 		return model.RefusedResult(index, ErrSessionOrder), nil
 	case c.Digest != newest.digest && newest.digest != 0 && !abandons:
 		return model.RefusedResult(index, ErrNumberUsed), nil
-	case c.Part != newest.part, c.GetFailure() != nil: // reading the result may be what has failed
+	case c.Part != newest.part:
+		return model.RefusedResult(index, ErrResultGone), nil
+	case c.GetFailure() != nil: // the write has a result, and reading that is what has failed
 		return model.RefusedResult(index, ErrResultGone), nil
 	}
 	r, err := decodeResult(row.result)
