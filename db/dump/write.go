@@ -185,8 +185,18 @@ func (w *writer) virtual(t *Table) error {
 	for _, c := range t.Config {
 		w.line(fmt.Sprintf("INSERT INTO %s(%s, rank) VALUES(%s,%s);", name, name, c[0], c[1]))
 	}
+	rebuilds := t.rebuilds && w.whole // other dumps may lack the content
+	if rebuilds {
+		err := query(w.conn, "EXPLAIN "+t.Select, func(row *sqlite.Stmt) error {
+			rebuilds = rebuilds && row.ColumnText(1) != "VOpen" // 'rebuild' cannot read virtual tables
+			return nil
+		})
+		if err != nil {
+			return fmt.Errorf("table %s: %w", t.Name, err)
+		}
+	}
 	switch {
-	case t.rebuilds && w.whole: // other dumps may lack the content
+	case rebuilds:
 		w.line(fmt.Sprintf("INSERT INTO %s(%s) VALUES('rebuild');", name, name))
 	case t.Kind != Foreign:
 		return w.rows(t)
