@@ -26,9 +26,12 @@ var localName = regexp.MustCompile(`^((os|os/\w+|io/fs|math/rand|math/rand/v2|cr
 var harmlessUses = map[string]string{
 	"db/engine/apply.go: asApplier uses time.Now":      "it ends a batch, and batches have no effect on results",
 	"db/engine/setapply.go: applyRun uses time.Now":    "it ends a batch, and batches have no effect on results",
-	"db/sqlite/conn.go: open uses math/rand/v2.Uint64": "the writer replaces this seed by that of each entry",
-	"db/sqlite/layer.go: write uses time.Now":          "it paces the writes to a file",
-	"db/sqlite/layer.go: write uses time.Since":        "it paces the writes to a file",
+	"db/sqlite/random.go: start uses crypto/rand.Read": "the writer replaces this seed by that of each entry",
+
+	"db/sqlite/random.go: a declaration uses math/rand/v2.ChaCha8": "its numbers follow from its seed",
+
+	"db/sqlite/layer.go: write uses time.Now":   "it paces the writes to a file",
+	"db/sqlite/layer.go: write uses time.Since": "it paces the writes to a file",
 }
 
 // TestReplicatedPackages proves that the code which decides the results of entries uses no file, random number or clock

@@ -22,9 +22,10 @@ const (
 
 // LeastVersion returns the lowest format that has all fields of a command. A leader writes this one, so that earlier programs
 // can execute all commands that do not need a later one. Format 2 adds SessionValues.legacy_alter_table, Transaction.chain and
-// databases. Format 3 adds ResetDatabase, unfinished databases and SetPredecessors. Format 4 adds Verdict and Failure.
+// databases. Format 3 adds ResetDatabase, unfinished databases and SetPredecessors. Format 4 adds Verdict, Failure,
+// the keys of random numbers and SessionValues.defer_foreign_keys.
 func LeastVersion(c *commandpb.Command) uint32 {
-	if c.GetVerdict() != nil || c.GetFailure() != nil {
+	if c.GetVerdict() != nil || c.GetFailure() != nil || hasKey(c) || c.GetSessionValues().GetDeferForeignKeys() {
 		return 4
 	}
 	if c.GetResetDatabase() != nil || c.GetCreateDatabase().GetUnfinished() || c.GetFinishDatabase() != nil ||
@@ -35,6 +36,11 @@ func LeastVersion(c *commandpb.Command) uint32 {
 		return 2
 	}
 	return FirstVersion
+}
+
+func hasKey(c *commandpb.Command) bool {
+	s, t := c.GetScript(), c.GetTransaction()
+	return s.GetKeyLow()|s.GetKeyHigh()|t.GetKeyLow()|t.GetKeyHigh() != 0
 }
 
 // UsesDatabases reports whether a command changes a named database or the catalog of databases.

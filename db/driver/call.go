@@ -49,6 +49,8 @@ type call struct {
 	// values are the session's values at the first attempt of an Execute, which sets begun.
 	values *sqlpb.SessionValues
 	begun  bool
+	// commits is set if the text ended with a COMMIT, which the node does not receive.
+	commits bool
 
 	id     uint64 // of the current attempt
 	node   string // name or address, for errors

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -81,6 +83,18 @@ func (r *call) updateTransaction(now sqlpb.Transaction, why *Error) {
 func (r *call) updateValues(values *sqlpb.SessionValues) {
 	if values != nil {
 		r.conn.values = values
+	}
+	if r.commits {
+		r.conn.endDeferral()
+	}
+}
+
+// endDeferral ends a PRAGMA defer_foreign_keys from before the transaction. The node does so in its answer to the first
+// statement, but there may have been none.
+func (c *Conn) endDeferral() {
+	if c.values.GetDeferForeignKeys() {
+		c.values = proto.CloneOf(c.values) // a journal may have the same
+		c.values.DeferForeignKeys = false
 	}
 }
 
@@ -223,6 +237,7 @@ func (c *Conn) Commit(ctx context.Context) error {
 	if c.tx.state == TxNone {
 		return noTransaction("commit")
 	}
+	c.endDeferral()
 	if c.tx.unsent {
 		c.tx = txStatus{}
 		return nil
@@ -326,6 +341,7 @@ func (c *Conn) Rollback(ctx context.Context) error {
 	if c.tx.state == TxNone {
 		return noTransaction("rollback")
 	}
+	c.endDeferral()
 	// The caller of a failed transaction has received its error.
 	unsent, unconfirmed := c.tx.unsent, c.tx.provisional && c.tx.state == TxOpen
 	_, lost := c.inTransaction()
@@ -384,7 +400,13 @@ func (c *Conn) control(ctx context.Context, r Request) (*Results, error) {
 		}
 		if text, whole := wholeTransactions(parts); whole && c.tx.state == TxNone {
 			r.Statements, r.Atomic = []Statement{{text, r.Args}}, true
-			return c.execute(ctx, r)
+			results, err := c.execute(ctx, r)
+			last := parts[len(parts)-1]
+			if err == nil && (sqltext.ParseControl(last) == sqltext.Commit || isSavepoint(last)) {
+				results.call.commits = true
+				c.endDeferral()
+			}
+			return results, err
 		}
 		if len(r.Args) == 0 {
 			return c.sequence(ctx, r, parts)

@@ -9,9 +9,10 @@
 //
 //	'now', CURRENT_TIMESTAMP, DEFAULTs     the cluster time
 //	localtime                              UTC
-//	random(), randomblob()                 a generator with a seed from the entry
+//	random(), randomblob()                 ChaCha8 with a secret key and a seed from the entry
 //	changes(), last_insert_rowid(), …      the session's values, from the entry
 //	PRAGMA foreign_keys                    the same
+//	PRAGMA defer_foreign_keys              the same
 //	PRAGMA legacy_alter_table              the same
 //	the schema and statistics in memory    read again after an entry that changed them
 //	options of full-text tables in memory  read again after a rollback

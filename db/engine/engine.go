@@ -123,7 +123,7 @@ func (e *Engine) publish(s *system.State, chain []Chain) {
 	e.changes.Publish(uint64(s.Base.Applied.Index), s.Limits.KeepChanges)
 	published := *s
 	before := e.committed.Swap(&published)
-	if before != nil && before.Limits != published.Limits {
+	if before != nil && (before.Limits != published.Limits || published.HidesNewStatistics(before)) {
 		e.reads.Renew()
 	}
 }

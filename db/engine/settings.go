@@ -48,7 +48,10 @@ func (e *Engine) NewSessionValues() SessionValues { return e.State().Limits.Sess
 
 // DecodeSessionValues returns the values of a message, or those of a new session if it is nil.
 func (e *Engine) DecodeSessionValues(m *sqlpb.SessionValues) SessionValues {
-	return model.DecodeSessionValues(m, e.NewSessionValues())
+	v := model.DecodeSessionValues(m, e.NewSessionValues())
+	// After a return to an earlier version, Admit would refuse all writes of the session.
+	v.DeferForeignKeys = v.DeferForeignKeys && model.LastingDeferral.In(e.Execution())
+	return v
 }
 
 // Admit returns an error for a command that the execution version in use does not have. Such a command must not be

@@ -69,6 +69,12 @@ func (c *Change) table() uintptr {
 	return *c.conn.lib.ChangedTable.of(*c.conn.lib.PreUpdate.of(c.conn.db))
 }
 
+// IsDirect reports whether the running statement makes the change. It does not if a virtual table writes into a blob,
+// which SQLite reports as the deletion of the row.
+func (c *Change) IsDirect() bool {
+	return at[lib.TPreUpdate](*c.conn.lib.PreUpdate.of(c.conn.db)).Fv == c.conn.running // the first field
+}
+
 // IsMain reports whether the table belongs to the main database, and not to the temporary one.
 func (c *Change) IsMain() bool { return goString(c.database) == "main" }
 

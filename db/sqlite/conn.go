@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -33,10 +32,13 @@ type Conn struct {
 	hooks      hooks
 	isolation  isolation
 	like       like
+	generator  generator
 	// polygons are geopoly_overlap() and geopoly_within(), whose addresses SQLite has.
 	polygons [2]functionCall
 	// patch are json_patch() and jsonb_patch(), whose addresses SQLite has.
 	patch [2]functionCall
+	// pragmaAnswers is the argument of AnswerPragmas.
+	pragmaAnswers map[string]string
 	// expressions is used by REGEXP.
 	expressions expressions
 	vectors     vectors
@@ -68,7 +70,6 @@ const (
 	slotA       = 0  // results of 8 bytes: a handle or a count
 	slotB       = 8  //
 	variadic    = 16 // arguments of a variadic function, up to 4
-	randomState = 48 // uint64: the generator's state
 	globPattern = 56 // sqlite3's compareInfo of GLOB
 	scratch     = 64 // copies of names, texts and blobs that are passed to SQLite
 	scratchSize = 16 << 10
@@ -126,7 +127,7 @@ func (c *Conn) open(path string, o Options) error {
 			return err
 		}
 	}
-	if err := c.installRandom(rand.Uint64()); err != nil {
+	if err := c.installRandom(); err != nil {
 		return err
 	}
 	if err := c.installRegexp(); err != nil {

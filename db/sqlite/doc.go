@@ -17,7 +17,7 @@
 // from its environment, for each connection:
 //
 //   - time: a [Clock] replaces the wall clock, through a VFS of the connection;
-//   - random numbers: random() and randomblob() use a generator that [Conn.SeedRandom] initializes;
+//   - random numbers: random() and randomblob() use a generator that [Conn.SeedChaCha8] initializes;
 //   - state of earlier statements: [Conn.SetCounters] sets last_insert_rowid(), changes() and total_changes(), and
 //     full-text tables keep nothing in memory that a new connection would not read, see virtual.go;
 //   - what SQLite has compiled earlier: [Conn.IsolateRuns] and [Conn.ForgetViews] discard it where it has an effect;

@@ -27,15 +27,16 @@ type Library struct {
 	selfTest func() error
 	// visible returns the definitions for PrepareVisible.
 	visible func() (*visible, error)
+	// pragmaTables returns the definitions for AnswerPragmas.
+	pragmaTables func() (*pragmaTables, error)
 	// destructor is the address of Free, for memory of which a value takes ownership.
 	destructor uintptr
-	// random, randomblob and texts are SQL functions, whose addresses SQLite has.
-	random, randomblob functionCall
-	texts              []textFunction
-	fullText           fullText
-	polygons           polygons
-	patch              jsonPatch
-	snippet            snippet
+	// texts are SQL functions, whose addresses SQLite has.
+	texts    []textFunction
+	fullText fullText
+	polygons polygons
+	patch    jsonPatch
+	snippet  snippet
 	// localtimeCalls counts the UTC results of localtime. SelfTest uses it to check that SQLite calls this function and not
 	// the operating system. Comparing results would not be sufficient on a machine whose time zone is UTC.
 	localtimeCalls atomic.Int64
@@ -59,7 +60,7 @@ func newLibrary(t Table, hooks func() (*hook.Hooks, error)) *Library {
 	l.fingerprint = sync.OnceValues(l.computeFingerprint)
 	l.selfTest = sync.OnceValue(l.runSelfTest)
 	l.visible = sync.OnceValues(l.compileVisible)
-	l.random, l.randomblob = l.randomFunction, l.randomblobFunction
+	l.pragmaTables = sync.OnceValues(l.findPragmaTables)
 	l.texts = l.replacements()
 	return l
 }

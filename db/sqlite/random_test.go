@@ -2,7 +2,10 @@ package sqlite
 
 import (
 	"bytes"
+	"encoding/binary"
+	"fmt"
 	"math"
+	"math/rand/v2"
 	"testing"
 )
 
@@ -65,7 +68,7 @@ func TestRandomblobLength(t *testing.T) {
 	wantCode(t, "randomblob of everything", run(c, "SELECT randomblob(9223372036854775807)"), CodeTooBig)
 }
 
-// The generator is splitmix64: the first numbers from seed 1234567 are those of the reference implementation.
+// SeedRandom uses splitmix64: the first numbers from seed 1234567 are those of the reference implementation.
 func TestSplitmix64(t *testing.T) {
 	state := uint64(1234567)
 	for i, want := range []uint64{6457827717110365317, 3203168211198807973, 9817491932198370423, 4593380528125082431, 16408922859458223821} {
@@ -78,12 +81,12 @@ func TestSplitmix64(t *testing.T) {
 // A blob is a prefix of a longer one from the same seed.
 func TestFillRandomIsAStream(t *testing.T) {
 	var long [40]byte
-	state := uint64(9)
-	fillRandom(&state, long[:])
+	g := generator{mode: keyed, seed: 9}
+	g.fill(long[:])
 	for n := range long {
 		short := make([]byte, n)
-		state := uint64(9)
-		fillRandom(&state, short)
+		g := generator{mode: keyed, seed: 9}
+		g.fill(short)
 		if !bytes.HasPrefix(long[:], short) {
 			t.Errorf("%d bytes are no prefix of 40", n)
 		}
@@ -96,4 +99,35 @@ func TestRandomIsNotDeterministic(t *testing.T) {
 	mustExec(t, c, "CREATE TABLE t(a)")
 	wantCode(t, "index", run(c, "CREATE INDEX i ON t(random())"), CodeError)
 	wantCode(t, "generated column", run(c, "CREATE TABLE g(a, b AS (randomblob(1)))"), CodeError)
+}
+
+// The numbers are those of the standard library, also after the connection has used another seed.
+func TestChaCha8(t *testing.T) {
+	c := inMemory(t)
+	for _, seed := range []byte{3, 4, 3} {
+		truth := rand.NewChaCha8([32]byte{0: 1, 15: 2, 16: seed})
+		first := int64(truth.Uint64())
+		var blob []byte
+		for range 251 {
+			blob = binary.LittleEndian.AppendUint64(blob, truth.Uint64())
+		}
+		want := fmt.Sprintf("%d %X %d", first, blob[:2001], int64(truth.Uint64()))
+		c.SeedChaCha8([2]uint64{1, 2 << 56}, uint64(seed))
+		if got := ask(t, c, "SELECT random() || ' ' || hex(randomblob(2001)) || ' ' || random()"); got != want {
+			t.Errorf("seed %d: got %.60s, want %.60s", seed, got, want)
+		}
+	}
+}
+
+// Each new connection has a ChaCha8 of its own.
+func TestUnseededRandom(t *testing.T) {
+	const sql = "SELECT hex(randomblob(16))"
+	a, b := inMemory(t), inMemory(t)
+	if got := ask(t, a, sql); got == ask(t, b, sql) {
+		t.Errorf("two connections begin with %s", got)
+	}
+	truth := a.generator.chacha
+	if got, want := ask(t, a, "SELECT random()"), fmt.Sprint(int64(truth.Uint64())); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
 }

@@ -32,3 +32,10 @@ func (s *Stmt) Scans() bool {
 	}
 	return false
 }
+
+// UsesDatabase reports whether the statement reads or writes a database. Outside of a transaction, SQLite executes such
+// a statement in a transaction of its own.
+func (s *Stmt) UsesDatabase() bool {
+	const isReader = 1 << 7 // of the bit fields, see HasJournal
+	return s.handle != 0 && *(s.c.lib.State + 1).of(s.handle)&isReader != 0
+}

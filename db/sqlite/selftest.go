@@ -94,10 +94,10 @@ func testClock(c *Conn, clock *Clock) error {
 // testRandom checks that random() and randomblob() return the numbers of the seeded generator.
 func testRandom(c *Conn, _ *Clock) error {
 	const seed = 42
-	state := uint64(seed)
-	first, second := randomInt64(splitmix64(&state)), randomInt64(splitmix64(&state))
+	g := generator{mode: predictable, seed: seed}
+	first, second := randomInt64(g.next()), randomInt64(g.next())
 	blob := make([]byte, 11)
-	fillRandom(&state, blob)
+	g.fill(blob)
 	want := fmt.Sprintf("%d %d %X", first, second, blob)
 	for range 2 {
 		c.SeedRandom(seed)

@@ -17,6 +17,7 @@ type pragmas struct {
 	busyMs    int
 	queryOnly bool
 	// defersKeys is set if defer_foreign_keys was turned on for a transaction that has not executed a statement yet.
+	// A cluster keeps this itself only from execution version 5 on.
 	defersKeys bool
 }
 

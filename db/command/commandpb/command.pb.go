@@ -142,7 +142,7 @@ type Command struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`                                 // the lowest format that has all its fields, see command.LeastVersion
 	Time          int64                  `protobuf:"varint,2,opt,name=time,proto3" json:"time,omitempty"`                                       // leader's clock, Unix nanoseconds
-	Seed          uint64                 `protobuf:"fixed64,3,opt,name=seed,proto3" json:"seed,omitempty"`                                      // of this entry's random numbers
+	Seed          uint64                 `protobuf:"fixed64,3,opt,name=seed,proto3" json:"seed,omitempty"`                                      // identifies the entry, and selects its random numbers; the result chain reveals it
 	Session       []byte                 `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`                                  // 16 bytes, or empty
 	Seq           uint64                 `protobuf:"varint,5,opt,name=seq,proto3" json:"seq,omitempty"`                                         // number of the session's request
 	Part          uint32                 `protobuf:"varint,6,opt,name=part,proto3" json:"part,omitempty"`                                       // which write of the request this is, from 0: each is an entry unless the request is atomic
@@ -704,6 +704,8 @@ func (*Command_Failure) isCommand_Body() {}
 type Script struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Statements    []*sqlpb.Statement     `protobuf:"bytes,1,rep,name=statements,proto3" json:"statements,omitempty"`
+	KeyLow        uint64                 `protobuf:"fixed64,2,opt,name=key_low,json=keyLow,proto3" json:"key_low,omitempty"` // the secret 128 bits of its random numbers, from execution version 5 on
+	KeyHigh       uint64                 `protobuf:"fixed64,3,opt,name=key_high,json=keyHigh,proto3" json:"key_high,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -743,6 +745,20 @@ func (x *Script) GetStatements() []*sqlpb.Statement {
 		return x.Statements
 	}
 	return nil
+}
+
+func (x *Script) GetKeyLow() uint64 {
+	if x != nil {
+		return x.KeyLow
+	}
+	return 0
+}
+
+func (x *Script) GetKeyHigh() uint64 {
+	if x != nil {
+		return x.KeyHigh
+	}
+	return 0
 }
 
 // Budget limits the work of a Script. A script that exceeds it is undone on every node and uses no write number.
@@ -813,6 +829,8 @@ type Transaction struct {
 	Steps []*Step                `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`
 	// chain is the hash of the result chain that the leader expected before this entry. The entry is refused after another one.
 	Chain         *uint64 `protobuf:"fixed64,2,opt,name=chain,proto3,oneof" json:"chain,omitempty"`
+	KeyLow        uint64  `protobuf:"fixed64,3,opt,name=key_low,json=keyLow,proto3" json:"key_low,omitempty"` // as in Script; all steps share the key, and differ in their seeds
+	KeyHigh       uint64  `protobuf:"fixed64,4,opt,name=key_high,json=keyHigh,proto3" json:"key_high,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -857,6 +875,20 @@ func (x *Transaction) GetSteps() []*Step {
 func (x *Transaction) GetChain() uint64 {
 	if x != nil && x.Chain != nil {
 		return *x.Chain
+	}
+	return 0
+}
+
+func (x *Transaction) GetKeyLow() uint64 {
+	if x != nil {
+		return x.KeyLow
+	}
+	return 0
+}
+
+func (x *Transaction) GetKeyHigh() uint64 {
+	if x != nil {
+		return x.KeyHigh
 	}
 	return 0
 }
@@ -3207,18 +3239,22 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\x10set_predecessors\x18& \x01(\v2!.rsqld.command.v1.SetPredecessorsH\x00R\x0fsetPredecessors\x125\n" +
 	"\averdict\x18' \x01(\v2\x19.rsqld.command.v1.VerdictH\x00R\averdict\x125\n" +
 	"\afailure\x18( \x01(\v2\x19.rsqld.command.v1.FailureH\x00R\afailureB\x06\n" +
-	"\x04body\"A\n" +
+	"\x04body\"u\n" +
 	"\x06Script\x127\n" +
 	"\n" +
 	"statements\x18\x01 \x03(\v2\x17.rsqld.sql.v1.StatementR\n" +
-	"statements\"H\n" +
+	"statements\x12\x17\n" +
+	"\akey_low\x18\x02 \x01(\x06R\x06keyLow\x12\x19\n" +
+	"\bkey_high\x18\x03 \x01(\x06R\akeyHigh\"H\n" +
 	"\x06Budget\x12\x14\n" +
 	"\x05steps\x18\x01 \x01(\x03R\x05steps\x12\x12\n" +
 	"\x04rows\x18\x02 \x01(\x03R\x04rows\x12\x14\n" +
-	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\"`\n" +
+	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\"\x94\x01\n" +
 	"\vTransaction\x12,\n" +
 	"\x05steps\x18\x01 \x03(\v2\x16.rsqld.command.v1.StepR\x05steps\x12\x19\n" +
-	"\x05chain\x18\x02 \x01(\x06H\x00R\x05chain\x88\x01\x01B\b\n" +
+	"\x05chain\x18\x02 \x01(\x06H\x00R\x05chain\x88\x01\x01\x12\x17\n" +
+	"\akey_low\x18\x03 \x01(\x06R\x06keyLow\x12\x19\n" +
+	"\bkey_high\x18\x04 \x01(\x06R\akeyHighB\b\n" +
 	"\x06_chain\"\xb5\x02\n" +
 	"\x04Step\x127\n" +
 	"\tstatement\x18\x01 \x01(\v2\x17.rsqld.sql.v1.StatementH\x00R\tstatement\x12\x1e\n" +

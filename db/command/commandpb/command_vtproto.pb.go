@@ -715,6 +715,18 @@ func (m *Script) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.KeyHigh != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.KeyHigh))
+		i--
+		dAtA[i] = 0x19
+	}
+	if m.KeyLow != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.KeyLow))
+		i--
+		dAtA[i] = 0x11
+	}
 	if len(m.Statements) > 0 {
 		for iNdEx := len(m.Statements) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Statements[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -807,6 +819,18 @@ func (m *Transaction) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.KeyHigh != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.KeyHigh))
+		i--
+		dAtA[i] = 0x21
+	}
+	if m.KeyLow != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.KeyLow))
+		i--
+		dAtA[i] = 0x19
 	}
 	if m.Chain != nil {
 		i -= 8
@@ -3258,6 +3282,12 @@ func (m *Script) SizeVT() (n int) {
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
+	if m.KeyLow != 0 {
+		n += 9
+	}
+	if m.KeyHigh != 0 {
+		n += 9
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3294,6 +3324,12 @@ func (m *Transaction) SizeVT() (n int) {
 		}
 	}
 	if m.Chain != nil {
+		n += 9
+	}
+	if m.KeyLow != 0 {
+		n += 9
+	}
+	if m.KeyHigh != 0 {
 		n += 9
 	}
 	n += len(m.unknownFields)
@@ -5547,6 +5583,26 @@ func (m *Script) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 2:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field KeyLow", wireType)
+			}
+			m.KeyLow = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.KeyLow = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+		case 3:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field KeyHigh", wireType)
+			}
+			m.KeyHigh = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.KeyHigh = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5751,6 +5807,26 @@ func (m *Transaction) UnmarshalVT(dAtA []byte) error {
 			v = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
 			iNdEx += 8
 			m.Chain = &v
+		case 3:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field KeyLow", wireType)
+			}
+			m.KeyLow = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.KeyLow = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+		case 4:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field KeyHigh", wireType)
+			}
+			m.KeyHigh = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.KeyHigh = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -26,3 +26,16 @@ func TestEndedPragmas(t *testing.T) {
 		{"POST", "/db/query", `["SELECT x FROM c"]`, 200, oneRow},
 	})
 }
+
+// A deferral applies to the next write of its request, and is refused if there is none.
+func TestDeferral(t *testing.T) {
+	const execute, on = "/db/execute", `"PRAGMA defer_foreign_keys=on"`
+	run(t, start(t), []step{
+		{"POST", execute, `["CREATE TABLE p(x PRIMARY KEY)", "CREATE TABLE c(x REFERENCES p)"]`, 200,
+			`{"results":[{},{}]}`},
+		{"POST", execute, "[" + on + "]", 200, `{"results":[{"error":"pragma defer_foreign_keys lasts only`},
+		{"POST", execute, `["PRAGMA defer_foreign_keys=off"]`, 200, `{"results":[{}]}`},
+		{"POST", execute, "[" + on + `, "INSERT INTO c VALUES(1); INSERT INTO p VALUES(1)"]`, 200,
+			`{"results":[{},{"last_insert_id":1`},
+	})
+}

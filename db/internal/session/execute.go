@@ -384,7 +384,7 @@ func (e *execution) runStatement(ctx context.Context, term raft.Term, all *state
 	}
 	var failed *fault.Error
 	if piece.Class == engine.Read {
-		failed = e.read(ctx, piece.SQL, row)
+		failed = e.read(ctx, piece, row)
 	} else if failed = e.mayWrite(); failed == nil && piece.Vacuum {
 		failed = e.vacuum(ctx, term)
 	} else if failed == nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
@@ -189,6 +190,7 @@ func (e *execution) tryScript(ctx context.Context, c *commandpb.Command) (*engin
 		return nil, failed
 	}
 	c.Time, c.Seed = stamp, rand.Uint64()
+	store.SetRandomKey(c.GetScript(), e.session.engine.Execution())
 	leading, cancel := sv.cluster.WhileLeads(ctx, sv.self.Node)
 	defer cancel()
 	tried, err := e.runTrial(leading, c)

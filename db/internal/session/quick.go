@@ -18,7 +18,7 @@ import (
 //
 // The session must not run another request at the same time. quick may run on the client's own goroutine.
 func (s *Session) quick(x *sqlpb.Execute) []*sqlpb.ServerFrame {
-	if !isShort(x) || x.Id == 0 || x.InTransaction || x.MaxStalenessMs != 0 {
+	if !isShort(x) || x.Id == 0 || x.InTransaction || x.MaxStalenessMs != 0 || x.SessionValues.GetDeferForeignKeys() {
 		return nil
 	}
 	if s.Role() < identity.RoleRead || s.store.IsDropped() || s.store.RefuseQuarantined() != nil {

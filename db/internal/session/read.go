@@ -71,31 +71,35 @@ func (e *execution) meetsLongEntry(ctx context.Context) bool {
 }
 
 // read executes a read statement on this node.
-func (e *execution) read(ctx context.Context, sql string, args []byte) *fault.Error {
+func (e *execution) read(ctx context.Context, piece engine.Piece, args []byte) *fault.Error {
 	if err := e.sendPending(); err != nil {
 		return err
 	}
 	if err := e.waitFresh(ctx); err != nil {
 		return err
 	}
+	sql, values := piece.SQL, e.sessionValues()
+	if piece.UsesDatabase {
+		e.endDeferral(values)
+	}
 	if e.request.Atomic && !isSingleStatement(e.request.Statements) {
 		if e.pin == nil {
 			var failed *fault.Error
-			if e.pin, failed = e.session.takePin(ctx, e.sessionValues()); failed != nil {
+			if e.pin, failed = e.session.takePin(ctx, values); failed != nil {
 				return failed
 			}
 		}
-		e.pin.SetSession(e.sessionValues())
+		e.pin.SetSession(values)
 		return e.readOn(ctx, e.pin, sql, args)
 	}
 	defer e.out.begin(ctx, e.readLimit())()
 	return e.runQuery(ctx, func() (engine.QueryDone, error) {
 		if e.level == sqlpb.Level_LEVEL_LINEARIZABLE { // other short reads have tried Session.quick
-			if done, err := e.session.engine.Quick(e.sessionValues(), sql, args, &e.out); !errors.Is(err, engine.ErrLingers) {
+			if done, err := e.session.engine.Quick(values, sql, args, &e.out); !errors.Is(err, engine.ErrLingers) {
 				return done, err
 			}
 		}
-		return e.session.engine.Query(ctx, e.sessionValues(), sql, args, &e.out)
+		return e.session.engine.Query(ctx, values, sql, args, &e.out)
 	})
 }
 

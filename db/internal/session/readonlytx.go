@@ -82,6 +82,7 @@ func (t *readOnlyTx) runStatement(ctx context.Context, e *execution, all *statem
 		t.pin.SetSession(values)
 		e.values = &values
 	}
+	e.endDeferral(t.pin.Session())
 	return e.readOn(ctx, t.pin, all.piece.SQL, row)
 }
 

@@ -30,6 +30,14 @@ func (e *execution) updateValues(p engine.Piece) {
 	}
 }
 
+// endDeferral tells the client that a transaction with these values has taken its PRAGMA defer_foreign_keys.
+func (e *execution) endDeferral(v engine.SessionValues) {
+	if v.DeferForeignKeys {
+		v.DeferForeignKeys = false
+		e.values = new(v)
+	}
+}
+
 // changedValues returns the session values for the client, or nil if the client has them.
 func (e *execution) changedValues() *sqlpb.SessionValues {
 	if e.values == nil && (e.session.InTransaction() || e.request.InTransaction || e.request.SessionValues != nil) {

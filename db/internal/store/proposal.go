@@ -89,6 +89,9 @@ func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Erro
 	if err := st.engine.Admit(c); err != nil {
 		return proposal{}, fault.Denied("%v", err)
 	}
+	if script := c.GetScript(); script != nil {
+		SetRandomKey(script, st.engine.Execution())
+	}
 	c.Version, c.Time = command.LeastVersion(c), stamp
 	c.Seed = rand.Uint64()
 	data, err := command.Encode(c)

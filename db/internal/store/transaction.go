@@ -114,6 +114,7 @@ func (t *Tx) begin(ctx context.Context, concurrent bool) *fault.Error {
 	if failed != nil {
 		return failed
 	}
+	first.Key = newRandomKey()
 	var body *engine.Transaction
 	var err error
 	if concurrent {

@@ -15,5 +15,12 @@ var reasons = []reason{
 	{"db/engine", `DoubtError.Case OutageError.Entry Set.CheckWaiting Set.Doubts Set.Postpone Set.Verdicts Set.Waiting`,
 		"the node judges the entries that the engine cannot execute"},
 	{"db/engine", "Config.ApplyFault", "the tests of the node let each step of an entry fail"},
+	{"db/sqlite", "Conn.SeedChaCha8 Conn.AnswerPragmas Change.IsDirect Stmt.UsesDatabase",
+		"the engine needs them, and only the binding may reach into SQLite"},
+	{"db/command/commandpb", `Script.KeyLow Script.KeyHigh Script.GetKeyLow Script.GetKeyHigh Transaction.KeyLow
+		Transaction.KeyHigh Transaction.GetKeyLow Transaction.GetKeyHigh`, "generated for the key of random numbers"},
+	{"transport/wire/sqlpb", "SessionValues.DeferForeignKeys SessionValues.GetDeferForeignKeys", "generated"},
+	{"db/engine", "StepOptions.Key SessionValues.DeferForeignKeys Piece.UsesDatabase",
+		"the node draws the key of a transaction, and ends a deferral with the next read"},
 	{"raft/replica", "ErrNeedsLeader", "a node that waits for a verdict must be able to append it"},
 }

@@ -104,6 +104,16 @@ func (m *SessionValues) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.DeferForeignKeys {
+		i--
+		if m.DeferForeignKeys {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.LegacyAlterTable {
 		i--
 		if m.LegacyAlterTable {
@@ -230,6 +240,9 @@ func (m *SessionValues) SizeVT() (n int) {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.TotalChanges))
 	}
 	if m.LegacyAlterTable {
+		n += 2
+	}
+	if m.DeferForeignKeys {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -528,6 +541,26 @@ func (m *SessionValues) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.LegacyAlterTable = bool(v != 0)
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DeferForeignKeys", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.DeferForeignKeys = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

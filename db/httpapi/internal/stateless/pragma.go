@@ -17,7 +17,11 @@ import (
 var sessionPragmas = map[string]string{
 	"foreign_keys":       ", or change the default with `rsqld set sql.foreign_keys=on` or `off`, or `sql.foreign_keys.NAME` for one database",
 	"legacy_alter_table": "",
+	deferForeignKeys:     "",
 }
+
+// deferForeignKeys lasts until the next transaction. To set it counts as a write.
+const deferForeignKeys = "defer_foreign_keys"
 
 // ErrNotKept is the error of a request that changes a pragma for later requests.
 var ErrNotKept = errors.New("nothing was executed")
@@ -58,7 +62,9 @@ func changesValue(ctx context.Context, conn *driver.Conn, name, statement string
 	state := conn.State()
 	defer func() { err = errors.Join(err, conn.SetState(state)) }()
 	read := driver.Statement{SQL: "PRAGMA " + name}
-	results, err := conn.Execute(ctx, driver.Request{Statements: []driver.Statement{read, {SQL: statement}, read}, ReadOnly: true})
+	results, err := conn.Execute(ctx, driver.Request{
+		Statements: []driver.Statement{read, {SQL: statement}, read}, ReadOnly: name != deferForeignKeys,
+	})
 	if err != nil {
 		return false, err
 	}

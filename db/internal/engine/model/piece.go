@@ -45,6 +45,8 @@ type Piece struct {
 	IsExplain bool
 	// ChangesSchema reports whether the statement changes the schema, which following statements may need to compile.
 	ChangesSchema bool
+	// UsesDatabase reports whether SQLite needs a transaction for the statement, unlike for SELECT 1.
+	UsesDatabase bool
 	// Scans reports whether the statement is a write that reads or deletes a whole table or index.
 	Scans bool
 	// Optional reports whether the statement is a write that a client which may only read executes as a read without

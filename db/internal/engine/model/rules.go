@@ -75,6 +75,17 @@ const (
 	IsolatedStatements Rule = 5
 	// NestedLimits: the limits and the policy apply to nested statements that can run SQL of a user.
 	NestedLimits Rule = 5
+	// SecretRandom: scripts and transactions have a RandomKey.
+	SecretRandom Rule = 5
+	// LastingDeferral: PRAGMA defer_foreign_keys outside of a transaction applies to the next one of its session.
+	LastingDeferral Rule = 5
+	// NoticedTemporary: a script may also not end with CREATE TRIGGER temp.NAME, or with a PRAGMA that writes there.
+	NoticedTemporary Rule = 5
+	// AnsweredPragmas: the pragmas cache_spill, default_cache_size and empty_result_callbacks return a row.
+	AnsweredPragmas Rule = 5
+	// ReplayableChanges: the change feed has no events of SQLite's and FTS5's own tables, and has the pragmas on which
+	// an ALTER TABLE depends. Clients continue at another node within an entry, so all must have the same events.
+	ReplayableChanges Rule = 5
 )
 
 // SettingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database
@@ -126,6 +137,9 @@ func CheckCommandRules(c *commandpb.Command, version uint32) error {
 	}
 	if c.GetSessionValues().GetLegacyAlterTable() && !MigrationPragmas.In(version) {
 		return MigrationPragmas.needs("pragma legacy_alter_table=on", version)
+	}
+	if c.GetSessionValues().GetDeferForeignKeys() && !LastingDeferral.In(version) {
+		return LastingDeferral.needs("pragma defer_foreign_keys=on before a transaction", version)
 	}
 	if command.UsesDatabases(c) && !NamedDatabases.In(version) {
 		return NamedDatabases.needs("a named database", version)

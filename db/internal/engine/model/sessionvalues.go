@@ -16,11 +16,14 @@ type SessionValues struct {
 	sqlite.Counters
 	// LegacyAlterTable is the value of PRAGMA legacy_alter_table, which also has an effect inside a transaction.
 	LegacyAlterTable bool
+	// DeferForeignKeys reports whether the next transaction begins with PRAGMA defer_foreign_keys. As in SQLite, this
+	// may be a single statement that uses the database.
+	DeferForeignKeys bool
 }
 
 // SetPragmas gives a connection the values that pragmas set. No transaction of the session has run on it yet.
 func SetPragmas(conn *sqlite.Conn, v SessionValues) {
-	conn.SetDeferForeignKeys(false)
+	conn.SetDeferForeignKeys(v.DeferForeignKeys)
 	conn.SetForeignKeys(v.ForeignKeys)
 	conn.SetLegacyAlterTable(v.LegacyAlterTable)
 }
@@ -32,7 +35,7 @@ func (s Settings) SessionValues() SessionValues { return SessionValues{ForeignKe
 func (v SessionValues) Message() *sqlpb.SessionValues {
 	return &sqlpb.SessionValues{
 		ForeignKeys: v.ForeignKeys, LastInsertRowid: v.LastInsertRowID, Changes: v.Changes,
-		TotalChanges: v.TotalChanges, LegacyAlterTable: v.LegacyAlterTable,
+		TotalChanges: v.TotalChanges, LegacyAlterTable: v.LegacyAlterTable, DeferForeignKeys: v.DeferForeignKeys,
 	}
 }
 
@@ -44,7 +47,7 @@ func DecodeSessionValues(m *sqlpb.SessionValues, fallback SessionValues) Session
 	return SessionValues{
 		m.ForeignKeys,
 		sqlite.Counters{LastInsertRowID: m.LastInsertRowid, Changes: m.Changes, TotalChanges: m.TotalChanges},
-		m.LegacyAlterTable,
+		m.LegacyAlterTable, m.DeferForeignKeys,
 	}
 }
 
@@ -64,7 +67,7 @@ func (v SessionValues) AfterInTransaction(p Piece) SessionValues {
 	return v
 }
 
-// SessionValuesOf returns the values on a connection.
+// SessionValuesOf returns the values on a connection. Its deferral of foreign keys ends with its transaction.
 func SessionValuesOf(conn *sqlite.Conn) SessionValues {
-	return SessionValues{conn.ForeignKeys(), conn.Counters(), conn.LegacyAlterTable()}
+	return SessionValues{conn.ForeignKeys(), conn.Counters(), conn.LegacyAlterTable(), false}
 }

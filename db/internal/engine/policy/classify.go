@@ -21,6 +21,7 @@ func (p *Preparer) Classify(text string) (model.Piece, string, error) {
 		Parameters: model.Parameters(stmt), ForeignKeys: p.Analysis.ForeignKeys,
 		LegacyAlterTable: p.Analysis.LegacyAlterTable, ChangesSchema: p.Analysis.Schema,
 		Vacuum: sqltext.First(text).Is("vacuum"), Columns: Columns(stmt), IsExplain: stmt.IsExplain() != 0,
+		UsesDatabase: stmt.UsesDatabase(),
 	}
 	if piece.Class == model.Write {
 		piece.Optional = p.Analysis.Optimize != 0

@@ -44,6 +44,8 @@ type Analysis struct {
 	alteredTable, alteredIn string
 	// createsIndex reports whether the statement creates an index.
 	createsIndex bool
+	// createsTrigger reports whether it creates a trigger without the word TEMP.
+	createsTrigger bool
 	// NewStatistics reports whether the statement changes sqlite_stat*, other than ALTER TABLE.
 	NewStatistics bool
 	// OnlyStatistics reports whether the statement is an ANALYZE or drops a table of statistics.
@@ -172,6 +174,7 @@ func (f *Analysis) record(a sqlite.Action) {
 		sqlite.OpCreateTempIndex, sqlite.OpCreateTempTrigger, sqlite.OpCreateTempView:
 		f.Schema = true
 		f.createsIndex = f.createsIndex || a.Op == sqlite.OpCreateIndex || a.Op == sqlite.OpCreateTempIndex
+		f.createsTrigger = f.createsTrigger || a.Op == sqlite.OpCreateTrigger
 		f.CreatesTemporary = f.CreatesTemporary || a.DB == model.TemporarySchema && !isStatistics(a.Arg1)
 	case sqlite.OpCreateVTable:
 		f.Schema, f.CreatesVirtual = true, true
@@ -189,6 +192,10 @@ func (f *Analysis) record(a sqlite.Action) {
 }
 
 func (f *Analysis) recordChange(a sqlite.Action) {
+	// For CREATE TRIGGER temp.NAME, SQLite names the database of the table until it stores the definition.
+	if f.createsTrigger && a.DB == model.TemporarySchema && model.NoticedTemporary.In(f.version) {
+		f.CreatesTemporary = true
+	}
 	if isStatistics(a.Arg1) && !f.IsAlter {
 		f.Schema, f.NewStatistics = true, true
 	}

@@ -34,6 +34,8 @@ type pragmaUse struct {
 	kind pragmaKind
 	// value is the row of pragmaAnswers, as an SQL expression or a list of columns, or the value of pragmaOnly.
 	value string
+	// rule is the one without which the PRAGMA is ignored, or 0.
+	rule model.Rule
 }
 
 var (
@@ -43,8 +45,18 @@ var (
 	ignored = pragmaUse{kind: pragmaIgnored}
 )
 
-func answers(value string) pragmaUse { return pragmaUse{pragmaAnswers, value} }
-func only(value string) pragmaUse    { return pragmaUse{pragmaOnly, value} }
+func answers(value string) pragmaUse { return pragmaUse{kind: pragmaAnswers, value: value} }
+func only(value string) pragmaUse    { return pragmaUse{kind: pragmaOnly, value: value} }
+
+func (u pragmaUse) since(r model.Rule) pragmaUse { return pragmaUse{u.kind, u.value, r} }
+
+// query returns the statement that has the rows of pragmaAnswers.
+func (u pragmaUse) query(name string) string {
+	if strings.Contains(u.value, " AS ") {
+		return "SELECT " + u.value
+	}
+	return "SELECT " + u.value + " AS " + name
+}
 
 // pragmaPolicy contains the effects of the PRAGMAs without and with an argument. Others are ignored, as SQLite ignores
 // unknown ones.
@@ -81,8 +93,10 @@ var pragmaPolicy = []struct {
 	{answers("1000"), answers("1000"), "wal_autocheckpoint"},
 	{answers("'normal'"), answers("'normal'"), "locking_mode"},
 	{answers(checkpointed), answers(checkpointed), "wal_checkpoint"},
-	{ignored, ignored,
-		"optimize cache_spill default_cache_size temp_store_directory shrink_memory empty_result_callbacks"},
+	{answers("483").since(model.AnsweredPragmas), ignored, "cache_spill"},
+	{answers("-2000 AS cache_size").since(model.AnsweredPragmas), ignored, "default_cache_size"},
+	{answers("0").since(model.AnsweredPragmas), ignored, "empty_result_callbacks"},
+	{ignored, ignored, "optimize temp_store_directory shrink_memory"},
 
 	// These would change the results of statements on one node.
 	{answers("0"), only("off"), "query_only writable_schema trusted_schema secure_delete ignore_check_constraints"},
@@ -105,6 +119,17 @@ var pragmas = func() map[string]struct{ plain, argument pragmaUse } {
 	return byName
 }()
 
+// PragmaAnswers is the argument of Conn.AnswerPragmas with which the tables pragma_NAME have the rows of the PRAGMAs.
+var PragmaAnswers = func() map[string]string {
+	queries := map[string]string{}
+	for name, p := range pragmas {
+		if p.plain.kind == pragmaAnswers {
+			queries[name] = p.plain.query(name)
+		}
+	}
+	return queries
+}()
+
 // moduleList lists the modules of virtual tables that can be used. SQLite's list grows with the use of a connection.
 const moduleList = `value AS name FROM json_each('["fts5", "geopoly", "rtree", "rtree_i32"]')`
 
@@ -117,7 +142,7 @@ func (f *Analysis) checkPragma(a sqlite.Action) (refusal *model.PolicyError, ign
 	use := ignored
 	if listed, known := pragmas[name]; known && a.HasArg2 {
 		use = listed.argument
-	} else if known {
+	} else if known && listed.plain.rule.In(f.version) {
 		use = listed.plain
 	}
 	if use.kind == pragmaLocal && f.pragma == pragmaNone { // others are nested
@@ -141,13 +166,13 @@ func (f *Analysis) checkPragma(a sqlite.Action) (refusal *model.PolicyError, ign
 	switch use.kind {
 	case pragmaWrites:
 		f.pragma = pragmaWrites
+		if a.DB == model.TemporarySchema && (name == "user_version" || name == "application_id") {
+			f.CreatesTemporary = model.NoticedTemporary.In(f.version)
+		}
 	case pragmaIgnored:
 		return nil, true
 	case pragmaAnswers:
-		f.replacement = "SELECT " + use.value
-		if !strings.Contains(use.value, " AS ") {
-			f.replacement += " AS " + name
-		}
+		f.replacement = use.query(name)
 		return nil, true
 	case pragmaOnly:
 		return f.checkFixedPragma(name, a.Arg2, use.value), true
@@ -181,6 +206,9 @@ func (f *Analysis) checkForeignKeyPragma(name string, a sqlite.Action) *model.Po
 	}
 	return nil
 }
+
+// DefersForeignKeys reports whether the statement turns PRAGMA defer_foreign_keys on.
+func (f *Analysis) DefersForeignKeys() bool { return f.defersForeignKeys }
 
 // checkLegacyAlterTable checks and stores the argument of PRAGMA legacy_alter_table. SQLite does not execute the PRAGMA
 // itself, because it would compile all cached statements again.

@@ -114,6 +114,9 @@ func (c *connections) open() (*reader, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening a reader: %w", err)
 	}
+	if err := conn.AnswerPragmas(policy.PragmaAnswers); err != nil {
+		return nil, errors.Join(fmt.Errorf("opening a reader: %w", err), conn.Close())
+	}
 	c.source.State().Limits.Limit(conn)
 	conn.SetProgress(model.StepsPerTick, r.progress)
 	r.preparer = policy.NewPreparer(conn, c.role, func() model.Settings { return c.source.State().Limits })
@@ -189,7 +192,7 @@ func (c *connections) oldest() uint64 {
 	return oldest
 }
 
-// renew makes later reads use new connections, because the options of connections have changed.
+// renew makes later reads use new connections, because the options of connections or the statistics have changed.
 func (c *connections) renew() {
 	c.mu.Lock()
 	idle := c.idle

@@ -211,11 +211,11 @@ func (q *query) run(text string, args []byte) error {
 	defer q.reader.mu.Unlock()
 	q.turnStart = time.Now()
 	users := q.reader.preparer
-	model.SetPragmas(users.Conn, q.session)
 	users.Conn.SetCounters(q.session.Counters)
 	if err := users.UpdateSchema(q.source.State().SchemaVersion); err != nil {
 		return err
 	}
+	model.SetPragmas(users.Conn, q.session) // reading the schema would end a deferral
 	stmt, rest, err := q.prepare(text)
 	if err != nil || stmt == nil {
 		q.done.Index = q.source.State().Base.Applied.Index

@@ -62,6 +62,8 @@ type State struct {
 	Unsettled bool
 	// SchemaVersion is SQLite's schema cookie, which every change of the schema changes.
 	SchemaVersion int64
+	// schemaLoad identifies a call of LoadSchema, which follows each change of the schema or of the statistics.
+	schemaLoad *byte
 	// PlainSchema reports whether the schema has neither triggers nor virtual tables.
 	PlainSchema bool
 }
@@ -126,6 +128,7 @@ func (s *State) LoadMeta(conn *sqlite.Conn) (err error) {
 }
 
 func (s *State) LoadSchema(conn *sqlite.Conn) (err error) {
+	s.schemaLoad = new(byte)
 	s.SchemaVersion, err = conn.SchemaVersion()
 	if err != nil {
 		return err
@@ -134,6 +137,12 @@ func (s *State) LoadSchema(conn *sqlite.Conn) (err error) {
 		"SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'trigger' OR type = 'table' AND rootpage = 0)")
 	s.PlainSchema = others == 0
 	return err
+}
+
+// HidesNewStatistics reports whether the statistics may have changed since an earlier state, and other connections
+// would not notice. SQLite reads them again only with a new version of the schema.
+func (s *State) HidesNewStatistics(earlier *State) bool {
+	return s.schemaLoad != earlier.schemaLoad && s.SchemaVersion == earlier.SchemaVersion
 }
 
 func (s *State) loadSettings(conn *sqlite.Conn) error {

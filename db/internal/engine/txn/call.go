@@ -137,8 +137,11 @@ func (t *Transaction) enter(h *Hold) error {
 	case err != nil:
 	case !t.hasBase:
 		t.readSet.origin = h.origin()
+		if w.Follows(model.SecretRandom) {
+			t.keys.writes = t.keys.reads
+		}
 	case isSameState && isOverdue:
-		err = t.readSet.validate(w, earliest)
+		err = t.readSet.validate(w, t.keys, earliest)
 	case isSameState:
 		err = t.replaySteps(w)
 	case t.keepsLock:
@@ -148,7 +151,7 @@ func (t *Transaction) enter(h *Hold) error {
 	case t.hasLostID:
 		err = fmt.Errorf("%w: the next id", ErrConflict)
 	default:
-		err = t.readSet.validate(w, earliest)
+		err = t.readSet.validate(w, t.keys, earliest)
 	}
 	if err == nil {
 		t.hasBase, t.base, t.basis = true, w.State.Chain.Hash, last(h.speculation.entries)
@@ -160,7 +163,7 @@ func (t *Transaction) enter(h *Hold) error {
 // replaySteps executes the writes of the transaction again.
 func (t *Transaction) replaySteps(w *writer.Writer) error {
 	for _, step := range t.steps {
-		if err := w.Replay(step); err != nil {
+		if err := w.Replay(step, t.keys.writes); err != nil {
 			return err
 		}
 	}

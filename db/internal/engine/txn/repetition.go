@@ -120,17 +120,18 @@ func (h *resultHash) ofWrite(w *writer.Writer, o writer.StepOutcome, err error) 
 
 // validate executes the statements of the read set again, at no time before earliest. It returns ErrConflict if one has
 // another result. After any other error it is not known.
-func (h *readSet) validate(w *writer.Writer, earliest int64) error {
+func (h *readSet) validate(w *writer.Writer, keys randomKeys, earliest int64) error {
 	before := w.AllSteps()
 	defer func() { h.repeated += w.AllSteps() - before }()
 	for _, r := range h.statements {
 		if r.step.GetStatement() == nil {
-			if err := w.Replay(r.step); err != nil {
+			if err := w.Replay(r.step, keys.writes); err != nil {
 				return err
 			}
 			continue
 		}
 		r.step.Time = max(r.step.Time, earliest)
+		w.StepContext(r.step.Time, keys.of(r.isRead), r.step.Seed)
 		hash := newResultHash()
 		result, err := r.repeat(w, hash)
 		h.repeated += hash.bytes
@@ -146,7 +147,6 @@ func (h *readSet) validate(w *writer.Writer, earliest int64) error {
 
 // repeat executes a statement again, and returns the hash of its result and its error.
 func (r observed) repeat(w *writer.Writer, hash *resultHash) (uint64, error) {
-	w.StepContext(r.step.Time, r.step.Seed)
 	var packed []byte
 	row := func(stmt *sqlite.Stmt) error {
 		packed = model.AppendRow(packed[:0], stmt, stmt.ColumnCount())

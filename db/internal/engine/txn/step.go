@@ -22,7 +22,7 @@ import (
 func (t *Transaction) run(
 	ctx context.Context, w *writer.Writer, o StepOptions, text string, args *model.Arguments,
 ) (r StepResult, rest string, err error) {
-	w.StepContext(t.time, o.Seed)
+	w.StepContext(t.time, t.keys.writes, o.Seed)
 	defer t.guardConnection(w, &r)()
 	stmt, rest, err := w.Preparer.Prepare(text)
 	if err != nil {
@@ -69,6 +69,7 @@ func (t *Transaction) run(
 	if isStep {
 		err = t.write(w, stmt, step, &r)
 	} else {
+		w.StepContext(t.time, t.keys.reads, o.Seed)
 		err = t.read(ctx, w, stmt, step, &r)
 	}
 	if err != nil && r.Rows != nil {

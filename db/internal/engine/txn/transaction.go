@@ -25,6 +25,9 @@ type StepOptions struct {
 	// time before that of the previous statement or entry is replaced by that time.
 	UnixNano int64
 	Seed     uint64
+	// Key is the secret from which all statements derive their random numbers. Only the beginning of a transaction
+	// takes it. Without it, the numbers are predictable.
+	Key model.RandomKey
 	// ReadOnly makes a statement that writes fail with ErrNotRead.
 	ReadOnly bool
 }
@@ -41,6 +44,7 @@ type Transaction struct {
 	values model.SessionValues
 	time   int64
 	steps  []*commandpb.Step
+	keys   randomKeys
 	// savepoints are those that the steps have left open.
 	savepoints savepoints
 	// bytes is the approximate size of the steps in an entry.
@@ -73,6 +77,17 @@ type Transaction struct {
 	done chan struct{}
 }
 
+// randomKeys are the keys of a transaction. Its reads are not in its entry, so they have one in all execution versions.
+// That of its writes is set by its first statement. A change of the version after it ends the transaction.
+type randomKeys struct{ reads, writes model.RandomKey }
+
+func (k randomKeys) of(isRead bool) model.RandomKey {
+	if isRead {
+		return k.reads
+	}
+	return k.writes
+}
+
 // Begin begins a transaction of a session that keeps the lock. It returns ErrTransactionOpen if another one does. Other
 // errors are errors of the environment.
 func (m *Manager) Begin(v model.SessionValues, first StepOptions) (*Transaction, error) {
@@ -94,6 +109,7 @@ func (m *Manager) Begin(v model.SessionValues, first StepOptions) (*Transaction,
 func (m *Manager) BeginConcurrent(v model.SessionValues, first StepOptions) *Transaction {
 	return &Transaction{
 		m: m, values: v, time: first.UnixNano, readSet: readSet{isComplete: true}, done: make(chan struct{}),
+		keys: randomKeys{reads: first.Key},
 	}
 }
 
@@ -145,6 +161,7 @@ func (t *Transaction) Run(
 		*args = given
 		t.time = max(t.time, o.UnixNano)
 		before := model.SessionValuesOf(w.Conn)
+		before.DeferForeignKeys = t.values.DeferForeignKeys // the client learns that this transaction has taken it
 		defer func() {
 			if now := w.SessionAfter(before); now != before {
 				r.Session = new(now)
@@ -180,6 +197,7 @@ func (t *Transaction) Finish(ctx context.Context) (steps *commandpb.Transaction,
 				return w.State.Limits.Named(err)
 			}
 			steps, t.changed = &commandpb.Transaction{Steps: t.steps}, uint64(w.Work().Bytes)
+			steps.KeyLow, steps.KeyHigh = t.keys.writes[0], t.keys.writes[1]
 			if t.basis != nil { // these entries may yet be refused or lost
 				steps.Chain = new(t.base)
 			}

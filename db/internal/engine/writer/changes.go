@@ -20,6 +20,8 @@ import (
 type recorder struct {
 	log *changes.Log // nil in a trial
 	on  bool
+	// replayable reports whether the rule model.ReplayableChanges applies.
+	replayable bool
 	// muted is set while an entry is executed before it is committed.
 	muted bool
 	// index is the index of the current entry, or 0 if there is none.
@@ -161,7 +163,7 @@ var changeNames = map[sqlite.Op]string{
 // same on all replicas.
 func (r *recorder) change(c *sqlite.Change) {
 	t := r.table(c)
-	if t == nil {
+	if t == nil || r.replayable && !c.IsDirect() {
 		return
 	}
 	err := r.pack(c, t)
@@ -268,6 +270,13 @@ func (r *recorder) recordSchema(p *policy.Preparer, stmt *sqlite.Stmt, before in
 		return
 	}
 	f := &p.Analysis
+	if r.replayable && !sqltext.First(stmt.SQL()).Is("create", "alter", "drop") {
+		return // ANALYZE has created the tables of statistics
+	}
+	if r.replayable && f.IsAlter && p.Conn.LegacyAlterTable() {
+		r.recordLegacy(stmt.SQL(), p.Conn.ForeignKeys())
+		return
+	}
 	if f.CreatedTable == "" || !f.HasSelect || f.CreatesVirtual {
 		r.addStatement(changes.Schema, stmt.SQL())
 		return
@@ -283,6 +292,36 @@ func (r *recorder) recordSchema(p *policy.Preparer, stmt *sqlite.Stmt, before in
 	if err != nil {
 		r.fail(fmt.Errorf("reading the new table %s: %w", f.CreatedTable, err))
 	}
+}
+
+// recordLegacy records an ALTER TABLE under PRAGMA legacy_alter_table between the pragmas that decide its effect. A
+// copy has both off otherwise.
+func (r *recorder) recordLegacy(sql string, foreignKeys bool) {
+	pragmas := []string{"legacy_alter_table"}
+	if foreignKeys && renamesTable(sql) { // only then do the references to the table follow it
+		pragmas = append(pragmas, "foreign_keys")
+	}
+	for _, name := range pragmas {
+		r.addStatement(changes.Schema, "PRAGMA "+name+"=ON")
+	}
+	r.addStatement(changes.Schema, sql)
+	for _, name := range pragmas {
+		r.addStatement(changes.Schema, "PRAGMA "+name+"=OFF")
+	}
+}
+
+// renamesTable reports whether an ALTER TABLE gives its table another name.
+func renamesTable(sql string) bool {
+	s := sqltext.NewScanner(sql)
+	for range 3 { // ALTER TABLE name
+		s.Next()
+	}
+	next := s.Next()
+	if next.Text == "." {
+		s.Next()
+		next = s.Next()
+	}
+	return next.Is("rename") && s.Take("to")
 }
 
 // recordRows records all rows of a new table without a primary key.

@@ -63,7 +63,8 @@ func (w *Writer) run(index raft.Index, c *commandpb.Command, b model.Budget) (*m
 	if err != nil {
 		return nil, err
 	}
-	w.setContext(w.State.Time, c.Seed, model.DecodeSessionValues(c.SessionValues, w.State.Limits.SessionValues()))
+	w.setContext(w.State.Time, model.KeyOfScript(c.GetScript()), c.Seed,
+		model.DecodeSessionValues(c.SessionValues, w.State.Limits.SessionValues()))
 	w.meter.beginEntry(b)
 	r := &model.Result{Index: index}
 	r.Err = w.body(c, r)

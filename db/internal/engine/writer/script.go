@@ -7,6 +7,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 const (
@@ -17,14 +18,19 @@ const (
 )
 
 // script executes the statements of an entry until one fails.
-func (w *Writer) script(s *commandpb.Script, r *model.Result) error {
+func (w *Writer) script(s *commandpb.Script, r *model.Result) (err error) {
 	run := scriptRun{Writer: w, result: r, room: model.MaxResultBytes, isOneText: len(s.Statements) == 1}
 	if w.Follows(model.WholeResults) {
 		run.room = int(w.State.Limits.MaxResult)
 	}
 	before := model.SessionValuesOf(w.Conn)
+	before.DeferForeignKeys = w.Conn.DeferForeignKeys()
+	run.keepsDeferral = true
 	defer func() {
-		if now := w.SessionAfter(before); now != before {
+		now := w.SessionAfter(before)
+		now.DeferForeignKeys = err == nil && run.keepsDeferral && w.Conn.DeferForeignKeys() &&
+			w.Follows(model.LastingDeferral)
+		if now != before {
 			model.SetSession(r, now)
 		}
 	}()
@@ -53,6 +59,9 @@ type scriptRun struct {
 	isOneText bool
 	// createsTemporary reports whether the last statement has created a temporary object.
 	createsTemporary bool
+	// keepsDeferral reports whether only settings have followed PRAGMA defer_foreign_keys, so that it is meant for the
+	// next transaction of the session.
+	keepsDeferral bool
 	// columns contains the different lists of columns of a script with many results, by their hash.
 	columns map[uint64][]model.Column
 }
@@ -87,6 +96,8 @@ func (x *scriptRun) next(text string, args *model.Arguments) (rest string, err e
 		return rest, verdict
 	}
 	x.createsTemporary = x.Preparer.Analysis.CreatesTemporary && stmt.IsExplain() == 0
+	x.keepsDeferral = x.Preparer.Analysis.DefersForeignKeys() ||
+		x.keepsDeferral && !stmt.UsesDatabase() && sqltext.First(text).Is("pragma")
 	if on := x.Preparer.Analysis.ForeignKeys; on != nil {
 		// For SQLite a script is a transaction, in which the PRAGMA has no effect. For the session it is not, so the
 		// PRAGMA must affect the following statements.

@@ -36,7 +36,7 @@ func (w *Writer) BeginSteps(unixNano int64, v model.SessionValues) error {
 	if err := w.openSavepoint(); err != nil {
 		return err
 	}
-	w.setContext(unixNano, 0, v)
+	w.setContext(unixNano, model.RandomKey{}, 0, v)
 	w.meter.beginEntry(model.Unlimited)
 	return nil
 }

@@ -31,14 +31,18 @@ func (e *FatalError) Error() string { return e.Err.Error() }
 
 func (e *FatalError) Unwrap() error { return e.Err }
 
-// StepContext sets the time and the random seed for one step. All other state of the connection results from the
+// StepContext sets the time and the random numbers for one step. All other state of the connection results from the
 // preceding steps.
-func (w *Writer) StepContext(unixNano int64, seed uint64) {
+func (w *Writer) StepContext(unixNano int64, key model.RandomKey, seed uint64) {
 	if w.uses(SourceClock) {
 		w.config.Clock.SetUnixNano(unixNano)
 	}
-	if w.uses(sourceSeed) {
+	switch {
+	case !w.uses(sourceSeed):
+	case key == model.RandomKey{}:
 		w.Conn.SeedRandom(seed)
+	default:
+		w.Conn.SeedChaCha8(key, seed)
 	}
 }
 
@@ -100,7 +104,7 @@ func (w *Writer) transaction(t *commandpb.Transaction, r *model.Result) error {
 		if step.GetStatement() != nil {
 			w.State.Time = max(w.State.Time, step.Time)
 		}
-		if err := w.Replay(step); err != nil {
+		if err := w.Replay(step, model.RandomKey{t.KeyLow, t.KeyHigh}); err != nil {
 			r.SQL = step.GetStatement().GetSql()
 			return err
 		}
@@ -110,12 +114,12 @@ func (w *Writer) transaction(t *commandpb.Transaction, r *model.Result) error {
 }
 
 // Replay executes a recorded step and compares its outcome with the first one.
-func (w *Writer) Replay(step *commandpb.Step) error {
+func (w *Writer) Replay(step *commandpb.Step, key model.RandomKey) error {
 	var got StepOutcome
 	var err error
 	switch kind := step.Kind.(type) {
 	case *commandpb.Step_Statement:
-		w.StepContext(step.Time, step.Seed)
+		w.StepContext(step.Time, key, step.Seed)
 		got, err = w.ReplayStatement(kind.Statement, func(*sqlite.Stmt) error { return nil })
 	case *commandpb.Step_Savepoint:
 		err = w.MoveSavepoint(sqltext.Savepoint{Verb: sqltext.SetSavepoint, Name: kind.Savepoint})

@@ -124,6 +124,9 @@ func (w *Writer) prepare(isNew bool) error {
 		w.frames = frames
 	})
 	w.Conn.SetCommitGuard(func() bool { return w.committing })
+	if err := w.Conn.AnswerPragmas(policy.PragmaAnswers); err != nil {
+		return err
+	}
 	w.Preparer = policy.NewPreparer(w.Conn, policy.RoleWriter, func() model.Settings { return w.State.Limits })
 	if err := w.forgetSchema(); err != nil {
 		return err
@@ -156,7 +159,7 @@ func (w *Writer) Load() error {
 
 // follow enables or disables the recording of changes. The caller must clear the statement cache.
 func (w *Writer) follow(on bool) {
-	w.changes.on = on
+	w.changes.on, w.changes.replayable = on, w.Follows(model.ReplayableChanges)
 	if !on {
 		w.Conn.SetChangeHook(nil)
 		return

@@ -1,0 +1,40 @@
+package store
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"sync"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+)
+
+// entropy saves a system call for each write. The first left bytes are unused.
+var entropy struct {
+	sync.Mutex
+	bytes [1024]byte
+	left  int
+}
+
+// newRandomKey returns 128 bits from crypto/rand.
+func newRandomKey() (key model.RandomKey) {
+	entropy.Lock()
+	defer entropy.Unlock()
+	if entropy.left == 0 {
+		entropy.left, _ = rand.Read(entropy.bytes[:]) // it never fails
+	}
+	for i := range key {
+		entropy.left -= 8
+		key[i] = binary.LittleEndian.Uint64(entropy.bytes[entropy.left:])
+	}
+	return key
+}
+
+// SetRandomKey gives a script a new key for its random numbers, or none if the execution version has no keys.
+func SetRandomKey(s *commandpb.Script, version uint32) {
+	var key model.RandomKey
+	if version >= uint32(model.SecretRandom) {
+		key = newRandomKey()
+	}
+	s.KeyLow, s.KeyHigh = key[0], key[1]
+}
