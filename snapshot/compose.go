@@ -34,7 +34,7 @@ func Compose(ctx context.Context, dir string, cluster [16]byte, base raft.Base, 
 
 // WritePages writes the pages of a database. The connection must be in a read transaction, and must not have an authorizer.
 func WritePages(conn *sqlite.Conn, to io.Writer) error {
-	stmt, err := conn.Internal("SELECT data FROM sqlite_dbpage ORDER BY pgno")
+	stmt, err := conn.Internal("SELECT data FROM builtin.sqlite_dbpage ORDER BY pgno")
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@
 // The script has the form of sqlite3's .dump (sqlite.org/cli.html#converting_an_entire_database_to_a_text_file):
 // foreign keys off, one transaction. It differs where sqlite3 would lose information or needs a writable schema:
 //
-//	rowids                  written if no column contains them
+//	rowids                  written if no column contains them, except beside 2,000 columns, the most in a statement
 //	texts                   with NUL, CR or invalid UTF-8: CAST(X'…' AS TEXT)
 //	reals                   enough digits for the same value
 //	FTS5, R-tree, geopoly   CREATE VIRTUAL TABLE and INSERT statements

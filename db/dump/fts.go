@@ -57,7 +57,8 @@ func (t *Table) FindTexts(ctx context.Context, conn *sqlite.Conn) (Fidelity, err
 		return Same, nil
 	}
 	f := &fullText{Table: t, ctx: ctx, conn: conn, sized: t.shadow("docsize") != nil}
-	err := query(conn, "SELECT name FROM pragma_table_info(?1, 'main') ORDER BY cid", func(row *sqlite.Stmt) error {
+	const list = "SELECT name FROM builtin.pragma_table_info(?1, 'main') ORDER BY cid"
+	err := query(conn, list, func(row *sqlite.Stmt) error {
 		f.columns = append(f.columns, row.ColumnText(0))
 		return nil
 	}, t.Name)

@@ -95,7 +95,8 @@ type listed struct {
 // listTables returns the tables by their folded names. It is called once, because the PRAGMA always reads all tables.
 func listTables(conn *sqlite.Conn) (map[string]listed, error) {
 	tables := make(map[string]listed)
-	err := query(conn, "SELECT name, type, wr FROM pragma_table_list WHERE schema = 'main'", func(row *sqlite.Stmt) error {
+	const list = "SELECT name, type, wr FROM builtin.pragma_table_list WHERE schema = 'main'"
+	err := query(conn, list, func(row *sqlite.Stmt) error {
 		kind := row.ColumnText(1)
 		tables[sqltext.FoldName(row.ColumnText(0))] = listed{kind == "virtual", kind == "shadow", row.ColumnInt64(2) != 0}
 		return nil
@@ -244,7 +245,7 @@ var rowidNames = []string{"rowid", "_rowid_", "oid"}
 // readColumns determines the columns to copy. Generated columns are not copied.
 func (t *Table) readColumns(conn *sqlite.Conn) error {
 	taken, keys, integer := map[string]bool{}, 0, false
-	const columns = "SELECT name, hidden, pk, type FROM pragma_table_xinfo(?1) ORDER BY cid"
+	const columns = "SELECT name, hidden, pk, type FROM builtin.pragma_table_xinfo(?1) ORDER BY cid"
 	err := query(conn, columns, func(row *sqlite.Stmt) error {
 		name := row.ColumnText(0)
 		taken[strings.ToLower(name)] = true
@@ -260,7 +261,7 @@ func (t *Table) readColumns(conn *sqlite.Conn) error {
 	if err != nil {
 		return err
 	}
-	indexed, err := hasRows(conn, "SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk'", t.Name)
+	indexed, err := hasRows(conn, "SELECT 1 FROM builtin.pragma_index_list(?1) WHERE origin = 'pk'", t.Name)
 	if err != nil {
 		return err
 	}
@@ -270,7 +271,7 @@ func (t *Table) readColumns(conn *sqlite.Conn) error {
 		inColumn = name != "fts5" && name != "geopoly"
 	}
 	free := slices.IndexFunc(rowidNames, func(name string) bool { return !taken[name] })
-	if !t.withoutRowid && !inColumn && free >= 0 {
+	if !t.withoutRowid && !inColumn && free >= 0 && len(t.Columns) < conn.Limit(sqlite.LimitColumn, -1) {
 		t.Columns = slices.Insert(t.Columns, 0, rowidNames[free])
 	}
 	t.Select = "SELECT " + strings.Join(t.Columns, ", ") + " FROM " + sqltext.QuoteName(t.Name)

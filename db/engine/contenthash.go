@@ -18,14 +18,15 @@ import (
 
 // storedTables returns the tables and, for each, a query for its stored content in the order of its own key (NOT
 // INDEXED). The query returns the rowid, by a name that is not the name of a column, and all columns except virtual
-// generated ones (hidden = 2). If columns have all three names of the rowid, no query can read it. The hash still
-// depends on the order of the rows.
+// generated ones (hidden = 2). No query can read the rowid if columns have all three of its names, or beside 2,000
+// columns. The hash still depends on the order of the rows.
 const storedTables = `SELECT t.name, format('SELECT %s FROM "%w" NOT INDEXED', concat_ws(', ',
-		CASE WHEN NOT t.wr THEN (SELECT r.column1 FROM (VALUES ('rowid'), ('oid'), ('_rowid_')) AS r
-			WHERE r.column1 NOT IN (SELECT lower(c.name) FROM pragma_table_xinfo(t.name) AS c) LIMIT 1) END,
+		CASE WHEN NOT t.wr AND (SELECT count(*) FROM builtin.pragma_table_xinfo(t.name) WHERE hidden <> 2) < 2000
+		THEN (SELECT r.column1 FROM (VALUES ('rowid'), ('oid'), ('_rowid_')) AS r
+			WHERE r.column1 NOT IN (SELECT lower(c.name) FROM builtin.pragma_table_xinfo(t.name) AS c) LIMIT 1) END,
 		(SELECT group_concat(format('"%w"', c.name), ', ' ORDER BY c.cid)
-			FROM pragma_table_xinfo(t.name) AS c WHERE c.hidden <> 2)), t.name)
-	FROM pragma_table_list AS t
+			FROM builtin.pragma_table_xinfo(t.name) AS c WHERE c.hidden <> 2)), t.name)
+	FROM builtin.pragma_table_list AS t
 	WHERE t.schema = 'main' AND t.type IN ('table', 'shadow') AND t.name <> 'sqlite_schema' ORDER BY t.name`
 
 // hashContent hashes the content that a connection reads, and counts the rows.
@@ -60,18 +61,19 @@ func (h *contentHasher) hashContent(conn *sqlite.Conn) (sum [sha256.Size]byte, e
 const storedIndexes = `SELECT i.name, s.sql, format('SELECT %s FROM "%w" INDEXED BY "%w"', (
 		SELECT concat_ws(', ', 'NULL', group_concat(iif(c.cid >= 0, format('"%w"', c.name),
 			(SELECT r.column1 FROM (VALUES ('rowid'), ('oid'), ('_rowid_')) AS r
-				WHERE r.column1 NOT IN (SELECT lower(name) FROM pragma_table_xinfo(t.name)) LIMIT 1)),
+				WHERE r.column1 NOT IN (SELECT lower(name) FROM builtin.pragma_table_xinfo(t.name)) LIMIT 1)),
 			', ' ORDER BY c.seqno))
-		FROM pragma_index_xinfo(i.name) AS c
-		WHERE c.cid >= -1 AND c.cid NOT IN (SELECT cid FROM pragma_table_xinfo(t.name) WHERE hidden = 2)),
+		FROM builtin.pragma_index_xinfo(i.name) AS c
+		WHERE c.cid >= -1 AND c.cid NOT IN (SELECT cid FROM builtin.pragma_table_xinfo(t.name) WHERE hidden = 2)),
 		t.name, i.name)
-	FROM pragma_table_list AS t, pragma_index_list(t.name) AS i
+	FROM builtin.pragma_table_list AS t, builtin.pragma_index_list(t.name) AS i
 		JOIN sqlite_schema AS s ON s.type = 'index' AND s.name = i.name
 	WHERE t.schema = 'main' AND t.type IN ('table', 'shadow') ORDER BY i.name`
 
 // hashDerived hashes the numbers that programs keep in the header of the file, and the entries of the indexes.
 func (h *contentHasher) hashDerived() error {
-	if err := h.hashTable("header", "SELECT * FROM pragma_user_version, pragma_application_id"); err != nil {
+	const header = "SELECT * FROM builtin.pragma_user_version, builtin.pragma_application_id"
+	if err := h.hashTable("header", header); err != nil {
 		return err
 	}
 	queries, err := model.QueryAll(h.conn, storedIndexes, func(stmt *sqlite.Stmt) [2]string {

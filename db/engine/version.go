@@ -189,7 +189,7 @@ func (e *Engine) schemaObjects() ([]schemaObject, error) {
 	const sql = `SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE sql IS NOT NULL
 		AND name NOT LIKE 'sqlite\_%' ESCAPE '\'
 		AND name NOT LIKE '\_rsqld%' ESCAPE '\'
-		AND name NOT IN (SELECT name FROM pragma_table_list WHERE type = 'shadow')
+		AND name NOT IN (SELECT name FROM builtin.pragma_table_list WHERE type = 'shadow')
 		ORDER BY CASE type WHEN 'table' THEN 1 WHEN 'index' THEN 2 WHEN 'view' THEN 3 ELSE 4 END, rowid`
 	list, err := model.QueryAll(conn, sql, func(stmt *sqlite.Stmt) schemaObject {
 		return schemaObject{stmt.ColumnText(0), stmt.ColumnText(1), stmt.ColumnText(2), stmt.ColumnText(3)}
@@ -208,7 +208,7 @@ func (o schemaObject) compile(conn *sqlite.Conn) error {
 	}
 	var text string
 	err := model.Query(conn, "SELECT format(?1, ?2, group_concat(format('\"%w\" = NULL', "+
-		"name))) FROM pragma_table_xinfo(?2) WHERE hidden = 0",
+		"name))) FROM builtin.pragma_table_xinfo(?2) WHERE hidden = 0",
 		func(stmt *sqlite.Stmt) error { text = stmt.ColumnText(0); return nil }, use, name)
 	if err != nil {
 		return err

@@ -62,7 +62,7 @@ func NewView(snapshot *Conn, file ViewFile, limit int64) (*View, error) {
 	v.size *= v.pageSize
 	v.snapshotSize = v.size
 	var err error
-	v.page, err = snapshot.Internal("SELECT data FROM sqlite_dbpage WHERE pgno = ?")
+	v.page, err = snapshot.Internal("SELECT data FROM builtin.sqlite_dbpage WHERE pgno = ?")
 	return v, err
 }
 

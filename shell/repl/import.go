@@ -226,7 +226,7 @@ func (m *importer) tableColumns(ctx context.Context) (columns []tabular.Column, 
 			Name: plainText(row[0], ""), Type: plainText(row[1], ""), Default: plainText(row[2], ""), Key: row[3] != int64(0),
 			NotNull: row[4] != int64(0),
 		})
-	}, `SELECT name, type, dflt_value, pk, "notnull" FROM pragma_table_info(?1)`, m.order.table)
+	}, `SELECT name, type, dflt_value, pk, "notnull" FROM builtin.pragma_table_info(?1)`, m.order.table)
 	return columns, err
 }
 

@@ -29,7 +29,7 @@ func newLoader(t *testing.T, columns int) *loader {
 	for i := range columns {
 		names.rows = append(names.rows, []any{fmt.Sprintf("c%d", i), "", nil, int64(0), int64(0)})
 	}
-	l.prefix["SELECT name, type, dflt_value, pk, \"notnull\" FROM pragma_table_info"] = names
+	l.prefix["SELECT name, type, dflt_value, pk, \"notnull\" FROM builtin.pragma_table_info"] = names
 	l.prefix["INSERT INTO"], l.answers[definitionSQL] = &answer{}, &answer{}
 	l.onExecute = l.load
 	return l

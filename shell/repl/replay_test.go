@@ -184,3 +184,11 @@ func TestDumpEncoding(t *testing.T) {
 		}
 	}
 }
+
+// TestDumpWithInvalidName proves that a dump with a name that is not UTF-8 is refused with a remedy.
+func TestDumpWithInvalidName(t *testing.T) {
+	told, err := newCluster(t).load(frame("CREATE TABLE t(Stra\xdfe);\nINSERT INTO t VALUES(1);\n"), Options{})
+	if err == nil || !strings.Contains(told, `"t" is not UTF-8: convert the dump, or use`) {
+		t.Errorf("%v: %s", err, told)
+	}
+}

@@ -20,9 +20,10 @@ const (
 	namesSQL   = `SELECT name FROM sqlite_schema WHERE type IN ('table','view') AND ` + visibleObjects + ` AND (?1 IS NULL OR name LIKE ?1) ORDER BY name`
 	indexesSQL = `SELECT name FROM sqlite_schema WHERE type = 'index' AND (?1 IS NULL OR tbl_name LIKE ?1) ORDER BY name`
 	schemaSQL  = `SELECT sql FROM sqlite_schema WHERE sql IS NOT NULL AND ` + visibleObjects + ` AND (?1 IS NULL OR tbl_name LIKE ?1 OR name LIKE ?1) ORDER BY rowid`
-	columnsSQL = `SELECT m.name, c.name FROM (SELECT name FROM sqlite_schema WHERE type IN ('table','view') AND ` + visibleObjects + `) AS m JOIN pragma_table_info(m.name) AS c ORDER BY m.name, c.cid`
+	columnsSQL = `SELECT m.name, c.name FROM (SELECT name FROM sqlite_schema WHERE type IN ('table','view') AND ` +
+		visibleObjects + `) AS m JOIN builtin.pragma_table_info(m.name) AS c ORDER BY m.name, c.cid`
 	// functionsSQL lists the SQL functions.
-	functionsSQL = `SELECT DISTINCT name FROM pragma_function_list ORDER BY name`
+	functionsSQL = `SELECT DISTINCT name FROM builtin.pragma_function_list ORDER BY name`
 )
 
 // schemaTimeout bounds how long completion and hints wait for the schema.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/dump"
@@ -101,6 +102,9 @@ func (x *sending) prepare(ctx context.Context) (err error) {
 	if x.schema, err = dump.Read(x.conn); err != nil {
 		return err
 	}
+	if err := x.checkDefinitions(); err != nil {
+		return err
+	}
 	x.schema.Tables = slices.DeleteFunc(x.schema.Tables, func(t dump.Table) bool {
 		module, _ := sqltext.Module(t.SQL)
 		if module == "fts5vocab" {
@@ -118,6 +122,21 @@ func (x *sending) prepare(ctx context.Context) (err error) {
 		}
 		if x.counts[t.Name], err = x.count("(" + t.Select + ")"); err != nil {
 			return fmt.Errorf("reading %s: %w", x.place(t.Name), err)
+		}
+	}
+	return nil
+}
+
+// checkDefinitions refuses definitions that are not UTF-8, which no request can contain.
+func (x *sending) checkDefinitions() error {
+	objects := slices.Concat(x.schema.Indexes, x.schema.Views, x.schema.Triggers)
+	for _, t := range x.schema.Tables {
+		objects = append(objects, dump.Object{Name: t.Name, SQL: t.SQL})
+	}
+	for _, o := range objects {
+		if !utf8.ValidString(o.SQL) {
+			return fmt.Errorf("%s: the definition of %q is not UTF-8: convert the dump, or use `rsqld restore`, "+
+				"which keeps its bytes and replaces the whole database", x.name, o.Name)
 		}
 	}
 	return nil

@@ -88,11 +88,11 @@ func listed(names []string) string {
 func (x *sending) verify(ctx context.Context) error {
 	checked, clean := 0, true
 	for _, t := range x.schema.Tables {
-		keys, err := x.count("pragma_foreign_key_list(" + dump.QuoteText(t.Name) + ")")
+		keys, err := x.count("builtin.pragma_foreign_key_list(" + dump.QuoteText(t.Name) + ")")
 		var broken int64
 		if err == nil && keys > 0 {
 			checked++
-			const check = "SELECT count(*) FROM pragma_foreign_key_check(?1)"
+			const check = "SELECT count(*) FROM builtin.pragma_foreign_key_check(?1)"
 			err = x.shell.query(ctx, "strong", func(row []any) { broken, _ = row[0].(int64) }, check, t.Name)
 		}
 		switch clean = clean && err == nil && broken == 0; {

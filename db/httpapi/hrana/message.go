@@ -97,7 +97,7 @@ type step struct {
 // decode decodes and checks the body of a request.
 func decode(body []byte, into content) error {
 	if !utf8.Valid(body) { // the decoder would replace the invalid bytes
-		return errors.New("the body is not valid UTF-8")
+		return errors.New("the body is not valid UTF-8: convert its texts, or send other bytes as a blob")
 	}
 	err := json.Unmarshal(body, into)
 	var syntax *json.SyntaxError

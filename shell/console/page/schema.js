@@ -32,13 +32,13 @@ const listed = "l.schema = 'main' and l.name in (select name from sqlite_schema)
 
 /** entries returns the tables and views. @returns {Promise<Entry[]>} */
 export async function entries() {
-  const result = await query({ sql: `select l.name, l.type, l.wr from pragma_table_list l where ${listed} order by l.name collate nocase` });
+  const result = await query({ sql: `select l.name, l.type, l.wr from builtin.pragma_table_list l where ${listed} order by l.name collate nocase` });
   return textsOf(result).map(([name, kind, wr]) => ({ name, kind, withoutRowid: wr === "1", database: result.database }));
 }
 
 /** columnNames returns pairs of a table and a column. */
 export async function columnNames() {
-  const read = (/** @type {string} */ only) => texts(`select l.name, c.name from pragma_table_list l join pragma_table_info(l.name) c where ${listed} ${only} order by l.name, c.cid`);
+  const read = (/** @type {string} */ only) => texts(`select l.name, c.name from builtin.pragma_table_list l join builtin.pragma_table_info(l.name) c where ${listed} ${only} order by l.name, c.cid`);
   try {
     return await read("");
   } catch (error) {
@@ -47,7 +47,7 @@ export async function columnNames() {
   }
 }
 
-export const functionNames = async () => (await texts("select distinct name from pragma_function_list order by name")).flat();
+export const functionNames = async () => (await texts("select distinct name from builtin.pragma_function_list order by name")).flat();
 
 /** definitions returns the CREATE statements of a table, its indexes and its triggers. @param {string} name */
 export const definitions = async (name) => (await texts("select sql from sqlite_schema where tbl_name = ? collate nocase and sql is not null order by rowid", name)).flat();
@@ -55,10 +55,10 @@ export const definitions = async (name) => (await texts("select sql from sqlite_
 /** describe reads the structure of a table. @param {Entry} entry @returns {Promise<Table>} */
 export async function describe(entry) {
   const [columnRows, indexRows, referenceRows, created] = await Promise.all([
-    texts(`select name, type, "notnull", dflt_value, pk, hidden from pragma_table_xinfo(?) where hidden <> 1 order by cid`, entry.name),
+    texts(`select name, type, "notnull", dflt_value, pk, hidden from builtin.pragma_table_xinfo(?) where hidden <> 1 order by cid`, entry.name),
     texts(`select l.name, l."unique", l.partial, l.origin, iif(x.cid = -2, '(expression)', x.name), x."desc", x.coll
-      from pragma_index_list(?) l join pragma_index_xinfo(l.name) x where x.key order by l.name, x.seqno`, entry.name),
-    texts(`select id, "table", on_update, on_delete, "from", "to" from pragma_foreign_key_list(?) order by id, seq`, entry.name),
+      from builtin.pragma_index_list(?) l join builtin.pragma_index_xinfo(l.name) x where x.key order by l.name, x.seqno`, entry.name),
+    texts(`select id, "table", on_update, on_delete, "from", "to" from builtin.pragma_foreign_key_list(?) order by id, seq`, entry.name),
     definitions(entry.name),
   ]);
   const columns = columnRows.map(([name, type, notNull, initial, primary, hidden]) => ({ name, type, notNull: notNull === "1", initial, primary: Number(primary), generated: hidden !== "0" }));

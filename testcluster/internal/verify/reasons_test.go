@@ -7,6 +7,7 @@ package verify
 type reason struct{ pkg, names, why string }
 
 var reasons = []reason{
+	{"db/sqlite", "Conn.ExecWithout", "the engine needs it, and only the binding may reach into SQLite"},
 	{"db/sqlite", "Conn.SaveRowEstimate", "the engine needs it, and only the binding may reach into SQLite"},
 	{"db/sqlite", `Conn.IsolateRuns Conn.ForgetViews Conn.InNestedUserSQL Stmt.NestsUserSQL Stmt.ShortenTexts
 		Conn.PrepareVisibleWith VisibleOptions`, "the writer needs them, and only the binding may reach into SQLite"},

@@ -77,7 +77,7 @@ func (g Guard) Check(ctx context.Context, statement string, args []any) (Hazard,
 	if err != nil {
 		return Hazard{}, err
 	}
-	const references = `SELECT ?1, "from" FROM pragma_foreign_key_list(?1)
+	const references = `SELECT ?1, "from" FROM builtin.pragma_foreign_key_list(?1)
 		WHERE on_delete NOT IN ('NO ACTION', 'RESTRICT') OR on_update NOT IN ('NO ACTION', 'RESTRICT')`
 	for _, child := range children {
 		found, err := firstReferring(ctx, g.Conn, references, child)
@@ -134,7 +134,8 @@ func (g Guard) checkRename(ctx context.Context, table string) (Hazard, error) {
 		return Hazard{}, err
 	}
 	objects, err := queryTexts(ctx, g.Conn, `SELECT type, name, tbl_name, sql, type = 'table' AND EXISTS
-		(SELECT 1 FROM pragma_foreign_key_list(s.name) WHERE "table" = ?1 COLLATE NOCASE) FROM sqlite_schema AS s`, table)
+		(SELECT 1 FROM builtin.pragma_foreign_key_list(s.name) WHERE "table" = ?1 COLLATE NOCASE)
+		FROM sqlite_schema AS s`, table)
 	if err != nil {
 		return Hazard{}, err
 	}

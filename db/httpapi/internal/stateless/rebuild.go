@@ -14,10 +14,11 @@ const successorPrefix = "__new_"
 // childOfRebuilt returns a table whose rows would change if a table were dropped in the course of a rebuild, or "". isLost reports
 // that PRAGMA foreign_keys=off is lost, which also shows a rebuild.
 func childOfRebuilt(ctx context.Context, conn *driver.Conn, table string, isLost bool) (string, error) {
-	const references = `SELECT t.name, k."from" FROM pragma_table_list AS t, pragma_foreign_key_list(t.name) AS k
+	const references = `SELECT t.name, k."from"
+		FROM builtin.pragma_table_list AS t, builtin.pragma_foreign_key_list(t.name) AS k
 		WHERE t.type = 'table' AND k."table" = ?1 COLLATE NOCASE AND t.name <> ?1 COLLATE NOCASE
-			AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT') AND (SELECT * FROM pragma_foreign_keys)
-			AND (?3 OR EXISTS (SELECT 1 FROM pragma_table_list WHERE name = ?2 COLLATE NOCASE))`
+			AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT') AND (SELECT * FROM builtin.pragma_foreign_keys)
+			AND (?3 OR EXISTS (SELECT 1 FROM builtin.pragma_table_list WHERE name = ?2 COLLATE NOCASE))`
 	return firstReferring(ctx, conn, references, table, successorPrefix+table, isLost)
 }
 

@@ -57,7 +57,7 @@ func openFile(conn *sqlite.Conn) (*file, error) {
 // read replaces the content of a buffer by a page. It is empty if the page does not exist.
 func (f *file) read(number uint32, page *[]byte) error {
 	*page = (*page)[:0]
-	return model.Query(f.conn, "SELECT data FROM sqlite_dbpage WHERE pgno = ?", func(row *sqlite.Stmt) error {
+	return model.Query(f.conn, "SELECT data FROM builtin.sqlite_dbpage WHERE pgno = ?", func(row *sqlite.Stmt) error {
 		*page = row.ColumnBytes(0, *page)
 		return nil
 	}, int64(number))

@@ -115,14 +115,15 @@ func Doubtful(err error) bool {
 	return slices.Contains(doubtfulCodes, SQLiteCode(err)) && !Deterministic(err)
 }
 
+const indexRemedy = "if PRAGMA integrity_check names only indexes, REINDEX repairs them"
+
 // withRemedy adds a remedy to the errors with which SQLite reports that an index disagrees with its table.
 func withRemedy(err *sqlite.Error) *sqlite.Error {
-	const remedy = "if PRAGMA integrity_check names only indexes, REINDEX repairs them"
 	explained := *err
 	if err.Extended == codeCorruptIndex {
 		explained.Message = "an index disagrees with its table: REINDEX repairs it"
 	} else {
-		explained.Message += ": " + remedy
+		explained.Message += ": " + indexRemedy
 	}
 	return &explained
 }

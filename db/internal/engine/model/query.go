@@ -128,7 +128,7 @@ func Drain(stmt *sqlite.Stmt, row func() error) error {
 
 // DatabaseSize returns the size of a database in bytes, as of the open read transaction.
 func DatabaseSize(conn *sqlite.Conn) (int64, error) {
-	return QueryInt(conn, "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
+	return QueryInt(conn, "SELECT page_count * page_size FROM builtin.pragma_page_count, builtin.pragma_page_size")
 }
 
 // InternalPrefix is the prefix of the names of the engine's own tables. Statements of users cannot access or create

@@ -70,6 +70,13 @@ const (
 
 	// LoggedVerdicts: no doubtful error is the result of an entry unless a Verdict in the log says so.
 	LoggedVerdicts Rule = 5
+	// IndependentSQL: no foreign key or name in a user's schema makes the engine's part of an entry fail, and a new
+	// foreign key to an internal table is refused.
+	IndependentSQL Rule = 5
+	// ReadableSchemas: an entry is refused if SQLite could not read its schema again.
+	ReadableSchemas Rule = 5
+	// BoundedNames: a script fails if the names of its columns are too long for an answer.
+	BoundedNames Rule = 5
 	// IsolatedStatements: each statement computes the columns of its views, no table gets a random column name, and
 	// sqlite_schema has all names of its rowid and hides the internal tables regardless of arguments.
 	IsolatedStatements Rule = 5

@@ -134,8 +134,9 @@ func (a alteration) affects(create string) bool {
 
 // checkTestable returns an error if SQLite cannot test the rows of the table for a new CHECK. It looks for those in
 // which the expression "IS FALSE", and takes this word for a column if there is one.
-func (a alteration) checkTestable(conn *sqlite.Conn) error {
-	const named = "SELECT 1 FROM pragma_table_xinfo(?1, ?2) WHERE name = 'false' COLLATE NOCASE"
+func (a alteration) checkTestable(conn *sqlite.Conn, version uint32) error {
+	named := "SELECT 1 FROM " + model.Builtin("pragma_table_xinfo", version) +
+		"(?1, ?2) WHERE name = 'false' COLLATE NOCASE"
 	return model.Query(conn, named, func(*sqlite.Stmt) error {
 		return model.NotSupported(fmt.Sprintf("a new CHECK beside the column \"false\" of %q", a.table),
 			"SQLite would not test the existing rows correctly; rename the column first")
@@ -154,7 +155,7 @@ func (p *Preparer) PrepareAlteration(stmt *sqlite.Stmt) (rebuilds []string, err 
 		return nil, nil
 	}
 	if a.addsCheck {
-		return nil, a.checkTestable(p.Conn)
+		return nil, a.checkTestable(p.Conn, f.version)
 	}
 	schema := sqltext.QuoteName(a.database)
 	objects := "SELECT type, name, sql FROM " + schema +

@@ -3,6 +3,7 @@ package policy
 import (
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -17,9 +18,19 @@ func Columns(stmt *sqlite.Stmt) []model.Column {
 	}
 	list := make([]model.Column, count)
 	for i := range list {
-		list[i] = model.Column{Name: stmt.ColumnName(i), DeclaredType: strings.ToUpper(stmt.ColumnDeclType(i))}
+		list[i] = model.Column{Name: resultName(stmt, i), DeclaredType: strings.ToUpper(stmt.ColumnDeclType(i))}
 	}
 	return list
+}
+
+// resultName returns a name in UTF-8, which frames and stored results require. A restored file can have other bytes.
+// Each becomes U+FFFD, as it does in strings.ToUpper.
+func resultName(stmt *sqlite.Stmt, i int) string {
+	name := stmt.ColumnName(i)
+	if !utf8.ValidString(name) {
+		return string([]rune(name))
+	}
+	return name
 }
 
 // TypedColumns is like Columns, but max(a) and min(a) have the declared type of a, because they return one of its

@@ -13,7 +13,8 @@ func (p *Preparer) CheckColumns() error {
 	if p.Analysis.CreatedTable == "" || !p.Analysis.HasSelect {
 		return nil
 	}
-	const sql = `WITH c(name, base) AS (SELECT name, rtrim(name, '0123456789') FROM pragma_table_xinfo(?1, ?2))
+	sql := `WITH c(name, base) AS (SELECT name, rtrim(name, '0123456789')
+			FROM ` + model.Builtin("pragma_table_xinfo", p.Analysis.version) + `(?1, ?2))
 		SELECT count(*) FROM c WHERE base LIKE '%:' AND CAST(substr(name, length(base) + 1) AS INTEGER) > 3
 			AND rtrim(base, ':') COLLATE NOCASE IN (SELECT name FROM c)`
 	count := int64(0)

@@ -144,8 +144,7 @@ func (f *Analysis) check(a sqlite.Action) *model.PolicyError {
 	}
 	// REINDEX without a name includes the internal tables.
 	if a.Op != sqlite.OpReindex && (model.IsInternal(a.Arg1) || model.IsInternal(a.Arg2)) {
-		return model.NotSupported("access to "+model.InternalPrefix+"_*",
-			"names that begin with "+model.InternalPrefix+" belong to rsqld itself; choose another name")
+		return refuseInternal()
 	}
 	f.record(a)
 	switch a.Op {

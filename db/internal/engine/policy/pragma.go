@@ -131,7 +131,7 @@ var PragmaAnswers = func() map[string]string {
 }()
 
 // moduleList lists the modules of virtual tables that can be used. SQLite's list grows with the use of a connection.
-const moduleList = `value AS name FROM json_each('["fts5", "geopoly", "rtree", "rtree_i32"]')`
+const moduleList = `value AS name FROM builtin.json_each('["fts5", "geopoly", "rtree", "rtree_i32"]')`
 
 // checkpointed is the row of PRAGMA wal_checkpoint: nothing remains to be done.
 const checkpointed = "0 AS busy, 0 AS log, 0 AS checkpointed"
@@ -178,10 +178,10 @@ func (f *Analysis) checkPragma(a sqlite.Action) (refusal *model.PolicyError, ign
 		return f.checkFixedPragma(name, a.Arg2, use.value), true
 	}
 	if name == "database_list" {
-		f.replacement = "SELECT * FROM pragma_database_list"
+		f.replacement = "SELECT * FROM builtin.pragma_database_list"
 	}
 	if name == "table_list" {
-		f.replacement = "SELECT * FROM pragma_table_list"
+		f.replacement = "SELECT * FROM builtin.pragma_table_list"
 		if a.HasArg2 {
 			f.replacement += "('" + strings.ReplaceAll(a.Arg2, "'", "''") + "')"
 		}

@@ -171,6 +171,9 @@ func (p *Preparer) substitute(stmt *sqlite.Stmt, text string) (*sqlite.Stmt, err
 	answered := p.Analysis.replacement != "" && sqltext.First(text).Is("pragma")
 	if answered {
 		text = p.Analysis.replacement
+		if p.role == RoleWriter && !model.IndependentSQL.In(p.Analysis.version) {
+			text = strings.Replace(text, "FROM builtin.", "FROM ", 1) // see model.Builtin
+		}
 	}
 	if !answered && (!p.Analysis.readsSchema || p.Analysis.Schema) || p.role == RoleClassifier {
 		return stmt, nil
@@ -197,8 +200,8 @@ func (p *Preparer) substitute(stmt *sqlite.Stmt, text string) (*sqlite.Stmt, err
 func (p *Preparer) checkNumberedColumns() error {
 	const where = ` WHERE s.type = 'view' AND s.name = ?1 COLLATE NOCASE AND c.name = ?2 COLLATE NOCASE`
 	for _, column := range p.Analysis.numberedColumns {
-		sql := fmt.Sprintf("SELECT 1 FROM %s.sqlite_schema AS s, pragma_table_xinfo(s.name, %[1]q) AS c",
-			column.database) + where
+		sql := fmt.Sprintf("SELECT 1 FROM %s.sqlite_schema AS s, %s(s.name, %[1]q) AS c",
+			column.database, model.Builtin("pragma_table_xinfo", p.Analysis.version)) + where
 		err := model.Query(p.Conn, sql, func(*sqlite.Stmt) error {
 			p.Analysis.readOnly = model.NotSupported("a column of "+column.table+" in a write whose name "+
 				"SQLite has made up", "the name is random; give each column of the view its own by AS")
@@ -220,7 +223,7 @@ func (p *Preparer) HoldSchema() error {
 		}
 		p.Analysis.BeganTransaction = true
 	}
-	return p.Conn.Exec(ReadSchema)
+	return model.ReadSchema(p.Conn, ReadSchema)
 }
 
 // ReadSchema makes SQLite compare the schema in its memory with that of the file. It also takes the snapshot of a
@@ -233,7 +236,7 @@ func (p *Preparer) UpdateSchema(version int64) error {
 	if p.Conn.LoadedSchema() == version {
 		return nil
 	}
-	if err := p.Conn.Exec(ReadSchema); err != nil {
+	if err := model.ReadSchema(p.Conn, ReadSchema); err != nil {
 		return fmt.Errorf("reading the schema: %w", err)
 	}
 	return nil

@@ -107,7 +107,7 @@ func numberOf(name string) string {
 func columnNames(stmt *sqlite.Stmt) []string {
 	names := make([]string, stmt.ColumnCount())
 	for i := range names {
-		names[i] = stmt.ColumnName(i)
+		names[i] = resultName(stmt, i)
 	}
 	return names
 }

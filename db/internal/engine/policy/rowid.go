@@ -52,7 +52,7 @@ func LargestRowID(conn *sqlite.Conn, root int64) (rowid int64, found bool, err e
 	page := root
 	for range maxTreeDepth {
 		var data []byte
-		err := model.Query(conn, "SELECT data FROM sqlite_dbpage WHERE pgno = ?", func(stmt *sqlite.Stmt) error {
+		err := model.Query(conn, "SELECT data FROM builtin.sqlite_dbpage WHERE pgno = ?", func(stmt *sqlite.Stmt) error {
 			data = stmt.ColumnBytes(0, data)
 			return nil
 		}, page)

@@ -67,16 +67,14 @@ func (r *Restorable) checkContent(conn *sqlite.Conn, check files.IntegrityCheck)
 	return nil
 }
 
-// CheckRestorable returns an error if PrepareRestore cannot have created a file, or if the SQLite in use cannot read
+// CheckRestorable returns an error if PrepareRestore cannot have created a file, or if the writer in use cannot open
 // it. It is used for files that clients have prepared, and reads the whole file. Errors that are caused by the file
 // wrap ErrNotRestorable.
 func CheckRestorable(ctx context.Context, path string, v model.Version) error {
 	if err := checkHeader(path); err != nil {
 		return err
 	}
-	options := model.Options(v, scratchOptionsFor(path))
-	options.ReadOnly = true
-	conn, err := sqlite.Open(path, options)
+	conn, err := openPrepared(path, v)
 	if err != nil {
 		return fmt.Errorf("%w: opening %s: %w", model.ErrNotRestorable, path, err)
 	}
@@ -84,10 +82,19 @@ func CheckRestorable(ctx context.Context, path string, v model.Version) error {
 	err = new(Restorable).checkPrepared(conn)
 	stop()
 	err = errors.Join(err, conn.Close())
+	if err == nil {
+		err = rehearse(path, v)
+	}
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
 	return notRestorable(err)
+}
+
+func openPrepared(path string, v model.Version) (*sqlite.Conn, error) {
+	options := model.Options(v, scratchOptionsFor(path))
+	options.ReadOnly = true
+	return sqlite.Open(path, options)
 }
 
 // checkHeader rejects files that are not databases, and databases in WAL mode, because opening them would create other
@@ -169,6 +176,11 @@ func checkObjects(objects []schemaRow, virtual []string) error {
 			return fmt.Errorf("%w: the %s %q: names that begin with %s belong to rsqld itself; rename it first",
 				model.ErrNotRestorable, o.kind, o.name, model.InternalPrefix)
 		}
+		// If a later table needs this name, SQLite reports a lack of memory whenever it reads the schema.
+		if o.sql != "" && strings.HasPrefix(sqltext.FoldName(o.name), "sqlite_autoindex_") {
+			refusals = append(refusals, fmt.Sprintf("the name of the %s %q belongs to SQLite; %s",
+				o.kind, o.name, dropAdvice))
+		}
 		if o.kind == "table" && (o.module() != "" || slices.Contains(virtual, o.name)) && !policy.Modules[o.module()] {
 			refusals = append(refusals, fmt.Sprintf("the virtual table %q %s",
 				o.name, dump.ModuleAdvice(o.name, o.sql)))
@@ -198,7 +210,7 @@ func (r *Restorable) schema(conn *sqlite.Conn) error {
 	if err != nil {
 		return err
 	}
-	const sql = "SELECT name FROM pragma_table_list WHERE type = 'virtual'"
+	const sql = "SELECT name FROM builtin.pragma_table_list WHERE type = 'virtual'"
 	virtual, err := model.QueryAll(conn, sql, func(stmt *sqlite.Stmt) string {
 		return stmt.ColumnText(0)
 	})

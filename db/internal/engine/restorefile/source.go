@@ -48,6 +48,9 @@ func (o RestoreOptions) Prepare(ctx context.Context, source, target string) (Res
 	if err == nil {
 		err = r.write(ctx, conn)
 	}
+	if err == nil {
+		err = rehearse(target, model.Newest())
+	}
 	err = explainFunction(conn, err)
 	stop()
 	if err := errors.Join(notRestorable(err), conn.Close()); err != nil {

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
@@ -24,6 +26,7 @@ func (r *Restorable) addWarnings(conn *sqlite.Conn, o RestoreOptions) error {
 	if err != nil {
 		return err
 	}
+	r.warnNames(objects)
 	size, err := model.DatabaseSize(conn)
 	for i := 0; i < len(objects) && err == nil; i++ {
 		if object := objects[i]; object.kind != "table" {
@@ -41,10 +44,29 @@ func (r *Restorable) addWarnings(conn *sqlite.Conn, o RestoreOptions) error {
 	return r.warnForeignKeys(conn)
 }
 
+// warnNames reports names that statements cannot use.
+func (r *Restorable) warnNames(objects []schemaRow) {
+	if advice := contentAdvice(objects); advice != "" {
+		r.warn("%s", advice)
+	}
+	for _, o := range objects {
+		if !utf8.ValidString(o.sql) {
+			r.warn("the definition of the %s %q is not UTF-8: statements cannot contain such names, and results "+
+				"show U+FFFD for their invalid bytes; rename them with sqlite3, or convert a dump of the file, "+
+				"for example with `iconv -f WINDOWS-1252 -t UTF-8`", o.kind, o.name)
+		}
+		if parent := policy.InternalParent(o.sql); parent != "" {
+			r.warn("writes to the table %q may fail, because it refers to %q, a name that belongs to rsqld itself: "+
+				"create it again without this foreign key", o.name, parent)
+		}
+	}
+}
+
 // warnActions reports foreign keys that change rows. A program that has never turned foreign keys on does not expect
 // that.
 func (r *Restorable) warnActions(conn *sqlite.Conn, database string) error {
-	const acting = `SELECT count(DISTINCT t.name) FROM pragma_table_list AS t, pragma_foreign_key_list(t.name) AS k
+	const acting = `SELECT count(DISTINCT t.name)
+		FROM builtin.pragma_table_list AS t, builtin.pragma_foreign_key_list(t.name) AS k
 		WHERE t.schema = 'main' AND t.type = 'table' AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT')`
 	tables, err := model.QueryInt(conn, acting)
 	if err == nil && tables > 0 {
@@ -57,7 +79,7 @@ func (r *Restorable) warnActions(conn *sqlite.Conn, database string) error {
 }
 
 func (r *Restorable) warnForeignKeys(conn *sqlite.Conn) error {
-	violated, err := model.QueryInt(conn, "SELECT count(*) FROM pragma_foreign_key_check")
+	violated, err := model.QueryInt(conn, "SELECT count(*) FROM builtin.pragma_foreign_key_check")
 	switch {
 	case model.Deterministic(err):
 		r.warn("foreign keys cannot be checked: %v", err)

@@ -149,6 +149,7 @@ func (u *Users) IssuedBefore(entry raft.Index, now int64) map[string][]string {
 // Configure stores a configuration. It also records which nodes are or were voters in it, because voters have the key
 // of the cluster's authority. A learner that becomes a voter is no longer a permanent learner.
 func (t *Tables) Configure(index raft.Index, c raft.Configuration) error {
+	defer model.Suspend(t.Conn).Resume()
 	before := &t.State.Base.Configuration
 	for _, id := range slices.Concat(before.Voters, c.Voters) {
 		if err := model.Exec(t.Conn, "UPDATE _rsqld_members SET voted = ?, learner = learner AND ? WHERE id = ?",

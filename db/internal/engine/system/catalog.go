@@ -104,7 +104,11 @@ func (t *Tables) changeCatalog(sql string, args ...any) error {
 	}
 	if !t.State.HasCatalog() {
 		t.onSchemaChange()
-		err := t.Conn.Exec(stripComments(catalogSQL) + "; INSERT INTO _rsqld_databases VALUES (0, 'default', 0)")
+		exec := t.execAlter
+		if !t.Follows(model.IndependentSQL) {
+			exec = t.Conn.Exec
+		}
+		err := exec(stripComments(catalogSQL) + "; INSERT INTO _rsqld_databases VALUES (0, 'default', 0)")
 		if err != nil {
 			return fmt.Errorf("creating the catalog: %w", err)
 		}

@@ -27,7 +27,7 @@ var standardLayout = pageLayout{sqlite.PageSize, sqlite.PageSize/5 + 1}
 
 // readLayout returns the layout of a database. An uploaded file need not have the standard one.
 func readLayout(conn *sqlite.Conn) (l pageLayout, err error) {
-	err = model.Query(conn, "SELECT data FROM sqlite_dbpage WHERE pgno = 1", func(stmt *sqlite.Stmt) error {
+	err = model.Query(conn, "SELECT data FROM builtin.sqlite_dbpage WHERE pgno = 1", func(stmt *sqlite.Stmt) error {
 		page := stmt.ColumnRaw(0)
 		l.pageBytes = int64(len(page))
 		if reserved, largestRoot := int64(page[20]), binary.BigEndian.Uint32(page[52:]); largestRoot != 0 {
@@ -70,6 +70,7 @@ type Content struct {
 
 // MeasureContent reads all pages of the internal tables. The database must not change meanwhile.
 func MeasureContent(conn *sqlite.Conn) (Content, error) {
+	defer model.Suspend(conn).Resume()
 	// With the name of a schema that does not exist, dbstat is SQLite's, also if a user has a table of that name.
 	const sql = `SELECT sum(tree.pgsize) FROM sqlite_schema AS object CROSS JOIN builtin.dbstat AS tree
 		WHERE object.tbl_name GLOB '_rsqld_*' AND tree.name = object.name AND tree.aggregate = 1`

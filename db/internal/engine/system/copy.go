@@ -15,7 +15,9 @@ var clusterTables = []string{"settings", "members", "authorities", "tokens", "us
 
 // copyRows copies the rows of an internal table in the order of its key.
 func copyRows(to, from *sqlite.Conn, table string) error {
-	columns, err := model.QueryInt(from, fmt.Sprintf("SELECT count(*) FROM pragma_table_info('%s')", table))
+	defer model.Suspend(from).Resume()
+	defer model.Suspend(to).Resume()
+	columns, err := model.QueryInt(from, fmt.Sprintf("SELECT count(*) FROM builtin.pragma_table_info('%s')", table))
 	if err != nil {
 		return err
 	}
@@ -44,7 +46,7 @@ func (t *Tables) CopyFrom(from *Tables, withResults bool) error {
 		names = append(names, "sessions", "results")
 	}
 	if from.State.HasCatalog() {
-		if err := t.Conn.Exec(stripComments(catalogSQL)); err != nil {
+		if err := t.execAlter(stripComments(catalogSQL)); err != nil {
 			return fmt.Errorf("creating the catalog: %w", err)
 		}
 		names = append(names, "databases")
@@ -67,5 +69,5 @@ func (t *Tables) MakeNamed(cluster [16]byte, entry raft.EntryID) error {
 	t.State.Format, t.State.Cluster = CatalogFormat, cluster
 	t.State.Base.Applied = entry
 	t.State.Chain = model.Chain{Index: entry.Index, Hash: model.Mix(0, uint64(entry.Index))}
-	return t.Conn.Exec(stripComments(catalogSQL))
+	return t.execAlter(stripComments(catalogSQL))
 }

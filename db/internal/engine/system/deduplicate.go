@@ -130,6 +130,7 @@ func (t *Tables) Recall(index raft.Index, c *commandpb.Command) (*model.Result, 
 	if recent == nil && t.session.isNext(c, t.State.Age) {
 		return nil, nil
 	}
+	defer model.Suspend(t.Conn).Resume()
 	return recallWith(recent, t.session.find, index, c, t.State.Age)
 }
 
@@ -208,13 +209,14 @@ func (t *Tables) storeResult(c *commandpb.Command, r *model.Result) error {
 	if r.Repeated || !numbered(c) || errors.Is(r.Err, model.ErrHeavy) {
 		return nil
 	}
-	encoded, err := appendResult(t.session.encoded[:0], r)
+	encoded, err := appendResult(t.session.encoded[:0], r, t.largestResult())
 	if err != nil {
 		return fmt.Errorf("encoding the result of a session's write: %w", err)
 	}
-	t.session.encoded = encoded
-	encoded, err = t.boundResult(c.Session, encoded)
-	if err != nil {
+	if cap(encoded) <= leastResultsBytes {
+		t.session.encoded = encoded
+	}
+	if err := t.reserveResult(c.Session, int64(len(encoded))); err != nil {
 		return fmt.Errorf("making room for the result of a session's write: %w", err)
 	}
 	row := sessionRow{newestWrite{c.Seq, c.Part, c.Digest}, r.Index, t.State.Age, encoded}
@@ -293,6 +295,7 @@ func (t *Tables) sweep(entry model.Entry) error {
 
 // RecallFrom is Tables.Recall on any connection to a database with an age.
 func RecallFrom(conn *sqlite.Conn, write *commandpb.Command, age int64) (*model.Result, error) {
+	defer model.Suspend(conn).Resume()
 	find, err := conn.Internal(findSession)
 	if err != nil {
 		return nil, fmt.Errorf("looking up the write of a session: %w", err)

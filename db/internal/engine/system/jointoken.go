@@ -150,6 +150,7 @@ func (t *Tables) revokeToken(id []byte) error {
 // uses the clock of the last command, which is approximately the time when the last voter joined. Therefore no separate
 // command is necessary.
 func (t *Tables) LimitStandingToken(c raft.Configuration) error {
+	defer model.Suspend(t.Conn).Resume()
 	if len(c.Voters) < StandingVoters {
 		return nil
 	}

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"fmt"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -33,24 +31,30 @@ func (s *State) resultsBound() int64 {
 	return min(max(s.MaxSize/4, leastResultsBytes), mostResultsBytes)
 }
 
-// boundResult makes room for the encoded result of a session's write, and returns the form in which it must be stored.
-func (t *Tables) boundResult(session, result []byte) ([]byte, error) {
-	size, bound := int64(len(result)), t.State.resultsBound()
-	switch {
-	case size <= ShortResultBytes || !t.Follows(model.LimitedContent):
-		return result, nil
-	case size > bound:
-		return shortenResult(result)
+// largestResult returns the size in bytes above which a result is stored only shortened.
+func (t *Tables) largestResult() int64 {
+	if t.Follows(model.LimitedContent) {
+		return t.State.resultsBound()
 	}
+	const otherColumns = 80 // bytes of its row
+	return min(max(t.State.Limits.MaxValue, mostResultsBytes), model.LargestValue-otherColumns)
+}
+
+// reserveResult makes room for the encoded result of a session's write, which has size bytes.
+func (t *Tables) reserveResult(session []byte, size int64) error {
+	if size <= ShortResultBytes || !t.Follows(model.LimitedContent) {
+		return nil
+	}
+	bound := t.State.resultsBound()
 	// The counter includes results that were replaced or have expired. So the table is read only after many bytes.
 	total, _, err := t.readCounter(resultsCounter)
 	if err == nil && total+size > bound {
 		total, err = t.shortenOldResults(session, min(bound-size, bound*3/4))
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return result, t.storeCounter(resultsCounter, total+size, 0, t.State.Age)
+	return t.storeCounter(resultsCounter, total+size, 0, t.State.Age)
 }
 
 // shortenOldResults keeps the newest long results that fit into so many bytes, and returns their size. It ignores the
@@ -85,19 +89,23 @@ func (t *Tables) shortenResultOf(session []byte) error {
 	return model.Exec(t.Conn, "UPDATE _rsqld_sessions SET result = ? WHERE id = ?", short, session)
 }
 
-// shortenResult removes the results of the statements from an encoded result, or the SQL and the end of the message of
-// an error.
+// shortenResult is shorten for an encoded result.
 func shortenResult(result []byte) ([]byte, error) {
 	stored := new(commandpb.StoredResult)
-	if err := proto.Unmarshal(result, stored); err != nil {
+	if err := stored.UnmarshalVT(result); err != nil {
 		return nil, fmt.Errorf("reading a stored result: %w", err)
 	}
+	shorten(stored)
+	return stored.MarshalVT()
+}
+
+// shorten removes the results of the statements, or the SQL and the end of the message of an error.
+func shorten(stored *commandpb.StoredResult) {
 	if e := stored.Error; e != nil {
 		e.Sql, e.Offset, e.Message = nil, -1, cutMessage(e.Message)
 	} else {
 		stored.Statements = []*commandpb.StoredStatement{{RowsDropped: true}}
 	}
-	return stored.MarshalVT()
 }
 
 // cutMessage returns the beginning of a long message. It does not split a character.

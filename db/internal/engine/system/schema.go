@@ -162,6 +162,13 @@ func CreateSchema(conn *sqlite.Conn) error {
 	return nil
 }
 
+// execAlter executes statements that add columns to internal tables. SQLite checks their rows with pragma_quick_check,
+// which a table of a user could hide.
+func (t *Tables) execAlter(sql string) error {
+	defer model.Suspend(t.Conn).Resume()
+	return t.Conn.ExecWithout("pragma_quick_check", sql)
+}
+
 // CheckNames rejects new names that are reserved for the engine. SQLite does not pass the new name of an ALTER TABLE to
 // the authorizer.
 func (t *Tables) CheckNames() error {

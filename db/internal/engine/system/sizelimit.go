@@ -113,6 +113,9 @@ func (t *Tables) CheckGrowth(c *commandpb.Command, before int64) error {
 // checkCeiling returns an error if a deletion has made the content larger than the ceiling. This is half as much again
 // as the limit, or as the size that the database had when it got a lower limit.
 func (t *Tables) checkCeiling(before, after int64) error {
+	if t.Follows(model.IndependentSQL) {
+		defer model.Suspend(t.Conn).Resume()
+	}
 	limit := t.State.MaxSize
 	ceiling, ofLimit, err := t.readCounter(ceilingCounter)
 	if err != nil {

@@ -70,6 +70,7 @@ type State struct {
 
 // LoadState reads the whole state from the database.
 func LoadState(conn *sqlite.Conn) (*State, error) {
+	defer model.Suspend(conn).Resume()
 	s := new(State)
 	for _, load := range []func(*sqlite.Conn) error{s.LoadMeta, s.LoadSchema, s.loadSettings, s.loadMembers,
 		s.loadAuthorities, s.loadTokens, s.loadUsers, s.LoadUpload, s.loadCatalog} {

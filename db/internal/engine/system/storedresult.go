@@ -4,21 +4,20 @@ import (
 	"errors"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
-// appendResult appends the encoding of a StoredResult, which is the same on all nodes.
-func appendResult(dst []byte, r *model.Result) ([]byte, error) {
+// appendResult appends the encoding of a StoredResult, which is the same on all nodes. One of more than largest bytes
+// is shortened.
+func appendResult(dst []byte, r *model.Result, largest int64) ([]byte, error) {
 	stored := encodeResult(r)
-	if slices.ContainsFunc(r.Statements, func(s model.StatementResult) bool { return len(s.Columns) > 0 }) {
-		// it checks that the names are UTF-8
-		return proto.MarshalOptions{Deterministic: true}.MarshalAppend(dst, stored)
-	}
 	size := stored.SizeVT()
+	if int64(size) > largest {
+		shorten(stored)
+		size = stored.SizeVT()
+	}
 	dst = slices.Grow(dst, size)[:len(dst)+size]
 	_, err := stored.MarshalToSizedBufferVT(dst[len(dst)-size:])
 	return dst, err
@@ -34,6 +33,7 @@ func encodeResult(r *model.Result) *commandpb.StoredResult {
 		return stored
 	}
 	room := model.MaxResultBytes
+	lists := make(map[*model.Column][]*commandpb.StoredColumn) // thousands of statements can share one list
 	for _, s := range r.Statements {
 		if len(s.Rows) > room {
 			model.DropRows(&s)
@@ -43,10 +43,22 @@ func encodeResult(r *model.Result) *commandpb.StoredResult {
 			RowsAffected: s.RowsAffected, LastInsertId: s.LastInsertID, Rows: s.Rows, RowCount: uint32(s.RowCount),
 			RowsDropped: s.RowsDropped,
 		}
-		for _, c := range s.Columns {
-			one.Columns = append(one.Columns, &commandpb.StoredColumn{Name: c.Name, DeclaredType: c.DeclaredType})
+		if len(s.Columns) > 0 {
+			first := &s.Columns[0]
+			if len(lists[first]) != len(s.Columns) {
+				lists[first] = encodeColumns(s.Columns)
+			}
+			one.Columns = lists[first]
 		}
 		stored.Statements = append(stored.Statements, one)
+	}
+	return stored
+}
+
+func encodeColumns(list []model.Column) []*commandpb.StoredColumn {
+	stored := make([]*commandpb.StoredColumn, len(list))
+	for i, c := range list {
+		stored[i] = &commandpb.StoredColumn{Name: c.Name, DeclaredType: c.DeclaredType}
 	}
 	return stored
 }
@@ -78,7 +90,7 @@ func encodeError(r *model.Result) *commandpb.StoredError {
 
 func decodeResult(b []byte) (*model.Result, error) {
 	stored := new(commandpb.StoredResult)
-	if err := proto.Unmarshal(b, stored); err != nil {
+	if err := stored.UnmarshalVT(b); err != nil {
 		return nil, err
 	}
 	r := new(model.Result)

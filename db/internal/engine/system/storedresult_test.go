@@ -5,6 +5,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -33,7 +35,7 @@ func TestResultSamples(t *testing.T) {
 		"argument":     {model.Result{Err: &model.ArgumentError{Reason: "c"}, Code: 25, Extended: 25}, "120b0804103218322201632801"},
 		"other":        {model.Result{Err: errors.New("d"), Code: 1, Extended: 1}, "1209100218022201642801"},
 	} {
-		encoded, err := appendResult(nil, &sample.result)
+		encoded, err := appendResult(nil, &sample.result, mostResultsBytes)
 		if err != nil || hex.EncodeToString(encoded) != sample.hex {
 			t.Errorf("the result %q is encoded as %x (%v), want %s", name, encoded, err, sample.hex)
 		}
@@ -59,10 +61,20 @@ func TestAppendResult(t *testing.T) {
 		results = append(results, &model.Result{Session: &model.SessionValues{ForeignKeys: true}, Statements: []model.StatementResult{{RowsAffected: 1}, s}})
 	}
 	for _, r := range results {
-		got, err := appendResult([]byte("before"), r)
+		got, err := appendResult([]byte("before"), r, mostResultsBytes)
 		want, wrong := proto.MarshalOptions{Deterministic: true}.MarshalAppend([]byte("before"), encodeResult(r))
 		if err := errors.Join(err, wrong); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("%+v is encoded as %x, want %x: %v", r, got, want, err)
 		}
+	}
+}
+
+// A result of 100 GB is shortened before it is encoded.
+func TestHugeResult(t *testing.T) {
+	t.Parallel()
+	one := []model.StatementResult{{Columns: []model.Column{{Name: strings.Repeat("n", 1<<20)}}}}
+	got, err := appendResult(nil, &model.Result{Statements: slices.Repeat(one, 100_000)}, mostResultsBytes)
+	if err != nil || hex.EncodeToString(got) != "0a023001" {
+		t.Errorf("it is encoded as %.20x: %v", got, err)
 	}
 }

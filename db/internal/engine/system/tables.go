@@ -99,6 +99,7 @@ func (t *Tables) ApplyCommand(c *commandpb.Command, r *model.Result) (err error)
 // Advance updates the state after an entry and stores the result for its session. r is nil for an entry that is not a
 // command.
 func (t *Tables) Advance(entry model.Entry, r *model.Result) error {
+	defer model.Suspend(t.Conn).Resume()
 	if err := t.makeRoom(); err != nil {
 		return err
 	}
@@ -116,5 +117,6 @@ func (t *Tables) Advance(entry model.Entry, r *model.Result) error {
 
 // StoreState writes what changes with each batch. It precedes the commit.
 func (t *Tables) StoreState() error {
+	defer model.Suspend(t.Conn).Resume()
 	return errors.Join(t.recent.flush(), t.meta.store(&t.State), t.storeCounts())
 }

@@ -32,7 +32,7 @@ func readRowidTable(w *writer.Writer, name string) (*rowidTable, error) {
 	// Virtual tables have no root page. Only a table WITHOUT ROWID is also an index.
 	const definition = `SELECT name, sql FROM main.sqlite_schema
 		WHERE type = 'table' AND name = ?1 COLLATE NOCASE AND rootpage > 0
-		AND NOT EXISTS (SELECT 1 FROM pragma_index_info(?1, 'main'))`
+		AND NOT EXISTS (SELECT 1 FROM builtin.pragma_index_info(?1, 'main'))`
 	var t rowidTable
 	var sql string
 	err := w.Preparer.QueryDefinitions(definition, func(stmt *sqlite.Stmt) error {
@@ -68,8 +68,8 @@ func readRowidTable(w *writer.Writer, name string) (*rowidTable, error) {
 func (t *rowidTable) readColumns(w *writer.Writer) error {
 	// A primary key without an index is the rowid.
 	const columns = `SELECT name, hidden,
-		pk AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1, 'main') WHERE origin = 'pk')
-		FROM pragma_table_xinfo(?1, 'main') ORDER BY cid`
+		pk AND NOT EXISTS (SELECT 1 FROM builtin.pragma_index_list(?1, 'main') WHERE origin = 'pk')
+		FROM builtin.pragma_table_xinfo(?1, 'main') ORDER BY cid`
 	t.ids = []string{"rowid", "_rowid_", "oid"}
 	return w.Preparer.QueryDefinitions(columns, func(stmt *sqlite.Stmt) error {
 		name := sqltext.FoldName(stmt.ColumnText(0))

@@ -25,7 +25,7 @@ func (w *Writer) restoreConnection(staleSchema bool) error {
 	case temporary: // the SQLite transaction ends after this work, and then the schema is read anyway
 		return nil
 	case staleSchema:
-		return w.forgetSchema()
+		return w.reloadSchema(false)
 	}
 	return nil
 }
@@ -45,9 +45,14 @@ func (w *Writer) setContext(unixNano int64, key model.RandomKey, seed uint64, v 
 
 // forgetSchema makes SQLite read the schema and the statistics again. After a rolled-back ANALYZE or a DROP INDEX,
 // those in memory differ from those that a restarted node reads, so that a query without ORDER BY could return other
-// rows. R-tree reads the statistics at the next use of a table. The SELECT loads the schema immediately. Otherwise a
+// rows. R-tree reads the statistics at the next use of a table. The schema is loaded immediately. Otherwise a
 // running statement would load it under the limit for the size of users' values.
 func (w *Writer) forgetSchema() error {
+	return w.reloadSchema(!w.Follows(model.ReadableSchemas)) // with the rule, only the end of the entry counts
+}
+
+// reloadSchema is forgetSchema with readStrictly, or else with model.ReadSchema.
+func (w *Writer) reloadSchema(strict bool) (err error) {
 	if !w.uses(sourceSchema) {
 		return nil
 	}
@@ -55,7 +60,12 @@ func (w *Writer) forgetSchema() error {
 	if err := w.FlushVirtual(); err != nil {
 		return fmt.Errorf("writing virtual tables before reading the schema again: %w", err)
 	}
-	if err := w.Conn.Exec("PRAGMA writable_schema=RESET; SELECT 1 FROM sqlite_schema LIMIT 0"); err != nil {
+	if strict {
+		err = w.readStrictly()
+	} else {
+		err = model.ReadSchema(w.Conn, resetSchema)
+	}
+	if err != nil {
 		return fmt.Errorf("reading the schema again: %w", err)
 	}
 	w.left.stale = false
@@ -71,7 +81,7 @@ func (w *Writer) dropTemporary() error {
 	if err := w.Conn.DropTemporary(); err != nil {
 		return err
 	}
-	return w.Conn.Exec(policy.ReadSchema) // SQLite has discarded the schema of the main database too
+	return model.ReadSchema(w.Conn, policy.ReadSchema) // SQLite has discarded the schema of the main database too
 }
 
 // SessionAfter returns the values of a session after its work. A limit can end a statement while full-text tables write

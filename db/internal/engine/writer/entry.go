@@ -44,7 +44,7 @@ func (w *Writer) command(entry model.Entry) (*model.Result, error) {
 
 // judged executes a Failure or a Verdict. It uses as little as possible of what the failed entry has used.
 func (w *Writer) judged(index raft.Index, c *commandpb.Command) (*model.Result, error) {
-	model.SetPragmas(w.Conn, model.SessionValues{})
+	defer model.Suspend(w.Conn).Resume()
 	if v := c.GetVerdict(); v != nil {
 		return &model.Result{Index: index}, w.CheckVerdict(v)
 	}
@@ -77,9 +77,15 @@ func (w *Writer) run(index raft.Index, c *commandpb.Command, b model.Budget) (*m
 		if err == nil {
 			err = w.release()
 		}
+		if err == nil {
+			err = w.checkReadable()
+		}
 		if err != nil {
 			r.Err, r.Partial = err, false
 		}
+	}
+	if w.Follows(model.ReadableSchemas) || w.config.CountsRows { // a trial that fails becomes no entry
+		r.Err = w.refuseUnreadable(r.Err)
 	}
 	if model.Doubtful(r.Err) && (c.GetScript() != nil || c.GetTransaction() != nil) {
 		r.Partial, w.left.unprotected = false, true // SQLite refuses further writes in this transaction
@@ -96,6 +102,9 @@ func (w *Writer) run(index raft.Index, c *commandpb.Command, b model.Budget) (*m
 func (w *Writer) body(c *commandpb.Command, r *model.Result) error {
 	if err := model.CheckCommandRules(c, w.State.Execution.Version); err != nil {
 		return model.Refuse(err)
+	}
+	if c.GetScript() == nil && c.GetTransaction() == nil && w.Follows(model.IndependentSQL) {
+		defer model.Suspend(w.Conn).Resume()
 	}
 	switch body := c.Body.(type) {
 	case *commandpb.Command_Script:

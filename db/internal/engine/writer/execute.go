@@ -15,6 +15,9 @@ func (w *Writer) execute(stmt *sqlite.Stmt, steps func() error) (changed int64, 
 	if err == nil {
 		err = w.Preparer.CheckVectorIndex(stmt)
 	}
+	if err == nil {
+		err = w.Preparer.CheckReferences(stmt)
+	}
 	if err != nil {
 		return 0, err
 	}

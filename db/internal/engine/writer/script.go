@@ -15,6 +15,8 @@ const (
 	maxReturned = 8 << 20
 	// resultOverhead is the size in bytes of the result of a statement without rows, and of each of its columns.
 	resultOverhead = 80
+	// columnOverhead bounds the size in bytes of a column in a frame, without its names.
+	columnOverhead = 16
 )
 
 // script executes the statements of an entry until one fails.
@@ -55,6 +57,8 @@ type scriptRun struct {
 	result *model.Result
 	// room is the number of bytes of rows that the entry may still return.
 	room int
+	// names is the size in bytes of the lists of columns that are not shared.
+	names int
 	// isOneText reports whether the script has only one text.
 	isOneText bool
 	// createsTemporary reports whether the last statement has created a temporary object.
@@ -136,6 +140,9 @@ func (x *scriptRun) run(stmt *sqlite.Stmt) error {
 		return err
 	}
 	r := model.StatementResult{Columns: x.share(columns)}
+	if x.names > model.MaxRowBytes && x.Follows(model.BoundedNames) {
+		return model.TooLarge("max_row", model.MaxRowBytes, "bytes in the names of the columns that a write returns")
+	}
 	before := x.Conn.TotalChanges()
 	changed, err := x.execute(stmt, func() error {
 		err := x.steps(stmt, &r)
@@ -157,7 +164,7 @@ func (x *scriptRun) run(stmt *sqlite.Stmt) error {
 // columns.
 func (x *scriptRun) share(list []model.Column) []model.Column {
 	if len(list) == 0 || len(x.result.Statements) == 0 {
-		return list
+		return x.keep(list)
 	}
 	var hash maphash.Hash
 	hash.SetSeed(columnsSeed)
@@ -171,6 +178,14 @@ func (x *scriptRun) share(list []model.Column) []model.Column {
 		x.columns = make(map[uint64][]model.Column)
 	}
 	x.columns[hash.Sum64()] = list
+	return x.keep(list)
+}
+
+// keep counts the size of a list in an answer, and returns the list.
+func (x *scriptRun) keep(list []model.Column) []model.Column {
+	for _, c := range list {
+		x.names += len(c.Name) + len(c.DeclaredType) + columnOverhead
+	}
 	return list
 }
 

@@ -54,12 +54,12 @@ func (w *Writer) Step(stmt *sqlite.Stmt, steps func() error) (o StepOutcome, err
 	switch {
 	case err == nil:
 		if err := w.inspect(stmt); err != nil { // the statement cannot be rolled back separately
-			return StepOutcome{}, &FatalError{err}
+			return StepOutcome{}, &FatalError{w.refuseUnreadable(err)}
 		}
 		o.LastInsertID = w.Conn.LastInsertRowID()
 		return o, nil
 	case w.Conn.Autocommit(), w.meter.breach != nil, f.Refusal != nil, f.CreatesVirtual, !model.Deterministic(err):
-		return StepOutcome{}, &FatalError{err}
+		return StepOutcome{}, &FatalError{w.refuseUnreadable(err)} // in all versions, because no entry has this step
 	}
 	if f.Schema {
 		if err := w.forgetSchema(); err != nil {

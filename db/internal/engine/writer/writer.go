@@ -128,7 +128,7 @@ func (w *Writer) prepare(isNew bool) error {
 		return err
 	}
 	w.Preparer = policy.NewPreparer(w.Conn, policy.RoleWriter, func() model.Settings { return w.State.Limits })
-	if err := w.forgetSchema(); err != nil {
+	if err := w.reloadSchema(isNew); err != nil {
 		return err
 	}
 	if err := errors.Join(w.own.prepare(w.Conn), w.PrepareStatements()); err != nil {
