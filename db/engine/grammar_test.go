@@ -18,6 +18,9 @@ type grammar struct {
 	quotes []string
 	// tables contains the names of tables in the same way.
 	tables []string
+	// operators and values are those of conditions and arguments.
+	operators []string
+	values    []any
 	// binds reports whether a literal may be a parameter.
 	binds bool
 }
@@ -29,6 +32,11 @@ func newGrammar(random *rand.Rand) *grammar {
 		g.quotes = append(g.quotes, g.pick("%s", `"%s"`, `"%s"`, "`%s`", "[%s]"))
 	}
 	g.tables = strings.Fields(g.pick("t t t u u u v", "t t t t t u v", "t u v v v"))
+	values := []any{int64(0), int64(1), int64(7), 2.5, nil, "a", "a%", "a*", "B%", "B*", strings.Repeat("b ", 300)}
+	for range 3 {
+		g.operators = append(g.operators, g.pick(" = ", " > ", " is ", " like ", " glob ", " match "))
+		g.values = append(g.values, values[g.IntN(len(values))], values[g.IntN(len(values))])
+	}
 	all, writing := policy.PragmaNames()
 	g.pragmas = []string{g.pick(writing...), g.pick(writing...), g.pick(all...), g.pick("optimize", "foreign_keys", "legacy_alter_table")}
 	return g
@@ -83,21 +91,20 @@ func (g *grammar) withParameters(generate func() string) func() string {
 
 // arguments returns values for the parameters of a text.
 func (g *grammar) arguments(sql string) []argument {
-	values := []any{int64(0), int64(1), int64(2), int64(7), 2.5, nil, "a", "a%", "a*", "%", strings.Repeat("b ", 300)}
 	args := make([]argument, strings.Count(sql, "?"))
 	for i := range args {
-		args[i].value = values[g.IntN(len(values))]
+		args[i].value = g.values[g.IntN(len(g.values))]
 	}
 	return args
 }
 
 // condition returns an expression, often one for which the query planner can use an index.
 func (g *grammar) condition() string {
-	if g.IntN(2) == 0 {
+	if g.IntN(4) == 0 {
 		return g.expression()
 	}
-	operator := g.pick(" = ", " > ", " <= ", " is ", " like ", " glob ", " match ")
-	return g.pick(g.column(), g.name()) + operator + g.literal() + g.maybe(4, g.pick(" and ", " or ")+g.expression())
+	return g.pick("a", "a", g.column(), g.name()) + g.pick(g.operators...) + g.literal() +
+		g.maybe(4, g.pick(" and ", " or ")+g.expression())
 }
 
 // name returns a name of any kind.
@@ -108,7 +115,7 @@ func (g *grammar) name() string {
 func (g *grammar) object() string { return g.quoted(g.pick("x", "y", "z", "w")) }
 
 func (g *grammar) literal() string {
-	if g.binds && g.IntN(2) == 0 {
+	if g.binds && g.IntN(4) > 0 {
 		return "?"
 	}
 	if g.IntN(3) > 0 {
@@ -178,11 +185,14 @@ func (g *grammar) createVirtual(name string) string {
 }
 
 func (g *grammar) createIndex() string {
-	terms := g.list(2, func() string { return g.expression() + g.maybe(6, " desc") })
+	terms := g.list(2, func() string {
+		return g.pick("a", g.expression()) + g.maybe(3, " collate nocase") + g.maybe(6, " desc")
+	})
 	if g.IntN(5) == 0 {
 		terms = "libsql_vector_idx(" + g.column() + ")"
 	}
-	return "create " + g.maybe(6, "unique ") + "index " + g.object() + " on " + g.source() + "(" + terms + ")" + g.maybe(3, " where "+g.expression())
+	return "create " + g.maybe(6, "unique ") + "index " + g.object() + " on " + g.source() + "(" + terms + ")" +
+		g.maybe(3, " where "+g.pick(g.expression(), g.condition()))
 }
 
 func (g *grammar) alterTable() string {

@@ -130,7 +130,7 @@ func (s *search) statement() string {
 		return s.explained(s.pick(s.valid(s.query), s.change()))
 	}
 	text := &s.texts[s.IntN(len(s.texts))]
-	if *text == "" || s.IntN(4) == 0 && !s.compiles(*text) {
+	if *text == "" || s.IntN(6) == 0 || s.IntN(4) == 0 && !s.compiles(*text) {
 		*text = s.valid(s.withParameters([]func() string{s.change, s.change, s.change, s.query}[s.IntN(4)]))
 	}
 	return *text
@@ -156,7 +156,11 @@ func (s *search) act(i int) {
 	x := s.sessions[i]
 	switch n := s.IntN(8); {
 	case x == nil && n < 3:
-		s.write(s.statement() + s.maybe(6, "; "+s.statement()))
+		text := s.statement() + s.maybe(6, "; "+s.statement())
+		if s.IntN(2) == 0 {
+			s.rehearse(text)
+		}
+		s.write(text)
 	case x == nil && n == 3:
 		s.look(s.statement())
 	case x == nil && n < 6:
@@ -180,6 +184,16 @@ func (s *search) act(i int) {
 	default:
 		s.abandon(i, x)
 	}
+}
+
+// rehearse executes a text in a transaction that is rolled back, so that only the leader's connection has used it.
+func (s *search) rehearse(text string) {
+	x, args := s.log.begin(s.leader), s.arguments(text)
+	defer x.Kill(context.Canceled)
+	s.await(x)
+	_, err := x.try(text, args...)
+	s.note("rolled back: %s %v -- %v", text, args, err)
+	s.expectRegular(err)
 }
 
 // write proposes a script.

@@ -141,9 +141,11 @@ func TestUsedConnection(t *testing.T) {
 			if !strings.Contains(want, test.want) || test.want == "" && want != "" {
 				t.Errorf("%s, version %d: got %q, want %q", name, version, want, test.want)
 			}
-			for range 4 {
-				if err := used.asStep(false, test.before, test.args...); err != nil {
-					t.Fatalf("%s: %v", name, err)
+			for range 3 {
+				for _, foreignKeys := range []bool{false, true, false} {
+					if err := used.asStep(foreignKeys, test.before, test.args...); err != nil {
+						t.Fatalf("%s: %v", name, err)
+					}
 				}
 				got := used.asEntry(model.Unlimited, test.entry, test.args...)
 				if got != want || used.Counts() != fresh.Counts() {
@@ -230,6 +232,20 @@ func TestNestedLimits(t *testing.T) {
 		if got := w.asEntry(model.Unlimited, test.sql); !strings.Contains(got, errEndless.Error()) {
 			t.Errorf("%s as an endless statement of version 4: %q", test.sql, got)
 		}
+	}
+}
+
+// The pages that FTS5 reads do not count, because it may have some of them in memory.
+func TestReadPagesDoNotCount(t *testing.T) {
+	t.Parallel()
+	w := rehearse(t, 5, `create view v as
+		with recursive n(i) as (select 1 union all select i + 1 from n where i < 900) select i, 'w' || i a from n;
+		create virtual table f using fts5(a, content=v, content_rowid=i);
+		insert into f(f, rank) values('pgsz', 32); insert into f(f) values('rebuild');
+		create view found as select rowid i, 1 a from f('w*') limit 1;
+		create virtual table g using fts5(a, content=found, content_rowid=i)`)
+	if err := w.asStep(true, "select * from g"); err != nil || w.Work().Steps != 0 {
+		t.Errorf("%v after %+v", err, w.Work())
 	}
 }
 
