@@ -148,8 +148,9 @@ func (g *grammar) value() string {
 
 func (g *grammar) reference() string {
 	action := func() string { return g.pick("cascade", "restrict", "set null", "set default", "no action") }
-	return " references " + g.pick(g.table(), g.source()) + g.maybe(20, "("+g.column()+")") + g.maybe(3, " on delete "+action()) +
-		g.maybe(5, " on update "+action()) + g.maybe(5, " deferrable initially deferred")
+	return " references " + g.pick(g.table(), g.source()) + g.maybe(20, "("+g.column()+")") +
+		g.maybe(3, " on delete "+action()) + g.maybe(5, " on update "+action()) +
+		g.maybe(5, " deferrable initially deferred")
 }
 
 // columnDefinition defines the i-th column. A generated one uses only earlier ones, because SQLite cannot read a table with a loop.
@@ -241,7 +242,8 @@ func (g *grammar) selection(columns string) string {
 
 // change returns an INSERT, an UPDATE or a DELETE.
 func (g *grammar) change() string {
-	or, where, returning := g.maybe(6, " or "+g.conflict()), g.maybe(2, " where "+g.condition()), g.maybe(10, " returning *")
+	or, where := g.maybe(6, " or "+g.conflict()), g.maybe(2, " where "+g.condition())
+	returning := g.maybe(10, " returning *")
 	switch g.IntN(10) {
 	case 0:
 		return "delete from " + g.table() + where + returning

@@ -182,13 +182,14 @@ func TestSampledValuesCount(t *testing.T) {
 	}
 }
 
-// An endless view that FTS5 reads ends with the context of a read, a trial and a transaction, and at the limit of a trial.
+// An endless view that FTS5 reads ends with the context of a read, a trial and a transaction, and at a limit.
 func TestEndlessContent(t *testing.T) {
 	t.Parallel()
 	const rebuild = "insert into f(f) values('rebuild')"
 	open := func(maxSteps int64) (*Engine, *log) {
 		e, l := openWithTable(t, map[string]string{SettingMaxSteps: fmt.Sprint(maxSteps)})
-		l.must(e, `create view v as with recursive n(i) as (select 1 union all select i from n) select 1 id, sum(i) a from n;
+		l.must(e, `create view v as with recursive n(i) as (select 1 union all select i from n)
+			select 1 id, sum(i) a from n;
 			create virtual table f using fts5(a, content=v, content_rowid=id)`)
 		return e, l
 	}

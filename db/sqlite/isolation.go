@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"iter"
+	"slices"
 	"unsafe"
 
 	"modernc.org/libc"
@@ -13,7 +14,7 @@ import (
 
 // isolation is the state of IsolateRuns.
 type isolation struct {
-	on, plainInternal bool
+	on, strict bool
 	// fullText contains FTS5's counter of cursors.
 	fullText *lib.TFts5Global
 	// stamp identifies the schema of the nested statements and of entangled, which is the result of isEntangled.
@@ -29,13 +30,14 @@ type isolation struct {
 // the caller also uses ForgetViews. It affects only the newest SQLite.
 //
 // Virtual tables write buffered rows during internal statements, which have no authorizer and no limit. With
-// plainInternal, these writes ignore foreign keys, so that they run no triggers.
-func (c *Conn) IsolateRuns(plainInternal bool) {
+// strict, these writes ignore foreign keys, so that they run no triggers, and a wrong foreign key to a
+// shadow table is not reported as corruption.
+func (c *Conn) IsolateRuns(strict bool) {
 	if c.db == 0 || !c.lib.isNewest() {
 		return
 	}
 	x := &c.isolation
-	x.on, x.plainInternal, x.onRow = true, plainInternal, skipCacheFill
+	x.on, x.strict, x.onRow = true, strict, skipCacheFill
 	x.fullText = at[lib.TFts5Global](c.module("fts5").FpAux)
 }
 
@@ -97,7 +99,7 @@ func (s *Stmt) stepIsolated() int32 {
 			lib.Xsqlite3_trace_v2(c.tls, c.db, 0, 0, 0)
 		}()
 	}
-	if s.internal && x.entangled && x.plainInternal && c.WroteVirtual() {
+	if s.internal && x.entangled && x.strict && c.WroteVirtual() {
 		defer c.SetForeignKeys(c.ForeignKeys())
 		c.SetForeignKeys(false)
 	}
@@ -118,11 +120,13 @@ func (c *Conn) renewNested(recompile bool) {
 			continue
 		}
 		kept := &at[lib.TFts5Storage](table.FpStorage).FaStmt
-		for _, i := range contentStatements {
-			if kept[i] != 0 && at[lib.TVdbe](kept[i]).FeVdbeState != lib.VDBE_RUN_STATE {
-				c.lib.Finalize(c.tls, kept[i])
-				kept[i] = 0
+		for i := range kept {
+			if recompile || slices.Contains(contentStatements[:], i) {
+				c.freeIdle(&kept[i])
 			}
+		}
+		if x := at[lib.TFts5Index](table.Fp.FpIndex); recompile {
+			c.freeIdle(&x.FpWriter, &x.FpDeleter, &x.FpIdxWriter, &x.FpIdxDeleter, &x.FpDeleteFromIdx)
 		}
 	}
 	for handle := range c.allStatements() {
@@ -134,6 +138,17 @@ func (c *Conn) renewNested(recompile bool) {
 		if recompile {
 			const expiredAfterRun = 2 // of the bit fields in the byte after eVdbeState
 			*(c.lib.State + 1).of(handle) |= expiredAfterRun
+		}
+	}
+}
+
+// freeIdle frees statements of FTS5, which compiles them when it needs them. An expired statement would report an
+// error of the compiler in another way.
+func (c *Conn) freeIdle(handles ...*uintptr) {
+	for _, handle := range handles {
+		if *handle != 0 && *c.lib.State.of(*handle) != lib.VDBE_RUN_STATE {
+			c.lib.Finalize(c.tls, *handle)
+			*handle = 0
 		}
 	}
 }

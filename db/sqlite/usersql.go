@@ -6,6 +6,8 @@ import (
 
 	"modernc.org/libc"
 	lib "modernc.org/sqlite/lib"
+
+	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // Most nested statements read or write one row of a shadow table. This file finds the statements whose nested
@@ -91,6 +93,67 @@ func (c *Conn) isEntangled() bool {
 				return true
 			}
 		}
+	}
+	return false
+}
+
+// ReferencesRTree reports whether a foreign key refers to a shadow table of an R-tree. The module compiles its writes
+// at the first use of a table, so whether even a query fails then depends on the flags of that use, until the schema
+// is read again. It needs IsolateRuns.
+func (c *Conn) ReferencesRTree() bool {
+	if c.db == 0 || !c.isolation.entangled {
+		return false
+	}
+	for p := c.schema(0).FfkeyHash.Ffirst; p != 0; p = at[lib.THashElem](p).Fnext {
+		parent := strings.ToLower(goString(at[lib.THashElem](p).FpKey))
+		switch parent[max(0, strings.LastIndexByte(parent, '_')):] {
+		case "_node", "_rowid", "_parent":
+			return true
+		}
+	}
+	return false
+}
+
+// explainCorrupt returns the result of a method of FTS5. FTS5 reports corruption if one of its writes does not compile,
+// which a wrong foreign key of a user can cause. The error of the compiler then replaces that.
+func explainCorrupt(tls *libc.TLS, table uintptr, rc int32) int32 {
+	if rc != lib.SQLITE_CORRUPT {
+		return rc
+	}
+	conn, _ := openConns.Load(tls)
+	c, ok := conn.(*Conn)
+	if !ok || !c.isolation.strict || !c.isolation.entangled {
+		return rc
+	}
+	if !c.hasWrongKey(goString(at[lib.TFts5Config](at[lib.TFts5Table](table).FpConfig).FzName)) {
+		return rc
+	}
+	text := goString(c.lib.ErrMsg(tls, c.db)) + "\x00"
+	message := c.lib.Malloc64(tls, uint64(len(text)))
+	if message == 0 {
+		return lib.SQLITE_NOMEM
+	}
+	copy(view(message, len(text)), text)
+	base := at[lib.Tsqlite3_vtab](table)
+	c.lib.Free(tls, base.FzErrMsg)
+	base.FzErrMsg = message
+	return lib.SQLITE_ERROR
+}
+
+// hasWrongKey reports whether a deletion from a shadow table of a full-text table does not compile. The connection then
+// has that error. Only a method of FTS5 may call it.
+func (c *Conn) hasWrongKey(fullText string) bool {
+	for _, suffix := range []string{"_content", "_docsize", "_config", "_data", "_idx"} {
+		if c.tableEntry(0, fullText+suffix) == nil {
+			continue
+		}
+		sql, done := c.lend("DELETE FROM main." + sqltext.QuoteName(fullText+suffix))
+		rc := c.lib.PrepareV3(c.tls, c.db, sql, -1, lib.SQLITE_PREPARE_NO_VTAB, c.mem+slotA, 0)
+		done()
+		if rc != lib.SQLITE_OK {
+			return rc == lib.SQLITE_ERROR
+		}
+		c.lib.Finalize(c.tls, *at[uintptr](c.mem + slotA))
 	}
 	return false
 }

@@ -77,7 +77,7 @@ func (l *Library) replaceFullText(tls *libc.TLS, base *lib.Tsqlite3_module) {
 	if l.isNewest() {
 		m.FxFilter = pointer(filter)
 	}
-	savepoint := l.unlessWriting(function[rollbackToMethod](base.FxSavepoint))
+	savepoint := l.unlessWriting(l.fullTextSavepoint)
 	release := l.unlessWriting(function[rollbackToMethod](base.FxRelease))
 	m.FxSavepoint, m.FxRelease = pointer(savepoint), pointer(release)
 	f.keep = []any{update, rollback, rollbackTo, integrity, filter, savepoint, release}
@@ -95,7 +95,7 @@ func (l *Library) unlessWriting(method rollbackToMethod) rollbackToMethod {
 				return lib.SQLITE_OK
 			}
 		}
-		return method(tls, table, savepoint)
+		return explainCorrupt(tls, table, method(tls, table, savepoint))
 	}
 }
 
@@ -132,7 +132,7 @@ func (l *Library) fullTextUpdate(tls *libc.TLS, table uintptr, argc int32, argv,
 			return rc
 		}
 	}
-	return function[updateMethod](l.fullText.base.FxUpdate)(tls, table, argc, argv, rowid)
+	return explainCorrupt(tls, table, function[updateMethod](l.fullText.base.FxUpdate)(tls, table, argc, argv, rowid))
 }
 
 // fullTextFilter is xFilter. It answers the query '*reads' with 0 instead of the number of pages that the connection
@@ -143,6 +143,20 @@ func (l *Library) fullTextFilter(tls *libc.TLS, cursor uintptr, plan int32, name
 	rc := function[filterMethod](l.fullText.base.FxFilter)(tls, cursor, plan, name, n, argv)
 	c.FiSpecial = max(c.FiSpecial, 0)
 	return rc
+}
+
+// fullTextSavepoint is xSavepoint, which writes buffered rows. SQLite calls it for the journal of a statement that it
+// has counted and not opened yet. A write with a journal of its own would open both, and a failure of the statement
+// would undo it.
+func (l *Library) fullTextSavepoint(tls *libc.TLS, table uintptr, savepoint int32) int32 {
+	if l.isNewest() {
+		db := at[lib.Tsqlite3](at[lib.TFts5Config](at[lib.TFts5Table](table).FpConfig).Fdb)
+		if db.FnStatement > 0 && db.FnSavepoint+db.FnStatement > savepoint {
+			db.FnStatement--
+			defer func() { db.FnStatement++ }()
+		}
+	}
+	return function[rollbackToMethod](l.fullText.base.FxSavepoint)(tls, table, savepoint)
 }
 
 // fullTextRollback is xRollback.

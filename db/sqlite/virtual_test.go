@@ -63,9 +63,13 @@ func TestFullTextWithAttachments(t *testing.T) {
 		"CREATE INDEX i ON f_data(length(block))",
 	} {
 		c := inMemory(t)
-		mustExec(t, c, "PRAGMA foreign_keys=on; CREATE VIRTUAL TABLE f USING fts5(a);"+attachment+`; BEGIN;
-			INSERT INTO f VALUES ('one'); SAVEPOINT s; INSERT INTO f VALUES ('one two');
-			INSERT INTO f(f) VALUES ('optimize'); COMMIT`)
+		mustExec(t, c, "PRAGMA foreign_keys=on; CREATE VIRTUAL TABLE f USING fts5(a);"+attachment+`;
+			CREATE TABLE u(a UNIQUE); BEGIN;
+			INSERT INTO f VALUES ('one'); SAVEPOINT s; INSERT INTO f VALUES ('one two')`)
+		if c.Exec("INSERT INTO u VALUES (1), (1)") == nil {
+			t.Fatal("a duplicate is accepted")
+		}
+		mustExec(t, c, "INSERT INTO f(f) VALUES ('optimize'); COMMIT")
 		if got := ask(t, c, "SELECT count(*) FROM f('one')") + ask(t, c, "PRAGMA integrity_check"); got != "2ok" {
 			t.Errorf("%s: %s", attachment, got)
 		}

@@ -24,7 +24,7 @@ func (w *Writer) restoreConnection(staleSchema bool) error {
 		return w.dropTemporary()
 	case temporary: // the SQLite transaction ends after this work, and then the schema is read anyway
 		return nil
-	case staleSchema:
+	case staleSchema, w.Conn.ReferencesRTree():
 		return w.reloadSchema(false)
 	}
 	return nil

@@ -157,6 +157,29 @@ func TestUsedConnection(t *testing.T) {
 	}
 }
 
+// A wrong foreign key to a shadow table gives the same error after the table was used without foreign keys.
+func TestWrongKeyToShadowTable(t *testing.T) {
+	t.Parallel()
+	for parent, module := range map[string]string{
+		"content": "fts5", "docsize": "fts5", "data": "fts5", "idx": "fts5", "rowid": "rtree",
+	} {
+		schema := fmt.Sprintf(`create virtual table v using %s(id, a, b); insert into v values(1, 1, 1); commit; begin;
+			create table c(p references v_%s(absent))`, module, parent)
+		for _, sql := range []string{
+			"select * from v", "update v set b = 2", "delete from v", "insert into v values(2, 2, 2); delete from v",
+		} {
+			used := rehearse(t, 5, schema)
+			if err := used.asStep(false, "update v set b = 3"); err != nil {
+				t.Fatal(err)
+			}
+			got, want := used.asEntry(model.Unlimited, sql), rehearse(t, 5, schema).asEntry(model.Unlimited, sql)
+			if got != want || strings.Contains(got, "malformed") {
+				t.Errorf("%s with a key to v_%s: %q, and on a new connection %q", sql, parent, got, want)
+			}
+		}
+	}
+}
+
 // The results that the rules IsolatedStatements and NestedLimits change.
 func TestIsolationRules(t *testing.T) {
 	t.Parallel()
@@ -180,6 +203,10 @@ func TestIsolationRules(t *testing.T) {
 		{"", "create table t as select 0" + strings.Repeat(`, 1 "a:1"`, 6) + "; select 'done'", "done", "made up", nil},
 		{"create virtual table f using fts5(name, content=pragma_collation_list, content_rowid=seq)",
 			"select * from f", "NOCASE", "in a write is not supported", nil},
+		{"create virtual table f using fts5(a); create table c(p references f_content(c0))",
+			"replace into f(rowid, a) values(1, 1)", "malformed", "foreign key mismatch", nil},
+		{"create virtual table f using fts5(a); create table c(p references f_docsize(sz))",
+			"insert into f values(1)", "malformed", "foreign key mismatch", nil},
 		{doubling + "create view v as select * from v4" + over, rebuild, "done", "max_expansion", nil},
 		{`create table t(a); with recursive n(i) as (select 1 union all select i + 1 from n where i < 40000)
 			insert into t select i from n`, "alter table t add b check(a + a > a - 1); select 'done'",
@@ -197,7 +224,8 @@ func TestIsolationRules(t *testing.T) {
 // The limits end long SQL of a user in each kind of nested statement. Version 4 executes it, unless it seems endless.
 func TestNestedLimits(t *testing.T) {
 	t.Parallel()
-	const long = "(with recursive n(i) as (select 1 union all select i + 1 from n where i < 20000) select max(i) from n)"
+	const long = "(with recursive n(i) as (select 1 union all select i + 1 from n where i < 20000) " +
+		"select max(i) from n)"
 	const viewed = "create view v as select 1 id, " + long + ` a;
 		create virtual table f using fts5(a, content=v, content_rowid=id); insert into f(f) values('rebuild');`
 	for _, test := range []struct{ schema, sql string }{
@@ -273,7 +301,8 @@ func TestBufferedRowsRunNoTrigger(t *testing.T) {
 		create table c(p references f_data on delete cascade); insert into c values(10);
 		create trigger r after delete on c begin select raise(abort, 'ran'); end`
 	for version, runs := range map[uint32]bool{4: true, 5: false} {
-		if got := rehearse(t, version, schema).asEntry(model.Unlimited, "insert into f values(1)"); (got != "") != runs {
+		got := rehearse(t, version, schema).asEntry(model.Unlimited, "insert into f values(1)")
+		if (got != "") != runs {
 			t.Errorf("version %d: %q", version, got)
 		}
 	}
