@@ -179,12 +179,7 @@ func TestEntryFailsSomewhere(t *testing.T) {
 			}
 			for _, nodes := range cases {
 				c.poison.Store(&poison{step: step, panics: i >= len(applySteps), nodes: nodes})
-				// A leader keeps its office while it copies a named database, and does not know the result meanwhile.
-				copies := c.database != engine.DefaultDatabase && slices.Contains(nodes, leader)
-				_, err := run(c, c.session(leader, follower, 6-leader-follower), driver.Request{SQL: poisonedWrite})
-				if err != nil && !(copies && errors.Is(err, driver.ErrOutcomeUnknown)) {
-					c.Fatalf("%+v: %v", c.poison.Load(), err)
-				}
+				mustRun(c, c.session(leader, follower, 6-leader-follower), poisonedWrite)
 				rows = append(rows, "poison")
 				c.wantRows(strings.Join(rows, ","))
 				time.Sleep(2 * time.Second) // the healer notices its success
@@ -228,7 +223,13 @@ func TestVerdictLasts(t *testing.T) {
 				}
 				c.poison.Store(&poison{step: model.StepRecord})
 				failed := c.applied() + 1
-				expectError(c, c.session(1), driver.Request{SQL: poisonedWrite}, fmt.Sprintf("(entry %d)", failed))
+				request := driver.Request{SQL: poisonedWrite}
+				if nodes == 1 { // so large that a replay does not have the verdict in the same batch
+					request = driver.Request{SQL: poisonedWrite + ", (length(?))", Args: []any{make([]byte, 4<<20)}}
+				}
+				if _, err := run(c, c.session(1), request); !strings.Contains(fmt.Sprint(err), fmt.Sprintf("(entry %d)", failed)) {
+					c.Fatalf("the write returns %v", err)
+				}
 				for _, n := range c.Nodes()[:min(nodes, 2)] {
 					n.CutPower()
 				}

@@ -152,6 +152,9 @@ func (j *Judge) inquire(ctx context.Context, doubt *engine.DoubtError) (isRefute
 	executor := h.executor()
 	if executor != 0 {
 		in.executor = executor
+		if h.status.Role == raft.Leader && h.status.Configuration.Voter(executor) {
+			j.handOver(ctx, executor)
+		}
 	} else if h.permitsVerdict() {
 		in.proposed = time.Now()
 		if failed := j.Propose(ctx, h.status.Term, doubt.Case.Verdict()); failed != nil {
@@ -162,6 +165,16 @@ func (j *Judge) inquire(ctx context.Context, doubt *engine.DoubtError) (isRefute
 	defer j.mu.Unlock()
 	j.inquiries[doubt.Case.Database] = in
 	return executor != 0
+}
+
+// handOver gives the leadership to a node that knows the result of the entry. The client will retry its request, and
+// each retry might fail on this node and cost another copy.
+func (j *Judge) handOver(ctx context.Context, executor raft.ID) {
+	ctx, cancel := context.WithTimeout(ctx, j.Cluster.AnswerTimeout(doubtWait))
+	defer cancel()
+	if err := j.Replica.Transfer(ctx, executor); err != nil {
+		j.Log.Warn("cannot hand over to the node that has executed an entry", "node", j.Self, "peer", executor, "err", err)
+	}
 }
 
 func (j *Judge) inquiryOf(c *verdict.Case) inquiry {
