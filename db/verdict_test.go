@@ -5,6 +5,8 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -222,7 +224,7 @@ func TestVerdictLasts(t *testing.T) {
 					c.Node(3).Kill()
 				}
 				c.poison.Store(&poison{step: model.StepRecord})
-				failed := c.applied() + 1
+				before, failed := c.Node(1).Image(), c.applied()+1
 				request := driver.Request{SQL: poisonedWrite}
 				if nodes == 1 { // so large that a replay does not have the verdict in the same batch
 					request = driver.Request{SQL: poisonedWrite + ", (length(?))", Args: []any{make([]byte, 4<<20)}}
@@ -233,6 +235,8 @@ func TestVerdictLasts(t *testing.T) {
 				for _, n := range c.Nodes()[:min(nodes, 2)] {
 					n.CutPower()
 				}
+				files := filepath.Join(c.Node(1).Dir(), "db") // as if no commit since then had reached the disk
+				noError(c, errors.Join(os.RemoveAll(files), os.CopyFS(files, os.DirFS(filepath.Join(before, "db")))))
 				c.poison.Store(nil)
 				for _, n := range c.Nodes() {
 					n.Start()

@@ -94,7 +94,6 @@ func (e *Engine) standingDoubt(entry *model.Entry) *DoubtError {
 
 // decode returns the entries that can be executed next, after their verdicts. stop is the error of the entry after them.
 func (e *Engine) decode(decoder *model.Decoder, entries []raft.Entry) (decoded []model.Entry, stop error) {
-	e.verdicts.Committed(entries)
 	entries, stop = e.verdicts.Replace(entries)
 	if stop != nil {
 		return nil, stop
@@ -112,7 +111,7 @@ func (e *Engine) decode(decoder *model.Decoder, entries []raft.Entry) (decoded [
 	return decoded, stop
 }
 
-// Verdicts returns the verdicts that Apply and Repair obey. The caller adds those that lie ahead in its log.
+// Verdicts returns the verdicts that Apply and Repair obey. The caller adds those of its log.
 func (s *Set) Verdicts() *verdict.Book { return &s.root.verdicts }
 
 // Confirm makes an error the result of its entry at the next call of Apply. Only a verdict in the log makes that durable.

@@ -101,7 +101,7 @@ func (b *Book) holds(r ruling) bool {
 	return r.isCommitted || b.committed != nil && r.at <= b.committed()
 }
 
-// Replace returns the entries as they must be executed, and does not change its argument. The result ends before an
+// Replace returns committed entries as they must be executed, and does not change its argument. The result ends before an
 // entry whose verdict is not committed yet. If that is the first one, the error wraps ErrAwaited.
 func (b *Book) Replace(entries []raft.Entry) ([]raft.Entry, error) {
 	b.mu.Lock()
@@ -110,7 +110,7 @@ func (b *Book) Replace(entries []raft.Entry) ([]raft.Entry, error) {
 	for i := 0; i < len(entries) && len(b.rulings) > 0; i++ {
 		switch r, exists := b.rulings[entries[i].ID.Index]; {
 		case !exists:
-		case b.holds(r):
+		case r.at <= entries[len(entries)-1].ID.Index, b.holds(r):
 			if !isCopy {
 				entries, isCopy = slices.Clone(entries), true
 			}
