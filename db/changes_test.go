@@ -103,3 +103,31 @@ func TestChangesOfSelectedTables(t *testing.T) {
 		}
 	}
 }
+
+// CREATE TABLE AS reports the rowids also if a query cannot return them: it has no room, or all their names are taken.
+func TestChangesOfCreatedTable(t *testing.T) {
+	dir := t.TempDir()
+	n := openWith(t, db.Config{Data: dir, Settings: map[string]string{"changes.keep": "1h"}})
+	conn, reader := open(t, n, dir), open(t, n, dir)
+	wide := make([]string, 2000)
+	for i := range wide {
+		wide[i] = fmt.Sprint("value c", i)
+	}
+	for i, columns := range []string{strings.Join(wide, ","), "value rowid, 0 oid, 0 _rowid_"} {
+		sql := fmt.Sprintf("create table t%d as select %s from json_each('[8, 7]')", i, columns)
+		var got []any
+		for change, err := range reader.Changes(t.Context(), indexOf(t, conn, driver.Request{SQL: sql})) {
+			noError(t, err)
+			if len(change.After) == 0 {
+				continue
+			}
+			got = append(got, change.After[:2])
+			if change.Last {
+				break
+			}
+		}
+		if want := "[[1 8] [2 7]]"; fmt.Sprint(got) != want {
+			t.Errorf("the rows of t%d begin with %v, want %s", i, got, want)
+		}
+	}
+}

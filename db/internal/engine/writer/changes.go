@@ -337,19 +337,21 @@ func (r *recorder) recordRows(conn *sqlite.Conn, table string) error {
 	}
 	all.Release()
 	d := describeTable(t, false)
-	return model.Query(conn, "SELECT "+d.rowid+", * FROM "+quoted, func(s *sqlite.Stmt) error {
-		r.packSelected(s, d)
+	var rowid int64 // the new rows have consecutive ones, and the result may have no room for another column
+	return model.Query(conn, "SELECT * FROM "+quoted, func(s *sqlite.Stmt) error {
+		rowid++
+		r.packSelected(rowid, s, d)
 		if len(r.event) > changes.MaxEventBytes {
-			r.packSelected(s, describeTable(t, true))
+			r.packSelected(rowid, s, describeTable(t, true))
 		}
 		r.log.Add(r.event)
 		return nil
 	})
 }
 
-// packSelected makes the event of an inserted row from a query that returns its rowid and its columns.
-func (r *recorder) packSelected(s *sqlite.Stmt, t *recordedTable) {
+// packSelected makes the event of an inserted row from a query that returns its columns.
+func (r *recorder) packSelected(rowid int64, s *sqlite.Stmt, t *recordedTable) {
 	r.beginEvent(changes.Insert, t.packed)
-	r.row = model.AppendRow(r.row[:0], s, 1+len(t.columns))
+	r.row = model.AppendRow(wire.AppendInteger(r.row[:0], rowid), s, len(t.columns))
 	r.event = wire.AppendNull(wire.AppendBlob(wire.AppendNull(r.event), r.row))
 }
