@@ -2,9 +2,14 @@ package db_test
 
 import (
 	"fmt"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
@@ -47,6 +52,40 @@ func TestRandomIsUnpredictable(t *testing.T) {
 			if begin != "" {
 				mustRun(t, conn, "commit")
 			}
+		}
+	})
+}
+
+// A new leader may not have applied the upgrade that its predecessor has acknowledged.
+func TestRandomAfterUpgradeAndElection(t *testing.T) {
+	t.Parallel()
+	var slow atomic.Int64 // the number of a node
+	slow.Store(-1)
+	configure := func(node int, config *db.Config) {
+		db.InjectFault(config, func(step model.Step, _ raft.Entry) error {
+			if step == model.StepDecode && slow.CompareAndSwap(int64(node), -1) {
+				time.Sleep(400 * time.Millisecond)
+			}
+			return nil
+		})
+	}
+	withCluster(t, whole.Options{Configure: configure}, func(t *testing.T, c *cluster) {
+		next := (c.leader() + 1) % 3
+		admin, conn := c.open(c.leader()), c.open(next)
+		mustControl(c, admin, "upgrade", "back")
+		c.awaitExecution(4, 0, 1, 2)
+		mustRun(t, conn, "create table t(a, b); select * from t")
+		id := c.Nodes()[next].DB().Status().Raft.ID
+		slow.Store(int64(c.Nodes()[next].Number()))
+		mustControl(c, admin, "upgrade")
+		mustControl(c, admin, "transfer", fmt.Sprint(id))
+		rows, err := run(t, conn, driver.Request{SQL: "insert into t values(random(), random()) returning *"})
+		var a, b int64
+		if err == nil {
+			_, err = fmt.Sscanf(rows[0], "[%d %d]", &a, &b)
+		}
+		if err != nil || followsInSplitmix64(a, b) {
+			t.Errorf("the write returns %v, %v", rows, err)
 		}
 	})
 }

@@ -1,12 +1,15 @@
 package store
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/binary"
 	"sync"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/raft"
 )
 
 // entropy saves a system call for each write. The first left bytes are unused.
@@ -37,4 +40,13 @@ func SetRandomKey(s *commandpb.Script, version uint32) {
 		key = newRandomKey()
 	}
 	s.KeyLow, s.KeyHigh = key[0], key[1]
+}
+
+// awaitVersion delays a script that would get no key until a new leader has applied the entries of its predecessors.
+// One of them may have announced the execution version with keys, after which users replace their secrets.
+func (st *Store) awaitVersion(ctx context.Context, term raft.Term, c *commandpb.Command) *fault.Error {
+	if c.GetScript() == nil || model.SecretRandom.In(st.engine.Execution()) || st.databases.AppliedTerm() >= term {
+		return nil
+	}
+	return st.cluster.CatchUp(ctx)
 }

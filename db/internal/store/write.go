@@ -31,7 +31,10 @@ func (st *Store) ProposeChanges(ctx context.Context, term raft.Term, c *commandp
 	defer cancel()
 	began, s := time.Now(), submission{term: term, command: c, changed: changed}
 	var leave func()
-	failed := st.awaitShare(ctx, &s)
+	failed := st.awaitVersion(ctx, term, c)
+	if failed == nil {
+		failed = st.awaitShare(ctx, &s)
+	}
 	if failed == nil {
 		leave, failed = st.enterWrite(ctx, &s)
 	}
