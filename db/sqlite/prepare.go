@@ -139,9 +139,7 @@ func (c *Conn) prepare(sql string, internal bool, flags uint32) (*Stmt, string, 
 	}
 	s := &Stmt{c: c, handle: handle, internal: internal, unfactored: unfactored, stamp: c.SchemaStamp()}
 	c.statements[s] = struct{}{}
-	for range s.operationsOnValues() {
-		s.valueOperations++
-	}
+	s.RecountOperations()
 	if c.isolation.on && !internal {
 		c.followSchema()
 		s.nests = s.findNesting()

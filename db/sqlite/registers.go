@@ -70,7 +70,19 @@ func (s *Stmt) ValueOperations() int {
 	if s.handle == 0 {
 		return 0
 	}
+	s.counted = true
 	return s.valueOperations
+}
+
+// RecountOperations makes ValueOperations describe the current program instead, unless it has been called.
+func (s *Stmt) RecountOperations() {
+	if s.handle == 0 || s.counted {
+		return
+	}
+	s.valueOperations = 0
+	for range s.operationsOnValues() {
+		s.valueOperations++
+	}
 }
 
 // ShortenTexts lets edit replace the constant texts in the program of a statement that has not run, such as the rows of

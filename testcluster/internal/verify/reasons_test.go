@@ -10,7 +10,7 @@ var reasons = []reason{
 	{"db/sqlite", "Conn.ExecWithout", "the engine needs it, and only the binding may reach into SQLite"},
 	{"db/sqlite", "Conn.SaveRowEstimate", "the engine needs it, and only the binding may reach into SQLite"},
 	{"db/sqlite", `Conn.IsolateRuns Conn.ForgetViews Conn.InNestedUserSQL Stmt.NestsUserSQL Stmt.ShortenTexts
-		Conn.ReferencesRTree Conn.PrepareVisibleWith VisibleOptions`,
+		Conn.ReferencesRTree Conn.PrepareVisibleWith VisibleOptions Stmt.RecountOperations`,
 		"the writer needs them, and only the binding may reach into SQLite"},
 	{"db/command/commandpb", `Verdict Command_Verdict Command.GetVerdict Failure Command_Failure Command.GetFailure
 		StoredDatabase.Doubtful StoredDatabase.GetDoubtful`, "generated for two commands and the stored position"},

@@ -80,6 +80,9 @@ const (
 	// IsolatedStatements: each statement computes the columns of its views, no table gets a random column name, and
 	// sqlite_schema has all names of its rowid and hides the internal tables regardless of arguments.
 	IsolatedStatements Rule = 5
+	// StableOperations: a script counts the operations of a program without arguments. Otherwise it counts those of the
+	// program that a committed transaction has left in the cache, as all nodes did that had executed both entries.
+	StableOperations Rule = 5
 	// NestedLimits: the limits and the policy apply to nested statements that can run SQL of a user.
 	NestedLimits Rule = 5
 	// SecretRandom: scripts and transactions have a RandomKey.

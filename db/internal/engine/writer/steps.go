@@ -99,6 +99,8 @@ func (w *Writer) transaction(t *commandpb.Transaction, r *model.Result) error {
 	if t.Chain != nil && *t.Chain != w.State.Chain.Hash {
 		return fmt.Errorf("%w: the entries before it are not those that it has seen", model.ErrStepDiffers)
 	}
+	w.recounts = !w.Follows(model.StableOperations)
+	defer func() { w.recounts = false }()
 	for i, step := range t.Steps {
 		r.Statement = i
 		if step.GetStatement() != nil {
@@ -166,6 +168,9 @@ func (w *Writer) ReplayStatement(s *sqlpb.Statement, each func(*sqlite.Stmt) err
 	}
 	if err := model.Bind(stmt, row); err != nil {
 		return StepOutcome{}, w.State.Limits.Named(err)
+	}
+	if w.recounts {
+		defer stmt.RecountOperations()
 	}
 	return w.Step(stmt, func() error { return model.Drain(stmt, func() error { return each(stmt) }) })
 }

@@ -57,6 +57,8 @@ type Writer struct {
 	// committing is set during the writer's COMMIT. Other commits are rejected: if an error of the disk that SQLite did
 	// not report has ended the transaction of the batch, each following statement would commit individually.
 	committing bool
+	// recounts is set during the entry of a transaction without the rule model.StableOperations.
+	recounts bool
 	// frames is the length of the write-ahead log after the last commit.
 	frames int
 	// pages is the last result of Pages, or zero.
