@@ -55,5 +55,6 @@ func TestExamples(t *testing.T) {
 func TestExamplesOfFirstPages(t *testing.T) {
 	languages := map[string]string{"js": "node --input-type=module", "python": "python3 -"}
 	expectCities(t, firstPage(t, "README.md", languages), "Lima,10092000", "Zürich,443037", "Oslo,717710")
-	expectCities(t, firstPage(t, "docs/start.md", languages), "Zürich,443037", "Lima,10092000", "Oslo,717710")
+	expectCities(t, firstPage(t, "docs/start.md", languages),
+		"Zürich,443037", "Lima,10092000", "Quito,2800000", "Oslo,717710")
 }

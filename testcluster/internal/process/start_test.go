@@ -18,8 +18,10 @@ import (
 )
 
 var (
-	// pageStep matches a block of code, or a sentence that tells the reader to pause or continue the first node.
-	pageStep = regexp.MustCompile("(?s)```([a-z]+)\n(.*?)```|Press (Ctrl-Z) in the first|Type `(fg)` in the first")
+	// pageStep matches a block of code, a sentence that tells the reader to pause or continue the first node, or a
+	// command that runs the last program again with arguments.
+	pageStep = regexp.MustCompile("(?s)```([a-z]+)\n(.*?)```|Press (Ctrl-Z) in the first|Type `(fg)` in the first" +
+		"|\n    node city.mjs ([^\n]+)")
 	// startsNode matches a block that keeps its terminal.
 	startsNode = regexp.MustCompile(`^rsqld( --.*)?\n$`)
 )
@@ -35,7 +37,10 @@ func firstPage(t *testing.T, page string, languages map[string]string) string {
 	dir := t.TempDir()
 	// The variables replace the default address of the commands.
 	script := "set -eu\nexport RSQLD_LISTEN=127.0.0.1:4001 RSQLD_ADDR=127.0.0.1:4001\n"
-	nodes := 0
+	nodes, program := 0, ""
+	run := func(command string) string {
+		return "(cd '" + root + "/testcluster/clients/node'; " + command + ") <<'END'\n" + program + "END\n"
+	}
 	for _, found := range pageStep.FindAllStringSubmatch(readFile(t, filepath.Join(root, page)), -1) {
 		switch language, code := found[1], found[2]; {
 		case found[3] != "":
@@ -59,7 +64,10 @@ func firstPage(t *testing.T, page string, languages map[string]string) string {
 			script += "cat >city.go <<'END'\npackage main\nimport (\"database/sql\"; \"os\")\n" + driver + "\nfunc main() {" + body +
 				"if err != nil { panic(err) }\n}\nEND\ngo -C '" + root + "' run \"$PWD/city.go\"\n"
 		case languages[language] != "":
-			script += "(cd '" + root + "/testcluster/clients/node'; " + languages[language] + ") <<'END'\n" + code + "END\n"
+			program = code
+			script += run(languages[language])
+		case found[5] != "" && languages["js"] != "":
+			script += run(languages["js"] + " - " + found[5])
 		}
 	}
 	return runScript(t, dir, script)
