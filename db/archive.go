@@ -48,8 +48,8 @@ func (a archived) Snapshot() (raft.SnapshotReader, error) {
 	return image, nil
 }
 
-// checkRepairs postpones a snapshot that would lack a database which the node has not tried to repair yet, or which waits
-// for a verdict.
+// checkRepairs postpones a snapshot that would lack a database which the node has not tried to repair yet, or which
+// waits for a verdict.
 func (a archived) checkRepairs() error {
 	waiting := a.databases.Waiting()
 	for _, d := range a.databases.DamagedDatabases() {
@@ -92,7 +92,8 @@ func (n *Node) startArchive() {
 	}
 	u := archive.NewUploader(archive.Config{Store: n.config.Archive, Source: archived{n}, Cluster: n.self.Cluster,
 		Epoch: n.self.Epoch.String(), Program: ArchiveProgram(n.config.Versions), Keep: n.config.ArchiveKeep,
-		Now: archived{n}.now, Databases: n.databases.Databases, RestoreKey: archived{n}.restoreKey, Logger: n.log})
+		Now: archived{n}.now, Databases: n.databases.Databases, RestoreKey: archived{n}.restoreKey,
+		Disputed: n.judge.Disputed, Logger: n.log})
 	n.archive.Store(u)
 	n.life.Go(func() { u.Run(n.life.Context()) })
 }

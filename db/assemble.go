@@ -133,7 +133,7 @@ func (n *Node) assembleChanges() {
 		Clock: n.clock, Cluster: n.cluster, Databases: n.databases, Disk: n.disk, Life: n.life, Log: n.log,
 		Measured: n.measured, Quarantine: n.quarantine, Replica: n.replica, Self: n.self,
 		UpdateFitness: n.updateFitness, Volume: n.volume, TransactionIdle: n.config.TransactionIdle,
-		TransactionTime: n.config.TransactionTime,
+		TransactionTime: n.config.TransactionTime, LogAfter: n.wal.After, LogMaxBytes: n.config.LogMaxBytes,
 	})
 	n.judge = heal.NewJudge(heal.JudgeConfig{
 		Cluster: n.cluster, Databases: n.databases, Endpoint: n.endpoint, Log: n.log, Propose: n.stores.ProposeVerdict,

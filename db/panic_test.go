@@ -51,7 +51,8 @@ func TestSessionPanics(t *testing.T) {
 	}
 }
 
-// If not even the failure of an entry can be stored, the node waits and names the entry. The verdict outlasts a restart.
+// If not even the failure of an entry can be stored, the node waits and names the entry. The verdict outlasts a
+// restart.
 func TestEveryCommitPanics(t *testing.T) {
 	n, dir, armed, _ := panicking(t)
 	conn := open(t, n, dir)

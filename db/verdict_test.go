@@ -19,6 +19,7 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/offline"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/testcluster/whole"
@@ -47,7 +48,8 @@ func (p *poison) strike(node int, step model.Step, entry raft.Entry) error {
 	if p == nil || step != p.step || p.nodes != nil && !slices.Contains(p.nodes, node) {
 		return nil
 	}
-	if c, err := command.Decode(entry.Data); err != nil || c.GetRestore() == nil && !bytes.Contains(entry.Data, []byte("poison")) {
+	c, err := command.Decode(entry.Data)
+	if err != nil || c.GetRestore() == nil && !bytes.Contains(entry.Data, []byte("poison")) {
 		return nil
 	}
 	if p.hold != nil {
@@ -59,8 +61,8 @@ func (p *poison) strike(node int, step model.Step, entry raft.Entry) error {
 	return errors.New("injected")
 }
 
-// poisoned is a cluster with an archive, in which a database has the table t. Without a poison, its nodes are those of a
-// later release that has no such fault.
+// poisoned is a cluster with an archive, in which a database has the table t. Without a poison, its nodes are those of
+// a later release that has no such fault.
 type poisoned struct {
 	*cluster
 	poison   atomic.Pointer[poison]
@@ -266,12 +268,15 @@ func TestLearnerIsOverruled(t *testing.T) {
 	})
 }
 
-// loseExecutor lets only the leader execute a write, and kills it after its acknowledgement. The others must then wait,
-// also after a restart. It returns the entry.
-func (c *poisoned) loseExecutor() raft.Index {
+// loseExecutor lets only the leader execute a write, and cuts it off after its acknowledgement. It dies after a
+// time. The others must wait, even after a restart. loseExecutor returns the entry.
+func (c *poisoned) loseExecutor(after time.Duration) raft.Index {
 	c.poison.Store(&poison{step: model.StepStore, nodes: []int{2, 3}})
 	conn := c.session(1)
 	mustRun(c, conn, poisonedWrite)
+	c.Network.Cut(whole.Apart(1), 0)
+	defer c.Network.Heal()
+	time.Sleep(after)
 	c.Node(1).Kill()
 	for _, restarted := range [][]*whole.Node{nil, c.Nodes()[1:]} {
 		for _, n := range restarted {
@@ -280,7 +285,8 @@ func (c *poisoned) loseExecutor() raft.Index {
 		}
 		time.Sleep(15 * time.Second)
 		survey := c.survey()
-		if !strings.Contains(survey, fmt.Sprint("waits at entry ", conn.Index())) || !strings.Contains(survey, "start or repair n1") {
+		if !strings.Contains(survey, fmt.Sprint("waits at entry ", conn.Index())) ||
+			!strings.Contains(survey, "start or repair n1") {
 			c.Fatalf("the status is %s", survey)
 		}
 	}
@@ -289,9 +295,42 @@ func (c *poisoned) loseExecutor() raft.Index {
 
 func TestAcknowledgedWriteNeverFails(t *testing.T) {
 	inEachDatabase(t, whole.Options{}, func(c *poisoned) {
-		c.loseExecutor()
+		executed := c.loseExecutor(0)
 		c.Node(1).Start()
 		c.wantRows("poison")
+		c.awaitSnapshotFrom(executed)
+	})
+}
+
+func (c *poisoned) awaitSnapshotFrom(index raft.Index) {
+	c.Helper()
+	c.Eventually("a snapshot in the archive", func() bool {
+		snapshots := archivedUpTo(c.T, c.store, index).Snapshots
+		return snapshots[len(snapshots)-1].Index >= index
+	})
+}
+
+// The archive has the success of a write that fails when its only executor is removed.
+func TestArchivedWriteIsGivenUp(t *testing.T) {
+	t.Parallel()
+	withPoisoned(t, whole.Options{}, "shop", func(c *poisoned) {
+		failed := c.loseExecutor(3 * time.Second)
+		mustControl(c, c.Admin().Conn(), "remove", "n1")
+		c.wantRows("<nil>")
+		c.awaitSnapshotFrom(failed)
+		c.wantArchived(c.applied(), "")
+	})
+}
+
+// A recovery keeps a write that only the directory with the shorter log has executed.
+func TestRecoveryKeepsExecutedWrite(t *testing.T) {
+	inEachDatabase(t, whole.Options{}, func(c *poisoned) {
+		c.loseExecutor(0)
+		c.Node(2).Stop()
+		best, err := offline.Choose(surveys(c.T, c.dir(0), c.dir(1)))
+		if err != nil || best.Node != 2 || best.Rows == nil || best.Rows.Node != 1 {
+			c.Errorf("node %d is chosen with the rows of %v: %v", best.Node, best.Rows, err)
+		}
 	})
 }
 
@@ -301,6 +340,7 @@ func TestOnlyOneDatabaseWaits(t *testing.T) {
 	t.Parallel()
 	shortLog := func(_ int, config *db.Config) {
 		config.LogSegmentBytes, config.LogKeepBytes, config.LogKeepTime = 16<<10, 16<<10, time.Second
+		config.LogMaxBytes = 32 << 20
 	}
 	withPoisoned(t, whole.Options{Configure: shortLog}, "shop", func(c *poisoned) {
 		fill := func() {
@@ -314,11 +354,20 @@ func TestOnlyOneDatabaseWaits(t *testing.T) {
 		if first := c.Node(2).DB().Status().Raft.First; first <= idleSince+1 {
 			c.Fatalf("the log begins at %d, and still reaches the file's end %d", first, idleSince)
 		}
-		failed := c.loseExecutor()
+		failed := c.loseExecutor(0)
 		fill()
 		admin := c.Admin().Conn()
 		refuses(c, admin, "whose settings cannot change", "set", "sql.max_rows=777")
-		mustControl(c, admin, "remove", "n1")
+		var err error
+		for i := 0; i < 30 && err == nil; i++ {
+			_, err = run(c, admin, driver.Request{SQL: "delete from u where a = ?", Args: []any{make([]byte, 1<<20)}})
+		}
+		if !strings.Contains(fmt.Sprint(err), "half of --log-max-bytes") {
+			c.Fatalf("writes that fill the log end with %v", err)
+		}
+		c.add(false) // its snapshot passes the entry
+		c.Until("the new voter as the leader", func() error { return c.Admin().Control("transfer", "n4") })
+		c.Until("the removal", func() error { return c.Admin().Control("remove", "n1") })
 		c.wantRows("<nil>")
 		mustRun(c, c.session(), "insert into t values(1)")
 		mustControl(c, admin, "set", "sql.max_rows=777")

@@ -25,9 +25,11 @@ type keeper struct {
 	turn
 	merger    merger
 	manifests manifests
-	// due is the time of the next check. A new execution version and Status.recheck are reasons for an earlier one.
+	// due is the time of the next check. A new execution version, a disputed entry and Status.recheck are reasons for
+	// an earlier one.
 	due       time.Time
 	execution uint32
+	disputed  raft.Index
 	// err is the result of the last check, and pause the time after it if it has failed.
 	err   error
 	pause time.Duration
@@ -56,7 +58,8 @@ func (k *keeper) flush(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if _, lacking := h.plan(Target{}); lacking == nil {
+		k.noteDispute()
+		if p, lacking := h.plan(Target{}); lacking == nil && p.base().Index >= k.disputed {
 			return nil
 		}
 		k.execution = k.config.Source.Execution()
@@ -74,6 +77,7 @@ func (k *keeper) checkIfDue(ctx context.Context) error {
 		k.due, k.err, k.pause = time.Time{}, nil, 0
 		return nil
 	}
+	k.noteDispute()
 	if time.Now().Before(k.due) && execution == k.execution && !status.recheck {
 		if k.err != nil {
 			return k.err
@@ -99,6 +103,17 @@ func (k *keeper) checkIfDue(ctx context.Context) error {
 		k.pause, k.due = 0, time.Now().Add(k.config.SnapshotInterval)
 	}
 	return err
+}
+
+// noteDispute makes a check due if a further disputed entry is applied.
+func (k *keeper) noteDispute() {
+	if k.config.Disputed == nil {
+		return
+	}
+	chain, _ := k.config.Source.Applied()
+	if disputed := k.config.Disputed(); k.disputed < disputed && disputed <= chain.Index {
+		k.disputed, k.due = disputed, time.Time{}
+	}
 }
 
 // secure adds a snapshot if one is needed. It returns the history afterwards, and those of earlier epochs.
@@ -177,7 +192,7 @@ func (k *keeper) report(h *History) {
 // program with an older execution version, or because a restore would take too long.
 func (k *keeper) needsSnapshot(h *History) bool {
 	p, err := h.plan(Target{})
-	if err != nil {
+	if err != nil || p.base().Index < k.disputed {
 		return true
 	}
 	chain, now := k.config.Source.Applied()

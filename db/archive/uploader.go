@@ -51,7 +51,10 @@ type Config struct {
 	// RestoreKey, if not nil, returns the certificate of the newest authority and a key for ReadRestoreKey, which may be nil.
 	// It is called concurrently, and each distinct key is stored.
 	RestoreKey func() (authority, key []byte)
-	Logger     *slog.Logger
+	// Disputed, if not nil, returns the newest entry up to which a restore may not reach the results of the cluster by
+	// executing the log. A snapshot then follows it.
+	Disputed func() raft.Index
+	Logger   *slog.Logger
 }
 
 const (

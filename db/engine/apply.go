@@ -19,8 +19,8 @@ import (
 // entries is nil. The first entry must follow the last applied one.
 //
 // An error means that this node cannot continue now: its disk or memory failed, the program is too old for an entry, or
-// an entry is in doubt (DoubtError). Nothing is stored for the entries without results. The next call opens the database
-// again and may succeed. Until then, Applied may be less than the index of the last result.
+// an entry is in doubt (DoubtError). Nothing is stored for the entries without results. The next call opens the
+// database again and may succeed. Until then, Applied may be less than the index of the last result.
 //
 // A transaction that keeps the lock ends, unless the entries were pending when it began. A long statement runs again.
 func (e *Engine) Apply(entries []raft.Entry) ([]raft.Result, error) {

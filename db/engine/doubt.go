@@ -81,8 +81,8 @@ func (e *Engine) raiseDoubt(entry model.Entry, cause error) (err error) {
 	return d
 }
 
-// standingDoubt returns the doubt about an entry that this process must not execute again, or nil. A verdict may rest on
-// its failure, and a panic in SQLite leaks the connection.
+// standingDoubt returns the doubt about an entry that this process must not execute again, or nil. A verdict may rest
+// on its failure, and a panic in SQLite leaks the connection.
 func (e *Engine) standingDoubt(entry *model.Entry) *DoubtError {
 	d := e.doubt.Load()
 	if d == nil || d.Case.Entry != entry.ID || d.Case.IsFailure != (entry.Command.GetFailure() != nil) ||
@@ -92,7 +92,8 @@ func (e *Engine) standingDoubt(entry *model.Entry) *DoubtError {
 	return d
 }
 
-// decode returns the entries that can be executed next, after their verdicts. stop is the error of the entry after them.
+// decode returns the entries that can be executed next, after their verdicts. stop is the error of the entry after
+// them.
 func (e *Engine) decode(decoder *model.Decoder, entries []raft.Entry) (decoded []model.Entry, stop error) {
 	entries, stop = e.verdicts.Replace(entries)
 	if stop != nil {
@@ -114,7 +115,8 @@ func (e *Engine) decode(decoder *model.Decoder, entries []raft.Entry) (decoded [
 // Verdicts returns the verdicts that Apply and Repair obey. The caller adds those of its log.
 func (s *Set) Verdicts() *verdict.Book { return &s.root.verdicts }
 
-// Confirm makes an error the result of its entry at the next call of Apply. Only a verdict in the log makes that durable.
+// Confirm makes an error the result of its entry at the next call of Apply. Only a verdict in the log makes that
+// durable.
 func (s *Set) Confirm(e *DoubtError) {
 	switch {
 	case e.Case == nil:

@@ -43,7 +43,7 @@ func (e *Engine) markUsed() {
 }
 
 // contain begins an outage if an error shows that the file of a named database is damaged or may not be written, and
-// then returns the outage. So it does for a doubt that nobody will judge. It returns other errors unchanged.
+// then returns the outage. Without ConfirmErrors, so does a doubt. It returns other errors unchanged.
 func (e *Engine) contain(err error) error {
 	isUnusable := Damaged(err) || model.SQLiteCode(err) == sqlite.CodeReadOnly
 	if _, inDoubt := errors.AsType[*DoubtError](err); inDoubt {

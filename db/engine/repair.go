@@ -51,8 +51,8 @@ func (s *Set) Repair(ctx context.Context, id DatabaseID, isAlone bool) error {
 	if err == nil {
 		err = r.run(ctx, func() { s.outages.end(id) })
 	}
-	if _, inDoubt := errors.AsType[*DoubtError](err); Damaged(err) && !inDoubt {
-		e.needsCopy.Store(true)
+	if _, inDoubt := errors.AsType[*DoubtError](err); err == nil || Damaged(err) && !inDoubt {
+		e.needsCopy.Store(err != nil)
 	}
 	return err
 }

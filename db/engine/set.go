@@ -134,10 +134,10 @@ func (s *Set) usePosition(l *files.SetPosition) {
 			g, err := s.files().Find(id)
 			s.open.setSize(id, g.Size())
 			switch {
+			case l.Doubtful[id] != 0:
+				all[id] = s.newOutage(id, errors.Join(awaitedEntry(l.Doubtful[id]), err))
 			case Damaged(err):
 				all[id] = s.newOutage(id, err)
-			case l.Doubtful[id] != 0:
-				all[id] = s.newOutage(id, awaitedEntry(l.Doubtful[id]))
 			case l.Skipped[id] != 0:
 				all[id] = s.newOutage(id, model.Damagef("%s was damaged at entry %d", g.File(), l.Skipped[id]))
 			}

@@ -10,6 +10,7 @@ import (
 	"os"
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/raft/wal"
@@ -27,8 +28,12 @@ func (s *Set) CopyOf(ctx context.Context, id DatabaseID) (*snapshot.Image, error
 		return nil, err
 	}
 	image, err := s.copyForPeer(ctx, e)
-	if o, is := errors.AsType[*OutageError](err); is && (o.Entry() == 0 || o.Lost) {
+	switch o, is := errors.AsType[*OutageError](err); {
+	case !is:
+	case o.Entry() == 0:
 		return nil, fmt.Errorf("%v: %w", o, o.Cause)
+	case e.needsCopy.Load(): // otherwise a verdict will complete the file
+		return nil, model.Damagef("%v", o)
 	}
 	return image, err
 }

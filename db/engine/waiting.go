@@ -52,7 +52,7 @@ func (e *OutageError) Entry() raft.Index {
 func (s *Set) Waiting() (from map[DatabaseID]raft.Index) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.position == nil || !s.root.config.ConfirmErrors { // nobody will judge
+	if s.position == nil || len(s.position.Doubtful) == 0 || !s.root.config.ConfirmErrors {
 		return nil
 	}
 	from = make(map[DatabaseID]raft.Index)
@@ -73,4 +73,20 @@ func (s *Set) CheckWaiting(barrier model.Entry) error {
 		}
 	}
 	return nil
+}
+
+// Missed returns the databases that end before an index, and that this node cannot take past it with its own log.
+func (s *Set) Missed(index raft.Index) (missed []DatabaseID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.position == nil {
+		return nil
+	}
+	for id, skipped := range s.position.Skipped {
+		e := s.engine(id)
+		if e != nil && e.needsCopy.Load() && max(e.Applied(), s.position.Chains[id].Index) < index && index <= skipped {
+			missed = append(missed, id)
+		}
+	}
+	return missed
 }

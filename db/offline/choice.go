@@ -87,9 +87,10 @@ func checkRelated(copies []Copy) error {
 func (c *Copy) rowsError() error { return cmp.Or(c.BadRows, c.Quarantined, damageOf(c.Damaged)) }
 
 // donor returns the copy whose database may replace that of c: the most advanced correct one whose files have all
-// applied an entry of c's log. It returns nil if there is none, or if the databases of c are correct.
+// applied an entry of c's log. It returns nil if there is none, or if the databases of c are correct and as advanced.
+// They do not suffice otherwise, because c may be unable to execute a write that the other node has acknowledged.
 func (c *Copy) donor(copies []Copy) (donor *Copy) {
-	if c.rowsError() == nil || c.Unusable != nil || c.Last != c.log.Last {
+	if c.Unusable != nil || c.Last != c.log.Last {
 		return nil
 	}
 	var q datadir.Quarantine
@@ -99,6 +100,7 @@ func (c *Copy) donor(copies []Copy) (donor *Copy) {
 		d := &copies[i]
 		switch {
 		case d.Node == c.Node || d.Epoch != c.Epoch || d.rowsError() != nil || !holds(c.held(), d.Applied) || !holds(c.held(), newer(d.Applied, d.Newest)):
+		case c.rowsError() == nil && d.Applied.Index <= c.Applied.Index:
 		case quarantined && !slices.Contains(sound, d.Node):
 		case donor == nil || cmp.Or(cmp.Compare(d.Applied.Index, donor.Applied.Index), cmp.Compare(donor.Node, d.Node)) > 0:
 			donor = d

@@ -177,7 +177,10 @@ func isDamage(err error) bool { return errors.Is(err, engine.ErrBackupDamaged) |
 // backUp returns a checked copy of a database. The caller must close it.
 func backUp(ctx context.Context, set *engine.Set, d engine.Database, progress *stageProgress) (backup *engine.Backup, err error) {
 	database, err := set.Engine(d.ID)
-	if set.Outage(d.ID) != nil {
+	if outage := set.Outage(d.ID); outage != nil && outage.Entry() != 0 {
+		return nil, fmt.Errorf("database %s cannot execute entry %d; restore it with --index %d: %w",
+			d.Name, outage.Entry(), outage.Entry()-1, engine.ErrBackupDamaged)
+	} else if outage != nil {
 		return nil, fmt.Errorf("database %s was damaged or missing in each snapshot that leads to this moment: %w", d.Name, engine.ErrBackupDamaged)
 	}
 	if err == nil {

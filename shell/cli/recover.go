@@ -154,6 +154,9 @@ func recoveryAdvice(c *offline.Choice, copies []offline.Copy) string {
 		fmt.Fprintln(&b, "it is the only voter, so it needs no recovery: start it; nothing is changed")
 	case v.Able:
 		fmt.Fprintln(&b, "no recovery is needed: if these nodes are started, they elect a leader")
+		if len(v.Absent) > 0 {
+			fmt.Fprintln(&b, "(unless `rsqld status` then reports an entry that waits for a lost node)")
+		}
 	}
 	if lost := c.Lost(); lost != "" {
 		fmt.Fprintf(&b, "removed permanently: %s\n", lost)
@@ -173,8 +176,12 @@ func keyAdvice(c *offline.Choice) string {
 // rowsAdvice describes which database a recovery uses if the survivor's own is not reliable.
 func rowsAdvice(c *offline.Choice) string {
 	why := cmp.Or(c.BadRows, c.Quarantined)
-	if c.Rows != nil && why == nil {
+	switch {
+	case c.Rows == nil || why != nil:
+	case len(c.Damaged) > 0:
 		why = fmt.Errorf("database %s: %w", c.Damaged[0].Name, c.Damaged[0].Err)
+	default:
+		why = fmt.Errorf("its own has executed only the entries up to %d", c.Applied.Index)
 	}
 	switch {
 	case why == nil:

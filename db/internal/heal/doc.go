@@ -6,6 +6,6 @@
 //
 // A [Repairer] does the same for each named database alone, from the log or with a copy of another node's file.
 //
-// A [Judge] asks the voters about an error that one node or all nodes may have, to decide whether this node is damaged or the entry
-// fails. [Machine] and [Log] connect it with the replica.
+// A [Judge] asks the voters about an error that one node or all nodes may have, to decide whether this node is damaged
+// or the entry fails. [Machine] and [Log] connect it with the replica.
 package heal

@@ -54,6 +54,7 @@ type Judge struct {
 	mu sync.Mutex
 	// inquiries contains the newest one of each database.
 	inquiries map[engine.DatabaseID]inquiry
+	disputed  raft.Index
 }
 
 // inquiry is what a node has learned about an entry.
@@ -87,7 +88,7 @@ func (j *Judge) Resolve(ctx context.Context, doubt *engine.DoubtError) error {
 func (j *Judge) confirm(ctx context.Context, doubt *engine.DoubtError) error {
 	for range j.rounds(ctx) {
 		voters := j.Replica.Status().Configuration.Voters
-		switch answers := j.ask(ctx, voters, doubt.Index); {
+		switch answers := j.ask(ctx, voters, doubt); {
 		case answers.with(verdict.Executed, voters) != nil:
 			if j.Databases.Refute(doubt) {
 				return nil
@@ -109,10 +110,14 @@ func (j *Judge) decide(ctx context.Context, doubt *engine.DoubtError) error {
 		exists, isCommitted := j.Databases.Verdicts().Has(doubt.Index)
 		switch {
 		case isCommitted && !doubt.Case.IsFailure:
+			if status := j.Replica.Status(); status.Term != doubt.Case.Entry.Term {
+				j.dispute(status.Last.Index) // a leader that was removed may have archived other results
+			}
 			j.logFailure(doubt)
 			return nil
 		case exists && !isCommitted:
 		case j.inquire(ctx, doubt):
+			j.dispute(doubt.Index)
 			j.Databases.Refute(doubt)
 			return fmt.Errorf("%v; %w", doubt.Err, errRefuted)
 		}
@@ -124,6 +129,20 @@ func (j *Judge) decide(ctx context.Context, doubt *engine.DoubtError) error {
 func (j *Judge) logFailure(doubt *engine.DoubtError) {
 	j.Log.Warn("an entry has failed on a majority of the voters: the error is its result",
 		"node", j.Self, "index", doubt.Index, "err", doubt.Err)
+}
+
+// Disputed returns the newest entry up to which nodes are known or suspected to have had different results. A restore
+// from the archive must not have to execute it.
+func (j *Judge) Disputed() raft.Index {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.disputed
+}
+
+func (j *Judge) dispute(index raft.Index) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.disputed = max(j.disputed, index)
 }
 
 // rounds yields at growing intervals for doubtWait.
@@ -147,13 +166,13 @@ func (j *Judge) inquire(ctx context.Context, doubt *engine.DoubtError) (isRefute
 	// The status comes first: the answers hold for a verdict only if this node has led all the time.
 	h := hearing{doubt: doubt, status: j.Replica.Status(), wasRefuted: in.executor != 0}
 	h.witnesses = j.witnesses(doubt.Index, h.status.Configuration)
-	h.answers = j.ask(ctx, h.witnesses, doubt.Index)
+	h.answers = j.ask(ctx, h.witnesses, doubt)
 	in.silent = h.silent()
 	executor := h.executor()
 	if executor != 0 {
 		in.executor = executor
 		if h.status.Role == raft.Leader && h.status.Configuration.Voter(executor) {
-			j.handOver(ctx, executor)
+			j.handOver(ctx, executor) // each retry of the client might fail here again, and cost another copy
 		}
 	} else if h.permitsVerdict() {
 		in.proposed = time.Now()
@@ -167,13 +186,12 @@ func (j *Judge) inquire(ctx context.Context, doubt *engine.DoubtError) (isRefute
 	return executor != 0
 }
 
-// handOver gives the leadership to a node that knows the result of the entry. The client will retry its request, and
-// each retry might fail on this node and cost another copy.
-func (j *Judge) handOver(ctx context.Context, executor raft.ID) {
+// handOver gives the leadership to a voter, or to any if to is 0.
+func (j *Judge) handOver(ctx context.Context, to raft.ID) {
 	ctx, cancel := context.WithTimeout(ctx, j.Cluster.AnswerTimeout(doubtWait))
 	defer cancel()
-	if err := j.Replica.Transfer(ctx, executor); err != nil {
-		j.Log.Warn("cannot hand over to the node that has executed an entry", "node", j.Self, "peer", executor, "err", err)
+	if err := j.Replica.Transfer(ctx, to); err != nil {
+		j.Log.Warn("cannot hand over the leadership after a failed entry", "node", j.Self, "peer", to, "err", err)
 	}
 }
 
@@ -217,7 +235,8 @@ func (j *Judge) DoubtIn(id engine.DatabaseID) *engine.DoubtError {
 
 // ask returns what some nodes have at an entry. It waits a short time for each connected one to try the entry, even if
 // a majority has answered, because a write that any voter can execute should succeed.
-func (j *Judge) ask(ctx context.Context, nodes []raft.ID, index raft.Index) testimony {
+func (j *Judge) ask(ctx context.Context, nodes []raft.ID, doubt *engine.DoubtError) testimony {
+	index := doubt.Index
 	ctx, cancel := context.WithTimeout(ctx, j.Cluster.AnswerTimeout(doubtWait/4))
 	defer cancel()
 	results := task.InParallel(nodes, func(id raft.ID) (rows [][]any) {
@@ -236,17 +255,32 @@ func (j *Judge) ask(ctx context.Context, nodes []raft.ID, index raft.Index) test
 	for i, rows := range results {
 		if code, known := cluster.OnlyValue[int64](rows); known {
 			answers[nodes[i]] = int(code)
+		} else if doubt.Case != nil && slices.ContainsFunc(rows, func(row []any) bool {
+			return slices.Equal(row, missedRow(doubt.Case.Database))
+		}) {
+			answers[nodes[i]] = verdict.Missed
 		}
 	}
 	return answers
 }
 
-// Testify answers the question of a peer about an entry. There is no row if this node has not tried the entry, or if its
-// own database is in question.
-func (j *Judge) Testify(index raft.Index) [][]any {
+// Testify answers the question of a peer about an entry. A single number is the result of engine.Set.DoubtAt. Otherwise
+// this node has not tried the entry, and there is a row for each database in which it never will.
+func (j *Judge) Testify(index raft.Index) (rows [][]any) {
 	code, known := j.Databases.DoubtAt(index)
-	if !known || j.Databases.Quarantined() != nil {
+	switch {
+	case j.Databases.Quarantined() != nil:
 		return nil
+	case !known:
+		for _, id := range j.Databases.Missed(index) {
+			rows = append(rows, missedRow(id))
+		}
+		return rows
+	case code == verdict.Executed: // and the peer asks because it cannot
+		j.dispute(index)
 	}
 	return [][]any{{int64(code)}}
 }
+
+// missedRow is text, which earlier releases take for no answer.
+func missedRow(id engine.DatabaseID) []any { return []any{fmt.Sprint("missed in ", uint64(id))} }

@@ -131,6 +131,9 @@ func (rp *Repairer) repair(ctx context.Context, d engine.Database) error {
 	}
 	if hasOutage {
 		rp.Databases.SetLost(outage, isLost)
+		if outage.Entry() != 0 && !isLost && engine.Damaged(own) && rp.Replica.Status().Role == raft.Leader {
+			rp.Judge.handOver(ctx, 0) // only a leader that has tried the entry can judge it
+		}
 	} else if rp.dismiss(ctx, d.ID) {
 		return nil
 	}

@@ -30,7 +30,7 @@ func (j *Judge) describe(doubt *engine.DoubtError) survey.Warning {
 		silent = append(silent, cmp.Or(member.Name, fmt.Sprint(id)))
 	}
 	giveUp, replace := "`rsqld remove` it", "drop the database and restore its backup"
-	if doubt.Case.Database == engine.DefaultID {
+	if doubt.Case.Database == engine.DefaultID || j.Replica.ApplyErr() != nil { // no such command would be applied
 		giveUp, replace = "stop the nodes and run `rsqld recover`", "restore a backup in a new cluster"
 	}
 	switch {

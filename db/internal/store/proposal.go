@@ -11,7 +11,6 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/disk"
-	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
@@ -76,10 +75,8 @@ func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Erro
 	if refused := st.RefuseQuarantined(); refused != nil && st.engine.ID() != engine.DefaultID && c.GetVerdict() == nil {
 		return proposal{}, refused
 	}
-	if entry := (model.Entry{Command: c}); entry.IsBarrier() {
-		if err := st.databases.CheckWaiting(entry); err != nil {
-			return proposal{}, fault.Denied("%v", err)
-		}
+	if refused := st.protectWaiting(c); refused != nil {
+		return proposal{}, refused
 	}
 	stamp, failed := st.clock.Stamp()
 	if failed != nil {
@@ -132,16 +129,6 @@ func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Erro
 		return proposal{}, st.cluster.ProposalError(ctx, err)
 	}
 	return proposal{pending, queued, time.Now()}, nil
-}
-
-// ProposeVerdict appends a Verdict. It takes no write lock, which the failed entry may hold, and does not wait, because
-// the applier may be its caller.
-func (ss *Stores) ProposeVerdict(ctx context.Context, term raft.Term, c *commandpb.Command) *fault.Error {
-	st, failed := ss.Of(engine.DatabaseID(c.Database))
-	if failed == nil {
-		_, failed = st.queue(ctx, submission{term: term, command: c})
-	}
-	return failed
 }
 
 // await returns the result of a proposal after this node has applied it. If ctx ends, the command is withdrawn only if no transaction

@@ -18,6 +18,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 )
 
@@ -35,8 +36,11 @@ type Config struct {
 	Self          datadir.Node
 	UpdateFitness func()
 	Volume        *disk.Volume
+	// LogAfter returns the size of the log after an entry.
+	LogAfter func(raft.Index) int64
 
 	// The options are those of db.Config.
+	LogMaxBytes     int64
 	TransactionIdle time.Duration
 	TransactionTime time.Duration
 }
@@ -53,7 +57,9 @@ type shared struct {
 	replica   *replica.Replica
 	self      datadir.Node
 	volume    *disk.Volume
+	logAfter  func(raft.Index) int64
 
+	logMaxBytes                      int64
 	transactionIdle, transactionTime time.Duration
 
 	// jobs contains the start of all work that the next leader would have to repeat, as keys of type *time.Time. See BeginJob.
@@ -89,7 +95,7 @@ type Stores struct {
 func New(c Config) *Stores {
 	sh := &shared{
 		clock: c.Clock, cluster: c.Cluster, databases: c.Databases, disk: c.Disk, life: c.Life, log: c.Log, measured: c.Measured,
-		replica: c.Replica, self: c.Self, volume: c.Volume,
+		replica: c.Replica, self: c.Self, volume: c.Volume, logAfter: c.LogAfter, logMaxBytes: c.LogMaxBytes,
 		transactionIdle: c.TransactionIdle, transactionTime: c.TransactionTime, rightsLock: fairLock{idleTimeout: c.TransactionIdle},
 		writes: share.New(share.Writes, maxPendingWrites),
 	}

@@ -31,7 +31,8 @@
 // The same doors, and the shell, also prove the rule for errors (rule_test.go): an error means that nothing has changed, unless it
 // says "unknown" or "executed".
 //
-// `make test` runs the first seeds, `.ci/search engine` new ones, and `make oracle SEEDS=2000` many. This command repeats one:
+// `make test` runs the first seeds, `.ci/search engine` new ones, and `make oracle SEEDS=2000` many. This command
+// repeats one:
 //
 //	go test ./testcluster/internal/oracle -run TestSameAsSQLite -seed 123 -seeds 1
 //

@@ -14,7 +14,8 @@ var reasons = []reason{
 		"the writer needs them, and only the binding may reach into SQLite"},
 	{"db/command/commandpb", `Verdict Command_Verdict Command.GetVerdict Failure Command_Failure Command.GetFailure
 		StoredDatabase.Doubtful StoredDatabase.GetDoubtful`, "generated for two commands and the stored position"},
-	{"db/engine", `DoubtError.Case OutageError.Entry Set.CheckWaiting Set.Doubts Set.Postpone Set.Verdicts Set.Waiting`,
+	{"db/engine", `DoubtError.Case OutageError.Entry Set.CheckWaiting Set.Doubts Set.Missed
+		Set.Postpone Set.Verdicts Set.Waiting`,
 		"the node judges the entries that the engine cannot execute"},
 	{"db/engine", "Config.ApplyFault", "the tests of the node let each step of an entry fail"},
 	{"db/sqlite", "Conn.SeedChaCha8 Conn.AnswerPragmas Change.IsDirect Stmt.UsesDatabase",
@@ -24,5 +25,6 @@ var reasons = []reason{
 	{"transport/wire/sqlpb", "SessionValues.DeferForeignKeys SessionValues.GetDeferForeignKeys", "generated"},
 	{"db/engine", "StepOptions.Key SessionValues.DeferForeignKeys Piece.UsesDatabase",
 		"the node draws the key of a transaction, and ends a deferral with the next read"},
+	{"db/archive", "Config.Disputed", "the node asks for a snapshot after an entry that only some nodes can execute"},
 	{"raft/replica", "ErrNeedsLeader", "a node that waits for a verdict must be able to append it"},
 }

@@ -101,8 +101,8 @@ func (b *Book) holds(r ruling) bool {
 	return r.isCommitted || b.committed != nil && r.at <= b.committed()
 }
 
-// Replace returns committed entries as they must be executed, and does not change its argument. The result ends before an
-// entry whose verdict is not committed yet. If that is the first one, the error wraps ErrAwaited.
+// Replace returns committed entries as they must be executed, and does not change its argument. The result ends before
+// an entry whose verdict is not committed yet. If that is the first one, the error wraps ErrAwaited.
 func (b *Book) Replace(entries []raft.Entry) ([]raft.Entry, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -19,6 +19,8 @@ const (
 	Failed   = -2
 	// Replaced: the node has executed the replacement.
 	Replaced = -3
+	// Missed: the node has not executed the entry, and cannot try it, for example because a snapshot has passed it.
+	Missed = -4
 )
 
 // maxCause is the number of bytes of an error that a Failure repeats.
