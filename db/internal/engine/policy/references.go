@@ -17,16 +17,24 @@ func (p *Preparer) CheckReferences(stmt *sqlite.Stmt) error {
 
 // InternalParent returns the first reserved name to which a foreign key in a definition refers, or "".
 func InternalParent(sql string) string {
-	s := sqltext.NewScanner(sql)
-	for t := s.Next(); t.Kind != sqltext.End; t = s.Next() {
-		if !t.Is("references") {
-			continue
-		}
-		if parent, _ := s.Next().Name(); model.IsInternal(parent) {
+	for _, parent := range parents(sql) {
+		if model.IsInternal(parent) {
 			return parent
 		}
 	}
 	return ""
+}
+
+// parents returns the table to which each foreign key in a definition refers.
+func parents(sql string) (names []string) {
+	s := sqltext.NewScanner(sql)
+	for t := s.Next(); t.Kind != sqltext.End; t = s.Next() {
+		if t.Is("references") {
+			name, _ := s.Next().Name()
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func refuseInternal() *model.PolicyError {

@@ -18,8 +18,16 @@ func (w *Writer) execute(stmt *sqlite.Stmt, steps func() error) (changed int64, 
 	if err == nil {
 		err = w.Preparer.CheckReferences(stmt)
 	}
+	if err == nil {
+		w.shadows, err = w.Preparer.BeginShadowCheck(stmt)
+	}
 	if err != nil {
 		return 0, err
+	}
+	if w.shadows != nil && w.Preparer.Analysis.CreatesVirtual {
+		// A key to a new shadow table could make the module report corruption before inspect refuses the key.
+		defer w.Conn.SetForeignKeys(w.Conn.ForeignKeys())
+		w.Conn.SetForeignKeys(false)
 	}
 	before, schema := w.Conn.TotalChanges(), w.Conn.SchemaStamp()
 	mark, version := w.changes.mark(), w.changes.schemaVersion(w.Preparer)
@@ -107,6 +115,11 @@ func (w *Writer) inspect(stmt *sqlite.Stmt) error {
 	if stmt.IsExplain() != 0 {
 		// The EXPLAIN of a write counts as running after its last row, and SQLite would refuse a savepoint.
 		if err := stmt.Reset(); err != nil {
+			return err
+		}
+	}
+	if w.shadows != nil {
+		if err := w.shadows.End(); err != nil {
 			return err
 		}
 	}

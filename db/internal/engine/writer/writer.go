@@ -69,6 +69,8 @@ type Writer struct {
 	changes recorder
 	// rebuilds contains the REINDEX statements that must follow the running statement.
 	rebuilds []string
+	// shadows is the check that must follow the current statement, or nil.
+	shadows *policy.ShadowCheck
 	// left describes the changes of the current entry to the state of the connection.
 	left connChanges
 	// omitted contains the determinism sources that a test disables.
