@@ -17,7 +17,13 @@ import (
 // smallTrio is trio on disks of a limited size. The last size is that of the remaining nodes.
 func smallTrio(t *testing.T, mebibytes ...int) []*Process {
 	t.Helper()
-	nodes := []*Process{New(t, "n1"), New(t, "n2"), New(t, "n3")}
+	return smallTrioWith(t, nil, mebibytes...)
+}
+
+// smallTrioWith is smallTrio with further flags.
+func smallTrioWith(t *testing.T, args []string, mebibytes ...int) []*Process {
+	t.Helper()
+	nodes := []*Process{New(t, "n1", args...), New(t, "n2", args...), New(t, "n3", args...)}
 	for i, p := range nodes {
 		p.onSmallDisk(mebibytes[min(i, len(mebibytes)-1)])
 	}
@@ -134,7 +140,8 @@ func (p *Process) namesDisk() {
 func TestFullDisksOfOthers(t *testing.T) {
 	long(t)
 	t.Parallel()
-	nodes := smallTrio(t, 200)
+	// Full disks cause transfers and elections. A write that is relayed during one has an unknown outcome.
+	nodes := smallTrioWith(t, []string{defaultElections}, 200)
 	ctx := harness.Timeout(t, 8*harness.Patience)
 	const row = "insert into t(b) values(zeroblob(100000))"
 	for full := 1; full <= 3; full++ {
