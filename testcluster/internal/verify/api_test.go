@@ -40,6 +40,9 @@ func TestAPI(t *testing.T) {
 			check(t, err)
 			checkNewNames(t, source, report)
 		}
+		for _, alias := range internalAliases(t, source) {
+			checkMembers(t, source, alias)
+		}
 		changes, err := release.Run(root, tool, "-m", "-incompatible", before, current)
 		check(t, err)
 		for line := range strings.Lines(changes) {

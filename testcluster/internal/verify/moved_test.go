@@ -57,28 +57,60 @@ func checkMoved(t *testing.T, source, line string) bool {
 	if match == nil || match[2] != match[3] {
 		return checkOfMoved(t, source, line)
 	}
-	path, name := module+match[1], match[2]
-	have := members(loadType(t, root, path, name))
-	for _, member := range members(loadType(t, source, path, name)) {
+	checkMembers(t, source, typeName{module + match[1], match[2]})
+	return true
+}
+
+// typeName names a type by the import path of its package.
+type typeName struct{ path, name string }
+
+// checkMembers compares the members of a type with those in a release.
+func checkMembers(t *testing.T, source string, of typeName) {
+	have := members(loadType(t, root, of.path, of.name))
+	for _, member := range members(loadType(t, source, of.path, of.name)) {
 		if !slices.Contains(have, member) {
-			t.Errorf("the moved type %s.%s lacks: %s", path, name, member)
+			t.Errorf("the moved type %s.%s lacks: %s", of.path, of.name, member)
 		}
 	}
-	return true
+}
+
+// internalAliases returns the exported types that a release already has as aliases for internal ones. apidiff reports
+// their removal, but nothing about their members.
+func internalAliases(t *testing.T, source string) (aliases []typeName) {
+	list, err := release.Run(source, "go", "list", "-f", "{{.ImportPath}} {{.Imports}}", "./...")
+	check(t, err)
+	for line := range strings.Lines(list) {
+		path, imports, _ := strings.Cut(line, " ")
+		if strings.Contains(path, "/internal/") || !strings.Contains(imports, "/internal/") {
+			continue
+		}
+		for _, name := range loadPackage(t, source, path).Scope().Names() {
+			alias, is := loadObject(t, source, path, name).(*types.TypeName)
+			if is && alias.Exported() && alias.IsAlias() && loadObject(t, root, path, name) != nil &&
+				strings.Contains(types.Unalias(alias.Type()).String(), "/internal/") {
+				aliases = append(aliases, typeName{path, name})
+			}
+		}
+	}
+	return aliases
 }
 
 func loadType(t *testing.T, source, path, name string) types.Type {
 	return types.Unalias(loadObject(t, source, path, name).Type())
 }
 
-// loadedPackages contains the packages that loadObject has read, by source and path. Only TestAPI uses it.
+// loadedPackages contains the packages that loadPackage has read, by source and path. Only TestAPI uses it.
 var loadedPackages = map[[2]string]*types.Package{}
 
 // loadObject returns nil if the package does not have the name.
 func loadObject(t *testing.T, source, path, name string) types.Object {
+	return loadPackage(t, source, path).Scope().Lookup(name)
+}
+
+func loadPackage(t *testing.T, source, path string) *types.Package {
 	key := [2]string{source, path}
 	if loaded := loadedPackages[key]; loaded != nil {
-		return loaded.Scope().Lookup(name)
+		return loaded
 	}
 	loaded, err := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
 		file, err := release.Run(source, "go", "list", "-export", "-f", "{{.Export}}", path)
@@ -89,7 +121,7 @@ func loadObject(t *testing.T, source, path, name string) types.Object {
 	}).Import(path)
 	check(t, err)
 	loadedPackages[key] = loaded
-	return loaded.Scope().Lookup(name)
+	return loaded
 }
 
 // members describes what a program can use of a type. The descriptions name no packages, because other types may have

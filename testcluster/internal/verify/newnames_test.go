@@ -43,19 +43,21 @@ func checkNewNames(t *testing.T, source, report string) {
 
 // newNames returns the new packages, and the new names in the forms db/x.Name and db/x.Type.Member.
 func newNames(t *testing.T, source, report string) (names []string) {
-	plain := strings.NewReplacer("(*", "", ")", "")
+	plain, moved := strings.NewReplacer("(*", "", ")", ""), internalAliases(t, source)
 	for line := range strings.Lines(report) {
 		line = strings.TrimSpace(line)
 		if match := addition.FindStringSubmatch(line); match != nil {
 			names = append(names, plain.Replace(match[1]))
 		}
 		if match := movedType.FindStringSubmatch(line); match != nil && match[2] == match[3] {
-			path, name := module+match[1], match[2]
-			before := memberNames(loadType(t, source, path, name))
-			for _, member := range memberNames(loadType(t, root, path, name)) {
-				if !slices.Contains(before, member) {
-					names = append(names, match[1][1:]+"."+name+"."+member)
-				}
+			moved = append(moved, typeName{module + match[1], match[2]})
+		}
+	}
+	for _, m := range moved {
+		before := memberNames(loadType(t, source, m.path, m.name))
+		for _, member := range memberNames(loadType(t, root, m.path, m.name)) {
+			if !slices.Contains(before, member) {
+				names = append(names, strings.TrimPrefix(m.path, module+"/")+"."+m.name+"."+member)
 			}
 		}
 	}
