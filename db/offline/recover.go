@@ -68,6 +68,11 @@ func Recover(c Choice) (done Recovered, err error) {
 	case current.Node != c.Node || current.Last != c.Last || current.Epoch != c.Epoch:
 		return done, fmt.Errorf("%s has changed since it was read: its newest entry was %v and is now %v", c.Dir, c.Last, current.Last)
 	}
+	if c.Skip != 0 && c.Rows != nil && !current.damaged { // so that a refusal leaves the databases as they are
+		if err := checkSkip(d, &current, c.Skip, c.copies, files); err != nil {
+			return done, err
+		}
+	}
 	for id, donor := range c.Donors {
 		if err := copyFrom(donor, func(source string) error { return engine.DuplicateNamed(source, d.File("db"), id) }); err != nil {
 			return done, fmt.Errorf("copying a database of %s to %s: %w", donor.Dir, c.Dir, err)
