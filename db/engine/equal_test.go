@@ -80,6 +80,9 @@ func (r replica) run(t testing.TB, l *log) (o outcome) {
 			writerOf(e).Config().Clock.SetUnixNano(time.Now().UnixNano())
 		}
 		got, err := e.set.Apply(batch)
+		if err == nil && e.suspicion != (suspicion{}) { // the retry would hide the fault
+			err = fmt.Errorf("the batch of entry %d has succeeded only on a new connection", e.suspicion.first)
+		}
 		if err != nil {
 			o.err = fmt.Errorf("replica %s stopped at entry %d (%s): %w", r.name, e.Applied()+1, l.text(int(e.Applied())), err)
 			return o
