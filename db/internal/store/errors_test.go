@@ -11,6 +11,7 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // The message of an error that SQLite has too begins with the text of SQLite.
@@ -35,6 +36,17 @@ func TestErrorTexts(t *testing.T) {
 	} {
 		if test.err.Extended != test.code || test.err.Code != test.code&0xff || !strings.HasPrefix(test.err.Error(), test.text) {
 			t.Errorf("code %d, %q; want %d, %q", test.err.Extended, test.err, test.code, test.text)
+		}
+	}
+}
+
+// TestRecalledCommitError proves that a client may retry a refused transaction even if the first answer was lost.
+func TestRecalledCommitError(t *testing.T) {
+	const stored = "a statement of the transaction had another outcome when it was committed"
+	for text, wantRetry := range map[string]bool{stored + ": details": true, stored + " twice": false} {
+		failed := commitError(&engine.Result{Index: 7, Err: &engine.RecalledError{Message: text}})
+		if isBusy := failed.Class == sqlpb.Class_CLASS_BUSY; isBusy != wantRetry {
+			t.Errorf("%q has class %v and %v", text, failed.Class, failed.Retry)
 		}
 	}
 }

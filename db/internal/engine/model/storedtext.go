@@ -3,6 +3,8 @@ package model
 import (
 	"errors"
 	"regexp"
+	"slices"
+	"strings"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 )
@@ -11,12 +13,7 @@ import (
 // that callers decide by types. The texts are a stored format: TestStoredTexts pins them.
 
 // Abandoned reports whether err is ErrAbandoned or its stored form.
-func Abandoned(err error) bool {
-	if stored, ok := errors.AsType[*RecalledError](err); ok {
-		return stored.Message == ErrAbandoned.Error()
-	}
-	return errors.Is(err, ErrAbandoned)
-}
+func Abandoned(err error) bool { return errors.Is(err, ErrAbandoned) }
 
 // storedLimit matches the text of a LimitError. Its group is the name of the limit.
 var storedLimit = regexp.MustCompile(`the limit (?:of the setting )?(\S+): do it in smaller parts`)
@@ -42,3 +39,9 @@ type RecalledError struct {
 }
 
 func (e *RecalledError) Error() string { return e.Message }
+
+// Is reports whether the original error was a deterministic sentinel, alone or followed by details. So a request that
+// is retried after a lost answer is treated like the first one.
+func (e *RecalledError) Is(target error) bool {
+	return slices.Contains(refusals, target) && strings.HasPrefix(e.Message+": ", target.Error()+": ")
+}
