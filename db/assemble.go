@@ -137,7 +137,7 @@ func (n *Node) assembleChanges() {
 	})
 	n.judge = heal.NewJudge(heal.JudgeConfig{
 		Cluster: n.cluster, Databases: n.databases, Endpoint: n.endpoint, Log: n.log, Propose: n.stores.ProposeVerdict,
-		Replica: n.replica, Self: n.self.Node,
+		History: n.history, Replica: n.replica, Self: n.self.Node,
 	})
 	n.healer = heal.New(heal.Config{
 		Arrivals: n.arrivals, Cluster: n.cluster, ClusterID: n.clusterID, Databases: n.databases, Endpoint: n.endpoint,

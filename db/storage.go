@@ -113,6 +113,7 @@ func (n *Node) openDatabases(ctx context.Context) (err error) {
 	if err := n.checkEpoch(); err != nil {
 		return err
 	}
+	n.history = heal.OpenHistory(n.dir, n.log, n.config.Clock)
 	n.quarantine = heal.NewQuarantine(heal.QuarantineConfig{
 		Dir: n.dir, Databases: n.databases, Log: n.log, Self: n.self, Volume: n.volume,
 	})

@@ -38,6 +38,7 @@ type JudgeConfig struct {
 	Cluster   *cluster.Cluster
 	Databases *engine.Set
 	Endpoint  *transport.Endpoint
+	History   *History
 	Log       *slog.Logger
 	// Propose appends a Verdict in a term, and does not wait for it.
 	Propose func(context.Context, raft.Term, *commandpb.Command) *fault.Error
@@ -54,7 +55,6 @@ type Judge struct {
 	mu sync.Mutex
 	// inquiries contains the newest one of each database.
 	inquiries map[engine.DatabaseID]inquiry
-	disputed  raft.Index
 }
 
 // inquiry is what a node has learned about an entry.
@@ -111,13 +111,13 @@ func (j *Judge) decide(ctx context.Context, doubt *engine.DoubtError) error {
 		switch {
 		case isCommitted && !doubt.Case.IsFailure:
 			if status := j.Replica.Status(); status.Term != doubt.Case.Entry.Term {
-				j.dispute(status.Last.Index) // a leader that was removed may have archived other results
+				j.History.contest(status.Last.Index) // a leader that was removed may have archived other results
 			}
 			j.logFailure(doubt)
 			return nil
 		case exists && !isCommitted:
 		case j.inquire(ctx, doubt):
-			j.dispute(doubt.Index)
+			j.History.contest(doubt.Index)
 			j.Databases.Refute(doubt)
 			return fmt.Errorf("%v; %w", doubt.Err, errRefuted)
 		}
@@ -133,16 +133,13 @@ func (j *Judge) logFailure(doubt *engine.DoubtError) {
 
 // Disputed returns the newest entry up to which nodes are known or suspected to have had different results. A restore
 // from the archive must not have to execute it.
-func (j *Judge) Disputed() raft.Index {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.disputed
-}
-
-func (j *Judge) dispute(index raft.Index) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.disputed = max(j.disputed, index)
+func (j *Judge) Disputed() (newest raft.Index) {
+	for _, in := range j.History.Incidents() {
+		if in.Kind == Contested {
+			newest = max(newest, in.Found)
+		}
+	}
+	return newest
 }
 
 // rounds yields at growing intervals for doubtWait.
@@ -277,7 +274,7 @@ func (j *Judge) Testify(index raft.Index) (rows [][]any) {
 		}
 		return rows
 	case code == verdict.Executed: // and the peer asks because it cannot
-		j.dispute(index)
+		j.History.contest(index)
 	}
 	return [][]any{{int64(code)}}
 }

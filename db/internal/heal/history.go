@@ -1,0 +1,156 @@
+package heal
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/raft"
+)
+
+const (
+	historyFile = "healed.json"
+	// maxIncidents is the number of incidents beyond which the oldest closed ones are forgotten.
+	maxIncidents = 100
+)
+
+// Kind tells why a copy is or may be wrong.
+type Kind string
+
+// The kinds of incidents.
+const (
+	Damaged  Kind = "damaged"  // the copy cannot be read, or cannot follow the log
+	Diverged Kind = "diverged" // a majority has another copy
+	Disputed Kind = "disputed" // the copies differ, and none has a majority
+	// Contested is about the entry Found, which some nodes have or may have executed and others not. It names no
+	// database, and is closed from the beginning.
+	Contested Kind = "contested"
+)
+
+// Incident is a time in which this node's copy of a database was or may have been wrong.
+type Incident struct {
+	Database engine.DatabaseID `json:"database"`
+	Name     string            `json:"name"`
+	Kind     Kind              `json:"kind"`
+	Reason   string            `json:"reason"`
+	// Time is when the node has noticed it.
+	Time time.Time `json:"time"`
+	// Since is the last entry at which a consistency check has confirmed the copy, or 0. Found is the entry at which
+	// the fault was noticed. Repaired is the applied index after the repair, and 0 while the incident is open.
+	Since    raft.Index `json:"since"`
+	Found    raft.Index `json:"found"`
+	Repaired raft.Index `json:"repaired,omitempty"`
+	// Replaced reports that another file has taken the place of the copy. Kept is the path of the old one in the data
+	// directory, or empty if there is none.
+	Replaced bool   `json:"replaced,omitempty"`
+	Kept     string `json:"kept,omitempty"`
+	// Results reports that writes had other results than on other nodes. Acknowledged reports that this node has led
+	// at that time, so that clients have probably received its results.
+	Results      bool `json:"results,omitempty"`
+	Acknowledged bool `json:"acknowledged,omitempty"`
+	// Stopped reports that the node refuses requests to a disputed database.
+	Stopped bool `json:"stopped,omitempty"`
+	// Sound contains the voters that had the right copy.
+	Sound []raft.ID `json:"sound,omitempty"`
+}
+
+// IsOpen reports whether the copy is still in question.
+func (in Incident) IsOpen() bool { return in.Repaired == 0 }
+
+// origin tells where the copy of a database comes from.
+type origin struct {
+	// Source is the node that has sent it. It is 0 if this node has computed it, or if a check has confirmed it since.
+	Source raft.ID `json:"source,omitempty"`
+	// Received is the applied index at its installation. Confirmed is the index of the last check that found it right.
+	Received  raft.Index `json:"received,omitempty"`
+	Confirmed raft.Index `json:"confirmed,omitempty"`
+}
+
+// records is the content of historyFile.
+type records struct {
+	// Incidents has at most one open incident for each database.
+	Incidents []Incident                   `json:"incidents,omitempty"`
+	Origins   map[engine.DatabaseID]origin `json:"origins,omitempty"`
+}
+
+// History is the durable record of what has happened to the copies of one node. Readers take no lock.
+type History struct {
+	dir *datadir.Dir
+	log *slog.Logger
+	now func() time.Time
+
+	// current is replaced and never modified.
+	current atomic.Pointer[records]
+	mu      sync.Mutex // serializes changes
+	// stored is the last content that was written to the file.
+	stored []byte
+}
+
+// OpenHistory reads the history of a node. If the file is damaged, it logs that and begins a new one.
+func OpenHistory(dir *datadir.Dir, log *slog.Logger, now func() time.Time) *History {
+	h, r := &History{dir: dir, log: log, now: now, stored: []byte("{}\n")}, new(records)
+	text, err := os.ReadFile(dir.File(historyFile))
+	if err == nil {
+		h.stored, err = text, json.Unmarshal(text, r)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		log.Warn("cannot read the record of earlier healings", "file", dir.File(historyFile), "err", err)
+		r = new(records)
+	}
+	h.current.Store(r)
+	return h
+}
+
+// Incidents returns the open incidents and the recent closed ones, the oldest first. The caller must not change them.
+func (h *History) Incidents() []Incident { return h.current.Load().Incidents }
+
+// change calls f with a copy of the records, which then replaces them. A full disk must not prevent a healing, so a
+// failure to store them is only logged, and the next change tries again.
+func (h *History) change(f func(*records)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	r := &records{Incidents: slices.Clone(h.Incidents()), Origins: make(map[engine.DatabaseID]origin)}
+	maps.Copy(r.Origins, h.current.Load().Origins)
+	f(r)
+	excess := len(r.Incidents) - maxIncidents
+	r.Incidents = slices.DeleteFunc(r.Incidents, func(in Incident) bool {
+		if excess <= 0 || in.IsOpen() {
+			return false
+		}
+		excess--
+		return true
+	})
+	defer h.current.Store(r)
+	text, err := json.Marshal(r)
+	text = append(text, '\n')
+	if err == nil && !bytes.Equal(text, h.stored) {
+		err = h.dir.Replace(historyFile, text)
+	}
+	if err != nil {
+		h.log.Warn("cannot store the record of healings", "file", h.dir.File(historyFile), "err", err)
+		return
+	}
+	h.stored = text
+}
+
+// contest records that nodes are known or suspected to have had different results up to an entry.
+func (h *History) contest(index raft.Index) {
+	h.change(func(r *records) {
+		if !slices.ContainsFunc(r.Incidents, func(in Incident) bool { return in.Kind == Contested && in.Found == index }) {
+			r.Incidents = append(r.Incidents, Incident{
+				Kind: Contested, Reason: "only some nodes may have executed an entry", Time: h.now(),
+				Since: index, Found: index, Repaired: index,
+			})
+		}
+	})
+}
