@@ -34,6 +34,7 @@ var floors = map[string]int{
 	"/db/archive/archivepb":    5,
 	"/db/offline":              65,
 	"/db/httpapi/rqlite":       62,
+	"/db/control":              61,
 	"/db/restore":              61,
 	"/db/httpapi/hrana":        62,
 	"/db/standin":              61,
@@ -125,6 +126,7 @@ var floors = map[string]int{
 	"/db/internal/pipe":    62,
 	"/db/internal/fault":   61,
 
+	"/db/internal/rows":     4,
 	"/db/internal/share":    4,
 	"/db/internal/durable":  41,
 	"/db/internal/spelling": 5,
@@ -182,7 +184,7 @@ func checkImport(t *testing.T, room string, floor int, imported string) {
 	}
 }
 
-// TestDriverNeedsNoSQLite proves that a program with only the driver downloads no SQLite. `go mod tidy` also follows the tests of
+// TestDriverNeedsNoSQLite proves that a program with only the driver and package control downloads no SQLite. `go mod tidy` also follows the tests of
 // the packages that the driver imports.
 func TestDriverNeedsNoSQLite(t *testing.T) {
 	list := func(args ...string) []string {
@@ -192,7 +194,7 @@ func TestDriverNeedsNoSQLite(t *testing.T) {
 		}
 		return strings.Fields(string(out))
 	}
-	ours := slices.DeleteFunc(list(module+"/db/driver"), func(name string) bool { return !strings.HasPrefix(name, module) })
+	ours := slices.DeleteFunc(list(module+"/db/driver", module+"/db/control"), func(name string) bool { return !strings.HasPrefix(name, module) })
 	if slices.ContainsFunc(list(append([]string{"-test"}, ours...)...), func(name string) bool { return strings.HasPrefix(name, "modernc.org/") }) {
 		t.Errorf("one of these packages or its tests import SQLite: %v", ours)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -22,6 +23,38 @@ const QueryTimeout = 300 * time.Millisecond
 // ControlFrame returns the request with a control verb.
 func ControlFrame(id uint64, name string, args ...string) *sqlpb.ClientFrame {
 	return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: wire.NewControl(id, name, args...)}}
+}
+
+// Query sends a control verb to a peer in a new session, and returns its rows as structs, see package rows.
+func Query[T any](ctx context.Context, cl *Cluster, peer raft.ID, verb string, args ...string) ([]T, *fault.Error) {
+	var list []T
+	failed := cl.Stream(ctx, peer, func(columns []string, row []any) error {
+		one, err := rows.Decode[T](columns, row)
+		list = append(list, one)
+		return err
+	}, verb, args...)
+	if failed != nil {
+		return nil, failed
+	}
+	return list, nil
+}
+
+// QueryOne is Query for an answer with exactly one row.
+func QueryOne[T any](ctx context.Context, cl *Cluster, peer raft.ID, verb string, args ...string) (T, *fault.Error) {
+	var none T
+	list, failed := Query[T](ctx, cl, peer, verb, args...)
+	if failed != nil {
+		return none, failed
+	}
+	if len(list) != 1 {
+		return none, fault.Protocol("node %d has answered %s with %d rows instead of one", peer, verb, len(list))
+	}
+	return list[0], nil
+}
+
+// Tell is Query for a verb whose rows are not needed.
+func (cl *Cluster) Tell(ctx context.Context, peer raft.ID, verb string, args ...string) *fault.Error {
+	return cl.Stream(ctx, peer, func([]string, []any) error { return nil }, verb, args...)
 }
 
 // Ask sends a control verb to a peer in a new session and returns the rows of the result.
@@ -43,6 +76,14 @@ func OnlyValue[T any](rows [][]any) (value T, ok bool) {
 
 // Follow sends a control verb to a peer in a new session, and calls visit with each row as it arrives.
 func (cl *Cluster) Follow(ctx context.Context, peer raft.ID, visit func(row []any), name string, args ...string) *fault.Error {
+	return cl.Stream(ctx, peer, func(_ []string, row []any) error { visit(row); return nil }, name, args...)
+}
+
+// Stream sends a control verb to a peer in a new session, and calls visit with each row as it arrives. An error of
+// visit ends the session.
+func (cl *Cluster) Stream(
+	ctx context.Context, peer raft.ID, visit func(columns []string, row []any) error, name string, args ...string,
+) *fault.Error {
 	stream, err := cl.OpenRelay(ctx, peer, &sqlpb.Hello{
 		Version: ProtocolVersion, Client: cl.self.Name})
 	if err != nil {
@@ -54,7 +95,7 @@ func (cl *Cluster) Follow(ctx context.Context, peer raft.ID, visit func(row []an
 	defer stream.Close()
 	defer context.AfterFunc(ctx, func() { stream.Close() })()
 	err = SendAndFlush(stream, ControlFrame(1, name, args...))
-	columns := 0
+	var columns []string
 	for err == nil {
 		var frame sqlpb.ServerFrame
 		if err = stream.Recv(&frame); err != nil {
@@ -62,12 +103,17 @@ func (cl *Cluster) Follow(ctx context.Context, peer raft.ID, visit func(row []an
 		}
 		switch f := frame.Frame.(type) {
 		case *sqlpb.ServerFrame_Columns:
-			columns = len(f.Columns.Columns)
+			columns = nil
+			for _, column := range f.Columns.Columns {
+				columns = append(columns, column.Name)
+			}
 		case *sqlpb.ServerFrame_Rows:
 			var more [][]any
-			more, err = wire.DecodeRows(f.Rows.Packed, columns, int(f.Rows.Count))
+			more, err = wire.DecodeRows(f.Rows.Packed, len(columns), int(f.Rows.Count))
 			for _, row := range more {
-				visit(row)
+				if err := visit(columns, row); err != nil {
+					return fault.Protocol("reading the answer of node %d to %s: %v", peer, name, err)
+				}
 			}
 		case *sqlpb.ServerFrame_Done:
 			if !f.Done.More {

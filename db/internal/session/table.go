@@ -2,15 +2,13 @@ package session
 
 import (
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // Table is the result of a control verb.
-type Table struct {
-	Columns []string
-	Rows    [][]any
-}
+type Table = rows.Table
 
 // Answer returns a function that sends a table and returns the last frame: Done or the error.
 func (s *Session) Answer(id uint64) func(*Table, *fault.Error) *sqlpb.ServerFrame {

@@ -1,0 +1,124 @@
+package control
+
+import (
+	"context"
+	"errors"
+)
+
+// Account describes the user of a session.
+type Account struct {
+	User string `column:"user"`
+	// Role is that of the session. A token or a learner can limit that of the user.
+	Role string `column:"role"`
+	// Database is that to which the user is bound, or empty.
+	Database string `column:"database,null,optional"`
+}
+
+// WhoAmI returns the user of the session.
+func (c Client) WhoAmI(ctx context.Context) (Account, error) {
+	return queryOne[Account](ctx, c, "whoami")
+}
+
+// User describes a user.
+type User struct {
+	Name string `column:"name"`
+	Role string `column:"role"`
+	// State is enabled, disabled or expired.
+	State string `column:"state"`
+	// Expires has the format of RFC 3339. It is empty if the user does not expire.
+	Expires string `column:"expires,null"`
+	Tokens  int    `column:"tokens"`
+	// OldAuthority names the credentials that must be replaced before a rotation of the CA can finish.
+	OldAuthority string `column:"old_authority,null,optional"`
+	// Database is that to which the user is bound, or empty.
+	Database string `column:"database,null,optional"`
+}
+
+// Users lists all users.
+func (c Client) Users(ctx context.Context) ([]User, error) {
+	return Query[User](ctx, c, "user", "list")
+}
+
+// Token describes a token of a user. It contains no secret.
+type Token struct {
+	ID    string `column:"id"`
+	Label string `column:"label"`
+	// Role is empty if only the user's role limits the token.
+	Role string `column:"role,null"`
+	// State is valid or expired.
+	State string `column:"state"`
+	// Expires is as in User.
+	Expires string `column:"expires,null"`
+}
+
+// Tokens lists the tokens of a user, the oldest first.
+func (c Client) Tokens(ctx context.Context, user string) ([]Token, error) {
+	return Query[Token](ctx, c, "user", "tokens", user)
+}
+
+// IssuedToken is the row with a new token.
+type IssuedToken struct {
+	Token string `column:"token"`
+}
+
+// IssuedCertificate is the row with a new certificate and its key.
+type IssuedCertificate struct {
+	PEM string `column:"certificate"`
+}
+
+// AddUser creates a user, and returns its first token or certificate. The cluster keeps no copy of it. If the answer is
+// lost, call NewCredential with the same Database.
+func (c Client) AddUser(ctx context.Context, name string, o UserOptions) (credential string, err error) {
+	return c.issue(ctx, "add", name, o)
+}
+
+// NewCredential returns a further token or certificate for a user.
+func (c Client) NewCredential(ctx context.Context, user string, o UserOptions) (credential string, err error) {
+	return c.issue(ctx, "token", user, o)
+}
+
+// SetUser changes the role, the lifetime or the state of a user.
+func (c Client) SetUser(ctx context.Context, name string, o UserOptions) error {
+	return c.changeUser(ctx, "set", name, o)
+}
+
+// RevokeToken revokes the token of a user that o.ID or o.Label selects.
+func (c Client) RevokeToken(ctx context.Context, user string, o UserOptions) error {
+	if !o.SelectsToken() {
+		return errNoToken
+	}
+	return c.changeUser(ctx, "revoke", user, o)
+}
+
+var errNoToken = errors.New("an empty id or label selects no token: `rsqld user tokens NAME` lists them")
+
+// RevokeAll revokes all tokens and certificates of a user.
+func (c Client) RevokeAll(ctx context.Context, user string) error {
+	return c.changeUser(ctx, "revoke", user, UserOptions{})
+}
+
+// RemoveUser removes a user and ends its sessions.
+func (c Client) RemoveUser(ctx context.Context, name string, o UserOptions) error {
+	return c.changeUser(ctx, "remove", name, o)
+}
+
+func (c Client) issue(ctx context.Context, action, name string, o UserOptions) (string, error) {
+	args, err := o.checkedArgs(action, name)
+	if err != nil {
+		return "", err
+	}
+	if o.Certificate {
+		issued, err := queryOne[IssuedCertificate](ctx, c, "user", args...)
+		return issued.PEM, err
+	}
+	issued, err := queryOne[IssuedToken](ctx, c, "user", args...)
+	return issued.Token, err
+}
+
+func (c Client) changeUser(ctx context.Context, action, name string, o UserOptions) error {
+	args, err := o.checkedArgs(action, name)
+	if err == nil {
+		_, err = c.Visit(ctx, "user", args, nil)
+	}
+	return err
+}
