@@ -18,6 +18,7 @@ var reasons = []reason{
 		Set.Postpone Set.Verdicts Set.Waiting`,
 		"the node judges the entries that the engine cannot execute"},
 	{"db/engine", "Config.ApplyFault", "the tests of the node let each step of an entry fail"},
+	{"db/engine", "RecalledError.Is", "errors.Is calls it"},
 	{"db/sqlite", "Conn.SeedChaCha8 Conn.AnswerPragmas Change.IsDirect Stmt.UsesDatabase",
 		"the engine needs them, and only the binding may reach into SQLite"},
 	{"db/command/commandpb", `Script.KeyLow Script.KeyHigh Script.GetKeyLow Script.GetKeyHigh Transaction.KeyLow
