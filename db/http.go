@@ -18,12 +18,12 @@ func (n *Node) SetHTTPAddress(url string) { n.report.SetHTTPAddress(url) }
 
 // HTTPAddress asks another member for its HTTPAddress.
 func (n *Node) HTTPAddress(ctx context.Context, id raft.ID) (string, error) {
-	rows, failed := n.cluster.Ask(ctx, id, "http")
+	address, failed := cluster.QueryOne[cluster.HTTPAddress](ctx, n.cluster, id, "http")
 	if failed != nil {
 		return "", fmt.Errorf("asking node %d for its HTTP address: %w", id, publicError(failed))
 	}
-	if url, _ := cluster.OnlyValue[string](rows); url != "" {
-		return url, nil
+	if address.URL != "" {
+		return address.URL, nil
 	}
 	return "", fmt.Errorf("node %d serves no HTTP for other machines", id)
 }

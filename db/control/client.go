@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"regexp"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/internal/rows"
@@ -104,9 +104,11 @@ func (c Client) each(
 	return index, recognize(results.Err())
 }
 
-// recognize marks the refusal of an unknown verb, for which released nodes have only a text.
+// unknownVerb matches the refusal of a verb or an action, for which released nodes have only a text.
+var unknownVerb = regexp.MustCompile(`" is not (a command of this node|an action of )`)
+
 func recognize(err error) error {
-	if errors.Is(err, driver.ErrProtocol) && strings.Contains(err.Error(), "is not a command of this node") {
+	if errors.Is(err, driver.ErrProtocol) && unknownVerb.MatchString(err.Error()) {
 		return unknownVerbError{err}
 	}
 	return err

@@ -66,8 +66,8 @@ type IssuedCertificate struct {
 	PEM string `column:"certificate"`
 }
 
-// AddUser creates a user, and returns its first token or certificate. The cluster keeps no copy of it. If the answer is
-// lost, call NewCredential with the same Database.
+// AddUser creates a user, and returns its first token or certificate. The cluster keeps no copy of it. If the name is in
+// use, the error matches driver.ErrUnique. After a lost answer, call NewCredential with the same Database.
 func (c Client) AddUser(ctx context.Context, name string, o UserOptions) (credential string, err error) {
 	return c.issue(ctx, "add", name, o)
 }

@@ -3,11 +3,11 @@ package httpapi
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/http/pprof"
 	"strconv"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/transport/identity"
 )
@@ -25,6 +25,17 @@ func (a *API) control(r *http.Request, verb string, args ...string) (rows []map[
 	}
 	release(err == nil)
 	return rows, commandError(err)
+}
+
+// administer calls f with the session of a request's user. The node checks the role of the user.
+func (a *API) administer(r *http.Request, f func(context.Context, control.Client) error) error {
+	conn, release, err := a.session(r)
+	if err != nil {
+		return err
+	}
+	err = f(r.Context(), control.New(conn.Control))
+	release(err == nil)
+	return commandError(err)
 }
 
 func read(results *driver.Results) ([]map[string]any, error) {
@@ -79,16 +90,12 @@ type account struct {
 }
 
 func (a *API) account(r *http.Request) (user account, err error) {
-	rows, err := a.control(r, "whoami")
-	if err != nil {
-		return user, err
-	}
-	if len(rows) != 1 {
-		return user, fmt.Errorf("the node has described the user in %d rows", len(rows))
-	}
-	user.Role, _ = rows[0]["role"].(string)
-	user.Database, _ = rows[0]["database"].(string) // it may be NULL
-	return user, nil
+	err = a.administer(r, func(ctx context.Context, c control.Client) error {
+		me, err := c.WhoAmI(ctx)
+		user = account{Role: me.Role, Database: me.Database}
+		return err
+	})
+	return user, err
 }
 
 // user answers with the account of the user, so that the web console offers only what the user may do.

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"encoding/json"
-	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -10,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/internal/size"
 )
 
@@ -39,7 +39,9 @@ var optionsBody = bodies{types: jsonBody.types, max: 64 << 10}
 
 // changeDatabase returns the handler of a path of libSQL's admin API. It executes an action of the command "database", whose
 // further arguments come from the options in the body. A path with a source creates a copy.
-func (a *API) changeDatabase(action string, arguments func(namespaceOptions) ([]string, error)) http.Handler {
+func (a *API) changeDatabase(
+	action string, convert func(namespaceOptions) (control.DatabaseOptions, error),
+) http.Handler {
 	change := func(r *http.Request) error {
 		name := r.PathValue("name")
 		if err := checkName(name); err != nil {
@@ -49,7 +51,7 @@ func (a *API) changeDatabase(action string, arguments func(namespaceOptions) ([]
 		if err != nil {
 			return err
 		}
-		args, err := arguments(options)
+		o, err := convert(options)
 		if err != nil {
 			return err
 		}
@@ -60,9 +62,9 @@ func (a *API) changeDatabase(action string, arguments func(namespaceOptions) ([]
 			if err := checkName(from); err != nil {
 				return err
 			}
-			args = append(args, "from="+from)
+			o.From = from
 		}
-		_, err = a.control(r, "database", append([]string{action, name}, args...)...)
+		_, err = a.control(r, "database", o.Args(action, name)...)
 		return err
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -89,21 +91,20 @@ func readOptions(body io.Reader) (options namespaceOptions, err error) {
 }
 
 // createArguments converts the options of a new namespace. Some clients send all options, with their defaults.
-func createArguments(options namespaceOptions) (args []string, err error) {
+func createArguments(options namespaceOptions) (o control.DatabaseOptions, err error) {
 	for _, name := range slices.Sorted(maps.Keys(options)) {
 		switch value := options[name]; {
 		case name == "max_db_size":
-			bytes, err := parseSize(value)
+			o.MaxBytes, err = parseSize(value)
 			if err != nil {
-				return nil, err
+				return o, err
 			}
-			args = append(args, fmt.Sprintf("max_bytes=%d", bytes))
 		case (name == "shared_schema" || name == "allow_attach") && string(value) == "false":
 		default:
-			return nil, badRequest("the option %.64q is not supported, and nothing was created: the only option is max_db_size", name)
+			return o, badRequest("the option %.64q is not supported, and nothing was created: the only option is max_db_size", name)
 		}
 	}
-	return args, nil
+	return o, nil
 }
 
 // parseSize parses a number of bytes, or a text with a unit.
@@ -121,14 +122,14 @@ func parseSize(value json.RawMessage) (bytes int64, err error) {
 }
 
 // dropArguments checks the options for the deletion of a namespace.
-func dropArguments(options namespaceOptions) ([]string, error) {
+func dropArguments(options namespaceOptions) (o control.DatabaseOptions, err error) {
 	for _, name := range slices.Sorted(maps.Keys(options)) {
 		if name != "keep_backup" {
-			return nil, badRequest("the option %.64q is not supported, and nothing was dropped: the only option is keep_backup", name)
+			return o, badRequest("the option %.64q is not supported, and nothing was dropped: the only option is keep_backup", name)
 		}
 		if string(options[name]) != "true" {
-			return nil, badRequest("keep_backup must be true, and nothing was dropped: an archive keeps a dropped database for as long as all other data")
+			return o, badRequest("keep_backup must be true, and nothing was dropped: an archive keeps a dropped database for as long as all other data")
 		}
 	}
-	return nil, nil
+	return o, nil
 }

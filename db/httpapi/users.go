@@ -1,23 +1,29 @@
 package httpapi
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
+	"errors"
 	"maps"
 	"net/http"
 	"slices"
 	"unicode/utf8"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
 // userRoutes registers the paths that manage users. Each executes an action of the command "user".
 func (a *API) userRoutes() {
 	for path, handler := range map[string]http.HandlerFunc{
-		"GET /v1/users":                  a.users,
-		"POST /v1/users/{name}":          a.changeUser("add", "database", "role", "ttl", "label"),
-		"DELETE /v1/users/{name}":        a.changeUser("remove"),
-		"POST /v1/users/{name}/tokens":   a.changeUser("token", "role", "ttl", "label"),
-		"DELETE /v1/users/{name}/tokens": a.changeUser("revoke"),
+		"GET /v1/users":                       a.users,
+		"POST /v1/users/{name}":               a.changeUser("add", "database", "role", "ttl", "label"),
+		"DELETE /v1/users/{name}":             a.changeUser("remove", "database"),
+		"GET /v1/users/{name}/tokens":         a.userTokens,
+		"POST /v1/users/{name}/tokens":        a.changeUser("token", "database", "role", "ttl", "label"),
+		"DELETE /v1/users/{name}/tokens":      a.changeUser("revoke", "database"),
+		"DELETE /v1/users/{name}/tokens/{id}": a.changeUser("revoke", "database"),
 	} {
 		a.mux.Handle(path, a.forCluster(identity.RoleAdmin, handler, optionsBody))
 	}
@@ -31,6 +37,16 @@ func (a *API) users(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	writeJSON(w, http.StatusOK, map[string]any{"users": rows})
+}
+
+// userTokens answers with the tokens of a user.
+func (a *API) userTokens(w http.ResponseWriter, r *http.Request) {
+	rows, err := a.control(r, "user", "tokens", r.PathValue("name"))
+	if err != nil {
+		writeError(w, err)
+		return
+	}
+	writeJSON(w, http.StatusOK, map[string]any{"tokens": rows})
 }
 
 // changeUser returns the handler of an action that has some options. It answers with the new token, if there is one.
@@ -47,11 +63,16 @@ func (a *API) changeUser(action string, known ...string) http.HandlerFunc {
 		if err != nil {
 			return nil, err
 		}
-		args, err := userArguments(options, known)
+		o, err := userOptions(action, name, options, known)
 		if err != nil {
 			return nil, err
 		}
-		return a.control(r, "user", append([]string{action, name}, args...)...)
+		o.ID = r.PathValue("id")
+		rows, err := a.control(r, "user", o.Args(action, name)...)
+		if refused, is := errors.AsType[*statusError](err); is && refused.status == http.StatusBadRequest && o.Database != "" {
+			err = cmp.Or(a.nameConflict(r, action, name, o), err)
+		}
+		return rows, err
 	}
 	return func(w http.ResponseWriter, r *http.Request) {
 		switch rows, err := change(r); {
@@ -64,25 +85,50 @@ func (a *API) changeUser(action string, known ...string) http.HandlerFunc {
 	}
 }
 
-// allDatabases is the value of the option database for a user that is not bound.
-const allDatabases = "*"
+// nameConflict returns the error of a refused request if an existing user is the reason. Its code tells a service
+// whether the user is from its own earlier attempt.
+func (a *API) nameConflict(r *http.Request, action, name string, o control.UserOptions) error {
+	var users []control.User
+	err := a.administer(r, func(ctx context.Context, c control.Client) (err error) {
+		users, err = c.Users(ctx)
+		return err
+	})
+	switch i := slices.IndexFunc(users, func(u control.User) bool { return u.Name == name }); {
+	case i < 0:
+		return err
+	case cmp.Or(users[i].Database, control.AllDatabases) != o.Database,
+		action == "add" && users[i].Role != cmp.Or(o.Role, identity.RoleWrite.String()):
+		return refuse(http.StatusBadRequest, "USER_NAME_TAKEN",
+			"user %q: there is a user of this name with another database or role: choose another name", name)
+	case action == "add":
+		return refuse(http.StatusBadRequest, "USER_EXISTS", "user %q: there is a user of this name: "+
+			"if an answer was lost, send the same options to POST /v1/users/%[1]s/tokens", name)
+	}
+	return nil
+}
 
-// userArguments converts the options of a user or a token. A new user needs the option database, so that a mistake of a service does
-// not give a customer all databases.
-func userArguments(options namespaceOptions, known []string) (args []string, err error) {
+// userOptions converts the options of a user or a token. A new user needs the option database, so that a mistake of a
+// service does not give a customer all databases.
+func userOptions(action, user string, options namespaceOptions, known []string) (o control.UserOptions, err error) {
+	args := []string{user}
 	for _, name := range slices.Sorted(maps.Keys(options)) {
 		var value string
 		switch {
 		case !slices.Contains(known, name):
-			return nil, badRequest("there is no option %.64q, and nothing was changed: the options of this request are %q", name, known)
+			return o, badRequest("there is no option %.64q, and nothing was changed: the options of this request are %q",
+				name, known)
 		case json.Unmarshal(options[name], &value) != nil || !utf8.Valid(options[name]):
-			return nil, badRequest("the option %s is not a string, and nothing was changed", name)
-		case name != "database" || value != allDatabases:
-			args = append(args, name+"="+value)
+			return o, badRequest("the option %s is not a string, and nothing was changed", name)
 		}
+		args = append(args, name+"="+value)
 	}
-	if slices.Contains(known, "database") && options["database"] == nil {
-		return nil, badRequest(`a new user needs the option database: the name of its database, or %q for all`, allDatabases)
+	_, o, err = control.ParseUserOptions(action, args)
+	switch {
+	case err != nil:
+		return o, badRequest("%v", err)
+	case action == "add" && o.Database == "":
+		return o, badRequest(`a new user needs the option database: the name of its database, or %q for all`,
+			control.AllDatabases)
 	}
-	return args, nil
+	return o, nil
 }

@@ -52,6 +52,29 @@ func TestSignUp(t *testing.T) {
 	s.expect("GET", read, with(s.newToken(ann, admin, `{"database":"*"}`), "", "x-namespace", "shop"), http.StatusOK, "of ann")
 }
 
+// A service that retries a sign-up learns whether the user is its own, and cannot get the token of another one.
+func TestRepeatedSignUp(t *testing.T) {
+	s := serve(t, db.Config{}, httpapi.Options{})
+	admin := s.control("user", "add", "operator", "role=admin")
+	s.control("database", "create", "shop")
+	const ann, options, read = "/v1/users/ann", `{"database":"shop"}`, "/db/query?q=select+1"
+	lost := s.newToken(ann, admin, options)
+	s.expect("POST", ann, with(admin, options), http.StatusBadRequest, "USER_EXISTS")
+	s.expect("POST", ann, with(admin, `{"database":"shop","role":"read"}`), http.StatusBadRequest, "USER_NAME_TAKEN")
+	for _, method := range []string{"POST", "DELETE"} {
+		for _, path := range []string{"/v1/users/admin", "/v1/users/admin/tokens"} {
+			s.expect(method, path, with(admin, options), http.StatusBadRequest, "USER_NAME_TAKEN")
+		}
+	}
+	id := s.control("user", "tokens", "ann")
+	s.expect("GET", ann+"/tokens", with(admin, ""), http.StatusOK, id)
+	second := s.newToken(ann+"/tokens", admin, options)
+	s.expect("GET", read, with(lost, ""), http.StatusOK, "")
+	s.expect("DELETE", ann+"/tokens/"+id, with(admin, ""), http.StatusOK, "")
+	s.expect("GET", read, with(lost, ""), http.StatusUnauthorized, "")
+	s.expect("GET", read, with(second, ""), http.StatusOK, "")
+}
+
 func TestLoadMetricsAreBounded(t *testing.T) {
 	s := serve(t, db.Config{}, httpapi.Options{})
 	token := s.control("user", "add", "app")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/shell/repl"
 )
@@ -80,28 +81,25 @@ func (e *Environment) sqlInAll(ctx context.Context, t target, a allDatabases, op
 // list returns the id of the cluster, and the names of the databases that match one of the patterns. They include all
 // whose creation was acknowledged.
 func (r *rollout) list(ctx context.Context, c repl.Client, patterns string) (cluster string, names []string, err error) {
-	var bound any
-	err = errors.Join(
-		repl.Execute(ctx, c, driver.Request{SQL: "SELECT count(*) FROM sqlite_schema", Level: driver.LevelLinearizable}, nil),
-		repl.Control(ctx, c, "whoami", nil, func(row []any) { bound = row[len(row)-1] }),
-		repl.Control(ctx, c, "databases", nil, func(row []any) {
-			name := fmt.Sprint(row[0])
-			names, r.keys[name] = append(names, name), fmt.Sprint(name, "/", row[1])
-		}),
-		repl.Control(ctx, c, "status", nil, func(row []any) {
-			if len(row) == 2 && row[0] == "cluster" {
-				cluster = fmt.Sprint(row[1])
-			}
-		}))
+	admin := control.New(c.Control)
+	catchUp := driver.Request{SQL: "SELECT count(*) FROM sqlite_schema", Level: driver.LevelLinearizable}
+	err = repl.Execute(ctx, c, catchUp, nil)
+	me, meErr := admin.WhoAmI(ctx)
+	databases, listErr := admin.Databases(ctx)
+	status, statusErr := admin.Status(ctx)
+	err = cmp.Or(err, meErr, listErr, statusErr)
+	for _, d := range databases {
+		names, r.keys[d.Name] = append(names, d.Name), fmt.Sprint(d.Name, "/", d.ID)
+	}
 	switch {
 	case err != nil:
 		return "", nil, fmt.Errorf("listing the databases: %w; no database was changed", err)
-	case bound != nil:
-		return "", nil, usageError("the user is bound to the database %v, and --all-databases needs one that is not; no database was changed", bound)
+	case me.Database != "":
+		return "", nil, usageError("the user is bound to the database %v, and --all-databases needs one that is not; no database was changed", me.Database)
 	case patterns != "":
 		names, err = matching(names, strings.Split(patterns, ","), "`rsqld database list` shows the names")
 	}
-	return cluster, names, err
+	return status["cluster"], names, err
 }
 
 // matching returns the names that match one of the patterns. Each pattern must match a name, or the error has the advice.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/archive"
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/raft"
-	"github.com/rsqld/rsqld/shell/internal/lifetime"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
@@ -188,9 +188,8 @@ func (o *restoreOptions) target() (t archive.Target, err error) {
 	case o.time == "":
 		return archive.Target{Index: raft.Index(o.index)}, nil
 	}
-	if ago, err := lifetime.Parse(o.time); err == nil && ago != "never" {
-		d, err := time.ParseDuration(ago)
-		return archive.Target{Time: time.Now().Add(-d).UTC()}, err
+	if ago, err := control.ParseLifetime(o.time); err == nil && ago != control.Never {
+		return archive.Target{Time: time.Now().Add(-ago).UTC()}, nil
 	}
 	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999", "2006-01-02 15:04"} {
 		if t.Time, err = time.ParseInLocation(layout, o.time, time.UTC); err != nil {

@@ -1,11 +1,9 @@
 package cli
 
 import (
-	"math"
 	"net/url"
 	"runtime"
 	"strings"
-	"time"
 
 	"github.com/spf13/pflag"
 
@@ -121,9 +119,7 @@ func (o *archiveOptions) configure(config *db.Config) error {
 	if err != nil {
 		return err
 	}
-	if config.ArchiveKeep, err = time.ParseDuration(keep); err != nil { // never
-		config.ArchiveKeep = math.MaxInt64
-	}
+	config.ArchiveKeep = keep
 	store, err := o.store.locate(o.address)
 	if err != nil {
 		return err

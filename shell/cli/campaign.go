@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/restore"
 	"github.com/rsqld/rsqld/shell/repl"
@@ -78,14 +79,16 @@ func (c campaign) control(ctx context.Context, verb string, args ...string) erro
 func (c campaign) inventory(ctx context.Context, args ...string) (in restore.Inventory, key []byte, err error) {
 	var text string
 	err = c.in(ctx, "", func(session repl.Client) error {
-		return repl.Control(ctx, session, "inventory", args, func(row []any) {
+		_, err := control.New(session.Control).Visit(ctx, "inventory", args, func(row []any) error {
 			text, key = fmt.Sprint(row[0]), fmt.Append(nil, row[len(row)-1])
+			return nil
 		})
+		return err
 	})
 	switch {
 	case errors.Is(err, driver.ErrDenied):
 		return in, nil, usageError("--all needs an administrator who is not bound to a database (%w)", err)
-	case isUnknownVerb(err):
+	case errors.Is(err, control.ErrUnknownVerb):
 		return in, nil, errors.New("--all needs release 0.3.0 or later on the nodes: upgrade them")
 	case err != nil:
 		return in, nil, err

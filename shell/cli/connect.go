@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/shell/repl"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -122,4 +123,13 @@ func (c *driverCluster) Close() (err error) {
 		err = errors.Join(err, connector.Close())
 	}
 	return err
+}
+
+// administer calls f with a session of its own.
+func (e *Environment) administer(ctx context.Context, t target, f func(control.Client) error) error {
+	cluster, client, err := e.dial(ctx, t)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f(control.New(client.Control)), client.Close(), cluster.Close())
 }

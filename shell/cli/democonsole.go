@@ -17,12 +17,12 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/httpapi"
 	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/shell/console"
-	"github.com/rsqld/rsqld/shell/repl"
 	"github.com/rsqld/rsqld/testcluster"
 )
 
@@ -196,9 +196,7 @@ func (d *servedDemo) addUser(ctx context.Context) (token string, err error) {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, conn.Close()) }()
-	args := []string{"add", "console", "role=admin"}
-	err = repl.Control(ctx, repl.Session{Conn: conn}, "user", args, func(row []any) { token, _ = row[0].(string) })
-	return token, err
+	return control.New(conn.Control).AddUser(ctx, "console", control.UserOptions{Role: "admin"})
 }
 
 // permits reports whether a request contains the token of the page. Otherwise it answers the request.

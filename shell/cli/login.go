@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/shell/repl"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -76,10 +77,11 @@ func (e *Environment) login(ctx context.Context, t target, name string) error {
 	if t, err = stored.complete(target{}); err != nil {
 		return err
 	}
-	rows, err := e.ask(ctx, t, "whoami")
-	if err == nil && (len(rows) != 1 || len(rows[0]) < 2) {
-		err = fmt.Errorf("the node describes the user as %v", rows)
-	}
+	var me control.Account
+	err = e.administer(ctx, t, func(c control.Client) (err error) {
+		me, err = c.WhoAmI(ctx)
+		return err
+	})
 	former, _ := e.logins.load(name) // a missing or damaged one is replaced too
 	if err == nil {
 		err = e.logins.store(name, stored)
@@ -87,7 +89,7 @@ func (e *Environment) login(ctx context.Context, t target, name string) error {
 	if err != nil {
 		return fmt.Errorf("%w; no login was stored", err)
 	}
-	fmt.Fprintln(e.Stderr, repl.Visible(fmt.Sprintf("stored the login %s: user %v with the role %v", name, rows[0][0], rows[0][1])))
+	fmt.Fprintln(e.Stderr, repl.Visible(fmt.Sprintf("stored the login %s: user %v with the role %v", name, me.User, me.Role)))
 	if former.Address != "" && former.Address != stored.Address {
 		fmt.Fprintf(e.Stderr, "it replaces the one for %s\n", repl.Visible(former.Address))
 	}

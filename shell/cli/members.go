@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
@@ -62,19 +63,7 @@ func (e *Environment) health(ctx context.Context, t target, ready bool) (err err
 	defer stop()
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	verb := "status"
-	if ready {
-		verb = "health"
-	}
-	var warnings []any
-	err = repl.Control(ctx, client, verb, nil, func(row []any) {
-		switch {
-		case ready && row[0] != "ok":
-			warnings = append(warnings, row[0])
-		case !ready && (row[0] == "certificate" || row[0] == "time" || row[0] == "leaders"):
-			warnings = append(warnings, row[1])
-		}
-	})
+	warnings, err := nodeWarnings(ctx, control.New(client.Control), ready)
 	if err != nil {
 		return fmt.Errorf("%w (answered by %s at %s)", err, client.NodeName(), client.Address())
 	}
@@ -84,4 +73,17 @@ func (e *Environment) health(ctx context.Context, t target, ready bool) (err err
 		fmt.Fprintln(e.Stderr, "warning:", warning)
 	}
 	return nil
+}
+
+func nodeWarnings(ctx context.Context, c control.Client, ready bool) (warnings []string, err error) {
+	if ready {
+		return c.Health(ctx)
+	}
+	status, err := c.Status(ctx)
+	for _, key := range []string{"certificate", "time", "leaders"} {
+		if warning, has := status[key]; has {
+			warnings = append(warnings, warning)
+		}
+	}
+	return warnings, err
 }

@@ -7,12 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/shell/repl"
 )
@@ -43,11 +42,20 @@ func statusCommand() command {
 }
 
 func (e *Environment) status(ctx context.Context, t target, asJSON bool) error {
-	row, err := e.askAnyNode(ctx, t, 1, "survey")
+	type row struct {
+		JSON string `column:"survey"`
+	}
+	var text string
+	err := e.atAnyNode(ctx, t, func(ctx context.Context, c control.Client) error {
+		rows, err := control.Query[row](ctx, c, "survey")
+		for _, r := range rows {
+			text = r.JSON
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	text, _ := row[0].(string)
 	var s survey
 	if err := json.Unmarshal([]byte(text), &s); err != nil {
 		return fmt.Errorf("decoding the answer of the node: %w", err)
@@ -68,74 +76,67 @@ func (e *Environment) status(ctx context.Context, t target, asJSON bool) error {
 }
 
 func (e *Environment) mayStop(ctx context.Context, t target, node string, asJSON bool) error {
-	row, err := e.askAnyNode(ctx, t, 2, "may_stop", node)
+	var check control.StopCheck
+	err := e.atAnyNode(ctx, t, func(ctx context.Context, c control.Client) (err error) {
+		check, err = c.MayStop(ctx, node)
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	name, refusal := repl.Visible(fmt.Sprint(row[0])), row[1]
+	name, may := repl.Visible(check.Node), check.Refusal == ""
 	switch {
 	case asJSON:
-		err = json.NewEncoder(e.Stdout).Encode(map[string]any{"node": row[0], "may_stop": refusal == nil, "reason": refusal})
-	case refusal == nil:
+		answer := map[string]any{"node": check.Node, "may_stop": may, "reason": nil}
+		if !may {
+			answer["reason"] = check.Refusal
+		}
+		err = json.NewEncoder(e.Stdout).Encode(answer)
+	case may:
 		_, err = fmt.Fprintf(e.Stdout, "%s may be stopped: the cluster keeps its majority\n", name)
 	}
-	if err == nil && refusal != nil {
-		return fmt.Errorf("do not stop %s: %v", name, refusal)
+	if err == nil && !may {
+		return fmt.Errorf("do not stop %s: %s", name, check.Refusal)
 	}
 	return err
 }
 
-// askAnyNode returns the row of a verb that programs before 0.3.0 do not know. During an upgrade, it tries the other members.
-func (e *Environment) askAnyNode(ctx context.Context, t target, columns int, verb string, args ...string) ([]any, error) {
+// atAnyNode calls f, whose verb programs before 0.3.0 do not know. During an upgrade, it tries the other members.
+func (e *Environment) atAnyNode(ctx context.Context, t target, f func(context.Context, control.Client) error) error {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	t, err := e.resolve(t)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	rows, err := e.ask(ctx, t, verb, args...)
-	if isUnknownVerb(err) {
-		rows, err = e.askNewerNode(ctx, t, verb, args)
+	ask := func(c control.Client) error { return f(ctx, c) }
+	err = e.administer(ctx, t, ask)
+	if errors.Is(err, control.ErrUnknownVerb) {
+		err = e.atNewerNode(ctx, t, ask)
 	}
 	if errors.Is(err, driver.ErrDenied) {
-		return nil, asUsage(err) // the code 1 means a warning
+		return asUsage(err) // the code 1 means a warning
 	}
-	if err != nil {
-		return nil, err
-	}
-	if len(rows) != 1 || len(rows[0]) < columns {
-		return nil, fmt.Errorf("the node has answered %s with %v", verb, rows)
-	}
-	return rows[0], nil
+	return err
 }
 
-// askNewerNode sends a verb to the available members until one knows it.
-func (e *Environment) askNewerNode(ctx context.Context, t target, verb string, args []string) ([][]any, error) {
-	members, err := e.ask(ctx, t, "nodes")
+// atNewerNode calls f for the available members until one knows its verb.
+func (e *Environment) atNewerNode(ctx context.Context, t target, f func(control.Client) error) error {
+	var nodes []control.Node
+	err := e.administer(ctx, t, func(c control.Client) (err error) {
+		nodes, err = c.Nodes(ctx)
+		return err
+	})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	for _, member := range members { // id, name, role, address
-		if len(member) > 3 && member[2] != "unreachable" {
-			if rows, err := e.ask(ctx, t.at(fmt.Sprint(member[3])), verb, args...); !isUnknownVerb(err) {
-				return rows, err
+	for _, n := range nodes {
+		if n.Role != control.Unreachable {
+			if err := e.administer(ctx, t.at(n.Address), f); !errors.Is(err, control.ErrUnknownVerb) {
+				return err
 			}
 		}
 	}
-	return nil, errors.New("no node with release 0.3.0 or later answers, and earlier ones do not know this command: " +
+	return errors.New("no node with release 0.3.0 or later answers, and earlier ones do not know this command: " +
 		"stop a node only if `rsqld nodes` shows that all are available")
-}
-
-func isUnknownVerb(err error) bool {
-	return errors.Is(err, driver.ErrProtocol) && strings.Contains(err.Error(), "is not a command of this node")
-}
-
-// ask sends a verb in a session of its own, and returns the rows of the answer.
-func (e *Environment) ask(ctx context.Context, t target, verb string, args ...string) (rows [][]any, err error) {
-	cluster, client, err := e.dial(ctx, t)
-	if err != nil {
-		return nil, err
-	}
-	err = repl.Control(ctx, client, verb, args, func(row []any) { rows = append(rows, slices.Clone(row)) })
-	return rows, errors.Join(err, client.Close(), cluster.Close())
 }

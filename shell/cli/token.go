@@ -44,11 +44,10 @@ func (o tokenOptions) line(args []string) ([]string, error) {
 		options = append(options, "--rotate")
 	}
 	if o.ttl != "" {
-		ttl, err := parseTTL("ttl", o.ttl)
-		if err != nil {
+		if _, err := parseTTL("ttl", o.ttl); err != nil {
 			return nil, err
 		}
-		options = append(options, "--ttl="+ttl)
+		options = append(options, "--ttl="+o.ttl)
 	}
 	switch {
 	case len(args) == 0:

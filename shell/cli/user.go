@@ -9,24 +9,27 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/userfile"
-	"github.com/rsqld/rsqld/shell/internal/lifetime"
 	"github.com/rsqld/rsqld/shell/repl"
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
 // userActions are the values of the argument ACTION.
-var userActions = []string{"list", "add", "set", "token", "revoke", "remove"}
+var userActions = []string{"list", "add", "set", "token", "tokens", "revoke", "remove"}
 
 // userOptions contains the flags of the subcommand user.
 type userOptions struct {
-	role, ttl, label, output, data, database string
-	disable, enable                          bool
+	output, data    string
+	disable, enable bool
+	// options contains the other flags as control.ParseUserOptions takes them.
+	options []string
 }
 
 func userCommand() command {
@@ -37,16 +40,24 @@ func userCommand() command {
 			var t target
 			var o userOptions
 			t.flags(flags)
-			flags.StringVar(&o.role, "role", "", "permissions of the user, `ROLE`: read, write or admin (default of add: write)")
-			flags.Var((*nonEmpty)(&o.database), "database", "with add: bind the user to the database `NAME`, which its token then selects (default: the user may use all)")
-			withoutVariables(flags, "database")
-			flags.StringVar(&o.ttl, "ttl", "", "lifetime of the token, or with set of the user, `DURATION` such as 90d, or never (the default)")
-			flags.StringVar(&o.label, "label", "", "description of the token in lists, `TEXT`")
+			flags.String("role", "", "permissions of the user, `ROLE`: read, write or admin (default of add: write)")
+			flags.Var(new(nonEmpty), "database", "with add: bind the user to the database `NAME`, which its token then selects "+
+				"(default: the user may use all); with token, revoke or remove: fail unless the user is bound to it")
+			flags.String("ttl", "", "lifetime of the token, or with set of the user, `DURATION` such as 90d, or never (the default)")
+			flags.String("label", "", "description of the token in lists, `TEXT`; with revoke: revoke only this token")
+			flags.Var(single{new(nonEmpty)}, "id", "with revoke: revoke only the token with this `ID`, which the action tokens shows")
+			withoutVariables(flags, "database", "id")
 			flags.StringVarP(&o.output, "output", "o", "", "write a certificate to `FILE` instead of printing a token")
 			flags.BoolVar(&o.disable, "disable", false, "with set: reject the user until --enable")
 			flags.BoolVar(&o.enable, "enable", false, "with set: accept the user again")
 			flags.StringVar(&o.data, "data", "", "use the keys in `DIR`, the data directory of a voter on this machine, instead of a credential")
 			return func(ctx context.Context, e *Environment, args []string) error {
+				for _, name := range []string{"role", "database", "ttl", "label", "id"} {
+					// An empty label must not turn the revocation of one token into that of all.
+					if f := flags.Lookup(name); f.Value.String() != "" || name == "label" && f.Changed {
+						o.options = append(o.options, name+"="+f.Value.String())
+					}
+				}
 				return e.user(ctx, t.ofCluster(), o, args)
 			}
 		},
@@ -60,16 +71,15 @@ func (e *Environment) user(ctx context.Context, t target, o userOptions, args []
 	if args[0] != "list" && len(args) < 2 {
 		return usageError("no user given; usage: rsqld user %s NAME", args[0])
 	}
-	inAddress, _ := driver.ParseDSN(t.address) // connect reports the error
-	switch selected := cmp.Or(e.env("RSQLD_DATABASE"), inAddress.Database); {
-	case args[0] != "add" && o.database != "":
-		return usageError("--database applies to add: a user stays bound to its database, and `rsqld user list` shows it")
-	case args[0] == "add" && o.database == "" && selected != "":
-		return usageError("RSQLD_DATABASE or the address selects %q, which binds no user: give --database, or select none for a user of all databases", selected)
-	}
-	options, err := o.arguments()
+	action := args[0]
+	name, options, err := o.parse(action, args[1:])
 	if err != nil {
-		return err
+		return asUsage(err)
+	}
+	inAddress, _ := driver.ParseDSN(t.address) // connect reports the error
+	selected := cmp.Or(e.env("RSQLD_DATABASE"), inAddress.Database)
+	if action == "add" && options.Database == "" && selected != "" {
+		return usageError("RSQLD_DATABASE or the address selects %q, which binds no user: give --database, or select none for a user of all databases", selected)
 	}
 	if o.data != "" {
 		credential, address, err := db.KeyHolder(o.data)
@@ -80,52 +90,41 @@ func (e *Environment) user(ctx context.Context, t target, o userOptions, args []
 			t.address = address
 		}
 	}
-	if o.output != "" {
-		return e.userCertificate(ctx, t, o.output, append(args, options...))
+	switch {
+	case options.Certificate:
+		return e.userCertificate(ctx, t, o.output, action, name, options)
+	case action == "list":
+		return e.runDot(ctx, t, ".user", action)
 	}
-	return e.runDot(ctx, t, slices.Concat([]string{".user"}, args, options)...)
+	return e.runDot(ctx, t, append([]string{".user"}, options.Args(action, name)...)...)
 }
 
-// arguments returns the options in the form that the cluster accepts.
-func (o userOptions) arguments() (list []string, err error) {
-	if o.role != "" {
-		if _, err := identity.ParseRole(o.role); err != nil {
-			return nil, usageError("--role: %v", err)
-		}
-		list = append(list, "role="+o.role)
-	}
-	if o.database != "" {
-		if err := repl.CheckDatabaseName(o.database); err != nil {
-			return nil, usageError("--database: %v", err)
-		}
-		list = append(list, "database="+o.database)
-	}
-	if o.ttl != "" {
-		ttl, err := parseTTL("ttl", o.ttl)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, "ttl="+ttl)
-	}
-	if o.label != "" {
-		list = append(list, "label="+o.label)
-	}
+// parse returns the name and the options for an action.
+func (o userOptions) parse(action string, args []string) (name string, options control.UserOptions, err error) {
+	args = slices.Concat(args, o.options)
 	switch {
 	case o.disable && o.enable:
-		return nil, usageError("--disable and --enable exclude each other")
-	case o.disable:
-		list = append(list, "disabled=true")
-	case o.enable:
-		list = append(list, "disabled=false")
+		return "", options, errors.New("--disable and --enable exclude each other")
+	case o.output != "" && action != "add" && action != "token":
+		return "", options, errors.New("--output requires the action add or token")
+	case o.output != "":
+		args = append(args, "credential=certificate")
 	}
-	return list, nil
+	if o.disable || o.enable {
+		args = append(args, fmt.Sprint("disabled=", o.disable))
+	}
+	name, options, err = control.ParseUserOptions(action, args)
+	if err == nil && options.Database != "" && options.Database != control.AllDatabases {
+		err = repl.CheckDatabaseName(options.Database)
+	}
+	return name, options, err
 }
 
 // parseTTL parses the lifetime in a flag.
-func parseTTL(flag, text string) (string, error) {
-	ttl, err := lifetime.Parse(text)
+func parseTTL(flag, text string) (time.Duration, error) {
+	ttl, err := control.ParseLifetime(text)
 	if err != nil {
-		return "", usageError("--%s %v", flag, err)
+		return 0, usageError("--%s %v", flag, err)
 	}
 	return ttl, nil
 }
@@ -150,33 +149,27 @@ func checkReplaceable(path string) error {
 }
 
 // userCertificate writes a credential file that only its owner can read.
-func (e *Environment) userCertificate(ctx context.Context, t target, path string, args []string) (err error) {
-	if args[0] != "add" && args[0] != "token" {
-		return usageError("--output requires the action add or token")
-	}
+func (e *Environment) userCertificate(
+	ctx context.Context, t target, path, action, name string, o control.UserOptions,
+) error {
 	if err := checkReplaceable(path); err != nil {
 		return err
 	}
-	cluster, client, err := e.dial(ctx, t)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, client.Close(), cluster.Close()) }()
-	results, err := client.Control(ctx, "user", append(args, "credential=certificate")...)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, results.Close()) }()
-	for results.NextResult() {
-		for results.Next() {
-			text, _ := results.Row()[0].(string)
-			if err := identity.WriteSecret(path, []byte(text)); err != nil {
-				return err
-			}
-			fmt.Fprintf(e.Stderr, "wrote %s; use it with --cred %s\n", path, path)
+	return e.administer(ctx, t, func(c control.Client) error {
+		issue := c.NewCredential
+		if action == "add" {
+			issue = c.AddUser
 		}
-	}
-	return results.Err()
+		text, err := issue(ctx, name, o)
+		if err != nil {
+			return err
+		}
+		if err := identity.WriteSecret(path, []byte(text)); err != nil {
+			return err
+		}
+		fmt.Fprintf(e.Stderr, "wrote %s; use it with --cred %s\n", path, path)
+		return nil
+	})
 }
 
 // readToken returns a token that is given directly or as @FILE. Lists of processes show a token that is given directly.

@@ -15,7 +15,7 @@ import (
 
 func clusterCommands() []Command {
 	return []Command{
-		{".nodes", "", "list the members of the cluster", 0, 0, dotControl("nodes", "free", "version", "term", "applied", "rtt")},
+		{".nodes", "", "list the members of the cluster", 0, 0, dotControl("nodes", "voter", "free", "version", "term", "applied", "rtt")},
 		{".leader", "", "show the leader", 0, 0, dotControl("leader")},
 		{".status", "", "show the state of this node and the settings of the cluster", 0, 0, dotControl("status")},
 		{".time", "[now]", "compare the cluster's time with the clocks of the nodes; now sets it to the leader's", 0, 1, dotTime},
@@ -26,7 +26,7 @@ func clusterCommands() []Command {
 		{".transfer", "[ID|NAME]", "transfer the leadership to a member, or to the most suitable one", 0, 1, dotControl("transfer")},
 		{".token", "[list | revoke ID]", "print a token for a node that joins; list shows all join tokens, and revoke deletes one", 0, 4, dotToken},
 		{".user", "ACTION [NAME] [OPTION=VALUE …]",
-			"list, add, set, token, revoke or remove a user; the options are role, database, ttl, label and disabled", 1, 12, dotUser},
+			"list, add, set, token, tokens, revoke or remove a user; the options are role, database, ttl, label, id and disabled", 1, 12, dotUser},
 		{".ca", "rotate [--finish [--force]]", "replace the key that signs all certificates; --finish ends the trust in the old one", 1, 3, dotCA},
 		{".set", "NAME=VALUE …", "change settings of the cluster; an empty value is the default", 1, 64, dotSet},
 		{".sessions", "", "list the sessions of the cluster; what they execute, and which of them block writers", 0, 0, dotControl("sessions", "level", "address", "database")},

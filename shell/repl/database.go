@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
 )
@@ -99,14 +100,9 @@ func withUpgradeHint(ctx context.Context, c Client, err error) error {
 	if !errors.Is(err, driver.ErrProtocol) {
 		return err
 	}
-	isOld := false
-	unknown := Control(ctx, c, "status", nil, func(row []any) {
-		if len(row) >= 2 && row[0] == "execution" {
-			version, malformed := strconv.Atoi(fmt.Sprint(row[1]))
-			isOld = malformed == nil && version < firstWithDatabases
-		}
-	})
-	if unknown != nil || !isOld {
+	status, unknown := control.New(c.Control).Status(ctx)
+	version, malformed := strconv.Atoi(status["execution"])
+	if unknown != nil || malformed != nil || version >= firstWithDatabases {
 		return err
 	}
 	return fmt.Errorf("%w; named databases need execution version %d: upgrade all nodes, see `rsqld upgrade`", err, firstWithDatabases)
@@ -122,32 +118,9 @@ func dotDatabases(ctx context.Context, s *Shell, _ []string) error {
 	})
 }
 
-// listedDatabase is a row of the verb databases.
-type listedDatabase struct {
-	name      string
-	id, bytes int64
-}
-
-// listDatabases returns the databases that the user of a session may see.
-func listDatabases(ctx context.Context, c Client) (list []listedDatabase, err error) {
-	var malformed error
-	err = Control(ctx, c, "databases", nil, func(row []any) {
-		if len(row) >= 3 {
-			id, hasID := row[1].(int64)
-			bytes, hasSize := row[2].(int64)
-			if hasID && hasSize {
-				list = append(list, listedDatabase{visibleText(row[0], ""), id, bytes})
-				return
-			}
-		}
-		malformed = fmt.Errorf("the node describes a database as %v, not by its name, id and size", row)
-	})
-	return list, cmp.Or(err, malformed)
-}
-
-func namesOf(list []listedDatabase) (names []string) {
+func namesOf(list []control.Database) (names []string) {
 	for _, database := range list {
-		names = append(names, database.name)
+		names = append(names, visibleText(database.Name, ""))
 	}
 	return names
 }
@@ -157,7 +130,7 @@ func (s *Shell) completeDatabases() (names []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), schemaTimeout)
 	defer cancel()
 	_ = s.administer(ctx, func(c Client) error { // a key has no place for an error
-		list, err := listDatabases(ctx, c)
+		list, err := control.New(c.Control).Databases(ctx)
 		names = namesOf(list)
 		return err
 	})
@@ -172,7 +145,7 @@ func (s *Shell) sayOmitted(ctx context.Context, what string) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	list, err := listDatabases(ctx, s.Client)
+	list, err := control.New(s.Client.Control).Databases(ctx)
 	others := slices.DeleteFunc(namesOf(list), func(name string) bool { return name == s.database() })
 	selector := "--database NAME"
 	if s.typed {

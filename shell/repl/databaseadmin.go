@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
 )
@@ -18,9 +18,8 @@ var databaseActions = []string{"create", "drop", "limit", "list"}
 // databaseOrder contains the arguments of .database.
 type databaseOrder struct {
 	action, name string
-	maxBytes     int64  // 0: no limit of its own
-	from         string // the database that create copies
-	yes          bool
+	control.DatabaseOptions
+	yes bool
 }
 
 // parseDatabaseOrder parses the arguments of .database, which lists the databases without any, as in sqlite3.
@@ -58,10 +57,10 @@ func parseDatabaseOrder(args []string) (o databaseOrder, err error) {
 	}
 	o.name = words[0]
 	if err = CheckDatabaseName(o.name); err == nil && sizes != nil {
-		o.maxBytes, err = engine.ParseSizeLimit(sizes[0])
+		o.MaxBytes, err = engine.ParseSizeLimit(sizes[0])
 	}
 	if err == nil && sources != nil {
-		o.from, err = sources[0], CheckDatabaseName(sources[0])
+		o.From, err = sources[0], CheckDatabaseName(sources[0])
 	}
 	return o, err
 }
@@ -77,20 +76,11 @@ func dotDatabase(ctx context.Context, s *Shell, args []string) error {
 		return fmt.Errorf("cannot %s a database in a transaction: end it with COMMIT or ROLLBACK first", o.action)
 	}
 	err = s.administer(ctx, func(c Client) error {
-		verb, limit := []string{o.action, o.name}, strconv.FormatInt(o.maxBytes, 10)
-		switch {
-		case o.action == "drop":
+		if o.action == "drop" {
 			return s.dropDatabase(ctx, c, o)
-		case o.action == "limit":
-			verb = append(verb, limit)
-		case o.maxBytes > 0:
-			verb = append(verb, "max_bytes="+limit)
 		}
-		if o.from == "" {
-			return Control(ctx, c, "database", verb, nil)
-		}
-		err := Control(ctx, c, "database", append(verb, "from="+o.from), nil)
-		if errors.Is(err, driver.ErrOutcomeUnknown) || errors.Is(err, driver.ErrCancelled) {
+		err := Control(ctx, c, "database", o.Args(o.action, o.name), nil)
+		if o.From != "" && (errors.Is(err, driver.ErrOutcomeUnknown) || errors.Is(err, driver.ErrCancelled)) {
 			return fmt.Errorf("%w; the copy is complete if `rsqld database list` shows it, and otherwise absent", err)
 		}
 		return err
@@ -127,13 +117,13 @@ func (s *Shell) dropDatabase(ctx context.Context, c Client, o databaseOrder) err
 	if len(users) > 0 {
 		with = fmt.Sprintf(", with its %s: %s", counted(len(users), "user"), SomeNames(users))
 	}
-	fmt.Fprintf(s.Stderr, "database %s holds %s: all of it will be deleted%s\n", o.name, byteSize(database.bytes), with)
+	fmt.Fprintf(s.Stderr, "database %s holds %s: all of it will be deleted%s\n", o.name, byteSize(database.Bytes), with)
 	if !o.yes {
 		if err := s.requireYes(ctx, "drop database "+o.name); err != nil {
 			return err
 		}
 	}
-	if err := Control(ctx, c, "database", []string{"drop", o.name, fmt.Sprint("id=", database.id)}, nil); err != nil {
+	if err := control.New(c.Control).DropDatabase(ctx, o.name, control.DatabaseOptions{ID: database.ID}); err != nil {
 		return err
 	}
 	if o.name == s.database() {
@@ -155,34 +145,30 @@ func (s *Shell) requireYes(ctx context.Context, action string) error {
 }
 
 // findDatabase returns the database with a name. It waits until the node has all acknowledged entries.
-func findDatabase(ctx context.Context, c Client, name string) (listedDatabase, error) {
+func findDatabase(ctx context.Context, c Client, name string) (control.Database, error) {
 	if err := Execute(ctx, c, driver.Request{SQL: "SELECT 1", Level: driver.LevelLinearizable, ReadOnly: true}, nil); err != nil {
-		return listedDatabase{}, err
+		return control.Database{}, err
 	}
-	list, err := listDatabases(ctx, c)
+	list, err := control.New(c.Control).Databases(ctx)
 	if err != nil {
-		return listedDatabase{}, err
+		return control.Database{}, err
 	}
 	if i := slices.Index(namesOf(list), name); i >= 0 {
 		return list[i], nil
 	}
 	if near := Nearest(name, namesOf(list)); near != "" {
-		return listedDatabase{}, fmt.Errorf("there is no database %q: did you mean %q?", name, near)
+		return control.Database{}, fmt.Errorf("there is no database %q: did you mean %q?", name, near)
 	}
-	return listedDatabase{}, fmt.Errorf("there is no database %q: `rsqld database list` shows the names", name)
+	return control.Database{}, fmt.Errorf("there is no database %q: `rsqld database list` shows the names", name)
 }
 
 // boundUsers returns the names of the users that are bound to a database.
 func boundUsers(ctx context.Context, c Client, database string) (names []string, err error) {
-	results, err := c.Control(ctx, "user", "list")
-	if err != nil {
-		return nil, err
-	}
-	err = eachRow(results, func(row []any) {
-		column := slices.IndexFunc(results.Columns(), func(c driver.Column) bool { return c.Name == "database" })
-		if column >= 0 && row[column] == database {
-			names = append(names, visibleText(row[0], ""))
+	users, err := control.New(c.Control).Users(ctx)
+	for _, u := range users {
+		if u.Database == database {
+			names = append(names, visibleText(u.Name, ""))
 		}
-	})
+	}
 	return names, err
 }

@@ -1,7 +1,6 @@
 package rqlite
 
 import (
-	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -17,12 +16,11 @@ func (c *call) redirectToLeader() (moved bool, err error) {
 	if selected, _ := c.Selection(c.request); selected || c.level == driver.LevelLocal {
 		return false, nil
 	}
-	leader, err := c.ask("leader")
-	if err != nil || len(leader) != 1 || leader[0][0] == int64(c.conn.Node()) {
+	leader, err := c.admin().Leader(c.ctx)
+	if err != nil || leader.ID == c.conn.Node() {
 		return false, err
 	}
-	id, _ := leader[0][0].(int64)
-	base := c.memberURL(uint64(id), fmt.Sprint(leader[0][2]))
+	base := c.memberURL(leader.ID, leader.Address)
 	if base == "" {
 		return false, nil
 	}

@@ -2,7 +2,6 @@ package rqlite
 
 import (
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"runtime"
 	"slices"
@@ -10,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/rsqld/rsqld/db/control"
 )
 
 // member is a node as rqlite's clients see it. The field names are those of rqlite.
@@ -26,16 +27,17 @@ type member struct {
 	Error     string `json:"error,omitempty"`
 }
 
+func (c *call) admin() control.Client { return control.New(c.conn.Control) }
+
 // members returns all members of the cluster, without their URLs.
 func (c *call) members() (members []member, err error) {
-	rows, err := c.ask("nodes")
-	for _, row := range rows {
-		id, role, address, version := row[0].(int64), fmt.Sprint(row[2]), fmt.Sprint(row[3]), row[8]
-		m := member{id: uint64(id), ID: strconv.FormatInt(id, 10), Address: address, Voter: role != "learner",
-			Reachable: role != "unreachable", Leader: role == "leader"}
-		if m.Reachable {
-			m.Version = fmt.Sprint(version)
-		} else {
+	nodes, err := c.admin().Nodes(c.ctx)
+	for _, n := range nodes {
+		m := member{
+			id: n.ID, ID: strconv.FormatUint(n.ID, 10), Address: n.Address, Version: n.Version,
+			Voter: n.Voter != nil && *n.Voter, Reachable: n.Role != control.Unreachable, Leader: n.Role == control.Leader,
+		}
+		if !m.Reachable {
 			m.Error = "the node does not answer"
 		}
 		members = append(members, m)
@@ -108,19 +110,15 @@ func (c *call) answer(v any) error {
 
 // status answers with those values of rqlite's status that rsqld has. The parameter key selects a part.
 func (c *call) status() error {
-	rows, err := c.ask("status")
+	values, err := c.admin().Status(c.ctx)
 	if err != nil {
 		return err
-	}
-	values := make(map[string]string)
-	for _, row := range rows {
-		values[fmt.Sprint(row[0])] = fmt.Sprint(row[1])
 	}
 	members, err := c.members()
 	if err != nil {
 		return err
 	}
-	_, unready := c.ask("health")
+	_, unready := c.admin().Health(c.ctx)
 	status := map[string]any{
 		"build": map[string]any{"version": apiVersion, "product": c.conn.Product(), "compiler": runtime.Compiler},
 		"http":  map[string]any{"bind_addr": c.boundAddress()},

@@ -8,6 +8,7 @@ import (
 	"mime"
 	"net/http"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/httpapi/internal/stateless"
 )
@@ -94,8 +95,8 @@ func (c *call) statements(k kind) ([]driver.Statement, error) {
 
 // automaticLevel returns the level for levelAuto: a learner reads its own state.
 func (c *call) automaticLevel() (driver.Level, error) {
-	self, err := c.ask("self")
-	if err == nil && len(self) == 1 && self[0][0] == "learner" {
+	self, err := c.admin().Self(c.ctx)
+	if err == nil && self.Role == control.Learner {
 		return driver.LevelLocal, nil
 	}
 	return levels["weak"], err

@@ -149,15 +149,12 @@ func (c *caller) control(ctx context.Context, request *sqlpb.Control) *sqlpb.Ser
 		return c.session.ErrorFrame(request.Id, fault.Protocol("%s cannot run inside a transaction: commit it or roll it back first", request.Verb))
 	}
 	c.session.SetStatement("." + request.Verb)
-	if v.stream != nil {
-		last := v.stream(c, ctx, request.Id, args)
-		if v.audited && last.GetError() == nil {
-			c.session.Audit(request.Verb, subjectOf(request.Verb, args), 0)
+	if v.stream != nil || !v.leader {
+		last, failed := c.runHere(ctx, v, request, 0)
+		if failed != nil {
+			return fault.Frame(request.Id, failed)
 		}
 		return last
-	}
-	if !v.leader {
-		return c.session.Answer(request.Id)(v.run(c, ctx, 0, args))
 	}
 	var last *sqlpb.ServerFrame
 	failed := c.session.AtLeader(ctx, func(leader raft.ID, term raft.Term) (failed *fault.Error) {
@@ -199,15 +196,42 @@ func (c *caller) runOnLeader(ctx context.Context, v verb, request *sqlpb.Control
 		return nil, failed
 	}
 	defer c.admin.stores.BeginJob()()
+	return c.runHere(ctx, v, request, term)
+}
+
+// runHere executes a verb on this node, and audits it if it succeeds.
+func (c *caller) runHere(
+	ctx context.Context, v verb, request *sqlpb.Control, term raft.Term,
+) (last *sqlpb.ServerFrame, failed *fault.Error) {
 	args := wire.ControlArgs(request)
-	t, failed := v.run(c, ctx, term, args)
-	if failed != nil {
-		return nil, failed
+	var t *session.Table
+	if v.stream != nil {
+		last = v.stream(c, ctx, request.Id, args)
+	} else {
+		t, failed = v.run(c, ctx, term, args)
 	}
-	if v.audited && !(len(args) > 0 && args[0] == "list") {
-		c.session.Audit(request.Verb, subjectOf(request.Verb, args), c.admin.replica.Applied())
+	if failed != nil || last.GetError() != nil {
+		return last, failed
 	}
-	return c.session.Answer(request.Id)(t, nil), nil
+	if v.audited && !onlyLists(request.Verb, args) {
+		var index raft.Index
+		if v.leader {
+			index = c.admin.replica.Applied()
+		}
+		c.session.Audit(request.Verb, subjectOf(request.Verb, args), index)
+	}
+	if v.stream == nil { // after the audit, which must not depend on whether the client still listens
+		last = c.session.Answer(request.Id)(t, nil)
+	}
+	return last, nil
+}
+
+// Audited reports whether the audit log contains the verb.
+func (v verb) Audited() bool { return v.audited }
+
+// onlyLists reports whether the action of an audited verb changes nothing.
+func onlyLists(verb string, args []string) bool {
+	return (verb == "user" || verb == "token") && len(args) > 0 && (args[0] == "list" || args[0] == "tokens")
 }
 
 // subjectOf returns the names in the arguments of an audited verb.
@@ -218,7 +242,7 @@ func subjectOf(verb string, args []string) string {
 	case "user":
 		names := slices.Clone(args[:min(2, len(args))])
 		for _, option := range args[len(names):] {
-			if strings.HasPrefix(option, "database=") {
+			if strings.HasPrefix(option, "database=") || args[0] == "revoke" && !strings.HasSuffix(option, "=") {
 				names = append(names, option)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/member"
+	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
@@ -50,8 +51,14 @@ const rotationTimeout = 5 * time.Second
 func (ad *Admin) awaitAuthorities(ctx context.Context) *session.Table {
 	ctx, cancel := context.WithTimeout(ctx, rotationTimeout)
 	defer cancel()
-	rows := task.InParallel(ad.cluster.Members(), func(m cluster.Member) []any { return []any{int64(m.ID), m.Name, ad.awaitMember(ctx, m.ID)} })
-	return &session.Table{Columns: []string{"id", "name", "state"}, Rows: rows}
+	type progress struct {
+		ID    raft.ID `column:"id"`
+		Name  string  `column:"name"`
+		State string  `column:"state"`
+	}
+	return rows.Encode(task.InParallel(ad.cluster.Members(), func(m cluster.Member) progress {
+		return progress{m.ID, m.Name, ad.awaitMember(ctx, m.ID)}
+	})...)
 }
 
 // settleAuthorities waits for the members while a rotation is in progress: a client whose credential belongs to the new
@@ -86,12 +93,15 @@ func (ad *Admin) authoritiesOf(ctx context.Context, id raft.ID) string {
 	if id == ad.self.Node {
 		return ad.trust.AuthoritiesInUse()
 	}
-	rows, _ := ad.cluster.Ask(ctx, id, "authority") // there are no rows after an error
-	text, _ := cluster.OnlyValue[string](rows)
-	return text
+	used, _ := cluster.QueryOne[authoritiesInUse](ctx, ad.cluster, id, "authority") // it is empty after an error
+	return used.Text
+}
+
+type authoritiesInUse struct {
+	Text string `column:"authorities"`
 }
 
 // authority implements the verb by which a member queries the authorities that this node uses.
 func (c *caller) authority(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
-	return &session.Table{Columns: []string{"authorities"}, Rows: [][]any{{c.admin.trust.AuthoritiesInUse()}}}, nil
+	return rows.Encode(authoritiesInUse{c.admin.trust.AuthoritiesInUse()}), nil
 }

@@ -4,15 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
+	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -27,89 +26,55 @@ func (c *caller) listDatabases(ctx context.Context, _ raft.Term, _ []string) (*s
 	ctx, cancel := context.WithTimeout(ctx, ad.cluster.AnswerTimeout(cluster.QueryTimeout))
 	defer cancel()
 	_ = ad.progress.CatchUpBriefly(ctx) // without a leader, the list is as old as the node's data
-	t := &session.Table{Columns: []string{"name", "id", "bytes", "max_bytes", "users", "reads", "writes", "seconds"}}
+	var list []control.Database
 	users := ad.boundUsers()
 	for _, d := range ad.databases.Databases() {
-		if !c.bound || d.ID == c.session.Database().ID {
-			load := []any{nil, nil, nil}
-			if w := work[d.ID]; !c.bound {
-				load = []any{w.Reads, w.Writes, float64(w.Time.Milliseconds()) / 1000}
-			}
-			t.Rows = append(t.Rows, append([]any{d.Name, int64(d.ID), ad.report.Bytes(d.ID), orNull(ad.report.MaxBytes(d)), users[d.Name]}, load...))
+		if c.bound && d.ID != c.session.Database().ID {
+			continue
 		}
+		row := control.Database{
+			DatabaseKey: keyOf(d), Bytes: ad.report.Bytes(d.ID), MaxBytes: ad.report.MaxBytes(d), Users: users[d.Name],
+		}
+		if w := work[d.ID]; !c.bound {
+			row.Reads, row.Writes, row.Seconds = &w.Reads, &w.Writes, new(float64(w.Time.Milliseconds())/1000)
+		}
+		list = append(list, row)
 	}
-	return t, nil
+	return rows.Encode(list...), nil
+}
+
+func keyOf(d engine.Database) control.DatabaseKey {
+	return control.DatabaseKey{Name: d.Name, ID: uint64(d.ID)}
 }
 
 // boundUsers returns the number of users that are bound to each database.
-func (ad *Admin) boundUsers() map[string]int64 {
-	counts := make(map[string]int64)
+func (ad *Admin) boundUsers() map[string]int {
+	counts := make(map[string]int)
 	for _, u := range ad.engine.Users().All() {
 		counts[u.Database]++
 	}
 	return counts
 }
 
-// orNull returns a value for a row, or nil for the zero value.
-func orNull[T int64 | string](value T) any {
-	if value == *new(T) {
-		return nil
-	}
-	return value
-}
-
 // databaseRequest contains the arguments of the verb database.
 type databaseRequest struct {
 	action, name string
-	// number is the maximum size, or for a drop the id. It is 0 if it is not specified.
-	number int64
-	// from is the database that a creation copies, or empty.
-	from string
+	control.DatabaseOptions
 }
 
-// databaseActions contains for each action the prefix of its number, and its form for errors.
-var databaseActions = map[string]struct{ prefix, form string }{
-	"create": {"max_bytes=", "create NAME [max_bytes=BYTES] [from=NAME]"},
-	"drop":   {"id=", "drop NAME [id=ID]"},
-	"limit":  {"", "limit NAME BYTES"},
-}
-
-// parseDatabaseRequest parses one to four arguments.
 func parseDatabaseRequest(args []string) (r databaseRequest, err error) {
 	r.action = args[0]
-	action, known := databaseActions[r.action]
+	r.name, r.DatabaseOptions, err = control.ParseDatabaseOptions(r.action, args[1:])
 	switch {
-	case !known:
-		return r, fmt.Errorf("%.64q is not an action of database: use create, drop or limit, or the command databases for a list", r.action)
-	case len(args) < 2, len(args) < 3 && r.action == "limit":
-		return r, fmt.Errorf("an argument is missing: use database %s", action.form)
-	}
-	r.name = args[1]
-	if err := engine.CheckDatabaseName(r.name); err != nil {
+	case err != nil:
 		return r, err
+	case r.action == "drop" && r.name == engine.DefaultDatabase:
+		return r, errors.New(`the database "default" cannot be dropped, because it contains the members, users and ` +
+			`settings: drop its tables instead`)
+	case r.From != "":
+		err = engine.CheckDatabaseName(r.From)
 	}
-	if r.action == "drop" && r.name == engine.DefaultDatabase {
-		return r, errors.New(`the database "default" cannot be dropped, because it contains the members, users and settings: drop its tables instead`)
-	}
-	if from, is := strings.CutPrefix(args[len(args)-1], "from="); is && r.action == "create" {
-		if err := engine.CheckDatabaseName(from); err != nil {
-			return r, err
-		}
-		r.from, args = from, args[:len(args)-1]
-	}
-	if len(args) < 3 {
-		return r, nil
-	}
-	if len(args) > 3 {
-		return r, fmt.Errorf("%.64q is not valid here: use database %s", args[3], action.form)
-	}
-	digits, ok := strings.CutPrefix(args[2], action.prefix)
-	number, err := strconv.ParseUint(digits, 10, 63)
-	if !ok || err != nil || number == 0 && r.action == "drop" {
-		return r, fmt.Errorf("%.64q is not valid here: use database %s, with a whole number", args[2], action.form)
-	}
-	r.number = int64(number)
-	return r, nil
+	return r, cmp.Or(engine.CheckDatabaseName(r.name), err)
 }
 
 // database implements the verb that creates, drops and limits databases.
@@ -126,10 +91,10 @@ func (c *caller) database(ctx context.Context, term raft.Term, args []string) (*
 	case failed != nil:
 		return nil, failed
 	case r.action == "limit":
-		d.MaxBytes = r.number
+		d.MaxBytes = r.MaxBytes
 		return c.admin.limitDatabase(ctx, term, d)
-	case r.number != 0 && engine.DatabaseID(r.number) != d.ID:
-		return nil, fault.NoDatabase("the database %q has the id %d, not %d, so it was not dropped: `rsqld database list` shows the databases", d.Name, d.ID, r.number)
+	case r.ID != 0 && engine.DatabaseID(r.ID) != d.ID:
+		return nil, fault.NoDatabase("the database %q has the id %d, not %d, so it was not dropped: `rsqld database list` shows the databases", d.Name, d.ID, r.ID)
 	}
 	return c.admin.dropDatabase(ctx, term, d)
 }
@@ -137,19 +102,23 @@ func (c *caller) database(ctx context.Context, term raft.Term, args []string) (*
 func (ad *Admin) createDatabase(ctx context.Context, term raft.Term, r databaseRequest) (*session.Table, *fault.Error) {
 	var id engine.DatabaseID
 	var failed *fault.Error
-	if r.from == "" {
-		id, failed = ad.stores.Create(ctx, term, &commandpb.CreateDatabase{Name: r.name, MaxBytes: r.number})
-	} else if from, missing := ad.sessions.Find(ctx, r.from); missing != nil {
+	if r.From == "" {
+		id, failed = ad.stores.Create(ctx, term, &commandpb.CreateDatabase{Name: r.name, MaxBytes: r.MaxBytes})
+	} else if from, missing := ad.sessions.Find(ctx, r.From); missing != nil {
 		return nil, missing
 	} else {
-		id, failed = ad.stores.Copier().Copy(ctx, term, from, r.name, cmp.Or(r.number, from.MaxBytes))
+		id, failed = ad.stores.Copier().Copy(ctx, term, from, r.name, cmp.Or(r.MaxBytes, from.MaxBytes))
 	}
-	return &session.Table{Columns: []string{"name", "id"}, Rows: [][]any{{r.name, int64(id)}}}, failed
+	return rows.Encode(control.DatabaseKey{Name: r.name, ID: uint64(id)}), failed
 }
 
 // dropDatabase drops a database. The result contains the number of users that were removed with it.
 func (ad *Admin) dropDatabase(ctx context.Context, term raft.Term, d engine.Database) (*session.Table, *fault.Error) {
-	t := &session.Table{Columns: []string{"name", "id", "users"}, Rows: [][]any{{d.Name, int64(d.ID), ad.boundUsers()[d.Name]}}}
+	type dropped struct {
+		control.DatabaseKey
+		Users int `column:"users"`
+	}
+	t := rows.Encode(dropped{keyOf(d), ad.boundUsers()[d.Name]})
 	return t, ad.stores.Drop(ctx, term, d)
 }
 
@@ -157,5 +126,9 @@ func (ad *Admin) dropDatabase(ctx context.Context, term raft.Term, d engine.Data
 func (ad *Admin) limitDatabase(ctx context.Context, term raft.Term, d engine.Database) (*session.Table, *fault.Error) {
 	failed := ad.stores.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_LimitDatabase{
 		LimitDatabase: &commandpb.LimitDatabase{Id: uint64(d.ID), MaxBytes: d.MaxBytes}}})
-	return &session.Table{Columns: []string{"name", "max_bytes"}, Rows: [][]any{{d.Name, orNull(ad.report.MaxBytes(d))}}}, failed
+	type limit struct {
+		Name     string `column:"name"`
+		MaxBytes int64  `column:"max_bytes,null"`
+	}
+	return rows.Encode(limit{d.Name, ad.report.MaxBytes(d)}), failed
 }

@@ -22,11 +22,11 @@ func FuzzDatabaseRequest(f *testing.F) {
 			return
 		}
 		spelled := int64(0)
-		if len(args) == 3 {
+		if len(args) == 3 && r.From == "" {
 			spelled, err = strconv.ParseInt(args[2][strings.Index(args[2], "=")+1:], 10, 64)
 		}
-		if err != nil || r.number != spelled || r.number < 0 || engine.CheckDatabaseName(r.name) != nil ||
-			r.action == "drop" && (r.name == engine.DefaultDatabase || len(args) == 3 && r.number == 0) {
+		if err != nil || r.MaxBytes+int64(r.ID) != spelled || spelled < 0 || engine.CheckDatabaseName(r.name) != nil ||
+			r.action == "drop" && (r.name == engine.DefaultDatabase || len(args) == 3 && r.ID == 0) {
 			t.Errorf("%q is parsed as %+v", line, r)
 		}
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
@@ -62,8 +63,11 @@ func (ad *Admin) removalAdvice(id raft.ID) *session.Table {
 	if !had {
 		return &session.Table{}
 	}
-	return &session.Table{Columns: []string{"advice"}, Rows: [][]any{{fmt.Sprintf("node %d had the key that signs all certificates: "+
-		"unless you are sure that nobody else can read its disk, replace the key with `rsqld ca rotate`", id)}}}
+	type advice struct {
+		Text string `column:"advice"`
+	}
+	return rows.Encode(advice{fmt.Sprintf("node %d had the key that signs all certificates: "+
+		"unless you are sure that nobody else can read its disk, replace the key with `rsqld ca rotate`", id)})
 }
 
 // admit implements the verb by which a member relays a join request.
@@ -80,7 +84,7 @@ func (c *caller) admit(ctx context.Context, term raft.Term, args []string) (*ses
 	if err != nil {
 		return nil, fault.Protocol("encoding the answer: %v", err)
 	}
-	return &session.Table{Columns: []string{"answer"}, Rows: [][]any{{packed}}}, nil
+	return rows.Encode(cluster.Admission{Answer: packed}), nil
 }
 
 // announce implements the verb by which a member publishes its new address.
@@ -105,12 +109,12 @@ func (c *caller) addressHints(_ context.Context, _ raft.Term, args []string) (*s
 	if err := cluster.CheckAddress("the address", args[0]); err != nil {
 		return nil, fault.Protocol("%v", err)
 	}
-	ad.peers.ReceiveHint([]any{int64(c.session.Peer), args[0]})
-	t := &session.Table{Columns: []string{"id", "address"}, Rows: [][]any{{int64(ad.self.Node), ad.address}}}
+	ad.peers.ReceiveHint(cluster.AddressHint{ID: c.session.Peer, Address: args[0]})
+	hints := []cluster.AddressHint{{ID: ad.self.Node, Address: ad.address}}
 	for _, m := range ad.cluster.Members() {
 		if m.ID != ad.self.Node && m.ID != c.session.Peer && ad.endpoint.Connected(m.ID) {
-			t.Rows = append(t.Rows, []any{int64(m.ID), ad.peers.AddressOf(m)})
+			hints = append(hints, cluster.AddressHint{ID: m.ID, Address: ad.peers.AddressOf(m)})
 		}
 	}
-	return t, nil
+	return rows.Encode(hints...), nil
 }

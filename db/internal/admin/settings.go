@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -22,6 +24,9 @@ func (c *caller) set(ctx context.Context, term raft.Term, args []string) (*sessi
 		name, value, ok := strings.Cut(arg, "=")
 		if !ok {
 			return nil, fault.Protocol("%q is not NAME=VALUE; .status shows the settings", arg)
+		}
+		if earlier, repeated := settings[name]; repeated && earlier != value {
+			return nil, fault.Protocol("the setting %.64q has two values: give one", name)
 		}
 		settings[name] = value
 	}
@@ -37,39 +42,45 @@ func (c *caller) set(ctx context.Context, term raft.Term, args []string) (*sessi
 	if failed != nil {
 		return nil, failed
 	}
-	t := &session.Table{Columns: []string{"setting", "value"}}
+	var list []control.Setting
 	now := c.admin.engine.Settings()
 	maps.Copy(now, c.admin.engine.DatabaseSettings())
 	for _, arg := range args {
 		name, _, _ := strings.Cut(arg, "=")
-		t.Rows = append(t.Rows, []any{name, now[name]})
+		list = append(list, control.Setting{Name: name, Value: now[name]})
 	}
-	return t, nil
+	return rows.Encode(list...), nil
 }
 
 // time implements the verb that returns the cluster's time and the clock of each member. It does not need a quorum.
 func (c *caller) time(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
 	ad := c.admin
-	text := func(unixNano int64) any { return time.Unix(0, unixNano).UTC().Format(time.RFC3339) }
-	t := &session.Table{Columns: []string{"of", "time", "note"}, Rows: [][]any{{"cluster", nil, ""}}}
+	text := func(unixNano int64) string { return time.Unix(0, unixNano).UTC().Format(time.RFC3339) }
+	type reading struct {
+		Of   string `column:"of"`
+		Time string `column:"time,null"`
+		Note string `column:"note"`
+	}
+	shared := reading{Of: "cluster"}
 	if ad.clock.Warning() != "" {
-		t.Rows[0][2] = fmt.Sprintf("%v ahead; .time now sets it", ad.clock.TimeAhead().Round(time.Second))
+		shared.Note = fmt.Sprintf("%v ahead; .time now sets it", ad.clock.TimeAhead().Round(time.Second))
 	}
 	last := ad.databases.LastTime()
 	if c.bound {
 		last = c.session.Engine().LastTime() // the cluster's time is that of the newest write to any database
 	}
 	if last != 0 { // an entry was applied
-		t.Rows[0][1] = text(last)
+		shared.Time = text(last)
 	}
+	list := []reading{shared}
 	for _, m := range ad.cluster.Members() {
-		row := []any{fmt.Sprintf("node %d", m.ID), nil, "unknown"}
+		row := reading{Of: fmt.Sprintf("node %d", m.ID), Note: "unknown"}
 		if clock, known := ad.clock.Of(m.ID); known {
-			row[1], row[2] = text(clock), ""
+			row.Time, row.Note = text(clock), ""
 		}
-		t.Rows = append(t.Rows, row)
+		list = append(list, row)
 	}
-	return t, nil
+	return rows.Encode(list...), nil
 }
 
 // setTime implements the verb that sets the cluster's time to the leader's clock, which must be near the voters'
@@ -106,5 +117,9 @@ func (c *caller) upgrade(ctx context.Context, term raft.Term, args []string) (*s
 	if failed != nil {
 		return nil, failed
 	}
-	return &session.Table{Columns: []string{"execution", "sqlite"}, Rows: [][]any{{int64(v.Number), v.Library.Version}}}, nil
+	type execution struct {
+		Number uint32 `column:"execution"`
+		SQLite string `column:"sqlite"`
+	}
+	return rows.Encode(execution{v.Number, v.Library.Version}), nil
 }

@@ -5,9 +5,11 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/report"
+	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/survey"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -25,24 +27,27 @@ func (c *caller) survey(ctx context.Context, _ raft.Term, _ []string) (*session.
 	return jsonTable("survey", view.Judge())
 }
 
-// mayStop implements the verb that tells whether the cluster keeps its majority without a member. The result is the name of the
-// member, and NULL or the reason why it must not be stopped.
+// mayStop implements the verb that tells whether the cluster keeps its majority without a member.
 func (c *caller) mayStop(ctx context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
 	view := c.admin.view(ctx)
 	id, failed := c.admin.cluster.ParseMember(args[0])
 	if failed != nil {
 		return nil, failed
 	}
-	row := []any{c.admin.cluster.MemberName(id), nil}
+	check := control.StopCheck{Node: c.admin.cluster.MemberName(id)}
 	if err := view.MayStop(id); err != nil {
-		row[1] = err.Error()
+		check.Refusal = err.Error()
 	}
-	return &session.Table{Columns: []string{"node", "refusal"}, Rows: [][]any{row}}, nil
+	return rows.Encode(check), nil
 }
 
 // condition implements the verb by which a peer asks for this node's part of a survey.
 func (c *caller) condition(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
-	return jsonTable("condition", c.admin.report.Condition(ctx))
+	return rows.Encode(conditionRow{c.admin.report.Condition(ctx)}), nil
+}
+
+type conditionRow struct {
+	Condition survey.Condition `column:"condition,json"`
 }
 
 // jsonTable returns a table with one column and one row.
@@ -89,20 +94,20 @@ func (ad *Admin) describeCluster(v *survey.View) {
 }
 
 // conditionOf returns what a member says about itself.
-func (ad *Admin) conditionOf(ctx context.Context, id raft.ID) (c survey.Condition) {
+func (ad *Admin) conditionOf(ctx context.Context, id raft.ID) survey.Condition {
 	if id == ad.self.Node {
 		return ad.report.Condition(ctx)
 	}
 	ctx, cancel := context.WithTimeout(ctx, ad.cluster.AnswerTimeout(conditionTimeout))
 	defer cancel()
-	rows, failed := ad.cluster.Ask(ctx, id, "condition")
+	row, failed := cluster.QueryOne[conditionRow](ctx, ad.cluster, id, "condition")
 	if failed != nil && failed.Class == sqlpb.Class_CLASS_PROTOCOL {
 		return ad.earlierCondition(ctx, id)
 	}
-	if text, ok := cluster.OnlyValue[string](rows); !ok || json.Unmarshal([]byte(text), &c) != nil {
+	if failed != nil {
 		return survey.Condition{Role: survey.Unreachable}
 	}
-	return c
+	return row.Condition
 }
 
 // earlierCondition returns the condition of a member whose program does not know the verb condition.
@@ -111,10 +116,10 @@ func (ad *Admin) earlierCondition(ctx context.Context, id raft.ID) survey.Condit
 	if state == nil {
 		return survey.Condition{Role: survey.Unreachable}
 	}
-	c := survey.Condition{Applied: raft.Index(state[2].(int64)), Commit: raft.Index(state[3].(int64))}
-	c.Role, _ = state[0].(string)
-	c.Version, _ = state[4].(string)
-	_, failed := ad.cluster.Ask(ctx, id, "health")
+	c := survey.Condition{
+		Role: state.Role, Version: state.Version, Applied: raft.Index(state.Applied), Commit: raft.Index(state.Commit),
+	}
+	failed := ad.cluster.Tell(ctx, id, "health")
 	if c.Ready = failed == nil; !c.Ready {
 		c.Findings = []survey.Warning{{Text: failed.Message, Remedy: report.NotReadyRemedy}}
 	}

@@ -3,15 +3,17 @@ package admin
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/trust"
 	"github.com/rsqld/rsqld/raft"
@@ -31,25 +33,9 @@ import (
 const (
 	// tokenLifetime is the default lifetime of a token for one node.
 	tokenLifetime = time.Hour
-	// maxLifetime is the maximum lifetime of tokens and users.
-	maxLifetime = 100 * 365 * 24 * time.Hour
 	// minTokenPrefix is the minimum number of digits in a prefix of a join token's ID.
 	minTokenPrefix = 4
 )
-
-// parseLifetime parses a duration, or a number of days.
-func parseLifetime(text string) (time.Duration, error) {
-	d, err := time.ParseDuration(text)
-	if digits, inDays := strings.CutSuffix(text, "d"); inDays {
-		var days uint64
-		days, err = strconv.ParseUint(digits, 10, 16)
-		d = time.Duration(days) * 24 * time.Hour
-	}
-	if err != nil || d <= 0 || d > maxLifetime {
-		return 0, fmt.Errorf("%.64q is not a duration above zero and up to 100 years, like 90m or 90d", text)
-	}
-	return d, nil
-}
 
 // token implements the verb that manages join tokens. Its arguments are "list", "revoke ID", or the options of a new
 // token, which it returns.
@@ -70,8 +56,10 @@ func (c *caller) token(ctx context.Context, term raft.Term, args []string) (*ses
 			minted.Learner = true
 		case arg == "rotate":
 			minted.Standing, minted.Uses = true, 0
+		case arg == "ttl=never":
+			err = errors.New(`"never" is not a duration, and a join token must expire: use one like 90m or 90d`)
 		case key == "ttl":
-			lifetime, err = parseLifetime(value)
+			lifetime, err = control.ParseLifetime(value)
 		default:
 			err = fmt.Errorf("the arguments of token are list, revoke ID, or the options learner, rotate and ttl=DURATION")
 		}
@@ -103,7 +91,7 @@ func (c *caller) mintToken(ctx context.Context, term raft.Term, minted *commandp
 	id, key := token.ID(), token.Key()
 	minted.Id, minted.Key = id[:], key[:]
 	failed := c.admin.stores.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_MintToken{MintToken: minted}})
-	return &session.Table{Columns: []string{"token"}, Rows: [][]any{{token.String()}}}, failed
+	return rows.Encode(control.IssuedToken{Token: token.String()}), failed
 }
 
 // revokeToken revokes the token whose ID begins with prefix. The nodes that it has admitted remain members.
@@ -123,9 +111,19 @@ func (c *caller) revokeToken(ctx context.Context, term raft.Term, prefix string)
 	return nil, fault.Protocol("%d join tokens begin with %.64q: use more digits", len(found), prefix)
 }
 
+type joinToken struct {
+	ID      string `column:"id"`
+	Role    string `column:"role"`
+	State   string `column:"state"`
+	Age     string `column:"age"`
+	Expires string `column:"expires"`
+	Uses    string `column:"uses"`
+	Maker   string `column:"maker"`
+}
+
 // listTokens returns a row for each join token, including expired ones.
 func (c *caller) listTokens() *session.Table {
-	t := &session.Table{Columns: []string{"id", "role", "state", "age", "expires", "uses", "maker"}}
+	var list []joinToken
 	now := c.admin.clock.TokenTime()
 	for _, token := range c.admin.engine.Tokens() {
 		role, state, uses, maker := "voter", "valid", fmt.Sprint(token.Used), token.Maker
@@ -148,7 +146,8 @@ func (c *caller) listTokens() *session.Table {
 		if token.Expires != 0 {
 			expires = time.Unix(0, token.Expires).UTC().Format(time.RFC3339)
 		}
-		t.Rows = append(t.Rows, []any{hex.EncodeToString(token.ID[:]), role, state, trust.Days(time.Duration(max(now-token.Created, 0))), expires, uses, maker})
+		age := trust.Days(time.Duration(max(now-token.Created, 0)))
+		list = append(list, joinToken{hex.EncodeToString(token.ID[:]), role, state, age, expires, uses, maker})
 	}
-	return t
+	return rows.Encode(list...)
 }

@@ -25,7 +25,7 @@ func (c *caller) transfer(ctx context.Context, _ raft.Term, args []string) (*ses
 		target = id
 	}
 	if target == c.admin.self.Node {
-		return c.nextLeader(ctx)
+		return c.admin.memberTable(target), nil
 	}
 	ctx, cancel := c.admin.cluster.Bounded(ctx)
 	defer cancel()
@@ -42,36 +42,37 @@ func (c *caller) transfer(ctx context.Context, _ raft.Term, args []string) (*ses
 	if err != nil {
 		return nil, c.admin.transferError(ctx, err)
 	}
-	return c.nextLeader(ctx)
+	leader, failed := c.nextLeader(ctx)
+	return c.admin.memberTable(leader), failed
 }
 
 // nextLeader returns the leader after a transfer.
-func (c *caller) nextLeader(ctx context.Context) (t *session.Table, failed *fault.Error) {
-	failed = c.admin.cluster.AtLeader(ctx, func(raft.ID, raft.Term) (failed *fault.Error) {
-		t, failed = c.leader(ctx, 0, nil)
-		return failed
+func (c *caller) nextLeader(ctx context.Context) (leader raft.ID, failed *fault.Error) {
+	failed = c.admin.cluster.AtLeader(ctx, func(id raft.ID, _ raft.Term) *fault.Error {
+		leader = id
+		return nil
 	})
 	if failed != nil {
 		// The client must not repeat this request: the next leader would transfer its leadership too.
-		return nil, fault.OutcomeUnknown(fmt.Errorf("leadership was transferred, and the new leader is not known yet: %v", failed))
+		return 0, fault.OutcomeUnknown(fmt.Errorf("leadership was transferred, and the new leader is not known yet: %v", failed))
 	}
-	return t, nil
+	return leader, nil
 }
 
 // transferred returns the answer to a transfer whose leader was replaced before it answered.
 func (c *caller) transferred(ctx context.Context, request *sqlpb.Control) (*sqlpb.ServerFrame, *fault.Error) {
-	t, failed := c.nextLeader(ctx)
+	leader, failed := c.nextLeader(ctx)
 	if failed != nil {
 		return nil, failed
 	}
 	if args := wire.ControlArgs(request); len(args) == 1 {
 		if target, failed := c.admin.cluster.ParseMember(args[0]); failed != nil {
 			return nil, failed
-		} else if leader := t.Rows[0][0]; leader != int64(target) {
+		} else if leader != target {
 			return nil, fault.Busy(fmt.Sprintf("node %d became the leader before the transfer to node %d", leader, target))
 		}
 	}
-	return c.session.Answer(request.Id)(t, nil), nil
+	return c.session.Answer(request.Id)(c.admin.memberTable(leader), nil), nil
 }
 
 // transferError converts the error of a transfer of leadership.

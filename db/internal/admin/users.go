@@ -1,109 +1,55 @@
 package admin
 
 import (
+	"cmp"
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
-// userOptions are the options of the verb user.
-type userOptions struct {
-	role        identity.Role // 0: not specified
-	ttl         time.Duration // 0: not specified; negative: unlimited
-	label       string
-	database    *string
-	certificate bool
-	disabled    *bool
-}
-
-// parseUserOptions parses arguments of the form key=value.
-func parseUserOptions(args []string) (o userOptions, failed *fault.Error) {
-	for _, arg := range args {
-		key, value, _ := strings.Cut(arg, "=")
-		var err error
-		switch key {
-		case "role":
-			o.role, err = identity.ParseRole(value)
-		case "ttl":
-			if value == "never" {
-				o.ttl = -1
-			} else {
-				o.ttl, err = parseLifetime(value)
-			}
-		case "label":
-			o.label = value
-		case "database":
-			o.database, err = &value, engine.CheckDatabaseName(value)
-		case "credential":
-			if o.certificate = value == "certificate"; !o.certificate && value != "token" {
-				err = fmt.Errorf("the option credential is certificate or token, not %.64q", value)
-			}
-		case "disabled":
-			disabled := value == "true"
-			if o.disabled = &disabled; !disabled && value != "false" {
-				err = fmt.Errorf("the option disabled is true or false, not %.64q", value)
-			}
-		default:
-			err = fmt.Errorf("there is no option %.64q of a user", key)
-		}
-		if err != nil {
-			return o, fault.Protocol("%v", err)
-		}
-	}
-	return o, nil
-}
-
-// expires returns the expiration time of something created at the time made, in Unix nanoseconds, or 0 if it is
-// unlimited.
-func (o userOptions) expires(made int64) int64 {
-	if o.ttl <= 0 {
-		return 0
-	}
-	return made + int64(o.ttl)
-}
-
-// user implements the verb that manages users. Its arguments are an action (list, add, set, token, revoke or remove), a
-// name and options.
+// user implements the verb that manages users, see control.ParseUserOptions.
 func (c *caller) user(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
-	if args[0] == "list" {
-		return c.listUsers(), nil
+	action := args[0]
+	name, o, err := control.ParseUserOptions(action, args[1:])
+	if err == nil && action != "list" {
+		err = identity.CheckName(name)
 	}
-	if len(args) < 2 {
-		return nil, fault.Protocol("user %.64s requires the name of a user", args[0])
+	if err == nil && binding(o) != "" {
+		err = engine.CheckDatabaseName(o.Database)
 	}
-	name := args[1]
-	if err := identity.CheckName(name); err != nil {
+	if err != nil {
 		return nil, fault.Protocol("%v", err)
 	}
-	o, failed := parseUserOptions(args[2:])
-	if failed != nil {
-		return nil, failed
-	}
-	if o.database != nil && args[0] != "add" {
-		return nil, fault.Protocol("the database of a user cannot be changed: remove %s, and add the user again", name)
+	if action != "add" {
+		if failed := c.admin.checkBinding(name, o); failed != nil {
+			return nil, failed
+		}
 	}
 	change := &commandpb.SetUser{User: &commandpb.User{Name: name}}
-	switch args[0] {
+	switch action {
+	case "list":
+		return c.listUsers(), nil
+	case "tokens":
+		return c.listUserTokens(name)
 	case "add":
-		if o.role == 0 {
-			o.role = identity.RoleWrite
-		}
-		if o.database != nil {
-			if _, failed := c.admin.sessions.Find(ctx, *o.database); failed != nil {
+		change.Action = commandpb.SetUser_ACTION_CREATE
+		change.User.Role, change.User.Database = cmp.Or(storedRole(o.Role), engine.RoleWrite), binding(o)
+		if binding(o) != "" {
+			if _, failed := c.admin.sessions.Find(ctx, o.Database); failed != nil {
 				return nil, failed
 			}
-			change.User.Database = *o.database
 		}
-		change.Action, change.User.Role = commandpb.SetUser_ACTION_CREATE, uint32(o.role)
 		return c.issueCredential(ctx, term, change, o)
 	case "token":
 		change.Action = commandpb.SetUser_ACTION_TOKEN
@@ -111,14 +57,49 @@ func (c *caller) user(ctx context.Context, term raft.Term, args []string) (*sess
 	case "set":
 		return c.changeUser(ctx, term, change, o)
 	case "revoke":
+		if o.SelectsToken() {
+			return &session.Table{}, c.revokeUserToken(ctx, term, name, o)
+		}
 		change.Action = commandpb.SetUser_ACTION_REVOKE
 	case "remove":
 		change.Action = commandpb.SetUser_ACTION_REMOVE
-	default:
-		return nil, fault.Protocol("%.64q is not an action of user: use list, add, set, token, revoke or remove", args[0])
 	}
-	_, failed = c.proposeUser(ctx, term, change)
+	_, failed := c.proposeUser(ctx, term, change)
 	return &session.Table{}, failed
+}
+
+// binding returns the option database as it is stored.
+func binding(o control.UserOptions) string {
+	if o.Database == control.AllDatabases {
+		return ""
+	}
+	return o.Database
+}
+
+// checkBinding refuses a request whose option database is not that of the existing user.
+func (ad *Admin) checkBinding(name string, o control.UserOptions) *fault.Error {
+	if user, known := ad.engine.Users().Get(name); known && o.Database != "" && user.Database != binding(o) {
+		return fault.Exists("the name %s belongs to a user of the database %q, not %q, and the database of a user "+
+			"cannot be changed: choose another name", name, cmp.Or(user.Database, control.AllDatabases), o.Database)
+	}
+	return nil
+}
+
+// expiry returns the stored end of a lifetime that begins at a time in Unix nanoseconds. It is 0 if there is no end.
+func expiry(made int64, ttl time.Duration) int64 {
+	if ttl == 0 || ttl == control.Never {
+		return 0
+	}
+	return made + int64(ttl)
+}
+
+// describeExpiry returns a stored end as text, and whether it has passed.
+func (ad *Admin) describeExpiry(expires int64) (text string, passed bool) {
+	if expires == 0 {
+		return "", false
+	}
+	end := time.Unix(0, expires)
+	return end.UTC().Format(time.RFC3339), !ad.clock.Now().Before(end)
 }
 
 func (c *caller) proposeUser(ctx context.Context, term raft.Term, change *commandpb.SetUser) (*engine.Result, *fault.Error) {
@@ -130,7 +111,12 @@ func (c *caller) proposeUser(ctx context.Context, term raft.Term, change *comman
 			return nil, fault.Protocol("%s is the last administrator of the whole cluster: first add another one with `rsqld user add NAME --role admin`", name)
 		}
 	}
-	return fault.Succeeded(c.admin.stores.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: change}}))
+	command := &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: change}}
+	result, failed := c.admin.stores.Propose(ctx, term, command)
+	if failed == nil && errors.Is(result.Err, engine.ErrUserExists) {
+		return nil, fault.Exists("%v", result.Err)
+	}
+	return fault.Succeeded(result, failed)
 }
 
 // endsAdministration reports whether an existing user is no administrator after a change.
@@ -150,61 +136,10 @@ func (ad *Admin) administrators() (names []string) {
 	return names
 }
 
-// issueCredential creates a credential for a user: a token or a certificate. The cluster does not store it, so the
-// result is the only copy.
-func (c *caller) issueCredential(ctx context.Context, term raft.Term, change *commandpb.SetUser, o userOptions) (*session.Table, *fault.Error) {
-	made, failed := c.admin.clock.Stamp()
-	if failed != nil {
-		return nil, failed
-	}
-	if o.certificate {
-		if _, err := c.admin.trust.NewestSigner(); err != nil {
-			return nil, fault.Busy(err.Error())
-		}
-		change.User.Expires, change.Certificate = o.expires(made), true
-		result, failed := c.proposeUser(ctx, term, change)
-		if failed != nil {
-			return nil, failed
-		}
-		authority, err := c.admin.trust.NewestSigner()
-		if err != nil {
-			return nil, fault.OutcomeUnknown(fmt.Errorf("the user exists, but the certificate cannot be signed: %w", err))
-		}
-		credential, err := authority.NewUserCredential(change.User.Name, result.Index)
-		if err != nil {
-			return nil, fault.OutcomeUnknown(fmt.Errorf("the user exists, but signing the certificate failed: %w", err))
-		}
-		c.admin.settleAuthorities(ctx)
-		return &session.Table{Columns: []string{"certificate"}, Rows: [][]any{{string(credential.PEM())}}}, nil
-	}
-	known, err := c.admin.trust.Authorities()
-	if err != nil {
-		return nil, fault.Busy(err.Error())
-	}
-	token, err := identity.NewUserToken(change.User.Name, known.Trusted[0])
-	if err != nil {
-		return nil, fault.Protocol("%v", err)
-	}
-	hash := identity.UserTokenHash(token.Secret())
-	change.Token = &commandpb.UserToken{Hash: hash[:], Label: o.label, Expires: o.expires(made)}
-	if change.Action == commandpb.SetUser_ACTION_TOKEN {
-		change.Token.Role = uint32(o.role)
-	}
-	if _, failed := c.proposeUser(ctx, term, change); failed != nil {
-		return nil, failed
-	}
-	// The authority may have been replaced in the meantime. The token must contain the newest authority as of the
-	// token's entry.
-	if known, err = c.admin.trust.Authorities(); err != nil {
-		return nil, fault.OutcomeUnknown(fmt.Errorf("the user exists, but the token cannot be created: %w", err))
-	}
-	token.Pin(known.Trusted[0])
-	c.admin.settleAuthorities(ctx)
-	return &session.Table{Columns: []string{"token"}, Rows: [][]any{{token.String()}}}, nil
-}
-
 // changeUser changes the properties that are specified in the options.
-func (c *caller) changeUser(ctx context.Context, term raft.Term, change *commandpb.SetUser, o userOptions) (*session.Table, *fault.Error) {
+func (c *caller) changeUser(
+	ctx context.Context, term raft.Term, change *commandpb.SetUser, o control.UserOptions,
+) (*session.Table, *fault.Error) {
 	user, known := c.admin.engine.Users().Get(change.User.Name)
 	if !known {
 		return nil, fault.Protocol("user %q: %v", change.User.Name, engine.ErrUserUnknown)
@@ -215,41 +150,38 @@ func (c *caller) changeUser(ctx context.Context, term raft.Term, change *command
 	}
 	change.Action = commandpb.SetUser_ACTION_CHANGE
 	change.User.Role, change.User.Disabled, change.User.Expires = uint32(user.Role), user.Disabled, user.Expires
-	if o.role != 0 {
-		change.User.Role = uint32(o.role)
+	if o.Role != "" {
+		change.User.Role = storedRole(o.Role)
 	}
-	if o.disabled != nil {
-		change.User.Disabled = *o.disabled
+	if o.Disabled != nil {
+		change.User.Disabled = *o.Disabled
 	}
-	if o.ttl != 0 {
-		change.User.Expires = o.expires(made)
+	if o.TTL != 0 {
+		change.User.Expires = expiry(made, o.TTL)
 	}
 	_, failed = c.proposeUser(ctx, term, change)
 	return &session.Table{}, failed
 }
 
-// listUsers returns a row for each user. During a rotation of the authority, the column old_authority contains the
-// user's credentials that depend on the old one.
 func (c *caller) listUsers() *session.Table {
-	t := &session.Table{Columns: []string{"name", "role", "state", "expires", "tokens", "old_authority", "database"}}
-	now := c.admin.clock.Now()
+	users := c.admin.engine.Users()
 	var old map[string][]string
 	if list := c.admin.engine.Authorities(); len(list) > 1 {
-		old = c.admin.engine.Users().IssuedBefore(list[0].Entry, now.UnixNano())
+		old = users.IssuedBefore(list[0].Entry, c.admin.clock.Now().UnixNano())
 	}
-	for _, u := range c.admin.engine.Users().All() {
-		state, expires := "enabled", any(nil)
-		if u.Expires != 0 {
-			end := time.Unix(0, u.Expires)
-			if expires = end.UTC().Format(time.RFC3339); !now.Before(end) {
-				state = "expired"
-			}
-		}
+	var list []control.User
+	for _, u := range users.All() {
+		state := "enabled"
+		expires, passed := c.admin.describeExpiry(u.Expires)
 		if u.Disabled {
 			state = "disabled"
+		} else if passed {
+			state = "expired"
 		}
-		t.Rows = append(t.Rows, []any{u.Name, identity.Role(u.Role).String(), state, expires, int64(u.Tokens),
-			orNull(strings.Join(old[u.Name], ", ")), orNull(u.Database)})
+		list = append(list, control.User{
+			Name: u.Name, Role: identity.Role(u.Role).String(), State: state, Expires: expires, Tokens: u.Tokens,
+			OldAuthority: strings.Join(old[u.Name], ", "), Database: u.Database,
+		})
 	}
-	return t
+	return rows.Encode(list...)
 }

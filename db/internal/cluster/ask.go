@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/rows"
@@ -183,34 +184,31 @@ func Greet(stream Frames, hello *sqlpb.Hello) error {
 	return nil
 }
 
-// QueryState returns role, term, applied, commit and version of a member, or nil if it does not answer in time.
-func (cl *Cluster) QueryState(ctx context.Context, id raft.ID) []any {
+// QueryState returns the state of a member, or nil if it does not answer in time.
+func (cl *Cluster) QueryState(ctx context.Context, id raft.ID) *control.State {
 	if id == cl.self.Node {
 		status := cl.replica.Status()
-		return []any{RoleName(id, status), int64(status.Term), int64(status.Applied), int64(status.Commit), cl.version}
-	}
-	rows, failed := cl.Ask(ctx, id, "self")
-	if failed != nil || len(rows) != 1 || len(rows[0]) != 5 {
-		return nil
-	}
-	for i, value := range rows[0] {
-		_, number := value.(int64)
-		if number != (i >= 1 && i <= 3) {
-			return nil
+		return &control.State{
+			Role: RoleName(id, status), Term: uint64(status.Term), Applied: uint64(status.Applied),
+			Commit: uint64(status.Commit), Version: cl.version,
 		}
 	}
-	return rows[0]
+	state, failed := QueryOne[control.State](ctx, cl, id, "self")
+	if failed != nil {
+		return nil
+	}
+	return &state
 }
 
 // RoleName returns the role of a node with a status: leader, follower, candidate or learner.
 func RoleName(id raft.ID, status raft.Status) string {
 	switch {
 	case status.Role == raft.Leader:
-		return "leader"
+		return control.Leader
 	case status.Role == raft.Candidate:
-		return "candidate"
+		return control.Candidate
 	case !status.Configuration.Voter(id): // a node that has just joined has no configuration yet
-		return "learner"
+		return control.Learner
 	}
-	return "follower"
+	return control.Follower
 }

@@ -187,29 +187,24 @@ func (ps *Peers) exchangeHints(ctx context.Context, connected []raft.ID) {
 	var asking sync.WaitGroup
 	for _, id := range connected {
 		asking.Go(func() {
-			rows, failed := ps.cluster.Ask(ctx, id, "address-hints", ps.address)
+			hints, failed := Query[AddressHint](ctx, ps.cluster, id, "address-hints", ps.address)
 			if failed != nil {
 				return // the next round repeats the request
 			}
-			for _, row := range rows {
-				ps.ReceiveHint(row)
+			for _, hint := range hints {
+				ps.ReceiveHint(hint)
 			}
 		})
 	}
 	asking.Wait()
 }
 
-// ReceiveHint stores a hint: a row with the ID and the address of a member.
-func (ps *Peers) ReceiveHint(row []any) {
-	if len(row) != 2 {
+// ReceiveHint stores a hint about another member.
+func (ps *Peers) ReceiveHint(hint AddressHint) {
+	if hint.ID == ps.self.Node || CheckAddress("the address", hint.Address) != nil {
 		return
 	}
-	id, isID := row[0].(int64)
-	address, isText := row[1].(string)
-	if !isID || !isText || raft.ID(id) == ps.self.Node || CheckAddress("the address", address) != nil {
-		return
-	}
-	if m, known := ps.cluster.Member(raft.ID(id)); known {
-		ps.hints.add(m.ID, address, m.Address, time.Now())
+	if m, known := ps.cluster.Member(hint.ID); known {
+		ps.hints.add(m.ID, hint.Address, m.Address, time.Now())
 	}
 }

@@ -148,12 +148,12 @@ func (m *Monitor) Warning() string {
 	return ""
 }
 
-// FreeText returns the free disk space of a member as text, or nil if it is unknown.
-func (m *Monitor) FreeText(id raft.ID) any {
+// FreeText returns the free disk space of a member as text, or "" if it is unknown.
+func (m *Monitor) FreeText(id raft.ID) string {
 	if s := m.SpaceOf(id); s.Free > 0 && s != UnknownSpace {
 		return SizeText(s.Free)
 	}
-	return nil
+	return ""
 }
 
 // SizeText returns a size in a readable unit.

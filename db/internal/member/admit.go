@@ -44,12 +44,16 @@ func (mg *Manager) ServeJoin(ctx context.Context, request *joinpb.JoinRequest, e
 			answer, refused = mg.Admit(ctx, term, request, exporter)
 			return refused
 		}
-		rows, refused := mg.cluster.Ask(ctx, leader, "admit", string(encoded), string(exporter))
+		admission, refused := cluster.QueryOne[cluster.Admission](ctx, mg.cluster, leader, "admit",
+			string(encoded), string(exporter))
 		if refused != nil {
 			return refused
 		}
 		answer = new(joinpb.JoinAnswer)
-		return readAdmission(leader, rows, answer)
+		if err := proto.Unmarshal(admission.Answer, answer); err != nil {
+			return fault.Protocol("node %d sent an invalid answer to a join request: %v", leader, err)
+		}
+		return nil
 	})
 	if failed != nil {
 		answer = &joinpb.JoinAnswer{Error: failed.Error(), Retry: joinAgain(failed)}
@@ -59,14 +63,6 @@ func (mg *Manager) ServeJoin(ctx context.Context, request *joinpb.JoinRequest, e
 			"name", fault.ValidText(request.Name, fault.MaxLogged), "err", answer.Error)
 	}
 	return answer
-}
-
-// readAdmission decodes the result of the verb admit from another member.
-func readAdmission(from raft.ID, rows [][]any, answer *joinpb.JoinAnswer) *fault.Error {
-	if packed, ok := cluster.OnlyValue[[]byte](rows); ok && proto.Unmarshal(packed, answer) == nil {
-		return nil
-	}
-	return fault.Protocol("node %d sent an invalid answer to a join request", from)
 }
 
 // joinAgain reports whether a joining node may repeat its request after an error. It may unless the cluster has refused

@@ -98,7 +98,7 @@ func (mg *Manager) checkHealth(ctx context.Context, ids []raft.ID) []bool {
 		if !status.Configuration.Voter(id) || progressOf(&status, id).Match == 0 || !mg.endpoint.Connected(id) {
 			return false
 		}
-		_, failed := mg.cluster.Ask(ctx, id, "health")
+		failed := mg.cluster.Tell(ctx, id, "health")
 		return failed == nil
 	})
 }

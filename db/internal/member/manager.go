@@ -128,7 +128,7 @@ func (mg *Manager) announce(ctx context.Context) bool {
 		if leader == mg.self.Node {
 			return mg.SetAddress(ctx, term, mg.self.Node, mg.address)
 		}
-		_, failed := mg.cluster.Ask(ctx, leader, "announce", fmt.Sprint(uint64(mg.self.Node)), mg.address)
+		failed := mg.cluster.Tell(ctx, leader, "announce", fmt.Sprint(uint64(mg.self.Node)), mg.address)
 		return failed
 	})
 	if failed == nil {

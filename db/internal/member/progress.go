@@ -36,7 +36,7 @@ func (mg *Manager) lagging(ctx context.Context, ids []raft.ID) (behind []raft.ID
 // awaitApplied reports whether a member applies the log up to index before ctx ends.
 func (mg *Manager) awaitApplied(ctx context.Context, id raft.ID, index raft.Index) bool {
 	for {
-		if state := mg.cluster.QueryState(ctx, id); state != nil && state[2].(int64) >= int64(index) {
+		if state := mg.cluster.QueryState(ctx, id); state != nil && raft.Index(state.Applied) >= index {
 			return true
 		}
 		if !task.Sleep(ctx, cluster.PollInterval) {

@@ -28,18 +28,23 @@ func (m source) Trace(ctx context.Context, id, index uint64) ([]watch.Moment, er
 	if raft.ID(id) == m.report.self.Node {
 		return m.report.Moments(ctx, index), nil
 	}
-	rows, failed := m.report.cluster.Ask(ctx, raft.ID(id), "trace", strconv.FormatUint(index, 10))
+	row, failed := cluster.QueryOne[TraceRow](ctx, m.report.cluster, raft.ID(id), "trace", strconv.FormatUint(index, 10))
 	if failed != nil {
 		return nil, failed
 	}
 	var moments []watch.Moment
-	return moments, decodeOnly(rows, &moments)
+	return moments, decodeBounded(row.Moments, &moments)
 }
 
-// decodeOnly decodes the JSON in the only value of a result.
-func decodeOnly(rows [][]any, into any) error {
-	if text, ok := cluster.OnlyValue[string](rows); ok && len(text) <= watch.MaxReportBytes {
-		return json.Unmarshal([]byte(text), into)
+// TraceRow is the row of the verb trace. It contains the JSON of a list of watch.Moment.
+type TraceRow struct {
+	Moments string `column:"moments"`
+}
+
+// decodeBounded decodes the JSON of a peer, which the console keeps in memory.
+func decodeBounded(text string, into any) error {
+	if len(text) > watch.MaxReportBytes {
+		return fmt.Errorf("a node has sent a report of %d bytes", len(text))
 	}
-	return fmt.Errorf("a node has sent %d rows instead of one text", len(rows))
+	return json.Unmarshal([]byte(text), into)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
+	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/internal/verify"
 	"github.com/rsqld/rsqld/db/metric"
@@ -39,16 +40,18 @@ func (m source) Follow(ctx context.Context, id uint64, report func(watch.Report)
 			return nil
 		})
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	failed := m.report.cluster.Follow(ctx, raft.ID(id), func(row []any) {
+	failed := m.report.cluster.Stream(ctx, raft.ID(id), func(columns []string, row []any) error {
+		sent, err := rows.Decode[WatchRow](columns, row)
+		if err != nil {
+			return err
+		}
 		var r watch.Report
-		if err := decodeOnly([][]any{row}, &r); err != nil {
-			cancel(err)
-			return
+		if err := decodeBounded(sent.Report, &r); err != nil {
+			return err
 		}
 		r.ID = id // a node may report only its own state
 		report(r)
+		return nil
 	}, "watch")
 	switch {
 	case failed == nil:
@@ -57,6 +60,11 @@ func (m source) Follow(ctx context.Context, id uint64, report func(watch.Report)
 		return fmt.Errorf("%s has no connection with it", m.report.self.Name)
 	}
 	return errors.New(failed.Message)
+}
+
+// WatchRow is a row of the verb watch. It contains the JSON of a watch.Report.
+type WatchRow struct {
+	Report string `column:"report"`
 }
 
 // ReportTo sends the reports of this node until ctx or the node ends, or send fails. Meanwhile the node traces log entries.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -106,6 +107,8 @@ func (ss *Stores) removesRight(change *commandpb.SetUser) bool {
 	switch change.GetAction() {
 	case commandpb.SetUser_ACTION_REVOKE, commandpb.SetUser_ACTION_REMOVE:
 		return true
+	case commandpb.SetUser_ACTION_TOKEN:
+		return system.IsRevoked(change.Token.GetExpires())
 	case commandpb.SetUser_ACTION_CHANGE:
 		user, _ := ss.first.engine.Users().Get(change.User.Name)
 		return change.User.Role < uint32(user.Role) || change.User.Disabled && !user.Disabled

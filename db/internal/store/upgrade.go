@@ -137,7 +137,7 @@ func (ug *Upgrader) Warning() string {
 
 // ProgramVersion returns the version of a member's program. During an upgrade it includes the newest execution version that
 // the program contains.
-func (ug *Upgrader) ProgramVersion(id raft.ID, version any) any {
+func (ug *Upgrader) ProgramVersion(id raft.ID, version string) string {
 	executions := ug.versions.Executions()
 	if id != ug.self.Node {
 		executions = ug.endpoint.Executions(id)

@@ -114,7 +114,7 @@ func (kp *Keeper) fetchMissingKey(ctx context.Context) error {
 			continue
 		}
 		bounded, cancel := context.WithTimeout(ctx, kp.cluster.AnswerTimeout(keyOfferTimeout))
-		_, refused := kp.cluster.Ask(bounded, id, "authority_key")
+		refused := kp.cluster.Tell(bounded, id, "authority_key")
 		cancel()
 		if refused == nil {
 			return nil

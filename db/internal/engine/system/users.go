@@ -45,6 +45,19 @@ type UserToken struct {
 	Entry raft.Index
 }
 
+// Revocation returns the change that revokes one token. It replaces the token by one that has expired before 1970. All
+// releases obey that, and the remaining hash keeps a restore of users from bringing the token back. The label changes,
+// so that IssuedBefore does not take the token for the successor of another one.
+func Revocation(user string, hash [32]byte) *commandpb.SetUser {
+	return &commandpb.SetUser{
+		Action: commandpb.SetUser_ACTION_TOKEN, User: &commandpb.User{Name: user},
+		Token: &commandpb.UserToken{Hash: hash[:], Label: "(revoked)", Expires: -1},
+	}
+}
+
+// IsRevoked reports whether the expiration time of a token is that of a Revocation.
+func IsRevoked(expires int64) bool { return expires < 0 }
+
 // Users contains all users and their tokens. It is immutable: a change creates a new Users.
 type Users struct {
 	byName map[string]User
@@ -111,7 +124,7 @@ func (s *State) loadUsers(conn *sqlite.Conn) error {
 			Expires: stmt.ColumnInt64(4), Entry: raft.Index(stmt.ColumnInt64(5)),
 		}
 		users.tokens[[32]byte(stmt.ColumnRaw(0))] = t
-		if u, known := users.byName[t.User]; known {
+		if u, known := users.byName[t.User]; known && !IsRevoked(t.Expires) {
 			u.Tokens++
 			users.byName[t.User] = u
 		}

@@ -1,2 +1,0 @@
-// Package lifetime parses the lifetimes of users and tokens, for the commands and the shell.
-package lifetime

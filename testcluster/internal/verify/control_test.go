@@ -1,0 +1,57 @@
+//go:build verify
+
+package verify
+
+import (
+	"errors"
+	"io"
+	"testing"
+
+	"github.com/rsqld/rsqld/db/control"
+	"github.com/rsqld/rsqld/db/driver"
+)
+
+// TestControl proves that the typed client reads the answers of released nodes, and that they do not take the revocation
+// of one token for that of all.
+func TestControl(t *testing.T) {
+	forReleases(t, withClients, func(t *testing.T, old, _ programs) {
+		n := newNode(t, old.rsqld).start(t)
+		config, err := driver.ParseDSN(dsn(n))
+		check(t, err)
+		connector, err := driver.NewConnector(config)
+		check(t, err)
+		defer connector.Close()
+		ctx := t.Context()
+		conn, err := connector.Open(ctx)
+		check(t, err)
+		defer conn.Close()
+		c := control.New(conn.Control)
+		token, err := c.AddUser(ctx, "ann", control.UserOptions{Label: "new"})
+		check(t, err)
+
+		reads := func(_ any, err error) {
+			t.Helper()
+			if err != nil && !errors.Is(err, control.ErrUnknownVerb) {
+				t.Error(err)
+			}
+		}
+		reads(c.Nodes(ctx))
+		reads(c.Leader(ctx))
+		reads(c.Self(ctx))
+		reads(c.Status(ctx))
+		reads(c.Health(ctx))
+		reads(c.MayStop(ctx, "1"))
+		reads(c.WhoAmI(ctx))
+		reads(c.Users(ctx))
+		reads(c.Tokens(ctx, "ann"))
+		reads(c.Databases(ctx))
+		reads(c.Backup(ctx, io.Discard, control.BackupOptions{}))
+		reads(c.Dump(ctx, io.Discard, control.DumpOptions{}))
+
+		if c.RevokeToken(ctx, "ann", control.UserOptions{Label: "old"}) == nil {
+			t.Error("a token that does not exist was revoked")
+		}
+		_, err = n.tryAs(token, "sql", "-c", "select 1")
+		check(t, err)
+	})
+}
