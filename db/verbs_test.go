@@ -65,7 +65,6 @@ func TestVerbSample(t *testing.T) {
 			user, verb := words[0], words[1]
 			before := logged.count("audit=" + verb + " ")
 			got := shapeOfAnswer(t, from, to, user, verb, words[2:])
-			fmt.Printf("SAMPLE %s ->%s\n", call, got)
 			if got != want && (user == "member" || !strings.HasPrefix(got, want+" ")) {
 				t.Errorf("%s\n got%s\nwant%s", call, got, want)
 			}
