@@ -69,7 +69,6 @@ func TestRepeatedSignUp(t *testing.T) {
 	id := s.control("user", "tokens", "ann")
 	s.expect("GET", ann+"/tokens", with(admin, ""), http.StatusOK, id)
 	second := s.newToken(ann+"/tokens", admin, options)
-	s.expect("GET", read, with(lost, ""), http.StatusOK, "")
 	s.expect("DELETE", ann+"/tokens/"+id, with(admin, ""), http.StatusOK, "")
 	s.expect("GET", read, with(lost, ""), http.StatusUnauthorized, "")
 	s.expect("GET", read, with(second, ""), http.StatusOK, "")

@@ -170,7 +170,7 @@ func testBoundUser(o operator) {
 	}
 
 	o.fails("user add bob --database shpo", 1, "shpo")
-	o.fails("user set ann --database blog", 2, "--database applies to add")
+	o.fails("user set ann --database blog", 2, "the database of a user cannot be changed")
 	o.fails("user add bob rsqld://"+o.cluster.Address(1)+"/shop", 2, "binds no user")
 	for line, code := range map[string]int{"user add bob": 2, "user list": 0, "user add bob --database blog": 0} {
 		w := o.command(line)

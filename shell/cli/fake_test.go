@@ -196,9 +196,18 @@ func (f *fakeClient) Control(ctx context.Context, verb string, args ...string) (
 		return nil, &driver.Error{Class: driver.ClassNoQuorum, Message: "no quorum", Offset: -1}
 	}
 	if rows, known := f.cluster.rows[verb]; known {
-		return &fakeResults{rows: rows}, nil
+		return &fakeResults{columns: fakeColumns[verb], rows: rows}, nil
+	}
+	if columns, known := fakeColumns[verb]; known {
+		return &fakeResults{columns: columns}, nil
 	}
 	return &fakeResults{rows: [][]any{{words}}}, nil
+}
+
+// fakeColumns contains the columns of the verbs whose answers are read by name.
+var fakeColumns = map[string][]driver.Column{
+	"status":   {{Name: "key"}, {Name: "value"}},
+	"may_stop": {{Name: "node"}, {Name: "refusal"}},
 }
 
 func (f *fakeClient) Ping(context.Context) error {
@@ -223,17 +232,23 @@ func (f *fakeClient) Close() error {
 
 // fakeResults contains one result with one column.
 type fakeResults struct {
+	columns []driver.Column // default: x
 	rows    [][]any
 	started bool
 	row     []any
 }
 
-func (r *fakeResults) NextResult() bool         { first := !r.started; r.started = true; return first }
-func (r *fakeResults) Columns() []driver.Column { return []driver.Column{{Name: "x"}} }
-func (r *fakeResults) Row() []any               { return r.row }
-func (r *fakeResults) Done() driver.Done        { return driver.Done{} }
-func (r *fakeResults) Err() error               { return nil }
-func (r *fakeResults) Close() error             { return nil }
+func (r *fakeResults) NextResult() bool { first := !r.started; r.started = true; return first }
+func (r *fakeResults) Columns() []driver.Column {
+	if r.columns != nil {
+		return r.columns
+	}
+	return []driver.Column{{Name: "x"}}
+}
+func (r *fakeResults) Row() []any        { return r.row }
+func (r *fakeResults) Done() driver.Done { return driver.Done{} }
+func (r *fakeResults) Err() error        { return nil }
+func (r *fakeResults) Close() error      { return nil }
 func (r *fakeResults) Next() bool {
 	if len(r.rows) == 0 {
 		return false

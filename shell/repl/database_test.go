@@ -80,7 +80,7 @@ func TestDatabasesAtPrompt(t *testing.T) {
 	enter(".user add eve\n.user add eve role=admin", "error: ", "binds no user", "error: ", "binds no user")
 	enter(".user add bob --database shop --role read --ttl 90d\n.user set bob --disable\n.token --ttl 7d --learner\n.user list", "\nbob|read|")
 	enter(".user set bob disabled=yes\n.user set bob --disable --enable\n.user token bob ttl=0d\n.user token bob credential=cert",
-		"true or false", "two values", "positive duration", "certificate or token")
+		"true or false", "two values", "duration above zero", "certificate or token")
 	if said := enter(".user remove bob\n.user list"); strings.Contains(said, "eve|") {
 		t.Errorf("the refused user exists:\n%s", said)
 	}
@@ -107,12 +107,12 @@ func TestDatabasesAtPrompt(t *testing.T) {
 
 func TestDatabaseOrder(t *testing.T) {
 	for line, want := range map[string]string{
-		"":                                   "{list  0  false} <nil>",
-		"create --max-size 1KB a":            "{create a 1024  false} <nil>",
-		"drop --yes a":                       "{drop a 0  true} <nil>",
-		"create a --from b":                  "{create a 0 b false} <nil>",
+		"":                                   "{list  {0  0} false} <nil>",
+		"create --max-size 1KB a":            "{create a {1024  0} false} <nil>",
+		"drop --yes a":                       "{drop a {0  0} true} <nil>",
+		"create a --from b":                  "{create a {0 b 0} false} <nil>",
 		"create a --from=b --from=c":         "usage:",
-		"limit a off":                        "{limit a 0  false} <nil>",
+		"limit a off":                        "{limit a {0  0} false} <nil>",
 		"create a --max-size":                "usage:",
 		"create a --max-size=1 --max-size=2": "usage:",
 		"create a --yes":                     "usage:",
