@@ -153,7 +153,7 @@ func (c *cluster) testErrors(t *testing.T, follower int) {
 // testPartly proves that a relayed request that fails after its first statement is not repeated.
 func (c *cluster) testPartly(t *testing.T, follower int) {
 	r := c.raw(follower)
-	r.execute(&sqlpb.Execute{Seq: 1, MinIndex: 1 << 40, TimeoutMs: 300}, "insert into t values('once')", "select 1")
+	r.execute(c.tooFresh(1), "insert into t values('once')", "select 1")
 	a := r.answer()
 	if a.err.GetRetry() != sqlpb.Retry_RETRY_NEVER || len(a.dones) != 1 {
 		t.Errorf("the error is %v after %v", a.err, a.dones)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/testcluster/whole"
@@ -175,18 +176,24 @@ func TestPartlyExecuted(t *testing.T) {
 	}
 }
 
+// tooFresh slows the leader down, and returns a request whose reads permit less staleness than a round trip takes.
+func (c *cluster) tooFresh(seq uint64) *sqlpb.Execute {
+	c.Network.Slow(whole.Apart(c.Leader().Number()), 5*time.Millisecond)
+	return &sqlpb.Execute{Seq: seq, Level: sqlpb.Level_LEVEL_LOCAL, MaxStalenessMs: 1}
+}
+
 // A stale read may be repeated, unless a write before it in its request was executed.
 func TestStaleAfterWrite(t *testing.T) {
-	withCluster(t, whole.Options{Nodes: 1}, func(t *testing.T, c *cluster) {
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
 		mustRun(t, c.open(0), "create table t(x)")
-		r := c.raw(0)
-		r.execute(&sqlpb.Execute{Seq: 1, MinIndex: 1 << 40, TimeoutMs: 100}, "insert into t values(3); select 1")
+		r := c.raw(c.leader())
+		r.execute(c.tooFresh(1), "insert into t values(3); select 1")
 		e := r.answer().err
 		if e.GetClass() != sqlpb.Class_CLASS_STALE || e.Retry != sqlpb.Retry_RETRY_NEVER ||
 			!strings.Contains(e.Message, "the statement before it was executed") {
 			t.Errorf("a stale read after a write ends with %v", e)
 		}
-		r.execute(&sqlpb.Execute{MinIndex: 1 << 40, TimeoutMs: 30}, "select 1")
+		r.execute(c.tooFresh(0), "select 1")
 		if e = r.answer().err; e.GetRetry() != sqlpb.Retry_RETRY_SAME {
 			t.Errorf("a stale read alone ends with %v", e)
 		}

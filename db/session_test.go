@@ -188,15 +188,15 @@ func TestPingAndCancel(t *testing.T) {
 	}
 }
 
-// A read whose deadline passes while it waits for an index is stale, and does not end its session.
+// A read at an index beyond the log is refused, and does not end its session.
 func TestReadAheadOfNode(t *testing.T) {
 	t.Parallel()
 	withCluster(t, whole.Options{Nodes: 1}, func(t *testing.T, c *cluster) {
 		r := c.raw(0)
 		id := r.execute(&sqlpb.Execute{MinIndex: 1 << 40, TimeoutMs: 30}, "select 1")
 		e := r.answer().err
-		if e.GetId() != id || e.Class != sqlpb.Class_CLASS_STALE ||
-			!strings.Contains(e.Message, "has applied up to index") {
+		if e.GetId() != id || e.Class != sqlpb.Class_CLASS_GONE || e.Retry != sqlpb.Retry_RETRY_NEVER ||
+			!strings.Contains(e.Message, "returned to an older state") {
 			t.Errorf("the error is %v", e)
 		}
 		r.execute(&sqlpb.Execute{}, "select 1")

@@ -45,7 +45,8 @@ const (
 	// ClassSession means that the cluster has deleted the session. Nothing of the request was executed. Conn opens
 	// another session and repeats the request. Only a transaction fails with this error.
 	ClassSession Class = "session"
-	// ClassGone means that the requested changes are not available, see [Connector.Changes].
+	// ClassGone means that the requested changes are not available, see [Connector.Changes], or that the cluster no
+	// longer has entries that the Connector has seen.
 	ClassGone Class = "gone"
 	// ClassNoDatabase means that the database does not exist. After a drop, all requests of a Conn fail with it until the Conn
 	// returns to its pool, even if another database has got the name.

@@ -63,7 +63,7 @@ const (
 // classCodes contains the codes for classes of errors that have no result code of SQLite.
 var classCodes = map[driver.Class]string{
 	driver.ClassSQL: "SQLITE_ERROR", driver.ClassBusy: "SQLITE_BUSY", driver.ClassNoQuorum: "NO_QUORUM",
-	driver.ClassStale: "STALE", driver.ClassTooLarge: codeTooLarge,
+	driver.ClassStale: "STALE", driver.ClassGone: "GONE", driver.ClassTooLarge: codeTooLarge,
 	driver.ClassDenied: "SQLITE_AUTH", driver.ClassDiskFull: "SQLITE_FULL", driver.ClassCancelled: "SQLITE_INTERRUPT",
 	driver.ClassShuttingDown: "SHUTTING_DOWN", driver.ClassProtocol: codeInput, driver.ClassSession: "SQLITE_BUSY",
 	driver.ClassNoDatabase: codeNoDatabase,

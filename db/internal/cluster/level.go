@@ -29,14 +29,14 @@ func WithLag(ctx context.Context, d time.Duration) context.Context {
 	return context.WithValue(ctx, lagKey{}, d)
 }
 
-// waitForSession is waitApplied with the limit of WithLag.
+// waitForSession is waitSeen with the limit of WithLag.
 func (pr *Progress) waitForSession(ctx context.Context, index raft.Index) *fault.Error {
 	if d, limited := ctx.Value(lagKey{}).(time.Duration); limited && pr.replica.Applied() < index {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, pr.cluster.AnswerTimeout(d))
 		defer cancel()
 	}
-	return pr.waitApplied(ctx, index)
+	return pr.waitSeen(ctx, index)
 }
 
 // AwaitNewest waits until this node has applied all entries that are committed now, also during an election.

@@ -206,6 +206,11 @@ func (e *execution) relayRequest(ctx context.Context, leader raft.ID, mayWrite b
 // nil. Such an error is final only after this node has applied its whole log: a new leader may not have applied all
 // committed entries yet. They may contain a table that the text needs, or the request itself if it was sent before.
 func (e *execution) runAsLeader(ctx context.Context, term raft.Term, write bool, unprepared *fault.Error) (failed *fault.Error) {
+	if e.level == sqlpb.Level_LEVEL_SESSION {
+		if failed := e.server.progress.RefuseAhead(ctx, raft.Index(e.request.MinIndex)); failed != nil {
+			return failed
+		}
+	}
 	if e.request.Repeated && !e.hasKey() {
 		if failed := e.server.cluster.OutlastLongEntry(ctx); failed != nil {
 			return failed

@@ -21,6 +21,7 @@ type Progress interface {
 	CatchingUp() *fault.Error
 	IsCatchingUp() bool
 	LacksEntries() bool
+	RefuseAhead(ctx context.Context, seen raft.Index) *fault.Error
 	RefuseStuck() *fault.Error
 	Roster() []*sqlpb.Member
 }

@@ -117,7 +117,13 @@ func (s *Session) takeLock(ctx context.Context, b *sqlpb.Begin) (index raft.Inde
 
 // beginAtLeader begins a read-write transaction on the leader.
 func (s *Session) beginAtLeader(ctx context.Context, b *sqlpb.Begin, leader raft.ID, term raft.Term) (raft.Index, *fault.Error) {
+	level := cmp.Or(b.Level, s.level)
 	if leader == s.server.self.Node {
+		if level == sqlpb.Level_LEVEL_SESSION {
+			if failed := s.server.progress.RefuseAhead(ctx, raft.Index(b.MinIndex)); failed != nil {
+				return 0, failed
+			}
+		}
 		t, failed := s.store.Begin(ctx, term, s, store.BeginOptions{
 			Values: s.engine.DecodeSessionValues(b.SessionValues), Concurrent: b.Concurrent, Confirm: !b.WritesFirst,
 			Immediate: b.Immediate, LockTimeout: time.Duration(b.LockTimeoutMs) * time.Millisecond,
@@ -132,7 +138,8 @@ func (s *Session) beginAtLeader(ctx context.Context, b *sqlpb.Begin, leader raft
 		return 0, failed
 	}
 	relayed := &sqlpb.Begin{Id: b.Id, Immediate: true, SessionValues: b.SessionValues, LockTimeoutMs: b.LockTimeoutMs,
-		Concurrent: b.Concurrent, Provisional: b.Provisional, WritesFirst: b.WritesFirst}
+		Concurrent: b.Concurrent, Provisional: b.Provisional, WritesFirst: b.WritesFirst,
+		Level: level, MinIndex: b.MinIndex}
 	call := relayCall{session: s, id: b.Id, frame: &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Begin{Begin: relayed}}}
 	if failed := call.run(ctx, leader); failed != nil {
 		return 0, failed
