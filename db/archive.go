@@ -48,9 +48,12 @@ func (a archived) Snapshot() (raft.SnapshotReader, error) {
 	return image, nil
 }
 
-// checkRepairs postpones a snapshot that would lack a database which the node has not tried to repair yet, or which
-// waits for a verdict.
+// checkRepairs postpones a snapshot of a quarantined node, and one that would lack a database which the node has not
+// tried to repair yet, or which waits for a verdict.
 func (a archived) checkRepairs() error {
+	if err := a.databases.Quarantined(); err != nil {
+		return fmt.Errorf("%v: %w", err, engine.ErrReplaying)
+	}
 	waiting := a.databases.Waiting()
 	for _, d := range a.databases.DamagedDatabases() {
 		if outage := a.databases.Outage(d.ID); outage != nil && (!outage.WasTried() || waiting[d.ID] != 0) {
@@ -93,7 +96,7 @@ func (n *Node) startArchive() {
 	u := archive.NewUploader(archive.Config{Store: n.config.Archive, Source: archived{n}, Cluster: n.self.Cluster,
 		Epoch: n.self.Epoch.String(), Program: ArchiveProgram(n.config.Versions), Keep: n.config.ArchiveKeep,
 		Now: archived{n}.now, Databases: n.databases.Databases, RestoreKey: archived{n}.restoreKey,
-		Disputed: n.judge.Disputed, Logger: n.log})
+		Member: archiveMember{n}, Logger: n.log})
 	n.archive.Store(u)
 	n.life.Go(func() { u.Run(n.life.Context()) })
 }

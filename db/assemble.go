@@ -192,7 +192,7 @@ func (n *Node) assembleService() {
 		Members: n.members, Memory: n.memory, Peers: n.peers, Progress: n.progress, Replica: n.replica,
 		Report: n.report, Self: n.self, Sessions: n.sessions, Stores: n.stores, Trust: n.trust, Upgrader: n.upgrader,
 		Verifier: n.verifier, Version: Version, ChangesClients: n.config.ChangesClients,
-		MaxClockAhead: n.config.MaxClockAhead,
+		MaxClockAhead: n.config.MaxClockAhead, Uploader: n.archive.Load,
 	})
 }
 

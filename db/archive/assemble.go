@@ -15,7 +15,7 @@ import (
 
 // assemble installs a snapshot. The first one of the lineage is complete, and the others change its content.
 func (r *Restorer) assemble(ctx context.Context, set *engine.Set, lineage []Snapshot, done *Progress) (err error) {
-	path := filepath.Join(r.Dir, "snapshot")
+	path := filepath.Join(r.Dir, "snapshot"+r.suffix)
 	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
@@ -36,7 +36,10 @@ func (r *Restorer) assemble(ctx context.Context, set *engine.Set, lineage []Snap
 	if err := verify(file, &m); err != nil {
 		return assemblyError(lineage[len(lineage)-1], err)
 	}
-	return older(set.Restore(m.SnapshotMeta, assembled{file}), origin)
+	if err := set.Restore(m.SnapshotMeta, assembled{file}); err != nil {
+		return executionError{older(err, origin)}
+	}
+	return nil
 }
 
 // assemblyError attributes damage to the snapshot if no single object is known as its cause.

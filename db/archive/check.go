@@ -58,7 +58,7 @@ func (h *History) damage() (errs []error) {
 	return errs
 }
 
-// Inspect reads the manifests of the snapshots. Afterwards, Ranges and Gaps disregard snapshots that lack a part.
+// Inspect reads the manifests and the healings. Afterwards, Ranges and Gaps disregard snapshots that lack a part.
 func (h *History) Inspect(ctx context.Context, store Store) error {
 	return h.inspect(ctx, store, manifests{})
 }
@@ -66,7 +66,10 @@ func (h *History) Inspect(ctx context.Context, store Store) error {
 // manifests remembers what manifests say, so that a leader reads each only once.
 type manifests map[Object]summary
 
-type summary struct{ parts, execution uint32 }
+type summary struct {
+	parts, execution uint32
+	node             uint64
+}
 
 func (h *History) inspect(ctx context.Context, store Store, known manifests) error {
 	for i := range h.Snapshots {
@@ -79,9 +82,9 @@ func (h *History) inspect(ctx context.Context, store Store, known manifests) err
 			} else if err != nil {
 				return err
 			}
-			known[object] = summary{m.Parts, m.Execution}
+			known[object] = summary{m.Parts, m.Execution, m.Node}
 		}
-		s.execution = known[object].execution
+		s.execution, s.node = known[object].execution, known[object].node
 		for part := range known[object].parts {
 			if name := partName(s.name, part); !h.files[name] {
 				h.exclude(readError(name, fmt.Errorf("%w: a part of the snapshot is missing", ErrDamaged)))
@@ -89,7 +92,7 @@ func (h *History) inspect(ctx context.Context, store Store, known manifests) err
 			}
 		}
 	}
-	return nil
+	return h.readHealings(ctx, store)
 }
 
 // readSpan reads and decodes a span.
@@ -191,7 +194,8 @@ func (r *Restorer) CheckFrom(ctx context.Context, first raft.Index) error {
 		if err != nil {
 			return errors.Join(append(found, err)...)
 		}
-		found = slices.Concat(found, h.damage(), aids)
+		wrong, err := r.checkSuspects(ctx, h, first)
+		found = slices.Concat(found, h.damage(), aids, wrong, []error{err})
 		for _, g := range h.Gaps() {
 			if g.Last >= first {
 				found = append(found, fmt.Errorf("%w in epoch %s: %v", ErrGap, h.Epoch, g))
@@ -201,8 +205,8 @@ func (r *Restorer) CheckFrom(ctx context.Context, first raft.Index) error {
 	return errors.Join(append(found, checkRestoreKeys(ctx, r.Store))...)
 }
 
-// history checks all objects of a history and excludes the unusable ones. It returns the errors of damaged aids: outlines and
-// excerpts, which no restore needs. If the leader merges or deletes objects meanwhile, it lists them again.
+// history checks all objects of a history and excludes the unusable ones. It returns the errors of damaged aids:
+// outlines, healings and excerpts. If the leader merges or deletes objects meanwhile, it lists them again.
 func (c *checker) history(ctx context.Context, h *History) (aids []error, err error) {
 	for {
 		before := len(h.unusable)
@@ -239,6 +243,13 @@ func (c *checker) listed(ctx context.Context, h *History) (aids []error, err err
 	}
 	for _, m := range slices.Clone(h.currents) { // the listing has checked the other kinds
 		if err := h.reject(m, m.check(ctx, c.store)); err != nil {
+			return nil, err
+		}
+	}
+	for _, g := range h.healings {
+		if err := c.file(ctx, g.name); errors.Is(err, ErrDamaged) {
+			aids = append(aids, err)
+		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
 	}

@@ -13,9 +13,23 @@
 // reads from the object store where the former one stopped. There is no other state: the names of the objects contain
 // everything that is needed to plan a restore (History). moments.go defines which moments can be restored.
 //
+// # Other histories
+//
+// Older disks and clones have the cluster, the indexes and even the terms of the archived history. So a leader compares
+// the last archived command with its log (continuity.go), and begins a new epoch if they differ (epoch.go). It
+// announces itself with a numbered object (writer.go), and looks for a successor before each upload. That reveals a
+// running clone (tenure.go). Followers look for that object in their store, which reveals another directory or key.
+//
+// # Wrong copies
+//
+// Entries are right even if a diverged node stores them, but its snapshots and result chains are not. Each node reports
+// its healings until a leader has stored them in the archive (healing.go). That object makes a snapshot due for every
+// leader, and makes the node's snapshots since its last consistency check suspect. A restore judges each database alone
+// (suspect.go): it confirms a suspect one with a later snapshot, uses an earlier snapshot, or refuses it.
+//
 // # Contract
 //
-//   - Only applied entries are stored. They are committed, so objects of several leaders never contradict each other.
+//   - Only applied entries are stored. They are committed, so the leaders of one epoch never contradict each other.
 //   - Objects are compressed and checksummed, and never change. A restore also compares the results of
 //     the entries with those that the cluster computed.
 //   - An error of the object store affects no request. The log keeps the entries that are not archived up to its limit. Beyond
@@ -31,10 +45,17 @@
 // of which only daily snapshots remain. It requires a program with the same execution of SQL as the one that has written the
 // objects; otherwise the error names the release.
 //
+// A leader whose log begins after the end of the archive cannot compare them. It keeps the epoch and adds a snapshot.
+// A store has no transactions, so a clone can add a span to the same epoch during one upload, or for a minute if it was
+// copied with its memory. Both leave that epoch then, and only the result chains guard its last moments.
+//
 // # Rejected alternatives
 //
 // Storing the pages of each commit, as other tools for SQLite do, needs no execution but many times the space of the entries,
 // because a changed row changes whole pages. Snapshots alone restore only the moments at which they were taken.
+//
+// Listing the log before each upload would also find clones, but doubles the costs. Deleting suspect snapshots would
+// lose the moments of all databases, although the damage concerns one and is often younger than the snapshot.
 //
 // The package is internal to rsqld.
 package archive

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -17,14 +18,20 @@ type follower struct {
 	// cursor is the first entry of the newest span.
 	cursor raft.Index
 	warned bool
+	// term is the last one in which this archive was found to be that of the leader.
+	term raft.Term
 }
 
 func (f *follower) step(ctx context.Context, applied raft.Index) error {
 	pause := slowIntervals * f.config.Interval
-	if time.Since(f.looked) < pause {
-		return nil
+	isDue := time.Since(f.looked) >= pause
+	if isDue {
+		if err := f.claim(ctx); err != nil {
+			return err
+		}
+		f.term = 0
 	}
-	if err := f.claim(ctx); err != nil {
+	if err := f.findLeader(ctx); err != nil || !isDue {
 		return err
 	}
 	before := f.current()
@@ -46,6 +53,34 @@ func (f *follower) step(ctx context.Context, applied raft.Index) error {
 		f.config.Logger.Warn("the leader adds nothing to the archive: check its log, and that it runs with the same --archive", "since", before.Current)
 	}
 	f.looked, f.warned = time.Now(), stalled
+	return nil
+}
+
+// findLeader checks that the leader writes this archive, and learns the epoch. Addresses cannot show that, because the
+// same path may be a local directory on each machine.
+func (f *follower) findLeader(ctx context.Context) error {
+	member := f.config.Member
+	if member == nil || member.Term() == f.term {
+		return nil
+	}
+	term, announced := member.Term(), member.LeaderWriter(ctx)
+	if announced == "" {
+		return nil
+	}
+	var number uint64
+	if _, err := fmt.Sscanf(announced, writerFormat, &number, new(string)); err != nil {
+		return fmt.Errorf("the leader names the writer %q: %w", announced, err)
+	}
+	w, err := f.readWriter(ctx, number)
+	if err != nil {
+		return err
+	}
+	if w.String() != announced {
+		return cmp.Or(f.claim(ctx), errOtherArchive) // the cause may be a key
+	}
+	if f.term = term; f.setEpoch(w.Epoch) {
+		f.cursor, f.looked = 0, time.Time{}
+	}
 	return nil
 }
 
@@ -78,9 +113,9 @@ func (f *follower) follow(ctx context.Context) error {
 }
 
 // list returns the objects of one kind from an index on.
-func (f *follower) list(ctx context.Context, dir string, from raft.Index) (*History, error) {
-	prefix := f.prefix() + dir
-	objects, err := f.store.ListAfter(ctx, prefix, fmt.Sprintf("%s%016x", prefix, uint64(from)))
+func (s *shared) list(ctx context.Context, dir string, from raft.Index) (*History, error) {
+	prefix := s.prefix() + dir
+	objects, err := s.store.ListAfter(ctx, prefix, fmt.Sprintf("%s%016x", prefix, uint64(from)))
 	if err != nil {
 		return nil, fmt.Errorf("listing the archive: %w", err)
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -16,9 +15,11 @@ import (
 //
 //	cluster, whose content is CLUSTER
 //	restore-key/AUTHORITY/HASH             see restorekey.go
+//	CLUSTER/writer/NUMBER                  see writer.go
 //	CLUSTER/EPOCH/log/FIRST-LAST-TIME
 //	CLUSTER/EPOCH/catalog/FIRST-LAST-TIME  an excerpt of the log, see catalog.go
 //	CLUSTER/EPOCH/snapshot/INDEX-PARENT-TIME/manifest, outline-N and part-N
+//	CLUSTER/EPOCH/healed/FIRST-LAST-TIME-NODE-DATABASE, see healing.go
 //	CLUSTER/EPOCH/begin/INDEX-0-TIME       the first: where the history began; the last: earlier moments have expired
 //	CLUSTER/EPOCH/current/INDEX-0-TIME     INDEX was the newest entry at TIME
 //	CLUSTER/EPOCH/verified/INDEX-0-TIME    a restore up to INDEX succeeded at TIME
@@ -34,6 +35,8 @@ const (
 	beginDir    = "/begin/"
 	currentDir  = "/current/"
 	verifiedDir = "/verified/"
+	healedDir   = "/healed/"
+	writerDir   = "/writer/"
 	manifest    = "manifest"
 	ownerName   = "cluster"
 )
@@ -54,11 +57,13 @@ type Snapshot struct {
 	Time   time.Time
 	name   string // with a slash at its end
 	size   int64  // of the manifest
-	// execution is the execution version in use. It is known after History.Inspect.
+	// execution is the execution version in use, and node the author. They are known after History.Inspect.
 	execution uint32
+	node      uint64
 }
 
-// History is what an archive contains of one epoch of a cluster. An epoch begins with the cluster or with a recovery.
+// History is what an archive contains of one epoch of a cluster. An epoch begins with the cluster, with a recovery,
+// or with a leader whose log does not continue the archive.
 type History struct {
 	Cluster, Epoch string
 	// Snapshots and Log are sorted by index.
@@ -70,6 +75,7 @@ type History struct {
 
 	// excerpts are the spans in catalogDir.
 	excerpts []Span
+	healings []healing
 	// The markers are sorted by index and time.
 	begins, currents, verifications []marker
 	// rejected contains the markers that are damaged or have an unknown key, and the errors. They state nothing.
@@ -143,19 +149,12 @@ func historiesOf(objects []Object) (histories []History) {
 		histories[i].sort()
 	}
 	slices.SortStableFunc(histories, func(a, b History) int {
-		return cmp.Or(cmp.Compare(a.recoveries(), b.recoveries()), a.newest().Compare(b.newest()))
+		return cmp.Or(cmp.Compare(epochNumber(a.Epoch), epochNumber(b.Epoch)), a.newest().Compare(b.newest()))
 	})
 	return histories
 }
 
 func (h *History) prefix() string { return h.Cluster + "/" + h.Epoch }
-
-// recoveries returns the number of the epoch.
-func (h *History) recoveries() uint64 {
-	digits, _, _ := strings.Cut(h.Epoch, "-")
-	n, _ := strconv.ParseUint(digits, 10, 64) // a directory with another name is sorted first
-	return n
-}
 
 // kindOf returns which kind of object has a name, or an empty string for another file.
 func kindOf(name string) string {
@@ -180,6 +179,8 @@ func (h *History) add(o Object, kind, rest string) {
 		h.Log = append(h.Log, Span{a, b, at, o.Name, o.Size})
 	case kind == "catalog" && file == "":
 		h.excerpts = append(h.excerpts, Span{a, b, at, o.Name, o.Size})
+	case kind == "healed":
+		h.healings = append(h.healings, healing{first: a, last: b, name: o.Name})
 	case kind == "begin":
 		h.begins = append(h.begins, marker{a, at, o.Name})
 	case kind == "current":

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,17 +26,21 @@ type keeper struct {
 	turn
 	merger    merger
 	manifests manifests
-	// due is the time of the next check. A new execution version, a disputed entry and Status.recheck are reasons for
+	// due is the time of the next check. A new execution version, a consistency check and Status.recheck are reasons for
 	// an earlier one.
 	due       time.Time
 	execution uint32
-	disputed  raft.Index
+	compared  raft.Index
+	// taken is the name of the newest snapshot of this process, and generation that of its databases then.
+	taken, generation string
 	// err is the result of the last check, and pause the time after it if it has failed.
 	err   error
 	pause time.Duration
 	// snapshot is the index of the newest snapshot, and executed the value of Source.Executed when this node first saw it.
 	snapshot raft.Index
 	executed time.Duration
+	// surveyed is the epoch of that snapshot.
+	surveyed string
 }
 
 func newKeeper(s *shared, shipper *shipper) *keeper {
@@ -51,33 +56,47 @@ func (k *keeper) step(ctx context.Context) error {
 	return k.locked(ctx, func() error { return k.checkIfDue(ctx) })
 }
 
-// flush adds a snapshot if the newest entry cannot be restored without one.
-func (k *keeper) flush(ctx context.Context) error {
-	return k.locked(ctx, func() error {
-		h, _, err := k.survey(ctx, nil)
-		if err != nil {
+// flush adds a snapshot if the newest entry cannot be restored without one, and returns the history afterwards.
+func (k *keeper) flush(ctx context.Context) (h *History, _ error) {
+	err := k.locked(ctx, func() (err error) {
+		if h, _, err = k.survey(ctx, nil); err != nil || k.isRestorable(h) {
 			return err
-		}
-		k.noteDispute()
-		if p, lacking := h.plan(Target{}); lacking == nil && p.base().Index >= k.disputed {
-			return nil
 		}
 		k.execution = k.config.Source.Execution()
 		if err := k.uploadSnapshot(ctx, h); err != nil {
-			return fmt.Errorf("archiving a snapshot, without which the newest entries cannot be restored: %w", err)
+			return fmt.Errorf("archiving a snapshot: %w", err)
 		}
-		_, _, err = k.survey(ctx, nil)
+		h, _, err = k.survey(ctx, nil)
 		return err
 	})
+	return h, err
+}
+
+// required returns the entry before which the restore of the newest state must not begin.
+func (k *keeper) required(h *History) raft.Index {
+	index := max(k.current().required, h.afterHealings())
+	if k.config.Member == nil { // nothing can add an entry
+		chain, _ := k.config.Source.Applied()
+		return min(index, chain.Index)
+	}
+	return index
+}
+
+// isRestorable reports whether the newest entry can be restored from a snapshot that is recent enough.
+func (k *keeper) isRestorable(h *History) bool {
+	p, err := h.plan(Target{})
+	return err == nil && p.base().Index >= k.required(h)
 }
 
 func (k *keeper) checkIfDue(ctx context.Context) error {
 	status, execution := k.current(), k.config.Source.Execution()
-	if !k.config.Source.Leading() || status.Archived == 0 {
+	if !k.config.Source.Leading() || !status.writing || status.Archived == 0 {
 		k.due, k.err, k.pause = time.Time{}, nil, 0
 		return nil
 	}
-	k.noteDispute()
+	if member := k.config.Member; member != nil && member.Compared() > k.compared {
+		k.compared, k.due = member.Compared(), time.Time{}
+	}
 	if time.Now().Before(k.due) && execution == k.execution && !status.recheck {
 		if k.err != nil {
 			return k.err
@@ -88,8 +107,8 @@ func (k *keeper) checkIfDue(ctx context.Context) error {
 	k.execution = execution
 	longest := k.config.SnapshotInterval / 12
 	h, earlier, err := k.secure(ctx, nil)
-	if errors.Is(err, engine.ErrReplaying) { // the store has not failed, and the next step tries again
-		k.due, k.err = time.Time{}, nil
+	if errors.Is(err, engine.ErrReplaying) || errors.Is(err, errNotWriting) || err != nil && !k.config.Source.Leading() {
+		k.due, k.err = time.Time{}, nil // the next step or the next leader tries again
 		return nil
 	}
 	if err == nil {
@@ -103,17 +122,6 @@ func (k *keeper) checkIfDue(ctx context.Context) error {
 		k.pause, k.due = 0, time.Now().Add(k.config.SnapshotInterval)
 	}
 	return err
-}
-
-// noteDispute makes a check due if a further disputed entry is applied.
-func (k *keeper) noteDispute() {
-	if k.config.Disputed == nil {
-		return
-	}
-	chain, _ := k.config.Source.Applied()
-	if disputed := k.config.Disputed(); k.disputed < disputed && disputed <= chain.Index {
-		k.disputed, k.due = disputed, time.Time{}
-	}
 }
 
 // secure adds a snapshot if one is needed. It returns the history afterwards, and those of earlier epochs.
@@ -132,20 +140,20 @@ func (k *keeper) survey(ctx context.Context, unusable map[string]error) (h *Hist
 	if err := k.claim(ctx); err != nil {
 		return nil, nil, err
 	}
-	archived := k.current().Archived
+	status := k.current()
 	histories, err := read(ctx, k.store, k.config.Cluster+"/")
 	if err != nil {
 		return nil, nil, err
 	}
-	h = &History{Cluster: k.config.Cluster, Epoch: k.config.Epoch}
+	h = &History{Cluster: k.config.Cluster, Epoch: cmp.Or(status.epoch, k.config.Epoch)}
 	for i := range histories {
 		if other := &histories[i]; other.Epoch == h.Epoch {
 			h = other
-		} else if other.recoveries() < h.recoveries() {
+		} else if epochNumber(other.Epoch) < epochNumber(h.Epoch) {
 			earlier = append(earlier, other)
 		}
 	}
-	h.known, h.unusable = archived, unusable
+	h.known, h.unusable = status.Archived, unusable
 	listed := make(map[Object]bool)
 	for _, each := range append(earlier, h) {
 		if err := each.inspect(ctx, k.store, k.manifests); err != nil {
@@ -166,7 +174,8 @@ func (k *keeper) report(h *History) {
 	if n := len(h.Snapshots); n > 0 {
 		newest = h.Snapshots[n-1].Index
 	}
-	emptied := newest == 0 && k.snapshot != 0
+	emptied := newest == 0 && k.snapshot != 0 && epochNumber(h.Epoch) <= epochNumber(k.surveyed)
+	k.surveyed = h.Epoch
 	if emptied {
 		k.config.Logger.Error("the archive has lost all snapshots, and begins again: check whether it was emptied or unmounted")
 	}
@@ -180,9 +189,9 @@ func (k *keeper) report(h *History) {
 	if missing > k.current().Missing {
 		k.config.Logger.Error("the archive has gaps", "gaps", fmt.Sprint(gaps))
 	}
-	_, err := h.plan(Target{})
+	isRestorable := k.isRestorable(h)
 	k.update(func(s *Status) {
-		if s.Verified, s.Missing, s.restorable = h.Verified, missing, err == nil && !s.recheck; emptied {
+		if s.Verified, s.Missing, s.restorable = h.Verified, missing, isRestorable && !s.recheck; emptied {
 			s.Gaps, s.LastGap = s.Gaps+1, time.Now()
 		}
 	})
@@ -192,7 +201,7 @@ func (k *keeper) report(h *History) {
 // program with an older execution version, or because a restore would take too long.
 func (k *keeper) needsSnapshot(h *History) bool {
 	p, err := h.plan(Target{})
-	if err != nil || p.base().Index < k.disputed {
+	if err != nil || p.base().Index < k.required(h) || k.hasEscapedCheck(p.base()) {
 		return true
 	}
 	chain, now := k.config.Source.Applied()
@@ -204,7 +213,23 @@ func (k *keeper) needsSnapshot(h *History) bool {
 		age >= k.config.SnapshotInterval && replay >= longestReplay
 }
 
+// hasEscapedCheck reports whether a consistency check after a snapshot may have missed the files of which it was taken.
+// If they were wrong, but were replaced with their machine or disk, no node reports a healing.
+func (k *keeper) hasEscapedCheck(s Snapshot) bool {
+	return s.Index < k.compared && (s.name != k.taken || k.config.Member.Generation() != k.generation)
+}
+
 func (k *keeper) uploadSnapshot(ctx context.Context, h *History) error {
+	var node raft.ID
+	var generation string
+	if member := k.config.Member; member != nil {
+		node, generation = member.ID(), member.Generation()
+		if chain, _ := k.config.Source.Applied(); chain.Index < k.required(h) { // the cluster is idle
+			if err := member.Advance(ctx); err != nil {
+				return err
+			}
+		}
+	}
 	k.restoreKey.Store(nil)
 	if err := k.storeRestoreKey(ctx); err != nil {
 		return err
@@ -224,15 +249,19 @@ func (k *keeper) uploadSnapshot(ctx context.Context, h *History) error {
 	if err := k.shipper.catchUp(ctx); err != nil { // a snapshot beyond the end of the log would follow a gap
 		return err
 	}
+	if h.Epoch != k.epoch() {
+		return errNotWriting
+	}
 	parent := h.parentOf(index, at)
-	name := func() string { return objectName(k.prefix(), snapshotDir, index, parent.Index, at) + "/" }
+	name := func() string { return objectName(h.prefix(), snapshotDir, index, parent.Index, at) + "/" }
 	for slices.ContainsFunc(h.Snapshots, func(s Snapshot) bool { return s.name == name() }) {
 		at = at.Add(time.Millisecond) // objects never change, so an unusable snapshot is replaced under another name
 	}
-	w := snapshotWriter{store: k.store, parent: parent.name, name: name()}
+	w := snapshotWriter{store: k.store, parent: parent.name, name: name(), node: node}
 	err = w.write(ctx, image, &k.config.Program, k.execution)
 	k.update(func(s *Status) { s.Uploaded += w.bytes })
 	if err == nil {
+		k.taken, k.generation = w.name, generation
 		k.config.Logger.Info("archived a snapshot", "index", uint64(index), "bytes", image.Meta().Size, "uploaded", w.bytes, "dur", time.Since(began))
 	}
 	return err

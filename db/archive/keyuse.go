@@ -46,9 +46,9 @@ func currentKey(ctx context.Context, store Store) (keyRecord, error) {
 	return keyRecord{}, nil
 }
 
-// hasData reports whether an object belongs to the log, to an excerpt of it or to a snapshot.
+// hasData reports whether an object belongs to the log, to an excerpt of it, to a snapshot or to a healing.
 func hasData(name string) bool {
-	return slices.Contains([]string{"log", "catalog", "snapshot"}, kindOf(name))
+	return slices.Contains([]string{"log", "catalog", "snapshot", "healed"}, kindOf(name))
 }
 
 // keyOfObjects returns the key of the newest intact object, or initial for a new archive. It replaces records that are lost, for

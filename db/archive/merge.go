@@ -44,7 +44,7 @@ func (m *merger) merge(ctx context.Context, h *History, c *checker, now time.Tim
 				return err
 			}
 			if err != nil || g.size+proto.Size(log) > m.spanBytes {
-				if err := m.replace(ctx, &g); err != nil {
+				if err := m.replace(ctx, h, &g); err != nil {
 					return err
 				}
 				g = group{}
@@ -53,7 +53,7 @@ func (m *merger) merge(ctx context.Context, h *History, c *checker, now time.Tim
 				g.add(s, log)
 			}
 		}
-		if err := m.replace(ctx, &g); err != nil {
+		if err := m.replace(ctx, h, &g); err != nil {
 			return err
 		}
 	}
@@ -134,16 +134,20 @@ func (g *group) add(s Span, log *archivepb.Log) {
 	}
 	overlap := g.log.First + uint64(len(g.log.Entries)) - log.First
 	g.log.Origin, g.log.Chain, g.log.Entries = log.Origin, log.Chain, append(g.log.Entries, log.Entries[overlap:]...)
+	g.log.Chains = append(g.log.Chains, log.Chains...)
 	g.spans, g.size, g.time = append(g.spans, s), g.size+proto.Size(log), later(g.time, s.Time)
 }
 
 // replace stores the entries of a group in one span, reads it back, and then deletes the others.
-func (m *merger) replace(ctx context.Context, g *group) error {
+func (m *merger) replace(ctx context.Context, h *History, g *group) error {
 	if len(g.spans) < 2 {
 		return nil
 	}
 	merged := Span{First: raft.Index(g.log.First), Last: g.spans[len(g.spans)-1].Last}
-	merged.name = objectName(m.prefix(), logDir, merged.First, merged.Last, g.time)
+	merged.name = objectName(h.prefix(), logDir, merged.First, merged.Last, g.time)
+	newest := chains{}
+	newest.add(g.log.Chains)
+	g.log.Chains = newest.since(nil)
 	n, err := put(ctx, m.store, merged.name, &g.log)
 	if err != nil {
 		return err

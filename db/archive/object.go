@@ -118,6 +118,12 @@ func (e *unusableError) Error() string {
 }
 func (e *unusableError) Unwrap() error { return e.err }
 
+// isUnreadable reports whether an object is damaged or missing, or has a key that is no longer in use.
+func isUnreadable(err error) bool {
+	_, is := errors.AsType[*unusableError](err)
+	return is || errors.Is(err, ErrKey)
+}
+
 // readError returns the error for reading an object, or nil.
 func readError(name string, err error) error {
 	switch {

@@ -11,28 +11,26 @@ import (
 	"github.com/rsqld/rsqld/raft"
 )
 
-// replay executes the entries of a plan and compares the results with those of the cluster.
-func (r *Restorer) replay(ctx context.Context, set *engine.Set, h *History, p plan, done *Progress) error {
-	x := executor{set: set, last: p.last}
+// replay executes the entries of a plan. It returns the databases whose results differ from those of the cluster, also
+// with an error.
+func (r *Restorer) replay(ctx context.Context, set *engine.Set, h *History, p plan, done *Progress) (suspects, error) {
+	x := executor{set: set, base: p.base().Index, last: p.last, archived: chains{}}
 	ahead := lookahead{restorer: r, book: set.Verdicts(), spans: h.after(p.base().Index), settled: set.Applied()}
-	for _, span := range p.log {
-		if min(span.Last, p.last) > x.end() {
-			if err := ahead.settle(ctx, span.Last); err != nil {
-				return err
-			}
-			if err := r.readLog(ctx, span, func(piece *archivepb.Log) error { return x.add(ctx, piece) }); err != nil {
-				return err
-			}
+	for _, span := range p.log { // a restore that continues needs the chains of the executed spans too
+		err := ahead.settle(ctx, span.Last)
+		if err == nil {
+			err = r.readLog(ctx, span, func(piece *archivepb.Log) error { return x.add(ctx, span, piece) })
+		}
+		if err != nil {
+			return x.differing, err
 		}
 		r.advance(done, set.Applied())
 	}
-	if err := x.flush(ctx); err != nil {
-		return err
+	err := x.flush(ctx)
+	if err == nil && set.Applied() != p.last {
+		err = fmt.Errorf("the restore ended at entry %d instead of %d", set.Applied(), p.last)
 	}
-	if set.Applied() != p.last {
-		return fmt.Errorf("the restore ended at entry %d instead of %d", set.Applied(), p.last)
-	}
-	return nil
+	return x.differing, err
 }
 
 func (r *Restorer) readLog(ctx context.Context, span Span, f func(*archivepb.Log) error) error {

@@ -5,9 +5,11 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,7 +32,13 @@ type Restorer struct {
 	Database string
 	// Progress, if not nil, is called after each object.
 	Progress func(Progress)
-	Logger   *slog.Logger
+	// Suspect, if not nil, is called for each needed database that may be wrong, with an error that wraps ErrSuspect.
+	// The restore then succeeds, so that the caller can use the others. Without it, the restore fails.
+	Suspect func(engine.Database, error)
+	Logger  *slog.Logger
+
+	// suffix distinguishes the files of the restores that this one needs for a comparison.
+	suffix string
 }
 
 // Progress is the state of a restore.
@@ -43,7 +51,9 @@ type Progress struct {
 
 // Restore is like RestoreSet, but returns only the database default. The caller must close it.
 func (r *Restorer) Restore(ctx context.Context, h *History, t Target) (*engine.Engine, error) {
-	set, err := r.RestoreSet(ctx, h, t)
+	only := *r
+	only.Database = engine.DefaultDatabase
+	set, err := only.RestoreSet(ctx, h, t)
 	if err != nil {
 		return nil, err
 	}
@@ -52,95 +62,184 @@ func (r *Restorer) Restore(ctx context.Context, h *History, t Target) (*engine.E
 
 // RestoreSet returns all databases as of a target, and never another state. The caller must close the Set. If an object is
 // damaged or missing, RestoreSet uses others that lead to the same state, such as an earlier snapshot. So it does
-// if a snapshot lacks a database, because that was damaged. If all do, the database has an outage in the result.
+// if a database is suspect, or if a snapshot lacks one because that was damaged. If all lack it, the database has an
+// outage in the result.
 func (r *Restorer) RestoreSet(ctx context.Context, h *History, t Target) (*engine.Set, error) {
-	set, p, err := r.restoreAny(ctx, h, t)
-	for earlier := *h; err == nil && r.lacksDatabase(set); {
-		earlier.Snapshots = slices.DeleteFunc(slices.Clone(earlier.Snapshots), func(s Snapshot) bool { return s.Index >= p.base().Index })
-		same := Target{Index: set.Applied()}
-		if _, none := earlier.plan(same); none != nil {
-			break
+	got, err := r.restoreBest(ctx, h, t)
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range got.set.Databases() {
+		if got.suspects[d.ID] == nil {
+			continue
 		}
-		if err := errors.Join(set.Close(), os.RemoveAll(r.database())); err != nil {
-			return nil, err
-		}
-		if set, p, err = r.restoreAny(ctx, &earlier, same); err != nil && ctx.Err() == nil {
-			set, _, err = r.restoreAny(ctx, h, t) // it has at least the other databases
-			break
+		why := fmt.Errorf("%w of the database %s after entry %d: %w",
+			ErrSuspect, d.Name, got.plan.last, got.suspects[d.ID])
+		if r.Suspect != nil {
+			r.Suspect(d, why)
+		} else {
+			err = errors.Join(err, why)
 		}
 	}
-	return set, err
+	if err != nil {
+		return nil, errors.Join(err, got.set.Close())
+	}
+	return got.set, nil
 }
 
-// lacksDatabase reports whether a database that the caller needs has an outage.
-func (r *Restorer) lacksDatabase(set *engine.Set) bool {
-	return slices.ContainsFunc(set.DamagedDatabases(), func(d engine.Database) bool { return r.Database == "" || r.Database == d.Name })
+// result is an executed plan.
+type result struct {
+	set      *engine.Set
+	plan     plan
+	suspects suspects
 }
 
-// restoreAny restores a target from the newest objects that are intact, and returns their plan.
-func (r *Restorer) restoreAny(ctx context.Context, h *History, t Target) (*engine.Set, plan, error) {
+func (r *Restorer) needs(d engine.Database) bool { return r.Database == "" || r.Database == d.Name }
+
+// faults counts the needed databases that are suspect or have an outage.
+func (r *Restorer) faults(got result) int {
+	lacking := slices.DeleteFunc(got.set.DamagedDatabases(), func(d engine.Database) bool { return !r.needs(d) })
+	return len(lacking) + len(got.suspects)
+}
+
+// restoreBest restores a target from the newest snapshot that leaves the fewest faults.
+func (r *Restorer) restoreBest(ctx context.Context, h *History, t Target) (result, error) {
+	got, err := r.restoreAny(ctx, h, t, math.MaxUint64)
+	if err != nil {
+		return got, err
+	}
+	t = Target{Index: got.plan.last}
+	best, fewest := got.plan.base().Index, r.faults(got)
+	for fewest > 0 {
+		base := got.plan.base().Index
+		_, none := h.startingBy(base - 1).plan(t)
+		if none != nil && base == best {
+			break
+		}
+		if err := errors.Join(got.set.Close(), os.RemoveAll(r.database())); err != nil {
+			return result{}, err
+		}
+		if got, err = r.restoreAny(ctx, h, t, base-1); err != nil { // the best one has at least the other databases
+			if none == nil && ctx.Err() == nil {
+				r.warn("the restore cannot use an earlier snapshot", err)
+			}
+			return r.restoreAny(ctx, h, t, best)
+		}
+		if faults := r.faults(got); faults < fewest {
+			best, fewest = got.plan.base().Index, faults
+		}
+	}
+	return got, nil
+}
+
+// startingBy returns a copy of the history without the snapshots after an index.
+func (h *History) startingBy(index raft.Index) *History {
+	view := *h
+	view.Snapshots = slices.DeleteFunc(slices.Clone(h.Snapshots), func(s Snapshot) bool { return s.Index > index })
+	return &view
+}
+
+// restoreAny restores a target from the newest objects that are intact, with a snapshot up to the index limit.
+func (r *Restorer) restoreAny(ctx context.Context, h *History, t Target, limit raft.Index) (result, error) {
 	view := *h
 	view.unusable = maps.Clone(h.unusable)
+	view.Snapshots, view.healings = slices.Clone(h.Snapshots), slices.Clone(h.healings)
 	var causes []error
 	for { // each round excludes another object
-		p, err := view.plan(t)
-		if err != nil {
-			return nil, p, errors.Join(append(causes, err)...)
+		if err := view.readAuthors(ctx, r.Store); err != nil {
+			return result{}, err
 		}
-		set, err := r.restore(ctx, &view, p, t)
+		p, err := view.startingBy(limit).plan(t)
+		if err != nil {
+			return result{}, errors.Join(append(causes, err)...)
+		}
+		got, err := r.restore(ctx, &view, p, t)
+		if isExecutionError(err) && view.isSuspect(p.base()) {
+			err = &unusableError{p.base().name, fmt.Errorf("%w: the snapshot is suspect: %w", ErrSuspect, err)}
+		}
 		if !view.exclude(err) {
-			return set, p, err
+			return got, err
 		}
 		causes = append(causes, err)
-		if errors.Is(err, fs.ErrNotExist) { // the leader may have merged objects since h was read
-			if err := view.refresh(ctx, r.Store); err != nil {
-				return nil, p, errors.Join(append(causes, err)...)
-			}
-		} else if r.Logger != nil {
-			r.Logger.Warn("the restore tries to continue without a damaged object", "err", err)
+		if !errors.Is(err, fs.ErrNotExist) {
+			r.warn("the restore tries to continue without a damaged object", err)
+		} else if err := view.refresh(ctx, r.Store); err != nil { // the leader may have merged objects since h was read
+			return result{}, errors.Join(append(causes, err)...)
 		}
 	}
 }
 
-func (r *Restorer) restore(ctx context.Context, h *History, p plan, t Target) (set *engine.Set, err error) {
-	for _, dir := range []string{r.objects(), r.temporary()} {
-		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return nil, err
-		}
+func (r *Restorer) warn(message string, err error) {
+	if r.Logger != nil {
+		r.Logger.Warn(message, "err", err)
+	}
+}
+
+func (r *Restorer) restore(ctx context.Context, h *History, p plan, t Target) (result, error) {
+	if err := os.MkdirAll(r.objects(), 0o700); err != nil {
+		return result{}, err
 	}
 	if t.byTime() {
 		last, err := r.lastEntry(ctx, p, t.Time)
 		if err != nil {
-			return nil, err
+			return result{}, err
 		}
 		p = p.upTo(last)
 	}
-	if set, err = r.open(p); err != nil {
-		return nil, err
+	got, err := r.execute(ctx, h, p)
+	if err != nil {
+		return result{}, err
+	}
+	if err := r.review(ctx, h, &got); err != nil {
+		return result{}, errors.Join(err, got.set.Close())
+	}
+	return got, nil
+}
+
+// execute returns the state at the end of a plan. Its suspects are the databases with other results.
+func (r *Restorer) execute(ctx context.Context, h *History, p plan) (got result, err error) {
+	got.plan = p
+	if got.set, err = r.open(h, p); err != nil {
+		return result{}, err
 	}
 	done := Progress{Total: len(p.snapshots) + len(p.log)}
-	if set.Applied() == 0 {
-		err = r.assemble(ctx, set, p.snapshots, &done)
+	if got.set.Applied() == 0 {
+		if err = os.WriteFile(r.origin(), []byte(p.base().name), 0o600); err == nil {
+			err = r.assemble(ctx, got.set, p.snapshots, &done)
+		}
 	}
 	if err == nil {
 		done.Objects = len(p.snapshots)
-		err = r.replay(ctx, set, h, p, &done)
+		got.suspects, err = r.replay(ctx, got.set, h, p, &done)
 	}
-	if err == nil {
-		return set, nil
+	if len(got.suspects) > 0 { // a restore that continues might not see the difference
+		err = errors.Join(err, os.Remove(r.origin()))
 	}
-	if err = errors.Join(err, set.Close()); errors.Is(err, errDiverged) { // no restore may continue with these databases
-		err = errors.Join(err, os.RemoveAll(r.database()))
+	if err != nil {
+		return result{}, errors.Join(err, got.set.Close())
 	}
-	return nil, err
+	return got, nil
 }
 
 func (r *Restorer) objects() string   { return filepath.Join(r.Dir, "objects") }
-func (r *Restorer) temporary() string { return filepath.Join(r.Dir, "temporary") }
-func (r *Restorer) database() string  { return filepath.Join(r.Dir, "db") }
+func (r *Restorer) temporary() string { return filepath.Join(r.Dir, "temporary"+r.suffix) }
+func (r *Restorer) database() string  { return filepath.Join(r.Dir, "db"+r.suffix) }
+
+// origin returns the file with the name of the snapshot from which the databases come.
+func (r *Restorer) origin() string { return filepath.Join(r.Dir, "origin"+r.suffix) }
 
 // open opens the databases of an interrupted restore if the target is reachable from each of them, or else an empty Set.
-func (r *Restorer) open(p plan) (*engine.Set, error) {
+func (r *Restorer) open(h *History, p plan) (*engine.Set, error) {
+	if err := os.MkdirAll(r.temporary(), 0o700); err != nil {
+		return nil, err
+	}
+	origin, err := os.ReadFile(r.origin())
+	if errors.Is(err, fs.ErrNotExist) || err == nil && len(h.healings) > 0 && string(origin) != p.base().name {
+		err = os.RemoveAll(r.database()) // after a healing, not all snapshots lead to the same state
+	}
+	if err != nil {
+		return nil, err
+	}
 	config := engine.Config{Dir: r.database(), SnapshotDir: r.temporary(), Versions: r.Program.Executions, Logger: r.Logger}
 	for {
 		set, err := engine.OpenSet(config)

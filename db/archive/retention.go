@@ -82,11 +82,12 @@ func (r *retention) begin(ctx context.Context, h *History, index raft.Index, at 
 	return err
 }
 
-// advance lets the moments before the last snapshot before the horizon expire.
+// advance lets the moments before the last snapshot before the horizon expire. A suspect one does not count,
+// because restores may need the one before it.
 func (r *retention) advance(ctx context.Context, h *History) error {
 	floor := h.floor()
 	for _, s := range slices.Backward(h.usable()) {
-		if s.Index <= floor || s.Time.After(r.horizon) {
+		if s.Index <= floor || s.Time.After(r.horizon) || h.isSuspect(s) {
 			continue
 		}
 		before, _ := h.plan(Target{Index: floor}) // without a plan, the whole lineage is read
@@ -113,6 +114,11 @@ func (r *retention) sweep(ctx context.Context, h *History) error {
 	for _, name := range slices.Sorted(maps.Keys(h.incomplete)) {
 		if r.now.Sub(h.incomplete[name]) >= shortKeep {
 			names = append(names, name)
+		}
+	}
+	for _, g := range h.healings {
+		if h.hasOutlived(g.last) {
+			names = append(names, g.name)
 		}
 	}
 	if floor := h.floor(); slices.ContainsFunc(h.usable(), func(s Snapshot) bool { return s.Index == floor }) {
@@ -146,15 +152,17 @@ func namesOf(snapshots []Snapshot) (names []string) {
 	return names
 }
 
-// thin deletes the snapshots after shortKeep that only save time. The first one after a gap or with another execution version
-// remains, and so does the newest.
+// thin deletes the snapshots after shortKeep that only save time. The first one after a gap, after a healing or with
+// another execution version remains, and so does the newest.
 func (r *retention) thin(ctx context.Context, h *History) error {
 	usable, floor := h.usable(), h.floor()
 	replacements := make(map[string]plan)
 	var kept plan
 	for i, s := range usable {
+		follows := func(g healing) bool { return kept.base().Index <= g.last && g.last < s.Index }
 		if s.Index <= floor || s.Index > kept.last || i == len(usable)-1 || s.execution != kept.base().execution ||
-			r.now.Sub(s.Time) < shortKeep || h.daily(s) {
+			r.now.Sub(s.Time) < shortKeep || h.daily(s) || h.isSuspect(kept.base()) ||
+			slices.ContainsFunc(h.healings, follows) {
 			kept = h.reach(s)
 			continue
 		}
@@ -188,7 +196,7 @@ func (r *retention) drop(ctx context.Context, old, h *History) error {
 		}
 	}
 	var names []string
-	for _, dir := range []string{snapshotDir, catalogDir, logDir, currentDir, verifiedDir, beginDir} {
+	for _, dir := range []string{snapshotDir, healedDir, catalogDir, logDir, currentDir, verifiedDir, beginDir} {
 		names = append(names, old.prefix()+dir)
 	}
 	return old.remove(ctx, r.store, names)
@@ -205,6 +213,7 @@ func (h *History) remove(ctx context.Context, store Store, names []string) error
 		delete(h.incomplete, name)
 	}
 	h.Snapshots = slices.DeleteFunc(h.Snapshots, func(s Snapshot) bool { return gone[s.name] })
+	h.healings = slices.DeleteFunc(h.healings, func(g healing) bool { return gone[g.name] })
 	h.Log = slices.DeleteFunc(h.Log, func(s Span) bool { return gone[s.name] })
 	h.excerpts = slices.DeleteFunc(h.excerpts, func(s Span) bool { return gone[s.name] })
 	for _, markers := range []*[]marker{&h.begins, &h.currents, &h.verifications} {

@@ -19,10 +19,11 @@ type shipper struct {
 	// turn is the lock for the fields below.
 	turn
 	follower follower
+	tenure   *tenure
 	backlog  backlog
-	// leading reports that this node has read the archive as the leader, and has been the leader since.
-	leading bool
-	// snapshot is the index of the newest snapshot at that time, and skipped the end of the last gap that was counted.
+	// chains are those of the databases at the beginning of an upload, and stored those in the spans of this leader.
+	chains, stored chains
+	// snapshot is the index of the newest snapshot at the last look, and skipped the end of the last counted gap.
 	snapshot, skipped raft.Index
 	// written is the time of the last upload of entries, and marked that of the last upload of entries or of a marker.
 	written, marked time.Time
@@ -32,7 +33,7 @@ type shipper struct {
 }
 
 func newShipper(s *shared) *shipper {
-	return &shipper{shared: s, turn: newTurn(), follower: follower{shared: s}}
+	return &shipper{shared: s, turn: newTurn(), follower: follower{shared: s}, tenure: newTenure(s)}
 }
 
 // step does what is due at each interval.
@@ -41,7 +42,7 @@ func (s *shipper) step(ctx context.Context) error {
 		chain, _ := s.config.Source.Applied()
 		s.backlog.add(chain.Index, time.Now())
 		leading := s.config.Source.Leading()
-		if leading || s.leading {
+		if leading || s.current().writing {
 			err = s.ship(ctx, false)
 		} else {
 			err = s.follower.step(ctx, chain.Index)
@@ -63,28 +64,66 @@ func (s *shipper) flush(ctx context.Context) error {
 // catchUp reads the archive again and uploads the applied entries that it lacks at its end.
 func (s *shipper) catchUp(ctx context.Context) error {
 	return s.locked(ctx, func() error {
-		if err := s.look(ctx); err != nil {
+		isLeader := s.config.Source.Leading()
+		if !isLeader && !s.tenure.mayFinish() {
+			return errNotWriting
+		}
+		if err := s.look(ctx, isLeader); err != nil {
 			return err
 		}
 		return s.upload(ctx)
 	})
 }
 
-// ship does the work of the leader. A former leader uploads once more, because the log of the next one may begin later.
-func (s *shipper) ship(ctx context.Context, last bool) error {
-	switch leading := s.config.Source.Leading(); {
-	case !leading && !s.leading:
-		return nil
-	case !leading:
-		s.leading = false
-		s.update(func(s *Status) { s.restorable = false })
-		return s.upload(ctx)
-	case !s.leading:
-		if err := s.look(ctx); err != nil {
+// takeOver is like flush, and overrides a refusal to write the archive.
+func (s *shipper) takeOver(ctx context.Context) error {
+	return s.locked(ctx, func() error {
+		err := s.ship(ctx, true)
+		if errors.Is(err, ErrConflict) {
+			s.tenure.isForced = true
+			err = s.ship(ctx, true)
+			s.tenure.isForced = false
+		}
+		return err
+	})
+}
+
+// lead returns nil if this leader may upload now.
+func (s *shipper) lead(ctx context.Context) error {
+	const mostLooks = 4
+	for range mostLooks {
+		if s.current().writing {
+			if lasts, err := s.tenure.lasts(ctx); lasts || err != nil {
+				return err
+			}
+			s.update(func(s *Status) { s.writing = false })
+		}
+		if err := s.look(ctx, true); errors.Is(err, errOvertaken) {
+			continue
+		} else if err != nil {
 			return err
 		}
-		s.leading, s.written, s.marked = true, time.Now(), time.Now()
-		s.update(func(s *Status) { s.recheck = true }) // another leader may have stopped before a snapshot that was due
+		s.written, s.marked = time.Now(), time.Now()
+		// Another leader may have stopped before a snapshot that was due.
+		s.update(func(s *Status) { s.writing, s.recheck = true, true })
+	}
+	return errOvertaken
+}
+
+// ship does the work of the leader. A former leader uploads once more, because the log of the next one may begin later.
+func (s *shipper) ship(ctx context.Context, last bool) error {
+	if !s.config.Source.Leading() {
+		if !s.current().writing {
+			return nil
+		}
+		s.update(func(s *Status) { s.writing, s.restorable = false, false })
+		if !s.tenure.mayFinish() {
+			return nil
+		}
+		return s.upload(ctx)
+	}
+	if err := s.lead(ctx); err != nil {
+		return err
 	}
 	if err := s.upload(ctx); err != nil {
 		return err
@@ -103,14 +142,20 @@ func idlePause(idle, interval time.Duration) time.Duration {
 }
 
 // look reads from the archive where its log ends. An empty archive begins with the next entry.
-func (s *shipper) look(ctx context.Context) error {
+func (s *shipper) look(ctx context.Context, isLeader bool) (err error) {
 	if err := s.claim(ctx); err != nil {
 		return err
 	}
-	h, err := readEpoch(ctx, s.store, s.config.Cluster, s.config.Epoch)
+	var h *History
+	if isLeader {
+		h, err = s.tenure.enter(ctx)
+	} else {
+		h, err = readEpoch(ctx, s.store, s.config.Cluster, s.epoch())
+	}
 	if err != nil {
 		return err
 	}
+	s.stored = nil
 	if s.snapshot = 0; len(h.Snapshots) > 0 {
 		s.snapshot = h.Snapshots[len(h.Snapshots)-1].Index
 	}
@@ -118,7 +163,7 @@ func (s *shipper) look(ctx context.Context) error {
 	chain, _ := s.config.Source.Applied()
 	s.update(func(status *Status) {
 		if last == 0 {
-			last = cmp.Or(s.snapshot, status.Archived, chain.Index)
+			last = cmp.Or(s.snapshot, min(status.Archived, chain.Index), chain.Index)
 			first = last + 1
 		}
 		status.First, status.Archived = first, last
@@ -140,6 +185,12 @@ func (h *History) run() (first, last raft.Index) {
 // upload stores the entries that are applied at its beginning.
 func (s *shipper) upload(ctx context.Context) error {
 	chain, at := s.applied()
+	if s.config.Member != nil && s.current().Archived < chain.Index {
+		s.chains = chains{}
+		for id, own := range s.config.Member.Chains() {
+			s.chains[id] = own.Hash
+		}
+	}
 	for {
 		from := s.current().Archived
 		if from >= chain.Index {
@@ -162,7 +213,7 @@ func (s *shipper) upload(ctx context.Context) error {
 
 // skip continues after the entries that are neither in the archive nor in the log.
 func (s *shipper) skip(ctx context.Context, applied raft.Index) error {
-	if err := s.look(ctx); err != nil { // another leader may have stored them
+	if err := s.look(ctx, true); err != nil { // another leader may have stored them
 		return err
 	}
 	from := s.current().Archived
@@ -204,11 +255,14 @@ func (s *shipper) put(ctx context.Context, entries []raft.Entry, chain engine.Ch
 		m.Entries = append(m.Entries, encodeEntry(e))
 	}
 	last := entries[len(entries)-1].ID.Index
-	if last == chain.Index {
-		m.Chain = chain.Hash
+	stored := s.stored
+	if last == chain.Index && chain.Hash != 0 {
+		m.Chain, m.Chains, stored = chain.Hash, s.chains.since(stored), s.chains
 	}
-	n, err := put(ctx, s.store, objectName(s.prefix(), logDir, entries[0].ID.Index, last, at), m)
+	name := objectName(s.prefix(), logDir, entries[0].ID.Index, last, at)
+	n, err := put(ctx, s.store, name, m)
 	if err == nil {
+		s.stored, s.tenure.own[name] = stored, true
 		s.written, s.marked = time.Now(), time.Now()
 		s.update(func(s *Status) { s.Archived, s.Uploaded = last, s.Uploaded+int64(n) })
 	}

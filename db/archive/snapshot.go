@@ -26,6 +26,7 @@ type snapshotWriter struct {
 	store  Store
 	name   string
 	parent string // name of the parent, or empty
+	node   raft.ID
 	bytes  int64
 
 	known   archivepb.Outline // of the parent: outlineChunks chunks
@@ -58,6 +59,7 @@ func (w *snapshotWriter) write(ctx context.Context, image *snapshot.Image, progr
 		return err
 	}
 	encoded.Origin, encoded.Parts, encoded.Execution = program.origin(), w.parts, execution
+	encoded.Node = uint64(w.node)
 	return w.put(ctx, w.name+manifest, encoded)
 }
 

@@ -51,10 +51,9 @@ type Config struct {
 	// RestoreKey, if not nil, returns the certificate of the newest authority and a key for ReadRestoreKey, which may be nil.
 	// It is called concurrently, and each distinct key is stored.
 	RestoreKey func() (authority, key []byte)
-	// Disputed, if not nil, returns the newest entry up to which a restore may not reach the results of the cluster by
-	// executing the log. A snapshot then follows it.
-	Disputed func() raft.Index
-	Logger   *slog.Logger
+	// Member, if not nil, lets the Uploader notice clones and other archives, and repair the archive after healings.
+	Member Member
+	Logger *slog.Logger
 }
 
 const (
@@ -94,14 +93,22 @@ type Status struct {
 	Uploaded int64
 	// Verified is the last time at which a complete restore has succeeded, or zero.
 	Verified time.Time
+	// Writer identifies the object by which this node has announced that it writes the archive, or is empty.
+	Writer string
 	// Err contains the errors of the newest attempts, or is nil.
 	Err error
 
 	// restorable reports whether the keeper has found that the entry Archived can be restored, and recheck that it has to look
 	// at the archive before its time.
 	restorable, recheck bool
-	// logErr and snapshotErr are the parts of Err.
-	logErr, snapshotErr error
+	// writing reports that this node has read the archive as the leader, may write it, and has been the leader since.
+	writing bool
+	// epoch is that of the archive, or empty before it is known.
+	epoch string
+	// required is an entry at or after which the archive needs a snapshot.
+	required raft.Index
+	// These are the parts of Err.
+	logErr, snapshotErr, healingErr error
 }
 
 // NewUploader returns an Uploader. It does nothing until Run is called.
@@ -120,7 +127,10 @@ func NewUploader(c Config) *Uploader {
 // Status returns the current state.
 func (u *Uploader) Status() Status {
 	s := u.current()
-	s.Err, s.Waiting = errors.Join(s.logErr, s.snapshotErr), u.store.waiting()
+	s.Err, s.Waiting = errors.Join(s.logErr, s.snapshotErr, s.healingErr), u.store.waiting()
+	if !s.writing {
+		s.Writer = ""
+	}
 	return s
 }
 
@@ -131,7 +141,34 @@ func (u *Uploader) Run(ctx context.Context) {
 	group.Go(func() {
 		u.repeat(ctx, "snapshots and expiry", u.keeper.step, func(s *Status, err error) { s.snapshotErr = err })
 	})
+	if u.config.Member != nil {
+		r := reporter{shared: u.shared, reported: make(map[Healing]bool)}
+		group.Go(func() { u.repeat(ctx, "healings", r.step, func(s *Status, err error) { s.healingErr = err }) })
+	}
 	group.Wait()
+}
+
+// Snapshot archives a snapshot of the leader now, and returns its epoch and index. If another copy of the cluster has
+// the archive, this one takes it over in a new epoch. It needs Config.Member.
+func (u *Uploader) Snapshot(ctx context.Context) (epoch string, index raft.Index, err error) {
+	if err := u.shipper.takeOver(ctx); err != nil {
+		return "", 0, err
+	}
+	if !u.current().writing {
+		return "", 0, errNotWriting
+	}
+	u.update(func(s *Status) { s.logErr = nil })
+	chain, _ := u.config.Source.Applied()
+	u.require(chain.Index + 1)
+	h, err := u.keeper.flush(ctx)
+	if err != nil {
+		return "", 0, err
+	}
+	p, err := h.plan(Target{})
+	if err != nil {
+		return "", 0, err
+	}
+	return h.Epoch, p.base().Index, nil
 }
 
 // Flush uploads the remaining entries if this node is the leader or has just been. A node calls it before it stops.
@@ -143,10 +180,11 @@ func (u *Uploader) Secure(ctx context.Context) error {
 	if !u.config.Source.Leading() || u.current().restorable {
 		return nil
 	}
-	if err := u.shipper.flush(ctx); err != nil || u.current().Archived == 0 {
+	if err := u.shipper.flush(ctx); err != nil || u.current().Archived == 0 || !u.current().writing {
 		return err
 	}
-	return u.keeper.flush(ctx)
+	_, err := u.keeper.flush(ctx)
+	return err
 }
 
 // repeat calls step at each interval until ctx ends, and reports its error.
@@ -198,7 +236,25 @@ func (s *shared) update(change func(*Status)) {
 	change(&s.status)
 }
 
-func (s *shared) prefix() string { return s.config.Cluster + "/" + s.config.Epoch }
+func (s *shared) epoch() string  { return cmp.Or(s.current().epoch, s.config.Epoch) }
+func (s *shared) prefix() string { return s.config.Cluster + "/" + s.epoch() }
+
+// setEpoch selects the epoch of the archive, and reports whether it is another one.
+func (s *shared) setEpoch(epoch string) bool {
+	if epoch == s.epoch() {
+		return false
+	}
+	s.update(func(s *Status) {
+		s.epoch, s.First, s.Archived, s.required = epoch, 0, 0, 0
+		s.restorable, s.recheck = false, true
+	})
+	return true
+}
+
+// require has the keeper add a snapshot, unless there is one of an index or a later one.
+func (s *shared) require(index raft.Index) {
+	s.update(func(s *Status) { s.required, s.restorable, s.recheck = max(s.required, index), false, true })
+}
 
 // applied returns the result chain after the newest applied entry, and the latest known time at which it was the newest one.
 func (s *shared) applied() (engine.Chain, time.Time) {

@@ -79,6 +79,11 @@ var statusCauses = []struct {
 		c.must(c.Admin().Control("demote", "n3"))
 	}},
 	{"n1: runs without the archive", func(c *Cluster) { restartWithArchive(c.Node(3), c.TempDir()) }},
+	{"the leader writes to another directory or bucket", func(c *Cluster) {
+		for _, n := range c.Nodes() {
+			restartWithArchive(n, c.TempDir())
+		}
+	}},
 	{"has found the archive emptied", func(c *Cluster) {
 		dir := filepath.Join(c.TempDir(), "archive")
 		for _, n := range c.Nodes() {

@@ -10,11 +10,12 @@
 package archivepb
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -84,6 +85,7 @@ type Log struct {
 	First         uint64                 `protobuf:"varint,2,opt,name=first,proto3" json:"first,omitempty"` // index of the first entry
 	Entries       []*Entry               `protobuf:"bytes,3,rep,name=entries,proto3" json:"entries,omitempty"`
 	Chain         uint64                 `protobuf:"fixed64,4,opt,name=chain,proto3" json:"chain,omitempty"` // result chain after the last entry; zero if it is not known
+	Chains        []*Chain               `protobuf:"bytes,5,rep,name=chains,proto3" json:"chains,omitempty"` // of the databases, if they have changed since the previous object of this leader
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -146,6 +148,66 @@ func (x *Log) GetChain() uint64 {
 	return 0
 }
 
+func (x *Log) GetChains() []*Chain {
+	if x != nil {
+		return x.Chains
+	}
+	return nil
+}
+
+// Chain is the hash of the result chain of one database. It may be that of an entry after the Log.
+type Chain struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Database      uint64                 `protobuf:"varint,1,opt,name=database,proto3" json:"database,omitempty"`
+	Hash          uint64                 `protobuf:"fixed64,2,opt,name=hash,proto3" json:"hash,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Chain) Reset() {
+	*x = Chain{}
+	mi := &file_db_archive_archive_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Chain) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Chain) ProtoMessage() {}
+
+func (x *Chain) ProtoReflect() protoreflect.Message {
+	mi := &file_db_archive_archive_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Chain.ProtoReflect.Descriptor instead.
+func (*Chain) Descriptor() ([]byte, []int) {
+	return file_db_archive_archive_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Chain) GetDatabase() uint64 {
+	if x != nil {
+		return x.Database
+	}
+	return 0
+}
+
+func (x *Chain) GetHash() uint64 {
+	if x != nil {
+		return x.Hash
+	}
+	return 0
+}
+
 type Entry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Term          uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
@@ -157,7 +219,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_db_archive_archive_proto_msgTypes[2]
+	mi := &file_db_archive_archive_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -169,7 +231,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_db_archive_archive_proto_msgTypes[2]
+	mi := &file_db_archive_archive_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -182,7 +244,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_db_archive_archive_proto_rawDescGZIP(), []int{2}
+	return file_db_archive_archive_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Entry) GetTerm() uint64 {
@@ -218,13 +280,14 @@ type Snapshot struct {
 	Hashes             []byte                 `protobuf:"bytes,7,opt,name=hashes,proto3" json:"hashes,omitempty"`        // SHA-256 of each chunk of 1 MiB
 	Parts              uint32                 `protobuf:"varint,8,opt,name=parts,proto3" json:"parts,omitempty"`         // number of Part objects
 	Execution          uint32                 `protobuf:"varint,9,opt,name=execution,proto3" json:"execution,omitempty"` // execution version in use
+	Node               uint64                 `protobuf:"varint,10,opt,name=node,proto3" json:"node,omitempty"`          // that has taken it; zero if it is not known
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_db_archive_archive_proto_msgTypes[3]
+	mi := &file_db_archive_archive_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -236,7 +299,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_db_archive_archive_proto_msgTypes[3]
+	mi := &file_db_archive_archive_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -249,7 +312,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_db_archive_archive_proto_rawDescGZIP(), []int{3}
+	return file_db_archive_archive_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Snapshot) GetOrigin() *Origin {
@@ -315,6 +378,13 @@ func (x *Snapshot) GetExecution() uint32 {
 	return 0
 }
 
+func (x *Snapshot) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
 // Part contains changed chunks.
 type Part struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -325,7 +395,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_db_archive_archive_proto_msgTypes[4]
+	mi := &file_db_archive_archive_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -337,7 +407,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_db_archive_archive_proto_msgTypes[4]
+	mi := &file_db_archive_archive_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -350,7 +420,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_db_archive_archive_proto_rawDescGZIP(), []int{4}
+	return file_db_archive_archive_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Part) GetPatches() []*Patch {
@@ -371,7 +441,7 @@ type Patch struct {
 
 func (x *Patch) Reset() {
 	*x = Patch{}
-	mi := &file_db_archive_archive_proto_msgTypes[5]
+	mi := &file_db_archive_archive_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -383,7 +453,7 @@ func (x *Patch) String() string {
 func (*Patch) ProtoMessage() {}
 
 func (x *Patch) ProtoReflect() protoreflect.Message {
-	mi := &file_db_archive_archive_proto_msgTypes[5]
+	mi := &file_db_archive_archive_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -396,7 +466,7 @@ func (x *Patch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Patch.ProtoReflect.Descriptor instead.
 func (*Patch) Descriptor() ([]byte, []int) {
-	return file_db_archive_archive_proto_rawDescGZIP(), []int{5}
+	return file_db_archive_archive_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Patch) GetChunk() uint32 {
@@ -431,7 +501,7 @@ type Outline struct {
 
 func (x *Outline) Reset() {
 	*x = Outline{}
-	mi := &file_db_archive_archive_proto_msgTypes[6]
+	mi := &file_db_archive_archive_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -443,7 +513,7 @@ func (x *Outline) String() string {
 func (*Outline) ProtoMessage() {}
 
 func (x *Outline) ProtoReflect() protoreflect.Message {
-	mi := &file_db_archive_archive_proto_msgTypes[6]
+	mi := &file_db_archive_archive_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -456,12 +526,242 @@ func (x *Outline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outline.ProtoReflect.Descriptor instead.
 func (*Outline) Descriptor() ([]byte, []int) {
-	return file_db_archive_archive_proto_rawDescGZIP(), []int{6}
+	return file_db_archive_archive_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Outline) GetChunks() [][]byte {
 	if x != nil {
 		return x.Chunks
+	}
+	return nil
+}
+
+// Writer announces the leader that writes the archive from now on.
+type Writer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Origin        *Origin                `protobuf:"bytes,1,opt,name=origin,proto3" json:"origin,omitempty"`
+	Epoch         string                 `protobuf:"bytes,2,opt,name=epoch,proto3" json:"epoch,omitempty"` // of the archive
+	Node          uint64                 `protobuf:"varint,3,opt,name=node,proto3" json:"node,omitempty"`
+	Process       string                 `protobuf:"bytes,4,opt,name=process,proto3" json:"process,omitempty"`      // random
+	Contested     bool                   `protobuf:"varint,5,opt,name=contested,proto3" json:"contested,omitempty"` // it has taken the archive from another copy of the cluster, which must stop
+	End           []*Fingerprint         `protobuf:"bytes,6,rep,name=end,proto3" json:"end,omitempty"`              // of its applied entries, the newest first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Writer) Reset() {
+	*x = Writer{}
+	mi := &file_db_archive_archive_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Writer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Writer) ProtoMessage() {}
+
+func (x *Writer) ProtoReflect() protoreflect.Message {
+	mi := &file_db_archive_archive_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Writer.ProtoReflect.Descriptor instead.
+func (*Writer) Descriptor() ([]byte, []int) {
+	return file_db_archive_archive_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Writer) GetOrigin() *Origin {
+	if x != nil {
+		return x.Origin
+	}
+	return nil
+}
+
+func (x *Writer) GetEpoch() string {
+	if x != nil {
+		return x.Epoch
+	}
+	return ""
+}
+
+func (x *Writer) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *Writer) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
+func (x *Writer) GetContested() bool {
+	if x != nil {
+		return x.Contested
+	}
+	return false
+}
+
+func (x *Writer) GetEnd() []*Fingerprint {
+	if x != nil {
+		return x.End
+	}
+	return nil
+}
+
+type Fingerprint struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	Hash          []byte                 `protobuf:"bytes,3,opt,name=hash,proto3" json:"hash,omitempty"`        // SHA-256 of the data; empty for a Failure
+	Command       bool                   `protobuf:"varint,4,opt,name=command,proto3" json:"command,omitempty"` // no other history has an entry with this hash
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Fingerprint) Reset() {
+	*x = Fingerprint{}
+	mi := &file_db_archive_archive_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Fingerprint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Fingerprint) ProtoMessage() {}
+
+func (x *Fingerprint) ProtoReflect() protoreflect.Message {
+	mi := &file_db_archive_archive_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Fingerprint.ProtoReflect.Descriptor instead.
+func (*Fingerprint) Descriptor() ([]byte, []int) {
+	return file_db_archive_archive_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Fingerprint) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *Fingerprint) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *Fingerprint) GetHash() []byte {
+	if x != nil {
+		return x.Hash
+	}
+	return nil
+}
+
+func (x *Fingerprint) GetCommand() bool {
+	if x != nil {
+		return x.Command
+	}
+	return false
+}
+
+// Healing states that a node has had a wrong copy. The name of the object has the entries.
+type Healing struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Origin        *Origin                `protobuf:"bytes,1,opt,name=origin,proto3" json:"origin,omitempty"`
+	Node          uint64                 `protobuf:"varint,2,opt,name=node,proto3" json:"node,omitempty"`
+	Database      uint64                 `protobuf:"varint,3,opt,name=database,proto3" json:"database,omitempty"`
+	Name          string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`             // of the database
+	Others        []uint64               `protobuf:"varint,5,rep,packed,name=others,proto3" json:"others,omitempty"` // the other members, whose snapshots it does not concern
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Healing) Reset() {
+	*x = Healing{}
+	mi := &file_db_archive_archive_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Healing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Healing) ProtoMessage() {}
+
+func (x *Healing) ProtoReflect() protoreflect.Message {
+	mi := &file_db_archive_archive_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Healing.ProtoReflect.Descriptor instead.
+func (*Healing) Descriptor() ([]byte, []int) {
+	return file_db_archive_archive_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Healing) GetOrigin() *Origin {
+	if x != nil {
+		return x.Origin
+	}
+	return nil
+}
+
+func (x *Healing) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *Healing) GetDatabase() uint64 {
+	if x != nil {
+		return x.Database
+	}
+	return 0
+}
+
+func (x *Healing) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Healing) GetOthers() []uint64 {
+	if x != nil {
+		return x.Others
 	}
 	return nil
 }
@@ -477,7 +777,7 @@ type RestoreKey struct {
 
 func (x *RestoreKey) Reset() {
 	*x = RestoreKey{}
-	mi := &file_db_archive_archive_proto_msgTypes[7]
+	mi := &file_db_archive_archive_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -489,7 +789,7 @@ func (x *RestoreKey) String() string {
 func (*RestoreKey) ProtoMessage() {}
 
 func (x *RestoreKey) ProtoReflect() protoreflect.Message {
-	mi := &file_db_archive_archive_proto_msgTypes[7]
+	mi := &file_db_archive_archive_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -502,7 +802,7 @@ func (x *RestoreKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKey.ProtoReflect.Descriptor instead.
 func (*RestoreKey) Descriptor() ([]byte, []int) {
-	return file_db_archive_archive_proto_rawDescGZIP(), []int{7}
+	return file_db_archive_archive_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RestoreKey) GetOrigin() *Origin {
@@ -526,16 +826,20 @@ const file_db_archive_archive_proto_rawDesc = "" +
 	"\x18db/archive/archive.proto\x12\x10rsqld.archive.v1\":\n" +
 	"\x06Origin\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x18\n" +
-	"\aprogram\x18\x02 \x01(\tR\aprogram\"\x96\x01\n" +
+	"\aprogram\x18\x02 \x01(\tR\aprogram\"\xc7\x01\n" +
 	"\x03Log\x120\n" +
 	"\x06origin\x18\x01 \x01(\v2\x18.rsqld.archive.v1.OriginR\x06origin\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x121\n" +
 	"\aentries\x18\x03 \x03(\v2\x17.rsqld.archive.v1.EntryR\aentries\x12\x14\n" +
-	"\x05chain\x18\x04 \x01(\x06R\x05chain\"C\n" +
+	"\x05chain\x18\x04 \x01(\x06R\x05chain\x12/\n" +
+	"\x06chains\x18\x05 \x03(\v2\x17.rsqld.archive.v1.ChainR\x06chains\"7\n" +
+	"\x05Chain\x12\x1a\n" +
+	"\bdatabase\x18\x01 \x01(\x04R\bdatabase\x12\x12\n" +
+	"\x04hash\x18\x02 \x01(\x06R\x04hash\"C\n" +
 	"\x05Entry\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x12\n" +
-	"\x04data\x18\x03 \x01(\fR\x04data\"\x9d\x02\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\"\xb1\x02\n" +
 	"\bSnapshot\x120\n" +
 	"\x06origin\x18\x01 \x01(\v2\x18.rsqld.archive.v1.OriginR\x06origin\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
@@ -545,7 +849,9 @@ const file_db_archive_archive_proto_rawDesc = "" +
 	"\x04size\x18\x06 \x01(\x04R\x04size\x12\x16\n" +
 	"\x06hashes\x18\a \x01(\fR\x06hashes\x12\x14\n" +
 	"\x05parts\x18\b \x01(\rR\x05parts\x12\x1c\n" +
-	"\texecution\x18\t \x01(\rR\texecution\"9\n" +
+	"\texecution\x18\t \x01(\rR\texecution\x12\x12\n" +
+	"\x04node\x18\n" +
+	" \x01(\x04R\x04node\"9\n" +
 	"\x04Part\x121\n" +
 	"\apatches\x18\x01 \x03(\v2\x17.rsqld.archive.v1.PatchR\apatches\"O\n" +
 	"\x05Patch\x12\x14\n" +
@@ -553,7 +859,25 @@ const file_db_archive_archive_proto_rawDesc = "" +
 	"\x06blocks\x18\x02 \x01(\fR\x06blocks\x12\x18\n" +
 	"\acontent\x18\x03 \x01(\fR\acontent\"!\n" +
 	"\aOutline\x12\x16\n" +
-	"\x06chunks\x18\x01 \x03(\fR\x06chunks\"P\n" +
+	"\x06chunks\x18\x01 \x03(\fR\x06chunks\"\xcd\x01\n" +
+	"\x06Writer\x120\n" +
+	"\x06origin\x18\x01 \x01(\v2\x18.rsqld.archive.v1.OriginR\x06origin\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\tR\x05epoch\x12\x12\n" +
+	"\x04node\x18\x03 \x01(\x04R\x04node\x12\x18\n" +
+	"\aprocess\x18\x04 \x01(\tR\aprocess\x12\x1c\n" +
+	"\tcontested\x18\x05 \x01(\bR\tcontested\x12/\n" +
+	"\x03end\x18\x06 \x03(\v2\x1d.rsqld.archive.v1.FingerprintR\x03end\"e\n" +
+	"\vFingerprint\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
+	"\x04hash\x18\x03 \x01(\fR\x04hash\x12\x18\n" +
+	"\acommand\x18\x04 \x01(\bR\acommand\"\x97\x01\n" +
+	"\aHealing\x120\n" +
+	"\x06origin\x18\x01 \x01(\v2\x18.rsqld.archive.v1.OriginR\x06origin\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\x04R\x04node\x12\x1a\n" +
+	"\bdatabase\x18\x03 \x01(\x04R\bdatabase\x12\x12\n" +
+	"\x04name\x18\x04 \x01(\tR\x04name\x12\x16\n" +
+	"\x06others\x18\x05 \x03(\x04R\x06others\"P\n" +
 	"\n" +
 	"RestoreKey\x120\n" +
 	"\x06origin\x18\x01 \x01(\v2\x18.rsqld.archive.v1.OriginR\x06origin\x12\x10\n" +
@@ -571,28 +895,36 @@ func file_db_archive_archive_proto_rawDescGZIP() []byte {
 	return file_db_archive_archive_proto_rawDescData
 }
 
-var file_db_archive_archive_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_db_archive_archive_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_db_archive_archive_proto_goTypes = []any{
-	(*Origin)(nil),     // 0: rsqld.archive.v1.Origin
-	(*Log)(nil),        // 1: rsqld.archive.v1.Log
-	(*Entry)(nil),      // 2: rsqld.archive.v1.Entry
-	(*Snapshot)(nil),   // 3: rsqld.archive.v1.Snapshot
-	(*Part)(nil),       // 4: rsqld.archive.v1.Part
-	(*Patch)(nil),      // 5: rsqld.archive.v1.Patch
-	(*Outline)(nil),    // 6: rsqld.archive.v1.Outline
-	(*RestoreKey)(nil), // 7: rsqld.archive.v1.RestoreKey
+	(*Origin)(nil),      // 0: rsqld.archive.v1.Origin
+	(*Log)(nil),         // 1: rsqld.archive.v1.Log
+	(*Chain)(nil),       // 2: rsqld.archive.v1.Chain
+	(*Entry)(nil),       // 3: rsqld.archive.v1.Entry
+	(*Snapshot)(nil),    // 4: rsqld.archive.v1.Snapshot
+	(*Part)(nil),        // 5: rsqld.archive.v1.Part
+	(*Patch)(nil),       // 6: rsqld.archive.v1.Patch
+	(*Outline)(nil),     // 7: rsqld.archive.v1.Outline
+	(*Writer)(nil),      // 8: rsqld.archive.v1.Writer
+	(*Fingerprint)(nil), // 9: rsqld.archive.v1.Fingerprint
+	(*Healing)(nil),     // 10: rsqld.archive.v1.Healing
+	(*RestoreKey)(nil),  // 11: rsqld.archive.v1.RestoreKey
 }
 var file_db_archive_archive_proto_depIdxs = []int32{
 	0, // 0: rsqld.archive.v1.Log.origin:type_name -> rsqld.archive.v1.Origin
-	2, // 1: rsqld.archive.v1.Log.entries:type_name -> rsqld.archive.v1.Entry
-	0, // 2: rsqld.archive.v1.Snapshot.origin:type_name -> rsqld.archive.v1.Origin
-	5, // 3: rsqld.archive.v1.Part.patches:type_name -> rsqld.archive.v1.Patch
-	0, // 4: rsqld.archive.v1.RestoreKey.origin:type_name -> rsqld.archive.v1.Origin
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	3, // 1: rsqld.archive.v1.Log.entries:type_name -> rsqld.archive.v1.Entry
+	2, // 2: rsqld.archive.v1.Log.chains:type_name -> rsqld.archive.v1.Chain
+	0, // 3: rsqld.archive.v1.Snapshot.origin:type_name -> rsqld.archive.v1.Origin
+	6, // 4: rsqld.archive.v1.Part.patches:type_name -> rsqld.archive.v1.Patch
+	0, // 5: rsqld.archive.v1.Writer.origin:type_name -> rsqld.archive.v1.Origin
+	9, // 6: rsqld.archive.v1.Writer.end:type_name -> rsqld.archive.v1.Fingerprint
+	0, // 7: rsqld.archive.v1.Healing.origin:type_name -> rsqld.archive.v1.Origin
+	0, // 8: rsqld.archive.v1.RestoreKey.origin:type_name -> rsqld.archive.v1.Origin
+	9, // [9:9] is the sub-list for method output_type
+	9, // [9:9] is the sub-list for method input_type
+	9, // [9:9] is the sub-list for extension type_name
+	9, // [9:9] is the sub-list for extension extendee
+	0, // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_db_archive_archive_proto_init() }
@@ -606,7 +938,7 @@ func file_db_archive_archive_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_db_archive_archive_proto_rawDesc), len(file_db_archive_archive_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/access"
@@ -58,6 +59,7 @@ type Config struct {
 	Stores    *store.Stores
 	Trust     *trust.Keeper
 	Upgrader  *store.Upgrader
+	Uploader  func() *archive.Uploader // returns nil without an archive
 	Verifier  *verify.Verifier
 	Version   string
 
@@ -92,6 +94,7 @@ type Admin struct {
 	stores    *store.Stores
 	trust     *trust.Keeper
 	upgrader  *store.Upgrader
+	uploader  func() *archive.Uploader
 	verifier  *verify.Verifier
 	version   string
 
@@ -109,7 +112,7 @@ func New(c Config) *Admin {
 		databases: c.Databases, engine: c.Databases.Default(), healer: c.Healer, keyring: c.Keyring, log: c.Log, measured: c.Measured, members: c.Members,
 		judge:  c.Judge,
 		memory: c.Memory, peers: c.Peers, progress: c.Progress, replica: c.Replica, report: c.Report, self: c.Self,
-		sessions: c.Sessions, stores: c.Stores, trust: c.Trust, upgrader: c.Upgrader,
+		sessions: c.Sessions, stores: c.Stores, trust: c.Trust, upgrader: c.Upgrader, uploader: c.Uploader,
 		verifier: c.Verifier, version: c.Version, maxClockAhead: c.MaxClockAhead,
 		feeds: share.New(share.Feeds, int64(c.ChangesClients)), exporting: newExportSlots(),
 	}

@@ -12,6 +12,7 @@
 //   - chain, verified: ask for the hash of the results up to an index; ask for the progress of verify
 //   - doubt: asks for the code of the doubtful error at an index: 0 if the node has applied the entry without one, no
 //     row if it has not tried it
+//   - archiver, healed: ask which object of the archive announces the leader; have a healing recorded there
 //   - snapshot: requests a snapshot
 //   - sessions_here, top_here, cancel_here: the part of one node in sessions, statements and cancel. An argument adds
 //     the column database to the first two: *, or for top_here the id of one

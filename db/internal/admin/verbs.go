@@ -86,6 +86,9 @@ var Verbs = map[string]verb{
 	"watch":         {Role: identity.RoleRead, peers: true, Learner: true, stream: (*caller).watch},
 	"trace":         {Role: identity.RoleRead, peers: true, Learner: true, Minimum: 1, maximum: 1, run: (*caller).trace},
 	"upgrade":       {audited: true, Role: identity.RoleAdmin, leader: true, maximum: 1, run: (*caller).upgrade},
+	"archive":       {audited: true, Role: identity.RoleAdmin, leader: true, repeats: true, run: (*caller).archive},
+	"archiver":      {Role: identity.RoleRead, peers: true, Learner: true, run: (*caller).archiver},
+	"healed":        {Role: identity.RoleAdmin, peers: true, Learner: true, Minimum: 1, maximum: 1, run: (*caller).healed},
 	"announce":      {Role: identity.RoleAdmin, leader: true, peers: true, Learner: true, Minimum: 2, maximum: 2, run: (*caller).announce},
 }
 

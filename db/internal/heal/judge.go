@@ -131,17 +131,6 @@ func (j *Judge) logFailure(doubt *engine.DoubtError) {
 		"node", j.Self, "index", doubt.Index, "err", doubt.Err)
 }
 
-// Disputed returns the newest entry up to which nodes are known or suspected to have had different results. A restore
-// from the archive must not have to execute it.
-func (j *Judge) Disputed() (newest raft.Index) {
-	for _, in := range j.History.Incidents() {
-		if in.Kind == Contested {
-			newest = max(newest, in.Found)
-		}
-	}
-	return newest
-}
-
 // rounds yields at growing intervals for doubtWait.
 func (j *Judge) rounds(ctx context.Context) func(yield func() bool) {
 	return func(yield func() bool) {

@@ -2,10 +2,12 @@ package report
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/survey"
@@ -74,7 +76,7 @@ func (rp *Reporter) archiveState() *survey.Archive {
 	state := &survey.Archive{Age: time.Since(s.Current).Seconds(), Missing: s.Missing,
 		RecentGap: time.Since(s.LastGap) < survey.GapTime}
 	if s.Err != nil {
-		state.Error = s.Err.Error()
+		state.Error, state.Conflict = s.Err.Error(), errors.Is(s.Err, archive.ErrConflict)
 	}
 	return state
 }

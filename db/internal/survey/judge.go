@@ -79,13 +79,25 @@ func (v *View) missingLinks() (warnings []Warning) {
 func (v *View) archiveWarnings() (warnings []Warning) {
 	const checkStore = "check the storage of the archive, and the credentials for it"
 	const list = "`rsqld archive list ADDRESS` shows which moments can be restored"
+	const takeOver = "if this is an unwanted copy, stop it or give it another --archive; " +
+		"otherwise stop the other one, and run `rsqld archive snapshot` here"
+	const align = "start it with the --archive, the --archive-key and the credentials of the leader; " +
+		"a directory must be shared by all nodes"
+	// An outage of the store is one warning, not one for each voter.
+	works := slices.ContainsFunc(v.Nodes, func(n Node) bool {
+		return n.Role == "leader" && n.Archive != nil && n.Archive.Error == ""
+	})
 	used := slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Archive != nil })
 	for _, n := range v.Nodes {
 		switch a := n.Archive; {
 		case a == nil && used && n.Connected != nil && v.Configuration.Voter(n.ID):
 			warnings = append(warnings, Warning{n.Name, "runs without the archive, so nothing is archived while it leads",
 				"start it with the --archive of the other voters"})
+		case a != nil && a.Error != "" && works && v.Configuration.Voter(n.ID):
+			warnings = append(warnings, Warning{n.Name, "cannot use the archive: " + a.Error, align})
 		case a == nil || n.Role != "leader":
+		case a.Conflict:
+			warnings = append(warnings, Warning{n.Name, "cannot write to the archive: " + a.Error, takeOver})
 		case a.Error != "":
 			warnings = append(warnings, Warning{n.Name, "cannot write to the archive: " + a.Error, checkStore})
 		case seconds(a.Age) > maxArchiveAge:

@@ -76,6 +76,8 @@ type Archive struct {
 	RecentGap bool `json:"recent_gap,omitempty"`
 	// Error is that of the last attempt.
 	Error string `json:"error,omitempty"`
+	// Conflict reports that the store works, but is not the archive of the history of this node.
+	Conflict bool `json:"conflict,omitempty"`
 }
 
 // Comparison is the last scheduled comparison of the content of all nodes.

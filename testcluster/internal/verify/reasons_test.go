@@ -26,6 +26,11 @@ var reasons = []reason{
 	{"transport/wire/sqlpb", "SessionValues.DeferForeignKeys SessionValues.GetDeferForeignKeys", "generated"},
 	{"db/engine", "StepOptions.Key SessionValues.DeferForeignKeys Piece.UsesDatabase",
 		"the node draws the key of a transaction, and ends a deferral with the next read"},
-	{"db/archive", "Config.Disputed", "the node asks for a snapshot after an entry that only some nodes can execute"},
+	{"db/archive", "Config.Member Member Healing Status.Writer ErrConflict Uploader.Record Uploader.Snapshot",
+		"the node keeps other histories out of its archive, and repairs it after a healing"},
+	{"db/archive", "ErrSuspect Restorer.Suspect History.Suspects", "the commands name what a diverged node has stored"},
+	{"db/archive/archivepb", "Chain Fingerprint Healing Writer Log.Chains Log.GetChains Snapshot.Node Snapshot.GetNode",
+		"generated"},
+	{"db/engine", "Set.Chains Set.ContentHash", "a restore from the archive judges each database alone"},
 	{"raft/replica", "ErrNeedsLeader", "a node that waits for a verdict must be able to append it"},
 }

@@ -1,0 +1,236 @@
+package archive
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"github.com/rsqld/rsqld/db/archive/archivepb"
+	"github.com/rsqld/rsqld/raft"
+)
+
+// ErrConflict is wrapped by the errors of a node whose store works, but is not the archive of its history.
+var ErrConflict = errors.New("conflicting use of the archive")
+
+var (
+	errClone = fmt.Errorf("%w: another copy of this cluster writes it, such as a clone of a machine", ErrConflict)
+	// errRecovered stops nodes that a recovery has left behind, and disks from before it.
+	errRecovered    = fmt.Errorf("%w: it continues a recovery of this cluster that this node has missed", ErrConflict)
+	errOtherArchive = fmt.Errorf("%w: the leader writes to another directory or bucket", ErrConflict)
+	errOvertaken    = errors.New("another leader has begun to write the archive at the same time")
+)
+
+// tenure decides whether a leader writes the archive, and which epoch.
+//
+// A new leader continues the newest epoch if that ends in its own log, and otherwise begins the next one. It cannot
+// tell whether it is a clone, but the original can, because it gets a successor while it still leads. It then takes
+// the archive back with a further epoch and marks it as contested, which stops the clone.
+type tenure struct {
+	*shared
+	// process distinguishes this process from its clones.
+	process string
+	// held is the newest writer of this process, and term that of the last decision.
+	held writer
+	term raft.Term
+	// generation is that of the databases when the decision was last found to hold.
+	generation string
+	// refusal is why this node must not write in this term, or nil. isForced overrides it once.
+	refusal  error
+	isForced bool
+
+	// At the time audited, the spans up to the entry cursor were compared with the log. own contains the names of those
+	// that this node has stored since. isMixed reports that the epoch has a span of another history.
+	audited time.Time
+	cursor  raft.Index
+	own     map[string]bool
+	isMixed bool
+}
+
+func newTenure(s *shared) *tenure {
+	return &tenure{shared: s, process: rand.Text(), own: make(map[string]bool)}
+}
+
+func (t *tenure) isSameTerm() bool { return t.config.Member == nil || t.config.Member.Term() == t.term }
+
+// mayFinish reports whether a former leader certainly has the history that it has archived. One that has led alone from
+// an older disk gets another one with a snapshot.
+func (t *tenure) mayFinish() bool {
+	return t.config.Member == nil || t.refusal == nil && t.config.Member.Generation() == t.generation
+}
+
+// enter returns the history that this leader continues. It is empty for a new epoch.
+func (t *tenure) enter(ctx context.Context) (*History, error) {
+	if t.refusal != nil && t.isSameTerm() && !t.isForced {
+		return nil, t.refusal
+	}
+	h, newest, err := t.readNewest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r, isOwnEpoch := foreign, clusterEpoch(h.Epoch) == t.config.Epoch
+	if isOwnEpoch && !t.isMixed {
+		if r, err = t.relateHistory(ctx, h, newest.Writer); err != nil {
+			return nil, err
+		}
+	}
+	isRival, err := t.isRival(ctx, newest, r)
+	if err != nil {
+		return nil, err
+	}
+	isOwnWriter := newest.GetProcess() == t.process
+	switch {
+	case t.isForced:
+	case epochNumber(clusterEpoch(h.Epoch)) > epochNumber(t.config.Epoch):
+		return nil, t.refuse(errRecovered)
+	case newest.GetContested() && !isOwnWriter && (isRival || isOwnEpoch && r == foreign):
+		return nil, t.refuse(errClone)
+	}
+	if r == foreign || isRival {
+		h = t.succeed(h, isRival)
+	}
+	isContested := isRival || t.isForced || isOwnWriter && newest.Contested
+	if err := t.announce(ctx, newest, h.Epoch, isContested); err != nil {
+		return nil, err
+	}
+	if t.setEpoch(h.Epoch) || !t.current().writing {
+		t.cursor, t.audited = h.end(), time.Time{} // a clone may have stored a span since the listing
+		if r != same && h.end() > 0 {
+			t.require(h.end() + 1) // the newest state must not depend on entries that could not be compared
+		}
+	}
+	t.refusal, t.isForced, t.isMixed = nil, false, false
+	return h, nil
+}
+
+// readNewest returns the newest history, which may have no objects yet, and the newest writer.
+func (t *tenure) readNewest(ctx context.Context) (*History, writer, error) {
+	w, err := t.newestWriter(ctx)
+	if err != nil {
+		return nil, w, err
+	}
+	histories, err := read(ctx, t.store, t.config.Cluster+"/")
+	if err != nil {
+		return nil, w, err
+	}
+	epoch := t.config.Epoch
+	if n := len(histories); n > 0 {
+		epoch = histories[n-1].Epoch
+	}
+	if w.Writer != nil && epochNumber(w.Epoch) >= epochNumber(epoch) {
+		epoch = w.Epoch
+	}
+	if i := slices.IndexFunc(histories, func(h History) bool { return h.Epoch == epoch }); i >= 0 {
+		return &histories[i], w, nil
+	}
+	return &History{Cluster: t.config.Cluster, Epoch: epoch}, w, nil
+}
+
+// isRival reports whether a writer has followed this one during its term, and cannot be another member: it has another
+// history, or the id of this node.
+func (t *tenure) isRival(ctx context.Context, w writer, r relation) (bool, error) {
+	if t.held.Writer == nil || !t.isSameTerm() || w.number <= t.held.number || w.GetProcess() == t.process ||
+		r != foreign && w.GetNode() != t.held.Node {
+		return false, nil
+	}
+	return t.isStored(ctx, t.held) // otherwise the store was exchanged
+}
+
+func (t *tenure) refuse(why error) error {
+	if t.config.Member != nil {
+		t.term = t.config.Member.Term()
+	}
+	t.refusal, t.held = why, writer{}
+	t.update(func(s *Status) { s.writing, s.restorable = false, false })
+	return why
+}
+
+// succeed returns the empty history after one that this node cannot continue.
+func (t *tenure) succeed(h *History, isRival bool) *History {
+	next := &History{Cluster: h.Cluster, Epoch: nextEpoch(h.Epoch, t.config.Epoch)}
+	log := t.config.Logger.With("former", h.Epoch, "epoch", next.Epoch)
+	switch {
+	case isRival:
+		log.Error("another copy of this cluster has used the archive, which continues in a new epoch: stop that copy")
+	case clusterEpoch(h.Epoch) == t.config.Epoch:
+		log.Warn("the archive has entries that this cluster lacks, as after a return to older disks: a new epoch begins")
+	}
+	return next
+}
+
+// announce makes this process the newest writer.
+func (t *tenure) announce(ctx context.Context, newest writer, epoch string, isContested bool) error {
+	member := t.config.Member
+	if member == nil || newest.GetEpoch() == epoch && newest.String() == t.held.String() && t.isSameTerm() {
+		return nil
+	}
+	term := member.Term()
+	end, err := t.ownEnd()
+	if err != nil {
+		return err
+	}
+	w := writer{newest.number + 1, &archivepb.Writer{
+		Origin: t.config.Program.origin(), Epoch: epoch, Node: uint64(member.ID()), Process: t.process,
+		Contested: isContested, End: end,
+	}}
+	if _, err := put(ctx, t.store, t.writerName(w.number), w.Writer); err != nil {
+		return err
+	}
+	if isStored, err := t.isStored(ctx, w); err != nil {
+		return err
+	} else if !isStored {
+		return errOvertaken
+	}
+	t.held, t.term = w, term
+	t.update(func(s *Status) { s.Writer = w.String() })
+	return nil
+}
+
+// lasts reports whether the last decision of enter still holds. It precedes each upload.
+func (t *tenure) lasts(ctx context.Context) (bool, error) {
+	if t.config.Member == nil {
+		clear(t.own)
+		return true, nil
+	}
+	if !t.isSameTerm() || t.isMixed {
+		return false, nil
+	}
+	t.generation = t.config.Member.Generation()
+	_, err := t.store.Get(ctx, t.writerName(t.held.number+1))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+	case err == nil, errors.Is(err, ErrDamaged), errors.Is(err, ErrKey):
+		return false, nil
+	default:
+		return false, err
+	}
+	if time.Since(t.audited).Abs() < slowIntervals*t.config.Interval {
+		return true, nil
+	}
+	return t.audit(ctx)
+}
+
+// audit finds histories that have no writer of their own: those of earlier releases, and of a machine that was copied
+// with its memory.
+func (t *tenure) audit(ctx context.Context) (bool, error) {
+	h, err := t.list(ctx, logDir, t.cursor+1)
+	if err != nil {
+		return false, err
+	}
+	for _, span := range h.Log {
+		if t.own[span.name] {
+			continue
+		}
+		r, err := t.relateSpan(ctx, span)
+		if err != nil || r == foreign {
+			t.isMixed = err == nil
+			return false, err
+		}
+	}
+	clear(t.own)
+	t.cursor, t.audited = t.current().Archived, time.Now().Round(0) // only the wall clock shows a suspension
+	return t.isStored(ctx, t.held)
+}
