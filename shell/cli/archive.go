@@ -18,12 +18,13 @@ import (
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/control"
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
 // archiveActions are the values of the argument ACTION.
-var archiveActions = []string{"list", "verify", "restore", "key"}
+var archiveActions = []string{"list", "verify", "restore", "snapshot", "key"}
 
 // restoreOptions are the flags of archive restore.
 type restoreOptions struct {
@@ -32,13 +33,16 @@ type restoreOptions struct {
 	epoch           string
 	index, from     uint64
 	output, data    string
+	into            string
 	yes, keepTokens bool
+	allowSuspect    bool
 }
 
 func archiveCommand() command {
 	return command{
-		name: "archive", args: "ACTION ADDRESS", most: 2, actions: archiveActions,
-		summary: "list or verify an archive (start --archive), or restore the database as of any moment from it, or print a new key for it",
+		name: "archive", args: "ACTION [ADDRESS]", most: 2, actions: archiveActions,
+		summary: "list or verify an archive (start --archive), restore any moment from it, " +
+			"add a snapshot to it, or print a new key for it",
 		define: func(flags *pflag.FlagSet) action {
 			t := target{leader: true}
 			var o restoreOptions
@@ -51,7 +55,11 @@ func archiveCommand() command {
 			flags.StringVar(&o.work, "work", "", "`DIR` for temporary files; an interrupted restore with the same one continues (default: in the system's temporary directory)")
 			flags.BoolVar(&o.yes, "yes", false, "do not ask before a running cluster is restored")
 			flags.BoolVar(&o.keepTokens, "keep-tokens", false, "with --data: restore the users, and "+keepTokensUsage)
-			withoutVariables(flags, "keep-tokens")
+			flags.Var(single{(*nonEmpty)(&o.into)}, "into",
+				"create the database `NAME` in the running cluster, and replace none")
+			flags.BoolVar(&o.allowSuspect, "allow-suspect", false,
+				"restore a database even if it may have the wrong rows of a damaged node")
+			withoutVariables(flags, "keep-tokens", "into", "allow-suspect")
 			o.store.flags(flags)
 			t.flags(flags)
 			flags.Var((*nonEmpty)(&t.database), "database", "restore the database `NAME` (default: that of a bound user, else default; all of them with --data)")
@@ -61,6 +69,15 @@ func archiveCommand() command {
 }
 
 func (e *Environment) archive(ctx context.Context, t target, o *restoreOptions, args []string) error {
+	if len(args) > 0 && args[0] != "restore" && (o.into != "" || o.allowSuspect) {
+		return usageError("--into and --allow-suspect apply to restore")
+	}
+	if len(args) > 0 && args[0] == "snapshot" {
+		if o.time != "" || o.index != 0 || o.epoch != "" || o.output != "" {
+			return usageError("archive snapshot archives the present state: omit --time, --index, --epoch and --output")
+		}
+		return e.archiveSnapshot(ctx, t, args[1:])
+	}
 	if len(args) > 0 && args[0] == "key" {
 		return e.archiveKey(args[1:])
 	}
@@ -142,6 +159,17 @@ type archiveJob struct {
 	moment    archive.Target
 	restorer  *archive.Restorer
 	progress  *stageProgress
+	// suspects contains the errors of the restored databases that must not be used.
+	suspects map[engine.DatabaseID]error
+}
+
+// noteSuspect is archive.Restorer.Suspect.
+func (j *archiveJob) noteSuspect(d engine.Database, why error) {
+	if j.options.allowSuspect {
+		j.progress.printf("warning: %v\n", why)
+		return
+	}
+	j.suspects[d.ID] = fmt.Errorf("%w; choose another moment, or accept possibly wrong rows with --allow-suspect", why)
 }
 
 // useArchive executes verify or restore in a directory for temporary files.
@@ -183,6 +211,10 @@ func (o *restoreOptions) target() (t archive.Target, err error) {
 		return t, usageError("--time and --index exclude each other")
 	case o.output != "" && o.data != "":
 		return t, usageError("--output and --data exclude each other")
+	case o.into != "" && (o.output != "" || o.data != ""):
+		return t, usageError("--into creates a database in the running cluster, and excludes --output and --data")
+	case o.into != "" && repl.CheckDatabaseName(o.into) != nil:
+		return t, asUsage(repl.CheckDatabaseName(o.into))
 	case o.keepTokens && o.data == "":
 		return t, usageError("--keep-tokens needs --data: a file has no users, and a running cluster keeps its own")
 	case o.time == "":
@@ -222,6 +254,10 @@ func (e *Environment) listArchive(ctx context.Context, store archive.Store, hist
 		for _, gap := range histories[i].Gaps() {
 			fmt.Fprintf(e.Stderr, "warning: in epoch %s, %v\n", histories[i].Epoch, gap)
 		}
+		for _, suspect := range histories[i].Suspects() {
+			fmt.Fprintf(e.Stderr, "warning: in epoch %s, %s; `rsqld archive verify` shows whether moments are lost\n",
+				histories[i].Epoch, suspect)
+		}
 	}
 	return nil
 }
@@ -255,8 +291,14 @@ func (e *Environment) verifyArchive(ctx context.Context, j *archiveJob) error {
 	if err == nil {
 		err = errors.Join(checkDatabases(ctx, restored, j.progress), restored.Close())
 	}
+	if errors.Is(err, archive.ErrSuspect) {
+		return fmt.Errorf("%w; `rsqld verify` and then `rsqld archive snapshot` repair the newest state", err)
+	}
 	if err == nil || errors.Is(err, archive.ErrDamaged) {
 		if found := j.restorer.CheckFrom(ctx, raft.Index(j.options.from)); found != nil {
+			if err == nil {
+				j.progress.printf("the newest state can be restored, but the archive has faults\n")
+			}
 			err = found
 		}
 	}

@@ -57,12 +57,13 @@ func printEvents(w io.Writer, events []archivedEvent) error {
 // selectBoundDatabase selects the database of a bound user for a restore into a running cluster, unless the user has named one.
 func (e *Environment) selectBoundDatabase(ctx context.Context, j *archiveJob) error {
 	named, err := j.cluster.selected()
-	if err != nil || named != "" || j.options.output != "" || j.options.data != "" {
+	if err != nil || j.options.output != "" || j.options.data != "" {
 		return err
 	}
-	if !j.options.yes && !(e.StdinTerminal && e.StderrTerminal) {
-		return usageError("this replaces a whole database of the cluster at %s: confirm it with --yes, or use -o FILE or --data DIR",
-			j.cluster.withoutToken())
+	isChosen := named != "" || j.options.into != ""
+	if !isChosen && !j.options.yes && !(e.StdinTerminal && e.StderrTerminal) {
+		return usageError("this replaces a whole database of the cluster at %s: confirm it with --yes, "+
+			"or use --into NAME, -o FILE or --data DIR", j.cluster.withoutToken())
 	}
 	// The restore connects again, and a pipe can be read only once.
 	if t := &j.cluster; t.token != "" {
@@ -72,6 +73,9 @@ func (e *Environment) selectBoundDatabase(ctx context.Context, j *archiveJob) er
 	}
 	if err != nil {
 		return asUsage(err)
+	}
+	if isChosen {
+		return nil
 	}
 	cluster, session, err := e.dial(ctx, j.cluster)
 	if err != nil {
@@ -172,7 +176,9 @@ func checkDatabases(ctx context.Context, set *engine.Set, progress *stageProgres
 }
 
 // isDamage reports whether an error of backUp concerns only the content of its database.
-func isDamage(err error) bool { return errors.Is(err, engine.ErrBackupDamaged) || engine.Damaged(err) }
+func isDamage(err error) bool {
+	return errors.Is(err, engine.ErrBackupDamaged) || engine.Damaged(err) || errors.Is(err, archive.ErrSuspect)
+}
 
 // backUp returns a checked copy of a database. The caller must close it.
 func backUp(ctx context.Context, set *engine.Set, d engine.Database, progress *stageProgress) (backup *engine.Backup, err error) {

@@ -89,6 +89,9 @@ func (f *founding) fill(ctx context.Context, c campaign) (err error) {
 
 // prepare returns the content of a database. It replaces the files of the previous one.
 func (f *founding) prepare(ctx context.Context, d restore.Database, progress *stageProgress) (engine.Restorable, error) {
+	if err := f.job.suspects[d.ID]; err != nil {
+		return engine.Restorable{}, err
+	}
 	prepared := f.file + ".prepared"
 	if err := os.RemoveAll(prepared); err != nil {
 		return engine.Restorable{}, err

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/restore"
@@ -31,12 +32,13 @@ func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err er
 	}
 	// The database of a bound user must not receive the content of default, so the target always has a name.
 	j.cluster.database = cmp.Or(named, engine.DefaultDatabase)
-	if err := e.checkDestination(j); err != nil {
+	if err := e.checkDestination(ctx, j); err != nil {
 		return err
 	}
 	if named != "" || o.data == "" {
 		j.restorer.Database = j.cluster.database
 	}
+	j.suspects, j.restorer.Suspect = make(map[engine.DatabaseID]error), j.noteSuspect
 	j.progress.set("reading the snapshot")
 	set, err := j.restorer.RestoreSet(ctx, j.history, j.moment)
 	if err != nil {
@@ -47,8 +49,11 @@ func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err er
 	if err != nil {
 		return err
 	}
+	if err := j.suspects[d.ID]; err != nil && j.restorer.Database != "" {
+		return err
+	}
 	file := cmp.Or(o.output, filepath.Join(j.restorer.Dir, "restored.sqlite"))
-	if o.data == "" {
+	if o.data == "" && o.into == "" {
 		if err := saveBackup(ctx, set, d, file, j.progress); err != nil {
 			return err
 		}
@@ -70,7 +75,12 @@ func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err er
 			f.former.printSteps(e.Stdout, o.data, o.keepTokens)
 			err = f.omissions()
 		}
+	case o.into != "":
+		err = e.restoreInto(ctx, &founding{job: j, set: set, former: old, file: file})
 	default:
+		if !o.yes {
+			fmt.Fprintln(e.Stderr, "note: this discards all later writes; --into NAME creates another database instead")
+		}
 		if err := e.confirmOtherDatabase(ctx, j, d); err != nil {
 			return err
 		}
@@ -83,7 +93,7 @@ func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err er
 
 // checkDestination returns an error if a restore would replace something without the user's consent. It resolves the target of
 // a restore into a running cluster.
-func (e *Environment) checkDestination(j *archiveJob) (err error) {
+func (e *Environment) checkDestination(ctx context.Context, j *archiveJob) (err error) {
 	o := j.options
 	for _, path := range []string{o.output, o.data} {
 		if _, err := os.Lstat(path); path != "" && !errors.Is(err, fs.ErrNotExist) {
@@ -96,9 +106,12 @@ func (e *Environment) checkDestination(j *archiveJob) (err error) {
 	if j.cluster, err = e.resolve(j.cluster); err != nil {
 		return err
 	}
+	if o.into != "" {
+		return e.checkInto(ctx, j)
+	}
 	if !o.yes && !(e.StdinTerminal && e.StderrTerminal) {
-		return usageError("this replaces the whole database %s of %s: confirm it with --yes, or use -o FILE or --data DIR",
-			j.cluster.database, j.cluster.shown())
+		return usageError("this replaces the whole database %s of %s: confirm it with --yes, "+
+			"or use --into NAME, -o FILE or --data DIR", j.cluster.database, j.cluster.shown())
 	}
 	return nil
 }
@@ -109,19 +122,17 @@ func (e *Environment) confirmOtherDatabase(ctx context.Context, j *archiveJob, d
 	if d.ID == engine.DefaultID {
 		return nil
 	}
-	cluster, session, err := e.dial(ctx, j.cluster)
-	if errors.Is(err, driver.ErrNoDatabase) {
-		return nil // the restore names the remedy
-	} else if err != nil {
-		return err
-	}
-	id := int64(d.ID)
-	err = repl.Control(ctx, session, "databases", nil, func(row []any) {
-		if len(row) >= 2 && row[0] == d.Name {
-			id, _ = row[1].(int64)
+	id := uint64(d.ID)
+	err := e.withControl(ctx, j.cluster, d.Name, func(c control.Client) error {
+		all, err := c.Databases(ctx)
+		if i := slices.IndexFunc(all, func(other control.Database) bool { return other.Name == d.Name }); i >= 0 {
+			id = all[i].ID
 		}
+		return err
 	})
-	if err = errors.Join(err, session.Close(), cluster.Close()); err != nil || id == int64(d.ID) {
+	if errors.Is(err, driver.ErrNoDatabase) {
+		return usageError("a restore replaces a database that exists; --into %s creates it: %w", d.Name, err)
+	} else if err != nil || id == uint64(d.ID) {
 		return err
 	}
 	fmt.Fprintf(e.Stderr, "warning: the name %s belongs to another database now, with the id %d. The restored one has the id %d, "+

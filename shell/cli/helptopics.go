@@ -67,7 +67,7 @@ var examples = map[string][]string{
 	"upgrade":    {"upgrade", "upgrade --back"},
 	"backup":     {"backup --database shop shop.sqlite", "backup --all /mnt/backup/nightly --force"},
 	"restore":    {"restore --database shop shop.sqlite", "restore --all /mnt/backup/nightly --keep-tokens"},
-	"archive":    {"archive list file:///mnt/archive", "archive restore file:///mnt/archive --time 5m -o before.sqlite"},
+	"archive":    {"archive list file:///mnt/archive", "archive restore file:///mnt/archive --time 5m --into before"},
 	"dump":       {"dump --database shop"},
 	"inspect":    {"inspect n1"},
 	"recover":    {"recover n1"},

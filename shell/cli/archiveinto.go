@@ -1,0 +1,93 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/rsqld/rsqld/db/control"
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/restore"
+)
+
+// undoWait limits the drop of a database whose upload has failed or was interrupted.
+const undoWait = 30 * time.Second
+
+// checkInto returns an error if --into cannot create its database, so that no long replay is in vain.
+func (e *Environment) checkInto(ctx context.Context, j *archiveJob) error {
+	return e.withControl(ctx, j.cluster, "", func(c control.Client) error {
+		all, err := c.Databases(ctx)
+		if slices.ContainsFunc(all, func(d control.Database) bool { return d.Name == j.options.into }) {
+			return nameInUse(j.options.into)
+		}
+		return err
+	})
+}
+
+func nameInUse(name string) error {
+	return usageError("the database %s exists already: choose another name for --into, or drop it if a killed restore "+
+		"has left it empty", name)
+}
+
+// restoreInto creates the database of --into with the content, the limit and the foreign keys of the only one of f.
+func (e *Environment) restoreInto(ctx context.Context, f *founding) error {
+	j, from := f.job, f.former.Databases[0]
+	j.progress = startProgress(e.Stderr, "reading "+from.Name)
+	defer j.progress.stop()
+	file, err := f.prepare(ctx, from, j.progress)
+	if err != nil {
+		return err
+	}
+	name, limit := j.options.into, from.MaxBytes
+	if limit != 0 {
+		limit = max(limit, file.Size) // it may have been lowered below the size
+	}
+	var id uint64
+	err = e.withControl(ctx, j.cluster, "", func(c control.Client) (err error) {
+		id, err = c.CreateDatabase(ctx, name, control.DatabaseOptions{MaxBytes: limit})
+		return err
+	})
+	if errors.Is(err, driver.ErrUnique) {
+		return nameInUse(name)
+	} else if err != nil {
+		return fmt.Errorf("creating the database %s: %w", name, err)
+	}
+	if err = e.fillInto(ctx, j, from, file); err == nil {
+		j.progress.stop()
+		fmt.Fprintf(e.Stdout, "created the database %s with this state; it has no users of its own\n", name)
+		f.former.printUsers(e.Stdout, func(u restore.User) bool { return u.Database == name }) // a drop is undone
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoWait)
+	defer cancel()
+	undone := e.withControl(ctx, j.cluster, "", func(c control.Client) error {
+		return c.DropDatabase(ctx, name, control.DatabaseOptions{ID: id})
+	})
+	if undone != nil {
+		return fmt.Errorf("%w; the incomplete database remains (%v): run `rsqld database drop %s`", err, undone, name)
+	}
+	return fmt.Errorf("%w; the database %s was dropped again", err, name)
+}
+
+func (e *Environment) fillInto(
+	ctx context.Context, j *archiveJob, from restore.Database, file engine.Restorable,
+) error {
+	name := j.options.into
+	return e.withControl(ctx, j.cluster, name, func(c control.Client) error {
+		sender := restore.Sender{
+			Control: c.Visit, File: file, Stage: j.progress.set,
+			Sent: func(bytes int64) { j.progress.set(fmt.Sprintf("uploading %d of %d bytes", bytes, file.Size)) },
+		}
+		_, err := sender.Send(ctx)
+		if err == nil && from.MaxBytes != 0 && from.MaxBytes < file.Size {
+			err = c.LimitDatabase(ctx, name, from.MaxBytes)
+		}
+		if value := from.Settings[engine.ForeignKeysSetting(from.Name)]; err == nil && value != "" {
+			_, err = c.Set(ctx, map[string]string{engine.ForeignKeysSetting(name): value})
+		}
+		return err
+	})
+}
