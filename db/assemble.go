@@ -131,7 +131,7 @@ func (n *Node) assembleView() {
 func (n *Node) assembleChanges() {
 	n.stores = store.New(store.Config{
 		Clock: n.clock, Cluster: n.cluster, Databases: n.databases, Disk: n.disk, Life: n.life, Log: n.log,
-		Measured: n.measured, Quarantine: n.quarantine, Replica: n.replica, Self: n.self,
+		History: n.history, Measured: n.measured, Quarantine: n.quarantine, Replica: n.replica, Self: n.self,
 		UpdateFitness: n.updateFitness, Volume: n.volume, TransactionIdle: n.config.TransactionIdle,
 		TransactionTime: n.config.TransactionTime, LogAfter: n.wal.After, LogMaxBytes: n.config.LogMaxBytes,
 	})
@@ -141,12 +141,13 @@ func (n *Node) assembleChanges() {
 	})
 	n.healer = heal.New(heal.Config{
 		Arrivals: n.arrivals, Cluster: n.cluster, ClusterID: n.clusterID, Databases: n.databases, Endpoint: n.endpoint,
-		Judge: n.judge, Life: n.life, Log: n.log, Quarantine: n.quarantine, Replica: n.replica, Self: n.self,
-		UpdateFitness: n.updateFitness, Versions: n.versions, Volume: n.volume, DiskReserve: n.config.DiskReserve,
+		Judge: n.judge, Keeper: n.keeper, Life: n.life, Log: n.log, Quarantine: n.quarantine, Replica: n.replica,
+		Self: n.self, UpdateFitness: n.updateFitness, Versions: n.versions, Volume: n.volume,
+		DiskReserve: n.config.DiskReserve,
 	})
 	n.repairer = heal.NewRepairer(heal.RepairerConfig{
 		Cluster: n.cluster, Databases: n.databases, Endpoint: n.endpoint, Judge: n.judge, Log: n.log,
-		Replica: n.replica, Self: n.self.Node,
+		Keeper: n.keeper, Replica: n.replica, Self: n.self.Node,
 	})
 	n.upgrader = store.NewUpgrader(store.UpgraderConfig{
 		Cluster: n.cluster, Databases: n.databases, Endpoint: n.endpoint, Log: n.log, Replica: n.replica, Self: n.self,
@@ -167,7 +168,8 @@ func (n *Node) assembleChanges() {
 	})
 	n.verifier = verify.New(verify.Config{
 		Cluster: n.cluster, Databases: n.databases, Endpoint: n.endpoint, Log: n.log, Replica: n.replica, Self: n.self,
-		Stores: n.stores, Dir: n.dir, Life: n.life, Now: n.config.Clock, Quarantine: n.healer.Quarantine,
+		Stores: n.stores, Dir: n.dir, Life: n.life, Now: n.config.Clock, Healer: n.healer, Keeper: n.keeper,
+		LastEntry: n.replica.Status().Last.Index,
 	})
 }
 
@@ -184,7 +186,7 @@ func (n *Node) assembleService() {
 		Disk: n.disk, Endpoint: n.endpoint, Journal: n.journal, Keyring: n.keyring, Life: n.life, Measured: n.measured,
 		Progress: n.progress, Replica: n.replica, Self: n.self, Sessions: n.sessions, Space: n.space, Tracer: n.tracer,
 		Stores: n.stores, Uploader: n.archive.Load, Verifier: n.verifier, Version: Version, Volume: n.volume, WAL: n.wal,
-		Judge: n.judge,
+		Judge: n.judge, Keeper: n.keeper,
 	})
 	n.admin = admin.New(admin.Config{
 		Access: n.access, Address: n.address, Clock: n.clock, Cluster: n.cluster, Databases: n.databases, Disk: n.disk,

@@ -55,6 +55,7 @@ type Node struct {
 	// These exist before the endpoint and the replica, which use them.
 	volume     *disk.Volume
 	keyring    *trust.Keyring
+	keeper     *heal.Keeper
 	history    *heal.History
 	quarantine *heal.Quarantine
 	arrivals   *snapshot.Arrivals // stores incoming snapshots

@@ -114,6 +114,10 @@ func (n *Node) openDatabases(ctx context.Context) (err error) {
 		return err
 	}
 	n.history = heal.OpenHistory(n.dir, n.log, n.config.Clock)
+	n.keeper = heal.NewKeeper(heal.KeeperConfig{
+		Databases: n.databases, Dir: n.dir, History: n.history, Log: n.log, Self: n.self.Node, Volume: n.volume,
+		DiskReserve: n.config.DiskReserve,
+	})
 	n.quarantine = heal.NewQuarantine(heal.QuarantineConfig{
 		Dir: n.dir, Databases: n.databases, Log: n.log, Self: n.self, Volume: n.volume,
 	})

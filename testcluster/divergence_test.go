@@ -120,30 +120,6 @@ func TestDivergedLeaderStops(t *testing.T) {
 	})
 }
 
-// If two voters differ, neither has a majority. Both are quarantined with an error that tells this, also after a
-// restart.
-func TestTwoThatDifferStop(t *testing.T) {
-	simulate(t, whole.Options{Nodes: 2}, func(t *testing.T, c *whole.Cluster) {
-		other := c.Follower()
-		diverge(c, other)
-		c.Leader().Exec("update t set b = 'x'")
-		for _, n := range c.Nodes() {
-			c.Until("the node to stop and return the reason", func() error {
-				if _, err := n.Query(driver.LevelLocal, countRows); err == nil || !strings.Contains(err.Error(), "it is unknown which node is right") {
-					return fmt.Errorf("the error is %w", err)
-				}
-				_, err := os.Stat(quarantineFile(n))
-				return err
-			})
-		}
-		other.Kill()
-		other.Start()
-		if unfit := other.DB().Status().Unfit; unfit == nil || !strings.Contains(unfit.Error(), "quarantined") {
-			t.Errorf("after a restart: %v", unfit)
-		}
-	})
-}
-
 // A node with an unreadable quarantine file starts, serves no requests, returns the reason, and gets its database from
 // the others.
 func TestUnreadableQuarantineHeals(t *testing.T) {

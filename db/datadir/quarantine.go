@@ -29,7 +29,7 @@ type Quarantine struct {
 	// Dropped reports that the node has dropped its rows to make room for a snapshot. Others is then not empty, so that
 	// programs that do not know this field request a snapshot too.
 	Dropped bool `json:"dropped,omitempty"`
-	// Content reports that Mine and Others are hashes of the content, from a scheduled verification.
+	// Content reports that Mine and Others are hashes of the content, from a verification.
 	Content bool `json:"content,omitempty"`
 	// Unread is the error that occurred while the file was read. If it is set, the other fields are empty.
 	Unread error `json:"-"`

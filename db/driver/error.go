@@ -38,7 +38,7 @@ const (
 	ClassDiskFull Class = "disk_full"
 	// ClassCancelled means that the context ended. Nothing was written.
 	ClassCancelled Class = "cancelled"
-	// ClassShuttingDown means that the node is stopping.
+	// ClassShuttingDown means that the node is stopping, or cannot use its copy of the database now.
 	ClassShuttingDown Class = "shutting_down"
 	// ClassProtocol means that a request is invalid, or that client and node do not understand each other.
 	ClassProtocol Class = "protocol"

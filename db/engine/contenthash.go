@@ -84,7 +84,13 @@ func (h *contentHasher) hashDerived() error {
 	}
 	for _, q := range queries {
 		// SQLite has no plan for some partial indexes, and a wrong index can fail the query. Equal nodes fail equally.
-		if err := h.hashTable(q[0], q[1]); model.Deterministic(err) || model.Doubtful(err) {
+		err := h.hashTable(q[0], q[1])
+		if Damaged(err) {
+			if damage := files.CheckPages(h.ctx, h.conn); damage != nil {
+				return fmt.Errorf("hashing index %s: %w", q[0], damage)
+			}
+		}
+		if model.Deterministic(err) || model.Doubtful(err) {
 			fmt.Fprintln(h.sum, model.SQLiteCode(err))
 		} else if err != nil {
 			return fmt.Errorf("hashing index %s: %w", q[0], err)
@@ -104,19 +110,34 @@ func indexCondition(create string) string {
 	return ""
 }
 
-// hashNamed returns a hash of the hash of default and of the content of each database of a cut.
-func (h *contentHasher) hashNamed(named *cut, first [sha256.Size]byte) ([sha256.Size]byte, error) {
+// hashNamed hashes each named database of a cut, whatever happens to the others.
+func (h *contentHasher) hashNamed(named *cut) (hashes []model.ContentHash) {
 	h.ctx = named.ctx
+	for _, id := range named.position.IDs()[1:] {
+		one := model.ContentHash{Database: id}
+		one.Err = named.visit(id, func(f *files.HeldFile) (err error) {
+			one.Hash, err = h.hashContent(f.Conn)
+			named.set.root.reportDamage(id, f.Generation, err)
+			return err
+		})
+		if one.Err != nil {
+			one.Err = fmt.Errorf("database %q: %w", named.set.catalog.Load().ByID[id].Name, one.Err)
+		}
+		hashes = append(hashes, one)
+	}
+	return hashes
+}
+
+// hashOfAll returns one hash for a node with a catalog, or the first error.
+func hashOfAll(hashes []model.ContentHash) (sum [sha256.Size]byte, _ error) {
 	all := sha256.New()
-	all.Write(first[:])
-	err := named.each(func(f *files.HeldFile) error {
-		sum, err := h.hashContent(f.Conn)
-		all.Write(sum[:])
-		return err
-	}, func(id DatabaseID, damage error) error {
-		return fmt.Errorf("database %q: %w", named.set.catalog.Load().ByID[id].Name, damage)
-	})
-	return [sha256.Size]byte(all.Sum(nil)), err
+	for _, one := range hashes {
+		if one.Err != nil {
+			return sum, one.Err
+		}
+		all.Write(one.Hash[:])
+	}
+	return [sha256.Size]byte(all.Sum(nil)), nil
 }
 
 // contentHasher hashes rows in batches, so that other readers can run between them.

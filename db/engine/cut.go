@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
-	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 // maxPinned is the number of read transactions that a cut keeps open for later.
@@ -112,6 +111,9 @@ func (c *cut) hold(id DatabaseID) (*files.HeldFile, error) {
 		}
 		err = errors.Join(err, f.Close())
 	}
+	if id == DefaultID && c.ctx.Err() == nil {
+		c.set.root.noteDamage(c.set.root.generation.Load(), err)
+	}
 	if id == DefaultID || !Damaged(err) || c.ctx.Err() != nil { // a snapshot may have replaced the files
 		return nil, err
 	}
@@ -157,29 +159,39 @@ func (c *cut) take(id DatabaseID) (*files.HeldFile, error) {
 	return f, nil
 }
 
-// each calls read with each database, by increasing ID. For one that is damaged, it calls lacks instead.
-func (c *cut) each(read func(*files.HeldFile) error, lacks func(id DatabaseID, damage error) error) error {
+// eachIntact calls read with each database, by increasing ID. For a named one that is damaged, it calls lacks instead.
+func (c *cut) eachIntact(read func(*files.HeldFile) error, lacks func(id DatabaseID, damage error) error) error {
 	for _, id := range c.position.IDs() {
-		f, err := c.take(id)
-		if f != nil {
-			err = errors.Join(read(f), f.Close())
-		} else if damage := c.damageOf(id); err == nil && damage != nil {
-			err = lacks(id, damage)
+		isIntact := false
+		err := c.visit(id, func(f *files.HeldFile) error {
+			if err := c.set.root.checkPages(c.ctx, id, f.Generation, f.Conn); err != nil {
+				return err
+			}
+			isIntact = true
+			return read(f)
+		})
+		if id != DefaultID && !isIntact && c.ctx.Err() == nil && (Damaged(err) || c.damageOf(id) != nil) {
+			err = lacks(id, err)
 		}
-		if err == nil {
-			continue
+		if err != nil {
+			return err
 		}
-		if cause := context.Cause(c.ctx); cause != nil { // a snapshot may have replaced the files
-			return cause
-		}
-		if e := c.set.engine(id); f != nil && id != DefaultID && e != nil {
-			e.noteDamage(e.generation.Load(), err)
-		} else if f != nil && id != DefaultID && Damaged(err) && !model.Deterministic(err) {
-			c.set.beginOutage(id, err)
-		}
-		return err
 	}
 	return nil
+}
+
+// visit calls read with a database, or returns the reason why the cut lacks it.
+func (c *cut) visit(id DatabaseID, read func(*files.HeldFile) error) error {
+	f, err := c.take(id)
+	if f != nil {
+		err = errors.Join(read(f), f.Close())
+	} else if err == nil {
+		err = c.damageOf(id)
+	}
+	if err != nil && c.ctx.Err() != nil { // a snapshot may have replaced the files
+		return context.Cause(c.ctx)
+	}
+	return err
 }
 
 // close releases the files that the cut has not read.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // damage is an error that shows corruption in a generation of the database.
@@ -37,6 +38,37 @@ func (e *Engine) noteDamage(in *files.Generation, err error) {
 	}
 	e.damage.Store(&damage{generation: in, err: fmt.Errorf("a read found that the database is damaged: %w", err)})
 	e.log.Error("a read found that the database is damaged", "file", in.File(), "err", err)
+}
+
+// checkPages checks the structure of a generation of any database of the node, and reports what it finds.
+func (e *Engine) checkPages(ctx context.Context, id DatabaseID, g files.Generation, conn *sqlite.Conn) error {
+	err := files.CheckPages(ctx, conn)
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	e.reportDamage(id, g, err)
+	return err
+}
+
+// reportDamage is noteDamage for the error of a check, which may have read another database of the node without its
+// engine. It overrules earlier findings.
+func (e *Engine) reportDamage(id DatabaseID, in files.Generation, err error) {
+	if !Damaged(err) || model.Deterministic(err) {
+		return
+	}
+	owner := e
+	if id != e.id {
+		owner = e.set.engine(id)
+	}
+	if owner == nil {
+		if now, gone := e.set.files().Find(id); gone == nil && now.Path() == in.Path() {
+			e.set.beginOutage(id, err)
+		}
+	} else if g := owner.generation.Load(); g.Path() == in.Path() {
+		owner.intact.Store(nil)
+		owner.dismissed.Store(nil)
+		owner.noteDamage(g, err)
+	}
 }
 
 // DismissDamage calls Engine.DismissDamage for each database.

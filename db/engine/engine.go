@@ -49,6 +49,8 @@ type Engine struct {
 
 	// damage is the first damage that a read has found. See Damage.
 	damage atomic.Pointer[damage]
+	// condemned is the generation of the last Set.Condemn.
+	condemned atomic.Pointer[files.Generation]
 	// intact is the last success of checkStructure, and dismissed that of DismissDamage.
 	intact, dismissed atomic.Pointer[finding]
 	expected          expectation

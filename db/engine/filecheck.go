@@ -34,7 +34,7 @@ func (s *Set) checkPlace(id DatabaseID, g files.Generation, file *system.State) 
 		return 0, ErrNoDatabase
 	}
 	switch at := file.Base.Applied; {
-	case at.Index == stored.Index && file.Chain != stored,
+	case files.Contradicts(file.Chain, stored),
 		at.Index > complete && at.Index <= position,
 		id == DefaultID && len(file.Databases().All) == 0,
 		id != DefaultID && (file.Cluster != s.root.Cluster() || at.Index < raft.Index(id)),

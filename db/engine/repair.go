@@ -126,6 +126,9 @@ func (s *Set) reload(e *Engine) error {
 	if err != nil {
 		return err
 	}
+	if e.condemned.Load() == e.generation.Load() { // the disk may have refused the mark
+		return model.Damagef("%s has diverged", g.File())
+	}
 	file, err := e.stateOf(g)
 	if err != nil {
 		return g.AsDamage(err)
@@ -154,7 +157,7 @@ func (r *repair) run(ctx context.Context, finish func()) error {
 		rest, complete, err := r.step(entries)
 		isDone := err == nil && e.Applied() >= complete
 		if isDone {
-			r.adopt()
+			s.revise(e.id, func(p *files.SetPosition) { p.SetChain(e.id, e.Chain()) })
 			finish()
 		}
 		s.applying.release()
@@ -201,23 +204,10 @@ func (r *repair) step(entries []model.Entry) (rest []model.Entry, complete raft.
 	case doubt.Index <= stored.Index:
 		err = model.Damagef("this node cannot execute entry %d again: %v", doubt.Index, doubt.Err)
 	}
-	if at := e.Chain(); err == nil && at.Index == stored.Index && at != stored {
+	if at := e.Chain(); err == nil && files.Contradicts(at, stored) {
 		err = files.ForeignError(*e.generation.Load(), at.Index)
 	}
 	return entries, s.position.NewestOf(e.id), err
-}
-
-// adopt gives the position the result chain of the complete file. The caller must hold Set.applying.
-func (r *repair) adopt() {
-	s := r.set
-	s.syncing.acquire()
-	defer s.syncing.release()
-	s.durable = raft.Base{} // the next sync includes the file
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.position.SetChain(r.engine.id, r.engine.Chain())
-	s.position.UpdateChain()
-	s.publish()
 }
 
 // read returns the entries of the database in the next part of the log, which ends at an entry or earlier.

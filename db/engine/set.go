@@ -30,11 +30,12 @@ type Set struct {
 	// durable is the stored position. It is guarded by syncing.
 	durable raft.Base
 
-	// mu guards history and changes of position, which also need applying. position is nil while default has no
-	// catalog.
+	// mu guards history, trail and changes of position, which also need applying. position is nil while default has
+	// no catalog.
 	mu       sync.Mutex
 	position *files.SetPosition
 	history  model.ChainHistory
+	trail    model.ChainTrail
 	// published is the published copy of position, or nil if there is none.
 	published atomic.Pointer[files.Position]
 	// catalog contains the databases whose files exist.
@@ -47,6 +48,8 @@ type Set struct {
 	log  atomic.Pointer[Log]
 	open *openFiles
 	cuts cuts
+	// keeper is the argument of UseKeeper, or nil.
+	keeper files.Keeper
 
 	// advanced holds a signal when the position is not durable.
 	advanced chan struct{}
@@ -84,6 +87,7 @@ func OpenSet(config Config) (_ *Set, err error) {
 	if err != nil {
 		return nil, err
 	}
+	s.root.verifications.begun = make(chan struct{}, 1)
 	s.open = newOpenFiles(s.root)
 	l, err := s.storedPosition()
 	if err == nil {
@@ -118,7 +122,7 @@ func (s *Set) storedPosition() (*files.SetPosition, error) {
 // usePosition continues with a stored position, or without one, and looks for the files that it names.
 func (s *Set) usePosition(l *files.SetPosition) {
 	s.mu.Lock()
-	s.position, s.history = l, model.ChainHistory{}
+	s.position, s.history, s.trail = l, model.ChainHistory{}, model.ChainTrail{}
 	s.mu.Unlock()
 	if l == nil {
 		s.outages.change(func(all map[DatabaseID]*OutageError) { clear(all) })

@@ -28,7 +28,7 @@ type applier struct {
 	ahead map[raft.Index]outcomeOfEntry
 	// halting counts the goroutines that wait until ahead is empty. Meanwhile no file runs ahead.
 	halting atomic.Int32
-	// barriers counts the barriers and the snapshots since the start.
+	// barriers counts the barriers, the snapshots and the calls of Condemn since the start.
 	barriers uint64
 	// err is the error of the last Apply. ended is closed at the end of the next one, if it is not nil.
 	err   error
@@ -194,6 +194,7 @@ func (s *Set) advance(entry model.Entry, o outcomeOfEntry, change func(*files.Se
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if o.chain != (Chain{}) {
+		s.trail.Add(entry.Database(), s.position.Chains[entry.Database()], entry.ID.Index)
 		s.position.SetChain(entry.Database(), o.chain)
 	} else if outage, isSkipped := o.result.(*OutageError); isSkipped {
 		s.position.Skip(entry.Database(), entry.ID.Index)

@@ -61,8 +61,7 @@ func (s *Set) copyForPeer(ctx context.Context, e *Engine) (_ *snapshot.Image, er
 	if err := e.disk.RoomFor(f.Bytes + f.State.Upload.Have); err != nil {
 		return nil, err
 	}
-	if err := files.CheckPages(ctx, f.Conn); err != nil {
-		e.noteDamage(g, err)
+	if err := e.checkPages(ctx, e.id, f.Generation, f.Conn); err != nil {
 		return nil, err
 	}
 	return snapshot.Compose(ctx, e.config.SnapshotDir, e.Cluster(), f.State.Base, func(to io.Writer) error {
@@ -153,6 +152,7 @@ func (in *IncomingCopy) Install(ctx context.Context, id DatabaseID) error {
 	if err != nil {
 		return errors.Join(err, files.RemoveTree(g.Path()), files.RemoveTree(g.Upload().Path()))
 	}
+	s.announce(files.ByCopy, s.Applied(), id)
 	return e.replaceFile(g, file)
 }
 

@@ -132,6 +132,7 @@ func (s *Set) resetNamed(id DatabaseID, entry raft.EntryID) (Chain, error) {
 	if err != nil {
 		return Chain{}, err
 	}
+	s.announce(files.ByReset, entry.Index, id)
 	return chain, e.replaceFile(g, file)
 }
 

@@ -73,7 +73,7 @@ func (c *cut) writeImage(to io.Writer) (err error) {
 			err = errors.Join(err, f.Close())
 		}
 	}()
-	err = c.each(func(f *files.HeldFile) error {
+	err = c.eachIntact(func(f *files.HeldFile) error {
 		var d *commandpb.StoredDatabase
 		d, described = described[0], described[1:]
 		d.Bytes, d.UploadBytes = f.Bytes, f.State.Upload.Have
@@ -210,7 +210,15 @@ func (s *Set) install(g *files.Generation, meta raft.SnapshotMeta, content io.Re
 	if base := in.position.Base; base.Applied != meta.Applied || base.ConfigurationIndex != meta.ConfigurationIndex {
 		return in, fmt.Errorf("the content ends at %v with configuration %d", base.Applied, base.ConfigurationIndex)
 	}
+	var replaced []DatabaseID
 	for id, chain := range in.position.Chains {
+		isOwn, err := s.preferOwn(*g, id, in.position)
+		if err != nil {
+			return in, err
+		}
+		if !isOwn {
+			replaced = append(replaced, id)
+		}
 		file, err := s.installed(*g, id, in.position)
 		switch {
 		case err != nil:
@@ -223,18 +231,26 @@ func (s *Set) install(g *files.Generation, meta raft.SnapshotMeta, content io.Re
 			in.states[id] = file
 		}
 	}
+	s.announce(files.BySnapshot, meta.Applied.Index, replaced...)
 	return in, g.Commit(wal.OS())
 }
 
-// installed returns the state of a database in the family of a snapshot, or nil if its engine is not loaded. If the
-// snapshot lacks the database, the family gets the file of this node.
+// preferOwn gives the family of a snapshot this node's file of a database, if the snapshot lacks it or has no other
+// entries of it. It reports whether it has.
+func (s *Set) preferOwn(g files.Generation, id DatabaseID, at *files.SetPosition) (bool, error) {
+	if at.Skipped[id] == 0 {
+		return s.retain(id, at.Chains[id], g.Named().First(id))
+	}
+	if s.keeper != nil && !s.keeper.Trusts(id) {
+		return false, nil
+	}
+	err := s.carry(id, g.Named().First(id))
+	return g.Named().First(id).Size() > 0, err
+}
+
+// installed returns the state of a database in the family of a snapshot, or nil if its engine is not loaded.
 func (s *Set) installed(g files.Generation, id DatabaseID, at *files.SetPosition) (*system.State, error) {
 	own, isLacking := g.Named().First(id), at.Skipped[id] != 0
-	if isLacking {
-		if err := s.carry(id, own); err != nil {
-			return nil, err
-		}
-	}
 	switch e := s.engine(id); {
 	case e == nil:
 		return nil, nil

@@ -21,7 +21,7 @@ import (
 
 // Snapshot implements raft.Snapshotter. It returns a *snapshot.Image. Reads and entries are executed meanwhile. The
 // speed is limited, so that others can use the disk, and Config.ReaderTimeout does not apply. Snapshot returns an error
-// if the engine is closed meanwhile.
+// if the engine is closed meanwhile, or if a page is damaged.
 func (e *Engine) Snapshot() (raft.SnapshotReader, error) {
 	e.connecting.RLock()
 	defer e.connecting.RUnlock()
@@ -34,6 +34,7 @@ func (e *Engine) Snapshot() (raft.SnapshotReader, error) {
 	g, s := e.generation.Load(), new(system.State)
 	conn, err := g.Open(e.reserved(sqlite.CheckpointOptions()))
 	if err != nil {
+		e.noteDamage(g, err)
 		return nil, fmt.Errorf("opening the database for a snapshot: %w", err)
 	}
 	image, err := snapshot.Take(e.lifetime.Load(), conn, e.config.SnapshotDir, e.Cluster(), func() (raft.Base, error) {
@@ -42,8 +43,12 @@ func (e *Engine) Snapshot() (raft.SnapshotReader, error) {
 		if s.HasCatalog() {
 			err = errNeedsSet
 		}
+		if err == nil {
+			err = e.checkPages(e.lifetime.Load(), e.id, *g, conn)
+		}
 		return s.Base, err
 	})
+	e.noteDamage(g, err)
 	if err == nil && s.Upload.First != 0 {
 		err = e.appendUpload(image, g, s.Upload)
 	}
@@ -122,6 +127,9 @@ func (e *Engine) installSingle(g files.Generation, meta raft.SnapshotMeta) (*sys
 	case uploaded != s.Upload.Have:
 		return nil, fmt.Errorf("the snapshot has %d bytes of the file of a restore instead of %d",
 			uploaded, s.Upload.Have)
+	}
+	if e.set != nil {
+		e.set.announce(files.BySnapshot, meta.Applied.Index, DefaultID)
 	}
 	return s, g.Commit(wal.OS())
 }

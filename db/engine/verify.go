@@ -70,15 +70,18 @@ type verifications struct {
 	known map[verification]*verificationRun
 	// working counts the running verifications.
 	working sync.WaitGroup
+	// begun holds a signal when one has begun. It is nil without a Set.
+	begun chan struct{}
 }
 
 // verificationRun is a verification that is running or finished.
 type verificationRun struct {
-	done   chan struct{} // closed when result and err are set
+	done   chan struct{} // closed when result, hashes and err are set
 	cancel context.CancelCauseFunc
 	index  raft.Index
 	rows   atomic.Int64 // hashed so far
 	result Verification
+	hashes []model.ContentHash
 	err    error
 }
 
@@ -91,11 +94,8 @@ func (e *Engine) beginVerification(w *writer.Writer) {
 	ctx, cancel := context.WithCancelCause(e.lifetime.Load())
 	v := &verificationRun{done: make(chan struct{}), cancel: cancel, index: w.State.Base.Applied.Index}
 	e.verifications.add(id, v)
-	conn, err := files.OpenSnapshotReader(*e.generation.Load())
-	if err != nil {
-		v.finish(err)
-		return
-	}
+	g := *e.generation.Load()
+	conn, err := files.OpenSnapshotReader(g)
 	var named *cut
 	if w.State.HasCatalog() {
 		named = e.set.beginCut(ctx, DefaultID+1)
@@ -106,16 +106,19 @@ func (e *Engine) beginVerification(w *writer.Writer) {
 	}
 	e.verifications.working.Go(func() {
 		began := time.Now()
-		var err error
-		v.result.Hash, err = h.hashContent(conn)
+		if err == nil {
+			v.result.Hash, err = h.hashContent(conn)
+			err = errors.Join(err, conn.Close())
+		}
+		e.reportDamage(e.id, g, err)
+		v.hashes = []model.ContentHash{{Hash: v.result.Hash, Err: err}}
 		if named != nil {
-			if err == nil {
-				v.result.Hash, err = h.hashNamed(named, v.result.Hash)
-			}
+			v.hashes = append(v.hashes, h.hashNamed(named)...)
+			v.result.Hash, err = hashOfAll(v.hashes)
 			err = errors.Join(err, named.close())
 		}
 		v.result.Index, v.result.Rows, v.result.Took = v.index, v.rows.Load(), time.Since(began)
-		v.finish(errors.Join(err, conn.Close()))
+		v.finish(err)
 	})
 }
 
@@ -140,6 +143,7 @@ func (s *verifications) add(id verification, v *verificationRun) {
 		s.order = s.order[1:]
 	}
 	s.known[id], s.order = v, append(s.order, id)
+	model.Notify(s.begun)
 	running := 0
 	for _, id := range slices.Backward(s.order) {
 		if v := s.known[id]; !model.IsDone(v.done) {
@@ -183,4 +187,30 @@ func (e *Engine) ScheduledVerification() (id [8]byte, index raft.Index) {
 		}
 	}
 	return id, 0
+}
+
+// NewestVerification returns the ID and the index of the last verification that this process has begun, or zeros.
+func (s *Set) NewestVerification() (id [8]byte, index raft.Index) {
+	all := &s.root.verifications
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if len(all.order) == 0 {
+		return id, 0
+	}
+	id = all.order[len(all.order)-1]
+	return id, all.known[id].index
+}
+
+// VerificationBegun returns a channel that holds a signal when NewestVerification has changed. It is for one receiver.
+func (s *Set) VerificationBegun() <-chan struct{} { return s.root.verifications.begun }
+
+// Hashes returns the index of a verification that has ended and its outcome for each database, or else zeros.
+func (s *Set) Hashes(id [8]byte) (raft.Index, []model.ContentHash) {
+	all := &s.root.verifications
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if v := all.known[id]; v != nil && model.IsDone(v.done) {
+		return v.index, v.hashes
+	}
+	return 0, nil
 }

@@ -59,10 +59,10 @@ groups:
           summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           action: "The node renews it automatically after two thirds of its lifetime. Its log shows why this has failed."
       - alert: RsqldContentDiffers
-        expr: max by (job) (rsqld_verify_result{result="differs"}) == 1
+        expr: max by (job) (rsqld_verify_result{result="differs"}) == 1 or min by (job) (time() - (rsqld_healed_timestamp_seconds > 0)) < 86400
         labels: {severity: warning}
         annotations:
-          summary: "The last comparison found nodes with different content"
+          summary: "Nodes have different content, or one was healed in the last day"
           action: "The log names them. A node that differs from a majority heals by itself: check its disk, and run `rsqld verify`."
       - alert: RsqldDatabaseDamaged
         expr: rsqld_damaged_databases > 0

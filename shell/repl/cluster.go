@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
 )
@@ -86,10 +87,14 @@ func (w *watched) Next() bool {
 	if !w.Results.Next() {
 		return false
 	}
-	switch row := w.Row(); row[len(row)-1] {
-	case "equal":
+	var member control.NodeHash
+	if i := slices.IndexFunc(w.Columns(), func(c driver.Column) bool { return c.Name == "state" }); i >= 0 {
+		member.State = fmt.Sprint(w.Row()[i])
+	}
+	switch {
+	case member.IsEqual():
 		w.equal++
-	case "differs":
+	case member.Differs():
 		w.differ++
 	default:
 		w.unknown++
@@ -105,15 +110,16 @@ func dotVerify(ctx context.Context, s *Shell, _ []string) error {
 	if err != nil {
 		return err
 	}
+	const different = "nodes hold different rows: a copy heals if a majority contradicts it, " +
+		"and otherwise `rsqld status` names the remedy"
 	w := &watched{Results: results}
 	switch err := s.print(ctx, w, ""); {
 	case err != nil:
 		return err
 	case w.differ > 0 && w.unknown > 0:
-		return fmt.Errorf("nodes hold different rows: remove those that differ, and join them again as new nodes;  "+
-			"%d more could not be compared: the column state says why", w.unknown)
+		return fmt.Errorf("%s; %d more could not be compared: the column state says why", different, w.unknown)
 	case w.differ > 0:
-		return errors.New("nodes hold different rows: remove those that differ, and join them again as new nodes")
+		return errors.New(different)
 	case w.unknown > 0:
 		return fmt.Errorf("%d of %d nodes could not be compared: the column state says why", w.unknown, w.unknown+w.equal)
 	}

@@ -181,7 +181,7 @@ var advice = map[driver.Class]string{
 	driver.ClassDenied:         "",
 	driver.ClassDiskFull:       "nothing was executed; free space on the disks, or delete rows: DELETE and DROP still work",
 	driver.ClassCancelled:      "the statement was cancelled and changed nothing",
-	driver.ClassShuttingDown:   "the node is stopping; try again on another node",
+	driver.ClassShuttingDown:   "the node cannot serve this request now; try again later or on another node",
 	driver.ClassProtocol:       "",
 }
 

@@ -71,7 +71,7 @@ func (c *caller) export(
 	ctx context.Context, id uint64, args []string, what string, take copyFunc, send func(*export) error,
 ) *sqlpb.ServerFrame {
 	x := &export{caller: c, id: id, out: c.session.NewOutput(id, true)}
-	if failed := cmp.Or(c.session.Store().AwaitUsable(ctx), x.fresh(ctx, args[:min(len(args), 1)])); failed != nil {
+	if failed := cmp.Or(c.session.Store().AwaitRepair(ctx), x.fresh(ctx, args[:min(len(args), 1)])); failed != nil {
 		return fault.Frame(id, failed)
 	}
 	release, failed := c.admin.exporting.take(exportSlot{c.session.Database().ID, share.UserOf(ctx), c.session.Role() >= identity.RoleAdmin, c.bound})

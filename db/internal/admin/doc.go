@@ -10,6 +10,9 @@
 //   - authority, authority_key: ask which authorities a node uses; request the key of the newest one
 //   - extent: ask for the applied index, the size of a snapshot, and whether the node can send one
 //   - chain, verified: ask for the hash of the results up to an index; ask for the progress of verify
+//   - chains, hashes: ask for the result chain of each database; for its hash in a verification that has ended
+//   - compare: asks the leader for a verification after an index
+//   - incidents: asks for the recent healings and divergences of a node
 //   - doubt: asks for the code of the doubtful error at an index: 0 if the node has applied the entry without one, no
 //     row if it has not tried it
 //   - archiver, healed: ask which object of the archive announces the leader; have a healing recorded there

@@ -11,6 +11,8 @@ import (
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/heal"
+	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -22,57 +24,75 @@ func (c *caller) verify(ctx context.Context, term raft.Term, _ []string) (*sessi
 	defer c.session.Enter(func() *sqlpb.Progress {
 		return &sqlpb.Progress{Stage: "hashing on all nodes", Unit: "rows", Done: hashed.Load()}
 	})()
-	rows, failed := c.admin.verifier.Run(ctx, term, &hashed)
-	return &session.Table{Columns: []string{"id", "name", "index", "hash", "rows", "seconds", "state"}, Rows: rows}, failed
+	members, failed := c.admin.verifier.Run(ctx, term, &hashed)
+	return rows.Encode(members...), failed
+}
+
+// atIndex calls answer with an argument that must be an index.
+func atIndex(arg string, answer func(raft.Index) (*session.Table, *fault.Error)) (*session.Table, *fault.Error) {
+	index, err := strconv.ParseUint(arg, 10, 63)
+	if err != nil {
+		return nil, fault.Protocol("%q is not an index", arg)
+	}
+	return answer(raft.Index(index))
+}
+
+// compare implements the verb by which a peer asks for a verification after an index.
+func (c *caller) compare(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
+	return atIndex(args[0], func(index raft.Index) (*session.Table, *fault.Error) {
+		return &session.Table{}, c.admin.verifier.Begin(ctx, term, index)
+	})
 }
 
 // verified implements the verb by which a peer queries the progress of this node.
 func (c *caller) verified(ctx context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
-	index, err := strconv.ParseUint(args[1], 10, 63)
-	if err != nil {
-		return nil, fault.Protocol("%q is not an index", args[1])
-	}
-	row, failed := c.admin.verifier.Progress(ctx, args[0], raft.Index(index))
-	if failed != nil {
-		return nil, failed
-	}
-	return &session.Table{Columns: []string{"hash", "rows", "applied", "seconds", "why"}, Rows: [][]any{row}}, nil
+	return atIndex(args[1], func(index raft.Index) (*session.Table, *fault.Error) {
+		progress, failed := c.admin.verifier.Progress(ctx, args[0], index)
+		return rows.Encode(progress), failed
+	})
 }
 
-// chain implements the verb by which a peer requests this node's chain at an index. The result is empty if the chain is
-// unknown.
+// chain implements the verb by which a peer requests the sum of this node's result chains at an index.
 func (c *caller) chain(_ context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
-	at, err := strconv.ParseUint(args[0], 10, 63)
-	if err != nil {
-		return nil, fault.Protocol("%q is not an index", args[0])
-	}
-	t := &session.Table{Columns: []string{"chain"}}
-	if chain, kept := c.admin.databases.ChainAt(raft.Index(at)); kept {
-		t.Rows = [][]any{{int64(chain.Hash)}}
-	}
-	return t, nil
+	return atIndex(args[0], func(index raft.Index) (*session.Table, *fault.Error) {
+		return rows.Encode(c.admin.healer.SumAt(index)...), nil
+	})
+}
+
+// chains implements the verb by which a peer requests the result chain of each database at an index.
+func (c *caller) chains(_ context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
+	return atIndex(args[0], func(index raft.Index) (*session.Table, *fault.Error) {
+		return rows.Encode(c.admin.healer.ChainsAt(index)...), nil
+	})
 }
 
 // doubt implements the verb by which a peer asks whether this node has a doubtful error at an index.
 func (c *caller) doubt(_ context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
-	at, err := strconv.ParseUint(args[0], 10, 63)
-	if err != nil {
-		return nil, fault.Protocol("%q is not an index", args[0])
-	}
-	return &session.Table{Columns: []string{"code"}, Rows: c.admin.judge.Testify(raft.Index(at))}, nil
+	return atIndex(args[0], func(index raft.Index) (*session.Table, *fault.Error) {
+		return c.admin.judge.Testify(index).Table(), nil
+	})
 }
 
 // snapshot implements the verb by which a peer requests a snapshot of an index or a later one. The answer confirms the
 // request and precedes the snapshot.
 func (c *caller) snapshot(_ context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
-	index, err := strconv.ParseUint(args[0], 10, 63)
-	if err != nil {
-		return nil, fault.Protocol("%q is not an index", args[0])
-	}
-	return &session.Table{}, c.admin.healer.OfferSnapshot(c.session.Peer, raft.Index(index))
+	return atIndex(args[0], func(index raft.Index) (*session.Table, *fault.Error) {
+		return &session.Table{}, c.admin.healer.OfferSnapshot(c.session.Peer, index)
+	})
 }
 
-// extent implements the verb by which a peer requests this node's replicaExtent.
+// hashes implements the verb by which a peer requests the hash of each database in a verification.
+func (c *caller) hashes(_ context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
+	votes, failed := c.admin.verifier.Votes(args[0])
+	return rows.Encode(votes...), failed
+}
+
+// incidents implements the verb by which a peer requests this node's recent healings and divergences.
+func (c *caller) incidents(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
+	return rows.Encode(c.admin.healer.Incidents()...), nil
+}
+
+// extent implements the verb by which a peer requests this node's heal.Extent.
 func (c *caller) extent(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
 	ad := c.admin
 	applied := ad.databases.Applied() // before the quarantine is read, which begins before the rows are dropped
@@ -83,11 +103,7 @@ func (c *caller) extent(context.Context, raft.Term, []string) (*session.Table, *
 	if err != nil {
 		return nil, fault.FromEngine(err)
 	}
-	var sends int64
-	if fits && ad.replica.ApplyErr() == nil {
-		sends = 1
-	}
-	return &session.Table{Columns: []string{"applied", "bytes", "sends"}, Rows: [][]any{{int64(applied), bytes, sends}}}, nil
+	return rows.Encode(heal.Extent{Applied: applied, Bytes: bytes, Sends: fits && ad.replica.ApplyErr() == nil}), nil
 }
 
 // copyDatabase implements the verb by which a peer requests the named database with an ID, as of an index or a later one. The
@@ -103,9 +119,9 @@ func (c *caller) copyDatabase(ctx context.Context, id uint64, args []string) *sq
 		return fault.Frame(id, failed)
 	}
 	x, meta := &export{caller: c, id: id, out: c.session.NewOutput(id, true)}, image.Meta()
-	err = x.out.SendColumns("index", "bytes")
+	err = x.out.SendColumns(rows.Columns[heal.CopyHead]()...)
 	if err == nil {
-		err = x.out.SendRow(int64(meta.Applied.Index), meta.Size)
+		err = x.out.SendRow(rows.Values(heal.CopyHead{Index: meta.Applied.Index, Bytes: meta.Size})...)
 	}
 	if err == nil {
 		err = x.out.Send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Done{Done: &sqlpb.Done{Id: id, More: true}}}, false)

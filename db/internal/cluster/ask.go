@@ -66,15 +66,6 @@ func (cl *Cluster) Ask(ctx context.Context, peer raft.ID, name string, args ...s
 	return rows, nil
 }
 
-// OnlyValue returns the value of a result with one row and one column. ok is false if the result has another form or
-// the value has another type.
-func OnlyValue[T any](rows [][]any) (value T, ok bool) {
-	if len(rows) == 1 && len(rows[0]) == 1 {
-		value, ok = rows[0][0].(T)
-	}
-	return value, ok
-}
-
 // Follow sends a control verb to a peer in a new session, and calls visit with each row as it arrives.
 func (cl *Cluster) Follow(ctx context.Context, peer raft.ID, visit func(row []any), name string, args ...string) *fault.Error {
 	return cl.Stream(ctx, peer, func(_ []string, row []any) error { visit(row); return nil }, name, args...)

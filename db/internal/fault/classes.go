@@ -96,10 +96,18 @@ func ShuttingDown() *Error {
 		Message: "this node is shutting down; connect to another"}
 }
 
+// Corrupt returns the error of a database that no retry makes usable.
+func Corrupt(why error) *Error {
+	return &Error{
+		Class: sqlpb.Class_CLASS_SQL, Code: sqlite.CodeCorrupt, Extended: sqlite.CodeCorrupt, Offset: -1,
+		Message: why.Error(),
+	}
+}
+
 // Quarantined is ShuttingDown for a node whose database must not be used. If no node has an intact copy, it is an error of SQL.
 func Quarantined(why error) *Error {
 	if outage, is := errors.AsType[*engine.OutageError](why); is && outage.Lost {
-		return &Error{Class: sqlpb.Class_CLASS_SQL, Code: sqlite.CodeCorrupt, Extended: sqlite.CodeCorrupt, Offset: -1, Message: why.Error()}
+		return Corrupt(why)
 	}
 	e := ShuttingDown()
 	e.Message = fmt.Sprintf("%v; connect to another node", why)

@@ -2,23 +2,21 @@ package heal
 
 import (
 	"context"
+	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
-	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// Replicas that have executed the same entries with the same results have the same result chain (engine.Chain). While
-// entries are applied, each node compares its chain with those of the voters every chainInterval. It compares at the
-// index that it had applied at the previous comparison, because the others have normally applied that index too. A node
-// quarantines itself if a majority of the voters has another chain, even if it is the leader. If no chain can have a
-// majority, all nodes quarantine themselves.
+// Replicas that have executed the same entries with the same results have the same result chains (engine.Chain). While
+// entries are applied, each node compares the sum of its chains with those of the voters every chainInterval. It
+// compares at the index that it had applied at the previous comparison, because the others have normally applied that
+// index too. Only if the sums leave a question, it asks for the chain of each database.
 
 const (
 	// chainInterval is the time between two comparisons.
@@ -27,35 +25,9 @@ const (
 	chainTimeout = 2 * time.Second
 )
 
-// comparison is the result of judgeChains.
-type comparison struct {
-	// diverged reports that this node must stop. right is the chain of a majority, and sound contains the voters with
-	// this chain. If sound is empty, no chain has a majority.
-	diverged bool
-	right    uint64
-	sound    []raft.ID
-}
-
-// judgeChains compares the chain of a node with the known chains of the voters at the same index. If the node is a
-// voter, chains contains its own chain too.
-func judgeChains(mine uint64, voters []raft.ID, chains map[raft.ID]uint64) comparison {
-	majority := len(voters)/2 + 1
-	who := make(map[uint64][]raft.ID)
-	known, most := 0, 0
-	for _, id := range voters {
-		if chain, ok := chains[id]; ok {
-			known++
-			who[chain] = append(who[chain], id)
-			most = max(most, len(who[chain]))
-		}
-	}
-	for chain, ids := range who {
-		if len(ids) >= majority {
-			return comparison{diverged: chain != mine, right: chain, sound: ids}
-		}
-	}
-	// Voters without an answer may still complete a majority.
-	return comparison{diverged: most+len(voters)-known < majority}
+// ChainSum is the row of the verb chain.
+type ChainSum struct {
+	Hash uint64 `column:"chain"`
 }
 
 // MonitorChains compares chains while entries are applied, until the node closes.
@@ -67,74 +39,98 @@ func (hl *Healer) MonitorChains(ctx context.Context) {
 		last = hl.databases.Applied()
 		if at == judged && last == at {
 			_ = hl.replica.WaitApplied(ctx, last+1) // after an error, sleep ends the loop
-			continue
 		}
+		hl.noteRole()
 		if at == 0 || at == judged || hl.databases.Quarantined() != nil {
 			continue
 		}
 		if hl.compareChains(ctx, at) {
 			judged = at
+			hl.compared.Store(uint64(at))
 		}
 	}
 }
 
-// compareChains compares this node's chain at an index with those of the voters. It reports whether the comparison had
-// a result.
+// noteRole remembers up to which entry this node may have answered clients.
+func (hl *Healer) noteRole() {
+	if leader, _, _ := hl.replica.Leader(); leader == hl.self.Node {
+		hl.led.Store(uint64(hl.databases.Applied()))
+	}
+}
+
+// SumAt answers the verb chain. The result is empty if the sum is unknown.
+func (hl *Healer) SumAt(at raft.Index) []ChainSum {
+	if chain, kept := hl.databases.ChainAt(at); kept {
+		return []ChainSum{{chain.Hash}}
+	}
+	return nil
+}
+
+// ChainsAt answers the verb chains, see engine.Set.ChainsAt.
+func (hl *Healer) ChainsAt(at raft.Index) (votes []Vote) {
+	for id, chain := range hl.databases.ChainsAt(at) {
+		source := hl.keeper.History.originOf(id).Source
+		votes = append(votes, Vote{Database: id, Index: chain.Index, Value: hexChain(chain.Hash), Source: source})
+	}
+	return votes
+}
+
+// compareChains compares this node's chains at an index with those of the voters. It reports whether no question
+// remains.
 func (hl *Healer) compareChains(ctx context.Context, at raft.Index) (conclusive bool) {
-	mine, kept := hl.databases.ChainAt(at)
-	if !kept {
+	voters := hl.replica.Status().Configuration.Voters
+	ballots := task.InParallel(voters, func(id raft.ID) Ballot { return Ballot{Node: id, Total: hl.askSum(ctx, id, at)} })
+	total, equal, known := hl.askSum(ctx, hl.self.Node, at), 0, 0
+	for _, b := range ballots {
+		if b.Total != "" {
+			known++
+		}
+		if b.Total != "" && b.Total == total {
+			equal++
+		}
+	}
+	if equal == known && equal > len(voters)/2 && !hl.keeper.History.disputesResults() {
 		return true
 	}
-	voters := hl.replica.Status().Configuration.Voters
-	chains := hl.askChains(ctx, voters, at)
-	if slices.Contains(voters, hl.self.Node) {
-		chains[hl.self.Node] = mine.Hash
-	}
-	v := judgeChains(mine.Hash, voters, chains)
-	if !v.diverged {
-		return len(v.sound) > 0
-	}
-	q := datadir.Quarantine{Index: at, Mine: hexChain(mine.Hash), Sound: v.sound}
-	if len(v.sound) > 0 {
-		q.Others = hexChain(v.right)
-	}
-	hl.enterQuarantine(mine, q)
-	return true
+	own := NewBallot(hl.self.Node, total, hl.ChainsAt(at))
+	ballots = slices.DeleteFunc(ballots, func(b Ballot) bool { return b.Node == own.Node })
+	ballots = task.InParallel(ballots, func(b Ballot) Ballot { return hl.askChains(ctx, b, own, at) })
+	decisions := Decide(append(ballots, own), voters)
+	hl.obey(ctx, ruling{at: at, voters: voters, decisions: decisions, isOfResults: true})
+	return !slices.ContainsFunc(decisions, func(d Decision) bool { return d.Right == "" })
 }
 
-// askChains requests the chains of the voters at an index. The result does not contain voters that do not answer or do
-// not know the chain.
-func (hl *Healer) askChains(ctx context.Context, voters []raft.ID, at raft.Index) map[raft.ID]uint64 {
+// askSum returns the sum of the chains of a node, or "" if it does not answer or does not know it.
+func (hl *Healer) askSum(ctx context.Context, id raft.ID, at raft.Index) string {
 	ctx, cancel := context.WithTimeout(ctx, hl.cluster.AnswerTimeout(chainTimeout))
 	defer cancel()
-	answers := task.InParallel(voters, func(id raft.ID) (rows [][]any) {
-		if id != hl.self.Node {
-			rows, _ = hl.cluster.Ask(ctx, id, "chain", strconv.FormatUint(uint64(at), 10)) // there are no rows after an error
-		}
-		return rows
-	})
-	chains := make(map[raft.ID]uint64)
-	for i, rows := range answers {
-		if chain, ok := cluster.OnlyValue[int64](rows); ok {
-			chains[voters[i]] = uint64(chain)
-		}
+	var sums []ChainSum
+	if id == hl.self.Node {
+		sums = hl.SumAt(at)
+	} else if hl.endpoint.Connected(id) {
+		sums, _ = cluster.Query[ChainSum](ctx, hl.cluster, id, "chain", fmt.Sprint(at)) // an error is no answer
 	}
-	return chains
+	if len(sums) != 1 {
+		return ""
+	}
+	return hexChain(sums[0].Hash)
 }
 
-// enterQuarantine quarantines this node's database durably because of the chain found.
-func (hl *Healer) enterQuarantine(found engine.Chain, q datadir.Quarantine) {
-	if hl.quarantine.enter(found, q) {
-		hl.updateFitness()
+// askChains adds to the ballot of a peer the chains that end at the same entries as those of this node.
+func (hl *Healer) askChains(ctx context.Context, b, own Ballot, at raft.Index) Ballot {
+	if !hl.endpoint.Connected(b.Node) {
+		return Ballot{Node: b.Node}
 	}
-}
-
-// Quarantine quarantines this node's database durably, unless it is no longer the generation that q names.
-func (hl *Healer) Quarantine(q datadir.Quarantine) { hl.enterQuarantine(engine.Chain{}, q) }
-
-// endQuarantine removes the quarantine file after a snapshot has ended the quarantine.
-func (hl *Healer) endQuarantine() {
-	if hl.quarantine.removeQuarantineFile() {
-		hl.updateFitness()
+	ctx, cancel := context.WithTimeout(ctx, hl.cluster.AnswerTimeout(chainTimeout))
+	defer cancel()
+	votes, failed := cluster.Query[Vote](ctx, hl.cluster, b.Node, "chains", fmt.Sprint(at))
+	switch {
+	case failed == nil:
+		return NewBallot(b.Node, b.Total, slices.DeleteFunc(votes, func(v Vote) bool {
+			return v.Index != own.Votes[v.Database].Index
+		}))
+	case failed.Class == sqlpb.Class_CLASS_PROTOCOL: // an earlier release
+		return b
 	}
+	return Ballot{Node: b.Node}
 }

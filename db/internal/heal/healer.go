@@ -34,6 +34,7 @@ type Config struct {
 	Endpoint      *transport.Endpoint
 	Databases     *engine.Set
 	Judge         *Judge
+	Keeper        *Keeper
 	Life          *task.Lifetime
 	Log           *slog.Logger
 	Quarantine    *Quarantine
@@ -55,6 +56,7 @@ type Healer struct {
 	endpoint      *transport.Endpoint
 	databases     *engine.Set
 	judge         *Judge
+	keeper        *Keeper
 	life          *task.Lifetime
 	log           *slog.Logger
 	quarantine    *Quarantine
@@ -67,6 +69,9 @@ type Healer struct {
 	diskReserve int64
 
 	requests requests
+	// led is the last index that this node was seen to apply as the leader. compared is that of the last conclusive
+	// comparison of chains.
+	led, compared atomic.Uint64
 }
 
 // New returns a Healer. It starts no goroutine.
@@ -75,6 +80,7 @@ func New(c Config) *Healer {
 		arrivals: c.Arrivals, cluster: c.Cluster, clusterID: c.ClusterID, databases: c.Databases, endpoint: c.Endpoint,
 		judge: c.Judge, life: c.Life, log: c.Log, quarantine: c.Quarantine, replica: c.Replica, self: c.Self,
 		updateFitness: c.UpdateFitness, versions: c.Versions, volume: c.Volume, diskReserve: c.DiskReserve,
+		keeper: c.Keeper,
 	}
 }
 
@@ -132,8 +138,8 @@ func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
 	hl.discardObsolete()
 	hl.reviewDamage(ctx)
 	hl.updateFitness() // reads may have found damage
-	quarantined := hl.databases.Quarantined()
-	failed := cmp.Or(quarantined, hl.databases.Default().Damage(), hl.replica.ApplyErr())
+	hl.keeper.settle(hl.replica.ApplyErr())
+	quarantined, failed := hl.databases.Quarantined(), hl.failure()
 	if errors.Is(failed, engine.ErrUpgrade) || errors.Is(failed, verdict.ErrAwaited) {
 		return // a snapshot does not help
 	}
@@ -142,7 +148,9 @@ func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
 			hl.replica.NeedSnapshot(false)
 		}
 		h.failingSince = time.Time{}
-		hl.endQuarantine()
+		if hl.quarantine.removeQuarantineFile() {
+			hl.updateFitness()
+		}
 		return
 	}
 	if h.failingSince.IsZero() {
@@ -158,6 +166,29 @@ func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
 	if now.Sub(h.failingSince) >= delay && !now.Before(h.nextRequest) {
 		hl.requestSnapshot(ctx, now, failed, full || hl.quarantine.hasDroppedRows())
 	}
+}
+
+// failure returns why the database default cannot be used or cannot follow the log, or nil.
+func (hl *Healer) failure() error {
+	return cmp.Or(hl.databases.Quarantined(), hl.databases.Default().Damage(), hl.replica.ApplyErr())
+}
+
+// noteFailure makes the next snapshot a healing, unless this node only lacks entries, space, a version or a verdict.
+func (hl *Healer) noteFailure() {
+	switch failed := hl.failure(); {
+	case failed == nil, engine.Full(failed), hl.volume.LacksSpace(failed):
+	case errors.Is(failed, engine.ErrVersion), errors.Is(failed, engine.ErrUpgrade), errors.Is(failed, verdict.ErrAwaited):
+	default:
+		hl.keeper.noteFault(failed)
+	}
+}
+
+// Incidents answers the verb incidents.
+func (hl *Healer) Incidents() (list []IncidentRow) {
+	for _, in := range hl.keeper.History.Incidents() {
+		list = append(list, IncidentRow{in})
+	}
+	return list
 }
 
 // reviewDamage dismisses damage that reads have found if no snapshot repairs it: no peer has one without damage, or the
@@ -189,7 +220,7 @@ func (hl *Healer) requestSnapshot(ctx context.Context, now time.Time, failed err
 	for _, donor := range donors {
 		h.asked.Store(uint64(donor))
 		bounded, cancel := context.WithTimeout(ctx, snapshotRequestTimeout)
-		_, refused := hl.cluster.Ask(bounded, donor, "snapshot", strconv.FormatUint(uint64(hl.databases.Applied()), 10))
+		refused := hl.cluster.Tell(bounded, donor, "snapshot", strconv.FormatUint(uint64(hl.databases.Applied()), 10))
 		cancel()
 		if refused == nil {
 			h.promised = true
@@ -216,7 +247,7 @@ func (hl *Healer) donors() []raft.ID {
 
 // OfferSnapshot begins to send a snapshot of an index or a later one to a peer that has requested it.
 func (hl *Healer) OfferSnapshot(peer raft.ID, index raft.Index) *fault.Error {
-	if err := cmp.Or(hl.databases.Quarantined(), hl.databases.Default().Damage(), hl.replica.ApplyErr()); err != nil {
+	if err := hl.failure(); err != nil {
 		return fault.Busy(fmt.Sprintf("this node cannot send a snapshot: %v", err))
 	}
 	if doubt := hl.judge.DoubtIn(engine.DefaultID); doubt != nil {

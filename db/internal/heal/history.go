@@ -67,10 +67,19 @@ type Incident struct {
 // IsOpen reports whether the copy is still in question.
 func (in Incident) IsOpen() bool { return in.Repaired == 0 }
 
+func (in Incident) isDispute() bool { return in.IsOpen() && in.Kind == Disputed }
+
+// IncidentRow is a row of the verb incidents.
+type IncidentRow struct {
+	Incident Incident `column:"incident,json"`
+}
+
 // origin tells where the copy of a database comes from.
 type origin struct {
 	// Source is the node that has sent it. It is 0 if this node has computed it, or if a check has confirmed it since.
 	Source raft.ID `json:"source,omitempty"`
+	// Earlier is the Source of the file that it has replaced.
+	Earlier raft.ID `json:"earlier,omitempty"`
 	// Received is the applied index at its installation. Confirmed is the index of the last check that found it right.
 	Received  raft.Index `json:"received,omitempty"`
 	Confirmed raft.Index `json:"confirmed,omitempty"`
@@ -81,6 +90,18 @@ type records struct {
 	// Incidents has at most one open incident for each database.
 	Incidents []Incident                   `json:"incidents,omitempty"`
 	Origins   map[engine.DatabaseID]origin `json:"origins,omitempty"`
+	// stopped contains the names of the databases with Incident.Stopped, for which each request asks.
+	stopped map[engine.DatabaseID]string
+}
+
+// openOf returns the open incident of a database, or nil.
+func (r *records) openOf(id engine.DatabaseID) *Incident {
+	for i := range r.Incidents {
+		if in := &r.Incidents[i]; in.Database == id && in.IsOpen() {
+			return in
+		}
+	}
+	return nil
 }
 
 // History is the durable record of what has happened to the copies of one node. Readers take no lock.
@@ -107,8 +128,18 @@ func OpenHistory(dir *datadir.Dir, log *slog.Logger, now func() time.Time) *Hist
 		log.Warn("cannot read the record of earlier healings", "file", dir.File(historyFile), "err", err)
 		r = new(records)
 	}
-	h.current.Store(r)
+	h.publish(r)
 	return h
+}
+
+func (h *History) publish(r *records) {
+	r.stopped = make(map[engine.DatabaseID]string)
+	for _, in := range r.Incidents {
+		if in.Stopped && in.isDispute() {
+			r.stopped[in.Database] = in.Name
+		}
+	}
+	h.current.Store(r)
 }
 
 // Incidents returns the open incidents and the recent closed ones, the oldest first. The caller must not change them.
@@ -130,7 +161,7 @@ func (h *History) change(f func(*records)) {
 		excess--
 		return true
 	})
-	defer h.current.Store(r)
+	defer h.publish(r)
 	text, err := json.Marshal(r)
 	text = append(text, '\n')
 	if err == nil && !bytes.Equal(text, h.stored) {
@@ -153,4 +184,64 @@ func (h *History) contest(index raft.Index) {
 			})
 		}
 	})
+}
+
+// open begins incidents, or adds their facts to those that are open. It reports whether the kind of any is new.
+func (h *History) open(incidents ...Incident) (isNew bool) {
+	h.change(func(r *records) {
+		for _, in := range incidents {
+			old := r.openOf(in.Database)
+			if old == nil {
+				in.Time, in.Since = h.now(), r.Origins[in.Database].Confirmed
+				r.Incidents, isNew = append(r.Incidents, in), true
+				continue
+			}
+			if old.Kind != in.Kind && (old.Kind == Disputed || in.Kind == Diverged) {
+				old.Kind, old.Reason, old.Sound, isNew = in.Kind, in.Reason, in.Sound, true
+			}
+			old.Results, old.Acknowledged = old.Results || in.Results, old.Acknowledged || in.Acknowledged
+			old.Stopped = old.Stopped || in.Stopped
+		}
+	})
+	return isNew
+}
+
+// confirm records that a majority agrees with the content of some databases at an index, or only with their results.
+func (h *History) confirm(right []engine.DatabaseID, at raft.Index, onlyResults bool) {
+	if onlyResults && !h.disputesResults() {
+		return
+	}
+	h.change(func(r *records) {
+		r.Incidents = slices.DeleteFunc(r.Incidents, func(in Incident) bool {
+			return in.isDispute() && !in.Replaced && in.Found <= at && (in.Results || !onlyResults) &&
+				slices.Contains(right, in.Database)
+		})
+		for _, id := range right {
+			if o := r.Origins[id]; !onlyResults && o.Received < at {
+				r.Origins[id] = origin{Received: o.Received, Confirmed: at}
+			}
+		}
+	})
+}
+
+func (h *History) hasDispute() bool { return slices.ContainsFunc(h.Incidents(), Incident.isDispute) }
+
+func (h *History) disputesResults() bool {
+	return slices.ContainsFunc(h.Incidents(), func(in Incident) bool { return in.isDispute() && in.Results })
+}
+
+func (h *History) originOf(id engine.DatabaseID) origin { return h.current.Load().Origins[id] }
+
+// hadCopyAt reports whether the present file of a database is the one that the node had when it applied an entry.
+func (h *History) hadCopyAt(id engine.DatabaseID, at raft.Index) bool {
+	return h.originOf(id).Received < at
+}
+
+// SourceAt returns Vote.Source for the file that a database had when the node applied an entry.
+func (h *History) SourceAt(id engine.DatabaseID, at raft.Index) raft.ID {
+	o := h.originOf(id)
+	if o.Received < at {
+		return o.Source
+	}
+	return o.Earlier
 }

@@ -225,48 +225,44 @@ func (j *Judge) ask(ctx context.Context, nodes []raft.ID, doubt *engine.DoubtErr
 	index := doubt.Index
 	ctx, cancel := context.WithTimeout(ctx, j.Cluster.AnswerTimeout(doubtWait/4))
 	defer cancel()
-	results := task.InParallel(nodes, func(id raft.ID) (rows [][]any) {
+	results := task.InParallel(nodes, func(id raft.ID) (s Statement) {
 		if id == j.Self {
 			return j.Testify(index)
 		}
 		for j.Endpoint.Connected(id) {
-			rows, _ = j.Cluster.Ask(ctx, id, "doubt", strconv.FormatUint(uint64(index), 10)) // an error is no answer
-			if len(rows) > 0 || !task.Sleep(ctx, DoubtInterval) {
+			if failed := j.Cluster.Stream(ctx, id, s.add, "doubt", strconv.FormatUint(uint64(index), 10)); failed != nil {
+				s = Statement{} // an error is no answer
+			}
+			if s.result != nil || s.missed != nil || !task.Sleep(ctx, DoubtInterval) {
 				break
 			}
 		}
-		return rows
+		return s
 	})
 	answers := make(testimony)
-	for i, rows := range results {
-		if code, known := cluster.OnlyValue[int64](rows); known {
-			answers[nodes[i]] = int(code)
-		} else if doubt.Case != nil && slices.ContainsFunc(rows, func(row []any) bool {
-			return slices.Equal(row, missedRow(doubt.Case.Database))
-		}) {
+	for i, s := range results {
+		if s.result != nil {
+			answers[nodes[i]] = s.result.Code
+		} else if doubt.Case != nil && slices.Contains(s.missed, missedIn(doubt.Case.Database)) {
 			answers[nodes[i]] = verdict.Missed
 		}
 	}
 	return answers
 }
 
-// Testify answers the question of a peer about an entry. A single number is the result of engine.Set.DoubtAt. Otherwise
-// this node has not tried the entry, and there is a row for each database in which it never will.
-func (j *Judge) Testify(index raft.Index) (rows [][]any) {
+// Testify answers the question of a peer about an entry.
+func (j *Judge) Testify(index raft.Index) (s Statement) {
 	code, known := j.Databases.DoubtAt(index)
 	switch {
 	case j.Databases.Quarantined() != nil:
-		return nil
+		return s
 	case !known:
 		for _, id := range j.Databases.Missed(index) {
-			rows = append(rows, missedRow(id))
+			s.missed = append(s.missed, missedIn(id))
 		}
-		return rows
+		return s
 	case code == verdict.Executed: // and the peer asks because it cannot
 		j.History.contest(index)
 	}
-	return [][]any{{int64(code)}}
+	return Statement{result: &resultRow{code}}
 }
-
-// missedRow is text, which earlier releases take for no answer.
-func missedRow(id engine.DatabaseID) []any { return []any{fmt.Sprint("missed in ", uint64(id))} }

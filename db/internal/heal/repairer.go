@@ -14,12 +14,12 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/engine/verdict"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/snapshot"
 	"github.com/rsqld/rsqld/transport"
-	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 const (
@@ -37,13 +37,14 @@ type RepairerConfig struct {
 	Databases *engine.Set
 	Endpoint  *transport.Endpoint
 	Judge     *Judge
+	Keeper    *Keeper
 	Log       *slog.Logger
 	Replica   *replica.Replica
 	Self      raft.ID
 }
 
 // Repairer repairs the named databases that are damaged on this node, one after the other. The node applies the entries of the
-// others meanwhile, and may lead.
+// others meanwhile.
 type Repairer struct {
 	RepairerConfig
 	// attempts contains the databases that are damaged, and copied when each one was last replaced by a copy.
@@ -89,6 +90,10 @@ func (rp *Repairer) repairAll(ctx context.Context) {
 		}
 		if !time.Now().Before(a.at) {
 			err := rp.repair(ctx, d)
+			if err == nil {
+				rp.Keeper.obstacles.Delete(d.ID)
+				rp.Keeper.finish(rp.Replica.ApplyErr())
+			}
 			if err == nil || ctx.Err() != nil || errors.Is(err, verdict.ErrAwaited) {
 				continue
 			}
@@ -105,6 +110,11 @@ func (rp *Repairer) repair(ctx context.Context, d engine.Database) error {
 	configuration := rp.Replica.Status().Configuration
 	donors := slices.DeleteFunc(slices.Clone(configuration.Voters), func(id raft.ID) bool { return id == rp.Self })
 	isAlone := len(donors) == 0 && configuration.Voter(rp.Self)
+	if in := rp.Keeper.History.current.Load().openOf(d.ID); in != nil { // those of its majority come first
+		isSound := func(id raft.ID) bool { return slices.Contains(in.Sound, id) }
+		sound := slices.DeleteFunc(slices.Clone(donors), func(id raft.ID) bool { return !isSound(id) })
+		donors = append(sound, slices.DeleteFunc(donors, isSound)...)
+	}
 	outage := rp.Databases.Outage(d.ID)
 	hasOutage := outage != nil
 	var own error
@@ -127,6 +137,7 @@ func (rp *Repairer) repair(ctx context.Context, d engine.Database) error {
 		}
 		refused, isAnswer := errors.AsType[*fault.Error](err)
 		isLost = isLost && isAnswer && refused.Code == sqlite.CodeCorrupt
+		rp.Keeper.obstacles.Store(d.ID, fmt.Errorf("copying it from %s: %w", rp.Cluster.MemberName(donor), err))
 		errs = append(errs, fmt.Errorf("node %d: %w", donor, err))
 	}
 	if hasOutage {
@@ -182,11 +193,25 @@ func (rp *Repairer) copyFrom(ctx context.Context, donor raft.ID, id engine.Datab
 	if err := rp.Replica.WaitApplied(bounded, t.index); err != nil {
 		return fmt.Errorf("waiting for entry %d, which the copy has: %w", t.index, err)
 	}
+	rp.Keeper.donor.Store(uint64(donor))
 	if err := t.in.Install(ctx, id); err != nil {
 		return err
 	}
 	return rp.Databases.Repair(ctx, id, false)
 }
+
+// CopyHead is the first result of the verb copy: the last entry of the copy, and its size.
+type CopyHead struct {
+	Index raft.Index `column:"index"`
+	Bytes int64      `column:"bytes"`
+}
+
+// copyPiece is a row of its second result.
+type copyPiece struct {
+	Content []byte `column:"piece"`
+}
+
+var errNoCopy = errors.New("its answer is not a copy of a database")
 
 // copyTransfer receives the answer to the verb copy.
 type copyTransfer struct {
@@ -202,11 +227,13 @@ func (t *copyTransfer) run(ctx context.Context, cl *cluster.Cluster, donor raft.
 	defer cancel(nil)
 	silence := time.AfterFunc(copySilence, func() { cancel(errors.New("it sends nothing")) })
 	defer silence.Stop()
-	failed := cl.Follow(ctx, donor, func(row []any) {
+	failed := cl.Stream(ctx, donor, func(columns []string, row []any) error {
 		silence.Reset(copySilence)
-		if err := t.add(row); err != nil {
+		err := t.add(columns, row)
+		if err != nil {
 			cancel(err)
 		}
+		return err
 	}, "copy", strconv.FormatUint(uint64(id), 10), strconv.FormatUint(uint64(t.databases.Applied()), 10))
 	switch {
 	case ctx.Err() != nil:
@@ -219,22 +246,23 @@ func (t *copyTransfer) run(ctx context.Context, cl *cluster.Cluster, donor raft.
 	return nil
 }
 
-func (t *copyTransfer) add(row []any) (err error) {
-	if piece, isPiece := cluster.OnlyValue[[]byte]([][]any{row}); isPiece && t.in != nil && int64(len(piece)) <= t.missing {
-		t.missing -= int64(len(piece))
-		_, err = t.in.Write(piece)
+func (t *copyTransfer) add(columns []string, row []any) error {
+	if t.in == nil {
+		head, err := rows.Decode[CopyHead](columns, row)
+		if err != nil || head.Bytes <= 0 {
+			return errors.Join(errNoCopy, err)
+		}
+		t.index, t.missing = head.Index, head.Bytes
+		t.in, err = t.databases.ReceiveCopy(head.Bytes)
 		return err
 	}
-	if len(row) == 2 && t.in == nil {
-		index, isIndex := row[0].(int64)
-		bytes, isSize := row[1].(int64)
-		if isIndex && isSize && bytes > 0 {
-			t.index, t.missing = raft.Index(index), bytes
-			t.in, err = t.databases.ReceiveCopy(bytes)
-			return err
-		}
+	piece, err := rows.Decode[copyPiece](columns, row)
+	if err != nil || int64(len(piece.Content)) > t.missing {
+		return errors.Join(errNoCopy, err)
 	}
-	return errors.New("its answer is not a copy of a database")
+	t.missing -= int64(len(piece.Content))
+	_, err = t.in.Write(piece.Content)
+	return err
 }
 
 // CopyOf returns the copy of a named database for a peer, as of an index or a later one. The error has the code SQLITE_CORRUPT
@@ -248,7 +276,7 @@ func (hl *Healer) CopyOf(ctx context.Context, id engine.DatabaseID, index raft.I
 	image, err := hl.databases.CopyOf(ctx, id)
 	switch {
 	case engine.Damaged(err):
-		return nil, &fault.Error{Class: sqlpb.Class_CLASS_SQL, Code: sqlite.CodeCorrupt, Extended: sqlite.CodeCorrupt, Offset: -1, Message: err.Error()}
+		return nil, fault.Corrupt(err)
 	case err != nil:
 		return nil, fault.Busy(err.Error())
 	}

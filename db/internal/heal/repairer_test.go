@@ -5,6 +5,7 @@ import "testing"
 // A copy consists of one row with its index and size, and of pieces that do not exceed that size.
 func TestRowsOfCopy(t *testing.T) {
 	databases := noteNode(t, t.TempDir()).databases
+	columns := map[int][]string{1: {"piece"}, 2: {"index", "bytes"}}
 	head, piece := []any{int64(7), int64(6)}, []any{[]byte("abc")}
 	for name, test := range map[string]struct {
 		accepted [][]any
@@ -20,11 +21,11 @@ func TestRowsOfCopy(t *testing.T) {
 	} {
 		transfer := &copyTransfer{databases: databases}
 		for _, row := range test.accepted {
-			if err := transfer.add(row); err != nil {
+			if err := transfer.add(columns[len(row)], row); err != nil {
 				t.Fatalf("%s: %v: %v", name, row, err)
 			}
 		}
-		if transfer.add(test.refused) == nil {
+		if transfer.add(columns[len(test.refused)], test.refused) == nil {
 			t.Errorf("%s: %v is accepted", name, test.refused)
 		}
 		if transfer.in != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
@@ -29,6 +30,13 @@ type replicaExtent struct {
 	sends bool
 }
 
+// Extent is the row of the verb extent, see replicaExtent.
+type Extent struct {
+	Applied raft.Index `column:"applied"`
+	Bytes   int64      `column:"bytes"`
+	Sends   bool       `column:"sends"`
+}
+
 // ahead reports whether the database contains all entries of another node's. Of two equal ones, only one is ahead.
 func (x replicaExtent) ahead(node raft.ID, applied raft.Index) bool {
 	return x.applied > applied || x.applied == applied && x.node < node
@@ -42,16 +50,11 @@ func (hl *Healer) askExtents(ctx context.Context, c raft.Configuration) []replic
 		return id == hl.self.Node || !c.Voter(id) || !hl.endpoint.Connected(id)
 	})
 	extents := task.InParallel(peers, func(id raft.ID) replicaExtent {
-		rows, _ := hl.cluster.Ask(ctx, id, "extent") // there are no rows after an error
-		if len(rows) != 1 || len(rows[0]) < 3 {
+		x, failed := cluster.QueryOne[Extent](ctx, hl.cluster, id, "extent")
+		if failed != nil {
 			return replicaExtent{}
 		}
-		applied, isIndex := rows[0][0].(int64)
-		bytes, isSize := rows[0][1].(int64)
-		if !isIndex || !isSize {
-			return replicaExtent{}
-		}
-		return replicaExtent{node: id, applied: raft.Index(applied), bytes: bytes, sends: rows[0][2] == int64(1)}
+		return replicaExtent{node: id, applied: x.Applied, bytes: x.Bytes, sends: x.Sends}
 	})
 	return slices.DeleteFunc(extents, func(x replicaExtent) bool { return x.node == 0 })
 }
@@ -82,6 +85,7 @@ func (hl *Healer) fitOf(bytes int64) snapshotFit {
 	switch free, _, unknown := hl.volume.Space(); {
 	case unknown != nil, free >= bytes+disk.DeleteBytes:
 		return fitsBeside
+	case hl.keeper.History.hasDispute(): // its rows may be the only right ones
 	case free+hl.databases.Size() >= bytes+max(disk.DeleteBytes, hl.diskReserve/2):
 		return fitsInstead
 	}

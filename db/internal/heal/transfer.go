@@ -84,6 +84,7 @@ func (s *sink) Prepare(ctx context.Context) error {
 	if failed := s.healer.replica.ApplyErr(); engine.Full(failed) {
 		s.resume = s.healer.databases.Suspend(errAwaitsSnapshot)
 	}
+	s.healer.noteFailure() // before rows may be dropped
 	if err := s.Recall(ctx); err != nil {
 		return err
 	}
@@ -118,7 +119,10 @@ func (s *sink) Install() error {
 	from := s.Sources()
 	s.healer.log.Info("a snapshot has arrived", "node", s.healer.self.Node, "peer", s.from, "index", s.Meta().Applied.Index,
 		"bytes", s.Meta().Size, "kept", from.Kept, "own", from.Own, "received", from.Received)
+	s.healer.noteFailure()
+	s.healer.keeper.sender.Store(uint64(s.from))
 	err := s.healer.replica.InstallSnapshot(s.Meta(), s.Incoming)
+	s.healer.keeper.finish(s.healer.replica.ApplyErr())
 	if errors.Is(err, raft.ErrStale) { // the node has applied the log beyond the snapshot
 		return nil
 	}

@@ -74,7 +74,7 @@ func (mg *Manager) placeLeader(ctx context.Context) (hurries bool) {
 		return false
 	}
 	mg.healthChecked = time.Now()
-	for i, healthy := range mg.checkHealth(ctx, better) {
+	for i, healthy := range mg.checkHealth(ctx, better, mg.ownDamage()) {
 		if healthy {
 			p.noteHealthy(better[i], mg.endpoint.ConnectedSince(better[i]), time.Now())
 		} else {
@@ -88,8 +88,8 @@ func (mg *Manager) placeLeader(ctx context.Context) (hurries bool) {
 }
 
 // checkHealth reports for each node whether it is a voter that follows this leader and is ready. A node with a full disk or a
-// wrong clock would give the leadership away again.
-func (mg *Manager) checkHealth(ctx context.Context, ids []raft.ID) []bool {
+// wrong clock would give the leadership away again, and so would one with more than mostDamaged damaged databases.
+func (mg *Manager) checkHealth(ctx context.Context, ids []raft.ID, mostDamaged int) []bool {
 	ctx, cancel := context.WithTimeout(ctx, mg.cluster.AnswerTimeout(cluster.ReadyWait))
 	defer cancel()
 	status := mg.replica.Status()
@@ -98,8 +98,7 @@ func (mg *Manager) checkHealth(ctx context.Context, ids []raft.ID) []bool {
 		if !status.Configuration.Voter(id) || progressOf(&status, id).Match == 0 || !mg.endpoint.Connected(id) {
 			return false
 		}
-		failed := mg.cluster.Tell(ctx, id, "health")
-		return failed == nil
+		return mg.cluster.Tell(ctx, id, "health") == nil && mg.hasAtMostDamaged(ctx, id, mostDamaged)
 	})
 }
 
@@ -137,7 +136,7 @@ func (mg *Manager) yield(ctx context.Context, to raft.ID) {
 func (mg *Manager) Successor(ctx context.Context) raft.ID {
 	r, _ := mg.ranking()
 	r = slices.DeleteFunc(r, func(id raft.ID) bool { return !mg.hasCaughtUp(id) })
-	if i := slices.Index(mg.checkHealth(ctx, r), true); i >= 0 {
+	if i := slices.Index(mg.checkHealth(ctx, r, mg.ownDamage()), true); i >= 0 {
 		return r[i]
 	}
 	return 0

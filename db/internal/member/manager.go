@@ -58,6 +58,8 @@ type Manager struct {
 	// Only Run uses these fields. healthChecked is when it last asked the preferred leaders.
 	placement     placement
 	healthChecked time.Time
+	// damagedSince is when this leader has noticed damage or last looked for a successor, or zero.
+	damagedSince time.Time
 }
 
 // New returns a Manager. It starts no goroutine.
@@ -98,6 +100,7 @@ func (mg *Manager) Run(ctx context.Context) {
 				mg.log.Info("could not change the members yet", "peer", peer, "err", failed)
 			}
 		}
+		mg.avoidDamage(ctx)
 		hurries := mg.placeLeader(ctx)
 		if announced || failed != nil {
 			task.Sleep(ctx, choreDelay) // poll returns if ctx has ended

@@ -3,6 +3,7 @@ package report
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -55,13 +56,18 @@ func (rp *Reporter) findings() (found []survey.Warning) {
 		add(failed.Message, "synchronize its clock with NTP")
 	}
 	found = append(found, rp.judge.Warnings()...)
+	found = append(found, rp.keeper.Warnings()...)
 	names := slices.DeleteFunc(rp.DamagedDatabases(), func(name string) bool {
 		d, _ := rp.databases.Lookup(name)
 		return rp.judge.DoubtIn(d.ID) != nil
 	})
 	if len(names) > 0 {
-		add("has damaged databases: "+strings.Join(names, ", "),
-			"it fetches them from another node; if none has a copy, use `rsqld restore --database NAME FILE`")
+		text := "has damaged databases: " + strings.Join(names, ", ")
+		first, _ := rp.databases.Lookup(names[0])
+		if why := rp.keeper.Obstacle(first.ID); why != nil {
+			text += fmt.Sprintf("; the repair of %s has failed: %.300v", first.Name, why)
+		}
+		add(text, "it fetches them from another node; if none has a copy, use `rsqld restore --database NAME FILE`")
 	}
 	return found
 }

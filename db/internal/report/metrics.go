@@ -113,11 +113,11 @@ func (rp *Reporter) storageMetrics() []metric.Family {
 	}
 }
 
-// verifyMetrics returns the metrics of the scheduled comparison of the nodes.
+// verifyMetrics returns the metrics of the comparison of the nodes.
 func (rp *Reporter) verifyMetrics() []metric.Family {
 	last := rp.verifier.Last()
 	results := metric.Family{Name: "rsqld_verify_result", Kind: metric.Gauge, Labels: []string{"result"},
-		Help: "1 for the result of the last scheduled comparison of the content of all nodes, and 0 for the other results."}
+		Help: "1 for the result of the last comparison of the content of all nodes, and 0 for the other results."}
 	for _, r := range []verify.Result{verify.Equal, verify.Differs, verify.Incomplete} {
 		value := metric.Value{Labels: []string{string(r)}}
 		if r == last.Result {
@@ -125,7 +125,15 @@ func (rp *Reporter) verifyMetrics() []metric.Family {
 		}
 		results.Values = append(results.Values, value)
 	}
+	var healed float64
+	for _, in := range rp.keeper.History.Incidents() {
+		if in.Replaced {
+			healed = max(healed, float64(in.Time.Unix()))
+		}
+	}
 	return []metric.Family{
+		measure.Gauge("rsqld_healed_timestamp_seconds",
+			"Unix time at which this node last found a wrong or damaged copy that it has replaced, or 0.", healed),
 		results,
 		measure.Gauge("rsqld_verify_timestamp_seconds", "Unix time of that comparison, or before it of the first start of the node.",
 			float64(last.Time.Unix())),

@@ -45,6 +45,7 @@ type Config struct {
 	Stores    *store.Stores
 	// Uploader returns that of the archive, or nil.
 	Uploader func() *archive.Uploader
+	Keeper   *heal.Keeper
 	Verifier *verify.Verifier
 	Version  string
 	Volume   *disk.Volume
@@ -74,6 +75,7 @@ type Reporter struct {
 	tracer    *watch.Tracer
 	stores    *store.Stores
 	uploader  func() *archive.Uploader
+	keeper    *heal.Keeper
 	verifier  *verify.Verifier
 	version   string
 	volume    *disk.Volume
@@ -91,7 +93,7 @@ func New(c Config) *Reporter {
 		endpoint: c.Endpoint, databases: c.Databases, engine: c.Databases.Default(), journal: c.Journal, keyring: c.Keyring, life: c.Life,
 		judge:    c.Judge,
 		measured: c.Measured, progress: c.Progress, replica: c.Replica, self: c.Self, sessions: c.Sessions,
-		space: c.Space, stores: c.Stores, tracer: c.Tracer, uploader: c.Uploader, verifier: c.Verifier,
+		space: c.Space, stores: c.Stores, tracer: c.Tracer, uploader: c.Uploader, verifier: c.Verifier, keeper: c.Keeper,
 		version: c.Version, volume: c.Volume, wal: c.WAL,
 	}
 	rp.hub = watch.NewHub(source{rp})

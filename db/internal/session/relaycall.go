@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"strings"
 	"sync"
 	"time"
 
@@ -302,8 +303,9 @@ func (c *relayCall) leaderError(ctx context.Context, e *sqlpb.Error) *fault.Erro
 	c.leaderErr = e
 	switch {
 	case e.Class == sqlpb.Class_CLASS_SHUTTING_DOWN && e.Retry == sqlpb.Retry_RETRY_SAME && !c.forwarded:
-		// The leader is shutting down, not this node: the request is sent to the next leader.
-		return c.session.server.cluster.LeaderLost(c.relay.leader, errors.New("it is shutting down"))
+		// The leader cannot serve the request, which is sent to the next one. Another node would not help the client.
+		why, _, _ := strings.Cut(e.Message, "; connect to another")
+		return c.session.server.cluster.LeaderLost(c.relay.leader, fmt.Errorf("it answers: %s", why))
 	case e.Class == sqlpb.Class_CLASS_CANCELLED && c.changes && !c.forwarded && c.session.server.isClosing():
 		return fault.ShuttingDown() // the leader has executed nothing, and does not know why this node has cancelled the request
 	case e.Class == sqlpb.Class_CLASS_CANCELLED && c.changes && c.done > 0 && !e.Applied && c.session.server.isClosing():

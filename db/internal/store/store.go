@@ -98,8 +98,24 @@ func (st *Store) RefuseQuarantined() *fault.Error {
 // repairWait is how long a request waits for the first attempt to repair its database.
 const repairWait = 3 * time.Second
 
-// AwaitUsable is RefuseQuarantined, but gives the node a moment if it has just found the database damaged.
+// RefuseUnusable is RefuseQuarantined, and also refuses a database whose results are in dispute on all nodes.
+func (st *Store) RefuseUnusable() *fault.Error {
+	if why := st.history.Refusal(st.engine.ID()); why != nil {
+		return fault.Corrupt(why)
+	}
+	return st.RefuseQuarantined()
+}
+
+// AwaitUsable is AwaitRepair for RefuseUnusable.
 func (st *Store) AwaitUsable(ctx context.Context) *fault.Error {
+	if refused := st.AwaitRepair(ctx); refused != nil {
+		return refused
+	}
+	return st.RefuseUnusable()
+}
+
+// AwaitRepair is RefuseQuarantined, but gives the node a moment if it has just found the database damaged.
+func (st *Store) AwaitRepair(ctx context.Context) *fault.Error {
 	if outage, is := errors.AsType[*engine.OutageError](st.engine.Quarantined()); is {
 		select {
 		case <-outage.Tried():

@@ -28,6 +28,7 @@ type Config struct {
 	Cluster       *cluster.Cluster
 	Databases     *engine.Set
 	Disk          *disk.Monitor
+	History       *heal.History
 	Life          *task.Lifetime
 	Log           *slog.Logger
 	Measured      *measure.Counters
@@ -51,6 +52,7 @@ type shared struct {
 	cluster   *cluster.Cluster
 	databases *engine.Set
 	disk      *disk.Monitor
+	history   *heal.History
 	life      *task.Lifetime
 	log       *slog.Logger
 	measured  *measure.Counters
@@ -97,7 +99,7 @@ func New(c Config) *Stores {
 		clock: c.Clock, cluster: c.Cluster, databases: c.Databases, disk: c.Disk, life: c.Life, log: c.Log, measured: c.Measured,
 		replica: c.Replica, self: c.Self, volume: c.Volume, logAfter: c.LogAfter, logMaxBytes: c.LogMaxBytes,
 		transactionIdle: c.TransactionIdle, transactionTime: c.TransactionTime, rightsLock: fairLock{idleTimeout: c.TransactionIdle},
-		writes: share.New(share.Writes, maxPendingWrites),
+		writes: share.New(share.Writes, maxPendingWrites), history: c.History,
 	}
 	first := newStore(context.Background(), sh, c.Databases.Default())
 	ss := &Stores{

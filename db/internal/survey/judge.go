@@ -3,6 +3,7 @@ package survey
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -117,11 +118,23 @@ func (v *View) comparisonWarnings() []Warning {
 	case c.Result == "differs":
 		return []Warning{{Text: "at the last comparison, " + c.Text,
 			Remedy: "such a node heals if a majority agrees: check its disk, and compare again with `rsqld verify`"}}
+	case c.Result == "incomplete":
+		return []Warning{{Text: "the last comparison is incomplete: " + c.Text,
+			Remedy: "it is repeated when all members are connected; `rsqld verify` shows what prevents it"}}
 	case v.Interval > 0 && seconds(c.Age) > 2*v.Interval+comparisonGrace:
 		return []Warning{{Text: fmt.Sprintf("the nodes were not compared for %v", seconds(c.Age)),
 			Remedy: "`rsqld verify` shows what prevents it"}}
 	}
 	return nil
+}
+
+// List joins the first names of a list that may be long.
+func List(names []string) string {
+	const most = 20
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return strings.Join(names, ", ")
 }
 
 func (v *View) sizeWarnings() (warnings []Warning) {

@@ -80,7 +80,7 @@ type Archive struct {
 	Conflict bool `json:"conflict,omitempty"`
 }
 
-// Comparison is the last scheduled comparison of the content of all nodes.
+// Comparison is the last comparison of the content of all nodes.
 type Comparison struct {
 	// Age is the time since its end in seconds. Before the first one, it is the time since the first start of the node.
 	Age float64 `json:"age_seconds"`

@@ -1,5 +1,5 @@
-// Package verify lets all members hash their content as of one entry, and compares the hashes.
+// Package verify lets all members hash each database as of one entry, and compares the hashes.
 //
-// It waits for a member as long as that makes progress. A verification that a client has requested only reports a
-// difference. After a scheduled one, a node that differs from a majority quarantines itself, and package heal repairs it.
+// A verification begins on request, by schedule, or because a member has an open question. It waits for a member as
+// long as that makes progress. Package heal counts the votes, and repairs the copies that a majority contradicts.
 package verify

@@ -4,39 +4,59 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/hex"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// The leader proposes a scheduled verification when the last one is older than the setting cluster.verify_interval. Each member
-// that applies the entry collects the hashes of all members and judges them itself. So each has the outcome without a
-// further message, and a leader that differs heals like any other node.
+// The leader proposes a verification when the last one is older than the setting cluster.verify_interval, or when a
+// member asks for it. Each member that applies the entry collects the hashes of all members and judges them itself. So
+// each has the outcome without a further message, and a leader that differs heals like any other node.
 
 const (
-	// checkInterval is the interval at which a node checks whether a verification is due or has begun.
+	// checkInterval is the interval at which a node checks whether a verification is due.
 	checkInterval = time.Second
 	// retryInterval is the longest time after which the leader repeats a verification that had no complete result.
 	retryInterval = time.Hour
+	// firstRepeat is the time after which a member asks again if all were connected and not equal. Each further
+	// delay is four times as long, up to maxRepeats of them.
+	firstRepeat = 2 * time.Second
+	maxRepeats  = 8
 )
 
-// Monitor proposes and judges scheduled verifications until ctx ends.
+// Monitor proposes and judges verifications until ctx ends.
 func (vf *Verifier) Monitor(ctx context.Context) {
-	var judged raft.Index
 	var proposed time.Time
-	for task.Sleep(ctx, transport.UntilNext(checkInterval)) {
-		if id, index := vf.databases.Default().ScheduledVerification(); index != 0 && index != judged {
-			judged = index
-			vf.judge(ctx, id, index)
-		} else if vf.isDue(proposed) && vf.propose(ctx) {
+	for ctx.Err() == nil {
+		leader, term, _ := vf.replica.Leader()
+		id, index := vf.databases.NewestVerification()
+		switch after, isOpen := vf.openQuestion(); {
+		case index > vf.Last().Index:
+			vf.judge(ctx, hex.EncodeToString(id[:]), index, new(atomic.Int64))
+		case leader == vf.self.Node && vf.isDue(proposed):
 			proposed = vf.now()
+			if failed := vf.Begin(ctx, term, index); failed != nil && ctx.Err() == nil {
+				vf.log.Warn("cannot begin the comparison of the nodes", "node", vf.self.Node, "err", failed)
+			}
+		case leader != 0 && isOpen:
+			if failed := vf.request(ctx, leader, term, after); failed != nil { // the status shows the question
+				vf.log.Debug("the leader begins no comparison of the nodes", "node", vf.self.Node, "err", failed)
+			}
+		}
+		select {
+		case <-time.After(transport.UntilNext(checkInterval)):
+		case <-vf.databases.VerificationBegun():
+		case <-vf.keeper.Received():
+		case <-ctx.Done():
 		}
 	}
 }
@@ -54,85 +74,66 @@ func (vf *Verifier) isDue(proposed time.Time) bool {
 	return vf.now().Sub(last.Time).Abs() >= interval // the clock may have been wrong
 }
 
-// propose begins a scheduled verification if this node is the leader, and reports whether it has tried.
-func (vf *Verifier) propose(ctx context.Context) bool {
-	leader, term, _ := vf.replica.Leader()
-	if leader != vf.self.Node {
-		return false
+// openQuestion reports whether this node needs a verification after an index: it has a new copy from another node, or
+// the last one has not found all nodes equal and the cause may be gone.
+func (vf *Verifier) openQuestion() (after raft.Index, isOpen bool) {
+	last, status := vf.Last(), vf.replica.Status()
+	switch unconfirmed, received := vf.keeper.Unconfirmed(); {
+	case vf.databases.Quarantined() != nil, vf.replica.ApplyErr() != nil:
+		return 0, false
+	case unconfirmed != nil && received >= last.Index:
+		return received, true
+	case last.Result != Differs && last.Result != Incomplete:
+		return 0, false
+	case status.ConfigurationIndex > last.Index:
+		return status.ConfigurationIndex, true
+	}
+	repeats := vf.repeats.Load()
+	return last.Index, repeats <= maxRepeats && vf.reachesAll() &&
+		vf.now().Sub(last.Time).Abs() >= firstRepeat<<(2*max(repeats-1, 0))
+}
+
+func (vf *Verifier) reachesAll() bool {
+	return !slices.ContainsFunc(vf.cluster.Members(), func(m cluster.Member) bool {
+		return m.ID != vf.self.Node && !vf.endpoint.Connected(m.ID)
+	})
+}
+
+// request lets the leader call Begin.
+func (vf *Verifier) request(ctx context.Context, leader raft.ID, term raft.Term, after raft.Index) *fault.Error {
+	if leader == vf.self.Node {
+		return vf.Begin(ctx, term, after)
 	}
 	ctx, cancel := vf.cluster.Bounded(ctx)
 	defer cancel()
-	id := binary.BigEndian.AppendUint64(nil, rand.Uint64()&^1|2) // even and not zero
+	failed := vf.cluster.Tell(ctx, leader, "compare", fmt.Sprint(after))
+	if failed != nil && failed.Class == sqlpb.Class_CLASS_PROTOCOL && vf.requested != after { // an earlier release
+		vf.requested = after
+		return vf.cluster.Tell(ctx, leader, "verify")
+	}
+	return failed
+}
+
+// Begin proposes a slow verification as the leader of a term, unless one has begun after an index or is still running.
+func (vf *Verifier) Begin(ctx context.Context, term raft.Term, after raft.Index) *fault.Error {
+	if !vf.proposing.TryLock() {
+		return nil
+	}
+	defer vf.proposing.Unlock()
+	if _, newest := vf.databases.NewestVerification(); newest > min(after, vf.Last().Index) {
+		return nil
+	}
+	_, _, failed := vf.propose(ctx, term, rand.Uint64()&^1|2)
+	return failed
+}
+
+// propose appends the entry of a verification. Its ID must not be zero. An even one makes it slow.
+func (vf *Verifier) propose(ctx context.Context, term raft.Term, number uint64) (string, raft.Index, *fault.Error) {
+	id := binary.BigEndian.AppendUint64(nil, number)
 	entry := &commandpb.Command{Body: &commandpb.Command_Verify{Verify: &commandpb.Verify{Id: id}}}
-	if _, failed := vf.stores.Propose(ctx, term, entry); failed != nil && vf.life.Context().Err() == nil {
-		vf.log.Warn("cannot begin the comparison of the nodes", "node", vf.self.Node, "err", failed)
+	result, failed := vf.stores.Propose(ctx, term, entry)
+	if failed != nil {
+		return "", 0, failed
 	}
-	return true
-}
-
-// judge compares the hashes of a verification, stores the outcome, and quarantines this node if it differs from a majority
-// of the voters.
-func (vf *Verifier) judge(ctx context.Context, id [8]byte, index raft.Index) {
-	generation := vf.databases.Generation()
-	members := vf.collect(ctx, hex.EncodeToString(id[:]), index, new(atomic.Int64))
-	if ctx.Err() != nil {
-		return
-	}
-	v := compare(members, vf.replica.Status().Configuration.Voters)
-	if len(v.sound) == 0 && v.result == Incomplete && vf.now().Sub(vf.Last().Time) < vf.databases.Default().State().VerifyInterval() {
-		return // this node has replayed an old entry, whose hashes the others no longer have
-	}
-	vf.record(Outcome{Time: vf.now(), Result: v.result, Nodes: v.names})
-	for _, m := range members {
-		if m.ID == vf.self.Node && m.hash != "" && v.right != "" && m.hash != v.right {
-			vf.keepDatabases(ctx)
-			vf.quarantine(datadir.Quarantine{
-				Index: index, Mine: m.hash, Others: v.right, Sound: v.sound, Content: true, Generation: generation,
-			})
-		}
-	}
-}
-
-// verdict is the comparison of the hashes of one verification.
-type verdict struct {
-	result Result
-	// right is the hash of a majority of the voters, and sound contains these voters. Both are empty without such a majority.
-	right string
-	sound []raft.ID
-	// names are those of the members that differ, or else of those without a hash.
-	names []string
-}
-
-// compare judges the hashes of the members. Without a majority, all members count as different unless their hashes are equal.
-func compare(members []memberHash, voters []raft.ID) (v verdict) {
-	votes, hashes := make(map[string][]raft.ID), make(map[string]bool)
-	for _, m := range members {
-		if m.hash == "" {
-			continue
-		}
-		hashes[m.hash] = true
-		if slices.Contains(voters, m.ID) {
-			votes[m.hash] = append(votes[m.hash], m.ID)
-		}
-		if len(votes[m.hash]) > len(voters)/2 {
-			v.right, v.sound = m.hash, votes[m.hash]
-		}
-	}
-	var different, missing []string
-	for _, m := range members {
-		if m.hash == "" {
-			missing = append(missing, m.Name)
-		} else if len(hashes) > 1 && m.hash != v.right {
-			different = append(different, m.Name)
-		}
-	}
-	switch {
-	case len(different) > 0:
-		v.result, v.names = Differs, different
-	case len(missing) > 0:
-		v.result, v.names = Incomplete, missing
-	default:
-		v.result = Equal
-	}
-	return v
+	return hex.EncodeToString(id), result.Index, nil
 }

@@ -9,29 +9,33 @@ import (
 
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/raft"
 )
 
 // Only voters form a majority. The members 1 to 3 are voters, and each letter is the hash of a member.
 func TestCompare(t *testing.T) {
 	for hashes, want := range map[string]string{
-		"aaa":   "{equal a [1 2 3] []}",
-		"aab":   "{differs a [1 2] [n3]}",
-		"aa-":   "{incomplete a [1 2] [n3]}",
-		"a--":   "{incomplete  [] [n2 n3]}",
-		"ab-":   "{differs  [] [n1 n2]}",
-		"abc":   "{differs  [] [n1 n2 n3]}",
-		"aabbb": "{differs a [1 2] [n3 n4 n5]}",
+		"aaa":   "equal []",
+		"aab":   "differs [n3]",
+		"aa-":   "incomplete [n3]",
+		"a--":   "incomplete [n2 n3]",
+		"ab-":   "differs [n1 n2]",
+		"abc":   "differs [n1 n2 n3]",
+		"aabbb": "differs [n3 n4 n5]",
 	} {
 		var members []memberHash
 		for i, letter := range hashes {
 			m := memberHash{Member: cluster.Member{ID: raft.ID(i + 1), Name: fmt.Sprint("n", i+1)}}
 			if letter != '-' {
-				m.hash = string(letter)
+				m.Hash = string(letter)
 			}
+			m.ballot = heal.NewBallot(m.ID, m.Hash, []heal.Vote{{Value: m.Hash}})
 			members = append(members, m)
 		}
-		if got := fmt.Sprint(compare(members, []raft.ID{1, 2, 3})); got != want {
+		c := comparison{members: members}
+		c.decide([]raft.ID{1, 2, 3})
+		if got := fmt.Sprint(c.outcome().Result, " ", c.outcome().Nodes); got != want {
 			t.Errorf("%s: got %s, want %s", hashes, got, want)
 		}
 	}

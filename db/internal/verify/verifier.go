@@ -2,23 +2,26 @@ package verify
 
 import (
 	"context"
-	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/transport"
@@ -35,37 +38,48 @@ type Config struct {
 	Self      datadir.Node
 	Stores    *store.Stores
 	Dir       *datadir.Dir
+	Healer    *heal.Healer
+	Keeper    *heal.Keeper
 	Life      *task.Lifetime
+	// LastEntry is the end of the log at the start.
+	LastEntry raft.Index
 	// Now is the wall clock of the node.
 	Now func() time.Time
-	// Quarantine stops the use of this node's databases until a snapshot has replaced them.
-	Quarantine func(datadir.Quarantine)
 }
 
 // Verifier compares the content of the members.
 type Verifier struct {
-	cluster    *cluster.Cluster
-	endpoint   *transport.Endpoint
-	databases  *engine.Set
-	log        *slog.Logger
-	replica    *replica.Replica
-	self       datadir.Node
-	stores     *store.Stores
-	dir        *datadir.Dir
-	life       *task.Lifetime
-	now        func() time.Time
-	quarantine func(datadir.Quarantine)
+	cluster   *cluster.Cluster
+	endpoint  *transport.Endpoint
+	databases *engine.Set
+	log       *slog.Logger
+	replica   *replica.Replica
+	self      datadir.Node
+	stores    *store.Stores
+	dir       *datadir.Dir
+	life      *task.Lifetime
+	now       func() time.Time
+	healer    *heal.Healer
+	keeper    *heal.Keeper
 
 	last atomic.Pointer[Outcome]
+	// judging is full while an outcome takes effect, and proposing is held by Begin.
+	judging   chan struct{}
+	proposing sync.Mutex
+	// repeats counts the last verifications in which all members were connected, and were not found equal.
+	repeats atomic.Int64
+	// requested is the index of the last request to a leader of an earlier release. Only Monitor uses it.
+	requested raft.Index
 }
 
 // New returns a Verifier. It starts no goroutine.
 func New(c Config) *Verifier {
 	vf := &Verifier{
 		cluster: c.Cluster, databases: c.Databases, endpoint: c.Endpoint, log: c.Log, replica: c.Replica, self: c.Self,
-		stores: c.Stores, dir: c.Dir, life: c.Life, now: c.Now, quarantine: c.Quarantine,
+		stores: c.Stores, dir: c.Dir, life: c.Life, now: c.Now, healer: c.Healer, keeper: c.Keeper,
+		judging: make(chan struct{}, 1),
 	}
-	vf.load()
+	vf.load(c.LastEntry)
 	return vf
 }
 
@@ -79,210 +93,194 @@ const (
 	retryDelay = 50 * time.Millisecond
 )
 
-// Values of the column state for a member with a hash.
-const (
-	stateEqual   = "equal"   // the same as the majority of the hashes
-	stateDiffers = "differs" // different, or no hash is the most frequent one
-)
-
-// Run lets every member hash its content as of one entry. This node is the leader of term. The result has a row for each
-// member: id, name, index, hash, rows, seconds and state. hashed counts the rows that all members together have hashed so far.
-func (vf *Verifier) Run(ctx context.Context, term raft.Term, hashed *atomic.Int64) ([][]any, *fault.Error) {
-	id := binary.BigEndian.AppendUint64(nil, rand.Uint64()|1) // even IDs are those of scheduled verifications
-	entry := &commandpb.Command{Body: &commandpb.Command_Verify{Verify: &commandpb.Verify{Id: id}}}
-	result, failed := vf.stores.Propose(ctx, term, entry)
+// Run lets every member hash its content as of one entry. This node is the leader of term. hashed counts the rows that
+// all members together have hashed so far.
+func (vf *Verifier) Run(ctx context.Context, term raft.Term, hashed *atomic.Int64) ([]control.NodeHash, *fault.Error) {
+	hexID, index, failed := vf.propose(ctx, term, rand.Uint64()|1)
 	if failed != nil {
 		return nil, failed
 	}
-	var rows [][]any
-	for _, m := range vf.collect(ctx, hex.EncodeToString(id), result.Index, hashed) {
-		if m.why != "" {
-			rows = append(rows, []any{int64(m.ID), m.Name, int64(result.Index), nil, nil, nil, m.why})
-		} else {
-			rows = append(rows, []any{int64(m.ID), m.Name, int64(result.Index), m.hash, m.rows, m.seconds, nil})
-		}
-	}
-	judgeHashes(rows)
-	return rows, nil
+	c := vf.judge(ctx, hexID, index, hashed)
+	return c.rows(), nil
 }
 
 // memberHash is the end of a verification on a member.
 type memberHash struct {
 	cluster.Member
-	hashing
+	Hashing
+	ballot heal.Ballot
 }
 
 // collect waits for the hashes of all members.
 func (vf *Verifier) collect(ctx context.Context, hexID string, index raft.Index, hashed *atomic.Int64) []memberHash {
 	return task.InParallel(vf.cluster.Members(), func(m cluster.Member) memberHash {
 		var counted int64
-		return memberHash{m, awaitHash(ctx, func(ctx context.Context) (hashing, *fault.Error) {
-			h, failed := vf.askHash(ctx, m.ID, hexID, index)
-			if h.rows > counted {
-				hashed.Add(h.rows - counted)
-				counted = h.rows
+		ballot := heal.Ballot{Node: m.ID}
+		end := awaitHash(ctx, func(ctx context.Context) (Hashing, *fault.Error) {
+			if m.ID != vf.self.Node && !vf.endpoint.Connected(m.ID) {
+				return Hashing{Why: "it is not connected"}, nil
 			}
-			return h, failed
-		})}
+			h, failed := vf.askHash(ctx, m.ID, hexID, index)
+			if h.Rows > counted {
+				hashed.Add(h.Rows - counted)
+				counted = h.Rows
+			}
+			if failed == nil && h.ended() {
+				ballot, failed = vf.askBallot(ctx, m.ID, hexID, h.Hash)
+			}
+			return h, vf.explain(m.ID, failed)
+		})
+		return memberHash{m, end, ballot}
 	})
 }
 
-// judgeHashes sets the column state of the rows that contain a hash.
-func judgeHashes(rows [][]any) {
-	counts := make(map[any]int)
-	most := 0
-	for _, row := range rows {
-		if row[3] != nil {
-			counts[row[3]]++
-			most = max(most, counts[row[3]])
-		}
-	}
-	leading := 0 // number of hashes with the highest count
-	for _, count := range counts {
-		if count == most {
-			leading++
-		}
-	}
-	for _, row := range rows {
-		switch {
-		case row[3] == nil:
-		case counts[row[3]] == most && leading == 1:
-			row[6] = stateEqual
-		default:
-			row[6] = stateDiffers
-		}
-	}
-}
-
-// hashing is the progress of a verification on a member.
-type hashing struct {
-	// hash is the result in hexadecimal digits, or "" until it exists.
-	hash string
-	// rows is the number of hashed rows, or -1 before the entry is applied. applied is the applied index.
-	rows, applied int64
-	// seconds is the time that the hash took. Before the entry is applied, it is the time for which the member has made
+// Hashing is the progress of a verification on a member, and the row of the verb verified.
+type Hashing struct {
+	// Hash is the result for all databases in hexadecimal digits, or "" until it exists.
+	Hash string `column:"hash"`
+	// Rows is the number of hashed rows, or -1 before the entry is applied. Applied is the applied index.
+	Rows    int64 `column:"rows"`
+	Applied int64 `column:"applied"`
+	// Seconds is the time that the hash took. Before the entry is applied, it is the time for which the member has made
 	// progress in a long entry.
-	seconds float64
-	// why is the reason why there will be no hash.
-	why string
+	Seconds float64 `column:"seconds"`
+	// Why is the reason why there will be no Hash. Some databases may have one.
+	Why string `column:"why"`
 }
 
 // ahead reports whether the member has made progress since before.
-func (h hashing) ahead(before hashing) bool {
-	return h.rows > before.rows || h.rows < 0 && (h.applied > before.applied || h.seconds > before.seconds)
+func (h Hashing) ahead(before Hashing) bool {
+	return h.Rows > before.Rows || h.Rows < 0 && (h.Applied > before.Applied || h.Seconds > before.Seconds)
 }
 
-func (h hashing) String() string {
-	if h.rows < 0 {
-		return fmt.Sprintf("it has applied index %d", h.applied)
+func (h Hashing) String() string {
+	if h.Rows < 0 {
+		return fmt.Sprintf("it has applied index %d", h.Applied)
 	}
-	return fmt.Sprintf("it has hashed %d rows", h.rows)
+	return fmt.Sprintf("it has hashed %d rows", h.Rows)
 }
 
 // awaitHash queries a member until it has a hash or reports that it will have none. It ends when the member has made no
 // progress for stallTimeout.
-func awaitHash(ctx context.Context, ask func(context.Context) (hashing, *fault.Error)) hashing {
-	last := hashing{rows: -1, applied: -1}
+func awaitHash(ctx context.Context, ask func(context.Context) (Hashing, *fault.Error)) Hashing {
+	last := Hashing{Rows: -1, Applied: -1}
 	for since := time.Now(); ; {
 		asking, cancel := context.WithDeadline(ctx, since.Add(stallTimeout))
 		h, failed := ask(asking)
 		silent := asking.Err() != nil && ctx.Err() == nil
 		cancel()
 		switch {
-		case failed != nil && silent && last.applied < 0:
-			return hashing{why: fmt.Sprintf("no answer for %v", stallTimeout)}
+		case failed != nil && silent && last.Applied < 0:
+			return Hashing{Why: fmt.Sprintf("no answer for %v", stallTimeout)}
 		case failed != nil && silent, failed == nil && !h.ended() && !h.ahead(last) && time.Since(since) >= stallTimeout:
-			return hashing{why: fmt.Sprintf("%v, and made no progress for %v", last, stallTimeout)}
+			return Hashing{Why: fmt.Sprintf("%v, and made no progress for %v", last, stallTimeout)}
 		case failed != nil:
-			return hashing{why: failed.Error()}
+			return Hashing{Why: failed.Error()}
 		case h.ended():
 			return h
 		case h.ahead(last):
 			last, since = h, time.Now()
 		}
 		if _, ended := task.Pause(ctx, retryDelay, nil); ended != nil {
-			return hashing{why: ended.Error()}
+			return Hashing{Why: ended.Error()}
 		}
 	}
 }
 
-func (h hashing) ended() bool { return h.hash != "" || h.why != "" }
+func (h Hashing) ended() bool { return h.Hash != "" || h.Why != "" }
 
 // askHash queries the progress of a member.
-func (vf *Verifier) askHash(ctx context.Context, id raft.ID, hexID string, index raft.Index) (hashing, *fault.Error) {
+func (vf *Verifier) askHash(ctx context.Context, id raft.ID, hexID string, index raft.Index) (Hashing, *fault.Error) {
 	if id == vf.self.Node {
-		return vf.hashing(ctx, hexID, index)
+		return vf.Progress(ctx, hexID, index)
 	}
-	if !vf.endpoint.Connected(id) {
-		return hashing{why: "it is not connected"}, nil
-	}
-	rows, failed := vf.cluster.Ask(ctx, id, "verified", hexID, strconv.FormatUint(uint64(index), 10))
-	if failed != nil {
-		vf.log.Warn("cannot query the hash of a member", "node", vf.self.Node, "peer", id, "err", failed)
-		switch failed.Class {
-		case sqlpb.Class_CLASS_NO_QUORUM, sqlpb.Class_CLASS_OUTCOME_UNKNOWN: // the same classes as for requests of clients
-			return hashing{}, &fault.Error{Class: failed.Class, Message: "the connection to the node was lost"}
-		}
-		return hashing{}, failed
-	}
-	if len(rows) == 1 {
-		if h, ok := hashingOf(rows[0]); ok {
-			return h, nil
-		}
-	}
-	return hashing{}, fault.Protocol("the node sent an invalid answer")
+	return cluster.QueryOne[Hashing](ctx, vf.cluster, id, "verified", hexID, strconv.FormatUint(uint64(index), 10))
 }
 
-// row returns h in the form that hashingOf reads.
-func (h hashing) row() []any { return []any{h.hash, h.rows, h.applied, h.seconds, h.why} }
-
-func hashingOf(row []any) (h hashing, ok bool) {
-	if len(row) != 5 {
-		return h, false
+// askBallot queries the hash of each database of a member whose verification has ended with a total, which may be "".
+func (vf *Verifier) askBallot(ctx context.Context, id raft.ID, hexID, total string) (heal.Ballot, *fault.Error) {
+	if id == vf.self.Node {
+		votes, failed := vf.Votes(hexID)
+		return heal.NewBallot(id, total, votes), failed
 	}
-	var are [5]bool
-	h.hash, are[0] = row[0].(string)
-	h.rows, are[1] = row[1].(int64)
-	h.applied, are[2] = row[2].(int64)
-	h.seconds, are[3] = row[3].(float64)
-	h.why, are[4] = row[4].(string)
-	return h, are == [5]bool{true, true, true, true, true}
+	switch votes, failed := cluster.Query[heal.Vote](ctx, vf.cluster, id, "hashes", hexID); {
+	case failed == nil && votes == nil && total != "":
+		return heal.Ballot{Node: id}, fault.Busy("it no longer has its hashes: verify again")
+	case failed == nil:
+		return heal.NewBallot(id, total, votes), nil
+	case failed.Class == sqlpb.Class_CLASS_PROTOCOL: // an earlier release
+		return heal.Ballot{Node: id, Total: total}, nil
+	default:
+		return heal.Ballot{Node: id}, failed
+	}
 }
 
-// Progress returns the progress of this node for the leader: hash, rows, applied, seconds and why there will be no hash.
-func (vf *Verifier) Progress(ctx context.Context, hexID string, index raft.Index) ([]any, *fault.Error) {
-	h, failed := vf.hashing(ctx, hexID, index)
-	return h.row(), failed
+// explain logs the error of a query, which may be nil, and returns it for an operator.
+func (vf *Verifier) explain(peer raft.ID, failed *fault.Error) *fault.Error {
+	if failed == nil || vf.life.Context().Err() != nil {
+		return failed
+	}
+	vf.log.Warn("cannot query the hash of a member", "node", vf.self.Node, "peer", peer, "err", failed)
+	switch failed.Class {
+	case sqlpb.Class_CLASS_NO_QUORUM, sqlpb.Class_CLASS_OUTCOME_UNKNOWN: // the same classes as for requests of clients
+		return &fault.Error{Class: failed.Class, Message: "the connection to the node was lost"}
+	}
+	return failed
 }
 
-// hashing returns the progress of this node in the verification that the entry at index started. It waits at most
-// hashWait for the hash.
-func (vf *Verifier) hashing(ctx context.Context, hexID string, index raft.Index) (hashing, *fault.Error) {
-	var id [8]byte
+func parseID(hexID string) (id [8]byte, _ *fault.Error) {
 	if b, err := hex.DecodeString(hexID); err != nil || copy(id[:], b) != len(id) {
-		return hashing{}, fault.Protocol("%q is not the ID of a verification", hexID)
+		return id, fault.Protocol("%q is not the ID of a verification", hexID)
+	}
+	return id, nil
+}
+
+// Votes returns this node's hash of each database in a verification, or nothing unless that has ended.
+func (vf *Verifier) Votes(hexID string) (votes []heal.Vote, _ *fault.Error) {
+	id, failed := parseID(hexID)
+	if failed != nil {
+		return nil, failed
+	}
+	index, hashes := vf.databases.Hashes(id)
+	for _, one := range hashes {
+		v := heal.Vote{Database: one.Database, Index: index, Source: vf.keeper.History.SourceAt(one.Database, index)}
+		if one.Err == nil {
+			v.Value = hex.EncodeToString(one.Hash[:])
+		}
+		v.Unreadable = model.SQLiteCode(one.Err) == sqlite.CodeError
+		votes = append(votes, v)
+	}
+	return votes, nil
+}
+
+// Progress returns the progress of this node in the verification that the entry at index started. It waits at most
+// hashWait for the hash.
+func (vf *Verifier) Progress(ctx context.Context, hexID string, index raft.Index) (Hashing, *fault.Error) {
+	id, failed := parseID(hexID)
+	if failed != nil {
+		return Hashing{}, failed
 	}
 	ctx, cancel := context.WithTimeout(ctx, hashWait)
 	defer cancel()
-	h := hashing{rows: -1, applied: int64(vf.databases.Applied())} // read before the result, so that it is not newer
+	h := Hashing{Rows: -1, Applied: int64(vf.databases.Applied())} // read before the result, so that it is not newer
 	v, err := vf.databases.Default().Verification(ctx, id)
 	switch quarantined := vf.databases.Quarantined(); {
 	case err == nil: // this hash may be the reason for a quarantine
-		h.hash, h.rows, h.seconds = hex.EncodeToString(v.Hash[:]), v.Rows, v.Took.Seconds()
-	case quarantined != nil:
-		h.why = quarantined.Error()
+		h.Hash, h.Rows, h.Seconds = hex.EncodeToString(v.Hash[:]), v.Rows, v.Took.Seconds()
 	case ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
-		h.rows = v.Rows
+		h.Rows = v.Rows
+	case quarantined != nil:
+		h.Why = quarantined.Error()
 	case !errors.Is(err, engine.ErrVerificationUnknown):
-		h.why = err.Error()
-	case h.applied >= int64(index):
-		h.why = fmt.Sprintf("it has applied index %d but has no hash for it, because of a restart, a snapshot or a newer verification: verify again",
+		h.Why = err.Error()
+	case h.Applied >= int64(index):
+		h.Why = fmt.Sprintf("it has applied index %d but has no hash for it, because of a restart, a snapshot or a newer verification: verify again",
 			index)
 	case vf.replica.ApplyErr() != nil:
-		h.why = fmt.Sprintf("it has applied index %d and cannot continue: %v", h.applied, vf.replica.ApplyErr())
+		h.Why = fmt.Sprintf("it has applied index %d and cannot continue: %v", h.Applied, vf.replica.ApplyErr())
 	default:
 		if work, long := vf.cluster.LongEntry(); long && !work.Stalled {
-			h.seconds = time.Since(work.Began).Seconds()
+			h.Seconds = time.Since(work.Began).Seconds()
 		}
 	}
 	return h, nil

@@ -15,10 +15,10 @@ import (
 // progress, the result contains the reason. The answers of a member are returned unchanged.
 func TestAwaitHash(t *testing.T) {
 	const slow = stallTimeout - time.Second
-	answers := func(took time.Duration, list ...hashing) func(context.Context) (hashing, *fault.Error) {
-		return func(ctx context.Context) (hashing, *fault.Error) {
+	answers := func(took time.Duration, list ...Hashing) func(context.Context) (Hashing, *fault.Error) {
+		return func(ctx context.Context) (Hashing, *fault.Error) {
 			if _, ended := task.Pause(ctx, took, nil); ended != nil {
-				return hashing{}, ended
+				return Hashing{}, ended
 			}
 			h := list[0]
 			if len(list) > 1 {
@@ -27,25 +27,25 @@ func TestAwaitHash(t *testing.T) {
 			return h, nil
 		}
 	}
-	never := func(ctx context.Context) (hashing, *fault.Error) {
+	never := func(ctx context.Context) (Hashing, *fault.Error) {
 		<-ctx.Done()
-		return hashing{}, fault.Ended(ctx)
+		return Hashing{}, fault.Ended(ctx)
 	}
-	behind := func(applied int64) hashing { return hashing{rows: -1, applied: applied} }
-	hashed := func(rows int64) hashing { return hashing{rows: rows, applied: 9} }
-	lost := func(context.Context) (hashing, *fault.Error) {
-		return hashing{}, fault.NoLeader("the connection was lost")
+	behind := func(applied int64) Hashing { return Hashing{Rows: -1, Applied: applied} }
+	hashed := func(rows int64) Hashing { return Hashing{Rows: rows, Applied: 9} }
+	lost := func(context.Context) (Hashing, *fault.Error) {
+		return Hashing{}, fault.NoLeader("the connection was lost")
 	}
 	const stuck = "it has hashed 7 rows, and made no progress for 30s"
 	for name, test := range map[string]struct {
-		ask  func(context.Context) (hashing, *fault.Error)
+		ask  func(context.Context) (Hashing, *fault.Error)
 		want string
 		most time.Duration
 	}{
-		"has the hash":     {answers(0, hashing{hash: "abc"}), "abc", 0},
-		"reports a reason": {answers(0, hashing{why: "it was restarted"}), "it was restarted", 0},
+		"has the hash":     {answers(0, Hashing{Hash: "abc"}), "abc", 0},
+		"reports a reason": {answers(0, Hashing{Why: "it was restarted"}), "it was restarted", 0},
 		"is behind and slow": {
-			answers(slow, behind(1), behind(2), hashed(0), hashed(5), hashing{hash: "abc"}), "abc", 6 * stallTimeout,
+			answers(slow, behind(1), behind(2), hashed(0), hashed(5), Hashing{Hash: "abc"}), "abc", 6 * stallTimeout,
 		},
 		"does not continue": {
 			answers(0, behind(1)), "it has applied index 1, and made no progress for 30s", stallTimeout + time.Second,
@@ -53,9 +53,9 @@ func TestAwaitHash(t *testing.T) {
 		"is stuck":              {answers(0, behind(1), hashed(7)), stuck, stallTimeout + time.Second},
 		"reports less progress": {answers(time.Second, hashed(7), hashed(6), behind(9)), stuck, stallTimeout + 3*time.Second},
 		"is silent":             {never, "no answer for 30s", stallTimeout},
-		"stops answering": {func() func(context.Context) (hashing, *fault.Error) {
+		"stops answering": {func() func(context.Context) (Hashing, *fault.Error) {
 			once := answers(0, hashed(7))
-			return func(ctx context.Context) (h hashing, failed *fault.Error) {
+			return func(ctx context.Context) (h Hashing, failed *fault.Error) {
 				h, failed = once(ctx)
 				once = never
 				return h, failed
@@ -67,7 +67,7 @@ func TestAwaitHash(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
 				h := awaitHash(t.Context(), test.ask)
-				if h.hash+h.why != test.want || time.Since(began) > test.most {
+				if h.Hash+h.Why != test.want || time.Since(began) > test.most {
 					t.Errorf("%+v after %v, want %q after %v at most", h, time.Since(began), test.want, test.most)
 				}
 			})
@@ -76,38 +76,20 @@ func TestAwaitHash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // the client's deadline passes
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if h := awaitHash(ctx, answers(0, behind(1))); !strings.Contains(h.why, "deadline") {
+		if h := awaitHash(ctx, answers(0, behind(1))); !strings.Contains(h.Why, "deadline") {
 			t.Errorf("%+v", h)
 		}
 	})
 }
 
-// hashingOf is the inverse of hashing.row and refuses other rows.
-func TestHashingRows(t *testing.T) {
-	h := hashing{hash: "abc", rows: 7, applied: 9, seconds: 0.5, why: "no reason"}
-	if got, ok := hashingOf(h.row()); !ok || got != h {
-		t.Errorf("%+v is decoded as %+v, %v", h, got, ok)
-	}
-	for i := range h.row() {
-		row := h.row()
-		row[i] = nil
-		if got, ok := hashingOf(row); ok {
-			t.Errorf("%v is decoded as %+v", row, got)
-		}
-	}
-	if _, ok := hashingOf(h.row()[:4]); ok {
-		t.Error("a row that is too short is accepted")
-	}
-}
-
 func TestAwaitHashIsCancelled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	h := awaitHash(ctx, func(context.Context) (hashing, *fault.Error) {
+	h := awaitHash(ctx, func(context.Context) (Hashing, *fault.Error) {
 		cancel()
-		return hashing{rows: 7, applied: 9}, nil
+		return Hashing{Rows: 7, Applied: 9}, nil
 	})
-	if h.hash != "" || h.why != fault.Ended(ctx).Error() {
+	if h.Hash != "" || h.Why != fault.Ended(ctx).Error() {
 		t.Errorf("got %+v", h)
 	}
 }

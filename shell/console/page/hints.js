@@ -18,7 +18,7 @@ const advice = new Map([
   ["SQLITE_TOOBIG", "split the statement into smaller ones"],
   ["SQLITE_FULL", "nothing was executed; free space on the disks, or delete rows: DELETE and DROP still work"],
   ["SQLITE_INTERRUPT", "the statement was cancelled and changed nothing"],
-  ["SHUTTING_DOWN", "the node is stopping; try again on another node"],
+  ["SHUTTING_DOWN", "the node cannot serve this request now; try again later or on another node"],
 ]);
 
 /** equivalents are what SQLite has instead of the functions and tables of other databases. */

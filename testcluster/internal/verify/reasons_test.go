@@ -17,6 +17,8 @@ var reasons = []reason{
 	{"db/engine", `DoubtError.Case OutageError.Entry Set.CheckWaiting Set.Doubts Set.Missed
 		Set.Postpone Set.Verdicts Set.Waiting`,
 		"the node judges the entries that the engine cannot execute"},
+	{"db/engine", "Set.ChainsAt Set.Condemn Set.Hashes Set.NewestVerification Set.UseKeeper Set.VerificationBegun",
+		"the node compares and heals each database by itself"},
 	{"db/engine", "Config.ApplyFault", "the tests of the node let each step of an entry fail"},
 	{"db/engine", "RecalledError.Is", "errors.Is calls it"},
 	{"db/sqlite", "Conn.SeedChaCha8 Conn.AnswerPragmas Change.IsDirect Stmt.UsesDatabase",

@@ -182,8 +182,9 @@ func (g Generation) Unpack(size int64) (_ *SetPosition, err error) {
 	return l, errors.Join(image.Truncate(parts[0].size), files.WritePosition(wal.OS(), l))
 }
 
-// moveStep is the number of bytes that exist twice while a part is moved.
-const moveStep = 32 << 20
+// moveStep returns the number of bytes that may exist twice while a part is moved. A node accepts a snapshot that
+// leaves only 1 MiB of its disk free.
+func moveStep(free int64) int64 { return min(max(free/4, 64<<10), 32<<20) }
 
 // moveTo durably makes the last part of an image the file of a generation.
 func (p imagePart) moveTo(g Generation, image *os.File) error {
@@ -194,8 +195,9 @@ func (p imagePart) moveTo(g Generation, image *os.File) error {
 	if err != nil {
 		return err
 	}
-	for end := p.size; end > 0 && err == nil; end -= moveStep {
-		begin := max(0, end-moveStep)
+	free, _ := FreeSpace(g.Path()) // if it is unknown, the steps are small
+	for end, step := p.size, moveStep(free); end > 0 && err == nil; end -= step {
+		begin := max(0, end-step)
 		_, err = io.CopyN(io.NewOffsetWriter(file, begin), io.NewSectionReader(image, p.offset+begin, end-begin),
 			end-begin)
 		if err == nil {

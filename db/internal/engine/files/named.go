@@ -50,7 +50,7 @@ func (f Named) First(id model.DatabaseID) Generation {
 }
 
 // Find returns the current generation of a database, which may be default. A missing file is damage, never an empty
-// database.
+// database. So is one that has diverged.
 func (f Named) Find(id model.DatabaseID) (Generation, error) {
 	dir := f.First(id).Dir
 	if id == model.DefaultID {
@@ -63,6 +63,8 @@ func (f Named) Find(id model.DatabaseID) (Generation, error) {
 		return g, model.Damagef("the database in %s is missing", dir)
 	case err != nil && !errors.As(err, new(*fs.PathError)):
 		return g, model.Damagef("%v", err)
+	case err == nil:
+		return g, g.checkMark()
 	}
 	return g, err
 }

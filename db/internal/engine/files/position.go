@@ -81,6 +81,19 @@ func (p *SetPosition) Skip(id model.DatabaseID, entry raft.Index) {
 	p.Skipped[id] = max(entry, p.NewestOf(id))
 }
 
+// Disown forgets the hash of a database whose results may have been wrong, so that it accepts the file of another node.
+func (p *SetPosition) Disown(id model.DatabaseID) {
+	newest := p.NewestOf(id)
+	p.SetChain(id, model.Chain{Index: p.Chains[id].Index})
+	p.Skip(id, newest)
+	p.Chain = model.Chain{}
+}
+
+// Contradicts reports whether a file ends at the entry of a stored chain with another hash, see Disown.
+func Contradicts(file, stored model.Chain) bool {
+	return file.Index == stored.Index && stored.Hash != 0 && file != stored
+}
+
 // Doubt records that the first skipped entry of a database has failed.
 func (p *SetPosition) Doubt(id model.DatabaseID, entry raft.Index) {
 	if p.Doubtful == nil {

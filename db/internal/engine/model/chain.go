@@ -1,6 +1,10 @@
 package model
 
-import "github.com/rsqld/rsqld/raft"
+import (
+	"maps"
+
+	"github.com/rsqld/rsqld/raft"
+)
 
 // Chain is a running hash of all results since the first entry: H = mix(H, number, code, changes and last rowid of each
 // statement, seed). Two replicas with the same Hash at the same Index had the same results for the same entries. If the
@@ -75,4 +79,46 @@ func (h *ChainHistory) Lookup(index raft.Index) (hash uint64, kept bool) {
 		return 0, false
 	}
 	return h.ring[index%ChainWindow/ChainPart][index%ChainPart], true
+}
+
+// ChainTrail contains the chains that the last ChainWindow entries have replaced, each in its database.
+type ChainTrail struct {
+	// links is a ring buffer. oldest is its beginning.
+	links  []chainLink
+	oldest int
+}
+
+// chainLink is the chain that a database had before an entry. The entry is 0 if the link is forgotten.
+type chainLink struct {
+	database DatabaseID
+	before   Chain
+	entry    raft.Index
+}
+
+// Add records the chain that a database had before an entry.
+func (t *ChainTrail) Add(id DatabaseID, before Chain, entry raft.Index) {
+	if len(t.links) < ChainWindow {
+		t.links = append(t.links, chainLink{id, before, entry})
+		return
+	}
+	t.links[t.oldest], t.oldest = chainLink{id, before, entry}, (t.oldest+1)%ChainWindow
+}
+
+// Forget removes the chains of a database.
+func (t *ChainTrail) Forget(id DatabaseID) {
+	for i := range t.links {
+		if t.links[i].database == id {
+			t.links[i].entry = 0
+		}
+	}
+}
+
+// Rewind replaces the newest chains of some databases by those at an index, and deletes the ones that it lacks.
+func (t *ChainTrail) Rewind(chains map[DatabaseID]Chain, index raft.Index) {
+	for _, l := range t.links {
+		if l.before.Index <= index && index < l.entry && chains[l.database].Index > index {
+			chains[l.database] = l.before
+		}
+	}
+	maps.DeleteFunc(chains, func(_ DatabaseID, c Chain) bool { return c.Index > index })
 }

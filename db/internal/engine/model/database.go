@@ -48,3 +48,10 @@ const (
 	RoleWrite = 2
 	RoleAdmin = 3
 )
+
+// ContentHash is the hash of one database in a verification, or the reason why it has none.
+type ContentHash struct {
+	Database DatabaseID
+	Hash     [32]byte
+	Err      error
+}
