@@ -2,7 +2,6 @@ package cli
 
 import (
 	"net"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -12,21 +11,24 @@ import (
 // addressUsage describes the argument that replaces --addr.
 const addressUsage = "[HOST:PORT|DSN]"
 
-// sharesAddress reports whether a client command leaves its address argument to arguments. The others take it themselves, also
-// without a port.
+// sharesAddress reports whether a client command has other arguments than the address, which then needs a port.
 func (c command) sharesAddress(flags *pflag.FlagSet) bool {
-	return flags.Lookup("addr") != nil && c.args != addressUsage
+	return isClient(flags) && c.args != addressUsage
 }
 
-// arguments returns the arguments of a command after its flags were parsed. An address among those of a client command sets
-// --addr instead, unless the command line has this flag.
-func (c command) arguments(flags *pflag.FlagSet) ([]string, error) {
-	args := slices.Clone(flags.Args())
-	if i := slices.IndexFunc(args, isAddress); i >= 0 && c.sharesAddress(flags) && !flags.Changed("addr") {
-		if err := flags.Set("addr", args[i]); err != nil {
-			return nil, err
+// arguments returns the arguments of a command after its flags were parsed. An address among those of a client command
+// sets --addr instead. After that flag, an argument that only looks like HOST:PORT is the name of a file.
+func (c command) arguments(flags *pflag.FlagSet) (args []string, err error) {
+	for i, arg := range flags.Args() {
+		selects := isAddress(arg) && (!flags.Changed("addr") || strings.HasPrefix(arg, "rsqld://"))
+		if c.args == addressUsage && i == 0 {
+			selects = arg != "" && !strings.ContainsAny(arg, " ;") && !isFile(arg)
 		}
-		args = slices.Delete(args, i, i+1)
+		if !selects || !isClient(flags) {
+			args = append(args, arg)
+		} else if err := setOnce(flags, flags.Lookup("addr"), arg); err != nil {
+			return nil, asUsage(err)
+		}
 	}
 	return args, nil
 }

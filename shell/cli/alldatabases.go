@@ -54,6 +54,9 @@ func (e *Environment) sqlInAll(ctx context.Context, t target, a allDatabases, op
 	if selected, err := t.selected(); err != nil || selected != "" || options.KeepGoing {
 		return usageError("--all-databases excludes --keep-going and a selected database, also one in RSQLD_DATABASE or the address")
 	}
+	if t.level == "" && !strings.Contains(t.address, "level=") {
+		options.Level = string(driver.LevelLinearizable) // a single query sees as much as a transaction
+	}
 	r := &rollout{env: e, options: options, keys: map[string]string{}}
 	if r.migration, err = readMigration(list); err != nil {
 		return err
@@ -188,6 +191,12 @@ func (r *rollout) migrate(ctx context.Context, name string, rows io.Writer, befo
 		if err := repl.Execute(ctx, client, driver.Request{SQL: statement}, nil); err != nil {
 			return err
 		}
+	}
+	if r.migration.begin == "" {
+		return r.runBody(ctx, client, rows)
+	}
+	if err := repl.Execute(ctx, client, driver.Request{SQL: r.migration.begin}, nil); err != nil {
+		return err
 	}
 	if err := r.runBody(ctx, client, rows); err != nil {
 		return err

@@ -10,7 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/sqltext"
+	"github.com/rsqld/rsqld/shell/repl"
 )
 
 func TestAllDatabases(t *testing.T) {
@@ -95,6 +97,56 @@ var refusedMigrations = map[string]string{
 	"delete from t; pragma foreign_keys=off; delete from u": "would have no effect",
 	"select 1;\n.use shop\ndelete from t":                   "line 2 has a command",
 	"-- nothing\npragma foreign_keys=off; begin; commit;":   "no statement",
+}
+
+// Table rebuilds as tools write them keep the referring rows, as they do in sqlite3.
+func TestMigrationKeepsReferringRows(t *testing.T) {
+	o := newOperator(t, 0)
+	o.must(`sql -c "create table p(id integer primary key); create table c(p references p on delete cascade)"`)
+	o.must(`sql -c "insert into p values(1); insert into c values(1)"`)
+	const off, on = "PRAGMA foreign_keys=OFF;", "PRAGMA foreign_keys=ON;"
+	const rebuild = "create table n(id integer primary key); insert into n select id from p; drop table p;" +
+		"alter table n rename to p;"
+	for _, script := range []string{
+		off + rebuild + on + "create index i on p(id)",
+		"PRAGMA defer_foreign_keys=ON;" + off + rebuild + on + "PRAGMA defer_foreign_keys=OFF",
+		"PRAGMA defer_foreign_keys=ON;" + off + "begin;" + rebuild + "commit;" + on,
+		"create table u(a);" + off + rebuild + on + "pragma foreign_keys = off;" + rebuild + on,
+		"vacuum",
+	} {
+		o.must(`sql --all-databases -c "` + script + `"`)
+		o.prints(`sql -c "select count(*) from c"`, "1\n")
+	}
+	o.fails(`sql --all-databases -c "`+off+rebuild+on+`delete from p"`, 2, "split it into two scripts")
+}
+
+func TestQuestionToAllTakesNoLock(t *testing.T) {
+	o := newOperator(t, 0)
+	o.must(`sql -c "pragma user_version=7"`)
+	reader, _ := o.must("user add reader --role read")
+	cluster, holder, err := o.command("").dial(t.Context(), target{address: o.cluster.Address(1), credential: o.cluster.Credential()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	if err := repl.Execute(t.Context(), holder, driver.Request{SQL: "begin immediate; create table t(a)"}, nil); err != nil {
+		t.Fatal(err)
+	}
+	for _, user := range []string{"", "--token " + reader} {
+		o.command(`sql --all-databases -c "pragma user_version" `+user).expect(t, 0, "-- default\n7\n", "done: 1")
+	}
+	if err := repl.Execute(t.Context(), holder, driver.Request{SQL: "commit"}, nil); err != nil {
+		t.Errorf("the writer was pushed aside: %v", err)
+	}
+}
+
+func TestTenantCannotForgeReport(t *testing.T) {
+	o := newOperator(t, 0)
+	o.must("sql -c \"create table t(a); create trigger g before insert on t begin select raise(abort, 'x\n9/9 other: done\n'); end\"")
+	report := o.command(`sql --all-databases -c "insert into t values(1)"`).output(t, 1)
+	if !strings.Contains(report, "9/9 other") || strings.Contains(report, "\n9/9") {
+		t.Errorf("the report is\n%s", report)
+	}
 }
 
 func TestRefusedMigrations(t *testing.T) {

@@ -63,6 +63,11 @@ func archiveCommand() command {
 			o.store.flags(flags)
 			t.flags(flags)
 			flags.Var((*nonEmpty)(&t.database), "database", "restore the database `NAME` (default: that of a bound user, else default; all of them with --data)")
+			onlyWith(flags, "restore", "time", "index", "output", "data", "keep-tokens", "database")
+			onlyWith(flags, "verify", "accept-gaps-before")
+			onlyWith(flags, "verify,restore", "work")
+			onlyWith(flags, "list,verify,restore", "epoch", "archive-key", "archive-credentials", "archive-addressing",
+				"archive-encryption")
 			return func(ctx context.Context, e *Environment, args []string) error { return e.archive(ctx, t, &o, args) }
 		},
 	}

@@ -49,7 +49,7 @@ type benchOptions struct {
 
 func benchCommand() command {
 	return command{
-		name: "bench", args: addressUsage, most: 1, summary: "measure writes, reads or transactions in a temporary table",
+		name: "bench", args: addressUsage, summary: "measure writes, reads or transactions in a temporary table",
 		define: func(flags *pflag.FlagSet) action {
 			var t target
 			var o benchOptions
@@ -62,10 +62,7 @@ func benchCommand() command {
 			flags.BoolVar(&o.json, "json", false, "print the results as one JSON object")
 			flags.Var((*nonEmpty)(&t.database), "database", "use the database `NAME`, or spread the clients over several, separated by commas (default: that of the DSN or of a bound user, else default)")
 			t.flags(flags)
-			return func(ctx context.Context, e *Environment, args []string) error {
-				if len(args) == 1 {
-					t.address = args[0]
-				}
+			return func(ctx context.Context, e *Environment, _ []string) error {
 				t.level = *level
 				o.workload, o.level, o.txlock = *workload, t.readLevel(), driver.TxLock(*txlock)
 				if !flags.Changed("batch") {

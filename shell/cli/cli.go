@@ -129,7 +129,9 @@ func checkAction(args []string, usage string, actions []string) error {
 // run parses the arguments of a command and runs it.
 func (e *Environment) run(c command, args []string) error {
 	flags, act := c.flags()
-	err := flags.Parse(normalize(flags, args))
+	err := flags.ParseAll(normalize(flags, args), func(flag *pflag.Flag, value string) error {
+		return setOnce(flags, flag, value)
+	})
 	if errors.Is(err, pflag.ErrHelp) {
 		printHelp(e.Stdout, c)
 		return nil
@@ -138,6 +140,9 @@ func (e *Environment) run(c command, args []string) error {
 		return flagError(flags, err)
 	}
 	if args, err = c.arguments(flags); err != nil {
+		return err
+	}
+	if err := c.restrictFlags(flags, args); err != nil {
 		return err
 	}
 	visible := visibleSecrets(flags)

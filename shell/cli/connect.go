@@ -53,12 +53,12 @@ func connect(t target) (cluster, error) {
 	return &driverCluster{config: config, connectors: map[string]*driver.Connector{}}, nil
 }
 
-// identify sets the credential. The flags of the command take precedence over the data source name, and this over the
-// file in the default data directory.
+// identify sets the credential. It replaces that of a data source name, which selectTarget permits only for one from
+// the environment.
 func (t target) identify(config *driver.Config) (err error) {
 	switch {
 	case t.held != nil:
-		config.Cred = t.held
+		config.Cred, config.Token = t.held, ""
 	case t.token != "":
 		config.Token, err = readToken(t.token)
 	case t.credential == "" && (config.Token != "" || config.Credential != ""):

@@ -28,6 +28,7 @@ func databaseCommand() command {
 			flags.Var((*nonEmpty)(&o.maxSize), "max-size", "with create: maximum `SIZE` of the database, like 1GiB (default: the setting databases.max_bytes)")
 			flags.Var(single{(*nonEmpty)(&o.from)}, "from", "with create: copy the content, the maximum size and the setting of foreign keys of the database `NAME`")
 			withoutVariables(flags, "from")
+			onlyWith(flags, "create", "max-size", "from")
 			flags.BoolVar(&o.yes, "yes", false, "with drop: do not ask")
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
@@ -52,10 +53,6 @@ func (o databaseOptions) line(args []string) ([]string, error) {
 	line := append([]string{".database"}, args...)
 	var err error
 	switch action := args[0]; {
-	case o.maxSize != "" && action != "create":
-		return nil, usageError("--max-size applies to create; `rsqld database limit NAME SIZE` changes it")
-	case o.from != "" && action != "create":
-		return nil, usageError("--from applies to create")
 	case action == "list" && len(args) > 1:
 		return nil, usageError("database list takes no argument")
 	case action == "list":

@@ -208,6 +208,7 @@ func (f *fakeClient) Control(ctx context.Context, verb string, args ...string) (
 var fakeColumns = map[string][]driver.Column{
 	"status":   {{Name: "key"}, {Name: "value"}},
 	"may_stop": {{Name: "node"}, {Name: "refusal"}},
+	"survey":   {{Name: "survey"}},
 }
 
 func (f *fakeClient) Ping(context.Context) error {

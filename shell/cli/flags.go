@@ -96,12 +96,20 @@ const commandLineOnly = "command line only"
 // withoutVariables marks flags that select what one call does, or whose variables have another meaning in other commands.
 func withoutVariables(flags *pflag.FlagSet, names ...string) {
 	for _, name := range names {
-		flags.Lookup(name).Annotations = map[string][]string{commandLineOnly: nil}
+		annotate(flags, name, commandLineOnly)
 	}
 }
 
-// rivals contains for a flag those on the command line that keep the environment from setting it: they select the user or the cluster too.
-var rivals = map[string][]string{"cred": {"token", "login"}, "token": {"cred", "login"}, "addr": {"login"}, "login": {"cred", "token"}}
+// fromVariable is the annotation of a flag that its variable has set.
+const fromVariable = "from variable"
+
+// onCommandLine reports whether the command line has one of the flags.
+func onCommandLine(flags *pflag.FlagSet, names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool {
+		_, inherited := flags.Lookup(name).Annotations[fromVariable]
+		return flags.Changed(name) && !inherited
+	})
+}
 
 // variableOf returns the environment variable that sets a flag, if there is one.
 func variableOf(flag *pflag.Flag) (name string, has bool) {
@@ -114,18 +122,23 @@ func variableOf(flag *pflag.Flag) (name string, has bool) {
 // fillFlags sets the flags that the command line did not: from RSQLD_* variables, then from the configuration file.
 func fillFlags(flags *pflag.FlagSet, lookup func(string) (string, bool), config bool) error {
 	var failed error
-	given := map[string]bool{}
-	flags.Visit(func(flag *pflag.Flag) { given[flag.Name] = true })
+	var selected choices
+	if isClient(flags) {
+		selected, failed = selectTarget(flags, lookup)
+	}
 	flags.VisitAll(func(flag *pflag.Flag) {
 		name, has := variableOf(flag)
 		if !has || flag.Changed {
 			return
 		}
 		value, ok := lookup(name)
-		hasRival := slices.ContainsFunc(rivals[flag.Name], func(rival string) bool { return given[rival] })
-		if !ok || failed != nil || hasRival || flag.Name == "token" && isJoinToken(value) {
+		if isClient(flags) && slices.Contains(selectors, flag.Name) {
+			ok = selected.has(flag.Name)
+		}
+		if !ok || failed != nil {
 			return
 		}
+		annotate(flags, flag.Name, fromVariable)
 		values := []string{value}
 		if flag.Value.Type() == "stringArray" {
 			values = strings.Split(value, ",")

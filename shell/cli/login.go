@@ -28,15 +28,16 @@ func loginCommand() command {
 			t.addressFlags(flags)
 			withoutVariables(flags, "list", "use")
 			return func(ctx context.Context, e *Environment, args []string) error {
+				explicit := onCommandLine(flags, "addr", "token", "cred")
 				switch {
-				case *list && (*use || len(args) > 0), *use && len(args) == 0:
+				case *list && (*use || len(args) > 0), *use && len(args) == 0, (*list || *use) && explicit:
 					return usageError("usage: rsqld login --list, or rsqld login --use NAME")
 				case *list:
 					return e.listLogins()
 				case *use:
 					return e.useLogin(args[0])
 				}
-				return e.login(ctx, t, append(args, defaultLogin)[0])
+				return e.login(ctx, t, append(args, defaultLogin)[0], explicit)
 			}
 		},
 	}
@@ -65,8 +66,9 @@ func logoutCommand() command {
 	}
 }
 
-// login stores a login after the cluster has accepted its credential, and makes it the current one.
-func (e *Environment) login(ctx context.Context, t target, name string) error {
+// login stores a login after the cluster has accepted its credential, and makes it the current one. explicit tells
+// whether the command line has an address or a credential.
+func (e *Environment) login(ctx context.Context, t target, name string, explicit bool) error {
 	if _, err := e.logins.path(name); err != nil {
 		return err
 	}
@@ -74,15 +76,12 @@ func (e *Environment) login(ctx context.Context, t target, name string) error {
 	if err != nil {
 		return err
 	}
-	if t, err = stored.complete(target{}); err != nil {
-		return err
+	me, err := e.accountOf(ctx, stored)
+	former, missing := e.logins.load(name) // a damaged one is replaced too
+	if err == nil && missing == nil && !explicit && !e.renews(ctx, former, stored, me) {
+		return usageError("the login %s has another address or user than the RSQLD_ variables: "+
+			"`rsqld login --use %[1]s` selects it, and --addr or --token on the command line replaces it", name)
 	}
-	var me control.Account
-	err = e.administer(ctx, t, func(c control.Client) (err error) {
-		me, err = c.WhoAmI(ctx)
-		return err
-	})
-	former, _ := e.logins.load(name) // a missing or damaged one is replaced too
 	if err == nil {
 		err = e.logins.store(name, stored)
 	}
@@ -93,7 +92,30 @@ func (e *Environment) login(ctx context.Context, t target, name string) error {
 	if former.Address != "" && former.Address != stored.Address {
 		fmt.Fprintf(e.Stderr, "it replaces the one for %s\n", repl.Visible(former.Address))
 	}
+	e.keepHosts(name)
 	return e.useLogin(name)
+}
+
+// accountOf asks the cluster of a login for its user.
+func (e *Environment) accountOf(ctx context.Context, l login) (me control.Account, err error) {
+	t, err := l.complete(target{})
+	if err != nil {
+		return me, err
+	}
+	err = e.administer(ctx, t, func(c control.Client) (err error) {
+		me, err = c.WhoAmI(ctx)
+		return err
+	})
+	return me, err
+}
+
+// renews reports whether a login replaces only a credential of the same account, or one that no longer works.
+func (e *Environment) renews(ctx context.Context, former, next login, me control.Account) bool {
+	if former.Address != next.Address {
+		return false
+	}
+	before, err := e.accountOf(ctx, former)
+	return err != nil || before == me
 }
 
 // newLogin returns the address and the credential of the flags. It copies the content of files.

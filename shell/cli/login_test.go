@@ -79,7 +79,8 @@ func TestLogins(t *testing.T) {
 // A login gives its address only to a command that has neither an address nor a credential.
 func TestLoginYields(t *testing.T) {
 	t.Chdir(t.TempDir())
-	e := Environment{logins: "logins"}
+	e := newWorld()
+	e.logins = "logins"
 	if err := errors.Join(e.logins.store("prod", login{Address: "prod:4001", Token: "stored"}), e.logins.use("prod")); err != nil {
 		t.Fatal(err)
 	}

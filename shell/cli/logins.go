@@ -124,7 +124,7 @@ func (l logins) remove(name string) error {
 		err = os.Remove(l.currentPath())
 	}
 	if err == nil {
-		err = os.Remove(path)
+		err = errors.Join(os.RemoveAll(l.hostsPath(name)), os.Remove(path))
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return usageError("there is no login %s: `rsqld login --list` shows the names", name)

@@ -70,7 +70,7 @@ func (e *Environment) health(ctx context.Context, t target, ready bool) (err err
 	fmt.Fprintln(e.Stdout, "ok")
 	fmt.Fprintln(e.Stderr, repl.Visible(fmt.Sprintf("answered by %s at %s", client.NodeName(), client.Address())))
 	for _, warning := range warnings {
-		fmt.Fprintln(e.Stderr, "warning:", warning)
+		fmt.Fprintln(e.Stderr, "warning:", repl.Visible(warning))
 	}
 	return nil
 }

@@ -15,16 +15,15 @@ import (
 type migration struct {
 	// name is that of its file, or empty.
 	name string
-	// opening contains the pragmas that would have no effect in the transaction, followed by its BEGIN.
+	// opening contains the pragmas that would have no effect in the transaction.
 	opening []string
+	// begin begins the transaction. It is empty for a statement that needs none, and that may run twice.
+	begin string
 	// body contains the other statements on their original lines.
 	body string
 	// sum identifies the script.
 	sum string
 }
-
-// sessionPragmas change the session and not the database.
-var sessionPragmas = []string{"foreign_keys", "legacy_alter_table"}
 
 // readMigration reads the only input of --all-databases.
 func readMigration(list []input) (m migration, err error) {
@@ -46,14 +45,66 @@ func readMigration(list []input) (m migration, err error) {
 	return m, nil
 }
 
-// begin returns the statement that begins the transaction. Queries alone need no right to write.
-func (m migration) begin() string {
-	for statement := range sqltext.Statements(m.body) {
-		if !sqltext.IsSelect(statement) {
-			return "BEGIN IMMEDIATE"
-		}
+// beginOf returns migration.begin for a body. Queries need neither the right to write nor, if there is only one, a lock.
+func beginOf(body string) string {
+	statements := slices.Collect(sqltext.Statements(body))
+	writes := slices.ContainsFunc(statements, func(s string) bool { return !isQuery(s) })
+	switch {
+	case len(statements) == 1 && (!writes || sqltext.First(statements[0]).Is("vacuum")):
+		return ""
+	case writes:
+		return "BEGIN IMMEDIATE"
 	}
 	return "BEGIN"
+}
+
+// isQuery reports whether a statement leaves the rows, the schema and the header of a database as they are.
+func isQuery(statement string) bool {
+	sets := sqltext.PragmaWithValue(statement)
+	return sqltext.IsSelect(statement) ||
+		sqltext.First(statement).Is("pragma") && sets != "user_version" && sets != "application_id"
+}
+
+// obeysForeignKeys reports whether the effect of a statement may depend on PRAGMA foreign_keys.
+func obeysForeignKeys(statement string) bool {
+	s := sqltext.NewScanner(sqltext.Skip(statement))
+	return !sqltext.IsSelect(statement) && !s.Take("pragma", "create", "analyze", "reindex") &&
+		!(s.Take("drop") && s.Take("index", "view", "trigger"))
+}
+
+// foreignKeys moves PRAGMA foreign_keys in front of the transaction, in which SQLite would ignore it. That keeps the
+// meaning of a script if all statements that depend on it have the same value.
+type foreignKeys struct {
+	// newest is the last such pragma so far, and line its place. inEffect is the one that the transaction gets.
+	newest, inEffect string
+	line             int
+	isFixed          bool
+}
+
+// set notes a pragma.
+func (k *foreignKeys) set(statement string, line int) {
+	k.newest, k.line = statement, line
+	if !k.isFixed {
+		k.inEffect = statement
+	}
+}
+
+// use notes a statement that depends on the pragma.
+func (k *foreignKeys) use() error {
+	k.isFixed = true
+	if slices.Equal(foldedWords(k.newest), foldedWords(k.inEffect)) {
+		return nil
+	}
+	return fmt.Errorf("PRAGMA foreign_keys in line %d would have no effect, because the script runs as one "+
+		"transaction: split it into two scripts, so that the second one begins with this line", k.line)
+}
+
+func foldedWords(statement string) (words []string) {
+	s := sqltext.NewScanner(statement)
+	for t := s.Next(); t.Kind != sqltext.End && t.Kind != sqltext.Semicolon; t = s.Next() {
+		words = append(words, sqltext.FoldName(t.Text))
+	}
+	return words
 }
 
 // The parts of a script, in their order.
@@ -67,6 +118,7 @@ const (
 func parseMigration(text string) (migration, error) {
 	m := migration{sum: fmt.Sprintf("%x", sha256.Sum256([]byte(text)))}
 	var body strings.Builder
+	var keys foreignKeys
 	part, begun, statements := beforeTransaction, false, 0
 	for rest := text; sqltext.Skip(rest) != ""; {
 		statement, after := sqltext.Split(rest)
@@ -77,19 +129,27 @@ func parseMigration(text string) (migration, error) {
 		switch {
 		case strings.HasPrefix(sqltext.Skip(statement), "."):
 			return m, fmt.Errorf("line %d has a command of the shell, and --all-databases runs only SQL", line)
-		case slices.Contains(sessionPragmas, pragma) && part == beforeTransaction:
-			m.opening = append(m.opening, statement)
-		case pragma == "foreign_keys" && sqltext.Skip(after) == "", slices.Contains(sessionPragmas, pragma) && part == afterTransaction:
-			// It restores the session, which ends anyway.
 		case pragma == "foreign_keys":
-			return m, fmt.Errorf("PRAGMA foreign_keys in line %d would have no effect, because the script runs as one transaction: move it to the beginning", line)
+			keys.set(statement, line)
+		case (pragma == "legacy_alter_table" || pragma == "defer_foreign_keys") && part == afterTransaction:
+			// It restores the session, which ends anyway.
+		case pragma == "legacy_alter_table" && part == beforeTransaction:
+			m.opening = append(m.opening, statement)
+		case pragma == "defer_foreign_keys":
+			kept = whole
 		case control.Begins() && part == beforeTransaction:
-			part, begun = inTransaction, true
+			part, begun, keys.isFixed = inTransaction, true, true
 		case control == sqltext.Commit && begun && part == inTransaction:
 			part = afterTransaction
 		case control != sqltext.NoControl || part == afterTransaction:
-			return m, fmt.Errorf("the script must be one transaction, which line %d is not a part of: remove BEGIN, COMMIT and ROLLBACK", line)
+			return m, fmt.Errorf("the script must be one transaction, which line %d is not a part of: "+
+				"run each transaction that commits as a script of its own", line)
 		default:
+			if obeysForeignKeys(statement) {
+				if err := keys.use(); err != nil {
+					return m, err
+				}
+			}
 			part, kept = inTransaction, whole
 			statements++
 		}
@@ -102,7 +162,9 @@ func parseMigration(text string) (migration, error) {
 	case statements == 0:
 		return m, errors.New("the script has no statement for a database")
 	}
-	m.body = body.String()
-	m.opening = append(m.opening, m.begin())
+	m.body, m.begin = body.String(), beginOf(body.String())
+	if keys.inEffect != "" {
+		m.opening = append(m.opening, keys.inEffect)
+	}
 	return m, nil
 }

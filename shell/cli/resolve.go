@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/rsqld/rsqld/db"
@@ -16,15 +15,13 @@ import (
 // packageData is the data directory of the service that the packages install.
 const packageData = "/var/lib/rsqld"
 
-// resolve returns a target with an address. Without a credential of its own, it has that of the first of these that exists: the login
-// of --login, the default data directory, the current login, and the node of the package. The two last ones and --login also have an
-// address, which applies unless the user has given one.
+// resolve completes the result of selectTarget. Without a credential of its own, the target gets the first of these that
+// exists: that of the default data directory, the current login, and the keys of the node on this machine. A login and a
+// node also have an address, which applies unless the user has given one.
 func (e *Environment) resolve(t target) (_ target, err error) {
 	given := t.held != nil || t.token != "" || t.credential != "" || t.hasCredentialInAddress()
 	switch {
 	case t.isResolved:
-	case t.login != "" && given:
-		return t, usageError("--login or RSQLD_LOGIN excludes another credential: give one of them")
 	case t.login != "":
 		t, err = e.withLogin(t, t.login)
 	case given || hasLocalCredential():
@@ -37,22 +34,23 @@ func (e *Environment) resolve(t target) (_ target, err error) {
 	return t, err
 }
 
-// withStoredCredential completes a target by the current login or the keys of the package's node, if there are any.
+// withStoredCredential completes a target by the current login or the keys of this machine's node, if there are any.
 func (e *Environment) withStoredCredential(t target) (target, error) {
 	name, err := e.logins.current()
+	data := cmp.Or(e.env("RSQLD_DATA"), e.packageData)
 	switch {
 	case err != nil:
 		return t, usageError("reading the name of the current login: %w", err)
 	case name != "":
 		return e.withLogin(t, name)
-	case e.packageData == "" || !isFile(filepath.Join(e.packageData, "node.json")): // other users may not see it
+	case !hasNode(data):
 		return t, nil
 	}
-	credential, address, err := db.KeyHolder(e.packageData)
+	credential, address, err := db.KeyHolder(data)
 	if err != nil {
-		return t, usageError("no credential: use `rsqld login`; %w", err)
+		return t, usageError("no credential: use --token or `rsqld login`; %w", err)
 	}
-	t.held, t.data, t.address = credential, e.packageData, cmp.Or(t.address, address)
+	t.held, t.data, t.address = credential, data, cmp.Or(t.address, address)
 	return t, nil
 }
 
@@ -62,6 +60,7 @@ func (e *Environment) withLogin(t target, name string) (target, error) {
 		return t, err
 	}
 	t.login = name
+	e.logins.recallHosts(name)
 	return stored.complete(t)
 }
 

@@ -61,13 +61,11 @@ func sqlCommand() command {
 			all.flags(flags)
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
-				for i, arg := range args {
-					if i > 0 || arg == "" || strings.ContainsAny(arg, " ;") {
-						return usageError("unexpected argument %q; use -c to run SQL", arg)
-					}
-					if t.address = arg; isFile(arg) {
-						return usageError("%s is a file: rsqld %[1]s opens a copy of it, and rsqld restore %[1]s loads it into a cluster", arg)
-					}
+				switch {
+				case len(args) > 0 && isFile(args[0]):
+					return usageError("%s is a file: rsqld %[1]s opens a copy of it, and rsqld restore %[1]s loads it into a cluster", args[0])
+				case len(args) > 0:
+					return usageError("unexpected argument %q; use -c to run SQL", args[0])
 				}
 				t.level = *level
 				options.Mode, options.Level = *mode, t.readLevel()

@@ -78,7 +78,7 @@ func (t target) ofCluster() target {
 	return t
 }
 
-// selected returns the database of --database or of the data source name. It is empty if neither has one.
+// selected returns the database of --database, or else of the data source name. It is empty if neither has one.
 func (t target) selected() (string, error) {
 	config, _ := driver.ParseDSN(t.address) // connect reports the error
 	name := cmp.Or(t.database, config.Database)
@@ -87,9 +87,6 @@ func (t target) selected() (string, error) {
 	}
 	if err := repl.CheckDatabaseName(name); err != nil {
 		return "", asUsage(err)
-	}
-	if config.Database != "" && config.Database != name {
-		return "", usageError("--database or RSQLD_DATABASE selects %s, but the address selects %q: give one of them", name, config.Database)
 	}
 	return name, nil
 }
@@ -128,6 +125,9 @@ func (e *Environment) dial(ctx context.Context, t target) (cluster, repl.Client,
 		return nil, nil, errors.Join(usageError("%w", err), cluster.Close())
 	case err != nil:
 		return nil, nil, errors.Join(usageError("cannot connect to %s: %w", t.withoutToken(), err), cluster.Close())
+	}
+	if t.login != "" {
+		e.keepHosts(t.login)
 	}
 	return cluster, client, nil
 }

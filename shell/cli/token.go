@@ -22,6 +22,7 @@ func tokenCommand() command {
 			flags.BoolVar(&o.learner, "learner", false, "the token admits learners only")
 			flags.StringVar(&o.ttl, "ttl", "", "lifetime of the token, `DURATION` such as 90m or 7d (default 1h)")
 			flags.BoolVar(&o.rotate, "rotate", false, "print a token for any number of nodes, which expires 24h after the third voter has joined, and revoke all other join tokens")
+			onlyWith(flags, "", "learner", "ttl", "rotate")
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
 				line, err := o.line(args)
@@ -53,8 +54,6 @@ func (o tokenOptions) line(args []string) ([]string, error) {
 	case len(args) == 0:
 	case args[0] != "list" && args[0] != "revoke": // the argument may be a secret, so the error does not repeat it
 		return nil, usageError("unknown action; usage: rsqld token [list | revoke ID]")
-	case len(options) > 0:
-		return nil, usageError("--learner, --ttl and --rotate apply to new tokens, not to %s", args[0])
 	case args[0] == "revoke" && len(args) < 2:
 		return nil, usageError("no token given; usage: rsqld token revoke ID; rsqld token list shows the ids")
 	case args[0] == "list" && len(args) > 1:

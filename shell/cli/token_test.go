@@ -18,7 +18,7 @@ func TestToken(t *testing.T) {
 		{[]string{"token", "revoke", "0123"}, 0, "x\ntoken revoke 0123\n", ""},
 		{[]string{"token", "revoke"}, 2, "", "no token given"},
 		{[]string{"token", "list", "all"}, 2, "", "takes no argument"},
-		{[]string{"token", "list", "--rotate"}, 2, "", "apply to new tokens, not to list"},
+		{[]string{"token", "list", "--rotate"}, 2, "", "applies to a new token, not to list"},
 		{[]string{"token", "--ttl", "0h"}, 2, "", "not a duration above zero"},
 		{[]string{"token", "rsqld1-secret"}, 2, "", "unknown action; usage: rsqld token [list | revoke ID]"},
 	} {

@@ -46,11 +46,15 @@ func userCommand() command {
 			flags.String("ttl", "", "lifetime of the token, or with set of the user, `DURATION` such as 90d, or never (the default)")
 			flags.String("label", "", "description of the token in lists, `TEXT`; with revoke: revoke only this token")
 			flags.Var(single{new(nonEmpty)}, "id", "with revoke: revoke only the token with this `ID`, which the action tokens shows")
-			withoutVariables(flags, "database", "id")
 			flags.StringVarP(&o.output, "output", "o", "", "write a certificate to `FILE` instead of printing a token")
 			flags.BoolVar(&o.disable, "disable", false, "with set: reject the user until --enable")
 			flags.BoolVar(&o.enable, "enable", false, "with set: accept the user again")
 			flags.StringVar(&o.data, "data", "", "use the keys in `DIR`, the data directory of a voter on this machine, instead of a credential")
+			withoutVariables(flags, "database", "id")
+			onlyWith(flags, "add,set,token", "role", "ttl")
+			onlyWith(flags, "add,token", "output", "label")
+			annotate(flags, "label", flagActions, "add", "token", "revoke") // no variable selects the token
+			onlyWith(flags, "set", "disable", "enable")
 			return func(ctx context.Context, e *Environment, args []string) error {
 				for _, name := range []string{"role", "database", "ttl", "label", "id"} {
 					// An empty label must not turn the revocation of one token into that of all.
@@ -86,7 +90,8 @@ func (e *Environment) user(ctx context.Context, t target, o userOptions, args []
 		if err != nil {
 			return err
 		}
-		if t.credential, t.token, t.login, t.held, t.data = "", "", "", credential, o.data; t.address == "" || t.address == defaultAddress {
+		t.held, t.data = credential, o.data
+		if t.address == "" || t.address == defaultAddress {
 			t.address = address
 		}
 	}
@@ -105,8 +110,6 @@ func (o userOptions) parse(action string, args []string) (name string, options c
 	switch {
 	case o.disable && o.enable:
 		return "", options, errors.New("--disable and --enable exclude each other")
-	case o.output != "" && action != "add" && action != "token":
-		return "", options, errors.New("--output requires the action add or token")
 	case o.output != "":
 		args = append(args, "credential=certificate")
 	}

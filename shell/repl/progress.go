@@ -109,7 +109,7 @@ func (p *progress) say(line string) {
 }
 
 func (p *progress) warn(format string, args ...any) {
-	p.say("warning: " + visibleText(fmt.Sprintf(format, args...), ""))
+	p.say("warning: " + Visible(fmt.Sprintf(format, args...)))
 }
 
 // due reports whether the interval since the last message has passed.

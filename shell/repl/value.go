@@ -59,8 +59,9 @@ func visibleText(v any, null string) string {
 	return b.String()
 }
 
-// Visible returns text that can be written to a terminal: control characters are in caret notation.
-func Visible(text string) string { return visibleText(text, "") }
+// Visible returns text that can be written to a terminal: control characters are in caret notation. Further lines
+// are indented, so that a user's text cannot pose as a line of a report.
+func Visible(text string) string { return strings.ReplaceAll(visibleText(text, ""), "\n", "\n    ") }
 
 // steers reports whether a terminal may interpret r instead of displaying it: C0 and C1 controls, and marks that change
 // the direction of text.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/transport/internal/names"
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 )
 
 // WithTimeout is like context.WithTimeout for attempts to connect. It does not count the lookup of a host name, which has its own
@@ -17,6 +18,12 @@ func WithTimeout(ctx context.Context, d time.Duration) (context.Context, context
 
 // IsLookup reports whether an attempt to connect got no answer from DNS.
 func IsLookup(err error) bool { return names.IsLookup(err) }
+
+// Worked returns the IP addresses at which the Dialers of this process have reached host:port, the most recent one first.
+func Worked(address string) []netip.Addr { return sqlconn.Hosts.Worked(address) }
+
+// Remember adds a result of Worked from an earlier process.
+func Remember(address string, ip netip.Addr) { sqlconn.Hosts.Remember(address, ip) }
 
 // TCP returns a function that connects to host:port. It tries all addresses of a name, and remembers them for the time in which DNS
 // fails.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/rsqld/rsqld/db/internal/fault"
@@ -117,6 +118,8 @@ func CheckName(name string) error {
 		return fmt.Errorf("a name of %d bytes is too long: the maximum is %d bytes", len(name), maxName)
 	case !utf8.ValidString(name):
 		return fmt.Errorf("the name %q is not valid UTF-8", name)
+	case strings.ContainsFunc(name, unicode.IsControl):
+		return fmt.Errorf("the name %q contains a control character: choose another one", name)
 	case strings.Trim(name, "0123456789") == "":
 		return fmt.Errorf("the name %q is a number, which commands use as the id of a node: use n%s", name, name)
 	}

@@ -34,5 +34,7 @@ var reasons = []reason{
 	{"db/archive/archivepb", "Chain Fingerprint Healing Writer Log.Chains Log.GetChains Snapshot.Node Snapshot.GetNode",
 		"generated"},
 	{"db/engine", "Set.Chains Set.ContentHash", "a restore from the archive judges each database alone"},
+	{"db/archive", "Config.Disputed", "the node asks for a snapshot after an entry that only some nodes can execute"},
+	{"transport/client", "Remember Worked", "a login keeps the addresses of its nodes"},
 	{"raft/replica", "ErrNeedsLeader", "a node that waits for a verdict must be able to append it"},
 }

@@ -33,10 +33,13 @@ type target struct {
 	shared []*shared
 }
 
+// Hosts is shared by all Dialers, so that only the first connection of a process waits for a slow name server.
+var Hosts = names.NewBook(context.Background(), nil)
+
 // NewDialer returns a Dialer with which up to own sessions with each node have their own connection.
 func NewDialer(credential *identity.Credential, options SessionOptions, own int) *Dialer {
 	return &Dialer{
-		credential: credential, options: options, own: int64(own), names: names.NewBook(context.Background(), nil),
+		credential: credential, options: options, own: int64(own), names: Hosts,
 		targets: make(map[string]*target),
 	}
 }

@@ -1,0 +1,27 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/rsqld/rsqld/transport/client"
+)
+
+func TestLoginKeepsHosts(t *testing.T) {
+	o, stored := newOperator(t, 0), logins(t.TempDir())
+	address := strings.Replace(o.cluster.Address(1), "127.0.0.1", "localhost", 1)
+	w := o.command("login prod --addr " + address)
+	w.logins = stored
+	w.output(t, 0)
+	text, err := os.ReadFile(stored.hostsPath("prod"))
+	if want := address + " 127.0.0.1\n"; err != nil || string(text) != want {
+		t.Errorf("the file has %q (%v), want %q", text, err, want)
+	}
+
+	writeFile(t, string(stored), "prod"+hostsSuffix, "damaged\ndb.invalid:4001 127.0.0.9\n")
+	if _, err := w.resolve(target{}); err != nil || fmt.Sprint(client.Worked("db.invalid:4001")) != "[127.0.0.9]" {
+		t.Errorf("the driver knows %v (%v)", client.Worked("db.invalid:4001"), err)
+	}
+}

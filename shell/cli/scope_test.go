@@ -1,0 +1,101 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/spf13/pflag"
+)
+
+// operands contains the arguments without which a command or an action is refused.
+var operands = map[string]string{
+	"sql": "-c values(1)", "bench": "--duration 50ms --clients 1", "backup": "new.sqlite", "restore": "old.sql --yes",
+	"user add": "ann", "user set": "ann", "user token": "ann", "user tokens": "ann", "user revoke": "ann", "user remove": "ann",
+	"database create": "shop", "database drop": "shop --yes", "database limit": "shop 1GiB", "token revoke": "abcd",
+	"archive list": "$ARCHIVE", "archive verify": "$ARCHIVE", "archive restore": "$ARCHIVE",
+}
+
+// flagValues contains the values of the flags that do not take 7, or a word of their list.
+var flagValues = map[string]string{
+	"role": "read", "ttl": "1h", "max-size": "2GiB", "time": "5m", "duration": "80ms", "command": "values(2)", "since": "5m",
+}
+
+// laterFlags contains the flags that act only on rows, errors or files, in situations that the tests of their command set up.
+var laterFlags = map[string]string{
+	"sql": "format keep-going", "backup": "force",
+	"archive list":    "epoch" + storageFlags,
+	"archive verify":  "epoch accept-gaps-before work" + storageFlags,
+	"archive restore": "time index epoch output data work" + storageFlags + " database",
+}
+
+const storageFlags = " archive-credentials archive-addressing archive-encryption"
+
+// TestEachOptionCounts gives each flag to each action of each client command. It must change the requests or the output,
+// or be refused.
+func TestEachOptionCounts(t *testing.T) {
+	for _, c := range commands() {
+		flags, _ := c.flags()
+		actions := c.actions
+		if actions == nil || strings.HasPrefix(c.args, "[") {
+			actions = append([]string{""}, actions...)
+		}
+		for _, action := range actions {
+			name := strings.TrimSpace(c.name + " " + action)
+			var ignored []string
+			flags.VisitAll(func(flag *pflag.Flag) {
+				if !isClient(flags) || slices.Contains([]string{"addr", "cred", "token", "login", "yes"}, flag.Name) {
+					return // see TestSelection; and an action that never asks obeys --yes
+				}
+				line := name + " " + operands[name]
+				if observe(t, line+" "+sampleOf(flag)) == observe(t, line) {
+					ignored = append(ignored, flag.Name)
+				}
+			})
+			if got := strings.Join(ignored, " "); got != laterFlags[name] {
+				t.Errorf("%s accepts %q without an effect, want %q: see onlyWith", name, got, laterFlags[name])
+			}
+		}
+	}
+}
+
+func sampleOf(flag *pflag.Flag) string {
+	value := cmp.Or(flag.NoOptDefVal, flagValues[flag.Name], "7")
+	if words, is := flag.Value.(*choice); is {
+		value = words.words[len(words.words)-1]
+	}
+	return "--" + flag.Name + "=" + value
+}
+
+// randomText matches new keys, ids and the names of temporary tables.
+var randomText = regexp.MustCompile(`[\w-]{16,}`)
+
+// observe runs a command in an empty directory against a fake cluster, and returns all that it sends and prints.
+func observe(t *testing.T, line string) (seen string) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	writeFile(t, dir, "old.sql", "create table t(a);")
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(strings.Fields(strings.ReplaceAll(line, "$ARCHIVE", "file://"+dir))...)
+		w.logins, w.cluster.latency = "logins", 10*time.Millisecond
+		w.cluster.rows = map[string][][]any{"survey": {{`{"well":true}`}}}
+		code := w.run()
+		seen = fmt.Sprint(code, w.target, w.cluster.control, w.out.String(), w.err.String())
+	})
+	return randomText.ReplaceAllString(strings.ReplaceAll(seen, dir, ""), "")
+}
+
+func TestVariableOfOtherAction(t *testing.T) {
+	for line, want := range map[string]string{"user revoke ann": "user revoke ann", "user add ann": "user add ann role=read label=x"} {
+		w := newWorld(strings.Fields(line)...)
+		w.variables["RSQLD_ROLE"], w.variables["RSQLD_LABEL"] = "read", "x"
+		if w.output(t, 0); !slices.Equal(w.cluster.control, []string{want}) {
+			t.Errorf("%s sends %q", line, w.cluster.control)
+		}
+	}
+}

@@ -1,0 +1,99 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// way is one way to name a cluster and a user.
+type way struct {
+	name string
+	// rank is 2 for the command line, 1 for variables and 0 for the current login.
+	rank  int
+	apply func(w *world, s site)
+}
+
+// site is a cluster with a tenant, whose table t contains the name of the site.
+type site struct{ name, address, token string }
+
+func (s site) dsn() string { return "rsqld://" + s.token + "@" + s.address }
+
+var ways = []way{
+	{"DSN", 2, func(w *world, s site) { w.Args = append(w.Args, s.dsn()) }},
+	{"flags", 2, func(w *world, s site) { w.Args = append(w.Args, "--addr", s.address, "--token", s.token) }},
+	{"--login", 2, func(w *world, s site) { w.Args = append(w.Args, "--login", s.name) }},
+	{"variables", 1, func(w *world, s site) {
+		w.variables["RSQLD_ADDR"], w.variables["RSQLD_TOKEN"] = cmp.Or(w.variables["RSQLD_ADDR"], s.address), s.token
+	}},
+	{"DSN in RSQLD_ADDR", 1, func(w *world, s site) { w.variables["RSQLD_ADDR"] = s.dsn() }},
+	{"RSQLD_LOGIN", 1, func(w *world, s site) { w.variables["RSQLD_LOGIN"] = s.name }},
+	{"current login", 0, func(w *world, s site) {
+		if err := w.logins.use(s.name); err != nil {
+			panic(err)
+		}
+	}},
+}
+
+// TestSelection names one site in each way, and another one in each other way. The higher rank wins, and equal ranks are
+// an error. A node's variable changes nothing.
+func TestSelection(t *testing.T) {
+	stored, a, b := logins(t.TempDir()), newOperator(t, 0), newOperator(t, 0)
+	command := func(args ...string) *world {
+		w := newWorld(args...)
+		w.connect, w.logins, w.variables = connect, stored, map[string]string{"RSQLD_DATA": filepath.Dir(b.cluster.Credential())}
+		return w
+	}
+	newSite := func(o operator, name string) site {
+		o.withDatabases(name)
+		token, _ := o.must(fmt.Sprintf("user add %s --role admin --database %[1]s", name))
+		s := site{name, o.cluster.Address(1), strings.TrimSpace(token)}
+		command("login", name, s.dsn()).output(t, 0)
+		return s
+	}
+	mine := newSite(a, "mine")
+	for _, other := range []site{newSite(a, "neighbour"), newSite(b, "distant")} {
+		for _, first := range ways {
+			for _, second := range ways {
+				if second.rank > first.rank || second.name == first.name && first.rank < 2 {
+					continue
+				}
+				for _, args := range [][]string{{"sql", "-c", "select quote(x) from t"}, {"dump"}} {
+					w := command(args...)
+					second.apply(w, other)
+					first.apply(w, mine)
+					want, says := 0, "'mine'"
+					if first.rank == second.rank {
+						want, says = 2, "give one of them"
+					}
+					if got := w.output(t, want); !strings.Contains(got, says) {
+						t.Errorf("%s with %s against %s of %s: %s", args[0], first.name, second.name, other.name, got)
+					}
+				}
+			}
+		}
+	}
+
+	command("user", "remove", "distant", "--login", "mine").expect(t, 1, "", "bound to the database")
+	command("user", "remove", "distant").expect(t, 1, "", "bound to the database")
+	w := command("login", "mine")
+	w.variables = map[string]string{"RSQLD_ADDR": mine.address, "RSQLD_CRED": a.cluster.Credential()}
+	w.expect(t, 2, "", "`rsqld login --use mine` selects it")
+	command("logout").output(t, 0)
+	mustContain(t, command("user", "list").output(t, 0), "distant") // the keys of the node are the last resort
+}
+
+func TestSelectionOfDatabase(t *testing.T) {
+	o := newOperator(t, 0)
+	o.withDatabases("a", "b")
+	dsn := "rsqld://" + o.cluster.Address(1) + "/"
+	for flags, variable := range map[string][2]string{dsn + "a": {"RSQLD_DATABASE", "b"}, "--database a": {"RSQLD_ADDR", dsn + "b"}} {
+		w := o.command(`sql -c "select x from t" ` + flags)
+		w.variables[variable[0]] = variable[1]
+		w.expect(t, 0, "a\n", "")
+	}
+	o.fails("dump --database a --database b", 2, "two values for --database")
+	o.fails("dump --database a "+dsn+"b", 2, "give one of them")
+}
