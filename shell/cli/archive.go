@@ -63,7 +63,7 @@ func archiveCommand() command {
 			o.store.flags(flags)
 			t.flags(flags)
 			flags.Var((*nonEmpty)(&t.database), "database", "restore the database `NAME` (default: that of a bound user, else default; all of them with --data)")
-			onlyWith(flags, "restore", "time", "index", "output", "data", "keep-tokens", "database")
+			onlyWith(flags, "restore", "time", "index", "output", "data", "keep-tokens", "database", "into", "allow-suspect")
 			onlyWith(flags, "verify", "accept-gaps-before")
 			onlyWith(flags, "verify,restore", "work")
 			onlyWith(flags, "list,verify,restore", "epoch", "archive-key", "archive-credentials", "archive-addressing",
@@ -74,13 +74,7 @@ func archiveCommand() command {
 }
 
 func (e *Environment) archive(ctx context.Context, t target, o *restoreOptions, args []string) error {
-	if len(args) > 0 && args[0] != "restore" && (o.into != "" || o.allowSuspect) {
-		return usageError("--into and --allow-suspect apply to restore")
-	}
 	if len(args) > 0 && args[0] == "snapshot" {
-		if o.time != "" || o.index != 0 || o.epoch != "" || o.output != "" {
-			return usageError("archive snapshot archives the present state: omit --time, --index, --epoch and --output")
-		}
 		return e.archiveSnapshot(ctx, t, args[1:])
 	}
 	if len(args) > 0 && args[0] == "key" {

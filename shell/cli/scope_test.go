@@ -8,9 +8,10 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/spf13/pflag"
+
+	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // operands contains the arguments without which a command or an action is refused.
@@ -31,7 +32,7 @@ var laterFlags = map[string]string{
 	"sql": "format keep-going", "backup": "force",
 	"archive list":    "epoch" + storageFlags,
 	"archive verify":  "epoch accept-gaps-before work" + storageFlags,
-	"archive restore": "time index epoch output data work" + storageFlags + " database",
+	"archive restore": "time index epoch output data work into allow-suspect" + storageFlags + " database",
 }
 
 const storageFlags = " archive-credentials archive-addressing archive-encryption"
@@ -82,10 +83,13 @@ func observe(t *testing.T, line string) (seen string) {
 	writeFile(t, dir, "old.sql", "create table t(a);")
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(strings.Fields(strings.ReplaceAll(line, "$ARCHIVE", "file://"+dir))...)
-		w.logins, w.cluster.latency = "logins", 10*time.Millisecond
+		w.logins, w.cluster.answer = "logins", benchWorld().cluster.answer
 		w.cluster.rows = map[string][][]any{"survey": {{`{"well":true}`}}}
 		code := w.run()
 		seen = fmt.Sprint(code, w.target, w.cluster.control, w.out.String(), w.err.String())
+		for _, request := range w.cluster.seen {
+			seen += string(request.Level) + sqltext.First(request.SQL).Text + " "
+		}
 	})
 	return randomText.ReplaceAllString(strings.ReplaceAll(seen, dir, ""), "")
 }
