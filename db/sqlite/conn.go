@@ -107,7 +107,7 @@ func (c *Conn) open(path string, o Options) error {
 	if c.mem = alloc(c.tls, blockSize); c.mem == 0 {
 		return errNoMemory
 	}
-	if o.Clock != nil || o.Fault != nil || o.Pace != nil || o.View != nil || o.TempDir != "" {
+	if o.Clock != nil || o.Fault != nil || o.Pace != nil || o.View != nil || o.TempDir != "" || o.mapsFile() {
 		v, err := c.lib.registerVFS(c.tls, o)
 		if err != nil {
 			return err

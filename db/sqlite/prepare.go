@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"math"
+	"runtime/debug"
 	"strings"
 
 	lib "modernc.org/sqlite/lib"
@@ -94,7 +95,10 @@ func (c *Conn) cached(key cacheKey) (*Stmt, string, error) {
 }
 
 // prepare compiles the first statement of sql. internal disables the authorizer.
-func (c *Conn) prepare(sql string, internal bool, flags uint32) (*Stmt, string, error) {
+func (c *Conn) prepare(sql string, internal bool, flags uint32) (_ *Stmt, _ string, err error) {
+	if c.entersMap() {
+		defer c.catchLostPage(debug.SetPanicOnFault(true), &err)
+	}
 	if c.db == 0 {
 		return nil, "", ErrClosed
 	}

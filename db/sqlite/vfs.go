@@ -26,6 +26,8 @@ type vfs struct {
 	fault   FaultFunc
 	pace    *Pace
 	view    *View
+	// mapped is the layer of the database file, or nil if the connection has no memory map.
+	mapped *mappedFile
 	// operations and waiting are those of the Options.
 	operations, waiting *atomic.Int64
 	// tempDir and tempSpace are those of the Options.
@@ -80,6 +82,9 @@ func (l *Library) registerVFS(tls *libc.TLS, o Options) (*vfs, error) {
 	}
 	v := &vfs{lib: l, base: base, clock: o.Clock, fault: o.Fault, pace: o.Pace, view: o.View, operations: o.Operations, waiting: o.Waiting,
 		tempDir: o.TempDir, tempSpace: o.TempSpace}
+	if o.mapsFile() {
+		v.mapped = new(mappedFile)
+	}
 	v.name = allocString(tls, fmt.Sprintf("rsqld-%d", vfsNumber.Add(1)))
 	v.address = alloc(tls, int(unsafe.Sizeof(lib.Tsqlite3_vfs{})))
 	if v.name == 0 || v.address == 0 {
@@ -130,6 +135,10 @@ func (v *vfs) open(tls *libc.TLS, _, name, file uintptr, flags int32, outFlags u
 	}
 	rc := open(tls, name, file, flags, outFlags)
 	if rc == lib.SQLITE_OK && v.clock != nil && !v.watchFile(tls, name, file) {
+		return abortOpen(tls, file)
+	}
+	// The first file that a connection opens is its database.
+	if rc == lib.SQLITE_OK && v.mapped != nil && v.mapped.base == nil && !v.mapped.guard(tls, file) {
 		return abortOpen(tls, file)
 	}
 	if rc == lib.SQLITE_OK && v.pace != nil && flags&lib.SQLITE_OPEN_MAIN_DB != 0 {

@@ -18,6 +18,10 @@ var ForeseenConstraints = []int{275, CodeForeignKey, 1299, 1555, 2067, 2579}
 // codeCorruptIndex is SQLITE_CORRUPT_INDEX: the entry of a row is missing in an index.
 const codeCorruptIndex = 779
 
+// codeUnreadable is SQLITE_IOERR_CORRUPTFS: a read has failed as that of a bad sector does. SQLite turns it into
+// SQLITE_CORRUPT only within a statement.
+const codeUnreadable = 8458
+
 // codeLockedVTable is SQLITE_LOCKED_VTAB: a statement writes to an R-tree that it reads. The error is deterministic,
 // because only statements of the current entry are open on the writer.
 const codeLockedVTable = 518
@@ -89,8 +93,8 @@ func Interrupted(err error) bool { return SQLiteCode(err) == sqlite.CodeInterrup
 // Damaged reports whether an error of Apply or Base means that the database is damaged, so that it must be replaced by
 // another copy. Other errors of the environment can be temporary.
 func Damaged(err error) bool {
-	code := SQLiteCode(err)
-	return code == sqlite.CodeCorrupt || code == sqlite.CodeNotADB
+	e, is := errors.AsType[*sqlite.Error](err)
+	return is && (e.Code == sqlite.CodeCorrupt || e.Code == sqlite.CodeNotADB || e.Extended == codeUnreadable)
 }
 
 // Damagef returns an error for which Damaged is true.
