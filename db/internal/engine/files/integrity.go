@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"regexp"
 	"slices"
@@ -20,8 +21,11 @@ import (
 // ErrBackupDamaged reports that the copy of the database is damaged, and therefore the database too.
 var ErrBackupDamaged = errors.New("the copy of the database is damaged")
 
-// maxProblems is the maximum number of problems that an error lists.
+// maxProblems is the maximum number of problems that an error lists, and of warnings of one kind.
 const maxProblems = 5
+
+// maxMessages is the number of messages after which SQLite ends a check. For a single table it cannot be raised.
+const maxMessages = 100
 
 // warningPrefixes contains the prefixes of problems in PRAGMA integrity_check that statements can cause in an undamaged
 // file.
@@ -32,7 +36,8 @@ var warningPrefixes = []string{
 
 // aboutIndex matches the problems in PRAGMA integrity_check that REINDEX repairs.
 var aboutIndex = regexp.MustCompile(
-	`^(row -?\d+ (missing|values differ) from|wrong # of entries in|non-unique entry in) index `)
+	`^(row -?\d+ (missing|values differ) from|wrong # of entries in|non-unique entry in) index ` +
+		`|(?s)^index .* stores an imprecise floating-point value for row `)
 
 // ErrIndexes is wrapped by the error of a check that has found only such problems.
 var ErrIndexes = errors.New("REINDEX repairs these indexes")
@@ -49,7 +54,7 @@ const (
 // Run returns ErrBackupDamaged for problems that are not warnings. The connection must not be in a transaction.
 func (check IntegrityCheck) Run(conn *sqlite.Conn) (warnings []string, err error) {
 	var found findings
-	err = found.add(conn, "PRAGMA quick_check")
+	err = found.addAll(conn, QuickCheck)
 	if model.SQLiteCode(err) == sqlite.CodeError {
 		err = found.addEachTable(conn, check)
 	} else if err == nil && check == FullCheck {
@@ -61,33 +66,66 @@ func (check IntegrityCheck) Run(conn *sqlite.Conn) (warnings []string, err error
 			err = fmt.Errorf("%w: %w", err, ErrIndexes)
 		}
 	}
-	return found.warnings, err
+	return append(found.warnings, found.unchecked...), err
 }
 
-// findings contains the first results of a check.
+// findings contains the first results of each kind. Its verdict is that of all results.
 type findings struct {
 	problems, warnings []string
+	// counts contains the number of warnings for each of warningPrefixes.
+	counts map[string]int
+	// unchecked contains a warning for each table that SQLite cannot check completely.
+	unchecked []string
 	// exceedsIndexes is set if REINDEX does not repair all problems.
 	exceedsIndexes bool
 }
 
-// add adds the results of a PRAGMA.
-func (f *findings) add(conn *sqlite.Conn, pragma string) error {
-	return model.Query(conn, pragma, func(stmt *sqlite.Stmt) error {
-		result, list := stmt.ColumnText(0), &f.problems
-		switch {
-		case result == "ok":
-			return nil
-		case slices.ContainsFunc(warningPrefixes, func(prefix string) bool { return strings.HasPrefix(result, prefix) }):
-			list = &f.warnings
-		case !aboutIndex.MatchString(result):
-			f.exceedsIndexes = true
+// note adds a message of a check.
+func (f *findings) note(message string) {
+	for _, prefix := range warningPrefixes {
+		if !strings.HasPrefix(message, prefix) {
+			continue
 		}
-		if len(*list) < maxProblems {
-			*list = append(*list, result)
+		if f.counts == nil {
+			f.counts = make(map[string]int)
+		}
+		if f.counts[prefix] < maxProblems && !slices.Contains(f.warnings, message) {
+			f.counts[prefix]++
+			f.warnings = append(f.warnings, message)
+		}
+		return
+	}
+	f.exceedsIndexes = f.exceedsIndexes || !aboutIndex.MatchString(message)
+	f.addProblem(message)
+}
+
+func (f *findings) addProblem(message string) {
+	if len(f.problems) < maxProblems && !slices.Contains(f.problems, message) {
+		f.problems = append(f.problems, message)
+	}
+}
+
+// add adds the results of a PRAGMA. isCut reports that SQLite may have omitted some that would change the verdict.
+func (f *findings) add(conn *sqlite.Conn, pragma string) (isCut bool, err error) {
+	messages := 0
+	err = model.Query(conn, pragma, func(stmt *sqlite.Stmt) error {
+		if message := stmt.ColumnText(0); message != "ok" {
+			messages++
+			f.note(message)
 		}
 		return nil
 	})
+	return messages >= maxMessages && !f.exceedsIndexes, err
+}
+
+// addAll adds the results for the whole database. The first attempt keeps SQLite's limit, because all messages about
+// pages are one text in memory.
+func (f *findings) addAll(conn *sqlite.Conn, check IntegrityCheck) error {
+	isCut, err := f.add(conn, "PRAGMA "+string(check))
+	if isCut && err == nil {
+		_, err = f.add(conn, fmt.Sprintf("PRAGMA %s(%d)", check, math.MaxInt32))
+	}
+	return err
 }
 
 // addEachTable continues a quick_check that has checked the pages and has then ended with an error. ALTER TABLE can add
@@ -97,42 +135,57 @@ func (f *findings) addEachTable(conn *sqlite.Conn, check IntegrityCheck) error {
 	if err := model.TryCompile(conn, pragma); err != nil {
 		return err // the schema is the cause, and no row
 	}
-	f.warnings = nil // each check of a table repeats its warnings
-	return model.Query(conn, "SELECT name FROM main.sqlite_schema WHERE type = 'table'", func(row *sqlite.Stmt) error {
+	incomplete := make(map[string]bool)
+	err := model.Query(conn, "SELECT name FROM main.sqlite_schema WHERE type = 'table'", func(row *sqlite.Stmt) error {
 		table := sqltext.QuoteName(row.ColumnText(0))
-		err := f.add(conn, pragma+"("+table+")")
-		if model.SQLiteCode(err) != sqlite.CodeError {
+		isCut, err := f.add(conn, pragma+"("+table+")")
+		reason := "too many of its rows violate constraints"
+		if model.SQLiteCode(err) == sqlite.CodeError {
+			reason = fmt.Sprint("an expression fails for a row: ", err)
+		} else if err != nil || !isCut {
 			return err
 		}
-		f.warnings = append(f.warnings,
-			fmt.Sprintf("only the pages of the table %s were checked, because an expression fails for a row: %v", table, err))
+		incomplete[row.ColumnText(0)] = true
+		f.unchecked = append(f.unchecked,
+			fmt.Sprintf("only the pages of the table %s were checked by SQLite, because %s", table, reason))
 		return nil
 	})
+	if err != nil || check != FullCheck {
+		return err
+	}
+	doubts, err := indexcheck.Doubts(conn, func(table string) bool { return incomplete[table] })
+	for _, d := range doubts {
+		if d.Differs {
+			f.addProblem("an index differs from the rows of the table " + sqltext.QuoteName(d.Table))
+		}
+	}
+	return err
 }
 
 // addIndexes extends the results of quick_check to those of integrity_check. That PRAGMA reads pages for each row if an
 // index exceeds the page cache, so it runs only where a faster comparison leaves a doubt.
 func (f *findings) addIndexes(conn *sqlite.Conn) error {
-	const full = "PRAGMA integrity_check"
 	if len(f.problems) > 0 {
 		*f = findings{}
-		return f.add(conn, full)
+		return f.addAll(conn, FullCheck)
 	}
 	// SQLite refuses to compile some functions in an index that a query may call.
-	if err := model.TryCompile(conn, full); err != nil {
+	if err := model.TryCompile(conn, "PRAGMA integrity_check"); err != nil {
 		return err
 	}
 	tables, err := indexcheck.Unproven(conn)
 	if err != nil {
 		return err
 	}
-	warnings := f.warnings // each check of a table repeats its warnings
 	for _, table := range tables {
-		if err := f.add(conn, "PRAGMA main.integrity_check("+sqltext.QuoteName(table)+")"); err != nil {
+		isCut, err := f.add(conn, "PRAGMA main.integrity_check("+sqltext.QuoteName(table)+")")
+		if err != nil {
 			return err
 		}
+		if isCut {
+			return f.addAll(conn, FullCheck)
+		}
 	}
-	f.warnings = warnings
 	return nil
 }
 
@@ -167,13 +220,14 @@ func CheckPages(ctx context.Context, conn *sqlite.Conn) error {
 	// indexes.
 	const aboutPages = "*** in database"
 	finish := model.InterruptOnDone(ctx, conn.Interrupt)
-	err := model.Query(conn, "PRAGMA quick_check", func(stmt *sqlite.Stmt) error {
-		if problem := stmt.ColumnText(0); strings.HasPrefix(problem, aboutPages) {
+	var found findings
+	err := found.addAll(conn, QuickCheck)
+	finish()
+	for _, problem := range found.problems {
+		if strings.HasPrefix(problem, aboutPages) {
 			return model.Damagef("%s", problem)
 		}
-		return nil
-	})
-	finish()
+	}
 	if model.Deterministic(err) { // an expression of the schema fails for some row
 		return nil
 	}

@@ -2,6 +2,7 @@ package indexcheck
 
 import (
 	"errors"
+	"fmt"
 	"hash/maphash"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -11,9 +12,28 @@ import (
 // errUnproven ends the check of a table that is damaged, or that this package cannot judge.
 var errUnproven = errors.New("SQLite must check the indexes of the table")
 
+// errDiffers ends the check of a table with an index that has other entries than the rows give.
+var errDiffers = fmt.Errorf("%w: the entries differ", errUnproven)
+
 // Unproven returns the tables in which PRAGMA integrity_check may find problems that quick_check does not find. The
 // connection must not be in a transaction.
 func Unproven(conn *sqlite.Conn) (names []string, err error) {
+	doubts, err := Doubts(conn, func(string) bool { return true })
+	for _, d := range doubts {
+		names = append(names, d.Table)
+	}
+	return names, err
+}
+
+// Doubt is a table whose indexes are not proven to be correct.
+type Doubt struct {
+	Table string
+	// Differs reports that an index was compared with the rows, and has other entries.
+	Differs bool
+}
+
+// Doubts is Unproven for the tables that wanted accepts.
+func Doubts(conn *sqlite.Conn, wanted func(table string) bool) (doubts []Doubt, err error) {
 	if err := conn.Exec("BEGIN"); err != nil {
 		return nil, err
 	}
@@ -31,14 +51,17 @@ func Unproven(conn *sqlite.Conn) (names []string, err error) {
 		return nil, err
 	}
 	for _, t := range tables {
+		if !wanted(t.name) {
+			continue
+		}
 		err := t.prove(file)
 		if errors.Is(err, errUnproven) || model.Deterministic(err) || model.Damaged(err) {
-			names = append(names, t.name)
+			doubts = append(doubts, Doubt{t.name, errors.Is(err, errDiffers)})
 		} else if err != nil {
 			return nil, err
 		}
 	}
-	return names, nil
+	return doubts, nil
 }
 
 // prove returns nil if the indexes of the table are correct.
@@ -63,7 +86,7 @@ func (t *table) prove(f *file) error {
 			return err
 		}
 		if stored != sums[i] {
-			return errUnproven
+			return errDiffers
 		}
 	}
 	return nil

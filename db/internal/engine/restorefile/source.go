@@ -31,7 +31,7 @@ func PrepareRestore(ctx context.Context, source, target string) (Restorable, err
 // caused by the source wrap ErrNotRestorable.
 //
 // Prepare also reads the -wal file of the source and changes neither. No process may write to the source meanwhile. It
-// does not compare indexes with their tables, because the leader does; see [Engine.CheckUpload].
+// rebuilds stale indexes on expressions. The leader checks the other indexes; see [Engine.CheckUpload].
 func (o RestoreOptions) Prepare(ctx context.Context, source, target string) (Restorable, error) {
 	r := Restorable{Path: target}
 	scratch := target + ".copy"
@@ -73,6 +73,9 @@ func (r *Restorable) inspect(conn *sqlite.Conn, o RestoreOptions) error {
 		return err
 	}
 	if err := r.checkContent(conn, files.QuickCheck); err != nil {
+		return err
+	}
+	if err := r.rebuildStale(conn); err != nil {
 		return err
 	}
 	return r.addWarnings(conn, o)
