@@ -72,6 +72,9 @@ func (x *export) toFile(ctx context.Context, force bool) error {
 		if x.shell.Terminal && x.verb == "backup" {
 			return errors.New("cannot write a database to a terminal: give a file name, or redirect stdout")
 		}
+		if err := wholefile.CheckRedirected(x.shell.Stdout); err != nil {
+			return err
+		}
 		out := bufio.NewWriterSize(x.shell.Stdout, 64<<10)
 		return x.run(ctx, "stdout", out, out.Flush)
 	}

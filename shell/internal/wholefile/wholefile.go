@@ -18,11 +18,14 @@ type File struct {
 	*os.File
 	path  string
 	force bool // replace an existing file
+	// dropsJournals permits the removal of its journals.
+	dropsJournals bool
 }
 
-// Create creates a file. It fails if the file exists, unless force is set. The caller must call Finish or Drop.
+// Create creates a file. It fails if the file or a journal of SQLite for it exists, unless force is set.
+// The caller must call Finish or Drop.
 func Create(path string, force bool) (*File, error) {
-	w := &File{path: path, force: force}
+	w := &File{path: path, force: force, dropsJournals: force}
 	if err := w.vacant(); err != nil {
 		return nil, err
 	}
@@ -38,8 +41,11 @@ func Create(path string, force bool) (*File, error) {
 }
 
 // Restart is Create with force for a job that may be repeated after a crash. The temporary name is always the same, so
-// the file of an interrupted attempt is removed.
+// the file of an interrupted attempt is removed. No attempt leaves a journal, so one is an error.
 func Restart(path string) (*File, error) {
+	if err := CheckJournals(path); err != nil {
+		return nil, err
+	}
 	part := path + ".part"
 	if err := os.Remove(part); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -56,7 +62,6 @@ func (w *File) vacant() error {
 	taken, err := os.Lstat(w.path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil
 	case err != nil:
 		return fmt.Errorf("looking for %s: %w", w.path, err)
 	case taken.IsDir():
@@ -66,7 +71,11 @@ func (w *File) vacant() error {
 	case !w.force:
 		return fmt.Errorf("%s exists: use --force to replace it when the new file is complete", w.path)
 	}
-	return nil
+	if !w.dropsJournals {
+		return CheckJournals(w.path)
+	}
+	_, err = journalsOf(w.path)
+	return err
 }
 
 // Finish makes the file durable and renames it.
@@ -74,6 +83,9 @@ func (w *File) Finish() error {
 	err := errors.Join(w.Sync(), w.Close())
 	if err == nil {
 		err = w.vacant() // another program may have created the file meanwhile
+	}
+	if err == nil && w.dropsJournals {
+		err = removeWithJournals(w.path)
 	}
 	if err == nil {
 		err = os.Rename(w.Name(), w.path)
