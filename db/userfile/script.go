@@ -19,6 +19,8 @@ type Lines struct {
 	longest int
 	// ends contains the bytes that end a line. It is empty until the first line was read.
 	ends string
+	// keepsCRLF reports that the first line end outside of quotes is LF alone, or that KeepCR was called.
+	keepsCRLF bool
 }
 
 // NewLines returns the Lines of a text. A line may have about longest bytes.
@@ -27,9 +29,19 @@ func NewLines(text io.Reader, longest int) *Lines {
 }
 
 // KeepCR makes only LF end a line, as in SQL that is not from a file.
-func (l *Lines) KeepCR() { l.ends = "\n" }
+func (l *Lines) KeepCR() { l.ends, l.keepsCRLF = "\n", true }
 
-// Next returns a line with its end, or the last one with io.EOF.
+// NextSQL is Next, but undoes what an editor on Windows does to a script: if the first line end outside of quotes is
+// CR LF, each CR LF becomes LF. In a script with LF it stays, because there it is a part of a value.
+func (l *Lines) NextSQL() (string, error) {
+	line, err := l.Next()
+	if l.ends != "" && !l.keepsCRLF {
+		line = strings.ReplaceAll(line, "\r\n", "\n")
+	}
+	return line, err
+}
+
+// Next returns a line with its end, or the last one with io.EOF. The first line does not end within quotes.
 func (l *Lines) Next() (string, error) {
 	var line []byte
 	closing := "" // ends the quote that is open at the end of the line so far
@@ -39,17 +51,18 @@ func (l *Lines) Next() (string, error) {
 		if line, err = l.appendLine(line); err != nil {
 			return string(line), err
 		}
-		end := len(line) - 1
-		if line[end] == '\n' {
-			l.ends = cmp.Or(l.ends, "\n")
-			return string(line), nil
-		}
-		if l.ends == "" && line[0] != '.' {
-			if closing = openQuote(closing, string(line[from:])); closing != "" {
+		if l.ends == "" && !bytes.HasPrefix(bytes.TrimLeft(line, " \t"), []byte(".")) {
+			closing = openQuote(closing, string(line[from:]))
+			if closing != "" {
 				continue
 			}
 		}
-		l.ends, line[end] = "\r\n", '\n'
+		switch end := len(line) - 1; {
+		case line[end] == '\r':
+			l.ends, line[end] = "\r\n", '\n'
+		case l.ends == "":
+			l.ends, l.keepsCRLF = "\n", !bytes.HasSuffix(line, []byte("\r\n"))
+		}
 		return string(line), nil
 	}
 }
@@ -128,14 +141,16 @@ func CheckComments(text string) error {
 }
 
 // Script returns a whole script with the line ends of [Lines], or the error of [CheckComments].
-func Script(text string) (string, error) {
+func Script(text string) (string, error) { return joinLines(text, (*Lines).Next) }
+
+func joinLines(text string, next func(*Lines) (string, error)) (string, error) {
 	if !strings.Contains(text, "\r") {
 		return text, nil
 	}
 	var all strings.Builder
 	all.Grow(len(text))
 	for lines := NewLines(strings.NewReader(text), len(text)); ; {
-		line, err := lines.Next()
+		line, err := next(lines)
 		if all.WriteString(line); err == io.EOF {
 			return all.String(), CheckComments(all.String())
 		} else if err != nil {

@@ -1,6 +1,9 @@
 package userfile
 
 import (
+	"cmp"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -39,4 +42,23 @@ func FuzzScript(f *testing.F) {
 			t.Errorf("with CR it reads %q, %v", got, err)
 		}
 	})
+}
+
+func TestValuesKeepLineEnds(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "a.sql")
+	for text, want := range map[string]string{
+		"begin;\nselect 'a\r\nb\rc';\n":    "",
+		"select 'a\r\nb', \"c\r\n\";\n":    "",
+		"select 'a\r\nb'":                  "",
+		"-- it's\nselect 'a\r\n';\r\n":     "",
+		"select 'a\r\nb';\r\nselect 1\r\n": "select 'a\nb';\nselect 1\n",
+		"begin;\r\nselect 'a\r\r\nb';\r\n": "begin;\nselect 'a\r\nb';\n", // from Python on Windows
+	} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := ReadScript(path); err != nil || got != cmp.Or(want, text) {
+			t.Errorf("%q: %q, %v", text, got, err)
+		}
+	}
 }

@@ -15,9 +15,29 @@ const maxSmall = 1 << 20
 // ReadFile returns the text of a small file, such as settings, a token or keys, with LF as its line end. Errors contain the path.
 // StdinName selects the standard input of the process.
 func ReadFile(path string) ([]byte, error) {
+	text, err := readDecoded(path)
+	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
+	text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
+	return bytes.ReplaceAll(text, []byte("\n\ufeff"), []byte("\n")), err // files were joined, as certificates often are
+}
+
+// ReadScript is ReadFile for SQL. Its line ends are those of [Lines.NextSQL], so that values keep theirs.
+func ReadScript(path string) (string, error) {
+	text, err := readDecoded(path)
+	if err != nil {
+		return "", err
+	}
+	script, err := joinLines(string(text), (*Lines).NextSQL)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", path, err)
+	}
+	return script, nil
+}
+
+// readDecoded returns the decoded content of a small file, which the caller must not change.
+func readDecoded(path string) ([]byte, error) {
 	if path == StdinName {
-		text, err := readStdin()
-		return bytes.Clone(text), err
+		return readStdin()
 	}
 	file, err := os.Open(path)
 	if err != nil {
@@ -44,7 +64,5 @@ func readSmall(source io.Reader) ([]byte, error) {
 	if len(text) > maxSmall {
 		return nil, &ContentError{fmt.Errorf("the file is too large: at most %d bytes are allowed", maxSmall)}
 	}
-	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
-	text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
-	return bytes.ReplaceAll(text, []byte("\n\ufeff"), []byte("\n")), nil // files were joined, as certificates often are
+	return text, nil
 }

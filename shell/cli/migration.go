@@ -32,11 +32,11 @@ func readMigration(list []input) (m migration, err error) {
 	}
 	name, text := "", list[0].text
 	if list[0].file {
-		content, err := userfile.ReadFile(text)
+		content, err := userfile.ReadScript(text)
 		if err != nil {
 			return m, asUsage(err)
 		}
-		name, text = text, string(content)
+		name, text = text, content
 	}
 	if m, err = parseMigration(text); err != nil {
 		return m, usageError("%v; no database was changed", err)

@@ -20,6 +20,9 @@ const (
 	rolledBack = "failed"
 )
 
+// maxJournalBytes keeps a wrong file from exhausting the memory. A run writes less than 200 bytes for a database.
+const maxJournalBytes = 32 << 20
+
 // journal records in which databases a migration has run. Its first line identifies the cluster and the script. Each further line has
 // a state and a database as NAME/ID, and the last one of a database applies. Without a file, a journal records nothing.
 type journal struct {
@@ -51,10 +54,12 @@ func (j *journal) load(head string) error {
 	} else if err != nil {
 		return err
 	}
-	content, err := io.ReadAll(j.file)
+	content, err := io.ReadAll(io.LimitReader(j.file, maxJournalBytes+1))
 	switch {
 	case err != nil:
 		return err
+	case len(content) > maxJournalBytes:
+		return fmt.Errorf("it is too large for a journal, which has at most %d MiB", maxJournalBytes>>20)
 	case len(content) == 0:
 		return errors.Join(j.append(head), wal.OS().SyncDir(filepath.Dir(j.file.Name())))
 	}
@@ -69,12 +74,12 @@ func parseJournal(text, head string) (map[string]string, error) {
 	if strings.ContainsRune(text, 0) { // decoding it would not help, because new lines are appended in UTF-8
 		return nil, errors.New("it has zero bytes, as text in UTF-16 has: save it as UTF-8")
 	}
-	lines := strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n")
-	if strings.TrimSpace(lines[0]) != head {
+	first, rest, _ := strings.Cut(strings.TrimPrefix(text, "\ufeff"), "\n")
+	if strings.TrimSpace(first) != head {
 		return nil, errors.New("it is not that of this script and cluster: use another file")
 	}
 	states := map[string]string{}
-	for i, line := range lines[1:] {
+	for i, line := range strings.Split(rest, "\n") {
 		switch words := strings.Fields(line); {
 		case len(words) == 0:
 		case len(words) == 2 && slices.Contains([]string{committing, committed, rolledBack}, words[0]) && strings.Contains(words[1], "/"):

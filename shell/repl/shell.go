@@ -224,9 +224,6 @@ func (s *Shell) script(ctx context.Context, name string, script io.Reader) (err 
 		if end != nil && end != io.EOF {
 			return s.failLoad(Statement{}, fmt.Errorf("reading %s: %w", cmp.Or(name, "the text"), end))
 		}
-		if name != "" {
-			line = withLineFeed(line)
-		}
 		if name != "" && !splitter.Pending() {
 			if err := userfile.CheckComments(line); err != nil {
 				return s.failLoad(Statement{}, fmt.Errorf("%s:%d: %w", name, splitter.Line(), err))
@@ -253,7 +250,7 @@ func (s *Shell) script(ctx context.Context, name string, script io.Reader) (err 
 // line and abandons the read, unless a command is already watching for interrupts.
 func (s *Shell) lines(script *userfile.Lines) (next func() (string, error), stop func()) {
 	if s.catching || s.Interrupts == nil {
-		return script.Next, func() {}
+		return script.NextSQL, func() {}
 	}
 	type read struct {
 		line string
@@ -263,7 +260,7 @@ func (s *Shell) lines(script *userfile.Lines) (next func() (string, error), stop
 	go func() {
 		for err := error(nil); err == nil; {
 			var line string
-			line, err = script.Next()
+			line, err = script.NextSQL()
 			select {
 			case lines <- read{line, err}:
 			case <-done:
@@ -320,9 +317,9 @@ func statementsOf(dump io.Reader) iter.Seq2[Statement, error] {
 		splitter.limit = maxDumpStatement
 		for end := error(nil); end == nil; {
 			var line string
-			line, end = lines.Next()
+			line, end = lines.NextSQL()
 			if end == nil || end == io.EOF {
-				end = cmp.Or(splitter.Feed(withLineFeed(line)), end)
+				end = cmp.Or(splitter.Feed(line), end)
 			}
 			if end != nil && end != io.EOF {
 				yield(Statement{}, end)
@@ -338,12 +335,4 @@ func statementsOf(dump io.Reader) iter.Seq2[Statement, error] {
 			yield(statement, nil)
 		}
 	}
-}
-
-// withLineFeed replaces CR LF at the end of a line by LF. As in sqlite3, the line ends of a file are not part of its texts.
-func withLineFeed(line string) string {
-	if before, found := strings.CutSuffix(line, "\r\n"); found {
-		return before + "\n"
-	}
-	return line
 }

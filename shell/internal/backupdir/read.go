@@ -27,7 +27,7 @@ type Backup struct {
 func Open(dir string) (*Backup, error) {
 	b := &Backup{dir: dir, Superseded: exists(filepath.Join(dir, incompleteName))}
 	path := filepath.Join(dir, manifestName)
-	text, err := os.ReadFile(path)
+	text, err := readAtMost(path, maxManifestBytes)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && b.Superseded:
 		return nil, fmt.Errorf("%s has no complete backup: the one in %s is running, has failed or was interrupted",
@@ -44,6 +44,27 @@ func Open(dir string) (*Backup, error) {
 		return nil, fmt.Errorf("the manifest %s: %w", path, err)
 	}
 	return b, nil
+}
+
+// The limits keep a wrong file from exhausting the memory. A database with a user takes about 600 bytes of a manifest.
+const (
+	maxManifestBytes = 128 << 20
+	maxKeyBytes      = 1 << 20
+)
+
+// readAtMost reads a regular file, unless it is larger than a limit.
+func readAtMost(path string, limit int64) ([]byte, error) {
+	info, err := os.Stat(path)
+	switch {
+	case err != nil:
+		return nil, err
+	case !info.Mode().IsRegular():
+		return nil, fmt.Errorf("%s is not a regular file", path)
+	case info.Size() > limit:
+		return nil, fmt.Errorf("%s is too large for this file of a backup: it has %d bytes and may have %d",
+			path, info.Size(), limit)
+	}
+	return os.ReadFile(path)
 }
 
 func exists(path string) bool {
@@ -73,7 +94,7 @@ func (b *Backup) File(database string) (r engine.Restorable, err error) {
 // RestoreKey returns the restore key, or nil if there is none.
 func (b *Backup) RestoreKey() ([]byte, error) {
 	path := filepath.Join(b.dir, b.Directory, keyName)
-	key, err := os.ReadFile(path)
+	key, err := readAtMost(path, maxKeyBytes)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
