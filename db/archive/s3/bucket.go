@@ -74,19 +74,27 @@ func (b *bucket) put(c *call, name string, content []byte, conditional bool) err
 	return err
 }
 
+// downloadAttempts is how often Get begins a download. The client repeats a request only until its answer begins.
+const downloadAttempts = 4
+
 // Get implements archive.Store.
 func (b *bucket) Get(ctx context.Context, name string) ([]byte, error) {
 	c := begin(ctx, b.stallTimeout)
 	defer c.end()
-	body, err := b.get(c, name)
-	if err != nil {
-		return nil, err
+	for attempt := 1; ; attempt++ {
+		body, err := b.get(c, name)
+		if err != nil {
+			return nil, err
+		}
+		content, err := io.ReadAll(io.TeeReader(body, c))
+		err = errors.Join(err, body.Close())
+		if err == nil {
+			return content, nil
+		}
+		if attempt == downloadAttempts || c.ctx.Err() != nil {
+			return nil, c.explain(fmt.Errorf("the download broke off %d times: %w", attempt, err), "s3:GetObject")
+		}
 	}
-	content, err := io.ReadAll(io.TeeReader(body, c))
-	if err = errors.Join(err, body.Close()); err != nil {
-		return nil, c.explain(err, "s3:GetObject")
-	}
-	return content, nil
 }
 
 func (b *bucket) get(c *call, name string) (io.ReadCloser, error) {

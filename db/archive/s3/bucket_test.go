@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -145,4 +146,17 @@ func TestDeadlineMoves(t *testing.T) {
 			c.end()
 		}
 	})
+}
+
+func TestBrokenDownloadIsRepeated(t *testing.T) {
+	var requests atomic.Int32
+	s := newService(t, func(w http.ResponseWriter, _ *http.Request) bool {
+		w.Header().Set("Last-Modified", "Mon, 02 Jan 2006 15:04:05 GMT")
+		w.Header().Set("Content-Length", "3")
+		fmt.Fprint(w, "abc"[:requests.Add(1)])
+		return true
+	})
+	if content, err := s.open(Options{}).Get(t.Context(), "a"); err != nil || string(content) != "abc" {
+		t.Errorf("the content is %q, %v", content, err)
+	}
 }

@@ -93,7 +93,9 @@ func search(cc *credentials.CredContext, file string) found {
 	if err != nil {
 		return found{err: err}
 	}
-	where := fmt.Sprintf("section [%s] of %s", p.name, cmp.Or(file, "~/.aws/credentials and ~/.aws/config"))
+	usual := cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), "~/.aws/credentials") + " and " +
+		cmp.Or(os.Getenv("AWS_CONFIG_FILE"), "~/.aws/config")
+	where := fmt.Sprintf("section [%s] of %s", p.name, cmp.Or(file, usual))
 	switch {
 	case p.settings["role_arn"] != "":
 		return found{err: fmt.Errorf("%s: role_arn is not supported; use a profile with credential_process, or AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE", where)}

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"fmt"
 	"runtime"
 	"slices"
 	"strings"
@@ -57,6 +58,14 @@ func TestCredentialProcess(t *testing.T) {
 	f := search(nil, writeFile(t, "[default]\n"+`Credential_Process = echo '{"Version":1, "AccessKeyId":"id", "SecretAccessKey":"a#b;c"}'`))
 	if f.err != nil || f.value.AccessKeyID != "id" || f.value.SecretAccessKey != "a#b;c" {
 		t.Errorf("got %+v", f)
+	}
+	if f.err == nil && f.source.IsExpired() {
+		t.Error("keys without an expiration are not kept")
+	}
+	config := writeFile(t, "[default]\ncredential_process = sh -c 'echo log in first >&2; exit 1'")
+	setenv(t, "ACCESS_KEY_ID=", "SECRET_ACCESS_KEY=", "CONFIG_FILE="+config)
+	if got := fmt.Sprint(search(nil, "").err); !strings.Contains(got, "log in first") || !strings.Contains(got, config) {
+		t.Errorf("a process that fails: %s", got)
 	}
 	// The words are those of Python's shlex.split, which the AWS CLI uses.
 	got, err := splitCommand(`"/my dir/x"  a\ b '' 'c\'"d\"\e"`)

@@ -12,6 +12,9 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
+// lastingKeysTime is how long keys without an expiration are used. A node runs for months, and they may be replaced.
+const lastingKeysTime = 15 * time.Minute
+
 // process is a credentials.Provider that runs the credential_process of a profile. The client's own one reads the profile by
 // other rules than the AWS tools, and knows no quotation marks.
 type process struct {
@@ -27,6 +30,9 @@ func (p *process) RetrieveWithCredContext(*credentials.CredContext) (credentials
 		return credentials.Value{}, err
 	}
 	output, err := exec.Command(words[0], words[1:]...).Output()
+	if exit, is := errors.AsType[*exec.ExitError](err); is && len(exit.Stderr) > 0 {
+		err = fmt.Errorf("%w: %.500q", err, strings.TrimSpace(string(exit.Stderr)))
+	}
 	if err != nil {
 		return credentials.Value{}, fmt.Errorf("running the credential_process: %w", err)
 	}
@@ -37,7 +43,11 @@ func (p *process) RetrieveWithCredContext(*credentials.CredContext) (credentials
 	if err := json.Unmarshal(output, &keys); err != nil {
 		return credentials.Value{}, fmt.Errorf("reading the output of the credential_process: %w", err)
 	}
-	p.SetExpiration(keys.Expiration, credentials.DefaultExpiryWindow)
+	if keys.Expiration.IsZero() {
+		p.SetExpiration(time.Now().Add(lastingKeysTime), 0)
+	} else {
+		p.SetExpiration(keys.Expiration, credentials.DefaultExpiryWindow)
+	}
 	return credentials.Value{AccessKeyID: keys.AccessKeyID, SecretAccessKey: keys.SecretAccessKey, SessionToken: keys.SessionToken,
 		Expiration: keys.Expiration, SignerType: credentials.SignatureV4}, nil
 }
