@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -19,7 +20,9 @@ import (
 // Dir is a locked data directory.
 type Dir struct {
 	Path string
-	lock *os.File
+	lock *os.File // nil if the directory is read-only and has no such file
+	// copies contains the temporary directories that replace parts of a read-only one, by their names.
+	copies map[string]string
 }
 
 // nodeFormat is the newest format of node.json. A node without an epoch is written in format 1. A program that knows only
@@ -90,7 +93,12 @@ func Open(path string) (*Dir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the data directory's lock: %w", err)
 	}
-	err = LockFile(lock)
+	return lockWith(path, lock)
+}
+
+// lockWith locks a directory by an open file, which it closes after an error.
+func lockWith(path string, lock *os.File) (*Dir, error) {
+	err := LockFile(lock)
 	for begun := time.Now(); errors.Is(err, ErrInUse) && time.Since(begun) < lockWait; err = LockFile(lock) {
 		time.Sleep(lockRetry)
 	}
@@ -101,7 +109,7 @@ func Open(path string) (*Dir, error) {
 		}
 		return nil, fmt.Errorf("locking the data directory: %w", err)
 	}
-	return &Dir{path, lock}, nil
+	return &Dir{Path: path, lock: lock}, nil
 }
 
 // Lock is like Open, but returns an error for a directory without a node.json.
@@ -126,14 +134,26 @@ func OpenExisting(path string) (d *Dir, self Node, err error) {
 }
 
 // Close releases the lock.
-func (d *Dir) Close() error { return d.lock.Close() }
+func (d *Dir) Close() (err error) {
+	for _, copied := range d.copies {
+		err = errors.Join(err, os.RemoveAll(copied))
+	}
+	if d.lock != nil {
+		err = errors.Join(err, d.lock.Close())
+	}
+	return err
+}
 
 // Sync makes the names in the directory durable.
 func (d *Dir) Sync() error { return wal.OS().SyncDir(d.Path) }
 
 // File returns the path of a file in the directory.
 func (d *Dir) File(elements ...string) string {
-	return filepath.Join(append([]string{d.Path}, elements...)...)
+	parent := d.Path
+	if len(elements) > 0 {
+		parent = cmp.Or(d.copies[elements[0]], parent)
+	}
+	return filepath.Join(append([]string{parent}, elements...)...)
 }
 
 // Load reads node.json. It returns ok=false if the directory has no node yet, and then removes the files of a node whose

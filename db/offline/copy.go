@@ -68,12 +68,12 @@ type Copy struct {
 // Survey reads the data directory of a stopped node, including all databases. It does not change the state of the
 // node. The error wraps datadir.ErrInUse if the node is running.
 func Survey(path string) (c Copy, err error) {
-	d, self, err := datadir.OpenExisting(path)
+	d, self, err := datadir.OpenToRead(path, "db")
 	if err != nil {
 		return c, err
 	}
 	defer func() { err = errors.Join(err, d.Close()) }()
-	c, err = survey(d, self, wal.OS())
+	c, err = survey(d, self, readOnlyFiles{wal.OS()})
 	if err == nil && c.BadRows == nil && hasDatabases(d) {
 		c.BadRows = c.checkDatabases(d)
 	}

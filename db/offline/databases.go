@@ -37,7 +37,7 @@ type File struct {
 // InspectDatabases reads all databases in the data directory of a stopped node completely. It does not change the state of
 // the node. The error wraps datadir.ErrInUse if the node is running.
 func InspectDatabases(path string) (found Databases, err error) {
-	d, _, err := datadir.OpenExisting(path)
+	d, _, err := datadir.OpenToRead(path, "db")
 	if err != nil {
 		return found, err
 	}

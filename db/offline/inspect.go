@@ -12,7 +12,7 @@ import (
 // Inspect reads the log in the data directory of a stopped node and changes nothing. The error wraps datadir.ErrInUse
 // if the node is running.
 func Inspect(path string) (i wal.Inspection, err error) {
-	d, self, err := datadir.OpenExisting(path)
+	d, self, err := datadir.OpenToRead(path)
 	if err != nil {
 		return i, err
 	}
@@ -21,7 +21,7 @@ func Inspect(path string) (i wal.Inspection, err error) {
 	if err != nil {
 		return i, err
 	}
-	if i, err = wal.Inspect(wal.OS(), d.File("wal")); err != nil {
+	if i, err = wal.Inspect(readOnlyFiles{wal.OS()}, d.File("wal")); err != nil {
 		return i, err
 	}
 	if i.Node == 0 { // no segment has a header

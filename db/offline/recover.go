@@ -122,7 +122,7 @@ func repair(d *datadir.Dir, c *Copy, rows *Copy, files wal.Files) (repaired Copy
 
 // copyFrom calls duplicate with the directory of the databases of a copy, unless it has changed.
 func copyFrom(from *Copy, duplicate func(source string) error) (err error) {
-	source, self, err := datadir.OpenExisting(from.Dir)
+	source, self, err := datadir.OpenToRead(from.Dir, "db")
 	if err != nil {
 		return err
 	}
