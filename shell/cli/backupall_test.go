@@ -148,6 +148,13 @@ func testRunningProgram(t *testing.T, tokenFlag string, old, restored operator) 
 	if _, err := connector.Open(t.Context()); err == nil || !strings.Contains(err.Error(), "start the program again") {
 		t.Errorf("a session in the restored cluster: %v", err)
 	}
+	// The program knows the successor now.
+	if err := old.cluster.Restart(t.Context(), 1); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := connector.Open(t.Context()); err == nil || !strings.Contains(err.Error(), "a restore has replaced") {
+		t.Errorf("a session in the former cluster: %v", err)
+	}
 }
 
 // A restore into the cluster of the backup revives no token of a user that exists, and a damaged file stops only its database.

@@ -115,6 +115,19 @@ func CheckPredecessors(certificates [][]byte) error {
 	return err
 }
 
+// FormerClusters returns the IDs of the clusters other than own in predecessors that CheckPredecessors has accepted.
+func FormerClusters(predecessors [][]byte, own Cluster) (ids [][]byte) {
+	parsed, _ := parsePredecessors(predecessors) // they were checked
+	seen := map[Cluster]bool{own: true}
+	for _, c := range parsed {
+		if cluster, _, err := authorityOf(c); err == nil && !seen[cluster] { // the others are restore keys
+			seen[cluster] = true
+			ids = append(ids, cluster[:])
+		}
+	}
+	return ids
+}
+
 func parsePredecessors(certificates [][]byte) (parsed []*x509.Certificate, _ error) {
 	if len(certificates) > MaxPredecessors {
 		return nil, fmt.Errorf("the tokens need %d certificates of former clusters, and at most %d are allowed: "+

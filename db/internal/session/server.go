@@ -149,6 +149,7 @@ func (sv *Server) welcome(s *Session) *sqlpb.Welcome {
 		Leader: uint64(leader), Members: sv.progress.Roster(), ClusterTime: sv.databases.LastTime(),
 		Index: uint64(sv.replica.Applied()), Product: "rsqld " + sv.version,
 		Epoch: sv.self.Epoch.String(), Database: s.database.Name, DatabaseId: uint64(s.database.ID),
+		FormerClusters: identity.FormerClusters(sv.databases.Default().State().Predecessors, sv.clusterID),
 	}
 }
 

@@ -951,21 +951,22 @@ func (x *Member) GetReady() bool {
 }
 
 type Welcome struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Node          uint64                 `protobuf:"varint,2,opt,name=node,proto3" json:"node,omitempty"`
-	Cluster       []byte                 `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"` // 16 bytes
-	Session       []byte                 `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"` // zero if it is not known
-	Leader        uint64                 `protobuf:"varint,5,opt,name=leader,proto3" json:"leader,omitempty"`  // zero: not known
-	Members       []*Member              `protobuf:"bytes,6,rep,name=members,proto3" json:"members,omitempty"`
-	ClusterTime   int64                  `protobuf:"varint,7,opt,name=cluster_time,json=clusterTime,proto3" json:"cluster_time,omitempty"` // Unix nanoseconds
-	Index         uint64                 `protobuf:"varint,8,opt,name=index,proto3" json:"index,omitempty"`                                // applied here
-	Product       string                 `protobuf:"bytes,9,opt,name=product,proto3" json:"product,omitempty"`                             // name and version of the program
-	Epoch         string                 `protobuf:"bytes,10,opt,name=epoch,proto3" json:"epoch,omitempty"`                                // of the cluster, changed by a recovery: indexes of another one mean nothing; empty: the first one
-	Database      string                 `protobuf:"bytes,11,opt,name=database,proto3" json:"database,omitempty"`                          // of the session; empty: this node has only "default", and has ignored the name in Hello
-	DatabaseId    uint64                 `protobuf:"varint,12,opt,name=database_id,json=databaseId,proto3" json:"database_id,omitempty"`   // zero for "default"
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Version        uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Node           uint64                 `protobuf:"varint,2,opt,name=node,proto3" json:"node,omitempty"`
+	Cluster        []byte                 `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"` // 16 bytes
+	Session        []byte                 `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"` // zero if it is not known
+	Leader         uint64                 `protobuf:"varint,5,opt,name=leader,proto3" json:"leader,omitempty"`  // zero: not known
+	Members        []*Member              `protobuf:"bytes,6,rep,name=members,proto3" json:"members,omitempty"`
+	ClusterTime    int64                  `protobuf:"varint,7,opt,name=cluster_time,json=clusterTime,proto3" json:"cluster_time,omitempty"`          // Unix nanoseconds
+	Index          uint64                 `protobuf:"varint,8,opt,name=index,proto3" json:"index,omitempty"`                                         // applied here
+	Product        string                 `protobuf:"bytes,9,opt,name=product,proto3" json:"product,omitempty"`                                      // name and version of the program
+	Epoch          string                 `protobuf:"bytes,10,opt,name=epoch,proto3" json:"epoch,omitempty"`                                         // of the cluster, changed by a recovery: indexes of another one mean nothing; empty: the first one
+	Database       string                 `protobuf:"bytes,11,opt,name=database,proto3" json:"database,omitempty"`                                   // of the session; empty: this node has only "default", and has ignored the name in Hello
+	DatabaseId     uint64                 `protobuf:"varint,12,opt,name=database_id,json=databaseId,proto3" json:"database_id,omitempty"`            // zero for "default"
+	FormerClusters [][]byte               `protobuf:"bytes,13,rep,name=former_clusters,json=formerClusters,proto3" json:"former_clusters,omitempty"` // those whose tokens a restore has kept in this one: a client prefers this one
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Welcome) Reset() {
@@ -1080,6 +1081,13 @@ func (x *Welcome) GetDatabaseId() uint64 {
 		return x.DatabaseId
 	}
 	return 0
+}
+
+func (x *Welcome) GetFormerClusters() [][]byte {
+	if x != nil {
+		return x.FormerClusters
+	}
+	return nil
 }
 
 type Execute struct {
@@ -2321,7 +2329,7 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x18\n" +
 	"\alearner\x18\x04 \x01(\bR\alearner\x12\x19\n" +
 	"\x05ready\x18\x05 \x01(\bH\x00R\x05ready\x88\x01\x01B\b\n" +
-	"\x06_ready\"\xd9\x02\n" +
+	"\x06_ready\"\x82\x03\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\x04R\x04node\x12\x18\n" +
@@ -2336,7 +2344,8 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	" \x01(\tR\x05epoch\x12\x1a\n" +
 	"\bdatabase\x18\v \x01(\tR\bdatabase\x12\x1f\n" +
 	"\vdatabase_id\x18\f \x01(\x04R\n" +
-	"databaseId\"\xfd\x03\n" +
+	"databaseId\x12'\n" +
+	"\x0fformer_clusters\x18\r \x03(\fR\x0eformerClusters\"\xfd\x03\n" +
 	"\aExecute\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x127\n" +
 	"\n" +

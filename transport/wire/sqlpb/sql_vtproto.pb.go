@@ -671,6 +671,15 @@ func (m *Welcome) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.FormerClusters) > 0 {
+		for iNdEx := len(m.FormerClusters) - 1; iNdEx >= 0; iNdEx-- {
+			i -= len(m.FormerClusters[iNdEx])
+			copy(dAtA[i:], m.FormerClusters[iNdEx])
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.FormerClusters[iNdEx])))
+			i--
+			dAtA[i] = 0x6a
+		}
+	}
 	if m.DatabaseId != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.DatabaseId))
 		i--
@@ -2144,6 +2153,12 @@ func (m *Welcome) SizeVT() (n int) {
 	}
 	if m.DatabaseId != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.DatabaseId))
+	}
+	if len(m.FormerClusters) > 0 {
+		for _, b := range m.FormerClusters {
+			l = len(b)
+			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4322,6 +4337,38 @@ func (m *Welcome) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 13:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FormerClusters", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.FormerClusters = append(m.FormerClusters, make([]byte, postIndex-iNdEx))
+			copy(m.FormerClusters[len(m.FormerClusters)-1], dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
