@@ -210,6 +210,7 @@ func (n *Node) start() {
 	} {
 		n.life.Go(func() { loop(n.life.Context()) })
 	}
+	n.life.Go(func() { n.watchFiles(n.life.Context()) })
 	n.startArchive()
 }
 

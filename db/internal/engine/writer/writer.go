@@ -47,6 +47,8 @@ type Writer struct {
 
 	config Config
 	meter  meter
+	// file and logFile are the database and its write-ahead log.
+	file, logFile openFile
 	// ticks counts the progress callbacks of all statements.
 	ticks int
 	own   ownStatements
@@ -86,7 +88,11 @@ func Open(path string, options sqlite.Options, config Config) (*Writer, error) {
 	}
 	w := &Writer{config: config, changes: recorder{log: config.Changes}}
 	w.Tables = system.NewTables(conn, func() { w.schemaChanged, w.left.schema, w.left.stale = true, true, true })
-	if err := w.prepare(options.Create); err != nil {
+	err = w.prepare(options.Create)
+	if err == nil && options.View == nil { // a view has no files
+		err = w.identifyFiles(path)
+	}
+	if err != nil {
 		return nil, errors.Join(fmt.Errorf("opening %s for writing: %w", path, w.Explain(err)), conn.Close())
 	}
 	return w, nil

@@ -1,0 +1,98 @@
+//go:build unix
+
+package testcluster_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/whole"
+)
+
+// deleteFiles deletes the files of a running node that match a pattern.
+func deleteFiles(t *testing.T, n *whole.Node, pattern string) {
+	t.Helper()
+	found, err := filepath.Glob(filepath.Join(n.Dir(), pattern))
+	if len(found) == 0 {
+		t.Fatalf("no file matches %s: %v", pattern, err)
+	}
+	for _, path := range found {
+		harness.Must(t, os.RemoveAll(path))
+	}
+}
+
+// Deleted files of databases return without any request, and have all rows after a restart.
+func TestDeletedDatabaseFiles(t *testing.T) {
+	t.Parallel()
+	const shop = "db/databases/[0-9]*/[0-9]*"
+	for _, loss := range []struct {
+		pattern string
+		nodes   int
+		idle    time.Duration
+	}{
+		{"db/*/main.sqlite", 3, 0}, {"db", 3, 0}, {shop + "/*/main.sqlite", 3, 0}, {shop, 3, 45 * time.Second},
+		{"db/*/main.sqlite-wal", 1, 0}, {shop + "/*/main.sqlite-wal", 1, 0}, {"db/current", 1, 0},
+		{"db/databases/*/position", 1, 15 * time.Second},
+	} {
+		t.Run(loss.pattern, func(t *testing.T) {
+			simulate(t, whole.Options{Nodes: loss.nodes}, func(t *testing.T, c *whole.Cluster) {
+				n, names := c.Leader(), []string{"default", "shop"}
+				harness.Must(t, c.Admin().Control("database", "create", "shop"))
+				for _, name := range names {
+					harness.Must(t, c.ClientWith(driver.Config{Database: name}).Exec("create table t as select 7 a"))
+				}
+				time.Sleep(time.Second + loss.idle)
+				deleteFiles(t, n, loss.pattern)
+				time.Sleep(3 * time.Second)
+				c.Eventually("the return of the files", func() bool {
+					found, _ := filepath.Glob(filepath.Join(n.Dir(), loss.pattern))
+					_, err := n.Control("health")
+					return len(found) > 0 && err == nil
+				})
+				n.Stop()
+				n.Start()
+				for _, name := range names {
+					config := driver.Config{Database: name, Level: driver.LevelLocal, NoDiscovery: true}
+					rows, err := c.ClientWith(config, n.Number()).Query("select a from t")
+					if fmt.Sprint(rows) != "[[7]]" {
+						t.Errorf("%s has %v, %v", name, rows, err)
+					}
+				}
+			})
+		})
+	}
+}
+
+// A node without its log acknowledges nothing. The only voter keeps its open files, and any other node stops.
+func TestDeletedLog(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{1, 2} {
+		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
+			simulate(t, whole.Options{Nodes: nodes, Learners: nodes - 1}, func(t *testing.T, c *whole.Cluster) {
+				n := c.Node(nodes)
+				n.Exec("create table t(a)")
+				log := filepath.Join(n.Dir(), "wal")
+				harness.Must(t, os.Rename(log, log+".moved"))
+				time.Sleep(3 * time.Second)
+				err := n.DB().Err()
+				if nodes == 1 {
+					harness.Must(t, err)
+					_, err = n.Query(driver.LevelSession, "insert into t values(1)")
+				}
+				if !strings.Contains(fmt.Sprint(err), "was deleted or moved") {
+					t.Errorf("got %v", err)
+				}
+				harness.Must(t, os.Rename(log+".moved", log))
+				n.Kill()
+				n.Start()
+				awaitValue(c, "select count(*) from t", "0", n)
+			})
+		})
+	}
+}
