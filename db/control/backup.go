@@ -103,3 +103,19 @@ func (c Client) export(
 	}
 	return last, written, nil
 }
+
+// Inventory is what a backup of all databases needs besides their content.
+type Inventory struct {
+	// JSON has the settings, databases and users, as in the manifest of such a backup.
+	JSON string `column:"inventory"`
+	// RestoreKey is empty unless it was requested and the cluster makes one. It is as secret as a credential.
+	RestoreKey string `column:"restore_key"`
+}
+
+// Inventory returns that of the cluster. It needs an administrator who is not bound to a database.
+func (c Client) Inventory(ctx context.Context, withKey bool) (Inventory, error) {
+	if withKey {
+		return queryOne[Inventory](ctx, c, "inventory", "key")
+	}
+	return queryOne[Inventory](ctx, c, "inventory")
+}

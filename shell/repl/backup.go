@@ -9,11 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/shell/internal/wholefile"
 )
-
-// A backup and a dump are two results of one control command: rows that report the progress, one each second, and then
-// the parts of the file.
 
 // stdoutName is the file name that selects stdout.
 const stdoutName = "-"
@@ -36,33 +34,23 @@ func dotBackup(ctx context.Context, s *Shell, args []string) error {
 	if err != nil {
 		return err
 	}
-	x := &export{shell: s, verb: "backup", args: []string{s.exportLevel()}, did: "backed up", path: path}
-	if len(others) < len(args) {
-		x.args = append(x.args, "quick")
-	}
+	x := &export{shell: s, verb: "backup", quick: len(others) < len(args), did: "backed up", path: path}
 	return x.toFile(ctx, force)
-}
-
-// exportLevel returns the argument that selects the node's own state, or an empty string for all committed entries.
-func (s *Shell) exportLevel() string {
-	if s.level == levelLocal {
-		return levelLocal
-	}
-	return ""
 }
 
 // export is a backup or a dump in progress.
 type export struct {
 	shell    *Shell
 	verb     string
-	args     []string
-	did      string // verb of the closing line, such as "backed up"
+	quick    bool     // of a backup
+	tables   []string // of a dump
+	did      string   // verb of the closing line, such as "backed up"
 	path     string
 	progress *progress
 	silent   bool // no progress is shown
 
-	index   int64 // the log index of the content
-	total   int64 // size of the file in bytes; zero if it is not known
+	out     io.Writer
+	index   uint64 // the log index of the content
 	written int64
 }
 
@@ -114,63 +102,40 @@ func (x *export) run(ctx context.Context, to string, w io.Writer, finish func() 
 
 // fetch requests the export and writes its parts to w.
 func (x *export) fetch(ctx context.Context, w io.Writer) (err error) {
-	results, err := x.shell.Client.Control(ctx, x.verb, x.args...)
-	if err != nil {
-		return err
+	x.out = w
+	node, local := control.New(x.shell.Client.Control), x.shell.level == levelLocal
+	if x.verb == "backup" {
+		x.index, err = node.Backup(ctx, x, control.BackupOptions{Local: local, Quick: x.quick, Progress: x.stage})
+	} else {
+		x.index, err = node.Dump(ctx, x, control.DumpOptions{Local: local, Tables: x.tables, Progress: x.stage})
 	}
-	defer func() { err = errors.Join(err, results.Close()) }()
-	if !results.NextResult() {
-		return results.Err()
-	}
-	for results.Next() {
-		if err := x.stage(results.Row()); err != nil {
-			return err
-		}
-	}
-	if !results.NextResult() {
-		return errors.Join(results.Err(), ctx.Err())
-	}
-	for results.Next() {
-		piece, ok := results.Row()[0].([]byte)
-		if !ok {
-			return fmt.Errorf("the node sent a %T instead of a part of the file", results.Row()[0])
-		}
-		if _, err := w.Write(piece); err != nil {
-			return fmt.Errorf("writing to %s: %w", x.path, err)
-		}
-		x.written += int64(len(piece))
-		if !x.silent {
-			x.progress.updateBytes(x.written)
-		}
-	}
-	if err := results.Err(); err != nil {
-		return err
-	}
-	if x.total > 0 && x.written != x.total {
-		return fmt.Errorf("the node sent %d of %d bytes", x.written, x.total)
-	}
-	return nil
+	return err
 }
 
-// stage processes a row of the first result, which contains stage, index, bytes and warning.
-func (x *export) stage(row []any) error {
-	if len(row) != 4 {
-		return fmt.Errorf("the node reports its progress in %d columns instead of 4", len(row))
+// Write receives a part of the file.
+func (x *export) Write(piece []byte) (int, error) {
+	n, err := x.out.Write(piece)
+	if err != nil {
+		return n, fmt.Errorf("writing to %s: %w", x.path, err)
 	}
-	stage, _ := row[0].(string)
-	x.index, _ = row[1].(int64)
-	bytes, _ := row[2].(int64)
+	x.written += int64(n)
 	if !x.silent {
-		x.progress.updateStage(fmt.Sprintf("%s is %s %s", nodeName(x.shell.Client), stage, byteSize(bytes)))
+		x.progress.updateBytes(x.written)
 	}
-	if stage == "ready" && x.verb == "backup" {
-		x.total = bytes
-		x.progress.expect(bytes)
+	return n, nil
+}
+
+// stage shows what the node does before it sends the file.
+func (x *export) stage(s control.BackupStage) {
+	if !x.silent {
+		x.progress.updateStage(fmt.Sprintf("%s is %s %s", nodeName(x.shell.Client), s.Stage, byteSize(s.Bytes)))
 	}
-	if warning, ok := row[3].(string); ok {
-		x.progress.warn("%s", warning)
+	if s.Ready() && x.verb == "backup" {
+		x.progress.expect(s.Bytes)
 	}
-	return nil
+	if s.Warning != "" {
+		x.progress.warn("%s", s.Warning)
+	}
 }
 
 // maxPatterns is the maximum number of patterns of .dump.
@@ -213,8 +178,7 @@ func dotDump(ctx context.Context, s *Shell, args []string) error {
 	if err != nil {
 		return fmt.Errorf("%w; usage: .dump %s", err, exportCommands()[0].Usage)
 	}
-	x := &export{shell: s, verb: "dump", did: "dumped", path: order.path}
-	x.args = append([]string{s.exportLevel()}, order.patterns...)
+	x := &export{shell: s, verb: "dump", did: "dumped", path: order.path, tables: order.patterns}
 	if order.path != "" {
 		return x.toFile(ctx, order.force)
 	}

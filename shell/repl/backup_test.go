@@ -35,12 +35,18 @@ type exported struct {
 	result, row int
 }
 
-func (r *exported) NextResult() bool         { r.result++; r.row = 0; return r.result <= 2 }
-func (r *exported) Columns() []driver.Column { return nil }
-func (r *exported) Done() driver.Done        { return driver.Done{} }
-func (r *exported) Close() error             { return nil }
+func (r *exported) NextResult() bool  { r.result++; r.row = 0; return r.result <= 2 }
+func (r *exported) Done() driver.Done { return driver.Done{} }
+func (r *exported) Close() error      { return nil }
 func (r *exported) stages() [][]any {
 	return [][]any{{"copying", int64(41), int64(9), nil}, {"ready", int64(42), r.announced, "a row breaks a check"}}
+}
+
+func (r *exported) Columns() []driver.Column {
+	if r.result == 1 {
+		return []driver.Column{{Name: "stage"}, {Name: "index"}, {Name: "bytes"}, {Name: "warning"}}
+	}
+	return []driver.Column{{Name: "piece"}}
 }
 
 func (r *exported) Next() bool {
@@ -122,7 +128,7 @@ func TestBackupLeavesNothing(t *testing.T) {
 	}{
 		"fails":     {exporter{pieces: piece, err: lost}, "went away"},
 		"cut short": {exporter{pieces: piece, announced: 9}, "sent 7 of 9 bytes"},
-		"malformed": {exporter{pieces: [][]any{{"text"}}}, "instead of a part"},
+		"malformed": {exporter{pieces: [][]any{{"text"}}}, "piece"},
 	} {
 		_, told, err := exportShell(t, &test.exporter, Options{}, ".backup "+path)
 		if left, _ := os.ReadDir(dir); err == nil || len(left) != 0 || !strings.Contains(told, test.says) {
@@ -164,7 +170,7 @@ func TestBackupLeavesNothing(t *testing.T) {
 
 // TestBackupStdout proves that a backup to stdout consists only of the file, and that it is refused on a terminal.
 func TestBackupStdout(t *testing.T) {
-	x := &exporter{pieces: [][]any{{[]byte("\x00\xff")}}}
+	x := &exporter{pieces: [][]any{{[]byte("\x00\xff")}}, announced: 2}
 	if out, told, err := exportShell(t, x, Options{}, ".backup -"); out != "\x00\xff" || err != nil || !strings.Contains(told, "from n1 to stdout") {
 		t.Errorf("%q, %q, %v", out, told, err)
 	}

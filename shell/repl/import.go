@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/sqltext"
@@ -203,7 +204,7 @@ func (m *importer) checkLargest(ctx context.Context) error {
 	if m.plan.Largest <= importAnyRow {
 		return nil
 	}
-	status, err := m.shell.statusValues(ctx)
+	status, err := control.New(m.shell.Client.Control).Status(ctx)
 	if err != nil && !errors.Is(err, driver.ErrDenied) {
 		return fmt.Errorf("reading the limits of the cluster: %w", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/engine"
 	dbrestore "github.com/rsqld/rsqld/db/restore"
 	"github.com/rsqld/rsqld/db/userfile"
@@ -59,8 +60,8 @@ func (r *restore) run(ctx context.Context, yes bool) error {
 	progress := newProgress(s.Stderr, s.Live, s.Now, "restore", r.prepared.Size)
 	progress.updateBytes(0)
 	stop := progress.keepShowing()
-	sender := dbrestore.Sender{Control: s.controlRows, File: r.prepared, Sent: progress.updateBytes,
-		Stage: func(stage string) { progress.updateStage(visibleText(stage, "")) }}
+	sender := dbrestore.Sender{Control: control.New(s.Client.Control).Visit, File: r.prepared,
+		Sent: progress.updateBytes, Stage: func(stage string) { progress.updateStage(visibleText(stage, "")) }}
 	index, err := sender.Send(ctx)
 	stop()
 	if err != nil {
@@ -92,7 +93,7 @@ func (r *restore) prepare(ctx context.Context) error {
 	progress.updateStage("checking and converting " + r.name())
 	// The default applies if the node does not report the setting. confirm reports the error.
 	options := engine.RestoreOptions{Database: s.database()}
-	r.status, r.statusErr = s.statusValues(ctx)
+	r.status, r.statusErr = control.New(s.Client.Control).Status(ctx)
 	options.MaxValue, _ = strconv.ParseInt(r.status["setting."+engine.SettingMaxValue], 10, 64)
 	if r.prepared, err = options.Prepare(ctx, source, filepath.Join(r.dir, "prepared.sqlite")); err != nil {
 		return err
@@ -104,16 +105,6 @@ func (r *restore) prepare(ctx context.Context) error {
 		return os.Remove(source)
 	}
 	return nil
-}
-
-// statusValues returns the status of the node by its names.
-func (s *Shell) statusValues(ctx context.Context) (map[string]string, error) {
-	values := make(map[string]string)
-	return values, Control(ctx, s.Client, "status", nil, func(row []any) {
-		if len(row) == 2 {
-			values[plainText(row[0], "")] = plainText(row[1], "")
-		}
-	})
 }
 
 // confirm prints what will be deleted and what replaces it, and asks the user unless yes is set or the database is empty. With
@@ -158,13 +149,4 @@ func (r *restore) holds(ctx context.Context) (string, error) {
 		return "", err
 	}
 	return fmt.Sprintf("database %s of cluster %s holds %s, %s", s.database(), cluster, counted(count, "table"), byteSize(size)), err
-}
-
-// controlRows implements [dbrestore.Sender.Control].
-func (s *Shell) controlRows(ctx context.Context, verb string, args []string, visit func([]any) error) (index uint64, err error) {
-	results, err := s.Client.Control(ctx, verb, args...)
-	if err != nil {
-		return 0, err
-	}
-	return dbrestore.Visit(results, visit)
 }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command"
@@ -40,7 +41,7 @@ type Options struct {
 	// MaxStatements is the maximum number of elements in the array of a body. The default is the highest that a node permits.
 	MaxStatements int
 	Logger        *slog.Logger
-	// TempDir is the directory for a file that is being restored. The default is that of the system.
+	// TempDir is the directory for a file that is being restored or downloaded. The default is that of the system.
 	TempDir string
 }
 
@@ -60,6 +61,8 @@ type handler struct {
 	Options
 	started time.Time
 	losses  stateless.Losses
+	// spools counts the downloads that have a temporary file.
+	spools atomic.Int32
 }
 
 // endpoint is a path of the API.
@@ -195,13 +198,4 @@ func isUnavailable(err error) bool {
 func lacksDatabase(err error) bool {
 	refused, is := errors.AsType[*driver.Error](err)
 	return is && refused.Class == driver.ClassNoDatabase
-}
-
-// ask executes an administrative command and returns its rows.
-func (c *call) ask(verb string, args ...string) (rows [][]any, err error) {
-	_, err = c.control(c.ctx, verb, args, func(row []any) error {
-		rows = append(rows, slices.Clone(row))
-		return nil
-	})
-	return rows, err
 }

@@ -2,7 +2,6 @@ package rqlite
 
 import (
 	"cmp"
-	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -79,7 +78,7 @@ func mistaken(err error) error {
 // restore replaces the database of the session by the file that a body contains.
 func (c *call) restore(body io.Reader) error {
 	// Ask for the state of an upload first: only an administrator may do that, and make the node store a large file.
-	if _, err := c.ask("upload", strings.Repeat("0", 2*sha256.Size), "1"); err != nil {
+	if _, err := c.admin().Visit(c.ctx, "upload", []string{strings.Repeat("0", 2*sha256.Size), "1"}, nil); err != nil {
 		return err
 	}
 	dir, err := os.MkdirTemp(c.TempDir, "rsqld-load-")
@@ -106,7 +105,7 @@ func (c *call) restore(body io.Reader) error {
 	for _, warning := range file.Warnings {
 		c.Logger.Warn("restoring a file received over HTTP", "warning", warning)
 	}
-	sender := restore.Sender{Control: c.control, File: file}
+	sender := restore.Sender{Control: c.admin().Visit, File: file}
 	_, err = sender.Send(c.ctx)
 	return err
 }
@@ -121,13 +120,4 @@ func receive(path string, body io.Reader) error {
 		err = fmt.Errorf("receiving the file: %w", err)
 	}
 	return errors.Join(err, file.Close())
-}
-
-// control executes an administrative command, see [restore.Sender].
-func (c *call) control(ctx context.Context, verb string, args []string, visit func(row []any) error) (index uint64, err error) {
-	results, err := c.conn.Control(ctx, verb, args...)
-	if err != nil {
-		return 0, err
-	}
-	return restore.Visit(results, visit)
 }

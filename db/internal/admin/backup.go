@@ -9,9 +9,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/dump"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -108,7 +110,7 @@ func (x *export) fresh(ctx context.Context, level []string) *fault.Error {
 
 // prepare makes the copy and sends its progress as the first result. The error may concern the copy or the session.
 func (x *export) prepare(ctx context.Context, take copyFunc) error {
-	if err := x.out.SendColumns("stage", "index", "bytes", "warning"); err != nil {
+	if err := x.out.SendColumns(rows.Columns[control.BackupStage]()...); err != nil {
 		return err
 	}
 	var state atomic.Pointer[engine.BackupState]
@@ -117,7 +119,7 @@ func (x *export) prepare(ctx context.Context, take copyFunc) error {
 		return err
 	}, func() error {
 		if now := state.Load(); now != nil && now.Stage != "" {
-			return x.sendProgress(*now, nil)
+			return x.sendProgress(*now, "")
 		}
 		return nil
 	}))
@@ -160,20 +162,22 @@ func (x *export) reportCopy() error {
 			return err
 		}
 	}
-	if err := x.sendProgress(x.copied.BackupState, nil); err != nil {
+	if err := x.sendProgress(x.copied.BackupState, ""); err != nil {
 		return err
 	}
 	return x.out.Send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Done{Done: &sqlpb.Done{
 		Id: x.id, Index: uint64(x.copied.Index), More: true}}}, false)
 }
 
-func (x *export) sendProgress(state engine.BackupState, warning any) error {
-	return x.out.SendRow(string(state.Stage), int64(state.Index), state.Bytes, warning)
+func (x *export) sendProgress(state engine.BackupState, warning string) error {
+	return x.out.SendRow(rows.Values(control.BackupStage{
+		Stage: string(state.Stage), Index: uint64(state.Index), Bytes: state.Bytes, Warning: warning,
+	})...)
 }
 
 // sendPieces sends content as the rows of the second result. It stops when ctx ends.
 func (x *export) sendPieces(ctx context.Context, content io.Reader) error {
-	if err := x.out.SendColumns("piece"); err != nil {
+	if err := x.out.SendColumns(rows.Columns[control.BackupPiece]()...); err != nil {
 		return err
 	}
 	piece, packed := make([]byte, exportPiece), []byte(nil)

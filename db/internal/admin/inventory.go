@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/trust"
 	"github.com/rsqld/rsqld/db/restore"
@@ -35,7 +37,7 @@ func (c *caller) inventory(_ context.Context, _ raft.Term, args []string) (*sess
 	if err != nil {
 		return nil, fault.Protocol("encoding the inventory: %v", err)
 	}
-	return &session.Table{Columns: []string{"inventory", "restore_key"}, Rows: [][]any{{string(text), string(key)}}}, nil
+	return rows.Encode(control.Inventory{JSON: string(text), RestoreKey: string(key)}), nil
 }
 
 // setPredecessors implements the verb whose arguments are the certificates of identity.Endorse.
