@@ -91,6 +91,8 @@ var floors = map[string]int{
 	"/shell/internal/wholefile": 41,
 	"/shell/internal/backupdir": 62,
 
+	"/shell/internal/clusterbackup": 63,
+
 	"/transport/client":           50,
 	"/transport/internal/sqlconn": 45,
 	"/transport/internal/names":   40,

@@ -16,6 +16,7 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/restore"
 	"github.com/rsqld/rsqld/raft/wal"
+	"github.com/rsqld/rsqld/shell/internal/clusterbackup"
 )
 
 // founding is the content of a new cluster from an archive.
@@ -52,9 +53,9 @@ func (e *Environment) foundFrom(ctx context.Context, f *founding) error {
 	}
 	progress := startProgress(e.Stderr, "restoring the settings")
 	defer progress.stop()
-	c, err := e.beginCampaign(ctx, target{address: n.Address(), credential: filepath.Join(part, "admin.pem"), leader: true}, progress)
+	c, err := e.dialWhole(ctx, target{address: n.Address(), credential: filepath.Join(part, "admin.pem"), leader: true})
 	if err == nil {
-		err = errors.Join(f.fill(ctx, c), c.Close())
+		err = errors.Join(f.fill(ctx, c, progress), c.Close())
 	}
 	if err = errors.Join(err, n.Close(ctx)); err == nil {
 		err = errors.Join(os.Rename(part, dir), os.Remove(outer), wal.OS().SyncDir(filepath.Dir(outer)))
@@ -63,28 +64,26 @@ func (e *Environment) foundFrom(ctx context.Context, f *founding) error {
 }
 
 // fill gives the new cluster the databases that are not damaged. It fails if there is none.
-func (f *founding) fill(ctx context.Context, c campaign) (err error) {
-	r := &clusterRestore{campaign: c, saved: f.former.Inventory}
-	r.file = func(d restore.Database) (engine.Restorable, error) { return f.prepare(ctx, d, c.progress) }
-	if r.present, _, err = c.inventory(ctx); err != nil {
+func (f *founding) fill(ctx context.Context, c wholeCluster, progress *stageProgress) error {
+	c.Observer = stepPrinter{progress}
+	r := &clusterbackup.Restore{Cluster: c.Cluster, Saved: f.former.Inventory, Present: c.inventory}
+	r.File = func(d restore.Database) (engine.Restorable, error) { return f.prepare(ctx, d, progress) }
+	if err := r.Run(ctx); err != nil {
 		return err
 	}
-	if err := r.run(ctx); err != nil {
-		return err
-	}
-	for _, name := range slices.Sorted(maps.Keys(r.failures)) {
-		if !isDamage(r.failures[name]) {
-			return fmt.Errorf("no cluster was created, because %s has failed: %w", name, r.failures[name])
+	for _, name := range slices.Sorted(maps.Keys(r.Failures)) {
+		if !isDamage(r.Failures[name]) {
+			return fmt.Errorf("no cluster was created, because %s has failed: %w", name, r.Failures[name])
 		}
-		f.damage = append(f.damage, r.failures[name])
+		f.damage = append(f.damage, r.Failures[name])
 	}
-	if f.former.Inventory = r.restored(); r.done == nil {
+	if f.former.Inventory = r.Restored(); r.Done == nil {
 		return errors.Join(f.damage...)
 	}
 	if !f.job.options.keepTokens {
 		return nil
 	}
-	return f.keepTokens(ctx, &userRestore{campaign: c, present: r.present, keepTokens: true})
+	return f.keepTokens(ctx, &userRestore{databases: r, progress: progress})
 }
 
 // prepare returns the content of a database. It replaces the files of the previous one.
@@ -132,10 +131,10 @@ func (f *founding) keepTokens(ctx context.Context, users *userRestore) error {
 	if err != nil {
 		return err
 	}
-	if err := users.prepare(f.former.Inventory, key); err != nil {
+	if err := users.keepTokens(f.former.Inventory, key); err != nil {
 		return err
 	}
-	err = users.run(ctx, f.former.Inventory)
+	err = users.run(ctx)
 	if errors.Is(err, errOtherRights) { // only the first administrator can exist
 		users.progress.printf("warning: %v\n", err)
 		return nil

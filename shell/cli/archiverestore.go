@@ -16,6 +16,7 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/restore"
+	"github.com/rsqld/rsqld/shell/internal/clusterbackup"
 	"github.com/rsqld/rsqld/shell/internal/wholefile"
 	"github.com/rsqld/rsqld/shell/repl"
 )
@@ -62,7 +63,8 @@ func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err er
 	e.printRestored(j, set, named)
 	old := formerCluster{restore.TakeInventory(set.Default()), len(set.Default().Members())}
 	if named != "" || o.data == "" {
-		old.Inventory = restrict(old.Inventory, func(other restore.Database) bool { return other.ID == d.ID })
+		old.Inventory = clusterbackup.Restrict(old.Inventory,
+			func(other restore.Database) bool { return other.ID == d.ID })
 	}
 	switch {
 	case o.output != "":

@@ -4,8 +4,8 @@
 //
 // Main runs a command in an Environment, which contains everything outside of the package that commands use: arguments,
 // the three streams and whether they are terminals, environment variables, signals. Each command is defined in its own
-// file. Commands that use a cluster open a session and run a repl.Shell on it; connect.go adapts the driver to the
-// shell.
+// file. Commands that use a cluster open a session for a repl.Shell or a control.Client; connect.go adapts the driver
+// to the shell.
 //
 // # Contract
 //
@@ -19,7 +19,10 @@
 //
 // # Limits
 //
-// The package only parses arguments and prints results. Other packages implement the commands.
+// The package has the flags, questions and texts of all commands. It also implements demo, bench, login and the rollout
+// of a script to all databases, and joins the steps of an archive's restore. Other packages do the rest: repl executes
+// SQL and copies one database, clusterbackup copies all of them, control sends the verbs, and offline works on stopped
+// nodes.
 //
 // The package is internal to rsqld.
 package cli

@@ -33,6 +33,8 @@ func restoreCommand() command {
 				switch {
 				case !all.enabled && (all.keepTokens || all.match != ""):
 					return usageError("--keep-tokens and --match need --all; the restore of one file changes no user")
+				case !all.enabled && all.sameOwner:
+					return usageError("--same-owner needs --all")
 				case len(args) == 0:
 					return usageError("no file given; usage: rsqld restore FILE, or - for stdin")
 				case args[0] == "-" && e.StdinTerminal:

@@ -16,13 +16,14 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/restore"
 	"github.com/rsqld/rsqld/shell/internal/backupdir"
+	"github.com/rsqld/rsqld/shell/internal/clusterbackup"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
 // restoreAll restores a backup of all databases into a running cluster.
 type restoreAll struct {
-	enabled, keepTokens bool
-	match               string
+	enabled, keepTokens, sameOwner bool
+	match                          string
 
 	env    *Environment
 	backup *backupdir.Backup
@@ -32,7 +33,9 @@ func (a *restoreAll) flags(flags *pflag.FlagSet) {
 	flags.BoolVar(&a.enabled, "all", false, "restore the databases, limits, settings and users in the directory of backup --all")
 	flags.BoolVar(&a.keepTokens, "keep-tokens", false, "with --all: "+keepTokensUsage)
 	flags.Var(commaList{(*nonEmpty)(&a.match)}, "match", "with --all: only the databases whose names match one of the `PATTERNS`, and the users bound to them")
-	withoutVariables(flags, "all", "keep-tokens", "match")
+	flags.BoolVar(&a.sameOwner, "same-owner", false,
+		"with --all: also replace a database that may belong to another tenant than the saved one of its name")
+	withoutVariables(flags, "all", "keep-tokens", "match", "same-owner")
 }
 
 // memberSettings describe the members of a cluster, which a backup does not contain.
@@ -45,82 +48,77 @@ func (a *restoreAll) run(ctx context.Context, e *Environment, t target, dir stri
 	if a.backup, err = backupdir.Open(dir); err != nil {
 		return err
 	}
-	r := new(clusterRestore)
-	r.file = func(d restore.Database) (engine.Restorable, error) { return a.file(r.present, d) }
-	if r.saved, err = a.selectSaved(); err != nil {
+	r := new(clusterbackup.Restore)
+	r.File = func(d restore.Database) (engine.Restorable, error) { return a.file(ctx, r, d) }
+	if r.Saved, err = a.selectSaved(); err != nil {
 		return err
 	}
 	if t, err = e.resolve(t); err != nil {
 		return err
 	}
-	if r.campaign, err = e.beginCampaign(ctx, t, nil); err != nil {
+	c, err := e.dialWhole(ctx, t)
+	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, r.Close()) }()
-	if r.present, _, err = r.inventory(ctx); err != nil {
-		return fmt.Errorf("%w; nothing was changed", err)
-	}
+	defer func() { err = errors.Join(err, c.Close()) }()
+	r.Cluster, r.Present = c.Cluster, c.inventory
 	if err := a.confirm(ctx, t, r, yes); err != nil {
 		return err
 	}
-	r.progress = startProgress(e.Stderr, "restoring the settings")
-	defer r.progress.stop()
-	users := &userRestore{campaign: r.campaign, present: r.present, keepTokens: a.keepTokens}
-	var key []byte
+	progress := startProgress(e.Stderr, "restoring the settings")
+	defer progress.stop()
+	r.Observer = stepPrinter{progress}
+	users := &userRestore{databases: r, progress: progress}
 	if a.keepTokens {
-		key, err = a.backup.RestoreKey()
+		key, err := a.backup.RestoreKey()
+		if err == nil {
+			err = users.keepTokens(r.Saved, key)
+		}
+		if err != nil {
+			return fmt.Errorf("keeping the tokens: %w; nothing was changed", err)
+		}
 	}
-	if err == nil {
-		err = users.prepare(r.saved, key)
-	}
-	if err != nil {
-		return fmt.Errorf("keeping the tokens: %w; nothing was changed", err)
-	}
-	if err := r.run(ctx); err != nil {
+	if err := r.Run(ctx); err != nil {
 		return fmt.Errorf("%w; %d of %d databases are restored, and no user: the same command begins again",
-			err, len(r.done), len(r.saved.Databases))
+			err, len(r.Done), len(r.Saved.Databases))
 	}
 	// The users come last, so that no client writes to a database before it is restored.
-	err = users.run(ctx, r.restored())
+	err = users.run(ctx)
 	if err != nil && !errors.Is(err, errOtherRights) {
 		return fmt.Errorf("%w; %d of %d databases are restored, but not all users: the same command begins again",
-			err, len(r.done), len(r.saved.Databases))
+			err, len(r.Done), len(r.Saved.Databases))
 	}
-	r.progress.stop()
+	progress.stop()
 	return errors.Join(err, a.summarize(r))
 }
 
-// file returns the content of a database, unless its name belongs to another database with other users now.
-func (a *restoreAll) file(present restore.Inventory, d restore.Database) (engine.Restorable, error) {
+// file returns the content of a database, unless its name may belong to another tenant now.
+func (a *restoreAll) file(
+	ctx context.Context, r *clusterbackup.Restore, d restore.Database,
+) (engine.Restorable, error) {
 	file, err := a.backup.File(d.Name)
-	if others := a.otherUsers(present, d); err == nil && others != nil && present.Cluster == a.backup.Cluster {
-		err = fmt.Errorf("the name belongs to another database now, which %s can read: drop that one, or use `rsqld restore --database NAME %s`",
-			repl.SomeNames(others), file.Path)
+	if err != nil || a.sameOwner {
+		return file, err
 	}
-	return file, err
-}
-
-// otherUsers returns the users who would get the rows of a saved database only because theirs has the same name.
-func (a *restoreAll) otherUsers(present restore.Inventory, d restore.Database) (names []string) {
-	hasID := func(other restore.Database) bool { return other.ID == d.ID }
-	if present.Cluster == a.backup.Cluster && slices.ContainsFunc(present.Databases, hasID) {
-		return nil
+	owner := clusterbackup.OwnershipOf(d, r.Saved, r.Present)
+	err = r.CheckOwner(ctx, d.Name, owner, file.Path)
+	if !errors.Is(err, clusterbackup.ErrOtherOwner) {
+		return file, err
 	}
-	for _, u := range present.Users {
-		isSaved := func(saved restore.User) bool { return saved.Name == u.Name && saved.Database == d.Name }
-		if u.Database == d.Name && !slices.ContainsFunc(a.backup.Users, isSaved) {
-			names = append(names, u.Name)
-		}
+	if owner.Users != nil {
+		err = fmt.Errorf("%w, which %s can read", err, repl.SomeNames(owner.Users))
 	}
-	return names
+	return file, fmt.Errorf("%w: add --same-owner if both are of one tenant, or choose another name with "+
+		"`rsqld restore --database NAME %s`", err, file.Path)
 }
 
 // selectSaved returns what is restored of a backup.
 func (a *restoreAll) selectSaved() (restore.Inventory, error) {
 	saved := a.backup.Inventory
 	if a.match != "" {
-		names, err := matching(databaseNames(saved), strings.Split(a.match, ","), "the manifest of the backup has the names")
-		saved = restrict(saved, func(d restore.Database) bool { return slices.Contains(names, d.Name) })
+		names, err := matching(clusterbackup.DatabaseNames(saved), strings.Split(a.match, ","),
+			"the manifest of the backup has the names")
+		saved = clusterbackup.Restrict(saved, func(d restore.Database) bool { return slices.Contains(names, d.Name) })
 		saved.Settings = nil
 		saved.Users = slices.DeleteFunc(saved.Users, func(u restore.User) bool { return u.Database == "" })
 		return saved, err
@@ -136,25 +134,35 @@ func (a *restoreAll) selectSaved() (restore.Inventory, error) {
 }
 
 // confirm prints what will be replaced, and asks unless yes is set.
-func (a *restoreAll) confirm(ctx context.Context, t target, r *clusterRestore, yes bool) error {
+func (a *restoreAll) confirm(ctx context.Context, t target, r *clusterbackup.Restore, yes bool) error {
 	fmt.Fprintf(a.env.Stderr, "the backup of %s from cluster %.8s brings databases: %d, users: %d\n",
-		a.backup.Time.Format(time.RFC3339), repl.Visible(a.backup.Cluster), len(r.saved.Databases), len(r.saved.Users))
+		a.backup.Time.Format(time.RFC3339), repl.Visible(a.backup.Cluster), len(r.Saved.Databases), len(r.Saved.Users))
 	if a.backup.Superseded {
 		fmt.Fprintln(a.env.Stderr, "warning: a later backup is running, has failed or was interrupted; this is the last complete one")
 	}
-	existing := databaseNames(r.present)
-	replaced := slices.DeleteFunc(databaseNames(r.saved), func(name string) bool { return !slices.Contains(existing, name) })
+	existing := clusterbackup.DatabaseNames(r.Present)
+	replaced := slices.DeleteFunc(clusterbackup.DatabaseNames(r.Saved), func(name string) bool {
+		return !slices.Contains(existing, name)
+	})
 	if len(replaced) > 0 {
 		fmt.Fprintf(a.env.Stderr, "all content of these databases will be replaced: %s\n", repl.SomeNames(replaced))
 	}
-	var others []string
-	for _, d := range r.saved.Databases {
-		others = append(others, a.otherUsers(r.present, d)...)
+	var others, doubtful []string
+	for _, d := range r.Saved.Databases {
+		if owner := clusterbackup.OwnershipOf(d, r.Saved, r.Present); owner.IsDoubtful && !a.sameOwner {
+			doubtful = append(doubtful, d.Name)
+		} else {
+			others = append(others, owner.Strangers...)
+		}
 	}
-	if others != nil && r.present.Cluster != a.backup.Cluster {
+	if doubtful != nil {
+		fmt.Fprintf(a.env.Stderr, "warning: these may belong to other tenants now, and fail if their content "+
+			"differs from the saved one: %s\n", repl.SomeNames(doubtful))
+	}
+	if others != nil {
 		fmt.Fprintf(a.env.Stderr, "warning: these users are not in the backup, and will read its rows: %s\n", repl.SomeNames(others))
 	}
-	kept := maps.Clone(r.present.Settings)
+	kept := maps.Clone(r.Present.Settings)
 	maps.DeleteFunc(kept, func(name, _ string) bool { return a.backup.Settings[name] != "" })
 	if a.match == "" && len(kept) > 0 {
 		fmt.Fprintf(a.env.Stderr, "note: the cluster keeps these settings, which the backup lacks: %s\n", strings.Join(pairsOf(kept), " "))
@@ -170,15 +178,15 @@ func (a *restoreAll) confirm(ctx context.Context, t target, r *clusterRestore, y
 }
 
 // summarize prints what is restored, and returns an error that names what is not.
-func (a *restoreAll) summarize(r *clusterRestore) (err error) {
-	users := r.restored().Users
-	fmt.Fprintf(a.env.Stderr, "restored databases: %d, users: %d\n", len(r.done), len(users))
+func (a *restoreAll) summarize(r *clusterbackup.Restore) (err error) {
+	users := r.Restored().Users
+	fmt.Fprintf(a.env.Stderr, "restored databases: %d, users: %d\n", len(r.Done), len(users))
 	if !a.keepTokens && slices.ContainsFunc(users, func(u restore.User) bool { return len(u.Tokens) > 0 }) {
 		fmt.Fprintln(a.env.Stderr, "note: no token was restored: `rsqld user token NAME` creates one, and --keep-tokens restores the saved ones")
 	}
-	if len(r.failures) > 0 {
+	if len(r.Failures) > 0 {
 		err = fmt.Errorf("some databases and their users are not restored; after the repair, restore only them with --match %s",
-			strings.Join(slices.Sorted(maps.Keys(r.failures)), ","))
+			strings.Join(slices.Sorted(maps.Keys(r.Failures)), ","))
 	}
 	if a.match == "" && len(a.backup.Failed) > 0 {
 		err = errors.Join(err, fmt.Errorf("this backup is incomplete: restore %s from an earlier one, with --match",

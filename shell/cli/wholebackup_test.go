@@ -26,3 +26,55 @@ func TestHugeManifestAndJournal(t *testing.T) {
 	o.fails("restore --all --yes "+dir, 1, "too large")
 	o.fails(`sql --all-databases -c "select 1" --journal `+path, 2, "too large")
 }
+
+func TestRestoreAllIntoReusedName(t *testing.T) {
+	o, dir := newOperator(t, 0), t.TempDir()
+	o.withDatabases("ann")
+	o.must(`sql --database ann -c "create virtual table f using fts5(x); insert into f values('a'); analyze"`)
+	o.must("user add ann --database ann")
+	o.must("backup --all " + dir)
+	restore := "restore --all --yes " + dir
+	refuses := func(o operator) {
+		t.Helper()
+		mustContain(t, o.command(restore).output(t, 1), "ann: failed: the name belongs to another database now")
+	}
+
+	// An interruption leaves a database with a new id, which is empty or restored.
+	o.must("database drop ann --yes")
+	o.must("database create ann")
+	o.must(restore)
+	o.must(restore)
+
+	o.must("database drop ann --yes")
+	o.must("database create ann")
+	o.must(`sql --database ann -c "create table own(x)"`)
+	refuses(o)
+
+	o.must("database drop ann --yes")
+	for _, o := range []operator{o, newOperator(t, 0)} {
+		o.must("database create ann")
+		next := o.token("user add ann --database ann")
+		refuses(o)
+		o.fails("sql"+next+readName, 1, "no such table")
+		_, said := o.must(restore + " --same-owner")
+		mustContain(t, said, "will read its rows: ann")
+		o.prints("sql"+next+readName, "ann\n")
+	}
+}
+
+func TestNameIsReusedDuringRestore(t *testing.T) {
+	o := newOperator(t, 0)
+	o.withDatabases("ann")
+	w := o.command("restore --all --yes " + savedFrom(o))
+	w.connect = func(t target) (cluster, error) {
+		c, err := connect(t)
+		return intercepted{c, func(database string) {
+			if database == "ann" {
+				o.must("database drop ann --yes")
+				o.must("database create ann")
+			}
+		}}, err
+	}
+	mustContain(t, w.output(t, 1), "has taken the name during the restore")
+	o.fails("sql --database ann"+readName, 1, "no such table")
+}
