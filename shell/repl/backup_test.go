@@ -68,7 +68,7 @@ func (r *exported) Row() []any {
 }
 
 func (r *exported) Err() error {
-	if r.result == 2 {
+	if r.result >= 2 {
 		return r.err
 	}
 	return nil

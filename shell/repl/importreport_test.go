@@ -74,7 +74,8 @@ func TestImportContinues(t *testing.T) {
 type limited struct{ *plainCluster }
 
 func (limited) Control(context.Context, string, ...string) (Results, error) {
-	return &fakeResults{answer: &answer{rows: [][]any{{"setting.sql.max_value_bytes", "2097162"}}}, at: -1}, nil
+	rows := [][]any{{"setting.sql.max_value_bytes", "2097162"}}
+	return &fakeResults{answer: &answer{columns: statusColumns, rows: rows}, at: -1}, nil
 }
 
 // TestImportLargeRow proves that a row above the limit of the cluster is refused before the table is created.

@@ -58,7 +58,7 @@ func (r *receiver) Control(ctx context.Context, verb string, args ...string) (Re
 func restoreShell(t *testing.T, r *receiver, confirm func(string) bool, script string) (told string, err error) {
 	t.Helper()
 	r.fakeClient = newFake()
-	r.answers["control status"] = &answer{rows: [][]any{{"cluster", "c1"}, {"db_bytes", "4096"}}}
+	r.answers["control status"] = &answer{columns: statusColumns, rows: [][]any{{"cluster", "c1"}, {"db_bytes", "4096"}}}
 	if !r.silent {
 		r.prefix["SELECT count(*) FROM sqlite_schema"] = &answer{rows: [][]any{{int64(3)}}}
 	}
@@ -185,3 +185,5 @@ func TestRestoreSources(t *testing.T) {
 		}
 	}
 }
+
+var statusColumns = []driver.Column{{Name: "key"}, {Name: "value"}}
