@@ -161,8 +161,12 @@ func (c *cursor) sendFull(lines []byte) ([]byte, error) {
 	if size := len(lines); size < cursorBuffer || !c.sent && !c.settled() && size < maxDelayed && c.stream.expanded.hold(size) == nil {
 		return lines, nil
 	}
-	c.lines = lines
+	// The end of the last line waits for the next part. A response that is cut between two parts then ends with invalid
+	// JSON, which a client also notices behind a proxy that speaks HTTP/1.0.
+	sent := len(lines) - len("}\n")
+	c.lines = lines[:sent]
 	err := c.flush()
+	c.lines = append(c.lines, lines[sent:]...)
 	return c.lines, err
 }
 
