@@ -7,10 +7,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 	"github.com/rsqld/rsqld/testcluster/whole"
 )
@@ -95,4 +98,31 @@ func TestDeletedLog(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A bad sector that a write meets stops only its database, also on a node that no other can repair.
+func TestBadSectorOfOneDatabase(t *testing.T) {
+	var isBad atomic.Bool
+	configure := func(_ int, config *db.Config) {
+		config.SQLFault = func(op sqlite.FaultOp, file string, _ int64, _ int) int {
+			if isBad.Load() && op == sqlite.FaultRead && strings.Contains(file, "/databases/") {
+				return 8458 // SQLITE_IOERR_CORRUPTFS, the result of EIO
+			}
+			return 0
+		}
+	}
+	simulate(t, whole.Options{Nodes: 1, Configure: configure}, func(t *testing.T, c *whole.Cluster) {
+		harness.Must(t, c.Admin().Control("database", "create", "shop"))
+		shop := c.ClientWith(driver.Config{Database: "shop"})
+		harness.Must(t, shop.Exec("create table t(a); create table u(a)"))
+		time.Sleep(45 * time.Second) // its files are closed, so no cache has the pages of t
+		harness.Must(t, shop.Exec("insert into u values(1)"))
+		isBad.Store(true)
+		if err := shop.Exec("insert into t values(1)"); err == nil {
+			t.Error("the write succeeds")
+		}
+		c.Leader().Exec("create table t(a)")
+		isBad.Store(false)
+		c.Until("the repair", func() error { return shop.Exec("insert into u values(2)") })
+	})
 }

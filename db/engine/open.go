@@ -171,7 +171,7 @@ func (e *Engine) openWriter(g files.Generation, isNew bool) (*writer.Writer, err
 	o.Operations, o.Waiting = &e.activity.Operations, &e.activity.Waiting
 	o.Pragmas = append(o.Pragmas, e.config.keptLog())
 	o.Configs = append(o.Configs, sqlite.ConfigValue{Config: sqlite.ConfigNoCheckpointOnClose, On: isNew})
-	return writer.Open(g.File(), o, writer.Config{
+	w, err := writer.Open(g.File(), o, writer.Config{
 		Database: e.id, Inherit: e.inherit, Clock: clock, Activity: &e.activity.Activity, Changes: e.changes,
 		Inserted: e.txns.NoteInsert, ResolveDoubt: e.resolveDoubt, Fault: e.config.ApplyFault,
 		WriteUpload: func(offset int64, content []byte) error {
@@ -185,6 +185,14 @@ func (e *Engine) openWriter(g files.Generation, isNew bool) (*writer.Writer, err
 			e.writtenByAll.Add(bytes)
 		},
 	})
+	if err != nil {
+		return nil, err
+	}
+	w.LostFiles, err = g.WatchFiles()
+	if err != nil {
+		return nil, errors.Join(err, w.Close())
+	}
+	return w, nil
 }
 
 // openForCheckpoint opens the connection of the checkpointer.

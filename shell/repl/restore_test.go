@@ -58,7 +58,8 @@ func (r *receiver) Control(ctx context.Context, verb string, args ...string) (Re
 func restoreShell(t *testing.T, r *receiver, confirm func(string) bool, script string) (told string, err error) {
 	t.Helper()
 	r.fakeClient = newFake()
-	r.answers["control status"] = &answer{columns: statusColumns, rows: [][]any{{"cluster", "c1"}, {"db_bytes", "4096"}}}
+	r.answers["control status"] = &answer{columns: statusColumns,
+		rows: [][]any{{"cluster", "c1"}, {"db_bytes", "4096"}}}
 	if !r.silent {
 		r.prefix["SELECT count(*) FROM sqlite_schema"] = &answer{rows: [][]any{{int64(3)}}}
 	}

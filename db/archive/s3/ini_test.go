@@ -64,8 +64,9 @@ func TestCredentialProcess(t *testing.T) {
 	}
 	config := writeFile(t, "[default]\ncredential_process = sh -c 'echo log in first >&2; exit 1'")
 	setenv(t, "ACCESS_KEY_ID=", "SECRET_ACCESS_KEY=", "CONFIG_FILE="+config)
-	if got := fmt.Sprint(search(nil, "").err); !strings.Contains(got, "log in first") || !strings.Contains(got, config) {
-		t.Errorf("a process that fails: %s", got)
+	said := fmt.Sprint(search(nil, "").err)
+	if !strings.Contains(said, "log in first") || !strings.Contains(said, config) {
+		t.Errorf("a process that fails: %s", said)
 	}
 	// The words are those of Python's shlex.split, which the AWS CLI uses.
 	got, err := splitCommand(`"/my dir/x"  a\ b '' 'c\'"d\"\e"`)

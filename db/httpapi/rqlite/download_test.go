@@ -28,7 +28,7 @@ func TestDownloadsHaveLength(t *testing.T) {
 			got, err := io.ReadAll(response.Body)
 			want := send(t, sites[1], "GET", "/db/backup?"+query, "").body
 			if err != nil || string(got) != want || response.ContentLength < 30000 {
-				t.Errorf("%q: %d of %d bytes, announced %d, %v", query, len(got), len(want), response.ContentLength, err)
+				t.Errorf("%q: %d of %d bytes, length %d, %v", query, len(got), len(want), response.ContentLength, err)
 			}
 		}
 	})

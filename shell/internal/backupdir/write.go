@@ -258,7 +258,7 @@ func (m *Manifest) write(dir string) error {
 		return err
 	}
 	if len(text) >= maxManifestBytes {
-		return fmt.Errorf("the manifest would have %d bytes, and a restore reads at most %d", len(text), maxManifestBytes)
+		return fmt.Errorf("the manifest has %d bytes, and a restore reads at most %d", len(text), maxManifestBytes)
 	}
 	return writeFile(filepath.Join(dir, manifestName), append(text, '\n'))
 }

@@ -44,11 +44,11 @@ type Writer struct {
 	system.Tables
 	// Preparer prepares the statements of users.
 	Preparer *policy.Preparer
+	// LostFiles reports which files of the connection have lost their names. Only the owner sets and calls it.
+	LostFiles func() (database, log bool)
 
 	config Config
 	meter  meter
-	// file and logFile are the database and its write-ahead log.
-	file, logFile openFile
 	// ticks counts the progress callbacks of all statements.
 	ticks int
 	own   ownStatements
@@ -88,11 +88,7 @@ func Open(path string, options sqlite.Options, config Config) (*Writer, error) {
 	}
 	w := &Writer{config: config, changes: recorder{log: config.Changes}}
 	w.Tables = system.NewTables(conn, func() { w.schemaChanged, w.left.schema, w.left.stale = true, true, true })
-	err = w.prepare(options.Create)
-	if err == nil && options.View == nil { // a view has no files
-		err = w.identifyFiles(path)
-	}
-	if err != nil {
+	if err := w.prepare(options.Create); err != nil {
 		return nil, errors.Join(fmt.Errorf("opening %s for writing: %w", path, w.Explain(err)), conn.Close())
 	}
 	return w, nil

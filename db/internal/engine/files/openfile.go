@@ -1,4 +1,4 @@
-package writer
+package files
 
 import (
 	"errors"
@@ -23,14 +23,13 @@ func (f openFile) isLost() bool {
 	return errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(f.info, now)
 }
 
-// identifyFiles must follow the first read, which opens the write-ahead log.
-func (w *Writer) identifyFiles(path string) (err error) {
-	w.file, err = identify(path)
-	if err == nil {
-		w.logFile, err = identify(path + "-wal")
+// WatchFiles returns a function that reports whether the database file and its write-ahead log were deleted, moved or
+// replaced since. A connection must keep both open.
+func (g Generation) WatchFiles() (lost func() (database, log bool), _ error) {
+	file, fileErr := identify(g.File())
+	log, logErr := identify(g.File() + "-wal")
+	if err := errors.Join(fileErr, logErr); err != nil {
+		return nil, err
 	}
-	return err
+	return func() (bool, bool) { return file.isLost(), log.isLost() }, nil
 }
-
-// LostFiles reports whether the database file and its write-ahead log were deleted, moved or replaced.
-func (w *Writer) LostFiles() (database, log bool) { return w.file.isLost(), w.logFile.isLost() }
