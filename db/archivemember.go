@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/admin"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/heal"
+	"github.com/rsqld/rsqld/db/internal/verify"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -26,9 +27,13 @@ func (m archiveMember) Generation() string { return m.node.databases.Generation(
 
 func (m archiveMember) Chains() map[engine.DatabaseID]engine.Chain { return m.node.databases.Chains() }
 
+// Compared ignores the check of a single node: it confirms nothing, and the archive may have the better copy.
 func (m archiveMember) Compared() raft.Index {
-	_, index := m.node.engine.ScheduledVerification()
-	return min(index, m.node.databases.Applied())
+	last := m.node.verifier.Last()
+	if last.Result != verify.Equal || len(m.Members()) == 1 || last.Index > m.node.databases.Applied() {
+		return 0
+	}
+	return last.Index
 }
 
 func (m archiveMember) CatchUp(ctx context.Context) error {

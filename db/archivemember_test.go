@@ -1,8 +1,11 @@
 package db_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -97,4 +100,56 @@ func expectAhead(t *testing.T, conn *driver.Conn) {
 	if took := time.Since(began); took > time.Second {
 		t.Errorf("the refusals took %v of virtual time", took)
 	}
+}
+
+// A leader archives a snapshot with a changed bit. It is healed while no node has the archive, and all nodes restart
+// before they get it.
+func TestHealingRepairsArchive(t *testing.T) {
+	t.Parallel()
+	store := archive.Directory(t.TempDir())
+	whole.Start(t, whole.Options{}, func(c *whole.Cluster) {
+		restart := func(n *whole.Node, store archive.Store) {
+			n.Stop()
+			n.Configure(func(config *db.Config) { config.Archive = store })
+			n.Start()
+		}
+		bad := c.Leader()
+		bad.Exec("create table t(x); insert into t values ('un' || 'paid')")
+		bad.Stop()
+		files, err := filepath.Glob(filepath.Join(bad.Dir(), "db", "*", "*.sqlite"))
+		noError(c.T, err)
+		content, err := os.ReadFile(files[0])
+		noError(c.T, err)
+		noError(c.T, os.WriteFile(files[0], bytes.ReplaceAll(content, []byte("unpaid"), []byte("Unpaid")), 0o600))
+		bad.Configure(func(config *db.Config) { config.Archive = store })
+		bad.Start()
+		c.Until("the transfer", func() error {
+			_, err := bad.Control("transfer", fmt.Sprint(uint64(bad.DB().ID())))
+			return err
+		})
+		if got := fmt.Sprint(archivedRows(c.T, store)); got != "[Unpaid]" {
+			c.Fatalf("the archive begins with %s", got)
+		}
+		inside := archive.Target{Index: bad.DB().Status().Raft.Applied}
+		restart(bad, nil)
+		_, err = c.Leader().Control("verify")
+		noError(c.T, err)
+		c.Eventually("the healing", func() bool {
+			rows, err := bad.Query(driver.LevelLocal, "select x from t")
+			return err == nil && rows[0][0] == "unpaid"
+		})
+		for _, n := range c.Nodes() {
+			restart(n, store)
+		}
+		if c.Leader() == bad {
+			c.Transfer()
+		}
+		if got := fmt.Sprint(archivedRows(c.T, store)); got != "[unpaid]" {
+			c.Errorf("the archive ends with %s", got)
+		}
+		r := archive.Restorer{Store: store, Dir: c.TempDir()}
+		if _, err := r.Restore(c.Context(), archivedUpTo(c.T, store, 0), inside); !errors.Is(err, archive.ErrSuspect) {
+			c.Errorf("a moment of the wrong snapshot is restored with %v", err)
+		}
+	})
 }

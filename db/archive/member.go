@@ -20,7 +20,7 @@ type Member interface {
 	Advance(context.Context) error
 	// Chains returns the result chain of each database.
 	Chains() map[engine.DatabaseID]engine.Chain
-	// Compared returns the index of the newest consistency check that this node has finished, or 0.
+	// Compared returns the index of the newest consistency check if it has found several nodes equal, or else 0.
 	Compared() raft.Index
 	// Generation changes when a snapshot of another node replaces the databases.
 	Generation() string
