@@ -24,9 +24,11 @@ var boundRoles = map[string]identity.Role{
 	"status": identity.RoleRead, "time": identity.RoleRead, "whoami": identity.RoleRead,
 
 	"backup": identity.RoleAdmin, "restore": identity.RoleAdmin, "statements": identity.RoleAdmin, "upload": identity.RoleAdmin,
+	"plans": identity.RoleAdmin,
 
 	"address-hints": 0, "admit": 0, "announce": 0, "authority": 0, "authority_key": 0, "cancel": 0, "cancel_here": 0, "chain": 0, "doubt": 0,
 	"copy": 0, "database": 0, "demote": 0, "extent": 0, "http": 0, "promote": 0, "reads": 0, "remove": 0, "replace": 0, "rotate": 0,
+	"costs_here": 0, "waits_here": 0,
 	"sessions": 0, "sessions_here": 0, "set": 0, "settime": 0, "snapshot": 0, "token": 0, "top_here": 0, "trace": 0,
 	"transfer": 0, "upgrade": 0, "user": 0, "verified": 0, "verify": 0, "watch": 0,
 	"archive": 0, "archiver": 0, "healed": 0, "chains": 0, "compare": 0, "hashes": 0, "incidents": 0,
@@ -135,7 +137,7 @@ func TestBoundUserLearnsNothing(t *testing.T) {
 		}
 		// A restore changes the own database, and the progress of a copy depends on time.
 		steady := slices.DeleteFunc(slices.Sorted(maps.Keys(admin.Verbs)), func(verb string) bool {
-			return verb == "restore" || verb == "backup" || verb == "dump" || verb == "statements"
+			return verb == "restore" || verb == "backup" || verb == "dump" || verb == "statements" || verb == "plans"
 		})
 		before := callAll(steady...)
 
@@ -151,7 +153,7 @@ func TestBoundUserLearnsNothing(t *testing.T) {
 		mustRun(t, busy, "delete from telltale_table")
 		for _, verb := range []string{"databases", "sessions", "statements"} {
 			c.Until(verb+" of an unbound administrator", func() error {
-				if text, err := boundAnswer(t, root, verb); err != nil || !strings.Contains(text, " telltale]") && !strings.Contains(text, "[telltale ") {
+				if text, err := boundAnswer(t, root, verb); err != nil || !strings.Contains(text, " telltale ") && !strings.Contains(text, "[telltale ") {
 					return fmt.Errorf("%s, %v", text, err)
 				}
 				return nil

@@ -50,7 +50,7 @@ func TestSessions(t *testing.T) {
 			}
 			awaitRow("tester 127.0.0.1:", fmt.Sprintf(" %d session idle ", c.nodes[i].ID()))
 			r.begin(&sqlpb.Begin{Immediate: true}).well(t, isOpen)
-			awaitRow("idle in a transaction", " holds default]")
+			awaitRow("idle in a transaction", " BEGIN holds default ")
 			if _, err := control(t, asker, "cancel", id[:6]); err != nil {
 				t.Error(err)
 			}

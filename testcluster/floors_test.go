@@ -128,6 +128,7 @@ var floors = map[string]int{
 	"/db/internal/fault":   61,
 
 	"/db/internal/rows":     4,
+	"/db/internal/usage":    3,
 	"/db/internal/share":    4,
 	"/db/internal/durable":  41,
 	"/db/internal/spelling": 5,

@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/read"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/internal/share"
+	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -36,10 +37,10 @@ func (e *Engine) try(ctx context.Context, c *commandpb.Command) (t *Trial, err e
 	if err := e.Quarantined(); err != nil {
 		return nil, err
 	}
-	job, user := model.JobOf(ctx), share.UserOf(ctx)
+	job, user, tracker := model.JobOf(ctx), share.UserOf(ctx), usage.Of(ctx)
 	ctx, end := e.within(ctx)
 	defer end()
-	ctx = share.WithUser(WithJob(ctx, job), user) // within drops the values
+	ctx = usage.With(share.WithUser(WithJob(ctx, job), user), tracker) // within drops the values
 	model.SetQueued(job, true)
 	if err := e.trials.Wait(ctx, user); err != nil {
 		return nil, read.WaitError(ctx, err)

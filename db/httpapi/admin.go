@@ -72,14 +72,16 @@ func commandError(err error) error {
 	return refuse(http.StatusServiceUnavailable, "UNAVAILABLE", "%v", err)
 }
 
-// statements answers with the statements that took the most time.
-func (a *API) statements(w http.ResponseWriter, r *http.Request) {
-	rows, err := a.control(r, "statements")
-	if err != nil {
-		writeError(w, err)
-		return
+// activity answers with the rows of a verb under its name. The parameter since is its argument.
+func (a *API) activity(verb string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		rows, err := a.control(r, verb, r.URL.Query()["since"]...)
+		if err != nil {
+			writeError(w, err)
+			return
+		}
+		writeJSON(w, http.StatusOK, map[string]any{verb: rows})
 	}
-	writeJSON(w, http.StatusOK, map[string]any{"statements": rows})
 }
 
 // account describes the user of a request.

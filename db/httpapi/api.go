@@ -107,7 +107,9 @@ func (a *API) routes() {
 	a.mux.HandleFunc("GET /health", a.health) // the path of sqld
 	a.mux.Handle("GET /readyz", ignoreSelection(http.HandlerFunc(a.ready)))
 	a.mux.Handle("GET /metrics", a.forCluster(identity.RoleRead, metricsHandler(a.node), bodies{}))
-	a.mux.Handle("GET /v1/statements", a.requireUser(http.HandlerFunc(a.statements), bodies{}))
+	a.mux.Handle("GET /v1/statements", a.requireUser(a.activity("statements"), bodies{}))
+	a.mux.Handle("GET /v1/plans", a.requireUser(a.activity("plans"), bodies{}))
+	a.mux.Handle("GET /v1/sessions", a.forCluster(identity.RoleAdmin, a.activity("sessions"), bodies{}))
 	a.mux.Handle("GET /v1/changes", a.requireUser(http.HandlerFunc(a.changes), bodies{}))
 	a.mux.Handle("GET /v1/watch", a.forCluster(identity.RoleRead, http.HandlerFunc(a.watch), bodies{}))
 	a.mux.Handle("GET /v1/user", permitNoSelection(a.requireUser(http.HandlerFunc(a.user), bodies{})))

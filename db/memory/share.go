@@ -3,6 +3,8 @@ package memory
 import (
 	"context"
 	"sync"
+
+	"github.com/rsqld/rsqld/db/internal/usage"
 )
 
 // Share is a part of the memory for requests, for work that cannot be refused and therefore waits for its turn. Work that is
@@ -23,6 +25,7 @@ func newShare(account *Account, size int64) *Share {
 
 // Wait takes memory until the caller calls free. Callers receive it in their order, and must not wait while they have some.
 func (s *Share) Wait(ctx context.Context, bytes int64) (free func(), err error) {
+	defer usage.Begin(ctx, usage.Memory).End()
 	bytes = min(bytes, s.size)
 	select {
 	case s.turn <- struct{}{}:

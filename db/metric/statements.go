@@ -2,17 +2,16 @@ package metric
 
 import (
 	"cmp"
-	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
 const (
 	// MaxStatements is the maximum number of different statements in Statements. When it is reached, the half with the
-	// smallest total duration is removed.
+	// smallest total duration is removed, except for the most expensive ones of the last minutes.
 	MaxStatements = 1000
 	// MaxStatementBytes is the maximum length of a statement in Statements. Statements that begin equally up to there are
 	// counted together.
@@ -31,6 +30,8 @@ type Use struct {
 	Failed bool
 	// Database is the id of the database. The statements of different databases are counted separately.
 	Database uint64
+	// Scanned is the number of rows that were read in full scans or for automatic indexes.
+	Scanned int64
 }
 
 // Statement is the sum of all executions of a statement.
@@ -39,7 +40,8 @@ type Statement struct {
 	Text     string
 	database uint64
 
-	count, failed, duration, longest, waited, rows, steps atomic.Int64
+	mu      sync.Mutex // guards history
+	history history
 }
 
 // Total is the content of a Statement.
@@ -51,6 +53,7 @@ type Total struct {
 	Waited        time.Duration
 	Rows, Steps   int64
 	Database      uint64
+	Scanned       int64
 }
 
 // statementKey is a text in a database.
@@ -61,7 +64,9 @@ type statementKey struct {
 
 // Statements contains the statements that were executed, with a size that is bounded for all databases together.
 type Statements struct {
-	mu sync.RWMutex // guards the maps; the values are atomic
+	mu sync.RWMutex // guards the maps
+	// began is when the first statement was added. The times of histories count from it.
+	began time.Time
 	// byText contains the Statement of texts as clients have sent them, so that frequent texts are not normalized again.
 	byText     map[statementKey]*Statement
 	normalized map[statementKey]*Statement
@@ -76,19 +81,17 @@ func (s *Statements) Add(text string, u Use) {
 	if found == nil {
 		found = s.find(key)
 	}
-	found.count.Add(1)
-	found.duration.Add(int64(u.Duration))
-	found.rows.Add(u.Rows)
-	found.steps.Add(u.Steps)
-	if u.Waited > 0 {
-		found.waited.Add(int64(u.Waited))
+	one := Total{
+		Count: 1, Duration: u.Duration, Longest: u.Duration, Waited: u.Waited, Rows: u.Rows, Steps: u.Steps,
+		Scanned: u.Scanned,
 	}
 	if u.Failed {
-		found.failed.Add(1)
+		one.Failed = 1
 	}
-	for longest := found.longest.Load(); int64(u.Duration) > longest && !found.longest.CompareAndSwap(longest, int64(u.Duration)); {
-		longest = found.longest.Load()
-	}
+	now := time.Since(s.began)
+	found.mu.Lock()
+	defer found.mu.Unlock()
+	found.history.add(now, one)
 }
 
 // find returns the Statement of a text and remembers it.
@@ -100,7 +103,7 @@ func (s *Statements) find(key statementKey) *Statement {
 		s.byText = make(map[statementKey]*Statement)
 	}
 	if s.normalized == nil {
-		s.normalized = make(map[statementKey]*Statement)
+		s.normalized, s.began = make(map[statementKey]*Statement), time.Now()
 	}
 	found := s.normalized[normalized]
 	if found == nil {
@@ -116,12 +119,19 @@ func (s *Statements) find(key statementKey) *Statement {
 	return found
 }
 
-// shrink removes the half of the statements with the smallest total duration. The caller holds s.mu.
+// forever is the interval that contains all executions.
+const forever time.Duration = math.MaxInt64
+
+// shrink removes half of the statements, see MaxStatements. The caller holds s.mu.
 func (s *Statements) shrink() {
-	all := slices.SortedFunc(maps.Values(s.normalized), func(a, b *Statement) int { return cmp.Compare(a.duration.Load(), b.duration.Load()) })
-	for _, one := range all[:len(all)/2] {
-		delete(s.normalized, statementKey{one.database, one.Text})
+	all := func(uint64) bool { return true }
+	kept := make(map[statementKey]*Statement)
+	for _, t := range append(s.totals(15*time.Minute, MaxStatements/10, all), s.totals(forever, MaxStatements, all)...) {
+		if key := (statementKey{t.Database, t.Text}); len(kept) < MaxStatements/2 {
+			kept[key] = s.normalized[key]
+		}
 	}
+	s.normalized = kept
 	clear(s.byText)
 }
 
@@ -132,16 +142,28 @@ func (s *Statements) Top(limit int) []Total {
 
 // TopOf is Top for the databases whose ids are selected.
 func (s *Statements) TopOf(limit int, selected func(database uint64) bool) []Total {
+	return s.Recent(forever, limit, selected)
+}
+
+// Recent is TopOf for the executions that have ended within an interval. It may extend the interval by about a half.
+func (s *Statements) Recent(interval time.Duration, limit int, selected func(database uint64) bool) []Total {
 	s.mu.RLock()
-	all := make([]Total, 0, len(s.normalized))
+	defer s.mu.RUnlock()
+	return s.totals(interval, limit, selected)
+}
+
+// totals is Recent for a caller that holds s.mu.
+func (s *Statements) totals(interval time.Duration, limit int, selected func(database uint64) bool) []Total {
+	all, from := make([]Total, 0, len(s.normalized)), time.Since(s.began)-interval
 	for _, one := range s.normalized {
-		if !selected(one.database) {
-			continue
+		one.mu.Lock()
+		t := one.history.since(from)
+		one.mu.Unlock()
+		if t.Count > 0 && selected(one.database) {
+			t.Text, t.Database = one.Text, one.database
+			all = append(all, t)
 		}
-		all = append(all, Total{Text: one.Text, Database: one.database, Count: one.count.Load(), Failed: one.failed.Load(), Duration: time.Duration(one.duration.Load()),
-			Longest: time.Duration(one.longest.Load()), Waited: time.Duration(one.waited.Load()), Rows: one.rows.Load(), Steps: one.steps.Load()})
 	}
-	s.mu.RUnlock()
 	slices.SortFunc(all, func(a, b Total) int {
 		return cmp.Or(cmp.Compare(b.Duration, a.Duration), strings.Compare(a.Text, b.Text), cmp.Compare(a.Database, b.Database))
 	})

@@ -56,6 +56,8 @@ type Conn struct {
 	running uintptr
 	// stepping is the same, also for an internal statement.
 	stepping uintptr
+	// scanned is the result of Scanned.
+	scanned int64
 
 	// interrupted is set by Interrupt and cleared by the call that returns the error.
 	interrupted atomic.Bool

@@ -18,9 +18,6 @@ func clusterCommand(name, args string, most int, summary string, actions ...stri
 		name: name, args: args, most: most, summary: summary, actions: actions,
 		define: func(flags *pflag.FlagSet) action {
 			var t target
-			if name == "top" {
-				t.databaseFlag(flags, "list the statements of")
-			}
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
 				switch {

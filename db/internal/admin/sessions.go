@@ -3,154 +3,155 @@ package admin
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
-	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/raft"
 )
 
 // minSessionPrefix is the minimum number of digits that identify a session.
 const minSessionPrefix = 4
 
-// sessionColumns are the columns of the verb sessions.
-var sessionColumns = []string{"id", "client", "address", "node", "level", "state", "age", "statement", "gate", "database"}
-
-// hereColumns are the columns of the verb sessions_here, see session.Server.List.
-var hereColumns = slices.Insert(slices.Clone(sessionColumns), 9, "relayed")
-
-// allDatabases is the argument with which sessions_here and top_here add the column database. Earlier programs refuse the argument
-// and the column. They are members only while there is no named database.
-const allDatabases = "*"
-
-// queryDatabases is queryAll for a verb whose rows have a number of columns, of which database is the last. The argument
-// selects the databases.
-func (c *caller) queryDatabases(ctx context.Context, local localVerb, verb, arg string, columns int) map[raft.ID][][]any {
-	var args []string
-	if len(c.admin.databases.Databases()) > 1 {
-		args = []string{arg}
-	}
-	answers := make(map[raft.ID][][]any)
-	for id, rows := range c.queryAll(ctx, local, verb, args...) {
-		for _, row := range rows {
-			if args == nil {
-				row = append(row, engine.DefaultDatabase)
-			}
-			if len(row) == columns {
-				answers[id] = append(answers[id], row)
-			}
-		}
-	}
-	return answers
+// listedSession is a row of the verb sessions.
+type listedSession struct {
+	session.Summary
+	Database         string `column:"database"`
+	WaitsFor         string `column:"waits_for"`
+	BlockedBy        string `column:"blocked_by"`
+	BlockerStatement string `column:"blocker_statement"`
 }
 
-// withoutDatabase removes the last column of a table.
-func withoutDatabase(t *session.Table) *session.Table {
-	last := len(t.Columns) - 1
-	t.Columns = t.Columns[:last]
-	for i, row := range t.Rows {
-		t.Rows[i] = row[:last]
-	}
-	return t
-}
-
-// listSessions implements the verb that lists the sessions of all databases. A relayed session is listed once, with the
-// node to which its client is connected.
+// listSessions implements the verb that lists the sessions of all databases. A row without an id stands for those of a
+// member that has not answered.
 func (c *caller) listSessions(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
-	t := &session.Table{Columns: sessionColumns}
-	holders := make(map[string]bool)
-	for node, rows := range c.queryDatabases(ctx, c.sessionsHere, "sessions_here", allDatabases, len(hereColumns)) {
-		for _, row := range rows {
-			id, _ := row[0].(string)
-			if gate, _ := row[8].(string); gate != "" {
-				holders[id] = true
-			}
-			if relayed, _ := row[9].(int64); relayed == 0 { // otherwise the client's node lists it
-				row[0], row[3] = id, int64(node)
-				t.Rows = append(t.Rows, slices.Delete(row, 9, 10))
-			}
+	var list []listedSession
+	var parts []session.Activity
+	for _, a := range c.admin.activities(ctx) {
+		if a.failed != nil {
+			list = append(list, listedSession{Summary: session.Summary{Node: a.ID, State: a.absence()}})
+		}
+		for _, part := range a.rows {
+			part.Node = a.ID
+			parts = append(parts, part)
 		}
 	}
-	for _, row := range t.Rows {
-		if holders[row[0].(string)] {
-			row[8] = "holds"
-		}
-	}
-	slices.SortFunc(t.Rows, func(a, b []any) int {
-		return cmp.Or(cmp.Compare(a[3].(int64), b[3].(int64)), strings.Compare(a[0].(string), b[0].(string)))
+	list = append(list, mergeSessions(parts)...)
+	slices.SortFunc(list, func(a, b listedSession) int {
+		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.ID, b.ID))
 	})
-	return t, nil
+	return rows.Encode(list...), nil
 }
 
-// localVerb executes a verb on this node.
-type localVerb func(context.Context, raft.Term, []string) (*session.Table, *fault.Error)
-
-// queryAll executes a verb on all members and returns the rows of those that answer in time.
-func (c *caller) queryAll(ctx context.Context, local localVerb, verb string, args ...string) map[raft.ID][][]any {
-	ctx, cancel := context.WithTimeout(ctx, c.admin.cluster.AnswerTimeout(cluster.QueryTimeout))
-	defer cancel()
-	members := c.admin.cluster.Members()
-	results := task.InParallel(members, func(m cluster.Member) (rows [][]any) {
-		if m.ID != c.admin.self.Node {
-			rows, _ = c.admin.cluster.Ask(ctx, m.ID, verb, args...) // there are no rows after an error
-		} else if t, failed := local(ctx, 0, args); failed == nil {
-			rows = t.Rows
+// mergeSessions lists a relayed session once, with the node of its client and with what the leader knows about it.
+func mergeSessions(parts []session.Activity) (list []listedSession) {
+	byID := make(map[string]session.Activity)
+	for _, part := range parts {
+		if _, known := byID[part.ID]; !known || !part.Relayed {
+			byID[part.ID] = part
 		}
-		return rows
-	})
-	answers := make(map[raft.ID][][]any)
-	for i, m := range members {
-		answers[m.ID] = results[i]
 	}
-	return answers
+	for _, part := range parts {
+		s := byID[part.ID]
+		s.Gate = cmp.Or(s.Gate, part.Gate)
+		if part.Relayed && part.WaitsFor != "" && s.WaitsFor == usage.Leader.For {
+			s.WaitsFor, s.BlockedBy = part.WaitsFor, part.BlockedBy
+		}
+		byID[part.ID] = s
+	}
+	for _, s := range byID {
+		if s.Relayed && s.Gate == "" { // a peer's own request, or the rest of one whose client is not listed
+			continue
+		}
+		database := cmp.Or(s.Database, engine.DefaultDatabase)
+		list = append(list, listedSession{s.Summary, database, s.WaitsFor, s.BlockedBy, byID[s.BlockedBy].Statement})
+	}
+	return list
 }
 
-// sessionsHere implements the verb that lists the sessions of this node.
+// activities asks all members for their sessions.
+func (ad *Admin) activities(ctx context.Context) []answer[session.Activity] {
+	return askAll(ctx, ad, ad.sessions.List, func(ctx context.Context, id raft.ID) ([]session.Activity, *fault.Error) {
+		list, failed := cluster.Query[session.Activity](ctx, ad.cluster, id, "waits_here")
+		if isEarlier(failed) {
+			return cluster.Query[session.Activity](ctx, ad.cluster, id, "sessions_here", ad.earlierArgs(allDatabases)...)
+		}
+		return list, failed
+	})
+}
+
+// waitsHere implements the verb that lists the sessions of this node.
+func (c *caller) waitsHere(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
+	return rows.Encode(c.admin.sessions.List()...), nil
+}
+
+// sessionsHere is waitsHere for peers before 0.4.0.
 func (c *caller) sessionsHere(_ context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
-	t := &session.Table{Columns: hereColumns, Rows: c.admin.sessions.List()}
-	if len(args) == 0 {
-		return withoutDatabase(t), nil
-	}
-	return t, nil
+	return forEarlier(rows.Encode(c.admin.sessions.List()...), args), nil
+}
+
+type cancelled struct {
+	ID string `column:"cancelled"`
 }
 
 // cancelSession implements the verb that cancels the running request or the open transaction of a session on any node.
 func (c *caller) cancelSession(ctx context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
-	if prefix := strings.ToLower(args[0]); len(prefix) < minSessionPrefix || strings.Trim(prefix, "0123456789abcdef") != "" {
-		return nil, fault.Protocol("%.64q is not a session: give at least %d digits of its ID, as shown by .sessions", args[0], minSessionPrefix)
+	ad := c.admin
+	id, nodes, failed := ad.findSession(ctx, args[0])
+	if failed != nil {
+		return nil, failed
 	}
-	found := make(map[string]bool)
-	for _, rows := range c.queryAll(ctx, c.sessionsHere, "sessions_here") {
-		for _, row := range rows {
-			if id, _ := row[0].(string); strings.HasPrefix(id, strings.ToLower(args[0])) {
-				found[id] = true
+	leader, _, _ := ad.replica.Leader() // it has the transaction
+	answers := askAll(ctx, ad, func() []cancelled { return c.cancel(id) },
+		func(ctx context.Context, peer raft.ID) ([]cancelled, *fault.Error) {
+			return cluster.Query[cancelled](ctx, ad.cluster, peer, "cancel_here", id)
+		})
+	for _, a := range answers {
+		if a.failed != nil && (a.ID == leader || slices.Contains(nodes, a.ID)) {
+			return nil, fault.Busy(fmt.Sprintf("%s, so session %s may still run there: try again", a.absence(), id))
+		}
+	}
+	return rows.Encode(cancelled{id}), nil
+}
+
+// findSession returns the only session whose id has a prefix, and the nodes that serve it.
+func (ad *Admin) findSession(ctx context.Context, prefix string) (id string, nodes []raft.ID, _ *fault.Error) {
+	lower := strings.ToLower(prefix)
+	if len(lower) < minSessionPrefix || strings.Trim(lower, "0123456789abcdef") != "" {
+		return "", nil, fault.Protocol("%.64q is not a session: give at least %d digits of its ID, as shown by .sessions",
+			prefix, minSessionPrefix)
+	}
+	found, absent := make(map[string]bool), ""
+	for _, a := range ad.activities(ctx) {
+		if a.failed != nil {
+			absent += "; " + a.absence()
+		}
+		for _, s := range a.rows {
+			if strings.HasPrefix(s.ID, lower) {
+				id, nodes, found[s.ID] = s.ID, append(nodes, a.ID), true
 			}
 		}
 	}
 	switch len(found) {
 	case 0:
-		return nil, fault.Protocol("there is no session %.64q: .sessions lists them", args[0])
+		return "", nil, fault.Protocol("there is no session %.64q: .sessions lists them%s", prefix, absent)
 	case 1:
-	default:
-		return nil, fault.Protocol("%d sessions begin with %.64q: give more digits", len(found), args[0])
+		return id, nodes, nil
 	}
-	t := &session.Table{Columns: []string{"cancelled"}}
-	for id := range found {
-		c.queryAll(ctx, c.cancelHere, "cancel_here", id)
-		t.Rows = [][]any{{id}}
-	}
-	return t, nil
+	return "", nil, fault.Protocol("%d sessions begin with %.64q: give more digits", len(found), prefix)
 }
 
 // cancelHere implements the verb that cancels the request or the transaction of a session on this node.
 func (c *caller) cancelHere(_ context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
-	t := &session.Table{Columns: []string{"cancelled"}}
-	for range c.admin.sessions.Cancel(args[0], c.session) {
-		t.Rows = append(t.Rows, []any{args[0]})
-	}
-	return t, nil
+	return rows.Encode(c.cancel(args[0])...), nil
+}
+
+func (c *caller) cancel(id string) []cancelled {
+	return slices.Repeat([]cancelled{{id}}, c.admin.sessions.Cancel(id, c.session))
 }

@@ -58,19 +58,6 @@ func (cl *Cluster) Tell(ctx context.Context, peer raft.ID, verb string, args ...
 	return cl.Stream(ctx, peer, func([]string, []any) error { return nil }, verb, args...)
 }
 
-// Ask sends a control verb to a peer in a new session and returns the rows of the result.
-func (cl *Cluster) Ask(ctx context.Context, peer raft.ID, name string, args ...string) (rows [][]any, failed *fault.Error) {
-	if failed = cl.Follow(ctx, peer, func(row []any) { rows = append(rows, row) }, name, args...); failed != nil {
-		return nil, failed
-	}
-	return rows, nil
-}
-
-// Follow sends a control verb to a peer in a new session, and calls visit with each row as it arrives.
-func (cl *Cluster) Follow(ctx context.Context, peer raft.ID, visit func(row []any), name string, args ...string) *fault.Error {
-	return cl.Stream(ctx, peer, func(_ []string, row []any) error { visit(row); return nil }, name, args...)
-}
-
 // Stream sends a control verb to a peer in a new session, and calls visit with each row as it arrives. An error of
 // visit ends the session.
 func (cl *Cluster) Stream(

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 )
@@ -55,7 +56,10 @@ func (cl *Cluster) AtLeader(ctx context.Context, attempt func(leader raft.ID, te
 		if left <= 0 || time.Since(begun) > cl.timeout {
 			return failed.Final(unknown)
 		}
-		if _, err := task.Pause(ctx, left, changed); err != nil {
+		waiting := usage.Begin(ctx, usage.Election)
+		_, err := task.Pause(ctx, left, changed)
+		waiting.End()
+		if err != nil {
 			return err.Final(unknown)
 		}
 	}
@@ -79,6 +83,7 @@ func (cl *Cluster) sinceQuorum() time.Duration {
 // CatchUpAll waits until this leader has applied its whole log, including entries that are not committed yet. They may
 // contain a write that was sent before and whose answer was lost.
 func (cl *Cluster) CatchUpAll(ctx context.Context) *fault.Error {
+	defer usage.Begin(ctx, usage.Log).End()
 	if failed := cl.CatchUp(ctx); failed != nil {
 		return failed
 	}
@@ -96,6 +101,7 @@ func (cl *Cluster) CatchUpAll(ctx context.Context) *fault.Error {
 // CatchUp waits until this leader has applied all entries that were committed when it was called, so that it uses the
 // current members and tokens.
 func (cl *Cluster) CatchUp(ctx context.Context) *fault.Error {
+	defer usage.Begin(ctx, usage.Log).End()
 	ctx, cancel := cl.Bounded(ctx)
 	defer cancel()
 	index, err := cl.replica.ReadIndex(ctx)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -13,6 +14,7 @@ import (
 // Await waits until this node has the data that a read at a level requires. minIndex is the newest entry that the session has
 // seen, and maxStalenessMs limits the age of the data at level local unless it is 0.
 func (pr *Progress) Await(ctx context.Context, level sqlpb.Level, minIndex uint64, maxStalenessMs uint32) *fault.Error {
+	defer usage.Begin(ctx, usage.Log).End()
 	switch level {
 	case sqlpb.Level_LEVEL_LOCAL:
 		return pr.checkStaleness(ctx, time.Duration(maxStalenessMs)*time.Millisecond)

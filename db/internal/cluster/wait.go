@@ -11,6 +11,7 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -110,6 +111,7 @@ func (cl *Cluster) awaitLongEntry(ctx context.Context, bound func(context.Contex
 	if _, long := cl.LongEntry(); !long {
 		return nil
 	}
+	defer usage.Begin(ctx, usage.Log).End()
 	ctx, cancel := bound(ctx)
 	defer cancel()
 	for task.Sleep(ctx, RetryDelay) { // an entry that fails does not advance the applied index

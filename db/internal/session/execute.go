@@ -39,7 +39,10 @@ func (s *Session) execute(ctx context.Context, x *sqlpb.Execute, job jobKind) *s
 	began := time.Now()
 	err := e.run(ctx)
 	if !e.elsewhere {
-		use := metric.Use{Duration: time.Since(began), Waited: e.waited, Rows: e.rows + e.out.sent, Steps: e.steps, Failed: err != nil}
+		use := metric.Use{
+			Duration: time.Since(began), Waited: e.waited, Rows: e.rows + e.out.sent, Steps: e.steps,
+			Scanned: s.usage.Scanned(), Failed: err != nil,
+		}
 		s.measureStatement(x, e.wrote > 0 || s.kind == measure.WriteRequest, use)
 	}
 	if err != nil {

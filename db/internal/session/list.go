@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/store"
+	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -58,21 +59,51 @@ func (o *registry) all() []*Session {
 // Count returns the number of open sessions, including those that other nodes relay.
 func (sv *Server) Count() int { return len(sv.open.all()) }
 
-// List returns a row for each session: id, client, address, node, level, state, age, statement, gate, relayed and database.
-func (sv *Server) List() (rows [][]any) {
-	for _, o := range sv.open.all() {
-		state, statement := o.activity()
-		gate, relayed := "", int64(0)
-		if o.store.HoldsLock(o) {
-			gate = "holds"
+// Summary contains the first columns of all lists of sessions.
+type Summary struct {
+	ID      string  `column:"id"`
+	User    string  `column:"client"`
+	Address string  `column:"address"`
+	Node    raft.ID `column:"node"`
+	Level   string  `column:"level"`
+	State   string  `column:"state"`
+	Age     string  `column:"age"`
+	// Statement is the running one, or the last one of an open transaction.
+	Statement string `column:"statement"`
+	// Gate is "holds" if the session has the write lock.
+	Gate string `column:"gate"`
+}
+
+// Activity is what one node knows about a session.
+type Activity struct {
+	Summary
+	Relayed  bool   `column:"relayed"`
+	Database string `column:"database,optional"`
+	// WaitsFor and BlockedBy are those of a usage.Wait.
+	WaitsFor  string `column:"waits_for,optional"`
+	BlockedBy string `column:"blocked_by,optional"`
+}
+
+// List describes the open sessions.
+func (sv *Server) List() (list []Activity) {
+	for _, s := range sv.open.all() {
+		state, statement, wait := s.activity()
+		a := Activity{Relayed: s.Relayed, Database: s.Database().Name, Summary: Summary{
+			ID: s.ShownID(), User: s.Account.Name, Address: s.remote, Node: sv.self.Node, Level: LevelName(s.level),
+			State: state, Age: time.Since(s.started).Round(time.Millisecond).String(), Statement: statement,
+		}}
+		if s.store.HoldsLock(s) {
+			a.Gate = "holds"
 		}
-		if o.Relayed {
-			relayed = 1
+		if wait != nil {
+			a.WaitsFor = wait.For
+			if wait.Blocker != nil {
+				a.BlockedBy = wait.Blocker()
+			}
 		}
-		rows = append(rows, []any{shownID(o.id), o.Account.Name, o.remote, int64(sv.self.Node), LevelName(o.level), state,
-			time.Since(o.started).Round(time.Millisecond).String(), statement, gate, relayed, o.Database().Name})
+		list = append(list, a)
 	}
-	return rows
+	return list
 }
 
 // LevelName returns a level as users write it.
@@ -80,24 +111,29 @@ func LevelName(level sqlpb.Level) string {
 	return strings.ToLower(strings.TrimPrefix(level.String(), "LEVEL_"))
 }
 
-// activity returns the state of the session and its running statement, for the list of sessions.
-func (s *Session) activity() (state, statement string) {
+// activity returns the state of the session, its statement and its wait or nil, for the list of sessions.
+func (s *Session) activity() (state, statement string, wait *usage.Wait) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.sending.Load() {
+		wait = usage.Client
+	} else if s.running() {
+		wait = s.usage.Waiting()
+	}
 	switch {
 	case s.running() && s.transacting:
 		state = "running in a transaction"
 	case s.running():
 		state = "running"
 	case s.transacting:
-		return "idle in a transaction", ""
+		state = "idle in a transaction"
 	default:
-		return "idle", ""
+		return "idle", "", nil
 	}
 	if statement = s.statement; len(statement) > maxShownSQL {
 		statement = strings.ToValidUTF8(statement[:maxShownSQL], "")
 	}
-	return state, statement
+	return state, statement, wait
 }
 
 // SetStatement stores the first statement of the current request, for the list of sessions.

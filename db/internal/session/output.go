@@ -155,12 +155,7 @@ func (o *Output) Send(frame *sqlpb.ServerFrame, now bool) error {
 	if o.bounded {
 		defer time.AfterFunc(receiveTimeout+o.extraTime, func() { s.stream.Cancel(stalledCode) }).Stop()
 	}
-	s.out.Lock()
-	defer s.out.Unlock()
-	err := s.stream.Send(frame)
-	if err == nil && now {
-		err = s.stream.Flush()
-	}
+	err := s.write(now, frame)
 	switch {
 	case errors.Is(err, wire.ErrFrameTooLarge):
 		o.Err = fault.TooLarge("%v", err)

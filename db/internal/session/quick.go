@@ -54,7 +54,7 @@ func (s *Session) quick(x *sqlpb.Execute) []*sqlpb.ServerFrame {
 		answer.done.SessionValues = values.Message()
 	}
 	took := time.Since(began)
-	s.measureStatement(x, false, metric.Use{Duration: took, Rows: int64(answer.rows.Count)})
+	s.measureStatement(x, false, metric.Use{Duration: took, Rows: int64(answer.rows.Count), Scanned: done.Scanned})
 	s.server.measured.Count(s.Relayed, measure.ReadRequest, level, 0, took)
 	return answer.end(done.Index)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/store"
+	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -117,6 +118,7 @@ func (e *execution) readOn(ctx context.Context, pin *engine.Pin, sql string, arg
 func (e *execution) runQuery(ctx context.Context, query func() (engine.QueryDone, error)) *fault.Error {
 	done, err := query()
 	e.steps += done.Steps
+	usage.AddScanned(ctx, done.Scanned)
 	if err != nil {
 		switch {
 		case e.out.Err != nil:

@@ -14,6 +14,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -84,6 +85,7 @@ func (c *relayCall) limit(ctx context.Context) {
 // run sends the request to the leader and forwards the answer. An error before the request was sent permits a retry.
 // After that, the outcome of a write is the one that the leader returns, or unknown.
 func (c *relayCall) run(ctx context.Context, leader raft.ID) *fault.Error {
+	defer usage.Begin(ctx, usage.Leader).End()
 	if ctx.Err() != nil {
 		return fault.Ended(ctx)
 	}

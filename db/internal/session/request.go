@@ -133,6 +133,7 @@ func (s *Session) running() bool { return len(s.accepted) > 0 }
 // client may send its next request.
 func (s *Session) runRequest(r *request) *sqlpb.ServerFrame {
 	defer s.endRequest(r)
+	s.usage.Clear()
 	s.kind, s.requestLevel = r.kind, sqlpb.Level_LEVEL_UNSPECIFIED
 	if !s.InTransaction() {
 		s.migrates.Store(false)

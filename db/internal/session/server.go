@@ -18,6 +18,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft/replica"
@@ -115,6 +116,7 @@ func (sv *Server) serve(ctx context.Context, s *Session) {
 		s.Send(fault.Frame(0, err))
 		return
 	}
+	ctx = usage.With(ctx, &s.usage)
 	ctx, s.stop = context.WithCancelCause(share.WithUser(ctx, share.NewUser(s.Account.Name, sv.access.Bound(&s.Account))))
 	defer s.stop(nil)
 	var unbind context.CancelFunc

@@ -15,6 +15,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/access"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
+	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/db/watch"
@@ -118,6 +119,10 @@ type Session struct {
 	requestLevel sqlpb.Level
 	// reporter is that of the current request, or nil. Only the goroutine that executes the requests uses it.
 	reporter *reporter
+	// usage describes the current request. sending is set while the stream takes a frame, which it does as fast as the
+	// client reads.
+	usage   usage.Tracker
+	sending atomic.Bool
 	// migrates is the result of Migrates.
 	migrates atomic.Bool
 
@@ -174,8 +179,17 @@ func (s *Session) panicked(value any) {
 func (s *Session) Send(frames ...*sqlpb.ServerFrame) *fault.Error { return s.send(true, frames...) }
 
 func (s *Session) send(flush bool, frames ...*sqlpb.ServerFrame) *fault.Error {
+	if err := s.write(flush, frames...); err != nil {
+		return fault.Protocol("sending: %v", err)
+	}
+	return nil
+}
+
+func (s *Session) write(flush bool, frames ...*sqlpb.ServerFrame) error {
 	s.out.Lock()
 	defer s.out.Unlock()
+	s.sending.Store(true)
+	defer s.sending.Store(false)
 	var err error
 	for _, frame := range frames {
 		if err == nil {
@@ -185,10 +199,7 @@ func (s *Session) send(flush bool, frames ...*sqlpb.ServerFrame) *fault.Error {
 	if err == nil && flush {
 		err = s.stream.Flush()
 	}
-	if err != nil {
-		return fault.Protocol("sending: %v", err)
-	}
-	return nil
+	return err
 }
 
 // reserveMemory reserves memory of the session's user for a part of the answer. The memory is released when the request
@@ -197,6 +208,7 @@ func (s *Session) reserveMemory(ctx context.Context, bytes int) *fault.Error {
 	if bytes <= transport.SmallFrame || bytes <= s.heldBytes {
 		return nil
 	}
+	defer usage.Begin(ctx, usage.Memory).End()
 	if err := s.limits.Hold(ctx, bytes-s.heldBytes); errors.Is(err, transport.ErrBuffers) {
 		return fault.Busy(err.Error())
 	} else if err != nil {
@@ -216,6 +228,9 @@ func (s *Session) describeClient() string {
 
 // ID implements store.Owner.
 func (s *Session) ID() []byte { return s.id[:] }
+
+// ShownID implements store.Owner.
+func (s *Session) ShownID() string { return shownID(s.id) }
 
 // Describe implements store.Owner.
 func (s *Session) Describe() string {
@@ -287,5 +302,6 @@ func (s *Session) measureStatement(x *sqlpb.Execute, writes bool, use metric.Use
 		text = strings.ToValidUTF8(text[:maxShownSQL], "")
 	}
 	sv.log.Info("slow statement", "node", sv.self.Node, "database", s.Database().Name, "user", s.Account.Name, "session", shownID(s.id), "dur", use.Duration.Round(time.Microsecond),
-		"waited", use.Waited.Round(time.Microsecond), "rows", use.Rows, "steps", use.Steps, "statements", len(x.Statements), "sql", text)
+		"waited", use.Waited.Round(time.Microsecond), "rows", use.Rows, "steps", use.Steps, "scanned", use.Scanned,
+		"statements", len(x.Statements), "sql", text)
 }

@@ -51,6 +51,7 @@ func (s *Session) state() sqlpb.Transaction {
 
 // beginTransaction executes a Begin and returns its last frame.
 func (s *Session) beginTransaction(ctx context.Context, b *sqlpb.Begin) *sqlpb.ServerFrame {
+	s.SetStatement("BEGIN")
 	index, failed := s.enterTransaction(ctx, b)
 	if failed != nil {
 		return s.ErrorFrame(b.Id, failed)
@@ -170,6 +171,7 @@ func (s *Session) pinSnapshot(ctx context.Context, b *sqlpb.Begin) (raft.Index, 
 
 // rollbackTransaction executes a Rollback and returns its last frame.
 func (s *Session) rollbackTransaction(ctx context.Context, r *sqlpb.Rollback) *sqlpb.ServerFrame {
+	s.SetStatement("ROLLBACK")
 	tx := s.tx
 	s.open(nil)
 	if tx == nil {
@@ -209,6 +211,7 @@ func (s *Session) endTransaction(why error) {
 // commitTransaction executes a Commit and returns its last frame. The transaction has ended, unless a deferred foreign key
 // is violated, as in SQLite.
 func (s *Session) commitTransaction(ctx context.Context, c *sqlpb.Commit) *sqlpb.ServerFrame {
+	s.SetStatement("COMMIT")
 	index, failed := s.commit(ctx, c)
 	if failed == nil || failed.Extended != fault.CodeForeignKey || s.state() != sqlpb.Transaction_TRANSACTION_OPEN {
 		s.endTransaction(errRolledBack)

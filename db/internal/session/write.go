@@ -7,6 +7,7 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/store"
+	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -41,6 +42,7 @@ func (e *execution) write(ctx context.Context, term raft.Term, values *engine.Se
 	}
 	e.values = values
 	e.steps += result.Steps
+	usage.AddScanned(ctx, result.Scanned)
 	return e.answer(result)
 }
 

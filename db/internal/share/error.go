@@ -49,3 +49,10 @@ func (p *Pool) refusal(u User, cause error) *Error {
 	holders := cmp.Or(strings.Join(parts, ", "), "the request alone needs more")
 	return &Error{Kind: p.kind, Size: p.size, Holders: holders + " (pool " + p.kind.Name + ")", Cause: cause}
 }
+
+// holders tells an administrator who holds how much.
+func (p *Pool) holders() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.refusal(User{}, nil).Holders
+}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"sync"
+
+	"github.com/rsqld/rsqld/db/internal/usage"
 )
 
 // Pool counts units of one kind. It is safe for concurrent use.
@@ -68,6 +70,7 @@ func (p *Pool) Wait(ctx context.Context, u User) error {
 	if ready == nil {
 		return nil
 	}
+	defer usage.Begin(ctx, &usage.Wait{For: "pool " + p.kind.Name, Blocker: p.holders}).End()
 	select {
 	case <-ready:
 		return nil

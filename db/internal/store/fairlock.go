@@ -10,6 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/usage"
 )
 
 var (
@@ -145,6 +146,7 @@ func (l *fairLock) wait(ctx context.Context, w *waiter) *fault.Error {
 		return nil
 	default:
 	}
+	defer l.noteWait(ctx).End()
 	timer := time.NewTimer(l.endIdleHolder(w))
 	defer timer.Stop()
 	for {
@@ -157,6 +159,11 @@ func (l *fairLock) wait(ctx context.Context, w *waiter) *fault.Error {
 			return l.cancelWait(ctx, w)
 		}
 	}
+}
+
+// noteWait shows in the list of sessions that a request waits for the lock, and who has it.
+func (l *fairLock) noteWait(ctx context.Context) usage.Span {
+	return usage.Begin(ctx, &usage.Wait{For: "write lock", Blocker: func() string { return l.currentHolder().name() }})
 }
 
 // endIdleHolder ends the holder if w is urgent, or if the holder has been idle for the limit. It

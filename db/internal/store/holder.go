@@ -27,6 +27,17 @@ func (h *holder) describe() string {
 	return fmt.Sprintf("the transaction of %s, begun %v ago, has not ended: %s", h.tx.owner.Describe(), age, lockRemedy)
 }
 
+// name returns the id of the holder's session or its purpose, for the list of sessions. h may be nil.
+func (h *holder) name() string {
+	switch {
+	case h == nil:
+		return ""
+	case h.tx == nil:
+		return h.purpose
+	}
+	return h.tx.owner.ShownID()
+}
+
 // idleSince is Tx.idleSince. A command is never idle.
 func (h *holder) idleSince() (time.Time, bool) {
 	if h.tx == nil {

@@ -200,6 +200,7 @@ func pause(ctx context.Context, waiting []place) {
 	for _, p := range waiting {
 		p.lock.endIdleHolder(p.waiter)
 	}
+	defer waiting[0].lock.noteWait(ctx).End()
 	select {
 	case <-waiting[0].waiter.ready:
 	case <-time.After(multiLockCheck):

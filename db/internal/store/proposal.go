@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 )
@@ -134,6 +135,7 @@ func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Erro
 // await returns the result of a proposal after this node has applied it. If ctx ends, the command is withdrawn only if no transaction
 // has seen it, so that the timeout of one client does not fail others.
 func (st *Store) await(ctx context.Context, p proposal) (*engine.Result, *fault.Error) {
+	defer usage.Begin(ctx, usage.Commit).End()
 	ctx, cancel := st.cluster.WhileProgress(ctx)
 	defer cancel()
 	applied, err := p.queued.Wait(ctx, p.pending.Withdraw)
@@ -169,6 +171,7 @@ func (st *Store) afterEntry(p *engine.Pending, f func()) {
 
 // drain waits until no entry is pending. The caller holds the lock exclusively.
 func (st *Store) drain(ctx context.Context) *fault.Error {
+	defer usage.Begin(ctx, usage.Log).End()
 	for p := st.engine.LastPending(); p != nil; p = st.engine.LastPending() {
 		select {
 		case <-p.Done():

@@ -17,6 +17,8 @@ import (
 type Owner interface {
 	// ID returns the 16 bytes under which the session's writes are numbered. The caller does not change them.
 	ID() []byte
+	// ShownID returns the part of it that the list of sessions shows.
+	ShownID() string
 	// Describe names the session for those who wait for its transaction.
 	Describe() string
 	// Migrates reports whether an administrator has changed the schema in the transaction, or checks the database in it. Any

@@ -42,5 +42,8 @@ var reasons = []reason{
 	{"db/engine", "Set.Chains Set.ContentHash", "a restore from the archive judges each database alone"},
 	{"db/archive", "Config.Disputed", "the node asks for a snapshot after an entry that only some nodes can execute"},
 	{"transport/client", "Remember Worked", "a login keeps the addresses of its nodes"},
+	{"db/sqlite", "Conn.Scanned", "top shows it, and only the binding may reach into SQLite"},
+	{"db/engine", "QueryDone.Scanned Result.Scanned", "top shows the scanned rows"},
+	{"db/metric", "Use.Scanned Total.Scanned Statements.Recent", "top shows the scanned rows, and a recent interval"},
 	{"raft/replica", "ErrNeedsLeader", "a node that waits for a verdict must be able to append it"},
 }

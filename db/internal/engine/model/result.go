@@ -46,6 +46,9 @@ type Result struct {
 	Repeated bool
 	// Steps is the number of steps of SQLite's virtual machine that the command took, or 0 if it was not executed.
 	Steps int64
+	// Scanned is the number of rows that it has read in full scans or for automatic indexes. It is neither stored nor a
+	// part of the chain.
+	Scanned int64
 	// first is the memory of Statements if it has only one element, which is the most frequent case.
 	first [1]StatementResult
 	// session is the memory of Session.

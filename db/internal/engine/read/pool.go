@@ -8,6 +8,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/internal/share"
+	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -88,9 +89,12 @@ func (p *Pool) acquire(ctx context.Context) (*reader, error) {
 			found.temp.user, found.spare = user, false
 			return found, nil
 		}
+		waiting := usage.Begin(ctx, usage.Reset)
 		select {
 		case <-blocked:
+			waiting.End()
 		case <-ctx.Done():
+			waiting.End()
 			p.source.Limits.Slots.Free(user, 1)
 			return nil, fmt.Errorf("waiting for the reset of the write-ahead log: %w", context.Cause(ctx))
 		}

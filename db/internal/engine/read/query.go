@@ -37,6 +37,8 @@ type QueryDone struct {
 	Rows int64
 	// Steps is the approximate number of steps of SQLite's virtual machine.
 	Steps int64
+	// Scanned is the number of rows that were read in full scans or for automatic indexes.
+	Scanned int64
 }
 
 // Query executes a read statement on a snapshot of the database, see Engine.Query.
@@ -221,7 +223,11 @@ func (q *query) run(text string, args []byte) error {
 		q.done.Index = q.source.State().Base.Applied.Index
 		return err
 	}
-	defer users.Done(stmt)
+	before := users.Conn.Scanned()
+	defer func() {
+		users.Done(stmt)
+		q.done.Scanned = users.Conn.Scanned() - before
+	}()
 	if policy.ClassOf(text, stmt, &users.Analysis) != model.Read {
 		return model.ErrNotRead
 	}

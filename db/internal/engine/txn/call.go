@@ -7,6 +7,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
+	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -24,11 +25,13 @@ func (t *Transaction) withWriter(ctx context.Context, f writerFunc) error {
 			return err
 		}
 		if awaited != nil {
+			waiting := usage.Begin(ctx, usage.Log)
 			select {
 			case <-awaited.done:
 			case <-ctx.Done():
 			case <-t.done:
 			}
+			waiting.End()
 		}
 	}
 }

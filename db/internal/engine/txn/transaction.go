@@ -9,6 +9,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/read"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
+	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
@@ -156,6 +157,7 @@ type StepResult struct {
 func (t *Transaction) Run(
 	ctx context.Context, o StepOptions, text string, args *model.Arguments,
 ) (r StepResult, rest string, err error) {
+	var scanned int64
 	given := *args
 	err = t.withWriter(ctx, func(ctx context.Context, w *writer.Writer) error {
 		*args = given
@@ -171,9 +173,12 @@ func (t *Transaction) Run(
 			r, rest = StepResult{Wrote: true, MovedSavepoint: true}, tail
 			return t.moveSavepoint(w, move)
 		}
+		earlier := w.Conn.Scanned()
 		r, rest, err = t.run(ctx, w, o, text, args)
+		scanned = w.Conn.Scanned() - earlier
 		return err
 	})
+	usage.AddScanned(ctx, scanned)
 	if err != nil && r.Rows != nil {
 		err = errors.Join(err, r.Rows.Close())
 		r.Rows = nil

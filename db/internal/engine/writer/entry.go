@@ -67,8 +67,9 @@ func (w *Writer) run(index raft.Index, c *commandpb.Command, b model.Budget) (*m
 		model.DecodeSessionValues(c.SessionValues, w.State.Limits.SessionValues()))
 	w.meter.beginEntry(b)
 	r := &model.Result{Index: index}
+	scanned := w.Conn.Scanned()
 	r.Err = w.body(c, r)
-	r.Steps = w.meter.done.Steps
+	r.Steps, r.Scanned = w.meter.done.Steps, w.Conn.Scanned()-scanned
 	if r.Err == nil || r.Partial {
 		err := w.CheckForeignKeys()
 		if err == nil && (c.GetScript() != nil || c.GetTransaction() != nil) {
