@@ -34,7 +34,10 @@ func (e *Environment) dialWhole(ctx context.Context, t target) (c wholeCluster, 
 		if err != nil {
 			return nil, err
 		}
-		return session.(repl.Session).Conn, nil
+		if s, is := session.(repl.Session); is {
+			return s.Conn, nil
+		}
+		return nil, errors.Join(fmt.Errorf("a %T is no session of the driver", session), session.Close())
 	}
 	err = first.Close()
 	if err == nil {
