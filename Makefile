@@ -129,6 +129,11 @@ search: SEED ?= 1
 search: pick ## Run the tests that have a seed with SEED, in all packages or in those BELOW some directories
 	@$(call suite,seeded,-p 2 -timeout 30m,$(call with,flag\.[A-Za-z0-9]+."seed",$(or $(BELOW),.),$(EXCEPT)),-seed $(SEED))
 
+bad-disk: SEED ?= 1
+bad-disk: DISK_SEEDS ?= 200
+bad-disk: ## Spoil one copy of a database in DISK_SEEDS (200) simulated clusters from SEED on, and check the nodes and the archive
+	@$(call suite,,-timeout 30m -run '^TestBadDisk$$',./testcluster/whole,-seed $(SEED) -seeds $(DISK_SEEDS))
+
 drills: SEED ?= 1
 drills: pick ## Run the tests on real processes that make test skips, with SEED
 	@$(call suite,long,-timeout 30m,$(PROCESS),-seed $(SEED))

@@ -11,10 +11,10 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 )
 
-// The flags of TestWhole.
+// The flags of TestWhole and TestBadDisk.
 var (
-	firstSeed = flag.Uint64("seed", 1, "the first seed of TestWhole")
-	seedCount = flag.Uint64("seeds", 5, "number of seeds that TestWhole runs without -short")
+	firstSeed = flag.Uint64("seed", 1, "the first seed")
+	seedCount = flag.Uint64("seeds", 5, "number of seeds that run without -short")
 	explain   = flag.Bool("explain", false, "print all events of a seed that fails")
 	seconds   = flag.Int("seconds", 6, "the virtual time of the faults of each seed")
 )
