@@ -159,6 +159,9 @@ func (b *badDisk) images(nodes []*Node) (images []string) {
 	if b.random.IntN(2) == 0 {
 		b.pay(b.spoiled)
 	}
+	for range b.random.IntN(2) * 20 { // the later history may never reach the end of this one
+		b.note(b.spoiled)
+	}
 	b.work()
 	time.Sleep(2 * time.Second) // the archive has the writes
 	return images

@@ -83,6 +83,8 @@ func (vf *Verifier) openQuestion() (after raft.Index, isOpen bool) {
 		return 0, false
 	case unconfirmed != nil && received >= last.Index:
 		return received, true
+	case last.Index != 0 && raft.Index(vf.declined.Load()) == last.Index: // the others have not waited for its hash
+		return last.Index, true
 	case last.Result != Differs && last.Result != Incomplete:
 		return 0, false
 	case status.ConfigurationIndex > last.Index:

@@ -68,6 +68,8 @@ type Verifier struct {
 	proposing sync.Mutex
 	// repeats counts the last verifications in which all members were connected, and were not found equal.
 	repeats atomic.Int64
+	// declined is the last verification for which this node has reported a failure before it had applied the entry.
+	declined atomic.Uint64
 	// requested is the index of the last request to a leader of an earlier release. Only Monitor uses it.
 	requested raft.Index
 }
@@ -282,6 +284,9 @@ func (vf *Verifier) Progress(ctx context.Context, hexID string, index raft.Index
 		if work, long := vf.cluster.LongEntry(); long && !work.Stalled {
 			h.Seconds = time.Since(work.Began).Seconds()
 		}
+	}
+	if h.Why != "" && h.Applied < int64(index) {
+		vf.declined.Store(uint64(index))
 	}
 	return h, nil
 }
