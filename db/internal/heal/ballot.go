@@ -49,7 +49,7 @@ type Decision struct {
 	// Right is the value of a majority of the independent copies of voters, or empty. Sound contains its voters.
 	Right string
 	Sound []raft.ID
-	// Differing contains the members with another value. Without Right, it contains all with a value, unless they agree.
+	// Differing contains the members with another value. Without Right, it has all with a value, unless they agree.
 	// Missing contains the other members without a value.
 	Differing, Missing []raft.ID
 	// IsDeadlocked reports that no value can get a majority, even with the missing votes and the dependent ones.
@@ -67,7 +67,7 @@ func Decide(ballots []Ballot, voters []raft.ID) (decisions []Decision) {
 		if b.Votes != nil || b.Total == "" {
 			continue
 		}
-		twin := slices.IndexFunc(ballots, func(other Ballot) bool { return other.Votes != nil && other.Total == b.Total })
+		twin := slices.IndexFunc(ballots, func(o Ballot) bool { return o.Votes != nil && o.Total == b.Total })
 		if twin < 0 {
 			subjects[AllDatabases] = true
 		} else {

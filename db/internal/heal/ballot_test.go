@@ -18,7 +18,8 @@ func parseBallots(text string) (ballots []Ballot, voters []raft.ID) {
 		word, source, isCopy := strings.Cut(word, "<")
 		var votes []Vote
 		for id, letter := range word {
-			v := Vote{Database: engine.DatabaseID(id), Value: strings.Trim(string(letter), "-!"), Unreadable: letter == '!'}
+			v := Vote{Database: engine.DatabaseID(id), Value: strings.Trim(string(letter), "-!")}
+			v.Unreadable = letter == '!'
 			if isCopy {
 				v.Source = raft.ID(source[0] - '0')
 			}

@@ -79,7 +79,9 @@ func (hl *Healer) ChainsAt(at raft.Index) (votes []Vote) {
 // remains.
 func (hl *Healer) compareChains(ctx context.Context, at raft.Index) (conclusive bool) {
 	voters := hl.replica.Status().Configuration.Voters
-	ballots := task.InParallel(voters, func(id raft.ID) Ballot { return Ballot{Node: id, Total: hl.askSum(ctx, id, at)} })
+	ballots := task.InParallel(voters, func(id raft.ID) Ballot {
+		return Ballot{Node: id, Total: hl.askSum(ctx, id, at)}
+	})
 	total, equal, known := hl.askSum(ctx, hl.self.Node, at), 0, 0
 	for _, b := range ballots {
 		if b.Total != "" {

@@ -176,8 +176,8 @@ func (hl *Healer) failure() error {
 // noteFailure makes the next snapshot a healing, unless this node only lacks entries, space, a version or a verdict.
 func (hl *Healer) noteFailure() {
 	switch failed := hl.failure(); {
-	case failed == nil, engine.Full(failed), hl.volume.LacksSpace(failed):
-	case errors.Is(failed, engine.ErrVersion), errors.Is(failed, engine.ErrUpgrade), errors.Is(failed, verdict.ErrAwaited):
+	case failed == nil, engine.Full(failed), hl.volume.LacksSpace(failed), errors.Is(failed, verdict.ErrAwaited):
+	case errors.Is(failed, engine.ErrVersion), errors.Is(failed, engine.ErrUpgrade):
 	default:
 		hl.keeper.noteFault(failed)
 	}

@@ -177,7 +177,8 @@ func (h *History) change(f func(*records)) {
 // contest records that nodes are known or suspected to have had different results up to an entry.
 func (h *History) contest(index raft.Index) {
 	h.change(func(r *records) {
-		if !slices.ContainsFunc(r.Incidents, func(in Incident) bool { return in.Kind == Contested && in.Found == index }) {
+		isSame := func(in Incident) bool { return in.Kind == Contested && in.Found == index }
+		if !slices.ContainsFunc(r.Incidents, isSame) {
 			r.Incidents = append(r.Incidents, Incident{
 				Kind: Contested, Reason: "only some nodes may have executed an entry", Time: h.now(),
 				Since: index, Found: index, Repaired: index,

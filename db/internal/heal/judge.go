@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -230,7 +229,7 @@ func (j *Judge) ask(ctx context.Context, nodes []raft.ID, doubt *engine.DoubtErr
 			return j.Testify(index)
 		}
 		for j.Endpoint.Connected(id) {
-			if failed := j.Cluster.Stream(ctx, id, s.add, "doubt", strconv.FormatUint(uint64(index), 10)); failed != nil {
+			if failed := j.Cluster.Stream(ctx, id, s.add, "doubt", fmt.Sprint(index)); failed != nil {
 				s = Statement{} // an error is no answer
 			}
 			if s.result != nil || s.missed != nil || !task.Sleep(ctx, DoubtInterval) {

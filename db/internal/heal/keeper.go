@@ -140,7 +140,8 @@ func (k *Keeper) keep(rp files.Replacement) map[engine.DatabaseID]string {
 	}
 	free, _, unknown := k.Volume.Space()
 	if unknown == nil && free < k.DiskReserve && free+bytes >= k.DiskReserve && !k.History.hasDispute() {
-		k.Log.Warn("the replaced databases are not kept, because the disk would be full", "node", k.Self, "bytes", bytes)
+		k.Log.Warn("the replaced databases are not kept, because the disk would be full",
+			"node", k.Self, "bytes", bytes)
 		return nil
 	}
 	for id, g := range old {
@@ -151,7 +152,8 @@ func (k *Keeper) keep(rp files.Replacement) map[engine.DatabaseID]string {
 			continue
 		}
 		kept[id] = path.Join(replacedDir, filepath.Base(file))
-		k.Log.Warn("kept a database that is replaced; delete it when you no longer need it", "node", k.Self, "file", file)
+		k.Log.Warn("kept a database that is replaced; delete it when you no longer need it",
+			"node", k.Self, "file", file)
 	}
 	return kept
 }

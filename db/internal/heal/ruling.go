@@ -59,9 +59,9 @@ func (hl *Healer) obey(ctx context.Context, r ruling) {
 // incident describes a decision against this node's copy.
 func (hl *Healer) incident(r ruling, d Decision, kind Kind, reason string) Incident {
 	return Incident{
-		Database: d.Database, Name: hl.keeper.nameOf(d.Database), Kind: kind, Reason: reason, Found: r.at, Sound: d.Sound,
+		Database: d.Database, Name: hl.keeper.nameOf(d.Database), Kind: kind, Reason: reason, Found: r.at,
 		Results: r.isOfResults, Acknowledged: r.isOfResults && hl.led.Load() > hl.compared.Load(),
-		Stopped: r.isOfResults && d.IsDeadlocked,
+		Stopped: r.isOfResults && d.IsDeadlocked, Sound: d.Sound,
 	}
 }
 
@@ -89,6 +89,10 @@ func (hl *Healer) condemn(ctx context.Context, r ruling, d Decision) {
 	if q.Mine == "" {
 		q.Mine = "unknown"
 	}
+	found, isKept := hl.databases.ChainAt(r.at) // it shows whether a snapshot is being installed
+	if !isKept {
+		found = engine.Chain{}
+	}
 	history, in := hl.keeper.History, hl.incident(r, d, Diverged, q.Error())
 	switch {
 	case d.Database != engine.DefaultID && d.Database != AllDatabases:
@@ -101,7 +105,7 @@ func (hl *Healer) condemn(ctx context.Context, r ruling, d Decision) {
 	default:
 		history.open(in)
 	}
-	if hl.quarantine.enter(engine.Chain{}, q) {
+	if hl.quarantine.enter(found, q) {
 		hl.updateFitness()
 	}
 }
@@ -130,7 +134,7 @@ func (hl *Healer) condemnNamed(ctx context.Context, in Incident) {
 // none.
 func (r ruling) donors(d Decision) []raft.ID {
 	flawless := slices.DeleteFunc(slices.Clone(d.Sound), func(id raft.ID) bool {
-		return slices.ContainsFunc(r.decisions, func(other Decision) bool { return slices.Contains(other.Differing, id) })
+		return slices.ContainsFunc(r.decisions, func(o Decision) bool { return slices.Contains(o.Differing, id) })
 	})
 	if len(flawless) == 0 {
 		return d.Sound

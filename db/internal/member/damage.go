@@ -38,7 +38,8 @@ func (mg *Manager) avoidDamage(ctx context.Context) {
 	if i < 0 {
 		return
 	}
-	mg.log.Warn("transferring the leadership, because a database of this node is not repaired yet", "peer", candidates[i])
+	mg.log.Warn("transferring the leadership, because a database of this node is not repaired yet",
+		"peer", candidates[i])
 	bounded, cancel := context.WithTimeout(ctx, lullTimeout)
 	defer cancel()
 	if release, failed := mg.stores.Quiesce(bounded); failed == nil { // otherwise the transfer ends transactions

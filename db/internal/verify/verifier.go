@@ -276,8 +276,8 @@ func (vf *Verifier) Progress(ctx context.Context, hexID string, index raft.Index
 	case !errors.Is(err, engine.ErrVerificationUnknown):
 		h.Why = err.Error()
 	case h.Applied >= int64(index):
-		h.Why = fmt.Sprintf("it has applied index %d but has no hash for it, because of a restart, a snapshot or a newer verification: verify again",
-			index)
+		h.Why = fmt.Sprintf("it has applied index %d but has no hash for it, "+
+			"because of a restart, a snapshot or a newer verification: verify again", index)
 	case vf.replica.ApplyErr() != nil:
 		h.Why = fmt.Sprintf("it has applied index %d and cannot continue: %v", h.Applied, vf.replica.ApplyErr())
 	default:

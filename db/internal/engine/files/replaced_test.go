@@ -14,7 +14,8 @@ func TestKeep(t *testing.T) {
 	for range 5 {
 		g = g.Next()
 		content := []byte(g.Name())
-		err := errors.Join(g.Begin(), os.WriteFile(g.File(), content, 0o600), os.WriteFile(g.File()+"-wal", content, 0o600))
+		err := errors.Join(g.Begin(),
+			os.WriteFile(g.File(), content, 0o600), os.WriteFile(g.File()+"-wal", content, 0o600))
 		_, first := g.Keep(dir, "7")
 		_, again := g.Keep(dir, "7")
 		if err := errors.Join(err, first, again, RemoveTree(g.Path())); err != nil {
@@ -28,7 +29,8 @@ func TestKeep(t *testing.T) {
 		got[entry.Name()], err = string(content), errors.Join(err, other)
 	}
 	want := map[string]string{
-		"7.sqlite": "1", "7.sqlite-wal": "1", "7.4.sqlite": "4", "7.4.sqlite-wal": "4", "7.5.sqlite": "5", "7.5.sqlite-wal": "5",
+		"7.sqlite": "1", "7.sqlite-wal": "1", "7.4.sqlite": "4", "7.4.sqlite-wal": "4",
+		"7.5.sqlite": "5", "7.5.sqlite-wal": "5",
 	}
 	if err != nil || !maps.Equal(got, want) {
 		t.Errorf("got %v, %v", got, err)
