@@ -186,7 +186,7 @@ func (n *Node) assembleService() {
 		Disk: n.disk, Endpoint: n.endpoint, Journal: n.journal, Keyring: n.keyring, Life: n.life, Measured: n.measured,
 		Progress: n.progress, Replica: n.replica, Self: n.self, Sessions: n.sessions, Space: n.space, Tracer: n.tracer,
 		Stores: n.stores, Uploader: n.archive.Load, Verifier: n.verifier, Version: Version, Volume: n.volume, WAL: n.wal,
-		Judge: n.judge, Keeper: n.keeper,
+		Judge: n.judge, Keeper: n.keeper, Members: n.members,
 	})
 	n.admin = admin.New(admin.Config{
 		Access: n.access, Address: n.address, Clock: n.clock, Cluster: n.cluster, Databases: n.databases, Disk: n.disk,

@@ -131,8 +131,7 @@ func (mg *Manager) announce(ctx context.Context) bool {
 		if leader == mg.self.Node {
 			return mg.SetAddress(ctx, term, mg.self.Node, mg.address)
 		}
-		failed := mg.cluster.Tell(ctx, leader, "announce", fmt.Sprint(uint64(mg.self.Node)), mg.address)
-		return failed
+		return mg.cluster.Tell(ctx, leader, "announce", fmt.Sprint(uint64(mg.self.Node)), mg.address)
 	})
 	if failed == nil {
 		mg.log.Info("published a new address", "node", mg.self.Node, "address", mg.address, "before", member.Address)

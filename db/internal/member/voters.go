@@ -23,6 +23,9 @@ func (mg *Manager) adjustVoters(ctx context.Context) (peer raft.ID, failed *faul
 	if status.Role != raft.Leader || status.Transferring != 0 || status.Configuration.Joint() {
 		return 0, nil
 	}
+	if successor, failed := mg.succeed(ctx, &status); successor != 0 {
+		return successor, failed
+	}
 	fresh := mg.readyLearner(&status)
 	if fresh == 0 {
 		return 0, nil
@@ -49,7 +52,9 @@ func (mg *Manager) readyLearner(status *raft.Status) raft.ID {
 	for _, peer := range status.Peers {
 		member, known := mg.cluster.Member(peer.ID)
 		if status.Configuration.Learner(peer.ID) && known && !member.Learner && peer.CaughtUp && mg.endpoint.Connected(peer.ID) {
-			return peer.ID
+			if _, waits := predecessorOf(member, mg.cluster.Members(), status.Configuration); !waits {
+				return peer.ID
+			}
 		}
 	}
 	return 0

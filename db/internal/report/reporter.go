@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/measure"
+	"github.com/rsqld/rsqld/db/internal/member"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -36,6 +37,7 @@ type Config struct {
 	Keyring   *trust.Keyring
 	Life      *task.Lifetime
 	Measured  *measure.Counters
+	Members   *member.Manager
 	Progress  *cluster.Progress
 	Replica   *replica.Replica
 	Self      datadir.Node
@@ -67,6 +69,7 @@ type Reporter struct {
 	keyring   *trust.Keyring
 	life      *task.Lifetime
 	measured  *measure.Counters
+	members   *member.Manager
 	progress  *cluster.Progress
 	replica   *replica.Replica
 	self      datadir.Node
@@ -91,7 +94,7 @@ func New(c Config) *Reporter {
 	rp := &Reporter{
 		address: c.Address, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, disk: c.Disk,
 		endpoint: c.Endpoint, databases: c.Databases, engine: c.Databases.Default(), journal: c.Journal, keyring: c.Keyring, life: c.Life,
-		judge:    c.Judge,
+		judge: c.Judge, members: c.Members,
 		measured: c.Measured, progress: c.Progress, replica: c.Replica, self: c.Self, sessions: c.Sessions,
 		space: c.Space, stores: c.Stores, tracer: c.Tracer, uploader: c.Uploader, verifier: c.Verifier, keeper: c.Keeper,
 		version: c.Version, volume: c.Volume, wal: c.WAL,

@@ -48,7 +48,7 @@ func (rp *Reporter) Status() Status {
 }
 
 // CheckReady returns an error unless this node has applied the recently committed entries, its log and its disk have space, its
-// clock is right, it knows a leader, and its replication is not stuck. If its data are older than lag, it tries to catch up, at
+// clock is right, it knows a leader, it has its vote, and its replication is not stuck. If its data are older than lag, it tries to catch up, at
 // most for wait.
 func (rp *Reporter) CheckReady(ctx context.Context, lag, wait time.Duration) *fault.Error {
 	notReady := func(format string, args ...any) *fault.Error {
@@ -80,6 +80,9 @@ func (rp *Reporter) CheckReady(ctx context.Context, lag, wait time.Duration) *fa
 		return notReady("%v", err)
 	}
 	if err := rp.progress.CheckLag(ctx, lag, wait); err != nil {
+		return notReady("%v", err)
+	}
+	if err := rp.members.CheckSeated(); err != nil {
 		return notReady("%v", err)
 	}
 	return nil

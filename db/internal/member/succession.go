@@ -1,0 +1,103 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/raft/replica"
+)
+
+// A node that has lost its disk joins again with its name and its address, and gets a new id, because it has forgotten
+// its votes and its log. Its admission renames the former member to NAME-old. The leader then gives the successor the
+// vote of this predecessor in one change, so that the number of voters never grows. A removed id cannot return.
+//
+// The relation follows from the table of members alone, so any leader continues where another one has stopped. A
+// predecessor that turns up elsewhere publishes its new address, which ends the relation.
+
+// absenceTime is how long a leader must have missed a predecessor. One that has just started may still connect to it.
+const absenceTime = time.Second
+
+// oldSuffix matches what an admission adds to the name of a predecessor.
+var oldSuffix = regexp.MustCompile(`^-old(-\d+)?$`)
+
+// predecessorOf returns the first member that m has succeeded. There are several if a disk was lost again meanwhile. A
+// permanent learner succeeds no voter: it would take a vote away, and its token may not permit that.
+func predecessorOf(m cluster.Member, members []cluster.Member, c raft.Configuration) (cluster.Member, bool) {
+	for _, p := range members {
+		suffix, related := strings.CutPrefix(p.Name, m.Name)
+		if related && p.ID < m.ID && p.Address == m.Address && oldSuffix.MatchString(suffix) &&
+			!(m.Learner && c.Voter(p.ID)) {
+			return p, true
+		}
+	}
+	return cluster.Member{}, false
+}
+
+// succeed removes one predecessor whose successor has caught up. It returns the successor, or 0 if there is none.
+func (mg *Manager) succeed(ctx context.Context, status *raft.Status) (raft.ID, *fault.Error) {
+	members, c := mg.cluster.Members(), status.Configuration
+	for _, m := range members {
+		old, has := predecessorOf(m, members, c)
+		isReady := m.ID == mg.self.Node || progressOf(status, m.ID).CaughtUp && mg.endpoint.Connected(m.ID)
+		if !has || !isReady || mg.mayBeAlive(ctx, status, old.ID) {
+			continue
+		}
+		var failed *fault.Error
+		if c.Voter(old.ID) && c.Learner(m.ID) {
+			failed = mg.Replace(ctx, status.Term, old.ID, m.ID)
+		} else {
+			failed = mg.Remove(ctx, status.Term, old.ID)
+		}
+		if failed == nil {
+			mg.log.Warn("a node with an empty disk has replaced its predecessor", "peer", m.ID, "removed", old.ID)
+		}
+		return m.ID, failed
+	}
+	return 0, nil
+}
+
+// mayBeAlive reports whether this leader has recently heard from a member, or any node is connected to it.
+func (mg *Manager) mayBeAlive(ctx context.Context, status *raft.Status, id raft.ID) bool {
+	silence := int(mg.cluster.AnswerTimeout(absenceTime) / replica.Tick)
+	if id == mg.self.Node || mg.endpoint.Connected(id) || progressOf(status, id).SinceAck < silence {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, mg.cluster.AnswerTimeout(ProgressTimeout))
+	defer cancel()
+	return slices.Contains(task.InParallel(mg.cluster.Members(), func(m cluster.Member) bool {
+		if m.ID == mg.self.Node || !mg.endpoint.Connected(m.ID) {
+			return false
+		}
+		// The hints of a peer are the members to which it is connected.
+		hints, failed := cluster.Query[cluster.AddressHint](ctx, mg.cluster, m.ID, "address-hints", mg.address)
+		return failed != nil && status.Configuration.Voter(m.ID) ||
+			slices.ContainsFunc(hints, func(h cluster.AddressHint) bool { return h.ID == id })
+	}), true)
+}
+
+// CheckSeated returns an error while this node waits for its vote. Orchestrators stop the next node as soon as all are
+// ready, and the cluster may not tolerate that before.
+func (mg *Manager) CheckSeated() error {
+	self, known := mg.cluster.Member(mg.self.Node)
+	if !known || self.Learner {
+		return nil
+	}
+	c := mg.replica.Status().Configuration
+	if old, has := predecessorOf(self, mg.cluster.Members(), c); has {
+		return fmt.Errorf("this node has not yet replaced its predecessor %s: if that lasts, make sure that it is "+
+			"stopped, and run `rsqld remove %d`", old.Name, old.ID)
+	}
+	if target, _ := mg.engine.TargetVoters(); !c.Voter(self.ID) && (target == 0 || len(c.Voters) < target) {
+		return errors.New("this node is not a voter yet: the leader promotes it when it has caught up")
+	}
+	return nil
+}
