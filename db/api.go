@@ -28,7 +28,8 @@ func PrepareRestore(ctx context.Context, source, target string) (engine.Restorab
 
 // Metrics returns the metrics of the node. docs/reference.md lists them.
 func (n *Node) Metrics() []metric.Family {
-	return slices.Concat(n.report.Metrics(), n.archiveMetrics(), n.admin.Metrics())
+	health := n.report.HealthMetric(n.admin.Survey)
+	return append(slices.Concat(n.report.Metrics(), n.archiveMetrics(), n.admin.Metrics()), health)
 }
 
 // Watch returns the live state of the cluster for the web console.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/report"
 	"github.com/rsqld/rsqld/raft"
@@ -47,6 +48,10 @@ func (n *Node) Ready(ctx context.Context, lag time.Duration) error {
 	}
 	return nil
 }
+
+// AddHealthCheck adds a health check for a part of the program outside of the node, such as its HTTP server. The
+// warnings appear in `rsqld status`, the console and the metrics. check is called often and concurrently.
+func (n *Node) AddHealthCheck(check func() []control.Warning) { n.report.AddCheck(check) }
 
 // Member is a row of the table of members.
 type Member struct {

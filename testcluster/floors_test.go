@@ -55,7 +55,7 @@ var floors = map[string]int{
 	"/raft":                    30,
 	"/raft/tracker":            20,
 	"/raft/quorum":             10,
-	"/db/internal/survey":      40,
+	"/db/internal/survey":      62,
 	"/db/sqltext":              5,
 	"/db/userfile":             6,
 	"/shell/internal/textfile": 7,

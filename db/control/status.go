@@ -13,7 +13,7 @@ type StatusValue struct {
 }
 
 // Status describes the session's node and database, with the keys that the shell's .status shows. The key of a setting
-// is its name after "setting.".
+// is its name after "setting.". The node's warnings are "warning.1", "warning.2" and so on.
 func (c Client) Status(ctx context.Context) (map[string]string, error) {
 	list, err := Query[StatusValue](ctx, c, "status")
 	if err != nil {

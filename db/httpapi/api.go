@@ -112,6 +112,7 @@ func (a *API) routes() {
 	a.mux.Handle("GET /v1/sessions", a.forCluster(identity.RoleAdmin, a.activity("sessions"), bodies{}))
 	a.mux.Handle("GET /v1/changes", a.requireUser(http.HandlerFunc(a.changes), bodies{}))
 	a.mux.Handle("GET /v1/watch", a.forCluster(identity.RoleRead, http.HandlerFunc(a.watch), bodies{}))
+	a.mux.Handle("GET /v1/status", a.forCluster(identity.RoleRead, http.HandlerFunc(a.survey), bodies{}))
 	a.mux.Handle("GET /v1/user", permitNoSelection(a.requireUser(http.HandlerFunc(a.user), bodies{})))
 	a.mux.Handle("GET /v1/path", a.forCluster(identity.RoleRead, http.HandlerFunc(a.path), bodies{}))
 	a.mux.Handle("GET /v1/databases", ignoreSelection(a.requireUser(http.HandlerFunc(a.databases), bodies{})))

@@ -1,7 +1,9 @@
 package httpapi
 
 import (
+	"cmp"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -20,6 +22,7 @@ type certificateFiles struct {
 	mu      sync.Mutex // guards the fields below
 	loaded  tls.Certificate
 	changed [2]time.Time // modification times of the files when they were read last
+	failed  error        // why the files are not in use, or nil
 }
 
 // loadFiles reads a certificate and its key. The result is nil if no files are given.
@@ -37,7 +40,7 @@ func loadFiles(certificate, key string, log *slog.Logger) (*certificateFiles, er
 	return f, nil
 }
 
-// load reads the files if they have changed since the last call. An error in their content is returned once.
+// load reads the files if they have changed since the last call.
 func (f *certificateFiles) load() error {
 	var changed [2]time.Time
 	var missing error
@@ -49,10 +52,13 @@ func (f *certificateFiles) load() error {
 		}
 		changed[i] = info.ModTime()
 	}
-	if missing != nil || changed == f.changed {
-		return missing
+	if changed == f.changed {
+		return cmp.Or(missing, f.failed)
 	}
 	f.changed = changed
+	if missing != nil {
+		return missing
+	}
 	certificate, err := userfile.ReadFile(f.certificate)
 	if err != nil {
 		return err
@@ -62,6 +68,9 @@ func (f *certificateFiles) load() error {
 		return err
 	}
 	loaded, err := tls.X509KeyPair(certificate, key)
+	if err == nil && loaded.Leaf == nil { // with GODEBUG=x509keypairleaf=0
+		loaded.Leaf, err = x509.ParseCertificate(loaded.Certificate[0])
+	}
 	if err != nil {
 		return fmt.Errorf("%s and %s: %w", f.certificate, f.key, err)
 	}
@@ -73,9 +82,11 @@ func (f *certificateFiles) load() error {
 func (f *certificateFiles) current() *tls.Certificate {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err := f.load(); err != nil {
+	err := f.load()
+	if err != nil && (f.failed == nil || err.Error() != f.failed.Error()) {
 		f.log.Error("the certificate for HTTPS cannot be read, and the previous one remains in use", "err", err)
 	}
+	f.failed = err
 	loaded := f.loaded
 	return &loaded
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/metric"
 )
 
@@ -44,6 +45,20 @@ func (a *API) ready(w http.ResponseWriter, r *http.Request) {
 	}
 	w.WriteHeader(http.StatusServiceUnavailable)
 	fmt.Fprintln(w, reason)
+}
+
+// survey answers with the object of `rsqld status --json`.
+func (a *API) survey(w http.ResponseWriter, r *http.Request) {
+	var s control.Survey
+	err := a.administer(r, func(ctx context.Context, c control.Client) (err error) {
+		s, err = c.Survey(ctx)
+		return err
+	})
+	if err != nil {
+		writeError(w, err)
+		return
+	}
+	writeJSON(w, http.StatusOK, s)
 }
 
 // readiness contains the result of the newest check.

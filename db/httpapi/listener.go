@@ -34,6 +34,8 @@ type listener struct {
 	cancel context.CancelFunc
 	group  sync.WaitGroup
 
+	refused lastRefusal
+
 	mu   sync.Mutex // guards the fields below
 	open int
 	by   map[netip.Addr]int // open connections by remote address
@@ -69,6 +71,7 @@ func (l *listener) acceptAll() {
 func (l *listener) prepare(raw net.Conn) {
 	conn := &connection{Conn: raw, release: func() {}}
 	err := l.admit(conn)
+	l.refused.note(err)
 	defer context.AfterFunc(l.ctx, func() { conn.Close() })()
 	if err == nil {
 		var secured net.Conn

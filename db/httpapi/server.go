@@ -42,7 +42,8 @@ type ServerConfig struct {
 type Server struct {
 	http     http.Server
 	listener *listener
-	served   chan error // receives the result of http.Serve
+	files    *certificateFiles // or nil
+	served   chan error        // receives the result of http.Serve
 }
 
 // Serve starts a Server on a TCP socket, which it closes. If it returns an error, the socket is closed too.
@@ -58,7 +59,7 @@ func Serve(socket net.Listener, handler http.Handler, config ServerConfig) (*Ser
 	if !config.Insecure {
 		handler = requireTLS(handler)
 	}
-	s := &Server{served: make(chan error, 1)}
+	s := &Server{files: files, served: make(chan error, 1)}
 	s.listener = listen(socket, &tls.Config{
 		MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"},
 		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {

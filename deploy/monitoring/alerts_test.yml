@@ -14,41 +14,12 @@ tests:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="RsqldNodeDown", job="rsqld", instance="a"}', value: 1}]}
       - {expr: *firing, eval_time: 40m, exp_samples: [{labels: '{alertname="RsqldNoNodeUp", job="rsqld"}', value: 1}]}
 
-  - name: shop nears its limit after 10 minutes, and blog has none
-    interval: 1m
-    input_series:
-      - {series: 'up{job="rsqld", instance="a"}', values: 1x20}
-      - {series: 'rsqld_database_bytes{job="rsqld", instance="a", database="shop"}', values: 800x9 950x10}
-      - {series: 'rsqld_database_max_bytes{job="rsqld", instance="a", database="shop"}', values: 1000x20}
-      - {series: 'rsqld_database_bytes{job="rsqld", instance="a", database="blog"}', values: 5000x20}
-    promql_expr_test:
-      - {expr: *firing, eval_time: 9m, exp_samples: []}
-      - {expr: *firing, eval_time: 18m, exp_samples: [{labels: '{alertname="RsqldDatabaseAlmostFull", job="rsqld"}', value: 1}]}
-
   - name: the discovery finds no node any more
     interval: 1m
     input_series:
       - {series: 'up{job="rsqld", instance="a"}', values: 1x9 stale}
     promql_expr_test:
       - {expr: *firing, eval_time: 12m, exp_samples: [{labels: '{alertname="RsqldNoNodeUp"}', value: 1}]}
-
-  - name: the archive stalls on a without an error, fails on b, lacks entries on c, and is behind on d
-    interval: 1m
-    input_series:
-      - {series: 'up{job="rsqld", instance="a"}', values: 1x30}
-      - {series: 'rsqld_archive_waiting_seconds{job="rsqld", instance="a"}', values: 0x9 0+60x20}
-      - {series: 'rsqld_archive_failing{job="rsqld", instance="b"}', values: 0 1 0x7 1x20}
-      - {series: 'rsqld_archive_missing_entries{job="rsqld", instance="c"}', values: 0x9 3x20}
-      - {series: 'rsqld_archive_age_seconds{job="rsqld", instance="d"}', values: 65x9 65+60x20}
-    promql_expr_test:
-      - {expr: *firing, eval_time: 9m, exp_samples: []}
-      - expr: *firing
-        eval_time: 25m
-        exp_samples:
-          - {labels: '{alertname="RsqldArchiveStalled", job="rsqld", instance="a"}', value: 1}
-          - {labels: '{alertname="RsqldArchiveBehind", job="rsqld", instance="b"}', value: 1}
-          - {labels: '{alertname="RsqldArchiveIncomplete", job="rsqld", instance="c"}', value: 1}
-          - {labels: '{alertname="RsqldArchiveBehind", job="rsqld", instance="d"}', value: 1}
 
   - name: b has no archive and leads after 10 minutes, a stops later, and another cluster never had an archive
     interval: 1m
@@ -81,23 +52,61 @@ tests:
           - {labels: '{alertname="RsqldArchiveNeverVerified", job="rsqld"}', value: 1}
           - {labels: '{alertname="RsqldArchiveNotVerified", job="rsqld-old"}', value: 1}
 
-  - name: one cluster differs for an hour, one lacks a member, one is never compared, and one has turned comparisons off
+  - name: each check warns after an hour and raises one alert, even if two nodes report it
     interval: 5m
     input_series:
-      - {series: 'up{job="rsqld", instance="a"}', values: 1x100}
-      - {series: 'rsqld_verify_result{job="rsqld", instance="a", result="differs"}', values: 0x11 1x11 0x76}
-      - {series: 'rsqld_damaged_databases{job="rsqld-torn", instance="e"}', values: 0x40 1x59}
-      - {series: 'rsqld_verify_result{job="rsqld-less", instance="b", result="incomplete"}', values: 1x100}
-      - {series: 'rsqld_verify_timestamp_seconds{job="rsqld-late", instance="c"}', values: 0x100}
-      - {series: 'rsqld_verify_interval_seconds{job="rsqld-late", instance="c"}', values: 3600x100}
-      - {series: 'rsqld_verify_timestamp_seconds{job="rsqld-off", instance="d"}', values: 0x100}
-      - {series: 'rsqld_verify_interval_seconds{job="rsqld-off", instance="d"}', values: 0x100}
+      - {series: 'up{job="rsqld", instance="a"}', values: 1x320}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="b", check="clock"}', values: &warns 0x11 1x308}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="quorum"}', values: *warns}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="leader"}', values: *warns}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="unreachable"}', values: *warns}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="disk"}', values: *warns}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="database_size"}', values: *warns}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="certificate"}', values: *warns}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="differs"}', values: *warns}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="disputed"}', values: *warns}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="wrong_results"}', values: *warns}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="damaged"}', values: *warns}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="not_compared"}', values: *warns}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="archive_behind"}', values: *warns}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="archive_failing"}', values: *warns}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="archive_stalled"}', values: *warns}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="archive_incomplete"}', values: *warns}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="archive_gap"}', values: *warns}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="upgrade"}', values: *warns}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="clock"}', values: *warns}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="of_a_later_release"}', values: *warns}
     promql_expr_test:
-      - {expr: *firing, eval_time: 30m, exp_samples: []}
-      - {expr: *firing, eval_time: 90m, exp_samples: [{labels: '{alertname="RsqldContentDiffers", job="rsqld"}', value: 1}]}
-      - expr: *firing
-        eval_time: 6h
+      - {expr: *firing, eval_time: 55m, exp_samples: []}
+      - expr: count by (alertname, check) (ALERTS{alertstate="firing"})
+        eval_time: 26h
         exp_samples:
-          - {labels: '{alertname="RsqldDatabaseDamaged", job="rsqld-torn", instance="e"}', value: 1}
-          - {labels: '{alertname="RsqldNotCompared", job="rsqld-less", instance="b"}', value: 1}
-          - {labels: '{alertname="RsqldNotCompared", job="rsqld-late", instance="c"}', value: 1}
+          - {labels: '{alertname="RsqldNoLeader", check="quorum"}', value: 1}
+          - {labels: '{alertname="RsqldNoLeader", check="leader"}', value: 1}
+          - {labels: '{alertname="RsqldVoterUnreachable", check="unreachable"}', value: 1}
+          - {labels: '{alertname="RsqldDiskAlmostFull", check="disk"}', value: 1}
+          - {labels: '{alertname="RsqldDatabaseAlmostFull", check="database_size"}', value: 1}
+          - {labels: '{alertname="RsqldCertificateExpires", check="certificate"}', value: 1}
+          - {labels: '{alertname="RsqldContentDiffers", check="differs"}', value: 1}
+          - {labels: '{alertname="RsqldContentDiffers", check="disputed"}', value: 1}
+          - {labels: '{alertname="RsqldContentDiffers", check="wrong_results"}', value: 1}
+          - {labels: '{alertname="RsqldDatabaseDamaged", check="damaged"}', value: 1}
+          - {labels: '{alertname="RsqldNotCompared", check="not_compared"}', value: 1}
+          - {labels: '{alertname="RsqldArchiveBehind", check="archive_behind"}', value: 1}
+          - {labels: '{alertname="RsqldArchiveBehind", check="archive_failing"}', value: 1}
+          - {labels: '{alertname="RsqldArchiveStalled", check="archive_stalled"}', value: 1}
+          - {labels: '{alertname="RsqldArchiveIncomplete", check="archive_incomplete"}', value: 1}
+          - {labels: '{alertname="RsqldArchiveGap", check="archive_gap"}', value: 1}
+          - {labels: '{alertname="RsqldUpgradeUnfinished", check="upgrade"}', value: 1}
+          - {labels: '{alertname="RsqldUnhealthy", check="clock"}', value: 1}
+          - {labels: '{alertname="RsqldUnhealthy", check="of_a_later_release"}', value: 1}
+
+  - name: a node heals after an hour
+    interval: 5m
+    input_series:
+      - {series: 'up{job="rsqld", instance="a"}', values: 1x320}
+      - {series: 'rsqld_healed_timestamp_seconds{job="rsqld", instance="a"}', values: 0x11 3600x308}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 55m, exp_samples: []}
+      - {expr: *firing, eval_time: 2h, exp_samples: [{labels: '{alertname="RsqldNodeHealed", job="rsqld", instance="a"}', value: 1}]}
+      - {expr: *firing, eval_time: 26h, exp_samples: []}

@@ -100,6 +100,7 @@ func (s *servedNode) serve(socket net.Listener, config db.Config, o httpOptions)
 	if s.server, err = httpapi.Serve(socket, s.api, o.server); err != nil {
 		return errors.Join(usageError("%v", err), s.api.Close())
 	}
+	s.AddHealthCheck(s.server.Warnings)
 	url, shared := urlOf(socket.Addr().String(), s.Address(), o.server.Insecure)
 	if s.url = url; shared {
 		s.SetHTTPAddress(url)

@@ -77,7 +77,13 @@ func nodeWarnings(ctx context.Context, c control.Client, ready bool) (warnings [
 		return c.Health(ctx)
 	}
 	status, err := c.Status(ctx)
-	for _, key := range []string{"certificate", "time", "leaders"} {
+	for i := 1; status[fmt.Sprint("warning.", i)] != ""; i++ {
+		warnings = append(warnings, status[fmt.Sprint("warning.", i)])
+	}
+	if warnings != nil {
+		return warnings, nil
+	}
+	for _, key := range []string{"certificate", "time", "leaders"} { // of releases before 0.4.0
 		if warning, has := status[key]; has {
 			warnings = append(warnings, warning)
 		}

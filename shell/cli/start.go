@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/httpapi"
 )
 
@@ -43,6 +44,7 @@ type node interface {
 	Name() string
 	Certificate() *tls.Certificate
 	HTTPListener() net.Listener
+	AddHealthCheck(func() []control.Warning)
 	SetHTTPAddress(url string)
 	Cluster() [16]byte
 	Done() <-chan struct{}

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/httpapi"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -33,13 +34,15 @@ func newFakeNode() *fakeNode {
 	return &fakeNode{done: make(chan struct{}), closed: make(chan context.Context, 1), free: make(chan struct{})}
 }
 
-func (n *fakeNode) ID() raft.ID                   { return 1 }
-func (n *fakeNode) Name() string                  { return "n1" }
-func (n *fakeNode) Address() string               { return "127.0.0.1:4001" }
-func (n *fakeNode) Cluster() [16]byte             { return [16]byte{0xab} }
-func (n *fakeNode) Done() <-chan struct{}         { return n.done }
-func (n *fakeNode) Err() error                    { return n.err }
-func (n *fakeNode) HTTPListener() net.Listener    { return &silentListener{closed: make(chan struct{})} }
+func (n *fakeNode) ID() raft.ID                           { return 1 }
+func (n *fakeNode) Name() string                          { return "n1" }
+func (n *fakeNode) Address() string                       { return "127.0.0.1:4001" }
+func (n *fakeNode) Cluster() [16]byte                     { return [16]byte{0xab} }
+func (n *fakeNode) Done() <-chan struct{}                 { return n.done }
+func (n *fakeNode) Err() error                            { return n.err }
+func (n *fakeNode) HTTPListener() net.Listener            { return &silentListener{closed: make(chan struct{})} }
+func (*fakeNode) AddHealthCheck(func() []control.Warning) {}
+
 func (n *fakeNode) SetHTTPAddress(string)         {}
 func (n *fakeNode) Certificate() *tls.Certificate { return nil }
 func (n *fakeNode) JoinToken() string             { return n.token }

@@ -42,29 +42,21 @@ func statusCommand() command {
 }
 
 func (e *Environment) status(ctx context.Context, t target, asJSON bool) error {
-	type row struct {
-		JSON string `column:"survey"`
-	}
-	var text string
-	err := e.atAnyNode(ctx, t, func(ctx context.Context, c control.Client) error {
-		rows, err := control.Query[row](ctx, c, "survey")
-		for _, r := range rows {
-			text = r.JSON
-		}
+	var s control.Survey
+	err := e.atAnyNode(ctx, t, func(ctx context.Context, c control.Client) (err error) {
+		s, err = c.Survey(ctx)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	var s survey
-	if err := json.Unmarshal([]byte(text), &s); err != nil {
-		return fmt.Errorf("decoding the answer of the node: %w", err)
-	}
 	var out bytes.Buffer
 	if asJSON {
-		err = json.Indent(&out, []byte(text+"\n"), "", "  ")
+		encoder := json.NewEncoder(&out)
+		encoder.SetIndent("", "  ")
+		err = encoder.Encode(s)
 	} else {
-		err = s.print(&out)
+		err = printSurvey(&out, s)
 	}
 	if err == nil {
 		_, err = out.WriteTo(e.Stdout)

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/control"
 )
 
 func TestStatus(t *testing.T) {
@@ -19,7 +21,7 @@ func TestStatus(t *testing.T) {
 	o.must("database limit shop 1MiB")
 	o.must(`sql --database shop -c "insert into t values(zeroblob(970000))"`)
 	mustContain(t, o.command("status").output(t, 1), "The cluster is degraded", "warning: the database shop has 9", "remedy: delete rows")
-	var s survey
+	var s control.Survey
 	if text := o.command("status --json").output(t, 1); json.Unmarshal([]byte(text), &s) != nil || s.Well || len(s.Nodes) != 1 || s.Databases != 2 {
 		t.Errorf("the JSON is %s", text)
 	}
@@ -30,12 +32,18 @@ func TestStatus(t *testing.T) {
 	w.expect(t, 2, "", "concerns the whole cluster")
 }
 
-func TestStatusWithoutLeader(t *testing.T) {
-	var screen strings.Builder
-	if err := (survey{Tolerates: -1, Nodes: []surveyedNode{{Role: "follower"}}}).print(&screen); err != nil {
-		t.Fatal(err)
+func TestStatusScreen(t *testing.T) {
+	for want, node := range map[string]string{
+		"unknown without a leader":           `{"role":"follower"}`,
+		"unknown: the release of the leader": `{"role":"leader","version":"0.2.0"}`,
+		"healed: n2: shop at 2026-01-02T03:04:05Z (diverged: why); it had acknowledged writes": `{"name":"n2",
+			"healings":[{"database":"shop","time":"2026-01-02T03:04:05Z","kind":"diverged","reason":"why",
+			"acknowledged":true}]}`,
+	} {
+		w := newWorld("status")
+		w.cluster.rows = map[string][][]any{"survey": {{`{"tolerates":-1,"nodes":[` + node + `]}`}}}
+		mustContain(t, w.output(t, 1), "No majority", want)
 	}
-	mustContain(t, screen.String(), "No majority", "unknown without a leader")
 }
 
 func TestMayStop(t *testing.T) {

@@ -8,54 +8,25 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
-// survey contains the parts of the answer to the verb survey that the screen of status shows.
-type survey struct {
-	Cluster, Asked       string
-	Well                 bool
-	Tolerates            int
-	Execution, Databases int
-	Nodes                []surveyedNode
-	Archive              *struct {
-		Age float64 `json:"age_seconds"`
-	}
-	Comparison struct {
-		Age          float64 `json:"age_seconds"`
-		Result, Text string
-	}
-	Warnings []struct{ Node, Text, Remedy string }
-}
+// These limits keep the status on one screen. That of healings applies to each node.
+const maxWarnings, maxHealings = 10, 3
 
-type surveyedNode struct {
-	ID, Lag                      uint64
-	Name, Address, Role, Version string
-	Ready                        bool
-	Free                         uint64    `json:"free_bytes"`
-	Certificate                  time.Time `json:"certificate_expires"`
-}
-
-// maxWarnings keeps the status on one screen.
-const maxWarnings = 10
-
-func (s survey) print(w io.Writer) error {
+func printSurvey(w io.Writer, s control.Survey) error {
 	state := "degraded"
 	if s.Well {
 		state = "well"
 	}
-	fmt.Fprintf(w, "The cluster is %s. %s\n\n", state, s.tolerance())
+	fmt.Fprintf(w, "The cluster is %s. %s\n\n", state, tolerance(s))
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "id\tname\taddress\trole\tready\tversion\tlag\tfree disk\tcertificate until")
 	for _, n := range s.Nodes {
-		n.print(table)
+		printNode(table, n)
 	}
-	archive, comparison := "none at the leader", s.Comparison.Text
-	if s.Archive != nil {
-		archive = fmt.Sprintf("has all writes that are older than %v", wholeSeconds(s.Archive.Age))
-	} else if !slices.ContainsFunc(s.Nodes, func(n surveyedNode) bool { return n.Role == "leader" }) {
-		archive = "unknown without a leader"
-	}
+	archive, comparison := describeArchive(s), s.Comparison.Text
 	if s.Comparison.Result != "" {
 		comparison += fmt.Sprintf(", %v ago", wholeSeconds(s.Comparison.Age))
 	}
@@ -63,6 +34,9 @@ func (s survey) print(w io.Writer) error {
 		repl.Visible(s.Cluster), repl.Visible(s.Asked), s.Databases, s.Execution, archive, repl.Visible(comparison))
 	if err := table.Flush(); err != nil {
 		return err
+	}
+	for _, n := range s.Nodes {
+		printHealings(w, n)
 	}
 	for _, warning := range s.Warnings[:min(len(s.Warnings), maxWarnings)] {
 		if warning.Node != "" {
@@ -76,7 +50,36 @@ func (s survey) print(w io.Writer) error {
 	return nil
 }
 
-func (s survey) tolerance() string {
+func describeArchive(s control.Survey) string {
+	leader := slices.IndexFunc(s.Nodes, func(n control.SurveyedNode) bool { return n.Role == "leader" })
+	switch {
+	case s.Archive != nil && (s.Archive.Error != "" || s.Archive.Missing > 0):
+		return "see the warnings"
+	case s.Archive != nil:
+		return fmt.Sprintf("has all writes that are older than %v", wholeSeconds(s.Archive.Age))
+	case leader < 0:
+		return "unknown without a leader"
+	case s.Nodes[leader].Connected == nil:
+		return "unknown: the release of the leader does not report it"
+	}
+	return "none at the leader"
+}
+
+func printHealings(w io.Writer, n control.SurveyedNode) {
+	earlier := max(len(n.Healings)-maxHealings, 0)
+	if earlier > 0 {
+		fmt.Fprintf(w, "\nearlier healings of %s: %d; --json shows all\n", repl.Visible(n.Name), earlier)
+	}
+	for _, h := range n.Healings[earlier:] {
+		text := fmt.Sprintf("%s: %s at %s (%s: %s)", n.Name, h.Database, h.Time.Format(time.RFC3339), h.Kind, h.Reason)
+		if h.Acknowledged {
+			text += "; it had acknowledged writes with other results"
+		}
+		fmt.Fprintf(w, "\n healed: %s\n", repl.Visible(text))
+	}
+}
+
+func tolerance(s control.Survey) string {
 	switch {
 	case s.Tolerates < 0:
 		return "No majority of its voters is ready."
@@ -88,13 +91,13 @@ func (s survey) tolerance() string {
 	return fmt.Sprintf("It tolerates the failure of %d voters.", s.Tolerates)
 }
 
-// print writes the row of a node. A value that the node has not reported is a dash.
-func (n surveyedNode) print(w io.Writer) {
+// printNode writes the row of a node. A value that the node has not reported is a dash.
+func printNode(w io.Writer, n control.SurveyedNode) {
 	ready, lag, free, certificate := "no", "-", "-", "-"
 	if n.Ready {
 		ready = "yes"
 	}
-	if n.Role != "unreachable" {
+	if n.Role != control.Unreachable {
 		lag = fmt.Sprint(n.Lag)
 	}
 	if n.Free > 0 {

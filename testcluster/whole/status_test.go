@@ -5,15 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
-	"github.com/rsqld/rsqld/db"
-	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/driver"
 )
 
@@ -44,69 +39,17 @@ func (c *Cluster) warningsAt(n *Node) (text string) {
 	return text
 }
 
-// statusCauses are faults of a cluster with three nodes, of which n1 leads and is asked.
+// statusCauses are faults of the disks of three nodes, of which n1 leads and is asked. TestHealthChecks of package db
+// has the other faults.
 var statusCauses = []struct {
 	says string
 	harm func(c *Cluster)
 }{
-	{"n3: does not answer n1", func(c *Cluster) { c.Node(3).Kill() }},
-	{"no majority", func(c *Cluster) { c.Node(2).Kill(); c.Node(3).Kill() }},
-	{"n2: has no connection with n3", func(c *Cluster) { c.Network.Cut(Between(2, 3), 0) }},
 	{"n2: disk full", func(c *Cluster) { c.Node(2).disk.set(true, false) }},
-	{"clock", func(c *Cluster) { c.Node(2).SetClock(time.Hour) }},
 	{"n2: not ready: replication is stuck", func(c *Cluster) {
 		c.Cleanup(c.Node(2).disk.hang())
 		c.must(c.Client(1).Exec("create table t(a)"))
 	}},
-	{"the database shop has 9", func(c *Cluster) {
-		c.must(c.Admin().Control("database", "create", "shop", "max_bytes=1048576"))
-		c.must(c.ClientWith(driver.Config{Database: "shop"}).Exec("create table t(a); insert into t values(zeroblob(960000))"))
-	}},
-	{"has damaged databases: shop", func(c *Cluster) {
-		c.must(c.Admin().Control("database", "create", "shop"))
-		client := c.ClientWith(driver.Config{Database: "shop"})
-		c.must(client.Exec("create table t(a); insert into t values(zeroblob(90000))"))
-		backup, err := client.Backup()
-		c.must(err)
-		c.must(client.Restore(backup, nil)) // the log cannot repair a restored file
-		loseEverywhere(c, "shop")
-		if _, err := client.Query("select * from t"); err == nil {
-			c.Error("a lost database is read")
-		}
-	}},
-	{"nodes that cannot lead", func(c *Cluster) {
-		c.must(c.Admin().Control("set", "cluster.leaders=n1,n3"))
-		c.must(c.Admin().Control("demote", "n3"))
-	}},
-	{"n1: runs without the archive", func(c *Cluster) { restartWithArchive(c.Node(3), c.TempDir()) }},
-	{"the leader writes to another directory or bucket", func(c *Cluster) {
-		for _, n := range c.Nodes() {
-			restartWithArchive(n, c.TempDir())
-		}
-	}},
-	{"has found the archive emptied", func(c *Cluster) {
-		dir := filepath.Join(c.TempDir(), "archive")
-		for _, n := range c.Nodes() {
-			restartWithArchive(n, dir)
-		}
-		time.Sleep(10 * time.Second)
-		c.must(os.Rename(dir, dir+".moved"))
-		_, err := c.Node(1).Control("database", "create", "later")
-		c.must(err)
-	}},
-	{"cannot write to the archive", func(c *Cluster) {
-		file := filepath.Join(c.TempDir(), "file")
-		c.must(os.WriteFile(file, nil, 0o600))
-		for _, n := range c.Nodes() {
-			restartWithArchive(n, filepath.Join(file, "archive"))
-		}
-	}},
-}
-
-func restartWithArchive(n *Node, dir string) {
-	n.Stop()
-	n.Configure(func(config *db.Config) { config.Archive = archive.Directory(dir) })
-	n.Start()
 }
 
 // TestStatusNamesCauses proves that a survey has no warning without a fault, and names the cause of each fault.

@@ -6,6 +6,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/raft"
@@ -27,6 +28,16 @@ const (
 	restoreCheck = "check" // check that the file is complete and can be restored
 	restoreEnter = "enter" // check it and apply the entry
 )
+
+// restoreRow reports the progress of a step.
+type restoreRow struct {
+	Stage string `column:"stage"`
+}
+
+// uploadRow tells how many bytes of a file the cluster has.
+type uploadRow struct {
+	Have int64 `column:"have"`
+}
 
 // restore implements the verb that replaces the content of the session's database with an uploaded file. The arguments are the
 // SHA-256 hash and the size of the file. Between members, the third argument is the step. Each step returns its
@@ -95,7 +106,7 @@ func (c *caller) leadRestore(ctx context.Context, id uint64, term raft.Term, arg
 		return nil, failed
 	}
 	out, done := c.session.NewOutput(id, false), &sqlpb.Done{Id: id}
-	if err := out.SendColumns("stage"); err != nil {
+	if err := out.SendColumns(rows.Columns[restoreRow]()...); err != nil {
 		return nil, out.Err.AfterRows("nothing was replaced")
 	}
 	checks := !uploads.IsChecked(u)
@@ -111,7 +122,7 @@ func (c *caller) leadRestore(ctx context.Context, id uint64, term raft.Term, arg
 		if !checks {
 			return nil
 		}
-		return out.SendRow("the leader checks the file")
+		return out.SendRow(rows.Values(restoreRow{"the leader checks the file"})...)
 	})
 	if panicErr != nil {
 		failed = fault.Panicked()
@@ -155,7 +166,7 @@ func (c *caller) upload(ctx context.Context, term raft.Term, args []string) (*se
 	if u := c.session.Engine().Upload(); f.Matches(u) && c.session.Engine().Quarantined() == nil {
 		have = u.Have
 	}
-	return &session.Table{Columns: []string{"have"}, Rows: [][]any{{have}}}, nil
+	return rows.Encode(uploadRow{have}), nil
 }
 
 // resetLost replaces the session's database by an empty one if no node has an intact copy, because an upload needs a file. It asks

@@ -67,6 +67,9 @@ func (c *caller) status(context.Context, raft.Term, []string) (*session.Table, *
 	addUnbound("databases", len(ad.databases.Databases()))
 	addUnbound("databases_bytes", status.DBBytes)
 	addUnbound("log_bytes", status.LogBytes)
+	for i, w := range ad.localWarnings() {
+		addUnbound(fmt.Sprint("warning.", i+1), w.Text)
+	}
 	for name, value := range ad.engine.DatabaseSettings() {
 		if !c.bound || slices.Contains(engine.SettingsOf(c.session.Database().Name), name) {
 			status.Settings[name] = value
@@ -96,12 +99,9 @@ func (c *caller) health(ctx context.Context, _ raft.Term, _ []string) (*session.
 		return nil, failed
 	}
 	lines := []control.HealthLine{{Text: "ok"}}
-	for _, text := range []string{
-		c.admin.keyring.Warning(), c.admin.clock.Warning(), c.admin.disk.Warning(), c.admin.upgrader.Warning(),
-		c.admin.members.LeadersWarning(),
-	} {
-		if text != "" && !c.bound {
-			lines = append(lines, control.HealthLine{Text: text})
+	if !c.bound {
+		for _, w := range c.admin.localWarnings() {
+			lines = append(lines, control.HealthLine{Text: w.Text})
 		}
 	}
 	return rows.Encode(lines...), nil

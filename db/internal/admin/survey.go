@@ -2,7 +2,7 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/rsqld/rsqld/db/control"
@@ -22,9 +22,14 @@ const conditionTimeout = cluster.ReadyWait + time.Second
 
 // survey implements the verb that describes the whole cluster as JSON. It needs no quorum.
 func (c *caller) survey(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
-	view := c.admin.view(ctx)
-	c.admin.describeCluster(view)
-	return jsonTable("survey", view.Judge())
+	return rows.Encode(control.SurveyRow{Survey: c.admin.Survey(ctx)}), nil
+}
+
+// Survey runs the health checks on all members.
+func (ad *Admin) Survey(ctx context.Context) control.Survey {
+	view := ad.view(ctx)
+	ad.describeCluster(view)
+	return view.Judge()
 }
 
 // mayStop implements the verb that tells whether the cluster keeps its majority without a member.
@@ -47,16 +52,7 @@ func (c *caller) condition(ctx context.Context, _ raft.Term, _ []string) (*sessi
 }
 
 type conditionRow struct {
-	Condition survey.Condition `column:"condition,json"`
-}
-
-// jsonTable returns a table with one column and one row.
-func jsonTable(column string, value any) (*session.Table, *fault.Error) {
-	text, err := json.Marshal(value)
-	if err != nil {
-		return nil, fault.Protocol("encoding the %s: %v", column, err)
-	}
-	return &session.Table{Columns: []string{column}, Rows: [][]any{{string(text)}}}, nil
+	Condition control.Condition `column:"condition,json"`
 }
 
 // view asks all members for their conditions. The result suffices for MayStop.
@@ -64,9 +60,16 @@ func (ad *Admin) view(ctx context.Context) *survey.View {
 	catchingUp, cancel := context.WithTimeout(ctx, ad.cluster.AnswerTimeout(cluster.ReadyWait))
 	defer cancel()
 	v := &survey.View{Confirmed: ad.progress.AwaitNewest(catchingUp) == nil}
-	v.Nodes = task.InParallel(ad.cluster.Members(), func(m cluster.Member) survey.Node {
-		return survey.Node{ID: m.ID, Name: m.Name, Address: m.Address, Permanent: m.Learner, Condition: ad.conditionOf(ctx, m.ID)}
+	members := ad.cluster.Members()
+	v.Nodes = task.InParallel(members, func(m cluster.Member) control.SurveyedNode {
+		condition := ad.conditionOf(ctx, m.ID)
+		return control.SurveyedNode{ID: uint64(m.ID), Name: m.Name, Address: m.Address, Condition: condition}
 	})
+	for _, m := range members {
+		if m.Learner {
+			v.Permanent = append(v.Permanent, m.ID)
+		}
+	}
 	v.Configuration = ad.replica.Status().Configuration // last, so that it contains a change that has ended meanwhile
 	v.Asked = ad.cluster.MemberName(ad.self.Node)
 	return v
@@ -76,25 +79,31 @@ func (ad *Admin) view(ctx context.Context) *survey.View {
 func (ad *Admin) describeCluster(v *survey.View) {
 	v.Cluster, v.Execution, v.Interval = ad.self.Cluster, ad.engine.Execution(), ad.engine.State().VerifyInterval()
 	last := ad.verifier.Last()
-	v.Comparison = survey.Comparison{Age: ad.clock.Now().Sub(last.Time).Seconds(), Result: string(last.Result), Text: last.String()}
+	v.Comparison = control.Comparison{Age: ad.clock.Now().Sub(last.Time).Seconds(), Result: string(last.Result), Text: last.String()}
 	for _, d := range ad.databases.Databases() {
 		if v.Databases++; ad.report.MaxBytes(d) > 0 {
 			v.Limited = append(v.Limited, survey.Usage{Name: d.Name, Bytes: ad.report.Bytes(d.ID), Max: ad.report.MaxBytes(d)})
 		}
 	}
-	for _, w := range []survey.Warning{
-		{Text: ad.clock.Warning(), Remedy: "check the clocks with `rsqld time` first"},
-		{Text: ad.members.LeadersWarning(), Remedy: "name only voters"},
-		{Text: ad.upgrader.Warning(), Remedy: "complete the upgrade: replace the programs of the remaining nodes, and run `rsqld upgrade`"},
-	} {
-		if w.Text != "" {
-			v.Warnings = append(v.Warnings, w)
-		}
-	}
+	v.Warnings = ad.clusterWarnings()
+}
+
+// clusterWarnings runs the health checks of the replicated state.
+func (ad *Admin) clusterWarnings() []control.Warning {
+	return slices.Concat(
+		survey.Time.Warn(ad.clock.Warning(), "check the clocks with `rsqld time` first"),
+		survey.Leaders.Warn(ad.members.LeadersWarning(), "name only voters"),
+		survey.Upgrade.Warn(ad.upgrader.Warning(),
+			"complete the upgrade: replace the programs of the remaining nodes, and run `rsqld upgrade`"))
+}
+
+// localWarnings runs the health checks that are cheap enough for a probe: they ask no member and open no database.
+func (ad *Admin) localWarnings() []control.Warning {
+	return append(ad.report.Findings(), ad.clusterWarnings()...)
 }
 
 // conditionOf returns what a member says about itself.
-func (ad *Admin) conditionOf(ctx context.Context, id raft.ID) survey.Condition {
+func (ad *Admin) conditionOf(ctx context.Context, id raft.ID) control.Condition {
 	if id == ad.self.Node {
 		return ad.report.Condition(ctx)
 	}
@@ -105,23 +114,23 @@ func (ad *Admin) conditionOf(ctx context.Context, id raft.ID) survey.Condition {
 		return ad.earlierCondition(ctx, id)
 	}
 	if failed != nil {
-		return survey.Condition{Role: survey.Unreachable}
+		return control.Condition{Role: control.Unreachable}
 	}
 	return row.Condition
 }
 
 // earlierCondition returns the condition of a member whose program does not know the verb condition.
-func (ad *Admin) earlierCondition(ctx context.Context, id raft.ID) survey.Condition {
+func (ad *Admin) earlierCondition(ctx context.Context, id raft.ID) control.Condition {
 	state := ad.cluster.QueryState(ctx, id)
 	if state == nil {
-		return survey.Condition{Role: survey.Unreachable}
+		return control.Condition{Role: control.Unreachable}
 	}
-	c := survey.Condition{
-		Role: state.Role, Version: state.Version, Applied: raft.Index(state.Applied), Commit: raft.Index(state.Commit),
+	c := control.Condition{
+		Role: state.Role, Version: state.Version, Applied: state.Applied, Commit: state.Commit,
 	}
 	failed := ad.cluster.Tell(ctx, id, "health")
 	if c.Ready = failed == nil; !c.Ready {
-		c.Findings = []survey.Warning{{Text: failed.Message, Remedy: report.NotReadyRemedy}}
+		c.Findings = survey.NotReady.Warn(failed.Message, report.NotReadyRemedy)
 	}
 	return c
 }

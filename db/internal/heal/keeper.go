@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/disk"
@@ -210,19 +211,21 @@ func (k *Keeper) Unconfirmed() (names []string, received raft.Index) {
 }
 
 // Warnings describes the copies of this node that are in question.
-func (k *Keeper) Warnings() (found []survey.Warning) {
+func (k *Keeper) Warnings() (found []control.Warning) {
 	unconfirmed, _ := k.Unconfirmed()
 	for _, in := range k.History.Incidents() {
 		if in.isDispute() {
 			unconfirmed = slices.DeleteFunc(unconfirmed, func(name string) bool { return name == in.Name })
-			found = append(found, survey.Warning{
+			found = append(found, control.Warning{
+				Check:  string(survey.Disputed),
 				Text:   fmt.Sprintf("its copy of the database %s has no majority: %s", in.Name, in.Reason),
 				Remedy: disputeRemedy,
 			})
 		}
 	}
 	if len(unconfirmed) > 0 {
-		found = append(found, survey.Warning{
+		found = append(found, control.Warning{
+			Check:  string(survey.NotCompared),
 			Text:   "has copies from another node that are not compared yet: " + survey.List(unconfirmed),
 			Remedy: "wait for the comparison before you remove a node; `rsqld verify` shows what prevents it",
 		})

@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/survey"
 )
 
 // Warnings describes the databases that wait at an entry.
-func (j *Judge) Warnings() (found []survey.Warning) {
+func (j *Judge) Warnings() (found []control.Warning) {
 	for _, doubt := range j.Databases.Doubts() {
 		found = append(found, j.describe(doubt))
 	}
@@ -18,10 +19,11 @@ func (j *Judge) Warnings() (found []survey.Warning) {
 }
 
 // describe says why a database waits, and what an operator can do.
-func (j *Judge) describe(doubt *engine.DoubtError) survey.Warning {
+func (j *Judge) describe(doubt *engine.DoubtError) control.Warning {
 	name := j.Databases.Default().State().Databases().ByID[doubt.Case.Database].Name
-	w := survey.Warning{
-		Text: fmt.Sprintf("the database %q waits at entry %d, which fails with %.300q", name, doubt.Index, doubt.Err),
+	w := control.Warning{
+		Check: string(survey.FailingEntry),
+		Text:  fmt.Sprintf("the database %q waits at entry %d, which fails with %.300q", name, doubt.Index, doubt.Err),
 	}
 	var silent []string
 	in := j.inquiryOf(doubt.Case)

@@ -1,9 +1,11 @@
 package report
 
 import (
+	"sync"
 	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/archive"
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
@@ -87,6 +89,11 @@ type Reporter struct {
 	// httpAddress is the URL of the node's HTTP server, or nil.
 	httpAddress atomic.Pointer[string]
 	hub         *watch.Hub
+
+	mu     sync.Mutex // guards the fields below
+	checks []func() []control.Warning
+	// surveyed is the last survey for the metrics that has ended, and surveying the one that runs. Both may be nil.
+	surveyed, surveying *surveyRun
 }
 
 // New returns a Reporter. It starts no goroutine.

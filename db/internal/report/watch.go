@@ -12,7 +12,6 @@ import (
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/task"
-	"github.com/rsqld/rsqld/db/internal/verify"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
@@ -144,26 +143,10 @@ func (rp *Reporter) current(known uint64) (r watch.Report, events uint64) {
 	return r, events
 }
 
-// problems returns what an operator should solve on this node.
+// problems returns the Findings for the consoles of members before release 0.4.0, which ask for no survey.
 func (rp *Reporter) problems() (found []watch.Problem) {
-	add := func(text, command string) {
-		if text != "" {
-			found = append(found, watch.Problem{Text: rp.self.Name + ": " + text, Command: command})
-		}
-	}
-	if err := rp.Status().Unfit; err != nil {
-		add(err.Error(), "rsqld health --addr "+rp.address)
-	}
-	add(rp.keyring.Warning(), "rsqld health --addr "+rp.address)
-	add(rp.clock.Warning(), "rsqld time now --addr "+rp.address)
-	add(rp.disk.Warning(), "rsqld sql "+rp.address+" -c vacuum")
-	if failed := rp.clock.NotReady(); failed != nil {
-		add(failed.Message, "timedatectl set-ntp true")
-	}
-	// All nodes have this outcome, and the leader reports it.
-	if last := rp.verifier.Last(); last.Result == verify.Differs && rp.replica.Status().Role == raft.Leader {
-		add(fmt.Sprintf("at the comparison of %s, %v; such a node heals if a majority agrees. Check its disk, and compare again:",
-			last.Time.UTC().Format(time.RFC3339), last), "rsqld verify --addr "+rp.address)
+	for _, w := range rp.Findings() {
+		found = append(found, watch.Problem{Text: rp.self.Name + ": " + w.Text, Command: "rsqld status"})
 	}
 	return found
 }

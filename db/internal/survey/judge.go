@@ -1,13 +1,16 @@
 package survey
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/rsqld/rsqld/db/control"
+	"github.com/rsqld/rsqld/raft"
 )
 
-// The thresholds are those of the alerts in deploy/monitoring.
 const (
 	maxArchiveAge     = 5 * time.Minute
 	nearlyFullPercent = 90
@@ -18,14 +21,14 @@ const (
 )
 
 // Judge returns the survey with its warnings, the most urgent ones first.
-func (v *View) Judge() Survey {
+func (v *View) Judge() control.Survey {
 	s := v.Survey
 	s.Tolerates = v.tolerates()
 	s.Nodes = slices.Clone(v.Nodes)
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		for _, other := range v.Nodes {
-			if n.Role != Unreachable && other.Commit > n.Applied {
+			if n.Role != control.Unreachable && other.Commit > n.Applied {
 				n.Lag = max(n.Lag, other.Commit-n.Applied)
 			}
 		}
@@ -36,96 +39,133 @@ func (v *View) Judge() Survey {
 	}
 	s.Warnings = slices.Concat(v.quorumWarnings(), v.nodeWarnings(), v.missingLinks(), v.archiveWarnings(),
 		v.comparisonWarnings(), v.sizeWarnings(), v.Warnings)
+	slices.SortStableFunc(s.Warnings, func(a, b control.Warning) int { return rank(a) - rank(b) })
 	if s.Well = len(s.Warnings) == 0; s.Well {
-		s.Warnings = []Warning{} // not null in JSON
+		s.Warnings = []control.Warning{} // not null in JSON
 	}
 	return s
 }
 
-func (v *View) quorumWarnings() []Warning {
-	if v.tolerates() >= 0 {
-		return nil
+// rank returns the place of a warning's check in the list. Those of other releases are last.
+func rank(w control.Warning) int {
+	if i := slices.Index(Checks, Check(w.Check)); i >= 0 {
+		return i
 	}
-	return []Warning{{Text: "no majority of the voters is ready",
-		Remedy: "repair the nodes below; if most voters are lost for good, use `rsqld recover`"}}
+	return len(Checks)
 }
 
-func (v *View) nodeWarnings() (warnings []Warning) {
+func (v *View) quorumWarnings() (warnings []control.Warning) {
+	if v.tolerates() < 0 {
+		warnings = Quorum.Warn("no majority of the voters is ready",
+			"repair the nodes below; if most voters are lost for good, use `rsqld recover`")
+	}
+	if !slices.ContainsFunc(v.Nodes, func(n control.SurveyedNode) bool { return n.Role == "leader" }) {
+		warnings = append(warnings, Leader.Warn("no leader answers",
+			"the voters elect one as soon as a majority of them is connected")...)
+	}
+	return warnings
+}
+
+func (v *View) nodeWarnings() (warnings []control.Warning) {
 	for _, n := range v.Nodes {
-		if n.Role == Unreachable {
-			warnings = append(warnings, Warning{n.Name, fmt.Sprintf("does not answer %s at %s", v.Asked, n.Address),
-				"start it, or check its UDP port; if it is lost, add another node and use `rsqld remove`"})
+		if n.Role == control.Unreachable {
+			text := fmt.Sprintf("does not answer %s at %s", v.Asked, n.Address)
+			warnings = append(warnings, Unreachable.warnOf(n.Name, text,
+				"start it, or check its UDP port; if it is lost, add another node and use `rsqld remove`")...)
 		}
 		for _, w := range n.Findings {
-			warnings = append(warnings, Warning{n.Name, w.Text, w.Remedy})
+			w.Node, w.Check = n.Name, cmp.Or(w.Check, unnamed)
+			warnings = append(warnings, w)
 		}
 	}
 	return warnings
 }
 
 // missingLinks returns a warning for each pair of ready voters that have no connection.
-func (v *View) missingLinks() (warnings []Warning) {
+func (v *View) missingLinks() (warnings []control.Warning) {
 	voters := v.Configuration.Voters
 	for i, id := range voters {
 		for _, other := range voters[i+1:] {
 			if a, b := v.node(id), v.node(other); a.Ready && b.Ready && !v.linked(id, other) {
-				warnings = append(warnings, Warning{a.Name, "has no connection with " + b.Name,
-					fmt.Sprintf("permit UDP between %s and %s", a.Address, b.Address)})
+				warnings = append(warnings, Link.warnOf(a.Name, "has no connection with "+b.Name,
+					fmt.Sprintf("permit UDP between %s and %s", a.Address, b.Address))...)
 			}
 		}
 	}
 	return warnings
 }
 
-func (v *View) archiveWarnings() (warnings []Warning) {
+func (v *View) archiveWarnings() (warnings []control.Warning) {
 	const checkStore = "check the storage of the archive, and the credentials for it"
 	const list = "`rsqld archive list ADDRESS` shows which moments can be restored"
 	const takeOver = "if this is an unwanted copy, stop it or give it another --archive; " +
 		"otherwise stop the other one, and run `rsqld archive snapshot` here"
 	const align = "start it with the --archive, the --archive-key and the credentials of the leader; " +
 		"a directory must be shared by all nodes"
-	// An outage of the store is one warning, not one for each voter.
-	works := slices.ContainsFunc(v.Nodes, func(n Node) bool {
-		return n.Role == "leader" && n.Archive != nil && n.Archive.Error == ""
+		// An outage of the store is one warning, not one for each voter.
+	leaderFails := slices.ContainsFunc(v.Nodes, func(n control.SurveyedNode) bool {
+		return n.Role == "leader" && n.Archive != nil && n.Archive.Error != ""
 	})
-	used := slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Archive != nil })
+	used := slices.ContainsFunc(v.Nodes, func(n control.SurveyedNode) bool { return n.Archive != nil })
 	for _, n := range v.Nodes {
-		switch a := n.Archive; {
-		case a == nil && used && n.Connected != nil && v.Configuration.Voter(n.ID):
-			warnings = append(warnings, Warning{n.Name, "runs without the archive, so nothing is archived while it leads",
-				"start it with the --archive of the other voters"})
-		case a != nil && a.Error != "" && works && v.Configuration.Voter(n.ID):
-			warnings = append(warnings, Warning{n.Name, "cannot use the archive: " + a.Error, align})
-		case a == nil || n.Role != "leader":
-		case a.Conflict:
-			warnings = append(warnings, Warning{n.Name, "cannot write to the archive: " + a.Error, takeOver})
-		case a.Error != "":
-			warnings = append(warnings, Warning{n.Name, "cannot write to the archive: " + a.Error, checkStore})
-		case seconds(a.Age) > maxArchiveAge:
-			warnings = append(warnings, Warning{n.Name, fmt.Sprintf("has not archived the writes of the last %v", seconds(a.Age)), checkStore})
-		case a.Missing > 0:
-			warnings = append(warnings, Warning{Text: fmt.Sprintf("the archive lacks %d entries", a.Missing), Remedy: list})
+		add := func(c Check, text, remedy string) { warnings = append(warnings, c.warnOf(n.Name, text, remedy)...) }
+		a, leads := n.Archive, n.Role == "leader"
+		if a == nil {
+			if used && n.Connected != nil && v.Configuration.Voter(raft.ID(n.ID)) {
+				add(ArchiveAbsent, "runs without the archive, so nothing is archived while it leads",
+					"start it with the --archive of the other voters")
+			}
+			continue
 		}
-		if a := n.Archive; a != nil && a.RecentGap {
-			warnings = append(warnings, Warning{n.Name, "has found the archive emptied or with a gap in the last day", list})
+		switch {
+		case a.Error != "" && !leaderFails:
+			add(ArchiveFailing, "cannot use the archive: "+a.Error, align)
+		case !leads:
+		case a.Conflict:
+			add(ArchiveFailing, "cannot write to the archive: "+a.Error, takeOver)
+		case a.Error != "":
+			add(ArchiveFailing, "cannot write to the archive: "+a.Error, checkStore)
+		case seconds(a.Age) > maxArchiveAge:
+			add(ArchiveBehind, fmt.Sprintf("has not archived the writes of the last %v", seconds(a.Age)), checkStore)
+		}
+		if waited := seconds(a.Waiting); waited > maxArchiveAge {
+			add(ArchiveStalled, fmt.Sprintf("has waited %v for an answer of the archive's store", waited), checkStore)
+		}
+		if leads && a.Missing > 0 {
+			text := fmt.Sprintf("the archive lacks %d entries", a.Missing)
+			warnings = append(warnings, ArchiveIncomplete.Warn(text, list)...)
+		}
+		if a.RecentGap {
+			add(ArchiveGap, "has found the archive emptied or with a gap in the last day", list)
 		}
 	}
 	return warnings
 }
 
-func (v *View) comparisonWarnings() []Warning {
+func (v *View) comparisonWarnings() []control.Warning {
 	switch c := v.Comparison; {
 	case c.Result == "differs":
-		return []Warning{{Text: "at the last comparison, " + c.Text,
-			Remedy: "such a node heals if a majority agrees: check its disk, and compare again with `rsqld verify`"}}
+		return Differs.Warn("at the last comparison, "+c.Text,
+			"such a node heals if a majority agrees: check its disk, and compare again with `rsqld verify`")
 	case c.Result == "incomplete":
-		return []Warning{{Text: "the last comparison is incomplete: " + c.Text,
-			Remedy: "it is repeated when all members are connected; `rsqld verify` shows what prevents it"}}
+		return NotCompared.Warn("the last comparison is incomplete: "+c.Text,
+			"it is repeated when all members are connected; `rsqld verify` shows what prevents it")
 	case v.Interval > 0 && seconds(c.Age) > 2*v.Interval+comparisonGrace:
-		return []Warning{{Text: fmt.Sprintf("the nodes were not compared for %v", seconds(c.Age)),
-			Remedy: "`rsqld verify` shows what prevents it"}}
+		return NotCompared.Warn(fmt.Sprintf("the nodes were not compared for %v", seconds(c.Age)),
+			"`rsqld verify` shows what prevents it")
 	}
 	return nil
+}
+
+func (v *View) sizeWarnings() (warnings []control.Warning) {
+	for _, d := range v.Limited {
+		if percent := int(100 * float64(d.Bytes) / float64(d.Max)); percent >= nearlyFullPercent {
+			warnings = append(warnings, DatabaseSize.Warn(
+				fmt.Sprintf("the database %s has %d %% of its maximum size", d.Name, percent),
+				fmt.Sprintf("delete rows, or raise it with `rsqld database limit %s SIZE`", d.Name))...)
+		}
+	}
+	return warnings
 }
 
 // List joins the first names of a list that may be long.
@@ -135,16 +175,6 @@ func List(names []string) string {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
 	}
 	return strings.Join(names, ", ")
-}
-
-func (v *View) sizeWarnings() (warnings []Warning) {
-	for _, d := range v.Limited {
-		if percent := int(100 * float64(d.Bytes) / float64(d.Max)); percent >= nearlyFullPercent {
-			warnings = append(warnings, Warning{Text: fmt.Sprintf("the database %s has %d %% of its maximum size", d.Name, percent),
-				Remedy: fmt.Sprintf("delete rows, or raise it with `rsqld database limit %s SIZE`", d.Name)})
-		}
-	}
-	return warnings
 }
 
 func seconds(number float64) time.Duration { return time.Duration(number) * time.Second }

@@ -6,17 +6,19 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/raft"
 )
 
 // MayStop returns an error unless the cluster keeps a majority of ready voters without a member.
 func (v *View) MayStop(id raft.ID) error {
 	voters := v.Configuration.Voters
-	if !v.node(id).Permanent && !slices.Contains(voters, id) { // the leader may promote it in this moment
+	if !slices.Contains(v.Permanent, id) && !slices.Contains(voters, id) { // the leader may promote it in this moment
 		voters = append(slices.Clone(voters), id)
 	}
+	changing := slices.ContainsFunc(v.Nodes, func(n control.SurveyedNode) bool { return n.Changing })
 	switch left, needed := v.largestGroup(voters, id), majority(voters); {
-	case v.Configuration.Joint() || slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Changing }):
+	case v.Configuration.Joint() || changing:
 		return errors.New("the members are changing: ask again when the change is complete")
 	case len(voters) <= needed && slices.Contains(voters, id):
 		return errors.New("a majority needs every voter, because the cluster has fewer than three")
@@ -53,7 +55,7 @@ func (v *View) largestGroup(voters []raft.ID, absent raft.ID) (largest int) {
 func (v *View) linked(a, b raft.ID) bool {
 	reaches := func(from, to raft.ID) bool {
 		connected := v.node(from).Connected
-		return connected == nil || slices.Contains(connected, to)
+		return connected == nil || slices.Contains(connected, uint64(to))
 	}
 	return reaches(a, b) && reaches(b, a)
 }
@@ -64,7 +66,7 @@ func (v *View) absences(voters []raft.ID, except raft.ID) string {
 	for _, id := range voters {
 		switch n := v.node(id); {
 		case id == except:
-		case n.Role == Unreachable:
+		case n.Role == control.Unreachable:
 			reasons = append(reasons, n.Name+" does not answer")
 		case !n.Ready:
 			reasons = append(reasons, n.Name+" is not ready")
@@ -77,9 +79,9 @@ func (v *View) absences(voters []raft.ID, except raft.ID) string {
 }
 
 // node returns a member. One that the asked node does not know yet is unreachable.
-func (v *View) node(id raft.ID) Node {
-	if i := slices.IndexFunc(v.Nodes, func(n Node) bool { return n.ID == id }); i >= 0 {
+func (v *View) node(id raft.ID) control.SurveyedNode {
+	if i := slices.IndexFunc(v.Nodes, func(n control.SurveyedNode) bool { return n.ID == uint64(id) }); i >= 0 {
 		return v.Nodes[i]
 	}
-	return Node{ID: id, Name: fmt.Sprint("node ", id), Condition: Condition{Role: Unreachable}}
+	return control.SurveyedNode{Name: fmt.Sprint("node ", id), Condition: control.Condition{Role: control.Unreachable}}
 }

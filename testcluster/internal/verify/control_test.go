@@ -40,6 +40,8 @@ func TestControl(t *testing.T) {
 		reads(c.Self(ctx))
 		reads(c.Status(ctx))
 		reads(c.Health(ctx))
+		reads(c.Survey(ctx))
+		reads(c.Verify(ctx))
 		reads(c.MayStop(ctx, "1"))
 		reads(c.WhoAmI(ctx))
 		reads(c.Users(ctx))

@@ -1,0 +1,116 @@
+package control
+
+import (
+	"context"
+	"time"
+)
+
+// Survey runs the health checks on all members. It needs no quorum.
+func (c Client) Survey(ctx context.Context) (Survey, error) {
+	row, err := queryOne[SurveyRow](ctx, c, "survey")
+	return row.Survey, err
+}
+
+// SurveyRow is the row of the verb survey.
+type SurveyRow struct {
+	Survey Survey `column:"survey,json"`
+}
+
+// Survey is the state of a cluster. Its JSON is the output of `rsqld status --json`.
+type Survey struct {
+	Cluster string `json:"cluster"`
+	// Asked is the name of the node that has made the survey.
+	Asked string `json:"asked"`
+	// Well is set if there are no Warnings.
+	Well bool `json:"well"`
+	// Tolerates is the number of further voters that may fail. It is negative if the cluster has no majority.
+	Tolerates  int            `json:"tolerates"`
+	Execution  uint32         `json:"execution"`
+	Databases  int            `json:"databases"`
+	Nodes      []SurveyedNode `json:"nodes"`
+	Archive    *ArchiveState  `json:"archive"`
+	Comparison Comparison     `json:"comparison"`
+	Warnings   []Warning      `json:"warnings"`
+}
+
+// Warning describes something that an operator should change, and how.
+type Warning struct {
+	// Check is the name of the health check. Nodes before release 0.4.0 leave it empty.
+	Check string `json:"check,omitempty"`
+	// Node is the name of the member that it concerns, or empty for the whole cluster.
+	Node   string `json:"node,omitempty"`
+	Text   string `json:"text"`
+	Remedy string `json:"remedy"`
+}
+
+// SurveyedNode is a member in a Survey.
+type SurveyedNode struct {
+	ID      uint64 `json:"id"`
+	Name    string `json:"name"`
+	Address string `json:"address"`
+	// Lag is the number of committed entries that it has not applied.
+	Lag uint64 `json:"lag"`
+	Condition
+}
+
+// Condition is what a member says about itself. One with an earlier program says only what precedes Connected.
+type Condition struct {
+	Role    string `json:"role"`
+	Version string `json:"version,omitempty"`
+	Applied uint64 `json:"applied"`
+	Commit  uint64 `json:"commit"`
+	Ready   bool   `json:"ready"`
+	// Findings are the warnings about this member. They include the reason why it is not ready. A Survey has them
+	// in its Warnings instead.
+	Findings []Warning `json:"findings,omitempty"`
+
+	// Connected contains the members that it can reach, including itself.
+	Connected []uint64 `json:"connected,omitempty"`
+	// Changing is set while its newest configuration is joint or not committed.
+	Changing    bool      `json:"changing,omitempty"`
+	Free        uint64    `json:"free_bytes,omitempty"`
+	Certificate time.Time `json:"certificate_expires,omitzero"`
+	// Archive is nil if it runs without --archive.
+	Archive *ArchiveState `json:"archive,omitempty"`
+	// Healings are those of the last seven days, the oldest first.
+	Healings []Healing `json:"healings,omitempty"`
+}
+
+// ArchiveState is the state of the uploads of one node.
+type ArchiveState struct {
+	// Age is the time since all applied entries were archived, in seconds.
+	Age float64 `json:"age_seconds"`
+	// Waiting is the time for which a running call to the store has had no answer, in seconds.
+	Waiting float64 `json:"waiting_seconds,omitempty"`
+	// Missing is the number of entries that have not expired and cannot be restored.
+	Missing uint64 `json:"missing_entries"`
+	// RecentGap reports that the node has noticed a gap or an emptied archive in the last day.
+	RecentGap bool `json:"recent_gap,omitempty"`
+	// Error is that of the last attempt.
+	Error string `json:"error,omitempty"`
+	// Conflict reports that the store works, but is not the archive of the history of this node.
+	Conflict bool `json:"conflict,omitempty"`
+}
+
+// Comparison is the last comparison of the content of all nodes.
+type Comparison struct {
+	// Age is the time since its end in seconds. Before the first one, it is the time since the first start of the node.
+	Age float64 `json:"age_seconds"`
+	// Result is equal, differs or incomplete, and empty before the first one. Text describes it.
+	Result string `json:"result"`
+	Text   string `json:"text"`
+}
+
+// Healing is the repair of a member's copy of a database.
+type Healing struct {
+	Database string `json:"database"`
+	// Time is when the member has noticed the fault.
+	Time time.Time `json:"time"`
+	// Kind is damaged, diverged or disputed.
+	Kind   string `json:"kind"`
+	Reason string `json:"reason"`
+	// Kept is the path of the old file in the data directory, or empty.
+	Kept string `json:"kept,omitempty"`
+	// Acknowledged reports that the member was the leader while writes had other results on it than on the others.
+	Acknowledged bool `json:"acknowledged,omitempty"`
+}
