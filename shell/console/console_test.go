@@ -12,7 +12,7 @@ import (
 )
 
 // maxBytes limits what a browser downloads.
-const maxBytes = 175_000
+const maxBytes = 180_000
 
 // foreign matches what the content security policy refuses, and addresses of other hosts.
 var foreign = regexp.MustCompile(`<script>| style=| on[a-z]+="|innerHTML|insertAdjacentHTML|eval\(|https?://[^/]*\.(com|org|net|io)\b`)

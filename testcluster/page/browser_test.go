@@ -87,6 +87,9 @@ func newTab(t *testing.T, parent context.Context) *browser {
 			if err != nil {
 				return // the test has ended
 			}
+			if m.Type == chromedp.ConsoleError && strings.HasSuffix(m.URL, "/v1/status") {
+				continue // the page asks periodically, also a node that a test is stopping, and shows the failure
+			}
 			if !b.mayFail.Load() && (m.Type == chromedp.ConsoleError || m.Type == chromedp.ConsoleException) {
 				t.Errorf("the console of the page: %s %s", m.Text, m.URL)
 			}

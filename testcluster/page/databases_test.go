@@ -35,10 +35,10 @@ func TestDatabases(t *testing.T) {
 	b.run("commit; select name from item")
 	b.expect("the export", b.export("#results", "json"), `[{"name":"of shop"}]`+"\n")
 	b.inspect("databases")
-	b.click("#show-load")
-	b.until(`[...document.querySelector("#busiest").rows].some((r) => r.cells[0].textContent === "shop" && r.cells[2].textContent > 0)`)
+	b.click(`[href="#activity"]`)
+	b.until(`[...document.querySelectorAll("#list-databases tr")]
+		.some((r) => r.cells[0].textContent === "shop" && r.cells[2].textContent > 0)`)
 	b.inspect("load")
-	evaluate[bool](b, `document.querySelector("#load").togglePopover(false)`)
 	b.browse("item")
 	b.click("#grid .open button")
 	b.enter("#row textarea", 0, "edited")

@@ -21,6 +21,8 @@ type node struct {
 	dir   string
 	flags []string
 	stop  func()
+
+	process *os.Process
 }
 
 // startNode starts a node. Its name contains markup, unless flags give it another one.
@@ -51,6 +53,7 @@ func (n *node) start(address string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	n.process = process.Process
 	n.stop = sync.OnceFunc(func() {
 		process.Process.Signal(os.Interrupt)
 		process.Wait() // the exit code is that of an interrupted process

@@ -31,9 +31,26 @@ export function setDatabase(name) {
 /** request sends a request with the user's token. @param {string} path @param {import("./http.js").Sending} [options] */
 export const request = (path, options) => send(path, token(), options);
 
-/** watch calls receive with each message about the state of the cluster. It ends with an error. @param {string} path @param {(message: any) => void} receive */
-export async function watch(path, receive) {
-  const response = await request(path);
-  for await (const message of parts(response, "\n\n")) receive(JSON.parse(message.slice("data: ".length)));
+/**
+ * watch calls receive with each message about the state of the cluster. It ends with an error, also if no byte arrives
+ * for some seconds: a frozen node leaves its connections open.
+ * @param {string} path @param {number} seconds 0 means no limit @param {(message: any) => void} receive
+ */
+export async function watch(path, seconds, receive) {
+  const silent = new AbortController();
+  let timer = 0;
+  const heard = () => {
+    clearTimeout(timer);
+    if (seconds) timer = setTimeout(() => silent.abort(new Error(`it was silent for ${seconds} s`)), seconds * 1000);
+  };
+  try {
+    heard();
+    const response = await request(path, { signal: silent.signal });
+    for await (const message of parts(response, "\n\n", heard)) receive(JSON.parse(message.slice("data: ".length)));
+  } catch (error) {
+    throw silent.signal.reason ?? error;
+  } finally {
+    clearTimeout(timer);
+  }
   throw new Error("the node has ended the connection");
 }

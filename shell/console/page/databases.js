@@ -3,19 +3,22 @@
 
 import { addressed, database, request, setDatabase } from "./api.js";
 import { byId, fill, html, write } from "./dom.js";
-import * as load from "./load.js";
 
 const choice = /** @type {HTMLSelectElement} */ (byId("database"));
-let bound = false;
+let bound = false, admin = false;
 let listed = ""; // the options as text. Replacing them would close an open list.
 
 /** isBound reports whether the user has one database, and may not see the cluster. */
 export const isBound = () => bound;
 
+/** isAdmin reports whether the user has the role admin. */
+export const isAdmin = () => admin;
+
 /** identify asks the node whether the token selects a database. */
 export async function identify() {
-  /** @type {{database?: string}} */
+  /** @type {{role: string, database?: string}} */
   const user = await (await request("/v1/user")).json();
+  admin = user.role === "admin";
   bound = Boolean(user.database);
   if (user.database) setDatabase(user.database);
   document.body.classList.toggle("bound", bound);
@@ -24,10 +27,9 @@ export async function identify() {
 /** refresh shows the databases if there is a choice. A dropped one stays selected, so that no statement reaches another one by surprise. */
 export async function refresh() {
   if (bound) return;
-  /** @type {{databases: load.Database[]} | undefined} */
+  /** @type {{databases: {name: string}[]} | undefined} */
   const answer = await request("/v1/databases").then((response) => response.json()).catch(() => undefined); // the summary shows a lost connection
   if (!answer) return;
-  load.draw(answer.databases);
   const names = answer.databases.map((d) => d.name), missing = !names.includes(database());
   if (missing) names.unshift(database());
   if (listed !== (listed = String(names))) fill(choice, names.map((name) => html("option", { value: name }, name)));
@@ -49,6 +51,5 @@ export function start(changed) {
     changed(false);
   });
   addEventListener("nodatabase", refresh);
-  byId("show-load").addEventListener("click", refresh);
   addEventListener("focus", () => listed && refresh());
 }

@@ -28,13 +28,14 @@ export async function send(url, token, { body, headers, signal, keepalive } = {}
 }
 
 /** parts yields the parts of a response that a separator ends, as they arrive. @param {Response} response @param {string} separator */
-export async function* parts(response, separator) {
+export async function* parts(response, separator, heard = () => {}) {
   const reader = /** @type {ReadableStream<BufferSource>} */ (response.body).pipeThrough(new TextDecoderStream()).getReader();
   let rest = "";
   try {
     for (;;) {
       const { done, value } = await reader.read();
       if (done) return;
+      heard();
       const found = (rest + value).split(separator);
       rest = found.pop() ?? "";
       yield* found;

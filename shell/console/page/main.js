@@ -3,7 +3,7 @@
 import { database, setDatabase, setToken, token, watch } from "./api.js";
 import * as databases from "./databases.js";
 import * as demo from "./demo.js";
-import { byId, duration, fill, html, set, size, write } from "./dom.js";
+import { byId, count, duration, fill, html, set, size, write } from "./dom.js";
 import * as events from "./events.js";
 import { Refused } from "./http.js";
 import * as log from "./log.js";
@@ -14,9 +14,12 @@ import { States, configuration, describe, groups, leader } from "./state.js";
 import * as tab from "./tab.js";
 
 const retryTime = 300; // milliseconds between two attempts to connect
+const silentSeconds = 3; // a node reports twice a second
 const states = new States();
 let drawn; // the state that the page shows
 let scheduled = false;
+/** @type {AbortController | undefined} */
+let connection; // set while states arrive
 
 /** draw shows the current or the selected state, at most once for each picture of the screen. */
 function draw() {
@@ -29,8 +32,7 @@ function draw() {
     picture.draw(state, drawn && state.t > drawn.t ? drawn : undefined, showDetails);
     log.draw(state);
     events.draw(states);
-    summarize(state);
-    problems.draw(states.current); // also while the picture shows the past
+    if (connection) summarize(state);
     if (!drawn) performance.mark("first picture");
     drawn = state;
   });
@@ -40,8 +42,9 @@ function summarize(state) {
   const head = leader(state), voters = configuration(state), group = groups(state);
   const up = state.members.filter((m) => voters.includes(m.id) && !state.lost[m.id] && (!head || group[m.id] === group[head.id])).length;
   const who = head ? `${head.name} leads, term ${head.term}` : "no leader";
-  write(byId("summary"), `${up} of ${voters.length} voters · ${who}`);
-  byId("summary").className = head && up === voters.length ? "good" : head ? "fair" : "bad";
+  const warnings = problems.count(), health = warnings ? ` · ${count(warnings, "warning")}` : "";
+  write(byId("summary"), `${up} of ${voters.length} voters · ${who}${health}`);
+  byId("summary").className = !head ? "bad" : warnings || up < voters.length ? "fair" : warnings === 0 ? "good" : "";
   const reports = Object.values(state.nodes).filter((r) => !state.lost[r.id]);
   const rate = states.writesPerSecond(state), newest = Math.max(0, ...reports.map((r) => r.commit));
   const slow = Math.max(0, ...reports.map((r) => r.slow)); // of the newest writes
@@ -84,17 +87,31 @@ async function follow() {
         sql.reset();
         navigate();
       }
-      if (databases.isBound()) return write(byId("summary"), `Database ${database()}`);
-      await watch(demo.isDemo() ? "/console/demo/watch" : "/v1/watch", (message) => {
+      if (databases.isBound()) {
+        problems.show(undefined);
+        return write(byId("summary"), `Database ${database()}`);
+      }
+      // A demo is silent while all of its nodes are stopped.
+      await watch(demo.isDemo() ? "/console/demo/watch" : "/v1/watch", demo.isDemo() ? 0 : silentSeconds, (message) => {
+        if (!connection) {
+          connection = new AbortController();
+          problems.follow(connection.signal, draw);
+          document.body.classList.remove("offline");
+        }
         states.receive(message);
         draw();
         if (demo.isDemo()) demo.advance();
       });
     } catch (error) {
+      connection?.abort();
+      connection = undefined;
       if (error instanceof Refused && (error.status === 401 || error.status === 403)) return signIn(error.message);
       const pages = Object.values(states.current?.nodes ?? {}).filter((r) => r.http && r.http !== location.origin);
-      fill(byId("summary"), `No connection with this node: ${error.message}. `, pages.map((r) => [html("a", { href: `${r.http}/${location.search}` }, `Open ${r.name}`), " "]));
+      fill(byId("summary"), "No connection with this node. ", pages.map((r) => [html("a", { href: `${r.http}/${location.search}` }, `Open ${r.name}`), " "]));
       byId("summary").className = "bad";
+      document.body.classList.add("offline");
+      problems.show([{ text: `this node does not answer: ${error.message}`,
+        remedy: "the page shows an old state; open that of another node, or run `rsqld status`" }]);
     }
     await new Promise((resolve) => setTimeout(resolve, retryTime));
   }
@@ -124,13 +141,14 @@ function account() {
   byId("account").replaceChildren(html("span", {}, location.host), html("button", { type: "button", onclick: leave }, "Sign out"));
 }
 
-/** navigate shows the view that the address names: none, #sql, #data or #data/TABLE. */
+/** navigate shows the view that the address names: none, #sql, #activity, #data or #data/TABLE. */
 async function navigate() {
-  const [, view = databases.isBound() ? "sql" : "overview", table] = location.hash.match(/^#(sql|data)(?:\/(.*))?$/) ?? [];
+  const [, view = databases.isBound() ? "sql" : "overview", table] = location.hash.match(/^#(sql|data|activity)(?:\/(.*))?$/) ?? [];
   document.body.dataset.view = view;
   for (const link of byId("views").children) set(link, { "aria-current": link.hash === `#${view}` && "page" });
   if (!token()) return;
   databases.refresh();
+  if (view === "activity") return (await import("./activity.js")).show();
   if (view !== "data") return sql.tables();
   const name = table === undefined ? undefined : new URLSearchParams(`name=${table}`).get("name"); // it also decodes a damaged address
   (await import("./data.js")).show(name);

@@ -1,31 +1,39 @@
-// What an operator should solve, with the command that solves it.
+// @ts-check
+// The warnings of `rsqld status`. The page has no rules of health of its own.
 
-import { byId, copyButton, fill, html } from "./dom.js";
-import { configuration, describe, leader } from "./state.js";
+import { request } from "./api.js";
+import { byId, fill, html } from "./dom.js";
 
-/** find returns the problems of a state as {text, command}. */
-function find(state) {
-  const members = state.members.map((m) => describe(state, m)), voters = configuration(state), found = [];
-  const reachable = members.filter((m) => !m.lost && m.report);
-  const address = reachable[0]?.address;
-  const up = members.filter((m) => m.voter && !m.lost).length;
-  if (voters.length && up <= voters.length / 2)
-    found.push({ text: `${up} of ${voters.length} voters answer. Writes need a majority: start the others with their data directories.`, command: "rsqld start --data DIR" });
-  else
-    for (const m of members)
-      if (m.lost) found.push({ text: `${m.lost}. Start it again, or remove it if it is lost for good:`, command: `rsqld remove ${m.id} --addr ${address}` });
-  if (voters.length && up > voters.length / 2 && reachable.length && !leader(state)) found.push({ text: "There is no leader. The voters are electing one." });
-  for (const m of reachable) found.push(...(m.report.problems ?? []));
-  return found;
+/** @typedef {{node?: string, text: string, remedy: string}} Warning */
+
+const pause = 2000, patience = 10_000; // milliseconds between two surveys, and for one
+
+/** @type {Warning[] | undefined} */
+let warnings;
+
+/** count returns the number of warnings, or undefined before the first survey. */
+export const count = () => warnings?.length;
+
+/** show replaces the warnings. @param {Warning[] | undefined} found */
+export function show(found) {
+  if (JSON.stringify(found) === JSON.stringify(warnings)) return;
+  warnings = found;
+  fill(byId("problems"), found?.map((w) => html("li", {},
+    html("strong", {}, w.node && `${w.node}: `, w.text),
+    html("span", {}, w.remedy.split("`").map((part, i) => (i % 2 ? html("code", {}, part) : part))))));
 }
 
-let shown = "";
-
-/** draw lists the problems of a state. */
-export function draw(state) {
-  const found = find(state), text = JSON.stringify(found);
-  if (text === shown) return;
-  shown = text;
-  fill(byId("problems"), found.map((p) =>
-    html("li", {}, html("span", {}, p.text), p.command && html("div", {}, html("code", {}, p.command), copyButton(p.command)))));
+/** follow shows the warnings until the signal. @param {AbortSignal} end @param {() => void} changed */
+export async function follow(end, changed) {
+  show(undefined);
+  while (!end.aborted) {
+    /** @type {Warning[]} */
+    const found = await request("/v1/status", { signal: AbortSignal.any([end, AbortSignal.timeout(patience)]) })
+      .then(async (response) => (await response.json()).warnings)
+      .catch((error) => [{ text: `the health is unknown: ${error.message}`, remedy: "try `rsqld status`" }]);
+    if (end.aborted) return;
+    show(found);
+    changed();
+    await new Promise((resolve) => setTimeout(resolve, pause));
+  }
 }
