@@ -58,11 +58,14 @@ var healthCauses = map[string]healthCause{
 		c.Node(1).SetClock(0)
 	}},
 	"hanging applier": {says: says{survey.Stalled: "n2: makes no progress"}, harm: func(c *patient) {
+		c.poison(&poison{step: model.StepStore, hold: c.ended}, 2)
+	}},
+	"hanging decoder": {says: says{survey.NotReady: "it has applied the log up to"}, harm: func(c *patient) {
 		c.poison(&poison{step: model.StepDecode, hold: c.ended}, 2)
 	}},
 	"failing entry": {says: says{survey.FailingEntry: `n1: the database "default" waits`}, harm: func(c *patient) {
-		c.Node(3).Stop()
 		c.poison(&poison{step: model.StepStore}, 1, 2)
+		c.Node(3).Kill() // only it has executed the write
 	}},
 	"lost database": {nodes: 1, says: says{survey.Damaged: "n1: has damaged databases: shop"}, harm: func(c *patient) {
 		client := c.createShop()
@@ -102,10 +105,11 @@ var healthCauses = map[string]healthCause{
 		configure: func(_ int, config *db.Config) { config.Versions = oldProgram },
 		harm:      func(c *patient) { c.restartWith(2, func(config *db.Config) { config.Versions = newProgram }) }},
 	"no renewal": {nodes: 2, says: says{survey.Certificate: "n2: the certificate of this node expires"},
-		configure: func(node int, config *db.Config) { config.CertificateLifetime = time.Minute },
+		configure: func(_ int, config *db.Config) { config.CertificateLifetime = time.Minute },
 		harm: func(c *patient) { // a directory cannot be replaced by the new file
-			file := filepath.Join(c.Node(2).Dir(), "node.pem")
+			file := filepath.Join(c.Node(2).Dir(), "tls", "node.crt")
 			noError(c, errors.Join(os.Remove(file), os.MkdirAll(filepath.Join(file, "a"), 0o700)))
+			time.Sleep(40 * time.Second)
 		}},
 	"HTTPS ends tomorrow": {nodes: 1, says: says{survey.HTTPCertificate: "n1: the certificate for HTTPS expires"},
 		harm: func(c *patient) { c.serveHTTP(24 * time.Hour) }},
@@ -255,14 +259,15 @@ func (c *patient) restartWith(node int, change func(*db.Config)) {
 	c.Node(node).Start()
 }
 
-// poison sends a write that some nodes cannot execute.
+// poison lets the third node acknowledge a write that some others cannot execute.
 func (c *patient) poison(p *poison, nodes ...int) {
 	for _, n := range nodes {
 		c.restartWith(n, func(config *db.Config) {
 			db.InjectFault(config, func(s model.Step, e raft.Entry) error { return p.strike(n, s, e) })
 		})
 	}
-	c.Log("the write returns ", c.Client(c.Leader().Number()).Exec(poisonedWrite))
+	c.Until("the transfer", func() error { return c.Admin().Control("transfer", "n3") })
+	noError(c, c.Client(3).Exec(poisonedWrite))
 }
 
 func (c *patient) createShop(options ...string) *whole.Client {
