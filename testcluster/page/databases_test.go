@@ -35,7 +35,7 @@ func TestDatabases(t *testing.T) {
 	b.run("commit; select name from item")
 	b.expect("the export", b.export("#results", "json"), `[{"name":"of shop"}]`+"\n")
 	b.inspect("databases")
-	b.click(`[href="#activity"]`)
+	evaluate[string](b, `location.hash = "#activity"`)
 	b.until(`[...document.querySelectorAll("#list-databases tr")]
 		.some((r) => r.cells[0].textContent === "shop" && r.cells[2].textContent > 0)`)
 	b.inspect("load")

@@ -48,7 +48,7 @@ func TestActivity(t *testing.T) {
 		_, err := n.command("", "sql", "-c", `insert into "<i>t" values(0)`)
 		written <- err
 	}()
-	b.click(`[href="#activity"]`)
+	evaluate[string](b, `location.hash = "#activity"`)
 	b.until(`(() => {
 		const list = document.querySelector("#list-sessions table");
 		if (/write lock[^ ]*delete from "<i>t"/.test(list?.textContent)) return true;
@@ -65,7 +65,7 @@ func TestActivity(t *testing.T) {
 	b.inspect("activity")
 
 	b = n.signIn("read")
-	b.click(`[href="#activity"]`)
+	evaluate[string](b, `location.hash = "#activity"`)
 	b.shows("#list-sessions", "needs the role admin")
 	b.shows("#list-databases", "default")
 }
