@@ -82,7 +82,7 @@ func explain(err error) error {
 	case sqlconn.IsRefused(err):
 		return fmt.Errorf("%w: no process listens at its address anymore", ErrLost)
 	case errors.As(err, new(*quic.StatelessResetError)):
-		return fmt.Errorf("%w: the other end was restarted", ErrLost)
+		return fmt.Errorf("%w: the other end has given up the connection or was restarted", ErrLost)
 	case errors.As(err, new(*quic.IdleTimeoutError)):
 		return fmt.Errorf("%w: the other end was silent for too long", ErrLost)
 	case errors.As(err, new(*quic.HandshakeTimeoutError)):

@@ -139,7 +139,7 @@ func TestRestartIsNoticed(t *testing.T) {
 	dies.conn.cut.Store(true)
 	dies.close()
 	stays.reach(r.startAt(2, dies.address()))
-	r.logs.await(t, "lost the connection with a peer", "node=1 peer=2", "the other end was restarted")
+	r.logs.await(t, "lost the connection with a peer", "node=1 peer=2", "or was restarted")
 }
 
 // If all nodes dial at the same time, one connection remains per pair, and both sides use the same one.

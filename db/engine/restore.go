@@ -36,7 +36,12 @@ func (e *Engine) restore(h *txn.Hold, entry model.Entry) (*Result, error) {
 	if err := w.Finish(); err != nil {
 		e.log.Warn("the write-ahead log of SQLite will not be removed when the database is closed", "err", err)
 	}
-	e.log.Info("the database was restored", "index", entry.ID.Index, "bytes", s.Upload.Size, "file", next.File())
+	name := DefaultDatabase
+	if e.id != DefaultID {
+		name = e.set.root.State().Databases().ByID[e.id].Name
+	}
+	e.log.Info("the database was restored",
+		"name", name, "index", entry.ID.Index, "bytes", s.Upload.Size, "file", next.File())
 	return r, nil
 }
 

@@ -48,6 +48,10 @@ func (r *record) sentence(name func(id string) string) (kind, text string) {
 	case "slow statement":
 		return "slow", fmt.Sprintf("A statement took %s on %s, of which it waited %s for other writers. The command rsqld top lists the statements.",
 			inMilliseconds(v["dur"]), node, inMilliseconds(v["waited"]))
+	case "the database was restored":
+		return "note", fmt.Sprintf("%s has restored the database %s.", node, v["name"])
+	case "the database was repaired":
+		return "note", fmt.Sprintf("%s has repaired the database %s.", node, v["name"])
 	case "node is up":
 		return "note", fmt.Sprintf("%s runs.", node)
 	}

@@ -254,6 +254,9 @@ func dotHelp(_ context.Context, s *Shell, args []string) error {
 			return err
 		}
 		fmt.Fprintf(s.Out(), "%s\n  %s\n", command.synopsis(), Wrap(command.Help, pageWidth-2))
+		if command.Name == ".import" {
+			fmt.Fprint(s.Out(), importOptions)
+		}
 		return nil
 	}
 	for _, command := range s.commands {

@@ -114,8 +114,33 @@ func dotDatabases(ctx context.Context, s *Shell, _ []string) error {
 		if err != nil {
 			return err
 		}
+		if s.outputLayout().isForPeople() {
+			results = readableDatabases{results}
+		}
 		return s.print(ctx, results, "")
 	})
+}
+
+// readableDatabases is the list of databases with units for its sizes, and with headings that explain themselves.
+type readableDatabases struct{ Results }
+
+func (r readableDatabases) Columns() []driver.Column {
+	headings := map[string]string{"bytes": "size", "max_bytes": "max size", "users": "bound users"}
+	columns := slices.Clone(r.Results.Columns())
+	for i, c := range columns {
+		columns[i].Name = cmp.Or(headings[c.Name], c.Name)
+	}
+	return columns
+}
+
+func (r readableDatabases) Row() []any {
+	row := slices.Clone(r.Results.Row())
+	for i, c := range r.Results.Columns() {
+		if n, is := row[i].(int64); is && strings.HasSuffix(c.Name, "bytes") {
+			row[i] = byteSize(n)
+		}
+	}
+	return row
 }
 
 func namesOf(list []control.Database) (names []string) {

@@ -117,6 +117,9 @@ func (s *Shell) print(ctx context.Context, results Results, sql string) (err err
 // exceeds the limit of .maxbytes ends with an error.
 func (s *Shell) printOne(ctx context.Context, results Results, sql string) error {
 	out, layout := s.sink(), s.outputLayout()
+	if sql == "" && layout.isForPeople() && layout.null == nullUnset {
+		layout.null = "-" // in the answer to a command, NULL means that a value does not apply
+	}
 	layout.beginsFile = out.isEmptyFile()
 	renderer, rows := layout.renderer(out.Writer, sql), 0
 	var vectors vectorColumns

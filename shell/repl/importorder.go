@@ -17,14 +17,34 @@ func importCommands() []Command {
 	return []Command{{
 		".import", importUsage,
 		"load a file into a table; FILE is CSV or JSON, and - is standard input. The format, the header and " +
-			"the types of a new table are detected, and --dry-run only shows them. These options decide instead: " +
-			"--csv, --tabs, --separator C, --one-column, --json, --path PATH, --key NAME, --by-columns, " +
-			"--encoding NAME, --[no-]quotes, --[no-]backslash, --[no-]header, --[no-]row-names, --skip N, " +
-			"--footer N, --decimal point|comma, --null TEXT, --empty null|text, --type NAME=TYPE, --text, " +
-			"--ignore-extra",
+			"the types of a new table are detected, and --dry-run only shows them",
 		2, -1, dotImport,
 	}}
 }
+
+// importOptions follows the description in the help of .import.
+const importOptions = `
+  --dry-run               show what was detected, and change nothing
+  --encoding NAME         the encoding, such as windows-1251
+  --csv, --tabs           commas or tabs separate the values
+  --separator C           the byte C separates the values
+  --one-column            each line is one value
+  --[no-]quotes           quotation marks enclose values
+  --[no-]backslash        a backslash escapes a character, and \N is NULL
+  --[no-]header           the first line has the names of the columns
+  --[no-]row-names        the header leaves out the first column
+  --skip N, --footer N    leave out the first or the last N records
+  --ignore-extra          drop the values for which there is no column
+  --json, --jsonl         the file is JSON
+  --path PATH             where the rows are in JSON, such as result.records
+  --key NAME              the column for the keys of a JSON object
+  --by-columns            the members of the JSON object are columns
+  --type NAME=TYPE        the type of a column, such as zip=TEXT
+  --text                  keep all other values as they are written
+  --decimal point|comma   the decimal separator
+  --null TEXT             read this text as NULL
+  --empty null|text       what an empty value without quotation marks is
+`
 
 // importOrder contains the arguments of .import.
 type importOrder struct {

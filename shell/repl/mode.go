@@ -62,6 +62,9 @@ func (l layout) nullText() string {
 // tabular reports whether the mode needs the widths of several rows before it can print the first one.
 func (l layout) tabular() bool { return l.mode == "box" || l.mode == "table" || l.mode == "column" }
 
+// isForPeople reports whether the output is a table on a terminal, which no script reads.
+func (l layout) isForPeople() bool { return l.tabular() && l.width > 0 }
+
 // renderer returns a new renderer of the current mode for a result of a statement.
 func (l layout) renderer(w *bufio.Writer, sql string) renderer {
 	if l.tabular() && isPlan(sql) {

@@ -69,7 +69,7 @@ func (s *Shell) report(statement Statement, name string, err error) {
 		fmt.Fprintf(&b, "  %s\n  %s^\n", source, strings.Repeat(" ", column))
 	}
 	if found != nil {
-		hint := s.hint(found)
+		hint := s.hint(found, statement.Text)
 		switch state := s.Client.Transaction(); {
 		case state == driver.TxFailed:
 			hint = "the transaction was rolled back; end it with ROLLBACK;"
@@ -193,7 +193,7 @@ var equivalents = map[string]string{
 }
 
 // hint returns what the user can do about an error, or an empty string.
-func (s *Shell) hint(err *driver.Error) string {
+func (s *Shell) hint(err *driver.Error, sql string) string {
 	if err.Class == driver.ClassNoDatabase && s.typed {
 		return ".databases lists the databases, and .use NAME selects one"
 	}
@@ -223,7 +223,7 @@ func (s *Shell) hint(err *driver.Error) string {
 		}
 	default:
 		s.refresh(context.Background(), kind == "function")
-		near = s.schema.nearest(kind, name)
+		near = s.schema.nearest(kind, name, sql)
 	}
 	if other, known := equivalents[sqltext.FoldName(name)]; known && (kind == "function" || kind == "table" && near == "") {
 		near = other

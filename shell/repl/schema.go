@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/jedib0t/go-pretty/v6/text"
+
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
@@ -69,16 +71,28 @@ func (c *schema) tables() []string { return slices.Sorted(maps.Keys(c.columns)) 
 
 // nearest returns the name in the schema that is most similar to name, or "". A column has the name of its table before
 // it.
-func (c *schema) nearest(kind, name string) string {
+func (c *schema) nearest(kind, name, sql string) string {
 	switch kind {
 	case "table":
 		return Nearest(name, c.tables())
 	case "function":
 		return Nearest(name, c.functions)
 	}
+	words, s := map[string]bool{}, sqltext.NewScanner(sql)
+	for t := s.Next(); t.Kind != sqltext.End; t = s.Next() {
+		if word, ok := t.Name(); ok && t.Kind != sqltext.String {
+			words[sqltext.FoldName(word)] = true
+		}
+	}
+	named := slices.DeleteFunc(slices.Clone(c.tables()), func(t string) bool { return !words[sqltext.FoldName(t)] })
+	return cmp.Or(c.nearestColumn(name, named), c.nearestColumn(name, c.tables()))
+}
+
+// nearestColumn returns the most similar column of some tables as TABLE.COLUMN, or "".
+func (c *schema) nearestColumn(name string, tables []string) string {
 	var all []string
 	owner := map[string]string{}
-	for _, table := range c.tables() {
+	for _, table := range tables {
 		for _, column := range c.columns[table] {
 			if _, known := owner[column]; !known {
 				owner[column] = table
