@@ -1,6 +1,8 @@
 package page
 
 import (
+	"os"
+	"os/exec"
 	"syscall"
 	"testing"
 )
@@ -38,15 +40,15 @@ func TestHealth(t *testing.T) {
 
 // Activity shows a scan with its plan, and a write with its blocker. Names with markup stay text.
 func TestActivity(t *testing.T) {
-	n := startNode(t)
+	n := startNode(t, "--transaction-idle", "2m", "--transaction-time", "2m")
 	n.sql(`create table "<i>t"(a); with recursive c(i) as (values(1) union all select i + 1 from c limit 100000)
 		insert into "<i>t" select i from c; select * from "<i>t" where a = 7`)
 	b := n.signIn("admin")
 	b.run(`begin immediate; delete from "<i>t" where rowid = 1`)
 	written := make(chan error, 1)
 	go func() {
-		_, err := n.command("", "sql", "-c", `insert into "<i>t" values(0)`)
-		written <- err
+		written <- exec.CommandContext(t.Context(), os.Getenv("RSQLD"), "sql", "rsqld://"+n.admin[1]+"?timeout=2m",
+			"--cred", n.admin[3], "-c", `insert into "<i>t" values(0)`).Run()
 	}()
 	evaluate[string](b, `location.hash = "#activity"`)
 	b.until(`(() => {

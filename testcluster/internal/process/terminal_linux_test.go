@@ -94,7 +94,7 @@ func enter(s screen, line string) {
 }
 
 var (
-	variable = regexp.MustCompile(`[^\s│(]*[0-9][^\s│)]*|NULL|leader|follower|[KMG]iB`)
+	variable = regexp.MustCompile(`[^\s│(]*[0-9][^\s│)]*|NULL|\B-\B|leader|follower|[KMG]iB`)
 	spaces   = regexp.MustCompile(`(─| )+`)
 )
 
