@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/rsqld/rsqld/raft"
 )
@@ -44,12 +45,15 @@ func (e *CorruptionError) Unwrap() error { return e.Err }
 // space for small records.
 var ErrNoRoom = errors.New("disk full: no space for the log")
 
+// IsFull reports whether an error of the operating system means a full disk or an exhausted quota.
+func IsFull(err error) bool {
+	return slices.ContainsFunc(fullErrors, func(full error) bool { return errors.Is(err, full) })
+}
+
 // noRoom wraps an error in ErrNoRoom if the operating system reports a full disk or an exhausted quota.
 func noRoom(err error) error {
-	for _, full := range fullErrors {
-		if errors.Is(err, full) {
-			return fmt.Errorf("%w: %w", ErrNoRoom, err)
-		}
+	if IsFull(err) {
+		return fmt.Errorf("%w: %w", ErrNoRoom, err)
 	}
 	return err
 }

@@ -12,11 +12,14 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/pflag"
+
 	"github.com/rsqld/rsqld/db"
 )
 
-// announce prints the addresses of a node that has started, and commands that work as they are printed.
-func announce(w io.Writer, n *servedNode, config db.Config) {
+// announce prints the addresses of a node that has started, and commands that work as they are printed. shared is
+// the result of sharedFlags.
+func announce(w io.Writer, n *servedNode, config db.Config, shared string) {
 	cluster := n.Cluster()
 	fmt.Fprintf(w, "%s\nnode %s (id %d) of cluster %s\n", product(), n.Name(), n.ID(), hex.EncodeToString(cluster[:]))
 	fmt.Fprintf(w, "listening on %s, data in %s\n", n.Address(), config.Data)
@@ -32,14 +35,45 @@ func announce(w io.Writer, n *servedNode, config db.Config) {
 	}
 	fmt.Fprintf(w, "open a shell: rsqld sql %s --cred %s\n", n.Address(), word(credential))
 	token := n.JoinToken()
-	if token == "" {
+	if token == "" && config.JoinSecret == "" {
 		token = "join-token"
 		fmt.Fprintf(w, "get a token:  rsqld token --addr %s --cred %s >%s\n", n.Address(), word(credential), token)
 	}
 	self := db.Member{ID: n.ID(), Address: n.Address()} // a new cluster may not have stored its first member yet
 	if data, address := nextNode(append(n.Members(), self)); address != "" {
-		fmt.Fprintf(w, "add a node:   rsqld --data %s --listen %s --join %s --join-token %s\n", data, address, n.Address(), word("@"+token))
+		if config.JoinSecret == "" {
+			shared = " --join-token " + word("@"+token) + shared
+		}
+		fmt.Fprintf(w, "add a node:   rsqld --data %s --listen %s --join %s%s\n", data, address, n.Address(), shared)
 	}
+}
+
+// mustAgree contains the flags that all nodes need alike, or the cluster behaves differently after a failover. So do all
+// flags of the archive.
+var mustAgree = []string{
+	"join-secret", "election-timeout", "reader-timeout", "max-statements", "transaction-idle", "transaction-time",
+	"http-domain", "http-require-database", "http-origin",
+}
+
+// sharedFlags returns those of a node's flags that must agree, wherever they were set. A secret becomes @FILE.
+func sharedFlags(flags *pflag.FlagSet) (text string) {
+	flags.VisitAll(func(flag *pflag.Flag) {
+		if !flag.Changed || !slices.Contains(mustAgree, flag.Name) && !strings.HasPrefix(flag.Name, "archive") {
+			return
+		}
+		value, separator := flag.Value.String(), " "
+		if list, is := flag.Value.(pflag.SliceValue); is {
+			value = strings.Join(list.GetSlice(), ",")
+		}
+		if value != "" && slices.Contains(visibleSecrets(flags), flag.Name) {
+			value = "@FILE"
+		}
+		if flag.NoOptDefVal != "" {
+			separator = "="
+		}
+		text += " --" + flag.Name + separator + word(value)
+	})
+	return text
 }
 
 // isLearner reports whether a node is a permanent learner, whose directory does not contain the key for credentials.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -153,7 +154,11 @@ func (e *Environment) run(c command, args []string) error {
 	if len(args) > c.most {
 		return usageError("unexpected argument %q; usage: %s", args[c.most], usageLine(c))
 	}
-	return act(context.Background(), e, args)
+	run := func() error { return act(context.Background(), e, args) }
+	if os.Geteuid() == 0 {
+		return keepingOwners(nodeDirectories(flags, args), run)
+	}
+	return run()
 }
 
 // userTokens matches a token that the user has given in place of a name.

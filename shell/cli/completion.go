@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -41,29 +42,73 @@ func (c command) completions() (words, flagNames []string) {
 	return c.actions, flagNames
 }
 
-// completionCases returns the statement of bash and zsh that sets the variables actions and flags for the variable command.
-func completionCases() string {
-	var b strings.Builder
-	b.WriteString("  case $command in\n")
-	for _, c := range commands() {
-		words, flags := c.completions()
-		pattern := c.name
-		if c.name == "start" {
-			pattern += "|-*"
+// flagWords yields the flags of a command that take one of several words, with these words.
+func (c command) flagWords(yield func(name, words string) bool) {
+	flags, _ := c.flags()
+	more := true
+	flags.VisitAll(func(f *pflag.Flag) {
+		if value, is := f.Value.(*choice); is {
+			more = more && yield(f.Name, strings.Join(value.words, " "))
+		} else if f.Name == "set" {
+			more = more && yield(f.Name, settingWords())
 		}
-		fmt.Fprintf(&b, "    %s) actions='%s' flags='%s' ;;\n", pattern, strings.Join(words, " "), strings.Join(flags, " "))
-	}
-	return b.String() + "  esac\n"
+	})
 }
 
+// settingWords returns the beginnings of the arguments of set.
+func settingWords() string {
+	var words []string
+	for _, s := range clusterSettings {
+		if !strings.HasSuffix(s.name, perDatabase) {
+			words = append(words, s.name+"=")
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+// completionOffer returns the statements of bash and zsh that set the variable offered. They read command, word, its
+// position, and previous, which is the word or the flag before it.
+func completionOffer() string {
+	var commandCases, valueCases strings.Builder
+	for _, c := range commands() {
+		words, flags := c.completions()
+		fmt.Fprintf(&commandCases, "    %s) actions='%s' flags='%s' ;;\n",
+			c.name, strings.Join(words, " "), strings.Join(flags, " "))
+		for name, words := range c.flagWords {
+			fmt.Fprintf(&valueCases, "    %s--%s) offered='%s' ;;\n", c.name, name, words)
+		}
+	}
+	return `  local actions= flags= offered=
+  [[ $command == -* ]] && command=start
+  case $command in
+` + commandCases.String() + `  esac
+  if [[ $word == -* ]]; then offered=$flags
+  elif [[ $previous == -* ]]; then case $command$previous in
+` + valueCases.String() + `  esac
+  elif ((position == 1)); then offered='` + strings.Join(commandNames(), " ") + `'
+  elif [[ $command == set ]]; then offered='` + settingWords() + `'
+  elif ((position == 2)); then offered=$actions
+  fi
+`
+}
+
+// bashCompletion joins again what bash has split at = and @.
 func bashCompletion() string {
 	return `_rsqld() {
-  local command=${COMP_WORDS[1]} word=${COMP_WORDS[COMP_CWORD]} actions= flags= offered=
-` + completionCases() + `  if [[ $word == -* ]]; then offered=$flags
-  elif ((COMP_CWORD == 1)); then offered='` + strings.Join(commandNames(), " ") + `'
-  elif ((COMP_CWORD == 2)); then offered=$actions
+  local command=${COMP_WORDS[1]} position=$COMP_CWORD
+  local word=${COMP_WORDS[position]} previous=${COMP_WORDS[position-1]}
+  [[ $previous == *@ ]] && word=@$word
+  word=${word#=}
+  [[ $previous == = ]] && previous=${COMP_WORDS[position-2]}
+  if [[ $word == @* ]]; then
+    local IFS=$'\n'
+    COMPREPLY=($(compgen -P @ -f -- "${word#@}"))
+    [[ -d ${COMPREPLY#@} ]] && COMPREPLY+=/ && compopt -o nospace 2>/dev/null
+    return 0
   fi
-  COMPREPLY=($(compgen -W "$offered" -- "$word"))
+` + completionOffer() + `  COMPREPLY=($(compgen -W "$offered" -- "$word"))
+  [[ $COMPREPLY == *= ]] && compopt -o nospace 2>/dev/null
+  return 0
 }
 complete -o default -F _rsqld rsqld
 `
@@ -72,12 +117,10 @@ complete -o default -F _rsqld rsqld
 func zshCompletion() string {
 	return `#compdef rsqld
 _rsqld() {
-  local command=$words[2] word=$words[CURRENT] actions= flags= offered=
-` + completionCases() + `  if [[ $word == -* ]]; then offered=$flags
-  elif ((CURRENT == 2)); then offered='` + strings.Join(commandNames(), " ") + `'
-  elif ((CURRENT == 3)); then offered=$actions
-  fi
-  compadd -- ${=offered} || _files
+  local command=$words[2] position=$((CURRENT-1)) word=$words[CURRENT] previous=$words[CURRENT-1]
+  if compset -P 1 '--*='; then previous=${word%%=*} word=${word#*=}; fi
+  if compset -P @; then _files; return; fi
+` + completionOffer() + `  if [[ $offered == *= ]]; then compadd -S '' -- ${=offered}; else compadd -- ${=offered} || _files; fi
 }
 if [[ $funcstack[1] == _rsqld ]]; then _rsqld; else compdef _rsqld rsqld; fi
 `
@@ -85,7 +128,14 @@ if [[ $funcstack[1] == _rsqld ]]; then _rsqld; else compdef _rsqld rsqld; fi
 
 func fishCompletion() string {
 	var b strings.Builder
-	b.WriteString("function __rsqld_in\n  set -l words (commandline -opc)\n  test \"$words[2]\" = $argv[1]\nend\n")
+	b.WriteString(`function __rsqld_in
+  set -l words (commandline -opc) start
+  string match -q -- '-*' $words[2]; and set words[2] start
+  test "$words[2]" = $argv[1]
+end
+complete -c rsqld -n 'string match -q -- "@*" (commandline -ct)' -f \
+  -a '@(__fish_complete_path (string sub -s 2 -- (commandline -ct)))'
+complete -c rsqld -n '__rsqld_in set' -a '` + settingWords() + "'\n")
 	quote := strings.NewReplacer(`\`, `\\`, `'`, `\'`)
 	for _, c := range commands() {
 		fmt.Fprintf(&b, "complete -c rsqld -n 'test (count (commandline -opc)) = 1' -f -a %s -d '%s'\n", c.name, quote.Replace(c.summary))
@@ -93,7 +143,11 @@ func fishCompletion() string {
 		if words != nil {
 			fmt.Fprintf(&b, "complete -c rsqld -n '__rsqld_in %s; and test (count (commandline -opc)) = 2' -f -a '%s'\n", c.name, strings.Join(words, " "))
 		}
-		if flags != nil {
+		for name, words := range c.flagWords {
+			fmt.Fprintf(&b, "complete -c rsqld -n '__rsqld_in %s' -l %s -x -a '%s'\n", c.name, name, words)
+			flags = slices.DeleteFunc(flags, func(flag string) bool { return flag == "--"+name })
+		}
+		if len(flags) > 0 {
 			fmt.Fprintf(&b, "complete -c rsqld -n '__rsqld_in %s'%s\n", c.name, strings.ReplaceAll(" "+strings.Join(flags, " "), " --", " -l "))
 		}
 	}

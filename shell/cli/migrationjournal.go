@@ -36,7 +36,7 @@ func openJournal(path, cluster, sum string) (_ *journal, err error) {
 	if path == "" {
 		return j, nil
 	}
-	if j.file, err = os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600); err != nil {
+	if j.file, err = os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600); err != nil {
 		return nil, asUsage(err)
 	}
 	if err := j.load(fmt.Sprintf("rsqld journal 1 cluster %s script %s", cluster, sum)); err != nil {

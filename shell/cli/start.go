@@ -34,6 +34,7 @@ type startOptions struct {
 	http      httpOptions
 	settings  []string
 	archive   archiveOptions
+	shared    string // see sharedFlags
 	logLevel  *string
 	logFormat *string
 }
@@ -102,6 +103,7 @@ func startCommand() command {
 				if len(config.Join) > 0 && config.Token == "" && config.JoinSecret == "" {
 					config.Token = e.env("RSQLD_TOKEN")
 				}
+				o.shared = sharedFlags(flags)
 				err := o.complete(&config, flags.Changed("data"))
 				if err == nil {
 					err = e.start(ctx, config, o)
@@ -200,7 +202,7 @@ func (e *Environment) start(ctx context.Context, config db.Config, o startOption
 	if o.json() {
 		config.Logger.Info("the node serves clients", "node", r.node.ID(), "http", r.node.url)
 	} else {
-		announce(e.Stdout, r.node, config)
+		announce(e.Stdout, r.node, config, o.shared)
 	}
 	select {
 	case <-signals:

@@ -166,7 +166,7 @@ func TestAnnounceFiles(t *testing.T) {
 	var out bytes.Buffer
 	n := newFakeNode()
 	n.token = filepath.Join(dir, "join-token")
-	announce(&out, &servedNode{node: n}, db.Config{Data: dir})
+	announce(&out, &servedNode{node: n}, db.Config{Data: dir}, "")
 	mustContain(t, out.String(), "rsqld sql 127.0.0.1:4001 --cred "+filepath.Join(dir, "admin.pem"),
 		"rsqld --data n2 --listen 127.0.0.1:4002 --join 127.0.0.1:4001 --join-token @"+n.token)
 }

@@ -13,14 +13,14 @@ import (
 )
 
 // fullErrors contains the errors of a full disk that do not come from SQLite.
-var fullErrors = []error{wal.ErrNoRoom, ErrBackupSpace, ErrTrialSpace, ErrTempSpace, syscall.ENOSPC, syscall.EFBIG}
+var fullErrors = []error{wal.ErrNoRoom, ErrBackupSpace, ErrTrialSpace, ErrTempSpace, syscall.EFBIG}
 
 // Full reports whether err means that the disk is full.
 func Full(err error) bool {
 	if failed, ok := errors.AsType[*sqlite.Error](err); ok && failed.Code == sqlite.CodeFull && !failed.TableFull {
 		return true
 	}
-	return slices.ContainsFunc(fullErrors, func(full error) bool { return errors.Is(err, full) })
+	return wal.IsFull(err) || slices.ContainsFunc(fullErrors, func(full error) bool { return errors.Is(err, full) })
 }
 
 // ErrBackupSpace reports that a copy of the database would leave too little free disk space on the node.
