@@ -138,6 +138,9 @@ drills: SEED ?= 1
 drills: pick ## Run the tests on real processes that make test skips, with SEED
 	@$(call suite,long,-timeout 30m,$(PROCESS),-seed $(SEED))
 
+orchestrator: build ## Act as Kubernetes for the shipped manifest and its guide (needs user namespaces of Linux)
+	cd deploy/check && $(GO) test -vet=off -count=1 -run '^TestOrchestrator$$' -v .
+
 # SQLite and its C library are not instrumented: the detector cannot see their heap, and they would take minutes to compile.
 # SQLite's driver is instrumented, or the linker may keep its copy of sync.Map, whose synchronization the detector would not see.
 # With several processors, the timers of a testing/synctest bubble crash the detector (go.dev/issue/78156). It also finds races on one.
@@ -314,5 +317,5 @@ package: ## Build an archive for this platform in bin/package, and on Linux a De
 		--target $(PACKAGE)/rsqld_$(VERSION)_$(ARCH).deb >/dev/null
 	@rm -r $(PACKAGE)/files; ls $(PACKAGE)/*
 
-packages: ## Install and start what `make release` has built (needs Linux, root, and the programs that docs/testing.md names)
+packages: build ## Install and start what `make release` has built (needs Linux, root, and the programs that docs/testing.md names)
 	@cd deploy/check && $(GO) vet . && $(GO) test -count=1 -timeout 600s -v . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))

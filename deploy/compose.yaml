@@ -19,6 +19,9 @@ x-environment: &environment
   RSQLD_JOIN: db1:4001,db2:4001,db3:4001
   RSQLD_JOIN_SECRET: ${RSQLD_JOIN_SECRET:?see the first lines of compose.yaml}
   RSQLD_MEMORY: 512MiB
+  # Clients on this machine arrive through Docker's bridge, as if from another one. Remove this line before you publish
+  # the ports at another address than 127.0.0.1.
+  RSQLD_HTTP_INSECURE: "true"
 
 services:
   db1:

@@ -134,6 +134,9 @@ func TestComposeOptions(t *testing.T) {
 		if service.Restart != types.RestartPolicyUnlessStopped {
 			t.Errorf("%s has the restart policy %q", name, service.Restart)
 		}
+		if service.Environment["RSQLD_HTTP_INSECURE"] == nil || service.Ports[0].HostIP != "127.0.0.1" {
+			t.Errorf("%s must accept plain HTTP from this machine, and only from it", name)
+		}
 		if !slices.Contains(service.Tmpfs, "/tmp:mode=1777") {
 			t.Errorf("%s has the temporary file systems %q", name, service.Tmpfs)
 		}

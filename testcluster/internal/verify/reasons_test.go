@@ -45,5 +45,6 @@ var reasons = []reason{
 	{"db/sqlite", "Conn.Scanned", "top shows it, and only the binding may reach into SQLite"},
 	{"db/engine", "QueryDone.Scanned Result.Scanned", "top shows the scanned rows"},
 	{"db/metric", "Use.Scanned Total.Scanned Statements.Recent", "top shows the scanned rows, and a recent interval"},
+	{"raft/wal", "IsFull", "the log and the databases must recognize the same errors of each system"},
 	{"raft/replica", "ErrNeedsLeader", "a node that waits for a verdict must be able to append it"},
 }
