@@ -112,6 +112,21 @@ func TestLostPageIsHealed(t *testing.T) {
 	}
 }
 
+// Writes that do not meet a lost page of default do not keep the node ahead of each snapshot.
+func TestLostPageIsHealedUnderLoad(t *testing.T) {
+	t.Parallel()
+	withInvoices(t, "default", Options{}, func(v *invoices) {
+		v.spoil(v.Node(3), "default", lostPage)
+		v.Network.Place(apart, 0)
+		v.catchUp()
+		v.verify()
+		for begun := time.Now(); time.Since(begun) < 4*time.Second; {
+			v.note("default")
+		}
+		v.wantHealings(v.Node(3), healing{"default", "damaged", "replaced/default.sqlite", false})
+	})
+}
+
 // A wrong leader and its copy do not outvote the right node, also after restarts. The remedy lets that one prevail.
 func TestCopyIsNoVote(t *testing.T) {
 	t.Parallel()

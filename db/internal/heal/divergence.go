@@ -53,7 +53,7 @@ func (hl *Healer) MonitorChains(ctx context.Context) {
 
 // noteRole remembers up to which entry this node may have answered clients.
 func (hl *Healer) noteRole() {
-	if leader, _, _ := hl.replica.Leader(); leader == hl.self.Node {
+	if hl.leads() {
 		hl.led.Store(uint64(hl.databases.Applied()))
 	}
 }

@@ -121,6 +121,8 @@ type requests struct {
 	// empty. promised reports whether a peer has agreed to send one.
 	suspect  string
 	promised bool
+	// resume ends the pause of pauseForSnapshot, or is nil.
+	resume func()
 }
 
 // Run replaces this node's database when necessary, until the node closes.
@@ -138,6 +140,7 @@ func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
 	hl.discardObsolete()
 	hl.reviewDamage(ctx)
 	hl.updateFitness() // reads may have found damage
+	hl.pauseForSnapshot(ctx)
 	hl.keeper.settle(hl.replica.ApplyErr())
 	quarantined, failed := hl.databases.Quarantined(), hl.failure()
 	if errors.Is(failed, engine.ErrUpgrade) || errors.Is(failed, verdict.ErrAwaited) {
@@ -155,6 +158,9 @@ func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
 	}
 	if h.failingSince.IsZero() {
 		h.failingSince, h.nextRequest, h.retryDelay = now, now, minHealRetry
+		if hl.leads() && quarantined == nil && len(hl.donors()) > 0 {
+			return // it hands over first
+		}
 	}
 	full, delay := hl.volume.LacksSpace(failed), healDelay
 	switch {
@@ -168,6 +174,28 @@ func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
 	}
 }
 
+func (hl *Healer) leads() bool {
+	leader, _, _ := hl.replica.Leader()
+	return leader == hl.self.Node
+}
+
+var errPaused = errors.New("this node waits for a snapshot that replaces its damaged database")
+
+// pauseForSnapshot applies no entries while default is damaged and a voter can replace it. Entries may not meet the
+// damage, and each snapshot would be out of date when it arrives.
+func (hl *Healer) pauseForSnapshot(ctx context.Context) {
+	h, isDamaged := &hl.requests, hl.databases.Default().Damage() != nil
+	switch {
+	case h.resume == nil:
+		if isDamaged && !hl.leads() && len(hl.fittingDonors(ctx, hl.donors())) > 0 {
+			h.resume = hl.databases.Suspend(errPaused)
+		}
+	case !isDamaged || len(hl.askExtents(ctx, hl.replica.Status().Configuration)) == 0:
+		h.resume()
+		h.resume = nil
+	}
+}
+
 // failure returns why the database default cannot be used or cannot follow the log, or nil.
 func (hl *Healer) failure() error {
 	return cmp.Or(hl.databases.Quarantined(), hl.databases.Default().Damage(), hl.replica.ApplyErr())
@@ -177,7 +205,7 @@ func (hl *Healer) failure() error {
 func (hl *Healer) noteFailure() {
 	switch failed := hl.failure(); {
 	case failed == nil, engine.Full(failed), hl.volume.LacksSpace(failed), errors.Is(failed, verdict.ErrAwaited):
-	case errors.Is(failed, engine.ErrVersion), errors.Is(failed, engine.ErrUpgrade):
+	case errors.Is(failed, engine.ErrVersion), errors.Is(failed, engine.ErrUpgrade), errors.Is(failed, errPaused):
 	default:
 		hl.keeper.noteFault(failed)
 	}
