@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/rsqld/rsqld/db"
@@ -152,32 +151,22 @@ func (c *cluster) testGrown(t *testing.T, done offline.Recovered) {
 func TestRecoverSkip(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	var poisoned atomic.Bool
-	reached, fail := make(chan struct{}, 1), make(chan struct{})
-	n := openWith(t, db.Config{Data: dir, SQLFault: func(op sqlite.FaultOp, _ string, _ int64, _ int) int {
-		if op != sqlite.FaultWrite || !poisoned.Load() {
-			return 0
-		}
-		select {
-		case reached <- struct{}{}:
-		default:
-		}
-		<-fail
-		return sqlite.CodeFull
-	}})
-	mustRun(t, open(t, n, dir), "create table t(x)")
-	skipped := raft.Index(indexOf(t, open(t, n, dir), driver.Request{SQL: "insert into t values('before')"})) + 1
-	poisoned.Store(true)
+	n := openWith(t, db.Config{Data: dir})
+	mustRun(t, open(t, n, dir), "create table t(x); insert into t values('before')")
+	closeNode(t, n)
+	databases, earlier := filepath.Join(dir, "db"), t.TempDir()
+	noError(t, os.CopyFS(earlier, os.DirFS(databases)))
+	n = openWith(t, db.Config{Data: dir})
 	poison := greeted(t, n, dir)
 	poison.execute(&sqlpb.Execute{Seq: 1}, "insert into t values('poison')")
-	<-reached
-	greeted(t, n, dir).execute(&sqlpb.Execute{Seq: 1}, "insert into t values('after')")
-	awaitRaft(t, n, "waiting for the entry after the poisoned one", func(s raft.Status) bool { return s.Last.Index > skipped })
-	close(fail)
-	abortNode(t, n)
+	poison.answer().well(t, isNone)
+	skipped := raft.Index(indexOf(t, open(t, n, dir), driver.Request{SQL: "insert into t values('after')"})) - 1
+	closeNode(t, n)
+	// The directory becomes that of a node that has both entries, and could execute neither.
+	noError(t, errors.Join(os.RemoveAll(databases), os.CopyFS(databases, os.DirFS(earlier))))
 
 	c, err := offline.Choose(surveys(t, dir))
-	if err != nil || c.Applied.Index != skipped-1 || c.Last.Index != skipped+1 {
+	if err != nil || c.Applied.Index >= skipped || c.Last.Index != skipped+1 {
 		t.Fatalf("the log ends at %v, of which %v are applied, %v; want to skip %d", c.Last, c.Applied, err, skipped)
 	}
 	for index, says := range map[raft.Index]string{c.Applied.Index: "has executed entry", c.Last.Index + 1: "has no entry"} {

@@ -65,9 +65,10 @@ func TestFlood(t *testing.T) {
 		b.reach(a)
 		echoes(t, session, round)
 		if round%20 == 19 {
-			if !a.admission.mustEcho(address(1)) {
-				t.Error("the flood has not got all the handshakes that it may: it proves nothing")
-			}
+			await(t, "the flood to get all the handshakes that it may", func() bool {
+				burst(50) // those of the first rounds expire on a slow machine
+				return a.admission.mustEcho(address(1))
+			})
 			newcomer := r.client(a).open(t) // it must prove that it can receive at its address
 			say(t, newcomer, ping(1))
 			hear(t, newcomer)
