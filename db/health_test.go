@@ -209,7 +209,8 @@ type patient struct {
 
 func (c *patient) survey() typed.Survey {
 	c.Helper()
-	conn, err := c.Connector(driver.Config{Addresses: []string{c.Node(1).Address()}, NoDiscovery: true}).Open(c.Context())
+	first := driver.Config{Addresses: []string{c.Node(1).Address()}, NoDiscovery: true}
+	conn, err := c.Connector(first).Open(c.Context())
 	noError(c, err)
 	defer conn.Close()
 	s, err := typed.New(conn.Control).Survey(c.Context())
@@ -330,7 +331,8 @@ func (c *patient) serveHTTP(lifetime time.Duration) (string, pipeSocket) {
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})...), 0o600))
 	socket := pipeSocket{conns: make(chan net.Conn)}
 	socket.close = sync.OnceFunc(func() { close(socket.conns) })
-	server, err := httpapi.Serve(socket, http.NotFoundHandler(), httpapi.ServerConfig{CertificateFile: file, KeyFile: file})
+	config := httpapi.ServerConfig{CertificateFile: file, KeyFile: file}
+	server, err := httpapi.Serve(socket, http.NotFoundHandler(), config)
 	noError(c, err)
 	c.Cleanup(func() { noError(c, server.Close(context.Background())) })
 	c.Node(1).DB().AddHealthCheck(server.Warnings)

@@ -61,7 +61,8 @@ var boundRoutes = map[string]boundRoute{
 	"/leader":        {"GET /leader", "", "read"},
 
 	"/v1/status": {request: "GET /v1/status"},
-	"/metrics":   {request: "GET /metrics"}, "/v1/watch": {request: "GET /v1/watch"}, "/v1/path": {request: "GET /v1/path?index=9"},
+	"/metrics":   {request: "GET /metrics"}, "/v1/watch": {request: "GET /v1/watch"},
+	"/v1/path":      {request: "GET /v1/path?index=9"},
 	"/debug/pprof/": {request: "GET /debug/pprof/goroutine"}, "/debug/pprof/cmdline": {request: "GET /debug/pprof/cmdline"},
 	"/debug/pprof/profile": {request: "GET /debug/pprof/profile?seconds=1"}, "/debug/pprof/symbol": {request: "GET /debug/pprof/symbol"},
 	"/debug/pprof/trace": {request: "GET /debug/pprof/trace"},

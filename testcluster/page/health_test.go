@@ -41,19 +41,19 @@ func TestHealth(t *testing.T) {
 // Activity shows a scan with its plan, and a write with its blocker. Names with markup stay text.
 func TestActivity(t *testing.T) {
 	n := startNode(t, "--transaction-idle", "2m", "--transaction-time", "2m")
-	n.sql(`create table "<i>t"(a); with recursive c(i) as (values(1) union all select i + 1 from c limit 100000)
-		insert into "<i>t" select i from c; select * from "<i>t" where a = 7`)
+	n.sql(`create table [<i>t](a); with recursive c(i) as (values(1) union all select i + 1 from c limit 100000)
+		insert into [<i>t] select i from c; select * from [<i>t] where a = 7`)
 	b := n.signIn("admin")
-	b.run(`begin immediate; delete from "<i>t" where rowid = 1`)
+	b.run(`begin immediate; delete from [<i>t] where rowid = 1`)
 	written := make(chan error, 1)
 	go func() {
-		written <- exec.CommandContext(t.Context(), os.Getenv("RSQLD"), "sql", "rsqld://"+n.admin[1]+"?timeout=2m",
-			"--cred", n.admin[3], "-c", `insert into "<i>t" values(0)`).Run()
+		written <- exec.CommandContext(t.Context(), os.Getenv("RSQLD"), "sql", "rsqld://"+n.admin[1]+"?busy_timeout=2m",
+			"--cred", n.admin[3], "-c", `insert into [<i>t] values(0)`).Run()
 	}()
 	evaluate[string](b, `location.hash = "#activity"`)
 	b.until(`(() => {
 		const list = document.querySelector("#list-sessions table");
-		if (/write lock[^ ]*delete from "<i>t"/.test(list?.textContent)) return true;
+		if (/write lock[^ ]*delete from .<i>t./.test(list?.textContent)) return true;
 		if (list) document.querySelector("#ask").click();
 		return false;
 	})()`)
@@ -62,6 +62,7 @@ func TestActivity(t *testing.T) {
 		t.Error(err)
 	}
 	b.shows("#list-statements", "<b>n1")
+	b.shows("#list-statements", "99,999") // SQLite counts the steps between the rows
 	b.shows("#list-plans", "SCAN <i>t")
 	b.shows("#list-databases", "default")
 	b.inspect("activity")

@@ -79,7 +79,9 @@ func (ad *Admin) view(ctx context.Context) *survey.View {
 func (ad *Admin) describeCluster(v *survey.View) {
 	v.Cluster, v.Execution, v.Interval = ad.self.Cluster, ad.engine.Execution(), ad.engine.State().VerifyInterval()
 	last := ad.verifier.Last()
-	v.Comparison = control.Comparison{Age: ad.clock.Now().Sub(last.Time).Seconds(), Result: string(last.Result), Text: last.String()}
+	v.Comparison = control.Comparison{
+		Age: ad.clock.Now().Sub(last.Time).Seconds(), Result: string(last.Result), Text: last.String(),
+	}
 	for _, d := range ad.databases.Databases() {
 		if v.Databases++; ad.report.MaxBytes(d) > 0 {
 			v.Limited = append(v.Limited, survey.Usage{Name: d.Name, Bytes: ad.report.Bytes(d.ID), Max: ad.report.MaxBytes(d)})

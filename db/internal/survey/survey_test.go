@@ -59,7 +59,8 @@ func TestMayStopEqualsModel(t *testing.T) {
 		for i := range v.Nodes {
 			v.Nodes[i].Ready = random.IntN(6) > 0
 			if other := random.IntN(2 * size); other < size && other != i {
-				v.Nodes[i].Connected = slices.DeleteFunc(v.Nodes[i].Connected, func(id uint64) bool { return int(id) == other+1 })
+				v.Nodes[i].Connected = slices.DeleteFunc(v.Nodes[i].Connected,
+					func(id uint64) bool { return int(id) == other+1 })
 				cut[[2]int{i, other}], cut[[2]int{other, i}] = true, true
 			}
 		}
