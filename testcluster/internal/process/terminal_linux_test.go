@@ -94,13 +94,14 @@ func enter(s screen, line string) {
 }
 
 var (
-	variable = regexp.MustCompile(`[^\s│(]*[0-9][^\s│)]*|NULL|\B-\B|leader|follower|[KMG]iB`)
+	variable = regexp.MustCompile(`[^\s│(]*[0-9][^\s│)]*|NULL|leader|follower|[KMG]iB`)
 	spaces   = regexp.MustCompile(`(─| )+`)
 )
 
 // part returns the part of a text that a test compares.
 func part(t *testing.T, d *datadriven.TestData, shown string) string {
 	if d.HasArg("vague") { // the width of a column depends on its words
+		shown = strings.ReplaceAll(shown, " - ", " # ") // a value that does not apply
 		shown = spaces.ReplaceAllString(variable.ReplaceAllString(shown, "#"), "$1")
 	}
 	lines := strings.SplitAfter(shown, "\n")
