@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/rsqld/rsqld/raft"
 )
@@ -147,12 +148,12 @@ func (t trust) verifyHolder(holder Principal, chain []*x509.Certificate, usage x
 	roots, between := x509.NewCertPool(), x509.NewCertPool()
 	for _, ca := range t.authorities {
 		// The authority of the first release limits the length of chains, which would exclude the bridge to its successor.
-		root := *ca
+		root := withoutBeginning(ca)
 		root.MaxPathLen, root.MaxPathLenZero = -1, false
-		roots.AddCert(&root)
+		roots.AddCert(root)
 	}
 	for _, certificate := range chain[1:min(len(chain), 1+maxAuthorities)] {
-		between.AddCert(certificate)
+		between.AddCert(withoutBeginning(certificate))
 	}
 	_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: leaf.NotAfter})
 	if errors.As(err, new(x509.UnknownAuthorityError)) {
@@ -162,4 +163,11 @@ func (t trust) verifyHolder(holder Principal, chain []*x509.Certificate, usage x
 		return fmt.Errorf("the certificate of %v: %w", holder, err)
 	}
 	return nil
+}
+
+// withoutBeginning returns a copy of an authority's certificate that is valid even if the clock of its signer was ahead.
+func withoutBeginning(ca *x509.Certificate) *x509.Certificate {
+	valid := *ca
+	valid.NotBefore = time.Time{}
+	return &valid
 }

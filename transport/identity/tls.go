@@ -166,9 +166,12 @@ func verify(state tls.ConnectionState, believed trust, wanted audience, usage x5
 	if cluster != expected {
 		return fail("%v belongs to cluster %x, but this is cluster %x", principal, cluster, expected)
 	}
+	// A user cannot renew a certificate that was signed while the cluster's clocks were ahead. Its beginning protects
+	// nothing, because the cluster decides at each login whether it is revoked.
+	isUser := principal.Node == 0 && principal.Role == 0
 	if now := time.Now(); now.After(leaf.NotAfter) {
 		return fail("the certificate of %v expired at %s, and the local time is %s", principal, stamp(leaf.NotAfter), stamp(now))
-	} else if now.Before(leaf.NotBefore) {
+	} else if now.Before(leaf.NotBefore) && !isUser {
 		return fail("the certificate of %v is valid from %s, but the local time is %s: one of the two clocks is wrong", principal, stamp(leaf.NotBefore), stamp(now))
 	}
 	if err := believed.verifyHolder(principal, state.PeerCertificates, usage); err != nil {

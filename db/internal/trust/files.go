@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"time"
 
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -31,8 +32,12 @@ func (kp *Keeper) renewAdminFile(known identity.Authorities) error {
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, identity.ErrCredential) {
 		return nil // the file was removed or replaced
 	}
-	if err != nil || credential.Cluster != kp.clusterID || identity.Number(credential.CA) >= known.Newest() {
+	if err != nil || credential.Cluster != kp.clusterID {
 		return err
+	}
+	// A cluster that was founded with its clock in 1970 has a credential that expires when the clock is set.
+	if identity.Number(credential.CA) >= known.Newest() && time.Now().Before(credential.Certificate.Leaf.NotAfter) {
+		return nil
 	}
 	signer, err := kp.NewestSigner()
 	if err != nil {

@@ -14,7 +14,6 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/store"
-	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/transport"
@@ -83,8 +82,10 @@ func New(c Config) *Keeper {
 // member and prove their identity by their key. Therefore an expired certificate can be renewed too.
 
 const (
-	// certificateCheck is the interval at which a node checks the age of its certificate. One long timer would not
-	// advance while the machine is suspended.
+	// clockCheck is the interval at which a node compares its certificate with the clock. A timer notices neither that
+	// the clock is set nor that the machine was suspended.
+	clockCheck = time.Second
+	// certificateCheck is the interval at which a node checks its keys and files.
 	certificateCheck = time.Minute
 	// renewalRetry is the delay after a failed renewal.
 	renewalRetry = time.Second
@@ -105,10 +106,27 @@ func (kp *Keeper) Run(ctx context.Context) {
 			logged = text
 			kp.log.Warn("the node's certificate could not be renewed yet", "node", kp.self.Node, "expires", kp.keyring.Identity().Certificate.Leaf.NotAfter, "err", err)
 		}
-		if _, ended := task.Pause(ctx, rest, kp.renewal); ended != nil {
+		if !kp.pause(ctx, rest) {
 			return
 		}
 	}
+}
+
+// pause waits for a duration, for wakeRenewal, or until a renewal is due. It returns false if ctx has ended.
+func (kp *Keeper) pause(ctx context.Context, rest time.Duration) bool {
+	for ; rest > 0; rest -= clockCheck {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-kp.renewal:
+			return true
+		case <-time.After(min(rest, clockCheck)):
+		}
+		if kp.keyring.Identity().RenewalDue(time.Now()) {
+			break
+		}
+	}
+	return true
 }
 
 // AuthoritiesInUse returns the authorities that this node has completely changed to, as text.
