@@ -92,6 +92,9 @@ func Main(e Environment) int {
 	if err != nil && isFile(name) {
 		c, args, err = demoCommand(), e.Args, nil // as the shell of SQLite, the program opens a database file
 	}
+	if c.name == "start" {
+		defer e.queueOutput()()
+	}
 	if err == nil {
 		err = e.run(c, args)
 	}

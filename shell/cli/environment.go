@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/shell/internal/logqueue"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
@@ -44,6 +45,10 @@ type Environment struct {
 	logins      logins
 	packageData string
 
+	// output is Stderr of the command start, and otherwise nil. catchBrokenPipe is nil in tests.
+	output          *logqueue.Writer
+	catchBrokenPipe func()
+
 	connect   func(target) (cluster, error)
 	open      func(context.Context, db.Config) (node, error)
 	listen    func(network, address string) (net.Listener, error)
@@ -62,7 +67,7 @@ func OS() Environment {
 	e := Environment{
 		Args: os.Args[1:], Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
 		LookupEnv: os.LookupEnv, Notify: notify, Exit: os.Exit,
-		logins: userLogins(), packageData: packageData,
+		logins: userLogins(), packageData: packageData, catchBrokenPipe: catchBrokenPipe,
 		connect: connect, open: openNode, listen: net.Listen, startDemo: startDemo,
 	}
 	_, e.StdinTerminal = terminalWidth(os.Stdin)

@@ -100,6 +100,9 @@ func startCommand() command {
 			flags.String("config", "", "`FILE` with lines of the form flag = value")
 			return func(ctx context.Context, e *Environment, _ []string) error {
 				config.Logger = newLogger(e.Stderr, *o.logLevel, *o.logFormat)
+				e.output.OnResume(func(lines uint64) {
+					config.Logger.Error("log lines were dropped, because they could not be written", "lines", lines)
+				})
 				if len(config.Join) > 0 && config.Token == "" && config.JoinSecret == "" {
 					config.Token = e.env("RSQLD_TOKEN")
 				}
