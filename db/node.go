@@ -14,6 +14,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/access"
 	"github.com/rsqld/rsqld/db/internal/admin"
 	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/descriptors"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/measure"
@@ -110,6 +111,11 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 		measured: new(measure.Counters), journal: new(watch.Journal), tracer: new(watch.Tracer),
 	}
 	n.log = slog.New(n.journal.Handler(full.Logger.Handler()))
+	if limit := descriptors.Limit(); limit < descriptors.Low {
+		n.log.Warn("the limit for open files is low: raise it to 65536 with ulimit -n or LimitNOFILE",
+			"limit", limit, "connections", full.Limits.Connections, "http_connections", descriptors.Divide(limit).HTTP,
+			"readers", full.MaxReaders, "open_databases", full.maxOpen)
+	}
 	if n.dir, err = datadir.Open(full.Data); err != nil {
 		n.life.End()
 		return nil, errors.Join(err, config.closeSockets())

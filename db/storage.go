@@ -89,7 +89,8 @@ func (n *Node) openDatabases(ctx context.Context) (err error) {
 	config := engine.Config{Dir: n.dir.File("db"), SnapshotDir: copies, Files: n.config.LogFiles, Logger: n.log, Fault: n.config.SQLFault,
 		MaxReaders: n.config.MaxReaders, ReaderTimeout: n.config.ReaderTimeout, Reserve: n.config.DiskReserve, KeptLogBytes: n.config.keptLogBytes,
 		Versions: n.config.Versions, BatchTime: batchTime, ConfirmErrors: true, ApplyFault: n.config.applyFault,
-		Memory: n.memory, MaxTempBytes: n.config.MaxTempBytes, MaxChangesBytes: n.config.ChangesMaxBytes}
+		Memory: n.memory, MaxTempBytes: n.config.MaxTempBytes, MaxChangesBytes: n.config.ChangesMaxBytes,
+		MaxOpen: n.config.maxOpen}
 	for {
 		if n.databases, err = engine.OpenSet(config); err == nil {
 			break

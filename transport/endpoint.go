@@ -42,13 +42,14 @@ type Endpoint struct {
 	arrivals  strangers // clients
 	others    atomic.Pointer[others]
 	// sessionTLS is the configuration of TCP connections. It owns the keys for resumed TLS sessions.
-	sessionTLS *tls.Config
-	logins     logins
-	buffers    buffers
-	texts      buffers // see HoldText
-	losses     lossReports
-	counters   counters
-	shown      atomic.Pointer[shown]
+	sessionTLS  *tls.Config
+	connections *connections
+	logins      logins
+	buffers     buffers
+	texts       buffers // see HoldText
+	losses      lossReports
+	counters    counters
+	shown       atomic.Pointer[shown]
 
 	ctx    context.Context // canceled with ErrClosed when Close begins
 	cancel context.CancelCauseFunc
@@ -114,6 +115,7 @@ func Listen(config Config) (*Endpoint, error) {
 	e.names, e.reached = names.NewBook(e.ctx, config.resolver), make(chan struct{}, 1)
 	e.recall()
 	limits := config.Limits
+	e.connections = newConnections(limits.Connections)
 	e.admission, e.strangers.limit, e.logins.limit = newAdmission(limits, e.refuse), limits.Strangers, limits.FailedLogins
 	e.arrivals.limit, e.arrivals.minAge, e.sessionTLS = limits.Arrivals, arrivalTime, e.newSessionTLS()
 	for _, b := range []*buffers{&e.buffers, &e.texts} {

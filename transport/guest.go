@@ -12,6 +12,7 @@ import (
 type Guest struct {
 	endpoint *Endpoint
 	remote   net.Addr // nil for a session that a peer relays, to which the limits do not apply
+	socket   net.Conn // nil unless the client is connected with the Endpoint
 	admitted func()   // called after Admit has succeeded; may be nil
 	database string   // see Bind
 	user     string   // empty until Admit has succeeded
@@ -32,6 +33,10 @@ func (g *Guest) Bind(database string) { g.database = database }
 func (g *Guest) Admit(user string, admin bool) error {
 	if g.remote == nil || g.user != "" {
 		return nil
+	}
+	if err := g.endpoint.connections.admit(g.socket, user, admin); err != nil {
+		g.endpoint.counters.turnedAway.Add(1)
+		return err
 	}
 	taken, err := g.endpoint.counters.sessions.acquire(sessionUser{user, g.database}, admin)
 	if err != nil {

@@ -33,6 +33,9 @@ type Limits struct {
 	// Arrivals is the maximum number of TCP connections before their session is admitted. A further connection replaces
 	// an existing one that is older than 500 ms, or waits for one. Default: 256.
 	Arrivals int
+	// Connections is the maximum number of sockets with admitted sessions. One user may have half of them, and the last
+	// 16 are reserved for administrators. Further ones are refused like sessions. Default: no limit.
+	Connections int
 
 	// Handshakes is the maximum number of concurrent handshakes. Each needs about 75 KiB. The limit does not apply to
 	// peers at their known addresses. Default: 128.

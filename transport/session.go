@@ -80,6 +80,7 @@ func (e *Endpoint) serveClient(c sqlconn.End, made *shown) {
 	}
 	guest := e.Guest(c.RemoteAddr())
 	defer guest.Leave()
+	guest.socket = c.Socket()
 	guest.admitted = func() { e.arrivals.remove(c.Line()) }
 	e.serveSession(&Session{Frames: &Conn{c.Conn}, Guest: guest, Principal: who, Remote: c.RemoteAddr()}, c, nil)
 }

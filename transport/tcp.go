@@ -68,6 +68,8 @@ func (e *Endpoint) serveSocket(socket net.Conn) {
 		e.others.Load().pass(e.ctx, other)
 		return
 	default:
+		e.connections.add(socket)
+		defer e.connections.remove(socket)
 		e.serveClient(sqlconn.Accept(e.ctx, secured, socket), shown)
 	}
 	socket.Close()
@@ -91,6 +93,9 @@ func (e *Endpoint) secure(socket net.Conn) (secured *tls.Conn, other net.Conn, e
 		}
 		secured = tls.Server(o, e.sessionTLS)
 		if err = secured.HandshakeContext(e.ctx); err != nil && !o.isOther {
+			if errors.Is(err, identity.ErrUntrusted) {
+				linger(socket)
+			}
 			return nil, nil, err
 		}
 		o.rewind()
@@ -103,6 +108,14 @@ func (e *Endpoint) secure(socket net.Conn) (secured *tls.Conn, other net.Conn, e
 	}
 	o.muted = false
 	return nil, o, nil
+}
+
+// linger gives a client time to read why it was refused. In TLS 1.3 it sends its first frame before that, which on a
+// closed socket would fail with a broken pipe.
+func linger(socket net.Conn) {
+	if socket.SetDeadline(time.Now().Add(arrivalTime)) == nil {
+		_, _ = io.CopyN(io.Discard, socket, 2*maxHello) // it ends with the connection or the deadline
+	}
 }
 
 // errOther ends the handshake of a client that does not want a session.

@@ -1,0 +1,37 @@
+package descriptors
+
+const (
+	// Enough is a limit of the process that lowers no limit of a node, and leaves room for raised ones.
+	Enough = 1 << 20
+	// Low is the limit below which a node keeps fewer databases open and runs fewer reads at once.
+	Low = 4096
+
+	// ownFiles are the segments of the log, the default database, snapshots, the archive and the listeners.
+	ownFiles = 128
+	// readerFiles are those of a running read with its temporary files, and of an idle connection.
+	readerFiles = 6
+	// databaseFiles are those of the writer, the checkpointer, an idle reader and the change feed of a database, and
+	// a margin for databases that are being closed.
+	databaseFiles = 10
+)
+
+// Budget contains the most that a node can afford of each thing that needs descriptors.
+type Budget struct {
+	Readers, Databases int
+	// Arrivals are connections that have not authenticated, and Connections those with sessions.
+	Arrivals, Connections int
+	HTTP                  int
+}
+
+// Divide returns the Budget for a limit. Files get half of a low limit, and an eighth of a high one.
+func Divide(limit int) Budget {
+	files := min(limit/2, max(Low/2, limit/8))
+	sockets := limit - files
+	files -= ownFiles
+	b := Budget{
+		Readers: max(4, files/3/readerFiles), Databases: max(2, files*2/3/databaseFiles),
+		Arrivals: min(sockets/16, 256), HTTP: min(sockets/3, 1024+sockets/7),
+	}
+	b.Connections = sockets - b.Arrivals - 2*b.HTTP // each HTTP request may be forwarded to another member
+	return b
+}
