@@ -103,9 +103,11 @@ func New(node Node, o Options) (*API, error) {
 // routes registers all handlers. requireUser protects all paths with data. Those whose data do not come from the session of the
 // user, and so may concern all databases, need forCluster.
 func (a *API) routes() {
-	a.mux.HandleFunc("GET /healthz", a.health)
-	a.mux.HandleFunc("GET /health", a.health) // the path of sqld
-	a.mux.Handle("GET /readyz", ignoreSelection(http.HandlerFunc(a.ready)))
+	for _, method := range []string{"GET ", "OPTIONS "} { // HAProxy checks with OPTIONS by default
+		a.mux.HandleFunc(method+"/healthz", a.health)
+		a.mux.HandleFunc(method+"/health", a.health) // the path of sqld
+		a.mux.Handle(method+"/readyz", ignoreSelection(http.HandlerFunc(a.ready)))
+	}
 	a.mux.Handle("GET /metrics", a.forCluster(identity.RoleRead, metricsHandler(a.node), bodies{}))
 	a.mux.Handle("GET /v1/statements", a.requireUser(a.activity("statements"), bodies{}))
 	a.mux.Handle("GET /v1/plans", a.requireUser(a.activity("plans"), bodies{}))

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"sync"
 	"time"
@@ -89,4 +90,18 @@ func (f *certificateFiles) current() *tls.Certificate {
 	f.failed = err
 	loaded := f.loaded
 	return &loaded
+}
+
+// filesKey is the key of the server's *certificateFiles in the context of a request.
+type filesKey struct{}
+
+// isCertified reports whether the certificate that the operator has given to the server is valid for a request's host.
+func isCertified(r *http.Request) bool {
+	f, _ := r.Context().Value(filesKey{}).(*certificateFiles)
+	if f == nil {
+		return false
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.loaded.Leaf != nil && f.loaded.Leaf.VerifyHostname(hostName(r.Host)) == nil
 }

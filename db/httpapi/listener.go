@@ -11,10 +11,13 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/rsqld/rsqld/db/internal/descriptors"
 )
 
 const (
 	// maxConnections is the maximum number of connections, and maxRemoteConnections that from one address.
+	// A low limit for open files lowers both.
 	maxConnections       = 4096
 	maxRemoteConnections = 1024
 	// tlsHandshake is the first byte of a TLS connection (RFC 8446 §5.1). No request without TLS begins with it.
@@ -36,6 +39,9 @@ type listener struct {
 
 	refused lastRefusal
 
+	most, mostRemote int           // connections
+	longHeaders      chan struct{} // see headerMeter
+
 	mu   sync.Mutex // guards the fields below
 	open int
 	by   map[netip.Addr]int // open connections by remote address
@@ -44,6 +50,9 @@ type listener struct {
 // listen accepts connections on a socket, which the listener closes.
 func listen(socket net.Listener, config *tls.Config, log *slog.Logger) *listener {
 	l := &listener{socket: socket, config: config, log: log, ready: make(chan net.Conn), by: make(map[netip.Addr]int)}
+	l.most = min(maxConnections, descriptors.Divide(descriptors.Limit()).HTTP)
+	l.mostRemote = min(maxRemoteConnections, l.most*3/4)
+	l.longHeaders = make(chan struct{}, maxLongHeaders)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.group.Go(l.acceptAll)
 	return l
@@ -53,7 +62,7 @@ func (l *listener) acceptAll() {
 	for {
 		conn, err := l.socket.Accept()
 		if err == nil {
-			l.group.Go(func() { l.prepare(conn) })
+			l.begin(conn)
 			continue
 		}
 		if l.ctx.Err() != nil {
@@ -67,25 +76,36 @@ func (l *listener) acceptAll() {
 	}
 }
 
-// prepare passes a new connection to Accept when it is known whether it uses TLS.
-func (l *listener) prepare(raw net.Conn) {
-	conn := &connection{Conn: raw, release: func() {}}
-	err := l.admit(conn)
-	l.refused.note(err)
-	defer context.AfterFunc(l.ctx, func() { conn.Close() })()
-	if err == nil {
-		var secured net.Conn
-		if secured, err = conn.secure(l.ctx, l.config); err == nil {
-			select {
-			case l.ready <- secured:
-				return
-			case <-l.ctx.Done():
-			}
-		}
+// begin closes a connection above the limits before the next one is accepted, so that a burst takes no descriptors.
+func (l *listener) begin(raw net.Conn) {
+	conn := &connection{Conn: raw, header: headerMeter{places: l.longHeaders}}
+	if err := l.admit(conn); err != nil {
+		l.refused.note(err)
+		l.refuse(raw, err)
+		return
 	}
+	l.group.Go(func() { l.prepare(conn) })
+}
+
+// prepare passes a new connection to Accept when it is known whether it uses TLS.
+func (l *listener) prepare(conn *connection) {
+	defer context.AfterFunc(l.ctx, func() { conn.Close() })()
+	secured, err := conn.secure(l.ctx, l.config)
+	if err != nil {
+		l.refuse(conn, err)
+		return
+	}
+	select {
+	case l.ready <- secured:
+	case <-l.ctx.Done():
+		conn.Close()
+	}
+}
+
+func (l *listener) refuse(conn net.Conn, err error) {
 	conn.Close()
-	if err != nil && !errors.Is(err, io.EOF) && l.ctx.Err() == nil {
-		l.log.Debug("a connection of an HTTP client was refused", "remote", raw.RemoteAddr(), "err", err)
+	if !errors.Is(err, io.EOF) && l.ctx.Err() == nil {
+		l.log.Debug("a connection of an HTTP client was refused", "remote", conn.RemoteAddr(), "err", err)
 	}
 }
 
@@ -98,8 +118,9 @@ func (l *listener) admit(conn *connection) error {
 	from := remote.Addr()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.open >= maxConnections || l.by[from] >= maxRemoteConnections {
-		return fmt.Errorf("%d HTTP connections are open, %d of them from %v; the limits are %d and %d", l.open, l.by[from], from, maxConnections, maxRemoteConnections)
+	if l.open >= l.most || l.by[from] >= l.mostRemote {
+		return fmt.Errorf("%d HTTP connections are open, %d of them from %v; the limits are %d and %d",
+			l.open, l.by[from], from, l.most, l.mostRemote)
 	}
 	l.open++
 	l.by[from]++
@@ -143,6 +164,7 @@ type connection struct {
 	net.Conn
 	release func() // stops counting the connection; it may be called several times
 	first   []byte
+	header  headerMeter
 }
 
 // secure returns the connection if it does not use TLS, or a TLS connection after the handshake.
@@ -172,7 +194,11 @@ func (c *connection) Read(p []byte) (int, error) {
 		c.first = c.first[n:]
 		return n, nil
 	}
-	return c.Conn.Read(p)
+	n, err := c.Conn.Read(p)
+	if err := c.header.count(n); err != nil {
+		return 0, errors.Join(err, c.Close())
+	}
+	return n, err
 }
 
 // Close implements [net.Conn].

@@ -50,7 +50,7 @@ func (a *API) protect(next http.Handler) (http.Handler, error) {
 		if database := a.databaseInHost(r); database != "" {
 			r = r.Clone(r.Context())
 			r.Header.Add(namespaceHeader, database)
-		} else if !a.isOwnHost(r.Host) {
+		} else if !a.isOwnHost(r.Host) && !isCertified(r) {
 			writeError(w, refuse(http.StatusMisdirectedRequest, "MISDIRECTED_REQUEST",
 				"%.200q is not a name of this node: use its IP address, or start it with --http-host NAME; "+
 					"if the name selects a database, start it with --http-domain DOMAIN", r.Host))
@@ -67,8 +67,11 @@ func (a *API) protect(next http.Handler) (http.Handler, error) {
 
 // isOwnHost reports whether the Host header of a request is a name of this node. Otherwise a web page could use a name of
 // its own that resolves to this node, and the browser would treat the node as a part of the page's site (DNS rebinding).
-// Such a name is never an IP address.
+// Such a name is never an IP address. Browsers always send the header, unlike the health checks of load balancers.
 func (a *API) isOwnHost(host string) bool {
+	if host == "" {
+		return true
+	}
 	host = hostName(host)
 	if isIP(host) || host == "localhost" {
 		return true

@@ -94,9 +94,11 @@ func TestRequestLimits(t *testing.T) {
 	}{
 		"announcing a body that is too large": {fmt.Sprintf("%sContent-Type: application/json\r\nContent-Length: %d\r\n\r\n", begin, httpapi.MaxBodyBytes+1), http.StatusRequestEntityTooLarge},
 		// The server waits only briefly for the body of a refused request.
-		"a request without its body": {begin + "Content-Length: 1000\r\n\r\n", http.StatusUnsupportedMediaType},
-		// The server reads all of this text, so that it can answer before the connection ends.
-		"a header that is too large": {begin + strings.Repeat("x", httpapi.MaxHeaderBytes-len(begin)), http.StatusRequestHeaderFieldsTooLarge},
+		"a request without its body":    {begin + "Content-Length: 1000\r\n\r\n", http.StatusUnsupportedMediaType},
+		"a health check without a host": {"GET /healthz HTTP/1.0\r\n\r\n", http.StatusOK},
+		"the default check of HAProxy":  {"OPTIONS /readyz HTTP/1.0\r\n\r\n", http.StatusOK},
+		"a header that is too large": {begin + "X: " + strings.Repeat("x", httpapi.MaxHeaderBytes) + "\r\n\r\n",
+			http.StatusRequestHeaderFieldsTooLarge},
 	} {
 		sending.Go(func() {
 			if status, err := s.sendText(request.text); status != request.status || err != nil {
@@ -105,6 +107,10 @@ func TestRequestLimits(t *testing.T) {
 		})
 	}
 	sending.Wait()
+	for range 20 { // more than may arrive at once
+		s.expect("GET", "/db/query?q=select+length('"+strings.Repeat("x", 100_000)+"')+n",
+			headers("Authorization", "Bearer "+token), http.StatusOK, "[[100000]]")
+	}
 	s.expect("GET", "/healthz", headers("X", strings.Repeat("x", httpapi.MaxHeaderBytes-1<<10)), http.StatusOK, "")
 }
 

@@ -13,17 +13,13 @@ import (
 
 // Limits of a Server. They are not configurable.
 const (
-	// MaxHeaderBytes is the maximum size of the header of a request. Go's server accepts up to 4 KiB more if the connection was
-	// used before.
+	// MaxHeaderBytes is the maximum size of the header of a request. The URL of /db/query may have 1 MiB.
 	MaxHeaderBytes = 16 << 10
 	// HeaderTime is the maximum duration of the TLS handshake, and that of the header of a request.
 	HeaderTime = 5 * time.Second
 	// KeepAliveTime is how long an idle connection stays open.
 	KeepAliveTime = 2 * time.Minute
 )
-
-// goHeaderSlop is the number of bytes that http.Server always accepts in addition to its limit.
-const goHeaderSlop = 4 << 10
 
 // ServerConfig contains the parameters of a Server.
 type ServerConfig struct {
@@ -70,12 +66,13 @@ func Serve(socket net.Listener, handler http.Handler, config ServerConfig) (*Ser
 		},
 	}, log)
 	s.http = http.Server{
-		Handler: handler, MaxHeaderBytes: MaxHeaderBytes - goHeaderSlop, ReadHeaderTimeout: HeaderTime, IdleTimeout: KeepAliveTime,
+		Handler: limitHeader(handler), MaxHeaderBytes: maxQueryBytes, ConnState: meterHeaders,
+		ReadHeaderTimeout: HeaderTime, IdleTimeout: KeepAliveTime,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	closing, begin := context.WithCancel(context.Background())
 	s.http.BaseContext = func(net.Listener) context.Context {
-		return context.WithValue(context.Background(), closingKey{}, closing)
+		return context.WithValue(context.WithValue(context.Background(), filesKey{}, files), closingKey{}, closing)
 	}
 	s.http.RegisterOnShutdown(begin)
 	go func() { s.served <- s.http.Serve(s.listener) }()

@@ -106,7 +106,8 @@ func TestHandler(t *testing.T) {
 		t.Fatalf("/: %d %v", page.Code, page.Header())
 	}
 	for _, found := range regexp.MustCompile(`(?:src|href)="([^"#]*)"`).FindAllStringSubmatch(page.Body.String(), -1) {
-		if file := get(found[1]); file.Code != http.StatusOK {
+		// An absolute path would leave the prefix at which a proxy serves the page.
+		if file := get("/" + found[1]); file.Code != http.StatusOK || strings.HasPrefix(found[1], "/") {
 			t.Errorf("%s: %d", found[1], file.Code)
 		}
 	}

@@ -28,12 +28,7 @@ func (c *call) run(k kind) error {
 	if err == nil && k != kindQuery {
 		err = c.admitWrites(statements)
 	}
-	switch {
-	case errors.Is(err, errManyStatements) && c.queue:
-		return badRequest(err)
-	case errors.Is(err, errManyStatements):
-		return (&execution{call: c, out: newResponse(c), failed: err}).end()
-	case err != nil:
+	if err != nil {
 		return err
 	}
 	if c.level == "" {
@@ -160,6 +155,8 @@ func (x *execution) together() (written int) {
 	case checked && refused.Class == driver.ClassTooLarge: // the checks count towards the limits
 	case request.Atomic && !isRolledBack(refused):
 		x.failed = err
+	case x.transaction && !x.answered && refused.Class != driver.ClassSQL: // a right or a limit
+		x.failed = err
 	case x.transaction:
 		for ; written < refused.Statement; written++ { // rolled back, or without a result because of the error
 			x.out.beginResult()
@@ -252,7 +249,7 @@ func (x *execution) end() error {
 	}
 	failed := ""
 	if x.failed != nil {
-		if !x.answered && !x.out.started && (isUnavailable(x.failed) || lacksDatabase(x.failed)) {
+		if !x.answered && !x.out.started && isRefusal(x.failed) {
 			return x.failed
 		}
 		failed = x.text(x.failed)
@@ -262,6 +259,16 @@ func (x *execution) end() error {
 	}
 	x.out.end(failed, 0, x.wantedIndex())
 	return nil
+}
+
+// isRefusal reports whether an error proves that a request had no effect. It then gets a status other than 200, because
+// some clients ignore the errors of results.
+func isRefusal(err error) bool {
+	refused, is := errors.AsType[*driver.Error](err)
+	if is && refusals[refused.Class] != 0 {
+		return !refused.Applied
+	}
+	return isUnavailable(err) || lacksDatabase(err) || errors.Is(err, stateless.ErrNotKept)
 }
 
 // wantedIndex returns the highest log index of a result, or zero if the client does not want it.

@@ -151,6 +151,13 @@ func (h *handler) serve(e endpoint, w http.ResponseWriter, r *http.Request) erro
 	return e.serve(c)
 }
 
+// refusals contains the status for each class of errors by which the node refuses a request.
+var refusals = map[driver.Class]int{
+	driver.ClassDenied:   http.StatusForbidden,
+	driver.ClassTooLarge: http.StatusRequestEntityTooLarge,
+	driver.ClassDiskFull: http.StatusInsufficientStorage,
+}
+
 // refuse writes an error as plain text.
 func (h *handler) refuse(w http.ResponseWriter, err error) {
 	status, text := http.StatusInternalServerError, err.Error()
@@ -168,10 +175,12 @@ func (h *handler) refuse(w http.ResponseWriter, err error) {
 		if errors.Is(err, driver.ErrNoQuorum) || errors.Is(err, driver.ErrUnreachable) {
 			text = "leader not found: " + text
 		}
-	case errors.As(err, &refused) && refused.Class == driver.ClassDenied:
-		status = http.StatusForbidden
-	case errors.As(err, &refused) && refused.Class == driver.ClassTooLarge:
+	case errors.As(err, &refused) && refusals[refused.Class] != 0:
+		status = refusals[refused.Class]
+	case errors.Is(err, errManyStatements):
 		status = http.StatusRequestEntityTooLarge
+	case errors.Is(err, stateless.ErrNotKept):
+		status = http.StatusBadRequest
 	case lacksDatabase(err):
 		status = http.StatusNotFound
 	}

@@ -6,8 +6,8 @@ import "testing"
 func TestEndedPragmas(t *testing.T) {
 	const (
 		done    = `{"results":[{`
-		drop    = `{"results":[{"error":"dropping the table \"p\" would delete or change rows of \"c\", because PRAGMA foreign_keys=off`
-		rename  = `{"results":[{"error":"renaming the table \"q\" may change views and triggers, because PRAGMA legacy_alter_table=on`
+		drop    = `dropping the table "p" would delete or change rows of "c", because PRAGMA foreign_keys=off`
+		rename  = `renaming the table "q" may change views and triggers, because PRAGMA legacy_alter_table=on`
 		oneRow  = `{"results":[{"columns":["x"],"types":["integer"],"values":[[1]]}]}`
 		execute = "/db/execute"
 	)
@@ -15,9 +15,9 @@ func TestEndedPragmas(t *testing.T) {
 		{"POST", execute, `["CREATE TABLE p(x PRIMARY KEY)", "CREATE TABLE c(x REFERENCES p ON DELETE CASCADE)",
 			"INSERT INTO p VALUES(1)", "INSERT INTO c VALUES(1)"]`, 200, `{"results":[{},{},{"last_insert_id":1`},
 		{"POST", execute, `["PRAGMA foreign_keys=off", "PRAGMA legacy_alter_table=on", "CREATE TABLE q(x)"]`, 200, done + "},{},{"},
-		{"POST", execute, `["DROP TABLE p"]`, 200, drop},
-		{"POST", "/db/request", `["SELECT 1; drop table if exists main.p", "PRAGMA foreign_keys=off", "CREATE TABLE r(x)"]`, 200, drop},
-		{"POST", execute, `["CREATE VIEW v AS SELECT * FROM q", "ALTER TABLE q RENAME TO r"]`, 200, rename},
+		{"POST", execute, `["DROP TABLE p"]`, 400, drop},
+		{"POST", "/db/request", `["SELECT 1; drop table if exists main.p", "PRAGMA foreign_keys=off", "CREATE TABLE r(x)"]`, 400, drop},
+		{"POST", execute, `["CREATE VIEW v AS SELECT * FROM q", "ALTER TABLE q RENAME TO r"]`, 400, rename},
 		{"POST", "/db/query", `["SELECT x FROM c"]`, 200, oneRow},
 		{"POST", execute, `["PRAGMA legacy_alter_table=off"]`, 200, done + "}]}"},
 		{"POST", execute, `["ALTER TABLE q RENAME TO r"]`, 200, done + "}]}"},
@@ -33,7 +33,7 @@ func TestDeferral(t *testing.T) {
 	run(t, start(t), []step{
 		{"POST", execute, `["CREATE TABLE p(x PRIMARY KEY)", "CREATE TABLE c(x REFERENCES p)"]`, 200,
 			`{"results":[{},{}]}`},
-		{"POST", execute, "[" + on + "]", 200, `{"results":[{"error":"pragma defer_foreign_keys lasts only`},
+		{"POST", execute, "[" + on + "]", 400, `pragma defer_foreign_keys lasts only`},
 		{"POST", execute, `["PRAGMA defer_foreign_keys=off"]`, 200, `{"results":[{}]}`},
 		{"POST", execute, "[" + on + `, "INSERT INTO c VALUES(1); INSERT INTO p VALUES(1)"]`, 200,
 			`{"results":[{},{"last_insert_id":1`},

@@ -13,7 +13,7 @@ export const isDemo = () => sessionStorage.getItem(flag) !== null;
 export async function login() {
   const code = location.hash.match(/^#login=(\w+)$/)?.[1];
   if (!code) return;
-  history.replaceState(null, "", "/");
+  history.replaceState(null, "", location.pathname);
   const { token } = await (await request("/console/demo/login", { body: { code } })).json();
   setToken(token);
   sessionStorage.setItem(flag, "1");

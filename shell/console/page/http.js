@@ -13,9 +13,12 @@ export class Refused extends Error {
 
 /** @typedef {{body?: unknown, headers?: Record<string, string>, signal?: AbortSignal, keepalive?: boolean}} Sending */
 
+/** relative makes a path of the node relative to the page, which a proxy may serve below a prefix. @param {string} url */
+const relative = (url) => url.replace(/^\//, "./");
+
 /** send sends a request with the token of a user, and body as JSON if there is one. @param {string} url @param {string | null} token @param {Sending} [options] */
 export async function send(url, token, { body, headers, signal, keepalive } = {}) {
-  const response = await fetch(url, {
+  const response = await fetch(relative(url), {
     method: body === undefined ? "GET" : "POST", signal, keepalive, cache: "no-store",
     headers: { ...(token && { Authorization: `Bearer ${token}` }), ...(body !== undefined && { "Content-Type": "application/json" }), ...headers },
     body: body === undefined ? undefined : JSON.stringify(body),

@@ -16,7 +16,7 @@ performance.addEventListener("resourcetimingbufferfull", () => performance.clear
 
 /** took returns the time in microseconds from the first request after a moment to its answer, without the work of the page. @param {number} began */
 export function took(began) {
-  const entry = performance.getEntriesByName(new URL(path, location.href).href).find((e) => e.startTime >= began);
+  const entry = performance.getEntriesByName(new URL(`.${path}`, location.href).href).find((e) => e.startTime >= began);
   const { requestStart, responseStart } = /** @type {PerformanceResourceTiming} */ (entry);
   return (responseStart - requestStart) * 1000;
 }
