@@ -90,7 +90,7 @@ func (n *Node) openDatabases(ctx context.Context) (err error) {
 		MaxReaders: n.config.MaxReaders, ReaderTimeout: n.config.ReaderTimeout, Reserve: n.config.DiskReserve, KeptLogBytes: n.config.keptLogBytes,
 		Versions: n.config.Versions, BatchTime: batchTime, ConfirmErrors: true, ApplyFault: n.config.applyFault,
 		Memory: n.memory, MaxTempBytes: n.config.MaxTempBytes, MaxChangesBytes: n.config.ChangesMaxBytes,
-		MaxOpen: n.config.maxOpen}
+		MaxOpen: n.config.maxOpen, MaxLocked: n.config.maxLocked}
 	for {
 		if n.databases, err = engine.OpenSet(config); err == nil {
 			break

@@ -33,6 +33,8 @@ type Config struct {
 	MaxReaders int
 	// MaxOpen is the number of named databases whose files a Set keeps open. The default is DefaultMaxOpen.
 	MaxOpen int
+	// MaxLocked is the number of named databases whose files transactions may keep open. Zero means no limit.
+	MaxLocked int
 	// ReaderTimeout is the maximum duration of a read unless sql.reader_timeout is set. The default is
 	// DefaultReaderTimeout.
 	ReaderTimeout time.Duration

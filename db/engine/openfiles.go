@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -55,6 +56,27 @@ func (o *openFiles) markUsed(e *Engine) {
 	if most := o.limit + o.limit/4; int(o.count.Load()) > most {
 		o.trim(most, e)
 	}
+}
+
+// AdmitTransaction returns an error if transactions keep the files of too many other databases open (Config.MaxLocked).
+func (e *Engine) AdmitTransaction() error {
+	if e.id == DefaultID {
+		return nil
+	}
+	most, locked := e.set.open.root.config.MaxLocked, 0
+	if most == 0 || int(e.set.open.count.Load()) < most {
+		return nil
+	}
+	for _, other := range e.set.open.engines() {
+		if other != e && other.txns.HasExclusive() {
+			locked++
+		}
+	}
+	if locked < most {
+		return nil
+	}
+	return fmt.Errorf("%d databases have an open transaction (limit locked_databases): "+
+		"try again, or raise the leader's limit for open files", locked)
 }
 
 // keepsIdle reports whether a named database may keep another idle connection. The open databases divide the readers.

@@ -29,7 +29,7 @@ func Divide(limit int) Budget {
 	sockets := limit - files
 	files -= ownFiles
 	b := Budget{
-		Readers: max(4, files/3/readerFiles), Databases: max(2, files*2/3/databaseFiles),
+		Readers: max(4, files/3/readerFiles), Databases: max(4, files*2/3/databaseFiles),
 		Arrivals: min(sockets/16, 256), HTTP: min(sockets/3, 1024+sockets/7),
 	}
 	b.Connections = sockets - b.Arrivals - 2*b.HTTP // each HTTP request may be forwarded to another member

@@ -114,6 +114,9 @@ func (t *Tx) begin(ctx context.Context, concurrent bool) *fault.Error {
 	if failed != nil {
 		return failed
 	}
+	if err := st.engine.AdmitTransaction(); err != nil {
+		return fault.Busy(err.Error())
+	}
 	first.Key = newRandomKey()
 	var body *engine.Transaction
 	var err error

@@ -21,6 +21,7 @@ var reasons = []reason{
 		"the node compares and heals each database by itself"},
 	{"db/engine", "Set.CheckFiles", "the node looks for deleted files"},
 	{"transport", "Limits.Connections", "the node fits its connections into the limit for open files"},
+	{"db/engine", "Config.MaxLocked Engine.AdmitTransaction", "transactions must not take all descriptors"},
 	{"raft/wal", "WAL.Missing", "the node looks for deleted files"},
 	{"db/datadir", "OpenToRead", "package offline inspects read-only disks"},
 	{"db/userfile", "Lines.NextSQL ReadScript", "all readers of scripts in the shell keep the line ends of values"},
