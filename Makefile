@@ -242,6 +242,10 @@ clients: ## Run clients of libSQL and rqlite, and the examples of their pages in
 	@$(GO) test -tags clients -timeout 300s -count=1 -run '^TestExamples' -v $(PROCESS) | $(call show,^ *(examples=|--- |FAIL|ok|panic|[a-z_]*_test.go))
 	@$(GO) run ./testcluster/clients/rqlite
 
+proxies: ## Run the README's JavaScript client through HAProxy and nginx while leaders fail (downloads it; needs .ci/install proxies)
+	@cd testcluster/clients/readme && npm ci --silent
+	@$(call gotest,-tags clients -timeout 10m -run '^TestProxies',$(PROCESS))
+
 pocketbase: ## Run PocketBase on three nodes, create a record at one and read it at the others (downloads PocketBase)
 	@cd docs/examples/pocketbase && $(GO) vet . && $(GO) test -count=1 -v . | $(call show,pocketbase:|^ *(---|FAIL|panic)|_test.go)
 
@@ -305,7 +309,7 @@ PACKAGE := bin/package
 # MANUAL is the manual with all files to which it links.
 MANUAL := LICENSE *.md docs/*.md docs/images/* docs/examples/client/main.go docs/examples/embedded/main.go docs/examples/notes/notes.go \
 	docs/examples/kine/* docs/examples/pocketbase/* \
-	deploy/*.yaml deploy/monitoring/* transport/wire/*.proto db/engine/DESIGN.md raft/wal/DESIGN.md snapshot/DESIGN.md
+	deploy/*.yaml deploy/monitoring/* deploy/proxy/* transport/wire/*.proto db/engine/DESIGN.md raft/wal/DESIGN.md snapshot/DESIGN.md
 package: SYSTEM = $(shell $(GO) env GOOS)
 package: ARCH = $(shell $(GO) env GOARCH)
 package: ## Build an archive for this platform in bin/package, and on Linux a Debian package
