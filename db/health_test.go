@@ -125,6 +125,14 @@ var healthCauses = map[string]healthCause{
 			socket.conns <- loopbackConn{conn}
 		}
 	}},
+	"unread log": {nodes: 1, says: says{survey.LogOutput: "n1: cannot write its log"}, harm: func(c *patient) {
+		out, reader := net.Pipe()
+		c.Cleanup(func() { reader.Close() })
+		log := db.NewLogWriter(out)
+		c.Node(1).DB().AddHealthCheck(log.Warnings)
+		_, err := log.Write([]byte("line\n"))
+		noError(c, err)
+	}},
 	"one archive": {says: says{survey.ArchiveAbsent: "n1: runs without"},
 		harm: func(c *patient) { c.archiveTo(archive.Directory(c.TempDir()), 3) }},
 	"two archives": {nodes: 2, says: says{survey.ArchiveFailing: "another directory"}, harm: func(c *patient) {

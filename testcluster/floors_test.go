@@ -60,7 +60,7 @@ var floors = map[string]int{
 	"/db/userfile":             6,
 	"/shell/internal/textfile": 7,
 	"/shell/internal/tabular":  6,
-	"/shell/internal/logqueue": 5,
+	"/db/internal/logqueue":    63,
 	"/db/internal/descriptors": 5,
 	"/db/internal/size":        5,
 	"/db/memory":               5,

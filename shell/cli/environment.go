@@ -14,7 +14,6 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db"
-	"github.com/rsqld/rsqld/shell/internal/logqueue"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
@@ -46,7 +45,7 @@ type Environment struct {
 	packageData string
 
 	// output is Stderr of the command start, and otherwise nil. catchBrokenPipe is nil in tests.
-	output          *logqueue.Writer
+	output          *db.LogWriter
 	catchBrokenPipe func()
 
 	connect   func(target) (cluster, error)

@@ -5,7 +5,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/rsqld/rsqld/shell/internal/logqueue"
+	"github.com/rsqld/rsqld/db"
 )
 
 // queueOutput makes the program independent of the readers of both output streams, which must not stop a node. The
@@ -14,8 +14,8 @@ func (e *Environment) queueOutput() (flush func()) {
 	if e.catchBrokenPipe != nil {
 		e.catchBrokenPipe()
 	}
-	stdout := logqueue.New(e.Stdout)
-	e.output = logqueue.New(e.Stderr)
+	stdout := db.NewLogWriter(e.Stdout)
+	e.output = db.NewLogWriter(e.Stderr)
 	e.Stdout, e.Stderr = stdout, e.output
 	return func() {
 		stdout.Flush()

@@ -202,6 +202,7 @@ func (e *Environment) start(ctx context.Context, config db.Config, o startOption
 	if r.err != nil {
 		return openError(r.err)
 	}
+	r.node.AddHealthCheck(e.output.Warnings)
 	if o.json() {
 		config.Logger.Info("the node serves clients", "node", r.node.ID(), "http", r.node.url)
 	} else {

@@ -27,6 +27,7 @@ var (
 	Certificate       = declare("certificate")
 	HTTPCertificate   = declare("http_certificate")
 	HTTPConnections   = declare("http_connections")
+	LogOutput         = declare("log_output")
 	ArchiveAbsent     = declare("archive_absent")
 	ArchiveFailing    = declare("archive_failing")
 	ArchiveStalled    = declare("archive_stalled")

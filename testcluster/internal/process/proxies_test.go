@@ -241,7 +241,7 @@ func (p *proxied) console() {
 	for _, file := range regexp.MustCompile(`console/[\w.]+`).FindAllString(page, -1) {
 		p.read("/"+file, "")
 	}
-	p.expect(p.read("/v1/user", ""), `"me"`)
+	p.expect(p.read("/v1/user", ""), `"admin"`)
 	p.awaitLine(p.open("/v1/watch", ""), "data:")
 }
 

@@ -71,6 +71,20 @@ func TestFewDescriptors(t *testing.T) {
 		p.In(name).Exec("create table t as select '" + strings.Repeat("x", 20_000) + "' a")
 		p.In(name).EventuallyValue(int64(20_000), "select length(a) from t")
 	}
+	for _, name := range names {
+		connector, failed := driver.NewConnector(p.In(name).Config())
+		harness.Must(t, failed)
+		defer connector.Close()
+		conn, failed := connector.Open(t.Context())
+		harness.Must(t, failed)
+		defer conn.Close()
+		if _, err = conn.ExecContext(t.Context(), "begin immediate; delete from t", nil); err != nil {
+			break
+		}
+	}
+	if err == nil || !strings.Contains(err.Error(), "(limit locked_databases)") {
+		t.Errorf("the last transaction: %v", err)
+	}
 	if log := p.Logs.String(); strings.Contains(log, "too many open files") || !strings.Contains(log, "open files is low") {
 		t.Error("the node has run out of descriptors, or has not warned")
 	}

@@ -2,9 +2,13 @@ package logqueue
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"sync"
 	"time"
+
+	"github.com/rsqld/rsqld/db/control"
+	"github.com/rsqld/rsqld/db/internal/survey"
 )
 
 const (
@@ -15,6 +19,9 @@ const (
 	writeWait = 5 * time.Millisecond
 	// flushWait is how long Flush waits.
 	flushWait = time.Second
+	// stallTime is the duration of a write from which it is a warning, and warningTime is how long a dropped line is one.
+	stallTime   = 5 * time.Second
+	warningTime = 10 * time.Minute
 )
 
 // Writer is an [io.Writer] that neither fails nor waits for a stalled reader. It is safe for concurrent use.
@@ -25,6 +32,7 @@ type Writer struct {
 	queue      [][]byte      // the first line is being written
 	size       int           // of the lines in queue
 	drained    chan struct{} // closed when queue becomes empty; nil while it is empty
+	began      time.Time     // of the write of the first line
 	dropped    uint64
 	lastDrop   time.Time
 	unreported uint64
@@ -41,11 +49,18 @@ func (w *Writer) OnResume(report func(lines uint64)) {
 	w.report = report
 }
 
-// Dropped returns the number of lines that were dropped, and the time of the last one.
-func (w *Writer) Dropped() (lines uint64, last time.Time) {
+// Warnings is the health check. It warns for ten minutes after a line was dropped, and while the reader is stalled.
+func (w *Writer) Warnings() []control.Warning {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.dropped, w.lastDrop
+	text := ""
+	switch {
+	case time.Since(w.lastDrop) < warningTime:
+		text = fmt.Sprintf("has dropped log lines, %d since its start", w.dropped)
+	case len(w.queue) > 0 && time.Since(w.began) > stallTime:
+		text = "cannot write its log, and drops lines when their queue is full"
+	}
+	return survey.LogOutput.Warn(text, "check the program or the disk that receives the output of the node")
 }
 
 // Write queues or drops a line as a whole.
@@ -84,7 +99,7 @@ func (w *Writer) add(line []byte) <-chan struct{} {
 	if w.drained != nil {
 		return nil
 	}
-	w.drained = make(chan struct{})
+	w.drained, w.began = make(chan struct{}), time.Now()
 	go w.drain()
 	return w.drained
 }
@@ -105,7 +120,7 @@ func (w *Writer) drain() {
 		w.mu.Unlock()
 		_, err := w.out.Write(line)
 		w.mu.Lock()
-		w.queue[0] = nil
+		w.queue[0], w.began = nil, time.Now()
 		w.queue, w.size = w.queue[1:], w.size-len(line)
 		if err != nil {
 			w.drop()

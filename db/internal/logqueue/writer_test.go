@@ -47,8 +47,12 @@ func TestClosedReader(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if lines, last := w.Dropped(); lines != 3 || !last.Equal(time.Now()) {
-			t.Errorf("%d lines were dropped until %v", lines, last)
+		if got := w.Warnings(); len(got) != 1 || !strings.Contains(got[0].Text, "lines, 3 since") {
+			t.Errorf("the warnings are %v", got)
+		}
+		time.Sleep(warningTime)
+		if got := w.Warnings(); got != nil {
+			t.Errorf("the warnings remain: %v", got)
 		}
 	})
 }
