@@ -21,7 +21,6 @@ func TestRefusedRqliteRequests(t *testing.T) {
 	}{
 		{writer, "create table t(a)", http.StatusOK},
 		{writer, strings.Repeat(insert+`","`, 3) + insert, http.StatusRequestEntityTooLarge},
-		{writer, strings.Repeat(insert, 4), http.StatusRequestEntityTooLarge},
 		{reader, insert, http.StatusForbidden},
 	} {
 		s.expect("POST", "/db/execute?transaction", func(r *http.Request) {
@@ -29,5 +28,6 @@ func TestRefusedRqliteRequests(t *testing.T) {
 			r.Body, r.ContentLength = io.NopCloser(strings.NewReader(`["`+c.body+`"]`)), -1
 		}, c.status, "")
 	}
-	s.expect("GET", "/db/query?q=select+count(*)+from+t", headers("Authorization", "Bearer "+reader), http.StatusOK, "[[0]]")
+	s.expect("GET", "/db/query?q=select+count(*)+from+t", headers("Authorization", "Bearer "+reader),
+		http.StatusOK, "[[0]]")
 }

@@ -165,7 +165,7 @@ func (t trust) verifyHolder(holder Principal, chain []*x509.Certificate, usage x
 	return nil
 }
 
-// withoutBeginning returns a copy of an authority's certificate that is valid even if the clock of its signer was ahead.
+// withoutBeginning returns a copy of an authority's certificate that is valid even if its signer's clock was ahead.
 func withoutBeginning(ca *x509.Certificate) *x509.Certificate {
 	valid := *ca
 	valid.NotBefore = time.Time{}

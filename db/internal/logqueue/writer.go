@@ -19,8 +19,9 @@ const (
 	writeWait = 5 * time.Millisecond
 	// flushWait is how long Flush waits.
 	flushWait = time.Second
-	// stallTime is the duration of a write from which it is a warning, and warningTime is how long a dropped line is one.
-	stallTime   = 5 * time.Second
+	// stallTime is the duration of a write from which it is a warning.
+	stallTime = 5 * time.Second
+	// warningTime is how long a dropped line is a warning.
 	warningTime = 10 * time.Minute
 )
 

@@ -45,11 +45,8 @@ func TestProxies(t *testing.T) {
 			long := "/db/query?q=select+length('" + strings.Repeat("x", 100_000) + "')+n"
 			p.expect(p.read(long, ""), "[[100000]]")
 
-			leader := LeaderOf(t, p.nodes...)
-			p.survive("killed", leader, leader.Kill)
-			leader.Start()
-			leader = LeaderOf(t, p.nodes...)
-			p.survive("frozen", leader, func() { harness.Must(t, leader.command.Process.Signal(syscall.SIGSTOP)) })
+			p.survive("killed", (*Process).Kill).Start()
+			p.survive("frozen", func(n *Process) { harness.Must(t, n.command.Process.Signal(syscall.SIGSTOP)) })
 		})
 	}
 }
@@ -69,17 +66,20 @@ func newProxied(t *testing.T) *proxied {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	harness.Must(t, err)
 	template := &x509.Certificate{Subject: pkix.Name{CommonName: proxyName}, DNSNames: []string{proxyName},
-		IPAddresses: []net.IP{net.ParseIP(host)}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0)}
+		IPAddresses: []net.IP{net.ParseIP(host)},
+		NotBefore:   time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0)}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	harness.Must(t, err)
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	harness.Must(t, err)
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 	p.write("ca.crt", string(certificate))
-	both := p.write("proxy.pem", string(certificate)+string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})))
+	both := p.write("proxy.pem",
+		string(certificate)+string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})))
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(certificate)
-	p.client = &http.Client{Timeout: time.Minute, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
+	p.client = &http.Client{Timeout: time.Minute,
+		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
 
 	p.nodes = Trio(t, "--http=", "--http-cert", both, "--http-key", both)
 	p.token = p.nodes[0].NewUser("me", "admin")
@@ -226,7 +226,8 @@ func (p *proxied) feed() {
 func (p *proxied) backup() {
 	p.read("/db/execute", `["create table large as select zeroblob(3000000) b"]`)
 	backup := p.read("/db/backup", "")
-	out, err := exec.Command("sqlite3", p.write("backup", backup), "pragma integrity_check; select length(b) from large").Output()
+	out, err := exec.Command("sqlite3", p.write("backup", backup),
+		"pragma integrity_check; select length(b) from large").Output()
 	harness.Must(p.t, err)
 	p.expect(string(out), "ok\n3000000\n")
 	p.read("/db/execute", `["drop table large"]`)
@@ -247,9 +248,9 @@ func (p *proxied) console() {
 
 // survive lets one client write until 100 writes in a row have succeeded after the fault of the leader. The client
 // then checks that each acknowledged write is stored, and none twice.
-func (p *proxied) survive(name string, leader *Process, fault func()) {
+func (p *proxied) survive(name string, fault func(*Process)) (leader *Process) {
 	table := "after_" + name
-	leader.Exec("create table " + table + "(n)")
+	p.nodes[0].Exec("create table " + table + "(n)")
 	c := p.script(strings.ReplaceAll(`
 		let faulty = false, failed = 0, longest = 0, last = Date.now();
 		process.stdin.on("end", () => { faulty = true }).resume();
@@ -278,7 +279,10 @@ func (p *proxied) survive(name string, leader *Process, fault func()) {
 	harness.Must(p.t, err)
 	harness.Must(p.t, c.Start())
 	p.awaitLine(stdout, "writing")
-	fault()
+	time.Sleep(12 * time.Second) // until the proxy uses all nodes again after an earlier fault
+	leader = LeaderOf(p.t, p.nodes...)
+	fault(leader)
 	harness.Must(p.t, stdin.Close())
 	harness.Must(p.t, c.Wait())
+	return leader
 }

@@ -85,7 +85,8 @@ func TestFewDescriptors(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "(limit locked_databases)") {
 		t.Errorf("the last transaction: %v", err)
 	}
-	if log := p.Logs.String(); strings.Contains(log, "too many open files") || !strings.Contains(log, "open files is low") {
+	log := p.Logs.String()
+	if strings.Contains(log, "too many open files") || !strings.Contains(log, "open files is low") {
 		t.Error("the node has run out of descriptors, or has not warned")
 	}
 }
