@@ -68,7 +68,7 @@ func TestSlowAnswers(t *testing.T) {
 		const { fetch } = window;
 		window.held = {};
 		window.fetch = async (url, options) => {
-			const name = url.match(/^\/v1\/(user|path)/)?.[1];
+			const name = url.match(/\/v1\/(user|path)/)?.[1];
 			if (name) await new Promise((release) => {
 				held[name] = release;
 				options.signal?.addEventListener("abort", release);
