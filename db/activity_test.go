@@ -112,5 +112,8 @@ func TestTopExplainsMissingIndex(t *testing.T) {
 		if got := rowWith[listedStatement](t, operator, "foreign key", "plans"); !strings.HasSuffix(got.Statement, `"item"("owner")`) {
 			t.Errorf("the foreign key is %+v", got)
 		}
+		time.Sleep(time.Minute)
+		mustRun(t, conn, "select name from sqlite_schema")
+		rowWith[listedStatement](t, operator, "SCAN sqlite_schema", "plans", "30s")
 	})
 }

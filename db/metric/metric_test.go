@@ -65,6 +65,10 @@ func TestNormalize(t *testing.T) {
 		`select "t"."a" from "t" join "u" on "t"."a" = "u"."a" where "b" like "x"`:           `select "t"."a" from "t" join "u" on "t"."a" = "u"."a" where "b" like ?`,
 		`delete from t where a in (select "a" from "u")`:                                     `delete from t where a in (select "a" from "u")`,
 		"": "",
+		// Where only a name can stand, it may have any characters.
+		`select "a b"."c d" as "é" from "a b" join "x-y"`: `select "a b"."c d" as "é" from "a b" join "x-y"`,
+		`update "a b" set "c d" = "e f"`:                  `update "a b" set "c d" = ?`,
+		`insert into "a b" select a is distinct from "x"`: `insert into "a b" select a is distinct from ?`,
 	} {
 		if got := Normalize(text); got != want {
 			t.Errorf("%q becomes %q, want %q", text, got, want)

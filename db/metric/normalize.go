@@ -45,7 +45,8 @@ func Normalize(text string) string {
 
 // position describes where a token is in a statement.
 type position struct {
-	previous sqltext.Token
+	// previous is the last token, and earlier the one before it.
+	previous, earlier sqltext.Token
 	// depth is the number of open parentheses, and list that within the parentheses after VALUES or IN, or 0.
 	depth, list int
 }
@@ -54,10 +55,14 @@ type position struct {
 func (p *position) mayBeText(name, after sqltext.Token) bool {
 	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 	switch {
+	case p.previous.Is("from"):
+		return p.earlier.Is("distinct") // IS DISTINCT FROM compares values
+	case p.previous.Is("into"):
+		return !p.earlier.Is("insert", "replace", "ignore", "abort", "fail", "rollback") // VACUUM INTO takes a text
+	case p.previous.Text == "." || after.Text == "." || p.previous.Is("join", "update", "table", "set", "as"):
+		return false
 	case strings.Trim(name.Text, letters+`"`) != "":
 		return true
-	case p.previous.Text == "." || after.Text == ".":
-		return false
 	case p.previous.Kind == sqltext.Operator:
 		return !strings.Contains("(),", p.previous.Text) || p.list > 0 && p.depth >= p.list
 	}
@@ -76,5 +81,5 @@ func (p *position) pass(t sqltext.Token) {
 	case t.Is("select"), t.Kind == sqltext.Word && p.depth < p.list:
 		p.list = 0
 	}
-	p.previous = t
+	p.earlier, p.previous = p.previous, t
 }

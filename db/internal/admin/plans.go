@@ -17,6 +17,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
 	"github.com/rsqld/rsqld/db/metric"
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -99,11 +100,15 @@ func (c *caller) planOf(ctx context.Context, database, text string) string {
 		depth := make(map[int]int)
 		for _, s := range steps {
 			depth[s.ID] = depth[s.Parent] + 1
+			s.Detail = strings.Replace(s.Detail, schemaInPlans, "sqlite_schema", 1)
 			lines = append(lines, strings.Repeat("  ", depth[s.Parent])+s.Detail+remarkOn(s.Detail))
 		}
 	}
 	return strings.Join(lines, "\n")
 }
+
+// schemaInPlans is the name under which queries read sqlite_schema without its internal tables.
+const schemaInPlans = "main." + sqlite.InternalPrefix + "_meta"
 
 // scanOfNoTable matches the scans of constants, subqueries and virtual tables, for which an index is no remedy.
 var scanOfNoTable = regexp.MustCompile(`^SCAN (\(|CONSTANT ROW|\d+[ -])| VIRTUAL TABLE `)
