@@ -129,7 +129,11 @@ func dotVerify(ctx context.Context, s *Shell, _ []string) error {
 
 // copyable prints only the values of an answer, in every output mode.
 func (s *Shell) copyable(ctx context.Context, verb string, args []string) error {
-	return Control(ctx, s.Client, verb, args, func(row []any) { fmt.Fprintln(s.Out(), plainText(row[0], "")) })
+	_, err := control.New(s.Client.Control).Visit(ctx, verb, args, func(row []any) error {
+		fmt.Fprintln(s.Out(), plainText(row[0], ""))
+		return nil
+	})
+	return err
 }
 
 func dotLevel(_ context.Context, s *Shell, args []string) error {

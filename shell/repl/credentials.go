@@ -60,7 +60,7 @@ func dotUser(ctx context.Context, s *Shell, args []string) error {
 	case action == "add" && o.Database == "" && s.Selected && s.database() != driver.DefaultDatabase:
 		return fmt.Errorf("the shell uses the database %s, which binds no user: add database=%[1]s, "+
 			"or run .use default first for a user of all databases", s.database())
-	case action == "add" || action == "token":
+	case action != "tokens" && action != "set":
 		return s.copyable(ctx, "user", o.Args(action, name))
 	}
 	return s.control(ctx, "user", o.Args(action, name)...)
