@@ -17,8 +17,9 @@
 //     row if it has not tried it
 //   - archiver, healed: ask which object of the archive announces the leader; have a healing recorded there
 //   - snapshot: requests a snapshot
-//   - sessions_here, top_here, cancel_here: the part of one node in sessions, statements and cancel. An argument adds
-//     the column database to the first two: *, or for top_here the id of one
+//   - waits_here, costs_here, cancel_here: the part of one node in sessions, statements and cancel
+//   - sessions_here, top_here: the first two of these for peers before 0.4.0. An argument adds the column
+//     database: *, or for top_here the id of one
 //   - condition, load: the part of one node in survey and may_stop; its part in databases
 //   - watch, trace: the state of a node, and the times of an entry, for the web console
 package admin
