@@ -68,7 +68,14 @@ func archiveCommand() command {
 			onlyWith(flags, "verify,restore", "work")
 			onlyWith(flags, "list,verify,restore", "epoch", "archive-key", "archive-credentials", "archive-addressing",
 				"archive-encryption")
-			return func(ctx context.Context, e *Environment, args []string) error { return e.archive(ctx, t, &o, args) }
+			return func(ctx context.Context, e *Environment, args []string) error {
+				if len(args) > 1 && strings.HasPrefix(args[1], "file:") &&
+					onCommandLine(flags, "archive-credentials", "archive-addressing", "archive-encryption") {
+					return usageError("--archive-credentials, --archive-addressing and --archive-encryption apply " +
+						"only to s3://; --archive-key encrypts a directory")
+				}
+				return e.archive(ctx, t, &o, args)
+			}
 		},
 	}
 }

@@ -133,7 +133,7 @@ func fillFlags(flags *pflag.FlagSet, lookup func(string) (string, bool), config 
 		}
 		value, ok := lookup(name)
 		if isClient(flags) && slices.Contains(selectors, flag.Name) {
-			ok = selected.has(flag.Name)
+			value, ok = selected[flag.Name]
 		}
 		if !ok || failed != nil {
 			return

@@ -15,6 +15,8 @@ import (
 // packageData is the data directory of the service that the packages install.
 const packageData = "/var/lib/rsqld"
 
+var errEmptyCredential = usageError("no credential: --cred, --token or its variable is empty; unset it to use a login")
+
 // resolve completes the result of selectTarget. Without a credential of its own, the target gets the first of these that
 // exists: that of the default data directory, the current login, and the keys of the node on this machine. A login and a
 // node also have an address, which applies unless the user has given one.
@@ -24,10 +26,10 @@ func (e *Environment) resolve(t target) (_ target, err error) {
 	case t.isResolved:
 	case t.login != "":
 		t, err = e.withLogin(t, t.login)
-	case given || hasLocalCredential():
+	case given:
 	case t.isEmptied: // a stored credential may have more rights than the intended one
-		return t, usageError("no credential: --cred, --token or its variable is empty; unset it to use a login")
-	default:
+		return t, errEmptyCredential
+	case !hasLocalCredential():
 		t, err = e.withStoredCredential(t)
 	}
 	t.address, t.isResolved = cmp.Or(t.address, defaultAddress), true

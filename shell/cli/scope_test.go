@@ -30,12 +30,10 @@ var flagValues = map[string]string{
 // laterFlags contains the flags that act only on rows, errors or files, in situations that the tests of their command set up.
 var laterFlags = map[string]string{
 	"sql": "format keep-going", "backup": "force",
-	"archive list":    "epoch" + storageFlags,
-	"archive verify":  "epoch accept-gaps-before work" + storageFlags,
-	"archive restore": "time index epoch output data work into allow-suspect" + storageFlags + " database",
+	"archive list":    "epoch",
+	"archive verify":  "epoch accept-gaps-before work",
+	"archive restore": "time index epoch output data work into allow-suspect database",
 }
-
-const storageFlags = " archive-credentials archive-addressing archive-encryption"
 
 // TestEachOptionCounts gives each flag to each action of each client command. It must change the requests or the output,
 // or be refused.

@@ -43,6 +43,10 @@ func selectTarget(flags *pflag.FlagSet, lookup func(string) (string, bool)) (var
 	if !restores || elsewhere || hasNode(variables["data"]) {
 		delete(variables, "data")
 	}
+	if variables["data"] != "" && variables.has("addr", "login") {
+		return nil, usageError("RSQLD_DATA selects a new directory, but RSQLD_ADDR or RSQLD_LOGIN a running cluster: " +
+			"give --data DIR, --addr or --login")
+	}
 	if restores {
 		delete(line, "data") // it is no credential here
 	}
@@ -55,20 +59,44 @@ func selectTarget(flags *pflag.FlagSet, lookup func(string) (string, bool)) (var
 	if variables["token"] != "" {
 		delete(variables, "cred") // the images before 0.4.0 set it in every container
 	}
+	if replaced, isSet := lookup("RSQLD_ADDR"); isSet && line.has("addr") && !line.hasUser() {
+		variables["addr"] = replaced
+		if err := variables.splitDSN(); err != nil {
+			return nil, err
+		}
+	}
+	if line.has("token", "cred") && len(line.users(asFlag)) == 0 {
+		return nil, errEmptyCredential
+	}
 	if line.dsn().Database != "" {
 		delete(variables, "database")
 	}
 	compared := maps.Clone(variables)
 	delete(compared, "data")
-	return variables, cmp.Or(
-		line.check(func(name string) string { return "--" + name }),
-		compared.check(func(name string) string { return "RSQLD_" + strings.ToUpper(name) }))
+	return variables, cmp.Or(line.check(asFlag), compared.check(asVariable))
 }
 
-// check returns an error if two choices disagree. shown returns how the user has written one.
-func (c choices) check(shown func(name string) string) error {
+func asFlag(name string) string     { return "--" + name }
+func asVariable(name string) string { return "RSQLD_" + strings.ToUpper(name) }
+
+// splitDSN replaces the DSN among the variables by its user and its database, which hold for another address too.
+func (c choices) splitDSN() error {
+	if err := c.check(asVariable); err != nil {
+		return err
+	}
 	dsn := c.dsn()
-	var users []string
+	delete(c, "addr")
+	for name, value := range (choices{"token": dsn.Token, "cred": dsn.Credential, "database": dsn.Database}) {
+		if value != "" {
+			c[name] = value
+		}
+	}
+	return nil
+}
+
+// users returns the choices that contain different credentials.
+func (c choices) users(shown func(name string) string) (users []string) {
+	dsn := c.dsn()
 	for _, name := range []string{"login", "data", "token", "cred"} {
 		if c[name] != "" {
 			users = append(users, shown(name))
@@ -77,6 +105,12 @@ func (c choices) check(shown func(name string) string) error {
 	if dsn.Token != "" && dsn.Token != c["token"] || dsn.Credential != "" && dsn.Credential != c["cred"] {
 		users = append(users, "the one in the DSN")
 	}
+	return users
+}
+
+// check returns an error if two choices disagree. shown returns how the user has written one.
+func (c choices) check(shown func(name string) string) error {
+	dsn, users := c.dsn(), c.users(shown)
 	switch {
 	case len(users) > 1:
 		return usageError("%s excludes another credential, such as %s: give one of them", users[0], users[1])
@@ -108,12 +142,25 @@ func (c choices) dsn() driver.Config {
 	return config
 }
 
-// setOnce sets a flag of the command line. A selector of a client may be repeated only with the same value.
+// mayBeEmpty contains the flags of clients whose commands decide what an empty value means.
+var mayBeEmpty = []string{"token", "cred", "label", "command"}
+
+// setOnce sets a flag of the command line. A client's flag with a text may be repeated only with the same value. It
+// must not be empty, because a script with an unset variable would get the default: a token that never expires, or a
+// restore into the running cluster.
 func setOnce(flags *pflag.FlagSet, flag *pflag.Flag, value string) error {
-	if isClient(flags) && slices.Contains(selectors, flag.Name) && flag.Changed && flag.Value.String() != value {
+	_, isList := flag.Value.(commaList)
+	differs := flag.Changed && flag.Value.String() != value && (!isList || slices.Contains(selectors, flag.Name))
+	err := flags.Set(flag.Name, value)
+	switch {
+	case err != nil || !isClient(flags) || flag.Value.Type() != "string":
+		return err
+	case differs && !slices.Contains(immediate, flag.Name):
 		return fmt.Errorf("the command line has two values for --%s: give one of them", flag.Name)
+	case value == "" && !slices.Contains(mayBeEmpty, flag.Name):
+		return fmt.Errorf("--%s must not be empty: give it a value, or omit it", flag.Name)
 	}
-	return flags.Set(flag.Name, value)
+	return nil
 }
 
 // isClient reports whether a command connects to a cluster.

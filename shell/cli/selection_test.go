@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -96,4 +97,62 @@ func TestSelectionOfDatabase(t *testing.T) {
 	}
 	o.fails("dump --database a --database b", 2, "two values for --database")
 	o.fails("dump --database a "+dsn+"b", 2, "give one of them")
+}
+
+// Another address replaces neither the user nor the database of RSQLD_ADDR.
+func TestSelectionOfAddressAlone(t *testing.T) {
+	o := newOperator(t, 0)
+	o.withDatabases("a")
+	token, _ := o.must("user add ann --database a")
+	address := o.cluster.Address(1)
+	for _, dsn := range []string{
+		strings.TrimSpace(token) + "@" + address, address + "/a", address + "/a?cred=" + o.cluster.Credential(),
+	} {
+		w := o.command(`sql -c "select x from t" ` + address)
+		w.variables = map[string]string{
+			"RSQLD_ADDR": "rsqld://" + dsn, "RSQLD_DATA": filepath.Dir(o.cluster.Credential()),
+		}
+		w.expect(t, 0, "x\na\n", "")
+	}
+}
+
+func TestAmbiguousCommands(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	if err := os.Mkdir(defaultData, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	writeFile(t, dir, defaultCredential, "")
+	restore := "archive restore file:///archive --yes "
+	for _, c := range []struct{ variables, line, says string }{
+		{"", restore + "--output=", "--output must not be empty"},
+		{"", restore + "--data=", "--data must not be empty"},
+		{"", restore + "--time=", "--time must not be empty"},
+		{"", "user token ann --ttl=", "--ttl must not be empty"},
+		{"", "user add ann --role read --role admin", "two values for --role"},
+		{"", "user revoke ann --label a --label b", "two values for --label"},
+		{"TOKEN=", "nodes", "is empty"},
+		{"ADDR=rsqld://db:4001?cred=admin.pem", "nodes --token=", "is empty"},
+		{"ADDR=db:4001 DATA=new", restore, "RSQLD_DATA selects a new directory"},
+	} {
+		t.Run(c.line, func(t *testing.T) {
+			w := newWorld(strings.Fields(c.line)...)
+			clear(w.variables)
+			for _, variable := range strings.Fields(c.variables) {
+				name, value, _ := strings.Cut(variable, "=")
+				w.variables["RSQLD_"+name] = value
+			}
+			w.expect(t, 2, "", c.says)
+		})
+	}
+}
+
+func TestTokenBesideLearner(t *testing.T) {
+	for line, notes := range map[string]bool{"token": true, "token --learner": false, "token --learner=false": false} {
+		w := newWorld(strings.Fields(line)...)
+		w.variables["RSQLD_LEARNER"] = "true"
+		if got := w.output(t, 0); strings.Contains(w.err.String(), "RSQLD_LEARNER") != notes {
+			t.Errorf("%s prints %q", line, got)
+		}
+	}
 }

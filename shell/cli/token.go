@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spf13/pflag"
 )
@@ -28,6 +29,10 @@ func tokenCommand() command {
 				line, err := o.line(args)
 				if err != nil {
 					return err
+				}
+				if o.learner && !onCommandLine(flags, "learner") {
+					fmt.Fprintln(e.Stderr, "note: RSQLD_LEARNER is set, so the token admits only learners; "+
+						"--learner=false admits a voter")
 				}
 				return e.runDot(ctx, t, line...)
 			}
