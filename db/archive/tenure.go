@@ -28,7 +28,8 @@ var (
 //
 // A new leader continues the newest epoch if that ends in its own log, and otherwise begins the next one. It cannot
 // tell whether it is a clone, but the original can, because it gets a successor while it still leads. It then takes
-// the archive back with a further epoch and marks it as contested, which stops the clone.
+// the archive back with a further epoch and marks it as contested, which stops the clone. Later leaders keep the
+// mark, because otherwise a restart of both copies would give the archive to the one that starts first.
 type tenure struct {
 	*shared
 	// process distinguishes this process from its clones.
@@ -81,18 +82,21 @@ func (t *tenure) enter(ctx context.Context) (*History, error) {
 	if err != nil {
 		return nil, err
 	}
-	isOwnWriter := newest.GetProcess() == t.process
+	isContested, isDisplaced := newest.GetContested(), isOwnEpoch && r == foreign && newest.GetProcess() != t.process
+	if isRival {
+		isDisplaced = newest.GetEpoch() != t.held.Epoch // a rival in the same epoch has only kept the mark
+	}
 	switch {
 	case t.isForced:
 	case epochNumber(clusterEpoch(h.Epoch)) > epochNumber(t.config.Epoch):
 		return nil, t.refuse(errRecovered)
-	case newest.GetContested() && !isOwnWriter && (isRival || isOwnEpoch && r == foreign):
+	case isContested && isDisplaced:
 		return nil, t.refuse(errClone)
 	}
-	if r == foreign || isRival {
+	if r == foreign || isRival || t.isForced {
 		h = t.succeed(h, isRival)
 	}
-	isContested := isRival || t.isForced || isOwnWriter && newest.Contested
+	isContested = isRival || t.isForced || isContested && isOwnEpoch
 	if err := t.announce(ctx, newest, h.Epoch, isContested); err != nil {
 		return nil, err
 	}

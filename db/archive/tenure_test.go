@@ -194,6 +194,26 @@ func TestRunningClone(t *testing.T) {
 	expectEpochs(t, store, "0: a x", "1-from-0: a b c", "2-from-0: a x y")
 }
 
+// The original keeps the archive after restarts in any order, and also against a clone that is made later.
+func TestCloneStaysRefused(t *testing.T) {
+	store := memory{}
+	refused := func(p *peer) {
+		t.Helper()
+		if err := p.uploader.shipper.step(t.Context()); !errors.Is(err, errClone) {
+			t.Fatalf("the clone gets %v", err)
+		}
+	}
+	original := newNode(t).as(1, store).ship("a")
+	clone := original.clone().as(1, store).ship("x")
+	original.ship("b").as(1, store).ship("c")
+	refused(clone.as(1, store))
+	original = original.as(1, store).ship("d")
+	later := original.clone().as(1, store).ship("y")
+	original.ship("e")
+	refused(later)
+	expectEpochs(t, store, "0: a x", "1-from-0: a b c d y", "2-from-0: a b c d e")
+}
+
 // A machine that resumes with its memory does not read the archive as a new leader does.
 func TestResumedMachine(t *testing.T) {
 	store := memory{}
