@@ -215,6 +215,8 @@ func (o *restoreOptions) target() (t archive.Target, err error) {
 	switch {
 	case o.time != "" && o.index != 0:
 		return t, usageError("--time and --index exclude each other")
+	case o.output == "-":
+		return t, usageError("archive restore cannot write to stdout: give --output the name of a file")
 	case o.output != "" && o.data != "":
 		return t, usageError("--output and --data exclude each other")
 	case o.into != "" && (o.output != "" || o.data != ""):
@@ -298,7 +300,9 @@ func (e *Environment) verifyArchive(ctx context.Context, j *archiveJob) error {
 		err = errors.Join(checkDatabases(ctx, restored, j.progress), restored.Close())
 	}
 	if errors.Is(err, archive.ErrSuspect) {
-		return fmt.Errorf("%w; `rsqld verify` and then `rsqld archive snapshot` repair the newest state", err)
+		return fmt.Errorf("%w; `rsqld verify` and then `rsqld archive snapshot` repair the newest state; "+
+			"but a single node may itself have the wrong rows, so first compare it with a restore with --allow-suspect",
+			err)
 	}
 	if err == nil || errors.Is(err, archive.ErrDamaged) {
 		if found := j.restorer.CheckFrom(ctx, raft.Index(j.options.from)); found != nil {

@@ -39,14 +39,14 @@ func TestRestoreAllIntoReusedName(t *testing.T) {
 		mustContain(t, o.command(restore).output(t, 1), "ann: failed: the name belongs to another database now")
 	}
 
-	// An interruption leaves a database with a new id, which is empty or restored.
+	// A restore gives the database a new id, and can be repeated.
 	o.must("database drop ann --yes")
-	o.must("database create ann")
 	o.must(restore)
 	o.must(restore)
 
 	o.must("database drop ann --yes")
 	o.must("database create ann")
+	refuses(o)
 	o.must(`sql --database ann -c "create table own(x)"`)
 	refuses(o)
 
@@ -77,4 +77,8 @@ func TestNameIsReusedDuringRestore(t *testing.T) {
 	}
 	mustContain(t, w.output(t, 1), "has taken the name during the restore")
 	o.fails("sql --database ann"+readName, 1, "no such table")
+}
+
+func TestArchiveRestoreRefusesStdout(t *testing.T) {
+	newOperator(t, 0).fails("archive restore -o - file://"+t.TempDir(), 2, "cannot write to stdout")
 }

@@ -56,8 +56,8 @@ func OwnershipOf(d restore.Database, saved, present restore.Inventory) (o Owners
 	return o
 }
 
-// CheckOwner returns ErrOtherOwner for a doubtful database, unless it is as an earlier attempt to restore a file
-// leaves it: with the content of the file, or empty and without users.
+// CheckOwner returns ErrOtherOwner for a doubtful database, unless it already has the content of a file, as after an
+// earlier restore. An empty one is no exception, because each new tenant begins with that.
 func (c Cluster) CheckOwner(ctx context.Context, name string, o Ownership, path string) error {
 	if !o.IsDoubtful {
 		return nil
@@ -71,14 +71,8 @@ func (c Cluster) CheckOwner(ctx context.Context, name string, o Ownership, path 
 	if err != nil {
 		return fmt.Errorf("%w, whose content is unknown (%w)", ErrOtherOwner, err)
 	}
-	harmless := []string{path}
-	if o.Users == nil {
-		harmless = []string{":memory:", path}
-	}
-	for _, path := range harmless {
-		if sum, err := hashOfFile(ctx, path); err != nil || bytes.Equal(sum, now.Sum(nil)) {
-			return err
-		}
+	if sum, err := hashOfFile(ctx, path); err != nil || bytes.Equal(sum, now.Sum(nil)) {
+		return err
 	}
 	return ErrOtherOwner
 }
