@@ -253,3 +253,27 @@ func (b *badDisk) restored(set *engine.Set, name string) (_ []string, err error)
 	rows, err := query(conn, accountQuery)
 	return rows, errors.Join(err, conn.Close())
 }
+
+// One of two voters has archived wrong rows. It is removed and not healed, so only the other one can tell the archive.
+func TestRemovalOfWrongCopyRepairsArchive(t *testing.T) {
+	t.Parallel()
+	store := archive.Directory(t.TempDir())
+	configure := func(i int, config *db.Config) {
+		shortLogs(i, config)
+		config.Archive = store
+	}
+	Start(t, Options{Nodes: 2, Configure: configure}, func(c *Cluster) {
+		b := &badDisk{invoices: newInvoices(c), store: store, spoiled: "shop"}
+		b.spoil(b.Node(2), "shop", changedBit)
+		b.control("transfer", "n2")
+		b.verify()
+		b.awaitWarning("shop has no majority")
+		b.archiveSnapshot()
+		b.control("transfer", "n1")
+		b.control("remove", "n2")
+		b.Node(2).Retire()
+		b.awaitWell()
+		time.Sleep(archiveDelay)
+		b.compareArchive(invoiceDatabases)
+	})
+}

@@ -44,6 +44,9 @@ func (v *invoices) wantHealings(n *Node, want ...healing) {
 	v.must(json.Unmarshal(text, &stored))
 	var got []healing
 	for _, in := range stored.Incidents {
+		if in.Kind == "contested" { // it concerns no file of this node
+			continue
+		}
 		got = append(got, in.healing)
 		kept, err := os.ReadFile(filepath.Join(n.Dir(), in.Kept))
 		if err != nil || bytes.Contains(kept, []byte(invoiceText)) || in.Repaired < in.Found {
@@ -204,6 +207,31 @@ func TestIncompleteCheck(t *testing.T) {
 		v.Node(3).Start()
 		v.awaitWell()
 	})
+}
+
+// The warning about an unreadable database ends with its cause, although the checks have become rare by then.
+func TestCheckFollowsRepair(t *testing.T) {
+	t.Parallel()
+	for _, repair := range []string{"drop", "restore"} {
+		withInvoices(t, repair, Options{Nodes: 1}, func(v *invoices) {
+			shop := driver.Config{Database: "shop"}
+			saved, err := v.ClientWith(shop).Backup()
+			v.must(err)
+			v.spoil(v.Node(1), "shop", lostPage)
+			v.verify()
+			time.Sleep(time.Minute)
+			v.awaitWarning("could not read shop")
+			if repair == "drop" {
+				v.control("database", "drop", "shop")
+			} else {
+				v.must(v.ClientWith(shop).Restore(saved, nil))
+			}
+			time.Sleep(5 * time.Second)
+			if text := v.warningsAt(v.Node(1)); text != "" {
+				v.Errorf("the status still says %q", text)
+			}
+		})
+	}
 }
 
 // A leader that cannot repair a database hands over, although it is preferred. A restart does not revive its file.

@@ -32,8 +32,8 @@ const (
 	Damaged  Kind = "damaged"  // the copy cannot be read, or cannot follow the log
 	Diverged Kind = "diverged" // a majority has another copy
 	Disputed Kind = "disputed" // the copies differ, and none has a majority
-	// Contested is about the entry Found, which some nodes have or may have executed and others not. It names no
-	// database, and is closed from the beginning.
+	// Contested is about the entry Found, up to which other nodes have or may have had other results or rows. It names
+	// no database, and is closed from the beginning.
 	Contested Kind = "contested"
 )
 
@@ -176,15 +176,16 @@ func (h *History) change(f func(*records)) {
 
 // contest records that nodes are known or suspected to have had different results up to an entry.
 func (h *History) contest(index raft.Index) {
-	h.change(func(r *records) {
-		isSame := func(in Incident) bool { return in.Kind == Contested && in.Found == index }
-		if !slices.ContainsFunc(r.Incidents, isSame) {
-			r.Incidents = append(r.Incidents, Incident{
-				Kind: Contested, Reason: "only some nodes may have executed an entry", Time: h.now(),
-				Since: index, Found: index, Repaired: index,
-			})
-		}
-	})
+	h.change(func(r *records) { r.contest(index, "only some nodes may have executed an entry", h.now()) })
+}
+
+func (r *records) contest(index raft.Index, reason string, now time.Time) {
+	isSame := func(in Incident) bool { return in.Kind == Contested && in.Found == index }
+	if !slices.ContainsFunc(r.Incidents, isSame) {
+		r.Incidents = append(r.Incidents, Incident{
+			Kind: Contested, Reason: reason, Time: now, Since: index, Found: index, Repaired: index,
+		})
+	}
 }
 
 // open begins incidents, or adds their facts to those that are open. It reports whether the kind of any is new.
@@ -213,10 +214,14 @@ func (h *History) confirm(right []engine.DatabaseID, at raft.Index, onlyResults 
 		return
 	}
 	h.change(func(r *records) {
+		before := len(r.Incidents)
 		r.Incidents = slices.DeleteFunc(r.Incidents, func(in Incident) bool {
 			return in.isDispute() && !in.Replaced && in.Found <= at && (in.Results || !onlyResults) &&
 				slices.Contains(right, in.Database)
 		})
+		if len(r.Incidents) < before { // if the other node was removed, it reports no healing to the archive
+			r.contest(at, "another node had a different copy", h.now())
+		}
 		for _, id := range right {
 			if o := r.Origins[id]; !onlyResults && o.Received < at {
 				r.Origins[id] = origin{Received: o.Received, Confirmed: at}

@@ -67,6 +67,9 @@ func (c *comparison) faultsOf(m memberHash) (differing, missing []heal.Decision)
 	return differing, missing
 }
 
+// noMajority follows the name of a database of which no copy is known to be right.
+const noMajority = " (no majority)"
+
 // namesOf returns the databases of some decisions, each once.
 func (c *comparison) namesOf(decisions []heal.Decision) []string {
 	names := make(map[string]bool)
@@ -74,7 +77,7 @@ func (c *comparison) namesOf(decisions []heal.Decision) []string {
 		switch name := c.databases[d.Database].Name; {
 		case name == "":
 		case d.Right == "" && d.Differing != nil:
-			names[name+" (no majority)"] = true
+			names[name+noMajority] = true
 		default:
 			names[name] = true
 		}

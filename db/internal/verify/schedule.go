@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -89,10 +91,25 @@ func (vf *Verifier) openQuestion() (after raft.Index, isOpen bool) {
 		return 0, false
 	case status.ConfigurationIndex > last.Index:
 		return status.ConfigurationIndex, true
+	case vf.isRepairedSince(last.Index), slices.ContainsFunc(last.Databases, vf.isDropped):
+		return last.Index, true
 	}
 	repeats := vf.repeats.Load()
 	return last.Index, repeats <= maxRepeats && vf.reachesAll() &&
 		vf.now().Sub(last.Time).Abs() >= firstRepeat<<(2*max(repeats-1, 0))
+}
+
+// isRepairedSince reports whether an incident of this node has ended after an entry, as by a restore.
+func (vf *Verifier) isRepairedSince(index raft.Index) bool {
+	return slices.ContainsFunc(vf.keeper.History.Incidents(), func(in heal.Incident) bool {
+		return index < in.Repaired && in.Repaired <= vf.databases.Applied()
+	})
+}
+
+// isDropped reports whether an element of Outcome.Databases no longer exists.
+func (vf *Verifier) isDropped(name string) bool {
+	_, exists := vf.databases.Lookup(strings.TrimSuffix(name, noMajority))
+	return !exists
 }
 
 func (vf *Verifier) reachesAll() bool {
