@@ -127,7 +127,7 @@ func (b *badDisk) awaitStatus(mayBeDisputed bool) {
 	b.Helper()
 	time.Sleep(time.Second)
 	b.Until("a status without warnings", func() error {
-		text := gapWarnings.ReplaceAllString(b.warningsAt(b.Leader()), "")
+		text := gapWarnings.ReplaceAllString(b.faultsAt(b.Leader()), "")
 		b.isDisputed = mayBeDisputed && strings.Contains(text, "database "+b.spoiled+" has no majority")
 		if text != "" && !b.isDisputed {
 			time.Sleep(time.Second)

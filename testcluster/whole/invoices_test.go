@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -23,6 +24,8 @@ type invoices struct {
 	model map[string]account
 	// writes numbers the writes, so that no two histories are equal.
 	writes int
+	// blemished contains the databases that were spoiled on any node.
+	blemished []string
 }
 
 // account is the content of one database: the sums of the numbers of its writes.
@@ -141,6 +144,7 @@ func (v *invoices) spoil(n *Node, database string, b blemish) {
 	v.catchUp()
 	n.DatabaseID(database) // only an open database moves its write-ahead log to the file at the stop
 	n.Stop()
+	v.blemished = append(v.blemished, database)
 	v.History.Note("fault", "the invoice in %s of %v is spoiled", database, n)
 	dir := filepath.Join(n.Dir(), "db")
 	if database != driver.DefaultDatabase {
@@ -211,6 +215,12 @@ func (v *invoices) rowsAt(n *Node, database string) (text string) {
 	return text
 }
 
+// faultsAt returns the warnings of a node, without the one that stays for a day after a spoiled leader was healed.
+func (v *invoices) faultsAt(n *Node) string {
+	healed := regexp.MustCompile(`.*had acknowledged writes to (` + strings.Join(v.blemished, "|") + `) with .*\n`)
+	return healed.ReplaceAllString(v.warningsAt(n), "")
+}
+
 // awaitWell waits until the status has no warning, and then compares all databases with the model. Reads come last,
 // because they would start a healing themselves.
 func (v *invoices) awaitWell() {
@@ -218,7 +228,7 @@ func (v *invoices) awaitWell() {
 	time.Sleep(2 * time.Second) // results are compared within that time
 	for _, n := range v.running() {
 		v.Until("a status without warnings", func() error {
-			if text := v.warningsAt(n); text != "" {
+			if text := v.faultsAt(n); text != "" {
 				return errors.New(text)
 			}
 			return nil
