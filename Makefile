@@ -134,6 +134,11 @@ bad-disk: DISK_SEEDS ?= 200
 bad-disk: ## Spoil one copy of a database in DISK_SEEDS (200) simulated clusters from SEED on, and check the nodes and the archive
 	@$(call suite,,-timeout 30m -run '^TestBadDisk$$',./testcluster/whole,-seed $(SEED) -seeds $(DISK_SEEDS))
 
+lost-disk: SEED ?= 1
+lost-disk: DISK_SEEDS ?= 200
+lost-disk: ## Replace disks during elections and partitions in as many simulated clusters, and bring the old ones back
+	@$(call suite,,-timeout 30m -run '^TestSuccession$$',./testcluster/whole,-seed $(SEED) -seeds $(DISK_SEEDS))
+
 drills: SEED ?= 1
 drills: pick ## Run the tests on real processes that make test skips, with SEED
 	@$(call suite,long,-timeout 30m,$(PROCESS),-seed $(SEED))

@@ -1,7 +1,6 @@
 package datadir
 
 import (
-	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -9,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/durable"
@@ -21,8 +21,8 @@ import (
 type Dir struct {
 	Path string
 	lock *os.File // nil if the directory is read-only and has no such file
-	// copies contains the temporary directories that replace parts of a read-only one, by their names.
-	copies map[string]string
+	// copies is nil unless the directory is read-only.
+	copies *copies
 }
 
 // nodeFormat is the newest format of node.json. A node without an epoch is written in format 1. A program that knows only
@@ -135,8 +135,8 @@ func OpenExisting(path string) (d *Dir, self Node, err error) {
 
 // Close releases the lock.
 func (d *Dir) Close() (err error) {
-	for _, copied := range d.copies {
-		err = errors.Join(err, os.RemoveAll(copied))
+	if d.copies != nil {
+		err = os.RemoveAll(d.copies.parent)
 	}
 	if d.lock != nil {
 		err = errors.Join(err, d.lock.Close())
@@ -150,8 +150,8 @@ func (d *Dir) Sync() error { return wal.OS().SyncDir(d.Path) }
 // File returns the path of a file in the directory.
 func (d *Dir) File(elements ...string) string {
 	parent := d.Path
-	if len(elements) > 0 {
-		parent = cmp.Or(d.copies[elements[0]], parent)
+	if d.copies != nil && len(elements) > 0 && slices.Contains(d.copies.names, elements[0]) {
+		parent = d.copies.parent
 	}
 	return filepath.Join(append([]string{parent}, elements...)...)
 }

@@ -43,21 +43,33 @@ func lockToRead(path string) (*Dir, error) {
 	return lockWith(path, lock)
 }
 
+// copies is a temporary directory whose subdirectories replace those of a read-only one.
+type copies struct {
+	parent string
+	names  []string
+}
+
 func (d *Dir) useCopies(names []string) error {
-	d.copies = make(map[string]string)
 	for _, name := range names {
 		source := d.File(name)
 		if _, err := os.Stat(source); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		temp, err := os.MkdirTemp("", "rsqld-copy-")
-		if err == nil {
-			d.copies[name] = temp
-			err = os.CopyFS(d.File(name), os.DirFS(source))
-		}
-		if err != nil {
+		if err := d.useCopy(name, source); err != nil {
 			return fmt.Errorf("copying %s to $TMPDIR, because it is read-only: %w", source, err)
 		}
 	}
 	return nil
+}
+
+func (d *Dir) useCopy(name, source string) error {
+	if d.copies == nil {
+		parent, err := os.MkdirTemp("", "rsqld-copy-")
+		if err != nil {
+			return err
+		}
+		d.copies = &copies{parent: parent}
+	}
+	d.copies.names = append(d.copies.names, name)
+	return os.CopyFS(d.File(name), os.DirFS(source))
 }

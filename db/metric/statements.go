@@ -41,7 +41,7 @@ type Statement struct {
 	database uint64
 
 	mu      sync.Mutex // guards history
-	history history
+	history *history
 }
 
 // Total is the content of a Statement.
@@ -110,7 +110,7 @@ func (s *Statements) find(key statementKey) *Statement {
 		if len(s.normalized) >= MaxStatements {
 			s.shrink()
 		}
-		found = &Statement{Text: normalized.text, database: key.database}
+		found = &Statement{Text: normalized.text, database: key.database, history: new(history)}
 		s.normalized[normalized] = found
 	}
 	if len(key.text) <= MaxStatementBytes {

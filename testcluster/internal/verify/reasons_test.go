@@ -42,7 +42,6 @@ var reasons = []reason{
 	{"db/archive/archivepb", "Chain Fingerprint Healing Writer Log.Chains Log.GetChains Snapshot.Node Snapshot.GetNode",
 		"generated"},
 	{"db/engine", "Set.Chains Set.ContentHash", "a restore from the archive judges each database alone"},
-	{"db/archive", "Config.Disputed", "the node asks for a snapshot after an entry that only some nodes can execute"},
 	{"transport/client", "Remember Worked", "a login keeps the addresses of its nodes"},
 	{"db/sqlite", "Conn.Scanned", "top shows it, and only the binding may reach into SQLite"},
 	{"db/engine", "QueryDone.Scanned Result.Scanned", "top shows the scanned rows"},
