@@ -51,7 +51,7 @@ func (a *API) userTokens(w http.ResponseWriter, r *http.Request) {
 
 // changeUser returns the handler of an action that has some options. It answers with the new token, if there is one.
 func (a *API) changeUser(action string, known ...string) http.HandlerFunc {
-	change := func(r *http.Request) ([]map[string]any, error) {
+	change := func(r *http.Request) (issued []control.IssuedToken, err error) {
 		name := r.PathValue("name")
 		if err := identity.CheckName(name); err != nil {
 			return nil, badRequest("%v", err)
@@ -68,19 +68,22 @@ func (a *API) changeUser(action string, known ...string) http.HandlerFunc {
 			return nil, err
 		}
 		o.ID = r.PathValue("id")
-		rows, err := a.control(r, "user", o.Args(action, name)...)
+		err = a.administer(r, func(ctx context.Context, c control.Client) (err error) {
+			issued, err = control.Query[control.IssuedToken](ctx, c, "user", o.Args(action, name)...)
+			return err
+		})
 		if refused, is := errors.AsType[*statusError](err); is && refused.status == http.StatusBadRequest && o.Database != "" {
 			err = cmp.Or(a.nameConflict(r, action, name, o), err)
 		}
-		return rows, err
+		return issued, err
 	}
 	return func(w http.ResponseWriter, r *http.Request) {
-		switch rows, err := change(r); {
+		switch issued, err := change(r); {
 		case err != nil:
 			writeError(w, err)
-		case len(rows) == 1:
+		case len(issued) == 1:
 			w.Header().Set("Cache-Control", "no-store")
-			writeJSON(w, http.StatusOK, rows[0])
+			writeJSON(w, http.StatusOK, map[string]string{"token": issued[0].Token})
 		}
 	}
 }

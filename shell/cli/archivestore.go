@@ -124,6 +124,10 @@ func (o *archiveOptions) configure(config *db.Config) error {
 	if err != nil {
 		return err
 	}
+	ofS3 := o.store.CredentialsFile + o.store.Addressing + o.store.Encryption
+	if strings.HasPrefix(o.address, "file:") && ofS3 != "" { // a refusal would stop nodes that earlier releases ran
+		config.Logger.Warn("the flags for S3 have no effect on a directory: only --archive-key encrypts it")
+	}
 	config.Archive, err = o.store.encrypt(store)
 	return err
 }

@@ -40,6 +40,8 @@ func (c *Cluster) awaitReady() {
 	})
 }
 
+const longestPartition = 2 * time.Second
+
 // disturb causes an election or a partition, which ends by itself.
 func (c *Cluster) disturb() {
 	switch c.random.IntN(4) {
@@ -52,7 +54,7 @@ func (c *Cluster) disturb() {
 	case 2:
 		c.Network.Cut(Apart(c.anyNode().number), 0)
 	}
-	time.AfterFunc(time.Duration(c.random.IntN(2000))*time.Millisecond, c.Network.Heal)
+	time.AfterFunc(time.Duration(c.random.Int64N(int64(longestPartition))), c.Network.Heal)
 }
 
 // TestSuccession replaces disks during elections and partitions, and brings the old ones back. As soon as all nodes are
@@ -72,6 +74,7 @@ func TestSuccession(t *testing.T) {
 					c.replaceDisk(c.anyNode())
 					c.Until("a write", func() error { return client.Do(Single, 5*time.Second) })
 				}
+				time.Sleep(longestPartition) // the comparison of the nodes needs a partition that lasts
 			})
 		})
 	}
