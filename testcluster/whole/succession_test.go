@@ -136,3 +136,37 @@ func TestLivingPredecessorStays(t *testing.T) {
 		c.awaitReady()
 	})
 }
+
+// Machines with the same path for their data have the same default name, so all but one get a number.
+func TestSuccessionWithNumberedName(t *testing.T) {
+	t.Parallel()
+	Start(t, Options{Configure: func(_ int, config *db.Config) { config.DefaultName = "data" }}, func(c *Cluster) {
+		n := c.Node(3)
+		old, _ := n.loseDisk()
+		n.Start()
+		c.awaitReady()
+		got := c.Leader().db.Status().Raft.Configuration
+		if got.Member(old) || !got.Voter(n.db.ID()) || n.db.Name() != "data-3" {
+			c.Errorf("the name is %s, and the configuration %+v", n.db.Name(), got)
+		}
+	})
+}
+
+// A learner that was promoted still has its flag when it loses its disk. The cluster then lacks a voter.
+func TestLearnerAfterVoterIsNotReady(t *testing.T) {
+	t.Parallel()
+	Start(t, Options{}, func(c *Cluster) {
+		n := c.Follower()
+		old, _ := n.loseDisk()
+		n.learner = true
+		n.Start()
+		time.Sleep(5 * time.Second)
+		want := fmt.Sprintf("`rsqld replace %d %d`", old, n.db.ID())
+		if err := n.db.Ready(c.Context(), time.Second); err == nil || !strings.Contains(err.Error(), want) {
+			c.Errorf("the learner reports %v, want %s", err, want)
+		}
+		_, err := c.Leader().Control("replace", fmt.Sprint(uint64(old)), fmt.Sprint(uint64(n.db.ID())))
+		c.must(err)
+		c.awaitReady()
+	})
+}

@@ -5,7 +5,9 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -95,12 +97,13 @@ func (mg *Manager) Admit(ctx context.Context, term raft.Term, request *joinpb.Jo
 	if err := mg.checkProof(request, exporter, key); err != nil {
 		return refuse("%v", err)
 	}
-	if id := mg.predecessor(request, key); id != 0 && (id == mg.self.Node || mg.endpoint.Connected(id)) {
+	name := mg.nameFor(request)
+	if id := mg.predecessor(name, request.Address, key); id != 0 && (id == mg.self.Node || mg.endpoint.Connected(id)) {
 		return &joinpb.JoinAnswer{Error: fmt.Sprintf("node %d has the same name and address and is still connected", id), Retry: true}, nil
 	}
 	result, failed := mg.stores.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_UseToken{UseToken: &commandpb.UseToken{
 		Id: request.TokenId, DefaultName: request.DefaultName,
-		Member: &commandpb.Member{Name: request.Name, Address: request.Address, Learner: request.Learner, PublicKey: key},
+		Member: &commandpb.Member{Name: name, Address: request.Address, Learner: request.Learner, PublicKey: key},
 	}}})
 	if failed != nil {
 		return nil, failed
@@ -162,11 +165,26 @@ func (mg *Manager) checkProof(request *joinpb.JoinRequest, exporter, key []byte)
 	return nil
 }
 
+// nameFor returns the name that a joining node claims. If its default name got a number when it first joined from its
+// address, it claims that name again, and so becomes the successor of that member.
+func (mg *Manager) nameFor(request *joinpb.JoinRequest) string {
+	for _, m := range mg.engine.Members() {
+		suffix, related := strings.CutPrefix(m.Name, request.Name)
+		if request.DefaultName && related && m.Address == request.Address && numberSuffix.MatchString(suffix) {
+			return m.Name
+		}
+	}
+	return request.Name
+}
+
+// numberSuffix matches what an admission may add to a default name.
+var numberSuffix = regexp.MustCompile(`^(-\d+)?$`)
+
 // predecessor returns the member with the name and the address of a joining node, or 0. It has lost its data directory,
 // unless the new node has the wrong address.
-func (mg *Manager) predecessor(request *joinpb.JoinRequest, key []byte) raft.ID {
+func (mg *Manager) predecessor(name, address string, key []byte) raft.ID {
 	for _, m := range mg.engine.Members() {
-		if m.Name == request.Name && m.Address == request.Address && !slices.Equal(m.PublicKey, key) {
+		if m.Name == name && m.Address == address && !slices.Equal(m.PublicKey, key) {
 			return m.ID
 		}
 	}

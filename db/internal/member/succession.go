@@ -29,13 +29,17 @@ const absenceTime = time.Second
 // oldSuffix matches what an admission adds to the name of a predecessor.
 var oldSuffix = regexp.MustCompile(`^-old(-\d+)?$`)
 
+// precedes reports whether p had the name and the address of m before m joined.
+func precedes(p, m cluster.Member) bool {
+	suffix, related := strings.CutPrefix(p.Name, m.Name)
+	return related && p.ID < m.ID && p.Address == m.Address && oldSuffix.MatchString(suffix)
+}
+
 // predecessorOf returns the first member that m has succeeded. There are several if a disk was lost again meanwhile. A
 // permanent learner succeeds no voter: it would take a vote away, and its token may not permit that.
 func predecessorOf(m cluster.Member, members []cluster.Member, c raft.Configuration) (cluster.Member, bool) {
 	for _, p := range members {
-		suffix, related := strings.CutPrefix(p.Name, m.Name)
-		if related && p.ID < m.ID && p.Address == m.Address && oldSuffix.MatchString(suffix) &&
-			!(m.Learner && c.Voter(p.ID)) {
+		if precedes(p, m) && !(m.Learner && c.Voter(p.ID)) {
 			return p, true
 		}
 	}
@@ -88,10 +92,19 @@ func (mg *Manager) mayBeAlive(ctx context.Context, status *raft.Status, id raft.
 // ready, and the cluster may not tolerate that before.
 func (mg *Manager) CheckSeated() error {
 	self, known := mg.cluster.Member(mg.self.Node)
-	if !known || self.Learner {
+	if !known {
 		return nil
 	}
 	c := mg.replica.Status().Configuration
+	if self.Learner {
+		for _, old := range mg.cluster.Members() {
+			if precedes(old, self) && c.Voter(old.ID) {
+				return fmt.Errorf("this node is a permanent learner, but its predecessor %s is a voter: "+
+					"run `rsqld replace %d %d` to give it the vote, or `rsqld remove %[2]d`", old.Name, old.ID, self.ID)
+			}
+		}
+		return nil
+	}
 	if old, has := predecessorOf(self, mg.cluster.Members(), c); has {
 		return fmt.Errorf("this node has not yet replaced its predecessor %s: if that lasts, make sure that it is "+
 			"stopped, and run `rsqld remove %d`", old.Name, old.ID)
