@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -225,6 +226,9 @@ func (e *Environment) start(ctx context.Context, config db.Config, o startOption
 func openError(err error) error {
 	if errors.Is(err, db.ErrUsage) {
 		return usageError("%s", strings.TrimPrefix(err.Error(), db.ErrUsage.Error()+": "))
+	}
+	if file, is := errors.AsType[*os.PathError](err); is && errors.Is(file, os.ErrPermission) {
+		return fmt.Errorf("%w; if another user, such as root, has created the node's files, change their owner", err)
 	}
 	return err
 }

@@ -230,3 +230,16 @@ func TestJSONLog(t *testing.T) {
 		}
 	}
 }
+
+func TestOpenErrorSuggestsOwner(t *testing.T) {
+	for cause, want := range map[error]bool{
+		&os.PathError{Op: "open", Path: "LOCK", Err: os.ErrPermission}: true,
+		&os.PathError{Op: "open", Path: "LOCK", Err: os.ErrNotExist}:   false,
+		&net.OpError{Op: "listen", Err: os.ErrPermission}:              false,
+	} {
+		err := openError(fmt.Errorf("starting: %w", cause))
+		if !errors.Is(err, cause) || strings.Contains(err.Error(), "change their owner") != want {
+			t.Errorf("got %v, want the hint: %v", err, want)
+		}
+	}
+}
