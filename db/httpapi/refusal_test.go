@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/rsqld/rsqld/db"
@@ -30,4 +31,19 @@ func TestRefusedRqliteRequests(t *testing.T) {
 	}
 	s.expect("GET", "/db/query?q=select+count(*)+from+t", headers("Authorization", "Bearer "+reader),
 		http.StatusOK, "[[0]]")
+}
+
+func TestRqliteWriteWithFullDisk(t *testing.T) {
+	var used atomic.Int64
+	const size = 20 << 30
+	space := func() (int64, int64, error) { return size - used.Load(), size, nil }
+	s := serve(t, db.Config{DiskSpace: space}, httpapi.Options{})
+	token := s.control("user", "add", "shop")
+	s.write(token, "default", "create table t(a)")
+	used.Store(size - 1<<20)
+	s.await("/readyz", bearer(token), http.StatusServiceUnavailable, "disk full")
+	for _, path := range []string{"/db/execute", "/db/execute?transaction", "/db/execute?queue", "/db/request"} {
+		s.expect("POST", path, with(token, `["insert into t values(1)"]`), http.StatusInsufficientStorage, "full")
+	}
+	s.expect("GET", "/db/query?q=select+count(*)+from+t", bearer(token), http.StatusOK, "[[0]]")
 }
