@@ -23,7 +23,7 @@ var (
 )
 
 const (
-	mostDescriptors = 2048
+	mostDescriptors = 4096 // the lowest limit with which a node keeps the usual number of databases open
 	mostPrivateMB   = 400
 	// mostGrowth limits the cost of a database among many, relative to its cost among few.
 	mostGrowth = 1.2
@@ -33,7 +33,7 @@ const (
 	cpuTick = 10 * time.Millisecond
 )
 
-// TestFigureDatabases measures what few and many databases cost three nodes that may open 2,048 files: a start, a snapshot for a new
+// TestFigureDatabases measures what few and many databases cost three nodes that may open 4,096 files: a start, a snapshot for a new
 // learner, verify, and doing nothing. It also proves that each database keeps its rows if all nodes are killed.
 func TestFigureDatabases(t *testing.T) {
 	var costs []map[string]cost
