@@ -95,6 +95,10 @@ func (n *Node) openDatabases(ctx context.Context) (err error) {
 		if n.databases, err = engine.OpenSet(config); err == nil {
 			break
 		}
+		if engine.Damaged(err) {
+			return fmt.Errorf("opening the database: %w; if the other nodes have a quorum, move %s aside and let this "+
+				"node join again, and otherwise restore a backup", err, n.dir.Path)
+		}
 		if !n.volume.LacksSpace(err) {
 			return fmt.Errorf("opening the database: %w", err)
 		}

@@ -19,10 +19,11 @@ import (
 func nodeDirectories(flags *pflag.FlagSet, args []string) (dirs []string) {
 	texts := slices.Clone(args)
 	flags.VisitAll(func(flag *pflag.Flag) {
+		text := flag.Value.String()
 		if list, is := flag.Value.(pflag.SliceValue); is {
 			texts = append(texts, list.GetSlice()...)
-		} else if text := flag.Value.String(); flag.Name == "data" && flags.Name() == "archive" && text != "" {
-			dirs = append(dirs, text) // a restore creates it
+		} else if flag.Name == "data" && text != "" && (flags.Name() == "archive" || awaitsNode(text)) {
+			dirs = append(dirs, text) // the command creates a node
 		} else if text != "" {
 			texts = append(texts, text)
 		}
@@ -32,7 +33,7 @@ func nodeDirectories(flags *pflag.FlagSet, args []string) (dirs []string) {
 			dirs = append(dirs, u.Path)
 		}
 		for _, dir := range []string{text, filepath.Dir(text)} {
-			// A node that runs as root keeps its keys to itself, whoever owns the directory.
+			// A node that has always run as root keeps its keys to itself, whoever owns the directory.
 			if info, err := os.Stat(filepath.Join(dir, "node.json")); err == nil && !belongsToRoot(info) {
 				dirs = append(dirs, dir)
 			}
@@ -40,6 +41,12 @@ func nodeDirectories(flags *pflag.FlagSet, args []string) (dirs []string) {
 	}
 	slices.Sort(dirs)
 	return slices.Compact(dirs)
+}
+
+// awaitsNode reports whether a directory without a node is private to another user, as that of a service is.
+func awaitsNode(dir string) bool {
+	info, err := os.Stat(dir)
+	return err == nil && !belongsToRoot(info) && info.Mode().Perm()&0o022 == 0 && !hasNode(dir)
 }
 
 // keepingOwners runs a command, and then hands over the files that it has created as root in some directories.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 )
 
@@ -20,6 +21,14 @@ func TestKeepingOwners(t *testing.T) {
 	writeFile(t, data, "private", "")
 	if err := errors.Join(os.Chown(data, service, service), os.Chown(writeFile(t, data, "node.json", ""), service, service)); err != nil {
 		t.Fatal(err)
+	}
+	empty := t.TempDir()
+	start, _ := startCommand().flags()
+	if err := errors.Join(os.Chown(empty, service, service), start.Set("data", empty)); err != nil {
+		t.Fatal(err)
+	}
+	if got := nodeDirectories(start, nil); !slices.Equal(got, []string{empty}) {
+		t.Errorf("for a new node in the directory of a service: %q", got)
 	}
 	flags, _ := recoverCommand().flags()
 	failure := errors.New("half way")

@@ -4,8 +4,12 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 )
 
 // rqliteDoor is a client of a route of rqlite. It has no session.
@@ -20,6 +24,9 @@ type rqliteResult struct {
 	Error        string
 }
 
+// refusalStatuses are those of a request that is refused as a whole, see docs/rqlite.md.
+var refusalStatuses = []int{http.StatusBadRequest, http.StatusForbidden, http.StatusRequestEntityTooLarge}
+
 func (d rqliteDoor) send(ctx context.Context, r request) (a answer, err error) {
 	var body [][]any
 	for _, s := range r.statements {
@@ -29,7 +36,11 @@ func (d rqliteDoor) send(ctx context.Context, r request) (a answer, err error) {
 		Results []rqliteResult
 		Error   string
 	}
-	if err := d.post(ctx, d.target(r), body, &response); err != nil {
+	err = d.post(ctx, d.target(r), body, &response)
+	if refused, is := errors.AsType[*statusError](err); is && slices.Contains(refusalStatuses, refused.status) {
+		response.Error, err = strings.TrimSpace(refused.body), nil // the model must fail alike
+	}
+	if err != nil {
 		return nil, err
 	}
 	for _, received := range response.Results {
