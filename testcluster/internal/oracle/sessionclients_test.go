@@ -7,6 +7,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -232,7 +233,11 @@ func rqliteSession(path route) sessionRunner {
 			texts = append(texts, t.String())
 		}
 		var response struct{ Results []rqliteResult }
-		if err := db.poster(node)(ctx, string(path), texts, &response); err != nil {
+		err := db.poster(node)(ctx, string(path), texts, &response)
+		if refused, is := errors.AsType[*statusError](err); is && slices.Contains(refusalStatuses, refused.status) {
+			return []reply{{Error: refused.body}}, nil
+		}
+		if err != nil {
 			return nil, err
 		}
 		for _, received := range response.Results[:min(len(s), len(response.Results))] { // the last may report an open transaction
