@@ -28,6 +28,9 @@ func (e *Environment) checkInto(ctx context.Context, j *archiveJob) error {
 }
 
 func nameInUse(name string) error {
+	if name == engine.DefaultDatabase {
+		return usageError("the database default exists already: choose another name for --into")
+	}
 	return usageError("the database %s exists already: choose another name for --into, or drop it if a killed restore "+
 		"has left it empty", name)
 }
