@@ -3,6 +3,7 @@ package repl
 import (
 	"encoding/hex"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -61,7 +62,11 @@ func visibleText(v any, null string) string {
 
 // Visible returns text that can be written to a terminal: control characters are in caret notation. Further lines
 // are indented, so that a user's text cannot pose as a line of a report.
-func Visible(text string) string { return strings.ReplaceAll(visibleText(text, ""), "\n", "\n    ") }
+func Visible(text string) string {
+	return unindented.ReplaceAllString(visibleText(text, ""), "\n    $1")
+}
+
+var unindented = regexp.MustCompile(`\n(\S)`)
 
 // steers reports whether a terminal may interpret r instead of displaying it: C0 and C1 controls, and marks that change
 // the direction of text.

@@ -134,6 +134,14 @@ func TestLivingPredecessorStays(t *testing.T) {
 		}
 		ghost.Retire()
 		c.awaitReady()
+
+		// Scripts for earlier releases remove the predecessor themselves.
+		admin, name := c.Admin(), n.db.Name()
+		c.must(admin.Control("remove", fmt.Sprint(uint64(old))))
+		c.must(admin.Control("replace", name+"-old", name))
+		if admin.Control("remove", "other-old") == nil {
+			c.Error("a node that has never existed was removed")
+		}
 	})
 }
 

@@ -1,8 +1,10 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -31,13 +33,13 @@ func (c *caller) demote(ctx context.Context, term raft.Term, args []string) (*se
 }
 
 func (c *caller) replace(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
-	old, failed := c.admin.cluster.ParseMember(args[0])
-	if failed != nil {
-		return nil, failed
-	}
+	old, missing := c.admin.cluster.ParseMember(args[0])
 	fresh, failed := c.admin.cluster.ParseMember(args[1])
-	if failed != nil {
-		return nil, failed
+	if missing != nil && c.admin.replica.Status().Configuration.Voter(fresh) {
+		return c.admin.goneAlready(args[0], missing)
+	}
+	if missing != nil || failed != nil {
+		return nil, cmp.Or(missing, failed)
 	}
 	advice := c.admin.removalAdvice(old)
 	return advice, c.admin.members.Replace(ctx, term, old, fresh)
@@ -46,10 +48,25 @@ func (c *caller) replace(ctx context.Context, term raft.Term, args []string) (*s
 func (c *caller) remove(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
 	id, failed := c.admin.cluster.ParseMember(args[0])
 	if failed != nil {
-		return nil, failed
+		return c.admin.goneAlready(args[0], failed)
 	}
 	advice := c.admin.removalAdvice(id)
 	return advice, c.admin.members.Remove(ctx, term, id)
+}
+
+type removalNote struct {
+	Text string `column:"advice"`
+}
+
+// goneAlready answers the removal of a node that is no member. That is a success for the predecessor of a node with an
+// empty disk, because a script that removes it may be slower than the leader.
+func (ad *Admin) goneAlready(node string, missing *fault.Error) (*session.Table, *fault.Error) {
+	for _, m := range ad.engine.State().Removed {
+		if strings.Contains(m.Name, "-old") && (node == m.Name || node == fmt.Sprint(uint64(m.ID))) {
+			return rows.Encode(removalNote{"node " + node + " is no longer a member: nothing was changed"}), nil
+		}
+	}
+	return nil, missing
 }
 
 // removalAdvice returns the advice that is displayed after a member is removed: a node that had the authority's key can
@@ -63,10 +80,7 @@ func (ad *Admin) removalAdvice(id raft.ID) *session.Table {
 	if !had {
 		return &session.Table{}
 	}
-	type advice struct {
-		Text string `column:"advice"`
-	}
-	return rows.Encode(advice{fmt.Sprintf("node %d had the key that signs all certificates: "+
+	return rows.Encode(removalNote{fmt.Sprintf("node %d had the key that signs all certificates: "+
 		"unless you are sure that nobody else can read its disk, replace the key with `rsqld ca rotate`", id)})
 }
 

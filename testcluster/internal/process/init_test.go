@@ -94,6 +94,10 @@ func TestInitOnce(t *testing.T) {
 		t.Errorf("the founder has joined as node %d", id)
 	}
 	founder.EventuallyValue(int64(1), "select count(*) from t")
+	out, code := Run(t, "", "remove", "db1-old", "--addr", nodes[1].Address, "--cred", AdminOf(founder))
+	if code != 0 {
+		t.Errorf("removing the lost node exits with %d: %s", code, out)
+	}
 	AwaitVoters(t, 3, nodes...)
 }
 

@@ -50,6 +50,7 @@ type State struct {
 	// Epoch is the epoch of the newest Recover, or empty.
 	Epoch   string
 	Members []Member // sorted by ID
+	Removed []Member // likewise
 	// Keys contains the public keys of all nodes that ever joined.
 	Keys        map[raft.ID][]byte
 	Authorities []Authority // newest first
@@ -174,7 +175,7 @@ func (s *State) loadSettings(conn *sqlite.Conn) error {
 }
 
 func (s *State) loadMembers(conn *sqlite.Conn) error {
-	s.Members, s.Keys = nil, make(map[raft.ID][]byte)
+	s.Members, s.Removed, s.Keys = nil, nil, make(map[raft.ID][]byte)
 	const sql = "SELECT id, name, address, learner, public_key, voted, removed FROM _rsqld_members ORDER BY id"
 	return model.Query(conn, sql, func(stmt *sqlite.Stmt) error {
 		m := Member{
@@ -183,7 +184,9 @@ func (s *State) loadMembers(conn *sqlite.Conn) error {
 			Voted: raft.Index(stmt.ColumnInt64(5)),
 		}
 		s.Keys[m.ID] = m.PublicKey
-		if removed := stmt.ColumnInt64(6) != 0; !removed {
+		if removed := stmt.ColumnInt64(6) != 0; removed {
+			s.Removed = append(s.Removed, m)
+		} else {
 			s.Members = append(s.Members, m)
 		}
 		return nil
