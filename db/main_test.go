@@ -156,14 +156,6 @@ func closeNode(t testing.TB, n *db.Node) {
 	}
 }
 
-// abortNode stops a node like a crash.
-func abortNode(t testing.TB, n *db.Node) {
-	t.Helper()
-	if err := n.Abort(t.Context()); err != nil {
-		t.Fatalf("aborting node %d: %v", n.ID(), err)
-	}
-}
-
 // credential creates a credential for a role with the authority of the founder's directory dir.
 func credential(t testing.TB, dir string, role identity.Role) *identity.Credential {
 	t.Helper()
