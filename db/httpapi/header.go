@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -16,6 +18,8 @@ const (
 	// maxLongHeaders is the number of headers above longHeader that are received at the same time. It limits the
 	// memory for clients that have not authenticated.
 	maxLongHeaders = 16
+	// maxRemoteLongHeaders is the share of one address. The user is not known before the header ends.
+	maxRemoteLongHeaders = 4
 	// longHeader leaves room for what TLS reads in advance.
 	longHeader = 4 * MaxHeaderBytes
 )
@@ -44,7 +48,8 @@ func limitHeader(next http.Handler) http.Handler {
 
 // headerMeter makes a connection of HTTP/1 hold a place while it receives a long header.
 type headerMeter struct {
-	places chan struct{} // shared by the connections of a listener
+	places *headerPlaces
+	from   netip.Addr
 
 	mu       sync.Mutex // guards the fields below
 	inHeader bool
@@ -67,7 +72,7 @@ func (m *headerMeter) reset(inHeader bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.holds {
-		<-m.places
+		m.places.free(m.from)
 	}
 	m.inHeader, m.size, m.holds = inHeader, 0, false
 }
@@ -83,11 +88,57 @@ func (m *headerMeter) count(bytes int) error {
 	if m.size <= longHeader {
 		return nil
 	}
-	select {
-	case m.places <- struct{}{}:
-		m.holds = true
+	err := m.places.wait(m.from)
+	m.holds = err == nil
+	return err
+}
+
+// headerPlaces admits the long headers of a listener. The zero value is ready to use.
+type headerPlaces struct {
+	mu      sync.Mutex // guards the fields below
+	holders []netip.Addr
+	freed   chan struct{} // closed by the next free; nil if nobody waits
+}
+
+func (p *headerPlaces) wait(from netip.Addr) error {
+	timeout := time.After(HeaderTime)
+	for freed := p.take(from); freed != nil; freed = p.take(from) {
+		select {
+		case <-freed:
+		case <-timeout:
+			return errors.New("too many long headers are being received")
+		}
+	}
+	return nil
+}
+
+// take returns nil if it has taken a place, and otherwise a channel that tells when to try again.
+func (p *headerPlaces) take(from netip.Addr) <-chan struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	own := 0
+	for _, holder := range p.holders {
+		if holder == from {
+			own++
+		}
+	}
+	if len(p.holders) < maxLongHeaders && own < maxRemoteLongHeaders {
+		p.holders = append(p.holders, from)
 		return nil
-	case <-time.After(HeaderTime):
-		return errors.New("too many long headers are being received")
+	}
+	if p.freed == nil {
+		p.freed = make(chan struct{})
+	}
+	return p.freed
+}
+
+func (p *headerPlaces) free(from netip.Addr) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	i := slices.Index(p.holders, from)
+	p.holders = slices.Delete(p.holders, i, i+1)
+	if p.freed != nil {
+		close(p.freed)
+		p.freed = nil
 	}
 }

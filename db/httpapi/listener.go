@@ -39,8 +39,8 @@ type listener struct {
 
 	refused lastRefusal
 
-	most, mostRemote int           // connections
-	longHeaders      chan struct{} // see headerMeter
+	most, mostRemote int // connections
+	longHeaders      headerPlaces
 
 	mu   sync.Mutex // guards the fields below
 	open int
@@ -52,7 +52,6 @@ func listen(socket net.Listener, config *tls.Config, log *slog.Logger) *listener
 	l := &listener{socket: socket, config: config, log: log, ready: make(chan net.Conn), by: make(map[netip.Addr]int)}
 	l.most = min(maxConnections, descriptors.Divide(descriptors.Limit()).HTTP)
 	l.mostRemote = min(maxRemoteConnections, l.most*3/4)
-	l.longHeaders = make(chan struct{}, maxLongHeaders)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.group.Go(l.acceptAll)
 	return l
@@ -78,7 +77,7 @@ func (l *listener) acceptAll() {
 
 // begin closes a connection above the limits before the next one is accepted, so that a burst takes no descriptors.
 func (l *listener) begin(raw net.Conn) {
-	conn := &connection{Conn: raw, header: headerMeter{places: l.longHeaders}}
+	conn := &connection{Conn: raw, header: headerMeter{places: &l.longHeaders}}
 	if err := l.admit(conn); err != nil {
 		l.refused.note(err)
 		l.refuse(raw, err)
@@ -116,6 +115,7 @@ func (l *listener) admit(conn *connection) error {
 		return err
 	}
 	from := remote.Addr()
+	conn.header.from = from
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.open >= l.most || l.by[from] >= l.mostRemote {
