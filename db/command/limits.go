@@ -61,6 +61,9 @@ func check(c *commandpb.Command) error {
 	if c.Database != 0 && !changesOneDatabase(c) {
 		return fmt.Errorf("%w: it names database %d and concerns the whole cluster", ErrMalformed, c.Database)
 	}
+	if c.Rehearsed != nil && c.GetScript() == nil && c.GetTransaction() == nil {
+		return fmt.Errorf("%w: it is rehearsed and contains no SQL", ErrMalformed)
+	}
 	switch body := c.Body.(type) {
 	case *commandpb.Command_Script:
 		return checkScript(body.Script)

@@ -134,7 +134,7 @@ func skipped(entry raft.Entry) (*commandpb.Command, error) {
 	default:
 		return nil, fmt.Errorf("it changes the cluster and not its content (%T)", c.Body)
 	}
-	c.Budget, c.Body = nil, &commandpb.Command_Abandon{Abandon: new(commandpb.Abandon)}
+	c.Budget, c.Rehearsed, c.Body = nil, nil, &commandpb.Command_Abandon{Abandon: new(commandpb.Abandon)}
 	if len(c.Session) == 0 {
 		c.Body = &commandpb.Command_Script{Script: new(commandpb.Script)}
 	}

@@ -80,7 +80,7 @@ func (x SetUser_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetUser_Action.Descriptor instead.
 func (SetUser_Action) EnumDescriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{28, 0}
+	return file_db_command_command_proto_rawDescGZIP(), []int{29, 0}
 }
 
 type StoredError_Kind int32
@@ -135,7 +135,7 @@ func (x StoredError_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StoredError_Kind.Descriptor instead.
 func (StoredError_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{37, 0}
+	return file_db_command_command_proto_rawDescGZIP(), []int{38, 0}
 }
 
 type Command struct {
@@ -150,6 +150,7 @@ type Command struct {
 	SessionValues *sqlpb.SessionValues   `protobuf:"bytes,8,opt,name=session_values,json=sessionValues,proto3" json:"session_values,omitempty"` // before this entry; missing: those of a new session
 	Budget        *Budget                `protobuf:"bytes,9,opt,name=budget,proto3" json:"budget,omitempty"`                                    // of a Script that the leader has tried before; missing: the settings have it
 	Database      uint64                 `protobuf:"varint,32,opt,name=database,proto3" json:"database,omitempty"`                              // id of the database that the body changes; zero: default, which also describes the cluster
+	Rehearsed     *Rehearsed             `protobuf:"bytes,41,opt,name=rehearsed,proto3" json:"rehearsed,omitempty"`                             // of a Script or a Transaction that the nodes have executed before it was proposed
 	// Types that are valid to be assigned to Body:
 	//
 	//	*Command_Script
@@ -282,6 +283,13 @@ func (x *Command) GetDatabase() uint64 {
 		return x.Database
 	}
 	return 0
+}
+
+func (x *Command) GetRehearsed() *Rehearsed {
+	if x != nil {
+		return x.Rehearsed
+	}
+	return nil
 }
 
 func (x *Command) GetBody() isCommand_Body {
@@ -822,6 +830,59 @@ func (x *Budget) GetBytes() int64 {
 	return 0
 }
 
+// Rehearsed describes the early execution of a long write. Its entry does exactly that work, so it has no budget.
+type Rehearsed struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Chain         uint64                 `protobuf:"fixed64,1,opt,name=chain,proto3" json:"chain,omitempty"` // hash of the result chain before it; the entry is refused after another one
+	Time          int64                  `protobuf:"varint,2,opt,name=time,proto3" json:"time,omitempty"`    // the time in its SQL; Command.time is that of the proposal
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Rehearsed) Reset() {
+	*x = Rehearsed{}
+	mi := &file_db_command_command_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Rehearsed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Rehearsed) ProtoMessage() {}
+
+func (x *Rehearsed) ProtoReflect() protoreflect.Message {
+	mi := &file_db_command_command_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Rehearsed.ProtoReflect.Descriptor instead.
+func (*Rehearsed) Descriptor() ([]byte, []int) {
+	return file_db_command_command_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Rehearsed) GetChain() uint64 {
+	if x != nil {
+		return x.Chain
+	}
+	return 0
+}
+
+func (x *Rehearsed) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
 // Transaction contains the statements of an interactive transaction in order, with the results that the leader
 // returned. It is executed as a whole or not at all: each step must have the same result.
 type Transaction struct {
@@ -837,7 +898,7 @@ type Transaction struct {
 
 func (x *Transaction) Reset() {
 	*x = Transaction{}
-	mi := &file_db_command_command_proto_msgTypes[3]
+	mi := &file_db_command_command_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -849,7 +910,7 @@ func (x *Transaction) String() string {
 func (*Transaction) ProtoMessage() {}
 
 func (x *Transaction) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[3]
+	mi := &file_db_command_command_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -862,7 +923,7 @@ func (x *Transaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transaction.ProtoReflect.Descriptor instead.
 func (*Transaction) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{3}
+	return file_db_command_command_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Transaction) GetSteps() []*Step {
@@ -914,7 +975,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_db_command_command_proto_msgTypes[4]
+	mi := &file_db_command_command_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -926,7 +987,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[4]
+	mi := &file_db_command_command_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -939,7 +1000,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{4}
+	return file_db_command_command_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Step) GetKind() isStep_Kind {
@@ -1058,7 +1119,7 @@ type Abandon struct {
 
 func (x *Abandon) Reset() {
 	*x = Abandon{}
-	mi := &file_db_command_command_proto_msgTypes[5]
+	mi := &file_db_command_command_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1070,7 +1131,7 @@ func (x *Abandon) String() string {
 func (*Abandon) ProtoMessage() {}
 
 func (x *Abandon) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[5]
+	mi := &file_db_command_command_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1083,7 +1144,7 @@ func (x *Abandon) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Abandon.ProtoReflect.Descriptor instead.
 func (*Abandon) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{5}
+	return file_db_command_command_proto_rawDescGZIP(), []int{6}
 }
 
 // Verdict replaces an earlier entry of its database that the voters cannot execute. It is valid in every execution version.
@@ -1097,7 +1158,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_db_command_command_proto_msgTypes[6]
+	mi := &file_db_command_command_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1109,7 +1170,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[6]
+	mi := &file_db_command_command_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1122,7 +1183,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{6}
+	return file_db_command_command_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Verdict) GetIndex() uint64 {
@@ -1150,7 +1211,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_db_command_command_proto_msgTypes[7]
+	mi := &file_db_command_command_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1162,7 +1223,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[7]
+	mi := &file_db_command_command_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1175,7 +1236,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{7}
+	return file_db_command_command_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Failure) GetExtended() int32 {
@@ -1206,7 +1267,7 @@ type UploadPart struct {
 
 func (x *UploadPart) Reset() {
 	*x = UploadPart{}
-	mi := &file_db_command_command_proto_msgTypes[8]
+	mi := &file_db_command_command_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1218,7 +1279,7 @@ func (x *UploadPart) String() string {
 func (*UploadPart) ProtoMessage() {}
 
 func (x *UploadPart) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[8]
+	mi := &file_db_command_command_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1231,7 +1292,7 @@ func (x *UploadPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPart.ProtoReflect.Descriptor instead.
 func (*UploadPart) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{8}
+	return file_db_command_command_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *UploadPart) GetSha256() []byte {
@@ -1273,7 +1334,7 @@ type DropUpload struct {
 
 func (x *DropUpload) Reset() {
 	*x = DropUpload{}
-	mi := &file_db_command_command_proto_msgTypes[9]
+	mi := &file_db_command_command_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1285,7 +1346,7 @@ func (x *DropUpload) String() string {
 func (*DropUpload) ProtoMessage() {}
 
 func (x *DropUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[9]
+	mi := &file_db_command_command_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1298,7 +1359,7 @@ func (x *DropUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropUpload.ProtoReflect.Descriptor instead.
 func (*DropUpload) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{9}
+	return file_db_command_command_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DropUpload) GetFirst() uint64 {
@@ -1325,7 +1386,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_db_command_command_proto_msgTypes[10]
+	mi := &file_db_command_command_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1337,7 +1398,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[10]
+	mi := &file_db_command_command_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1350,7 +1411,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{10}
+	return file_db_command_command_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Restore) GetFirst() uint64 {
@@ -1372,7 +1433,7 @@ type CreateDatabase struct {
 
 func (x *CreateDatabase) Reset() {
 	*x = CreateDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[11]
+	mi := &file_db_command_command_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1384,7 +1445,7 @@ func (x *CreateDatabase) String() string {
 func (*CreateDatabase) ProtoMessage() {}
 
 func (x *CreateDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[11]
+	mi := &file_db_command_command_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1397,7 +1458,7 @@ func (x *CreateDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDatabase.ProtoReflect.Descriptor instead.
 func (*CreateDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{11}
+	return file_db_command_command_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CreateDatabase) GetName() string {
@@ -1433,7 +1494,7 @@ type FinishDatabase struct {
 
 func (x *FinishDatabase) Reset() {
 	*x = FinishDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[12]
+	mi := &file_db_command_command_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1445,7 +1506,7 @@ func (x *FinishDatabase) String() string {
 func (*FinishDatabase) ProtoMessage() {}
 
 func (x *FinishDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[12]
+	mi := &file_db_command_command_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1458,7 +1519,7 @@ func (x *FinishDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishDatabase.ProtoReflect.Descriptor instead.
 func (*FinishDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{12}
+	return file_db_command_command_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FinishDatabase) GetId() uint64 {
@@ -1493,7 +1554,7 @@ type DropDatabase struct {
 
 func (x *DropDatabase) Reset() {
 	*x = DropDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[13]
+	mi := &file_db_command_command_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1505,7 +1566,7 @@ func (x *DropDatabase) String() string {
 func (*DropDatabase) ProtoMessage() {}
 
 func (x *DropDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[13]
+	mi := &file_db_command_command_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1518,7 +1579,7 @@ func (x *DropDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropDatabase.ProtoReflect.Descriptor instead.
 func (*DropDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{13}
+	return file_db_command_command_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DropDatabase) GetId() uint64 {
@@ -1546,7 +1607,7 @@ type LimitDatabase struct {
 
 func (x *LimitDatabase) Reset() {
 	*x = LimitDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[14]
+	mi := &file_db_command_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1558,7 +1619,7 @@ func (x *LimitDatabase) String() string {
 func (*LimitDatabase) ProtoMessage() {}
 
 func (x *LimitDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[14]
+	mi := &file_db_command_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1571,7 +1632,7 @@ func (x *LimitDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitDatabase.ProtoReflect.Descriptor instead.
 func (*LimitDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{14}
+	return file_db_command_command_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *LimitDatabase) GetId() uint64 {
@@ -1598,7 +1659,7 @@ type ResetDatabase struct {
 
 func (x *ResetDatabase) Reset() {
 	*x = ResetDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[15]
+	mi := &file_db_command_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1610,7 +1671,7 @@ func (x *ResetDatabase) String() string {
 func (*ResetDatabase) ProtoMessage() {}
 
 func (x *ResetDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[15]
+	mi := &file_db_command_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1623,7 +1684,7 @@ func (x *ResetDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetDatabase.ProtoReflect.Descriptor instead.
 func (*ResetDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{15}
+	return file_db_command_command_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ResetDatabase) GetId() uint64 {
@@ -1648,7 +1709,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_db_command_command_proto_msgTypes[16]
+	mi := &file_db_command_command_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1660,7 +1721,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[16]
+	mi := &file_db_command_command_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1673,7 +1734,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{16}
+	return file_db_command_command_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Bootstrap) GetCluster() []byte {
@@ -1731,7 +1792,7 @@ type Authority struct {
 
 func (x *Authority) Reset() {
 	*x = Authority{}
-	mi := &file_db_command_command_proto_msgTypes[17]
+	mi := &file_db_command_command_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1743,7 +1804,7 @@ func (x *Authority) String() string {
 func (*Authority) ProtoMessage() {}
 
 func (x *Authority) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[17]
+	mi := &file_db_command_command_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1756,7 +1817,7 @@ func (x *Authority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authority.ProtoReflect.Descriptor instead.
 func (*Authority) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{17}
+	return file_db_command_command_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Authority) GetNumber() uint64 {
@@ -1798,7 +1859,7 @@ type TrustAuthority struct {
 
 func (x *TrustAuthority) Reset() {
 	*x = TrustAuthority{}
-	mi := &file_db_command_command_proto_msgTypes[18]
+	mi := &file_db_command_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1810,7 +1871,7 @@ func (x *TrustAuthority) String() string {
 func (*TrustAuthority) ProtoMessage() {}
 
 func (x *TrustAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[18]
+	mi := &file_db_command_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1823,7 +1884,7 @@ func (x *TrustAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustAuthority.ProtoReflect.Descriptor instead.
 func (*TrustAuthority) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{18}
+	return file_db_command_command_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TrustAuthority) GetAuthority() *Authority {
@@ -1844,7 +1905,7 @@ type RetireAuthority struct {
 
 func (x *RetireAuthority) Reset() {
 	*x = RetireAuthority{}
-	mi := &file_db_command_command_proto_msgTypes[19]
+	mi := &file_db_command_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1856,7 +1917,7 @@ func (x *RetireAuthority) String() string {
 func (*RetireAuthority) ProtoMessage() {}
 
 func (x *RetireAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[19]
+	mi := &file_db_command_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1869,7 +1930,7 @@ func (x *RetireAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireAuthority.ProtoReflect.Descriptor instead.
 func (*RetireAuthority) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{19}
+	return file_db_command_command_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RetireAuthority) GetSuccessor() uint64 {
@@ -1897,7 +1958,7 @@ type SetPredecessors struct {
 
 func (x *SetPredecessors) Reset() {
 	*x = SetPredecessors{}
-	mi := &file_db_command_command_proto_msgTypes[20]
+	mi := &file_db_command_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1909,7 +1970,7 @@ func (x *SetPredecessors) String() string {
 func (*SetPredecessors) ProtoMessage() {}
 
 func (x *SetPredecessors) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[20]
+	mi := &file_db_command_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1922,7 +1983,7 @@ func (x *SetPredecessors) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPredecessors.ProtoReflect.Descriptor instead.
 func (*SetPredecessors) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{20}
+	return file_db_command_command_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SetPredecessors) GetCertificates() [][]byte {
@@ -1942,7 +2003,7 @@ type ChangeSettings struct {
 
 func (x *ChangeSettings) Reset() {
 	*x = ChangeSettings{}
-	mi := &file_db_command_command_proto_msgTypes[21]
+	mi := &file_db_command_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1954,7 +2015,7 @@ func (x *ChangeSettings) String() string {
 func (*ChangeSettings) ProtoMessage() {}
 
 func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[21]
+	mi := &file_db_command_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1967,7 +2028,7 @@ func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettings.ProtoReflect.Descriptor instead.
 func (*ChangeSettings) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{21}
+	return file_db_command_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ChangeSettings) GetSettings() map[string]string {
@@ -1987,7 +2048,7 @@ type Verify struct {
 
 func (x *Verify) Reset() {
 	*x = Verify{}
-	mi := &file_db_command_command_proto_msgTypes[22]
+	mi := &file_db_command_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1999,7 +2060,7 @@ func (x *Verify) String() string {
 func (*Verify) ProtoMessage() {}
 
 func (x *Verify) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[22]
+	mi := &file_db_command_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2012,7 +2073,7 @@ func (x *Verify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verify.ProtoReflect.Descriptor instead.
 func (*Verify) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{22}
+	return file_db_command_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Verify) GetId() []byte {
@@ -2035,7 +2096,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_db_command_command_proto_msgTypes[23]
+	mi := &file_db_command_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2047,7 +2108,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[23]
+	mi := &file_db_command_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2060,7 +2121,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{23}
+	return file_db_command_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Member) GetId() uint64 {
@@ -2114,7 +2175,7 @@ type MintToken struct {
 
 func (x *MintToken) Reset() {
 	*x = MintToken{}
-	mi := &file_db_command_command_proto_msgTypes[24]
+	mi := &file_db_command_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2126,7 +2187,7 @@ func (x *MintToken) String() string {
 func (*MintToken) ProtoMessage() {}
 
 func (x *MintToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[24]
+	mi := &file_db_command_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2139,7 +2200,7 @@ func (x *MintToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MintToken.ProtoReflect.Descriptor instead.
 func (*MintToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{24}
+	return file_db_command_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MintToken) GetId() []byte {
@@ -2201,7 +2262,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_db_command_command_proto_msgTypes[25]
+	mi := &file_db_command_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2213,7 +2274,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[25]
+	mi := &file_db_command_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2226,7 +2287,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{25}
+	return file_db_command_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RevokeToken) GetId() []byte {
@@ -2248,7 +2309,7 @@ type UseToken struct {
 
 func (x *UseToken) Reset() {
 	*x = UseToken{}
-	mi := &file_db_command_command_proto_msgTypes[26]
+	mi := &file_db_command_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2260,7 +2321,7 @@ func (x *UseToken) String() string {
 func (*UseToken) ProtoMessage() {}
 
 func (x *UseToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[26]
+	mi := &file_db_command_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2273,7 +2334,7 @@ func (x *UseToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseToken.ProtoReflect.Descriptor instead.
 func (*UseToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{26}
+	return file_db_command_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *UseToken) GetId() []byte {
@@ -2308,7 +2369,7 @@ type SetMember struct {
 
 func (x *SetMember) Reset() {
 	*x = SetMember{}
-	mi := &file_db_command_command_proto_msgTypes[27]
+	mi := &file_db_command_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2320,7 +2381,7 @@ func (x *SetMember) String() string {
 func (*SetMember) ProtoMessage() {}
 
 func (x *SetMember) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[27]
+	mi := &file_db_command_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2333,7 +2394,7 @@ func (x *SetMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMember.ProtoReflect.Descriptor instead.
 func (*SetMember) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{27}
+	return file_db_command_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SetMember) GetMember() *Member {
@@ -2363,7 +2424,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_db_command_command_proto_msgTypes[28]
+	mi := &file_db_command_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2375,7 +2436,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[28]
+	mi := &file_db_command_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2388,7 +2449,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{28}
+	return file_db_command_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SetUser) GetAction() SetUser_Action {
@@ -2432,7 +2493,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_db_command_command_proto_msgTypes[29]
+	mi := &file_db_command_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2444,7 +2505,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[29]
+	mi := &file_db_command_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2457,7 +2518,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{29}
+	return file_db_command_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *User) GetName() string {
@@ -2508,7 +2569,7 @@ type UserToken struct {
 
 func (x *UserToken) Reset() {
 	*x = UserToken{}
-	mi := &file_db_command_command_proto_msgTypes[30]
+	mi := &file_db_command_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2520,7 +2581,7 @@ func (x *UserToken) String() string {
 func (*UserToken) ProtoMessage() {}
 
 func (x *UserToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[30]
+	mi := &file_db_command_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2533,7 +2594,7 @@ func (x *UserToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserToken.ProtoReflect.Descriptor instead.
 func (*UserToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{30}
+	return file_db_command_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *UserToken) GetHash() []byte {
@@ -2575,7 +2636,7 @@ type Recover struct {
 
 func (x *Recover) Reset() {
 	*x = Recover{}
-	mi := &file_db_command_command_proto_msgTypes[31]
+	mi := &file_db_command_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2587,7 +2648,7 @@ func (x *Recover) String() string {
 func (*Recover) ProtoMessage() {}
 
 func (x *Recover) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[31]
+	mi := &file_db_command_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2600,7 +2661,7 @@ func (x *Recover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recover.ProtoReflect.Descriptor instead.
 func (*Recover) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{31}
+	return file_db_command_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Recover) GetEpoch() string {
@@ -2627,7 +2688,7 @@ type SetExecution struct {
 
 func (x *SetExecution) Reset() {
 	*x = SetExecution{}
-	mi := &file_db_command_command_proto_msgTypes[32]
+	mi := &file_db_command_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2639,7 +2700,7 @@ func (x *SetExecution) String() string {
 func (*SetExecution) ProtoMessage() {}
 
 func (x *SetExecution) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[32]
+	mi := &file_db_command_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2652,7 +2713,7 @@ func (x *SetExecution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExecution.ProtoReflect.Descriptor instead.
 func (*SetExecution) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{32}
+	return file_db_command_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SetExecution) GetExecution() *sqlpb.Execution {
@@ -2671,7 +2732,7 @@ type SetTime struct {
 
 func (x *SetTime) Reset() {
 	*x = SetTime{}
-	mi := &file_db_command_command_proto_msgTypes[33]
+	mi := &file_db_command_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2683,7 +2744,7 @@ func (x *SetTime) String() string {
 func (*SetTime) ProtoMessage() {}
 
 func (x *SetTime) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[33]
+	mi := &file_db_command_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2696,7 +2757,7 @@ func (x *SetTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTime.ProtoReflect.Descriptor instead.
 func (*SetTime) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{33}
+	return file_db_command_command_proto_rawDescGZIP(), []int{34}
 }
 
 // StoredResult is the stored result of the last write of a session, for a client that repeats the request.
@@ -2711,7 +2772,7 @@ type StoredResult struct {
 
 func (x *StoredResult) Reset() {
 	*x = StoredResult{}
-	mi := &file_db_command_command_proto_msgTypes[34]
+	mi := &file_db_command_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2723,7 +2784,7 @@ func (x *StoredResult) String() string {
 func (*StoredResult) ProtoMessage() {}
 
 func (x *StoredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[34]
+	mi := &file_db_command_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2736,7 +2797,7 @@ func (x *StoredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredResult.ProtoReflect.Descriptor instead.
 func (*StoredResult) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{34}
+	return file_db_command_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *StoredResult) GetStatements() []*StoredStatement {
@@ -2774,7 +2835,7 @@ type StoredStatement struct {
 
 func (x *StoredStatement) Reset() {
 	*x = StoredStatement{}
-	mi := &file_db_command_command_proto_msgTypes[35]
+	mi := &file_db_command_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2786,7 +2847,7 @@ func (x *StoredStatement) String() string {
 func (*StoredStatement) ProtoMessage() {}
 
 func (x *StoredStatement) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[35]
+	mi := &file_db_command_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2799,7 +2860,7 @@ func (x *StoredStatement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredStatement.ProtoReflect.Descriptor instead.
 func (*StoredStatement) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{35}
+	return file_db_command_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *StoredStatement) GetRowsAffected() int64 {
@@ -2854,7 +2915,7 @@ type StoredColumn struct {
 
 func (x *StoredColumn) Reset() {
 	*x = StoredColumn{}
-	mi := &file_db_command_command_proto_msgTypes[36]
+	mi := &file_db_command_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2866,7 +2927,7 @@ func (x *StoredColumn) String() string {
 func (*StoredColumn) ProtoMessage() {}
 
 func (x *StoredColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[36]
+	mi := &file_db_command_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2879,7 +2940,7 @@ func (x *StoredColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredColumn.ProtoReflect.Descriptor instead.
 func (*StoredColumn) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{36}
+	return file_db_command_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *StoredColumn) GetName() string {
@@ -2912,7 +2973,7 @@ type StoredError struct {
 
 func (x *StoredError) Reset() {
 	*x = StoredError{}
-	mi := &file_db_command_command_proto_msgTypes[37]
+	mi := &file_db_command_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2924,7 +2985,7 @@ func (x *StoredError) String() string {
 func (*StoredError) ProtoMessage() {}
 
 func (x *StoredError) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[37]
+	mi := &file_db_command_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2937,7 +2998,7 @@ func (x *StoredError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredError.ProtoReflect.Descriptor instead.
 func (*StoredError) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{37}
+	return file_db_command_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *StoredError) GetKind() StoredError_Kind {
@@ -3008,7 +3069,7 @@ type StoredPosition struct {
 
 func (x *StoredPosition) Reset() {
 	*x = StoredPosition{}
-	mi := &file_db_command_command_proto_msgTypes[38]
+	mi := &file_db_command_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3020,7 +3081,7 @@ func (x *StoredPosition) String() string {
 func (*StoredPosition) ProtoMessage() {}
 
 func (x *StoredPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[38]
+	mi := &file_db_command_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3033,7 +3094,7 @@ func (x *StoredPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPosition.ProtoReflect.Descriptor instead.
 func (*StoredPosition) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{38}
+	return file_db_command_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *StoredPosition) GetVersion() uint32 {
@@ -3114,7 +3175,7 @@ type StoredDatabase struct {
 
 func (x *StoredDatabase) Reset() {
 	*x = StoredDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[39]
+	mi := &file_db_command_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3126,7 +3187,7 @@ func (x *StoredDatabase) String() string {
 func (*StoredDatabase) ProtoMessage() {}
 
 func (x *StoredDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[39]
+	mi := &file_db_command_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3139,7 +3200,7 @@ func (x *StoredDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDatabase.ProtoReflect.Descriptor instead.
 func (*StoredDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{39}
+	return file_db_command_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *StoredDatabase) GetId() uint64 {
@@ -3195,7 +3256,7 @@ var File_db_command_command_proto protoreflect.FileDescriptor
 
 const file_db_command_command_proto_rawDesc = "" +
 	"\n" +
-	"\x18db/command/command.proto\x12\x10rsqld.command.v1\x1a\x1etransport/wire/statement.proto\"\x9b\x10\n" +
+	"\x18db/command/command.proto\x12\x10rsqld.command.v1\x1a\x1etransport/wire/statement.proto\"\xd6\x10\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12\x12\n" +
@@ -3206,7 +3267,8 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\x06digest\x18\a \x01(\x06R\x06digest\x12B\n" +
 	"\x0esession_values\x18\b \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\x120\n" +
 	"\x06budget\x18\t \x01(\v2\x18.rsqld.command.v1.BudgetR\x06budget\x12\x1a\n" +
-	"\bdatabase\x18  \x01(\x04R\bdatabase\x122\n" +
+	"\bdatabase\x18  \x01(\x04R\bdatabase\x129\n" +
+	"\trehearsed\x18) \x01(\v2\x1b.rsqld.command.v1.RehearsedR\trehearsed\x122\n" +
 	"\x06script\x18\n" +
 	" \x01(\v2\x18.rsqld.command.v1.ScriptH\x00R\x06script\x12<\n" +
 	"\n" +
@@ -3249,7 +3311,10 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\x06Budget\x12\x14\n" +
 	"\x05steps\x18\x01 \x01(\x03R\x05steps\x12\x12\n" +
 	"\x04rows\x18\x02 \x01(\x03R\x04rows\x12\x14\n" +
-	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\"\x94\x01\n" +
+	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\"5\n" +
+	"\tRehearsed\x12\x14\n" +
+	"\x05chain\x18\x01 \x01(\x06R\x05chain\x12\x12\n" +
+	"\x04time\x18\x02 \x01(\x03R\x04time\"\x94\x01\n" +
 	"\vTransaction\x12,\n" +
 	"\x05steps\x18\x01 \x03(\v2\x16.rsqld.command.v1.StepR\x05steps\x12\x19\n" +
 	"\x05chain\x18\x02 \x01(\x06H\x00R\x05chain\x88\x01\x01\x12\x17\n" +
@@ -3450,114 +3515,116 @@ func file_db_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_db_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_db_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_db_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_db_command_command_proto_goTypes = []any{
 	(SetUser_Action)(0),         // 0: rsqld.command.v1.SetUser.Action
 	(StoredError_Kind)(0),       // 1: rsqld.command.v1.StoredError.Kind
 	(*Command)(nil),             // 2: rsqld.command.v1.Command
 	(*Script)(nil),              // 3: rsqld.command.v1.Script
 	(*Budget)(nil),              // 4: rsqld.command.v1.Budget
-	(*Transaction)(nil),         // 5: rsqld.command.v1.Transaction
-	(*Step)(nil),                // 6: rsqld.command.v1.Step
-	(*Abandon)(nil),             // 7: rsqld.command.v1.Abandon
-	(*Verdict)(nil),             // 8: rsqld.command.v1.Verdict
-	(*Failure)(nil),             // 9: rsqld.command.v1.Failure
-	(*UploadPart)(nil),          // 10: rsqld.command.v1.UploadPart
-	(*DropUpload)(nil),          // 11: rsqld.command.v1.DropUpload
-	(*Restore)(nil),             // 12: rsqld.command.v1.Restore
-	(*CreateDatabase)(nil),      // 13: rsqld.command.v1.CreateDatabase
-	(*FinishDatabase)(nil),      // 14: rsqld.command.v1.FinishDatabase
-	(*DropDatabase)(nil),        // 15: rsqld.command.v1.DropDatabase
-	(*LimitDatabase)(nil),       // 16: rsqld.command.v1.LimitDatabase
-	(*ResetDatabase)(nil),       // 17: rsqld.command.v1.ResetDatabase
-	(*Bootstrap)(nil),           // 18: rsqld.command.v1.Bootstrap
-	(*Authority)(nil),           // 19: rsqld.command.v1.Authority
-	(*TrustAuthority)(nil),      // 20: rsqld.command.v1.TrustAuthority
-	(*RetireAuthority)(nil),     // 21: rsqld.command.v1.RetireAuthority
-	(*SetPredecessors)(nil),     // 22: rsqld.command.v1.SetPredecessors
-	(*ChangeSettings)(nil),      // 23: rsqld.command.v1.ChangeSettings
-	(*Verify)(nil),              // 24: rsqld.command.v1.Verify
-	(*Member)(nil),              // 25: rsqld.command.v1.Member
-	(*MintToken)(nil),           // 26: rsqld.command.v1.MintToken
-	(*RevokeToken)(nil),         // 27: rsqld.command.v1.RevokeToken
-	(*UseToken)(nil),            // 28: rsqld.command.v1.UseToken
-	(*SetMember)(nil),           // 29: rsqld.command.v1.SetMember
-	(*SetUser)(nil),             // 30: rsqld.command.v1.SetUser
-	(*User)(nil),                // 31: rsqld.command.v1.User
-	(*UserToken)(nil),           // 32: rsqld.command.v1.UserToken
-	(*Recover)(nil),             // 33: rsqld.command.v1.Recover
-	(*SetExecution)(nil),        // 34: rsqld.command.v1.SetExecution
-	(*SetTime)(nil),             // 35: rsqld.command.v1.SetTime
-	(*StoredResult)(nil),        // 36: rsqld.command.v1.StoredResult
-	(*StoredStatement)(nil),     // 37: rsqld.command.v1.StoredStatement
-	(*StoredColumn)(nil),        // 38: rsqld.command.v1.StoredColumn
-	(*StoredError)(nil),         // 39: rsqld.command.v1.StoredError
-	(*StoredPosition)(nil),      // 40: rsqld.command.v1.StoredPosition
-	(*StoredDatabase)(nil),      // 41: rsqld.command.v1.StoredDatabase
-	nil,                         // 42: rsqld.command.v1.Bootstrap.SettingsEntry
-	nil,                         // 43: rsqld.command.v1.ChangeSettings.SettingsEntry
-	(*sqlpb.SessionValues)(nil), // 44: rsqld.sql.v1.SessionValues
-	(*sqlpb.Statement)(nil),     // 45: rsqld.sql.v1.Statement
-	(*sqlpb.Execution)(nil),     // 46: rsqld.sql.v1.Execution
+	(*Rehearsed)(nil),           // 5: rsqld.command.v1.Rehearsed
+	(*Transaction)(nil),         // 6: rsqld.command.v1.Transaction
+	(*Step)(nil),                // 7: rsqld.command.v1.Step
+	(*Abandon)(nil),             // 8: rsqld.command.v1.Abandon
+	(*Verdict)(nil),             // 9: rsqld.command.v1.Verdict
+	(*Failure)(nil),             // 10: rsqld.command.v1.Failure
+	(*UploadPart)(nil),          // 11: rsqld.command.v1.UploadPart
+	(*DropUpload)(nil),          // 12: rsqld.command.v1.DropUpload
+	(*Restore)(nil),             // 13: rsqld.command.v1.Restore
+	(*CreateDatabase)(nil),      // 14: rsqld.command.v1.CreateDatabase
+	(*FinishDatabase)(nil),      // 15: rsqld.command.v1.FinishDatabase
+	(*DropDatabase)(nil),        // 16: rsqld.command.v1.DropDatabase
+	(*LimitDatabase)(nil),       // 17: rsqld.command.v1.LimitDatabase
+	(*ResetDatabase)(nil),       // 18: rsqld.command.v1.ResetDatabase
+	(*Bootstrap)(nil),           // 19: rsqld.command.v1.Bootstrap
+	(*Authority)(nil),           // 20: rsqld.command.v1.Authority
+	(*TrustAuthority)(nil),      // 21: rsqld.command.v1.TrustAuthority
+	(*RetireAuthority)(nil),     // 22: rsqld.command.v1.RetireAuthority
+	(*SetPredecessors)(nil),     // 23: rsqld.command.v1.SetPredecessors
+	(*ChangeSettings)(nil),      // 24: rsqld.command.v1.ChangeSettings
+	(*Verify)(nil),              // 25: rsqld.command.v1.Verify
+	(*Member)(nil),              // 26: rsqld.command.v1.Member
+	(*MintToken)(nil),           // 27: rsqld.command.v1.MintToken
+	(*RevokeToken)(nil),         // 28: rsqld.command.v1.RevokeToken
+	(*UseToken)(nil),            // 29: rsqld.command.v1.UseToken
+	(*SetMember)(nil),           // 30: rsqld.command.v1.SetMember
+	(*SetUser)(nil),             // 31: rsqld.command.v1.SetUser
+	(*User)(nil),                // 32: rsqld.command.v1.User
+	(*UserToken)(nil),           // 33: rsqld.command.v1.UserToken
+	(*Recover)(nil),             // 34: rsqld.command.v1.Recover
+	(*SetExecution)(nil),        // 35: rsqld.command.v1.SetExecution
+	(*SetTime)(nil),             // 36: rsqld.command.v1.SetTime
+	(*StoredResult)(nil),        // 37: rsqld.command.v1.StoredResult
+	(*StoredStatement)(nil),     // 38: rsqld.command.v1.StoredStatement
+	(*StoredColumn)(nil),        // 39: rsqld.command.v1.StoredColumn
+	(*StoredError)(nil),         // 40: rsqld.command.v1.StoredError
+	(*StoredPosition)(nil),      // 41: rsqld.command.v1.StoredPosition
+	(*StoredDatabase)(nil),      // 42: rsqld.command.v1.StoredDatabase
+	nil,                         // 43: rsqld.command.v1.Bootstrap.SettingsEntry
+	nil,                         // 44: rsqld.command.v1.ChangeSettings.SettingsEntry
+	(*sqlpb.SessionValues)(nil), // 45: rsqld.sql.v1.SessionValues
+	(*sqlpb.Statement)(nil),     // 46: rsqld.sql.v1.Statement
+	(*sqlpb.Execution)(nil),     // 47: rsqld.sql.v1.Execution
 }
 var file_db_command_command_proto_depIdxs = []int32{
-	44, // 0: rsqld.command.v1.Command.session_values:type_name -> rsqld.sql.v1.SessionValues
+	45, // 0: rsqld.command.v1.Command.session_values:type_name -> rsqld.sql.v1.SessionValues
 	4,  // 1: rsqld.command.v1.Command.budget:type_name -> rsqld.command.v1.Budget
-	3,  // 2: rsqld.command.v1.Command.script:type_name -> rsqld.command.v1.Script
-	26, // 3: rsqld.command.v1.Command.mint_token:type_name -> rsqld.command.v1.MintToken
-	28, // 4: rsqld.command.v1.Command.use_token:type_name -> rsqld.command.v1.UseToken
-	29, // 5: rsqld.command.v1.Command.set_member:type_name -> rsqld.command.v1.SetMember
-	18, // 6: rsqld.command.v1.Command.bootstrap:type_name -> rsqld.command.v1.Bootstrap
-	23, // 7: rsqld.command.v1.Command.change_settings:type_name -> rsqld.command.v1.ChangeSettings
-	24, // 8: rsqld.command.v1.Command.verify:type_name -> rsqld.command.v1.Verify
-	5,  // 9: rsqld.command.v1.Command.transaction:type_name -> rsqld.command.v1.Transaction
-	7,  // 10: rsqld.command.v1.Command.abandon:type_name -> rsqld.command.v1.Abandon
-	12, // 11: rsqld.command.v1.Command.restore:type_name -> rsqld.command.v1.Restore
-	33, // 12: rsqld.command.v1.Command.recover:type_name -> rsqld.command.v1.Recover
-	30, // 13: rsqld.command.v1.Command.set_user:type_name -> rsqld.command.v1.SetUser
-	27, // 14: rsqld.command.v1.Command.revoke_token:type_name -> rsqld.command.v1.RevokeToken
-	35, // 15: rsqld.command.v1.Command.set_time:type_name -> rsqld.command.v1.SetTime
-	20, // 16: rsqld.command.v1.Command.trust_authority:type_name -> rsqld.command.v1.TrustAuthority
-	21, // 17: rsqld.command.v1.Command.retire_authority:type_name -> rsqld.command.v1.RetireAuthority
-	34, // 18: rsqld.command.v1.Command.set_execution:type_name -> rsqld.command.v1.SetExecution
-	10, // 19: rsqld.command.v1.Command.upload_part:type_name -> rsqld.command.v1.UploadPart
-	11, // 20: rsqld.command.v1.Command.drop_upload:type_name -> rsqld.command.v1.DropUpload
-	13, // 21: rsqld.command.v1.Command.create_database:type_name -> rsqld.command.v1.CreateDatabase
-	15, // 22: rsqld.command.v1.Command.drop_database:type_name -> rsqld.command.v1.DropDatabase
-	16, // 23: rsqld.command.v1.Command.limit_database:type_name -> rsqld.command.v1.LimitDatabase
-	17, // 24: rsqld.command.v1.Command.reset_database:type_name -> rsqld.command.v1.ResetDatabase
-	14, // 25: rsqld.command.v1.Command.finish_database:type_name -> rsqld.command.v1.FinishDatabase
-	22, // 26: rsqld.command.v1.Command.set_predecessors:type_name -> rsqld.command.v1.SetPredecessors
-	8,  // 27: rsqld.command.v1.Command.verdict:type_name -> rsqld.command.v1.Verdict
-	9,  // 28: rsqld.command.v1.Command.failure:type_name -> rsqld.command.v1.Failure
-	45, // 29: rsqld.command.v1.Script.statements:type_name -> rsqld.sql.v1.Statement
-	6,  // 30: rsqld.command.v1.Transaction.steps:type_name -> rsqld.command.v1.Step
-	45, // 31: rsqld.command.v1.Step.statement:type_name -> rsqld.sql.v1.Statement
-	25, // 32: rsqld.command.v1.Bootstrap.member:type_name -> rsqld.command.v1.Member
-	42, // 33: rsqld.command.v1.Bootstrap.settings:type_name -> rsqld.command.v1.Bootstrap.SettingsEntry
-	26, // 34: rsqld.command.v1.Bootstrap.token:type_name -> rsqld.command.v1.MintToken
-	19, // 35: rsqld.command.v1.Bootstrap.authority:type_name -> rsqld.command.v1.Authority
-	46, // 36: rsqld.command.v1.Bootstrap.execution:type_name -> rsqld.sql.v1.Execution
-	19, // 37: rsqld.command.v1.TrustAuthority.authority:type_name -> rsqld.command.v1.Authority
-	43, // 38: rsqld.command.v1.ChangeSettings.settings:type_name -> rsqld.command.v1.ChangeSettings.SettingsEntry
-	25, // 39: rsqld.command.v1.UseToken.member:type_name -> rsqld.command.v1.Member
-	25, // 40: rsqld.command.v1.SetMember.member:type_name -> rsqld.command.v1.Member
-	0,  // 41: rsqld.command.v1.SetUser.action:type_name -> rsqld.command.v1.SetUser.Action
-	31, // 42: rsqld.command.v1.SetUser.user:type_name -> rsqld.command.v1.User
-	32, // 43: rsqld.command.v1.SetUser.token:type_name -> rsqld.command.v1.UserToken
-	25, // 44: rsqld.command.v1.Recover.survivor:type_name -> rsqld.command.v1.Member
-	46, // 45: rsqld.command.v1.SetExecution.execution:type_name -> rsqld.sql.v1.Execution
-	37, // 46: rsqld.command.v1.StoredResult.statements:type_name -> rsqld.command.v1.StoredStatement
-	39, // 47: rsqld.command.v1.StoredResult.error:type_name -> rsqld.command.v1.StoredError
-	44, // 48: rsqld.command.v1.StoredResult.session_values:type_name -> rsqld.sql.v1.SessionValues
-	38, // 49: rsqld.command.v1.StoredStatement.columns:type_name -> rsqld.command.v1.StoredColumn
-	1,  // 50: rsqld.command.v1.StoredError.kind:type_name -> rsqld.command.v1.StoredError.Kind
-	41, // 51: rsqld.command.v1.StoredPosition.databases:type_name -> rsqld.command.v1.StoredDatabase
-	52, // [52:52] is the sub-list for method output_type
-	52, // [52:52] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	5,  // 2: rsqld.command.v1.Command.rehearsed:type_name -> rsqld.command.v1.Rehearsed
+	3,  // 3: rsqld.command.v1.Command.script:type_name -> rsqld.command.v1.Script
+	27, // 4: rsqld.command.v1.Command.mint_token:type_name -> rsqld.command.v1.MintToken
+	29, // 5: rsqld.command.v1.Command.use_token:type_name -> rsqld.command.v1.UseToken
+	30, // 6: rsqld.command.v1.Command.set_member:type_name -> rsqld.command.v1.SetMember
+	19, // 7: rsqld.command.v1.Command.bootstrap:type_name -> rsqld.command.v1.Bootstrap
+	24, // 8: rsqld.command.v1.Command.change_settings:type_name -> rsqld.command.v1.ChangeSettings
+	25, // 9: rsqld.command.v1.Command.verify:type_name -> rsqld.command.v1.Verify
+	6,  // 10: rsqld.command.v1.Command.transaction:type_name -> rsqld.command.v1.Transaction
+	8,  // 11: rsqld.command.v1.Command.abandon:type_name -> rsqld.command.v1.Abandon
+	13, // 12: rsqld.command.v1.Command.restore:type_name -> rsqld.command.v1.Restore
+	34, // 13: rsqld.command.v1.Command.recover:type_name -> rsqld.command.v1.Recover
+	31, // 14: rsqld.command.v1.Command.set_user:type_name -> rsqld.command.v1.SetUser
+	28, // 15: rsqld.command.v1.Command.revoke_token:type_name -> rsqld.command.v1.RevokeToken
+	36, // 16: rsqld.command.v1.Command.set_time:type_name -> rsqld.command.v1.SetTime
+	21, // 17: rsqld.command.v1.Command.trust_authority:type_name -> rsqld.command.v1.TrustAuthority
+	22, // 18: rsqld.command.v1.Command.retire_authority:type_name -> rsqld.command.v1.RetireAuthority
+	35, // 19: rsqld.command.v1.Command.set_execution:type_name -> rsqld.command.v1.SetExecution
+	11, // 20: rsqld.command.v1.Command.upload_part:type_name -> rsqld.command.v1.UploadPart
+	12, // 21: rsqld.command.v1.Command.drop_upload:type_name -> rsqld.command.v1.DropUpload
+	14, // 22: rsqld.command.v1.Command.create_database:type_name -> rsqld.command.v1.CreateDatabase
+	16, // 23: rsqld.command.v1.Command.drop_database:type_name -> rsqld.command.v1.DropDatabase
+	17, // 24: rsqld.command.v1.Command.limit_database:type_name -> rsqld.command.v1.LimitDatabase
+	18, // 25: rsqld.command.v1.Command.reset_database:type_name -> rsqld.command.v1.ResetDatabase
+	15, // 26: rsqld.command.v1.Command.finish_database:type_name -> rsqld.command.v1.FinishDatabase
+	23, // 27: rsqld.command.v1.Command.set_predecessors:type_name -> rsqld.command.v1.SetPredecessors
+	9,  // 28: rsqld.command.v1.Command.verdict:type_name -> rsqld.command.v1.Verdict
+	10, // 29: rsqld.command.v1.Command.failure:type_name -> rsqld.command.v1.Failure
+	46, // 30: rsqld.command.v1.Script.statements:type_name -> rsqld.sql.v1.Statement
+	7,  // 31: rsqld.command.v1.Transaction.steps:type_name -> rsqld.command.v1.Step
+	46, // 32: rsqld.command.v1.Step.statement:type_name -> rsqld.sql.v1.Statement
+	26, // 33: rsqld.command.v1.Bootstrap.member:type_name -> rsqld.command.v1.Member
+	43, // 34: rsqld.command.v1.Bootstrap.settings:type_name -> rsqld.command.v1.Bootstrap.SettingsEntry
+	27, // 35: rsqld.command.v1.Bootstrap.token:type_name -> rsqld.command.v1.MintToken
+	20, // 36: rsqld.command.v1.Bootstrap.authority:type_name -> rsqld.command.v1.Authority
+	47, // 37: rsqld.command.v1.Bootstrap.execution:type_name -> rsqld.sql.v1.Execution
+	20, // 38: rsqld.command.v1.TrustAuthority.authority:type_name -> rsqld.command.v1.Authority
+	44, // 39: rsqld.command.v1.ChangeSettings.settings:type_name -> rsqld.command.v1.ChangeSettings.SettingsEntry
+	26, // 40: rsqld.command.v1.UseToken.member:type_name -> rsqld.command.v1.Member
+	26, // 41: rsqld.command.v1.SetMember.member:type_name -> rsqld.command.v1.Member
+	0,  // 42: rsqld.command.v1.SetUser.action:type_name -> rsqld.command.v1.SetUser.Action
+	32, // 43: rsqld.command.v1.SetUser.user:type_name -> rsqld.command.v1.User
+	33, // 44: rsqld.command.v1.SetUser.token:type_name -> rsqld.command.v1.UserToken
+	26, // 45: rsqld.command.v1.Recover.survivor:type_name -> rsqld.command.v1.Member
+	47, // 46: rsqld.command.v1.SetExecution.execution:type_name -> rsqld.sql.v1.Execution
+	38, // 47: rsqld.command.v1.StoredResult.statements:type_name -> rsqld.command.v1.StoredStatement
+	40, // 48: rsqld.command.v1.StoredResult.error:type_name -> rsqld.command.v1.StoredError
+	45, // 49: rsqld.command.v1.StoredResult.session_values:type_name -> rsqld.sql.v1.SessionValues
+	39, // 50: rsqld.command.v1.StoredStatement.columns:type_name -> rsqld.command.v1.StoredColumn
+	1,  // 51: rsqld.command.v1.StoredError.kind:type_name -> rsqld.command.v1.StoredError.Kind
+	42, // 52: rsqld.command.v1.StoredPosition.databases:type_name -> rsqld.command.v1.StoredDatabase
+	53, // [53:53] is the sub-list for method output_type
+	53, // [53:53] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_db_command_command_proto_init() }
@@ -3594,8 +3661,8 @@ func file_db_command_command_proto_init() {
 		(*Command_Verdict)(nil),
 		(*Command_Failure)(nil),
 	}
-	file_db_command_command_proto_msgTypes[3].OneofWrappers = []any{}
-	file_db_command_command_proto_msgTypes[4].OneofWrappers = []any{
+	file_db_command_command_proto_msgTypes[4].OneofWrappers = []any{}
+	file_db_command_command_proto_msgTypes[5].OneofWrappers = []any{
 		(*Step_Statement)(nil),
 		(*Step_Savepoint)(nil),
 		(*Step_Release)(nil),
@@ -3607,7 +3674,7 @@ func file_db_command_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_db_command_command_proto_rawDesc), len(file_db_command_command_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   42,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
