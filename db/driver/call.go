@@ -332,3 +332,12 @@ func (r *call) newResults(first *sqlpb.ServerFrame) (*Results, error) {
 	r.conn.streaming = &r.results
 	return &r.results, r.results.track(first)
 }
+
+// runWithoutRows runs a request whose answer has no rows.
+func (r *call) runWithoutRows(ctx context.Context) error {
+	results, err := r.run(ctx)
+	if err != nil {
+		return err
+	}
+	return results.Close()
+}

@@ -1,10 +1,89 @@
 package driver
 
 import (
+	"context"
+	"errors"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/sqltext"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
+
+// control executes a text that begins or ends a transaction, and a text with several statements some of which do.
+// It returns nil for any other request.
+func (c *Conn) control(ctx context.Context, r Request) (*Results, error) {
+	if !isSingle(r.SQL) {
+		parts := c.parts(r.SQL)
+		if parts == nil {
+			return nil, nil
+		}
+		if text, whole := wholeTransactions(parts); whole && c.tx.state == TxNone {
+			r.Statements, r.Atomic = []Statement{{text, r.Args}}, true
+			results, err := c.execute(ctx, r)
+			last := parts[len(parts)-1]
+			if err == nil && (sqltext.ParseControl(last) == sqltext.Commit || isSavepoint(last)) {
+				results.call.commits = true
+				c.endDeferral()
+			}
+			return results, err
+		}
+		if len(r.Args) == 0 {
+			return c.sequence(ctx, r, parts)
+		}
+	}
+	if len(r.Args) > 0 {
+		return nil, nil
+	}
+	var err error
+	switch kind := sqltext.ParseControl(r.SQL); kind {
+	case sqltext.Begin, sqltext.BeginImmediate, sqltext.BeginConcurrent:
+		err = c.BeginTransaction(ctx, TxOptions{ReadOnly: r.ReadOnly, Level: r.Level,
+			Immediate: kind == sqltext.BeginImmediate, Concurrent: kind == sqltext.BeginConcurrent})
+	case sqltext.Commit:
+		err = c.Commit(ctx)
+	case sqltext.Rollback:
+		err = c.Rollback(ctx)
+	default:
+		if s, _, is := sqltext.ParseSavepoint(r.SQL); is && c.ownsSavepoints() {
+			return c.savepoint(ctx, r, s)
+		}
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c.empty(), nil
+}
+
+// empty returns the results of a statement that the driver has executed itself.
+func (c *Conn) empty() *Results {
+	done := &sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Done{Done: &sqlpb.Done{Index: c.connector.Index()}}}
+	return &Results{call: &call{conn: c, single: true}, queue: []*sqlpb.ServerFrame{done}}
+}
+
+// sequence executes the parts of a text one after the other, up to the first error, and keeps the results in memory.
+func (c *Conn) sequence(ctx context.Context, r Request, parts []string) (*Results, error) {
+	all := &Results{call: &call{conn: c}, buffered: true}
+	for _, part := range parts {
+		r.SQL = part
+		results, err := c.Execute(ctx, r)
+		if err == nil {
+			results.buffer()
+			all.queue, err = append(all.queue, results.queue...), results.failure
+		}
+		if err != nil {
+			all.failure = err
+			break
+		}
+	}
+	if failed, is := errors.AsType[*Error](all.failure); is && len(all.queue) > 0 && failed.Retry == RetrySame {
+		failed.Retry = RetryNever // a repetition would execute the earlier parts again
+	}
+	if len(all.queue) == 0 {
+		return nil, all.failure
+	}
+	return all, nil
+}
 
 // parts divides a text before and after each statement that begins or ends a transaction. It returns nil if there is no
 // such statement.

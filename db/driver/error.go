@@ -228,3 +228,8 @@ const (
 func protocolError(format string, args ...any) *Error {
 	return &Error{Class: ClassProtocol, Retry: RetryNever, Offset: -1, Message: fmt.Sprintf(format, args...)}
 }
+
+// sqlError returns an error with a message of SQLite.
+func sqlError(message string) *Error {
+	return &Error{Class: ClassSQL, Code: 1, ExtendedCode: 1, Retry: RetryNever, Offset: -1, Message: message}
+}

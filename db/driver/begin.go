@@ -1,0 +1,106 @@
+package driver
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// TxOptions are the options of BeginTransaction.
+type TxOptions struct {
+	// ReadOnly begins a transaction that reads a snapshot of the Conn's node. It does not wait for other transactions.
+	// Level determines how recent the snapshot is.
+	ReadOnly bool
+	// Level is the consistency level of the snapshot. If it is empty, the level of the session applies.
+	Level Level
+	// Immediate selects [TxLockImmediate], Concurrent [TxLockConcurrent], and Exclusive [TxLockExclusive]. Concurrent
+	// excludes the others. Without them, Config.TxLock applies. Concurrent and Exclusive have no effect with ReadOnly.
+	Immediate, Concurrent, Exclusive bool
+}
+
+// withLock returns the options with a kind of transaction, unless they have one.
+func (o TxOptions) withLock(lock TxLock) TxOptions {
+	if !o.ReadOnly && !o.Immediate && !o.Concurrent && !o.Exclusive {
+		o.Immediate, o.Concurrent, o.Exclusive = lock == TxLockImmediate, lock == TxLockConcurrent, lock == TxLockExclusive
+	}
+	return o
+}
+
+// BeginTransaction begins a transaction. All requests until Commit or Rollback are executed as a whole or not at all.
+// Unless the options say otherwise, the node receives it together with the first statement, which takes the write lock
+// of the cluster. It waits for other transactions until Config.BusyTimeout has passed or its context ends. The error is
+// then [ErrBusy] and names the session with the open transaction, and the statement can be repeated. Requests in a
+// transaction have no write numbers, and fail with RetryTransaction if their node is lost, unless Config.RepeatTransactions
+// can repeat them.
+func (c *Conn) BeginTransaction(ctx context.Context, o TxOptions) error {
+	return c.beginRecorded(ctx, o.withLock(c.connector.config.TxLock))
+}
+
+// begin begins a transaction, regardless of Config.TxLock.
+func (c *Conn) begin(ctx context.Context, o TxOptions) error {
+	if err := checkLevel(o.Level); err != nil {
+		return protocolError("%v", err)
+	}
+	if o.Immediate && o.Concurrent {
+		return protocolError("a transaction cannot be both immediate and concurrent")
+	}
+	if o.Exclusive && o.Concurrent {
+		return protocolError("a transaction cannot be both exclusive and concurrent")
+	}
+	if c.tx.unsent {
+		return sqlError("cannot start a transaction within a transaction")
+	}
+	if c.tx.state == TxNone && !o.ReadOnly && !o.Immediate {
+		if err := c.ensureReady(ctx); err != nil {
+			return err
+		}
+		o.Level = cmp.Or(o.Level, c.level)
+		c.tx = txStatus{state: TxOpen, unused: &o, unsent: true}
+		return nil
+	}
+	// A Begin whose answer is lost has no effect: the node rolls back the transaction when the stream ends.
+	call := &call{conn: c, single: true, reads: true, transacts: true, within: c.tx.state != TxNone, failover: failover{left: maxMoves}}
+	call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame { return c.beginFrame(ctx, id, &o) }
+	if err := call.runWithoutRows(ctx); err != nil {
+		return err
+	}
+	c.tx.readOnly, c.tx.unused = o.ReadOnly, &o
+	return nil
+}
+
+// beginFrame returns the frame that begins a transaction.
+func (c *Conn) beginFrame(ctx context.Context, id uint64, o *TxOptions) *sqlpb.ClientFrame {
+	begin := &sqlpb.Begin{Id: id, ReadOnly: o.ReadOnly, Immediate: o.Immediate, Level: levels[cmp.Or(o.Level, c.level)], MinIndex: c.Index(),
+		TimeoutMs: milliseconds(max(c.busyTimeout, c.connector.config.BusyTimeout)), MaxStalenessMs: milliseconds(c.connector.config.MaxStaleness), SessionValues: c.values,
+		Concurrent: o.Concurrent && !o.ReadOnly, Exclusive: o.Exclusive && !o.ReadOnly, Provisional: !o.ReadOnly,
+		LockTimeoutMs: milliseconds(c.busyTimeout)}
+	if _, has := ctx.Deadline(); has && (o.ReadOnly || o.Immediate) {
+		begin.TimeoutMs = min(begin.TimeoutMs, c.timeoutMs(ctx))
+	}
+	return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Begin{Begin: begin}}
+}
+
+// useTransaction reports whether the next request is part of a transaction. If the node of the transaction was lost, it
+// returns an error, or begins an unused transaction again. If the request must begin the transaction, begin contains its
+// options.
+func (c *Conn) useTransaction(ctx context.Context) (within bool, begin *TxOptions, err error) {
+	unused := c.tx.unused
+	if c.tx.unsent {
+		c.tx = txStatus{}
+		return false, unused, nil
+	}
+	c.tx.unused = nil
+	within, err = c.inTransaction()
+	if err == nil || unused == nil {
+		return within, nil, err
+	}
+	lost := c.tx
+	c.tx = txStatus{}
+	if c.begin(ctx, *unused) != nil {
+		c.tx = lost
+		return true, nil, err
+	}
+	c.tx.unused = nil
+	return true, nil, nil
+}
