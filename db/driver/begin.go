@@ -17,12 +17,16 @@ type TxOptions struct {
 	// Immediate selects [TxLockImmediate], Concurrent [TxLockConcurrent], and Exclusive [TxLockExclusive]. Concurrent
 	// excludes the others. Without them, Config.TxLock applies. Concurrent and Exclusive have no effect with ReadOnly.
 	Immediate, Concurrent, Exclusive bool
+
+	// lazy is set, together with Exclusive, for TxLockLazy.
+	lazy bool
 }
 
 // withLock returns the options with a kind of transaction, unless they have one.
 func (o TxOptions) withLock(lock TxLock) TxOptions {
 	if !o.ReadOnly && !o.Immediate && !o.Concurrent && !o.Exclusive {
-		o.Immediate, o.Concurrent, o.Exclusive = lock == TxLockImmediate, lock == TxLockConcurrent, lock == TxLockExclusive
+		o.Immediate, o.Concurrent, o.lazy = lock == TxLockImmediate, lock == TxLockConcurrent, lock == TxLockLazy
+		o.Exclusive = lock == TxLockExclusive || o.lazy
 	}
 	return o
 }
@@ -62,11 +66,13 @@ func (c *Conn) begin(ctx context.Context, o TxOptions) error {
 	// A Begin whose answer is lost has no effect: the node rolls back the transaction when the stream ends.
 	call := &call{conn: c, single: true, reads: true, transacts: true, within: c.tx.state != TxNone, failover: failover{left: maxMoves}}
 	call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame { return c.beginFrame(ctx, id, &o) }
-	if err := call.runWithoutRows(ctx); err != nil {
+	results, err := call.run(ctx)
+	if err != nil {
 		return err
 	}
-	c.tx.readOnly, c.tx.unused = o.ReadOnly, &o
-	return nil
+	results.NextResult()
+	c.tx.readOnly, c.tx.snapshot, c.tx.unused = o.ReadOnly, results.Done().Index, &o
+	return results.Close()
 }
 
 // beginFrame returns the frame that begins a transaction.
@@ -75,6 +81,9 @@ func (c *Conn) beginFrame(ctx context.Context, id uint64, o *TxOptions) *sqlpb.C
 		TimeoutMs: milliseconds(max(c.busyTimeout, c.connector.config.BusyTimeout)), MaxStalenessMs: milliseconds(c.connector.config.MaxStaleness), SessionValues: c.values,
 		Concurrent: o.Concurrent && !o.ReadOnly, Exclusive: o.Exclusive && !o.ReadOnly, Provisional: !o.ReadOnly,
 		LockTimeoutMs: milliseconds(c.busyTimeout)}
+	if c.queued > 0 {
+		begin.LockTimeoutMs = milliseconds(c.lockTimeout() - c.queued)
+	}
 	if _, has := ctx.Deadline(); has && (o.ReadOnly || o.Immediate) {
 		begin.TimeoutMs = min(begin.TimeoutMs, c.timeoutMs(ctx))
 	}

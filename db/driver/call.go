@@ -106,7 +106,8 @@ func (r *call) shouldRepeat(refused *Error, begun time.Time) bool {
 		return false
 	case r.unknown != nil:
 		known := refused != nil && !r.streamLost && (refused.isFinal() || refused.Retry != RetrySame || refused.Class == ClassSession)
-		return !known && time.Since(cmp.Or(r.lostAt, begun))+NoQuorumPause < cmp.Or(r.repeatTimeout, RepeatPatience)
+		patience := max(cmp.Or(r.repeatTimeout, RepeatPatience), r.conn.outageTimeout())
+		return !known && time.Since(cmp.Or(r.lostAt, begun))+NoQuorumPause < patience
 	case refused == nil || refused.Retry != RetrySame:
 		return false
 	case refused.Class == ClassNoQuorum:

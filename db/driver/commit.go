@@ -79,7 +79,7 @@ type CommitID struct {
 // NextCommit returns the id of the open transaction's commit. The transaction is not repeated from then on, because its commit
 // would have another id.
 func (c *Conn) NextCommit() (id CommitID) {
-	c.journal = nil
+	c.journal.stopRepeating()
 	copy(id.Session[:], c.session)
 	id.Seq, id.Database = c.seq+1, c.database.id
 	return id

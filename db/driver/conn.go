@@ -65,14 +65,20 @@ type Conn struct {
 	isolation Level
 	// loan describes the use of the Conn since database/sql has last taken it from its pool.
 	loan loan
+	// pooled is set if the Conn belongs to database/sql, and inUse while it is outside of its pool.
+	pooled, inUse bool
 	// minIndex is a log index that reads at LevelSession must see, in addition to what the Connector has seen.
 	minIndex uint64
 	// tx is the state of the open transaction.
 	tx txStatus
-	// journal is that of the open transaction, or nil if it cannot be repeated.
+	// journal is that of the open transaction, or nil if it needs none.
 	journal *journal
 	// busyTimeout is the value of SetBusyTimeout.
 	busyTimeout time.Duration
+	// queued is the part of the busy timeout that the current request has spent in the writerQueue.
+	queued time.Duration
+	// waits is set for a session of OpenWaiting.
+	waits bool
 	// streaming are the results of the last request until their last frame was received. Their frames come first on the
 	// stream.
 	streaming *Results
@@ -197,7 +203,7 @@ func (c *Conn) receive(frame *sqlpb.ServerFrame) (*sqlpb.ServerFrame, error) {
 // Ping checks that the session's node answers. If it does not, Ping moves the session to another node.
 func (c *Conn) Ping(ctx context.Context) error {
 	for attempt := 0; ; attempt++ {
-		if err := c.ensureReady(ctx); err != nil {
+		if err := c.outlast(ctx, func() error { return c.ensureReady(ctx) }); err != nil {
 			return err
 		}
 		err := c.ping(ctx)
@@ -303,5 +309,7 @@ func (c *Conn) Close() error {
 	c.closed = true
 	c.streaming.abandon()
 	c.closeStream()
+	c.journal.end()
+	c.setInUse(false)
 	return nil
 }

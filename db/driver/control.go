@@ -64,7 +64,11 @@ func (c *Conn) empty() *Results {
 // sequence executes the parts of a text one after the other, up to the first error, and keeps the results in memory.
 func (c *Conn) sequence(ctx context.Context, r Request, parts []string) (*Results, error) {
 	all := &Results{call: &call{conn: c}, buffered: true}
-	for _, part := range parts {
+	begin := -1 // the part that has begun the open transaction
+	for i, part := range parts {
+		if c.tx.state == TxNone {
+			begin = i
+		}
 		r.SQL = part
 		results, err := c.Execute(ctx, r)
 		if err == nil {
@@ -74,6 +78,13 @@ func (c *Conn) sequence(ctx context.Context, r Request, parts []string) (*Result
 		if err != nil {
 			all.failure = err
 			break
+		}
+	}
+	if begin >= 0 && c.tx.state != TxNone && IsOutage(all.failure) { // the next user of a pool would join it
+		c.journal.end()
+		_ = c.Rollback(ctx) // it always ends the transaction, and the caller receives the error of the text
+		if begin == 0 {     // nothing of the text remains
+			all.failure = c.commitError(all.failure)
 		}
 	}
 	if failed, is := errors.AsType[*Error](all.failure); is && len(all.queue) > 0 && failed.Retry == RetrySame {

@@ -51,6 +51,8 @@
 //	the context ends                                cancels the request, waits for the answer for CancelGrace at most
 //	the deadline of the context passes              the same, but waits for 300 ms at most
 //
+// A session of [Connector.OpenWaiting] waits for a node and a quorum up to its busy timeout.
+//
 // A request only reads if [Request.ReadOnly] is set or if it is a single SELECT, VALUES or EXPLAIN.
 //
 // All sessions of a Connector share the highest log index that any of them has seen. At [LevelSession], the default, no
@@ -75,7 +77,7 @@
 //
 // BEGIN CONCURRENT and [TxLockConcurrent] begin a transaction that holds the lock only during its statements, and that can
 // fail with [ErrConflict]. From the first write of any transaction on, its results are provisional until Commit or Rollback
-// has succeeded.
+// has succeeded. With [TxLockLazy], a transaction takes the lock only at its first write.
 //
 // The driver returns [database/sql/driver.ErrBadConn] only for a Conn that was closed before, because database/sql
 // repeats the request after this error.

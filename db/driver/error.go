@@ -221,6 +221,8 @@ func interrupted(cause error) *Error {
 }
 
 const (
+	codeBusy         = 5   // SQLITE_BUSY
+	codeReadOnly     = 8   // SQLITE_READONLY
 	codeInterrupt    = 9   // SQLITE_INTERRUPT
 	codeBusySnapshot = 517 // SQLITE_BUSY_SNAPSHOT
 )

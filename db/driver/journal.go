@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -33,43 +34,152 @@ type journal struct {
 	values  *sqlpb.SessionValues // before the transaction
 	entries []journalEntry
 	bytes   int
+	// repeats is set while the transaction can be repeated after a loss.
+	repeats bool
+	// lacksReads is set if entries lacks a read of a lazy transaction.
+	lacksReads bool
+
+	// hasQueued is set once the transaction has waited for its turn, which is nil if it has not come. idle ends the
+	// turn of a transaction without requests.
+	hasQueued bool
+	turn      *turn
+	idle      *time.Timer
+	// immediate is the number of an immediate transaction among those of its Connector.
+	immediate uint64
 }
 
 // journalEntry is a request and the hash of its answer.
 type journalEntry struct {
 	request packedRequest
 	answer  [sha256.Size]byte
+	// onSnapshot is set for a request of a read-only transaction.
+	onSnapshot bool
 }
 
-// beginRecorded begins a transaction of the program, with a journal if it may be repeated.
+// beginRecorded begins a transaction of the program, with a journal if it needs one.
 func (c *Conn) beginRecorded(ctx context.Context, o TxOptions) error {
-	values := c.values
-	err := c.begin(ctx, o)
-	if err == nil && c.connector.config.RepeatTransactions {
-		o.Level = cmp.Or(o.Level, c.level)
-		c.journal = &journal{conn: c, options: o, values: values}
+	begin, repeats := func() error { return c.begin(ctx, o) }, c.connector.config.RepeatTransactions
+	if c.tx.state != TxNone || !repeats && !o.lazy {
+		return c.outlast(ctx, begin)
+	}
+	o.Level = cmp.Or(o.Level, c.level)
+	j := &journal{conn: c, options: o, values: c.values, repeats: repeats}
+	defer j.rest()
+	if !o.Immediate {
+		return c.outlast(ctx, begin)
+	}
+	err := c.outlast(ctx, func() error {
+		j.awaitTurn(ctx, true)
+		return begin()
+	})
+	if err == nil {
+		// Only repeat may begin it again, because it checks the number.
+		j.immediate, c.tx.unused = c.connector.writers.immediates.Add(1), nil
 	}
 	return err
 }
 
+// awaitTurn waits for the other writers of the Connector before a request takes the write lock. A transaction of the
+// cluster's default kind does not wait, because it may be concurrent.
+func (j *journal) awaitTurn(ctx context.Context, writes bool) {
+	c, o := j.conn, j.options
+	if j.hasQueued || !c.connector.config.RepeatTransactions || o.ReadOnly || !o.Exclusive && !o.Immediate {
+		return
+	}
+	var timeout time.Duration
+	if writes || c.connector.writers.hasWritten.Load() {
+		timeout = c.lockTimeout()
+	}
+	j.turn, j.hasQueued = c.awaitTurn(ctx, false, timeout), true
+}
+
+// rest ends a call of the program.
+func (j *journal) rest() {
+	if j.conn.tx.state != TxOpen {
+		j.end()
+		return
+	}
+	j.conn.journal, j.conn.queued = j, 0
+	if j.turn != nil {
+		j.idle = time.AfterFunc(idleTurn, j.turn.leave)
+	}
+}
+
+// wake keeps the turn during a call of the program.
+func (j *journal) wake() {
+	if j.idle != nil {
+		j.idle.Stop()
+	}
+}
+
+// yield gives up the turn.
+func (j *journal) yield() {
+	j.wake()
+	j.turn.leave()
+	j.turn, j.hasQueued = nil, false
+}
+
+// end removes the journal from its Conn. j may be nil.
+func (j *journal) end() {
+	if j != nil {
+		j.yield()
+		j.conn.journal, j.conn.queued = nil, 0
+	}
+}
+
+// stopRepeating makes a loss final. A lazy transaction still needs its journal for its first write. j may be nil.
+func (j *journal) stopRepeating() {
+	if j != nil && j.options.lazy {
+		j.repeats = false
+	} else {
+		j.end()
+	}
+}
+
 // execute executes a request in the transaction, and records it.
-func (j *journal) execute(ctx context.Context, request packedRequest) (results *Results, err error) {
-	whole := false
+func (j *journal) execute(ctx context.Context, request packedRequest) (*Results, error) {
+	if j.options.lazy {
+		return j.executeLazily(ctx, request)
+	}
+	takesLock := !j.hasQueued
+	if takesLock {
+		j.awaitTurn(ctx, request.needsLock())
+	}
+	results, whole, err := j.send(ctx, request)
+	if takesLock && (errors.Is(err, ErrBusy) || IsOutage(err)) {
+		j.yield()
+	}
+	j.record(request, results, whole, err)
+	return results, err
+}
+
+// send is receive in a transaction that is repeated if it is lost.
+func (j *journal) send(ctx context.Context, request packedRequest) (results *Results, whole bool, err error) {
 	err = j.keep(ctx, func() (err error) {
 		results, whole, err = j.receive(ctx, request)
 		return err
 	})
-	if failed, is := errors.AsType[*Error](err); is && failed.Retry == RetrySame {
-		return nil, err // nothing was executed
+	return results, whole, err
+}
+
+// record adds a request and its answer.
+func (j *journal) record(request packedRequest, results *Results, whole bool, err error) {
+	if wasRefused(err) {
+		return
 	}
 	for _, s := range request.statements {
 		j.bytes += s.SizeVT()
 	}
-	j.entries = append(j.entries, journalEntry{request, hashAnswer(results, err)})
-	if !whole || j.bytes > maxJournalBytes || isAccident(err) || results != nil && isAccident(results.failure) {
-		j.conn.journal = nil
+	fits := whole && j.bytes <= maxJournalBytes && !isAccident(err) && (results == nil || !isAccident(results.failure))
+	if fits || !request.reads { // a lazy transaction needs its savepoints and pragmas in any case
+		entry := journalEntry{request: request, onSnapshot: j.options.ReadOnly}
+		entry.answer = entry.hash(results, err)
+		j.entries = append(j.entries, entry)
 	}
-	return results, err
+	j.lacksReads = j.lacksReads || !fits
+	if !fits || !j.repeats {
+		j.stopRepeating()
+	}
 }
 
 // receive executes a request and receives its answer. whole is false if a part of it is still in the stream.
@@ -90,46 +200,80 @@ func (j *journal) receive(ctx context.Context, request packedRequest) (results *
 func (j *journal) keep(ctx context.Context, f func() error) error {
 	c, savepoints := j.conn, j.conn.tx.savepoints
 	c.journal = nil // the calls below are not recorded
-	err := f()
-	for left, failed := maxRepetitions, err; left > 0 && isLoss(failed) && ctx.Err() == nil; left-- {
-		lost, values := c.tx, c.values
-		if failed = j.repeat(ctx); failed == nil {
+	j.wake()
+	defer j.rest()
+	if !j.repeats {
+		return f()
+	}
+	var err error // of the last call of f, which the program receives in place of that of a repetition
+	_ = j.persist(ctx, func() error {
+		if err != nil {
+			lost, values := c.tx, c.values
+			if failed := j.repeat(ctx); failed != nil {
+				c.closeStream()
+				if c.tx, c.values = lost, values; lost.state == TxOpen && lost.unused == nil {
+					c.tx.state = TxFailed
+					c.tx.cause, _ = errors.AsType[*Error](err)
+				}
+				return failed
+			}
 			c.tx.savepoints = savepoints
-			err = f()
-			failed = err
-			continue
 		}
-		c.closeStream()
-		if c.tx, c.values = lost, values; lost.state == TxOpen && lost.unused == nil {
-			c.tx.state = TxFailed
-			c.tx.cause, _ = errors.AsType[*Error](err)
-		}
-	}
-	if c.tx.state == TxOpen {
-		c.journal = j
-	}
+		err = f()
+		return err
+	})
 	return err
 }
 
-// repeat replaces the lost transaction by a new one with the same requests. It returns an error unless all answers are equal.
+// persist calls attempt again after a loss: maxRepetitions times, and as long as the session waits during an outage.
+func (j *journal) persist(ctx context.Context, attempt func() error) error {
+	for left, begun := maxRepetitions, time.Now(); ; left-- {
+		err := attempt()
+		again := left > 0 && isLoss(err) || IsOutage(err) && j.conn.pauseInOutage(ctx, begun)
+		if !again || ctx.Err() != nil {
+			return err
+		}
+		j.conn.closeStream() // a node that still has the transaction rolls it back
+	}
+}
+
+// repeat replaces the lost transaction by a new one with the same requests. It returns an error unless all answers are
+// equal.
 func (j *journal) repeat(ctx context.Context) error {
-	c := j.conn
-	c.closeStream() // a node that still has the transaction rolls it back
-	c.tx, c.values = txStatus{}, j.values
-	if err := c.begin(ctx, j.options); err != nil {
+	if err := j.beginAgain(ctx); err != nil {
 		return err
 	}
-	for _, entry := range j.entries {
-		results, whole, err := j.receive(ctx, entry.request)
-		switch {
-		case isLoss(err):
-			return err
-		case !whole:
-			results.abandon()
-			return errDiffers
-		case hashAnswer(results, err) != entry.answer || c.tx.state != TxOpen:
+	if j.options.Immediate {
+		// Programs use BEGIN IMMEDIATE as a mutex. If another one has begun meanwhile, only that may commit.
+		if j.immediate != j.conn.connector.writers.immediates.Load() {
 			return errDiffers
 		}
+		j.conn.tx.unused = nil
+	}
+	for _, entry := range j.entries {
+		if err := j.replay(ctx, entry); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// beginAgain begins a transaction in the place of one that has ended at its node.
+func (j *journal) beginAgain(ctx context.Context) error {
+	j.conn.tx, j.conn.values = txStatus{}, j.values
+	return j.conn.begin(ctx, j.options)
+}
+
+// replay executes a request again. It returns errDiffers if it has another answer.
+func (j *journal) replay(ctx context.Context, entry journalEntry) error {
+	results, whole, err := j.receive(ctx, entry.request)
+	switch {
+	case IsOutage(err), wasRefused(err), isAccident(err):
+		return err
+	case !whole:
+		return cmp.Or(results.Close(), errDiffers)
+	case entry.hash(results, err) != entry.answer || j.conn.tx.state != TxOpen:
+		return errDiffers
 	}
 	return nil
 }
@@ -147,8 +291,8 @@ func isAccident(err error) bool {
 	return is && (failed.Class == ClassCancelled || failed.Class == ClassBusy)
 }
 
-// hashAnswer returns a hash of all that a program can see of a request, except log indexes. The results must be unread.
-func hashAnswer(results *Results, err error) (sum [sha256.Size]byte) {
+// hash returns a hash of all that a program can see of a request, except log indexes. The results must be unread.
+func (e *journalEntry) hash(results *Results, err error) (sum [sha256.Size]byte) {
 	h := sha256.New()
 	if results != nil {
 		for _, frame := range results.queue {
@@ -159,7 +303,7 @@ func hashAnswer(results *Results, err error) (sum [sha256.Size]byte) {
 				fmt.Fprintf(h, "rows %d %d\n", rows.Count, len(rows.Packed))
 				h.Write(rows.Packed)
 			}
-			if done := frame.GetDone(); done != nil {
+			if done := frame.GetDone(); done != nil && !e.onSnapshot { // only with the lock is a savepoint a write
 				fmt.Fprintf(h, "done %d %d %t\n", done.RowsAffected, done.LastInsertId, done.Wrote)
 			}
 		}

@@ -45,7 +45,7 @@ func (c *Conn) waitMs(ctx context.Context) uint32 {
 	}
 	wait := cmp.Or(c.connector.config.Timeout, c.connector.config.WaitTimeout)
 	if wait == 0 && c.busyTimeout > DefaultBusyTimeout { // a shorter wait for a commit would make its outcome unknown
-		wait = c.busyTimeout
+		wait = max(c.busyTimeout-c.queued, DefaultBusyTimeout)
 	}
 	return milliseconds(wait)
 }

@@ -75,10 +75,19 @@ func (c *Conn) execute(ctx context.Context, r Request) (*Results, error) {
 		level: cmp.Or(r.Level, c.isolation, c.level), maxStaleness: cmp.Or(r.MaxStaleness, c.connector.config.MaxStaleness),
 		acknowledged: r.Acknowledged, atomic: r.Atomic, readOnly: r.ReadOnly, heavy: r.Heavy, key: r.Key,
 	}
-	if c.journal != nil {
-		return c.journal.execute(ctx, packed)
-	}
-	return c.executePacked(ctx, packed)
+	var results *Results
+	err = c.outlast(ctx, func() (err error) {
+		switch {
+		case c.journal != nil:
+			results, err = c.journal.execute(ctx, packed)
+		case c.connector.config.RepeatTransactions && c.tx.state == TxNone && packed.needsLock():
+			results, err = c.executeInTurn(ctx, packed)
+		default:
+			results, err = c.executePacked(ctx, packed)
+		}
+		return err
+	})
+	return results, err
 }
 
 // packedRequest is a Request with its defaults, which refers to no memory of the caller.
@@ -152,7 +161,15 @@ var longVerbs = map[string]bool{"backup": true, "dump": true, "restore": true, "
 
 // Control sends an administrative command to the node. Its results are rows, like those of a statement. Arguments are
 // text in UTF-8, except for the content of a file.
-func (c *Conn) Control(ctx context.Context, verb string, args ...string) (*Results, error) {
+func (c *Conn) Control(ctx context.Context, verb string, args ...string) (results *Results, err error) {
+	err = c.outlast(ctx, func() (err error) {
+		results, err = c.sendControl(ctx, verb, args)
+		return err
+	})
+	return results, err
+}
+
+func (c *Conn) sendControl(ctx context.Context, verb string, args []string) (*Results, error) {
 	call := &call{conn: c, single: true, reads: idempotentVerbs[verb]}
 	call.failover.toVoter = c.tx.state == TxNone
 	if c.tx.state == TxNone && !localVerbs[verb] {

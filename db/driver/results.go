@@ -185,6 +185,7 @@ func (r *Results) track(frame *sqlpb.ServerFrame) error {
 		r.call.updateValues(f.Done.SessionValues)
 		if f.Done.Wrote {
 			r.call.conn.markStored()
+			r.call.conn.connector.writers.hasWritten.Store(true)
 		}
 		if !f.Done.More {
 			r.finish()

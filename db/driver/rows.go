@@ -2,11 +2,11 @@ package driver
 
 import (
 	"bytes"
+	"database/sql"
 	"database/sql/driver"
 	"io"
 	"reflect"
 	"strings"
-	"time"
 )
 
 // rows implements [driver.Rows] for Results. It converts values by the declared types of their columns.
@@ -98,24 +98,29 @@ func (r *rows) ColumnTypeDatabaseTypeName(i int) string { return r.types[i] }
 // ColumnTypeNullable implements [driver.RowsColumnTypeNullable]. SQLite does not report it.
 func (r *rows) ColumnTypeNullable(int) (nullable, ok bool) { return true, false }
 
-// ColumnTypeScanType implements [driver.RowsColumnTypeScanType]. It returns the type of most values in a column with
-// this declared type. SQLite does not enforce declared types.
+// ColumnTypeScanType implements [driver.RowsColumnTypeScanType]. It returns a type for NULL and the usual values
+// of a column with this declared type. SQLite does not enforce declared types.
 func (r *rows) ColumnTypeScanType(i int) reflect.Type {
 	declared := r.types[i]
 	switch {
 	case isTime(declared):
-		return reflect.TypeFor[time.Time]()
+		return reflect.TypeFor[sql.NullTime]()
 	case isBool(declared):
-		return reflect.TypeFor[bool]()
+		return reflect.TypeFor[sql.NullBool]()
 	}
 	// SQLite's own rules of affinity, in its order (https://www.sqlite.org/datatype3.html §3.1).
 	for _, rule := range []struct {
 		part string
 		scan reflect.Type
 	}{
-		{"INT", reflect.TypeFor[int64]()}, {"CHAR", reflect.TypeFor[string]()}, {"CLOB", reflect.TypeFor[string]()},
-		{"TEXT", reflect.TypeFor[string]()}, {"BLOB", reflect.TypeFor[[]byte]()}, {"REAL", reflect.TypeFor[float64]()},
-		{"FLOA", reflect.TypeFor[float64]()}, {"DOUB", reflect.TypeFor[float64]()},
+		{"INT", reflect.TypeFor[sql.NullInt64]()},
+		{"CHAR", reflect.TypeFor[sql.NullString]()},
+		{"CLOB", reflect.TypeFor[sql.NullString]()},
+		{"TEXT", reflect.TypeFor[sql.NullString]()},
+		{"BLOB", reflect.TypeFor[[]byte]()},
+		{"REAL", reflect.TypeFor[sql.NullFloat64]()},
+		{"FLOA", reflect.TypeFor[sql.NullFloat64]()},
+		{"DOUB", reflect.TypeFor[sql.NullFloat64]()},
 	} {
 		if strings.Contains(declared, rule.part) {
 			return rule.scan

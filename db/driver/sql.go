@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -123,7 +124,7 @@ func (c *Conn) CheckNamedValue(arg *driver.NamedValue) error {
 	if _, isOut := arg.Value.(sql.Out); isOut {
 		return errors.New("SQLite has no output parameters: use RETURNING")
 	}
-	if valuer, is := arg.Value.(driver.Valuer); is {
+	if valuer := valuerOf(arg.Value); valuer != nil {
 		value, err := driver.DefaultParameterConverter.ConvertValue(valuer)
 		if err != nil {
 			return err
@@ -138,6 +139,20 @@ func (c *Conn) CheckNamedValue(arg *driver.NamedValue) error {
 	return nil
 }
 
+// valuerOf returns the Valuer that an argument is or points to, or nil. Like database/sql, it follows all pointers.
+func valuerOf(arg any) driver.Valuer {
+	for {
+		if valuer, is := arg.(driver.Valuer); is {
+			return valuer
+		}
+		pointer := reflect.ValueOf(arg)
+		if pointer.Kind() != reflect.Pointer || pointer.IsNil() {
+			return nil
+		}
+		arg = pointer.Elem().Interface()
+	}
+}
+
 // ResetSession implements [driver.SessionResetter]. It rolls back an open transaction that [Conn.IsValid] has not kept, and
 // may move the session to another node (see [Config.Spread]).
 // The value of PRAGMA foreign_keys stays, as in other SQLite drivers. If the database was dropped, the next request uses
@@ -146,13 +161,14 @@ func (c *Conn) ResetSession(ctx context.Context) error {
 	if c.closed {
 		return driver.ErrBadConn // nothing was sent: database/sql uses another Conn
 	}
+	c.setInUse(true)
 	c.level, c.minIndex = "", 0
 	if c.loan.continues {
 		c.setIdle(false)
 		return nil
 	}
 	if c.tx.state != TxNone { // begun by the text BEGIN, which database/sql does not notice
-		c.journal = nil
+		c.journal.end()
 		_ = c.Rollback(ctx) // it always ends the transaction, and nobody is left to act on its results
 	}
 	c.database.replaceable = true
@@ -212,10 +228,11 @@ func (c *Conn) IsValid() bool {
 	isOpen := c.tx.state != TxNone
 	c.loan = loan{continues: isOpen && (c.loan.continues || c.loan.texts == 1)}
 	if isOpen && !c.loan.continues && !c.closed {
-		c.journal = nil
+		c.journal.end()
 		_ = c.Rollback(context.Background()) // it always ends the transaction, and nobody is left to act on its results
 	}
 	c.setIdle(true)
+	c.setInUse(false)
 	return !c.closed
 }
 

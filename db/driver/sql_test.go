@@ -123,7 +123,8 @@ func TestScan(t *testing.T) {
 	if want := []string{"DATETIME", "TIMESTAMP", "DATE", "BOOLEAN", "BOOLEAN", "DATETIME", "VARCHAR", "BLOB", "DATETIME", ""}; !reflect.DeepEqual(names, want) {
 		t.Errorf("types %v", names)
 	}
-	if scans[0] != reflect.TypeFor[time.Time]() || scans[3] != reflect.TypeFor[bool]() || scans[6] != reflect.TypeFor[string]() ||
+	if scans[0] != reflect.TypeFor[sql.NullTime]() || scans[3] != reflect.TypeFor[sql.NullBool]() ||
+		scans[6] != reflect.TypeFor[sql.NullString]() ||
 		scans[7] != reflect.TypeFor[[]byte]() || scans[9] != reflect.TypeFor[any]() {
 		t.Errorf("scan types %v", scans)
 	}

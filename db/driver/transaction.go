@@ -40,6 +40,8 @@ type txStatus struct {
 	state TxState
 	// readOnly is set if the transaction reads a snapshot. The result of its end does not matter.
 	readOnly bool
+	// snapshot is the index of the last entry of the database that a read-only transaction sees.
+	snapshot uint64
 	// provisional is set from the first write on. Results may then depend on commits that a lost leader takes with it.
 	provisional bool
 	// cause is the error that ended the transaction; nil if it did not fail or the error is not known.

@@ -39,6 +39,9 @@ type Conn struct {
 	refusal    error
 	// last is the result of the last write. SQLite reports it also for statements that change no rows.
 	last Result
+	tx   txHistory
+	// textHasBegun is set if an open transaction was begun by the last text, and not by an earlier call.
+	textHasBegun bool
 }
 
 // The interfaces that database/sql looks for. Without NamedValueChecker, it converts arguments as for the other drivers.
@@ -54,7 +57,7 @@ var (
 
 // Open connects to the database of a name, and executes pragmas. Its errors contain no token.
 func Open(ctx context.Context, name *Name, dialect Dialect, pragmas []string) (*Conn, error) {
-	session, err := connect(ctx, name)
+	session, err := connect(ctx, name, dialect, busyTimeoutOf(pragmas))
 	if err != nil {
 		return nil, redact(err)
 	}
@@ -67,7 +70,7 @@ func Open(ctx context.Context, name *Name, dialect Dialect, pragmas []string) (*
 	return c, nil
 }
 
-func connect(ctx context.Context, name *Name) (*rsqld.Conn, error) {
+func connect(ctx context.Context, name *Name, dialect Dialect, busyTimeout time.Duration) (*rsqld.Conn, error) {
 	dsn, err := dsnOf(ctx, name.file)
 	if err != nil {
 		return nil, err
@@ -76,7 +79,10 @@ func connect(ctx context.Context, name *Name) (*rsqld.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the database of %s: %w", name.File(), err)
 	}
-	session, err := connector.Open(ctx)
+	session, err := connector.OpenWaiting(ctx, busyTimeout)
+	if rsqld.IsOutage(err) && len(connector.Members()) > 0 { // before the first session, the address may be wrong
+		return nil, dialect.Error(busy(err))
+	}
 	if err != nil {
 		return nil, fmt.Errorf("opening the database of %s: %w", name.File(), err)
 	}
@@ -111,7 +117,7 @@ func (c *Conn) QueryContext(ctx context.Context, text string, args []driver.Name
 
 // run executes the statements of a text up to the first error, and returns the rows of the last one.
 func (c *Conn) run(ctx context.Context, text string, args []driver.NamedValue) (rows *Rows, err error) {
-	rows = &Rows{}
+	rows, c.textHasBegun = &Rows{}, false
 	for rest, earlier := sqltext.Skip(text), 0; rest != ""; rest = sqltext.Skip(rest) {
 		if err := rows.drain(); err != nil {
 			return nil, err
@@ -126,7 +132,7 @@ func (c *Conn) run(ctx context.Context, text string, args []driver.NamedValue) (
 		}
 		earlier += len(parameters)
 		if rows, err = c.execute(ctx, statement, values); err != nil {
-			return nil, c.convert(ctx, err, offset)
+			return nil, c.fail(ctx, err, offset)
 		}
 	}
 	return rows, c.refusal
@@ -141,6 +147,9 @@ func (c *Conn) execute(ctx context.Context, statement string, values []any) (*Ro
 		if t, is := value.(time.Time); is {
 			values[i] = c.dialect.Stored(t)
 		}
+	}
+	if c.nextStatement(statement) {
+		return &Rows{}, nil
 	}
 	if err := c.pragmas.deferKeys(ctx, c.session); err != nil {
 		return nil, err
@@ -163,12 +172,19 @@ func (c *Conn) check(statement string) error {
 
 func (c *Conn) isReadOnly() bool { return c.name.readOnly || c.pragmas.queryOnly }
 
-// convert returns the error that the other driver would return. offset is that of the statement in its text. An error
-// that SQLite does not have remains that of rsqld.
+// convert returns the error that the other driver would return. offset is that of the statement in its text. An outage
+// is SQLITE_BUSY. Any other error that SQLite does not have remains that of rsqld.
 func (c *Conn) convert(ctx context.Context, err error, offset int) error {
 	failed, is := errors.AsType[*rsqld.Error](err)
 	switch {
-	case !is || failed.Code == 0:
+	case rsqld.IsOutage(err) && ctx.Err() != nil:
+		return ctx.Err()
+	case rsqld.IsOutage(err):
+		failed = busy(err)
+		if c.tx.wasPooled { // the transaction ends in the pool, so the program must not retry only this statement
+			failed.ExtendedCode, failed.Retry = codeBusySnapshot, rsqld.RetryTransaction
+		}
+	case !is || failed.Code == 0 || failed.Class == rsqld.ClassOutcomeUnknown:
 		return err
 	case failed.Class == rsqld.ClassCancelled && ctx.Err() != nil:
 		return ctx.Err()
@@ -207,14 +223,21 @@ func (c *Conn) Ping(ctx context.Context) error {
 	if c.refusal != nil {
 		return c.refusal
 	}
-	return c.session.Ping(ctx)
+	return c.convert(ctx, c.session.Ping(ctx), 0)
 }
 
 // AutoCommit reports whether no transaction is open.
 func (c *Conn) AutoCommit() bool { return c.session.Transaction() == rsqld.TxNone }
 
-// IsValid implements [driver.Validator]. As in SQLite, a transaction that the text BEGIN has begun stays open in the pool.
-func (c *Conn) IsValid() bool { return !c.AutoCommit() || c.session.IsValid() }
+// IsValid implements [driver.Validator]. As in SQLite, a transaction that the text BEGIN has begun stays open in the
+// pool, unless it has failed.
+func (c *Conn) IsValid() bool {
+	if c.tx.hasFailed && !c.AutoCommit() {
+		c.abandon()
+	}
+	c.tx.wasPooled = !c.AutoCommit()
+	return c.tx.wasPooled || c.session.IsValid()
+}
 
 // ResetSession implements [driver.SessionResetter].
 func (c *Conn) ResetSession(ctx context.Context) error {

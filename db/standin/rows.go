@@ -53,7 +53,7 @@ func (r *Rows) advance() error {
 func (r *Rows) drain() error {
 	for r.hasRow {
 		if err := r.advance(); err != nil {
-			return r.conn.convert(r.ctx, err, 0)
+			return r.conn.fail(r.ctx, err, 0)
 		}
 	}
 	return r.Close()
@@ -63,7 +63,7 @@ func (r *Rows) drain() error {
 func (r *Rows) Next(row []driver.Value) error {
 	if r.hasRow && !r.isAhead {
 		if err := r.advance(); err != nil {
-			return r.conn.convert(r.ctx, err, 0)
+			return r.conn.fail(r.ctx, err, 0)
 		}
 	}
 	if r.isAhead = false; !r.hasRow {

@@ -23,6 +23,7 @@ func (c *Conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx
 	if err := c.session.BeginTransaction(ctx, o); err != nil {
 		return nil, c.convert(ctx, err, 0)
 	}
+	c.tx, c.textHasBegun = txHistory{}, false
 	c.pragmas.defersKeys = c.pragmas.defersKeys && !o.ReadOnly
 	return &Tx{c}, nil
 }

@@ -4,6 +4,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -121,6 +122,69 @@ func TestRepeatedAfterEveryFrame(t *testing.T) {
 					happened = client.tap.Leave()
 					client.Close()
 				}
+			}
+		}
+	})
+}
+
+// TestRepetitionComesFirst proves that no other writer of the program takes the ids of an interrupted transaction.
+func TestRepetitionComesFirst(t *testing.T) {
+	const insert = "INSERT INTO a DEFAULT VALUES"
+	Run(t, Options{Seed: 1}, func(c *Cluster) {
+		for _, lock := range []driver.TxLock{driver.TxLockExclusive, driver.TxLockImmediate, driver.TxLockLazy} {
+			leader := c.Leader()
+			leader.Exec("DROP TABLE IF EXISTS a; CREATE TABLE a(id INTEGER PRIMARY KEY)")
+			connector := c.Connector(driver.Config{TxLock: lock, RepeatTransactions: true, Spread: true})
+			first := c.waiting(connector, 0)
+			c.must(c.execute(first, "BEGIN; "+insert))
+			var others sync.WaitGroup
+			for _, texts := range [][]string{
+				{insert}, {"BEGIN", insert, "COMMIT"}, {"BEGIN", "SELECT 1", insert, "COMMIT"},
+			} {
+				conn := c.waiting(connector, 0)
+				others.Go(func() {
+					for _, text := range texts {
+						if err := c.execute(conn, text); err != nil {
+							c.Errorf("%s: %s: %v", lock, text, err)
+						}
+					}
+				})
+			}
+			time.Sleep(time.Second / 10)
+			leader.Kill()
+			time.Sleep(2 * time.Second)
+			err := c.execute(first, "COMMIT")
+			others.Wait()
+			c.must(err)
+			if rows, err := c.Leader().Query(driver.LevelStrong, "SELECT id FROM a"); err != nil || len(rows) != 4 {
+				c.Errorf("%s: the rows are %v (%v)", lock, rows, err)
+			}
+			leader.Start()
+		}
+	})
+}
+
+// A forgotten transaction does not stop the other writers of its program. Of two immediate transactions that were open
+// together, only one commits.
+func TestIdleTransactionIsOvertaken(t *testing.T) {
+	Run(t, Options{Seed: 1}, func(c *Cluster) {
+		c.Leader().Exec("CREATE TABLE a(n); INSERT INTO a VALUES (0)")
+		connector := c.Connector(driver.Config{RepeatTransactions: true})
+		for _, kills := range []bool{false, true} {
+			leader, first, second := c.Leader(), c.waiting(connector, 0), c.waiting(connector, time.Minute)
+			c.must(c.execute(first, "BEGIN IMMEDIATE; UPDATE a SET n = 1"))
+			if kills {
+				leader.Kill()
+				defer leader.Start()
+			}
+			began := time.Now()
+			c.must(c.execute(second, "BEGIN IMMEDIATE; UPDATE a SET n = 2"))
+			c.must(c.execute(second, "COMMIT"))
+			if waited := time.Since(began); waited < 4*time.Second || waited > 7*time.Second {
+				c.Errorf("the second one has waited for %v", waited)
+			}
+			if err := c.execute(first, "COMMIT"); !driver.IsOutage(err) && !errors.Is(err, driver.ErrConflict) {
+				c.Errorf("the commit of the first one: %v", err)
 			}
 		}
 	})

@@ -157,8 +157,9 @@ func TestScansByDeclaredType(t *testing.T) {
 		for _, column := range types {
 			described = append(described, fmt.Sprintf("%s %s %v", column.Name(), column.DatabaseTypeName(), column.ScanType()))
 		}
-		want := []string{"i INTEGER int64", "r REAL float64", "s VARCHAR string", "b BLOB []uint8", "o BOOLEAN bool", "d DATETIME time.Time",
-			"day DATE time.Time", "ts TIMESTAMP time.Time"}
+		want := []string{"i INTEGER sql.NullInt64", "r REAL sql.NullFloat64", "s VARCHAR sql.NullString",
+			"b BLOB []uint8", "o BOOLEAN sql.NullBool", "d DATETIME sql.NullTime", "day DATE sql.NullTime",
+			"ts TIMESTAMP sql.NullTime"}
 		if !reflect.DeepEqual(described, want) {
 			t.Errorf("columns %q", described)
 		}

@@ -1,0 +1,82 @@
+package standin
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"time"
+
+	rsqld "github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/sqltext"
+)
+
+// A program for SQLite has no code for failures of a cluster. They must look like a locked file, and must not leave a
+// transaction that the next user of the connection would join.
+
+const (
+	codeBusy         = 5   // SQLITE_BUSY
+	codeBusySnapshot = 517 // SQLITE_BUSY_SNAPSHOT
+)
+
+// txHistory is what has happened to the transaction of a connection.
+type txHistory struct {
+	// wasPooled is set if it has been in the pool, as after db.Exec("BEGIN").
+	wasPooled bool
+	// hasFailed is set if the last statement has returned an outage, or the rollback of the transaction.
+	hasFailed bool
+	// isAbandoned is set until the next statement if the connection has rolled it back for the program.
+	isAbandoned bool
+}
+
+// nextStatement updates the history before a statement. It reports whether that is a ROLLBACK that abandon has done.
+func (c *Conn) nextStatement(statement string) (isDone bool) {
+	isDone = c.tx.isAbandoned && sqltext.ParseControl(statement) == sqltext.Rollback
+	c.tx = txHistory{wasPooled: c.tx.wasPooled && !c.AutoCommit()}
+	c.textHasBegun = c.textHasBegun || c.AutoCommit()
+	return isDone
+}
+
+// fail is convert for the error of a statement.
+func (c *Conn) fail(ctx context.Context, err error, offset int) error {
+	c.tx.hasFailed = rsqld.IsOutage(err) || isAccident(err) && c.session.Transaction() == rsqld.TxFailed
+	if c.textHasBegun && isAccident(err) && !c.AutoCommit() {
+		c.abandon()
+	}
+	return c.convert(ctx, err, offset)
+}
+
+// isAccident reports whether the cluster or the context has caused an error, and not the SQL or its arguments.
+func isAccident(err error) bool {
+	failed, is := errors.AsType[*rsqld.Error](err)
+	return is && failed.Class != rsqld.ClassSQL && failed.Code != codeReadOnly || errors.Is(err, rsqld.ErrUnreachable)
+}
+
+// abandon rolls back the transaction after the program has received its error.
+func (c *Conn) abandon() {
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()                      // a lost transaction need not be repeated for its rollback
+	_ = c.session.Rollback(ended) // it always ends the transaction, and nobody acts on its results
+	c.tx, c.pragmas.defersKeys = txHistory{isAbandoned: true}, false
+}
+
+// busy returns an outage as SQLITE_BUSY.
+func busy(outage error) *rsqld.Error {
+	locked := rsqld.Error{Class: rsqld.ClassNoQuorum, Retry: rsqld.RetrySame}
+	if failed, is := outage.(*rsqld.Error); is {
+		locked = *failed
+	}
+	locked.Code, locked.ExtendedCode, locked.Offset = codeBusy, codeBusy, -1
+	locked.Message = CodeText(codeBusy) + ": " + redactText(outage.Error())
+	return &locked
+}
+
+// busyTimeoutOf returns the busy timeout that the pragmas of a new connection set, or 0.
+func busyTimeoutOf(pragmas []string) (timeout time.Duration) {
+	for _, pragma := range pragmas {
+		if name, value := parsePragma("PRAGMA " + pragma); name == "busy_timeout" && value != "" {
+			ms, _ := strconv.ParseInt(value, 10, 32) // SQLite takes anything else for 0
+			timeout = time.Duration(ms) * time.Millisecond
+		}
+	}
+	return timeout
+}

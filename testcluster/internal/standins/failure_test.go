@@ -1,0 +1,91 @@
+package standins
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"log/slog"
+	"net/url"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/rsqld/rsqld/db"
+	rsqld "github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/standin"
+)
+
+// plain is a stand-in without arguments and conversions. It calls stop before a statement that has a parameter.
+type plain struct {
+	standin.Dialect
+	driver.Connector
+	name *standin.Name
+	stop func()
+}
+
+func (p plain) Connect(ctx context.Context) (driver.Conn, error) {
+	return standin.Open(ctx, p.name, p, []string{"busy_timeout=50"})
+}
+
+func (p plain) Bind(parameters []string, _ []driver.NamedValue, _ int) ([]any, error) {
+	if len(parameters) > 0 {
+		p.stop()
+	}
+	return make([]any, len(parameters)), nil
+}
+
+func (plain) Converter(string) func(any) any   { return nil }
+func (plain) Rows(r *standin.Rows) driver.Rows { return r }
+func (plain) Error(e *rsqld.Error) error       { return e }
+
+// TestOutageLeavesNoTransaction stops the node during the last text of a transaction, and restarts it afterwards.
+func TestOutageLeavesNoTransaction(t *testing.T) {
+	const insert, fatal = "INSERT INTO t VALUES (0);", "INSERT INTO t VALUES (?);"
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	config := db.Config{Data: t.TempDir(), Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
+	node, err := db.Open(t.Context(), config)
+	must(node, err)
+	config.Listen = node.Address()
+	stop := func() { must(nil, node.Abort(context.Background())) }
+	defer stop()
+	cred := url.QueryEscape(filepath.Join(config.Data, "admin.pem"))
+	name, err := standin.ParseName("rsqld://" + config.Listen + "/?cred=" + cred)
+	must(name, err)
+	pool := sql.OpenDB(plain{name: name, stop: stop})
+	defer pool.Close()
+	must(pool.Exec("CREATE TABLE t(n)"))
+	for i, test := range []struct {
+		before, text, after string
+		code                int
+	}{
+		{"", fatal, "", 5},
+		{"", "BEGIN;" + fatal + "COMMIT", "", 5},
+		{"", "SAVEPOINT s;" + insert + fatal + "RELEASE s", "", 5},
+		{"", "BEGIN IMMEDIATE;" + insert + fatal + "COMMIT", "ROLLBACK", 5},
+		{"BEGIN", fatal, "", 517},
+		{"BEGIN;" + insert, fatal, "ROLLBACK", 517},
+	} {
+		must(pool.Exec(test.before))
+		_, err := pool.Exec(test.text)
+		failed, is := errors.AsType[*rsqld.Error](err)
+		if !is || failed.ExtendedCode != test.code || !strings.HasPrefix(failed.Message, "database is locked") {
+			t.Errorf("%+v: %#v", test, err)
+		}
+		node, err = db.Open(t.Context(), config)
+		must(node, err)
+		other := sql.OpenDB(node.Connector())
+		must(other.Exec("DELETE FROM t WHERE false")) // waits for the election
+		must(pool.Exec(test.after + "; INSERT INTO t VALUES (1)"))
+		var count, sum int
+		must(nil, errors.Join(other.QueryRow("SELECT count(*), sum(n) FROM t").Scan(&count, &sum), other.Close()))
+		if count != i+1 || sum != count {
+			t.Errorf("%+v leaves %d rows with the sum %d", test, count, sum)
+		}
+	}
+}
