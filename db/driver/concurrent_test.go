@@ -60,7 +60,8 @@ func TestTxLock(t *testing.T) {
 			t.Errorf("an unknown kind: %v; two kinds: %v; closing: %v", unknown, both, err)
 		}
 	}
-	if _, err := ParseDSN("n1?txlock=optimistic"); !errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), "use deferred, lazy, exclusive, immediate or concurrent") {
+	if _, err := ParseDSN("n1?txlock=optimistic"); !errors.Is(err, ErrConfig) ||
+		!strings.Contains(err.Error(), "use deferred, lazy, exclusive, immediate or concurrent") {
 		t.Errorf("an unknown kind: %v", err)
 	}
 }
