@@ -9,7 +9,7 @@ func (s *separatedFile) checkFirst(r record) error {
 		s.warn(s.header.line, "the file has no row below its header; use %s--no-header if the line is a row",
 			skipFlag(s.header))
 	}
-	if r.number == 0 || r.hasValues() || s.export || s.options.Header != 0 || s.options.Skip > 0 && !s.creates() {
+	if r.number == 0 || r.hasValues() || s.options.Header != 0 || s.options.Skip > 0 && !s.creates() {
 		return nil
 	}
 	var odd *field
@@ -24,13 +24,18 @@ func (s *separatedFile) checkFirst(r record) error {
 			words = true
 		}
 	}
+	units := odd != nil && !words && len(s.fields) > 1 && odd.numbers > 1
 	switch {
+	case s.export && units:
+		s.warn(r.line, "the line is loaded as a row, because the file has the form of an export; "+
+			"use --skip %d if it contains units", r.number)
+	case s.export:
 	case odd != nil && s.header.number == 0:
 		return s.options.errorAt(r.line, "the line looks like a header, because column %q has %s above its numbers, "+
 			"but it does not name the columns of the table: use --skip %d to load the rest by position, "+
 			"or --no-header to load it too",
 			odd.name, odd.text.value, r.number)
-	case odd != nil && !words && len(s.fields) > 1 && odd.numbers > 1:
+	case units:
 		return s.options.errorAt(r.line, "the line looks like units or a second header, "+
 			"because column %q has %s above its numbers: remove the line, or use %s to load it as a row",
 			odd.name, odd.text.value, skipFlag(s.header)+"--header")

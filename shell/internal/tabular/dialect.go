@@ -40,7 +40,9 @@ var (
 	separators     = []byte{',', ';', '\t', '|'}
 	separatorNames = map[byte]string{',': "commas", ';': "semicolons", '\t': "tabs", ' ': "spaces"}
 
-	declaration  = regexp.MustCompile(`^"?(?i:sep)=([^\r\n"])"?[,;\t]*(\r|\n|$)`)
+	declaration = regexp.MustCompile(`^"?(?i:sep)=([^\r\n"])"?[,;\t]*(\r|\n|$)`)
+	// beginsAsList matches one array of plain values, whose end may be beyond the sample.
+	beginsAsList = regexp.MustCompile(`^\s*\[\s*("|[-\d][-+.,\deE\s]*\]?\s*$)`)
 	beginsAsJSON = regexp.MustCompile("^\\s*((```|//|/\\*|#).*\\s+)*(\\{\\s*(\"|\\}\\s*(\\{|$))|\\[\\s*(\\{|\\[|\\]\\s*$))")
 )
 
@@ -63,6 +65,8 @@ func (o *Options) detectFormat(sample []byte) Format {
 	case extension == ".json" && (len(begin) == 0 || begin[0] == '[' || begin[0] == '{'):
 		return JSON
 	case o.Separator == "" && o.usualSeparator() == ',' && beginsAsJSON.Match(sample):
+		return JSON
+	case o.Separator == "" && extension == "" && len(o.Table) == 0 && beginsAsList.Match(sample):
 		return JSON
 	}
 	return Separated
@@ -109,6 +113,7 @@ func (o *Options) detectDialect(sample []byte) (d dialect, err error) {
 		trials = append(trials, o.try(sample, d))
 	}
 	o.retryUnquoted(sample, trials)
+	o.dropPadding(trials)
 	splits := func(t trial) bool { return t.plausible() || t.mayBeTable() }
 	if !slices.ContainsFunc(trials, splits) && len(o.Table) != 1 {
 		d.separator = ' '

@@ -56,7 +56,7 @@
 // # Exports of the shell
 //
 // A file has the form of an export of the existing table if its header has exactly the names of the columns, its
-// lines, quotation marks and numbers are as the shell writes them, and no NOT NULL column has an empty value. Unless
+// lines, quotation marks and numbers are as the shell writes them, and no rowid or NOT NULL column is empty. Unless
 // --empty decides, an empty value in a column of text is read by the first rule that applies:
 //
 //   - The column is NOT NULL: an empty text.

@@ -93,9 +93,16 @@ func (s *separatedFile) mayBeExport(t *tally) bool {
 }
 
 // foreignValues reports whether a column has a value that no export of it has: a number such as 2.50, or NULL although
-// it is NOT NULL.
+// it is NOT NULL or the rowid.
 func (s *separatedFile) foreignValues(f *field) bool {
-	return f.target != nil && f.padded || f.empties && f.column != noColumn && s.options.Table[f.column].NotNull
+	return f.target != nil && f.padded || f.empties && f.column != noColumn && s.options.excludesNull(f.column)
+}
+
+// excludesNull reports whether a column of the existing table cannot contain NULL.
+func (o *Options) excludesNull(column int) bool {
+	c := o.Table[column]
+	otherKey := func(other Column) bool { return other.Key && other != c }
+	return c.NotNull || c.Key && strings.EqualFold(c.Type, "integer") && !slices.ContainsFunc(o.Table, otherKey)
 }
 
 // formatted reports whether a column for numbers has one such as 1,234, which an export has only as a text.

@@ -82,8 +82,8 @@ func (j *jsonReader) take(text string) bool {
 func (j *jsonReader) unexpected() error {
 	rest, _ := j.r.Peek(21) // it is only shown
 	rest, _, _ = bytes.Cut(rest, []byte("\n"))
-	return fmt.Errorf(`unexpected %q: JSON must be an array of objects or one object in each line, `+
-		`as in {"name": "value"}`, rest)
+	return fmt.Errorf(`unexpected %q: JSON must be an array of objects, an array of plain values, `+
+		`or one object in each line, as in {"name": "value"}`, rest)
 }
 
 // container is an array or an object that is being read.

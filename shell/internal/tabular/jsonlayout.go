@@ -104,9 +104,12 @@ type jsonWalk struct {
 	object object
 	number int64
 	begin  int // the line of the value that is being read, or 0
+	// listColumn is the column for the elements of a list of plain values.
+	listColumn string
 
 	// What the walk has met:
 	found, array, keyed bool
+	plain, nested       bool     // records that are single values, and others
 	beside              []string // the first names of the container in which the path ends
 }
 
@@ -114,6 +117,10 @@ type jsonWalk struct {
 // visit returns io.EOF, the walk ends without an error.
 func (o *Options) walk(source Source, l jsonLayout, visit func(object) error) (*jsonWalk, error) {
 	w := &jsonWalk{jsonReader: newJSONReader(source(), o.recordLimit()), jsonLayout: l, source: source}
+	w.listColumn = "value"
+	if len(o.Table) == 1 {
+		w.listColumn = o.Table[0].Name
+	}
 	var visited error
 	w.visit = func(o object) error {
 		visited = visit(o)
@@ -190,7 +197,10 @@ func (w *jsonWalk) records(first byte) error {
 
 // record reads one record, which has a key if it is a member of an object.
 func (w *jsonWalk) record(key string, keyed bool, first byte) error {
-	if !keyed && first != '{' && first != '[' && first != 'n' {
+	nested := first == '{' || first == '['
+	plain := !keyed && !nested && first != 'n'
+	w.plain, w.nested = w.plain || plain, w.nested || nested
+	if w.plain && w.nested {
 		return w.unexpected()
 	}
 	w.number++
@@ -207,6 +217,8 @@ func (w *jsonWalk) record(key string, keyed bool, first byte) error {
 	case first == '{', first == '[' && !keyed:
 		o.members, o.positional = w.members(o.members), first == '['
 		o.spaced = slices.ContainsFunc(w.marks, func(at int) bool { return value[at+1] <= ' ' })
+	case plain:
+		o.members = append(o.members, member{w.listColumn, value})
 	case !keyed:
 		o.skipped = "null is no row"
 	case first != 'n':

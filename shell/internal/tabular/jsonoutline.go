@@ -25,6 +25,9 @@ type outline struct {
 	kind   byte
 	digits bool // all names are numbers
 	tables []table
+	// list is the first array of plain values, and onlyList reports that nothing stands beside it.
+	list     jsonLayout
+	onlyList bool
 }
 
 // table is a place that may contain the rows of a file.
@@ -82,8 +85,10 @@ func (k *kinship) add(inner outline) {
 // outlineArray consumes an array at a path.
 func (j *jsonReader) outlineArray(path []string) (o outline, err error) {
 	named := slices.Contains([]string{"columns", "fields", "header", "headers"}, path[len(path)-1])
+	nested := false
 	err = j.each(func(_ string, first byte) error {
 		o.addKind(first)
+		nested = nested || first == '{' || first == '['
 		if o.count++; !named || first != '"' || o.count > maxColumns {
 			return j.skip()
 		}
@@ -95,6 +100,8 @@ func (j *jsonReader) outlineArray(path []string) (o outline, err error) {
 	})
 	if o.kind == '{' || o.kind == '[' {
 		o.tables = []table{{jsonLayout: jsonLayout{selected: true, path: path}}}
+	} else if !nested && o.kind != 0 {
+		o.list, o.onlyList = jsonLayout{selected: true, path: path}, true
 	}
 	return o, err
 }
@@ -123,6 +130,9 @@ func (j *jsonReader) outlineObject(path []string) (o outline, err error) {
 			return j.skip()
 		}
 		kin.add(inner)
+		if !o.list.selected {
+			o.list, o.onlyList = inner.list, inner.onlyList
+		}
 		o.tables = append(o.tables, inner.tables[:min(len(inner.tables), outlineTables-len(o.tables))]...)
 		return err
 	})
@@ -131,6 +141,7 @@ func (j *jsonReader) outlineObject(path []string) (o outline, err error) {
 			o.tables[i].names, o.tables[i].namesAt = names, namesAt
 		}
 	}
+	o.onlyList = o.onlyList && o.count == 1
 	o.addOwnTables(path, &kin)
 	return o, err
 }
@@ -185,10 +196,15 @@ func (o *Options) findLayout(source Source) (l jsonLayout, warning string, err e
 		if rivals := o.rivals(source, root); len(rivals) > 0 && o.Format != JSON {
 			err = o.unclearLayout(source, line, rivals)
 		}
+	case root.onlyList && o.Format != JSON:
+		return root.list, "", nil
 	case len(root.tables) == 0 && root.count > maxColumns && o.Format == 0:
 		return jsonLayout{selected: true}, "", nil
 	case len(root.tables) == 0 && (root.kind == '{' || root.kind != '?' && root.count > outlineNames):
 		warning = o.at(line, "the file is one object and is loaded as one row; --path . loads a row for each member")
+	case len(root.tables) == 0 && root.list.selected && o.Format != JSON && len(o.Table) == 0:
+		warning = o.at(line, "the file is one object and is loaded as one row; %s loads the values of its list",
+			root.list.flags())
 	case len(root.tables) == 0:
 	case o.Format == JSON:
 		warning = o.at(line, "the file is one object and is loaded as one row; %s loads the rows in it",

@@ -32,8 +32,8 @@ func load(source Source, options Options) (*Plan, []Row, error) {
 }
 
 // TestFiles proves that each file in testdata gives the summary, the warnings and the rows below it, or the error. The directive
-// is the name of the file, and a column of table= is NAME:TYPE:DEFAULT, with :! for NOT NULL. A broken bar in a file
-// is a backslash.
+// is the name of the file, and a column of table= is NAME:TYPE:DEFAULT, with :! for NOT NULL or :key. A broken bar in
+// a file is a backslash.
 func TestFiles(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		if strings.Contains(path, "fuzz") {
@@ -75,7 +75,8 @@ func optionsOf(t *testing.T, d *datadriven.TestData) Options {
 			for _, column := range arg.Vals {
 				parts := strings.Split(column+":::", ":")
 				o.Table = append(o.Table,
-					Column{Name: parts[0], Type: parts[1], Default: parts[2], NotNull: parts[3] == "!"})
+					Column{Name: parts[0], Type: parts[1], Default: parts[2], NotNull: parts[3] == "!",
+						Key: parts[3] == "key"})
 			}
 		case "skip", "footer":
 			n, err := strconv.ParseInt(arg.Vals[0], 10, 64)

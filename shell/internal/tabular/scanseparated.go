@@ -95,7 +95,7 @@ func (s *separatedFile) scan(source Source) error {
 	if err := s.checkFirst(t.first); err != nil {
 		return err
 	}
-	if err := s.checkTail(source, &t.tail); err != nil {
+	if err := s.checkTail(&t.tail); err != nil {
 		return err
 	}
 	return s.checkWidths(&t)

@@ -15,7 +15,7 @@ const (
 	maxColumns = 2000
 	// maxCells is the maximum number of cells in a record. Spreadsheets write up to 16,384, most of them empty.
 	maxCells = 1 << 16
-	// maxPadding is the maximum number of spaces between a closing quotation mark and the separator.
+	// maxPadding is the maximum number of spaces and tabs between a closing quotation mark and the separator.
 	maxPadding = 256
 	// endMark is Ctrl-Z, with which programs of DOS end a file.
 	endMark = "\x1a"
@@ -295,12 +295,12 @@ func (s *separatedReader) readQuoted() (last bool, err error) {
 	return false, errMalformed
 }
 
-// closing consumes the separator or the line end after a quotation mark, if there is one. Spaces may precede it.
+// closing consumes the separator or the line end after a quotation mark, if there is one. Padding may precede it.
 func (s *separatedReader) closing() (ended, last bool, err error) {
 	padding := 0
-	for ; s.separator != ' ' && padding < maxPadding; padding++ {
+	for ; padding < maxPadding; padding++ {
 		next, _ := s.r.Peek(padding + 1) // the next Peek has the error
-		if len(next) <= padding || next[padding] != ' ' {
+		if len(next) <= padding || next[padding] == s.separator || next[padding] != ' ' && next[padding] != '\t' {
 			break
 		}
 	}

@@ -2,10 +2,8 @@ package tabular
 
 import (
 	"fmt"
-	"math"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -23,6 +21,7 @@ const tailRows = 10
 // tail contains the last rows of a file.
 type tail struct {
 	rows    [tailRows]tailRow
+	sums    sums  // of the rows before these
 	count   int64 // of all rows
 	single  int64 // rows with one value
 	records int64 // that are not empty, as --footer counts them
@@ -37,6 +36,7 @@ type tailRow struct {
 
 func (t *tail) add(r record) {
 	row := &t.rows[t.count%tailRows]
+	t.sums.add(row.record)
 	t.count, t.records = t.count+1, t.records+1
 	row.cells, row.line, row.number = append(row.cells[:0], r.cells...), r.line, r.number
 	row.position, row.gap, t.gap = t.records, t.gap, false
@@ -54,7 +54,7 @@ func (t *tail) last() (rows []tailRow) {
 }
 
 // checkTail refuses a row of totals, which would double each sum, and notes below the table.
-func (s *separatedFile) checkTail(source Source, t *tail) error {
+func (s *separatedFile) checkTail(t *tail) error {
 	if s.options.Footer != nil || len(s.fields) < 2 {
 		return nil
 	}
@@ -68,16 +68,8 @@ func (s *separatedFile) checkTail(source Source, t *tail) error {
 		last--
 	}
 	if last >= 0 && t.count-int64(len(rows)-last) >= 2 {
-		label, err := s.totalLabel(source, rows[last].record)
-		if err != nil {
+		if err := s.checkTotals(t, rows, last); err != nil {
 			return err
-		}
-		if label != "" && s.export {
-			s.warn(rows[last].line, "the line is loaded as a row, because the file has the form of an export; "+
-				"use --footer %d if it contains totals", t.records-rows[last].position+1)
-		} else if label != "" {
-			return s.unclearTail(t, rows, last, fmt.Sprintf("the line looks like totals, because it contains %.40q",
-				label))
 		}
 	}
 	count, first := int64(len(rows)-notes), s.fields[0]
@@ -93,49 +85,47 @@ func (s *separatedFile) checkTail(source Source, t *tail) error {
 	return nil
 }
 
-// totalLabel returns the text that marks a record as totals, or "". In an export, which has only rows, the
-// numbers must agree.
-func (s *separatedFile) totalLabel(source Source, r record) (string, error) {
-	isWord := func(cell string) bool { return classify(cell) == word }
-	at := slices.IndexFunc(r.cells, isWord)
+// checkTotals examines the last row with a number, which is one of the last rows.
+func (s *separatedFile) checkTotals(t *tail, rows []tailRow, at int) error {
+	above := slices.Clone(t.sums)
+	for _, row := range rows[:at] {
+		above.add(row.record)
+	}
+	r := rows[at]
+	summed, footer := above.equalIn(r.record), t.records-r.position+1
+	label := s.totalLabel(r.record, summed)
+	// In a complete row, the columns 1, 1, 2 and 1, 2, 3 end with their sum by chance. The first one numbers the rows.
+	byChance := func(i int) bool {
+		return slices.Contains([]string{"2", "3"}, strings.TrimSpace(r.cells[i])) && r.filled() == len(r.cells)
+	}
+	summed = slices.DeleteFunc(summed, byChance)
 	switch {
-	case at < 0 || !totalWord.MatchString(r.cells[at]):
-		return "", nil
-	case !s.export && totalForm.MatchString(r.cells[at]) && !slices.ContainsFunc(r.cells[at+1:], isWord) &&
-		(at == 0 || r.filled() < len(r.cells)):
-		return r.cells[at], nil
+	case label != "" && s.export:
+		s.warn(r.line, "the line is loaded as a row, because the file has the form of an export; "+
+			"use --footer %d if it contains totals", footer)
+	case label != "":
+		return s.unclearTail(t, rows, at, fmt.Sprintf("the line looks like totals, because it contains %.40q", label))
+	case len(summed) > 0 && !byChance(0):
+		s.warn(r.line, "the line is loaded as a row, although %.40q is the sum of the values above it; "+
+			"use --footer %d if it contains totals", r.cells[summed[0]], footer)
 	}
-	for _, decimal := range []byte{'.', ','} {
-		sums, largest := make([]float64, len(r.cells)), make([]float64, len(r.cells))
-		err := s.eachRowRecord(source, func(row record) error {
-			for i := range sums {
-				if value := amount(row.cell(i), decimal); row.number < r.number {
-					sums[i], largest[i] = sums[i]+value, max(largest[i], math.Abs(value))
-				}
-			}
-			return nil
-		})
-		if err != nil {
-			return "", err
-		}
-		for i, sum := range sums {
-			// A value that repeats one above it is no sum, even if the others are too small to change it.
-			total := amount(r.cells[i], decimal)
-			if i > at && total != 0 && math.Abs(total) != largest[i] && math.Abs(sum-total) <= 1e-9*math.Abs(total) {
-				return r.cells[at], nil
-			}
-		}
-	}
-	return "", nil
+	return nil
 }
 
-// amount returns the value of a cell, or 0 if it is no number.
-func amount(cell string, decimal byte) float64 {
-	cell = strings.TrimSpace(cell)
-	if value, err := strconv.ParseFloat(toLiteral(cell, decimal), 64); err == nil && parseNumber(cell, decimal).valid {
-		return value
+// totalLabel returns the text that marks a record as totals, or "". summed contains its columns with a sum. In an
+// export, which has only rows, the numbers must agree.
+func (s *separatedFile) totalLabel(r record, summed []int) string {
+	isWord := func(cell string) bool { return classify(cell) == word }
+	at := slices.IndexFunc(r.cells, isWord)
+	if at < 0 || !totalWord.MatchString(r.cells[at]) {
+		return ""
 	}
-	return 0
+	plain := !s.export && totalForm.MatchString(r.cells[at]) && !slices.ContainsFunc(r.cells[at+1:], isWord) &&
+		(at == 0 || r.filled() < len(r.cells))
+	if plain || len(summed) > 0 && slices.Max(summed) > at {
+		return r.cells[at]
+	}
+	return ""
 }
 
 // unclearTail returns the error that shows the last rows without and with those from one on.

@@ -58,6 +58,35 @@ func (o *Options) retryUnquoted(sample []byte, trials []trial) {
 	}
 }
 
+// dropPadding empties the trial with tabs if they only pad the values between other separators.
+func (o *Options) dropPadding(trials []trial) {
+	tabs := &trials[slices.Index(separators, '\t')]
+	if o.usualSeparator() != '\t' && tabs.names < 2 && slices.ContainsFunc(trials, tabs.pads) {
+		*tabs = trial{dialect: tabs.dialect}
+	}
+}
+
+// pads reports whether a trial splits the lines only beside the separators of another one, and at their ends.
+func (t trial) pads(other trial) bool {
+	if other.separator == t.separator || !other.plausible() && !other.mayBeTable() {
+		return false
+	}
+	for _, r := range t.records {
+		inside := false // of a value of the other trial
+		for _, cell := range r.cells {
+			cell = strings.Trim(cell, `" `)
+			if cell == "" {
+				continue
+			}
+			if inside && cell[0] != other.separator {
+				return false
+			}
+			inside = cell[len(cell)-1] != other.separator
+		}
+	}
+	return true
+}
+
 // surpasses reports whether a trial is better than another one with the same separator.
 func (t trial) surpasses(other trial) bool {
 	switch {
