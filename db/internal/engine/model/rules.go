@@ -78,6 +78,8 @@ const (
 	// UnobstructedShadows: a statement is refused if it adds an index or a foreign key that could make the writes of a
 	// virtual table to its shadow tables fail, see policy/shadow.go.
 	UnobstructedShadows Rule = 5
+	// GuardedRebuilds: DROP TABLE changes no referring rows if the table has a copy, see policy/rebuild.go.
+	GuardedRebuilds Rule = 5
 	// BoundedNames: a script fails if the names of its columns are too long for an answer.
 	BoundedNames Rule = 5
 	// IsolatedStatements: each statement computes the columns of its views, no table gets a random column name, and

@@ -42,6 +42,8 @@ type Analysis struct {
 	IsAlter bool
 	// alteredTable is the name of its table, and alteredIn that of the database.
 	alteredTable, alteredIn string
+	// droppedTable is the name of the table of the main database that the statement drops, unless it is virtual.
+	droppedTable string
 	// createsIndex reports whether the statement creates an index.
 	createsIndex bool
 	// createsTrigger reports whether it creates a trigger without the word TEMP.
@@ -181,6 +183,9 @@ func (f *Analysis) record(a sqlite.Action) {
 		f.Schema = true
 	case sqlite.OpDropIndex, sqlite.OpDropTable, sqlite.OpDropTrigger, sqlite.OpDropView, sqlite.OpDropVTable,
 		sqlite.OpDropTempIndex, sqlite.OpDropTempTable, sqlite.OpDropTempTrigger, sqlite.OpDropTempView:
+		if a.Op == sqlite.OpDropTable {
+			f.droppedTable = a.Arg1
+		}
 		f.OnlyStatistics = isStatistics(a.Arg1)
 		f.Schema, f.NewStatistics = true, f.NewStatistics || f.OnlyStatistics
 	case sqlite.OpSelect:

@@ -212,6 +212,7 @@ func (w *Writer) unforeseenError(r *model.Result) error {
 
 // connChanges describes the changes of an entry to the state of the connection.
 type connChanges struct {
+	tables policy.NewTables
 	// savepoint reports whether the savepoint of the entry was opened.
 	savepoint bool
 	// unprotected reports whether no savepoint can undo the entry.

@@ -19,6 +19,9 @@ func (w *Writer) execute(stmt *sqlite.Stmt, steps func() error) (changed int64, 
 		err = w.Preparer.CheckReferences(stmt)
 	}
 	if err == nil {
+		err = w.Preparer.CheckRebuild(stmt, w.left.tables)
+	}
+	if err == nil {
 		w.shadows, err = w.Preparer.BeginShadowCheck(stmt)
 	}
 	if err != nil {
@@ -40,6 +43,9 @@ func (w *Writer) execute(stmt *sqlite.Stmt, steps func() error) (changed int64, 
 		w.checkKeptVectors(stmt, err)
 	}
 	w.left.add(&w.Preparer.Analysis, err != nil || w.Conn.SchemaStamp() != schema)
+	if err == nil && w.Conn.SchemaStamp() != schema {
+		w.left.tables.Add(&w.Preparer.Analysis)
+	}
 	w.schemaChanged = w.schemaChanged || w.left.schema
 	if err == nil {
 		w.changes.recordSchema(w.Preparer, stmt, version)
