@@ -67,9 +67,10 @@ func executed(full error) error {
 	return &failure{Code: codeResponseLarge, Message: fmt.Sprintf("the statement was executed, but %v", full)}
 }
 
-func (c *collector) end(_ int, done driver.Done) error {
+func (c *collector) end(rows int, done driver.Done) error {
 	*c.response = appendIndex(appendDone(append(*c.response, `],`...), done), c.conn.Index())
-	*c.response = fmt.Appendf(*c.response, `,"rows_read":0,"rows_written":0,"query_duration_ms":%.3f}`, float64(time.Since(c.began))/float64(time.Millisecond))
+	*c.response = fmt.Appendf(*c.response, `,"rows_read":%d,"rows_written":%d,"query_duration_ms":%.3f}`,
+		rows, done.RowsAffected, float64(time.Since(c.began))/float64(time.Millisecond))
 	c.next, c.start, c.began = c.next+1, 0, time.Now()
 	return nil
 }

@@ -90,8 +90,8 @@ func appendEscaped(b []byte, s string) []byte {
 		switch {
 		case r == '"' || r == '\\':
 			b = append(b, '\\', byte(r))
-		case r < ' ':
-			b = append(b, '\\', 'u', '0', '0', hexDigits[r>>4], hexDigits[r&0xf])
+		case r < ' ', r == '\u0085', r == '\u2028', r == '\u2029': // Python ends a line of a cursor at these too
+			b = append(b, '\\', 'u', hexDigits[r>>12], hexDigits[r>>8&0xf], hexDigits[r>>4&0xf], hexDigits[r&0xf])
 		default:
 			b = utf8.AppendRune(b, r)
 		}

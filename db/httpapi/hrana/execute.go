@@ -14,8 +14,8 @@ type output interface {
 	// begin begins the result of a step.
 	begin(step int, columns []driver.Column) error
 	row(values []any) error
-	// end ends the result of a step that has succeeded.
-	end(step int, done driver.Done) error
+	// end ends the result of a step that has succeeded with a number of rows, also if they were not sent.
+	end(rows int, done driver.Done) error
 	// fail replaces the result of a step by an error. It may follow begin.
 	fail(step int, f *failure) error
 }
@@ -147,7 +147,6 @@ func (r *run) statement(ctx context.Context, i int) error {
 	if succeeded {
 		r.stream.nesting.Add(request.SQL)
 		r.stream.notePragmas(s.sql)
-		r.stream.changed = r.stream.changed || sqltext.SetsForeignKeys(s.sql)
 	}
 	if err := results.Close(); err != nil && succeeded {
 		return err
@@ -191,9 +190,11 @@ func (r *run) keyOf(step int) string {
 
 // result sends the next one of the results as that of a step.
 func (r *run) result(i int, results *driver.Results) error {
+	rows := 0
 	if results.NextResult() {
 		err := r.out.begin(i, results.Columns())
 		for err == nil && results.Next() {
+			rows++
 			if r.steps[i].rows {
 				err = r.out.row(results.Row())
 			}
@@ -209,7 +210,7 @@ func (r *run) result(i int, results *driver.Results) error {
 		return r.fail(i, failureOf(err))
 	}
 	r.outcomes[i] = stepSucceeded
-	return r.out.end(i, results.Done())
+	return r.out.end(rows, results.Done())
 }
 
 // fail sends the error of a step.
@@ -225,7 +226,7 @@ func (r *run) empty(first, end int) error {
 		if err := r.out.begin(i, nil); err != nil {
 			return err
 		}
-		if err := r.out.end(i, driver.Done{}); err != nil {
+		if err := r.out.end(0, driver.Done{}); err != nil {
 			return err
 		}
 	}

@@ -148,7 +148,9 @@ func (h *handler) streamOf(w http.ResponseWriter, r *http.Request, body content,
 	if s == nil {
 		return nil, failed
 	}
-	if s.expanded = expanded; hasState {
+	s.expanded = expanded
+	if hasState {
+		s.continued = true
 		if failed = restore(s.conn, state); failed != nil {
 			h.streams.end(s)
 			return nil, failed

@@ -10,12 +10,14 @@ import (
 )
 
 // Some tools send each statement on a stream of its own, and expect a pragma to last as on a file. It is not refused, because
-// most statements after it do not need it. The node remembers that it is lost, and refuses those that do, see rebuild.go.
+// most statements after it do not need it. The node remembers that it is lost, and refuses those that do, see hazard.go.
 
 const foreignKeys, legacyAlterTable = stateless.ForeignKeys, stateless.LegacyAlterTable
 
 func (s *stream) guard() stateless.Guard {
-	return stateless.Guard{Conn: s.conn, Losses: s.losses, User: s.user, Database: s.database, Owns: s.ownsPragma}
+	return stateless.Guard{
+		Conn: s.conn, Losses: s.losses, User: s.user, Database: s.database, Owns: s.ownsPragma, Continued: s.continued,
+	}
 }
 
 func (s *stream) pragma(name string) stateless.Pragma { return s.guard().Pragma(name) }

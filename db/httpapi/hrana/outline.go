@@ -138,7 +138,7 @@ func (o outline) mayLeaveState() bool {
 		return false
 	}
 	for statement := range o.statements() {
-		if beginsTransaction(statement) || sqltext.SetsForeignKeys(statement) {
+		if beginsTransaction(statement) {
 			return true
 		}
 	}

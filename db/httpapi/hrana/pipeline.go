@@ -1,6 +1,7 @@
 package hrana
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -267,5 +268,5 @@ func appendJSON(b []byte, v any) []byte {
 	if err != nil {
 		panic(err)
 	}
-	return append(b, encoded...)
+	return append(b, bytes.ReplaceAll(encoded, []byte("\u0085"), []byte(`\u0085`))...) // see appendEscaped
 }

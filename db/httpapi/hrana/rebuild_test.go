@@ -233,7 +233,7 @@ func TestPragmaLostLater(t *testing.T) {
 	})
 }
 
-// A node that has not seen the pragma recognizes the rebuild of drizzle-kit. A batch with a key is checked too.
+// A node that has not seen the pragma refuses a rebuild. A batch with a key is checked too.
 func TestRebuildAtAnotherNode(t *testing.T) {
 	withServers(t, 2, func(t *testing.T, s *servers) {
 		executed := []string{blog, keysOff, "create table __new_user(id)"}
@@ -254,14 +254,53 @@ func TestRebuildAtAnotherNode(t *testing.T) {
 	})
 }
 
-// A pragma is also lost if its stream expires.
+// A pragma is also lost if its stream, which a stored text keeps open, expires.
 func TestPragmaExpires(t *testing.T) {
 	t.Parallel()
 	withServers(t, 1, func(t *testing.T, s *servers) {
 		s.alone(t, 1, blog)
-		tokenOf(t, s.pipeline(t, 1, `{"requests":[{"type":"execute","stmt":{"sql":"pragma foreign_keys=off"}}]}`))
+		tokenOf(t, s.pipeline(t, 1, `{"requests":[{"type":"store_sql","sql_id":1,"sql":"select 1"},
+			{"type":"execute","stmt":{"sql":"pragma foreign_keys=off"}}]}`))
 		time.Sleep(time.Minute)
 		s.pipeline(t, 1, executeBody("drop table user")).expect(t, http.StatusOK, keysRemedy)
+		s.expectState(t, []string{blog})
+	})
+}
+
+// A rebuild in one transaction is refused in each form, although no node has seen a pragma.
+func TestRebuildInTransaction(t *testing.T) {
+	t.Parallel()
+	withServers(t, 2, func(t *testing.T, s *servers) {
+		s.alone(t, 1, blog)
+		rebuild := []string{keysOff, "create table x(id integer primary key, name)",
+			"insert into x select id, upper(name) from user", "drop table user", "alter table x rename to user"}
+		for _, form := range []string{"atomic batch", "interactive transaction"} {
+			forms[form](t, s, 2, rebuild).expect(t, http.StatusOK, keysRemedy)
+		}
+		batch := `{"batch":` + chained(inTransaction(rebuild)) + `}`
+		s.post(t, 1, "/v1/batch", batch, "Idempotency-Key", "k").expect(t, http.StatusOK, keysRemedy)
+		s.expectState(t, []string{blog})
+	})
+}
+
+// The idle connections of a pool keep their own PRAGMA foreign_keys, at each node.
+func TestPragmaInPool(t *testing.T) {
+	t.Parallel()
+	withServers(t, 2, func(t *testing.T, s *servers) {
+		s.alone(t, 1, blog+"; insert into user values(2, 'b'); insert into post values(2)")
+		connect := func(pragma string) string {
+			var head struct{ Baton string }
+			first := s.post(t, 1, "/v3/cursor", cursorOf("", pragma))
+			if err := json.NewDecoder(strings.NewReader(first.body)).Decode(&head); err != nil {
+				t.Fatal(err)
+			}
+			return head.Baton
+		}
+		on, off := connect(keysOn), connect(keysOff)
+		time.Sleep(time.Minute)
+		const deleted = `"affected_row_count":1`
+		s.post(t, 1, "/v3/cursor", cursorOf(on, "delete from user where id = 2")).expect(t, http.StatusOK, deleted)
+		s.post(t, 2, "/v3/cursor", cursorOf(off, "delete from user")).expect(t, http.StatusOK, deleted)
 		s.expectState(t, []string{blog})
 	})
 }

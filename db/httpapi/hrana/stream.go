@@ -39,8 +39,8 @@ type stream struct {
 	all    *storedSizes // of all streams
 	// expanded belongs to the current HTTP request.
 	expanded *expansion
-	// changed is set after the client has changed PRAGMA foreign_keys, which following requests depend on.
-	changed bool
+	// continued is set if the session has begun with the state in a token.
+	continued bool
 	// interactive is set for a stream of /v1/session. Its client keeps the values of the session.
 	interactive bool
 	// pragmas contains those of stateless.ProtectiveValues that the client has set, and for each whether a write has followed.
@@ -78,7 +78,7 @@ type loneCommit struct {
 
 // hasState reports whether the next request of the client depends on this one.
 func (s *stream) hasState() bool {
-	return s.conn.Transaction() != driver.TxNone || len(s.sql) > 0 || s.changed && !s.interactive || s.undone
+	return s.conn.Transaction() != driver.TxNone || len(s.sql) > 0 || s.undone
 }
 
 // close rolls back the transaction and returns the session. A session that had a token is not used again, because the

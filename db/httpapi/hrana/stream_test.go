@@ -132,8 +132,10 @@ func TestRepeatedCommitForms(t *testing.T) {
 					t.Fatalf("attempt %d of %s after %s: %d %s", attempt, commit[1], first, a.status, a.body)
 				}
 			}
-			if first != "" { // the stream continues
+			if strings.Contains(first, "store_sql") { // the stream continues
 				s.pipeline(t, 1, continued(tokenOf(t, a), "select 7")).expect(t, http.StatusOK, `"value":"7"`)
+			} else { // only the first answer had the values of the session
+				a.expect(t, http.StatusOK, `"baton":null`)
 			}
 			rows++
 			s.expectRows(t, 1, rows)

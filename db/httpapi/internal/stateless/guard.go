@@ -11,8 +11,8 @@ import (
 
 // Guard finds the statements of a session that depend on a lost pragma.
 //
-// Tools rebuild a table by PRAGMA foreign_keys=off, CREATE TABLE, INSERT, DROP TABLE and ALTER TABLE. If the pragma is
-// lost, a statement may change rows or definitions that it would have protected.
+// Such a statement changes rows or definitions that the pragma would have protected, and nothing in the database tells
+// it from one that is meant to. A table rebuild does show in the database, and the engine refuses it by itself.
 type Guard struct {
 	Conn           *driver.Conn
 	Losses         *Losses
@@ -22,6 +22,9 @@ type Guard struct {
 	// Ahead reports that the earlier statements of the request are not executed yet. The guard then lets neither the
 	// schema nor the defaults tell whether a pragma is lost or a renaming is harmless.
 	Ahead bool
+	// Continued reports that the client has brought back the values of an earlier request. It keeps its sessions, so
+	// the PRAGMA foreign_keys of another one is not meant for this one.
+	Continued bool
 }
 
 // Effect is what a statement does because of a lost pragma.
@@ -91,8 +94,9 @@ func (g Guard) Check(ctx context.Context, statement string, args []any) (Hazard,
 	return Hazard{}, nil
 }
 
-// lacksKeysOff reports whether PRAGMA foreign_keys=off is lost. The loss ends if foreign keys are now off by default: a
-// tool sends no further pragma then, and the loss must not return with the former default.
+// lacksKeysOff reports whether PRAGMA foreign_keys=off is lost. The loss ends if foreign keys are off in the session:
+// its client has kept the pragma after all, or the default has changed. A tool sends no further pragma then, and the
+// loss must not return with the former default.
 func (g Guard) lacksKeysOff(ctx context.Context) (bool, error) {
 	if _, isLost := g.lost(ForeignKeys); !isLost || g.Ahead {
 		return isLost, nil
@@ -102,19 +106,19 @@ func (g Guard) lacksKeysOff(ctx context.Context) (bool, error) {
 		g.Losses.Remove(g.Pragma(ForeignKeys))
 		return false, nil
 	}
-	return true, err
+	return !g.Continued, err
 }
 
-// checkDrop checks whether a table is dropped in the course of a rebuild, and this would change rows of another one.
+// checkDrop checks whether a DROP TABLE would change rows that the lost PRAGMA foreign_keys would keep.
 func (g Guard) checkDrop(ctx context.Context, table string) (Hazard, error) {
-	if g.Owns(ForeignKeys) {
-		return Hazard{}, nil
-	}
-	isLost, err := g.lacksKeysOff(ctx)
-	if err != nil || g.Ahead && !isLost {
+	if isLost, err := g.lacksKeysOff(ctx); err != nil || !isLost {
 		return Hazard{}, err
 	}
-	child, err := childOfRebuilt(ctx, g.Conn, table, isLost)
+	const references = `SELECT t.name, k."from"
+		FROM builtin.pragma_table_list AS t, builtin.pragma_foreign_key_list(t.name) AS k
+		WHERE t.type = 'table' AND k."table" = ?1 COLLATE NOCASE AND t.name <> ?1 COLLATE NOCASE
+			AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT') AND (SELECT * FROM builtin.pragma_foreign_keys)`
+	child, err := firstReferring(ctx, g.Conn, references, table)
 	if err != nil || child == "" {
 		return Hazard{}, err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // PragmaValues returns the values of the pragmas in a session.
@@ -40,4 +41,19 @@ func queryTextsAt(ctx context.Context, conn *driver.Conn, level driver.Level, qu
 		}
 	}
 	return rows, cmp.Or(results.Err(), results.Close())
+}
+
+// firstReferring returns a table that has a value in its column, among the tables and columns that a query returns, or "".
+func firstReferring(ctx context.Context, conn *driver.Conn, references string, args ...any) (string, error) {
+	columns, err := queryTexts(ctx, conn, references, args...)
+	if err != nil {
+		return "", err
+	}
+	for _, c := range columns {
+		query := fmt.Sprintf("SELECT 1 FROM %s WHERE %s NOT NULL LIMIT 1", sqltext.QuoteName(c[0]), sqltext.QuoteName(c[1]))
+		if rows, err := queryTexts(ctx, conn, query); err != nil || len(rows) > 0 {
+			return c[0], err
+		}
+	}
+	return "", nil
 }
