@@ -176,8 +176,9 @@ func (o *Options) findLayout(source Source) (l jsonLayout, warning string, err e
 	}
 	j := newJSONReader(source(), o.recordLimit())
 	first, _ := j.peek() // the walk has the errors
+	inLines := o.extension() == ".jsonl" || o.extension() == ".ndjson"
 	if first == '[' && !l.selected {
-		return jsonLayout{lines: j.beginsLines()}, "", nil
+		return jsonLayout{lines: j.beginsLines(inLines)}, "", nil
 	}
 	line := j.line
 	root, alone := j.outlineOnly(first)
@@ -187,8 +188,8 @@ func (o *Options) findLayout(source Source) (l jsonLayout, warning string, err e
 		}
 		return l, "", nil
 	}
-	switch extension := o.extension(); {
-	case alone == nil && (extension == ".jsonl" || extension == ".ndjson"), alone == io.EOF:
+	switch {
+	case alone == nil && inLines, alone == io.EOF:
 	case alone != nil && j.offset > int64(j.limit):
 		err = o.errorAt(j.line, "%w", alone)
 	case alone != nil:
@@ -264,7 +265,8 @@ func (j *jsonReader) outlineOnly(first byte) (outline, error) {
 }
 
 // beginsLines reports whether the array that comes next begins with a plain value, and is followed by another array.
-func (j *jsonReader) beginsLines() bool {
+// In a file that is known to have a record in each line, none has to follow.
+func (j *jsonReader) beginsLines(known bool) bool {
 	plain := false
 	err := j.each(func(index string, first byte) error {
 		if plain = plain || first != '{' && first != '[' && first != 'n'; !plain && first != 'n' {
@@ -273,7 +275,7 @@ func (j *jsonReader) beginsLines() bool {
 		return j.skip()
 	})
 	next, _ := j.peek() // the walk has the errors
-	return err == nil && plain && next == '['
+	return err == nil && plain && (known || next == '[')
 }
 
 // unclearLayout returns the error that shows the first records of each place that may contain the rows.

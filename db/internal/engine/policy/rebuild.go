@@ -147,7 +147,7 @@ func (d *drop) isCopy(other storedTable, columns []string) (bool, error) {
 		return true, nil
 	case fresh && similar:
 		return d.holds("EXISTS (SELECT 1 FROM %s)", other)
-	case named, fresh, similar && newAffixes.MatchString(other.name):
+	case named, fresh && len(theirs) == len(columns), similar && newAffixes.MatchString(other.name):
 		return d.holds("%s", sameCount)
 	case !similar || !slices.Contains(shared, d.key):
 		return false, nil

@@ -32,6 +32,7 @@ func TestRebuildGuard(t *testing.T) {
 		"only the key":      {"create table x as select id from user", drop, true},
 		"renamed columns":   {"create table user_new as select id a, name b from user", drop, true},
 		"one transaction":   {"", changed("x") + drop, true},
+		"all names are new": {"", "create table x as select id a, name b, 0 c from user" + drop, true},
 		"temporary copy":    {"", changed("temp.x") + drop, true},
 		"rename, then copy": {"alter table user rename to _user_old; create table user(id)", "drop table _user_old", true},
 		"the copy refers": {`update post set "the ""user" = null; create table x(id, name, boss references user
@@ -41,6 +42,7 @@ func TestRebuildGuard(t *testing.T) {
 		"similar table":     {changed("user_group"), drop, false},
 		"empty table":       {"create table x(id, name, boss)", drop, false},
 		"new empty table":   {"", "create table x(id, name, boss)" + drop, false},
+		"new other table":   {"", "create table x(k); insert into x values(1), (2)" + drop, false},
 		"outdated backup":   {same("user_backup") + "update user set name = 'c' where id = 2", drop, false},
 		"unrelated new_":    {"create table new_user(mail)", drop, false},
 		"no referring rows": {same("new_user") + "delete from post", drop, false},
