@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/heal"
+	"github.com/rsqld/rsqld/db/internal/longwrite"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/member"
 	"github.com/rsqld/rsqld/db/internal/report"
@@ -129,11 +130,16 @@ func (n *Node) assembleView() {
 
 // assembleChanges creates the parts that change the database, the certificates and the members.
 func (n *Node) assembleChanges() {
+	n.longWrites = longwrite.New(longwrite.Config{
+		Cluster: n.cluster, Connected: n.endpoint.Connected, Databases: n.databases, Life: n.life, Log: n.log,
+		Replica: n.replica, Self: n.self.Node,
+	})
 	n.stores = store.New(store.Config{
 		Clock: n.clock, Cluster: n.cluster, Databases: n.databases, Disk: n.disk, Life: n.life, Log: n.log,
 		History: n.history, Measured: n.measured, Quarantine: n.quarantine, Replica: n.replica, Self: n.self,
 		UpdateFitness: n.updateFitness, Volume: n.volume, TransactionIdle: n.config.TransactionIdle,
 		TransactionTime: n.config.TransactionTime, LogAfter: n.wal.After, LogMaxBytes: n.config.LogMaxBytes,
+		LongWrites: n.longWrites,
 	})
 	n.judge = heal.NewJudge(heal.JudgeConfig{
 		Cluster: n.cluster, Databases: n.databases, Endpoint: n.endpoint, Log: n.log, Propose: n.stores.ProposeVerdict,
@@ -194,7 +200,7 @@ func (n *Node) assembleService() {
 		Members: n.members, Memory: n.memory, Peers: n.peers, Progress: n.progress, Replica: n.replica,
 		Report: n.report, Self: n.self, Sessions: n.sessions, Stores: n.stores, Trust: n.trust, Upgrader: n.upgrader,
 		Verifier: n.verifier, Version: Version, ChangesClients: n.config.ChangesClients,
-		MaxClockAhead: n.config.MaxClockAhead, Uploader: n.archive.Load,
+		MaxClockAhead: n.config.MaxClockAhead, Uploader: n.archive.Load, LongWrites: n.longWrites,
 	})
 }
 
@@ -239,7 +245,7 @@ func (n *Node) updateFitness() {
 	wrong, _ := n.clock.State()
 	// A leader installs no snapshot, so it could not heal.
 	needsSnapshot := n.databases.Quarantined() != nil || n.engine.Damage() != nil
-	if unfit := wrong || needsSnapshot || n.disk.OutOfSpace(); unfit != n.unfit {
+	if unfit := wrong || needsSnapshot || n.disk.OutOfSpace() || n.cluster.IsLate(); unfit != n.unfit {
 		n.unfit = unfit
 		n.replica.SetFit(!unfit) // wakes the replica
 	}

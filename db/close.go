@@ -12,6 +12,9 @@ import (
 // then for the end of running requests and transactions.
 const closeWait = 2 * time.Second
 
+// entryWait is how long a closing node waits for the entry that it executes. The next start repeats it.
+const entryWait = 500 * time.Millisecond
+
 // Close transfers the leadership to another voter if this node is the leader, and waits briefly for the end of running
 // requests and transactions, as long as ctx permits it. Then it ends all sessions and goroutines, and unlocks the data
 // directory. Acknowledged writes are durable in any case. Later calls wait for the first one and return its result.
@@ -76,6 +79,9 @@ func (n *Node) closeParts() error {
 	var errs []error
 	if n.endpoint != nil {
 		errs = append(errs, n.endpoint.Close())
+	}
+	if n.databases != nil {
+		defer time.AfterFunc(entryWait, n.databases.Halt).Stop()
 	}
 	n.life.Wait()
 	if n.replica != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/descriptors"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/heal"
+	"github.com/rsqld/rsqld/db/internal/longwrite"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/member"
 	"github.com/rsqld/rsqld/db/internal/migrate"
@@ -68,23 +69,24 @@ type Node struct {
 	tracer     *watch.Tracer
 
 	// These are created by assemble, in this order. They may be used after opened is closed.
-	disk     *disk.Monitor
-	cluster  *cluster.Cluster
-	peers    *cluster.Peers
-	clock    *cluster.Clock
-	progress *cluster.Progress
-	healer   *heal.Healer
-	judge    *heal.Judge
-	repairer *heal.Repairer
-	stores   *store.Stores
-	upgrader *store.Upgrader
-	trust    *trust.Keeper
-	access   *access.Checker
-	members  *member.Manager
-	verifier *verify.Verifier
-	sessions *session.Server
-	report   *report.Reporter
-	admin    *admin.Admin
+	disk       *disk.Monitor
+	cluster    *cluster.Cluster
+	peers      *cluster.Peers
+	clock      *cluster.Clock
+	progress   *cluster.Progress
+	healer     *heal.Healer
+	judge      *heal.Judge
+	repairer   *heal.Repairer
+	stores     *store.Stores
+	longWrites *longwrite.Coordinator
+	upgrader   *store.Upgrader
+	trust      *trust.Keeper
+	access     *access.Checker
+	members    *member.Manager
+	verifier   *verify.Verifier
+	sessions   *session.Server
+	report     *report.Reporter
+	admin      *admin.Admin
 
 	archive atomic.Pointer[archive.Uploader] // nil without an archive
 	fitness sync.Mutex                       // guards unfit

@@ -1,6 +1,7 @@
 package changes
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,8 +14,9 @@ import (
 )
 
 const (
-	// format identifies the encoding of frames and events.
-	format = "1"
+	// format identifies the encoding of frames and events. A directory gets unnumberedFormat with its first event
+	// without an index.
+	format, unnumberedFormat = "1", "2"
 	// formatFile contains the format. It is a file of its own, because programs that do not know it ignore such a file, and
 	// would take a header for a damaged frame.
 	formatFile = "format"
@@ -29,9 +31,10 @@ func CheckFormat(dir string) error {
 	if err != nil {
 		return fmt.Errorf("reading the format of the recorded changes: %w", err)
 	}
-	if found := strings.TrimSpace(string(content)); found != format {
-		return fmt.Errorf("the recorded changes have format %.20q, but this rsqld supports format %s: use the version that wrote them, "+
-			"or delete %s, after which clients read earlier changes from other nodes", found, format, dir)
+	if found := strings.TrimSpace(string(content)); found != format && found != unnumberedFormat {
+		return fmt.Errorf("the recorded changes have format %.20q, but this rsqld supports formats up to %s: "+
+			"use the version that wrote them, or delete %s, after which clients read earlier changes from other nodes",
+			found, unnumberedFormat, dir)
 	}
 	return nil
 }
@@ -46,6 +49,15 @@ func createDirectory(dir string) error {
 		return err
 	}
 	return durable.Replace(wal.OS(), path, []byte(format+"\n"))
+}
+
+// permitUnnumbered gives a directory the format for events without an index.
+func permitUnnumbered(dir string) error {
+	path, content := filepath.Join(dir, formatFile), []byte(unnumberedFormat+"\n")
+	if found, err := os.ReadFile(path); err == nil && bytes.Equal(found, content) {
+		return nil
+	}
+	return durable.Replace(wal.OS(), path, content)
 }
 
 func removeFormat(dir string) error {

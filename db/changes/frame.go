@@ -2,6 +2,7 @@ package changes
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -52,6 +53,9 @@ type Frame struct {
 	Events []byte
 	// stored replaces Events in a large frame of [Log.ReadInParts].
 	stored span
+	// isUnnumbered reports that the events have no index in the file. Then index is theirs.
+	isUnnumbered bool
+	index        uint64
 }
 
 var (
@@ -99,7 +103,8 @@ func readFrame(r *bufio.Reader) (f Frame, size int64, err error) {
 	if n <= 0 {
 		return f, 0, fmt.Errorf("%w: it has no index", errFrame)
 	}
-	return Frame{Last: last, Events: body[n:]}, headerBytes + int64(length), nil
+	f = Frame{Last: last, Events: body[n:], isUnnumbered: bytes.HasPrefix(body[n:], unnumbered)}
+	return f, headerBytes + int64(length), nil
 }
 
 // Event is a decoded event.
@@ -109,7 +114,8 @@ type Event struct {
 	Table     string
 	// Packed is the whole event.
 	Packed []byte
-	// stored replaces Packed in a large event of [Log.ReadInParts].
+	// head and then stored replace Packed in a large event of [Log.ReadInParts].
+	head   []byte
 	stored span
 }
 

@@ -2,6 +2,7 @@ package changes
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -148,7 +149,8 @@ func (l *Log) newest() *file {
 	return l.files[len(l.files)-1]
 }
 
-// Add adds an event to the current batch.
+// Add adds an event to the current batch. If its index is 0, that of all events of the batch must be, and readers get
+// the index of Finish.
 func (l *Log) Add(event []byte) {
 	if l.failed != nil {
 		return
@@ -156,6 +158,12 @@ func (l *Log) Add(event []byte) {
 	if len(event) > MaxEventBytes {
 		l.Fail(fmt.Errorf("an event has %d bytes and may have %d", len(event), MaxEventBytes))
 		return
+	}
+	if l.Mark() == 0 && bytes.HasPrefix(event, unnumbered) {
+		if err := permitUnnumbered(l.config.Dir); err != nil {
+			l.Fail(err)
+			return
+		}
 	}
 	if l.batch = append(l.batch, event...); len(l.batch) < frameBytes {
 		return

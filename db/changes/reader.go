@@ -38,6 +38,8 @@ type Reader struct {
 	era     int
 	frames  *bufio.Reader // from offset on
 	inParts bool          // large frames stay in their file
+	// knownEnd is the result of batchEnd for the current batch, or 0.
+	knownEnd uint64
 }
 
 // Read returns a reader for the changes from an index on. Its first frames may contain earlier ones. If the database has not
@@ -105,6 +107,9 @@ func (r *Reader) TryNext() (f Frame, ok bool, err error) {
 func (r *Reader) read() (f Frame, more <-chan struct{}, err error) {
 	for more == nil {
 		f, size, err := r.frame()
+		if err == nil {
+			f, err = r.number(f)
+		}
 		if err != nil {
 			if more, err = r.load(err); err != nil {
 				return f, nil, err
@@ -115,6 +120,7 @@ func (r *Reader) read() (f Frame, more <-chan struct{}, err error) {
 		if f.Last == 0 {
 			return f, nil, nil
 		}
+		r.knownEnd = 0
 		if f.Last >= r.next {
 			r.next = f.Last + 1
 			return f, nil, nil

@@ -1,6 +1,7 @@
 package changes
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -23,7 +24,7 @@ type span struct {
 
 // skipFrame verifies the next frame if it is large, and leaves its events in the file. Otherwise it reads nothing, and size is 0.
 func (r *Reader) skipFrame() (f Frame, size int64, err error) {
-	start, _ := r.frames.Peek(headerBytes + binary.MaxVarintLen64) // readFrame reports the error
+	start, _ := r.frames.Peek(headerBytes + binary.MaxVarintLen64 + len(unnumbered)) // readFrame reports the error
 	if len(start) <= headerBytes {
 		return f, 0, nil
 	}
@@ -32,12 +33,14 @@ func (r *Reader) skipFrame() (f Frame, size int64, err error) {
 	if length <= partBytes || length > maxBodyBytes || n <= 0 {
 		return f, 0, nil
 	}
+	f = Frame{Last: last, isUnnumbered: bytes.HasPrefix(start[headerBytes+n:], unnumbered)}
 	_, _ = r.frames.Discard(headerBytes) // they are buffered
 	sum := crc32.New(castagnoli)
 	if _, err := io.CopyN(sum, r.frames, length); err != nil || sum.Sum32() != want {
 		return f, 0, fmt.Errorf("%w: it is incomplete, or its checksum is wrong", errFrame)
 	}
-	return Frame{Last: last, stored: span{r, r.file, r.offset + headerBytes + int64(n), length - int64(n)}}, headerBytes + length, nil
+	f.stored = span{r, r.file, r.offset + headerBytes + int64(n), length - int64(n)}
+	return f, headerBytes + length, nil
 }
 
 // from returns the span without its first bytes.
@@ -71,7 +74,11 @@ func (f Frame) All() iter.Seq2[Event, error] {
 			if err != nil && left.size > 0 { // the part ends within the event
 				event, rest, err = left.cutEvent()
 			}
-			if !yield(event, err) || err != nil {
+			if err != nil {
+				yield(event, err)
+				return
+			}
+			if !yield(event.withIndex(f.index), nil) {
 				return
 			}
 			if part = rest; left.size > 0 {
@@ -125,12 +132,12 @@ func (s span) valueSize() (int64, error) {
 }
 
 // Size returns the size of the packed event in bytes.
-func (e Event) Size() int { return len(e.Packed) + int(e.stored.size) }
+func (e Event) Size() int { return len(e.Packed) + len(e.head) + int(e.stored.size) }
 
 // Append appends the packed event, which it reads from its file if necessary.
 func (e Event) Append(dst []byte) ([]byte, error) {
 	if e.stored.size == 0 {
 		return append(dst, e.Packed...), nil
 	}
-	return e.stored.append(dst, e.stored.size)
+	return e.stored.append(append(dst, e.head...), e.stored.size)
 }

@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"fmt"
 	"time"
 )
 
@@ -74,6 +75,34 @@ type Condition struct {
 	Archive *ArchiveState `json:"archive,omitempty"`
 	// Healings are those of the last seven days, the oldest first.
 	Healings []Healing `json:"healings,omitempty"`
+	// LongWrites are the running ones, the oldest first. Only the leader has any.
+	LongWrites []LongWrite `json:"long_writes,omitempty"`
+}
+
+// LongWrite is a request or a transaction that has computed for long. The other writers of its database wait for it.
+type LongWrite struct {
+	Database string `json:"database"`
+	// Session is the id with which it can be cancelled.
+	Session string `json:"session"`
+	// Seconds is the time for which it has held the write lock.
+	Seconds float64 `json:"seconds"`
+	// OnAllNodes is false for a transaction before its commit, which only the leader executes.
+	OnAllNodes bool `json:"on_all_nodes"`
+	// Steps counts those of SQLite's virtual machine on the leader. Total is their final number, or 0 if it is unknown.
+	Steps int64 `json:"steps"`
+	Total int64 `json:"total_steps,omitempty"`
+}
+
+// Progress describes how far the write is.
+func (w LongWrite) Progress() string {
+	done, where := fmt.Sprintf("%d steps", w.Steps), "the leader"
+	if w.Total > 0 {
+		done = fmt.Sprintf("%d %%", min(100, 100*w.Steps/w.Total))
+	}
+	if w.OnAllNodes {
+		where = "all nodes"
+	}
+	return fmt.Sprintf("%s on %s after %v", done, where, time.Duration(w.Seconds)*time.Second)
 }
 
 // ArchiveState is the state of the uploads of one node.

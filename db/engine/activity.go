@@ -2,6 +2,7 @@ package engine
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
@@ -18,11 +19,15 @@ type Work struct {
 	Steps int64
 	// Stalled reports that nothing has happened for a long time, for example because the disk does not answer.
 	Stalled bool
+	// Late reports that the entry is a long write that a majority of the voters has executed before.
+	Late bool
 }
 
 // activity observes the calls of Apply. A statement counts as alive unless it waits for a file.
 type activity struct {
 	writer.Activity
+	// isLate is Work.Late.
+	isLate atomic.Bool
 
 	mu sync.Mutex // guards the fields below
 	// began is the beginning of the running Apply, or zero. before is the result of steps at that time.
@@ -48,6 +53,7 @@ func (a *activity) end() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.delay, a.began = a.delayNow(), time.Time{}
+	a.isLate.Store(false)
 }
 
 // LongEntryTime is the time after which the execution of entries counts as long. Ordinary ones take a fifth of it.
@@ -84,12 +90,32 @@ func (e *Engine) Applying() (_ Work, applies bool) {
 	if a.began.IsZero() {
 		return Work{}, false
 	}
-	now, steps := time.Now(), a.Steps()
-	if sum := steps + a.Operations.Load(); sum != a.seen || a.Computes() {
+	return Work{Began: a.began, Steps: a.Steps() - a.before, Stalled: a.isStalled(), Late: a.isLate.Load()}, true
+}
+
+// isStalled observes the counters, and reports whether they have not changed for stallTime. The caller holds a.mu.
+func (a *activity) isStalled() bool {
+	now := time.Now()
+	if sum := a.Steps() + a.Operations.Load(); sum != a.seen || a.Computes() {
 		a.seen, a.changed = sum, now
 	}
-	return Work{Began: a.began, Steps: steps - a.before, Stalled: now.Sub(a.changed) >= stallTime}, true
+	return now.Sub(a.changed) >= stallTime
 }
+
+// WritersProgress reports whether any writer has recently done something, also outside of Apply.
+func (s *Set) WritersProgress() bool {
+	a := &s.root.activity
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return !a.isStalled()
+}
+
+// Halt interrupts the running entry before the Set is closed. Apply then fails with ErrClosed and stores nothing, so
+// that the next start executes the entry again.
+func (s *Set) Halt() { s.root.activity.Halted.Store(true) }
+
+// CurrentSteps returns the steps of SQLite's virtual machine in the newest write or transaction of this database.
+func (e *Engine) CurrentSteps() int64 { return e.steps.Load() }
 
 // WriterSteps returns the number of steps of SQLite's virtual machine in entries and transactions since the start.
 func (e *Engine) WriterSteps() int64 { return e.activity.Steps() }

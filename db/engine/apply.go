@@ -39,7 +39,7 @@ func changesCatalog(d model.Entry) bool { return command.ChangesCatalog(d.Comman
 // applyDecoded is Apply for the only database of a node. It returns stop if it has applied all entries.
 func (e *Engine) applyDecoded(entries []model.Entry, stop error) ([]raft.Result, error) {
 	results := make([]raft.Result, 0, len(entries))
-	err := e.asApplier(func(h *txn.Hold, expired func() bool) error {
+	err := e.asApplier(entries, func(h *txn.Hold, expired func() bool) error {
 		if len(entries) > 0 {
 			if err := model.CheckIndex(entries[0].ID, e.Applied()+1); err != nil {
 				return err
@@ -59,7 +59,7 @@ func (e *Engine) applyDecoded(entries []model.Entry, stop error) ([]raft.Result,
 // applyOwn applies entries that a Set has selected for this database, whose preceding entry has the index after. It
 // calls done for each batch, and not at all if the file already has the first entry.
 func (e *Engine) applyOwn(after raft.Index, entries []model.Entry, done func([]raft.Result, []Chain)) error {
-	return e.asApplier(func(h *txn.Hold, expired func() bool) error {
+	return e.asApplier(entries, func(h *txn.Hold, expired func() bool) error {
 		switch applied := e.Applied(); {
 		case applied >= entries[0].ID.Index:
 			return nil
@@ -72,9 +72,9 @@ func (e *Engine) applyOwn(after raft.Index, entries []model.Entry, done func([]r
 
 // asApplier calls f with an open writer and without a speculative state. expired reports when f should begin no further
 // entry.
-func (e *Engine) asApplier(f func(h *txn.Hold, expired func() bool) error) (err error) {
-	h := e.txns.Lock(txn.Apply)
-	defer h.Unlock()
+func (e *Engine) asApplier(entries []model.Entry, f func(h *txn.Hold, expired func() bool) error) (err error) {
+	h := e.lockFor(entries)
+	defer e.rehearsals.Unlock(h)
 	defer func() {
 		if value := recover(); value != nil { // before a batch or after its commit, so no entry has failed
 			err = e.panicked(e.State().Base.Applied, value)
@@ -138,8 +138,11 @@ func (e *Engine) applyNext(h *txn.Hold, entries []model.Entry, expired func() bo
 	if first.ID.Index <= e.suspicion.through {
 		entries = entries[:1]
 	}
-	e.checkpointer.BeforeBatch(h.Writer())
-	e.guardSpace(h)
+	e.noteLongWrite(h.Writer(), first)
+	if !h.Writer().HasRehearsed() {
+		e.checkpointer.BeforeBatch(h.Writer())
+		e.guardSpace(h)
+	}
 	var b *writer.Batch
 	err := e.attempt(first.ID, func() (err error) {
 		b, err = h.Writer().ApplyBatch(e.executable(entries), expired)
@@ -170,6 +173,9 @@ func (e *Engine) applyNext(h *txn.Hold, entries []model.Entry, expired func() bo
 func (e *Engine) rollBack(h *txn.Hold, batch []model.Entry, err error) error {
 	err = h.Writer().Explain(err)
 	h.Abandon()
+	if e.activity.Halted.Load() {
+		return ErrClosed
+	}
 	if _, inDoubt := errors.AsType[*DoubtError](err); inDoubt || model.Environmental(err) || Full(err) {
 		return err
 	}

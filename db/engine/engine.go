@@ -13,6 +13,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/read"
+	"github.com/rsqld/rsqld/db/internal/engine/rehearsal"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/raft"
@@ -30,7 +31,11 @@ type Engine struct {
 	// generation is the current generation. Restore replaces it.
 	generation atomic.Pointer[files.Generation]
 	// txns owns the writer. Its lock also guards suspicion and guard.
-	txns *txn.Manager
+	txns       *txn.Manager
+	rehearsals *rehearsal.Runner
+	// steps is the result of CurrentSteps, and temp the size of the writer's temporary files.
+	steps atomic.Int64
+	temp  rehearsal.TempBytes
 	// decoder belongs to Apply.
 	decoder   model.Decoder
 	suspicion suspicion

@@ -104,14 +104,11 @@ func (e *Engine) open(found files.Generation, changesDir string, openFile fileOp
 		Ended:         func(number uint64) { e.checkpointer.ReadEnded(number) },
 	})
 	e.txns = txn.NewManager(txn.Config{
-		Open: func(h *txn.Hold) error { return errors.Join(e.Quarantined(), e.reopen(h)) },
-		BeforeBatch: func(w *writer.Writer) {
-			e.markUsed()
-			e.checkpointer.BeforeBatch(w)
-		},
+		Open: e.openUsable, BeforeBatch: e.beforeBatch,
 		State: e.State, Generation: e.generation.Load, AgeAfter: e.nodeAge, Failed: e.noteDamage,
 		Reads: e.reads, Memory: e.config.Memory, Log: e.log,
 	})
+	e.rehearsals = e.newRunner()
 	h := e.txns.Lock(txn.Keep)
 	defer h.Unlock()
 	s, err := openFile(h)
@@ -124,6 +121,15 @@ func (e *Engine) open(found files.Generation, changesDir string, openFile fileOp
 		LogFile: func() string { return e.file() + "-wal" }, Written: e.Written, Log: e.log,
 	})
 	return nil
+}
+
+// openUsable is reopen for the work of a client.
+func (e *Engine) openUsable(h *txn.Hold) error { return errors.Join(e.Quarantined(), e.reopen(h)) }
+
+// beforeBatch precedes an SQLite transaction for the work of a client.
+func (e *Engine) beforeBatch(w *writer.Writer) {
+	e.markUsed()
+	e.checkpointer.BeforeBatch(w)
 }
 
 // openDefaultFile opens the writer of default, and removes what a crash has left of other generations.
@@ -168,12 +174,12 @@ func (e *Engine) openWriter(g files.Generation, isNew bool) (*writer.Writer, err
 	clock := sqlite.NewClock()
 	o := e.reserved(model.Options(g.Version, sqlite.WriterOptions(clock)))
 	o.Create, o.Fault = isNew, e.config.faultIn(g)
-	o.Operations, o.Waiting = &e.activity.Operations, &e.activity.Waiting
+	o.Operations, o.Waiting, o.TempSpace = &e.activity.Operations, &e.activity.Waiting, &e.temp
 	o.Pragmas = append(o.Pragmas, e.config.keptLog())
 	o.Configs = append(o.Configs, sqlite.ConfigValue{Config: sqlite.ConfigNoCheckpointOnClose, On: isNew})
 	w, err := writer.Open(g.File(), o, writer.Config{
 		Database: e.id, Inherit: e.inherit, Clock: clock, Activity: &e.activity.Activity, Changes: e.changes,
-		Inserted: e.txns.NoteInsert, ResolveDoubt: e.resolveDoubt, Fault: e.config.ApplyFault,
+		Inserted: e.txns.NoteInsert, ResolveDoubt: e.resolveDoubt, Fault: e.config.ApplyFault, Steps: &e.steps,
 		WriteUpload: func(offset int64, content []byte) error {
 			if err := e.RoomForUpload(int64(len(content))); err != nil {
 				return model.OfEnvironment(err)

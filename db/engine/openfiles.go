@@ -68,7 +68,7 @@ func (e *Engine) AdmitTransaction() error {
 		return nil
 	}
 	for _, other := range e.set.open.engines() {
-		if other != e && other.txns.HasExclusive() {
+		if other != e && (other.txns.HasExclusive() || other.rehearsals.Current() != nil) {
 			locked++
 		}
 	}

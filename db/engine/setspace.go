@@ -31,7 +31,9 @@ func (s *Set) Written() int64 { return s.root.writtenByAll.Load() }
 // Shrink calls Engine.Shrink for each open database. Closing has shrunk the others.
 func (s *Set) Shrink() (err error) {
 	for _, e := range s.Awake() {
-		err = errors.Join(err, e.Shrink())
+		if e.rehearsals.Current() == nil { // the others must not wait for it
+			err = errors.Join(err, e.Shrink())
+		}
 	}
 	return err
 }

@@ -97,10 +97,11 @@ func (e *Engine) ManualUpgrade() bool { return e.State().Limits.ManualUpgrade }
 // HasSeveral reports whether there is a database besides default.
 func (s *Set) HasSeveral() bool { return len(s.catalog.Load().All) > 1 }
 
-// Confines reports whether the limits of time bind the users who are bound to a database without any exception. Every
-// node executes their writes while all other databases wait.
+// Confines reports whether the limits of time bind the users who are bound to a database without any exception. That is
+// the default before execution version 5, where all other databases wait for their writes.
 func (s *Set) Confines(database string) bool {
-	return s.HasSeveral() && s.root.State().DatabaseSettings[model.SettingLongJobs+"."+database] != "on"
+	setting := s.root.State().DatabaseSettings[model.SettingLongJobs+"."+database]
+	return s.HasSeveral() && (setting == "off" || setting == "" && !model.RehearsedWrites.In(s.root.Execution()))
 }
 
 // LongJobsAdvice returns the advice for a user of this database who has reached a limit of time because of

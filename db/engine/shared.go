@@ -7,6 +7,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/read"
+	"github.com/rsqld/rsqld/db/internal/engine/rehearsal"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/engine/verdict"
 	"github.com/rsqld/rsqld/db/internal/share"
@@ -18,6 +19,9 @@ type shared struct {
 	disk   *files.Disk
 	// trials limits the running trials.
 	trials *share.Pool
+	// rehearsalTurns and rehearsed are those of a rehearsal.Config.
+	rehearsalTurns *share.Pool
+	rehearsed      rehearsal.Counts
 
 	activity activity
 	doubts   doubts
@@ -33,7 +37,10 @@ type shared struct {
 func newShared(c Config) *shared {
 	d := &files.Disk{Dir: c.Dir, SnapshotDir: c.SnapshotDir, Reserve: c.Reserve, FreeSpace: files.FreeSpace}
 	limits := read.NewLimits(c.MaxReaders, c.MaxTempBytes, d, c.Memory, c.ReaderTimeout)
-	return &shared{limits: limits, disk: d, trials: share.New(share.Trials, maxTrials)}
+	return &shared{
+		limits: limits, disk: d, trials: share.New(share.Trials, maxTrials),
+		rehearsalTurns: share.New(share.Turns, max(1, limits.Turns.Size()/2)),
+	}
 }
 
 // resume ends a quarantine and a suspension.

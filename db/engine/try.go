@@ -109,7 +109,7 @@ const entrySpare = 4 << 20
 // writes its pages twice, to the write-ahead log and to the database file.
 func (e *Engine) trialRoom() (limit int64, full error) {
 	limit = e.State().Limits.MaxBytes
-	full = model.TooLarge(SettingMaxBytes, limit, "bytes of changed pages in one entry")
+	full = e.State().Limits.TooManyBytes()
 	if free, err := e.disk.Free(); err == nil && free < 2*limit+entrySpare {
 		limit = max(free-entrySpare, free/4) / 2 // a DELETE must be possible on a nearly full disk
 		full = fmt.Errorf("%w: %d MiB are free in %s, of which %d are reserved (limit disk.reserve)",
@@ -126,12 +126,20 @@ func (e *Engine) runTrial(ctx context.Context, w *writer.Writer, c *commandpb.Co
 		return nil, err
 	}
 	defer e.limits.EndTurn(user)
+	began, job, budget := time.Now(), model.JobOf(ctx), model.Unlimited
+	if job != nil && job.Brief {
+		brief, cancel := context.WithTimeoutCause(ctx, model.LongTime, model.ErrLong)
+		defer cancel()
+		ctx, budget = brief, model.Brief
+	}
 	defer model.InterruptOnDone(ctx, w.Conn.Interrupt)()
-	began, job := time.Now(), model.JobOf(ctx)
-	t, err := w.Try(c, e.nodeAge(c.Time), func(steps int64) {
+	t, err := w.Try(c, budget, e.nodeAge(c.Time), func(steps int64) {
 		model.AddSteps(job, steps)
 		began = e.limits.Yield(user, began)
 	})
+	if context.Cause(ctx) == model.ErrLong || err == nil && errors.Is(t.Result.Err, ErrHeavy) {
+		return nil, model.ErrLong
+	}
 	if err == nil && !t.Result.Repeated && model.Doubtful(t.Result.Err) {
 		e.noteDamage(e.generation.Load(), t.Result.Err)
 		return nil, t.Result.Err

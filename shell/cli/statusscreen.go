@@ -37,6 +37,10 @@ func printSurvey(w io.Writer, s control.Survey) error {
 	}
 	for _, n := range s.Nodes {
 		printHealings(w, n)
+		for _, write := range n.LongWrites {
+			fmt.Fprintf(w, "\nlong write in %s, whose other writers wait: %s; `rsqld cancel %s` ends it\n",
+				repl.Visible(write.Database), write.Progress(), repl.Visible(write.Session))
+		}
 	}
 	for _, warning := range s.Warnings[:min(len(s.Warnings), maxWarnings)] {
 		if warning.Node != "" {

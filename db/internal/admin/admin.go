@@ -18,6 +18,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/heal"
+	"github.com/rsqld/rsqld/db/internal/longwrite"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/member"
 	"github.com/rsqld/rsqld/db/internal/report"
@@ -36,32 +37,33 @@ import (
 
 // Config contains what an Admin depends on.
 type Config struct {
-	Access    *access.Checker
-	Address   string
-	Clock     *cluster.Clock
-	Cluster   *cluster.Cluster
-	Disk      *disk.Monitor
-	Endpoint  *transport.Endpoint
-	Databases *engine.Set
-	Healer    *heal.Healer
-	Judge     *heal.Judge
-	Keyring   *trust.Keyring
-	Log       *slog.Logger
-	Measured  *measure.Counters
-	Members   *member.Manager
-	Memory    *memory.Budget
-	Peers     *cluster.Peers
-	Progress  *cluster.Progress
-	Replica   *replica.Replica
-	Report    *report.Reporter
-	Self      datadir.Node
-	Sessions  *session.Server
-	Stores    *store.Stores
-	Trust     *trust.Keeper
-	Upgrader  *store.Upgrader
-	Uploader  func() *archive.Uploader // returns nil without an archive
-	Verifier  *verify.Verifier
-	Version   string
+	Access     *access.Checker
+	Address    string
+	Clock      *cluster.Clock
+	Cluster    *cluster.Cluster
+	Disk       *disk.Monitor
+	Endpoint   *transport.Endpoint
+	Databases  *engine.Set
+	Healer     *heal.Healer
+	Judge      *heal.Judge
+	Keyring    *trust.Keyring
+	Log        *slog.Logger
+	LongWrites *longwrite.Coordinator
+	Measured   *measure.Counters
+	Members    *member.Manager
+	Memory     *memory.Budget
+	Peers      *cluster.Peers
+	Progress   *cluster.Progress
+	Replica    *replica.Replica
+	Report     *report.Reporter
+	Self       datadir.Node
+	Sessions   *session.Server
+	Stores     *store.Stores
+	Trust      *trust.Keeper
+	Upgrader   *store.Upgrader
+	Uploader   func() *archive.Uploader // returns nil without an archive
+	Verifier   *verify.Verifier
+	Version    string
 
 	// The options are those of db.Config.
 	ChangesClients int
@@ -70,33 +72,34 @@ type Config struct {
 
 // Admin executes the control verbs of a node.
 type Admin struct {
-	access    *access.Checker
-	address   string
-	clock     *cluster.Clock
-	cluster   *cluster.Cluster
-	disk      *disk.Monitor
-	endpoint  *transport.Endpoint
-	databases *engine.Set
-	engine    *engine.Engine // of the database default
-	healer    *heal.Healer
-	judge     *heal.Judge
-	keyring   *trust.Keyring
-	log       *slog.Logger
-	measured  *measure.Counters
-	members   *member.Manager
-	memory    *memory.Budget
-	peers     *cluster.Peers
-	progress  *cluster.Progress
-	replica   *replica.Replica
-	report    *report.Reporter
-	self      datadir.Node
-	sessions  *session.Server
-	stores    *store.Stores
-	trust     *trust.Keeper
-	upgrader  *store.Upgrader
-	uploader  func() *archive.Uploader
-	verifier  *verify.Verifier
-	version   string
+	access     *access.Checker
+	address    string
+	clock      *cluster.Clock
+	cluster    *cluster.Cluster
+	disk       *disk.Monitor
+	endpoint   *transport.Endpoint
+	databases  *engine.Set
+	engine     *engine.Engine // of the database default
+	healer     *heal.Healer
+	judge      *heal.Judge
+	keyring    *trust.Keyring
+	log        *slog.Logger
+	longWrites *longwrite.Coordinator
+	measured   *measure.Counters
+	members    *member.Manager
+	memory     *memory.Budget
+	peers      *cluster.Peers
+	progress   *cluster.Progress
+	replica    *replica.Replica
+	report     *report.Reporter
+	self       datadir.Node
+	sessions   *session.Server
+	stores     *store.Stores
+	trust      *trust.Keeper
+	upgrader   *store.Upgrader
+	uploader   func() *archive.Uploader
+	verifier   *verify.Verifier
+	version    string
 
 	maxClockAhead time.Duration
 
@@ -110,7 +113,7 @@ func New(c Config) *Admin {
 	return &Admin{
 		access: c.Access, address: c.Address, clock: c.Clock, cluster: c.Cluster, disk: c.Disk, endpoint: c.Endpoint,
 		databases: c.Databases, engine: c.Databases.Default(), healer: c.Healer, keyring: c.Keyring, log: c.Log, measured: c.Measured, members: c.Members,
-		judge:  c.Judge,
+		judge: c.Judge, longWrites: c.LongWrites,
 		memory: c.Memory, peers: c.Peers, progress: c.Progress, replica: c.Replica, report: c.Report, self: c.Self,
 		sessions: c.Sessions, stores: c.Stores, trust: c.Trust, upgrader: c.Upgrader, uploader: c.Uploader,
 		verifier: c.Verifier, version: c.Version, maxClockAhead: c.MaxClockAhead,

@@ -26,6 +26,7 @@ type listedSession struct {
 	WaitsFor         string `column:"waits_for"`
 	BlockedBy        string `column:"blocked_by"`
 	BlockerStatement string `column:"blocker_statement"`
+	Progress         string `column:"progress"`
 }
 
 // listSessions implements the verb that lists the sessions of all databases. A row without an id stands for those of a
@@ -59,7 +60,7 @@ func mergeSessions(parts []session.Activity) (list []listedSession) {
 	}
 	for _, part := range parts {
 		s := byID[part.ID]
-		s.Gate = cmp.Or(s.Gate, part.Gate)
+		s.Gate, s.Progress = cmp.Or(s.Gate, part.Gate), cmp.Or(s.Progress, part.Progress)
 		if part.Relayed && part.WaitsFor != "" && s.WaitsFor == usage.Leader.For {
 			s.WaitsFor, s.BlockedBy = part.WaitsFor, part.BlockedBy
 		}
@@ -70,7 +71,8 @@ func mergeSessions(parts []session.Activity) (list []listedSession) {
 			continue
 		}
 		database := cmp.Or(s.Database, engine.DefaultDatabase)
-		list = append(list, listedSession{s.Summary, database, s.WaitsFor, s.BlockedBy, byID[s.BlockedBy].Statement})
+		blocker := byID[s.BlockedBy].Statement
+		list = append(list, listedSession{s.Summary, database, s.WaitsFor, s.BlockedBy, blocker, s.Progress})
 	}
 	return list
 }

@@ -39,6 +39,7 @@ func (cl *Cluster) AtLeader(ctx context.Context, attempt func(leader raft.ID, te
 			if term != tried {
 				since, tried = time.Now(), term
 			}
+			attempted := time.Now()
 			failed = attempt(leader, term)
 			switch {
 			case failed == nil:
@@ -50,7 +51,8 @@ func (cl *Cluster) AtLeader(ctx context.Context, attempt func(leader raft.ID, te
 			}
 			left = min(left-time.Since(since), RetryDelay)
 			if task.IsClosed(changed) {
-				left = RetryDelay // the leader has changed: try the new one
+				left = RetryDelay                        // the leader has changed: try the new one
+				begun = begun.Add(time.Since(attempted)) // also after a long write
 			}
 		}
 		if left <= 0 || time.Since(begun) > cl.timeout {

@@ -91,11 +91,11 @@ func (pr *Progress) waitApplied(ctx context.Context, index raft.Index) *fault.Er
 	bounded, cancel := bound(ctx)
 	defer cancel()
 	defer pr.replica.Expect()()
-	err := pr.replica.WaitApplied(bounded, index)
+	err := pr.cluster.waitUnlessLate(bounded, index)
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(context.Cause(bounded), context.DeadlineExceeded):
+	case err == errLate, errors.Is(context.Cause(bounded), context.DeadlineExceeded):
 		stale := fault.Stale("this node has applied up to index %d and the session has seen %d", pr.replica.Applied(), index)
 		if work, long := pr.cluster.LongEntry(); long {
 			stale.Message += "; " + describeWork(pr.self.Node, work)

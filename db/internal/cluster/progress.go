@@ -81,8 +81,8 @@ func (pr *Progress) CheckAge(ctx context.Context, bound, wait time.Duration) err
 	return pr.checkAge(ctx, bound, wait, func() bool { return false })
 }
 
-// CheckLag is CheckAge without the time in which this node executes a long entry. All nodes execute it at about the same time,
-// so no other one has newer data.
+// CheckLag is CheckAge without the time in which this node executes a long entry at about the same time as all
+// others, so that none has newer data. That is the commit of a long write, and before execution version 5 all of it.
 func (pr *Progress) CheckLag(ctx context.Context, bound, wait time.Duration) error {
 	return pr.checkAge(ctx, bound, wait, func() bool { return pr.lagsByLongEntry(bound) })
 }
@@ -93,7 +93,7 @@ func (pr *Progress) lagsByLongEntry(bound time.Duration) bool {
 	applied := pr.replica.Applied()
 	_, known := pr.freshness.age(applied, time.Now())
 	since, behind := pr.freshness.behindSince(applied)
-	return long && !work.Stalled && known && (!behind || work.Began.Sub(since) <= bound)
+	return long && !work.Late && !work.Stalled && known && (!behind || work.Began.Sub(since) <= bound)
 }
 
 // checkAge implements CheckAge. If a leader answers, excused permits older data.

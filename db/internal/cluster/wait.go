@@ -15,9 +15,9 @@ import (
 	"github.com/rsqld/rsqld/raft"
 )
 
-// An entry takes as long as its statements, which may be minutes. A request that depends on it therefore waits while this
-// node makes progress, and only a deadline of the client's own ends it earlier. Other writes wait for a limited time and are
-// not proposed meanwhile, so that their outcome is known.
+// An entry can take minutes: before execution version 5, and on a node that has missed the rehearsal of a long write.
+// A request that depends on it waits while this node makes progress, and only a deadline of the client's own ends it
+// earlier. Other writes wait for a limited time and are not proposed meanwhile, so that their outcome is known.
 
 // LongEntryTime is the time after which the execution of entries counts as long.
 const LongEntryTime = engine.LongEntryTime
@@ -94,6 +94,32 @@ func (cl *Cluster) boundedWhile(ctx context.Context, while func() bool) (context
 func (cl *Cluster) LongEntry() (work engine.Work, long bool) {
 	work, applies := cl.databases.Applying()
 	return work, applies && time.Since(work.Began) >= LongEntryTime
+}
+
+// lateTime is the time after which a node counts as late.
+const lateTime = time.Second
+
+// IsLate reports whether this node still executes a long write that the others have committed. Its clients should use
+// another node, and it should not lead.
+func (cl *Cluster) IsLate() bool {
+	work, _ := cl.databases.Applying()
+	return work.Late && time.Since(work.Began) >= lateTime && len(cl.replica.Status().Configuration.Members()) > 1
+}
+
+var errLate = errors.New("this node is late")
+
+// waitUnlessLate is Replica.WaitApplied, but returns errLate as soon as IsLate is true.
+func (cl *Cluster) waitUnlessLate(ctx context.Context, index raft.Index) error {
+	for !cl.IsLate() {
+		part, cancel := context.WithTimeout(ctx, LongEntryTime)
+		err := cl.replica.WaitApplied(part, index)
+		isOver := err == nil || part.Err() == nil || ctx.Err() != nil
+		cancel()
+		if isOver {
+			return err
+		}
+	}
+	return errLate
 }
 
 // AwaitLongEntry waits until this node executes no long entry. The error after the timeout is busy.

@@ -31,6 +31,7 @@ func (rp *Reporter) Condition(ctx context.Context) control.Condition {
 		Changing:    status.Configuration.Joint() || status.ConfigurationIndex > status.Commit,
 		Certificate: rp.keyring.Identity().Certificate.Leaf.NotAfter,
 		Connected:   []uint64{uint64(rp.self.Node)},
+		LongWrites:  rp.stores.LongWrites(),
 	}
 	isReason := func(w control.Warning) bool { return strings.HasSuffix(failed.Message, w.Text) }
 	if failed != nil && !slices.ContainsFunc(c.Findings, isReason) {

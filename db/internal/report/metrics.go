@@ -36,13 +36,25 @@ func (rp *Reporter) workMetrics() []metric.Family {
 		}
 	}
 	return []metric.Family{
-		requests, durations,
+		requests, durations, rp.longWrites(),
 		measure.Counter("rsqld_slow_statements_total", "Statements that took at least as long as --slow.", float64(m.Slow.Load())),
 		measure.Histogram("rsqld_write_wait_seconds", "Time that writes waited for transactions and other writers on this node.", m.Waits.Seconds()),
 		measure.Counter("rsqld_transaction_conflicts_total", "Concurrent transactions that failed on this leader because another writer changed their results.", float64(m.Conflicts.Load())),
 		measure.Gauge("rsqld_sessions", "Open sessions, including those that other nodes relay.", float64(rp.sessions.Count())),
 		measure.Counter("rsqld_refused_sessions_total", "Sessions, connections and join requests that exceeded a limit.", float64(counters.TurnedAway)),
 	}
+}
+
+// longWrites returns the metric of what has become of the long writes on this node.
+func (rp *Reporter) longWrites() metric.Family {
+	counts := rp.engine.Rehearsals().Counts()
+	f := measure.Counter("rsqld_long_writes_total", "Long writes on this node, by outcome.", 0)
+	f.Labels, f.Values = []string{"outcome"}, []metric.Value{
+		{Labels: []string{"adopted"}, Number: float64(counts.Adopted.Load())},
+		{Labels: []string{"discarded"}, Number: float64(counts.Discarded.Load())},
+		{Labels: []string{"missed"}, Number: float64(counts.Missed.Load())},
+	}
+	return f
 }
 
 // levelLabel returns a level as the value of a label. It is empty for requests without a level.

@@ -28,7 +28,7 @@ func (s *Session) execute(ctx context.Context, x *sqlpb.Execute, job jobKind) *s
 		e.owner, x.Seq, x.Repeated = keySessionID(s.Account.Name, x.Key), 1, true
 	}
 	if job != noJob {
-		e.job = &engine.Job{Unlimited: true}
+		e.job = &engine.Job{Unlimited: s.Role() >= identity.RoleAdmin}
 		ctx = engine.WithJob(ctx, e.job)
 		s.migrates.Store(true)
 	}
@@ -65,7 +65,7 @@ type execution struct {
 	// owner is the session ID under which the writes are numbered: that of the session, or of the request's key.
 	owner [16]byte
 	out   Output
-	// job is set for an administrator's change of the schema or check, and once a script has been tried.
+	// job is set for a change of the schema or a check, and once a script has been tried.
 	job *engine.Job
 	// scans reports that a statement of the next entry reads a whole table.
 	scans bool

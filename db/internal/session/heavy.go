@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,22 +11,24 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
-	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // Every node executes an entry after it is committed, and no client can cancel it then. An ordinary entry therefore has a
 // small budget. All nodes roll it back if it exceeds the budget (engine.ErrHeavy). The leader then tries the script on a
 // private view of its database, where it delays no other write and can be cancelled. If the trial succeeds, the leader
-// proposes the script again with a budget based on the trial.
+// proposes the script again with a budget based on the trial. A script whose trial takes long becomes a long write
+// instead, see package longwrite.
 
 const (
-	// maxHeavyAttempts is how often a script is tried. Other writes may change so many rows after a trial that its budget is
-	// too small. The last attempt has an unlimited budget, so that only the settings sql.max_* bound it. That of a confined user
-	// has not, because no limit of time would apply to it.
+	// maxHeavyAttempts is how often a script is tried before execution version 5. Other writes may change so many rows
+	// after a trial that its budget is too small. The last attempt has an unlimited budget, so that only the settings
+	// sql.max_* bound it. That of a confined user has not, because no limit of time would apply to it.
 	maxHeavyAttempts = 3
 	// largeDatabase is the size in bytes of a database for which changes of the schema and scans of whole tables are
 	// tried first.
@@ -136,6 +137,9 @@ func (e *execution) proposeScript(ctx context.Context, term raft.Term, c *comman
 		if failed != nil || !errors.Is(result.Err, engine.ErrHeavy) {
 			return result, failed
 		}
+		if e.session.store.Rehearses() {
+			return e.proposeLong(ctx, term, c)
+		}
 		if isLast {
 			return e.refuseScript(ctx, term, fault.Busy("other writes have more than doubled the work of this request after each of its trials: run it in a transaction"))
 		}
@@ -154,6 +158,8 @@ func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *command
 	switch {
 	case failed != nil:
 		return e.refuseScript(ctx, term, failed)
+	case tried == nil:
+		return e.proposeLong(ctx, term, c)
 	case tried.Result.Repeated:
 		return tried.Result, nil
 	case tried.Result.Err != nil && !tried.Result.Partial:
@@ -178,7 +184,28 @@ func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *command
 	}
 }
 
-// tryScript executes a script on a private view while this node is the leader.
+// proposeLong executes a script as a long write.
+func (e *execution) proposeLong(
+	ctx context.Context, term raft.Term, c *commandpb.Command,
+) (*engine.Result, *fault.Error) {
+	defer e.session.store.BeginJob()()
+	e.remember(c.GetScript(), false)
+	result, waited, failed := e.session.store.ProposeLong(ctx, term, e.session, c)
+	e.waited += waited
+	switch {
+	case failed != nil && failed.Class == sqlpb.Class_CLASS_OUTCOME_UNKNOWN:
+		return nil, failed
+	case failed != nil:
+		return e.refuseScript(ctx, term, failed)
+	case errors.Is(result.Err, engine.ErrHeavy):
+		return e.refuseScript(ctx, term, fault.Busy("the database has changed during the long write"))
+	case result.Index == 0 && !result.Repeated:
+		return e.refuseTried(ctx, term, result)
+	}
+	return result, nil
+}
+
+// tryScript executes a script on a private view while this node is the leader. It returns no Trial for a long write.
 func (e *execution) tryScript(ctx context.Context, c *commandpb.Command) (*engine.Trial, *fault.Error) {
 	sv := e.server
 	// The client receives the error of the trial, which must not be caused by missing entries.
@@ -189,8 +216,8 @@ func (e *execution) tryScript(ctx context.Context, c *commandpb.Command) (*engin
 	if failed != nil {
 		return nil, failed
 	}
-	c.Time, c.Seed = stamp, rand.Uint64()
-	store.SetRandomKey(c.GetScript(), e.session.engine.Execution())
+	c.Time = stamp
+	e.session.store.Randomize(c)
 	leading, cancel := sv.cluster.WhileLeads(ctx, sv.self.Node)
 	defer cancel()
 	tried, err := e.runTrial(leading, c)
@@ -201,6 +228,8 @@ func (e *execution) tryScript(ctx context.Context, c *commandpb.Command) (*engin
 		return nil, fault.EndedIn(ctx, err)
 	case leading.Err() != nil:
 		return nil, sv.cluster.NotLeader()
+	case errors.Is(err, model.ErrLong), e.job.Brief && !e.job.Queued.Load() && errors.Is(err, engine.ErrTrialTimeout):
+		return nil, nil
 	}
 	return nil, fault.FromEngine(e.adviseLongJobs(err))
 }
@@ -211,6 +240,7 @@ func (e *execution) runTrial(ctx context.Context, c *commandpb.Command) (*engine
 	if e.job == nil {
 		e.job = new(engine.Job)
 	}
+	e.job.Brief = e.session.store.Rehearses()
 	defer e.session.Enter(countedStage("trying on the leader", e.job.Steps.Load))()
 	var tried *engine.Trial
 	done := make(chan error, 1)

@@ -13,8 +13,9 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// A change of the schema and a check of the database take as long as the database is large, and cannot be done in parts. If
-// an administrator sends one, only a deadline of the request itself or a cancellation ends it, unless the administrator is confined.
+// A change of the schema and a check of the database take as long as the database is large, and cannot be done in parts.
+// Unless its user is confined, no default timeout ends it. Before execution version 5, where all databases wait for a
+// write, this holds only for administrators. Only their reads are exempt from sql.reader_timeout.
 
 // jobKind is the kind of such a request, which is the greatest kind of its statements.
 type jobKind uint8
@@ -30,13 +31,14 @@ var checks = []string{"integrity_check", "quick_check", "foreign_key_check"}
 
 // jobOf returns the kind of a request of the session.
 func (s *Session) jobOf(statements []*sqlpb.Statement) jobKind {
-	if s.Role() < identity.RoleAdmin || s.IsConfined() {
+	role := s.Role()
+	if role < identity.RoleWrite || role < identity.RoleAdmin && !s.store.Rehearses() || s.IsConfined() {
 		return noJob
 	}
 	return kindOf(statements)
 }
 
-// kindOf returns the kind of an administrator's request.
+// kindOf returns the kind of a request, regardless of its user.
 func kindOf(statements []*sqlpb.Statement) (kind jobKind) {
 	for _, text := range statements {
 		for statement, rest := "", text.GetSql(); rest != ""; {
@@ -95,6 +97,9 @@ func pragmaName(statement string) string {
 
 // Migrates implements store.Owner.
 func (s *Session) Migrates() bool { return s.migrates.Load() }
+
+// IsBound implements store.Owner.
+func (s *Session) IsBound() bool { return s.server.access.Bound(&s.Account) != "" }
 
 // IsConfined implements store.Owner.
 func (s *Session) IsConfined() bool {

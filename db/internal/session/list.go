@@ -82,6 +82,8 @@ type Activity struct {
 	// WaitsFor and BlockedBy are those of a usage.Wait.
 	WaitsFor  string `column:"waits_for,optional"`
 	BlockedBy string `column:"blocked_by,optional"`
+	// Progress describes its long write, if it has one.
+	Progress string `column:"progress,optional"`
 }
 
 // List describes the open sessions.
@@ -94,6 +96,9 @@ func (sv *Server) List() (list []Activity) {
 		}}
 		if s.store.HoldsLock(s) {
 			a.Gate = "holds"
+			if w, exists := s.store.LongWrite(); exists {
+				a.Progress = w.Progress()
+			}
 		}
 		if wait != nil {
 			a.WaitsFor = wait.For

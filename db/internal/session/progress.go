@@ -88,6 +88,14 @@ func (sv *Server) entryStage(name string, total int64) Stage {
 	}
 }
 
+// longWriteStage is the stage of a request whose long write all nodes execute, or that waits for a long entry.
+func (s *Session) longWriteStage() *sqlpb.Progress {
+	if w, exists := s.store.LongWrite(); exists && w.OnAllNodes && s.store.HoldsLock(s) {
+		return &sqlpb.Progress{Stage: "executing on all nodes", Unit: stepsUnit, Done: w.Steps, Total: w.Total}
+	}
+	return s.server.entryStage("the node executes a long write", 0)()
+}
+
 // countedStage returns a stage whose steps are the growth of a counter. It reports nothing before the first step.
 func countedStage(name string, steps func() int64) Stage {
 	before := steps()

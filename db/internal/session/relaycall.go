@@ -287,7 +287,7 @@ func (c *relayCall) forward(ctx context.Context, answer *sqlpb.ServerFrame) (fin
 const applyCheck = 500 * time.Millisecond
 
 // awaitWrite waits until this node has applied a write of the leader. The write succeeds even if the deadline ends the
-// wait, or if this node cannot store or apply entries, because it is committed.
+// wait, or if this node is late or cannot store or apply entries, because it is committed.
 func (c *relayCall) awaitWrite(ctx context.Context, index raft.Index) {
 	ctx, cancel := c.session.server.cluster.WhileLongEntry(ctx)
 	defer cancel()
@@ -295,7 +295,7 @@ func (c *relayCall) awaitWrite(ctx context.Context, index raft.Index) {
 	for waiting := true; waiting && ctx.Err() == nil && replica.ApplyErr() == nil && progress.RefuseStuck() == nil; {
 		part, cancel := context.WithTimeout(ctx, applyCheck)
 		_ = replica.WaitApplied(part, index)
-		waiting = part.Err() != nil
+		waiting = part.Err() != nil && !c.session.server.cluster.IsLate()
 		cancel()
 	}
 }

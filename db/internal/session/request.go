@@ -141,7 +141,7 @@ func (s *Session) runRequest(r *request) *sqlpb.ServerFrame {
 	if s.reporter = nil; r.progress {
 		s.reporter = s.startReporter(r.id)
 		defer s.reporter.stop()
-		s.reporter.swap(s.server.entryStage("the node executes a long write", 0))
+		s.reporter.swap(s.longWriteStage)
 	}
 	last := r.answer(s)
 	s.measure(last, time.Since(r.arrived))

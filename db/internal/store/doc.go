@@ -2,7 +2,8 @@
 //
 // A [Store] works on the leader, for one database. It holds the write lock, which single writes share and a transaction ([Tx])
 // has alone. It stamps each command, checks the disk space, releases the lock when the command has its place in the order of the
-// log, and waits until the entry is applied. Its [Uploads] restores a file.
+// log, and waits until the entry is applied. Its [Uploads] restores a file. A long write has the lock alone while
+// all nodes execute it, and is proposed afterwards ([Store.ProposeLong]).
 //
 // A session executes its requests in a transaction with [Tx.Run] and [Tx.Prepare], and receives the results in a [Sink].
 //

@@ -29,7 +29,7 @@ func RolledBackError(err error) *fault.Error {
 	case errors.Is(err, fault.ErrClosing), errors.Is(err, engine.ErrClosed):
 		again.Class = sqlpb.Class_CLASS_SHUTTING_DOWN
 	case errors.Is(err, errIdle), errors.Is(err, errLong), errors.Is(err, errRevocation), errors.Is(err, engine.ErrPinTimeout),
-		errors.Is(err, errLongForBound), errors.Is(err, errOverlap),
+		errors.Is(err, errOverlap),
 		errors.Is(err, engine.ErrOvertaken), errors.Is(err, engine.ErrConflict), errors.Is(err, engine.ErrSwitched):
 		return fault.BusyTransaction(err.Error())
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, ErrCancelled):

@@ -44,17 +44,35 @@ type fairLock struct {
 // waiter is a single write or a holder that waits for the lock.
 type waiter struct {
 	// wants is the future holder, or nil for a single write.
-	wants *holder
-	// urgent reports that the write ends the open transaction.
-	urgent bool
-	since  time.Time
-	ready  chan struct{}
+	wants    *holder
+	pressure pressure
+	since    time.Time
+	ready    chan struct{}
 	// withdrawn reports that withdraw was called. It is guarded by fairLock.mu.
 	withdrawn bool
 }
 
-// presses reports whether the waiter makes the time limits of the holder apply.
-func (w *waiter) presses() bool { return w.wants == nil || !w.wants.passive }
+// pressure says which holders a waiter ends. Each value includes the earlier ones.
+type pressure uint8
+
+const (
+	// noPressure ends none.
+	noPressure pressure = iota
+	// ofWriter ends one that is idle, or has exceeded its time and is no migration.
+	ofWriter
+	// ofOperator ends a tenant's migration that has exceeded its time.
+	ofOperator
+	// ofRevocation ends any at once.
+	ofRevocation
+)
+
+// newWaiter returns the waiter of a holder, or of a single write if h is nil.
+func newWaiter(h *holder, p pressure) *waiter {
+	if h != nil && h.passive {
+		p = noPressure
+	}
+	return &waiter{wants: h, pressure: p, since: time.Now(), ready: make(chan struct{})}
+}
 
 // tryEnter is enter for a write that does not wait. It reports whether the lock is acquired, which is the common case.
 func (l *fairLock) tryEnter() bool {
@@ -72,7 +90,7 @@ func (l *fairLock) enter(ctx context.Context) *fault.Error { return l.acquire(ct
 
 // enterFirst is enter for a write that precedes all waiting ones and ends the open transaction.
 func (l *fairLock) enterFirst(ctx context.Context) *fault.Error {
-	return l.wait(ctx, l.prepend(&waiter{urgent: true, since: time.Now(), ready: make(chan struct{})}))
+	return l.wait(ctx, l.enqueueFirst(newWaiter(nil, ofRevocation)))
 }
 
 // leave releases the lock of a single write.
@@ -85,25 +103,20 @@ func (l *fairLock) leave() {
 
 // acquire acquires the lock exclusively for h, which calls release afterwards, or for a single write if h is nil.
 func (l *fairLock) acquire(ctx context.Context, h *holder) *fault.Error {
-	return l.wait(ctx, l.enqueue(h))
+	return l.wait(ctx, l.enqueue(newWaiter(h, ofWriter)))
 }
 
 // enqueue is the first half of acquire: it takes the last place in the queue.
-func (l *fairLock) enqueue(h *holder) *waiter {
+func (l *fairLock) enqueue(w *waiter) *waiter {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	w := &waiter{wants: h, since: time.Now(), ready: make(chan struct{})}
 	l.queue = append(l.queue, w)
 	l.admit()
 	return w
 }
 
 // enqueueFirst is enqueue for the first place.
-func (l *fairLock) enqueueFirst(h *holder) *waiter {
-	return l.prepend(&waiter{wants: h, since: time.Now(), ready: make(chan struct{})})
-}
-
-func (l *fairLock) prepend(w *waiter) *waiter {
+func (l *fairLock) enqueueFirst(w *waiter) *waiter {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.queue = slices.Insert(l.queue, 0, w)
@@ -139,7 +152,7 @@ func (l *fairLock) admit() {
 	}
 }
 
-// wait waits until the lock is granted. It ends a transaction that is idle in the meantime, or any if w is urgent.
+// wait waits until the lock is granted. It ends a transaction that is idle in the meantime, or any for a revocation.
 func (l *fairLock) wait(ctx context.Context, w *waiter) *fault.Error {
 	select {
 	case <-w.ready: // a timer is not needed
@@ -166,16 +179,16 @@ func (l *fairLock) noteWait(ctx context.Context) usage.Span {
 	return usage.Begin(ctx, &usage.Wait{For: "write lock", Blocker: func() string { return l.currentHolder().name() }})
 }
 
-// endIdleHolder ends the holder if w is urgent, or if the holder has been idle for the limit. It
+// endIdleHolder ends the holder for a revocation, or if the holder has been idle for the limit. It
 // returns the time until the next check.
 func (l *fairLock) endIdleHolder(w *waiter) time.Duration {
 	l.mu.Lock()
 	h := l.holder
 	l.mu.Unlock()
-	if h == nil || !w.presses() {
+	if h == nil || w.pressure == noPressure {
 		return l.idleTimeout
 	}
-	if w.urgent {
+	if w.pressure == ofRevocation {
 		h.kill(errRevocation)
 		return cluster.RetryDelay // the holder may not have begun yet
 	}
@@ -259,12 +272,15 @@ func (l *fairLock) currentHolder() *holder {
 	return l.holder
 }
 
-// heldBy returns for how long h has held the lock, which is 0 if it does not, and whether others wait for it.
-func (l *fairLock) heldBy(h *holder) (held time.Duration, blocks bool) {
+// heldBy returns for how long h has held the lock, which is 0 if it does not, and the greatest pressure of a waiter.
+func (l *fairLock) heldBy(h *holder) (held time.Duration, waiting pressure) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.holder != h {
-		return 0, false
+		return 0, noPressure
 	}
-	return time.Since(l.granted), slices.ContainsFunc(l.queue, (*waiter).presses)
+	for _, w := range l.queue {
+		waiting = max(waiting, w.pressure)
+	}
+	return time.Since(l.granted), waiting
 }

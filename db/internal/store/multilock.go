@@ -87,7 +87,7 @@ func (ss *Stores) lock(ctx context.Context, purpose string, alone bool, only ...
 }
 
 // join takes a place at each lock where the multiLock has none.
-func (m *multiLock) join(enqueue func(*fairLock, *holder) *waiter) {
+func (m *multiLock) join(enqueue func(*fairLock, *waiter) *waiter) {
 	ss := m.stores
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
@@ -104,10 +104,10 @@ func (m *multiLock) join(enqueue func(*fairLock, *holder) *waiter) {
 }
 
 // add takes a place in a database unless the multiLock has one. The caller holds Stores.mu.
-func (m *multiLock) add(st *Store, enqueue func(*fairLock, *holder) *waiter) {
+func (m *multiLock) add(st *Store, enqueue func(*fairLock, *waiter) *waiter) {
 	if _, has := m.places[st]; !has {
 		l := m.lockOf(st)
-		m.places[st] = place{st, l, enqueue(l, m.wants)}
+		m.places[st] = place{st, l, enqueue(l, newWaiter(m.wants, ofOperator))}
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command"
@@ -67,34 +66,42 @@ func (st *Store) submit(ctx context.Context, s submission, leave func()) (*engin
 	return st.await(ctx, p)
 }
 
-// queue adds the database, the time and the seed to a command, checks that there is room for it, and gives it its place in the order.
-func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Error) {
+// encode adds the database and the time to a command that may be proposed, and returns the data of its entry.
+func (st *Store) encode(c *commandpb.Command) ([]byte, *fault.Error) {
 	if st.IsDropped() {
-		return proposal{}, fault.FromEngine(engine.ErrNoDatabase)
+		return nil, fault.FromEngine(engine.ErrNoDatabase)
 	}
-	c := s.command
 	if refused := st.RefuseQuarantined(); refused != nil && st.engine.ID() != engine.DefaultID && c.GetVerdict() == nil {
-		return proposal{}, refused
+		return nil, refused
 	}
 	if refused := st.protectWaiting(c); refused != nil {
-		return proposal{}, refused
+		return nil, refused
 	}
 	stamp, failed := st.clock.Stamp()
 	if failed != nil {
-		return proposal{}, failed
+		return nil, failed
 	}
 	c.Database = uint64(st.engine.ID())
 	if err := st.engine.Admit(c); err != nil {
-		return proposal{}, fault.Denied("%v", err)
-	}
-	if script := c.GetScript(); script != nil {
-		SetRandomKey(script, st.engine.Execution())
+		return nil, fault.Denied("%v", err)
 	}
 	c.Version, c.Time = command.LeastVersion(c), stamp
-	c.Seed = rand.Uint64()
 	data, err := command.Encode(c)
 	if err != nil {
-		return proposal{}, fault.TooLarge("%v", err)
+		return nil, fault.TooLarge("%v", err)
+	}
+	return data, nil
+}
+
+// queue completes a command, checks that there is room for it, and gives it its place in the order.
+func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Error) {
+	c := s.command
+	if c.Rehearsed == nil {
+		st.Randomize(c)
+	}
+	data, failed := st.encode(c)
+	if failed != nil {
+		return proposal{}, failed
 	}
 	reserved, noRoom := false, st.replica.RoomErr() != nil
 	if bytes := disk.WriteBytes(len(data), s.changed); bytes > s.free || noRoom {

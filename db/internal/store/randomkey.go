@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/binary"
+	mathrand "math/rand/v2"
 	"sync"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
@@ -33,13 +34,16 @@ func newRandomKey() (key model.RandomKey) {
 	return key
 }
 
-// SetRandomKey gives a script a new key for its random numbers, or none if the execution version has no keys.
-func SetRandomKey(s *commandpb.Script, version uint32) {
-	var key model.RandomKey
-	if version >= uint32(model.SecretRandom) {
-		key = newRandomKey()
+// Randomize gives a command a new seed. A script also gets a new key, or none if the execution version has no keys.
+func (st *Store) Randomize(c *commandpb.Command) {
+	c.Seed = mathrand.Uint64()
+	if s := c.GetScript(); s != nil {
+		var key model.RandomKey
+		if st.engine.Execution() >= uint32(model.SecretRandom) {
+			key = newRandomKey()
+		}
+		s.KeyLow, s.KeyHigh = key[0], key[1]
 	}
-	s.KeyLow, s.KeyHigh = key[0], key[1]
 }
 
 // awaitVersion delays a script that would get no key until a new leader has applied the entries of its predecessors.

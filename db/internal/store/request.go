@@ -7,6 +7,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -60,6 +61,7 @@ func (t *Tx) Run(ctx context.Context, request Request, sink Sink) *fault.Error {
 		return failed
 	}
 	defer t.leave()
+	defer task.Extend(ctx, t.isWriting)()
 	failed := t.runTexts(ctx, request, sink)
 	if failed != nil {
 		failed.Index = t.Seen() // the error, or the rows before it, may show new entries

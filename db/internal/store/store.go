@@ -146,8 +146,8 @@ func (st *Store) TransactionOf(owner Owner) *Tx {
 	return t
 }
 
-// HoldsLock reports whether a transaction of a session holds the write lock.
+// HoldsLock reports whether a transaction or a long write of a session holds the write lock.
 func (st *Store) HoldsLock(owner Owner) bool {
 	h := st.writeLock.currentHolder()
-	return h != nil && h.tx != nil && h.tx.owner == owner
+	return h != nil && h.owner == owner
 }

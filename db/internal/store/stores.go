@@ -15,6 +15,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/heal"
+	"github.com/rsqld/rsqld/db/internal/longwrite"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -31,6 +32,7 @@ type Config struct {
 	History       *heal.History
 	Life          *task.Lifetime
 	Log           *slog.Logger
+	LongWrites    *longwrite.Coordinator
 	Measured      *measure.Counters
 	Quarantine    *heal.Quarantine
 	Replica       *replica.Replica
@@ -48,18 +50,19 @@ type Config struct {
 
 // shared contains what the stores of a node have in common.
 type shared struct {
-	clock     *cluster.Clock
-	cluster   *cluster.Cluster
-	databases *engine.Set
-	disk      *disk.Monitor
-	history   *heal.History
-	life      *task.Lifetime
-	log       *slog.Logger
-	measured  *measure.Counters
-	replica   *replica.Replica
-	self      datadir.Node
-	volume    *disk.Volume
-	logAfter  func(raft.Index) int64
+	clock      *cluster.Clock
+	cluster    *cluster.Cluster
+	databases  *engine.Set
+	disk       *disk.Monitor
+	history    *heal.History
+	life       *task.Lifetime
+	log        *slog.Logger
+	longWrites *longwrite.Coordinator
+	measured   *measure.Counters
+	replica    *replica.Replica
+	self       datadir.Node
+	volume     *disk.Volume
+	logAfter   func(raft.Index) int64
 
 	logMaxBytes                      int64
 	transactionIdle, transactionTime time.Duration
@@ -99,7 +102,7 @@ func New(c Config) *Stores {
 		clock: c.Clock, cluster: c.Cluster, databases: c.Databases, disk: c.Disk, life: c.Life, log: c.Log, measured: c.Measured,
 		replica: c.Replica, self: c.Self, volume: c.Volume, logAfter: c.LogAfter, logMaxBytes: c.LogMaxBytes,
 		transactionIdle: c.TransactionIdle, transactionTime: c.TransactionTime, rightsLock: fairLock{idleTimeout: c.TransactionIdle},
-		writes: share.New(share.Writes, maxPendingWrites), history: c.History,
+		writes: share.New(share.Writes, maxPendingWrites), history: c.History, longWrites: c.LongWrites,
 	}
 	first := newStore(context.Background(), sh, c.Databases.Default())
 	ss := &Stores{

@@ -11,6 +11,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -49,7 +50,7 @@ func (st *Store) Begin(ctx context.Context, term raft.Term, owner Owner, o Begin
 	ctx, cancel := st.cluster.Bounded(ctx)
 	defer cancel()
 	t := &Tx{store: st, owner: owner, values: o.Values, term: term, number: st.confirmations.begun.Add(1)}
-	t.holder = holder{tx: t, begun: time.Now()}
+	t.holder = holder{owner: owner, tx: t, begun: time.Now()}
 	pipelines := st.engine.Pipelines() // otherwise align confirms the leader
 	if o.Confirm && pipelines && !st.writeLock.isContended() {
 		if failed := t.confirmLeader(ctx); failed != nil {
@@ -176,16 +177,9 @@ func (t *Tx) Commit(ctx context.Context, seq uint64) (raft.Index, *fault.Error) 
 	if steps == nil { // disclose has confirmed all that it has read
 		return t.Seen(), nil
 	}
-	_, enough := st.disk.HaveSpaceAhead()
-	result, failed := st.submit(ctx, submission{
-		term: t.term, changed: t.body.Changed(), alone: t.body.IsLarge() || !enough || !st.engine.Pipelines(),
-		command: &commandpb.Command{
-			Session: t.owner.ID(), Seq: seq, Digest: Digest(steps), SessionValues: t.values.Message(),
-			Body: &commandpb.Command_Transaction{Transaction: steps},
-		},
-	}, func() {
-		st.rightsLock.leave()
-		st.writeLock.release(&t.holder)
+	result, failed := t.submit(ctx, &commandpb.Command{
+		Session: t.owner.ID(), Seq: seq, Digest: Digest(steps), SessionValues: t.values.Message(),
+		Body: &commandpb.Command_Transaction{Transaction: steps},
 	})
 	switch {
 	case failed != nil:
@@ -199,8 +193,7 @@ func (t *Tx) Commit(ctx context.Context, seq uint64) (raft.Index, *fault.Error) 
 	return result.Index, nil
 }
 
-// finish ends the transaction and returns its steps, or nil if it has only read. If there are steps, the caller releases the lock
-// and leaves shared.rightsLock.
+// finish ends the transaction and returns its steps, or nil if it has only read. If there are steps, the caller calls submit.
 func (t *Tx) finish(ctx context.Context) (steps *commandpb.Transaction, failed *fault.Error) {
 	defer t.work()()
 	if t.body.Err() == nil && t.body.Writes() {
@@ -211,16 +204,12 @@ func (t *Tx) finish(ctx context.Context) (steps *commandpb.Transaction, failed *
 	t.setCommitting(true)
 	steps, err := t.body.Finish(ctx)
 	if err == nil && steps != nil {
-		if failed = t.enterCommit(ctx); failed == nil {
-			t.isLocked = false
-			return steps, nil
-		}
+		t.isLocked = false
+		return steps, nil
 	}
 	t.setCommitting(false)
 	t.leave()
 	switch {
-	case failed != nil:
-		return nil, failed.WholeTransaction()
 	case err == nil:
 		return nil, nil
 	case t.body.Err() == nil:
@@ -231,19 +220,38 @@ func (t *Tx) finish(ctx context.Context) (steps *commandpb.Transaction, failed *
 	return nil, RolledBackError(err).WholeTransaction()
 }
 
-// enterCommit enters shared.rightsLock. It returns an error instead if the user has lost the right to write, or the log may have an
-// entry that the transaction has not seen.
-func (t *Tx) enterCommit(ctx context.Context) (failed *fault.Error) {
-	st := t.store
+// submit proposes the command of a finished transaction, and releases the write lock.
+func (t *Tx) submit(ctx context.Context, c *commandpb.Command) (*engine.Result, *fault.Error) {
+	st, h := t.store, &t.holder
+	if t.isLong() && st.aligned.Load() == uint64(t.term) {
+		h.steps.Store(t.effort().Steps)
+		task.Renew(ctx) // undoing the statements has taken time
+		return st.submitLong(ctx, h, t.term, c)
+	}
+	if failed := st.enterCommit(ctx, t.term, t.owner); failed != nil {
+		st.writeLock.release(h)
+		return nil, failed
+	}
+	_, enough := st.disk.HaveSpaceAhead()
+	alone := t.body.IsLarge() || !enough || !st.engine.Pipelines()
+	return st.submit(ctx, submission{term: t.term, command: c, changed: t.body.Changed(), alone: alone}, func() {
+		st.rightsLock.leave()
+		st.writeLock.release(h)
+	})
+}
+
+// enterCommit enters shared.rightsLock. It returns an error instead if the user has lost the right to write, or the log
+// may have an entry that the holder of the write lock has not seen.
+func (st *Store) enterCommit(ctx context.Context, term raft.Term, owner Owner) (failed *fault.Error) {
 	if !st.rightsLock.tryEnter() {
 		if failed := st.rightsLock.enter(ctx); failed != nil {
 			return failed
 		}
 	}
-	if st.aligned.Load() != uint64(t.term) {
+	if st.aligned.Load() != uint64(term) {
 		failed = RolledBackError(fmt.Errorf("%w: %w", engine.ErrTransactionOver, engine.ErrOvertaken))
 	} else {
-		failed = t.owner.MayWrite()
+		failed = owner.MayWrite()
 	}
 	if failed != nil {
 		st.rightsLock.leave()

@@ -4,27 +4,31 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// Owner is the session of a transaction.
+// Owner is the session of a transaction or a long write.
 type Owner interface {
 	// ID returns the 16 bytes under which the session's writes are numbered. The caller does not change them.
 	ID() []byte
 	// ShownID returns the part of it that the list of sessions shows.
 	ShownID() string
+	// Database returns the database of the session.
+	Database() engine.Database
 	// Describe names the session for those who wait for its transaction.
 	Describe() string
-	// Migrates reports whether an administrator has changed the schema in the transaction, or checks the database in it. Any
-	// goroutine may call it.
+	// Migrates reports whether the request or the transaction changes the schema or checks the database, and has no
+	// limit of time for that. Any goroutine may call it, and the next two methods.
 	Migrates() bool
-	// IsConfined reports whether the limits of time bind the user also if no writer of its database waits. Any goroutine may call it.
+	// IsBound reports whether the user is bound to the database.
+	IsBound() bool
+	// IsConfined reports whether the limits of time bind the user also if no writer of its database waits.
 	IsConfined() bool
 	// Committed is called with each statement of a transaction that is committed at index.
 	Committed(sql string, index raft.Index)
@@ -41,8 +45,6 @@ type Tx struct {
 	term   raft.Term
 	// number counts the transactions of the node.
 	number uint64
-	// delayBefore is the result of Engine.Delay when the transaction got the lock.
-	delayBefore atomic.Int64
 
 	// Only the session's goroutine uses the following fields.
 
@@ -117,7 +119,7 @@ func (t *Tx) lock(ctx, queueing context.Context) *fault.Error {
 	if failed != nil {
 		return failed
 	}
-	t.delayBefore.Store(int64(st.engine.Delay().Total))
+	t.holder.delayBefore.Store(int64(st.engine.Delay().Total))
 	if st.IsDropped() { // the drop has ended the holder, and may not have ended ctx yet
 		st.writeLock.release(&t.holder)
 		return fault.FromEngine(engine.ErrNoDatabase)
@@ -149,6 +151,25 @@ func (t *Tx) isOpen() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.body != nil && !t.committing && t.body.Err() == nil
+}
+
+// effort describes the writes of the transaction so far. Any goroutine may call it.
+func (t *Tx) effort() txn.Effort {
+	t.mu.Lock()
+	body := t.body
+	t.mu.Unlock()
+	if body == nil {
+		return txn.Effort{}
+	}
+	return txn.EffortOf(body)
+}
+
+// isLong reports whether the transaction is a long write, whose commit all nodes rehearse.
+func (t *Tx) isLong() bool { return t.effort().IsLong && t.store.Rehearses() }
+
+// isWriting reports whether a statement of a long write makes progress.
+func (t *Tx) isWriting() bool {
+	return t.effort().IsWriting && t.store.Rehearses() && t.store.databases.WritersProgress()
 }
 
 // setCommitting sets whether the commit releases the lock.
@@ -204,7 +225,7 @@ func (t *Tx) supervise() {
 			return
 		case <-changed:
 		case <-long.C:
-			long.Reset(t.checkTime())
+			long.Reset(st.checkTime(&t.holder))
 		case <-dropped:
 			t.Kill(engine.ErrNoDatabase)
 			dropped = nil

@@ -63,6 +63,15 @@ func Extend(ctx context.Context, while func() bool) (end func()) {
 	}
 }
 
+// Renew starts the full timeout of a context of WithSoftTimeout again. It has no effect on other contexts.
+func Renew(ctx context.Context) {
+	if s, has := ctx.Value(softTimeoutKey{}).(*softTimeout); has {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.postpone(s.length)
+	}
+}
+
 // Excuse keeps a context of WithSoftTimeout from expiring while the function returns true for the age of the context. Unlike Extend, it
 // lasts as long as the context, and starts no new timeout.
 func Excuse(ctx context.Context, while func(age time.Duration) bool) {

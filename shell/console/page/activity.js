@@ -24,7 +24,7 @@ const silentFirst = (row) => Number(String(row.statement).startsWith("-- "));
 /** @type {List[]} */
 const lists = [
   { name: "sessions", title: "Sessions", rank: (row) => (!row.id ? 3 : row.waits_for ? 2 : row.statement ? 1 : 0),
-    columns: "id client node database state statement waits_for blocked_by blocker_statement" },
+    columns: "id client node database state statement progress waits_for blocked_by blocker_statement" },
   { name: "statements", title: "Statements of the last 5 minutes", query: "?since=5m", rank: silentFirst,
     columns: "statement database node seconds count longest waited rows scanned errors" },
   { name: "plans", title: "Their query plans", query: "?since=5m", rank: silentFirst,

@@ -32,12 +32,14 @@ const (
 
 // SQLite resets the log, that is, writes it from the beginning again, only when no read uses it. With overlapping reads
 // this never happens. If the log has resetBytes, the checkpointer waits for a moment without reads and then blocks new
-// reads until the log is reset. If it has blockReadsBytes, new reads are blocked immediately.
+// reads until the log is reset. If it has blockReadsBytes at two checkpoints in a row, and thus not only because of one
+// long write, new reads are blocked immediately.
 const (
 	resetBytes      = 64 << 20
 	blockReadsBytes = 1 << 30
 	// tailTimeout limits the wait for the next batch, before which the writer moves the tail.
-	tailTimeout = time.Second
+	// If there is no tail, only a batch that is already open could keep the log, and the limit is batchTimeout.
+	tailTimeout, batchTimeout = time.Second, 50 * time.Millisecond
 	// The first step is repeated until at most maxTailFrames remain for the writer, but at most maxRounds times.
 	maxTailFrames = 256
 	maxRounds     = 8
@@ -95,6 +97,8 @@ type Checkpointer struct {
 	// outlasting is the number of the oldest read when the wait for the end of all reads last failed, or 0. Only the
 	// goroutine uses it.
 	outlasting uint64
+	// lastLogBytes is logBytes at the last checkpoint. Only the goroutine uses it.
+	lastLogBytes int64
 	// nextFrames is the length of the log in frames at which the next checkpoint starts. It is guarded by
 	// the writer's lock.
 	nextFrames int
@@ -238,12 +242,19 @@ func (c *Checkpointer) Interrupt() {
 // reads, so that SQLite can reset the log.
 func (c *Checkpointer) checkpoint() {
 	_, err := c.firstStep()
-	if length := c.logBytes.Load(); err == nil && length >= resetBytes && !c.readOutlasts() {
-		noReads, resume := c.config.Reads.BlockWithoutReads(length >= blockReadsBytes)
+	length, before := c.logBytes.Load(), c.lastLogBytes
+	c.lastLogBytes = length
+	if err == nil && length >= resetBytes && !c.readOutlasts() {
+		noReads, resume := c.config.Reads.BlockWithoutReads(min(length, before) >= blockReadsBytes)
 		defer resume()
 		if c.wait(noReads, c.config.ReadTimeout) {
-			err = c.repeatFirstStep() // frames that were written meanwhile
-			defer c.wait(c.tailDone, tailTimeout)
+			var tail int
+			tail, err = c.repeatFirstStep() // frames that were written meanwhile
+			timeout := tailTimeout
+			if tail == 0 {
+				timeout = batchTimeout
+			}
+			defer c.wait(c.tailDone, timeout)
 		} else {
 			c.outlasting = c.config.Reads.Oldest()
 		}
@@ -277,13 +288,14 @@ func (c *Checkpointer) wait(done <-chan struct{}, timeout time.Duration) bool {
 }
 
 // repeatFirstStep repeats the first step until few frames remain, because the writer adds frames meanwhile.
-func (c *Checkpointer) repeatFirstStep() error {
+func (c *Checkpointer) repeatFirstStep() (remaining int, err error) {
 	for range maxRounds {
-		if remaining, err := c.firstStep(); err != nil || remaining <= maxTailFrames {
-			return err
+		remaining, err = c.firstStep()
+		if err != nil || remaining <= maxTailFrames {
+			break
 		}
 	}
-	return nil
+	return remaining, err
 }
 
 // firstStep runs the first step and returns the number of frames that remain.

@@ -1,7 +1,9 @@
 package model
 
 import (
+	"errors"
 	"math"
+	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 )
@@ -11,10 +13,26 @@ type Budget struct {
 	Steps, Rows, Bytes int64
 	// Light reports that this is the budget of an ordinary script, which also limits the size of values.
 	Light bool
+	// Stoppable reports that the work can be cancelled, or is known to end. The defaults of the settings sql.max_steps
+	// and sql.max_rows do not apply to it.
+	Stoppable bool
 }
 
 // Unlimited is the budget of an entry that is bounded only by the settings sql.max_*.
 var Unlimited = Budget{Steps: math.MaxInt64, Rows: math.MaxInt64, Bytes: math.MaxInt64}
+
+// Rehearsed is the budget of a long write.
+var Rehearsed = Budget{Steps: math.MaxInt64, Rows: math.MaxInt64, Bytes: math.MaxInt64, Stoppable: true}
+
+// A write is long if it computes for LongTime on the leader, or exceeds Brief, which takes about as long. So an entry
+// that is not rehearsed stays far below the defaults of sql.max_steps and sql.max_rows, even on a fast machine.
+const LongTime = 100 * time.Millisecond
+
+// Brief is the most work of a write that is not long, see LongTime.
+var Brief = Budget{Steps: 4_000_000, Rows: 500_000, Bytes: math.MaxInt64}
+
+// ErrLong ends the trial of a long write.
+var ErrLong = errors.New("the write takes long")
 
 // Exceeds reports whether an amount of work is larger than b.
 func (done Budget) Exceeds(b Budget) bool {
@@ -24,6 +42,8 @@ func (done Budget) Exceeds(b Budget) bool {
 // BudgetOf returns the budget of an entry. Only scripts have one.
 func (s *Settings) BudgetOf(c *commandpb.Command) Budget {
 	switch b := c.Budget; {
+	case c.Rehearsed != nil:
+		return Rehearsed
 	case b != nil:
 		return Budget{Steps: b.Steps, Rows: b.Rows, Bytes: b.Bytes}
 	case c.GetScript() != nil:

@@ -11,8 +11,8 @@ import (
 // The name of a setting of one database is its kind, a dot, and the name of the database.
 // It is a row of _rsqld_settings like the others, and is deleted with its database.
 
-// SettingLongJobs is the kind of setting that exempts the bound users of a database from Set.Confines: on or off
-// (default).
+// SettingLongJobs is the kind of setting that exempts the bound users of a database from Set.Confines: on or off.
+// The default is on with the rule RehearsedWrites.
 const SettingLongJobs = "sql.long_jobs"
 
 // databaseSettingKinds are the kinds of settings of one database. All are on or off.

@@ -9,6 +9,8 @@ import (
 type Job struct {
 	// Unlimited lifts sql.reader_timeout. The context still ends the work.
 	Unlimited bool
+	// Brief makes a trial end early if the write is long, so that all nodes can rehearse it instead.
+	Brief bool
 	// Steps counts the steps of SQLite's virtual machine while the work runs.
 	Steps atomic.Int64
 	// Queued reports that a trial waits for its place or its reader.

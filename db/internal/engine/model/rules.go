@@ -101,6 +101,8 @@ const (
 	// ReplayableChanges: the change feed has no events of SQLite's and FTS5's own tables, and has the pragmas on which
 	// an ALTER TABLE depends. Clients continue at another node within an entry, so all must have the same events.
 	ReplayableChanges Rule = 5
+	// RehearsedWrites: the nodes execute a long write before it is proposed, and its entry has the budget Rehearsed.
+	RehearsedWrites Rule = 5
 )
 
 // SettingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database
@@ -155,6 +157,9 @@ func CheckCommandRules(c *commandpb.Command, version uint32) error {
 	}
 	if c.GetSessionValues().GetDeferForeignKeys() && !LastingDeferral.In(version) {
 		return LastingDeferral.needs("pragma defer_foreign_keys=on before a transaction", version)
+	}
+	if c.GetRehearsed() != nil && !RehearsedWrites.In(version) {
+		return RehearsedWrites.needs("a rehearsed write", version)
 	}
 	if command.UsesDatabases(c) && !NamedDatabases.In(version) {
 		return NamedDatabases.needs("a named database", version)

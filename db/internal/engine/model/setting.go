@@ -24,7 +24,7 @@ const (
 	// SettingRecursiveTriggers is the value of PRAGMA recursive_triggers: on or off (default).
 	SettingRecursiveTriggers = "sql.recursive_triggers"
 	// SettingMaxRows is the maximum number of rows that an entry changes, including changes by triggers and foreign
-	// keys. The default is 10,000,000.
+	// keys. The default is 10,000,000. Like those of the next two settings, it does not apply to a long write.
 	SettingMaxRows = "sql.max_rows"
 	// SettingMaxSteps is the maximum number of steps of SQLite's virtual machine for a statement of an entry, counted
 	// in multiples of 100. A step takes some tens of nanoseconds. The default is 150,000,000.
@@ -128,6 +128,9 @@ type Settings struct {
 	// DatabaseBytes is 0 if there is no limit.
 	MaxDatabases, DatabaseBytes int64
 
+	// These report that an operator has set a limit, which then also binds long writes.
+	MaxRowsSet, MaxStepsSet, MaxBytesSet bool
+
 	ConcurrentTransactions bool
 	// TransactionTime and ReaderTimeout are 0 if each node uses its own limit.
 	TransactionTime, ReaderTimeout time.Duration
@@ -190,7 +193,10 @@ func CheckSettings(values map[string]string) error {
 // ParseSettings parses settings. Missing and empty ones have their defaults. The names are checked in alphabetical
 // order, so that the first error is the same on every replica.
 func ParseSettings(values map[string]string) (Settings, error) {
-	s := Settings{LearnerRoleSet: values[SettingLearnerRole] != ""}
+	s := Settings{
+		LearnerRoleSet: values[SettingLearnerRole] != "", MaxRowsSet: values[SettingMaxRows] != "",
+		MaxStepsSet: values[SettingMaxSteps] != "", MaxBytesSet: values[SettingMaxBytes] != "",
+	}
 	all := WithDefaults(values)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if err := s.parse(name, all[name]); err != nil {
@@ -356,6 +362,11 @@ func (s Settings) Limit(conn *sqlite.Conn) {
 	conn.Limit(sqlite.LimitLength, int(s.MaxValue))
 	conn.Limit(sqlite.LimitVariableNumber, int(s.maxParameters))
 	conn.ClearCache() // cached statements were compiled with other limits
+}
+
+// TooManyBytes returns the error of a write that exceeds SettingMaxBytes.
+func (s Settings) TooManyBytes() error {
+	return TooLarge(SettingMaxBytes, s.MaxBytes, "bytes of changed pages in one entry")
 }
 
 // ParameterRange is the beginning of SQLite's error for a parameter whose number is 0 or too large.

@@ -224,6 +224,9 @@ func (t *Times) Pass(clock int64) {
 func (t *Times) PassEntry(entry model.Entry) {
 	t.Pass(entry.Command.Time)
 	t.Age = max(t.Age, entry.Age)
+	if r := entry.Command.Rehearsed; r != nil { // the clock may have been set back since
+		t.Time = max(t.Time, r.Time)
+	}
 }
 
 // setTime sets the cluster time to the entry's clock. If an expiration time was set by a clock that was ahead of it,

@@ -10,7 +10,7 @@ import (
 // after all pending entries.
 const statementTimeout = 5 * time.Millisecond
 
-// Mode says what Lock does to the open transactions.
+// Mode says what Lock does to the open transactions. Await waits for a Loan, IfFree gives up, and the others recall it.
 type Mode uint8
 
 const (
@@ -36,10 +36,31 @@ type Hold struct {
 	// writer is nil after an error of the environment, and while the database is closed.
 	writer      *writer.Writer
 	speculation speculation
+	// loan is nil unless the writer is lent. Then Lock returns the Hold to nobody.
+	loan *Loan
 }
 
 // Lock takes the writer's lock. The caller must call Unlock.
 func (m *Manager) Lock(mode Mode) *Hold {
+	for {
+		h := m.lock(mode)
+		if h == nil || h.loan == nil {
+			return h
+		}
+		loan := h.loan
+		h.Unlock()
+		if mode == IfFree {
+			return nil
+		}
+		if mode != Await {
+			loan.recall()
+		}
+		<-loan.returned
+	}
+}
+
+// lock is Lock without regard to a Loan.
+func (m *Manager) lock(mode Mode) *Hold {
 	switch {
 	case mode == End, mode == Apply && m.LastPending() == nil:
 		m.EndExclusive(ErrOvertaken) // its statement may hold the lock

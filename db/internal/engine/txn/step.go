@@ -172,6 +172,8 @@ func (t *Transaction) write(w *writer.Writer, stmt *sqlite.Stmt, step *commandpb
 	}
 	var storeErr error // an error of storing rows must not end a recorded statement
 	hash := t.newHash()
+	t.beginWrite()
+	defer t.endWrite(w)
 	got, err := w.Step(stmt, func() error {
 		return model.Drain(stmt, func() error {
 			if storeErr == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -70,6 +71,11 @@ type Transaction struct {
 	lockedTime int64
 
 	mu sync.Mutex // guards the following fields
+	// computed is the time that its ended writes have taken, and work what they have done. writingSince is the beginning
+	// of the running one, or zero.
+	computed     time.Duration
+	work         model.Budget
+	writingSince time.Time
 	// interrupt ends the running statement. It is nil if there is none.
 	interrupt context.CancelCauseFunc
 	// endErr is the error of the transaction after its end, or nil.
@@ -235,7 +241,7 @@ func (t *Transaction) Writes() bool {
 func (t *Transaction) Kill(why error) {
 	t.markEnded(why)
 	if t.m.current.Load() == t { // otherwise a call that makes it current sees the end
-		h := t.m.Lock(Keep)
+		h := t.m.lock(Keep) // no transaction is current during a Loan
 		defer h.Unlock()
 		h.remove(t)
 	}

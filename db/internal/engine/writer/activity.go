@@ -7,6 +7,8 @@ import "sync/atomic"
 type Activity struct {
 	// Operations counts the reads, writes and syncs of files, and Waiting those that are running.
 	Operations, Waiting atomic.Int64
+	// Halted interrupts the statements of entries, and prevents their commit.
+	Halted atomic.Bool
 	// ticks counts the progress callbacks. remainders is the sum of the steps of statements after their last callback.
 	ticks, remainders atomic.Int64
 	// running is the number of statements that are compiled or run.

@@ -35,11 +35,13 @@ type Batch struct {
 func (w *Writer) ApplyBatch(entries []model.Entry, expired func() bool) (*Batch, error) {
 	committed := w.State
 	b := &Batch{Writer: w, Results: make([]raft.Result, 0, len(entries)), Chain: make([]model.Chain, 0, len(entries))}
-	if err := w.Begin(); err != nil {
+	if w.HasRehearsed() {
+		entries = entries[:1] // its events take their index from the batch
+	} else if err := w.Begin(); err != nil {
 		return b, fmt.Errorf("beginning a batch: %w", err)
 	}
 	for i, entry := range entries {
-		if i > 0 && (entry.Restores() != 0 || entry.ChangesExecution() != nil) {
+		if i > 0 && (entry.Restores() != 0 || entry.ChangesExecution() != nil || entry.Command.GetRehearsed() != nil) {
 			break // they are separate batches
 		}
 		r, err := b.apply(entry)

@@ -24,8 +24,9 @@ type recorder struct {
 	replayable bool
 	// muted is set while an entry is executed before it is committed.
 	muted bool
-	// index is the index of the current entry, or 0 if there is none.
-	index raft.Index
+	// records reports that the current entry is recorded. index is its index, or 0 in a rehearsal.
+	records bool
+	index   raft.Index
 	// start is the position in the log at which the entry begins, and savepoints are those at which its savepoints
 	// begin.
 	start      int64
@@ -44,7 +45,7 @@ type savedMark struct {
 // begin begins an entry.
 func (r *recorder) begin(index raft.Index) {
 	if r.on && r.log != nil && !r.muted {
-		r.index, r.start, r.savepoints = index, r.log.Mark(), r.savepoints[:0]
+		r.records, r.index, r.start, r.savepoints = true, index, r.log.Mark(), r.savepoints[:0]
 	}
 }
 
@@ -53,11 +54,11 @@ func (r *recorder) end(failed bool) {
 	if failed {
 		r.undo(r.start)
 	}
-	r.index = 0
+	r.records = false
 }
 
 func (r *recorder) mark() int64 {
-	if r.index == 0 {
+	if !r.records {
 		return 0
 	}
 	return r.log.Mark()
@@ -65,14 +66,14 @@ func (r *recorder) mark() int64 {
 
 // undo removes the events after a mark of the entry.
 func (r *recorder) undo(mark int64) {
-	if r.index != 0 {
+	if r.records {
 		r.log.Undo(mark)
 	}
 }
 
 // fail reports an error that is not one of the entry.
 func (r *recorder) fail(err error) {
-	if r.index != 0 {
+	if r.records {
 		r.log.Fail(err)
 	}
 }
@@ -93,7 +94,7 @@ func (r *recorder) finish(last raft.Index) {
 
 // moveSavepoint follows a savepoint statement that has succeeded.
 func (r *recorder) moveSavepoint(m sqltext.Savepoint) {
-	if r.index == 0 {
+	if !r.records {
 		return
 	}
 	if m.Verb == sqltext.SetSavepoint {
@@ -172,7 +173,7 @@ func (r *recorder) change(c *sqlite.Change) {
 	}
 	if err != nil {
 		r.fail(fmt.Errorf("reading a changed row of %s: %w", c.Table().Name, err))
-	} else if r.index != 0 {
+	} else if r.records {
 		r.log.Add(r.event)
 	}
 }
@@ -252,7 +253,7 @@ func (r *recorder) addStatement(operation, sql string) {
 
 // schemaVersion returns the version of the schema before a statement that may change it, if the change is recorded.
 func (r *recorder) schemaVersion(p *policy.Preparer) int64 {
-	if f := &p.Analysis; r.index == 0 || !f.Schema || f.OnlyStatistics {
+	if f := &p.Analysis; !r.records || !f.Schema || f.OnlyStatistics {
 		return 0
 	}
 	version, err := p.Conn.SchemaVersion()

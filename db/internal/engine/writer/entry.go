@@ -23,9 +23,19 @@ func (w *Writer) command(entry model.Entry) (*model.Result, error) {
 	if c.GetFailure() != nil || c.GetVerdict() != nil {
 		return w.judged(index, c)
 	}
-	if r, err := w.Recall(index, c); r != nil || err != nil {
-		return r, err
+	if w.HasRehearsed() {
+		return w.adopt(index), nil
 	}
+	if !w.isAsRehearsed(c) { // see recallEarly
+		if r, err := w.Recall(index, c); r != nil || err != nil {
+			return r, err
+		}
+	}
+	return w.perform(index, c)
+}
+
+// perform executes a command that its session permits, and rolls it back if it fails.
+func (w *Writer) perform(index raft.Index, c *commandpb.Command) (*model.Result, error) {
 	before := w.State
 	w.changes.begin(index)
 	r, err := w.run(index, c, w.meter.limits.BudgetOf(c))
@@ -63,7 +73,11 @@ func (w *Writer) run(index raft.Index, c *commandpb.Command, b model.Budget) (*m
 	if err != nil {
 		return nil, err
 	}
-	w.setContext(w.State.Time, model.KeyOfScript(c.GetScript()), c.Seed,
+	now := w.State.Time
+	if c.Rehearsed != nil {
+		now = c.Rehearsed.Time
+	}
+	w.setContext(now, model.KeyOfScript(c.GetScript()), c.Seed,
 		model.DecodeSessionValues(c.SessionValues, w.State.Limits.SessionValues()))
 	w.meter.beginEntry(b)
 	r := &model.Result{Index: index}
@@ -103,6 +117,9 @@ func (w *Writer) run(index raft.Index, c *commandpb.Command, b model.Budget) (*m
 func (w *Writer) body(c *commandpb.Command, r *model.Result) error {
 	if err := model.CheckCommandRules(c, w.State.Execution.Version); err != nil {
 		return model.Refuse(err)
+	}
+	if err := w.checkRehearsed(c); err != nil {
+		return err
 	}
 	if c.GetScript() == nil && c.GetTransaction() == nil && w.Follows(model.IndependentSQL) {
 		defer model.Suspend(w.Conn).Resume()

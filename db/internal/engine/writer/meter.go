@@ -194,9 +194,9 @@ func (m *meter) check() {
 		m.fail(model.ErrHeavy)
 	}
 	switch l := m.limits; {
-	case m.steps > l.MaxSteps:
+	case m.steps > l.MaxSteps && (l.MaxStepsSet || !m.budget.Stoppable):
 		m.fail(model.TooLarge(model.SettingMaxSteps, l.MaxSteps, "steps of SQLite's virtual machine in one statement"))
-	case m.done.Rows > l.MaxRows:
+	case m.done.Rows > l.MaxRows && (l.MaxRowsSet || !m.budget.Stoppable):
 		m.fail(model.TooLarge(model.SettingMaxRows, l.MaxRows, "changed rows in one entry"))
 	}
 }

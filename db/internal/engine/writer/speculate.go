@@ -37,7 +37,9 @@ func (w *Writer) BeginSteps(unixNano int64, v model.SessionValues) error {
 		return err
 	}
 	w.setContext(unixNano, model.RandomKey{}, 0, v)
-	w.meter.beginEntry(model.Unlimited)
+	budget := model.Unlimited
+	budget.Stoppable = w.Follows(model.RehearsedWrites)
+	w.meter.beginEntry(budget)
 	return nil
 }
 

@@ -18,9 +18,9 @@ type Trial struct {
 	Bytes int64
 }
 
-// Try executes a script without a budget on a private view of the database. age is that of the cluster after it.
+// Try executes a script with a budget on a private view of the database. age is that of the cluster after it.
 // Try calls progress with the steps of SQLite's virtual machine since the last call.
-func (w *Writer) Try(c *commandpb.Command, age int64, progress func(steps int64)) (*Trial, error) {
+func (w *Writer) Try(c *commandpb.Command, b model.Budget, age int64, progress func(steps int64)) (*Trial, error) {
 	w.Conn.SetProgress(StepsPerCount, func() bool {
 		progress(StepsPerCount)
 		return w.meter.tick()
@@ -34,7 +34,7 @@ func (w *Writer) Try(c *commandpb.Command, age int64, progress func(steps int64)
 	if r != nil || err != nil {
 		return &Trial{Result: r}, err
 	}
-	r, err = w.run(index, c, model.Unlimited)
+	r, err = w.run(index, c, b)
 	if err != nil || r.Err != nil && !r.Partial {
 		return &Trial{Result: r}, err
 	}

@@ -3,6 +3,7 @@ package writer
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/changes"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -25,6 +26,8 @@ type Config struct {
 
 	// Activity counts the signs of life of the writer.
 	Activity *Activity
+	// Steps receives the steps of the current entry or transaction so far.
+	Steps *atomic.Int64
 	// Changes receives the changed rows.
 	Changes *changes.Log
 	// WriteUpload writes the file of an upload.
@@ -75,6 +78,9 @@ type Writer struct {
 	shadows *policy.ShadowCheck
 	// left describes the changes of the current entry to the state of the connection.
 	left connChanges
+	// pace is the function of a running Rehearse, and rehearsed its result until the entry adopts it. Both may be nil.
+	pace      func() bool
+	rehearsed *model.Result
 	// omitted contains the determinism sources that a test disables.
 	omitted Source
 }
@@ -104,13 +110,7 @@ func (w *Writer) prepare(isNew bool) error {
 		return err
 	}
 	w.meter.conn, w.meter.limits, w.meter.endless = w.Conn, &w.State.Limits, endlessSteps
-	w.Conn.SetProgress(StepsPerCount, func() bool {
-		w.ticks++
-		if w.config.Activity != nil {
-			w.config.Activity.ticks.Add(1)
-		}
-		return w.meter.tick()
-	})
+	w.Conn.SetProgress(StepsPerCount, w.tick)
 	w.Conn.SetUpdateHook(func(u sqlite.Update) {
 		if w.uses(sourceVeto) {
 			w.meter.changed(u)
@@ -142,6 +142,18 @@ func (w *Writer) prepare(isNew bool) error {
 	}
 	return w.Conn.TakeRefusal()
 }
+
+// tick implements SQLite's progress callback. It returns true to interrupt the statement.
+func (w *Writer) tick() bool {
+	w.ticks++
+	if a := w.config.Activity; a != nil {
+		a.ticks.Add(1)
+		w.config.Steps.Store(w.meter.done.Steps)
+	}
+	return w.meter.tick() || w.meter.counting && w.isHalted() || w.pace != nil && !w.pace()
+}
+
+func (w *Writer) isHalted() bool { return w.config.Activity != nil && w.config.Activity.Halted.Load() }
 
 // Load reads the state and applies its settings to the connection.
 func (w *Writer) Load() error {
@@ -196,6 +208,9 @@ func (w *Writer) Explain(err error) error {
 // even if SQLite has ignored it. After an error the writer must be opened again to find out whether the transaction was
 // committed.
 func (w *Writer) commit(entries ...model.Entry) error {
+	if len(entries) > 0 && w.isHalted() { // a virtual table may have turned the interrupt into a result
+		return model.ErrClosed
+	}
 	if err := w.StoreState(); err != nil {
 		return fmt.Errorf("storing the state of the batch: %w", err)
 	}

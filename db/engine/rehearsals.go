@@ -1,0 +1,49 @@
+package engine
+
+import (
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/rehearsal"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
+)
+
+// Rehearsals returns what executes long writes before they are proposed. It is for the internal packages of rsqld.
+func (e *Engine) Rehearsals() *rehearsal.Runner { return e.rehearsals }
+
+func (e *Engine) newRunner() *rehearsal.Runner {
+	config := rehearsal.Config{
+		Writers: e.txns, Open: e.openUsable, BeforeBatch: e.beforeBatch, AgeAfter: e.nodeAge,
+		Failed:  func(err error) { e.noteDamage(e.generation.Load(), err) },
+		LogFile: func() string { return e.file() + "-wal" },
+		Temp:    &e.temp, Limits: e.limits, Turns: e.rehearsalTurns, Counts: &e.rehearsed, Log: e.log,
+	}
+	if e.config.MaxTempBytes != DefaultMaxTempBytes { // the default must not end a migration
+		config.MaxTempBytes = e.config.MaxTempBytes
+	}
+	return rehearsal.NewRunner(config)
+}
+
+// lockFor takes the writer's lock for entries, with the rehearsal of the first one if there is one. The caller releases
+// it with Runner.Unlock.
+func (e *Engine) lockFor(entries []model.Entry) *txn.Hold {
+	if len(entries) == 0 || entries[0].Command.GetRehearsed() == nil {
+		return e.rehearsals.Lock(nil)
+	}
+	e.activity.begin(time.Now())
+	defer e.activity.end()
+	e.activity.isLate.Store(true)
+	return e.rehearsals.Lock(entries[0].Command)
+}
+
+// noteLongWrite records whether a batch that begins with an entry adopts a rehearsal, or makes up for one.
+func (e *Engine) noteLongWrite(w *writer.Writer, first *model.Entry) {
+	switch {
+	case w.HasRehearsed():
+		e.rehearsed.Adopted.Add(1)
+	case first.Command.GetRehearsed() != nil:
+		e.rehearsed.Missed.Add(1)
+		e.activity.isLate.Store(true)
+	}
+}

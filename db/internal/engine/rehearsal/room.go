@@ -1,0 +1,128 @@
+package rehearsal
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+const (
+	// checkInterval is the time between two checks of the disk, in which a write adds a few MiB.
+	checkInterval = 20 * time.Millisecond
+	// writebackBytes is the growth of the write-ahead log after which its pages are sent to the disk. Otherwise the
+	// first sync after the commit would delay those of the Raft log for seconds.
+	writebackBytes = 4 << 20
+)
+
+// TempBytes counts the temporary files of a writer. It implements sqlite.TempSpace, and refuses nothing.
+type TempBytes struct{ bytes atomic.Int64 }
+
+func (t *TempBytes) Take(bytes int64) error {
+	t.bytes.Add(bytes)
+	return nil
+}
+
+func (t *TempBytes) Free(bytes int64) { t.bytes.Add(-bytes) }
+
+// room bounds the disk space of a rehearsal. It must leave as much space as it has taken, because the checkpoint writes
+// its pages again. So a write that never ends fails while the other databases still have room.
+type room struct {
+	config *Config
+	// log is the path of the write-ahead log, and before its size at the beginning.
+	log    string
+	before int64
+	// reserve is the space that must remain besides.
+	reserve int64
+	limits  model.Settings
+}
+
+// newRoom returns the room of a writer without a transaction, or an error if there is none.
+func newRoom(config *Config, w *writer.Writer, usesReserve bool) (_ *room, err error) {
+	m := &room{config: config, log: config.LogFile(), reserve: config.Limits.Disk.Reserve, limits: w.State.Limits}
+	if usesReserve {
+		m.reserve = 0
+	}
+	// The size of the file shows the changed pages only after they have filled the part that SQLite reuses.
+	if err := w.TruncateLog(); err != nil && model.SQLiteCode(err) != sqlite.CodeBusy {
+		return nil, err
+	}
+	m.before, err = m.growth()
+	if err != nil {
+		return nil, err
+	}
+	return m, m.check()
+}
+
+// growth returns the bytes by which the write-ahead log has grown.
+func (m *room) growth() (int64, error) {
+	info, err := os.Stat(m.log)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	} else if err != nil {
+		return 0, err
+	}
+	return info.Size() - m.before, nil
+}
+
+// check returns an error if the rehearsal has taken too much.
+func (m *room) check() error {
+	changed, err := m.growth()
+	temp, maxTemp := m.config.Temp.bytes.Load(), m.config.MaxTempBytes
+	switch {
+	case err != nil:
+		return err
+	case m.limits.MaxBytesSet && changed > m.limits.MaxBytes:
+		return m.limits.TooManyBytes()
+	case maxTemp != 0 && temp > maxTemp:
+		limit := model.TooLarge("--temp-max-bytes", maxTemp, "bytes in temporary files")
+		return fmt.Errorf("%w: %w", files.ErrTempSpace, limit)
+	}
+	// A node that cannot learn its space logs that.
+	if free, err := m.config.Limits.Disk.Free(); err == nil && free-m.reserve < max(changed, temp) {
+		return fmt.Errorf("%w: it has written %d MiB and needs as much again, but %d MiB are free, "+
+			"of which %d are reserved (limit disk.reserve)",
+			files.ErrTrialSpace, max(changed, temp)>>20, free>>20, m.reserve>>20)
+	}
+	return nil
+}
+
+// watch checks the room until stop is closed, and calls fail if it is exceeded.
+func (m *room) watch(stop <-chan struct{}, fail func(error)) {
+	ticker := time.NewTicker(checkInterval)
+	defer ticker.Stop()
+	for sent := int64(0); ; {
+		select {
+		case <-ticker.C:
+		case <-stop:
+			return
+		}
+		if err := m.check(); err != nil {
+			fail(err)
+			return
+		}
+		if changed, err := m.growth(); err == nil && changed-sent >= writebackBytes {
+			sent = changed
+			if err := files.StartWriteback(m.log); err != nil {
+				m.config.Log.Debug("the next checkpoint has to write the whole write-ahead log of SQLite", "err", err)
+			}
+		}
+	}
+}
+
+// release frees the space of frames that were rolled back. SQLite would keep it until no read uses the log. The caller
+// holds the writer's lock, and nothing was committed since newRoom.
+func (m *room) release() error {
+	changed, err := m.growth()
+	if err != nil || changed <= 0 {
+		return err
+	}
+	return os.Truncate(m.log, m.before)
+}
