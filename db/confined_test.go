@@ -29,8 +29,8 @@ func work(t testing.TB, conn *driver.Conn, first string, length time.Duration) e
 	return nil
 }
 
-// sql.transaction_time ends the transaction of a bound administrator although nobody waits, also through a follower. It does not in a
-// cluster with one database, for an unbound user, and in a database with sql.long_jobs.
+// With sql.long_jobs off, sql.transaction_time ends the transaction of a bound administrator although nobody waits, also
+// through a follower. It does not in a cluster with one database, and for an unbound user.
 func TestTransactionTimeOfBoundUsers(t *testing.T) {
 	t.Parallel()
 	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
@@ -49,6 +49,7 @@ func TestTransactionTimeOfBoundUsers(t *testing.T) {
 		mustControl(t, root, "set", "sql.transaction_time=1s")
 		mustControl(t, root, "database", "create", "shop")
 		ann, shop := bound("ann", "default"), bound("shop", "shop")
+		mustControl(t, root, "set", "sql.long_jobs.default=off", "sql.long_jobs.shop=off")
 		check("an unbound user", root, "")
 		check("a user of default", ann, "sql.long_jobs.default")
 		check("a user of shop", shop, "sql.long_jobs.shop")
@@ -59,10 +60,11 @@ func TestTransactionTimeOfBoundUsers(t *testing.T) {
 		mustControl(t, root, "set", "sql.long_jobs.shop=on")
 		check("with the setting", shop, "")
 		check("with the setting of another database", ann, "sql.long_jobs.default")
+		mustControl(t, root, "set", "sql.long_jobs.shop=off")
 		mustControl(t, root, "database", "drop", "shop")
 		check("in the only database", ann, "")
 		mustControl(t, root, "database", "create", "shop")
-		check("in a new database with the name", bound("shop", "shop"), "sql.long_jobs.shop")
+		check("in a new database with the name", bound("shop", "shop"), "")
 	})
 }
 
@@ -70,7 +72,7 @@ func TestTransactionTimeOfBoundUsers(t *testing.T) {
 func TestTransactionTimeWithoutNeighbour(t *testing.T) {
 	t.Parallel()
 	withDrill(t, whole.Options{Nodes: 1}, func(d *drill) {
-		mustControl(d, d.operator, "set", "sql.transaction_time=3s")
+		mustControl(d, d.operator, "set", "sql.transaction_time=3s", "sql.long_jobs.blog=off")
 		conn := d.session(d.blog)
 		d.tasks.Go(func() {
 			if err := work(d, conn, "select 1", 4*time.Second); err != nil {
@@ -78,7 +80,7 @@ func TestTransactionTimeWithoutNeighbour(t *testing.T) {
 			}
 		})
 		time.Sleep(time.Second / 2)
-		d.slowWrite(2)
+		d.slowWrite(2, slowEntry)
 		d.tasks.Wait()
 		if err := work(d, conn, "select 1", 4*time.Second); !errors.Is(err, driver.ErrBusy) {
 			d.Errorf("4 s without the neighbour: %v", err)
@@ -86,7 +88,8 @@ func TestTransactionTimeWithoutNeighbour(t *testing.T) {
 	})
 }
 
-// sql.reader_timeout ends the jobs of a bound administrator. Every read that is not quick exceeds the limit of this node.
+// With sql.long_jobs off, sql.reader_timeout ends the jobs of a bound administrator.
+// Every read that is not quick exceeds the limit of this node.
 func TestJobsOfBoundAdministrators(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -95,6 +98,7 @@ func TestJobsOfBoundAdministrators(t *testing.T) {
 	mustControl(t, root, "database", "create", "shop")
 	mustRun(t, openIn(t, n, dir, "shop"), "create table t as with recursive c(i) as (select 1 union all select i+1 from c where i < 5000) select i a from c")
 	shop := openAs(t, n, driver.Config{Token: only(t, root, "user", "add", "shop", "role=admin", "database=shop")})
+	mustControl(t, root, "set", "sql.long_jobs.shop=off")
 	jobs := []driver.Request{{SQL: "pragma integrity_check"}, {SQL: "create table u as select * from t", Heavy: true}}
 	for _, r := range jobs {
 		expectError(t, shop, r, "`rsqld set sql.long_jobs.shop=on`")

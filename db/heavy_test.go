@@ -20,32 +20,32 @@ func insertRows(rows string) string {
 	return "insert into t with recursive n(i) as (select 1 union all select i + 1 from n where i < " + rows + ") select i from n"
 }
 
-// A write without end runs on the leader only: other clients write meanwhile, every node lists it, and cancelling it ends
-// it without effect.
+// Every node lists a write without end. Other clients read meanwhile, and cancelling it ends it without effect.
 func TestCancelHeavy(t *testing.T) {
 	t.Parallel()
 	withCluster(t, whole.Options{RealTime: true}, func(t *testing.T, c *cluster) {
 		mustRun(t, c.open(0), "create table t(a)")
 		for i := range c.nodes {
 			asker, heavy := c.open((i+1)%3), c.raw(i)
+			mustRun(t, asker, "insert into t values(-1)")
+			count, want := driver.Request{SQL: "select count(*) from t", Level: driver.LevelStrong}, fmt.Sprintf("[[%d]]", i+1)
 			heavy.execute(&sqlpb.Execute{Seq: 1}, endlessInsert)
-			for row := range 50 {
-				mustRun(t, asker, "insert into t values(?)", -row)
-			}
 			c.Until("the request to be listed", func() error {
 				list, err := control(t, asker, "sessions")
-				if row := rowOf(t, list, heavy.session); err != nil || !strings.Contains(row, endlessInsert) {
+				row := rowOf(t, list, heavy.session)
+				if err != nil || !strings.Contains(row, endlessInsert) || !strings.Contains(row, "steps on all nodes") {
 					return fmt.Errorf("listed as %q, %v", row, err)
 				}
 				return nil
 			})
+			expect(t, asker, count, want)
 			if _, err := control(t, asker, "cancel", hex.EncodeToString(heavy.session[8:12])); err != nil {
 				t.Error(err)
 			}
 			if a := heavy.answer(); a.err == nil || a.err.Class != sqlpb.Class_CLASS_CANCELLED {
 				t.Errorf("the request ended with %v", a.told())
 			}
-			expect(t, asker, driver.Request{SQL: "select count(*) from t", Level: driver.LevelStrong}, fmt.Sprintf("[[%d]]", 50*(i+1)))
+			expect(t, asker, count, want)
 		}
 	})
 }

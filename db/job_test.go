@@ -3,7 +3,6 @@ package db_test
 import (
 	"context"
 	"errors"
-	"strings"
 	"testing"
 	"time"
 
@@ -12,7 +11,7 @@ import (
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
-// sql.reader_timeout ends neither an administrator's changes of the schema nor checks, and the setting overrides the
+// sql.reader_timeout ends neither a write nor an administrator's check, and the setting overrides the
 // configuration. Every read that is not quick exceeds the limit of this node.
 func TestJobsHaveNoTimeLimit(t *testing.T) {
 	t.Parallel()
@@ -25,10 +24,11 @@ func TestJobsHaveNoTimeLimit(t *testing.T) {
 		{SQL: "pragma integrity_check"},
 		{SQL: "PRAGMA main.quick_check"},
 		{SQL: "select * from pragma_integrity_check"},
-		{SQL: "create index i on t(a); drop index i", Atomic: true, Heavy: true},
-		{SQL: "update t set a = a; reindex", Atomic: true, Heavy: true},
 	}
-	others := []driver.Request{{SQL: "select sum(a), 'pragma_quick_check' from t"}, {SQL: "update t set a = a", Heavy: true}}
+	for _, text := range []string{"create index i on t(a); drop index i", "update t set a = a"} {
+		expect(t, user, driver.Request{SQL: text, Atomic: true, Heavy: true}, "[]")
+	}
+	others := []driver.Request{{SQL: "select sum(a), 'pragma_quick_check' from t"}}
 	for _, r := range jobs {
 		if _, err := run(t, admin, r); err != nil {
 			t.Errorf("%s: %v", r.SQL, err)
@@ -50,14 +50,20 @@ func TestJobsHaveNoTimeLimit(t *testing.T) {
 func TestCancelJob(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	n := openWith(t, db.Config{Data: dir, Settings: map[string]string{"sql.max_steps": "1000000000000"}})
+	n := openNode(t, dir)
 	admin := open(t, n, dir)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var last driver.Progress
-	_, err := admin.Execute(driver.WithProgress(ctx, func(p driver.Progress) { last = p; cancel() }), driver.Request{Heavy: true,
+	report := func(p driver.Progress) {
+		if p.Stage == "executing on all nodes" && p.Done > 0 {
+			last = p
+			cancel()
+		}
+	}
+	_, err := admin.Execute(driver.WithProgress(ctx, report), driver.Request{Heavy: true,
 		SQL: "create table t as with recursive c(i) as (select 1 union all select i+1 from c) select count(*) from c"})
-	if !errors.Is(err, driver.ErrCancelled) || !strings.HasPrefix(last.Stage, "trying") || last.Done == 0 {
+	if !errors.Is(err, driver.ErrCancelled) || last.Done == 0 {
 		t.Errorf("%v after the progress %+v", err, last)
 	}
 	expect(t, admin, driver.Request{SQL: "select count(*) from sqlite_schema"}, "[[0]]")
@@ -82,12 +88,15 @@ func TestOptimize(t *testing.T) {
 }
 
 // On a large database, a write that scans a table is tried first, until a trial has shown that the table is small. The time
-// limit of this node makes each trial fail.
+// limit of this node makes each trial of a confined user fail.
 func TestScansAreTriedFirst(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	n := openWith(t, db.Config{Data: dir, ReaderTimeout: time.Nanosecond})
-	admin, user := open(t, n, dir), openRole(t, n, dir, identity.RoleWrite)
+	admin := open(t, n, dir)
+	mustControl(t, admin, "database", "create", "other")
+	mustControl(t, admin, "set", "sql.long_jobs.default=off")
+	user := openAs(t, n, driver.Config{Token: only(t, admin, "user", "add", "ann", "role=write", "database=default")})
 	mustRun(t, admin, "create table t(id integer primary key, a); insert into t values (1, 1)")
 	mustRun(t, user, "update t set a = 2")
 	mustRun(t, admin, "create table large as with recursive c(i) as (select 1 union all select i+1 from c where i < 68) select zeroblob(1e6) from c")

@@ -42,13 +42,15 @@ var drillSteps = []drillStep{
 	{name: "sessions", pools: []*share.Kind{share.Sessions}, run: (*drill).useUpSessions},
 	{name: "temporary space", pools: []*share.Kind{share.TemporarySpace}, run: (*drill).useUpTemporarySpace},
 	{name: "writes", pools: []*share.Kind{share.Writes}, run: (*drill).useUpWrites},
-	{name: "a write of 28 s", delay: 29 * time.Second, isShort: true, run: (*drill).writeSlowly},
+	{name: "a long write of 28 s", isShort: true, run: func(d *drill) { d.writeSlowly(longWrite) }},
+	{name: "an entry of 28 s", delay: 29 * time.Second, isShort: true, run: func(d *drill) { d.writeSlowly(slowEntry) }},
 	{name: "the size limit", isShort: true, run: (*drill).fillLimit},
 	{name: "an older file", run: func(d *drill) { d.damage(whole.Older) }},
 	{name: "a deleted file", run: func(d *drill) { d.damage(whole.Deleted) }},
 	{name: "a truncated file", run: func(d *drill) { d.damage(whole.Truncated) }},
 	{name: "the file of another database", run: func(d *drill) { d.damage(whole.Foreign) }},
-	{name: "trials", pools: []*share.Kind{share.Trials}, computes: true, run: (*drill).useUpTrials},
+	{name: "trials", pools: []*share.Kind{share.Trials}, run: (*drill).useUpTrials},
+	{name: "an endless write", computes: true, run: (*drill).writeEndlessly},
 	{name: "turns", pools: []*share.Kind{share.Turns}, computes: true, run: (*drill).useUpTurns},
 	{name: "compilations", pools: []*share.Kind{share.Compilations, share.LongCompilations}, computes: true, run: (*drill).useUpCompilations},
 	{name: "the longest transaction", computes: true, run: (*drill).runLongestTransaction},
@@ -131,7 +133,7 @@ func withDrill(t *testing.T, o whole.Options, test func(*drill)) {
 	withCluster(t, o, func(_ *testing.T, c *cluster) {
 		d.cluster, d.node, d.ctx = c, c.nodes[(c.leader()+1)%len(c.nodes)], c.Context()
 		d.operator = open(c, d.node, c.dir(0))
-		mustControl(c, d.operator, "set", "changes.keep=1h", "sql.max_steps=100000000000")
+		mustControl(c, d.operator, "set", "changes.keep=1h")
 		d.shop, d.blog = d.addTenant("shop"), d.addTenant("blog")
 		test(d)
 	})
@@ -354,22 +356,29 @@ func (d *drill) useUpWrites() {
 	written.Wait()
 }
 
+// Both writes change 50 pages. The leader can know in advance only that the second one is long.
+const (
+	slowEntry = "insert into t values(zeroblob(200000))"
+	longWrite = "insert into t with recursive c(x) as (select 1 union all select x + 1 from c limit 400000) " +
+		"select zeroblob(count(*) / 2) from c"
+)
+
 // slowWrite executes a write of the neighbour that takes some seconds on each node. A slow disk stands for its computation.
-func (d *drill) slowWrite(seconds int64) {
+func (d *drill) slowWrite(seconds int64, text string) {
 	conn := d.session(d.shop)
 	d.shopFolder.Store(new(fmt.Sprintf("%c%d%[1]c", filepath.Separator, conn.DatabaseID())))
 	for i := range d.slowWrites {
 		d.slowWrites[i].Store(seconds)
 	}
 	began := time.Now()
-	mustRun(d, conn, "insert into t values(zeroblob(200000))")
+	expect(d, conn, driver.Request{SQL: text, Heavy: true}, "[]")
 	if took := time.Since(began); took < time.Duration(seconds)*time.Second {
 		d.Fatalf("%s: the write took only %v", d.step, took)
 	}
 }
 
 // The write takes nearly the default limit, which is longer than the default timeouts. Requests of each kind arrive meanwhile.
-func (d *drill) writeSlowly() {
+func (d *drill) writeSlowly(text string) {
 	var answered sync.WaitGroup
 	defer answered.Wait()
 	for _, r := range []driver.Request{
@@ -388,21 +397,40 @@ func (d *drill) writeSlowly() {
 			}
 		})
 	}
-	d.slowWrite(28)
+	d.slowWrite(28, text)
 }
 
+// The trials of the neighbour wait for its readers.
 func (d *drill) useUpTrials() {
-	d.keepBusy(2, func() driver.Request { return driver.Request{SQL: "insert into t " + endless, Heavy: true} })
-	conn, heavy := d.session(d.shop), driver.Request{SQL: "delete from t", Heavy: true}
-	var err error
-	d.Until("the trials of the neighbour", func() error {
-		if err = d.within(time.Second, conn, heavy); err == nil {
-			return errors.New("a further one has succeeded")
+	heavy := driver.Request{SQL: "delete from t", Heavy: true}
+	conn := d.session(d.shop)
+	d.must("a heavy request", d.within(time.Second, conn, heavy))
+	atLeader := newConnector(d, d.nodes[d.leader()], driver.Config{Token: d.tokens["shop"]})
+	for range drillReaders {
+		d.must("a reader of the neighbour", d.session(atLeader).BeginTransaction(d.ctx, driver.TxOptions{ReadOnly: true}))
+	}
+	d.keepBusy(2, func() driver.Request { return heavy })
+	time.Sleep(time.Second)
+	d.refused(d.within(time.Second, conn, heavy), share.Trials)
+	d.must("a change of the schema", d.within(drillDelay, d.session(d.blog), driver.Request{SQL: "alter table t add column m"}))
+}
+
+// A long write of the steady user takes turns with that of the neighbour, which only a command of the operator ends.
+func (d *drill) writeEndlessly() {
+	mustControl(d, d.operator, "set", "sql.transaction_time=1s")
+	conn, ended := d.session(d.shop), make(chan error, 1)
+	go func() { ended <- d.within(time.Hour, conn, driver.Request{SQL: "create table u as " + endless}) }()
+	d.Until("the write of the neighbour", func() error {
+		if list, err := control(d, d.operator, "sessions"); !strings.Contains(fmt.Sprint(list), "on all nodes") {
+			return fmt.Errorf("%v, %v", list, err)
 		}
 		return nil
 	})
-	d.refused(err, share.Trials)
-	d.must("a change of the schema", d.within(patience/2, d.session(d.blog), driver.Request{SQL: "alter table t add column m"}))
+	expect(d, d.session(d.blog), driver.Request{SQL: "create table u(a); " + longWrite, Atomic: true}, "[]")
+	mustControl(d, d.operator, "set", "sql.transaction_time=")
+	if err := <-ended; !strings.Contains(fmt.Sprint(err), "a command of the operator waited") {
+		d.Errorf("%s: the neighbour gets %v", d.step, err)
+	}
 }
 
 func (d *drill) useUpTurns() {
@@ -431,7 +459,7 @@ func (d *drill) useUpCompilations() {
 // The neighbour works until its transaction is ended, and then commits one with most of that work. The short limit
 // does not apply to the second one, because the same work may take longer.
 func (d *drill) runLongestTransaction() {
-	mustControl(d, d.operator, "set", "sql.transaction_time=2s")
+	mustControl(d, d.operator, "set", "sql.transaction_time=2s", "sql.long_jobs.shop=off")
 	work := driver.Request{SQL: "insert into t with recursive c(x) as (select 1 union all select x + 1 from c limit 20000) select count(*) from c"}
 	conn := d.session(d.shop)
 	mustRun(d, conn, "begin")
@@ -440,7 +468,7 @@ func (d *drill) runLongestTransaction() {
 	for began := time.Now(); err == nil && time.Since(began) < patience; statements++ {
 		_, err = run(d, conn, work)
 	}
-	if !strings.Contains(fmt.Sprint(err), "its commit would delay the other databases") {
+	if !strings.Contains(fmt.Sprint(err), "sql.long_jobs.shop=on") {
 		d.Fatalf("%s: a transaction without an end: %v", d.step, err)
 	}
 	mustControl(d, d.operator, "set", "sql.transaction_time=")

@@ -32,6 +32,8 @@ type replica struct {
 	// leads is the average number of entries between two transactions that the replica runs for a client and does not
 	// commit, or 0 for none. With transactions, batches end at random entries.
 	leads int
+	// rehearses makes the replica adopt, discard or miss the rehearsal of each long write that begins a batch.
+	rehearses bool
 	// cachePages is the size of the writer's page cache; 0 selects that of the program.
 	cachePages int
 	// overwrite makes SQLite overwrite deleted data (PRAGMA secure_delete).
@@ -58,6 +60,7 @@ func comparedReplicas() []replica {
 
 // outcome is the result of applying a log.
 type outcome struct {
+	feed    string
 	results []*Result
 	chain   Chain
 	content string
@@ -78,6 +81,9 @@ func (r replica) run(t testing.TB, l *log) (o outcome) {
 		}
 		if !r.uses(writer.SourceClock) {
 			writerOf(e).Config().Clock.SetUnixNano(time.Now().UnixNano())
+		}
+		if r.rehearses {
+			rehearseOrNot(t, e, batch[0], random)
 		}
 		got, err := e.set.Apply(batch)
 		if err == nil && e.suspicion != (suspicion{}) { // the retry would hide the fault
@@ -107,7 +113,7 @@ func (r replica) run(t testing.TB, l *log) (o outcome) {
 			e = r.moved(t, e)
 		}
 	}
-	o.chain = e.Chain()
+	o.chain, o.feed = e.Chain(), feedOf(t, e)
 	o.file = closedFile(t, e)
 	o.content = contentHash(t, o.file)
 	return o

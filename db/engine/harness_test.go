@@ -37,6 +37,8 @@ type log struct {
 	session *SessionValues
 	// budget is that of the next scripts, nil for the settings' one.
 	budget *commandpb.Budget
+	// rehearsed is that of the next command, or nil.
+	rehearsed *commandpb.Rehearsed
 }
 
 // newLog returns an empty log. Its first entry has the time 2024-01-01 00:00:01 UTC, and each further one a second and
@@ -65,6 +67,7 @@ func (l *log) command(c *commandpb.Command) raft.Entry {
 	if c.Budget == nil && c.GetScript() != nil {
 		c.Budget = l.budget
 	}
+	c.Rehearsed, l.rehearsed = l.rehearsed, nil
 	data, err := command.Encode(c)
 	if err != nil {
 		l.t.Fatal(err)

@@ -26,6 +26,7 @@ var searchSeeds = flag.Uint64("seeds", 300, "the number of seeds of TestSearch w
 // SQLite must find intact, and which must accept a write and load from its dump.
 //
 // The leader also compares the result and the counted work of each entry with those of a new connection.
+// Some writes are long ones, whose rehearsal each replica adopts, discards or misses.
 func TestSearch(t *testing.T) {
 	t.Parallel()
 	seeds := *searchSeeds
@@ -70,7 +71,7 @@ func newSearch(t *testing.T, seed uint64) *search {
 	s.fresh = openEngine(t, Config{})
 	s.changing = []int{3, 6, 40}[s.IntN(3)]
 	s.texts = make([]string, 2+s.IntN(6))
-	s.log.bootstrap(map[string]string{SettingMaxSteps: "20000", SettingMaxRows: "200"})
+	s.log.bootstrap(map[string]string{SettingMaxSteps: "20000", SettingMaxRows: "200", SettingKeepChanges: s.pick("off", "1h")})
 	return s
 }
 
@@ -158,9 +159,9 @@ func (s *search) act(i int) {
 	case x == nil && n < 3:
 		text := s.statement() + s.maybe(6, "; "+s.statement())
 		if s.IntN(2) == 0 {
-			s.rehearse(text)
+			s.rollBack(text)
 		}
-		s.write(text)
+		s.sometimesLong(func() { s.write(text) })
 	case x == nil && n == 3:
 		s.look(s.statement())
 	case x == nil && n < 6:
@@ -186,14 +187,30 @@ func (s *search) act(i int) {
 	}
 }
 
-// rehearse executes a text in a transaction that is rolled back, so that only the leader's connection has used it.
-func (s *search) rehearse(text string) {
+// rollBack executes a text in a transaction that is rolled back, so that only the leader's connection has used it.
+func (s *search) rollBack(text string) {
 	x, args := s.log.begin(s.leader), s.arguments(text)
 	defer x.Kill(context.Canceled)
 	s.await(x)
 	_, err := x.try(text, args...)
 	s.note("rolled back: %s %v -- %v", text, args, err)
 	s.expectRegular(err)
+}
+
+// sometimesLong calls propose, and may make its entry a long write.
+func (s *search) sometimesLong(propose func()) {
+	if s.IntN(3) > 0 {
+		propose()
+		return
+	}
+	for s.leader.LastPending() != nil {
+		s.applyOne()
+	}
+	s.log.rehearseOn(s.leader)
+	propose()
+	s.note("entry %d is a long write", len(s.log.entries))
+	rehearseOrNot(s.t, s.leader, s.log.entries[len(s.log.entries)-1], s.Rand)
+	s.applyOne()
 }
 
 // write proposes a script.
@@ -238,7 +255,8 @@ func (s *search) commit(i int, x *interactive) {
 	s.note("%d: commit as entry %d -- %v", i, s.log.next(), err)
 	s.expectRegular(err)
 	if x.Kill(context.Canceled); steps != nil {
-		s.log.expect(s.leader, s.log.command(&commandpb.Command{Body: &commandpb.Command_Transaction{Transaction: steps}}))
+		c := &commandpb.Command{Body: &commandpb.Command_Transaction{Transaction: steps}}
+		s.sometimesLong(func() { s.log.expect(s.leader, s.log.command(c)) })
 	}
 }
 
@@ -293,13 +311,17 @@ func (s *search) expectRegular(err error) {
 	}
 }
 
-// check compares the leader with three other replicas, and lets plain SQLite check its file.
+// check compares the leader with other replicas, and lets plain SQLite check its file.
 func (s *search) check() {
-	file := closedFile(s.t, s.leader)
+	feed, file := feedOf(s.t, s.leader), closedFile(s.t, s.leader)
+	var paths []string
 	if tables := differingTables(s.t, file, closedFile(s.t, s.fresh)); len(tables) > 0 {
 		s.t.Fatalf("the tables %v of the new connections differ from those of the leader", tables)
 	}
-	for _, r := range []replica{{name: "follower", batch: 3, restarts: 25}, {name: "replay", batch: 500}} {
+	for _, r := range []replica{
+		{name: "rehearsals", batch: 1, rehearses: true}, {name: "no rehearsals", batch: 1},
+		{name: "follower", batch: 3, restarts: 25, rehearses: true}, {name: "replay", batch: 500},
+	} {
 		o := r.run(s.t, s.log)
 		if o.err != nil {
 			s.t.Fatal(o.err)
@@ -310,7 +332,12 @@ func (s *search) check() {
 		if tables := differingTables(s.t, file, o.file); len(tables) > 0 {
 			s.t.Fatalf("the tables %v of the %s differ from those of the leader", tables, r.name)
 		}
+		if o.feed != feed {
+			s.t.Fatalf("the feed of the %s is\n%q, and that of the leader\n%q", r.name, o.feed, feed)
+		}
+		paths = append(paths, o.file)
 	}
+	expectEqualPages(s.t, paths[0], paths[1])
 	if err := checkAndReload(s.t.Context(), file); err != nil {
 		s.t.Error(err)
 	}

@@ -130,7 +130,7 @@ func (e *Engine) runTrial(ctx context.Context, w *writer.Writer, c *commandpb.Co
 	if job != nil && job.Brief {
 		brief, cancel := context.WithTimeoutCause(ctx, model.LongTime, model.ErrLong)
 		defer cancel()
-		ctx, budget = brief, model.Brief
+		ctx, budget = brief, w.State.Limits.Brief()
 	}
 	defer model.InterruptOnDone(ctx, w.Conn.Interrupt)()
 	t, err := w.Try(c, budget, e.nodeAge(c.Time), func(steps int64) {

@@ -18,6 +18,8 @@ const (
 	Single      Kind = "single"      // an INSERT
 	Returning   Kind = "returning"   // an INSERT with RETURNING
 	Heavy       Kind = "heavy"       // an INSERT that exceeds the budget of an ordinary entry
+	Long        Kind = "long"        // an INSERT that all nodes execute before it is proposed
+	LongCommit  Kind = "long commit" // the same in a transaction
 	Script      Kind = "script"      // two INSERTs with a SELECT between them
 	Broken      Kind = "broken"      // a script whose second INSERT fails
 	Atomic      Kind = "atomic"      // two INSERTs in an atomic request
@@ -36,14 +38,14 @@ const (
 )
 
 // Kinds contains all kinds of requests.
-var Kinds = []Kind{Single, Returning, Heavy, Script, Broken, Atomic, Table, Drop, Failing, Transaction, Concurrent, Undone, Savepoint, Rebuild, Read, Latest, Snapshot, Lists}
+var Kinds = []Kind{Single, Returning, Heavy, Long, LongCommit, Script, Broken, Atomic, Table, Drop, Failing, Transaction, Concurrent, Undone, Savepoint, Rebuild, Read, Latest, Snapshot, Lists}
 
 var kinds = map[Kind]func(*request, context.Context) error{
 	Single: (*request).single, Returning: (*request).returning, Heavy: (*request).heavy, Script: (*request).script, Broken: (*request).broken,
 	Atomic: (*request).atomic, Table: (*request).table, Drop: (*request).drop, Failing: (*request).failing,
 	Transaction: (*request).transaction, Concurrent: (*request).concurrent, Undone: (*request).undone, Savepoint: (*request).savepoint,
 	Rebuild: (*request).rebuild, Read: (*request).read, Latest: (*request).latest, Snapshot: (*request).snapshot,
-	Lists: (*request).lists,
+	Lists: (*request).lists, Long: (*request).long, LongCommit: (*request).longCommit,
 }
 
 // request is the state of a client's request.
@@ -111,9 +113,18 @@ func (r *request) returning(ctx context.Context) error {
 // lightSteps is the budget of an ordinary entry in the simulator. A small one makes heavy requests cheap.
 const lightSteps = 10_000
 
-func (r *request) heavy(ctx context.Context) error {
-	results, err := r.execute(ctx, driver.Request{SQL: fmt.Sprintf("insert into t(name) with recursive n(i) as "+
-		"(select 1 union all select i + 1 from n where i < %d) select '%s' from n where i = %[1]d", lightSteps/4, r.name)})
+// costlyInsert is insert after counting to a number, which takes about 15 steps each.
+func costlyInsert(name string, count int) string {
+	return fmt.Sprintf("insert into t(name) with recursive n(i) as "+
+		"(select 1 union all select i + 1 from n where i < %d) select '%s' from n where i = %[1]d", count, name)
+}
+
+func (r *request) heavy(ctx context.Context) error { return r.costly(ctx, lightSteps/4) }
+
+func (r *request) long(ctx context.Context) error { return r.costly(ctx, lightSteps) }
+
+func (r *request) costly(ctx context.Context, count int) error {
+	results, err := r.execute(ctx, driver.Request{SQL: costlyInsert(r.name, count)})
 	r.inserted(r.wrote(err, r.name), results, 0)
 	return err
 }
@@ -222,6 +233,12 @@ func (r *request) concurrent(ctx context.Context) error { return r.insertTwo(ctx
 func (r *request) insertTwo(ctx context.Context, begin string) error {
 	results, err := r.within(ctx, r.conn.Commit, begin, insert(r.name), insert(r.name+"b"))
 	r.inserted(r.wrote(err, r.name, r.name+"b"), results, 0)
+	return err
+}
+
+func (r *request) longCommit(ctx context.Context) error {
+	results, err := r.within(ctx, r.conn.Commit, r.anyBegin(), costlyInsert(r.name, lightSteps))
+	r.inserted(r.wrote(err, r.name), results, 0)
 	return err
 }
 

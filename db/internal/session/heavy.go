@@ -228,7 +228,8 @@ func (e *execution) tryScript(ctx context.Context, c *commandpb.Command) (*engin
 		return nil, fault.EndedIn(ctx, err)
 	case leading.Err() != nil:
 		return nil, sv.cluster.NotLeader()
-	case errors.Is(err, model.ErrLong), e.job.Brief && !e.job.Queued.Load() && errors.Is(err, engine.ErrTrialTimeout):
+	case errors.Is(err, model.ErrLong),
+		errors.Is(err, engine.ErrTrialTimeout) && e.job.Brief && !e.job.Queued.Load() && !e.session.IsConfined():
 		return nil, nil
 	}
 	return nil, fault.FromEngine(e.adviseLongJobs(err))

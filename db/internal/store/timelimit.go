@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/rsqld/rsqld/db/engine"
 )
 
 var errLong = errors.New("it was open for too long")
@@ -18,7 +20,8 @@ func (st *Store) timeLimit() time.Duration {
 }
 
 // checkTime ends a transaction or a long script that has held the write lock for longer than sql.transaction_time, if
-// it is in somebody's way. It returns the time until the next check.
+// it is in somebody's way. A confined user always is, and its scripts also end after sql.reader_timeout.
+// checkTime returns the time until the next check.
 //
 // The holder may have waited for long entries of other databases. Their time does not count, up to the limit.
 func (st *Store) checkTime(h *holder) time.Duration {
@@ -26,6 +29,8 @@ func (st *Store) checkTime(h *holder) time.Duration {
 	held, waiting := st.writeLock.heldBy(h)
 	excused := min(limit, st.engine.Delay().Total-time.Duration(h.delayBefore.Load()))
 	switch {
+	case h.tx == nil && held > st.engine.ReaderTimeout() && h.owner.IsConfined():
+		h.kill(fmt.Errorf("%w, or %s", engine.ErrTrialTimeout, st.engine.LongJobsAdvice()))
 	case held < limit:
 		return limit - held
 	case held-excused < limit:

@@ -60,3 +60,13 @@ func TestFeedIsRead(t *testing.T) {
 		}
 	}
 }
+
+// The events of long writes have the index 0 in their file.
+func TestUnnumberedFeedIsRead(t *testing.T) {
+	reader, err := openFeed(t, copySample(t, "feed-2"), 11).Read(11)
+	check(t, err)
+	frame, _, err := reader.TryNext()
+	check(t, err)
+	got, err := wire.DecodeRows(frame.Events, changes.Fields, 1)
+	checkDecoded(t, got, feedEvents[:1], err)
+}

@@ -46,6 +46,9 @@ var reasons = []reason{
 	{"db/sqlite", "Conn.Scanned", "top shows it, and only the binding may reach into SQLite"},
 	{"db/engine", "QueryDone.Scanned Result.Scanned", "top shows the scanned rows"},
 	{"db/metric", "Use.Scanned Total.Scanned Statements.Recent", "top shows the scanned rows, and a recent interval"},
+	{"db/command/commandpb", "Rehearsed Command.Rehearsed Command.GetRehearsed", "generated for long writes"},
+	{"db/engine", "Engine.Rehearsals Engine.CurrentSteps Job.Brief Set.Halt Set.WritersProgress Work.Late",
+		"the node runs, shows and interrupts long writes"},
 	{"raft/wal", "IsFull", "the log and the databases must recognize the same errors of each system"},
 	{"raft/replica", "ErrNeedsLeader", "a node that waits for a verdict must be able to append it"},
 }

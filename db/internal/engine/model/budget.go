@@ -28,8 +28,11 @@ var Rehearsed = Budget{Steps: math.MaxInt64, Rows: math.MaxInt64, Bytes: math.Ma
 // that is not rehearsed stays far below the defaults of sql.max_steps and sql.max_rows, even on a fast machine.
 const LongTime = 100 * time.Millisecond
 
-// Brief is the most work of a write that is not long, see LongTime.
-var Brief = Budget{Steps: 4_000_000, Rows: 500_000, Bytes: math.MaxInt64}
+// Brief returns the most work of a write that is not long, see LongTime. It follows a low sql.light_steps, with which an
+// operator asks for short delays.
+func (s *Settings) Brief() Budget {
+	return Budget{Steps: 10 * min(s.Light.Steps, 400_000), Rows: 500_000, Bytes: math.MaxInt64}
+}
 
 // ErrLong ends the trial of a long write.
 var ErrLong = errors.New("the write takes long")

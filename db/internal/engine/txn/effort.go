@@ -20,21 +20,21 @@ type Effort struct {
 func EffortOf(t *Transaction) Effort {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	computed, isWriting := t.computed, !t.writingSince.IsZero()
-	if isWriting {
-		computed += time.Since(t.writingSince)
-	}
-	return Effort{computed > model.LongTime || t.work.Exceeds(model.Brief), isWriting, t.work.Steps}
+	e := t.effort
+	e.IsLong = e.IsLong || e.IsWriting && t.computed+time.Since(t.writingSince) > model.LongTime
+	return e
 }
 
 func (t *Transaction) beginWrite() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.writingSince = time.Now()
+	t.effort.IsWriting, t.writingSince = true, time.Now()
 }
 
 func (t *Transaction) endWrite(w *writer.Writer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.computed, t.work, t.writingSince = t.computed+time.Since(t.writingSince), w.Work(), time.Time{}
+	t.computed += time.Since(t.writingSince)
+	work := w.Work()
+	t.effort = Effort{IsLong: t.computed > model.LongTime || work.Exceeds(w.State.Limits.Brief()), Steps: work.Steps}
 }

@@ -71,10 +71,10 @@ type Transaction struct {
 	lockedTime int64
 
 	mu sync.Mutex // guards the following fields
-	// computed is the time that its ended writes have taken, and work what they have done. writingSince is the beginning
-	// of the running one, or zero.
+	// effort describes the writes that have ended, and computed is their time. writingSince is the beginning of the
+	// running one.
+	effort       Effort
 	computed     time.Duration
-	work         model.Budget
 	writingSince time.Time
 	// interrupt ends the running statement. It is nil if there is none.
 	interrupt context.CancelCauseFunc
