@@ -3,7 +3,7 @@
 // A [Log] consists of files in one directory, which have at most Config.MaxBytes between two batches:
 //
 //	<index>.changes   the changes from this log index on, up to the first index of the next file
-//	format            the number of the format of these files, in decimal: 1, also if this file is missing
+//	format            the number of the format of these files, in decimal: 2, or 1, also if this file is missing
 //
 // A file contains frames. A batch of entries has one frame, or several if it has many changes:
 //
@@ -12,6 +12,8 @@
 //	4      CRC-32C of the rest
 //	1-10   uvarint: the last index of the batch, or 0 if another frame of the same batch follows
 //	…      events, each a packed row of Fields values (package transport/wire)
+//
+// In format 2, the events of a batch may have the index 0, which stands for the last index of the batch.
 //
 // # Contract
 //

@@ -96,6 +96,7 @@
 //	restorefile  checks a file for a restore
 //	read         connections for reads and classification
 //	checkpoint   moves the write-ahead log to the database
+//	rehearsal    executes a long write before its entry exists
 //	txn          owns the writer, and runs transactions on it
 //
 // # Replicated code

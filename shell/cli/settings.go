@@ -23,15 +23,16 @@ var clusterSettings = []clusterSetting{
 	{engine.SettingRecursiveTriggers, "off", "on, off", "whether a trigger can activate itself"},
 	{engine.SettingTransactions, "exclusive", "exclusive, concurrent", "the kind of transaction that a plain BEGIN begins"},
 	{engine.SettingTransactionTime, "node", "node, 100ms or more",
-		"how long a transaction may hold the write lock if other writers wait; node uses --transaction-time"},
+		"how long a write may hold the write lock if other writers wait; node uses --transaction-time"},
 	{engine.SettingReaderTimeout, "node", "node, 100ms or more",
 		"the maximum duration of a read; node uses --reader-timeout"},
-	{"sql.long_jobs" + perDatabase, "off", "on, off", "whether the bound users of one database may run long jobs"},
+	{"sql.long_jobs" + perDatabase, "on", "on, off",
+		"whether the bound users of one database may run long jobs; off by default before execution version 5"},
 	{engine.SettingMaxRows, "10000000", "1 or more",
-		"rows that one log entry changes, including those of triggers, foreign keys and FTS5"},
+		"rows that one log entry changes, including those of triggers, foreign keys and FTS5" + onlyIfSet},
 	{engine.SettingMaxSteps, "150000000", "1000 or more",
-		"steps of SQLite's virtual machine for one statement of an entry, rounded to hundreds; reads have no such limit"},
-	{engine.SettingMaxBytes, "4294967296", "1000000000 or more", "bytes of the pages that a heavy request may change"},
+		"steps of SQLite's virtual machine for one statement of an entry, rounded to hundreds" + onlyIfSet},
+	{engine.SettingMaxBytes, "4294967296", "1000000000 or more", "bytes of the pages that a write may change" + onlyIfSet},
 	{engine.SettingLightSteps, "2000000", "5000 or more",
 		"steps of an ordinary request; one that exceeds this or the next two limits is heavy"},
 	{engine.SettingLightRows, "20000", "1 or more", "rows that an ordinary request changes"},
@@ -70,3 +71,6 @@ func printSettings(w io.Writer) {
 		}
 	}
 }
+
+// onlyIfSet ends the description of a limit whose default does not bind long writes.
+const onlyIfSet = "; from execution version 5 on, it applies only if you set it"

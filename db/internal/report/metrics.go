@@ -48,7 +48,8 @@ func (rp *Reporter) workMetrics() []metric.Family {
 // longWrites returns the metric of what has become of the long writes on this node.
 func (rp *Reporter) longWrites() metric.Family {
 	counts := rp.engine.Rehearsals().Counts()
-	f := measure.Counter("rsqld_long_writes_total", "Long writes on this node, by outcome.", 0)
+	f := measure.Counter("rsqld_long_writes_total",
+		"Long writes that this node executed before their commit (adopted), after it (missed), or rolled back.", 0)
 	f.Labels, f.Values = []string{"outcome"}, []metric.Value{
 		{Labels: []string{"adopted"}, Number: float64(counts.Adopted.Load())},
 		{Labels: []string{"discarded"}, Number: float64(counts.Discarded.Load())},

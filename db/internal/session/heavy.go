@@ -13,6 +13,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
@@ -217,7 +218,7 @@ func (e *execution) tryScript(ctx context.Context, c *commandpb.Command) (*engin
 		return nil, failed
 	}
 	c.Time = stamp
-	e.session.store.Randomize(c)
+	store.Randomize(c, e.session.engine.Execution())
 	leading, cancel := sv.cluster.WhileLeads(ctx, sv.self.Node)
 	defer cancel()
 	tried, err := e.runTrial(leading, c)

@@ -22,7 +22,8 @@ type describedAs struct {
 func (d describedAs) Describe() string { return d.text }
 
 func waiting(name string) *holder {
-	return &holder{tx: &Tx{owner: describedAs{text: name + " at here"}}, begun: time.Now()}
+	owner := describedAs{text: name + " at here"}
+	return &holder{owner: owner, tx: &Tx{owner: owner}, begun: time.Now()}
 }
 
 // Single writes share the lock and a transaction holds it alone, in the order of arrival.

@@ -97,7 +97,7 @@ func (st *Store) encode(c *commandpb.Command) ([]byte, *fault.Error) {
 func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Error) {
 	c := s.command
 	if c.Rehearsed == nil {
-		st.Randomize(c)
+		Randomize(c, st.engine.Execution())
 	}
 	data, failed := st.encode(c)
 	if failed != nil {

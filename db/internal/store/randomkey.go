@@ -35,11 +35,11 @@ func newRandomKey() (key model.RandomKey) {
 }
 
 // Randomize gives a command a new seed. A script also gets a new key, or none if the execution version has no keys.
-func (st *Store) Randomize(c *commandpb.Command) {
+func Randomize(c *commandpb.Command, version uint32) {
 	c.Seed = mathrand.Uint64()
 	if s := c.GetScript(); s != nil {
 		var key model.RandomKey
-		if st.engine.Execution() >= uint32(model.SecretRandom) {
+		if version >= uint32(model.SecretRandom) {
 			key = newRandomKey()
 		}
 		s.KeyLow, s.KeyHigh = key[0], key[1]

@@ -28,6 +28,7 @@ func rehearse(t *testing.T, version uint32, schema string) rehearsal {
 	options := sqlite.WriterOptions(clock)
 	config := Config{Clock: clock, Inherit: func(s *system.State) {
 		s.Execution.Version, s.Limits.Version, s.Limits.MaxSteps = version, version, 200_000
+		s.Limits.MaxStepsSet = true
 	}}
 	options.Create = true
 	w, err := Open(path, options, config)
