@@ -358,12 +358,6 @@ func (c *Cluster) connector(tap *Tap, config driver.Config, nodes ...int) *drive
 	for _, n := range nodes {
 		config.Addresses = append(config.Addresses, c.Node(n).Address())
 	}
-	credential := c.credential.Load
-	if config.Token != "" {
-		ofToken, err := c.credentialOf(config)
-		c.must(err)
-		credential = func() *identity.Credential { return ofToken }
-	}
-	config.Dial = c.Network.dialer(credential, tap)
+	config.Dial = c.Network.dialer(c.credential.Load, tap)
 	return c.newConnector(config)
 }

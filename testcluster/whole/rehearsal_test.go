@@ -100,7 +100,11 @@ func (s *stage) tenant() *Client {
 	results, err := collect(s.Admin().conn.Control(s.Context(), "user", "add", "app", "database="+s.database))
 	s.must(err)
 	time.Sleep(time.Second)
-	return s.ClientWith(driver.Config{Database: s.database, Token: results[0].rows[0][0].(string)}, s.voter().number)
+	config := driver.Config{Token: results[0].rows[0][0].(string), Addresses: []string{s.voter().Address()}}
+	client := s.newClient(driver.Config{Database: s.database})
+	client.connector = s.Connector(config)
+	client.open()
+	return client
 }
 
 // voter returns a voter that does not lead.
@@ -260,7 +264,7 @@ func TestLongWriteIsEnded(t *testing.T) {
 		}, "a command of the operator waited"},
 		"a lower role": {"shop", migration, func(s *stage) error {
 			return s.Admin().Control("user", "set", "app", "role=read")
-		}, "lost rights"},
+		}, "unknown"}, // its sessions are closed
 		"a revocation in default": {"default", migration, func(s *stage) error {
 			return s.Admin().Control("user", "revoke", "leaked")
 		}, "lost rights"},

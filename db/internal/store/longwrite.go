@@ -115,8 +115,6 @@ func (st *Store) awaitRehearsals(
 			_, _, changed := st.replica.Leader()
 			if !st.leads(term) {
 				interrupt(errDeposed)
-			} else if h.owner.MayWrite() != nil {
-				interrupt(errRevocation)
 			}
 			st.checkTime(h)
 			if _, ended := task.Pause(running, overtimeCheck, changed); ended != nil {
