@@ -23,10 +23,11 @@ const (
 // LeastVersion returns the lowest format that has all fields of a command. A leader writes this one, so that earlier programs
 // can execute all commands that do not need a later one. Format 2 adds SessionValues.legacy_alter_table, Transaction.chain and
 // databases. Format 3 adds ResetDatabase, unfinished databases and SetPredecessors. Format 4 adds Verdict, Failure,
-// Rehearsed, the keys of random numbers and SessionValues.defer_foreign_keys.
+// Rehearsed, the keys of random numbers, SessionValues.switches and SessionValues.defer_foreign_keys.
 func LeastVersion(c *commandpb.Command) uint32 {
 	if c.GetVerdict() != nil || c.GetFailure() != nil || c.GetRehearsed() != nil || hasKey(c) ||
-		c.GetSessionValues().GetDeferForeignKeys() {
+		c.GetSessionValues().GetDeferForeignKeys() ||
+		c.GetSessionValues().GetSwitches() != 0 {
 		return 4
 	}
 	if c.GetResetDatabase() != nil || c.GetCreateDatabase().GetUnfinished() || c.GetFinishDatabase() != nil ||

@@ -56,7 +56,7 @@ var covered = map[string]struct {
 	"temporary objects without a use":       {refuses, []string{`^create temp table[^;]*$`, `create temp view[^;]*; --`, `create virtual table temp\.`}},
 	"transactions":                          {refuses, []string{`^begin`, `^commit`, `^end\b`, `^rollback`, `^savepoint`, `^release`, `^rollback to`, `(insert|update|delete)[^;]*;\s*commit`}},
 	"code":                                  {refuses, []string{`load_extension\(`}},
-	"pragmas that change what SQL means": {refuses, []string{`pragma case_sensitive_like`, `pragma reverse_unordered_selects`, `pragma recursive_triggers ?=`, `pragma count_changes`,
+	"pragmas that change what SQL means": {refuses, []string{`pragma case_sensitive_like`, `pragma reverse_unordered_selects`, `pragma count_changes`,
 		`pragma trusted_schema`, `pragma secure_delete`, `pragma full_column_names`, `pragma max_page_count`, `pragma writable_schema`, `pragma schema_version ?=`}},
 	"pragmas without effect": {works, []string{`pragma journal_mode ?=`, `pragma locking_mode`, `pragma synchronous ?=`, `pragma wal_checkpoint`, `pragma wal_autocheckpoint`, `pragma mmap_size`,
 		`pragma cache_size`, `pragma cache_spill`, `pragma temp_store\b`, `pragma busy_timeout ?(=|\()`, `pragma journal_size_limit`, `pragma query_only ?=`, `pragma optimize`, `pragma analysis_limit`,

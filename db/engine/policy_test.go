@@ -24,7 +24,7 @@ var refused = []struct{ sql, says string }{
 	{"release x", "savepoint is not supported"},
 	{"rollback to x", "savepoint is not supported"},
 	{"pragma max_page_count=5", "pragma max_page_count=5 is not supported: it would change the results of statements on one node only"},
-	{"pragma recursive_triggers=on", "it is the setting sql.recursive_triggers of the cluster"},
+	{"pragma secure_delete=fast", "leave it out"},
 	{"pragma writable_schema=1", "pragma writable_schema=1 is not supported"},
 	{"pragma case_sensitive_like=1", "pragma case_sensitive_like=1 is not supported"},
 	{"explain pragma trusted_schema=1", "pragma trusted_schema=1 is not supported"},

@@ -9,6 +9,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/size"
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -51,6 +52,13 @@ func (e *Engine) DecodeSessionValues(m *sqlpb.SessionValues) SessionValues {
 	v := model.DecodeSessionValues(m, e.NewSessionValues())
 	// After a return to an earlier version, Admit would refuse all writes of the session.
 	v.DeferForeignKeys = v.DeferForeignKeys && model.LastingDeferral.In(e.Execution())
+	if v.Switches != 0 && !model.SessionSwitches.In(e.Execution()) { // drop the switch that only repeats the setting
+		if e.State().Limits.RecursiveTriggers {
+			v.Switches &^= sqlite.RecursionOn
+		} else {
+			v.Switches &^= sqlite.RecursionOff
+		}
+	}
 	return v
 }
 

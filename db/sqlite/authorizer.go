@@ -110,6 +110,9 @@ func (c *Conn) SetAuthorizer(key string, decide func(Action) Decision) {
 		if c.unfactored {
 			c.stopFactoring()
 		}
+		if c.like.blobs {
+			c.demandJournal(Op(op))
+		}
 		return c.authorizer.check(op, arg1, arg2, db, trigger)
 	}
 	c.lib.SetAuthorizer(c.tls, c.db, pointer(c.authorizer.callback), 0)

@@ -17,12 +17,13 @@ type cacheKey struct {
 	sql      string
 }
 
-// compiledFlags returns the flags of a cacheKey.
+// compiledFlags returns the flags of a cacheKey, which include the switches that change programs.
 func (c *Conn) compiledFlags() uint64 {
 	if c.db == 0 {
 		return 0
 	}
-	return *c.lib.Flags.of(c.db) & (lib.SQLITE_ForeignKeys | lib.SQLITE_DeferFKs)
+	const compiled = lib.SQLITE_ForeignKeys | lib.SQLITE_DeferFKs | lib.SQLITE_RecTriggers
+	return *c.lib.Flags.of(c.db)&compiled | uint64(c.switches&LikeBlobs)<<32
 }
 
 // A cache contains the reusable prepared statements of a connection. A statement in use keeps its map entry, so that

@@ -32,7 +32,10 @@ type Conn struct {
 	hooks      hooks
 	isolation  isolation
 	like       like
-	generator  generator
+	// switches are those of SetSwitches. lacksLocalTime reports that NoLocalTime has caused the next error.
+	switches       Switches
+	lacksLocalTime bool
+	generator      generator
 	// polygons are geopoly_overlap() and geopoly_within(), whose addresses SQLite has.
 	polygons [2]functionCall
 	// patch are json_patch() and jsonb_patch(), whose addresses SQLite has.
@@ -363,6 +366,7 @@ func (c *Conn) errInterrupted() error {
 
 // failure returns the Error for the result code of the connection's last call.
 func (c *Conn) failure(rc int32) error {
+	defer func() { c.lacksLocalTime = false }()
 	if limit := c.exceeded(rc); limit != nil {
 		e := newError(int(rc), -1, "%v", limit)
 		e.Limit = limit
@@ -377,6 +381,9 @@ func (c *Conn) failure(rc int32) error {
 	}
 	e := newError(int(extended), int(c.lib.ErrorOffset(c.tls, c.db)), "%s", goString(c.lib.ErrMsg(c.tls, c.db)))
 	c.authorizer.explain(e)
+	if c.lacksLocalTime && e.Code == CodeError {
+		e.Message = noLocalTime
+	}
 	if c.thread.hadTooBig() && e.Code == CodeNoMem {
 		e.Code, e.Extended, e.Message = CodeTooBig, CodeTooBig, "string or blob too big"
 	}

@@ -91,8 +91,13 @@ func (l *Library) initialize() error {
 // 'utc' do not depend on TZ. It reads a time_t and writes the first nine fields of a struct tm, which have the same order in
 // every C library.
 func (l *Library) localtime(tls *libc.TLS, seconds, tm uintptr) int32 {
-	if _, ours := openConns.Load(tls); !ours {
+	open, ours := openConns.Load(tls)
+	if !ours {
 		return hook.SystemLocaltime(tls, seconds, tm)
+	}
+	if c := open.(*Conn); c.switches&NoLocalTime != 0 && c.running != 0 {
+		c.lacksLocalTime = true
+		return 1
 	}
 	l.localtimeCalls.Add(1)
 	t := time.Unix(*at[int64](seconds), 0).UTC()

@@ -21,6 +21,9 @@ type like struct {
 	function functionCall // Conn.likeFunction, whose address SQLite has
 	// limit is maxSimpleMatch, except in tests.
 	limit int64
+	// definitions are those of both functions. blobs reports whether LikeBlobs is in effect.
+	definitions []*lib.TFuncDef
+	blobs       bool
 }
 
 // installLike replaces the functions for LIKE and GLOB. The planner recognizes them by flags that only built-in
@@ -54,6 +57,7 @@ func (c *Conn) installLike() error {
 	for _, f := range c.functions("glob") {
 		f.FfuncFlags |= lib.SQLITE_FUNC_LIKE | lib.SQLITE_FUNC_CASE
 	}
+	c.like.definitions = append(c.functions("like"), c.functions("glob")...)
 	return nil
 }
 
@@ -75,6 +79,15 @@ func (l *Library) functions(db uintptr, name string) (list []*lib.TFuncDef) {
 
 // likeFunction implements like(pattern, text), like(pattern, text, escape) and glob(pattern, text).
 func (c *Conn) likeFunction(tls *libc.TLS, ctx uintptr, argc int32, argv uintptr) {
+	if c.like.blobs && c.running != 0 { // internal statements belong to no session
+		c.matchBlobs(tls, ctx, argc, argv)
+	} else {
+		c.matchTexts(tls, ctx, argc, argv)
+	}
+}
+
+// matchTexts is likeFunction without LikeBlobs: the result for a blob is 0.
+func (c *Conn) matchTexts(tls *libc.TLS, ctx uintptr, argc int32, argv uintptr) {
 	if !c.matchesLong(argument(argv, 0), argument(argv, 1)) {
 		c.like.builtin(tls, ctx, argc, argv)
 		return

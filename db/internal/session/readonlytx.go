@@ -77,7 +77,7 @@ func (t *readOnlyTx) runStatement(ctx context.Context, e *execution, all *statem
 		}
 		return e.finish(&sqlpb.Done{Index: uint64(t.pin.Index())})
 	}
-	if all.piece.LegacyAlterTable != nil {
+	if all.piece.LegacyAlterTable != nil || all.piece.Switches.Any() {
 		values := t.pin.Session().AfterInTransaction(all.piece)
 		t.pin.SetSession(values)
 		e.values = &values

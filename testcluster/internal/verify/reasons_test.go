@@ -34,6 +34,10 @@ var reasons = []reason{
 	{"db/command/commandpb", `Script.KeyLow Script.KeyHigh Script.GetKeyLow Script.GetKeyHigh Transaction.KeyLow
 		Transaction.KeyHigh Transaction.GetKeyLow Transaction.GetKeyHigh`, "generated for the key of random numbers"},
 	{"transport/wire/sqlpb", "SessionValues.DeferForeignKeys SessionValues.GetDeferForeignKeys", "generated"},
+	{"transport/wire/sqlpb", "SessionValues.Switches SessionValues.GetSwitches", "generated"},
+	{"db/sqlite", "Switches RecursionOn RecursionOff LikeBlobs NoLocalTime Conn.Switches Conn.SetSwitches",
+		"sessions choose them, and only the binding may reach into SQLite"},
+	{"db/engine", "SessionValues.Switches Piece.Switches", "the node keeps the switches of a session"},
 	{"db/engine", "StepOptions.Key SessionValues.DeferForeignKeys Piece.UsesDatabase",
 		"the node draws the key of a transaction, and ends a deferral with the next read"},
 	{"db/archive", "Config.Member Member Healing Status.Writer ErrConflict Uploader.Record Uploader.Snapshot",

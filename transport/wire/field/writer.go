@@ -116,6 +116,6 @@ func (w Writer) SessionValues(number protowire.Number, v *sqlpb.SessionValues) W
 	}
 	from := len(w.Data)
 	w = w.Varints(1, protowire.EncodeBool(v.ForeignKeys), uint64(v.LastInsertRowid), uint64(v.Changes), uint64(v.TotalChanges),
-		protowire.EncodeBool(v.LegacyAlterTable), protowire.EncodeBool(v.DeferForeignKeys))
+		protowire.EncodeBool(v.LegacyAlterTable), protowire.EncodeBool(v.DeferForeignKeys), uint64(v.Switches))
 	return w.Unknown(v).Enclose(number, from)
 }

@@ -96,8 +96,10 @@ type SessionValues struct {
 	TotalChanges     int64                  `protobuf:"varint,4,opt,name=total_changes,json=totalChanges,proto3" json:"total_changes,omitempty"`
 	LegacyAlterTable bool                   `protobuf:"varint,5,opt,name=legacy_alter_table,json=legacyAlterTable,proto3" json:"legacy_alter_table,omitempty"` // PRAGMA legacy_alter_table; a command in which it is set has version 2
 	DeferForeignKeys bool                   `protobuf:"varint,6,opt,name=defer_foreign_keys,json=deferForeignKeys,proto3" json:"defer_foreign_keys,omitempty"` // PRAGMA defer_foreign_keys for the next transaction; such a command has version 4
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// A sum of 1: PRAGMA recursive_triggers=on, 2: recursive_triggers=off, 4: like_blobs=on, 8: local_time=off.
+	Switches      uint32 `protobuf:"varint,7,opt,name=switches,proto3" json:"switches,omitempty"` // a command in which it is set has version 4
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SessionValues) Reset() {
@@ -172,6 +174,13 @@ func (x *SessionValues) GetDeferForeignKeys() bool {
 	return false
 }
 
+func (x *SessionValues) GetSwitches() uint32 {
+	if x != nil {
+		return x.Switches
+	}
+	return 0
+}
+
 // Execution identifies how a node executes entries: an execution version, and a hash of results that it computes.
 type Execution struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -233,14 +242,15 @@ const file_transport_wire_statement_proto_rawDesc = "" +
 	"\tStatement\x12\x10\n" +
 	"\x03sql\x18\x01 \x01(\tR\x03sql\x12\x12\n" +
 	"\x04args\x18\x02 \x01(\fR\x04args\x12\x14\n" +
-	"\x05names\x18\x03 \x03(\tR\x05names\"\xf9\x01\n" +
+	"\x05names\x18\x03 \x03(\tR\x05names\"\x95\x02\n" +
 	"\rSessionValues\x12!\n" +
 	"\fforeign_keys\x18\x01 \x01(\bR\vforeignKeys\x12*\n" +
 	"\x11last_insert_rowid\x18\x02 \x01(\x03R\x0flastInsertRowid\x12\x18\n" +
 	"\achanges\x18\x03 \x01(\x03R\achanges\x12#\n" +
 	"\rtotal_changes\x18\x04 \x01(\x03R\ftotalChanges\x12,\n" +
 	"\x12legacy_alter_table\x18\x05 \x01(\bR\x10legacyAlterTable\x12,\n" +
-	"\x12defer_foreign_keys\x18\x06 \x01(\bR\x10deferForeignKeys\"G\n" +
+	"\x12defer_foreign_keys\x18\x06 \x01(\bR\x10deferForeignKeys\x12\x1a\n" +
+	"\bswitches\x18\a \x01(\rR\bswitches\"G\n" +
 	"\tExecution\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12 \n" +
 	"\vfingerprint\x18\x02 \x01(\fR\vfingerprintB-Z+github.com/rsqld/rsqld/transport/wire/sqlpbb\x06proto3"

@@ -104,6 +104,11 @@ func (m *SessionValues) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Switches != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Switches))
+		i--
+		dAtA[i] = 0x38
+	}
 	if m.DeferForeignKeys {
 		i--
 		if m.DeferForeignKeys {
@@ -244,6 +249,9 @@ func (m *SessionValues) SizeVT() (n int) {
 	}
 	if m.DeferForeignKeys {
 		n += 2
+	}
+	if m.Switches != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Switches))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -561,6 +569,25 @@ func (m *SessionValues) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.DeferForeignKeys = bool(v != 0)
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Switches", wireType)
+			}
+			m.Switches = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Switches |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -172,9 +172,9 @@ pragma parser_trace=1
 pragma query_only=0
 --- no effect: read_uncommitted
 pragma read_uncommitted=1
---- refused: recursive_triggers
-pragma recursive_triggers=1
-!!! pragma recursive_triggers=1 is not supported: it is the setting sql.recursive_triggers of the cluster
+--- of the session: recursive_triggers
+pragma recursive_triggers=1; pragma recursive_triggers
+>>> 1
 --- no effect: rekey
 pragma rekey='x'
 --- refused: reverse_unordered_selects

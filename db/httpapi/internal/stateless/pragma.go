@@ -17,6 +17,7 @@ import (
 var sessionPragmas = map[string]string{
 	"foreign_keys":       ", or change the default with `rsqld set sql.foreign_keys=on` or `off`, or `sql.foreign_keys.NAME` for one database",
 	"legacy_alter_table": "",
+	"recursive_triggers": ", or change the default with `rsqld set sql.recursive_triggers=on` or `off`",
 	deferForeignKeys:     "",
 }
 

@@ -39,6 +39,8 @@ type Piece struct {
 	ForeignKeys *bool
 	// LegacyAlterTable is the new value of [SessionValues].LegacyAlterTable, or nil.
 	LegacyAlterTable *bool
+	// Switches is the change of [SessionValues].Switches.
+	Switches SwitchChange
 	// Columns are the columns of the result. They are nil if the statement returns no rows.
 	Columns []Column
 	// IsExplain reports whether the statement is an EXPLAIN or EXPLAIN QUERY PLAN.
@@ -57,4 +59,6 @@ type Piece struct {
 }
 
 // SetsSession reports whether the statement sets a value of the session. It then reads nothing of the database.
-func (p Piece) SetsSession() bool { return p.ForeignKeys != nil || p.LegacyAlterTable != nil }
+func (p Piece) SetsSession() bool {
+	return p.ForeignKeys != nil || p.LegacyAlterTable != nil || p.Switches.Any()
+}

@@ -94,6 +94,9 @@ const (
 	SecretRandom Rule = 5
 	// LastingDeferral: PRAGMA defer_foreign_keys outside of a transaction applies to the next one of its session.
 	LastingDeferral Rule = 5
+	// SessionSwitches: the pragmas recursive_triggers, like_blobs and local_time are values of the session, and
+	// secure_delete=fast is refused.
+	SessionSwitches Rule = 5
 	// NoticedTemporary: a script may also not end with CREATE TRIGGER temp.NAME, or with a PRAGMA that writes there.
 	NoticedTemporary Rule = 5
 	// AnsweredPragmas: the pragmas cache_spill, default_cache_size and empty_result_callbacks return a row.
@@ -160,6 +163,9 @@ func CheckCommandRules(c *commandpb.Command, version uint32) error {
 	}
 	if c.GetRehearsed() != nil && !RehearsedWrites.In(version) {
 		return RehearsedWrites.needs("a rehearsed write", version)
+	}
+	if c.GetSessionValues().GetSwitches() != 0 && !SessionSwitches.In(version) {
+		return SessionSwitches.needs("pragma recursive_triggers, like_blobs or local_time", version)
 	}
 	if command.UsesDatabases(c) && !NamedDatabases.In(version) {
 		return NamedDatabases.needs("a named database", version)

@@ -19,10 +19,25 @@ type SessionValues struct {
 	// DeferForeignKeys reports whether the next transaction begins with PRAGMA defer_foreign_keys. As in SQLite, this
 	// may be a single statement that uses the database.
 	DeferForeignKeys bool
+	// Switches are set by the pragmas recursive_triggers, like_blobs and local_time, also inside a transaction.
+	Switches sqlite.Switches
 }
 
+// knownSwitches are those of the rule SessionSwitches.
+const knownSwitches = sqlite.RecursionOn | sqlite.RecursionOff | sqlite.LikeBlobs | sqlite.NoLocalTime
+
+// SwitchChange is the effect of a statement on the switches of its session.
+type SwitchChange struct{ Set, Clear sqlite.Switches }
+
+// Any reports whether the statement sets a switch.
+func (c SwitchChange) Any() bool { return c != SwitchChange{} }
+
+// Apply returns the switches after the statement.
+func (c SwitchChange) Apply(s sqlite.Switches) sqlite.Switches { return s&^c.Clear | c.Set }
+
 // SetPragmas gives a connection the values that pragmas set. No transaction of the session has run on it yet.
-func SetPragmas(conn *sqlite.Conn, v SessionValues) {
+func SetPragmas(conn *sqlite.Conn, v SessionValues, s *Settings) {
+	conn.SetSwitches(v.Switches, s.RecursiveTriggers)
 	conn.SetDeferForeignKeys(v.DeferForeignKeys)
 	conn.SetForeignKeys(v.ForeignKeys)
 	conn.SetLegacyAlterTable(v.LegacyAlterTable)
@@ -36,6 +51,7 @@ func (v SessionValues) Message() *sqlpb.SessionValues {
 	return &sqlpb.SessionValues{
 		ForeignKeys: v.ForeignKeys, LastInsertRowid: v.LastInsertRowID, Changes: v.Changes,
 		TotalChanges: v.TotalChanges, LegacyAlterTable: v.LegacyAlterTable, DeferForeignKeys: v.DeferForeignKeys,
+		Switches: uint32(v.Switches),
 	}
 }
 
@@ -47,7 +63,7 @@ func DecodeSessionValues(m *sqlpb.SessionValues, fallback SessionValues) Session
 	return SessionValues{
 		m.ForeignKeys,
 		sqlite.Counters{LastInsertRowID: m.LastInsertRowid, Changes: m.Changes, TotalChanges: m.TotalChanges},
-		m.LegacyAlterTable, m.DeferForeignKeys,
+		m.LegacyAlterTable, m.DeferForeignKeys, sqlite.Switches(m.Switches) & knownSwitches,
 	}
 }
 
@@ -64,10 +80,11 @@ func (v SessionValues) AfterInTransaction(p Piece) SessionValues {
 	if p.LegacyAlterTable != nil {
 		v.LegacyAlterTable = *p.LegacyAlterTable
 	}
+	v.Switches = p.Switches.Apply(v.Switches)
 	return v
 }
 
 // SessionValuesOf returns the values on a connection. Its deferral of foreign keys ends with its transaction.
 func SessionValuesOf(conn *sqlite.Conn) SessionValues {
-	return SessionValues{conn.ForeignKeys(), conn.Counters(), conn.LegacyAlterTable(), false}
+	return SessionValues{conn.ForeignKeys(), conn.Counters(), conn.LegacyAlterTable(), false, conn.Switches()}
 }

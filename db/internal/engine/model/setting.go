@@ -21,7 +21,7 @@ const (
 	// changes this for a session. Enabling it does not check existing rows. PRAGMA foreign_key_check does this.
 	// A database can override it, see ForeignKeysSetting.
 	SettingForeignKeys = "sql.foreign_keys"
-	// SettingRecursiveTriggers is the value of PRAGMA recursive_triggers: on or off (default).
+	// SettingRecursiveTriggers is the default of PRAGMA recursive_triggers: on or off (default).
 	SettingRecursiveTriggers = "sql.recursive_triggers"
 	// SettingMaxRows is the maximum number of rows that an entry changes, including changes by triggers and foreign
 	// keys. The default is 10,000,000. Like those of the next two settings, it does not apply to a long write.

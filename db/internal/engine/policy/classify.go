@@ -19,7 +19,7 @@ func (p *Preparer) Classify(text string) (model.Piece, string, error) {
 	piece := model.Piece{
 		SQL: text[:len(text)-len(rest)], Class: ClassOf(text, stmt, &p.Analysis),
 		Parameters: model.Parameters(stmt), ForeignKeys: p.Analysis.ForeignKeys,
-		LegacyAlterTable: p.Analysis.LegacyAlterTable, ChangesSchema: p.Analysis.Schema,
+		LegacyAlterTable: p.Analysis.LegacyAlterTable, ChangesSchema: p.Analysis.Schema, Switches: p.Analysis.Switches,
 		Vacuum: sqltext.First(text).Is("vacuum"), Columns: Columns(stmt), IsExplain: stmt.IsExplain() != 0,
 		UsesDatabase: stmt.UsesDatabase(),
 	}

@@ -74,6 +74,9 @@ type Analysis struct {
 	ForeignKeys *bool
 	// LegacyAlterTable is the same for PRAGMA legacy_alter_table.
 	LegacyAlterTable *bool
+	// Switches is the effect of the statement on switches, which are those of the session before it.
+	Switches model.SwitchChange
+	switches sqlite.Switches
 	// defersForeignKeys reports whether the statement sets PRAGMA defer_foreign_keys.
 	defersForeignKeys bool
 	// Optimize is the argument of a PRAGMA optimize that may gather statistics, or 0.

@@ -105,7 +105,7 @@ var pragmaPolicy = []struct {
 	{ignored, only("off"), "case_sensitive_like"},
 	{answers("4294967294"), only("no value"), "max_page_count"},
 	{reads, only("no value"), "schema_version"},
-	{reads, only("the cluster's value"), "recursive_triggers"},
+	{reads, only("the cluster's value"), "recursive_triggers"}, // but see checkSwitch
 }
 
 // pragmas contains the policy by the names of the PRAGMAs.
@@ -149,6 +149,9 @@ func (f *Analysis) checkPragma(a sqlite.Action) (refusal *model.PolicyError, ign
 		f.localPragma = "pragma " + name
 	}
 	f.pragma = max(f.pragma, pragmaReads)
+	if f.checkSwitch(name, a) {
+		return nil, true
+	}
 	if name == "legacy_alter_table" {
 		if a.HasArg2 {
 			return f.checkLegacyAlterTable(a.Arg2), true
@@ -227,6 +230,8 @@ func (f *Analysis) checkFixedPragma(name, argument, value string) *model.PolicyE
 	switch {
 	case name == "recursive_triggers":
 		value, advice = model.SwitchWord(f.recursiveTriggers), "it is the setting sql.recursive_triggers of the cluster"
+	case name == "secure_delete" && strings.EqualFold(argument, "fast") && model.SessionSwitches.In(f.version):
+		value = "no value"
 	case name == "writable_schema" && model.MigrationPragmas.In(f.version):
 		advice = "a mistake would damage the database of every node; edit a copy from `rsqld backup` with sqlite3, " +
 			"and load it with `rsqld restore`"

@@ -86,7 +86,7 @@ func (p *Preparer) prepare(text string) (stmt *sqlite.Stmt, rest string, err err
 	current := p.Settings()
 	p.Analysis = Analysis{
 		violated: violated != 0, recursiveTriggers: current.RecursiveTriggers, version: current.Version,
-		onReader: p.role == RoleReader,
+		onReader: p.role == RoleReader, switches: p.Conn.Switches(),
 	}
 	p.readsSchemaRowID = false
 	if p.role == RoleWriter && model.IsolatedStatements.In(current.Version) {

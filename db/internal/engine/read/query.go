@@ -217,7 +217,7 @@ func (q *query) run(text string, args []byte) error {
 	if err := users.UpdateSchema(q.source.State().SchemaVersion); err != nil {
 		return err
 	}
-	model.SetPragmas(users.Conn, q.session) // reading the schema would end a deferral
+	model.SetPragmas(users.Conn, q.session, &q.source.State().Limits) // reading the schema would end a deferral
 	stmt, rest, err := q.prepare(text)
 	if err != nil || stmt == nil {
 		q.done.Index = q.source.State().Base.Applied.Index

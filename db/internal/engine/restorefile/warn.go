@@ -3,6 +3,8 @@ package restorefile
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -33,6 +35,9 @@ func (r *Restorable) addWarnings(conn *sqlite.Conn, o RestoreOptions) error {
 			err = r.warnUnusable(conn, object)
 		} else if object.module() == "" && size > o.MaxValue {
 			err = r.warnLarge(conn, object, o.MaxValue)
+		}
+		if err == nil {
+			err = r.warnBlobs(conn, objects[i], objects)
 		}
 	}
 	if err != nil {
@@ -72,7 +77,8 @@ func (r *Restorable) warnActions(conn *sqlite.Conn, database string) error {
 	if err == nil && tables > 0 {
 		r.warn("foreign keys of %d tables have ON DELETE actions, which new sessions execute here by default, "+
 			"also for REPLACE and DROP TABLE; if the program has never turned foreign keys on, "+
-			"run `rsqld set %s=off`, or add foreign_keys=off to its data source name",
+			"run `rsqld set %s=off`, or add foreign_keys=off to its data source name; "+
+			"a stand-in for a Go driver needs neither, because it has the default of that driver",
 			tables, model.ForeignKeysSetting(database))
 	}
 	return err
@@ -88,6 +94,59 @@ func (r *Restorable) warnForeignKeys(conn *sqlite.Conn) error {
 		r.warn("%d rows violate foreign keys: PRAGMA foreign_key_check lists them", violated)
 	}
 	return err
+}
+
+// warnBlobs reports blobs that the program may search with LIKE or GLOB: in a column for text, or in one that is named
+// by a definition with such an operator. Most builds of SQLite match them.
+func (r *Restorable) warnBlobs(conn *sqlite.Conn, table schemaRow, objects []schemaRow) error {
+	if table.kind != "table" || table.module() != "" || model.IsInternal(table.name) {
+		return nil
+	}
+	matched := matchedNames(table.name, objects)
+	var tests []string
+	err := model.Query(conn, "PRAGMA table_info("+table.quoted()+")", func(row *sqlite.Stmt) error {
+		if name := row.ColumnText(1); textTypes.MatchString(row.ColumnText(2)) || matched[sqltext.FoldName(name)] {
+			tests = append(tests, "typeof("+schemaRow{name: name}.quoted()+")")
+		}
+		return nil
+	})
+	if err != nil || len(tests) == 0 {
+		return err
+	}
+	found, err := model.QueryInt(conn,
+		"SELECT EXISTS (SELECT 1 FROM "+table.quoted()+" WHERE 'blob' IN ("+strings.Join(tests, ", ")+"))")
+	switch {
+	case found == 0:
+	case len(matched) > 0:
+		r.warn("table %q has blobs, which LIKE and GLOB never match here in its indexes, CHECK constraints and "+
+			"generated columns: write CAST(column AS TEXT) in those definitions", table.name)
+	default:
+		r.warn("table %q has blobs in a text column, which LIKE and GLOB match here only with the stand-in for "+
+			"mattn/go-sqlite3, or after PRAGMA like_blobs=on", table.name)
+	}
+	return err
+}
+
+var textTypes = regexp.MustCompile(`(?i)char|clob|text|json`)
+
+// matchedNames returns the names in those definitions of a table and of its indexes that use LIKE or GLOB.
+func matchedNames(table string, objects []schemaRow) map[string]bool {
+	all := map[string]bool{}
+	for _, o := range objects {
+		if o.kind == "trigger" || o.table != table {
+			continue
+		}
+		names, s := map[string]bool{}, sqltext.NewScanner(o.sql)
+		for t := s.Next(); t.Kind != sqltext.End; t = s.Next() {
+			if name, is := t.Name(); is && t.Kind != sqltext.String {
+				names[sqltext.FoldName(name)] = true
+			}
+		}
+		if names["like"] || names["glob"] {
+			maps.Copy(all, names)
+		}
+	}
+	return all
 }
 
 // warnLarge looks for rows above a limit. octet_length does not read the values.

@@ -49,7 +49,8 @@ func (t *Transaction) run(
 	if r.Wrote && o.ReadOnly {
 		return r, "", model.ErrNotRead
 	}
-	isStep := r.Wrote || w.Preparer.Analysis.LegacyAlterTable != nil // later steps depend on the PRAGMA
+	// Later steps depend on these PRAGMAs.
+	isStep := r.Wrote || w.Preparer.Analysis.LegacyAlterTable != nil || w.Preparer.Analysis.Switches.Any()
 	var step *commandpb.Step
 	if isStep || t.readSet.isComplete {
 		// The step is kept until the end of the transaction and must not refer to the memory of the request, which may

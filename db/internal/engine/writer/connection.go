@@ -39,7 +39,7 @@ func (w *Writer) setContext(unixNano int64, key model.RandomKey, seed uint64, v 
 		w.Conn.SetCounters(v.Counters)
 	}
 	if w.uses(sourceSession) {
-		model.SetPragmas(w.Conn, v)
+		model.SetPragmas(w.Conn, v, &w.State.Limits)
 	}
 }
 

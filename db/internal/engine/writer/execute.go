@@ -55,6 +55,9 @@ func (w *Writer) execute(stmt *sqlite.Stmt, steps func() error) (changed int64, 
 	if on := w.Preparer.Analysis.LegacyAlterTable; on != nil {
 		w.Conn.SetLegacyAlterTable(*on)
 	}
+	if change := w.Preparer.Analysis.Switches; change.Any() {
+		w.Conn.SetSwitches(change.Apply(w.Conn.Switches()), w.State.Limits.RecursiveTriggers)
+	}
 	switch {
 	case w.meter.breach != nil:
 		return 0, w.meter.breach

@@ -1,0 +1,33 @@
+package policy
+
+import (
+	"strconv"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+// switchPragmas contains the switches that stand for the two values of a PRAGMA.
+var switchPragmas = map[string]struct{ on, off sqlite.Switches }{
+	"recursive_triggers": {sqlite.RecursionOn, sqlite.RecursionOff},
+	"like_blobs":         {on: sqlite.LikeBlobs},
+	"local_time":         {off: sqlite.NoLocalTime},
+}
+
+// checkSwitch notes the effect of a PRAGMA for a switch of the session, and reports whether SQLite must ignore it.
+func (f *Analysis) checkSwitch(name string, a sqlite.Action) (ignore bool) {
+	s, is := switchPragmas[name]
+	switch {
+	case !is || !model.SessionSwitches.In(f.version):
+		return false
+	case a.HasArg2 && pragmaSwitch(a.Arg2):
+		f.Switches = model.SwitchChange{Set: s.on, Clear: s.off}
+	case a.HasArg2:
+		f.Switches = model.SwitchChange{Set: s.off, Clear: s.on}
+	case name == "recursive_triggers": // SQLite knows its value
+		return false
+	default:
+		f.replacement = answers(strconv.FormatBool(f.switches&(s.on|s.off) == s.on)).query(name)
+	}
+	return true
+}

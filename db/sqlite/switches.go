@@ -1,0 +1,83 @@
+package sqlite
+
+import (
+	"modernc.org/libc"
+	lib "modernc.org/sqlite/lib"
+)
+
+// Switches is a set of behaviours that a session chooses. Log entries contain these numbers.
+type Switches uint32
+
+const (
+	// RecursionOn and RecursionOff override the default of PRAGMA recursive_triggers.
+	RecursionOn Switches = 1 << iota
+	RecursionOff
+	// LikeBlobs makes LIKE and GLOB read blobs as text, as SQLite does without SQLITE_LIKE_DOESNT_MATCH_BLOBS. It needs
+	// the newest SQLite and Options.BoundedText.
+	LikeBlobs
+	// NoLocalTime makes the modifiers 'localtime' and 'utc' fail. Otherwise local time is UTC.
+	NoLocalTime
+)
+
+const (
+	noLocalTime = "local time unavailable: the modifiers 'localtime' and 'utc' use UTC in rsqld, but this program " +
+		"has another time zone (PRAGMA local_time=off): run it with TZ=UTC, or convert times in the program"
+	blobInSchema = "LIKE or GLOB would match a blob in an index, a CHECK constraint or a generated column, where " +
+		"rsqld never matches blobs: write CAST(column AS TEXT) in that definition, or store the value as text"
+)
+
+// Switches returns the argument of SetSwitches.
+func (c *Conn) Switches() Switches { return c.switches }
+
+// SetSwitches sets the switches for newly prepared statements. recursive is the default of PRAGMA recursive_triggers.
+func (c *Conn) SetSwitches(s Switches, recursive bool) {
+	c.setFlag(lib.SQLITE_RecTriggers, s&RecursionOn != 0 || recursive && s&RecursionOff == 0)
+	c.switches, c.lacksLocalTime = s, false
+	if on := s&LikeBlobs != 0 && c.lib.isNewest(); on != c.like.blobs && c.db != 0 {
+		// With this flag, the planner turns the prefix of a pattern into a range of texts, which excludes all blobs.
+		for _, f := range c.like.definitions {
+			f.FfuncFlags ^= lib.SQLITE_FUNC_LIKE
+		}
+		c.like.blobs = on
+	}
+}
+
+// matchBlobs is matchTexts, with blobs read as text.
+func (c *Conn) matchBlobs(tls *libc.TLS, ctx uintptr, argc int32, argv uintptr) {
+	values := [...]*lib.TMem{at[lib.TMem](argument(argv, 0)), at[lib.TMem](argument(argv, 1))}
+	if (values[0].Fflags|values[1].Fflags)&lib.MEM_Blob == 0 {
+		c.matchTexts(tls, ctx, argc, argv)
+		return
+	}
+	for i, v := range values {
+		if v.Fflags&lib.MEM_Blob == 0 {
+			continue
+		}
+		if _, ok := c.lib.textArgument(tls, ctx, argv, i); !ok {
+			return
+		}
+		v.Fflags &^= lib.MEM_Blob
+		defer func() { v.Fflags = v.Fflags&^lib.MEM_Str | lib.MEM_Blob }()
+	}
+	c.matchTexts(tls, ctx, argc, argv)
+	// All sessions share the results of the expressions of a table, for which SQLite has an opcode of its own. An index
+	// would be corrupt if they disagreed.
+	call := at[lib.Tsqlite3_context](ctx)
+	if call.FisError != 0 || c.lib.program(call.FpVdbe)[call.FiOp].opcode != lib.OP_PureFunc {
+		return
+	}
+	if at[lib.TMem](call.FpOut).Fflags&lib.MEM_Null != 0 || lib.Xsqlite3_value_int(tls, call.FpOut) != 0 {
+		c.lib.fail(tls, ctx, blobInSchema)
+	}
+}
+
+// demandJournal gives the write that is being compiled a statement journal if it can fail. SQLite does not expect that
+// the expression of an index fails for a stored row, as it can in matchBlobs, and would leave the row half deleted.
+func (c *Conn) demandJournal(op Op) {
+	if op != OpInsert && op != OpUpdate && op != OpDelete || c.authorizer.internal {
+		return
+	}
+	if p := at[lib.TParse](*c.lib.Parse.of(c.db)); p.FprepFlags&lib.SQLITE_PREPARE_NO_VTAB == 0 { // not of a module
+		p.FisMultiWrite = 1
+	}
+}
