@@ -62,6 +62,9 @@ func Open(ctx context.Context, name *Name, dialect Dialect, pragmas []string) (*
 		return nil, redact(err)
 	}
 	c := &Conn{session: session, name: name, dialect: dialect}
+	if err := c.imitate(ctx); err != nil {
+		return nil, errors.Join(redact(c.convert(ctx, err, 0)), c.Close())
+	}
 	for _, pragma := range pragmas {
 		if _, err := c.ExecContext(ctx, "PRAGMA "+pragma, nil); err != nil {
 			return nil, errors.Join(redact(err), c.Close())
@@ -96,7 +99,7 @@ func connect(ctx context.Context, name *Name, dialect Dialect, busyTimeout time.
 
 // ExecContext implements [driver.ExecerContext].
 func (c *Conn) ExecContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Result, error) {
-	rows, err := c.run(ctx, text, args)
+	rows, err := c.run(ctx, text, args, false)
 	if err == nil {
 		err = rows.drain()
 	}
@@ -108,15 +111,16 @@ func (c *Conn) ExecContext(ctx context.Context, text string, args []driver.Named
 
 // QueryContext implements [driver.QueryerContext].
 func (c *Conn) QueryContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Rows, error) {
-	rows, err := c.run(ctx, text, args)
+	rows, err := c.run(ctx, text, args, c.name.Traits.QueriesTakeArguments)
 	if err != nil {
 		return nil, err
 	}
 	return c.dialect.Rows(rows), nil
 }
 
-// run executes the statements of a text up to the first error, and returns the rows of the last one.
-func (c *Conn) run(ctx context.Context, text string, args []driver.NamedValue) (rows *Rows, err error) {
+// run executes the statements of a text up to the first error, and returns the rows of the last one. With takes,
+// each removes its arguments from the list.
+func (c *Conn) run(ctx context.Context, text string, args []driver.NamedValue, takes bool) (rows *Rows, err error) {
 	rows, c.textHasBegun = &Rows{}, false
 	for rest, earlier := sqltext.Skip(text), 0; rest != ""; rest = sqltext.Skip(rest) {
 		if err := rows.drain(); err != nil {
@@ -131,6 +135,9 @@ func (c *Conn) run(ctx context.Context, text string, args []driver.NamedValue) (
 			return nil, err
 		}
 		earlier += len(parameters)
+		if takes {
+			args = args[min(len(parameters), len(args)):]
+		}
 		if rows, err = c.execute(ctx, statement, values); err != nil {
 			return nil, c.fail(ctx, err, offset)
 		}

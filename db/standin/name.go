@@ -19,6 +19,8 @@ var uriKeys = []string{"cache", "immutable", "mode", "modeof", "nolock", "psow",
 
 // Name is a data source name of a driver for SQLite.
 type Name struct {
+	// Traits are set by the driver before [Open].
+	Traits Traits
 	// file is a path, or a data source name of rsqld.
 	file string
 	keys url.Values
@@ -26,7 +28,7 @@ type Name struct {
 	readOnly, immediate bool
 }
 
-// ParseName parses a name, and the keys that both drivers have. It refuses a database in memory. As in those drivers,
+// ParseName parses a name, and the keys that all drivers have. It refuses a database in memory. As in those drivers,
 // an unknown key has no effect.
 func ParseName(text string) (*Name, error) {
 	file, query, _ := strings.Cut(text, "?")
@@ -101,6 +103,16 @@ func (n *Name) Get(keys ...string) string {
 // All returns all values of a key.
 func (n *Name) All(key string) []string { return n.keys[key] }
 
+// Ignore removes keys that the driver does not know.
+func (n *Name) Ignore(keys ...string) {
+	for _, key := range keys {
+		n.keys.Del(key)
+	}
+}
+
+// ReadOnly reports whether the name opens its file only for reading.
+func (n *Name) ReadOnly() bool { return n.readOnly }
+
 // Choice is Get for a key with some possible values. The result is in lower case.
 func (n *Name) Choice(possible []string, keys ...string) (string, error) {
 	value := strings.ToLower(n.Get(keys...))
@@ -138,7 +150,7 @@ func (n *Name) Location(key string) (*time.Location, error) {
 	return zone, nil
 }
 
-// Pragmas returns the pragmas for the keys that both drivers have, without the word PRAGMA. Keys that tune a file have
+// Pragmas returns the pragmas for the keys of mattn and modernc, without the word PRAGMA. Keys that tune a file have
 // none, because rsqld tunes its files itself.
 func (n *Name) Pragmas() (pragmas []string, err error) {
 	if ms := n.Get("_busy_timeout", "_timeout"); ms != "" {

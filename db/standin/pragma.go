@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	rsqld "github.com/rsqld/rsqld/db/driver"
@@ -13,7 +14,7 @@ import (
 
 // pragmas contains the settings of a connection that a node does not keep.
 type pragmas struct {
-	// busyMs is the value of busy_timeout. 0 selects that of the data source name.
+	// busyMs is the value of busy_timeout that the program reads.
 	busyMs    int
 	queryOnly bool
 	// defersKeys is set if defer_foreign_keys was turned on for a transaction that has not executed a statement yet.
@@ -21,8 +22,8 @@ type pragmas struct {
 	defersKeys bool
 }
 
-// intercept executes the pragmas busy_timeout and query_only, and returns a statement that has their result. It returns any
-// other statement unchanged.
+// intercept executes the pragmas busy_timeout, schema_version and query_only, and returns a statement that has their
+// result. It returns any other statement unchanged.
 func (p *pragmas) intercept(session *rsqld.Conn, statement string) string {
 	switch name, value := parsePragma(statement); {
 	case name == "busy_timeout":
@@ -32,6 +33,10 @@ func (p *pragmas) intercept(session *rsqld.Conn, statement string) string {
 			session.SetBusyTimeout(time.Duration(p.busyMs) * time.Millisecond)
 		}
 		return fmt.Sprintf("SELECT %d AS timeout", p.busyMs)
+	case name == "schema_version" && value == "" && !strings.Contains(sqltext.FoldName(statement), "temp"):
+		// The node also counts its own tables, but programs recognize a new database by 0.
+		return "SELECT schema_version * EXISTS (SELECT 1 FROM sqlite_schema) AS schema_version " +
+			"FROM builtin.pragma_schema_version"
 	case name == "query_only" && value == "":
 		return fmt.Sprintf("SELECT %t AS query_only", p.queryOnly)
 	case name == "query_only":
@@ -57,6 +62,16 @@ func (p *pragmas) deferKeys(ctx context.Context, session *rsqld.Conn) error {
 		return err
 	}
 	return results.Close()
+}
+
+// TurnsOn reports whether a boolean pragma is on after some pragmas, which lack the word PRAGMA.
+func TurnsOn(pragmas []string, wanted string) (on bool) {
+	for _, pragma := range pragmas {
+		if name, value := parsePragma("PRAGMA " + pragma); name == wanted && value != "" {
+			on = isOn(value)
+		}
+	}
+	return on
 }
 
 func isOn(value string) bool {

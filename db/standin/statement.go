@@ -30,7 +30,7 @@ func (c *Conn) PrepareContext(ctx context.Context, text string) (driver.Stmt, er
 	if err := c.check(first); err != nil {
 		return nil, err
 	}
-	if !sqltext.First(first).Is("pragma") { // the connection executes some itself
+	if !sqltext.First(first).Is("pragma") && !c.name.Traits.LazyPrepare { // the connection executes some itself
 		if _, err := c.session.PrepareContext(ctx, first); err != nil {
 			return nil, c.convert(ctx, err, 0)
 		}

@@ -37,6 +37,7 @@ const otherVariables = `
 | ´RSQLD_TOKEN´ of ´start´ | the join token of a node with ´--join´ that has no other one and no secret. Clients ignore a join token in it |
 | ´AWS_…´, ´HTTPS_PROXY´, ´SSL_CERT_FILE´ | the [storage of the archive](archive-storage.md) |
 | ´RSQLD_FILES´, ´RSQLD_FILES_COMMAND´ | the databases of a [program that was written for SQLite](move.md#files) |
+| ´RSQLD_MODERNC_VERSION´ | the [version of modernc.org/sqlite](move.md#driver-versions) that such a program had |
 | ´GOMAXPROCS´, ´GOGC´, ´GOMEMLIMIT´ | [Go's runtime](performance.md#gos-runtime) |
 | ´VISUAL´, ´EDITOR´, ´PAGER´, ´NO_COLOR´, ´TERM´ | the editor, the pager and the colours of the shell |
 | ´XDG_CONFIG_HOME´ | on Linux, [logins](operations.md#log-in) are in ´rsqld/logins´ below it, by default below ´~/.config´ |

@@ -63,11 +63,8 @@ func (d dialect) Converter(declared string) func(any) any {
 }
 
 func isTime(declared string) bool {
-	switch declared {
-	case "DATE", "DATETIME", "TIMESTAMP":
-		return true
-	}
-	return strings.HasPrefix(declared, "TIMESTAMP") && strings.Join(strings.Fields(declared), " ") == "TIMESTAMP WITH TIME ZONE"
+	return standin.IsTimeType(declared) || strings.HasPrefix(declared, "TIMESTAMP") && knowsZonedType &&
+		strings.Join(strings.Fields(declared), " ") == "TIMESTAMP WITH TIME ZONE"
 }
 
 // toTime converts integers and texts. A text that is no time becomes the zero time.

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -50,6 +51,7 @@ func (d *SQLiteDriver) Open(dsn string) (driver.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	name.Traits = traits()
 	opened, err := standin.Open(context.Background(), name, dialect{zone}, pragmas)
 	if err != nil {
 		return nil, err
@@ -80,6 +82,13 @@ func pragmasOf(name *standin.Name) ([]string, error) {
 	} else if on == "on" {
 		return nil, errors.New("the key _defer_foreign_keys is not supported by rsqld: execute the pragma in the transaction")
 	}
+	if strings.EqualFold(name.Get("_secure_delete"), "fast") {
+		return nil, standin.Unsupported("the key _secure_delete")
+	}
+	built, err := buildPragmas()
+	if err != nil {
+		return nil, err
+	}
 	common, err := name.Pragmas()
 	if err != nil {
 		return nil, err
@@ -88,7 +97,7 @@ func pragmasOf(name *standin.Name) ([]string, error) {
 		[]string{"_case_sensitive_like", "_cslike"}, []string{"_ignore_check_constraints"},
 		[]string{"_recursive_triggers", "_rt"}, []string{"_writable_schema"}, []string{"_secure_delete"},
 	)
-	return append(common, own...), err
+	return slices.Concat(built, common, own), err
 }
 
 // zoneOf returns the zone of the key _loc, or nil.

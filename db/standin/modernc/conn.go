@@ -3,13 +3,18 @@ package sqlite
 import (
 	"database/sql"
 	"database/sql/driver"
+	"fmt"
+	"strings"
 
 	"github.com/rsqld/rsqld/db/standin"
 )
 
 // conn implements [driver.Conn]. Its own methods are those that need SQLite in this process. One without an error in its
 // results makes all later statements of the connection fail.
-type conn struct{ *standin.Conn }
+type conn struct {
+	*standin.Conn
+	readOnly bool
+}
 
 var (
 	_ HookRegisterer       = (*conn)(nil)
@@ -82,6 +87,22 @@ func (c *conn) FileControlPersistWAL(_ string, mode int) (int, error) { return m
 
 func (c *conn) FileControlDataVersion(string) (uint32, error) {
 	return 0, standin.Unsupported("the data version of a file")
+}
+
+// IsReadOnly reports whether the name has opened the database only for reading.
+func (c *conn) IsReadOnly(schema string) (bool, error) {
+	if !strings.EqualFold(schema, "main") {
+		return false, fmt.Errorf("not a name of a database on connection: '%s'", schema)
+	}
+	return c.readOnly, nil
+}
+
+// ColumnInfo exists so that programs compile. No function returns one.
+type ColumnInfo struct{ Name, DeclType, DatabaseName, TableName, OriginName string }
+
+// ColumnInfo is not supported, because nodes do not report the table from which a column comes.
+func (c *conn) ColumnInfo(string) ([]ColumnInfo, error) {
+	return nil, standin.Unsupported("ColumnInfo")
 }
 
 // Limit is not supported, except to read SQLITE_LIMIT_VARIABLE_NUMBER.

@@ -6,8 +6,9 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
-	"slices"
+	"net/url"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -54,11 +55,18 @@ func (d *Driver) open(ctx context.Context, dsn string) (driver.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	version, err := realVersion()
+	if err != nil {
+		return nil, err
+	}
+	if err := fitToVersion(name, version); err != nil {
+		return nil, err
+	}
 	pragmas, err := pragmasOf(name)
 	if err != nil {
 		return nil, err
 	}
-	dialect, err := dialectOf(name)
+	dialect, err := dialectOf(name, version)
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +74,7 @@ func (d *Driver) open(ctx context.Context, dsn string) (driver.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{opened}
+	c := &conn{opened, name.ReadOnly()}
 	if err := d.complete(c, dsn); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
@@ -110,7 +118,7 @@ func pragmasOf(name *standin.Name) ([]string, error) {
 			return nil, errors.New("the key _dqs is not supported by rsqld, which accepts strings in double quotes: leave it out")
 		}
 	}
-	given := slices.Sorted(slices.Values(name.All("_pragma")))
+	given := sortedPragmas(name)
 	for _, pragma := range given {
 		if _, rest := sqltext.Split(pragma); StrictPragmasEnabled() && sqltext.Skip(rest) != "" {
 			return nil, fmt.Errorf("%w: _pragma=%q", ErrMultiStatementPragma, pragma)
@@ -121,7 +129,19 @@ func pragmasOf(name *standin.Name) ([]string, error) {
 }
 
 // NewConnector returns a connector of the driver sqlite.
-func NewConnector(dsn string) (driver.Connector, error) { return connector(dsn), nil }
+func NewConnector(dsn string) (driver.Connector, error) {
+	_, query, _ := strings.Cut(dsn, "?")
+	keys, err := url.ParseQuery(query)
+	if err != nil {
+		return nil, err
+	}
+	for _, vfs := range keys["vfs"] {
+		if vfs != keys.Get("vfs") {
+			return nil, fmt.Errorf("conflicting vfs query parameters: %v", keys["vfs"])
+		}
+	}
+	return connector(dsn), nil
+}
 
 type connector string
 

@@ -44,16 +44,27 @@ func copyCalls(t *testing.T) string {
 	dir := t.TempDir()
 	check(t, os.CopyFS(dir, os.DirFS("calls")))
 	run(t, dir, nil, "go", "mod", "edit", "-droprequire="+module, "-dropreplace="+module,
-		"-dropreplace=github.com/mattn/go-sqlite3", "-dropreplace=modernc.org/sqlite")
+		"-dropreplace=github.com/mattn/go-sqlite3", "-dropreplace=modernc.org/sqlite",
+		"-dropreplace=github.com/glebarez/go-sqlite")
 	return dir
 }
 
-// buildReal builds the program calls with the drivers that it imports.
-func buildReal(t *testing.T) string {
+// builder builds the program calls with tags, and returns its path.
+type builder func(t *testing.T, tags string) string
+
+func builderIn(dir string, environment []string) builder {
+	return func(t *testing.T, tags string) string {
+		program := filepath.Join(t.TempDir(), "calls")
+		run(t, dir, environment, "go", "build", "-trimpath", "-tags", tags, "-o", program)
+		return program
+	}
+}
+
+// withDrivers builds with the drivers that the program imports.
+func withDrivers(t *testing.T) builder {
 	dir := copyCalls(t)
 	run(t, dir, nil, "go", "mod", "tidy")
-	run(t, dir, []string{"CGO_ENABLED=1", "CGO_CFLAGS=-O0"}, "go", "build", "-trimpath", "-o", "calls")
-	return filepath.Join(dir, "calls")
+	return builderIn(dir, []string{"CGO_ENABLED=1", "CGO_CFLAGS=-O0"})
 }
 
 // publish returns a git repository with the files of the checkout and the tags of a release.
@@ -72,15 +83,16 @@ func publish(t *testing.T, version string) string {
 	for _, command := range []string{
 		"init", "add .", "-c user.name=test -c user.email=test@example.net commit -m release",
 		"tag " + version, "tag db/standin/mattn/" + version, "tag db/standin/modernc/" + version,
+		"tag db/standin/glebarez/" + version,
 	} {
 		run(t, dir, []string{"GIT_CONFIG_GLOBAL=" + os.DevNull}, strings.Fields("git "+command)...)
 	}
 	return dir
 }
 
-// buildReplaced builds a copy of the program calls with the commands of the manual, from a tagged version in a local git
+// withStandins builds a copy of the program calls with the stand-ins, from a tagged version in a local git
 // repository. The modules go to a cache of their own, because that version is not the real one.
-func buildReplaced(t *testing.T) string {
+func withStandins(t *testing.T) builder {
 	version, dir, cache := "v"+db.Version, copyCalls(t), t.TempDir()
 	setting := func(name string) string { return strings.TrimSpace(run(t, ".", nil, "go", "env", name)) }
 	environment := []string{
@@ -92,14 +104,15 @@ func buildReplaced(t *testing.T) string {
 	for _, command := range []string{
 		"go mod edit -replace github.com/mattn/go-sqlite3=" + module + "/db/standin/mattn@" + version,
 		"go mod edit -replace modernc.org/sqlite=" + module + "/db/standin/modernc@" + version,
-		"go mod tidy", "go build -o calls",
+		"go mod edit -replace github.com/glebarez/go-sqlite=" + module + "/db/standin/glebarez@" + version,
+		"go mod tidy",
 	} {
 		run(t, dir, environment, strings.Fields(command)...)
 	}
-	for _, pattern := range []string{"modernc.org/*", "github.com/mattn/go-sqlite3*"} {
+	for _, pattern := range []string{"modernc.org/*", "github.com/*/go-sqlite*"} {
 		if found, err := filepath.Glob(filepath.Join(cache, pattern)); err != nil || len(found) > 0 {
 			t.Errorf("the build has downloaded %v (%v)", found, err)
 		}
 	}
-	return filepath.Join(dir, "calls")
+	return builderIn(dir, environment)
 }

@@ -39,16 +39,29 @@ var differences = []difference{
 	{"a copy", "rsqld backup", "`Serialize`"},
 	{"mattn: the keys _cslike=1", "is not supported", "`_case_sensitive_like`"},
 	{"mattn: the keys _defer_fk=1", "is not supported", "`_defer_foreign_keys`"},
-	{"mattn: the keys _rt=1", "sql.recursive_triggers", "`_recursive_triggers`"},
+	{"mattn: a blob in a partial index", "CAST(column AS TEXT)", "partial index"},
+	{"local time", "TZ=UTC", "`TZ=UTC`"},
+	{"fast secure deletion", "is not supported", "`secure_delete`"},
+	{"modernc: ColumnInfo", "is not supported", "`ColumnInfo`"},
+	{"glebarez: the keys _pragma=case_sensitive_like(1)", "is not supported", "a `_pragma` that"},
+	{"glebarez: an error in the first row", "malformed JSON", "at the first `Next`"},
+	{"glebarez: a write whose rows are not read", "int64 4", "at the first `Next`"},
+	{"glebarez: contexts", "true", "a cancelled `Exec`"},
+	{"glebarez: keys that are deferred before BEGIN", "FOREIGN KEY", "a failed `Commit`"},
+	{"glebarez: a write after a query", "", "several statements"},
+	{"glebarez: a query without a statement", "", "ends with a comment"},
+	{"glebarez: a comment after a query", "int64 1", "several statements"},
+	{"glebarez: a commit violates a foreign key", "FOREIGN KEY", "a failed `Commit`"},
 	{"mattn: the keys _secure_delete=1", "is not supported", "`_secure_delete`"},
 	{"modernc: the keys _dqs=0", "is not supported", "`_dqs=0`"},
 	{"modernc: the keys _pragma=case_sensitive_like(1)", "is not supported", "a `_pragma` that"},
 	{"a refused statement", "attach is not supported", "`ATTACH`"},
-	{"the keys _txlock=never", "use deferred", "a wrong value of a key"},
+	{"the keys _txlock=never", "use deferred", "a wrong value of a DSN parameter"},
 	{"a locked database", "database is locked", "names the holder"},
 	{"a transaction after one that has read", "database is locked", "a transaction that has only read"},
 	{"a write in a read-only transaction", "readonly database", "`ReadOnly`"},
-	{"a wrong statement is prepared in a transaction", "prepared true", "`Prepare` within a transaction"},
+	{"mattn: a wrong statement is prepared in a transaction", "prepared true", "`Prepare` within a transaction"},
+	{"modernc: a wrong statement is prepared in a transaction", "prepared true", "`Prepare` within a transaction"},
 	{"a temporary table", "begin a transaction first", "a temporary table outside"},
 	{"an error after rows", "integer overflow", "rows before an error"},
 	{"mattn: a comment after a query", "int64 1", "several statements"},
@@ -59,8 +72,8 @@ var differences = []difference{
 	{"modernc: the description of a code", "SQLITE_BUSY", "`ErrorCodeString`"},
 }
 
-// startCluster returns the data source name of a database, with %s for its name. Both defaults that programs for SQLite do not
-// expect are in effect: foreign keys, and concurrent transactions.
+// startCluster returns the data source name of a database, with %s for its name. The defaults that programs for SQLite do not
+// expect are in effect: foreign keys, recursive triggers and concurrent transactions.
 func startCluster(t *testing.T, databases ...string) string {
 	config := testcluster.Config{Nodes: 3, Dir: t.TempDir(), Seed: 1, ElectionTimeout: 2 * time.Second}
 	c, err := testcluster.Start(t.Context(), config)
@@ -71,7 +84,7 @@ func startCluster(t *testing.T, databases ...string) string {
 	}
 	admin, err := c.Node(1).Connector().Open(t.Context())
 	check(t, err)
-	results, err := admin.Control(t.Context(), "set", "sql.transactions=concurrent")
+	results, err := admin.Control(t.Context(), "set", "sql.transactions=concurrent", "sql.recursive_triggers=on")
 	check(t, err)
 	check(t, results.Close())
 	check(t, admin.Close())
@@ -93,33 +106,64 @@ func TestSameAsTheDrivers(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short omits the comparison, which compiles the real drivers and a published copy of the checkout")
 	}
-	want, _ := results(t, buildReal(t))
-	program, dsn := buildReplaced(t), startCluster(t, "mattn", "modernc")
-	got, files := results(t, program, "RSQLD_FILES=mattn.db="+fmt.Sprintf(dsn, "mattn")+"; ./modernc.db="+fmt.Sprintf(dsn, "modernc"))
-	if len(files) > 0 || len(got) != len(want) {
-		t.Errorf("the program has created the files %v and run %d scenarios, want none and %d", files, len(got), len(want))
+	original, replaced, seen := withDrivers(t), withStandins(t), map[int]bool{}
+	for name, tags := range builds {
+		t.Run(name, func(t *testing.T) {
+			databases := []string{"mattn", "modernc", "glebarez", "empty"}
+			want, _ := results(t, original(t, tags))
+			program, dsn, mapped := replaced(t, tags), startCluster(t, databases...), "RSQLD_FILES="
+			for _, database := range databases {
+				mapped += database + ".db=" + fmt.Sprintf(dsn, database) + ";"
+			}
+			got, files := results(t, program, mapped, "RSQLD_MODERNC_VERSION=v1.61.1")
+			if len(files) > 0 || len(got) != len(want) {
+				t.Errorf("the program has created %v and run %d scenarios, want %d", files, len(got), len(want))
+			}
+			compare(t, got, want, seen)
+			if *rates && tags == "" {
+				dsn = fmt.Sprintf(dsn, "mattn") + "&level=linearizable&target=leader"
+				fmt.Print(run(t, t.TempDir(), nil, program, "rates", dsn))
+			}
+		})
 	}
+	for i, d := range differences {
+		if !seen[i] {
+			t.Errorf("there is no scenario %q", d.scenario)
+		}
+	}
+}
+
+// builds contains the build tags of each comparison.
+var builds = map[string]string{
+	"plain": "", "glebarez": "glebarez",
+	"tags": "sqlite_foreign_keys,sqlite_app_armor,sqlite_column_metadata,sqlite_dbstat,sqlite_fts5,sqlite_introspect," +
+		"sqlite_math_functions,sqlite_omit_load_extension,sqlite_percentile,sqlite_preupdate_hook,sqlite_stat4," +
+		"sqlite_unlock_notify,sqlite_vacuum_incr",
+}
+
+func manual(t *testing.T) string {
 	page, err := os.ReadFile(filepath.Join(root, "docs", "move.md"))
 	check(t, err)
+	return string(page)
+}
+
+// compare checks the results of the stand-ins, and notes the positions of the differences that it has seen.
+func compare(t *testing.T, got, want map[string]string, seen map[int]bool) {
+	page := manual(t)
 	for _, name := range slices.Sorted(maps.Keys(want)) {
 		i := slices.IndexFunc(differences, func(d difference) bool { return d.scenario == name || strings.HasSuffix(name, ": "+d.scenario) })
+		seen[i] = true
 		switch {
+		case strings.HasSuffix(name, "compile options"):
+			compareOptions(t, name, strings.Fields(got[name]), strings.Fields(want[name]))
 		case i < 0 && got[name] != want[name]:
 			t.Errorf("%s differs:\n%s", name, firstDifference(got[name], want[name]))
 		case i < 0:
 		case got[name] == want[name] || !strings.Contains(got[name], differences[i].shows):
 			t.Errorf("%s has the result\n%s\nwant %q, and another one than\n%s", name, got[name], differences[i].shows, want[name])
-		case !strings.Contains(string(page), differences[i].row):
+		case !strings.Contains(page, differences[i].row):
 			t.Errorf("%s: the manual has no row with %q", name, differences[i].row)
 		}
-	}
-	for _, d := range differences {
-		if _, exists := want[d.scenario]; !exists && want["mattn: "+d.scenario] == "" {
-			t.Errorf("there is no scenario %q", d.scenario)
-		}
-	}
-	if *rates {
-		fmt.Print(run(t, t.TempDir(), nil, program, "rates", fmt.Sprintf(dsn, "mattn")+"&level=linearizable&target=leader"))
 	}
 }
 

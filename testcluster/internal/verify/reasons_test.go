@@ -38,6 +38,9 @@ var reasons = []reason{
 	{"db/sqlite", "Switches RecursionOn RecursionOff LikeBlobs NoLocalTime Conn.Switches Conn.SetSwitches",
 		"sessions choose them, and only the binding may reach into SQLite"},
 	{"db/engine", "SessionValues.Switches Piece.Switches", "the node keeps the switches of a session"},
+	{"db/standin", `Traits Name.Traits Name.Ignore Name.ReadOnly TurnsOn Version ParseVersion Required NumberedArguments
+		StringLayout ParseTimeString IsTimeType ValueRows CodedError CodeDescriptions`,
+		"the stand-ins have the import paths of other modules, and cannot use internal packages"},
 	{"db/engine", "StepOptions.Key SessionValues.DeferForeignKeys Piece.UsesDatabase",
 		"the node draws the key of a transaction, and ends a deferral with the next read"},
 	{"db/archive", "Config.Member Member Healing Status.Writer ErrConflict Uploader.Record Uploader.Snapshot",

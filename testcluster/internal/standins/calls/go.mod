@@ -3,11 +3,16 @@ module calls
 go 1.26.0
 
 require (
+	github.com/glebarez/go-sqlite v1.23.0
+	github.com/glebarez/sqlite v1.11.0
 	github.com/mattn/go-sqlite3 v1.14.55
+	gorm.io/gorm v1.25.7
 	modernc.org/sqlite v1.61.1
 )
 
 require (
+	github.com/jinzhu/inflection v1.0.0 // indirect
+	github.com/jinzhu/now v1.1.5 // indirect
 	github.com/planetscale/vtprotobuf v0.6.0 // indirect
 	github.com/rsqld/rsqld v0.4.0 // indirect
 	golang.org/x/sys v0.49.0 // indirect
@@ -17,6 +22,7 @@ require (
 
 // These let the program be checked without cgo. The tests build a copy without them.
 replace (
+	github.com/glebarez/go-sqlite => ../../../../db/standin/glebarez
 	github.com/mattn/go-sqlite3 => ../../../../db/standin/mattn
 	github.com/rsqld/rsqld => ../../../..
 	modernc.org/sqlite => ../../../../db/standin/modernc

@@ -1,5 +1,6 @@
 // Command calls makes the same calls through mattn/go-sqlite3 and modernc.org/sqlite, and prints all that a program can see of
-// their results as JSON. It knows nothing of rsqld. With the argument rates and a data source name it measures instead.
+// their results as JSON. It knows nothing of rsqld. With the argument rates and a data source name it measures instead,
+// and with open, a driver and a name it only connects. With the build tag glebarez it uses glebarez/go-sqlite.
 package main
 
 import (
@@ -11,23 +12,23 @@ import (
 	"os"
 	"strings"
 	"time"
-
-	mattn "github.com/mattn/go-sqlite3"
-	modernc "modernc.org/sqlite"
 )
-
-// drivers contains the name of each driver in database/sql.
-var drivers = map[string]string{"mattn": "sqlite3", "modernc": "sqlite"}
 
 func main() {
 	if len(os.Args) == 3 && os.Args[1] == "rates" {
 		printRates(os.Args[2])
 		return
 	}
+	if len(os.Args) == 4 && os.Args[1] == "open" {
+		db, err := sql.Open(os.Args[2], os.Args[3])
+		check(err)
+		check(db.Ping())
+		return
+	}
 	time.Local = time.FixedZone("HERE", 2*3600)
 	all := make(map[string]string)
 	for driver := range drivers {
-		for _, group := range [][]scenario{values(), arguments, statements, transactions, keys(), callbacks} {
+		for _, group := range [][]scenario{values(), arguments, statements, transactions, keys(), options, ofDrivers} {
 			for _, s := range group {
 				if s.only == "" || s.only == driver {
 					all[driver+": "+s.name] = s.play(driver)
@@ -99,17 +100,10 @@ func (p *program) print(values ...any) { fmt.Fprintln(&p.seen, values...) }
 
 // note records an error with its type and its codes, and reports whether there is none.
 func (p *program) note(err error) (ok bool) {
-	switch e := err.(type) {
-	case nil:
-		return true
-	case mattn.Error:
-		p.print("mattn.Error", int(e.Code), int(e.ExtendedCode), e.SQLOffset(), errors.Is(err, mattn.ErrConstraint), e)
-	case *modernc.Error:
-		p.print("modernc.Error", e.Code(), e)
-	default:
-		p.print("error", err)
+	if err != nil {
+		p.print(describe(err), err)
 	}
-	return false
+	return err == nil
 }
 
 func (p *program) exec(text string, args ...any) { p.result(p.on.Exec(text, args...)) }

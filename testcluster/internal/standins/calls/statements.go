@@ -62,9 +62,13 @@ var statements = []scenario{
 		} {
 			p.print(text)
 			p.exec(text)
-			p.query(text)
+			p.note(p.db.QueryRow(text).Scan())
+			if p.driver != "glebarez" { // see the next scenario
+				p.query(text)
+			}
 		}
 	}},
+	{name: "an error in the first row", run: func(p *program) { p.query("SELECT json('{')") }},
 	{name: "results", run: func(p *program) {
 		for _, text := range []string{
 			"SELECT 1", "INSERT INTO t(name) VALUES ('c'), ('d')", "CREATE TABLE v(x)", "SELECT 1", "UPDATE t SET n = 5", "DELETE FROM t WHERE 0",
@@ -84,7 +88,9 @@ var statements = []scenario{
 		p.query("INSERT INTO t(name) VALUES ('c'), ('d') RETURNING id, name")
 		p.query("DELETE FROM t WHERE id = 2")
 		p.query("UPDATE t SET n = 7; SELECT 1; SELECT n FROM t")
-		p.query("-- only a comment")
+	}},
+	{name: "a query without a statement", run: func(p *program) { p.query("-- only a comment") }},
+	{name: "a write whose rows are not read", run: func(p *program) {
 		if rows, err := p.db.Query("INSERT INTO t(name) VALUES ('e'), ('f') RETURNING id"); p.note(err) {
 			p.note(rows.Close())
 		}
@@ -101,6 +107,9 @@ var statements = []scenario{
 		defer cancel()
 		_, err := p.db.ExecContext(ctx, endless)
 		p.print(err == context.DeadlineExceeded)
+		if p.driver == "glebarez" { // the real one cannot cancel Rows.Next, and would never return
+			return
+		}
 		ctx, cancel = context.WithCancel(background)
 		time.AfterFunc(50*time.Millisecond, cancel)
 		p.print(p.db.QueryRowContext(ctx, endless).Scan(new(int)) == context.Canceled)
@@ -120,7 +129,7 @@ var transactions = []scenario{
 		p.transact(nil, commit, func() { p.exec("INSERT OR ROLLBACK INTO t(name) VALUES ('a')") })
 		p.query("SELECT name FROM t ORDER BY 1")
 	}},
-	{name: "a commit violates a foreign key", keys: "?_fk=1", run: func(p *program) {
+	{name: "a commit violates a foreign key", keys: "?_fk=1&_pragma=foreign_keys(1)", run: func(p *program) {
 		p.transact(nil, commit, func() { p.exec("INSERT INTO child VALUES (9)") })
 		p.query("SELECT * FROM child")
 	}},
@@ -165,7 +174,7 @@ var transactions = []scenario{
 			p.print("prepared", err == nil)
 		})
 	}},
-	{name: "a locked database", keys: "?_busy_timeout=100&_txlock=immediate", run: func(p *program) {
+	{name: "a locked database", keys: "?_busy_timeout=100&_pragma=busy_timeout(100)&_txlock=immediate", run: func(p *program) {
 		p.db.SetMaxOpenConns(2)
 		p.transact(nil, commit, func() {
 			began := time.Now()
@@ -174,7 +183,7 @@ var transactions = []scenario{
 			p.print("has waited", time.Since(began) >= 100*time.Millisecond)
 		})
 	}},
-	{name: "a transaction after one that has read", keys: "?_busy_timeout=100", run: func(p *program) {
+	{name: "a transaction after one that has read", keys: "?_busy_timeout=100&_pragma=busy_timeout(100)", run: func(p *program) {
 		p.db.SetMaxOpenConns(2)
 		p.transact(nil, commit, func() {
 			p.query("SELECT count(*) FROM t")

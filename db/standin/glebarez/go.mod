@@ -1,0 +1,16 @@
+// The module has the path of the real one, by which its package compat must import it.
+module github.com/glebarez/go-sqlite
+
+go 1.26.0
+
+require github.com/rsqld/rsqld v0.4.0
+
+require (
+	github.com/planetscale/vtprotobuf v0.6.0 // indirect
+	golang.org/x/sys v0.49.0 // indirect
+	golang.org/x/text v0.42.0 // indirect
+	google.golang.org/protobuf v1.36.12 // indirect
+)
+
+// This applies only to builds within the repository.
+replace github.com/rsqld/rsqld => ../../..
