@@ -111,16 +111,15 @@ func (c *Conn) ExecContext(ctx context.Context, text string, args []driver.Named
 
 // QueryContext implements [driver.QueryerContext].
 func (c *Conn) QueryContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Rows, error) {
-	rows, err := c.run(ctx, text, args, c.name.Traits.QueriesTakeArguments)
+	rows, err := c.run(ctx, text, args, true)
 	if err != nil {
 		return nil, err
 	}
 	return c.dialect.Rows(rows), nil
 }
 
-// run executes the statements of a text up to the first error, and returns the rows of the last one. With takes,
-// each removes its arguments from the list.
-func (c *Conn) run(ctx context.Context, text string, args []driver.NamedValue, takes bool) (rows *Rows, err error) {
+// run executes the statements of a text up to the first error, and returns the rows of the last one.
+func (c *Conn) run(ctx context.Context, text string, args []driver.NamedValue, isQuery bool) (rows *Rows, err error) {
 	rows, c.textHasBegun = &Rows{}, false
 	for rest, earlier := sqltext.Skip(text), 0; rest != ""; rest = sqltext.Skip(rest) {
 		if err := rows.drain(); err != nil {
@@ -135,8 +134,11 @@ func (c *Conn) run(ctx context.Context, text string, args []driver.NamedValue, t
 			return nil, err
 		}
 		earlier += len(parameters)
-		if takes {
+		if isQuery && c.name.Traits.QueriesTakeArguments {
 			args = args[min(len(parameters), len(args)):]
+		}
+		if isQuery && c.name.Traits.skipsInQuery(statement, rest) {
+			continue
 		}
 		if rows, err = c.execute(ctx, statement, values); err != nil {
 			return nil, c.fail(ctx, err, offset)

@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
+	_ "time/tzdata"
 
 	rsqld "github.com/rsqld/rsqld/db/driver"
 )
@@ -146,4 +148,24 @@ func FuzzTexts(f *testing.F) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestIsUTC(t *testing.T) {
+	for name, want := range map[string]bool{
+		"UTC": true, "Africa/Abidjan": true, "Asia/Tokyo": false, "Europe/London": false, "Atlantic/Canary": false,
+	} {
+		if zone, err := time.LoadLocation(name); err != nil || isUTC(zone) != want {
+			t.Errorf("%s: want %t (%v)", name, want, err)
+		}
+	}
+}
+
+func TestVersions(t *testing.T) {
+	for text, want := range map[string]bool{
+		"v1.14.52": true, "1.9.0": true, "v1.14.23-0.20240101000000-abcdef": true, "v1.14.53": false, "v0.0.0-1": false,
+	} {
+		if v, err := ParseVersion(text); err != nil || v.Before(14, 53) != want {
+			t.Errorf("%s is %v (%v), want it before 1.14.53: %t", text, v, err, want)
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	rsqld "github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // Traits are properties of a driver, and of the SQLite in it, that a [Conn] imitates.
@@ -20,6 +21,13 @@ type Traits struct {
 	LazyPrepare bool
 	// QueriesTakeArguments reports that each statement of a Query removes its arguments from the list.
 	QueriesTakeArguments bool
+	// QueriesRunLast reports that Query only compiles the statements before the last one.
+	QueriesRunLast bool
+}
+
+// skipsInQuery reports whether a statement has no effect if rest follows it. Most pragmas act when they are compiled.
+func (t Traits) skipsInQuery(statement, rest string) bool {
+	return t.QueriesRunLast && sqltext.Skip(rest) != "" && !sqltext.First(statement).Is("pragma")
 }
 
 // systemZone is the local time zone of C. A program can replace that of Go.

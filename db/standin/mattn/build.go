@@ -11,8 +11,8 @@ import (
 // version is that of the real driver in the program's go.mod.
 var version = standin.Required("github.com/mattn/go-sqlite3")
 
-// knowsZonedType reports whether it reads TIMESTAMP WITH TIME ZONE as a time. Its versions 2.0 precede 1.14.
-var knowsZonedType = !version.Before(14, 54) && version[0] != 2
+// since reports whether it is 1.14.patch or newer. The versions 2.0 precede 1.14.
+func since(patch int) bool { return !version.Before(14, patch) && version[0] != 2 }
 
 // option is a compile option of the real driver's SQLite. origin tells the user where it comes from.
 type option struct{ value, origin string }
@@ -71,5 +71,5 @@ func buildPragmas() (pragmas []string, err error) {
 
 func traits() standin.Traits {
 	_, skipsBlobs := options["SQLITE_LIKE_DOESNT_MATCH_BLOBS"]
-	return standin.Traits{LikeBlobs: !skipsBlobs, BusyMs: 5000}
+	return standin.Traits{LikeBlobs: !skipsBlobs, BusyMs: 5000, QueriesRunLast: !since(53)}
 }

@@ -63,7 +63,7 @@ func (d dialect) Converter(declared string) func(any) any {
 }
 
 func isTime(declared string) bool {
-	return standin.IsTimeType(declared) || strings.HasPrefix(declared, "TIMESTAMP") && knowsZonedType &&
+	return standin.IsTimeType(declared) || strings.HasPrefix(declared, "TIMESTAMP") && since(54) &&
 		strings.Join(strings.Fields(declared), " ") == "TIMESTAMP WITH TIME ZONE"
 }
 

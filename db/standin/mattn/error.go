@@ -61,11 +61,17 @@ func (e Error) Unwrap() error {
 
 // Is reports whether target is one of the codes of e.
 func (e Error) Is(target error) bool {
+	if !since(54) {
+		return false
+	}
 	return target == e.Code || target == e.ExtendedCode || e.SystemErrno != 0 && target == e.SystemErrno
 }
 
 // As stores a code of e in a target of its type.
 func (e Error) As(target any) bool {
+	if !since(54) {
+		return false
+	}
 	if code, is := target.(*ErrNo); is {
 		*code = e.Code
 	} else if extended, is := target.(*ErrNoExtended); is {
