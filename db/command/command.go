@@ -27,7 +27,7 @@ const (
 func LeastVersion(c *commandpb.Command) uint32 {
 	if c.GetVerdict() != nil || c.GetFailure() != nil || c.GetRehearsed() != nil || hasKey(c) ||
 		c.GetSessionValues().GetDeferForeignKeys() ||
-		c.GetSessionValues().GetSwitches() != 0 {
+		c.GetSessionValues().GetSwitches() != 0 || len(c.GetScript().GetReservations()) > 0 {
 		return 4
 	}
 	if c.GetResetDatabase() != nil || c.GetCreateDatabase().GetUnfinished() || c.GetFinishDatabase() != nil ||

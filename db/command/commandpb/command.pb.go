@@ -80,7 +80,7 @@ func (x SetUser_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetUser_Action.Descriptor instead.
 func (SetUser_Action) EnumDescriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{29, 0}
+	return file_db_command_command_proto_rawDescGZIP(), []int{30, 0}
 }
 
 type StoredError_Kind int32
@@ -135,7 +135,7 @@ func (x StoredError_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StoredError_Kind.Descriptor instead.
 func (StoredError_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{38, 0}
+	return file_db_command_command_proto_rawDescGZIP(), []int{39, 0}
 }
 
 type Command struct {
@@ -714,6 +714,7 @@ type Script struct {
 	Statements    []*sqlpb.Statement     `protobuf:"bytes,1,rep,name=statements,proto3" json:"statements,omitempty"`
 	KeyLow        uint64                 `protobuf:"fixed64,2,opt,name=key_low,json=keyLow,proto3" json:"key_low,omitempty"` // the secret 128 bits of its random numbers, from execution version 5 on
 	KeyHigh       uint64                 `protobuf:"fixed64,3,opt,name=key_high,json=keyHigh,proto3" json:"key_high,omitempty"`
+	Reservations  []*Reservation         `protobuf:"bytes,4,rep,name=reservations,proto3" json:"reservations,omitempty"` // from execution version 5 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -769,6 +770,66 @@ func (x *Script) GetKeyHigh() uint64 {
 	return 0
 }
 
+func (x *Script) GetReservations() []*Reservation {
+	if x != nil {
+		return x.Reservations
+	}
+	return nil
+}
+
+// Reservation tells a Script which ids the open concurrent transactions have reserved. Its inserts take larger ones.
+type Reservation struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Table         []byte                 `protobuf:"bytes,1,opt,name=table,proto3" json:"table,omitempty"`  // its name in the schema
+	Last          int64                  `protobuf:"zigzag64,2,opt,name=last,proto3" json:"last,omitempty"` // the largest reserved id
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Reservation) Reset() {
+	*x = Reservation{}
+	mi := &file_db_command_command_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Reservation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Reservation) ProtoMessage() {}
+
+func (x *Reservation) ProtoReflect() protoreflect.Message {
+	mi := &file_db_command_command_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Reservation.ProtoReflect.Descriptor instead.
+func (*Reservation) Descriptor() ([]byte, []int) {
+	return file_db_command_command_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Reservation) GetTable() []byte {
+	if x != nil {
+		return x.Table
+	}
+	return nil
+}
+
+func (x *Reservation) GetLast() int64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
 // Budget limits the work of a Script. A script that exceeds it is undone on every node and uses no write number.
 type Budget struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -781,7 +842,7 @@ type Budget struct {
 
 func (x *Budget) Reset() {
 	*x = Budget{}
-	mi := &file_db_command_command_proto_msgTypes[2]
+	mi := &file_db_command_command_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -793,7 +854,7 @@ func (x *Budget) String() string {
 func (*Budget) ProtoMessage() {}
 
 func (x *Budget) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[2]
+	mi := &file_db_command_command_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -806,7 +867,7 @@ func (x *Budget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Budget.ProtoReflect.Descriptor instead.
 func (*Budget) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{2}
+	return file_db_command_command_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Budget) GetSteps() int64 {
@@ -841,7 +902,7 @@ type Rehearsed struct {
 
 func (x *Rehearsed) Reset() {
 	*x = Rehearsed{}
-	mi := &file_db_command_command_proto_msgTypes[3]
+	mi := &file_db_command_command_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -853,7 +914,7 @@ func (x *Rehearsed) String() string {
 func (*Rehearsed) ProtoMessage() {}
 
 func (x *Rehearsed) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[3]
+	mi := &file_db_command_command_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -866,7 +927,7 @@ func (x *Rehearsed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rehearsed.ProtoReflect.Descriptor instead.
 func (*Rehearsed) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{3}
+	return file_db_command_command_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Rehearsed) GetChain() uint64 {
@@ -898,7 +959,7 @@ type Transaction struct {
 
 func (x *Transaction) Reset() {
 	*x = Transaction{}
-	mi := &file_db_command_command_proto_msgTypes[4]
+	mi := &file_db_command_command_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -910,7 +971,7 @@ func (x *Transaction) String() string {
 func (*Transaction) ProtoMessage() {}
 
 func (x *Transaction) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[4]
+	mi := &file_db_command_command_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -923,7 +984,7 @@ func (x *Transaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transaction.ProtoReflect.Descriptor instead.
 func (*Transaction) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{4}
+	return file_db_command_command_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Transaction) GetSteps() []*Step {
@@ -975,7 +1036,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_db_command_command_proto_msgTypes[5]
+	mi := &file_db_command_command_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -987,7 +1048,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[5]
+	mi := &file_db_command_command_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1000,7 +1061,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{5}
+	return file_db_command_command_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Step) GetKind() isStep_Kind {
@@ -1119,7 +1180,7 @@ type Abandon struct {
 
 func (x *Abandon) Reset() {
 	*x = Abandon{}
-	mi := &file_db_command_command_proto_msgTypes[6]
+	mi := &file_db_command_command_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1131,7 +1192,7 @@ func (x *Abandon) String() string {
 func (*Abandon) ProtoMessage() {}
 
 func (x *Abandon) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[6]
+	mi := &file_db_command_command_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1144,7 +1205,7 @@ func (x *Abandon) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Abandon.ProtoReflect.Descriptor instead.
 func (*Abandon) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{6}
+	return file_db_command_command_proto_rawDescGZIP(), []int{7}
 }
 
 // Verdict replaces an earlier entry of its database that the voters cannot execute. It is valid in every execution version.
@@ -1158,7 +1219,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_db_command_command_proto_msgTypes[7]
+	mi := &file_db_command_command_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1170,7 +1231,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[7]
+	mi := &file_db_command_command_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1183,7 +1244,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{7}
+	return file_db_command_command_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Verdict) GetIndex() uint64 {
@@ -1211,7 +1272,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_db_command_command_proto_msgTypes[8]
+	mi := &file_db_command_command_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1223,7 +1284,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[8]
+	mi := &file_db_command_command_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1236,7 +1297,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{8}
+	return file_db_command_command_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Failure) GetExtended() int32 {
@@ -1267,7 +1328,7 @@ type UploadPart struct {
 
 func (x *UploadPart) Reset() {
 	*x = UploadPart{}
-	mi := &file_db_command_command_proto_msgTypes[9]
+	mi := &file_db_command_command_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1279,7 +1340,7 @@ func (x *UploadPart) String() string {
 func (*UploadPart) ProtoMessage() {}
 
 func (x *UploadPart) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[9]
+	mi := &file_db_command_command_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1292,7 +1353,7 @@ func (x *UploadPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPart.ProtoReflect.Descriptor instead.
 func (*UploadPart) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{9}
+	return file_db_command_command_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *UploadPart) GetSha256() []byte {
@@ -1334,7 +1395,7 @@ type DropUpload struct {
 
 func (x *DropUpload) Reset() {
 	*x = DropUpload{}
-	mi := &file_db_command_command_proto_msgTypes[10]
+	mi := &file_db_command_command_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1407,7 @@ func (x *DropUpload) String() string {
 func (*DropUpload) ProtoMessage() {}
 
 func (x *DropUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[10]
+	mi := &file_db_command_command_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1420,7 @@ func (x *DropUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropUpload.ProtoReflect.Descriptor instead.
 func (*DropUpload) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{10}
+	return file_db_command_command_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DropUpload) GetFirst() uint64 {
@@ -1386,7 +1447,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_db_command_command_proto_msgTypes[11]
+	mi := &file_db_command_command_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1398,7 +1459,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[11]
+	mi := &file_db_command_command_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1411,7 +1472,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{11}
+	return file_db_command_command_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Restore) GetFirst() uint64 {
@@ -1433,7 +1494,7 @@ type CreateDatabase struct {
 
 func (x *CreateDatabase) Reset() {
 	*x = CreateDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[12]
+	mi := &file_db_command_command_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1445,7 +1506,7 @@ func (x *CreateDatabase) String() string {
 func (*CreateDatabase) ProtoMessage() {}
 
 func (x *CreateDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[12]
+	mi := &file_db_command_command_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1458,7 +1519,7 @@ func (x *CreateDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDatabase.ProtoReflect.Descriptor instead.
 func (*CreateDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{12}
+	return file_db_command_command_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CreateDatabase) GetName() string {
@@ -1494,7 +1555,7 @@ type FinishDatabase struct {
 
 func (x *FinishDatabase) Reset() {
 	*x = FinishDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[13]
+	mi := &file_db_command_command_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1506,7 +1567,7 @@ func (x *FinishDatabase) String() string {
 func (*FinishDatabase) ProtoMessage() {}
 
 func (x *FinishDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[13]
+	mi := &file_db_command_command_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1519,7 +1580,7 @@ func (x *FinishDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishDatabase.ProtoReflect.Descriptor instead.
 func (*FinishDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{13}
+	return file_db_command_command_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *FinishDatabase) GetId() uint64 {
@@ -1554,7 +1615,7 @@ type DropDatabase struct {
 
 func (x *DropDatabase) Reset() {
 	*x = DropDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[14]
+	mi := &file_db_command_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1566,7 +1627,7 @@ func (x *DropDatabase) String() string {
 func (*DropDatabase) ProtoMessage() {}
 
 func (x *DropDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[14]
+	mi := &file_db_command_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1579,7 +1640,7 @@ func (x *DropDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropDatabase.ProtoReflect.Descriptor instead.
 func (*DropDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{14}
+	return file_db_command_command_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DropDatabase) GetId() uint64 {
@@ -1607,7 +1668,7 @@ type LimitDatabase struct {
 
 func (x *LimitDatabase) Reset() {
 	*x = LimitDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[15]
+	mi := &file_db_command_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1619,7 +1680,7 @@ func (x *LimitDatabase) String() string {
 func (*LimitDatabase) ProtoMessage() {}
 
 func (x *LimitDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[15]
+	mi := &file_db_command_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1632,7 +1693,7 @@ func (x *LimitDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitDatabase.ProtoReflect.Descriptor instead.
 func (*LimitDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{15}
+	return file_db_command_command_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *LimitDatabase) GetId() uint64 {
@@ -1659,7 +1720,7 @@ type ResetDatabase struct {
 
 func (x *ResetDatabase) Reset() {
 	*x = ResetDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[16]
+	mi := &file_db_command_command_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1671,7 +1732,7 @@ func (x *ResetDatabase) String() string {
 func (*ResetDatabase) ProtoMessage() {}
 
 func (x *ResetDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[16]
+	mi := &file_db_command_command_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1684,7 +1745,7 @@ func (x *ResetDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetDatabase.ProtoReflect.Descriptor instead.
 func (*ResetDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{16}
+	return file_db_command_command_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ResetDatabase) GetId() uint64 {
@@ -1709,7 +1770,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_db_command_command_proto_msgTypes[17]
+	mi := &file_db_command_command_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1721,7 +1782,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[17]
+	mi := &file_db_command_command_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1734,7 +1795,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{17}
+	return file_db_command_command_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Bootstrap) GetCluster() []byte {
@@ -1792,7 +1853,7 @@ type Authority struct {
 
 func (x *Authority) Reset() {
 	*x = Authority{}
-	mi := &file_db_command_command_proto_msgTypes[18]
+	mi := &file_db_command_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1804,7 +1865,7 @@ func (x *Authority) String() string {
 func (*Authority) ProtoMessage() {}
 
 func (x *Authority) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[18]
+	mi := &file_db_command_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1817,7 +1878,7 @@ func (x *Authority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authority.ProtoReflect.Descriptor instead.
 func (*Authority) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{18}
+	return file_db_command_command_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Authority) GetNumber() uint64 {
@@ -1859,7 +1920,7 @@ type TrustAuthority struct {
 
 func (x *TrustAuthority) Reset() {
 	*x = TrustAuthority{}
-	mi := &file_db_command_command_proto_msgTypes[19]
+	mi := &file_db_command_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1871,7 +1932,7 @@ func (x *TrustAuthority) String() string {
 func (*TrustAuthority) ProtoMessage() {}
 
 func (x *TrustAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[19]
+	mi := &file_db_command_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1884,7 +1945,7 @@ func (x *TrustAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustAuthority.ProtoReflect.Descriptor instead.
 func (*TrustAuthority) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{19}
+	return file_db_command_command_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TrustAuthority) GetAuthority() *Authority {
@@ -1905,7 +1966,7 @@ type RetireAuthority struct {
 
 func (x *RetireAuthority) Reset() {
 	*x = RetireAuthority{}
-	mi := &file_db_command_command_proto_msgTypes[20]
+	mi := &file_db_command_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1917,7 +1978,7 @@ func (x *RetireAuthority) String() string {
 func (*RetireAuthority) ProtoMessage() {}
 
 func (x *RetireAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[20]
+	mi := &file_db_command_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1930,7 +1991,7 @@ func (x *RetireAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireAuthority.ProtoReflect.Descriptor instead.
 func (*RetireAuthority) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{20}
+	return file_db_command_command_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RetireAuthority) GetSuccessor() uint64 {
@@ -1958,7 +2019,7 @@ type SetPredecessors struct {
 
 func (x *SetPredecessors) Reset() {
 	*x = SetPredecessors{}
-	mi := &file_db_command_command_proto_msgTypes[21]
+	mi := &file_db_command_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1970,7 +2031,7 @@ func (x *SetPredecessors) String() string {
 func (*SetPredecessors) ProtoMessage() {}
 
 func (x *SetPredecessors) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[21]
+	mi := &file_db_command_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1983,7 +2044,7 @@ func (x *SetPredecessors) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPredecessors.ProtoReflect.Descriptor instead.
 func (*SetPredecessors) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{21}
+	return file_db_command_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SetPredecessors) GetCertificates() [][]byte {
@@ -2003,7 +2064,7 @@ type ChangeSettings struct {
 
 func (x *ChangeSettings) Reset() {
 	*x = ChangeSettings{}
-	mi := &file_db_command_command_proto_msgTypes[22]
+	mi := &file_db_command_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2015,7 +2076,7 @@ func (x *ChangeSettings) String() string {
 func (*ChangeSettings) ProtoMessage() {}
 
 func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[22]
+	mi := &file_db_command_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2028,7 +2089,7 @@ func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettings.ProtoReflect.Descriptor instead.
 func (*ChangeSettings) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{22}
+	return file_db_command_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ChangeSettings) GetSettings() map[string]string {
@@ -2048,7 +2109,7 @@ type Verify struct {
 
 func (x *Verify) Reset() {
 	*x = Verify{}
-	mi := &file_db_command_command_proto_msgTypes[23]
+	mi := &file_db_command_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2060,7 +2121,7 @@ func (x *Verify) String() string {
 func (*Verify) ProtoMessage() {}
 
 func (x *Verify) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[23]
+	mi := &file_db_command_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2073,7 +2134,7 @@ func (x *Verify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verify.ProtoReflect.Descriptor instead.
 func (*Verify) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{23}
+	return file_db_command_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Verify) GetId() []byte {
@@ -2096,7 +2157,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_db_command_command_proto_msgTypes[24]
+	mi := &file_db_command_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2108,7 +2169,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[24]
+	mi := &file_db_command_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2121,7 +2182,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{24}
+	return file_db_command_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Member) GetId() uint64 {
@@ -2175,7 +2236,7 @@ type MintToken struct {
 
 func (x *MintToken) Reset() {
 	*x = MintToken{}
-	mi := &file_db_command_command_proto_msgTypes[25]
+	mi := &file_db_command_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2187,7 +2248,7 @@ func (x *MintToken) String() string {
 func (*MintToken) ProtoMessage() {}
 
 func (x *MintToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[25]
+	mi := &file_db_command_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2200,7 +2261,7 @@ func (x *MintToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MintToken.ProtoReflect.Descriptor instead.
 func (*MintToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{25}
+	return file_db_command_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *MintToken) GetId() []byte {
@@ -2262,7 +2323,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_db_command_command_proto_msgTypes[26]
+	mi := &file_db_command_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2274,7 +2335,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[26]
+	mi := &file_db_command_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2287,7 +2348,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{26}
+	return file_db_command_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RevokeToken) GetId() []byte {
@@ -2309,7 +2370,7 @@ type UseToken struct {
 
 func (x *UseToken) Reset() {
 	*x = UseToken{}
-	mi := &file_db_command_command_proto_msgTypes[27]
+	mi := &file_db_command_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2321,7 +2382,7 @@ func (x *UseToken) String() string {
 func (*UseToken) ProtoMessage() {}
 
 func (x *UseToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[27]
+	mi := &file_db_command_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2334,7 +2395,7 @@ func (x *UseToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseToken.ProtoReflect.Descriptor instead.
 func (*UseToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{27}
+	return file_db_command_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *UseToken) GetId() []byte {
@@ -2369,7 +2430,7 @@ type SetMember struct {
 
 func (x *SetMember) Reset() {
 	*x = SetMember{}
-	mi := &file_db_command_command_proto_msgTypes[28]
+	mi := &file_db_command_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2381,7 +2442,7 @@ func (x *SetMember) String() string {
 func (*SetMember) ProtoMessage() {}
 
 func (x *SetMember) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[28]
+	mi := &file_db_command_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2394,7 +2455,7 @@ func (x *SetMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMember.ProtoReflect.Descriptor instead.
 func (*SetMember) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{28}
+	return file_db_command_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SetMember) GetMember() *Member {
@@ -2424,7 +2485,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_db_command_command_proto_msgTypes[29]
+	mi := &file_db_command_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2436,7 +2497,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[29]
+	mi := &file_db_command_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2449,7 +2510,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{29}
+	return file_db_command_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SetUser) GetAction() SetUser_Action {
@@ -2493,7 +2554,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_db_command_command_proto_msgTypes[30]
+	mi := &file_db_command_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2505,7 +2566,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[30]
+	mi := &file_db_command_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2518,7 +2579,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{30}
+	return file_db_command_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *User) GetName() string {
@@ -2569,7 +2630,7 @@ type UserToken struct {
 
 func (x *UserToken) Reset() {
 	*x = UserToken{}
-	mi := &file_db_command_command_proto_msgTypes[31]
+	mi := &file_db_command_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2581,7 +2642,7 @@ func (x *UserToken) String() string {
 func (*UserToken) ProtoMessage() {}
 
 func (x *UserToken) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[31]
+	mi := &file_db_command_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2594,7 +2655,7 @@ func (x *UserToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserToken.ProtoReflect.Descriptor instead.
 func (*UserToken) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{31}
+	return file_db_command_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *UserToken) GetHash() []byte {
@@ -2636,7 +2697,7 @@ type Recover struct {
 
 func (x *Recover) Reset() {
 	*x = Recover{}
-	mi := &file_db_command_command_proto_msgTypes[32]
+	mi := &file_db_command_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2648,7 +2709,7 @@ func (x *Recover) String() string {
 func (*Recover) ProtoMessage() {}
 
 func (x *Recover) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[32]
+	mi := &file_db_command_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2661,7 +2722,7 @@ func (x *Recover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recover.ProtoReflect.Descriptor instead.
 func (*Recover) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{32}
+	return file_db_command_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Recover) GetEpoch() string {
@@ -2688,7 +2749,7 @@ type SetExecution struct {
 
 func (x *SetExecution) Reset() {
 	*x = SetExecution{}
-	mi := &file_db_command_command_proto_msgTypes[33]
+	mi := &file_db_command_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2700,7 +2761,7 @@ func (x *SetExecution) String() string {
 func (*SetExecution) ProtoMessage() {}
 
 func (x *SetExecution) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[33]
+	mi := &file_db_command_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2713,7 +2774,7 @@ func (x *SetExecution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExecution.ProtoReflect.Descriptor instead.
 func (*SetExecution) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{33}
+	return file_db_command_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SetExecution) GetExecution() *sqlpb.Execution {
@@ -2732,7 +2793,7 @@ type SetTime struct {
 
 func (x *SetTime) Reset() {
 	*x = SetTime{}
-	mi := &file_db_command_command_proto_msgTypes[34]
+	mi := &file_db_command_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2744,7 +2805,7 @@ func (x *SetTime) String() string {
 func (*SetTime) ProtoMessage() {}
 
 func (x *SetTime) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[34]
+	mi := &file_db_command_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2757,7 +2818,7 @@ func (x *SetTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTime.ProtoReflect.Descriptor instead.
 func (*SetTime) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{34}
+	return file_db_command_command_proto_rawDescGZIP(), []int{35}
 }
 
 // StoredResult is the stored result of the last write of a session, for a client that repeats the request.
@@ -2772,7 +2833,7 @@ type StoredResult struct {
 
 func (x *StoredResult) Reset() {
 	*x = StoredResult{}
-	mi := &file_db_command_command_proto_msgTypes[35]
+	mi := &file_db_command_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2784,7 +2845,7 @@ func (x *StoredResult) String() string {
 func (*StoredResult) ProtoMessage() {}
 
 func (x *StoredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[35]
+	mi := &file_db_command_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2797,7 +2858,7 @@ func (x *StoredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredResult.ProtoReflect.Descriptor instead.
 func (*StoredResult) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{35}
+	return file_db_command_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *StoredResult) GetStatements() []*StoredStatement {
@@ -2835,7 +2896,7 @@ type StoredStatement struct {
 
 func (x *StoredStatement) Reset() {
 	*x = StoredStatement{}
-	mi := &file_db_command_command_proto_msgTypes[36]
+	mi := &file_db_command_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2847,7 +2908,7 @@ func (x *StoredStatement) String() string {
 func (*StoredStatement) ProtoMessage() {}
 
 func (x *StoredStatement) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[36]
+	mi := &file_db_command_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2860,7 +2921,7 @@ func (x *StoredStatement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredStatement.ProtoReflect.Descriptor instead.
 func (*StoredStatement) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{36}
+	return file_db_command_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *StoredStatement) GetRowsAffected() int64 {
@@ -2915,7 +2976,7 @@ type StoredColumn struct {
 
 func (x *StoredColumn) Reset() {
 	*x = StoredColumn{}
-	mi := &file_db_command_command_proto_msgTypes[37]
+	mi := &file_db_command_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2927,7 +2988,7 @@ func (x *StoredColumn) String() string {
 func (*StoredColumn) ProtoMessage() {}
 
 func (x *StoredColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[37]
+	mi := &file_db_command_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2940,7 +3001,7 @@ func (x *StoredColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredColumn.ProtoReflect.Descriptor instead.
 func (*StoredColumn) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{37}
+	return file_db_command_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *StoredColumn) GetName() string {
@@ -2973,7 +3034,7 @@ type StoredError struct {
 
 func (x *StoredError) Reset() {
 	*x = StoredError{}
-	mi := &file_db_command_command_proto_msgTypes[38]
+	mi := &file_db_command_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2985,7 +3046,7 @@ func (x *StoredError) String() string {
 func (*StoredError) ProtoMessage() {}
 
 func (x *StoredError) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[38]
+	mi := &file_db_command_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2998,7 +3059,7 @@ func (x *StoredError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredError.ProtoReflect.Descriptor instead.
 func (*StoredError) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{38}
+	return file_db_command_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *StoredError) GetKind() StoredError_Kind {
@@ -3069,7 +3130,7 @@ type StoredPosition struct {
 
 func (x *StoredPosition) Reset() {
 	*x = StoredPosition{}
-	mi := &file_db_command_command_proto_msgTypes[39]
+	mi := &file_db_command_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3081,7 +3142,7 @@ func (x *StoredPosition) String() string {
 func (*StoredPosition) ProtoMessage() {}
 
 func (x *StoredPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[39]
+	mi := &file_db_command_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3094,7 +3155,7 @@ func (x *StoredPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPosition.ProtoReflect.Descriptor instead.
 func (*StoredPosition) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{39}
+	return file_db_command_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *StoredPosition) GetVersion() uint32 {
@@ -3175,7 +3236,7 @@ type StoredDatabase struct {
 
 func (x *StoredDatabase) Reset() {
 	*x = StoredDatabase{}
-	mi := &file_db_command_command_proto_msgTypes[40]
+	mi := &file_db_command_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3187,7 +3248,7 @@ func (x *StoredDatabase) String() string {
 func (*StoredDatabase) ProtoMessage() {}
 
 func (x *StoredDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_db_command_command_proto_msgTypes[40]
+	mi := &file_db_command_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3200,7 +3261,7 @@ func (x *StoredDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDatabase.ProtoReflect.Descriptor instead.
 func (*StoredDatabase) Descriptor() ([]byte, []int) {
-	return file_db_command_command_proto_rawDescGZIP(), []int{40}
+	return file_db_command_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *StoredDatabase) GetId() uint64 {
@@ -3301,13 +3362,17 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\x10set_predecessors\x18& \x01(\v2!.rsqld.command.v1.SetPredecessorsH\x00R\x0fsetPredecessors\x125\n" +
 	"\averdict\x18' \x01(\v2\x19.rsqld.command.v1.VerdictH\x00R\averdict\x125\n" +
 	"\afailure\x18( \x01(\v2\x19.rsqld.command.v1.FailureH\x00R\afailureB\x06\n" +
-	"\x04body\"u\n" +
+	"\x04body\"\xb8\x01\n" +
 	"\x06Script\x127\n" +
 	"\n" +
 	"statements\x18\x01 \x03(\v2\x17.rsqld.sql.v1.StatementR\n" +
 	"statements\x12\x17\n" +
 	"\akey_low\x18\x02 \x01(\x06R\x06keyLow\x12\x19\n" +
-	"\bkey_high\x18\x03 \x01(\x06R\akeyHigh\"H\n" +
+	"\bkey_high\x18\x03 \x01(\x06R\akeyHigh\x12A\n" +
+	"\freservations\x18\x04 \x03(\v2\x1d.rsqld.command.v1.ReservationR\freservations\"7\n" +
+	"\vReservation\x12\x14\n" +
+	"\x05table\x18\x01 \x01(\fR\x05table\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\x12R\x04last\"H\n" +
 	"\x06Budget\x12\x14\n" +
 	"\x05steps\x18\x01 \x01(\x03R\x05steps\x12\x12\n" +
 	"\x04rows\x18\x02 \x01(\x03R\x04rows\x12\x14\n" +
@@ -3515,116 +3580,118 @@ func file_db_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_db_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_db_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
+var file_db_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_db_command_command_proto_goTypes = []any{
 	(SetUser_Action)(0),         // 0: rsqld.command.v1.SetUser.Action
 	(StoredError_Kind)(0),       // 1: rsqld.command.v1.StoredError.Kind
 	(*Command)(nil),             // 2: rsqld.command.v1.Command
 	(*Script)(nil),              // 3: rsqld.command.v1.Script
-	(*Budget)(nil),              // 4: rsqld.command.v1.Budget
-	(*Rehearsed)(nil),           // 5: rsqld.command.v1.Rehearsed
-	(*Transaction)(nil),         // 6: rsqld.command.v1.Transaction
-	(*Step)(nil),                // 7: rsqld.command.v1.Step
-	(*Abandon)(nil),             // 8: rsqld.command.v1.Abandon
-	(*Verdict)(nil),             // 9: rsqld.command.v1.Verdict
-	(*Failure)(nil),             // 10: rsqld.command.v1.Failure
-	(*UploadPart)(nil),          // 11: rsqld.command.v1.UploadPart
-	(*DropUpload)(nil),          // 12: rsqld.command.v1.DropUpload
-	(*Restore)(nil),             // 13: rsqld.command.v1.Restore
-	(*CreateDatabase)(nil),      // 14: rsqld.command.v1.CreateDatabase
-	(*FinishDatabase)(nil),      // 15: rsqld.command.v1.FinishDatabase
-	(*DropDatabase)(nil),        // 16: rsqld.command.v1.DropDatabase
-	(*LimitDatabase)(nil),       // 17: rsqld.command.v1.LimitDatabase
-	(*ResetDatabase)(nil),       // 18: rsqld.command.v1.ResetDatabase
-	(*Bootstrap)(nil),           // 19: rsqld.command.v1.Bootstrap
-	(*Authority)(nil),           // 20: rsqld.command.v1.Authority
-	(*TrustAuthority)(nil),      // 21: rsqld.command.v1.TrustAuthority
-	(*RetireAuthority)(nil),     // 22: rsqld.command.v1.RetireAuthority
-	(*SetPredecessors)(nil),     // 23: rsqld.command.v1.SetPredecessors
-	(*ChangeSettings)(nil),      // 24: rsqld.command.v1.ChangeSettings
-	(*Verify)(nil),              // 25: rsqld.command.v1.Verify
-	(*Member)(nil),              // 26: rsqld.command.v1.Member
-	(*MintToken)(nil),           // 27: rsqld.command.v1.MintToken
-	(*RevokeToken)(nil),         // 28: rsqld.command.v1.RevokeToken
-	(*UseToken)(nil),            // 29: rsqld.command.v1.UseToken
-	(*SetMember)(nil),           // 30: rsqld.command.v1.SetMember
-	(*SetUser)(nil),             // 31: rsqld.command.v1.SetUser
-	(*User)(nil),                // 32: rsqld.command.v1.User
-	(*UserToken)(nil),           // 33: rsqld.command.v1.UserToken
-	(*Recover)(nil),             // 34: rsqld.command.v1.Recover
-	(*SetExecution)(nil),        // 35: rsqld.command.v1.SetExecution
-	(*SetTime)(nil),             // 36: rsqld.command.v1.SetTime
-	(*StoredResult)(nil),        // 37: rsqld.command.v1.StoredResult
-	(*StoredStatement)(nil),     // 38: rsqld.command.v1.StoredStatement
-	(*StoredColumn)(nil),        // 39: rsqld.command.v1.StoredColumn
-	(*StoredError)(nil),         // 40: rsqld.command.v1.StoredError
-	(*StoredPosition)(nil),      // 41: rsqld.command.v1.StoredPosition
-	(*StoredDatabase)(nil),      // 42: rsqld.command.v1.StoredDatabase
-	nil,                         // 43: rsqld.command.v1.Bootstrap.SettingsEntry
-	nil,                         // 44: rsqld.command.v1.ChangeSettings.SettingsEntry
-	(*sqlpb.SessionValues)(nil), // 45: rsqld.sql.v1.SessionValues
-	(*sqlpb.Statement)(nil),     // 46: rsqld.sql.v1.Statement
-	(*sqlpb.Execution)(nil),     // 47: rsqld.sql.v1.Execution
+	(*Reservation)(nil),         // 4: rsqld.command.v1.Reservation
+	(*Budget)(nil),              // 5: rsqld.command.v1.Budget
+	(*Rehearsed)(nil),           // 6: rsqld.command.v1.Rehearsed
+	(*Transaction)(nil),         // 7: rsqld.command.v1.Transaction
+	(*Step)(nil),                // 8: rsqld.command.v1.Step
+	(*Abandon)(nil),             // 9: rsqld.command.v1.Abandon
+	(*Verdict)(nil),             // 10: rsqld.command.v1.Verdict
+	(*Failure)(nil),             // 11: rsqld.command.v1.Failure
+	(*UploadPart)(nil),          // 12: rsqld.command.v1.UploadPart
+	(*DropUpload)(nil),          // 13: rsqld.command.v1.DropUpload
+	(*Restore)(nil),             // 14: rsqld.command.v1.Restore
+	(*CreateDatabase)(nil),      // 15: rsqld.command.v1.CreateDatabase
+	(*FinishDatabase)(nil),      // 16: rsqld.command.v1.FinishDatabase
+	(*DropDatabase)(nil),        // 17: rsqld.command.v1.DropDatabase
+	(*LimitDatabase)(nil),       // 18: rsqld.command.v1.LimitDatabase
+	(*ResetDatabase)(nil),       // 19: rsqld.command.v1.ResetDatabase
+	(*Bootstrap)(nil),           // 20: rsqld.command.v1.Bootstrap
+	(*Authority)(nil),           // 21: rsqld.command.v1.Authority
+	(*TrustAuthority)(nil),      // 22: rsqld.command.v1.TrustAuthority
+	(*RetireAuthority)(nil),     // 23: rsqld.command.v1.RetireAuthority
+	(*SetPredecessors)(nil),     // 24: rsqld.command.v1.SetPredecessors
+	(*ChangeSettings)(nil),      // 25: rsqld.command.v1.ChangeSettings
+	(*Verify)(nil),              // 26: rsqld.command.v1.Verify
+	(*Member)(nil),              // 27: rsqld.command.v1.Member
+	(*MintToken)(nil),           // 28: rsqld.command.v1.MintToken
+	(*RevokeToken)(nil),         // 29: rsqld.command.v1.RevokeToken
+	(*UseToken)(nil),            // 30: rsqld.command.v1.UseToken
+	(*SetMember)(nil),           // 31: rsqld.command.v1.SetMember
+	(*SetUser)(nil),             // 32: rsqld.command.v1.SetUser
+	(*User)(nil),                // 33: rsqld.command.v1.User
+	(*UserToken)(nil),           // 34: rsqld.command.v1.UserToken
+	(*Recover)(nil),             // 35: rsqld.command.v1.Recover
+	(*SetExecution)(nil),        // 36: rsqld.command.v1.SetExecution
+	(*SetTime)(nil),             // 37: rsqld.command.v1.SetTime
+	(*StoredResult)(nil),        // 38: rsqld.command.v1.StoredResult
+	(*StoredStatement)(nil),     // 39: rsqld.command.v1.StoredStatement
+	(*StoredColumn)(nil),        // 40: rsqld.command.v1.StoredColumn
+	(*StoredError)(nil),         // 41: rsqld.command.v1.StoredError
+	(*StoredPosition)(nil),      // 42: rsqld.command.v1.StoredPosition
+	(*StoredDatabase)(nil),      // 43: rsqld.command.v1.StoredDatabase
+	nil,                         // 44: rsqld.command.v1.Bootstrap.SettingsEntry
+	nil,                         // 45: rsqld.command.v1.ChangeSettings.SettingsEntry
+	(*sqlpb.SessionValues)(nil), // 46: rsqld.sql.v1.SessionValues
+	(*sqlpb.Statement)(nil),     // 47: rsqld.sql.v1.Statement
+	(*sqlpb.Execution)(nil),     // 48: rsqld.sql.v1.Execution
 }
 var file_db_command_command_proto_depIdxs = []int32{
-	45, // 0: rsqld.command.v1.Command.session_values:type_name -> rsqld.sql.v1.SessionValues
-	4,  // 1: rsqld.command.v1.Command.budget:type_name -> rsqld.command.v1.Budget
-	5,  // 2: rsqld.command.v1.Command.rehearsed:type_name -> rsqld.command.v1.Rehearsed
+	46, // 0: rsqld.command.v1.Command.session_values:type_name -> rsqld.sql.v1.SessionValues
+	5,  // 1: rsqld.command.v1.Command.budget:type_name -> rsqld.command.v1.Budget
+	6,  // 2: rsqld.command.v1.Command.rehearsed:type_name -> rsqld.command.v1.Rehearsed
 	3,  // 3: rsqld.command.v1.Command.script:type_name -> rsqld.command.v1.Script
-	27, // 4: rsqld.command.v1.Command.mint_token:type_name -> rsqld.command.v1.MintToken
-	29, // 5: rsqld.command.v1.Command.use_token:type_name -> rsqld.command.v1.UseToken
-	30, // 6: rsqld.command.v1.Command.set_member:type_name -> rsqld.command.v1.SetMember
-	19, // 7: rsqld.command.v1.Command.bootstrap:type_name -> rsqld.command.v1.Bootstrap
-	24, // 8: rsqld.command.v1.Command.change_settings:type_name -> rsqld.command.v1.ChangeSettings
-	25, // 9: rsqld.command.v1.Command.verify:type_name -> rsqld.command.v1.Verify
-	6,  // 10: rsqld.command.v1.Command.transaction:type_name -> rsqld.command.v1.Transaction
-	8,  // 11: rsqld.command.v1.Command.abandon:type_name -> rsqld.command.v1.Abandon
-	13, // 12: rsqld.command.v1.Command.restore:type_name -> rsqld.command.v1.Restore
-	34, // 13: rsqld.command.v1.Command.recover:type_name -> rsqld.command.v1.Recover
-	31, // 14: rsqld.command.v1.Command.set_user:type_name -> rsqld.command.v1.SetUser
-	28, // 15: rsqld.command.v1.Command.revoke_token:type_name -> rsqld.command.v1.RevokeToken
-	36, // 16: rsqld.command.v1.Command.set_time:type_name -> rsqld.command.v1.SetTime
-	21, // 17: rsqld.command.v1.Command.trust_authority:type_name -> rsqld.command.v1.TrustAuthority
-	22, // 18: rsqld.command.v1.Command.retire_authority:type_name -> rsqld.command.v1.RetireAuthority
-	35, // 19: rsqld.command.v1.Command.set_execution:type_name -> rsqld.command.v1.SetExecution
-	11, // 20: rsqld.command.v1.Command.upload_part:type_name -> rsqld.command.v1.UploadPart
-	12, // 21: rsqld.command.v1.Command.drop_upload:type_name -> rsqld.command.v1.DropUpload
-	14, // 22: rsqld.command.v1.Command.create_database:type_name -> rsqld.command.v1.CreateDatabase
-	16, // 23: rsqld.command.v1.Command.drop_database:type_name -> rsqld.command.v1.DropDatabase
-	17, // 24: rsqld.command.v1.Command.limit_database:type_name -> rsqld.command.v1.LimitDatabase
-	18, // 25: rsqld.command.v1.Command.reset_database:type_name -> rsqld.command.v1.ResetDatabase
-	15, // 26: rsqld.command.v1.Command.finish_database:type_name -> rsqld.command.v1.FinishDatabase
-	23, // 27: rsqld.command.v1.Command.set_predecessors:type_name -> rsqld.command.v1.SetPredecessors
-	9,  // 28: rsqld.command.v1.Command.verdict:type_name -> rsqld.command.v1.Verdict
-	10, // 29: rsqld.command.v1.Command.failure:type_name -> rsqld.command.v1.Failure
-	46, // 30: rsqld.command.v1.Script.statements:type_name -> rsqld.sql.v1.Statement
-	7,  // 31: rsqld.command.v1.Transaction.steps:type_name -> rsqld.command.v1.Step
-	46, // 32: rsqld.command.v1.Step.statement:type_name -> rsqld.sql.v1.Statement
-	26, // 33: rsqld.command.v1.Bootstrap.member:type_name -> rsqld.command.v1.Member
-	43, // 34: rsqld.command.v1.Bootstrap.settings:type_name -> rsqld.command.v1.Bootstrap.SettingsEntry
-	27, // 35: rsqld.command.v1.Bootstrap.token:type_name -> rsqld.command.v1.MintToken
-	20, // 36: rsqld.command.v1.Bootstrap.authority:type_name -> rsqld.command.v1.Authority
-	47, // 37: rsqld.command.v1.Bootstrap.execution:type_name -> rsqld.sql.v1.Execution
-	20, // 38: rsqld.command.v1.TrustAuthority.authority:type_name -> rsqld.command.v1.Authority
-	44, // 39: rsqld.command.v1.ChangeSettings.settings:type_name -> rsqld.command.v1.ChangeSettings.SettingsEntry
-	26, // 40: rsqld.command.v1.UseToken.member:type_name -> rsqld.command.v1.Member
-	26, // 41: rsqld.command.v1.SetMember.member:type_name -> rsqld.command.v1.Member
-	0,  // 42: rsqld.command.v1.SetUser.action:type_name -> rsqld.command.v1.SetUser.Action
-	32, // 43: rsqld.command.v1.SetUser.user:type_name -> rsqld.command.v1.User
-	33, // 44: rsqld.command.v1.SetUser.token:type_name -> rsqld.command.v1.UserToken
-	26, // 45: rsqld.command.v1.Recover.survivor:type_name -> rsqld.command.v1.Member
-	47, // 46: rsqld.command.v1.SetExecution.execution:type_name -> rsqld.sql.v1.Execution
-	38, // 47: rsqld.command.v1.StoredResult.statements:type_name -> rsqld.command.v1.StoredStatement
-	40, // 48: rsqld.command.v1.StoredResult.error:type_name -> rsqld.command.v1.StoredError
-	45, // 49: rsqld.command.v1.StoredResult.session_values:type_name -> rsqld.sql.v1.SessionValues
-	39, // 50: rsqld.command.v1.StoredStatement.columns:type_name -> rsqld.command.v1.StoredColumn
-	1,  // 51: rsqld.command.v1.StoredError.kind:type_name -> rsqld.command.v1.StoredError.Kind
-	42, // 52: rsqld.command.v1.StoredPosition.databases:type_name -> rsqld.command.v1.StoredDatabase
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	28, // 4: rsqld.command.v1.Command.mint_token:type_name -> rsqld.command.v1.MintToken
+	30, // 5: rsqld.command.v1.Command.use_token:type_name -> rsqld.command.v1.UseToken
+	31, // 6: rsqld.command.v1.Command.set_member:type_name -> rsqld.command.v1.SetMember
+	20, // 7: rsqld.command.v1.Command.bootstrap:type_name -> rsqld.command.v1.Bootstrap
+	25, // 8: rsqld.command.v1.Command.change_settings:type_name -> rsqld.command.v1.ChangeSettings
+	26, // 9: rsqld.command.v1.Command.verify:type_name -> rsqld.command.v1.Verify
+	7,  // 10: rsqld.command.v1.Command.transaction:type_name -> rsqld.command.v1.Transaction
+	9,  // 11: rsqld.command.v1.Command.abandon:type_name -> rsqld.command.v1.Abandon
+	14, // 12: rsqld.command.v1.Command.restore:type_name -> rsqld.command.v1.Restore
+	35, // 13: rsqld.command.v1.Command.recover:type_name -> rsqld.command.v1.Recover
+	32, // 14: rsqld.command.v1.Command.set_user:type_name -> rsqld.command.v1.SetUser
+	29, // 15: rsqld.command.v1.Command.revoke_token:type_name -> rsqld.command.v1.RevokeToken
+	37, // 16: rsqld.command.v1.Command.set_time:type_name -> rsqld.command.v1.SetTime
+	22, // 17: rsqld.command.v1.Command.trust_authority:type_name -> rsqld.command.v1.TrustAuthority
+	23, // 18: rsqld.command.v1.Command.retire_authority:type_name -> rsqld.command.v1.RetireAuthority
+	36, // 19: rsqld.command.v1.Command.set_execution:type_name -> rsqld.command.v1.SetExecution
+	12, // 20: rsqld.command.v1.Command.upload_part:type_name -> rsqld.command.v1.UploadPart
+	13, // 21: rsqld.command.v1.Command.drop_upload:type_name -> rsqld.command.v1.DropUpload
+	15, // 22: rsqld.command.v1.Command.create_database:type_name -> rsqld.command.v1.CreateDatabase
+	17, // 23: rsqld.command.v1.Command.drop_database:type_name -> rsqld.command.v1.DropDatabase
+	18, // 24: rsqld.command.v1.Command.limit_database:type_name -> rsqld.command.v1.LimitDatabase
+	19, // 25: rsqld.command.v1.Command.reset_database:type_name -> rsqld.command.v1.ResetDatabase
+	16, // 26: rsqld.command.v1.Command.finish_database:type_name -> rsqld.command.v1.FinishDatabase
+	24, // 27: rsqld.command.v1.Command.set_predecessors:type_name -> rsqld.command.v1.SetPredecessors
+	10, // 28: rsqld.command.v1.Command.verdict:type_name -> rsqld.command.v1.Verdict
+	11, // 29: rsqld.command.v1.Command.failure:type_name -> rsqld.command.v1.Failure
+	47, // 30: rsqld.command.v1.Script.statements:type_name -> rsqld.sql.v1.Statement
+	4,  // 31: rsqld.command.v1.Script.reservations:type_name -> rsqld.command.v1.Reservation
+	8,  // 32: rsqld.command.v1.Transaction.steps:type_name -> rsqld.command.v1.Step
+	47, // 33: rsqld.command.v1.Step.statement:type_name -> rsqld.sql.v1.Statement
+	27, // 34: rsqld.command.v1.Bootstrap.member:type_name -> rsqld.command.v1.Member
+	44, // 35: rsqld.command.v1.Bootstrap.settings:type_name -> rsqld.command.v1.Bootstrap.SettingsEntry
+	28, // 36: rsqld.command.v1.Bootstrap.token:type_name -> rsqld.command.v1.MintToken
+	21, // 37: rsqld.command.v1.Bootstrap.authority:type_name -> rsqld.command.v1.Authority
+	48, // 38: rsqld.command.v1.Bootstrap.execution:type_name -> rsqld.sql.v1.Execution
+	21, // 39: rsqld.command.v1.TrustAuthority.authority:type_name -> rsqld.command.v1.Authority
+	45, // 40: rsqld.command.v1.ChangeSettings.settings:type_name -> rsqld.command.v1.ChangeSettings.SettingsEntry
+	27, // 41: rsqld.command.v1.UseToken.member:type_name -> rsqld.command.v1.Member
+	27, // 42: rsqld.command.v1.SetMember.member:type_name -> rsqld.command.v1.Member
+	0,  // 43: rsqld.command.v1.SetUser.action:type_name -> rsqld.command.v1.SetUser.Action
+	33, // 44: rsqld.command.v1.SetUser.user:type_name -> rsqld.command.v1.User
+	34, // 45: rsqld.command.v1.SetUser.token:type_name -> rsqld.command.v1.UserToken
+	27, // 46: rsqld.command.v1.Recover.survivor:type_name -> rsqld.command.v1.Member
+	48, // 47: rsqld.command.v1.SetExecution.execution:type_name -> rsqld.sql.v1.Execution
+	39, // 48: rsqld.command.v1.StoredResult.statements:type_name -> rsqld.command.v1.StoredStatement
+	41, // 49: rsqld.command.v1.StoredResult.error:type_name -> rsqld.command.v1.StoredError
+	46, // 50: rsqld.command.v1.StoredResult.session_values:type_name -> rsqld.sql.v1.SessionValues
+	40, // 51: rsqld.command.v1.StoredStatement.columns:type_name -> rsqld.command.v1.StoredColumn
+	1,  // 52: rsqld.command.v1.StoredError.kind:type_name -> rsqld.command.v1.StoredError.Kind
+	43, // 53: rsqld.command.v1.StoredPosition.databases:type_name -> rsqld.command.v1.StoredDatabase
+	54, // [54:54] is the sub-list for method output_type
+	54, // [54:54] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_db_command_command_proto_init() }
@@ -3661,8 +3728,8 @@ func file_db_command_command_proto_init() {
 		(*Command_Verdict)(nil),
 		(*Command_Failure)(nil),
 	}
-	file_db_command_command_proto_msgTypes[4].OneofWrappers = []any{}
-	file_db_command_command_proto_msgTypes[5].OneofWrappers = []any{
+	file_db_command_command_proto_msgTypes[5].OneofWrappers = []any{}
+	file_db_command_command_proto_msgTypes[6].OneofWrappers = []any{
 		(*Step_Statement)(nil),
 		(*Step_Savepoint)(nil),
 		(*Step_Release)(nil),
@@ -3674,7 +3741,7 @@ func file_db_command_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_db_command_command_proto_rawDesc), len(file_db_command_command_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   43,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

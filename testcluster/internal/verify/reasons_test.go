@@ -53,6 +53,7 @@ var reasons = []reason{
 	{"db/sqlite", "Conn.Scanned", "top shows it, and only the binding may reach into SQLite"},
 	{"db/engine", "QueryDone.Scanned Result.Scanned", "top shows the scanned rows"},
 	{"db/metric", "Use.Scanned Total.Scanned Statements.Recent", "top shows the scanned rows, and a recent interval"},
+	{"db/command/commandpb", "Reservation Script.Reservations Script.GetReservations", "generated for reserved ids"},
 	{"db/command/commandpb", "Rehearsed Command.Rehearsed Command.GetRehearsed", "generated for long writes"},
 	{"db/engine", "Engine.Rehearsals Engine.CurrentSteps Job.Brief Set.Halt Set.WritersProgress Work.Late",
 		"the node runs, shows and interrupts long writes"},
