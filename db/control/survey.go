@@ -77,6 +77,8 @@ type Condition struct {
 	Healings []Healing `json:"healings,omitempty"`
 	// LongWrites are the running ones, the oldest first. Only the leader has any.
 	LongWrites []LongWrite `json:"long_writes,omitempty"`
+	// Advice says how applications could be faster. Unlike a warning, it does not affect Survey.Well.
+	Advice []string `json:"advice,omitempty"`
 }
 
 // LongWrite is a request or a transaction that has computed for long. The other writers of its database wait for it.

@@ -16,13 +16,15 @@ import (
 type reserving struct {
 	*interactive
 	ids txn.ReservedIDs
+	// owner stands for the open transaction, but does not keep the lock.
+	owner *Transaction
 }
 
 func newReserving(t testing.TB, schema string) *reserving {
 	e, l := openEngine(t, Config{}), newLog(t)
 	l.bootstrap(nil)
 	l.apply(e)
-	x := &reserving{interactive: l.begin(e)}
+	x := &reserving{interactive: l.begin(e), owner: new(Transaction)}
 	t.Cleanup(func() { x.Kill(context.Canceled) })
 	x.must(schema)
 	return x
@@ -157,7 +159,7 @@ func TestReservedIDsAreThoseOfSQLite(t *testing.T) {
 			}
 		}
 		s := withArguments(test.text, test.args...)
-		rewritten := x.rewrite(x.Transaction, s)
+		rewritten := x.rewrite(x.owner, s)
 		if (rewritten != nil) != test.reserves {
 			t.Errorf("%s\n%s became %v", test.schema, test.text, rewritten)
 		}
@@ -218,7 +220,7 @@ func BenchmarkReservedIDs(b *testing.B) {
 		x.rewrite(new(Transaction), s)
 	}
 	for b.Loop() {
-		if rewritten, err := x.ids.Rewrite(w, x.Transaction, stmt, s); rewritten == nil {
+		if rewritten, err := x.ids.Rewrite(w, x.owner, stmt, s); rewritten == nil {
 			b.Fatal(err)
 		}
 	}

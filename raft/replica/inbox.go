@@ -199,7 +199,7 @@ func (b *inbox) propose(p *Proposal) (held bool, err error) {
 }
 
 // gatherTime is the longest time for which a patient proposal waits for others.
-const gatherTime = 8 * time.Millisecond
+const gatherTime = 24 * time.Millisecond
 
 // gathers reports whether the proposals wait for others.
 func (b *inbox) gathers() bool {

@@ -26,7 +26,7 @@ type Proposal struct {
 	Data []byte
 	// Reserved allows the command to use the space in the log that remains when the disk has none for another segment.
 	Reserved bool
-	// Patient lets a queued command wait a few milliseconds for the next ones, so that they share their messages and syncs.
+	// Patient lets a queued command wait up to 24 ms for the next ones, so that they share their messages and syncs.
 	Patient bool
 	// Membership, if not nil, is the change of membership. Then the fields above are ignored.
 	Membership *raft.Membership

@@ -54,7 +54,8 @@ func benchCommand() command {
 			var t target
 			var o benchOptions
 			workload := choose(flags, "workload", "write", "kind of requests", []string{"write", "read", "mixed", "bulk", "tx", "create", "tpcb"})
-			txlock := choose(flags, "txlock", "deferred", "kind of transactions", []string{"deferred", "immediate", "concurrent"})
+			txlock := choose(flags, "txlock", "deferred", "kind of transactions",
+				[]string{"deferred", "exclusive", "immediate", "concurrent"})
 			flags.IntVar(&o.clients, "clients", 8, "number of concurrent sessions, `N`")
 			flags.DurationVar(&o.duration, "duration", 10*time.Second, "duration of the measurement")
 			level := choose(flags, "level", "", levelUsage, repl.Levels)
@@ -65,6 +66,9 @@ func benchCommand() command {
 			return func(ctx context.Context, e *Environment, _ []string) error {
 				t.level = *level
 				o.workload, o.level, o.txlock = *workload, t.readLevel(), driver.TxLock(*txlock)
+				if o.txlock == driver.TxLockExclusive {
+					t.txlock = *txlock
+				}
 				if !flags.Changed("batch") {
 					o.batch = workloads[o.workload]
 				}

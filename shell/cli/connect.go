@@ -38,6 +38,7 @@ func connect(t target) (cluster, error) {
 		config.Addresses, config.NoDiscovery, config.Target = []string{t.only}, true, ""
 	}
 	config.Level = cmp.Or(driver.Level(t.level), config.Level)
+	config.TxLock = cmp.Or(driver.TxLock(t.txlock), config.TxLock)
 	if t.leader {
 		config.Target = driver.TargetLeader
 	}

@@ -37,6 +37,9 @@ func printSurvey(w io.Writer, s control.Survey) error {
 	}
 	for _, n := range s.Nodes {
 		printHealings(w, n)
+		for _, advice := range n.Advice {
+			fmt.Fprintf(w, "\nadvice: %s\n", repl.Visible(advice))
+		}
 		for _, write := range n.LongWrites {
 			fmt.Fprintf(w, "\nlong write in %s, whose other writers wait: %s; `rsqld cancel %s` ends it\n",
 				repl.Visible(write.Database), write.Progress(), repl.Visible(write.Session))

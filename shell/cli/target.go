@@ -34,6 +34,7 @@ type target struct {
 	database   string               // of --database; empty if not given
 	whole      bool                 // the command is about the cluster, and ignores the database in a DSN
 	level      string               // of reads; empty if not given
+	txlock     string               // the kind of a plain BEGIN; empty if not given
 	leader     bool                 // prefer the leader
 	isEmptied  bool                 // --cred or --token was given an empty value, as from an unset variable
 	isResolved bool                 // see Environment.resolve

@@ -17,6 +17,7 @@ var transactions = map[string]func(*benchmark) []driver.Request{
 // beginTexts contains the statement that begins each kind of transaction.
 var beginTexts = map[driver.TxLock]string{
 	driver.TxLockDeferred: "BEGIN", driver.TxLockImmediate: "BEGIN IMMEDIATE", driver.TxLockConcurrent: "BEGIN CONCURRENT",
+	driver.TxLockExclusive: "BEGIN", // only the configuration of the driver can select this kind
 }
 
 // readAndUpdate reads one row and updates as many as a batch has.

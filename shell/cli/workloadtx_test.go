@@ -81,3 +81,12 @@ func TestBenchTransactionsOnNode(t *testing.T) {
 		}
 	}
 }
+
+func TestBenchExclusive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := benchWorld("--workload", "create", "--txlock", "exclusive", "--clients", "1", "--duration", "30ms")
+		if code := w.run(); code != 0 || w.target.txlock != "exclusive" {
+			t.Errorf("exit code %d with txlock=%s: %s", code, w.target.txlock, w.err.String())
+		}
+	})
+}

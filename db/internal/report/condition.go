@@ -32,6 +32,7 @@ func (rp *Reporter) Condition(ctx context.Context) control.Condition {
 		Certificate: rp.keyring.Identity().Certificate.Leaf.NotAfter,
 		Connected:   []uint64{uint64(rp.self.Node)},
 		LongWrites:  rp.stores.LongWrites(),
+		Advice:      rp.stores.Advice(),
 	}
 	isReason := func(w control.Warning) bool { return strings.HasSuffix(failed.Message, w.Text) }
 	if failed != nil && !slices.ContainsFunc(c.Findings, isReason) {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -52,12 +53,34 @@ func (t *Tx) confirmError(ctx context.Context, failed *fault.Error) *fault.Error
 
 // Rollback ends the transaction. It returns an error if provisional results cannot be confirmed.
 func (t *Tx) Rollback(ctx context.Context, why error) *fault.Error {
+	failed := t.validate(ctx)
 	t.Abort(why)
+	if failed != nil {
+		return UnconfirmedError(failed)
+	}
 	if !t.hasDisclosed {
 		return nil
 	}
 	if failed := t.confirm(ctx); failed != nil {
 		return UnconfirmedError(failed)
+	}
+	return nil
+}
+
+// validate ensures that all results so far come from one state, unless the client knows that they are void. That is not
+// possible after the transaction has ended.
+func (t *Tx) validate(ctx context.Context) *fault.Error {
+	if txn.IsValidated(t.body) || t.isVoid {
+		return nil
+	}
+	defer t.work()()
+	if t.body.Err() == nil {
+		if failed := t.enter(ctx); failed != nil {
+			return failed
+		}
+	}
+	if err := txn.Validate(ctx, t.body); err != nil {
+		return statementError(err)
 	}
 	return nil
 }

@@ -265,6 +265,13 @@ func (l *fairLock) isContended() bool {
 	return len(l.queue) >= contended
 }
 
+// sharers returns the number of those who share the lock.
+func (l *fairLock) sharers() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.passing
+}
+
 // currentHolder returns the exclusive holder, or nil.
 func (l *fairLock) currentHolder() *holder {
 	l.mu.Lock()

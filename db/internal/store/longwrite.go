@@ -88,7 +88,7 @@ func (st *Store) lead(ctx context.Context, term raft.Term, c *commandpb.Command)
 	}
 	state := st.engine.State()
 	c.Budget, c.Rehearsed = nil, &commandpb.Rehearsed{Chain: state.Chain.Hash, Time: max(stamp, state.Time)}
-	Randomize(c, st.engine.Execution())
+	st.complete(c)
 	data, failed := st.encode(c)
 	if failed != nil {
 		return nil, failed

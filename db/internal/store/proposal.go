@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/disk"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/raft"
@@ -93,11 +94,23 @@ func (st *Store) encode(c *commandpb.Command) ([]byte, *fault.Error) {
 	return data, nil
 }
 
+// complete adds to a command what its execution needs besides the time. For a script, the caller has the write lock.
+func (st *Store) complete(c *commandpb.Command) {
+	version := st.engine.Execution()
+	Randomize(c, version)
+	if s := c.GetScript(); s != nil {
+		s.Reservations = nil // of an earlier attempt
+		if model.AvoidedIDs.In(version) {
+			s.Reservations = st.engine.Transactions().Reservations()
+		}
+	}
+}
+
 // queue completes a command, checks that there is room for it, and gives it its place in the order.
 func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Error) {
 	c := s.command
 	if c.Rehearsed == nil {
-		Randomize(c, st.engine.Execution())
+		st.complete(c)
 	}
 	data, failed := st.encode(c)
 	if failed != nil {
@@ -117,7 +130,7 @@ func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Erro
 	pending := st.engine.Expect(c, data, s.alone || noRoom) // without room, the log may refuse it
 	begun := st.confirmations.begun.Load()
 	// Commits leave the lock one by one. Sending each at once would cost a third of the rate of those that wait.
-	gathers := c.GetTransaction() != nil && !s.alone && st.writeLock.isContended()
+	gathers := c.GetTransaction() != nil && !s.alone && st.expectsCommits()
 	queued, err := st.replica.Queue(&replica.Proposal{
 		Term: s.term, Data: data, Reserved: reserved, Patient: gathers,
 		Done: func(_ replica.Applied, err error) {
@@ -137,6 +150,35 @@ func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Erro
 		return proposal{}, st.cluster.ProposalError(ctx, err)
 	}
 	return proposal{pending, queued, time.Now()}, nil
+}
+
+const (
+	// crowd is the number of active concurrent transactions from which commits gather.
+	crowd = 2 * contended
+	// activeTime is how long a transaction counts as active after a request.
+	activeTime = 8 * time.Millisecond
+)
+
+// expectsCommits reports whether further commits will probably follow soon. Transactions that are idle or wait for a
+// guard do not count, because they would only delay the others.
+func (st *Store) expectsCommits() bool {
+	if st.writeLock.isContended() {
+		return true
+	}
+	if st.beginLock.sharers() <= crowd { // one is that of the caller
+		return false
+	}
+	active, recently := 0, time.Now().Add(-activeTime)
+	for _, open := range st.open.Range {
+		t := open.(*Tx)
+		if quiet, is := t.idleSince(); (!is || quiet.After(recently)) && t.reader.awaited.Load() == nil {
+			active++
+		}
+		if active > crowd {
+			return true
+		}
+	}
+	return false
 }
 
 // await returns the result of a proposal after this node has applied it. If ctx ends, the command is withdrawn only if no transaction
@@ -180,6 +222,7 @@ func (st *Store) afterEntry(p *engine.Pending, f func()) {
 func (st *Store) drain(ctx context.Context) *fault.Error {
 	defer usage.Begin(ctx, usage.Log).End()
 	for p := st.engine.LastPending(); p != nil; p = st.engine.LastPending() {
+		st.replica.Hurry()
 		select {
 		case <-p.Done():
 		case <-ctx.Done():

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -55,18 +57,51 @@ func (t *Tx) Prepare(ctx context.Context, check func(Preparer) *fault.Error) (ch
 
 // Run executes a request under the write lock, up to its first error. Each result and the error are confirmed before
 // the caller gets them, see confirm.go.
-func (t *Tx) Run(ctx context.Context, request Request, sink Sink) *fault.Error {
+func (t *Tx) Run(ctx context.Context, request Request, sink Sink) (failed *fault.Error) {
 	defer t.work()()
+	defer func() { t.isVoid = failed != nil && failed.Retry == sqlpb.Retry_RETRY_TRANSACTION }()
+	if failed := t.takeGuards(ctx, request); failed != nil {
+		return failed
+	}
 	if failed := t.enter(ctx); failed != nil {
 		return failed
 	}
 	defer t.leave()
 	defer task.Extend(ctx, t.isWriting)()
-	failed := t.runTexts(ctx, request, sink)
+	failed = t.runTexts(ctx, request, sink)
 	if failed != nil {
 		failed.Index = t.Seen() // the error, or the rows before it, may show new entries
 	}
 	return failed
+}
+
+// takeGuards lets a concurrent transaction wait for those with which a request would probably conflict, see guard.go.
+// It does not hold the write lock while it waits. A deadlock ends it.
+func (t *Tx) takeGuards(ctx context.Context, request Request) *fault.Error {
+	if t.body.KeepsLock() {
+		return nil
+	}
+	st, began := t.store, time.Now()
+	for _, statement := range request.Statements[:min(len(request.Statements), txn.MaxObserved)] {
+		mustWait, err := st.guards.request(&t.reader, labelOf(statement))
+		if err != nil {
+			t.leave()
+			t.Kill(err)
+			st.measured.Conflicts.Add(1)
+			return RolledBackError(t.Err())
+		}
+		if mustWait {
+			t.leave()
+			limit := t.guardWait
+			if deadline, has := ctx.Deadline(); has {
+				limit = min(limit, deadline.Sub(began)/2) // the rest is for the statements
+			}
+			waiting, cancel := context.WithDeadline(ctx, began.Add(limit))
+			st.guards.wait(waiting, &t.reader)
+			cancel()
+		}
+	}
+	return nil
 }
 
 func (t *Tx) runTexts(ctx context.Context, request Request, sink Sink) (failed *fault.Error) {
@@ -79,12 +114,20 @@ func (t *Tx) runTexts(ctx context.Context, request Request, sink Sink) (failed *
 	for i, statement := range request.Statements {
 		text, args := statement.Sql, engine.NewArguments(statement)
 		isLast := !request.Atomic && i == len(request.Statements)-1
+		var label txn.Label
+		if !t.body.KeepsLock() {
+			label = labelOf(statement)
+		}
+		txn.SetRequest(t.body, txn.Request{Label: label, Provisional: request.Provisional})
 		for text != "" {
 			before := text
 			text, failed = t.runStatement(ctx, request, sink, text, &args, isLast)
 			if failed != nil {
 				return fault.AtStatement(i, before, failed)
 			}
+		}
+		if result, ok := txn.ResultOf(t.body, label); ok && label != (txn.Label{}) {
+			t.store.guards.noteResult(&t.reader, label, result)
 		}
 	}
 	return nil

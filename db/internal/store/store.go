@@ -25,7 +25,9 @@ type Store struct {
 	// before the entry is replicated.
 	writeLock fairLock
 	// beginLock is shared by the concurrent transactions while they are open, so that Quiesce can wait for them.
-	beginLock fairLock
+	beginLock  fairLock
+	guards     guards
+	contention contention
 	// open contains the open transaction of each Owner.
 	open sync.Map
 	// queueing is held while a command gets its place, which must be the same for the engine and the replica.

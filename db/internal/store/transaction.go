@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,15 +64,18 @@ func (st *Store) Begin(ctx context.Context, term raft.Term, owner Owner, o Begin
 	queueing, stop := o.queueing(ctx)
 	defer stop()
 	concurrent, leave := o.Concurrent && pipelines, func() {}
+	t.isExclusive = !concurrent
 	if concurrent {
 		if !st.beginLock.tryEnter() {
 			if failed := st.beginLock.enter(queueing); failed != nil {
 				return nil, failed
 			}
 		}
+		t.reader.name, t.guardWait = owner.ShownID, min(cmp.Or(o.LockTimeout, maxGuardWait), maxGuardWait)
 		end := st.BeginJob()
 		leave = func() {
 			end()
+			st.guards.release(&t.reader)
 			st.beginLock.leave()
 		}
 	}
@@ -174,6 +178,7 @@ func (t *Tx) Commit(ctx context.Context, seq uint64) (raft.Index, *fault.Error) 
 	if failed != nil {
 		return 0, failed
 	}
+	defer t.noteContention()
 	if steps == nil { // disclose has confirmed all that it has read
 		return t.Seen(), nil
 	}

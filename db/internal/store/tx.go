@@ -45,15 +45,24 @@ type Tx struct {
 	term   raft.Term
 	// number counts the transactions of the node.
 	number uint64
+	// reader holds the guards of a concurrent transaction, and guardWait bounds the waits of a request for them.
+	reader    reader
+	guardWait time.Duration
 
 	// Only the session's goroutine uses the following fields.
 
 	// isLocked reports that the transaction has acquired the write lock and not released it. supervise may have released it.
 	isLocked bool
+	// queued is the duration of its last wait for the lock. isExclusive reports that it began as an exclusive
+	// transaction, which waits only once.
+	queued      time.Duration
+	isExclusive bool
 	// isCurrent reports that a quorum has confirmed the leader after the transaction began.
 	isCurrent bool
 	// hasChanged reports that a statement has changed rows, and hasDisclosed that the client has unconfirmed results.
 	hasChanged, hasDisclosed bool
+	// isVoid reports that a request has told the client to retry the whole transaction.
+	isVoid bool
 
 	mu sync.Mutex // guards the fields below
 	// body executes the statements. It is set once, after the transaction has acquired the lock. Code that runs after
@@ -115,7 +124,8 @@ func (t *Tx) enter(ctx context.Context) *fault.Error {
 func (t *Tx) lock(ctx, queueing context.Context) *fault.Error {
 	st, began := t.store, time.Now()
 	failed := st.writeLock.acquire(queueing, &t.holder)
-	st.measured.Waits.Since(began)
+	t.queued = time.Since(began)
+	st.measured.Waits.AddTime(t.queued)
 	if failed != nil {
 		return failed
 	}
@@ -141,6 +151,7 @@ func (t *Tx) leave() {
 	}
 	if errors.Is(err, engine.ErrConflict) {
 		t.store.measured.Conflicts.Add(1)
+		t.store.guards.noteConflict(txn.Conflicting(t.body))
 	}
 	t.isLocked = false
 	t.store.writeLock.release(&t.holder)

@@ -8,7 +8,7 @@ type reason struct{ pkg, names, why string }
 
 var reasons = []reason{
 	{"db/sqlite", "Conn.ExecWithout", "the engine needs it, and only the binding may reach into SQLite"},
-	{"db/sqlite", "Conn.SaveRowEstimate", "the engine needs it, and only the binding may reach into SQLite"},
+	{"db/sqlite", "Conn.SaveRowEstimate Stmt.Trees", "the engine needs it, and only the binding may reach into SQLite"},
 	{"db/sqlite", `Conn.IsolateRuns Conn.ForgetViews Conn.InNestedUserSQL Stmt.NestsUserSQL Stmt.ShortenTexts
 		Conn.ReferencesRTree Conn.PrepareVisibleWith VisibleOptions Stmt.RecountOperations`,
 		"the writer needs them, and only the binding may reach into SQLite"},

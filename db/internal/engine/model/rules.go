@@ -104,6 +104,8 @@ const (
 	// ReplayableChanges: the change feed has no events of SQLite's and FTS5's own tables, and has the pragmas on which
 	// an ALTER TABLE depends. Clients continue at another node within an entry, so all must have the same events.
 	ReplayableChanges Rule = 5
+	// AvoidedIDs: the inserts of a script skip the ids of its reservations, see writer/explicitids.go.
+	AvoidedIDs Rule = 5
 	// RehearsedWrites: the nodes execute a long write before it is proposed, and its entry has the budget Rehearsed.
 	RehearsedWrites Rule = 5
 )

@@ -21,7 +21,7 @@ func (t *Transaction) withWriter(ctx context.Context, f writerFunc) error {
 		awaited, err := t.attempt(ctx, f)
 		if errors.Is(err, errPreempted) {
 			awaited = t.m.LastPending() // none follows while the caller has the lock
-		} else if awaited == nil {
+		} else if awaited == nil && !errors.Is(err, errNoShortcut) {
 			return err
 		}
 		if awaited != nil {
@@ -36,7 +36,7 @@ func (t *Transaction) withWriter(ctx context.Context, f writerFunc) error {
 	}
 }
 
-// attempt calls f once. It returns a pending entry or errPreempted if f had no effect and must be called later.
+// attempt calls f once. It returns a pending entry, errPreempted or errNoShortcut if f must be called again.
 func (t *Transaction) attempt(ctx context.Context, f writerFunc) (awaited *Pending, err error) {
 	if err := t.Err(); err != nil {
 		return nil, err
@@ -60,10 +60,14 @@ func (t *Transaction) attempt(ctx context.Context, f writerFunc) (awaited *Pendi
 		}
 	}()
 	awaited, err = h.speculate(ctx, t)
-	if err != nil {
+	switch {
+	case err != nil:
 		t.markEnded(err)
 		err = t.Err()
-	} else if awaited == nil {
+	case awaited != nil:
+	case t.candidate != "" && t.m.current.Load() != t:
+		err = t.shortcut(ctx, h, f)
+	default:
 		err = t.call(ctx, h, f)
 	}
 	returned = true
@@ -119,6 +123,7 @@ func (t *Transaction) call(ctx context.Context, h *Hold, f writerFunc) error {
 		t.fail(h, fatal.Err, entered)
 		return t.Err()
 	}
+	t.newest = model.SessionValuesOf(w.Conn)
 	t.review(h)
 	if cause != nil && model.Interrupted(err) {
 		return model.InterruptedError(ctx) // before the statement started, or during a read
@@ -143,7 +148,7 @@ func (t *Transaction) enter(h *Hold) error {
 		if w.Follows(model.SecretRandom) {
 			t.keys.writes = t.keys.reads
 		}
-	case isSameState && isOverdue:
+	case isSameState && (isOverdue || t.isUnvalidated):
 		err = t.readSet.validate(w, t.keys, earliest)
 	case isSameState:
 		err = t.replaySteps(w)
@@ -158,7 +163,7 @@ func (t *Transaction) enter(h *Hold) error {
 	}
 	if err == nil {
 		t.hasBase, t.base, t.basis = true, w.State.Chain.Hash, last(h.speculation.entries)
-		t.lockedTime = h.speculation.lockedTime
+		t.lockedTime, t.isUnvalidated = h.speculation.lockedTime, false
 	}
 	return err
 }
@@ -175,8 +180,7 @@ func (t *Transaction) replaySteps(w *writer.Writer) error {
 
 // review decides after a call whether the transaction is large, keeps the lock, and needs its read set.
 func (t *Transaction) review(h *Hold) {
-	w := h.writer
-	t.isLarge = t.isLarge || t.bytes > MaxSmallBytes || w.Work().Exceeds(w.State.Limits.Light) || w.StepsChangeSchema()
+	t.isLarge = t.isLarge || t.hasGrownLarge(h.writer)
 	if !t.keepsLock && (t.isLarge || t.readSet.isLong()) {
 		t.keepLock(h)
 	}
@@ -186,6 +190,10 @@ func (t *Transaction) review(h *Hold) {
 	if t.keepsLock && (t.basis == nil || t.Writes() || t.readSet.isLong()) { // IsCommitted will not compare reads
 		t.readSet.forget()
 	}
+}
+
+func (t *Transaction) hasGrownLarge(w *writer.Writer) bool {
+	return t.bytes > MaxSmallBytes || w.Work().Exceeds(w.State.Limits.Light) || w.StepsChangeSchema()
 }
 
 // fail ends the transaction because of a fatal error. byStatement is false if it has occurred before the new statement.

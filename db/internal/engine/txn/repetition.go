@@ -37,6 +37,8 @@ type readSet struct {
 	bytes, repeated int
 	// origin is that of the first statement.
 	origin origin
+	// conflicting is the result of Conflicting.
+	conflicting Label
 }
 
 // observed is a statement with the hash of its result.
@@ -45,6 +47,7 @@ type observed struct {
 	// isRead reports that the step is not a part of the entry.
 	isRead bool
 	result uint64
+	label  Label
 }
 
 // origin contains what must not change under a concurrent transaction, although its results may be the same: statements
@@ -139,6 +142,7 @@ func (h *readSet) validate(w *writer.Writer, keys randomKeys, earliest int64) er
 			return err
 		}
 		if _, isFatal := errors.AsType[*writer.FatalError](err); isFatal || result != r.result {
+			h.conflicting = r.label
 			return ErrConflict
 		}
 	}

@@ -2,55 +2,31 @@ package txn
 
 import (
 	"slices"
-	"strings"
 	"sync"
 
-	"github.com/rsqld/rsqld/db/internal/engine/policy"
+	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/sqlite"
-	"github.com/rsqld/rsqld/db/sqltext"
-	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
-)
-
-const (
-	// longestReserving is the length in bytes of the longest INSERT that gets reserved ids. A longer one is a bulk
-	// load, which keeps the write lock anyway.
-	longestReserving = 64 << 10
-	// cachedInserts is the maximum number of statements whose analysis is kept.
-	cachedInserts = 256
 )
 
 // ReservedIDs chooses the ids of the rows that concurrent transactions insert. SQLite would give each of them the same
 // next rowid, so that all but one would conflict. The ids become arguments of the INSERT, so a repetition and the entry
 // have the same ids.
 //
-// A reservation is not a lock: any statement with an automatic or explicit id can take a reserved one. The zero value
-// is ready for use.
+// A reservation is not a lock: a statement with an explicit id can take a reserved one, and so can one that must keep
+// automatic ids. The zero value is ready for use.
 type ReservedIDs struct {
-	// The following fields are guarded by the writer's lock. They describe the schema stamp of the connection conn.
-	conn  *sqlite.Conn
-	stamp sqlite.SchemaStamp
-	// inserts contains statements by their text, and nil for those that keep automatic ids.
-	inserts map[string]*reservingInsert
-	// tables contains tables by their folded name, and nil for those that keep automatic ids.
-	tables map[string]*rowidTable
-
 	mu   sync.Mutex // guards open
 	open []reservation
 }
 
 // reservation contains the ids that a statement of an open transaction has reserved.
 type reservation struct {
-	owner       *Transaction
-	table       *rowidTable
-	first, last int64
-}
-
-// reservingInsert is an INSERT that takes the id of each row as an argument.
-type reservingInsert struct {
-	sqltext.Extended
-	table *rowidTable
+	owner         *Transaction
+	table         string
+	autoincrement bool
+	first, last   int64
 }
 
 // Rewrite returns a statement that has the same effect as s, except that its rows get ids which no other open
@@ -60,23 +36,33 @@ type reservingInsert struct {
 func (r *ReservedIDs) Rewrite(
 	w *writer.Writer, owner *Transaction, stmt *sqlite.Stmt, s *sqlpb.Statement,
 ) (*sqlpb.Statement, error) {
-	// A temporary table may hide the table, and a temporary trigger may belong to it.
-	if len(s.Sql) > longestReserving || !sqltext.First(s.Sql).Is("insert") || w.Conn.HasTemporary() {
+	if owner.keepsLock && r.isEmpty() {
 		return nil, nil
 	}
-	in, err := r.analyze(w, s.Sql)
-	if in == nil || !in.fits(w, stmt) || !allNull(s.Args, in.Null) {
-		return nil, err
+	return w.WithIDs(stmt, s, func(ids writer.NewIDs) (int64, bool) { return r.reserve(owner, ids) })
+}
+
+func (r *ReservedIDs) isEmpty() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.open) == 0
+}
+
+// Reservations returns the largest reserved id of each table, for a script. The caller must hold its write lock until
+// it has announced the entry, so that later reservations see the rows.
+func (m *Manager) Reservations() (list []*commandpb.Reservation) {
+	r := &m.reservedIDs
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, x := range r.open {
+		i := slices.IndexFunc(list, func(known *commandpb.Reservation) bool { return string(known.Table) == x.table })
+		if i < 0 {
+			list = append(list, &commandpb.Reservation{Table: []byte(x.table), Last: x.last})
+		} else {
+			list[i].Last = max(list[i].Last, x.last)
+		}
 	}
-	last, err := in.table.lastID(w.Conn)
-	if err != nil {
-		return nil, err
-	}
-	first, ok := r.reserve(owner, in.table, last, len(in.After))
-	if !ok {
-		return nil, nil
-	}
-	return &sqlpb.Statement{Sql: in.SQL, Args: in.arguments(s.Args, first)}, nil
+	return list
 }
 
 // Release ends the reservations of a transaction. If it commits, the next rewrite must see its rows.
@@ -86,20 +72,22 @@ func (r *ReservedIDs) Release(owner *Transaction) {
 	r.open = slices.DeleteFunc(r.open, func(x reservation) bool { return x.owner == owner })
 }
 
-// reserve reserves count ids above last and above those of other transactions. ok is false near the largest rowid.
-func (r *ReservedIDs) reserve(owner *Transaction, table *rowidTable, last int64, count int) (first int64, ok bool) {
+// reserve reserves ids above those of other transactions, and returns the one before them. A transaction that keeps the
+// lock needs no reservation, and explicit ids only if the automatic ones are reserved.
+func (r *ReservedIDs) reserve(owner *Transaction, ids writer.NewIDs) (last int64, isExplicit bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	last = ids.Last
 	for _, x := range r.open {
-		if x.owner != owner && x.table.name == table.name {
+		if x.owner != owner && x.table == ids.Table {
 			last = max(last, x.last)
 		}
 	}
-	if last > policy.RoomyRowID {
-		return 0, false
+	if owner.keepsLock {
+		return last, last > ids.Last
 	}
-	r.open = append(r.open, reservation{owner, table, last + 1, last + int64(count)})
-	return last + 1, true
+	r.open = append(r.open, reservation{owner, ids.Table, ids.Autoincrement, last + 1, last + ids.Count})
+	return last, true
 }
 
 // noteInsert marks the transactions whose id a row has taken, if AUTOINCREMENT promises that an id is never used twice.
@@ -109,73 +97,8 @@ func (r *ReservedIDs) noteInsert(u sqlite.Update, by *Transaction) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, x := range r.open {
-		if x.first <= u.RowID && u.RowID <= x.last && x.owner != by && x.table.autoincrement &&
-			x.table.name == u.Table() {
+		if x.first <= u.RowID && u.RowID <= x.last && x.owner != by && x.autoincrement && x.table == u.Table() {
 			x.owner.hasLostID = true
 		}
 	}
-}
-
-// analyze returns the form of a statement with reserved ids, or nil.
-func (r *ReservedIDs) analyze(w *writer.Writer, text string) (*reservingInsert, error) {
-	if stamp := w.Conn.SchemaStamp(); r.conn != w.Conn || r.stamp != stamp || len(r.inserts) >= cachedInserts {
-		r.conn, r.stamp = w.Conn, stamp
-		r.inserts, r.tables = make(map[string]*reservingInsert), make(map[string]*rowidTable)
-	}
-	in, known := r.inserts[text]
-	if known {
-		return in, nil
-	}
-	text = strings.Clone(text) // it may be a part of a large request
-	if parsed := sqltext.ParseInsert(text); parsed != nil {
-		name := sqltext.FoldName(parsed.Table)
-		table, known := r.tables[name]
-		if !known {
-			var err error
-			table, err = readRowidTable(w, name)
-			if err != nil {
-				return nil, err
-			}
-			r.tables[name] = table
-		}
-		if table != nil {
-			if extended, ok := table.withIDs(parsed); ok {
-				in = &reservingInsert{extended, table}
-			}
-		}
-	}
-	r.inserts[text] = in
-	return in, nil
-}
-
-// fits reports whether the statement is within the limits that its original stmt is within.
-func (in *reservingInsert) fits(w *writer.Writer, stmt *sqlite.Stmt) bool {
-	return int64(len(in.SQL)) <= w.State.Limits.MaxStatement &&
-		stmt.ParamCount()+len(in.After) <= w.Conn.Limit(sqlite.LimitVariableNumber, -1) &&
-		len(in.table.inserted) < w.Conn.Limit(sqlite.LimitColumn, -1)
-}
-
-// arguments returns the original arguments with the ids from first on. The caller has bound them, so they are complete.
-func (in *reservingInsert) arguments(original []byte, first int64) []byte {
-	const packedInteger = 11 // bytes at most
-	args, taken := make([]byte, 0, len(original)+packedInteger*len(in.After)), 0
-	for i, after := range in.After {
-		var before []byte
-		before, original, _ = wire.CutRow(original, after-taken)
-		args, taken = wire.AppendInteger(append(args, before...), first+int64(i)), after
-	}
-	return append(args, original...)
-}
-
-// allNull reports whether the packed arguments with the given numbers, which ascend, are NULL.
-func allNull(args []byte, numbers []int) bool {
-	rest, skipped := args, 0
-	for _, number := range numbers {
-		_, rest, _ = wire.CutRow(rest, number-1-skipped)
-		skipped = number - 1
-		if v, _, err := wire.CutValue(rest); err != nil || v.Class != wire.Null {
-			return false
-		}
-	}
-	return true
 }

@@ -56,13 +56,16 @@ func (t *Transaction) run(
 		// The step is kept until the end of the transaction and must not refer to the memory of the request, which may
 		// be large.
 		kept := &sqlpb.Statement{Sql: strings.Clone(text[:len(text)-len(rest)]), Args: bytes.Clone(row)}
-		if r.Wrote && !t.keepsLock {
+		if r.Wrote {
 			stmt, kept, err = t.reserveIDs(w, stmt, kept)
 			if err != nil {
 				return r, "", err
 			}
 		}
 		step = &commandpb.Step{Kind: &commandpb.Step_Statement{Statement: kept}, Time: t.time, Seed: o.Seed}
+	}
+	if !t.keepsLock {
+		t.trees.add(stmt)
 	}
 	if r.Columns != nil {
 		r.Rows = t.m.config.Reads.NewSpool(share.UserOf(ctx))
@@ -108,12 +111,7 @@ func (t *Transaction) reserveIDs(
 	if rewritten == nil {
 		return stmt, s, nil
 	}
-	w.Preparer.Done(stmt)
-	stmt, _, err = w.Preparer.Prepare(rewritten.Sql)
-	if err == nil {
-		err = model.Bind(stmt, rewritten.Args)
-	}
-	return stmt, rewritten, w.State.Limits.Named(err)
+	return w.Substitute(stmt, s, rewritten)
 }
 
 // newHash returns the hash for the result of a statement, or nil if the read set does not need it.
@@ -147,7 +145,7 @@ func (t *Transaction) read(
 	err := model.Drain(stmt, func() error { return t.keepRow(stmt, r, hash) })
 	// other errors tell nothing about the rows
 	if err == nil || model.SQLiteCode(err) != sqlite.CodeOK && model.Deterministic(err) {
-		t.readSet.add(observed{step: step, isRead: true, result: hash.ofRead(err)})
+		t.readSet.add(observed{step: step, isRead: true, result: hash.ofRead(err), label: t.request.Label})
 	}
 	var fromSQLite *sqlite.Error
 	switch {
@@ -213,7 +211,7 @@ func (t *Transaction) checkSize(step *commandpb.Step) error {
 
 // record adds a step, whose result has a hash.
 func (t *Transaction) record(step *commandpb.Step, result uint64) {
-	t.readSet.add(observed{step: step, result: result})
+	t.readSet.add(observed{step: step, result: result, label: t.request.Label})
 	t.bytes += step.SizeVT() + stepOverhead
 	t.steps = append(t.steps, step)
 }

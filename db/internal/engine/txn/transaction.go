@@ -69,6 +69,14 @@ type Transaction struct {
 	basis   *Pending
 	// lockedTime is speculation.lockedTime when the statements have run last.
 	lockedTime int64
+	request    Request
+
+	// trees are those of the statements so far, and newest contains the values of the session after them. candidate is
+	// the text of the running statement if it may take a shortcut. isUnvalidated is the opposite of IsValidated.
+	trees         trees
+	newest        model.SessionValues
+	candidate     string
+	isUnvalidated bool
 
 	mu sync.Mutex // guards the following fields
 	// effort describes the writes that have ended, and computed is their time. writingSince is the beginning of the
@@ -165,6 +173,9 @@ func (t *Transaction) Run(
 ) (r StepResult, rest string, err error) {
 	var scanned int64
 	given := *args
+	if t.mayShortcut(text) {
+		t.candidate = text
+	}
 	err = t.withWriter(ctx, func(ctx context.Context, w *writer.Writer) error {
 		*args = given
 		t.time = max(t.time, o.UnixNano)
@@ -184,6 +195,7 @@ func (t *Transaction) Run(
 		scanned = w.Conn.Scanned() - earlier
 		return err
 	})
+	t.candidate = ""
 	usage.AddScanned(ctx, scanned)
 	if err != nil && r.Rows != nil {
 		err = errors.Join(err, r.Rows.Close())

@@ -8,6 +8,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 const (
@@ -24,6 +25,9 @@ func (w *Writer) script(s *commandpb.Script, r *model.Result) (err error) {
 	run := scriptRun{Writer: w, result: r, room: model.MaxResultBytes, isOneText: len(s.Statements) == 1}
 	if w.Follows(model.WholeResults) {
 		run.room = int(w.State.Limits.MaxResult)
+	}
+	if w.Follows(model.AvoidedIDs) {
+		run.reserved = s.Reservations
 	}
 	before := model.SessionValuesOf(w.Conn)
 	before.DeferForeignKeys = w.Conn.DeferForeignKeys()
@@ -55,6 +59,8 @@ func (w *Writer) script(s *commandpb.Script, r *model.Result) (err error) {
 type scriptRun struct {
 	*Writer
 	result *model.Result
+	// reserved contains the ids that inserts avoid.
+	reserved []*commandpb.Reservation
 	// room is the number of bytes of rows that the entry may still return.
 	room int
 	// names is the size in bytes of the lists of columns that are not shared.
@@ -95,7 +101,11 @@ func (x *scriptRun) next(text string, args *model.Arguments) (rest string, err e
 		x.Preparer.Done(stmt)
 		return rest, x.meter.breach
 	}
-	defer x.Preparer.Done(stmt)
+	defer func() {
+		if stmt != nil {
+			x.Preparer.Done(stmt)
+		}
+	}()
 	if verdict := x.Preparer.Analysis.Verdict(); verdict != nil {
 		return rest, verdict
 	}
@@ -113,6 +123,12 @@ func (x *scriptRun) next(text string, args *model.Arguments) (rest string, err e
 	}
 	if err := model.Bind(stmt, row); err != nil {
 		return rest, x.State.Limits.Named(err)
+	}
+	if len(x.reserved) > 0 {
+		stmt, err = x.avoidReserved(stmt, &sqlpb.Statement{Sql: text[:len(text)-len(rest)], Args: row}, x.reserved)
+		if err != nil {
+			return rest, err
+		}
 	}
 	if err := x.protect(rest); err != nil {
 		return rest, err

@@ -43,6 +43,9 @@ func (w *Writer) BeginSteps(unixNano int64, v model.SessionValues) error {
 	return nil
 }
 
+// LimitSteps makes the steps fail if they do more work than an ordinary script may. It directly follows BeginSteps.
+func (w *Writer) LimitSteps() { w.meter.beginEntry(w.State.Limits.Light) }
+
 // StepsChangeSchema reports whether the steps have changed the schema or used the temporary database.
 func (w *Writer) StepsChangeSchema() bool { return w.left.schema || w.Conn.HasTemporary() }
 

@@ -72,6 +72,7 @@ type Writer struct {
 	verify [8]byte
 	// changes records the changed rows.
 	changes recorder
+	inserts insertCache
 	// rebuilds contains the REINDEX statements that must follow the running statement.
 	rebuilds []string
 	// shadows is the check that must follow the current statement, or nil.

@@ -1,4 +1,4 @@
-package txn
+package writer
 
 import (
 	"fmt"
@@ -6,7 +6,6 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/policy"
-	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
@@ -28,7 +27,7 @@ type rowidTable struct {
 }
 
 // readRowidTable returns the table with a name, or nil if there is no such rowidTable.
-func readRowidTable(w *writer.Writer, name string) (*rowidTable, error) {
+func readRowidTable(w *Writer, name string) (*rowidTable, error) {
 	// Virtual tables have no root page. Only a table WITHOUT ROWID is also an index.
 	const definition = `SELECT name, sql FROM main.sqlite_schema
 		WHERE type = 'table' AND name = ?1 COLLATE NOCASE AND rootpage > 0
@@ -65,7 +64,7 @@ func readRowidTable(w *writer.Writer, name string) (*rowidTable, error) {
 	return &t, nil
 }
 
-func (t *rowidTable) readColumns(w *writer.Writer) error {
+func (t *rowidTable) readColumns(w *Writer) error {
 	// A primary key without an index is the rowid.
 	const columns = `SELECT name, hidden,
 		pk AND NOT EXISTS (SELECT 1 FROM builtin.pragma_index_list(?1, 'main') WHERE origin = 'pk')
@@ -85,7 +84,7 @@ func (t *rowidTable) readColumns(w *writer.Writer) error {
 }
 
 // readTriggers returns the definitions of all triggers by the folded names of their tables.
-func readTriggers(w *writer.Writer) (map[string][]string, error) {
+func readTriggers(w *Writer) (map[string][]string, error) {
 	triggers := make(map[string][]string)
 	const sql = "SELECT tbl_name, sql FROM main.sqlite_schema WHERE type = 'trigger'"
 	return triggers, w.Preparer.QueryDefinitions(sql, func(stmt *sqlite.Stmt) error {
