@@ -27,7 +27,8 @@ func (e *Engine) Pipelines() bool { return model.PipelinedCommits.In(e.Execution
 
 // Expect announces a command with its encoding before the caller proposes it. The caller announces all commands, in the
 // order of their proposals, and calls Drop for each one that may not be applied. Transactions wait for the entry
-// instead of executing it if barrier is set, and if it is neither an ordinary script nor a small transaction.
+// instead of executing it if barrier is set, and if it is neither an ordinary script nor a small transaction. The
+// command of a transaction must not change afterwards.
 func (e *Engine) Expect(c *commandpb.Command, data []byte, barrier bool) *Pending {
 	return e.txns.Expect(c, data, barrier)
 }

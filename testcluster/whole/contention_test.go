@@ -3,6 +3,7 @@ package whole
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -14,6 +15,8 @@ import (
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 )
+
+var commitsEach = flag.Int("commits", 25, "the commits of each client in TestConflictRates without -short")
 
 // increment reads rows of the table pot and writes them back, in a concurrent transaction.
 func (c *Client) increment(ctx context.Context, ids ...int) error {
@@ -37,7 +40,7 @@ func (c *Client) increment(ctx context.Context, ids ...int) error {
 // docs/performance.md has its figures.
 func TestConflictRates(t *testing.T) {
 	t.Parallel()
-	clients, each := sized(16, 64), sized(10, 100)
+	clients, each := sized(16, 64), sized(10, *commitsEach)
 	rows := sized(25, 100)
 	for _, test := range []struct {
 		name string

@@ -29,7 +29,7 @@ type Pending struct {
 
 	// barrier reports that transactions wait until the entry is applied.
 	barrier bool
-	// command is decoded when a transaction needs it.
+	// command is decoded when a transaction needs it, unless Expect has set it.
 	command *commandpb.Command
 }
 
@@ -38,6 +38,9 @@ func (m *Manager) Expect(c *commandpb.Command, data []byte, barrier bool) *Pendi
 	ordinary := (c.GetScript() != nil && c.Budget == nil || c.GetTransaction() != nil) && len(data) <= MaxSmallBytes
 	barrier = barrier || !ordinary || !model.PipelinedCommits.In(m.config.State().Execution.Version)
 	p := &Pending{list: &m.pending, seed: c.Seed, data: data, done: make(chan struct{}), barrier: barrier}
+	if c.GetTransaction() != nil { // unlike a script, it is never changed for another attempt
+		p.command = c
+	}
 	m.pending.mu.Lock()
 	defer m.pending.mu.Unlock()
 	m.pending.entries = append(m.pending.entries, p)
