@@ -90,7 +90,8 @@ func TestRecursiveTriggersOfSession(t *testing.T) {
 			create trigger r after insert on t when new.n < 5 begin insert into t values (new.n + 1); end`)
 		for _, test := range [][2]string{{"=on", "1|5"}, {"", usual}, {"=off", "0|2"}, {"", usual}} {
 			l.session = nil
-			l.session = l.must(e, "pragma recursive_triggers"+test[0], "delete from t", "insert into t values (9)").Session
+			pragma := "pragma recursive_triggers" + test[0]
+			l.session = l.must(e, pragma, "delete from t", "insert into t values (9)").Session
 			l.must(e, "insert into t values (1)")
 			const state = "select *, (select count(*) from t where n < 9) from pragma_recursive_triggers"
 			if got := readWith(t, e, l.session.Switches, state); got != test[1] {

@@ -38,8 +38,8 @@ func (NumberedArguments) Bind(parameters []string, args []driver.NamedValue, _ i
 	return values, nil
 }
 
-// find returns the position of the argument for a parameter with a name or a number, or -1. The name of an argument begins
-// with a letter.
+// find returns the position of the argument for a parameter with a name or a number, or -1. The name of an
+// argument begins with a letter.
 func find(parameter string, args []driver.NamedValue) int {
 	sign, name := parameter[0], parameter[1:]
 	if number, err := strconv.Atoi(name); err == nil && (sign == '?' || sign == '$') && name[0] != '0' {
@@ -115,7 +115,7 @@ func (e *CodedError) Error() string {
 	if e.Code() == busy {
 		code += " (SQLITE_BUSY)"
 	}
-	if advice, is := strings.CutPrefix(e.Cause.Message, kind); is { // programs search for the kind together with its code
+	if advice, is := strings.CutPrefix(e.Cause.Message, kind); is { // programs search for both together
 		return kind + code + advice
 	}
 	return kind + ": " + e.Cause.Message + code
@@ -132,8 +132,9 @@ func (e *CodedError) Unwrap() error {
 // CodeDescriptions describes the primary result codes.
 func CodeDescriptions() map[int]string {
 	texts := make(map[int]string)
-	for i, name := range strings.Fields(`ERROR INTERNAL PERM ABORT BUSY LOCKED NOMEM READONLY INTERRUPT IOERR CORRUPT NOTFOUND
-		FULL CANTOPEN PROTOCOL EMPTY SCHEMA TOOBIG CONSTRAINT MISMATCH MISUSE NOLFS AUTH FORMAT RANGE NOTADB NOTICE WARNING`) {
+	for i, name := range strings.Fields(`ERROR INTERNAL PERM ABORT BUSY LOCKED NOMEM READONLY INTERRUPT IOERR
+		CORRUPT NOTFOUND FULL CANTOPEN PROTOCOL EMPTY SCHEMA TOOBIG CONSTRAINT MISMATCH MISUSE NOLFS AUTH
+		FORMAT RANGE NOTADB NOTICE WARNING`) {
 		texts[i+1] = fmt.Sprintf("%s (SQLITE_%s)", CodeText(i+1), name)
 	}
 	return texts

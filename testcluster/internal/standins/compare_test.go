@@ -72,8 +72,8 @@ var differences = []difference{
 	{"modernc: the description of a code", "SQLITE_BUSY", "`ErrorCodeString`"},
 }
 
-// startCluster returns the data source name of a database, with %s for its name. The defaults that programs for SQLite do not
-// expect are in effect: foreign keys, recursive triggers and concurrent transactions.
+// startCluster returns the data source name of a database, with %s for its name. The defaults that programs
+// for SQLite do not expect are in effect: foreign keys, recursive triggers and concurrent transactions.
 func startCluster(t *testing.T, databases ...string) string {
 	config := testcluster.Config{Nodes: 3, Dir: t.TempDir(), Seed: 1, ElectionTimeout: 2 * time.Second}
 	c, err := testcluster.Start(t.Context(), config)

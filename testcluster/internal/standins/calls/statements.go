@@ -117,6 +117,9 @@ var statements = []scenario{
 	}},
 }
 
+// impatient sets a short busy timeout in all drivers.
+const impatient = "?_busy_timeout=100&_pragma=busy_timeout(100)"
+
 var transactions = []scenario{
 	{name: "commit and rollback", run: func(p *program) {
 		p.transact(nil, commit, func() { p.exec("INSERT INTO t(name) VALUES ('c')") })
@@ -174,7 +177,7 @@ var transactions = []scenario{
 			p.print("prepared", err == nil)
 		})
 	}},
-	{name: "a locked database", keys: "?_busy_timeout=100&_pragma=busy_timeout(100)&_txlock=immediate", run: func(p *program) {
+	{name: "a locked database", keys: impatient + "&_txlock=immediate", run: func(p *program) {
 		p.db.SetMaxOpenConns(2)
 		p.transact(nil, commit, func() {
 			began := time.Now()
@@ -183,7 +186,7 @@ var transactions = []scenario{
 			p.print("has waited", time.Since(began) >= 100*time.Millisecond)
 		})
 	}},
-	{name: "a transaction after one that has read", keys: "?_busy_timeout=100&_pragma=busy_timeout(100)", run: func(p *program) {
+	{name: "a transaction after one that has read", keys: impatient, run: func(p *program) {
 		p.db.SetMaxOpenConns(2)
 		p.transact(nil, commit, func() {
 			p.query("SELECT count(*) FROM t")
