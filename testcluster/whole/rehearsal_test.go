@@ -395,3 +395,34 @@ func TestLongWriteWithDifferentResults(t *testing.T) {
 		c.must(err)
 	})
 }
+
+// Before execution version 5, members may not know rehearsals. A long write is an ordinary entry, and tenants are confined.
+func TestLongWriteBeforeVersion5(t *testing.T) {
+	t.Parallel()
+	onStage(t, "shop", 400, func(s *stage) {
+		s.must(s.Admin().Control("set", "cluster.upgrade=manual", "sql.transaction_time=1s"))
+		s.must(s.Admin().Control("upgrade", "back"))
+		client := s.tenant()
+		for _, requests := range longForms {
+			done, _ := client.background(requests...)
+			s.must(<-done)
+		}
+		s.must(client.Exec("begin; drop table large"))
+		time.Sleep(2 * time.Second)
+		s.expectError(client.Exec("commit"), "sql.long_jobs.shop=on")
+		s.expectOutcomes("[0 0 0]", s.nodes...)
+	})
+}
+
+// A command that is larger than a part reaches the members, and a failure that keeps rows gets an entry.
+func TestLongWriteWithLargeText(t *testing.T) {
+	t.Parallel()
+	onStage(t, "default", 200, func(s *stage) {
+		client := s.in(s.database, s.Leader())
+		s.must(client.Exec("create unique index one on large(a)"))
+		text := "insert or fail /*" + strings.Repeat(" ", 1200<<10) + "*/ into large(a) " +
+			"with recursive c(i) as (select 1 union all select i + 1 from c) select min(i, 200) from c"
+		s.expectError(client.Exec(text), "UNIQUE")
+		s.expectOutcomes(adopted, s.nodes...)
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/raft"
@@ -61,13 +62,9 @@ func (mg *Manager) countDamage(damaged []engine.Database) int {
 
 // hasAtMostDamaged reports whether a peer answers that it has no more than a number of damaged databases.
 func (mg *Manager) hasAtMostDamaged(ctx context.Context, peer raft.ID, most int) bool {
-	type fact struct {
-		Key   string `column:"key"`
-		Value string `column:"value"`
-	}
-	facts, failed := cluster.Query[fact](ctx, mg.cluster, peer, "status")
+	facts, failed := cluster.Query[control.StatusValue](ctx, mg.cluster, peer, "status")
 	var damaged []engine.Database
-	if i := slices.IndexFunc(facts, func(f fact) bool { return f.Key == "damaged" }); i >= 0 {
+	if i := slices.IndexFunc(facts, func(f control.StatusValue) bool { return f.Key == "damaged" }); i >= 0 {
 		for name := range strings.FieldsSeq(facts[i].Value) {
 			d, _ := mg.databases.Lookup(name) // an unknown one counts too
 			damaged = append(damaged, d)
