@@ -272,7 +272,8 @@ bench: ## Measure all workloads on three processes, and reads in one (RSQLD_FLOO
 
 versus: build ## Compare with replicated PostgreSQL (PG: its bin directory) or with the build OTHER of rsqld, for ROUNDS (5) of TIME (2s) of all or some ROWS (a module of its own)
 	@cd testcluster/versus && $(GO) test . >&2 && $(GO) build -o ../../bin/versus .
-	@bin/versus -rsqld $(BINARY) $(if $(PG),-pg "$(PG)") $(if $(OTHER),-other "$(OTHER)") $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(TIME),-for $(TIME)) $(ROWS)
+	@bin/versus -rsqld $(BINARY) $(if $(PG),-pg "$(PG)") $(if $(OTHER),-other "$(OTHER)") \
+		$(if $(OTHER_CLIENT),-other-client "$(OTHER_CLIENT)") $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(TIME),-for $(TIME)) $(ROWS)
 
 ##@ Release
 

@@ -19,7 +19,7 @@ type cluster struct {
 	leader     string // its address
 	credential string // the file of the administrator
 	token      string // of the clients
-	nodes      [3]*process
+	nodes      [3]int // their process ids
 }
 
 func startCluster(h *host, name, program string) (*cluster, error) {
@@ -44,9 +44,11 @@ func startCluster(h *host, name, program string) (*cluster, error) {
 			args = append(args, "--join", c.leader, "--join-token", "@"+filepath.Join(data(0), "join-token"))
 		}
 		node := fmt.Sprintf("node %d of %s", i+1, name)
-		if c.nodes[i], err = h.serve(node, nil, program, args...); err != nil {
+		p, err := h.serve(node, nil, program, args...)
+		if err != nil {
 			return nil, err
 		}
+		c.nodes[i] = p.command.Process.Pid
 		err = h.await(node, func() error {
 			_, err := h.run(nil, program, "health", "--ready", "--addr", address, "--cred", c.credential)
 			return err
@@ -96,7 +98,7 @@ func (c *cluster) check() error {
 func (c *cluster) used() (leader, follower time.Duration, err error) {
 	var times [len(c.nodes)]time.Duration
 	for i, node := range c.nodes {
-		if times[i], err = processorTime(node.command.Process.Pid); err != nil {
+		if times[i], err = processorTime(node); err != nil {
 			return 0, 0, err
 		}
 	}

@@ -14,13 +14,14 @@ import (
 )
 
 type options struct {
-	rsqld    string
-	other    string
-	postgres string
-	rounds   int
-	duration time.Duration
-	verbose  bool
-	rows     []row
+	rsqld       string
+	other       string
+	otherClient string
+	postgres    string
+	rounds      int
+	duration    time.Duration
+	verbose     bool
+	rows        []row
 }
 
 func main() {
@@ -30,6 +31,8 @@ func main() {
 	flag.StringVar(&o.rsqld, "rsqld", "bin/rsqld", "the program to measure")
 	flag.StringVar(&o.other, "other", "", "another build of rsqld, which takes the place of PostgreSQL")
 	flag.StringVar(&o.postgres, "pg", os.Getenv("PG"), "the bin directory of PostgreSQL (default: $PG, else from PATH or pg_config)")
+	flag.StringVar(&o.otherClient, "other-client", "", "a build of this command with the driver for -other")
+	jobFile := flag.String("job", "", "take the measurement in this file for another process of this command")
 	flag.IntVar(&o.rounds, "rounds", 5, "measurements of each system for a row")
 	flag.DurationVar(&o.duration, "for", 2*time.Second, "duration of a measurement")
 	flag.BoolVar(&o.verbose, "v", false, "print each measurement with its latencies to the standard error")
@@ -38,6 +41,15 @@ func main() {
 		flag.PrintDefaults()
 	}
 	flag.Parse()
+	if *jobFile != "" {
+		if err := runJob(*jobFile, os.Stdout); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
+	if o.otherClient != "" && o.other == "" {
+		log.Fatal("-other-client needs -other")
+	}
 	if o.rounds < 1 || o.duration <= 0 {
 		log.Fatalf("%d rounds of %v measure nothing: both must be positive", o.rounds, o.duration)
 	}
@@ -85,9 +97,19 @@ func compare(h *host, o options, out io.Writer) error {
 	if _, err := io.WriteString(out, t.header()); err != nil {
 		return err
 	}
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	take := func(side int, r row) (sample, error) {
+		if o.otherClient == "" {
+			return measure(systems[side], r, o.duration)
+		}
+		return measureWith(h, []string{self, o.otherClient}[side], systems[side].(*cluster), r, o.duration)
+	}
 	for _, r := range o.rows {
 		samples, err := alternate(o.rounds, func(side int) (sample, error) {
-			s, err := measure(systems[side], r, o.duration)
+			s, err := take(side, r)
 			if err != nil {
 				return s, fmt.Errorf("%v on %s: %w", r, t.names[side], err)
 			}
@@ -103,7 +125,8 @@ func compare(h *host, o options, out io.Writer) error {
 			return err
 		}
 	}
-	return nil
+	_, err = io.WriteString(out, t.footer())
+	return err
 }
 
 // startSystems starts both systems and fills their tables.

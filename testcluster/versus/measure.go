@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	warmUp         = 300 * time.Millisecond // opens the connections
+	warmUp         = 300 * time.Millisecond // at most; opens the connections
 	maxRepetitions = 10                     // of an operation with a conflict
 )
 
@@ -90,9 +90,10 @@ func measure(s system, r row, duration time.Duration) (result sample, err error)
 
 	w := workloads[r.workload]
 	operation := func(random *rand.Rand) error { return w.do(db, random) }
-	if _, err := load(operation, r.clients, warmUp); err != nil {
+	if _, err := load(operation, r.clients, min(warmUp, duration/3)); err != nil {
 		return result, err
 	}
+	blended.Store(0)
 	rowsBefore, err := w.count(db)
 	if err != nil {
 		return result, err

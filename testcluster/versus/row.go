@@ -20,10 +20,12 @@ type row struct {
 	roundTrip  time.Duration // added between the clients and the server
 }
 
-// standardRows is the table of docs/performance.md.
-var standardRows = strings.Fields(`insert:1 insert:16 insert:64 bulk:4 read:1 read:16 page:1 page:16 report:1 report:4
-	create:1 checkout:1 tpcb:1 create:64 checkout:64 tpcb:64
-	create:64:concurrent checkout:64:concurrent tpcb:64:concurrent`)
+// standardRows are measured if no row is named.
+var standardRows = strings.Fields(`insert:1 insert:16 insert:64 bulk:4 read:1 read:16 blend:16
+	page:1 page:16 report:1 report:4 create:1 checkout:1 tpcb:1 create:64 checkout:64 tpcb:64
+	create:64:concurrent checkout:64:concurrent tpcb:64:concurrent
+	create:64:1ms checkout:64:1ms tpcb:64:1ms
+	create:64:concurrent:1ms checkout:64:concurrent:1ms tpcb:64:concurrent:1ms`)
 
 // chooseRows returns the rows that the arguments name, or the standard rows if there is no argument.
 func chooseRows(args []string) (rows []row, err error) {

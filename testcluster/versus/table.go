@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -9,12 +10,14 @@ import (
 
 // A table formats the samples of two systems as Markdown.
 type table struct {
-	names [2]string
-	costs bool // with the processor time of an operation
+	names  [2]string
+	costs  bool      // with the processor time of an operation
+	ratios []float64 // of the lines so far
 }
 
-func (t table) header() string {
+func (t *table) header() string {
 	cells := []string{"workload", "clients", t.names[0] + ", per second", t.names[1] + ", per second", "ratio"}
+	cells = append(cells, "median, ms", "99th percentile, ms")
 	if t.costs {
 		for _, part := range partNames {
 			cells = append(cells, fmt.Sprintf("%s, µs (%s / %s)", part, t.names[0], t.names[1]))
@@ -23,12 +26,20 @@ func (t table) header() string {
 	return join(cells) + strings.Repeat("|---", len(cells)) + "|\n"
 }
 
-func (t table) line(r row, samples [2][]sample) string {
+func (t *table) line(r row, samples [2][]sample) string {
 	medians := func(value func(sample) float64) (first, second float64) {
 		return median(samples[0], value), median(samples[1], value)
 	}
 	first, second := medians(sample.rate)
 	cells := []string{label(r), strconv.Itoa(r.clients), grouped(first), grouped(second), fmt.Sprintf("%.2f", first/second)}
+	t.ratios = append(t.ratios, first/second)
+	for _, latency := range []func(sample) float64{
+		func(s sample) float64 { return s.p50.Seconds() * 1e3 },
+		func(s sample) float64 { return s.p99.Seconds() * 1e3 },
+	} {
+		first, second := medians(latency)
+		cells = append(cells, fmt.Sprintf("%.3f / %.3f", first, second))
+	}
 	if t.costs {
 		for part := range partNames {
 			first, second := medians(func(s sample) float64 { return s.cost(part) })
@@ -36,6 +47,16 @@ func (t table) line(r row, samples [2][]sample) string {
 		}
 	}
 	return join(cells)
+}
+
+// footer sums up the lines, of which there is at least one.
+func (t *table) footer() string {
+	sum := 0.0
+	for _, ratio := range t.ratios {
+		sum += math.Log(ratio)
+	}
+	return fmt.Sprintf("\nThe geometric mean of the ratios is %.2f, and the lowest is %.2f.\n",
+		math.Exp(sum/float64(len(t.ratios))), slices.Min(t.ratios))
 }
 
 func join(cells []string) string { return "| " + strings.Join(cells, " | ") + " |\n" }

@@ -16,6 +16,7 @@ import (
 func TestChooseRows(t *testing.T) {
 	rows, err := chooseRows([]string{"tpcb", "read:3:2ms", "create:8:concurrent:1ms"})
 	want := []row{{"tpcb", 1, false, 0}, {"tpcb", 64, false, 0}, {"tpcb", 64, true, 0},
+		{"tpcb", 64, false, time.Millisecond}, {"tpcb", 64, true, time.Millisecond},
 		{"read", 3, false, 2 * time.Millisecond}, {"create", 8, true, time.Millisecond}}
 	if err != nil || !slices.Equal(rows, want) {
 		t.Errorf("got %v, %v, want %v", rows, err, want)
@@ -29,7 +30,7 @@ func TestChooseRows(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"":                      "the workloads are bulk, checkout",
+		"":                      "the workloads are blend, bulk, checkout",
 		"inserts:1":             "the workloads are",
 		"insert:":               "clients",
 		"insert:0":              "clients",
@@ -73,24 +74,33 @@ func TestAlternate(t *testing.T) {
 func TestTable(t *testing.T) {
 	of := func(counts ...int) (samples []sample) {
 		for _, count := range counts {
-			samples = append(samples, sample{operations: count, elapsed: 2 * time.Second, used: usage{time.Second, time.Second / 2, time.Second / 4}})
+			samples = append(samples, sample{operations: count, elapsed: 2 * time.Second,
+				p50: time.Millisecond, p99: time.Second, used: usage{time.Second, time.Second / 2, time.Second / 4}})
 		}
 		return samples
 	}
 	plain := table{names: [2]string{"rsqld", "PostgreSQL 18"}}
 	got := plain.header() + plain.line(row{"tpcb", 64, true, time.Millisecond}, [2][]sample{of(9e6, 10, 3e6, 2e6), of(1000, 2e6, 2e6, 2e6)})
-	want := "| workload | clients | rsqld, per second | PostgreSQL 18, per second | ratio |\n|---|---|---|---|---|\n" +
-		"| `tpcb` with `txlock=concurrent`, 1ms to the clients | 64 | 1,250,000 | 1,000,000 | 1.25 |\n"
+	want := "| workload | clients | rsqld, per second | PostgreSQL 18, per second | ratio |" +
+		" median, ms | 99th percentile, ms |\n|---|---|---|---|---|---|---|\n" +
+		"| `tpcb` with `txlock=concurrent`, 1ms to the clients | 64 | 1,250,000 | 1,000,000 | 1.25 |" +
+		" 1.000 / 1.000 | 1000.000 / 1000.000 |\n"
 	if got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 	paired := table{names: [2]string{"a", "b"}, costs: true}
 	got = paired.header() + paired.line(row{workload: "read", clients: 1}, [2][]sample{of(9000, 1000, 500), of(4000)})
-	want = "| workload | clients | a, per second | b, per second | ratio | leader, µs (a / b) | a follower, µs (a / b) | client, µs (a / b) |\n" +
-		"|---|---|---|---|---|---|---|---|\n" +
-		"| `read` by key | 1 | 500 | 2,000 | 0.25 | 1000.0 / 250.0 | 500.0 / 125.0 | 250.0 / 62.5 |\n"
+	want = "| workload | clients | a, per second | b, per second | ratio | median, ms | 99th percentile, ms |" +
+		" leader, µs (a / b) | a follower, µs (a / b) | client, µs (a / b) |\n" +
+		"|---|---|---|---|---|---|---|---|---|---|\n" +
+		"| `read` by key | 1 | 500 | 2,000 | 0.25 | 1.000 / 1.000 | 1000.000 / 1000.000 |" +
+		" 1000.0 / 250.0 | 500.0 / 125.0 | 250.0 / 62.5 |\n"
 	if got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
+	}
+	paired.line(row{workload: "read", clients: 2}, [2][]sample{of(1600), of(100)})
+	if got := paired.footer(); got != "\nThe geometric mean of the ratios is 2.00, and the lowest is 0.25.\n" {
+		t.Errorf("0.25 and 16 give %q", got)
 	}
 }
 

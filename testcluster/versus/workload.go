@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 )
 
 // A workload is one operation.
@@ -16,12 +17,16 @@ type workload struct {
 }
 
 var workloads = map[string]workload{
-	"insert": {table: "note", rows: 1, do: func(db *sql.DB, r *rand.Rand) error {
-		_, err := db.Exec("INSERT INTO note(owner, body) VALUES ($1, $2)", r.IntN(accounts), "a short note")
-		return err
-	}},
-	"read": {detail: " by key", do: func(db *sql.DB, r *rand.Rand) error {
-		_, err := number(db, "SELECT balance FROM account WHERE id = $1", 1+r.IntN(accounts))
+	"insert": {table: "note", rows: 1, do: insert},
+	"read":   {detail: " by key", do: read},
+	"blend": {detail: " of nine reads per insert", table: "note", do: func(db *sql.DB, r *rand.Rand) error {
+		if r.IntN(10) > 0 {
+			return read(db, r)
+		}
+		err := insert(db, r)
+		if err == nil {
+			blended.Add(1)
+		}
 		return err
 	}},
 	// page reads 100 consecutive rows, as a list in an application does.
@@ -98,6 +103,19 @@ var workloads = map[string]workload{
 	})},
 }
 
+// blended counts the acknowledged inserts of blend, which do not follow from the number of its operations.
+var blended atomic.Int64
+
+func insert(db *sql.DB, r *rand.Rand) error {
+	_, err := db.Exec("INSERT INTO note(owner, body) VALUES ($1, $2)", r.IntN(accounts), "a short note")
+	return err
+}
+
+func read(db *sql.DB, r *rand.Rand) error {
+	_, err := number(db, "SELECT balance FROM account WHERE id = $1", 1+r.IntN(accounts))
+	return err
+}
+
 var bulkInsert = func() string {
 	rows := make([]string, 100)
 	for i := range rows {
@@ -136,7 +154,7 @@ func (w workload) count(db *sql.DB) (int64, error) {
 // checkRows returns an error unless the workload's table has grown by the rows of the acknowledged operations.
 func (w workload) checkRows(db *sql.DB, before int64, operations int) error {
 	after, err := w.count(db)
-	if want := int64(operations * w.rows); err == nil && after-before != want {
+	if want := int64(operations*w.rows) + blended.Load(); err == nil && after-before != want {
 		return fmt.Errorf("%d rows were acknowledged, but %s has %d new ones", want, w.table, after-before)
 	}
 	return err
