@@ -104,6 +104,7 @@ func (e *Endpoint) secure(socket net.Conn) (secured *tls.Conn, other net.Conn, e
 		return nil, nil, err
 	}
 	if first[0] == tlsHandshake && !o.isOther {
+		o.Conn = sqlconn.Raw(socket)
 		return secured, nil, nil
 	}
 	o.muted = false

@@ -85,7 +85,7 @@ func secure(ctx context.Context, socket net.Conn, address string, credential *id
 	config := credential.ClientTLS()
 	config.NextProtos, config.ClientSessionCache, config.DynamicRecordSizingDisabled = protocols, options.Resumed, true
 	w := &watch{idle: cmp.Or(options.Idle, ClientIdle)}
-	secured := tls.Client(watchedSocket{socket, w}, config)
+	secured := tls.Client(watchedSocket{Raw(socket), w}, config)
 	if err := secured.HandshakeContext(ctx); err != nil {
 		return nil, errors.Join(explainDial(ctx, address, err), socket.Close())
 	}
