@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"runtime"
 	"runtime/debug"
 	"slices"
 
@@ -23,6 +24,8 @@ type mappedFile struct {
 	layer
 	// start is the address of the map, and size is the end of the highest page that was fetched.
 	start, size uintptr
+	// fileSize is the size that the file had when the map was last removed.
+	fileSize int64
 	// touched keeps the compiler from removing the access.
 	touched byte
 }
@@ -38,6 +41,9 @@ func (f *mappedFile) guard(tls *libc.TLS, file uintptr) bool {
 	}
 	m.FxRead = keepMethod(&f.layer, transferMethod(f.read))
 	m.FxFetch = keepMethod(&f.layer, fetchMethod(f.fetch))
+	if runtime.GOOS != "windows" { // where a mapped file cannot be shortened
+		m.FxUnfetch = keepMethod(&f.layer, unfetchMethod(f.unfetch))
+	}
 	return true
 }
 
@@ -61,6 +67,27 @@ func (f *mappedFile) fetch(tls *libc.TLS, file uintptr, offset int64, n int32, o
 		*at[uintptr](out) = 0
 	}
 	return rc
+}
+
+// unfetch is xUnfetch. After each commit of another connection, SQLite calls it without a page to remove the map, in
+// case the file has another size. That is rare, and a new map costs a fault for each page that is read.
+func (f *mappedFile) unfetch(tls *libc.TLS, file uintptr, offset int64, page uintptr) int32 {
+	if page == 0 && f.hasSameSize(tls, file) {
+		return lib.SQLITE_OK
+	}
+	return function[unfetchMethod](f.base.FxUnfetch)(tls, file, offset, page)
+}
+
+// hasSameSize updates fileSize, and reports whether it is known to be unchanged.
+func (f *mappedFile) hasSameSize(tls *libc.TLS, file uintptr) bool {
+	size := tls.Alloc(8)
+	defer tls.Free(8)
+	if function[sizeMethod](f.base.FxFileSize)(tls, file, size) != lib.SQLITE_OK {
+		return false
+	}
+	earlier := f.fileSize
+	f.fileSize = *at[int64](size)
+	return f.fileSize == earlier
 }
 
 // touch reads the first byte of a page. No system has smaller pages than PageSize.

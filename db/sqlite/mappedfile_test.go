@@ -6,6 +6,8 @@ import (
 	"errors"
 	"os"
 	"testing"
+
+	"modernc.org/libc"
 )
 
 // The pages after the end of a shortened file raise the same signal as a bad sector.
@@ -48,5 +50,46 @@ func TestLostPageOfMap(t *testing.T) {
 				t.Error("the remaining pages cannot be read")
 			}
 		})
+	}
+}
+
+func TestMapLastsUntilFileIsResized(t *testing.T) {
+	path := tempFile(t)
+	writer := mustOpen(t, path, WriterOptions(NewClock()))
+	mustExec(t, writer, "CREATE TABLE t(a, b)")
+	reader := mustOpen(t, path, ReaderOptions())
+	const sums = "SELECT count(*) || ' ' || total(a) || ' ' || total(unicode(hex(substr(b, -1)))) FROM t"
+	ask(t, reader, sums)
+
+	f, removed := reader.vfs.mapped, false
+	base, spy := f.base, *f.base
+	spy.FxUnfetch = keepMethod(&f.layer, func(tls *libc.TLS, file uintptr, offset int64, page uintptr) int32 {
+		removed = removed || page == 0
+		return function[unfetchMethod](base.FxUnfetch)(tls, file, offset, page)
+	})
+	f.base = &spy
+
+	const (
+		checkpoint = "PRAGMA wal_checkpoint(TRUNCATE);"
+		shrink     = "DELETE FROM t; PRAGMA incremental_vacuum;" + checkpoint
+		grow       = `WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 50)
+			INSERT INTO t SELECT 1000 + i, randomblob(30000) FROM c;` + checkpoint
+	)
+	for _, step := range []struct {
+		sql     string
+		removes bool
+	}{
+		{grow, true},
+		{"UPDATE t SET a = a + 1", false},
+		{"UPDATE t SET a = a + 1;" + checkpoint, false},
+		{shrink + grow, false},
+		{shrink, true},
+		{grow, true},
+	} {
+		removed = false
+		mustExec(t, writer, step.sql)
+		if got, want := ask(t, reader, sums), ask(t, writer, sums); got != want || removed != step.removes {
+			t.Errorf("%s: got %s, want %s; the map was removed: %t", step.sql, got, want, removed)
+		}
 	}
 }
