@@ -5,9 +5,11 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"fmt"
+	"hash/maphash"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/sqltext"
 )
@@ -18,8 +20,12 @@ import (
 
 // arguments returns the arguments of database/sql as Request.Args.
 func arguments(text string, args []driver.NamedValue) ([]any, error) {
-	if len(args) > 0 && hasDollarNumber(text) {
-		return arrange(text, args)
+	order, err := cachedOrder(text, args)
+	if err != nil {
+		return nil, err
+	}
+	if order != nil {
+		return arrange(order, args), nil
 	}
 	values := make([]any, len(args))
 	for i, arg := range args {
@@ -31,10 +37,59 @@ func arguments(text string, args []driver.NamedValue) ([]any, error) {
 	return values, nil
 }
 
-func hasDollarNumber(text string) bool {
-	if !strings.Contains(text, "$") {
-		return false
+// arrange returns the arguments at the indexes in order, followed by the named ones.
+func arrange(order []int, args []driver.NamedValue) []any {
+	values := make([]any, len(order))
+	for i, index := range order {
+		values[i] = args[index].Value
 	}
+	for _, arg := range args {
+		if isNamed(arg) {
+			values = append(values, sql.Named(arg.Name, arg.Value))
+		}
+	}
+	return values
+}
+
+func isNamed(arg driver.NamedValue) bool { return arg.Name != "" }
+
+// maxOrderBytes limits the memory of an entry of orders.
+const maxOrderBytes = 32 << 10
+
+// orders has recent results of orderOf at the hash of their text. Scanning an INSERT of many rows would otherwise be
+// most of the driver's work.
+var (
+	orders    [256]atomic.Pointer[knownOrder]
+	orderSeed = maphash.MakeSeed()
+)
+
+// A knownOrder is the order for a text with count arguments, none of which has a name.
+type knownOrder struct {
+	text  string
+	count int
+	order []int
+}
+
+// cachedOrder is orderOf. The caller must not change the result.
+func cachedOrder(text string, args []driver.NamedValue) ([]int, error) {
+	if len(args) == 0 || !strings.Contains(text, "$") {
+		return nil, nil
+	}
+	if slices.ContainsFunc(args, isNamed) {
+		return orderOf(text, args)
+	}
+	slot := &orders[maphash.String(orderSeed, text)%uint64(len(orders))]
+	if known := slot.Load(); known != nil && known.text == text && known.count == len(args) {
+		return known.order, nil
+	}
+	order, err := orderOf(text, args)
+	if err == nil && len(text)+8*cap(order) <= maxOrderBytes {
+		slot.Store(&knownOrder{strings.Clone(text), len(args), order})
+	}
+	return order, err
+}
+
+func hasDollarNumber(text string) bool {
 	s := sqltext.NewScanner(text)
 	for t := s.Next(); t.Kind != sqltext.End; t = s.Next() {
 		if t.Kind == sqltext.Parameter && dollarNumber(t.Text) > 0 {
@@ -56,14 +111,16 @@ func dollarNumber(parameter string) int {
 	return number
 }
 
-// arrange returns a value for each parameter of each statement that has no named argument, followed by the named
-// arguments. $N takes argument N, and any other parameter the argument at its position in its statement.
-func arrange(text string, args []driver.NamedValue) (values []any, err error) {
-	var named []any
-	names := make(map[string]bool)
+// orderOf returns an index of args for each parameter of each statement that has no named argument, or nil if the text
+// has no $N. $N takes argument N, and any other parameter the argument at its position in its statement.
+func orderOf(text string, args []driver.NamedValue) ([]int, error) {
+	if !hasDollarNumber(text) {
+		return nil, nil
+	}
+	order, names := make([]int, 0, len(args)), make(map[string]bool)
 	for _, arg := range args {
-		if arg.Name != "" {
-			named, names[arg.Name] = append(named, sql.Named(arg.Name, arg.Value)), true
+		if isNamed(arg) {
+			names[arg.Name] = true
 		}
 	}
 	highest := 0
@@ -78,13 +135,13 @@ func arrange(text string, args []driver.NamedValue) (values []any, err error) {
 			if number > len(args) || args[number-1].Name != "" && isName(parameter) {
 				return nil, argumentError("the parameter %s has no argument: %d are given", cmp.Or(parameter, "?"), len(args))
 			}
-			values, highest = append(values, args[number-1].Value), max(highest, number)
+			order, highest = append(order, number-1), max(highest, number)
 		}
 	}
 	if extra := slices.IndexFunc(args[highest:], func(arg driver.NamedValue) bool { return arg.Name == "" }); extra >= 0 {
 		return nil, argumentError("no parameter takes argument %d: $1 is the first argument in every statement of the text", highest+extra+1)
 	}
-	return append(values, named...), nil
+	return order, nil
 }
 
 // isName reports whether a parameter has a name instead of a number.

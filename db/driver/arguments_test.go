@@ -61,3 +61,27 @@ func FuzzArguments(f *testing.F) {
 		}
 	})
 }
+
+func TestCachedOrders(t *testing.T) {
+	for i := range 4 * len(orders) { // so that texts share slots
+		text := fmt.Sprintf("SELECT $%d, $%d, %d", 1+i%2, 2-i%2, i)
+		for _, from := range []int{10, 20} {
+			got, err := arguments(text, namedValues(from, from+1))
+			if err != nil || fmt.Sprint(got) != fmt.Sprint([]int{from + i%2, from + 1 - i%2}) {
+				t.Fatalf("%s: got %v, %v", text, got, err)
+			}
+		}
+		if got, err := arguments(text, namedValues(1, 2, 3)); err == nil {
+			t.Fatalf("%s takes three arguments as %v", text, got)
+		}
+	}
+	long := fmt.Sprintf("SELECT %*s", maxOrderBytes, "$1")
+	if _, err := arguments(long, namedValues(1)); err != nil {
+		t.Fatal(err)
+	}
+	for i := range orders {
+		if known := orders[i].Load(); known != nil && known.text == long {
+			t.Error("a long text is kept")
+		}
+	}
+}

@@ -16,8 +16,10 @@ const (
 	// MaxStatementBytes is the maximum length of a statement in Statements. Statements that begin equally up to there are
 	// counted together.
 	MaxStatementBytes = 1 << 10
-	// maxTexts is the maximum number of texts whose Statement is remembered.
-	maxTexts = 4000
+	// These limit the texts whose Statement is remembered: their number, the length of one, and that of all.
+	maxTexts        = 4000
+	maxTextBytes    = 16 << 10
+	maxAllTextBytes = 4 << 20
 )
 
 // Use describes one execution of a statement.
@@ -69,6 +71,7 @@ type Statements struct {
 	began time.Time
 	// byText contains the Statement of texts as clients have sent them, so that frequent texts are not normalized again.
 	byText     map[statementKey]*Statement
+	textBytes  int // of the keys of byText
 	normalized map[statementKey]*Statement
 }
 
@@ -99,8 +102,8 @@ func (s *Statements) find(key statementKey) *Statement {
 	normalized := statementKey{key.database, Normalize(key.text)}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.byText == nil || len(s.byText) >= maxTexts {
-		s.byText = make(map[statementKey]*Statement)
+	if s.byText == nil || len(s.byText) >= maxTexts || s.textBytes > maxAllTextBytes-maxTextBytes {
+		s.byText, s.textBytes = make(map[statementKey]*Statement), 0
 	}
 	if s.normalized == nil {
 		s.normalized, s.began = make(map[statementKey]*Statement), time.Now()
@@ -113,7 +116,8 @@ func (s *Statements) find(key statementKey) *Statement {
 		found = &Statement{Text: normalized.text, database: key.database, history: new(history)}
 		s.normalized[normalized] = found
 	}
-	if len(key.text) <= MaxStatementBytes {
+	if len(key.text) <= maxTextBytes {
+		s.textBytes += len(key.text)
 		s.byText[key] = found
 	}
 	return found
@@ -133,6 +137,7 @@ func (s *Statements) shrink() {
 	}
 	s.normalized = kept
 	clear(s.byText)
+	s.textBytes = 0
 }
 
 // Top returns the statements with the largest total duration, at most limit.
