@@ -29,16 +29,16 @@ func TestAllocations(t *testing.T) {
 		most float64
 		run  func()
 	}{
-		{"a write", 80, func() { check(pool.Exec("INSERT INTO note(owner, body) VALUES (?, ?)", 1000, "a note")) }},
-		{"a read", 33, func() { check(nil, pool.QueryRow("SELECT owner FROM note WHERE id = ?", 1000).Scan(&owner)) }},
-		{"a read of 100 rows", 340, func() {
+		{"a write", 76, func() { check(pool.Exec("INSERT INTO note(owner, body) VALUES (?, ?)", 1000, "a note")) }},
+		{"a read", 31, func() { check(nil, pool.QueryRow("SELECT owner FROM note WHERE id = ?", 1000).Scan(&owner)) }},
+		{"a read of 100 rows", 331, func() {
 			rows, err := pool.Query("SELECT owner, body FROM note WHERE id > ? LIMIT 100", 1000)
 			for check(nil, err); rows.Next(); {
 				check(nil, rows.Scan(&owner, &body))
 			}
 			check(nil, rows.Err())
 		}},
-		{"a transaction", 256, func() {
+		{"a transaction", 250, func() {
 			tx, err := pool.Begin()
 			check(nil, err)
 			check(tx.Exec("UPDATE note SET owner = owner + 1 WHERE id = ?", 1000))
@@ -46,7 +46,9 @@ func TestAllocations(t *testing.T) {
 			check(nil, tx.Commit())
 		}},
 	} {
-		if got := testing.AllocsPerRun(200, test.run); got > test.most {
+		got := testing.AllocsPerRun(200, test.run)
+		t.Logf("%s makes %v allocations", test.name, got)
+		if got > test.most {
 			t.Errorf("%s makes %v allocations, want at most %v", test.name, got, test.most)
 		}
 	}
