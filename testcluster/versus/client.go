@@ -60,7 +60,8 @@ func runJob(file string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	s, err := measure(&cluster{leader: j.Leader, credential: j.Credential, token: j.Token, nodes: j.Nodes}, r, j.Duration)
+	c := &cluster{leader: j.Leader, credential: j.Credential, token: j.Token, nodes: j.Nodes}
+	s, err := measure(c, r, j.Duration)
 	if err != nil {
 		return err
 	}
