@@ -4,6 +4,7 @@ package db_test
 
 import (
 	"database/sql"
+	"math"
 	"testing"
 
 	"github.com/rsqld/rsqld/db/rsqldtest"
@@ -46,7 +47,10 @@ func TestAllocations(t *testing.T) {
 			check(nil, tx.Commit())
 		}},
 	} {
-		got := testing.AllocsPerRun(200, test.run)
+		got := math.Inf(1)
+		for range 10 { // the periodic work of the node adds to some rounds
+			got = min(got, testing.AllocsPerRun(40, test.run))
+		}
 		t.Logf("%s makes %v allocations", test.name, got)
 		if got > test.most {
 			t.Errorf("%s makes %v allocations, want at most %v", test.name, got, test.most)
