@@ -10,7 +10,7 @@ import (
 
 // refused are statements that the policy refuses, with what the refusal says.
 var refused = []struct{ sql, says string }{
-	{"attach 'other.db' as other", "attach is not supported: a database here is one file replicated whole"},
+	{"attach 'other.db' as other", "attach is not supported: a session uses one database"},
 	{"attach ? as x", "attach is not supported"},
 	{"detach main", "detach is not supported"},
 	{"vacuum into 'copy.db'", "vacuum into is not supported"},
@@ -142,6 +142,17 @@ func TestPolicyAllows(t *testing.T) {
 	} {
 		if got := rowsOf(t, e, sql); got != want {
 			t.Errorf("%q: got %q, want %q", sql, got, want)
+		}
+	}
+}
+
+// The error of an entry is part of its result, so earlier execution versions keep their text.
+func TestAdviceForAttach(t *testing.T) {
+	t.Parallel()
+	for version, want := range map[uint32]string{4: "to the other cluster", 5: "to the other database"} {
+		l, e := openAt(t, version)
+		if err := l.run(e, "attach 'other.db' as other").Err; err == nil || !strings.HasSuffix(err.Error(), want) {
+			t.Errorf("version %d: %v", version, err)
 		}
 	}
 }

@@ -3,13 +3,13 @@
 create table t(a); insert into t values(1), (2); create table auto(id integer primary key autoincrement); analyze
 --- another file
 attach 'other.db' as other
-!!! attach is not supported: a database here is one file replicated whole; put the tables into it, or connect to the other cluster
+!!! attach is not supported: a session uses one database; put the tables into it, or open a second connection to the other database
 --- a file in memory
 attach ':memory:' as m
-!!! attach is not supported: a database here is one file replicated whole; put the tables into it, or connect to the other cluster
+!!! attach is not supported: a session uses one database; put the tables into it, or open a second connection to the other database
 --- a bound file name
 attach ? as x
-!!! attach is not supported: a database here is one file replicated whole; put the tables into it, or connect to the other cluster
+!!! attach is not supported: a session uses one database; put the tables into it, or open a second connection to the other database
 --- no file to detach
 detach main
 !!! detach is not supported: no other database can be attached
@@ -233,7 +233,7 @@ insert into t values('a' || char(0) || 'b') returning length(a), hex(a)
 >>> 1|610062
 --- EXPLAIN of what is refused
 explain attach 'x' as y
-!!! attach is not supported: a database here is one file replicated whole; put the tables into it, or connect to the other cluster
+!!! attach is not supported: a session uses one database; put the tables into it, or open a second connection to the other database
 --- EXPLAIN of an internal table
 explain query plan select * from _rsqld_tokens
 !!! access to _rsqld_* is not supported: names that begin with _rsqld belong to rsqld itself; choose another name

@@ -101,6 +101,8 @@ const (
 	NoticedTemporary Rule = 5
 	// AnsweredPragmas: the pragmas cache_spill, default_cache_size and empty_result_callbacks return a row.
 	AnsweredPragmas Rule = 5
+	// AttachAdvice: the refusal of ATTACH advises a connection to another database, not to another cluster.
+	AttachAdvice Rule = 5
 	// ReplayableChanges: the change feed has no events of SQLite's and FTS5's own tables, and has the pragmas on which
 	// an ALTER TABLE depends. Clients continue at another node within an entry, so all must have the same events.
 	ReplayableChanges Rule = 5

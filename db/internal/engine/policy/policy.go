@@ -129,7 +129,7 @@ func (f *Analysis) authorize(a sqlite.Action) sqlite.Decision {
 func (f *Analysis) check(a sqlite.Action) *model.PolicyError {
 	switch a.Op {
 	case sqlite.OpAttach, sqlite.OpDetach:
-		return refuseAttach(a.Op)
+		return refuseAttach(a.Op, f.version)
 	case sqlite.OpTransaction:
 		f.transaction = refuseTransaction(strings.ToLower(a.Arg1))
 		return nil
@@ -325,9 +325,13 @@ var aggregates = map[string]bool{
 // sql.max_steps could not end a write.
 var Modules = map[string]bool{"fts5": true, "rtree": true, "rtree_i32": true, "geopoly": true}
 
-func refuseAttach(op sqlite.Op) *model.PolicyError {
+func refuseAttach(op sqlite.Op, version uint32) *model.PolicyError {
 	if op == sqlite.OpDetach {
 		return model.NotSupported("detach", "no other database can be attached")
+	}
+	if model.AttachAdvice.In(version) {
+		return model.NotSupported("attach",
+			"a session uses one database; put the tables into it, or open a second connection to the other database")
 	}
 	return model.NotSupported("attach",
 		"a database here is one file replicated whole; put the tables into it, or connect to the other cluster")
