@@ -41,7 +41,7 @@ type restoreOptions struct {
 func archiveCommand() command {
 	return command{
 		name: "archive", args: "ACTION [ADDRESS]", most: 2, actions: archiveActions,
-		summary: "list or verify an archive (start --archive), restore any moment from it, " +
+		summary: "list or verify an archive (start --archive), restore a point in time from it, " +
 			"add a snapshot to it, or print a new key for it",
 		define: func(flags *pflag.FlagSet) action {
 			t := target{leader: true}

@@ -48,7 +48,7 @@ func usageLine(c command) string {
 }
 
 func printCommands(w io.Writer) {
-	fmt.Fprintln(w, "rsqld is a replicated SQL database in one program. Without a command, it runs start.")
+	fmt.Fprintln(w, "rsqld is a replicated SQL database in one binary. Without a command, it runs start.")
 	for _, group := range commandGroups() {
 		fmt.Fprintf(w, "\n%s:\n", group.title)
 		for _, c := range group.commands {

@@ -15,7 +15,7 @@ func commandGroups() []commandGroup {
 			clusterCommand("nodes", "", 0, "list the members of the cluster"),
 			clusterCommand("sessions", "", 0, "list the sessions of the cluster, what they execute, what they wait for, and who blocks them"),
 			topCommand(),
-			clusterCommand("verify", "", 0, "compare a hash of the databases on all nodes at the same log index"),
+			clusterCommand("verify", "", 0, "run a consistency check: compare the databases on all nodes"),
 			benchCommand(),
 		}},
 		{"Change the cluster", []command{
@@ -33,7 +33,7 @@ func commandGroups() []commandGroup {
 		{"Save and recover", []command{
 			backupCommand(), restoreCommand(), archiveCommand(), dumpCommand(), inspectCommand(), recoverCommand(), migrateCommand(),
 		}},
-		{"About the program", []command{versionCommand(), completionCommand(), helpCommand()}},
+		{"About rsqld", []command{versionCommand(), completionCommand(), helpCommand()}},
 	}
 }
 

@@ -161,7 +161,7 @@ func (n *narrator) succession(ctx context.Context, begun time.Time, before int, 
 	switch {
 	case elected && leader != before:
 		n.say("n%d has the votes of a majority and is the leader of term %d after %v. "+
-			"Unanswered writes are repeated under the same numbers, so each one is executed once.",
+			"Unanswered writes are retried under the same numbers, so each one is executed once.",
 			leader, state.Term, time.Since(begun).Round(time.Millisecond))
 	case !elected:
 		n.noLeader()

@@ -38,11 +38,11 @@ var clusterSettings = []clusterSetting{
 	{engine.SettingLightRows, "20000", "1 or more", "rows that an ordinary request changes"},
 	{engine.SettingLightBytes, "33554432", "1 or more", "bytes of the values that an ordinary request computes and " +
 		"writes, and of its largest value multiplied by the number of its functions and comparisons"},
-	{engine.SettingMaxValue, "30000000", "2097152 to 1000000000", "bytes of a text, a blob or a row"},
+	{engine.SettingMaxValue, "30000000", "2097152 to 1000000000", "bytes of a TEXT value, a BLOB or a row"},
 	{engine.SettingMaxResult, "33554432", "1048576 to 1000000000",
 		"bytes of the rows that a write, or an atomic request with a write, returns"},
 	{engine.SettingMaxStatement, "33554432", "1024 to 1000000000",
-		"bytes of one statement; a text of several statements may be longer"},
+		"bytes of one statement; an SQL string with several may be longer"},
 	{engine.SettingMaxParameters, "32766", "100 to 32766", "the highest number of a parameter"},
 	{engine.SettingTargetVoters, "0", "0 to 64", "the number of voters that the leader maintains; with 0, it promotes " +
 		"every learner that did not ask to remain one, and replaces no voter"},
@@ -53,13 +53,13 @@ var clusterSettings = []clusterSetting{
 	{engine.SettingLeaders, "", "names or ids", "the preferred leaders, the best one first, separated by commas"},
 	{engine.SettingUpgrade, "auto", "auto, manual",
 		"whether the leader changes to the next execution version when all nodes contain it"},
-	{engine.SettingVerifyInterval, "24h", "off, 1s or more", "the time between two comparisons of all nodes"},
+	{engine.SettingVerifyInterval, "24h", "off, 1s or more", "the time between two consistency checks"},
 	{"cluster.restore_key", "on", "on, off",
 		"whether backup --all and the archive get the key that --keep-tokens needs for the shell and the Go driver"},
 	{engine.SettingKeepChanges, "off", "off, 1m or more", "how long the nodes keep changed rows for the change feed"},
 	{engine.SettingMaxDatabases, "1000", "0 to 10000", "the number of databases besides default"},
 	{engine.SettingDatabaseBytes, "off", "off, 1048576 or more",
-		"the size of each database that has no limit of its own, also of default"},
+		"the size of each database that has no limit of its own, including default"},
 }
 
 func printSettings(w io.Writer) {

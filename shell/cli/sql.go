@@ -52,7 +52,7 @@ func sqlCommand() command {
 			var list []input
 			var all allDatabases
 			var options repl.Options
-			flags.VarP(inputs{&list, false}, "command", "c", "run an SQL text or a dot command, may be repeated")
+			flags.VarP(inputs{&list, false}, "command", "c", "run an SQL string or a dot command, may be repeated")
 			flags.VarP(inputs{&list, true}, "file", "f", "run a file, - is stdin, may be repeated")
 			mode := choose(flags, "format", "", "output mode (default box on a terminal, else csv)", repl.Modes)
 			level := choose(flags, "level", "", levelUsage, repl.Levels)

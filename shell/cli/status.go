@@ -21,7 +21,7 @@ const surveyTimeout = 30 * time.Second
 
 func statusCommand() command {
 	return command{
-		name: "status", summary: "show whether the cluster is well; exit with code 1 if there is a warning",
+		name: "status", summary: "show whether the cluster is healthy; exit with code 1 if there is a warning",
 		define: func(flags *pflag.FlagSet) action {
 			var t target
 			var node string

@@ -9,7 +9,7 @@ import (
 
 func upgradeCommand() command {
 	return command{
-		name: "upgrade", summary: "make all nodes execute writes with the next version after their programs were replaced; --back: the previous one",
+		name: "upgrade", summary: "make all nodes execute writes with the next version after their binaries were replaced; --back: the previous one",
 		define: func(flags *pflag.FlagSet) action {
 			var t target
 			t.flags(flags)

@@ -35,7 +35,7 @@ type userOptions struct {
 func userCommand() command {
 	return command{
 		name: "user", args: "ACTION [NAME]", most: 2, actions: userActions,
-		summary: "list, add, change or remove users; print or revoke the tokens with which programs connect",
+		summary: "list, add, change or remove users; print or revoke the tokens with which clients connect",
 		define: func(flags *pflag.FlagSet) action {
 			var t target
 			var o userOptions

@@ -35,7 +35,7 @@ func clusterCommands() []Command {
 		{".top", topUsage, "list the statements that took the most time; --plans shows their query plans", 0, 3, dotTop},
 		{".cancel", "SESSION", "end the statement or the transaction of a session", 1, 1, dotControl("cancel")},
 		{".upgrade", "[back]", "make all nodes execute writes with the next version; back: the previous one", 0, 1, dotControl("upgrade")},
-		{".verify", "", "compare a hash of the databases on all nodes at the same log index", 0, 0, dotVerify},
+		{".verify", "", "run a consistency check: compare the databases on all nodes", 0, 0, dotVerify},
 		{".level", "[LEVEL]", "show or set the consistency level of reads; local, session, linearizable or strong", 0, 1, dotLevel},
 	}
 }

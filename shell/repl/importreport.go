@@ -120,7 +120,7 @@ func (m *importer) reportLoaded(failure error) {
 			counted(len(m.doubtful), "row"), m.order.Name, last.line, m.resume(last.record), m.resume(m.done))
 	case failure != nil && m.loaded > 0 && m.shell.Client.Transaction() != driver.TxNone:
 		fmt.Fprintf(m.shell.Stderr, "the rest of %s was not loaded, and the imported rows are not committed:\n"+
-			"  if the transaction is rolled back, as it is when a script fails, repeat the whole import\n"+
+			"  if the transaction is rolled back, as it is when a script fails, retry the whole import\n"+
 			"  only within this transaction or after its COMMIT, continue with %s\n", m.order.Name, m.resume(m.done))
 	case failure != nil && m.loaded > 0:
 		fmt.Fprintf(m.shell.Stderr, "the rest of %s was not loaded: continue with %s\n", m.order.Name, m.resume(m.done))

@@ -115,7 +115,7 @@ func TestImportInTransaction(t *testing.T) {
 	l := newLoader(t, 2)
 	l.transaction, l.refuse["2"] = driver.TxOpen, &driver.Error{Class: driver.ClassSQL, Message: "refused", Offset: -1}
 	said, _ := importFile(t, l, numbered(4), "")
-	if !strings.Contains(said, "a script fails, repeat the whole import") ||
+	if !strings.Contains(said, "a script fails, retry the whole import") ||
 		!strings.Contains(said, "only within this transaction or after its COMMIT, continue with --skip 2") {
 		t.Error(said)
 	}

@@ -172,10 +172,10 @@ func oneLine(part string) string {
 
 // advice contains the hint for each class of error.
 var advice = map[driver.Class]string{
-	driver.ClassBusy:           "nothing was executed, and the statement can be repeated",
+	driver.ClassBusy:           "nothing was executed, and the statement can be retried",
 	driver.ClassNoQuorum:       "nothing was executed; .nodes shows which nodes are reachable, and reads at .level local still work",
-	driver.ClassOutcomeUnknown: "the write may have been executed: check that before you repeat it",
-	driver.ClassExecuted:       "the statement was executed, and only its rows are missing: do not repeat it",
+	driver.ClassOutcomeUnknown: "the write may have been executed: check that before you retry it",
+	driver.ClassExecuted:       "the statement was executed, and only its rows are missing: do not retry it",
 	driver.ClassStale:          "this node has not applied all that the session has seen; try again, or read older data with .level local",
 	driver.ClassTooLarge:       "split the statement into smaller ones",
 	driver.ClassDenied:         "",

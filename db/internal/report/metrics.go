@@ -130,7 +130,7 @@ func (rp *Reporter) storageMetrics() []metric.Family {
 func (rp *Reporter) verifyMetrics() []metric.Family {
 	last := rp.verifier.Last()
 	results := metric.Family{Name: "rsqld_verify_result", Kind: metric.Gauge, Labels: []string{"result"},
-		Help: "1 for the result of the last comparison of the content of all nodes, and 0 for the other results."}
+		Help: "1 for the result of the last consistency check, and 0 for the other results."}
 	for _, r := range []verify.Result{verify.Equal, verify.Differs, verify.Incomplete} {
 		value := metric.Value{Labels: []string{string(r)}}
 		if r == last.Result {
@@ -148,7 +148,7 @@ func (rp *Reporter) verifyMetrics() []metric.Family {
 		measure.Gauge("rsqld_healed_timestamp_seconds",
 			"Unix time at which this node last found a wrong or damaged copy that it has replaced, or 0.", healed),
 		results,
-		measure.Gauge("rsqld_verify_timestamp_seconds", "Unix time of that comparison, or before it of the first start of the node.",
+		measure.Gauge("rsqld_verify_timestamp_seconds", "Unix time of that check, or before it of the first start of the node.",
 			float64(last.Time.Unix())),
 		measure.Gauge("rsqld_verify_interval_seconds", "The setting cluster.verify_interval, or 0 if it is off.",
 			rp.engine.State().VerifyInterval().Seconds()),

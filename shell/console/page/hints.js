@@ -8,12 +8,12 @@ import { keywords } from "./words.js";
 
 /** advice contains the hint for each code of an error. */
 const advice = new Map([
-  ["SQLITE_BUSY", "nothing was executed, and the statement can be repeated"],
-  ["SQLITE_BUSY_SNAPSHOT", "the transaction was rolled back: run ROLLBACK unless this was its COMMIT, and repeat it from its beginning"],
+  ["SQLITE_BUSY", "nothing was executed, and the statement can be retried"],
+  ["SQLITE_BUSY_SNAPSHOT", "the transaction was rolled back: run ROLLBACK unless this was its COMMIT, and retry it from its beginning"],
   ["SQLITE_READONLY", "writes need the switch read-only to be off, and a user with the role write"],
   ["NO_QUORUM", "nothing was executed; the overview shows which nodes are reachable, and reads at level local still work"],
-  ["OUTCOME_UNKNOWN", "the write may have been executed: check that before you repeat it"],
-  ["RESPONSE_TOO_LARGE", "the statement was executed, and only its rows are missing: do not repeat it"],
+  ["OUTCOME_UNKNOWN", "the write may have been executed: check that before you retry it"],
+  ["RESPONSE_TOO_LARGE", "the statement was executed, and only its rows are missing: do not retry it"],
   ["STALE", "this node has not applied all that the page has seen; try again, or read older data at level local"],
   ["SQLITE_TOOBIG", "split the statement into smaller ones"],
   ["SQLITE_FULL", "nothing was executed; free space on the disks, or delete rows: DELETE and DROP still work"],

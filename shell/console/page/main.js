@@ -64,7 +64,7 @@ function showDetails(id, disc) {
   const rows = r && !member.lost ? {
     role: `${r.role}, term ${r.term}`, address: r.address, version: r.version, applied: `entry ${r.applied}`, "election timeout": `${r.timeout} ms`,
     "database files": size(r.database), log: size(r.log), "free on disk": r.free ? size(r.free) : "unknown", ...(r.reads !== undefined && { reads: `${r.reads}/s` }),
-    "last comparison": r.compared ? `${new Date(r.compared).toLocaleString()}: ${r.comparison}` : "none yet",
+    "consistency check": r.compared ? `${new Date(r.compared).toLocaleString()}: ${r.comparison}` : "none yet",
   } : { address: member.address };
   fill(box,
     html("h3", {}, member.name), member.lost && html("p", { class: "lost" }, member.lost), html("dl", {}, Object.entries(rows).map(([name, value]) => [html("dt", {}, name), html("dd", {}, value)])),
