@@ -17,6 +17,7 @@
 //     row if it has not tried it
 //   - archiver, healed: ask which object of the archive announces the leader; have a healing recorded there
 //   - snapshot: requests a snapshot
+//   - rehearse, rehearsal, rehearsal_end: start a long write on a member; fetch its command; wait for its end
 //   - waits_here, costs_here, cancel_here: the part of one node in sessions, statements and cancel
 //   - sessions_here, top_here: the first two of these for peers before 0.4.0. An argument adds the column
 //     database: *, or for top_here the id of one
