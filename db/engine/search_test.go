@@ -170,6 +170,7 @@ func (s *search) act(i int) {
 	case x == nil:
 		s.note("%d: begin concurrent", i)
 		s.sessions[i] = s.log.beginConcurrent(s.leader)
+		txn.SetRequest(s.sessions[i].Transaction, txn.Request{Provisional: i > 0})
 	case n > 1:
 		text := s.statement()
 		if s.IntN(12) == 0 {
@@ -221,7 +222,9 @@ func (s *search) write(text string) {
 		s.log.session = new(SessionValues)
 	}
 	s.note("entry %d: %s %v", s.log.next(), text, args)
-	s.log.expect(s.leader, s.log.statement(text, args...))
+	script := &commandpb.Script{Reservations: s.leader.txns.Reservations()}
+	script.Statements = append(script.Statements, withArguments(text, args...))
+	s.log.expect(s.leader, s.log.command(&commandpb.Command{Body: &commandpb.Command_Script{Script: script}}))
 	s.log.session = nil
 }
 
@@ -240,6 +243,10 @@ func (s *search) look(text string) {
 
 // await applies the entries for which the next call of a transaction would wait.
 func (s *search) await(x *interactive) {
+	if !x.KeepsLock() { // a call of its own would validate it, and leave no room for a shortcut
+		x = s.log.beginConcurrent(s.leader)
+		defer x.Kill(context.Canceled)
+	}
 	for {
 		awaited, err := txn.Attempt(s.t.Context(), x.Transaction, func(context.Context, *writer.Writer) error { return nil })
 		if s.expectRegular(err); awaited == nil {

@@ -117,13 +117,16 @@ func TestWritesAvoidReservedIDs(t *testing.T) {
 			for _, write := range []driver.Request{
 				{SQL: two},
 				{SQL: "insert into NOTE(a) values(?); insert into note(a) values(?)", Args: []any{"b", "c"}, Atomic: true},
-				{SQL: "begin immediate; " + two + "; commit"},
+				{SQL: "begin immediate; " + two},
 				{SQL: fmt.Sprintf(heavy, lightSteps/10)}, // it has a trial
 				{SQL: fmt.Sprintf(heavy, lightSteps)},    // it is a long write
 			} {
 				c.must(other.Exec("drop table if exists note; create table note(" + key + " a)"))
 				c.must(client.Exec(concurrent + "; insert into note(a) values('a')"))
 				_, err := other.execute(c.Context(), write)
+				if other.conn.Transaction() == driver.TxOpen {
+					c.must(other.Exec("commit"))
+				}
 				c.must(errors.Join(err, client.Exec("commit")))
 				c.must(client.Exec(concurrent + "; insert into note(a) values('undone'); rollback"))
 				c.must(other.Exec("insert into note(a) values('d')"))
@@ -182,7 +185,8 @@ func TestIdleTransactionsDelayNoCommit(t *testing.T) {
 		c.Network.Place(0, time.Millisecond)
 		time.Sleep(time.Second)
 		begun := time.Now()
-		c.must(client.Exec(concurrent + "; insert into note values(1); commit"))
+		_, err := client.within(c.Context(), client.conn.Commit, concurrent, "insert into note values(1)")
+		c.must(err)
 		if took := time.Since(begun); took >= 24*time.Millisecond {
 			c.Errorf("the transaction took %v", took)
 		}
