@@ -116,7 +116,8 @@ func TestWritesAvoidReservedIDs(t *testing.T) {
 		for _, key := range []string{"", "id integer primary key,", "id integer primary key autoincrement,"} {
 			for _, write := range []driver.Request{
 				{SQL: two},
-				{SQL: "insert into NOTE(a) values(?); insert into note(a) values(?)", Args: []any{"b", "c"}, Atomic: true},
+				{SQL: "insert into NOTE(a) values(?); insert into note(a) values(?)",
+					Args: []any{"b", "c"}, Atomic: true},
 				{SQL: "begin immediate; " + two},
 				{SQL: fmt.Sprintf(heavy, lightSteps/10)}, // it has a trial
 				{SQL: fmt.Sprintf(heavy, lightSteps)},    // it is a long write
@@ -164,7 +165,8 @@ func TestRollbackValidates(t *testing.T) {
 				c.must(client.Exec(concurrent + "; select n from a"))
 				c.must(other.Exec(test.other))
 				for i, text := range append([]string{"delete from b where n = 1"}, test.rest...) {
-					if err := client.Exec(text); isConflict(err) != (i == test.failsAt) || isConflict(err) != (err != nil) {
+					err := client.Exec(text)
+					if isConflict(err) != (i == test.failsAt) || isConflict(err) != (err != nil) {
 						c.Errorf("%v at %v: %s returns %v", test, n, text, err)
 					}
 				}
