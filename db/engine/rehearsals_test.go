@@ -252,6 +252,36 @@ func TestResourcesOfRehearsals(t *testing.T) {
 	}
 }
 
+// A runaway transaction has the room of a rehearsal, and its space returns without a further write.
+func TestRoomOfTransactions(t *testing.T) {
+	const large = endlessBlobs + " limit 200000"
+	for text, want := range map[string]error{
+		large:                                   ErrTrialSpace,
+		"insert into t values(randomblob(3e6))": ErrTrialSpace,
+		"insert into t " + fromTen + "select randomblob(3000) from (select i from c limit 200000) order by 1": ErrTempSpace,
+	} {
+		e, l := openEngine(t, Config{MaxTempBytes: 1 << 20, KeptLogBytes: 1 << 20}), newLog(t)
+		l.bootstrap(nil)
+		l.must(e, "create table t(n)")
+		e.disk.FreeSpace = func(string) (int64, error) { return DefaultReserve + 16<<20 - e.Size(), nil }
+		x := l.begin(e)
+		var err error
+		for err == nil && e.Size() < 500<<20 {
+			_, err = x.try(text)
+		}
+		if !errors.Is(err, want) || x.Err() == nil {
+			t.Fatalf("%s: %v, want %v", text, err, want)
+		}
+		for e.Trim(); e.checkpointer.IsRunning(); {
+			time.Sleep(time.Millisecond)
+		}
+		if e.Trim(); e.Size() > 2<<20 {
+			t.Errorf("%s leaves %d bytes", text, e.Size())
+		}
+		l.must(e, "insert into t values(1)")
+	}
+}
+
 // Halt ends an entry without a result.
 func TestHalt(t *testing.T) {
 	for _, text := range []string{endlessCount, "delete from t"} {

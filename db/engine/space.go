@@ -51,26 +51,42 @@ func (e *Engine) Shrink() error {
 	if err := e.reopen(h); err != nil {
 		return err
 	}
-	e.checkpointer.Shrink(h.Writer())
+	return e.shrink(h.Writer())
+}
+
+func (e *Engine) shrink(w *writer.Writer) error {
+	e.checkpointer.Shrink(w)
 	info, err := os.Stat(e.file() + "-wal")
 	if err != nil || info.Size() < leastTruncated {
 		return err
 	}
-	return h.Writer().TruncateLog()
+	return w.TruncateLog()
 }
 
 // leastTruncated is the length of SQLite's write-ahead log from which Shrink truncates it.
 const leastTruncated = 1 << 20
 
-// Trim is Shrink if the file is larger than its pages require. It does nothing while entries are applied or a large
-// transaction is open.
+// Trim is Shrink if the file is larger than its pages require, or a transaction that was rolled back has left a large
+// write-ahead log. It does nothing while entries are applied or a large transaction is open.
 func (e *Engine) Trim() {
 	h := e.txns.Lock(txn.IfFree)
 	if h == nil {
 		return
 	}
 	defer h.Unlock()
-	if pages, fileBytes, ok := e.extent(h); ok && fileBytes > pages.All*sqlite.PageSize {
+	switch pages, fileBytes, ok := e.extent(h); {
+	case !ok:
+	case e.hasSlack(h.Writer()):
+		if err := e.shrink(h.Writer()); err != nil {
+			e.log.Debug("SQLite's write-ahead log cannot be truncated", "err", err)
+		}
+	case fileBytes > pages.All*sqlite.PageSize:
 		e.checkpointer.Shrink(h.Writer())
 	}
+}
+
+// hasSlack reports whether the write-ahead log has more than Config.KeptLogBytes after its last commit.
+func (e *Engine) hasSlack(w *writer.Writer) bool {
+	info, err := os.Stat(e.file() + "-wal")
+	return err == nil && info.Size()-int64(w.LogFrames())*writer.FrameBytes > e.config.KeptLogBytes
 }

@@ -12,7 +12,7 @@ import (
 // triggers do. Such a command may exceed the limit of its database and use the reserve of the disks. Results of entries
 // depend on this function.
 func OnlyDeletes(c *commandpb.Command) bool {
-	adds := func(s *sqlpb.Statement) bool { return !onlyDeletes(s.GetSql()) }
+	adds := func(s *sqlpb.Statement) bool { return !TextOnlyDeletes(s.GetSql()) }
 	switch body := c.Body.(type) {
 	case *commandpb.Command_Script:
 		return !slices.ContainsFunc(body.Script.Statements, adds)
@@ -24,8 +24,8 @@ func OnlyDeletes(c *commandpb.Command) bool {
 	return false
 }
 
-// onlyDeletes is OnlyDeletes for the statements of a text.
-func onlyDeletes(text string) bool {
+// TextOnlyDeletes is OnlyDeletes for the statements of a text.
+func TextOnlyDeletes(text string) bool {
 	for text = sqltext.Skip(text); text != ""; text = sqltext.Skip(text) {
 		s := sqltext.NewScanner(text)
 		switch {

@@ -36,7 +36,7 @@ type Outcome struct {
 type Rehearsal struct {
 	runner  *Runner
 	command *commandpb.Command
-	user    share.User
+	options Options
 	room    *room
 
 	// ctx ends if the rehearsal must be rolled back.
@@ -92,7 +92,7 @@ func (r *Rehearsal) run(w *writer.Writer, loan *txn.Loan) {
 }
 
 func (r *Rehearsal) execute(w *writer.Writer) Outcome {
-	go r.room.watch(r.finished, r.cancel)
+	go r.room.watch(r.options.UsesReserve, r.finished, r.cancel)
 	result, err := r.compute(w)
 	if err == nil && !result.Repeated && model.Doubtful(result.Err) {
 		err = result.Err
@@ -104,7 +104,7 @@ func (r *Rehearsal) execute(w *writer.Writer) Outcome {
 	if err != nil {
 		r.runner.config.Failed(err)
 	}
-	if err := cmp.Or(err, r.room.check()); err != nil {
+	if err := cmp.Or(err, r.room.check(r.options.UsesReserve)); err != nil {
 		return Outcome{Err: w.State.Limits.Named(w.Explain(err))}
 	}
 	work := w.Work()
@@ -128,7 +128,7 @@ func (r *Rehearsal) compute(w *writer.Writer) (_ *model.Result, err error) {
 	defer w.Conn.ChargeTo(&config.Limits.Memory.Writer)
 	defer model.InterruptOnDone(r.ctx, w.Conn.Interrupt)()
 
-	t := turn{pool: config.Turns, user: r.user}
+	t := turn{pool: config.Turns, user: r.options.User}
 	defer t.release()
 	return w.Rehearse(r.command, config.AgeAfter(r.command.Time), func() bool {
 		return r.ctx.Err() == nil && (r.isAwaited.Load() || t.renew(r.ctx))

@@ -10,17 +10,13 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
-	"github.com/rsqld/rsqld/db/sqlite"
 )
 
-const (
-	// checkInterval is the time between two checks of the disk, in which a write adds a few MiB.
-	checkInterval = 20 * time.Millisecond
-	// writebackBytes is the growth of the write-ahead log after which its pages are sent to the disk. Otherwise the
-	// first sync after the commit would delay those of the Raft log for seconds.
-	writebackBytes = 4 << 20
-)
+// writebackBytes is the growth of the write-ahead log after which its pages are sent to the disk. Otherwise the first
+// sync after the commit would delay those of the Raft log for seconds.
+const writebackBytes = 4 << 20
 
 // TempBytes counts the temporary files of a writer. It implements sqlite.TempSpace, and refuses nothing.
 type TempBytes struct{ bytes atomic.Int64 }
@@ -39,26 +35,20 @@ type room struct {
 	// log is the path of the write-ahead log, and before its size at the beginning.
 	log    string
 	before int64
-	// reserve is the space that must remain besides.
-	reserve int64
-	limits  model.Settings
+	limits model.Settings
 }
 
-// newRoom returns the room of a writer without a transaction, or an error if there is none.
-func newRoom(config *Config, w *writer.Writer, usesReserve bool) (_ *room, err error) {
-	m := &room{config: config, log: config.LogFile(), reserve: config.Limits.Disk.Reserve, limits: w.State.Limits}
-	if usesReserve {
-		m.reserve = 0
-	}
-	// The size of the file shows the changed pages only after they have filled the part that SQLite reuses.
-	if err := w.TruncateLog(); err != nil && model.SQLiteCode(err) != sqlite.CodeBusy {
-		return nil, err
-	}
+// newRoom returns the room for what a writer changes from now on.
+func newRoom(config *Config, w *writer.Writer) (_ *room, err error) {
+	m := &room{config: config, log: config.LogFile(), limits: w.State.Limits}
 	m.before, err = m.growth()
-	if err != nil {
-		return nil, err
-	}
-	return m, m.check()
+	return m, err
+}
+
+// NewRoom implements txn.Config.NewRoom: a transaction has the same room as the rehearsal of its commit.
+func (rn *Runner) NewRoom(w *writer.Writer) (txn.Room, error) {
+	m, err := newRoom(&rn.config, w)
+	return m.check, err
 }
 
 // growth returns the bytes by which the write-ahead log has grown.
@@ -72,8 +62,12 @@ func (m *room) growth() (int64, error) {
 	return info.Size() - m.before, nil
 }
 
-// check returns an error if the rehearsal has taken too much.
-func (m *room) check() error {
+// check implements txn.Room.
+func (m *room) check(usesReserve bool) error {
+	reserve := m.config.Limits.Disk.Reserve
+	if usesReserve {
+		reserve = 0
+	}
 	changed, err := m.growth()
 	temp, maxTemp := m.config.Temp.bytes.Load(), m.config.MaxTempBytes
 	switch {
@@ -86,17 +80,17 @@ func (m *room) check() error {
 		return fmt.Errorf("%w: %w", files.ErrTempSpace, limit)
 	}
 	// A node that cannot learn its space logs that.
-	if free, err := m.config.Limits.Disk.Free(); err == nil && free-m.reserve < max(changed, temp) {
+	if free, err := m.config.Limits.Disk.Free(); err == nil && free-reserve < max(changed, temp) {
 		return fmt.Errorf("%w: it has written %d MiB and needs as much again, but %d MiB are free, "+
 			"of which %d are reserved (limit disk.reserve)",
-			files.ErrTrialSpace, max(changed, temp)>>20, free>>20, m.reserve>>20)
+			files.ErrTrialSpace, max(changed, temp)>>20, free>>20, reserve>>20)
 	}
 	return nil
 }
 
 // watch checks the room until stop is closed, and calls fail if it is exceeded.
-func (m *room) watch(stop <-chan struct{}, fail func(error)) {
-	ticker := time.NewTicker(checkInterval)
+func (m *room) watch(usesReserve bool, stop <-chan struct{}, fail func(error)) {
+	ticker := time.NewTicker(txn.RoomInterval)
 	defer ticker.Stop()
 	for sent := int64(0); ; {
 		select {
@@ -104,7 +98,7 @@ func (m *room) watch(stop <-chan struct{}, fail func(error)) {
 		case <-stop:
 			return
 		}
-		if err := m.check(); err != nil {
+		if err := m.check(usesReserve); err != nil {
 			fail(err)
 			return
 		}

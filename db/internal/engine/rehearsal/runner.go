@@ -7,10 +7,12 @@ import (
 	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/read"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/internal/share"
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // ErrOvertaken ends a rehearsal because its database has changed, or is about to.
@@ -83,7 +85,7 @@ func (rn *Runner) Start(c *commandpb.Command, o Options) (*Rehearsal, error) {
 		return nil, err
 	}
 	r := &Rehearsal{
-		runner: rn, command: c, user: o.User, room: room,
+		runner: rn, command: c, options: o, room: room,
 		finished: make(chan struct{}), ended: make(chan struct{}), handover: make(chan *txn.Loan),
 	}
 	r.ctx, r.cancel = context.WithCancelCause(context.Background())
@@ -103,7 +105,15 @@ func (rn *Runner) prepare(h *txn.Hold, c *commandpb.Command, o Options) (*room, 
 		return nil, ErrOvertaken
 	}
 	rn.config.BeforeBatch(w)
-	return newRoom(&rn.config, w, o.UsesReserve)
+	// The size of the file shows the changed pages only after they have filled the part that SQLite reuses.
+	if err := w.TruncateLog(); err != nil && model.SQLiteCode(err) != sqlite.CodeBusy {
+		return nil, err
+	}
+	m, err := newRoom(&rn.config, w)
+	if err != nil {
+		return nil, err
+	}
+	return m, m.check(o.UsesReserve)
 }
 
 // Lock takes the writer's lock for the entry with a command, which may be nil. If the current rehearsal is that of

@@ -27,6 +27,8 @@ type Config struct {
 	AgeAfter func(clock int64) int64
 	// Failed receives the errors of the environment, which may show damage.
 	Failed func(*files.Generation, error)
+	// NewRoom begins to measure the disk space that the open SQLite transaction of a writer takes.
+	NewRoom func(*writer.Writer) (Room, error)
 
 	Reads  *read.Pool
 	Memory *memory.Budget
@@ -49,12 +51,15 @@ type Manager struct {
 	current, running atomic.Pointer[Transaction]
 	pending          pendingList
 	reservedIDs      ReservedIDs
+	// hasRoom calls Transaction.hasRoom for running. It is allocated once.
+	hasRoom func() bool
 }
 
 // NewManager returns a Manager without a writer.
 func NewManager(config Config) *Manager {
 	m := &Manager{config: config}
 	m.hold.m = m
+	m.hasRoom = func() bool { return m.running.Load().hasRoom(m.hold.writer) }
 	return m
 }
 

@@ -171,7 +171,7 @@ func (t *Transaction) write(w *writer.Writer, stmt *sqlite.Stmt, step *commandpb
 	}
 	var storeErr error // an error of storing rows must not end a recorded statement
 	hash := t.newHash()
-	t.beginWrite()
+	t.beginWrite(w, step)
 	defer t.endWrite(w)
 	got, err := w.Step(stmt, func() error {
 		return model.Drain(stmt, func() error {

@@ -53,6 +53,7 @@ type Transaction struct {
 	bytes int
 	// changed is the result of Changed.
 	changed uint64
+	space   spaceWatch
 	scratch []byte
 	// rolledBack is set if a statement has rolled the transaction back, such as INSERT OR ROLLBACK.
 	rolledBack bool

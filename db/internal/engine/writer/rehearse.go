@@ -10,14 +10,18 @@ import (
 	"github.com/rsqld/rsqld/raft"
 )
 
+// SetPace sets a function, or nil, that is called every StepsPerCount steps and ends the statement if it returns false.
+// No entry may be executed while there is one.
+func (w *Writer) SetPace(pace func() bool) { w.pace = pace }
+
 // Rehearse executes a long write before its entry exists, and leaves the SQLite transaction open. age is that of the
-// cluster. pace is called every StepsPerCount steps, and ends the statement if it returns false.
+// cluster. pace is that of SetPace.
 //
 // If HasRehearsed is true afterwards, the next batch must begin with the entry of the command. In every other case the
 // caller must close the writer.
 func (w *Writer) Rehearse(c *commandpb.Command, age int64, pace func() bool) (*model.Result, error) {
-	w.pace = pace
-	defer func() { w.pace = nil }()
+	w.SetPace(pace)
+	defer w.SetPace(nil)
 	if err := w.Begin(); err != nil {
 		return nil, err
 	}

@@ -79,7 +79,7 @@ type Writer struct {
 	shadows *policy.ShadowCheck
 	// left describes the changes of the current entry to the state of the connection.
 	left connChanges
-	// pace is the function of a running Rehearse, and rehearsed its result until the entry adopts it. Both may be nil.
+	// pace is the function of SetPace, and rehearsed the result of Rehearse until its entry adopts it. Both may be nil.
 	pace      func() bool
 	rehearsed *model.Result
 	// omitted contains the determinism sources that a test disables.

@@ -1,0 +1,42 @@
+package txn
+
+import (
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
+)
+
+// RoomInterval is the time between two checks of the disk, in which a write adds a few MiB.
+const RoomInterval = 20 * time.Millisecond
+
+// Room returns an error if a write has taken too much disk space. usesReserve reports that the write may free space.
+type Room func(usesReserve bool) error
+
+// spaceWatch keeps a transaction, which no default limit of work bounds, from filling the disk of the leader.
+type spaceWatch struct {
+	// room is nil until the first check. checked is the time that the writes had taken at the last one.
+	room    Room
+	checked time.Duration
+	// text is that of the running write.
+	text string
+}
+
+// hasRoom checks the disk during a write if that is due, and ends the transaction if it has taken too much.
+func (t *Transaction) hasRoom(w *writer.Writer) bool {
+	s, computed := &t.space, t.computed+time.Since(t.writingSince) // only this goroutine changes them
+	if computed-s.checked < RoomInterval {
+		return true
+	}
+	s.checked = computed
+	var err error
+	if s.room == nil {
+		s.room, err = t.m.config.NewRoom(w)
+	} else if err = s.room(false); err != nil && policy.TextOnlyDeletes(s.text) {
+		err = s.room(true)
+	}
+	if err != nil {
+		t.markEnded(err)
+	}
+	return err == nil
+}
