@@ -426,3 +426,20 @@ func TestLongWriteWithLargeText(t *testing.T) {
 		s.expectOutcomes(adopted, s.nodes...)
 	})
 }
+
+// A new session of a follower may be younger than the leader knows, because of an entry of another database.
+func TestNewSessionBesideSlowDatabase(t *testing.T) {
+	t.Parallel()
+	onStage(t, "shop", 0, func(s *stage) {
+		transaction := []driver.Request{{SQL: "begin"}, {SQL: "insert into small values(1)"}, {SQL: "commit"}}
+		aligned, _ := s.in(s.other, s.Leader()).background(transaction...)
+		s.must(<-aligned)
+		time.Sleep(time.Second)
+		s.pace(50*time.Second, s.Leader())
+		written, _ := s.in(s.database, s.Leader()).background(transaction[1])
+		time.Sleep(time.Second)
+		committed, _ := s.Client(s.voter().number).background(transaction...)
+		s.must(<-committed)
+		s.must(<-written)
+	})
+}

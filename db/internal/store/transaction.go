@@ -107,8 +107,8 @@ func (st *Store) Begin(ctx context.Context, term raft.Term, owner Owner, o Begin
 func (t *Tx) begin(ctx context.Context, concurrent bool) *fault.Error {
 	st := t.store
 	if session := [16]byte(t.owner.ID()); st.RefuseExpired(session) != nil {
-		// A follower may have created the session after entries that are still pending here.
-		if failed := st.drain(ctx); failed != nil {
+		// A follower may have created the session after entries of any database that are not applied here yet.
+		if failed := st.cluster.CatchUp(ctx); failed != nil {
 			return failed
 		}
 		if failed := st.RefuseExpired(session); failed != nil {
