@@ -30,7 +30,7 @@ type layout struct {
 	beginsFile bool
 
 	separator string   // between the values of a row; "" selects the default of the mode
-	optional  []string // columns that a table hides in this order if it does not fit the terminal
+	optional  []string // columns that a table hides in this order, empty ones first, if it does not fit the terminal
 	width     int      // of the terminal in columns; 0 if the output is not a terminal: rows are never wrapped
 }
 

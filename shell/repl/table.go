@@ -162,9 +162,8 @@ func (r *tableRows) widths() (limits []int, fits bool) {
 		return limits, true
 	}
 	natural, total := r.natural()
-	for _, name := range r.optional {
-		i := slices.IndexFunc(r.columns, func(c driver.Column) bool { return c.Name == name })
-		if i >= 0 && total > r.width {
+	for _, i := range r.dispensable() {
+		if total > r.width {
 			total -= natural[i] + 3
 			natural[i], limits[i] = 0, hidden
 		}
@@ -185,6 +184,21 @@ func (r *tableRows) widths() (limits []int, fits bool) {
 		limits[widest] = natural[widest]
 	}
 	return limits, true
+}
+
+// dispensable returns the indexes of the optional columns in the order in which they are hidden: empty ones first.
+func (r *tableRows) dispensable() []int {
+	var empty, filled []int
+	for _, name := range r.optional {
+		switch i := slices.IndexFunc(r.columns, func(c driver.Column) bool { return c.Name == name }); {
+		case i < 0:
+		case slices.ContainsFunc(r.chunk, func(row table.Row) bool { return row[i] != "" }):
+			filled = append(filled, i)
+		default:
+			empty = append(empty, i)
+		}
+	}
+	return append(empty, filled...)
 }
 
 // natural returns the width of each column and of the whole table if nothing is wrapped.
