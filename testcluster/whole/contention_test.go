@@ -62,6 +62,10 @@ func TestConflictRates(t *testing.T) {
 			_, err := c.within(ctx, c.conn.Commit, concurrent, create)
 			return err
 		}},
+		{"upserts", 1, 0, func(ctx context.Context, c *Client, _ *rand.Rand) error {
+			_, err := c.within(ctx, c.conn.Commit, concurrent, "insert into pot(n) values(1) on conflict do nothing")
+			return err
+		}},
 	} {
 		Start(t, Options{Configure: keepPower}, func(c *Cluster) {
 			admin := c.Admin()
@@ -135,6 +139,55 @@ func TestWritesAvoidReservedIDs(t *testing.T) {
 					c.Errorf("%s %s: got %s, %v", key, write.SQL, got, err)
 				}
 			}
+		}
+	})
+}
+
+// TestGapsForAutomaticIDs proves that an insert which cannot skip reserved ids takes one only once.
+func TestGapsForAutomaticIDs(t *testing.T) {
+	t.Parallel()
+	Start(t, Options{Nodes: 1, Configure: keepPower}, func(c *Cluster) {
+		first, second := c.Client(), c.Client()
+		c.must(first.Exec("create table note(a)"))
+		for i, pause := range []time.Duration{0, 0, 11 * time.Second} {
+			time.Sleep(pause)
+			c.must(first.Exec(concurrent + "; insert into note values(1)"))
+			c.must(second.Exec(concurrent + "; insert into note values(2)"))
+			c.must(first.Exec("commit"))
+			c.must(first.Exec("insert into note select 3"))
+			if err := second.Exec("commit"); isConflict(err) != (i != 1) || isConflict(err) != (err != nil) {
+				c.Errorf("round %d: got %v", i, err)
+			}
+		}
+	})
+}
+
+// TestUpdatesOverlapAfterConflict proves that updates with equal results stop taking turns, whatever their
+// transactions have inserted before.
+func TestUpdatesOverlapAfterConflict(t *testing.T) {
+	t.Parallel()
+	const begin = concurrent + "; insert into note values(1)"
+	const add = "update pot set n = n + 1"
+	Start(t, Options{Nodes: 1, Configure: keepPower}, func(c *Cluster) {
+		client, other := c.Client(), c.Admin()
+		c.must(other.Exec("create table note(a); create table pot(n)"))
+		c.must(errors.Join(client.Exec(begin), client.Exec(add), other.Exec("insert into pot values(0)")))
+		if err := client.Exec("commit"); !isConflict(err) {
+			c.Errorf("got %v", err)
+		}
+		stop := c.Crowd(3, func(_ int, client *Client) {
+			err := errors.Join(client.Exec(begin), client.Exec(add))
+			time.Sleep(50 * time.Millisecond)
+			if err := errors.Join(err, client.Exec("commit")); err != nil {
+				c.Error(err)
+			}
+		})
+		time.Sleep(2 * time.Second)
+		stop()
+		begun := time.Now()
+		c.must(errors.Join(client.Exec(begin), client.Exec(add), other.Exec(begin), other.Exec(add)))
+		if took := time.Since(begun); took >= 400*time.Millisecond {
+			c.Errorf("the updates took %v", took)
 		}
 	})
 }

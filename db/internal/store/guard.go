@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"fmt"
-	"hash/maphash"
 	"maps"
 	"slices"
 	"sync"
@@ -13,12 +12,10 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/usage"
-	"github.com/rsqld/rsqld/db/sqltext"
-	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // If two concurrent transactions read a row and write it back, one has a conflict. After that the text of the read is
-// hot: a transaction that executes it takes a guard for its arguments, and keeps it until its end. Others wait for the
+// hot: a transaction that executes it takes a guard for its rows, and keeps it until its end. Others wait for the
 // guard, and then read the new row. Guards only order transactions. Validation alone decides whether one commits, so
 // it is always safe to continue without a guard.
 
@@ -33,36 +30,28 @@ const (
 	commonAfter = 8
 	// maxRemembered bounds the hot texts of a database, and the guards that nobody holds.
 	maxRemembered = 1024
+	// maxGuardTexts bounds the results that a guard remembers.
+	maxGuardTexts = 16
 )
 
 var errDeadlock = fmt.Errorf("%w, or is about to: both wait for each other (deadlock)", engine.ErrConflict)
-
-var labelSeed = maphash.MakeSeed()
-
-// labelOf returns the label of a text that can have a guard, and otherwise the zero Label.
-func labelOf(s *sqlpb.Statement) txn.Label {
-	if !sqltext.First(s.Sql).Is("select", "with", "update", "delete") {
-		return txn.Label{}
-	}
-	return txn.Label{Text: maphash.String(labelSeed, s.Sql), Args: maphash.Bytes(labelSeed, s.Args)}
-}
 
 // guards contains those of a database. The zero value is ready for use.
 type guards struct {
 	mu sync.Mutex // also guards the fields of each guard and reader
 	// hot contains the time until which each text is hot.
-	hot     map[uint64]time.Time
-	byLabel map[txn.Label]*guard
+	hot    map[uint64]time.Time
+	byRows map[uint64]*guard
 }
 
-// guard orders the transactions that execute a text with the same arguments.
+// guard orders the transactions that execute hot texts for the same rows.
 type guard struct {
-	label txn.Label
+	rows uint64
 	// holder is nil only if queue is empty.
 	holder *reader
 	queue  []*reader
-	// result is the hash of what a holder has read last, and unchanged counts the waiters that have read it again.
-	result    uint64
+	// results contains the hash of what each text has read last. unchanged counts the waiters that have read it again.
+	results   map[uint64]uint64
 	unchanged int
 	// isFresh reports that the holder has not read yet, and wasAwaited that it has waited.
 	isFresh, wasAwaited bool
@@ -89,13 +78,13 @@ func (gs *guards) noteConflict(l txn.Label) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
 	if gs.hot == nil {
-		gs.hot, gs.byLabel = make(map[uint64]time.Time), make(map[txn.Label]*guard)
+		gs.hot, gs.byRows = make(map[uint64]time.Time), make(map[uint64]*guard)
 	}
 	if len(gs.hot) >= maxRemembered {
 		clear(gs.hot)
 	}
 	gs.hot[l.Text] = time.Now().Add(hotTime)
-	if g := gs.byLabel[l]; g != nil {
+	if g := gs.byRows[l.Rows]; g != nil {
 		g.unchanged = 0
 	}
 }
@@ -107,13 +96,13 @@ func (gs *guards) request(r *reader, l txn.Label) (mustWait bool, err error) {
 	if until, is := gs.hot[l.Text]; !is || r.hasEnded || time.Now().After(until) {
 		return false, nil
 	}
-	g := gs.byLabel[l]
+	g := gs.byRows[l.Rows]
 	if g == nil {
-		if len(gs.byLabel) >= maxRemembered {
-			maps.DeleteFunc(gs.byLabel, func(_ txn.Label, g *guard) bool { return g.holder == nil })
+		if len(gs.byRows) >= maxRemembered {
+			maps.DeleteFunc(gs.byRows, func(_ uint64, g *guard) bool { return g.holder == nil })
 		}
-		g = &guard{label: l}
-		gs.byLabel[l] = g
+		g = &guard{rows: l.Rows, results: make(map[uint64]uint64)}
+		gs.byRows[l.Rows] = g
 	}
 	switch {
 	case g.holder == r, g.unchanged >= commonAfter:
@@ -184,18 +173,21 @@ func (gs *guards) checkLease(r *reader) time.Duration {
 func (gs *guards) noteResult(r *reader, l txn.Label, result uint64) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
-	g := gs.byLabel[l]
+	g := gs.byRows[l.Rows]
 	if g == nil || g.holder != r || !g.isFresh {
 		return
 	}
-	switch {
-	case !g.wasAwaited:
-	case result != g.result:
+	switch last, isKnown := g.results[l.Text]; {
+	case !g.wasAwaited, !isKnown:
+	case result != last:
 		g.unchanged, gs.hot[l.Text] = 0, time.Now().Add(hotTime)
 	default:
 		g.unchanged++
 	}
-	g.result, g.isFresh = result, false
+	if len(g.results) >= maxGuardTexts {
+		clear(g.results)
+	}
+	g.results[l.Text], g.isFresh = result, false
 	for g.unchanged >= commonAfter && len(g.queue) > 0 {
 		g.queue[0].endWait()
 	}
@@ -212,7 +204,7 @@ func (gs *guards) release(r *reader) {
 		}
 		g.pass()
 		if g.holder == nil && g.unchanged == 0 {
-			delete(gs.byLabel, g.label)
+			delete(gs.byRows, g.rows)
 		}
 	}
 	r.held, r.hasEnded = nil, true

@@ -12,7 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/task"
 )
 
-func hotRow(n uint64) txn.Label { return txn.Label{Text: 1, Args: n} }
+func hotRow(n uint64) txn.Label { return txn.Label{Text: 1, Rows: n} }
 
 // withGuards runs f in virtual time after a conflict of the text of hotRow. ask requests a guard.
 func withGuards(t *testing.T, f func(t *testing.T, gs *guards, ask func(r *reader, l txn.Label, waits bool))) {
@@ -41,8 +41,8 @@ func TestOnlyHotTextsHaveGuards(t *testing.T) {
 		ask(&c, hotRow(1), false)
 		gs.release(&b)
 		gs.release(&a)
-		if !task.IsClosed(b.ready) || len(gs.byLabel) > 0 {
-			t.Errorf("an ended reader waits, or guards remain: %v", gs.byLabel)
+		if !task.IsClosed(b.ready) || len(gs.byRows) > 0 {
+			t.Errorf("an ended reader waits, or guards remain: %v", gs.byRows)
 		}
 	})
 }
@@ -78,7 +78,7 @@ func TestWaitsForGuardsAreBounded(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
 		gs.wait(ctx, &second)
-		g := gs.byLabel[hotRow(1)]
+		g := gs.byRows[1]
 		if took := time.Since(began); took != guardLease+time.Millisecond || g.holder != &first || len(g.queue) > 0 {
 			t.Errorf("after %v the guard is %+v", took, g)
 		}

@@ -47,7 +47,9 @@ type observed struct {
 	// isRead reports that the step is not a part of the entry.
 	isRead bool
 	result uint64
-	label  Label
+	// own is like result, but does not depend on the last rowid of earlier statements.
+	own   uint64
+	label Label
 }
 
 // origin contains what must not change under a concurrent transaction, although its results may be the same: statements
@@ -135,14 +137,17 @@ func (h *readSet) validate(w *writer.Writer, keys randomKeys, earliest int64) er
 		}
 		r.step.Time = max(r.step.Time, earliest)
 		w.StepContext(r.step.Time, keys.of(r.isRead), r.step.Seed)
-		hash := newResultHash()
+		hash, rowID := newResultHash(), w.Conn.LastInsertRowID()
 		result, err := r.repeat(w, hash)
 		h.repeated += hash.bytes
 		if err != nil && !model.Deterministic(err) {
 			return err
 		}
 		if _, isFatal := errors.AsType[*writer.FatalError](err); isFatal || result != r.result {
-			h.conflicting = r.label
+			now := w.Conn.LastInsertRowID()
+			if hasOtherID := err == nil && now != rowID && now != r.step.LastInsertId; hasOtherID || !r.label.Inserts {
+				h.conflicting = r.label
+			}
 			return ErrConflict
 		}
 	}

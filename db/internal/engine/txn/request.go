@@ -2,8 +2,12 @@ package txn
 
 import "slices"
 
-// Label identifies a text of a client and its arguments. It means nothing to this package.
-type Label struct{ Text, Args uint64 }
+// Label identifies a text of a client, and the rows that it uses.
+type Label struct {
+	Text, Rows uint64
+	// Inserts reports that Rows stands for the next id of a table. Conflicting ignores other causes of a conflict then.
+	Inserts bool
+}
 
 // Request describes the text from which the next statements of a transaction come.
 type Request struct {
@@ -25,5 +29,5 @@ func ResultOf(t *Transaction, l Label) (hash uint64, ok bool) {
 	if i < 0 {
 		return 0, false
 	}
-	return t.readSet.statements[i].result, true
+	return t.readSet.statements[i].own, true
 }

@@ -1,13 +1,22 @@
 package txn
 
 import (
+	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// After a row has taken a reserved id, reservations in its table leave idGap ids between each other for gapTime. The
+// inserts that must keep automatic ids, which follow the largest committed one, then find unreserved ones.
+const (
+	idGap   = 8
+	gapTime = 10 * time.Second
 )
 
 // ReservedIDs chooses the ids of the rows that concurrent transactions insert. SQLite would give each of them the same
@@ -17,8 +26,10 @@ import (
 // A reservation is not a lock: a statement with an explicit id can take a reserved one, and so can one that must keep
 // automatic ids. The zero value is ready for use.
 type ReservedIDs struct {
-	mu   sync.Mutex // guards open
+	mu   sync.Mutex // guards the following fields
 	open []reservation
+	// gaps contains the time until which each table has gaps.
+	gaps map[string]time.Time
 }
 
 // reservation contains the ids that a statement of an open transaction has reserved.
@@ -78,13 +89,17 @@ func (r *ReservedIDs) reserve(owner *Transaction, ids writer.NewIDs) (last int64
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last = ids.Last
+	hasOthers := false
 	for _, x := range r.open {
 		if x.owner != owner && x.table == ids.Table {
-			last = max(last, x.last)
+			last, hasOthers = max(last, x.last), true
 		}
 	}
 	if owner.keepsLock {
 		return last, last > ids.Last
+	}
+	if until, has := r.gaps[ids.Table]; has && hasOthers && time.Now().Before(until) {
+		last += idGap
 	}
 	r.open = append(r.open, reservation{owner, ids.Table, ids.Autoincrement, last + 1, last + ids.Count})
 	return last, true
@@ -97,8 +112,19 @@ func (r *ReservedIDs) noteInsert(u sqlite.Update, by *Transaction) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, x := range r.open {
-		if x.first <= u.RowID && u.RowID <= x.last && x.owner != by && x.autoincrement && x.table == u.Table() {
-			x.owner.hasLostID = true
+		if x.first <= u.RowID && u.RowID <= x.last && x.owner != by && x.table == u.Table() {
+			x.owner.hasLostID = x.owner.hasLostID || x.autoincrement
+			r.beginGaps(x.table)
 		}
 	}
+}
+
+// beginGaps gives a table gaps from now on. The caller holds r.mu.
+func (r *ReservedIDs) beginGaps(table string) {
+	now := time.Now()
+	if r.gaps == nil {
+		r.gaps = make(map[string]time.Time)
+	}
+	maps.DeleteFunc(r.gaps, func(_ string, until time.Time) bool { return now.After(until) })
+	r.gaps[table] = now.Add(gapTime)
 }

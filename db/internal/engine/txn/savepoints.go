@@ -96,7 +96,7 @@ func (t *Transaction) moveOwn(w *writer.Writer, verb sqltext.SavepointVerb) erro
 }
 
 func (t *Transaction) recordSavepoint(m sqltext.Savepoint) {
-	t.record(savepointStep(m), 0)
+	t.record(savepointStep(m), 0, 0)
 	t.savepoints.move(m)
 }
 

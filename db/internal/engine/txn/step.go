@@ -145,7 +145,8 @@ func (t *Transaction) read(
 	err := model.Drain(stmt, func() error { return t.keepRow(stmt, r, hash) })
 	// other errors tell nothing about the rows
 	if err == nil || model.SQLiteCode(err) != sqlite.CodeOK && model.Deterministic(err) {
-		t.readSet.add(observed{step: step, isRead: true, result: hash.ofRead(err), label: t.request.Label})
+		result := hash.ofRead(err)
+		t.readSet.add(observed{step: step, isRead: true, result: result, own: result, label: t.request.Label})
 	}
 	var fromSQLite *sqlite.Error
 	switch {
@@ -170,7 +171,7 @@ func (t *Transaction) write(w *writer.Writer, stmt *sqlite.Stmt, step *commandpb
 		return err
 	}
 	var storeErr error // an error of storing rows must not end a recorded statement
-	hash := t.newHash()
+	hash, rowID := t.newHash(), w.Conn.LastInsertRowID()
 	t.beginWrite(w, step)
 	defer t.endWrite(w)
 	got, err := w.Step(stmt, func() error {
@@ -187,7 +188,11 @@ func (t *Transaction) write(w *writer.Writer, stmt *sqlite.Stmt, step *commandpb
 	}
 	step.Extended, step.RowsAffected, step.LastInsertId = int32(got.Extended), got.RowsAffected, got.LastInsertID
 	r.RowsAffected, r.LastInsertID = got.RowsAffected, got.LastInsertID
-	t.record(step, hash.ofWrite(w, got, err))
+	own := model.Mix(hash.ofRead(nil), uint64(got.RowsAffected))
+	if now := w.Conn.LastInsertRowID(); now != rowID {
+		own = model.Mix(own, uint64(now))
+	}
+	t.record(step, hash.ofWrite(w, got, err), own)
 	if err == nil && storeErr != nil {
 		// SQLite cannot undo the statement alone, and its client must not commit changes whose rows it has lost.
 		return &writer.FatalError{Err: fmt.Errorf("keeping the rows of a write: %w", storeErr)}
@@ -209,9 +214,9 @@ func (t *Transaction) checkSize(step *commandpb.Step) error {
 	return nil
 }
 
-// record adds a step, whose result has a hash.
-func (t *Transaction) record(step *commandpb.Step, result uint64) {
-	t.readSet.add(observed{step: step, result: result, label: t.request.Label})
+// record adds a step with the hashes of its result, see observed.
+func (t *Transaction) record(step *commandpb.Step, result, own uint64) {
+	t.readSet.add(observed{step: step, result: result, own: own, label: t.request.Label})
 	t.bytes += step.SizeVT() + stepOverhead
 	t.steps = append(t.steps, step)
 }
