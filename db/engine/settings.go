@@ -52,8 +52,10 @@ func (e *Engine) DecodeSessionValues(m *sqlpb.SessionValues) SessionValues {
 	v := model.DecodeSessionValues(m, e.NewSessionValues())
 	// After a return to an earlier version, Admit would refuse all writes of the session.
 	v.DeferForeignKeys = v.DeferForeignKeys && model.LastingDeferral.In(e.Execution())
-	if v.Switches != 0 && !model.SessionSwitches.In(e.Execution()) { // drop the switch that only repeats the setting
-		if e.State().Limits.RecursiveTriggers {
+	if v.Switches != 0 && !model.SessionSwitches.In(e.Execution()) {
+		// That version ignores the pragmas of the other switches. The stand-ins notice this.
+		v.Switches &= sqlite.RecursionOn | sqlite.RecursionOff
+		if e.State().Limits.RecursiveTriggers { // drop the switch that only repeats the setting
 			v.Switches &^= sqlite.RecursionOn
 		} else {
 			v.Switches &^= sqlite.RecursionOff

@@ -1,6 +1,7 @@
 package standin
 
 import (
+	"cmp"
 	"context"
 	"database/sql/driver"
 	"errors"
@@ -30,10 +31,11 @@ type Dialect interface {
 
 // Conn is a connection of database/sql to the database of a file.
 type Conn struct {
-	session *rsqld.Conn
-	name    *Name
-	dialect Dialect
-	pragmas pragmas
+	session  *rsqld.Conn
+	name     *Name
+	dialect  Dialect
+	pragmas  pragmas
+	switches switches
 	// registered contains what the program expects to be called back. refusal is the error of all statements, or nil.
 	registered callbacks
 	refusal    error
@@ -42,6 +44,8 @@ type Conn struct {
 	tx   txHistory
 	// textHasBegun is set if an open transaction was begun by the last text, and not by an earlier call.
 	textHasBegun bool
+	// pooledCall is the last call, if it has continued a transaction from the pool.
+	pooledCall *call
 }
 
 // The interfaces that database/sql looks for. Without NamedValueChecker, it converts arguments as for the other drivers.
@@ -120,7 +124,10 @@ func (c *Conn) QueryContext(ctx context.Context, text string, args []driver.Name
 
 // run executes the statements of a text up to the first error, and returns the rows of the last one.
 func (c *Conn) run(ctx context.Context, text string, args []driver.NamedValue, isQuery bool) (rows *Rows, err error) {
-	rows, c.textHasBegun = &Rows{}, false
+	if err := c.nextText(text, args); err != nil {
+		return nil, err
+	}
+	rows = &Rows{}
 	for rest, earlier := sqltext.Skip(text), 0; rest != ""; rest = sqltext.Skip(rest) {
 		if err := rows.drain(); err != nil {
 			return nil, err
@@ -139,6 +146,9 @@ func (c *Conn) run(ctx context.Context, text string, args []driver.NamedValue, i
 		}
 		if isQuery && c.name.Traits.skipsInQuery(statement, rest) {
 			continue
+		}
+		if isQuery && c.name.Traits.waitsForNext(statement, rest) {
+			return c.lazyRows(ctx, statement, values, offset)
 		}
 		if rows, err = c.execute(ctx, statement, values); err != nil {
 			return nil, c.fail(ctx, err, offset)
@@ -159,6 +169,9 @@ func (c *Conn) execute(ctx context.Context, statement string, values []any) (*Ro
 	}
 	if c.nextStatement(statement) {
 		return &Rows{}, nil
+	}
+	if err := cmp.Or(c.renewSwitches(ctx), c.switches.check(statement)); err != nil {
+		return nil, err
 	}
 	if err := c.pragmas.deferKeys(ctx, c.session); err != nil {
 		return nil, err

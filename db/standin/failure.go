@@ -2,7 +2,9 @@ package standin
 
 import (
 	"context"
+	"database/sql/driver"
 	"errors"
+	"reflect"
 	"strconv"
 	"time"
 
@@ -14,8 +16,10 @@ import (
 // transaction that the next user of the connection would join.
 
 const (
-	codeBusy         = 5   // SQLITE_BUSY
-	codeBusySnapshot = 517 // SQLITE_BUSY_SNAPSHOT
+	codeAbort         = 4   // SQLITE_ABORT
+	codeAbortRollback = 516 // SQLITE_ABORT_ROLLBACK
+	codeBusy          = 5   // SQLITE_BUSY
+	codeBusySnapshot  = 517 // SQLITE_BUSY_SNAPSHOT
 )
 
 // txHistory is what has happened to the transaction of a connection.
@@ -26,6 +30,28 @@ type txHistory struct {
 	hasFailed bool
 	// isAbandoned is set until the next statement if the connection has rolled it back for the program.
 	isAbandoned bool
+}
+
+// call is a text with its arguments.
+type call struct {
+	text string
+	args []driver.NamedValue
+}
+
+// nextText updates the history before a text. Programs retry a call after SQLITE_BUSY. If its transaction has ended in
+// the pool, that would store the rest of it without its beginning, so the retry gets an error that ends such a loop.
+func (c *Conn) nextText(text string, args []driver.NamedValue) error {
+	last := c.pooledCall
+	c.pooledCall, c.textHasBegun = nil, false
+	if c.tx.wasPooled && !c.AutoCommit() {
+		c.pooledCall = &call{text, args}
+	}
+	if !c.tx.isAbandoned || last == nil || last.text != text || !reflect.DeepEqual(last.args, args) {
+		return nil
+	}
+	return c.dialect.Error(&rsqld.Error{Class: rsqld.ClassSQL, Code: codeAbort, ExtendedCode: codeAbortRollback,
+		Retry: rsqld.RetryTransaction, Offset: -1,
+		Message: "abort due to ROLLBACK: the transaction of this statement was lost: retry it from its BEGIN"})
 }
 
 // nextStatement updates the history before a statement. It reports whether that is a ROLLBACK that abandon has done.

@@ -2,6 +2,7 @@ package standin
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"database/sql/driver"
 	"io"
@@ -21,6 +22,30 @@ type Rows struct {
 	converters   []func(any) any
 	// hasRow reports that results is at a row, and isAhead that Next has not returned it yet.
 	hasRow, isAhead bool
+	// write is a statement that Next has yet to execute, or nil.
+	write func() error
+}
+
+// lazyRows checks a write without columns, and returns rows whose Next executes it.
+func (c *Conn) lazyRows(ctx context.Context, statement string, values []any, offset int) (*Rows, error) {
+	if err := c.check(statement); err != nil {
+		return nil, err
+	}
+	if _, err := c.session.PrepareContext(ctx, statement); err != nil {
+		return nil, c.convert(ctx, err, offset)
+	}
+	for i, value := range values {
+		if blob, is := value.([]byte); is {
+			values[i] = bytes.Clone(blob) // the program may reuse it after Query
+		}
+	}
+	return &Rows{names: []string{}, write: func() error {
+		rows, err := c.execute(ctx, statement, values)
+		if err != nil {
+			return c.fail(ctx, err, offset)
+		}
+		return rows.drain()
+	}}, nil
 }
 
 // newRows receives the first row, because the other drivers return its error with the query.
@@ -61,6 +86,10 @@ func (r *Rows) drain() error {
 
 // Next implements [driver.Rows].
 func (r *Rows) Next(row []driver.Value) error {
+	if write := r.write; write != nil {
+		r.write = nil
+		return cmp.Or(write(), io.EOF)
+	}
 	if r.hasRow && !r.isAhead {
 		if err := r.advance(); err != nil {
 			return r.conn.fail(r.ctx, err, 0)

@@ -1,15 +1,6 @@
 package standin
 
-import (
-	"cmp"
-	"context"
-	"errors"
-	"fmt"
-	"time"
-
-	rsqld "github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/sqltext"
-)
+import "github.com/rsqld/rsqld/db/sqltext"
 
 // Traits are properties of a driver, and of the SQLite in it, that a [Conn] imitates.
 type Traits struct {
@@ -23,6 +14,8 @@ type Traits struct {
 	QueriesTakeArguments bool
 	// QueriesRunLast reports that Query only compiles the statements before the last one.
 	QueriesRunLast bool
+	// LazyQueries reports that the last statement of a Query is executed by the first call of Next.
+	LazyQueries bool
 }
 
 // skipsInQuery reports whether a statement has no effect if rest follows it. Most pragmas act when they are compiled.
@@ -30,46 +23,17 @@ func (t Traits) skipsInQuery(statement, rest string) bool {
 	return t.QueriesRunLast && sqltext.Skip(rest) != "" && !sqltext.First(statement).Is("pragma")
 }
 
-// systemZone is the local time zone of C. A program can replace that of Go.
-var systemZone = time.Local
-
-// isUTC reports whether a zone equals UTC in the years for which SQLite asks the system.
-func isUTC(zone *time.Location) bool {
-	for t := time.Unix(0, 0).In(zone); !t.IsZero() && t.Year() < 2038; _, t = t.ZoneBounds() {
-		if _, offset := t.Zone(); offset != 0 {
+// waitsForNext reports whether a statement of a Query is a write without columns that Next must execute.
+func (t Traits) waitsForNext(statement, rest string) bool {
+	if !t.LazyQueries || sqltext.Skip(rest) != "" ||
+		!sqltext.Verb(statement).Is("insert", "replace", "update", "delete", "create", "drop", "alter") {
+		return false
+	}
+	s := sqltext.NewScanner(statement)
+	for token := s.Next(); token.Kind != sqltext.End; token = s.Next() {
+		if token.Is("returning") {
 			return false
 		}
 	}
 	return true
-}
-
-// imitate gives a new session the behaviour of the program's SQLite.
-func (c *Conn) imitate(ctx context.Context) error {
-	blobs, utc := c.name.Traits.LikeBlobs, isUTC(systemZone) && isUTC(time.Local)
-	c.pragmas.busyMs = c.name.Traits.BusyMs
-	values, err := c.ask(ctx, fmt.Sprintf(
-		"PRAGMA like_blobs=%t; PRAGMA local_time=%t; PRAGMA recursive_triggers; PRAGMA like_blobs", blobs, utc))
-	switch isKnown := len(values) == 2; { // SQLite ignores an unknown pragma
-	case err != nil:
-	case isKnown && values[0] != int64(0):
-		_, err = c.ask(ctx, "PRAGMA recursive_triggers=off")
-	case !isKnown && (blobs || !utc):
-		err = errors.New("LIKE on blobs and local time would differ from this program's driver until the cluster " +
-			"has execution version 5: upgrade all nodes, or build with the stand-in of their release")
-	}
-	return err
-}
-
-// ask executes pragmas of the session, which need no leader, and returns their values.
-func (c *Conn) ask(ctx context.Context, text string) (values []any, err error) {
-	results, err := c.session.Execute(ctx, rsqld.Request{SQL: text, ReadOnly: true, Level: rsqld.LevelLocal})
-	if err != nil {
-		return nil, err
-	}
-	for results.NextResult() {
-		for results.Next() {
-			values = append(values, results.Row()[0])
-		}
-	}
-	return values, cmp.Or(results.Err(), results.Close())
 }

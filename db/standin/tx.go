@@ -18,6 +18,9 @@ func (c *Conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx
 	if c.refusal != nil {
 		return nil, c.refusal
 	}
+	if err := c.renewSwitches(ctx); err != nil {
+		return nil, c.convert(ctx, err, 0)
+	}
 	o := rsqld.TxOptions{ReadOnly: options.ReadOnly || c.isReadOnly()}
 	o.Immediate = c.name.immediate && !o.ReadOnly
 	if err := c.session.BeginTransaction(ctx, o); err != nil {

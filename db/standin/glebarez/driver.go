@@ -38,7 +38,7 @@ func (d *Driver) Open(dsn string) (driver.Conn, error) {
 	if format := name.Get("_time_format"); format != "" && format != "sqlite" {
 		return nil, fmt.Errorf("unknown _time_format %q", format)
 	}
-	name.Traits = standin.Traits{BusyMs: 5000, LazyPrepare: true, QueriesTakeArguments: true}
+	name.Traits = standin.Traits{BusyMs: 5000, LazyPrepare: true, QueriesTakeArguments: true, LazyQueries: true}
 	c, err := standin.Open(context.Background(), name, dialect{}, name.All("_pragma"))
 	if err != nil {
 		return nil, err

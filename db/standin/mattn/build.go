@@ -71,5 +71,5 @@ func buildPragmas() (pragmas []string, err error) {
 
 func traits() standin.Traits {
 	_, skipsBlobs := options["SQLITE_LIKE_DOESNT_MATCH_BLOBS"]
-	return standin.Traits{LikeBlobs: !skipsBlobs, BusyMs: 5000, QueriesRunLast: !since(53)}
+	return standin.Traits{LikeBlobs: !skipsBlobs, BusyMs: 5000, QueriesRunLast: !since(53), LazyQueries: !since(53)}
 }

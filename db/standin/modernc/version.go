@@ -47,7 +47,8 @@ func fitToVersion(name *standin.Name, v standin.Version) error {
 			name.Ignore(k.key)
 		case v == standin.Version{} && hasEffect(name, k.key):
 			return fmt.Errorf("modernc.org/sqlite ignores the DSN parameter %s before v1.%d.0, and this program's "+
-				"version is unknown: set %s to the version in its go.mod before the move to rsqld",
+				"version is unknown: set %s to the version in its go.mod before the move to rsqld, or to v1.61.1 to "+
+				"obey the parameter as the stand-in of rsqld 0.3.0 does",
 				k.key, k.since, versionVariable)
 		}
 	}

@@ -81,6 +81,12 @@ func TestOutageLeavesNoTransaction(t *testing.T) {
 		must(node, err)
 		other := sql.OpenDB(node.Connector())
 		must(other.Exec("DELETE FROM t WHERE false")) // waits for the election
+		if test.before != "" {
+			_, err := pool.Exec(test.text)
+			if failed, is := errors.AsType[*rsqld.Error](err); !is || failed.ExtendedCode != 516 {
+				t.Fatalf("%+v: the retry outside of its transaction returns %v", test, err)
+			}
+		}
 		must(pool.Exec(test.after + "; INSERT INTO t VALUES (1)"))
 		var count, sum int
 		must(nil, errors.Join(other.QueryRow("SELECT count(*), sum(n) FROM t").Scan(&count, &sum), other.Close()))

@@ -33,6 +33,23 @@ var arguments = []scenario{
 		p.query("SELECT * FROM t")
 		p.query("SELECT * FROM child")
 	}},
+	{name: "a write in Query without Next", run: func(p *program) {
+		for _, text := range []string{"INSERT INTO t(name) VALUES ('new')", "DROP TABLE child", "DELETE FROM missing"} {
+			if rows, err := p.db.Query(text); p.note(err) {
+				p.note(rows.Close())
+			}
+			p.query("SELECT count(*), (SELECT count(*) FROM sqlite_schema WHERE name = 'child') FROM t")
+			p.query(text)
+		}
+	}},
+	{name: "a rebuild with foreign keys", run: func(p *program) {
+		p.exec(`PRAGMA foreign_keys = on; CREATE TABLE p(id INTEGER PRIMARY KEY); INSERT INTO p VALUES (1);
+			CREATE TABLE c(p REFERENCES p ON DELETE CASCADE); INSERT INTO c VALUES (1)`)
+		_, err := p.db.Exec(`BEGIN; PRAGMA foreign_keys = off; CREATE TABLE new_p AS SELECT * FROM p; DROP TABLE p;
+			ALTER TABLE new_p RENAME TO p; COMMIT`)
+		p.note(err)
+		p.query("SELECT count(*) FROM c")
+	}},
 	{name: "prepared statements", run: func(p *program) {
 		for _, text := range []string{
 			"SELECT name FROM t WHERE id = ?", "UPDATE t SET n = n + ?; DELETE FROM child", "SELECT * FROM missing", "SELEC",
