@@ -17,6 +17,8 @@ const (
 	LikeBlobs
 	// NoLocalTime makes the modifiers 'localtime' and 'utc' fail. Otherwise local time is UTC.
 	NoLocalTime
+	// RequestedKeys records that the session has turned foreign keys on itself. It has no effect on SQLite.
+	RequestedKeys
 )
 
 const (

@@ -35,9 +35,9 @@ var reasons = []reason{
 		Transaction.KeyHigh Transaction.GetKeyLow Transaction.GetKeyHigh`, "generated for the key of random numbers"},
 	{"transport/wire/sqlpb", "SessionValues.DeferForeignKeys SessionValues.GetDeferForeignKeys", "generated"},
 	{"transport/wire/sqlpb", "SessionValues.Switches SessionValues.GetSwitches", "generated"},
-	{"db/sqlite", "Switches RecursionOn RecursionOff LikeBlobs NoLocalTime Conn.Switches Conn.SetSwitches",
+	{"db/sqlite", "Switches RecursionOn RecursionOff LikeBlobs NoLocalTime RequestedKeys Conn.Switches Conn.SetSwitches",
 		"sessions choose them, and only the binding may reach into SQLite"},
-	{"db/engine", "SessionValues.Switches Piece.Switches", "the node keeps the switches of a session"},
+	{"db/engine", "SessionValues.Switches Piece.Switches Piece.KeySwitches", "the node keeps the switches of a session"},
 	{"db/standin", `Traits Name.Traits Name.Ignore Name.ReadOnly TurnsOn Version ParseVersion Required NumberedArguments
 		StringLayout ParseTimeString IsTimeType ValueRows CodedError CodeDescriptions`,
 		"the stand-ins have the import paths of other modules, and cannot use internal packages"},

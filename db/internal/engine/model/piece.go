@@ -37,6 +37,8 @@ type Piece struct {
 	// ForeignKeys is the new value of [SessionValues].ForeignKeys if the statement is executed outside of a
 	// transaction, or nil if it does not change the value.
 	ForeignKeys *bool
+	// KeySwitches is the change of [SessionValues].Switches that takes effect together with ForeignKeys.
+	KeySwitches SwitchChange
 	// LegacyAlterTable is the new value of [SessionValues].LegacyAlterTable, or nil.
 	LegacyAlterTable *bool
 	// Switches is the change of [SessionValues].Switches.

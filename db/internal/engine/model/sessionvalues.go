@@ -20,11 +20,13 @@ type SessionValues struct {
 	// may be a single statement that uses the database.
 	DeferForeignKeys bool
 	// Switches are set by the pragmas recursive_triggers, like_blobs and local_time, also inside a transaction.
+	// One more follows PRAGMA foreign_keys.
 	Switches sqlite.Switches
 }
 
 // knownSwitches are those of the rule SessionSwitches.
-const knownSwitches = sqlite.RecursionOn | sqlite.RecursionOff | sqlite.LikeBlobs | sqlite.NoLocalTime
+const knownSwitches = sqlite.RecursionOn | sqlite.RecursionOff | sqlite.LikeBlobs | sqlite.NoLocalTime |
+	sqlite.RequestedKeys
 
 // SwitchChange is the effect of a statement on the switches of its session.
 type SwitchChange struct{ Set, Clear sqlite.Switches }
@@ -70,7 +72,7 @@ func DecodeSessionValues(m *sqlpb.SessionValues, fallback SessionValues) Session
 // After returns the values after a statement outside of a transaction.
 func (v SessionValues) After(p Piece) SessionValues {
 	if p.ForeignKeys != nil {
-		v.ForeignKeys = *p.ForeignKeys
+		v.ForeignKeys, v.Switches = *p.ForeignKeys, p.KeySwitches.Apply(v.Switches)
 	}
 	return v.AfterInTransaction(p)
 }

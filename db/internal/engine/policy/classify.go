@@ -18,7 +18,7 @@ func (p *Preparer) Classify(text string) (model.Piece, string, error) {
 	defer p.Done(stmt)
 	piece := model.Piece{
 		SQL: text[:len(text)-len(rest)], Class: ClassOf(text, stmt, &p.Analysis),
-		Parameters: model.Parameters(stmt), ForeignKeys: p.Analysis.ForeignKeys,
+		Parameters: model.Parameters(stmt), ForeignKeys: p.Analysis.ForeignKeys, KeySwitches: p.Analysis.KeySwitches(),
 		LegacyAlterTable: p.Analysis.LegacyAlterTable, ChangesSchema: p.Analysis.Schema, Switches: p.Analysis.Switches,
 		Vacuum: sqltext.First(text).Is("vacuum"), Columns: Columns(stmt), IsExplain: stmt.IsExplain() != 0,
 		UsesDatabase: stmt.UsesDatabase(),

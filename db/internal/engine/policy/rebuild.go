@@ -42,10 +42,11 @@ func (n *NewTables) Add(f *Analysis) {
 }
 
 // CheckRebuild must be called before the prepared statement runs. It refuses a DROP TABLE that would change referring
-// rows, if the table has a copy.
+// rows, if the table has a copy. A session that has asked for foreign keys gets their actions, as from SQLite.
 func (p *Preparer) CheckRebuild(stmt *sqlite.Stmt, created NewTables) error {
 	name := p.Analysis.droppedTable
-	if name == "" || !p.Conn.ForeignKeys() || !model.GuardedRebuilds.In(p.Analysis.version) || stmt.IsExplain() != 0 {
+	byDefault := p.Conn.ForeignKeys() && p.Conn.Switches()&sqlite.RequestedKeys == 0
+	if name == "" || !byDefault || !model.GuardedRebuilds.In(p.Analysis.version) || stmt.IsExplain() != 0 {
 		return nil
 	}
 	defer model.Suspend(p.Conn).Resume()
@@ -62,7 +63,8 @@ func (p *Preparer) CheckRebuild(stmt *sqlite.Stmt, created NewTables) error {
 		"%q looks like its copy, and DROP TABLE would delete or change the referring rows of %q; run PRAGMA "+
 			"foreign_keys=off in the same session and before BEGIN, or `rsqld set %s=off` with the name of your "+
 			"database (to repeat a rebuild, first drop its new table); if the rows should change, first run "+
-			"DELETE FROM %s", copied, child, model.ForeignKeysSetting("default"), sqltext.QuoteName(name)))
+			"DELETE FROM %s, or PRAGMA foreign_keys=on in the same session",
+		copied, child, model.ForeignKeysSetting("default"), sqltext.QuoteName(name)))
 }
 
 // storedTable is a table that is not virtual.

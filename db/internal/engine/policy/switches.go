@@ -31,3 +31,14 @@ func (f *Analysis) checkSwitch(name string, a sqlite.Action) (ignore bool) {
 	}
 	return true
 }
+
+// KeySwitches returns the effect of PRAGMA foreign_keys on the switches of a session outside of a transaction.
+func (f *Analysis) KeySwitches() model.SwitchChange {
+	switch {
+	case f.ForeignKeys == nil || !model.GuardedRebuilds.In(f.version):
+		return model.SwitchChange{}
+	case *f.ForeignKeys:
+		return model.SwitchChange{Set: sqlite.RequestedKeys}
+	}
+	return model.SwitchChange{Clear: sqlite.RequestedKeys}
+}

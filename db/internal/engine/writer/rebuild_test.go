@@ -38,6 +38,7 @@ func TestRebuildGuard(t *testing.T) {
 		"the copy refers": {`update post set "the ""user" = null; create table x(id, name, boss references user
 			on delete set null); insert into x select * from user`, drop, true},
 
+		"keys requested":    {same("new_user"), "pragma foreign_keys=on" + drop, false},
 		"plain":             {"", drop, false},
 		"similar table":     {changed("user_group"), drop, false},
 		"empty table":       {"create table x(id, name, boss)", drop, false},

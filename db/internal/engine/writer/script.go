@@ -116,6 +116,7 @@ func (x *scriptRun) next(text string, args *model.Arguments) (rest string, err e
 		// For SQLite a script is a transaction, in which the PRAGMA has no effect. For the session it is not, so the
 		// PRAGMA must affect the following statements.
 		x.Conn.SetForeignKeys(*on)
+		x.Conn.SetSwitches(x.Preparer.Analysis.KeySwitches().Apply(x.Conn.Switches()), x.State.Limits.RecursiveTriggers)
 	}
 	row, err := model.RowFor(args, stmt, false)
 	if err != nil {
