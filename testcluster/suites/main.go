@@ -69,7 +69,9 @@ var suites = []suite{
 	// messages are those of rsqld.
 	{name: "goosetests", args: []string{"-parallel=1", "-run=^(TestProvider|TestEmbed|TestGlobals|TestMigrat)",
 		"-skip=^TestProviderRun$/^apply$/^no_versioning$|^TestProviderRun$/^tx_partial_errors$", "github.com/pressly/goose/v3"}, files: 2},
-	{name: "pocketbase", args: []string{"-parallel=1", "github.com/pocketbase/pocketbase/core"}, files: 4, still: true},
+	// It finds its test data by the path of a source file.
+	{name: "pocketbase", args: []string{"-trimpath=false", "-parallel=1", "github.com/pocketbase/pocketbase/core"},
+		files: 4, still: true},
 	{name: "openfga", args: []string{"."}},
 }
 
