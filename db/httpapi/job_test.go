@@ -22,11 +22,11 @@ func TestProgressOfJob(t *testing.T) {
 	} {
 		t.Run(path, func(t *testing.T) {
 			s := serve(t, db.Config{Settings: map[string]string{"sql.max_steps": "1000000000000"}}, httpapi.Options{})
-			enough := errors.New("the trial has reported its progress")
+			enough := errors.New("the job has reported its progress")
 			ctx, cancel := context.WithCancelCause(t.Context())
 			defer cancel(nil)
 			trace := &httptrace.ClientTrace{Got1xxResponse: func(_ int, header textproto.MIMEHeader) error {
-				if strings.HasPrefix(header.Get("X-Rsqld-Progress"), "trying on the leader; done=") {
+				if strings.HasPrefix(header.Get("X-Rsqld-Progress"), "executing on all nodes; done=") {
 					cancel(enough)
 				}
 				return nil
