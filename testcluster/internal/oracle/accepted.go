@@ -27,7 +27,7 @@ const (
 	undoneAfterVirtual exception = "a part of a transaction is undone after `CREATE VIRTUAL TABLE`"
 
 	// Both transactions are rolled back.
-	reservedRows exception = "SQLite keeps rows of a failed `INSERT` in a concurrent transaction"
+	reservedRows exception = "SQLite keeps rows of a failed `INSERT` in a transaction"
 )
 
 var exceptions = []exception{
