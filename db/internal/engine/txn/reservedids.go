@@ -29,7 +29,13 @@ type ReservedIDs struct {
 	mu   sync.Mutex // guards the following fields
 	open []reservation
 	// gaps contains the time until which each table has gaps.
-	gaps map[string]time.Time
+	gaps map[tableKey]time.Time
+}
+
+// tableKey tells a table from a later one with its name.
+type tableKey struct {
+	name   string
+	origin origin
 }
 
 // reservation contains the ids that a statement of an open transaction has reserved.
@@ -98,7 +104,8 @@ func (r *ReservedIDs) reserve(owner *Transaction, ids writer.NewIDs) (last int64
 	if owner.keepsLock {
 		return last, last > ids.Last
 	}
-	if until, has := r.gaps[ids.Table]; has && hasOthers && time.Now().Before(until) {
+	until, hasGaps := r.gaps[tableKey{ids.Table, owner.readSet.origin}]
+	if hasGaps && hasOthers && time.Now().Before(until) {
 		last += idGap
 	}
 	r.open = append(r.open, reservation{owner, ids.Table, ids.Autoincrement, last + 1, last + ids.Count})
@@ -114,17 +121,17 @@ func (r *ReservedIDs) noteInsert(u sqlite.Update, by *Transaction) {
 	for _, x := range r.open {
 		if x.first <= u.RowID && u.RowID <= x.last && x.owner != by && x.table == u.Table() {
 			x.owner.hasLostID = x.owner.hasLostID || x.autoincrement
-			r.beginGaps(x.table)
+			r.beginGaps(tableKey{x.table, x.owner.readSet.origin})
 		}
 	}
 }
 
 // beginGaps gives a table gaps from now on. The caller holds r.mu.
-func (r *ReservedIDs) beginGaps(table string) {
+func (r *ReservedIDs) beginGaps(table tableKey) {
 	now := time.Now()
 	if r.gaps == nil {
-		r.gaps = make(map[string]time.Time)
+		r.gaps = make(map[tableKey]time.Time)
 	}
-	maps.DeleteFunc(r.gaps, func(_ string, until time.Time) bool { return now.After(until) })
+	maps.DeleteFunc(r.gaps, func(_ tableKey, until time.Time) bool { return now.After(until) })
 	r.gaps[table] = now.Add(gapTime)
 }
