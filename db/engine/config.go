@@ -50,7 +50,7 @@ type Config struct {
 	// Memory is the memory budget of the node. The default is one with the limit memory.Default.
 	Memory *memory.Budget
 	// MaxTempBytes is the maximum total size of temporary files of reads and transactions (--temp-max-bytes). The
-	// default is DefaultMaxTempBytes.
+	// default is DefaultMaxTempBytes for reads, and no limit for long writes.
 	MaxTempBytes int64
 	// SnapshotDir is the directory for snapshots and backups. It must be on the same file system as Dir. The default is
 	// Dir.
@@ -81,7 +81,6 @@ func (c Config) withDefaults() Config {
 	c.MaxReaders = cmp.Or(c.MaxReaders, DefaultMaxReaders)
 	c.MaxOpen = cmp.Or(c.MaxOpen, DefaultMaxOpen)
 	c.ReaderTimeout = cmp.Or(c.ReaderTimeout, DefaultReaderTimeout)
-	c.MaxTempBytes = cmp.Or(c.MaxTempBytes, DefaultMaxTempBytes)
 	c.SnapshotDir = cmp.Or(c.SnapshotDir, c.Dir)
 	c.Reserve = cmp.Or(c.Reserve, DefaultReserve)
 	c.KeptLogBytes = cmp.Or(c.KeptLogBytes, sqlite.WALSizeLimitBytes)

@@ -106,7 +106,7 @@ func (e *Engine) open(found files.Generation, changesDir string, openFile fileOp
 	e.txns = txn.NewManager(txn.Config{
 		Open: e.openUsable, BeforeBatch: e.beforeBatch,
 		State: e.State, Generation: e.generation.Load, AgeAfter: e.nodeAge, Failed: e.noteDamage,
-		Reads: e.reads, Memory: e.config.Memory, Log: e.log,
+		Turns: e.rehearsalTurns, Reads: e.reads, Memory: e.config.Memory, Log: e.log,
 		NewRoom: func(w *writer.Writer) (txn.Room, error) { return e.rehearsals.NewRoom(w) },
 	})
 	e.rehearsals = e.newRunner()

@@ -13,16 +13,13 @@ import (
 func (e *Engine) Rehearsals() *rehearsal.Runner { return e.rehearsals }
 
 func (e *Engine) newRunner() *rehearsal.Runner {
-	config := rehearsal.Config{
+	return rehearsal.NewRunner(rehearsal.Config{
 		Writers: e.txns, Open: e.openUsable, BeforeBatch: e.beforeBatch, AgeAfter: e.nodeAge,
 		Failed:  func(err error) { e.noteDamage(e.generation.Load(), err) },
 		LogFile: func() string { return e.file() + "-wal" },
-		Temp:    &e.temp, Limits: e.limits, Turns: e.rehearsalTurns, Counts: &e.rehearsed, Log: e.log,
-	}
-	if e.config.MaxTempBytes != DefaultMaxTempBytes { // the default must not end a migration
-		config.MaxTempBytes = e.config.MaxTempBytes
-	}
-	return rehearsal.NewRunner(config)
+		Temp:    &e.temp, MaxTempBytes: e.config.MaxTempBytes,
+		Limits: e.limits, Turns: e.rehearsalTurns, Counts: &e.rehearsed, Log: e.log,
+	})
 }
 
 // lockFor takes the writer's lock for entries, with the rehearsal of the first one if there is one. The caller releases

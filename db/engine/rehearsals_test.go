@@ -16,6 +16,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/rehearsal"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
+	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
@@ -295,6 +296,36 @@ func TestHalt(t *testing.T) {
 		closedFile(t, e)
 		if got := openEngine(t, Config{Dir: e.config.Dir}).Applied(); got != entry.ID.Index-1 {
 			t.Errorf("%s: the next start has applied %d", text, got)
+		}
+	}
+}
+
+// A statement of a transaction that computes for long takes turns with long writes. A short one does not wait for them.
+func TestTurnsOfTransactions(t *testing.T) {
+	const endless = fromTen + "select count(*) from c"
+	for _, text := range []string{endless, "insert into t " + endless} {
+		e, l := openEngine(t, Config{}), newLog(t)
+		l.bootstrap(nil)
+		l.must(e, "create table t(n)")
+		x, turns := l.begin(e), e.rehearsalTurns
+		turns.Withhold(turns.Size())
+		x.must("insert into t values(1)")
+		turns.Withhold(0)
+		ended := make(chan error)
+		go func() {
+			_, err := x.try(text)
+			ended <- err
+		}()
+		for turns.Used() == 0 {
+			time.Sleep(time.Millisecond)
+		}
+		for range turns.Size() { // it must yield its turn, and can be ended while it waits for the next
+			turns.Await(share.User{})
+		}
+		why := errors.New("enough")
+		e.txns.EndExclusive(why)
+		if err := <-ended; !errors.Is(err, why) || turns.Used() != turns.Size() {
+			t.Errorf("%s ends with %v, and %d of %d turns are taken", text, err, turns.Used(), turns.Size())
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -36,7 +37,7 @@ type shared struct {
 
 func newShared(c Config) *shared {
 	d := &files.Disk{Dir: c.Dir, SnapshotDir: c.SnapshotDir, Reserve: c.Reserve, FreeSpace: files.FreeSpace}
-	limits := read.NewLimits(c.MaxReaders, c.MaxTempBytes, d, c.Memory, c.ReaderTimeout)
+	limits := read.NewLimits(c.MaxReaders, cmp.Or(c.MaxTempBytes, DefaultMaxTempBytes), d, c.Memory, c.ReaderTimeout)
 	return &shared{
 		limits: limits, disk: d, trials: share.New(share.Trials, maxTrials),
 		rehearsalTurns: share.New(share.Turns, max(1, limits.Turns.Size()/2)),

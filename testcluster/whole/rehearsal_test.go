@@ -262,6 +262,9 @@ func TestLongWriteIsEnded(t *testing.T) {
 		"a new user": {"default", migration, func(s *stage) error {
 			return s.Admin().Control("user", "add", "ann")
 		}, "a command of the operator waited"},
+		"a consistency check": {"default", migration, func(s *stage) error {
+			return s.Admin().Control("verify")
+		}, "a command of the operator waited"},
 		"a lower role": {"shop", migration, func(s *stage) error {
 			return s.Admin().Control("user", "set", "app", "role=read")
 		}, "unknown"}, // its sessions are closed

@@ -209,6 +209,9 @@ func (c *caller) runOnLeader(ctx context.Context, v verb, request *sqlpb.Control
 func (c *caller) runHere(
 	ctx context.Context, v verb, request *sqlpb.Control, term raft.Term,
 ) (last *sqlpb.ServerFrame, failed *fault.Error) {
+	if !c.bound && !v.peers {
+		ctx = store.ForOperator(ctx)
+	}
 	args := wire.ControlArgs(request)
 	var t *session.Table
 	if v.stream != nil {

@@ -132,6 +132,7 @@ func (e *execution) proposeScript(ctx context.Context, term raft.Term, c *comman
 			e.server.heavy.set(e.textKey(script.Statements[result.Statement].Sql), true)
 		}
 	}
+	defer e.session.store.BeginJob()()
 	for attempt := 1; ; attempt++ {
 		isLast := attempt >= maxHeavyAttempts
 		result, failed := e.proposeTried(ctx, term, c, isLast && !e.session.IsConfined())
@@ -149,7 +150,6 @@ func (e *execution) proposeScript(ctx context.Context, term raft.Term, c *comman
 
 // proposeTried tries a script and, if it succeeds, executes it as an entry with a budget of its own.
 func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *commandpb.Command, unlimited bool) (*engine.Result, *fault.Error) {
-	defer e.session.store.BeginJob()()
 	if !e.request.Repeated { // the trial finds the result of an earlier attempt
 		if _, failed := e.server.disk.CheckSpace(c, 0); failed != nil {
 			return nil, failed
@@ -189,7 +189,6 @@ func (e *execution) proposeTried(ctx context.Context, term raft.Term, c *command
 func (e *execution) proposeLong(
 	ctx context.Context, term raft.Term, c *commandpb.Command,
 ) (*engine.Result, *fault.Error) {
-	defer e.session.store.BeginJob()()
 	e.remember(c.GetScript(), false)
 	result, waited, failed := e.session.store.ProposeLong(ctx, term, e.session, c)
 	e.waited += waited

@@ -52,20 +52,6 @@ type waiter struct {
 	withdrawn bool
 }
 
-// pressure says which holders a waiter ends. Each value includes the earlier ones.
-type pressure uint8
-
-const (
-	// noPressure ends none.
-	noPressure pressure = iota
-	// ofWriter ends one that is idle, or has exceeded its time and is no migration.
-	ofWriter
-	// ofOperator ends a tenant's migration that has exceeded its time.
-	ofOperator
-	// ofRevocation ends any at once.
-	ofRevocation
-)
-
 // newWaiter returns the waiter of a holder, or of a single write if h is nil.
 func newWaiter(h *holder, p pressure) *waiter {
 	if h != nil && h.passive {
@@ -103,7 +89,7 @@ func (l *fairLock) leave() {
 
 // acquire acquires the lock exclusively for h, which calls release afterwards, or for a single write if h is nil.
 func (l *fairLock) acquire(ctx context.Context, h *holder) *fault.Error {
-	return l.wait(ctx, l.enqueue(newWaiter(h, ofWriter)))
+	return l.wait(ctx, l.enqueue(newWaiter(h, pressureOf(ctx))))
 }
 
 // enqueue is the first half of acquire: it takes the last place in the queue.

@@ -8,7 +8,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/disk"
@@ -105,13 +104,5 @@ func (st *Store) enterWrite(ctx context.Context, s *submission) (leave func(), f
 		s.free = ahead
 		return st.writeLock.leave, nil
 	}
-	return st.writeLock.leave, st.writeLock.wait(ctx, st.writeLock.enqueue(newWaiter(nil, pressureOf(c))))
-}
-
-// pressureOf returns the pressure of a command that waits for the write lock.
-func pressureOf(c *commandpb.Command) pressure {
-	if c.GetSetUser() != nil || c.GetMintToken() != nil || c.GetRevokeToken() != nil || command.ChangesCatalog(c) {
-		return ofOperator
-	}
-	return ofWriter
+	return st.writeLock.leave, st.writeLock.enter(ctx)
 }

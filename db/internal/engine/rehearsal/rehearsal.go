@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"runtime/debug"
 	"sync/atomic"
-	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -16,10 +15,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/share"
 )
 
-// turnTime is the time after which a rehearsal lets those of other users compute.
-const turnTime = 20 * time.Millisecond
-
-var errDiscarded = errors.New("the long write was given up")
+var errDiscarded = errors.New("the long write was discarded")
 
 // Outcome is how the execution of a rehearsal has ended.
 type Outcome struct {
@@ -128,10 +124,10 @@ func (r *Rehearsal) compute(w *writer.Writer) (_ *model.Result, err error) {
 	defer w.Conn.ChargeTo(&config.Limits.Memory.Writer)
 	defer model.InterruptOnDone(r.ctx, w.Conn.Interrupt)()
 
-	t := turn{pool: config.Turns, user: r.options.User}
-	defer t.release()
+	var turn share.Turn
+	defer turn.Release()
 	return w.Rehearse(r.command, config.AgeAfter(r.command.Time), func() bool {
-		return r.ctx.Err() == nil && (r.isAwaited.Load() || t.renew(r.ctx))
+		return r.ctx.Err() == nil && (r.isAwaited.Load() || turn.Renew(r.ctx, config.Turns, r.options.User))
 	})
 }
 
@@ -150,32 +146,4 @@ func (r *Rehearsal) end(*txn.Hold) {
 	r.runner.current.Store(nil)
 	r.cancel(nil)
 	close(r.ended)
-}
-
-// turn is the right to compute.
-type turn struct {
-	pool *share.Pool
-	user share.User
-	// since is zero while the turn is not held.
-	since time.Time
-}
-
-// renew waits for the next turn unless the current one has time left. It returns false if ctx ends first.
-func (t *turn) renew(ctx context.Context) bool {
-	if time.Since(t.since) < turnTime {
-		return true
-	}
-	t.release()
-	if t.pool.Wait(ctx, t.user) != nil {
-		return false
-	}
-	t.since = time.Now()
-	return true
-}
-
-func (t *turn) release() {
-	if !t.since.IsZero() {
-		t.pool.Free(t.user, 1)
-		t.since = time.Time{}
-	}
 }

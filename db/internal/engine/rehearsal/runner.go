@@ -44,7 +44,7 @@ type Config struct {
 	// The following fields belong to the node.
 
 	Limits *read.Limits
-	// Turns limits the rehearsals that compute at the same time. Reads have other turns, because one step of a write
+	// Turns limits the long writes that compute at the same time. Reads have other turns, because one step of a write
 	// can take seconds.
 	Turns  *share.Pool
 	Counts *Counts

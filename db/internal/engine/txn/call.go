@@ -209,12 +209,16 @@ func (t *Transaction) fail(h *Hold, why error, byStatement bool) {
 	h.remove(t)
 }
 
-// interruptible calls f and interrupts the connection if ctx ends. Unlike an entry, a transaction can fail because of
-// the memory limit of this node.
+// interruptible calls f and interrupts the connection if ctx ends. Unlike an entry, a transaction is subject to the
+// limits of this node on memory, cores and disk space.
 func (t *Transaction) interruptible(ctx context.Context, w *writer.Writer, f func() error) error {
 	conn, budget := w.Conn, t.m.config.Memory
 	conn.ChargeTo(&budget.Requests)
 	defer conn.ChargeTo(&budget.Writer)
+	t.m.pacer = newPacer(ctx, t, w)
+	defer t.m.pacer.end()
+	w.SetPace(t.m.pace)
+	defer w.SetPace(nil)
 	finish := model.InterruptOnDone(ctx, conn.Interrupt)
 	err := f()
 	finish()

@@ -26,21 +26,15 @@ func EffortOf(t *Transaction) Effort {
 	return e
 }
 
-func (t *Transaction) beginWrite(w *writer.Writer, step *commandpb.Step) {
-	if w.Follows(model.RehearsedWrites) {
-		t.space.text = step.GetStatement().GetSql()
-		w.SetPace(t.m.hasRoom)
-	}
+func (t *Transaction) beginWrite(step *commandpb.Step) {
+	t.space.text = step.GetStatement().GetSql()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.effort.IsWriting, t.writingSince = true, time.Now()
 }
 
 func (t *Transaction) endWrite(w *writer.Writer) {
-	if w.Follows(model.RehearsedWrites) {
-		w.SetPace(nil)
-		t.hasRoom(w) // a statement can write much in few steps
-	}
+	t.hasRoom(w) // a statement can write much in few steps
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.computed += time.Since(t.writingSince)

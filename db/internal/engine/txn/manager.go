@@ -9,6 +9,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/read"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
+	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
@@ -29,6 +30,8 @@ type Config struct {
 	Failed func(*files.Generation, error)
 	// NewRoom begins to measure the disk space that the open SQLite transaction of a writer takes.
 	NewRoom func(*writer.Writer) (Room, error)
+	// Turns limits the long writes of the node that compute at the same time.
+	Turns *share.Pool
 
 	Reads  *read.Pool
 	Memory *memory.Budget
@@ -51,15 +54,16 @@ type Manager struct {
 	current, running atomic.Pointer[Transaction]
 	pending          pendingList
 	reservedIDs      ReservedIDs
-	// hasRoom calls Transaction.hasRoom for running. It is allocated once.
-	hasRoom func() bool
+	// pace is pacer.continues. It is allocated once.
+	pacer pacer
+	pace  func() bool
 }
 
 // NewManager returns a Manager without a writer.
 func NewManager(config Config) *Manager {
 	m := &Manager{config: config}
 	m.hold.m = m
-	m.hasRoom = func() bool { return m.running.Load().hasRoom(m.hold.writer) }
+	m.pace = m.pacer.continues
 	return m
 }
 

@@ -3,6 +3,7 @@ package txn
 import (
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 )
@@ -13,7 +14,7 @@ const RoomInterval = 20 * time.Millisecond
 // Room returns an error if a write has taken too much disk space. usesReserve reports that the write may free space.
 type Room func(usesReserve bool) error
 
-// spaceWatch keeps a transaction, which no default limit of work bounds, from filling the disk of the leader.
+// spaceWatch is the state of the checks of the disk during a transaction.
 type spaceWatch struct {
 	// room is nil until the first check. checked is the time that the writes had taken at the last one.
 	room    Room
@@ -25,7 +26,7 @@ type spaceWatch struct {
 // hasRoom checks the disk during a write if that is due, and ends the transaction if it has taken too much.
 func (t *Transaction) hasRoom(w *writer.Writer) bool {
 	s, computed := &t.space, t.computed+time.Since(t.writingSince) // only this goroutine changes them
-	if computed-s.checked < RoomInterval {
+	if computed-s.checked < RoomInterval || !w.Follows(model.RehearsedWrites) {
 		return true
 	}
 	s.checked = computed

@@ -172,7 +172,7 @@ func (t *Transaction) write(w *writer.Writer, stmt *sqlite.Stmt, step *commandpb
 	}
 	var storeErr error // an error of storing rows must not end a recorded statement
 	hash, rowID := t.newHash(), w.Conn.LastInsertRowID()
-	t.beginWrite(w, step)
+	t.beginWrite(step)
 	defer t.endWrite(w)
 	got, err := w.Step(stmt, func() error {
 		return model.Drain(stmt, func() error {
