@@ -42,9 +42,8 @@ func TestTemporaryInTransaction(t *testing.T) {
 }
 
 // However a transaction or an entry ends, its temporary objects and their memory are released, and the next one does not
-// see them.
+// see them. The test runs alone: SQLite passes cached pages on to any connection of the process, with their charge.
 func TestTemporaryObjectsEnd(t *testing.T) {
-	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.must(e, "create table t(a unique); insert into t values(1)")
