@@ -187,7 +187,7 @@ func (b *inbox) propose(p *Proposal) (held bool, err error) {
 		len(b.proposals) > 0 && b.proposalBytes+len(p.Data) > b.limits.MaxProposalBytes:
 		err = fmt.Errorf("%w: %d proposals are waiting", raft.ErrBusy, len(b.proposals))
 	default:
-		if !p.Patient {
+		if !p.Patient || p.Enough != 0 && len(b.proposals) >= p.Enough {
 			b.endGathering()
 		} else if len(b.proposals) == 0 {
 			b.gathering = time.AfterFunc(gatherTime, b.hurry)

@@ -28,6 +28,8 @@ type Proposal struct {
 	Reserved bool
 	// Patient lets a queued command wait up to 24 ms for the next ones, so that they share their messages and syncs.
 	Patient bool
+	// Enough, unless it is 0, is the number of commands before a patient one at which none of them waits any longer.
+	Enough int
 	// Membership, if not nil, is the change of membership. Then the fields above are ignored.
 	Membership *raft.Membership
 	// Done is called once with the result, unless Abandon returned true. It must not block.
@@ -51,7 +53,7 @@ func (p *Proposal) accept() bool { return p.claim.CompareAndSwap(unclaimed, take
 
 // reset prepares p for reuse after Done was called.
 func (p *Proposal) reset() {
-	p.Term, p.Data, p.Reserved, p.Patient, p.Membership = 0, nil, false, false, nil
+	p.Term, p.Data, p.Reserved, p.Patient, p.Enough, p.Membership = 0, nil, false, false, 0, nil
 	p.claim.Store(unclaimed)
 }
 

@@ -22,7 +22,7 @@ func (r *Replica) Queue(p *Proposal) (Queued, error) {
 		return Queued{}, fmt.Errorf("%w: %d bytes, but at most %d are allowed", ErrTooLarge, len(p.Data), r.cfg.Limits.MaxEntryBytes)
 	}
 	c := r.calls.Get().(*call)
-	c.Term, c.Data, c.Reserved, c.Patient, c.observe = p.Term, p.Data, p.Reserved, p.Patient, p.Done
+	c.Term, c.Data, c.Reserved, c.Patient, c.Enough, c.observe = p.Term, p.Data, p.Reserved, p.Patient, p.Enough, p.Done
 	return r.queue(c)
 }
 

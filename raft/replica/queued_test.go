@@ -6,19 +6,24 @@ import (
 	"time"
 )
 
-// Patient proposals wait for gatherTime after the first one, for another kind, or for hurry.
+// Patient proposals wait for gatherTime after the first one, until they are enough, for another kind, or for hurry.
 func TestPatientProposals(t *testing.T) {
+	proposing := func(p *Proposal) func(*inbox) {
+		return func(b *inbox) {
+			if held, err := b.propose(p); !held && err == nil {
+				b.signal()
+			}
+		}
+	}
 	for name, c := range map[string]struct {
 		end  func(*inbox)
 		want time.Duration
 	}{
-		"time":  {func(*inbox) {}, gatherTime},
-		"hurry": {(*inbox).hurry, time.Millisecond},
-		"impatient": {func(b *inbox) {
-			if held, err := b.propose(new(Proposal)); !held && err == nil {
-				b.signal()
-			}
-		}, time.Millisecond},
+		"time":      {func(*inbox) {}, gatherTime},
+		"hurry":     {(*inbox).hurry, time.Millisecond},
+		"impatient": {proposing(new(Proposal)), time.Millisecond},
+		"enough":    {proposing(&Proposal{Patient: true, Enough: 2}), time.Millisecond},
+		"too few":   {proposing(&Proposal{Patient: true, Enough: 3}), gatherTime},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b, began := newInbox(Limits{}.withDefaults()), time.Now()

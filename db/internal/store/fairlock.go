@@ -245,10 +245,13 @@ func (l *fairLock) longestWait(h *holder) time.Duration {
 const contended = 8
 
 // isContended reports whether at least contended writers wait.
-func (l *fairLock) isContended() bool {
+func (l *fairLock) isContended() bool { return l.waiters() >= contended }
+
+// waiters returns the number of those who wait for the lock.
+func (l *fairLock) waiters() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.queue) >= contended
+	return len(l.queue)
 }
 
 // sharers returns the number of those who share the lock.

@@ -130,9 +130,13 @@ func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Erro
 	pending := st.engine.Expect(c, data, s.alone || noRoom) // without room, the log may refuse it
 	begun := st.confirmations.begun.Load()
 	// Commits leave the lock one by one. Sending each at once would cost a third of the rate of those that wait.
-	gathers := c.GetTransaction() != nil && !s.alone && st.expectsCommits()
+	// They gather only until they are half of all, so that the other half uses the lock during their replication.
+	following := 0
+	if c.GetTransaction() != nil && !s.alone && st.expectsCommits() {
+		following = max(st.writeLock.waiters(), st.beginLock.sharers())
+	}
 	queued, err := st.replica.Queue(&replica.Proposal{
-		Term: s.term, Data: data, Reserved: reserved, Patient: gathers,
+		Term: s.term, Data: data, Reserved: reserved, Patient: following > 0, Enough: following,
 		Done: func(_ replica.Applied, err error) {
 			if err == nil {
 				st.confirmations.add(begun)
