@@ -112,7 +112,7 @@ func (j *journal) wake() {
 	}
 }
 
-// yield gives up the turn.
+// yield releases the turn.
 func (j *journal) yield() {
 	j.wake()
 	j.turn.leave()
@@ -258,7 +258,7 @@ func (j *journal) repeat(ctx context.Context) error {
 	return nil
 }
 
-// beginAgain begins a transaction in the place of one that has ended at its node.
+// beginAgain begins a transaction to replace one that has ended at its node.
 func (j *journal) beginAgain(ctx context.Context) error {
 	j.conn.tx, j.conn.values = txStatus{}, j.values
 	return j.conn.begin(ctx, j.options)

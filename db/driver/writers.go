@@ -15,7 +15,7 @@ import (
 // Connector therefore wait in the driver.
 //
 // The queue only orders them. The leader's lock still isolates them, and only the leader refuses a writer or rolls back
-// an idle one: a writer that has waited for most of its time goes on without its turn.
+// an idle one: a writer that has waited for most of its time continues without its turn.
 
 // idleTurn is how long an idle transaction keeps its turn. By default, a node lets it keep the lock for as long.
 const idleTurn = 5 * time.Second

@@ -6,10 +6,10 @@
 //	leader                               member
 //	  rehearse ID ----------------------> Join
 //	  Part <----------------------------- rehearsal ID OFFSET   fetches the command, and starts the rehearsal
-//	  AwaitEnd <------------------------- rehearsal_end ID      is answered when the entry is applied or given up
+//	  AwaitEnd <------------------------- rehearsal_end ID      is answered when the entry is applied or discarded
 //	  the answer of rehearse <-----------                       a Report, when the rehearsal has finished
 //
-// No message cancels a rehearsal, because it could be lost. A member asks whoever leads until the write has ended
+// No message cancels a rehearsal, because it could be lost. A member asks the current leader until the write has ended
 // there, catches up with the log, and discards the rehearsal unless an entry has adopted it by then. A new leader does
 // not know the write, and so answers at once.
 //

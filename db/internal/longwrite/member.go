@@ -16,7 +16,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/task"
 )
 
-// orphanTime is the time without a leader after which a member gives up a rehearsal that has not finished.
+// orphanTime is the time without a leader after which a member discards a rehearsal that has not finished.
 const orphanTime = 30 * time.Second
 
 // Join rehearses a write of the leader, and waits for the outcome. The rehearsal outlives ctx. After an error the leader

@@ -28,7 +28,7 @@ const (
 	maxGuardWait = 3 * time.Second
 	// commonAfter is the number of consecutive readers with an unchanged result after which a guard lets all pass.
 	commonAfter = 8
-	// maxRemembered bounds the hot texts of a database, and the guards that nobody holds.
+	// maxRemembered bounds the hot texts of a database, and the guards without a holder.
 	maxRemembered = 1024
 	// maxGuardTexts bounds the results that a guard remembers.
 	maxGuardTexts = 16
@@ -169,7 +169,7 @@ func (gs *guards) checkLease(r *reader) time.Duration {
 	return guardLease
 }
 
-// noteResult learns from the hash of what a reader has read whether its wait was of use.
+// noteResult learns from the hash of what a reader has read whether its wait was useful.
 func (gs *guards) noteResult(r *reader, l txn.Label, result uint64) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
@@ -193,7 +193,7 @@ func (gs *guards) noteResult(r *reader, l txn.Label, result uint64) {
 	}
 }
 
-// release ends the wait of a reader, and gives up its guards. It gets no further ones.
+// release ends the wait of a reader, and releases its guards. It gets no further ones.
 func (gs *guards) release(r *reader) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
@@ -210,7 +210,7 @@ func (gs *guards) release(r *reader) {
 	r.held, r.hasEnded = nil, true
 }
 
-// pass gives the guard to the first waiter, or to nobody.
+// pass gives the guard to the first waiter, if there is one.
 func (g *guard) pass() {
 	g.holder = nil
 	if len(g.queue) > 0 {

@@ -20,7 +20,7 @@ func (st *Store) timeLimit() time.Duration {
 }
 
 // checkTime ends a transaction or a long script that has held the write lock for longer than sql.transaction_time, if
-// it is in somebody's way. A confined user always is, and its scripts also end after sql.reader_timeout.
+// it delays others. A confined user always does, and its scripts also end after sql.reader_timeout.
 // checkTime returns the time until the next check.
 //
 // The holder may have waited for long entries of other databases. Their time does not count, up to the limit.

@@ -1,6 +1,6 @@
 package txn
 
-// Loan is the right to use the writer without its lock, for work that may take hours and can be given up. Meanwhile
+// Loan is the right to use the writer without its lock, for work that may take hours and can be discarded. Meanwhile
 // Lock recalls the loan or waits for it, depending on its Mode.
 type Loan struct {
 	m        *Manager

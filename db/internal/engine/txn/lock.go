@@ -10,7 +10,7 @@ import (
 // after all pending entries.
 const statementTimeout = 5 * time.Millisecond
 
-// Mode says what Lock does to the open transactions. Await waits for a Loan, IfFree gives up, and the others recall it.
+// Mode says what Lock does to the open transactions. Await waits for a Loan, IfFree fails, and the others recall it.
 type Mode uint8
 
 const (
@@ -36,7 +36,7 @@ type Hold struct {
 	// writer is nil after an error of the environment, and while the database is closed.
 	writer      *writer.Writer
 	speculation speculation
-	// loan is nil unless the writer is lent. Then Lock returns the Hold to nobody.
+	// loan is nil unless the writer is lent. Then Lock does not return the Hold.
 	loan *Loan
 }
 

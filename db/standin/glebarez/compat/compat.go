@@ -1,4 +1,3 @@
-// Package compat makes the driver available under the name sqlite3 too.
 package compat
 
 import sqlite "github.com/glebarez/go-sqlite"
