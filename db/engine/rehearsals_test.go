@@ -329,3 +329,15 @@ func TestTurnsOfTransactions(t *testing.T) {
 		}
 	}
 }
+
+// A read in a transaction runs on the writer, whose temporary files no pool of the reads bounds.
+func TestTempFilesOfReadInTransaction(t *testing.T) {
+	e, l := openEngine(t, Config{MaxTempBytes: 1 << 20}), newLog(t)
+	l.bootstrap(nil)
+	l.must(e, "create table t(n)")
+	_, err := l.begin(e).try(fromTen + "select count(distinct printf('%0400d', i)) from (select i from c limit 500000)")
+	if !errors.Is(err, ErrTempSpace) {
+		t.Errorf("a read with 200 MB of temporary files ends with %v", err)
+	}
+	l.must(e, "insert into t values(1)")
+}

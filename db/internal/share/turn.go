@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// turnTime is the time after which the holder of a Turn lets others compute.
-const turnTime = 20 * time.Millisecond
+// TurnTime is the time after which the holder of a Turn lets others compute.
+const TurnTime = 20 * time.Millisecond
 
 // Turn is the right to compute for a short time, which is one unit of a pool. It is for one goroutine. The zero value
 // is not held.
@@ -19,7 +19,7 @@ type Turn struct {
 
 // Renew waits for the next turn, unless the current one has time left. It returns false if ctx ends first.
 func (t *Turn) Renew(ctx context.Context, p *Pool, u User) bool {
-	if t.pool != nil && time.Since(t.since) < turnTime {
+	if t.pool != nil && time.Since(t.since) < TurnTime {
 		return true
 	}
 	t.Release()
