@@ -39,7 +39,7 @@ type stage struct {
 	database, other string
 	store           archive.Store
 	// Each node delays its next writes to the log of database, as many as left says. It refuses them if it is full.
-	disks [5]struct {
+	disks [6]struct {
 		left, delay atomic.Int64
 		full        atomic.Bool
 	}
@@ -265,6 +265,9 @@ func TestLongWriteIsEnded(t *testing.T) {
 		"a consistency check": {"default", migration, func(s *stage) error {
 			return s.Admin().Control("verify")
 		}, "a command of the operator waited"},
+		"VACUUM": {"shop", migration, func(s *stage) error {
+			return s.in("shop", s.voter()).Exec("vacuum")
+		}, "a command of the operator waited"},
 		"a lower role": {"shop", migration, func(s *stage) error {
 			return s.Admin().Control("user", "set", "app", "role=read")
 		}, "unknown"}, // its sessions are closed
@@ -288,6 +291,20 @@ func TestLongWriteIsEnded(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A tenant of default, which contains the members, cannot keep a new node out.
+func TestJoinEndsMigration(t *testing.T) {
+	t.Parallel()
+	onStage(t, "default", 0, func(s *stage) {
+		s.must(s.Admin().Control("set", "sql.transaction_time=2s"))
+		client := s.tenant()
+		s.pace(5*time.Second, s.nodes...)
+		done, _ := client.background(migration)
+		time.Sleep(time.Second)
+		s.addLearner()
+		s.expectError(<-done, "a command of the operator waited")
+	})
 }
 
 // fill lets the disk of a node be full for a moment.

@@ -16,6 +16,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/join"
+	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
@@ -101,6 +102,7 @@ func (mg *Manager) Admit(ctx context.Context, term raft.Term, request *joinpb.Jo
 	if id := mg.predecessor(name, request.Address, key); id != 0 && (id == mg.self.Node || mg.endpoint.Connected(id)) {
 		return &joinpb.JoinAnswer{Error: fmt.Sprintf("node %d has the same name and address and is still connected", id), Retry: true}, nil
 	}
+	ctx = store.ForOperator(ctx) // the proof shows that an operator wants this node
 	result, failed := mg.stores.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_UseToken{UseToken: &commandpb.UseToken{
 		Id: request.TokenId, DefaultName: request.DefaultName,
 		Member: &commandpb.Member{Name: name, Address: request.Address, Learner: request.Learner, PublicKey: key},

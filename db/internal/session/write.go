@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -65,6 +66,9 @@ func (e *execution) isVacuum() bool {
 
 // vacuum executes a VACUUM and sends its result.
 func (e *execution) vacuum(ctx context.Context, term raft.Term) *fault.Error {
+	if e.session.Role() >= identity.RoleAdmin && !e.session.IsBound() {
+		ctx = store.ForOperator(ctx)
+	}
 	index, failed := e.session.store.Vacuum(ctx, term)
 	if failed != nil {
 		return failed
