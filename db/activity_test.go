@@ -115,5 +115,11 @@ func TestTopExplainsMissingIndex(t *testing.T) {
 		time.Sleep(time.Minute)
 		mustRun(t, conn, "select name from sqlite_schema")
 		rowWith[listedStatement](t, operator, "SCAN sqlite_schema", "plans", "30s")
+		mustRun(t, conn, "insert into customer select max(code) from item")
+		mustRun(t, conn, "insert into item values(1, 100000)")
+		rowWith[listedStatement](t, operator, "SEARCH item", "plans", "30s")
+		if got := rowWith[listedStatement](t, operator, "into item values", "plans", "30s"); got.Plan != "" {
+			t.Errorf("an insert of values has the plan %q", got.Plan)
+		}
 	})
 }

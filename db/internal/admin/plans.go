@@ -61,7 +61,7 @@ func (c *caller) plans(ctx context.Context, _ raft.Term, args []string) (*sessio
 // sumOverNodes returns the statements that can have a plan, the most expensive one first.
 func sumOverNodes(top []topStatement) (list []explained) {
 	for _, t := range top {
-		if !sqltext.Verb(t.Statement).Is("select", "insert", "replace", "update", "delete") {
+		if !usesRows(t.Statement) {
 			continue
 		}
 		i := slices.IndexFunc(list, func(e explained) bool { return e.Database == t.Database && e.Statement == t.Statement })
@@ -78,6 +78,23 @@ func sumOverNodes(top []topStatement) (list []explained) {
 	return list
 }
 
+// usesRows reports whether a statement reads or changes rows.
+func usesRows(statement string) bool {
+	return sqltext.Verb(statement).Is("select", "insert", "replace", "update", "delete")
+}
+
+// insertsValues reports whether a statement is an INSERT without a query. It needs no plan, and its normalized text has
+// too few values for one.
+func insertsValues(statement string) bool {
+	s := sqltext.NewScanner(statement)
+	for t := s.Token(); t.Kind != sqltext.End; t = s.Token() {
+		if t.Is("select") {
+			return false
+		}
+	}
+	return sqltext.Verb(statement).Is("insert", "replace")
+}
+
 // planOf returns the plan of a normalized text with a step in each line, or why it has none.
 func (c *caller) planOf(ctx context.Context, database, text string) string {
 	if len(text) > metric.MaxStatementBytes-utf8.UTFMax {
@@ -90,7 +107,7 @@ func (c *caller) planOf(ctx context.Context, database, text string) string {
 	}
 	var lines []string
 	for statement := range sqltext.Statements(text) {
-		if !sqltext.Verb(statement).Is("select", "insert", "replace", "update", "delete") {
+		if !usesRows(statement) || insertsValues(statement) {
 			continue
 		}
 		steps, err := readRows[step](ctx, c, database, "EXPLAIN QUERY PLAN "+statement)

@@ -96,7 +96,7 @@ func (ad *Admin) clusterWarnings() []control.Warning {
 		survey.Time.Warn(ad.clock.Warning(), "check the clocks with `rsqld time` first"),
 		survey.Leaders.Warn(ad.members.LeadersWarning(), "name only voters"),
 		survey.Upgrade.Warn(ad.upgrader.Warning(),
-			"complete the upgrade: replace the programs of the remaining nodes, and run `rsqld upgrade`"))
+			"upgrade any remaining node; if the cluster does not switch by itself, run `rsqld upgrade`"))
 }
 
 // localWarnings runs the health checks that are cheap enough for a probe: they ask no member and open no database.
