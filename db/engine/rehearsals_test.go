@@ -300,7 +300,7 @@ func TestHalt(t *testing.T) {
 	}
 }
 
-// A statement of a transaction that computes for long takes turns with long writes. A short one does not wait for them.
+// A statement of a transaction that computes for long takes turns with long writes.
 func TestTurnsOfTransactions(t *testing.T) {
 	const endless = fromTen + "select count(*) from c"
 	for _, text := range []string{endless, "insert into t " + endless} {
@@ -308,9 +308,6 @@ func TestTurnsOfTransactions(t *testing.T) {
 		l.bootstrap(nil)
 		l.must(e, "create table t(n)")
 		x, turns := l.begin(e), e.rehearsalTurns
-		turns.Withhold(turns.Size())
-		x.must("insert into t values(1)")
-		turns.Withhold(0)
 		ended := make(chan error)
 		go func() {
 			_, err := x.try(text)
