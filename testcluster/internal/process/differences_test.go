@@ -48,6 +48,8 @@ func TestNoDifferences(t *testing.T) {
 	long(t)
 	nodes := Trio(t)
 	ctx := harness.Timeout(t, 4*harness.Patience)
+	// By default, an endless write runs until another writer waits.
+	harness.Must(t, harness.Manage(ctx, nodes[0].Config(), "set", "sql.max_steps=10000000"))
 	nodes[0].Exec("create table t(id integer primary key, a, b default (random()), at default current_timestamp)",
 		"create table parent(id integer primary key)", "create table child(id integer primary key, p references parent(id))")
 	one := func(sql string, args ...any) []driver.Request { return []driver.Request{{SQL: sql, Args: args}} }
