@@ -59,4 +59,5 @@ var reasons = []reason{
 		"the node runs, shows and interrupts long writes"},
 	{"raft/wal", "IsFull", "the log and the databases must recognize the same errors of each system"},
 	{"raft/replica", "ErrNeedsLeader", "a node that waits for a verdict must be able to append it"},
+	{"raft/replica", "Proposal.Enough", "only the caller knows how many commands can follow a patient one"},
 }
