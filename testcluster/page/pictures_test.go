@@ -36,8 +36,8 @@ func TestPictures(t *testing.T) {
 	b.look(720, 720, "light")
 	evaluate[bool](b, `document.querySelector("#sql").hidden = true`) // a narrow window shows it above the cluster
 	b.mayFail.Store(true)
-	evaluate[bool](b, `import("/console/statement.js").then(({Session}) => {
-		const session = new Session();
+	evaluate[bool](b, `import("/console/statement.js").then(({openSession}) => {
+		const session = openSession("default");
 		setInterval(() => session.execute("insert into city values('Oslo', 717710)").catch(() => {}), 250);
 		return true;
 	})`)
