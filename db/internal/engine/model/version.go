@@ -29,7 +29,7 @@ import (
 
 const (
 	// NewestVersion is the newest execution version.
-	NewestVersion = 5
+	NewestVersion = 6
 	// BuiltinVersion is the first version that uses sqlite.Newest.
 	BuiltinVersion = 2
 )
