@@ -6,8 +6,8 @@ require github.com/rsqld/rsqld v0.5.0
 
 require (
 	github.com/planetscale/vtprotobuf v0.6.0 // indirect
-	golang.org/x/sys v0.49.0 // indirect
-	golang.org/x/text v0.42.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
+	golang.org/x/text v0.45.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )
 

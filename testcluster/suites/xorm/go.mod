@@ -9,8 +9,9 @@ require (
 	github.com/golang/snappy v0.0.4 // indirect
 	github.com/rsqld/rsqld v0.0.0-00010101000000-000000000000 // indirect
 	github.com/syndtr/goleveldb v1.0.0 // indirect
-	golang.org/x/text v0.42.0 // indirect
-	modernc.org/sqlite v1.61.1 // indirect
+	golang.org/x/sys v0.51.0 // indirect
+	golang.org/x/text v0.45.0 // indirect
+	modernc.org/sqlite v1.64.0 // indirect
 	xorm.io/builder v0.3.13 // indirect
 )
 
