@@ -56,6 +56,7 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 			}
 		},
 		SessionPool: func(size int) transport.SessionPool { return share.New(share.Sessions, int64(size)).ForSessions() },
+		TakeSocket:  n.config.takeSocket,
 		Seed:        n.config.seed(),
 		JoinSecret:  n.secret,
 		OnCloned:    n.stopClone,

@@ -50,6 +50,9 @@ type Config struct {
 	Limits Limits
 	// SessionPool returns the pool for the sessions of all users. By default they get its places in the order of their arrival.
 	SessionPool func(size int) SessionPool
+	// TakeSocket counts a socket with sessions in a budget that the Endpoint shares with others, until free is called.
+	// Its error refuses the session. Nil means that only Limits.Connections applies.
+	TakeSocket func(admin bool) (free func(), err error)
 	// Memory is the budget for large requests and answers. Nil means no limit.
 	Memory *memory.Account
 

@@ -1,12 +1,20 @@
 package transport
 
 import (
+	"errors"
 	"net"
 	"testing"
 )
 
 func TestConnectionsOfUsers(t *testing.T) {
-	c := newConnections(8)
+	room := 10
+	c := newConnections(8, func(bool) (func(), error) {
+		if room == 0 {
+			return nil, errors.New("no room")
+		}
+		room--
+		return func() { room++ }, nil
+	})
 	var open []net.Conn
 	fill := func(user string, admin bool, want int) {
 		t.Helper()
@@ -34,4 +42,6 @@ func TestConnectionsOfUsers(t *testing.T) {
 		c.remove(socket)
 	}
 	fill("blog", false, 4)
+	room -= 5 // others take a part of the shared budget
+	fill("shop", false, 1)
 }

@@ -115,7 +115,7 @@ func Listen(config Config) (*Endpoint, error) {
 	e.names, e.reached = names.NewBook(e.ctx, config.resolver), make(chan struct{}, 1)
 	e.recall()
 	limits := config.Limits
-	e.connections = newConnections(limits.Connections)
+	e.connections = newConnections(limits.Connections, config.TakeSocket)
 	e.admission, e.strangers.limit, e.logins.limit = newAdmission(limits, e.refuse), limits.Strangers, limits.FailedLogins
 	e.arrivals.limit, e.arrivals.minAge, e.sessionTLS = limits.Arrivals, arrivalTime, e.newSessionTLS()
 	for _, b := range []*buffers{&e.buffers, &e.texts} {

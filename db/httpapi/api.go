@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -76,6 +77,7 @@ type API struct {
 	sessions  sessions
 	readiness readiness
 	members   members
+	likeHosts sync.Map // the names of the databases about which checkUnselected has warned
 	mux       *http.ServeMux
 	handler   http.Handler // mux behind the checks that apply to all requests
 }

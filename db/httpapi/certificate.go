@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -22,7 +21,7 @@ type certificateFiles struct {
 
 	mu      sync.Mutex // guards the fields below
 	loaded  tls.Certificate
-	changed [2]time.Time // modification times of the files when they were read last
+	changed [2]time.Time // modification times of the files that are in use
 	failed  error        // why the files are not in use, or nil
 }
 
@@ -41,7 +40,8 @@ func loadFiles(certificate, key string, log *slog.Logger) (*certificateFiles, er
 	return f, nil
 }
 
-// load reads the files if they have changed since the last call.
+// load reads the files if they have changed since they were loaded. A failure is not remembered,
+// because its repair, such as a new owner, need not change a modification time.
 func (f *certificateFiles) load() error {
 	var changed [2]time.Time
 	var missing error
@@ -53,11 +53,7 @@ func (f *certificateFiles) load() error {
 		}
 		changed[i] = info.ModTime()
 	}
-	if changed == f.changed {
-		return cmp.Or(missing, f.failed)
-	}
-	f.changed = changed
-	if missing != nil {
+	if missing != nil || changed == f.changed {
 		return missing
 	}
 	certificate, err := userfile.ReadFile(f.certificate)
@@ -75,7 +71,7 @@ func (f *certificateFiles) load() error {
 	if err != nil {
 		return fmt.Errorf("%s and %s: %w", f.certificate, f.key, err)
 	}
-	f.loaded = loaded
+	f.loaded, f.changed = loaded, changed
 	return nil
 }
 

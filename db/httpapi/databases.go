@@ -86,10 +86,7 @@ func readOptions(body io.Reader) (options namespaceOptions, err error) {
 	if len(text) > 0 && json.Unmarshal(text, &options) != nil {
 		return nil, badRequest("the body is not a JSON object: send {} if there are no options")
 	}
-	// A database that a service has failed to fill in must not lift the condition on a user.
-	maps.DeleteFunc(options, func(name string, value json.RawMessage) bool {
-		return string(value) == "null" && name != "database"
-	})
+	maps.DeleteFunc(options, func(_ string, value json.RawMessage) bool { return string(value) == "null" })
 	return options, nil
 }
 

@@ -60,9 +60,6 @@ type headerMeter struct {
 // meterHeaders is ConnState of [http.Server]. A connection becomes active when its header has been read.
 func meterHeaders(conn net.Conn, state http.ConnState) {
 	if secured, is := conn.(*tls.Conn); is {
-		if secured.ConnectionState().NegotiatedProtocol == "h2" {
-			return // its headers and bodies are interleaved
-		}
 		conn = secured.NetConn()
 	}
 	conn.(*connection).header.reset(state == http.StateNew || state == http.StateIdle)

@@ -32,12 +32,12 @@ type listener struct {
 	socket net.Listener
 	config *tls.Config
 	log    *slog.Logger
-	ready  chan net.Conn
 	ctx    context.Context // ends with the listener
 	cancel context.CancelFunc
 	group  sync.WaitGroup
 
-	refused lastRefusal
+	http1, http2 *queue
+	refused      lastRefusal
 
 	most, mostRemote int // connections
 	longHeaders      headerPlaces
@@ -49,7 +49,8 @@ type listener struct {
 
 // listen accepts connections on a socket, which the listener closes.
 func listen(socket net.Listener, config *tls.Config, log *slog.Logger) *listener {
-	l := &listener{socket: socket, config: config, log: log, ready: make(chan net.Conn), by: make(map[netip.Addr]int)}
+	l := &listener{socket: socket, config: config, log: log, by: make(map[netip.Addr]int)}
+	l.http1, l.http2 = newQueue(socket.Addr()), newQueue(socket.Addr())
 	l.most = min(maxConnections, descriptors.Divide(descriptors.Limit()).HTTP)
 	l.mostRemote = min(maxRemoteConnections, l.most*3/4)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
@@ -77,7 +78,7 @@ func (l *listener) acceptAll() {
 
 // begin closes a connection above the limits before the next one is accepted, so that a burst takes no descriptors.
 func (l *listener) begin(raw net.Conn) {
-	conn := &connection{Conn: raw, header: headerMeter{places: &l.longHeaders}}
+	conn := &connection{countedConn: countedConn{Conn: raw}, header: headerMeter{places: &l.longHeaders}}
 	if err := l.admit(conn); err != nil {
 		l.refused.note(err)
 		l.refuse(raw, err)
@@ -86,7 +87,7 @@ func (l *listener) begin(raw net.Conn) {
 	l.group.Go(func() { l.prepare(conn) })
 }
 
-// prepare passes a new connection to Accept when it is known whether it uses TLS.
+// prepare passes a new connection to the queue of its protocol.
 func (l *listener) prepare(conn *connection) {
 	defer context.AfterFunc(l.ctx, func() { conn.Close() })()
 	secured, err := conn.secure(l.ctx, l.config)
@@ -94,8 +95,14 @@ func (l *listener) prepare(conn *connection) {
 		l.refuse(conn, err)
 		return
 	}
+	to := l.http1
+	if encrypted, is := secured.(*tls.Conn); is && encrypted.ConnectionState().NegotiatedProtocol == "h2" {
+		to, secured = l.http2, &http2Conn{
+			Conn: encrypted, state: encrypted.ConnectionState(), places: &l.longHeaders, from: conn.header.from,
+		}
+	}
 	select {
-	case l.ready <- secured:
+	case to.ready <- secured:
 	case <-l.ctx.Done():
 		conn.Close()
 	}
@@ -122,9 +129,14 @@ func (l *listener) admit(conn *connection) error {
 		return fmt.Errorf("%d HTTP connections are open, %d of them from %v; the limits are %d and %d",
 			l.open, l.by[from], from, l.most, l.mostRemote)
 	}
+	free, err := descriptors.Take(descriptors.HTTP)
+	if err != nil {
+		return err
+	}
 	l.open++
 	l.by[from]++
 	conn.release = sync.OnceFunc(func() {
+		free()
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.open--
@@ -135,21 +147,8 @@ func (l *listener) admit(conn *connection) error {
 	return nil
 }
 
-// Accept implements [net.Listener].
-func (l *listener) Accept() (net.Conn, error) {
-	select {
-	case conn := <-l.ready:
-		return conn, nil
-	case <-l.ctx.Done():
-		return nil, net.ErrClosed
-	}
-}
-
-// Addr implements [net.Listener].
-func (l *listener) Addr() net.Addr { return l.socket.Addr() }
-
-// Close implements [net.Listener]. Connections that Accept has returned stay open.
-func (l *listener) Close() error {
+// close closes the socket. Connections that have left their queue stay open.
+func (l *listener) close() error {
 	l.cancel()
 	err := l.socket.Close()
 	l.group.Wait()
@@ -159,12 +158,39 @@ func (l *listener) Close() error {
 	return err
 }
 
+// queue is the [net.Listener] for the connections of one protocol.
+type queue struct {
+	address net.Addr
+	ready   chan net.Conn
+	closed  chan struct{}
+	closing sync.Once
+}
+
+func newQueue(address net.Addr) *queue {
+	return &queue{address: address, ready: make(chan net.Conn), closed: make(chan struct{})}
+}
+
+func (q *queue) Accept() (net.Conn, error) {
+	select {
+	case conn := <-q.ready:
+		return conn, nil
+	case <-q.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (q *queue) Addr() net.Addr { return q.address }
+
+func (q *queue) Close() error {
+	q.closing.Do(func() { close(q.closed) })
+	return nil
+}
+
 // connection is a connection of a client whose first byte may have been read already.
 type connection struct {
-	net.Conn
-	release func() // stops counting the connection; it may be called several times
-	first   []byte
-	header  headerMeter
+	countedConn
+	first  []byte
+	header headerMeter
 }
 
 // secure returns the connection if it does not use TLS, or a TLS connection after the handshake.
@@ -201,8 +227,14 @@ func (c *connection) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// countedConn is a connection that counts towards a limit until it is closed.
+type countedConn struct {
+	net.Conn
+	release func() // it may be called several times
+}
+
 // Close implements [net.Conn].
-func (c *connection) Close() error {
+func (c *countedConn) Close() error {
 	c.release()
 	return c.Conn.Close()
 }

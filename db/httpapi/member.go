@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/descriptors"
 	"github.com/rsqld/rsqld/raft"
 	dialing "github.com/rsqld/rsqld/transport/client"
 )
@@ -63,7 +64,19 @@ func (m *members) transport(id raft.ID) *http.Transport {
 	if m.transports == nil {
 		m.transports = make(map[raft.ID]*http.Transport)
 	}
-	dial := dialing.TCP()
+	connect := dialing.TCP()
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		free, err := descriptors.Take(descriptors.Forward)
+		if err != nil {
+			return nil, err
+		}
+		socket, err := connect(ctx, address)
+		if err != nil {
+			free()
+			return nil, err
+		}
+		return &countedConn{socket, free}, nil
+	}
 	m.transports[id] = &http.Transport{
 		IdleConnTimeout: KeepAliveTime, MaxIdleConnsPerHost: maxIdle,
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {

@@ -102,27 +102,33 @@ func (a *API) selection(r *http.Request) (selected, byHost bool) {
 	return byHost || r.Header.Get(namespaceHeader) != "" || r.Header.Get(binaryNamespaceHeader) != "", byHost
 }
 
-// checkUnselected refuses a request that got the database default only because it selects none, if it may mean another one.
+// checkUnselected checks a request that got the database default only because it selects none. If it may mean another
+// one, it is refused where the options say how requests select. Otherwise its host name may be a coincidence.
 func (a *API) checkUnselected(r *http.Request, database string) error {
 	selected, _ := a.selection(r)
 	if selected || database != driver.DefaultDatabase || r.Context().Value(noSelectionKey{}) != nil {
 		return nil
 	}
-	const advice = "use the token of a bound user, or send the header x-namespace"
-	var refusal error
-	switch label := a.databaseLikeHost(r); {
-	case label != "":
-		refusal = badRequest("the host name begins with the name of the database %s, but does not select it: %s, "+
-			"or start the nodes with --http-domain DOMAIN and use the name %[1]s.DOMAIN", label, advice)
-	case a.options.RequireDatabase:
-		refusal = badRequest("the request selects no database, which --http-require-database requires: %s", advice)
-	default:
+	label := a.databaseLikeHost(r)
+	if label == "" && !a.options.RequireDatabase {
 		return nil
 	}
 	if user, err := a.account(r); err != nil || user.Database != "" { // the token may select default
 		return err
 	}
-	return refusal
+	const advice = "use the token of a bound user, or send the header x-namespace"
+	if label == "" {
+		return badRequest("the request selects no database, which --http-require-database requires: %s", advice)
+	}
+	doubt := fmt.Sprintf("the host name begins with the name of the database %s, but does not select it: %s, "+
+		"or start the nodes with --http-domain DOMAIN and use the name %[1]s.DOMAIN", label, advice)
+	if a.options.RequireDatabase || len(a.options.DatabaseDomains) > 0 {
+		return badRequest("%s", doubt)
+	}
+	if _, isLogged := a.likeHosts.LoadOrStore(label, true); !isLogged {
+		a.log.Warn("an HTTP request uses the database default", "host", r.Host, "reason", doubt)
+	}
+	return nil
 }
 
 // databaseLikeHost returns the first label of the Host header if this node has a database with that name, other than default.

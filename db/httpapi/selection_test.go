@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -57,6 +58,32 @@ func TestSelectionByHost(t *testing.T) {
 	}
 	if _, err := httpapi.New(s.node, httpapi.Options{DatabaseDomains: []string{"*.db.test"}}); err == nil {
 		t.Error("a pattern is accepted as a domain")
+	}
+}
+
+// A new database does not stop the clients of default whose host name happens to begin like it.
+func TestHostLikeDatabase(t *testing.T) {
+	s := serve(t, db.Config{}, httpapi.Options{})
+	token := s.control("user", "add", "app")
+	s.write(token, "default", "create table t as select 'row of default'")
+	s.control("database", "create", "sql")
+	var log strings.Builder
+	logger := slog.New(slog.NewTextHandler(&log, nil))
+	api, err := httpapi.New(s.node, httpapi.Options{Hosts: []string{"sql.test"}, Logger: logger})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer api.Close()
+	for range 2 {
+		r, w := httptest.NewRequest("GET", "http://sql.test/db/query?q=select+*+from+t", nil), httptest.NewRecorder()
+		with(token, "")(r)
+		api.ServeHTTP(w, r)
+		if !strings.Contains(w.Body.String(), "row of default") {
+			t.Errorf("got %d %s", w.Code, w.Body)
+		}
+	}
+	if strings.Count(log.String(), "does not select it") != 1 {
+		t.Errorf("the log is %q, want one warning", &log)
 	}
 }
 

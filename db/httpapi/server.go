@@ -36,10 +36,10 @@ type ServerConfig struct {
 // Server serves HTTP and HTTPS on one socket. Without TLS it serves only clients on the same machine, unless
 // ServerConfig.Insecure is set.
 type Server struct {
-	http     http.Server
+	http     [2]*http.Server // for HTTP/1 and HTTP/2
 	listener *listener
 	files    *certificateFiles // or nil
-	served   chan error        // receives the result of http.Serve
+	served   chan error        // receives the results of http.Serve
 }
 
 // Serve starts a Server on a TCP socket, which it closes. If it returns an error, the socket is closed too.
@@ -55,7 +55,7 @@ func Serve(socket net.Listener, handler http.Handler, config ServerConfig) (*Ser
 	if !config.Insecure {
 		handler = requireTLS(handler)
 	}
-	s := &Server{files: files, served: make(chan error, 1)}
+	s := &Server{files: files, served: make(chan error, 2)}
 	s.listener = listen(socket, &tls.Config{
 		MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"},
 		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
@@ -65,17 +65,22 @@ func Serve(socket net.Listener, handler http.Handler, config ServerConfig) (*Ser
 			return files.current(), nil
 		},
 	}, log)
-	s.http = http.Server{
-		Handler: limitHeader(handler), MaxHeaderBytes: maxQueryBytes, ConnState: meterHeaders,
-		ReadHeaderTimeout: HeaderTime, IdleTimeout: KeepAliveTime,
-		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
-	}
 	closing, begin := context.WithCancel(context.Background())
-	s.http.BaseContext = func(net.Listener) context.Context {
-		return context.WithValue(context.WithValue(context.Background(), filesKey{}, files), closingKey{}, closing)
+	base := context.WithValue(context.WithValue(context.Background(), filesKey{}, files), closingKey{}, closing)
+	for i := range s.http {
+		s.http[i] = &http.Server{
+			Handler: limitHeader(handler), MaxHeaderBytes: maxQueryBytes,
+			ReadHeaderTimeout: HeaderTime, IdleTimeout: KeepAliveTime,
+			ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+			BaseContext: func(net.Listener) context.Context { return base },
+		}
 	}
-	s.http.RegisterOnShutdown(begin)
-	go func() { s.served <- s.http.Serve(s.listener) }()
+	http1, http2 := s.http[0], s.http[1]
+	http1.RegisterOnShutdown(begin)
+	http1.ConnState = meterHeaders
+	configureHTTP2(http2)
+	go func() { s.served <- http1.Serve(s.listener.http1) }()
+	go func() { s.served <- http2.Serve(s.listener.http2) }()
 	return s, nil
 }
 
@@ -93,12 +98,22 @@ func requireTLS(next http.Handler) http.Handler {
 
 // Close stops the Server. Requests in progress may end until ctx ends.
 func (s *Server) Close(ctx context.Context) error {
-	err := s.http.Shutdown(ctx)
-	if err != nil { // ctx has ended
-		err = s.http.Close()
+	err := s.listener.close()
+	stopped := make(chan error)
+	for _, server := range s.http {
+		go func() {
+			err := server.Shutdown(ctx)
+			if err != nil { // ctx has ended
+				err = server.Close()
+			}
+			stopped <- err
+		}()
 	}
-	if served := <-s.served; !errors.Is(served, http.ErrServerClosed) {
-		err = errors.Join(err, fmt.Errorf("serving HTTP: %w", served))
+	for range s.http {
+		err = errors.Join(err, <-stopped)
+		if served := <-s.served; !errors.Is(served, http.ErrServerClosed) {
+			err = errors.Join(err, fmt.Errorf("serving HTTP: %w", served))
+		}
 	}
 	return err
 }

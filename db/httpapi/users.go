@@ -120,8 +120,6 @@ func userOptions(action, user string, options namespaceOptions, known []string) 
 		case !slices.Contains(known, name):
 			return o, badRequest("there is no option %.64q, and nothing was changed: the options of this request are %q",
 				name, known)
-		case string(options[name]) == "null":
-			return o, badRequest("the request needs the option %s as a string, not null", name)
 		case json.Unmarshal(options[name], &value) != nil || !utf8.Valid(options[name]):
 			return o, badRequest("the option %s is not a string, and nothing was changed", name)
 		}

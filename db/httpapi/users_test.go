@@ -64,7 +64,6 @@ func TestRepeatedSignUp(t *testing.T) {
 	for _, method := range []string{"POST", "DELETE"} {
 		for _, path := range []string{"/v1/users/admin", "/v1/users/admin/tokens"} {
 			s.expect(method, path, with(admin, options), http.StatusBadRequest, "USER_NAME_TAKEN")
-			s.expect(method, path, with(admin, `{"database":null}`), http.StatusBadRequest, "option database")
 		}
 	}
 	id := s.control("user", "tokens", "ann")
@@ -73,6 +72,21 @@ func TestRepeatedSignUp(t *testing.T) {
 	s.expect("DELETE", ann+"/tokens/"+id, with(admin, ""), http.StatusOK, "")
 	s.expect("GET", read, with(lost, ""), http.StatusUnauthorized, "")
 	s.expect("GET", read, with(second, ""), http.StatusOK, "")
+}
+
+// Typed clients send null for the fields that a program has not set.
+func TestNullOptions(t *testing.T) {
+	s := serve(t, db.Config{}, httpapi.Options{})
+	admin := s.control("user", "add", "operator", "role=admin")
+	const unset, read = `{"database":null,"role":null}`, "/db/query?q=select+1"
+	s.expect("POST", "/v1/namespaces/shop/create", with(admin, unset), http.StatusOK, "")
+	s.control("user", "add", "ann", "database=shop")
+	token := s.newToken("/v1/users/ann/tokens", admin, unset)
+	s.expect("GET", read, with(token, ""), http.StatusOK, "")
+	s.expect("GET", read, with(token, "", "x-namespace", "default"), http.StatusForbidden, "")
+	for _, path := range []string{"/v1/users/ann/tokens", "/v1/users/ann", "/v1/namespaces/shop"} {
+		s.expect("DELETE", path, with(admin, unset), http.StatusOK, "")
+	}
 }
 
 func TestLoadMetricsAreBounded(t *testing.T) {

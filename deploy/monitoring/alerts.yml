@@ -24,13 +24,6 @@ groups:
         annotations:
           summary: "{{ $labels.node }} has little disk space: writes fail soon"
           action: "Delete rows, or enlarge the disk. Writes fail when only the reserve (--disk-reserve) is left."
-      - alert: RsqldDatabaseAlmostFull
-        expr: max by (job, check, node) (rsqld_health_warnings{check="database_size"}) > 0
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "A database has 90 % of its maximum size; `rsqld status` names it"
-          action: "Delete rows, or raise the limit with `rsqld database limit NAME SIZE`."
       - alert: RsqldCertificateExpires
         expr: max by (job, check, node) (rsqld_health_warnings{check="certificate"}) > 0
         for: 1h
@@ -98,6 +91,15 @@ groups:
         annotations:
           summary: "An upgrade has been unfinished for a day"
           action: "`rsqld status` names the nodes that have the old program."
+
+      # This rule repeats the health check database_size, so that the alert can be routed to a tenant.
+      - alert: RsqldDatabaseAlmostFull
+        expr: max by (job, database) (rsqld_database_bytes / rsqld_database_max_bytes) >= 0.9
+        for: 5m
+        labels: {severity: warning, check: database_size}
+        annotations:
+          summary: "The database {{ $labels.database }} has {{ $value | humanizePercentage }} of its maximum size"
+          action: "Delete rows, or raise the limit with `rsqld database limit NAME SIZE`."
 
       # These rules are about the scrapes, trends, past events, and jobs outside of the nodes.
       - alert: RsqldNodeHealed

@@ -62,6 +62,8 @@ tests:
       - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="unreachable"}', values: *warns}
       - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="disk"}', values: *warns}
       - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="database_size"}', values: *warns}
+      - {series: 'rsqld_database_bytes{job="rsqld", instance="a", database="shop"}', values: 89x11 90x308}
+      - {series: 'rsqld_database_max_bytes{job="rsqld", instance="a", database="shop"}', values: 100x320}
       - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="certificate"}', values: *warns}
       - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="differs"}', values: *warns}
       - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="disputed"}', values: *warns}
@@ -78,14 +80,14 @@ tests:
       - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="of_a_later_release"}', values: *warns}
     promql_expr_test:
       - {expr: *firing, eval_time: 55m, exp_samples: []}
-      - expr: count by (alertname, check) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, check, database) (ALERTS{alertstate="firing"})
         eval_time: 26h
         exp_samples:
           - {labels: '{alertname="RsqldNoLeader", check="quorum"}', value: 1}
           - {labels: '{alertname="RsqldNoLeader", check="leader"}', value: 1}
           - {labels: '{alertname="RsqldVoterUnreachable", check="unreachable"}', value: 1}
           - {labels: '{alertname="RsqldDiskAlmostFull", check="disk"}', value: 1}
-          - {labels: '{alertname="RsqldDatabaseAlmostFull", check="database_size"}', value: 1}
+          - {labels: '{alertname="RsqldDatabaseAlmostFull", check="database_size", database="shop"}', value: 1}
           - {labels: '{alertname="RsqldCertificateExpires", check="certificate"}', value: 1}
           - {labels: '{alertname="RsqldContentDiffers", check="differs"}', value: 1}
           - {labels: '{alertname="RsqldContentDiffers", check="disputed"}', value: 1}

@@ -114,6 +114,17 @@ func TestRepeatedCommit(t *testing.T) {
 	})
 }
 
+// anyTokenOf returns the token in an answer, which may be that of an open stream or a state.
+func anyTokenOf(t *testing.T, a answer) string {
+	t.Helper()
+	rest, has := strings.CutPrefix(a.body, `{"baton":"`)
+	if !has {
+		t.Fatalf("no token in %d %s", a.status, a.body)
+	}
+	token, _, _ := strings.Cut(rest, `"`)
+	return token
+}
+
 // TestRepeatedCommitForms proves that each form of a lone COMMIT can be repeated, whether its stream is still open or not.
 func TestRepeatedCommitForms(t *testing.T) {
 	s := start(t, 1)
@@ -132,15 +143,28 @@ func TestRepeatedCommitForms(t *testing.T) {
 					t.Fatalf("attempt %d of %s after %s: %d %s", attempt, commit[1], first, a.status, a.body)
 				}
 			}
-			if strings.Contains(first, "store_sql") { // the stream continues
-				s.pipeline(t, 1, continued(tokenOf(t, a), "select 7")).expect(t, http.StatusOK, `"value":"7"`)
-			} else { // only the first answer had the values of the session
-				a.expect(t, http.StatusOK, `"baton":null`)
+			keys := `"value":"1"`
+			if strings.Contains(first, "foreign_keys=off") {
+				keys = `"value":"0"`
 			}
+			s.pipeline(t, 1, continued(anyTokenOf(t, a), "pragma foreign_keys")).expect(t, http.StatusOK, keys)
 			rows++
 			s.expectRows(t, 1, rows)
 		}
 	}
+}
+
+// A retry at any node continues the stream. When its state is gone, the client does not get that of a new one.
+func TestStateAfterRepeatedCommit(t *testing.T) {
+	withStreamIdle(t, 3, time.Minute, func(t *testing.T, s *servers) {
+		s.pipeline(t, 1, executeBody("create table t(a)"))
+		commit := continued(tokenOf(t, s.pipeline(t, 1, beginBody)), "commit")
+		commit = strings.Replace(commit, `,{"type":"close"}`, "", 1)
+		first := anyTokenOf(t, s.pipeline(t, 1, commit))
+		s.pipeline(t, 2, commit).expect(t, http.StatusOK, first)
+		<-time.After(2 * time.Minute)
+		s.pipeline(t, 1, commit).expect(t, http.StatusOK, `"baton":null,"base_url":null,"results":[{"type":"ok"`)
+	})
 }
 
 // TestLostAnswer proves that the repetition of a request that has changed the database never receives an error which denies

@@ -26,12 +26,23 @@ type streams struct {
 	// ended contains the stream tokens with which expired streams would have continued, and order their ids, the oldest first.
 	ended map[uint64]uint64
 	order []uint64
+	// committed contains the state tokens with which lone commits were answered, for as long as a stream would wait.
+	committed map[userCommit]string
 	// drained is nil until drain is called. It holds a signal when a stream has ended or a request on one has.
 	drained chan struct{}
 }
 
+// userCommit is the commit of a transaction, and the user who may repeat it.
+type userCommit struct {
+	user string
+	id   driver.CommitID
+}
+
 func newStreams(node uint64, idle time.Duration) *streams {
-	return &streams{node: node, idle: idle, expired: func(*stream) {}, signer: newSigner(), open: make(map[uint64]*stream), users: make(map[string]int), ended: make(map[uint64]uint64)}
+	return &streams{
+		node: node, idle: idle, expired: func(*stream) {}, signer: newSigner(), open: make(map[uint64]*stream),
+		users: make(map[string]int), ended: make(map[uint64]uint64), committed: make(map[userCommit]string),
+	}
 }
 
 // admit refuses requests that may need an open stream if their user has too many. It precedes their execution, because a
@@ -87,10 +98,14 @@ func (l *streams) wakeDrain() {
 // any more. If keeps is true, the stream stays open and busy, and the caller calls wait.
 func (l *streams) next(s *stream, settled bool) (token string, keeps bool) {
 	switch {
-	case s.lost != nil: // the values and the stored texts of the client are gone
-		return "", false
+	case s.lost != nil:
+		return l.tokenAfter(userCommit{s.user, *s.lost}), false
 	case settled && !s.hasState():
-		return stateToken(s.conn), false
+		token = stateToken(s.conn)
+		if s.lone != nil {
+			l.keepToken(userCommit{s.user, s.commit}, token)
+		}
+		return token, false
 	}
 	var commit driver.CommitID
 	if settled && s.conn.Transaction() != driver.TxNone {
@@ -107,6 +122,25 @@ func (l *streams) next(s *stream, settled bool) (token string, keeps bool) {
 	s.turn++
 	s.commit, s.sending = commit, make(chan struct{})
 	return l.signer.encode(streamToken{node: l.node, stream: s.id, turn: s.turn, commit: commit}), true
+}
+
+// keepToken stores the token in the answer to a commit, so that a client which loses the answer keeps its pragmas.
+func (l *streams) keepToken(c userCommit, token string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.committed[c] = token
+	time.AfterFunc(l.idle, func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		delete(l.committed, c)
+	})
+}
+
+// tokenAfter returns the token in the first answer to a commit, or "" if the state of its stream is gone.
+func (l *streams) tokenAfter(c userCommit) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.committed[c]
 }
 
 // head returns the beginning of the JSON object that contains the stream token, which may be empty.

@@ -35,7 +35,7 @@ func run(t *testing.T, api site, steps []step) {
 }
 
 func TestRequests(t *testing.T) {
-	const notKept = `pragma foreign_keys lasts only until the end of its request`
+	const notKept = `{"results":[{"error":"pragma foreign_keys lasts only until the end of its request`
 	api := start(t)
 	for name, steps := range map[string][]step{
 		"a transaction of statements": {
@@ -70,7 +70,8 @@ func TestRequests(t *testing.T) {
 			{"POST", "/db/request", `["PRAGMA foreign_keys=no", "PRAGMA foreign_keys", "SELECT 1"]`, 400, notKept},
 			{"GET", "/db/query?q=PRAGMA+foreign_keys%3Doff", "", 400, notKept},
 			{"POST", "/db/load", "CREATE TABLE d(x); PRAGMA foreign_keys=off", 400, notKept},
-			{"POST", "/db/execute", `["PRAGMA legacy_alter_table=on"]`, 400, `pragma legacy_alter_table lasts only`},
+			{"POST", "/db/execute", `["PRAGMA legacy_alter_table=on"]`, 400,
+				`{"results":[{"error":"pragma legacy_alter_table lasts only`},
 			{"POST", "/db/execute", `["CREATE TEMP TABLE d(x)"]`, 200, `{"results":[{"error":"a temporary object at the end of a request`},
 			{"POST", "/db/request", `["SAVEPOINT s"]`, 200, `{"results":[{},{"error":"the request began a transaction`},
 			{"POST", "/db/execute", `["PRAGMA foreign_keys=ON", "PRAGMA legacy_alter_table=0"]`, 200, `{"results":[{},{}]}`},

@@ -28,6 +28,9 @@ func (c *call) run(k kind) error {
 	if err == nil && k != kindQuery {
 		err = c.admitWrites(statements)
 	}
+	if errors.Is(err, errManyStatements) && !c.queue {
+		return (&execution{call: c, out: newResponse(c), failed: err}).end()
+	}
 	if err != nil {
 		return err
 	}
@@ -155,9 +158,8 @@ func (x *execution) together() (written int) {
 	case checked && refused.Class == driver.ClassTooLarge: // the checks count towards the limits
 	case request.Atomic && !isRolledBack(refused):
 		x.failed = err
-	case x.transaction && !x.answered && refused.Class != driver.ClassSQL: // a right or a limit
-		x.failed = err
 	case x.transaction:
+		x.setStatus(err)
 		for ; written < refused.Statement; written++ { // rolled back, or without a result because of the error
 			x.out.beginResult()
 			x.out.endResult()
@@ -249,9 +251,10 @@ func (x *execution) end() error {
 	}
 	failed := ""
 	if x.failed != nil {
-		if !x.answered && !x.out.started && isRefusal(x.failed) {
+		if !x.answered && !x.out.started && (isUnavailable(x.failed) || lacksDatabase(x.failed)) {
 			return x.failed
 		}
+		x.setStatus(x.failed)
 		failed = x.text(x.failed)
 		if !x.out.refused {
 			x.out.refusal(failed) // some clients read only the errors of results
@@ -261,14 +264,14 @@ func (x *execution) end() error {
 	return nil
 }
 
-// isRefusal reports whether an error proves that a request had no effect. It then gets a status other than 200, because
-// some clients ignore the errors of results.
-func isRefusal(err error) bool {
+// setStatus gives the response a status other than 200 if an error proves that the request had no effect. Some clients
+// read only the status, and others only the errors of results.
+func (x *execution) setStatus(err error) {
 	refused, is := errors.AsType[*driver.Error](err)
-	if is && refusals[refused.Class] != 0 {
-		return !refused.Applied
+	if x.answered || is && refused.Applied {
+		return
 	}
-	return isUnavailable(err) || lacksDatabase(err) || errors.Is(err, stateless.ErrNotKept)
+	x.out.status = cmp.Or(refusalStatus(err), http.StatusOK)
 }
 
 // wantedIndex returns the highest log index of a result, or zero if the client does not want it.

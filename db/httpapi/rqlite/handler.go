@@ -158,11 +158,23 @@ var refusals = map[driver.Class]int{
 	driver.ClassDiskFull: http.StatusInsufficientStorage,
 }
 
+// refusalStatus returns the status for an error that is due to a right, a limit or a lost pragma, and otherwise 0.
+func refusalStatus(err error) int {
+	switch refused, is := errors.AsType[*driver.Error](err); {
+	case is:
+		return refusals[refused.Class]
+	case errors.Is(err, errManyStatements):
+		return http.StatusRequestEntityTooLarge
+	case errors.Is(err, stateless.ErrNotKept):
+		return http.StatusBadRequest
+	}
+	return 0
+}
+
 // refuse writes an error as plain text.
 func (h *handler) refuse(w http.ResponseWriter, err error) {
 	status, text := http.StatusInternalServerError, err.Error()
 	var own *httpError
-	var refused *driver.Error
 	var tooLarge *http.MaxBytesError
 	switch {
 	case errors.As(err, &own):
@@ -175,12 +187,8 @@ func (h *handler) refuse(w http.ResponseWriter, err error) {
 		if errors.Is(err, driver.ErrNoQuorum) || errors.Is(err, driver.ErrUnreachable) {
 			text = "leader not found: " + text
 		}
-	case errors.As(err, &refused) && refusals[refused.Class] != 0:
-		status = refusals[refused.Class]
-	case errors.Is(err, errManyStatements):
-		status = http.StatusRequestEntityTooLarge
-	case errors.Is(err, stateless.ErrNotKept):
-		status = http.StatusBadRequest
+	case refusalStatus(err) != 0:
+		status = refusalStatus(err)
 	case lacksDatabase(err):
 		status = http.StatusNotFound
 	}

@@ -6,8 +6,9 @@ import "testing"
 func TestEndedPragmas(t *testing.T) {
 	const (
 		done    = `{"results":[{`
-		drop    = `dropping the table "p" would delete or change rows of "c", because PRAGMA foreign_keys=off`
-		rename  = `renaming the table "q" may change views and triggers, because PRAGMA legacy_alter_table=on`
+		failed  = `{"results":[{"error":"`
+		drop    = failed + `dropping the table \"p\" would delete or change rows of \"c\", because PRAGMA foreign_keys`
+		rename  = failed + `renaming the table \"q\" may change views and triggers, because PRAGMA legacy_alter_table`
 		oneRow  = `{"results":[{"columns":["x"],"types":["integer"],"values":[[1]]}]}`
 		execute = "/db/execute"
 	)
@@ -27,13 +28,15 @@ func TestEndedPragmas(t *testing.T) {
 	})
 }
 
-// A deferral applies to the next write of its request, and is refused if there is none.
+// A deferral applies to the next write of its request, and to no later request.
 func TestDeferral(t *testing.T) {
 	const execute, on = "/db/execute", `"PRAGMA defer_foreign_keys=on"`
 	run(t, start(t), []step{
 		{"POST", execute, `["CREATE TABLE p(x PRIMARY KEY)", "CREATE TABLE c(x REFERENCES p)"]`, 200,
 			`{"results":[{},{}]}`},
-		{"POST", execute, "[" + on + "]", 400, `pragma defer_foreign_keys lasts only`},
+		{"POST", execute, "[" + on + "]", 200, `{"results":[{}]}`},
+		{"POST", execute, `["INSERT INTO c VALUES(1); INSERT INTO p VALUES(1)"]`, 200,
+			`{"results":[{"error":"FOREIGN KEY constraint failed`},
 		{"POST", execute, `["PRAGMA defer_foreign_keys=off"]`, 200, `{"results":[{}]}`},
 		{"POST", execute, "[" + on + `, "INSERT INTO c VALUES(1); INSERT INTO p VALUES(1)"]`, 200,
 			`{"results":[{},{"last_insert_id":1`},

@@ -1,6 +1,7 @@
 package rqlite
 
 import (
+	"net/http"
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -11,13 +12,17 @@ import (
 type response struct {
 	encoder
 	call    *call
+	status  int
 	started bool
 	last    time.Time // when the last result ended
 	refused bool      // the last result contains an error
 }
 
 func newResponse(c *call) *response {
-	return &response{encoder: encoder{out: c.ResponseWriter, pretty: c.pretty, blobArray: c.blobArray}, call: c, last: c.begun}
+	return &response{
+		encoder: encoder{out: c.ResponseWriter, pretty: c.pretty, blobArray: c.blobArray},
+		call:    c, status: http.StatusOK, last: c.begun,
+	}
 }
 
 // begin begins the object and its list of results.
@@ -27,6 +32,7 @@ func (r *response) begin() {
 	}
 	r.started = true
 	r.call.Header().Set("Content-Type", "application/json; charset=utf-8")
+	r.call.WriteHeader(r.status)
 	r.open('{')
 	r.key("results")
 	r.open('[')

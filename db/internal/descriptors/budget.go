@@ -18,9 +18,11 @@ const (
 // Budget contains the most that a node can afford of each thing that needs descriptors.
 type Budget struct {
 	Readers, Databases int
-	// Arrivals are connections that have not authenticated, and Connections those with sessions.
-	Arrivals, Connections int
-	HTTP                  int
+	// Arrivals are connections that have not authenticated.
+	Arrivals int
+	// Shared are the sockets of each [Kind] together. Connections with sessions, and those of HTTP clients, reach their
+	// maximum only while the other kinds stay within their reserves.
+	Shared, Connections, HTTP int
 }
 
 // Divide returns the Budget for a limit. Files get half of a low limit, and an eighth of a high one.
@@ -30,8 +32,18 @@ func Divide(limit int) Budget {
 	files -= ownFiles
 	b := Budget{
 		Readers: max(4, files/3/readerFiles), Databases: max(4, files*2/3/databaseFiles),
-		Arrivals: min(sockets/16, 256), HTTP: min(sockets/3, 1024+sockets/7),
+		Arrivals: min(sockets/16, 256),
 	}
-	b.Connections = sockets - b.Arrivals - 2*b.HTTP // each HTTP request may be forwarded to another member
+	b.Shared = sockets - b.Arrivals
+	b.Connections = b.Shared - b.reserve(HTTP) - b.reserve(Forward)
+	b.HTTP = b.Shared - b.reserve(Session) - b.reserve(Admin) - b.reserve(Forward)
 	return b
+}
+
+// reserve returns how many of the shared sockets only one kind may use.
+func (b Budget) reserve(kind Kind) int {
+	if kind == Admin {
+		return min(16, b.Shared/8)
+	}
+	return b.Shared / 16
 }

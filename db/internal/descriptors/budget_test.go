@@ -6,8 +6,7 @@ func TestBudgetFitsIntoLimit(t *testing.T) {
 	for limit := 384; limit <= Enough; limit += 61 {
 		b := Divide(limit)
 		files := ownFiles + b.Readers*readerFiles + b.Databases*databaseFiles
-		// Each HTTP request may be forwarded to another member.
-		if all := files + b.Arrivals + b.Connections + 2*b.HTTP; all > limit {
+		if all := files + b.Arrivals + b.Shared; all > limit {
 			t.Fatalf("%+v needs %d of %d descriptors", b, all, limit)
 		}
 	}

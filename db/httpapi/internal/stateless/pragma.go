@@ -14,15 +14,12 @@ import (
 )
 
 // sessionPragmas contains the pragmas whose value lasts for a session, each with a further way to get its effect.
+// The loss of defer_foreign_keys needs no check, because a write that depends on it fails.
 var sessionPragmas = map[string]string{
 	"foreign_keys":       ", or change the default with `rsqld set sql.foreign_keys=on` or `off`, or `sql.foreign_keys.NAME` for one database",
 	"legacy_alter_table": "",
 	"recursive_triggers": ", or change the default with `rsqld set sql.recursive_triggers=on` or `off`",
-	deferForeignKeys:     "",
 }
-
-// deferForeignKeys lasts until the next transaction. To set it counts as a write.
-const deferForeignKeys = "defer_foreign_keys"
 
 // ErrNotKept is the error of a request that changes a pragma for later requests.
 var ErrNotKept = errors.New("nothing was executed")
@@ -64,7 +61,7 @@ func changesValue(ctx context.Context, conn *driver.Conn, name, statement string
 	defer func() { err = errors.Join(err, conn.SetState(state)) }()
 	read := driver.Statement{SQL: "PRAGMA " + name}
 	results, err := conn.Execute(ctx, driver.Request{
-		Statements: []driver.Statement{read, {SQL: statement}, read}, ReadOnly: name != deferForeignKeys,
+		Statements: []driver.Statement{read, {SQL: statement}, read}, ReadOnly: true,
 	})
 	if err != nil {
 		return false, err
