@@ -113,6 +113,9 @@ func dollarNumber(parameter string) int {
 
 // orderOf returns an index of args for each parameter of each statement that has no named argument, or nil if the text
 // has no $N. $N takes argument N, and any other parameter the argument at its position in its statement.
+//
+// If this leaves arguments over, a script may have its own ones for each statement. The result is then nil too,
+// provided that the order of appearance agrees with the numbers. Otherwise the program's intent is unknown.
 func orderOf(text string, args []driver.NamedValue) ([]int, error) {
 	if !hasDollarNumber(text) {
 		return nil, nil
@@ -123,10 +126,11 @@ func orderOf(text string, args []driver.NamedValue) ([]int, error) {
 			names[arg.Name] = true
 		}
 	}
-	highest := 0
+	highest, ascends := 0, true
 	for text != "" {
 		var statement string
 		statement, text = sqltext.Split(text)
+		previous := 0
 		for i, parameter := range sqltext.Parameters(statement) {
 			if parameter != "" && names[parameter[1:]] {
 				continue
@@ -136,9 +140,13 @@ func orderOf(text string, args []driver.NamedValue) ([]int, error) {
 				return nil, argumentError("the parameter %s has no argument: %d are given", cmp.Or(parameter, "?"), len(args))
 			}
 			order, highest = append(order, number-1), max(highest, number)
+			ascends, previous = ascends && number > previous, number
 		}
 	}
 	if extra := slices.IndexFunc(args[highest:], func(arg driver.NamedValue) bool { return arg.Name == "" }); extra >= 0 {
+		if ascends && len(order) == len(args)-len(names) {
+			return nil, nil
+		}
 		return nil, argumentError("no parameter takes argument %d: $1 is the first argument in every statement of the text", highest+extra+1)
 	}
 	return order, nil

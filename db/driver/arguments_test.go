@@ -33,7 +33,12 @@ func TestNumberedArguments(t *testing.T) {
 		{"select $2::text, $1::int", []any{1, 2}, "[2 1]"},
 		{"select $2", []any{1, 2}, "[2]"},
 		{"select $3, $1", []any{1, 2}, "the parameter $3 has no argument"},
-		{"select $1; select $1", []any{1, 2}, "no parameter takes argument 2"},
+		{"select $1; select $1", []any{1}, "[1 1]"},
+		{"select $1; select $1", []any{1, 2}, "[1 2]"},
+		{"select $1, $2; select ?", []any{1, 2, 3}, "[1 2 3]"},
+		{"select $1, :a; select $1", []any{1, 2, sql.Named("a", 3)}, "[1 2 {"},
+		{"select $1; select $1", []any{1, 2, 3}, "no parameter takes argument 2"},
+		{"select $2, $1; select $1", []any{1, 2, 3}, "no parameter takes argument 3"},
 		{"select $1, :b", []any{1, sql.Named("a", 2)}, "the parameter :b has no argument"},
 	} {
 		values, err := arguments(test.text, namedValues(test.args...))

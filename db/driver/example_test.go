@@ -75,5 +75,5 @@ func ExampleParseDSN() {
 	fmt.Println(err)
 	// Output:
 	// [n1:4001 n2:4002] strong app.pem <nil>
-	// configuration: data source name: unknown key "lvel": did you mean level? The keys are busy_timeout, commit_timeout, cred, data, discover, foreign_keys, level, max_staleness, own_connections, repeat_transactions, spread, target, time_format, txlock
+	// configuration: data source name: unknown key "lvel": did you mean level? The keys are busy_timeout, commit_timeout, cred, data, discover, foreign_keys, level, max_staleness, own_connections, plain_scan_types, repeat_transactions, spread, target, time_format, txlock
 }

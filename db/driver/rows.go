@@ -13,6 +13,7 @@ import (
 type rows struct {
 	results *Results
 	times   TimeFormat
+	plain   bool     // Config.PlainScanTypes
 	columns []Column // of the current result
 	types   []string // of columns, see databaseType
 	// atNext is set when results has moved to the next result and database/sql has not asked for it yet.
@@ -98,10 +99,18 @@ func (r *rows) ColumnTypeDatabaseTypeName(i int) string { return r.types[i] }
 // ColumnTypeNullable implements [driver.RowsColumnTypeNullable]. SQLite does not report it.
 func (r *rows) ColumnTypeNullable(int) (nullable, ok bool) { return true, false }
 
-// ColumnTypeScanType implements [driver.RowsColumnTypeScanType]. It returns a type for NULL and the usual values
-// of a column with this declared type. SQLite does not enforce declared types.
+// ColumnTypeScanType implements [driver.RowsColumnTypeScanType].
 func (r *rows) ColumnTypeScanType(i int) reflect.Type {
-	declared := r.types[i]
+	scan := scanType(r.types[i])
+	if r.plain && scan.Kind() == reflect.Struct {
+		return scan.Field(0).Type // the value beside Valid
+	}
+	return scan
+}
+
+// scanType returns a type for NULL and the usual values of a column with a declared type, which SQLite does not
+// enforce.
+func scanType(declared string) reflect.Type {
 	switch {
 	case isTime(declared):
 		return reflect.TypeFor[sql.NullTime]()

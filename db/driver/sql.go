@@ -102,7 +102,7 @@ func (c *Conn) QueryContext(ctx context.Context, query string, args []driver.Nam
 	if err != nil {
 		return nil, err
 	}
-	rows := &rows{results: results, times: c.connector.config.TimeFormat}
+	rows := &rows{results: results, times: c.connector.config.TimeFormat, plain: c.connector.config.PlainScanTypes}
 	if err := rows.NextResultSet(); err != nil && err != io.EOF {
 		return nil, err
 	}

@@ -94,6 +94,35 @@ func TestArguments(t *testing.T) {
 	}
 }
 
+func TestPlainScanTypes(t *testing.T) {
+	f := newFake(1)
+	f.nodes[0].serve = func(s *fakeSession, frame *sqlpb.ClientFrame) {
+		if x := frame.GetExecute(); x != nil {
+			described := columns(x.Id, "a INT", "b REAL", "c TEXT", "d BLOB", "e BOOL", "f DATE", "g")
+			s.send(described, done(x.Id, &sqlpb.Done{}))
+		}
+	}
+	parsed, err := ParseDSN("rsqld://h?plain_scan_types=true")
+	if err != nil {
+		t.Fatal(err)
+	}
+	db := sql.OpenDB(f.connector(t, Config{PlainScanTypes: parsed.PlainScanTypes}))
+	defer db.Close()
+	rows, err := db.Query("select a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer rows.Close()
+	types, err := rows.ColumnTypes()
+	var got []string
+	for _, column := range types {
+		got = append(got, column.ScanType().String())
+	}
+	if want := "int64 float64 string []uint8 bool time.Time interface {}"; strings.Join(got, " ") != want {
+		t.Errorf("got %v, %v; want %s", got, err, want)
+	}
+}
+
 // TestScan proves how values are converted by the declared types of their columns, and which column types are reported.
 func TestScan(t *testing.T) {
 	f := newFake(1)

@@ -59,6 +59,19 @@ func TestScanTypeTakesNull(t *testing.T) {
 	})
 }
 
+func TestStatementsWithOwnNumbers(t *testing.T) {
+	ways(t, func(t *testing.T, pool *sql.DB) {
+		execute(t, pool, "create table t(a, b)")
+		_, err := pool.Exec("insert into t values($1, $2); insert into t values($1, $1)", "a", "b", "c")
+		must(t, err)
+		var got string
+		must(t, pool.QueryRow("select group_concat(a || b) from t").Scan(&got))
+		if got != "ab,cc" {
+			t.Errorf("the rows are %s", got)
+		}
+	})
+}
+
 func TestCloseLetsWorkFinish(t *testing.T) {
 	ways(t, func(t *testing.T, pool *sql.DB) {
 		execute(t, pool, "create table t(a)")
