@@ -22,10 +22,15 @@ func TestVirtualContent(t *testing.T) {
 	}
 	original := load(`CREATE VIEW v AS SELECT key, value FROM json_each('["one", "two"]');
 		CREATE VIRTUAL TABLE f USING fts5(value, content=v, content_rowid=key);
-		INSERT INTO f(rowid, value) SELECT * FROM v`)
+		INSERT INTO f(rowid, value) SELECT * FROM v;
+		CREATE TABLE t(a); INSERT INTO t VALUES ('ordinary');
+		CREATE VIRTUAL TABLE g USING fts5(a, content='t'); INSERT INTO g(g) VALUES ('rebuild')`)
 	var script strings.Builder
 	if err := Write(t.Context(), original, &script, Options{}); err != nil {
 		t.Fatal(err)
+	}
+	if n := strings.Count(script.String(), "ordinary"); n != 1 {
+		t.Errorf("the dump has the content of an ordinary table %d times", n)
 	}
 	found := ""
 	err := query(load(script.String()), "SELECT value FROM f('two')", func(row *sqlite.Stmt) error {

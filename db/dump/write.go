@@ -187,7 +187,8 @@ func (w *writer) virtual(t *Table) error {
 	}
 	rebuilds := t.rebuilds && w.whole // other dumps may lack the content
 	if rebuilds {
-		err := query(w.conn, "EXPLAIN "+t.Select, func(row *sqlite.Stmt) error {
+		content, _ := moduleArguments(t.SQL).value("content")
+		err := query(w.conn, "EXPLAIN SELECT * FROM main."+sqltext.QuoteName(content), func(row *sqlite.Stmt) error {
 			rebuilds = rebuilds && row.ColumnText(1) != "VOpen" // 'rebuild' cannot read virtual tables
 			return nil
 		})
