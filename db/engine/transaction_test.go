@@ -12,7 +12,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -468,16 +467,16 @@ func TestEqualTransactions(t *testing.T) {
 	}
 }
 
-// A savepoint beyond the limit is refused, and the transaction continues.
-func TestMaxSavepoints(t *testing.T) {
+// Programs such as gorm never release the savepoints of their nested transactions.
+func TestManySavepoints(t *testing.T) {
 	t.Parallel()
 	l, e := openAt(t, NewestVersion)
 	x := l.begin(e)
-	x.must(strings.Repeat("savepoint s;", txn.MaxSavepoints))
-	_, err := x.try("savepoint s")
-	if limit, is := errors.AsType[*LimitError](err); !is || limit.Setting != "max_savepoints" {
-		t.Errorf("got %v", err)
-	}
-	x.must("release s; savepoint s")
+	x.must("create table t(a); insert into t values (1)")
+	x.must(strings.Repeat("savepoint s;", 10_001))
+	x.must("insert into t values (2); rollback to s")
 	x.finish()
+	if l.apply(e); rowsOf(t, e, "select a from t") != rowsOf(t, e, "select 1") {
+		t.Errorf("the rows are %s", rowsOf(t, e, "select a from t"))
+	}
 }

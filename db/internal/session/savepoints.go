@@ -4,7 +4,8 @@ import (
 	"crypto/sha256"
 	"slices"
 
-	"github.com/rsqld/rsqld/db/internal/engine/txn"
+	"github.com/rsqld/rsqld/db/command"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
@@ -17,8 +18,8 @@ type savepointNames [][sha256.Size]byte
 func (open *savepointNames) move(s sqltext.Savepoint) *fault.Error {
 	name := sha256.Sum256([]byte(sqltext.FoldName(s.Name)))
 	if s.Verb == sqltext.SetSavepoint {
-		if len(*open) == txn.MaxSavepoints {
-			return fault.FromEngine(txn.TooManySavepoints())
+		if len(*open) == command.MaxStatements {
+			return fault.FromEngine(model.TooLarge("max_statements", command.MaxStatements, "open savepoints"))
 		}
 		*open = append(*open, name)
 		return nil

@@ -100,20 +100,8 @@ func (t *Transaction) recordSavepoint(m sqltext.Savepoint) {
 	t.savepoints.move(m)
 }
 
-// MaxSavepoints (max_savepoints) is the maximum number of open savepoints of a transaction. SQLite visits all of them
-// for each page that it changes. Only the leader checks the limit, so it affects no entry.
-const MaxSavepoints = 10_000
-
-// TooManySavepoints returns the error of a savepoint beyond MaxSavepoints.
-func TooManySavepoints() error {
-	return model.TooLarge("max_savepoints", MaxSavepoints, "savepoints that are not released in one transaction")
-}
-
 // moveSavepoint executes a SAVEPOINT, RELEASE or ROLLBACK TO of the client.
 func (t *Transaction) moveSavepoint(w *writer.Writer, m sqltext.Savepoint) error {
-	if m.Verb == sqltext.SetSavepoint && w.Conn.Savepoints() > MaxSavepoints { // one is that of the entry
-		return TooManySavepoints()
-	}
 	if err := t.checkSize(savepointStep(m)); err != nil {
 		return err
 	}
