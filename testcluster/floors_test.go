@@ -137,6 +137,8 @@ var floors = map[string]int{
 	"/db/internal/durable":  41,
 	"/db/internal/spelling": 5,
 	"/db/internal/vector":   6,
+	"/db/internal/regex":    6,
+	"/db/internal/ucd":      5,
 }
 
 // doors lists external packages that only some packages may import.
