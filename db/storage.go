@@ -108,6 +108,11 @@ func (n *Node) openDatabases(ctx context.Context) (err error) {
 		}
 	}
 	n.engine = n.databases.Default()
+	// With any other version the node stays: it can vote, and a change of the version lets it continue.
+	newest := n.config.Versions[len(n.config.Versions)-1]
+	if _, err := n.engine.VersionInUse(); err != nil && n.engine.Execution() == newest.Number {
+		return fmt.Errorf("opening the database: %w", err)
+	}
 	if n.arrivals, err = snapshot.OpenArrivals(wal.OS(), copies); err != nil {
 		return err
 	}

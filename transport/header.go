@@ -3,6 +3,7 @@ package transport
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -48,22 +49,23 @@ func (e *Endpoint) checkHeader(h *peerpb.StreamHeader, from raft.ID, incarnation
 		return fail("node %d changed its incarnation on one connection", from)
 	}
 	inUse := e.config.Execution()
-	theirs, ours := fingerprintOf(h.Executions, inUse), fingerprintOf(e.config.Executions, inUse)
-	if theirs != nil && ours != nil && !bytes.Equal(theirs, ours) {
-		return fail("node %d computes execution version %d differently from node %d (fingerprint %.8x, here %.8x): run released programs on both",
-			from, inUse, e.self, theirs, ours)
+	theirs, ours := fingerprintsOf(h.Executions, inUse), fingerprintsOf(e.config.Executions, inUse)
+	isOurs := func(fingerprint string) bool { return slices.Contains(ours, fingerprint) }
+	if theirs != nil && ours != nil && !slices.ContainsFunc(theirs, isOurs) {
+		return fail("node %d computes execution version %d differently from node %d (fingerprint %.8x, here %.8x): "+
+			"run released programs on both, on the same platform", from, inUse, e.self, theirs[0], ours[0])
 	}
 	return e.checkEpoch(h.Epoch, from)
 }
 
-// fingerprintOf returns the fingerprint of an execution version, or nil if the list does not contain the version.
-func fingerprintOf(executions []*sqlpb.Execution, version uint32) []byte {
+// fingerprintsOf returns the fingerprints of the variants of an execution version that a list contains.
+func fingerprintsOf(executions []*sqlpb.Execution, version uint32) (fingerprints []string) {
 	for _, e := range executions {
-		if e.Version == version {
-			return e.Fingerprint
+		if e.Version == version && len(e.Fingerprint) > 0 {
+			fingerprints = append(fingerprints, string(e.Fingerprint))
 		}
 	}
-	return nil
+	return fingerprints
 }
 
 // checkEpoch compares the epochs of two nodes of one cluster. Both nodes log the same message, which names the node

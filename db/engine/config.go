@@ -66,8 +66,8 @@ type Config struct {
 	MaxChangesBytes int64
 	// Versions are the execution versions of the program, in increasing order. The function Versions completes them.
 	Versions []Version
-	// executions are those of Versions.
-	executions []model.Execution
+	// variants contains those of all Versions.
+	variants map[model.Execution]Version
 	// Files writes the files of uploads, and makes the position of a Set durable. The default is the operating system.
 	Files wal.Files
 	// Logger logs changes of state. The default is slog.Default.

@@ -31,11 +31,14 @@ func Open(config Config) (*Engine, error) { return openDefault(config, nil) }
 // openDefault opens the database "default" of a Set, or a single database if s is nil.
 func openDefault(config Config, s *Set) (*Engine, error) {
 	config = config.withDefaults()
+	config.variants = make(map[model.Execution]Version)
 	for _, v := range config.Versions {
 		if err := v.Library.SelfTest(); err != nil {
 			return nil, fmt.Errorf("testing SQLite %s: %w", v.Library.Version, err)
 		}
-		config.executions = append(config.executions, model.ExecutionOf(v.Execution()))
+		for _, variant := range model.Variants(v) {
+			config.variants[model.ExecutionOf(variant.Execution())] = variant
+		}
 	}
 	e := &Engine{shared: newShared(config), set: s, config: config, log: config.Logger}
 	found, isNew, err := e.find()

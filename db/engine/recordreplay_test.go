@@ -24,6 +24,7 @@ func TestChangesOfOwnTables(t *testing.T) {
 		for version, want := range map[uint32]bool{4: test.inVersion4, 5: false} {
 			e, l := openEngine(t, Config{}), newLog(t)
 			l.bootstrap(map[string]string{SettingKeepChanges: "1h"})
+			l.setExecution(Version{Number: 5, Library: sqlite.Newest})
 			l.setExecution(Version{Number: 4, Library: sqlite.Newest})
 			l.must(e, test.schema)
 			l.setExecution(Version{Number: version, Library: sqlite.Newest})

@@ -121,3 +121,22 @@ func TestLocalTimeOfSession(t *testing.T) {
 		}
 	}
 }
+
+// A search for a prefix keeps its index under like_blobs, and finds blobs when there are some.
+func TestLikeBlobsUsesIndex(t *testing.T) {
+	t.Parallel()
+	l, e := openAt(t, NewestVersion)
+	l.must(e, "create table t(a text primary key); insert into t values ('ab'), ('c')")
+	const plan = "explain query plan select a from t where a glob 'a*'"
+	if got, want := readWith(t, e, sqlite.LikeBlobs, plan), readWith(t, e, 0, plan); got != want {
+		t.Errorf("the plan is %s instead of %s", got, want)
+	}
+	l.session = &SessionValues{Switches: sqlite.LikeBlobs}
+	for _, value := range []string{"'ac'", "x'6162'", "'ad'"} {
+		l.must(e, "insert into t values ("+value+")")
+		l.must(e, "delete from t where a glob 'a*'")
+		if got := rowsOf(t, e, "select a from t"); got != rowsOf(t, e, "select 'c'") {
+			t.Errorf("after %s, the rows are %s", value, got)
+		}
+	}
+}

@@ -23,19 +23,20 @@ func (c *Config) version(x model.Execution) (Version, error) {
 	if x.Version == 0 {
 		return newest, nil
 	}
-	i := slices.IndexFunc(c.Versions, func(v Version) bool { return v.Number == x.Version })
+	if v, exists := c.variants[x]; exists {
+		return v, nil
+	}
 	switch {
 	case x.Version > newest.Number:
 		return newest, fmt.Errorf("%w with version %d: it contains %s; %w",
 			ErrVersion, x.Version, c.versionText(), ErrUpgrade)
-	case i < 0:
+	case !slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Number == x.Version }):
 		return newest, fmt.Errorf("%w with version %d: it contains %s; start the previous program or a released one",
 			ErrVersion, x.Version, c.versionText())
-	case c.executions[i] != x:
-		return newest, fmt.Errorf("%w: it computes version %d differently; start a released program",
-			ErrVersion, x.Version)
 	}
-	return c.Versions[i], nil
+	return newest, fmt.Errorf("%w: it computes version %d differently from the program that wrote the data; %s; "+
+		"use the platform and the modules of that program, or make a backup with it and restore that in a new cluster",
+		ErrVersion, x.Version, sqlite.DescribeBuild())
 }
 
 // versionText lists the versions that the program contains.
@@ -68,6 +69,9 @@ func (c *Config) storedMeta(path string) (*system.State, error) {
 // Execution returns the number of the execution version in use, or 0 before Bootstrap.
 func (e *Engine) Execution() uint32 { return e.State().Execution.Version }
 
+// VersionInUse returns the variant of the execution version that the cluster uses, or an error that matches ErrVersion.
+func (e *Engine) VersionInUse() (Version, error) { return e.config.version(e.State().Execution) }
+
 // executable returns the entries that can form a batch. Without the version in use, each entry must be checked.
 func (e *Engine) executable(entries []model.Entry) []model.Entry {
 	if _, err := e.config.version(e.State().Execution); err != nil {
@@ -95,7 +99,7 @@ func (e *Engine) checkVersion(entry *model.Entry) error {
 func (e *Engine) followVersion(h *txn.Hold) error {
 	s := e.State()
 	next, err := e.config.version(s.Execution)
-	if err != nil || next.Number == e.generation.Load().Version.Number {
+	if err != nil || next == e.generation.Load().Version {
 		return nil // after an error, the next entry is not applied
 	}
 	began := time.Now()

@@ -151,7 +151,7 @@ func TestExecutionMissing(t *testing.T) {
 	l.script("insert into t values (1)")
 	for range 2 {
 		results, err := e.set.Apply(l.entries[e.Applied():])
-		if !errors.Is(err, ErrVersion) || !strings.Contains(err.Error(), "it contains versions 2, 3, 4 and 5; upgrade this node") || e.Applied() != 2 {
+		if !errors.Is(err, ErrVersion) || !strings.Contains(err.Error(), "it contains versions 2, 3, 4, 5 and 6; upgrade this node") || e.Applied() != 2 {
 			t.Fatalf("%d results, applied %d, error %v", len(results), e.Applied(), err)
 		}
 	}
@@ -246,5 +246,42 @@ func TestCheckSchema(t *testing.T) {
 	}
 	if err := e.CheckSchema(t.Context(), versions()[1]); err != nil {
 		t.Error(err)
+	}
+}
+
+// A cluster keeps the Unicode edition of its fingerprint, in reads, in writes and after a restart. U+1C89 is a letter
+// since Unicode 16.
+func TestUnicodeOfCluster(t *testing.T) {
+	t.Parallel()
+	const isLetter = `select char(0x1c89) regexp '\pL'`
+	for want, variant := range model.Variants(Version{Number: NewestVersion - 1, Library: sqlite.Newest}) {
+		l, e := openAt(t, NewestVersion)
+		l.must(e, "create table t(a)")
+		for _, v := range []Version{variant, model.VariantLike(Newest(), variant)} {
+			l.setExecution(v)
+			l.must(e, "insert into t "+isLetter)
+			if err := e.Close(); err != nil {
+				t.Fatal(err)
+			}
+			e = openEngine(t, Config{Dir: e.config.Dir})
+			if got := rowsOf(t, e, isLetter+" union select a from t"); got != rowsOf(t, e, fmt.Sprint("select ", want)) {
+				t.Errorf("version %d, variant %d: got %s", v.Number, want, got)
+			}
+		}
+	}
+}
+
+// The dump of a schema with a key and an index on a shadow table loads.
+func TestShadowTableInDump(t *testing.T) {
+	t.Parallel()
+	l, e := openAt(t, NewestVersion)
+	l.session = &SessionValues{ForeignKeys: false}
+	l.must(e, `create virtual table f using fts5(a); create index i on f_content(lower(c0));
+		create table notes(doc references f_content(id) on delete cascade);
+		insert into f values ('x'); insert into notes values (1)`)
+	l.session = &SessionValues{ForeignKeys: true}
+	l.must(e, "delete from f")
+	if got := rowsOf(t, e, "select * from notes"); got != "" {
+		t.Errorf("the cascade has left %s", got)
 	}
 }

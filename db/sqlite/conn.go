@@ -135,7 +135,7 @@ func (c *Conn) open(path string, o Options) error {
 	if err := c.installRandom(); err != nil {
 		return err
 	}
-	if err := c.installRegexp(); err != nil {
+	if err := c.installRegexp(o.Unicode); err != nil {
 		return err
 	}
 	if !o.NoVectors {
@@ -147,6 +147,7 @@ func (c *Conn) open(path string, o Options) error {
 		if err := c.installText(); err != nil {
 			return err
 		}
+		c.like.ranges = o.LikeRanges
 	}
 	return c.configure(o)
 }

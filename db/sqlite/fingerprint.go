@@ -1,13 +1,15 @@
 package sqlite
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash"
+	"io"
 	"math"
-	"unicode"
+
+	"github.com/rsqld/rsqld/db/internal/ucd"
 )
 
 // fingerprintQueries compute what could differ between two builds or machines with the same SQLite source: mathematical
@@ -37,7 +39,7 @@ var fingerprintQueries = []string{
 	`WITH x(v) AS (VALUES ('a'), ('B'), ('b '), ('Ä'), ('ä'), ('ß'), ('é'), ('日本'), ('A'), (''), (x'ff00'), (1), (2.5), (NULL))
 	 SELECT group_concat(quote(v)) FROM (SELECT v FROM x ORDER BY v COLLATE NOCASE, v COLLATE RTRIM, v)`,
 	`SELECT upper('äßa'), lower('ÄÉZ'), 'Ä' LIKE 'ä', 'A' LIKE 'a', 'abc' GLOB 'a[!x]?', unicode('€'), char(8364, 65533), length('日本'), length(CAST('日本' AS BLOB)), substr('日本語', -2, 1), instr('日本語', '語'), replace('aaa', 'a', 'é'), trim('  é '), soundex('Robert'), quote(x'00ff'), unhex('0aFF'), format('%q|%Q|%w|%c|%5s|%-5s|', 'it''s', NULL, '"', 'xy', 'é', 'é')`,
-	// Regular expressions, which depend on the version of Go.
+	// Regular expressions.
 	"SELECT 'Straße' REGEXP '(?i)STRAßE$', 'aéb' REGEXP '^a\\pL{1}b$', 'ⅷ' REGEXP '\\p{Nl}', 'xyz' REGEXP '\\bx.*?(y|Y)z\\b', 'K' REGEXP '(?i)\u212a', x'ff' REGEXP '^.$'",
 	// JSON.
 	`SELECT json('{"a":[1,2.50,1e3,"\u00e9",null,true]}'), json_extract('{"a":{"b":[10,0.1]}}', '$.a.b[#-1]'), json_group_array(v), json_object('f', 0.1, 'i', 9223372036854775807), hex(jsonb('{"k":[1,-2.5]}')), json_patch('{"a":1,"b":2}', '{"b":null,"c":[3]}')
@@ -70,39 +72,41 @@ INSERT INTO r VALUES (1, 0.1, 0.2, 0.3, 0.7), (2, 0.5, 1e10, -1e-10, 1.1), (3, 0
 // fingerprints are likely, but not certain, to compute equally.
 //
 // It panics if SQLite cannot run the queries. Call SelfTest first, which returns this as an error.
-func (l *Library) Fingerprint() [32]byte {
-	sum, err := l.fingerprint()
+func (l *Library) Fingerprint() [32]byte { return l.FingerprintWith(ucd.Unicode15) }
+
+// FingerprintWith returns the fingerprint for connections whose Options.Unicode is edition.
+func (l *Library) FingerprintWith(edition ucd.Edition) [32]byte {
+	results, err := l.samples()
 	if err != nil {
 		panic(err)
 	}
-	return sum
+	return sha256.Sum256(append([]byte(l.Revision+edition.Version()), results...))
 }
 
-func (l *Library) computeFingerprint() (sum [32]byte, err error) {
+// computeSamples returns the results of the fingerprintQueries.
+func (l *Library) computeSamples() (_ []byte, err error) {
 	clock := NewClock()
 	clock.SetUnixNano(1709164799_123_000_000) // 2024-02-28 23:59:59.123 UTC
 	c, err := Open(":memory:", Options{Library: l, Create: true, Clock: clock})
 	if err != nil {
-		return sum, fmt.Errorf("computing the execution fingerprint: %w", err)
+		return nil, fmt.Errorf("computing the execution fingerprint: %w", err)
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
 	c.SeedRandom(1)
-	h := sha256.New()
-	h.Write([]byte(l.Revision))
-	h.Write([]byte(unicode.Version)) // of regular expressions
+	var results bytes.Buffer
 	if err := c.Exec(fingerprintSchema); err != nil {
-		return sum, fmt.Errorf("computing the execution fingerprint: %w", err)
+		return nil, fmt.Errorf("computing the execution fingerprint: %w", err)
 	}
 	for _, q := range fingerprintQueries {
-		if err := c.hashRows(h, q); err != nil {
-			return sum, fmt.Errorf("computing the execution fingerprint: %q: %w", q, err)
+		if err := c.hashRows(&results, q); err != nil {
+			return nil, fmt.Errorf("computing the execution fingerprint: %q: %w", q, err)
 		}
 	}
-	return [32]byte(h.Sum(nil)), nil
+	return results.Bytes(), nil
 }
 
 // hashRows writes every value of a query's result to h.
-func (c *Conn) hashRows(h hash.Hash, sql string) error {
+func (c *Conn) hashRows(h io.Writer, sql string) error {
 	s, err := c.Internal(sql)
 	if err != nil {
 		return err

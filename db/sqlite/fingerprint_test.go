@@ -1,18 +1,26 @@
 package sqlite
 
 import (
+	"bytes"
 	"crypto/sha256"
+	"fmt"
+	"runtime"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/ucd"
 )
 
-// The fingerprint is the same each time it is computed, and depends on every value of every query.
+// The fingerprint is the same each time it is computed. On linux/amd64, it is what `rsqld version` of release 0.4.0 prints
+// if Go 1.26 or Go 1.27 has built it.
 func TestFingerprint(t *testing.T) {
-	again, err := Newest.computeFingerprint()
-	if err != nil {
-		t.Fatal(err)
+	again, err := Newest.computeSamples()
+	first, firstErr := Newest.samples()
+	if err != nil || firstErr != nil || !bytes.Equal(again, first) {
+		t.Errorf("computed twice, the results differ: %v, %v", firstErr, err)
 	}
-	if again != Newest.Fingerprint() {
-		t.Error("computed twice, the fingerprint differs")
+	got := fmt.Sprintf("%.8x %.8x", Newest.Fingerprint(), Newest.FingerprintWith(ucd.Unicode17))
+	if runtime.GOOS == "linux" && runtime.GOARCH == "amd64" && got != "b0b48adad7963b66 4b6a48f01910f83d" {
+		t.Errorf("the fingerprints are %s, so stored data no longer opens: %s", got, DescribeBuild())
 	}
 }
 

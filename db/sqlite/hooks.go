@@ -80,7 +80,7 @@ func (c *Conn) frames() int { return *(*int)(unsafe.Add(unsafe.Pointer(c.tls), f
 var framesOffset = func() uintptr {
 	field, ok := reflect.TypeFor[libc.TLS]().FieldByName("sp")
 	if !ok || field.Type.Kind() != reflect.Int {
-		panic("modernc.org/libc has changed: TLS has no field sp of type int")
+		panic("modernc.org/libc has changed: TLS has no field sp of type int; " + DescribeBuild())
 	}
 	return field.Offset
 }()

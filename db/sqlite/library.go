@@ -21,8 +21,8 @@ type Library struct {
 	Table
 	// start initializes the library and its settings for the whole process, once.
 	start func() error
-	// fingerprint computes the result of Fingerprint once.
-	fingerprint func() ([32]byte, error)
+	// samples computes the results that Fingerprint hashes, once.
+	samples func() ([]byte, error)
 	// selfTest computes the result of SelfTest once.
 	selfTest func() error
 	// visible returns the definitions for PrepareVisible.
@@ -57,7 +57,7 @@ func newLibrary(t Table, hooks func() (*hook.Hooks, error)) *Library {
 		}
 		return l.initialize()
 	})
-	l.fingerprint = sync.OnceValues(l.computeFingerprint)
+	l.samples = sync.OnceValues(l.computeSamples)
 	l.selfTest = sync.OnceValue(l.runSelfTest)
 	l.visible = sync.OnceValues(l.compileVisible)
 	l.pragmaTables = sync.OnceValues(l.findPragmaTables)

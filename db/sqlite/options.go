@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"sync/atomic"
 
+	"github.com/rsqld/rsqld/db/internal/ucd"
 	"github.com/rsqld/rsqld/db/memory"
 )
 
@@ -41,6 +42,10 @@ type Options struct {
 
 	// NoVectors omits the functions for vector search.
 	NoVectors bool
+	// Unicode defines the classes and cases of characters for REGEXP.
+	Unicode ucd.Edition
+	// LikeRanges lets a search for a prefix use an index under LikeBlobs too.
+	LikeRanges bool
 
 	// View makes the connection use a private view instead of the file at the path; nil uses the file.
 	View *View

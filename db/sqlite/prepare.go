@@ -144,6 +144,7 @@ func (c *Conn) prepare(sql string, internal bool, flags uint32) (_ *Stmt, _ stri
 	s := &Stmt{c: c, handle: handle, internal: internal, unfactored: unfactored, stamp: c.SchemaStamp()}
 	c.statements[s] = struct{}{}
 	s.RecountOperations()
+	s.choosesRanges = c.like.blobs && c.like.ranges && !internal && !unfactored && s.mayUseRanges()
 	if c.isolation.on && !internal {
 		c.followSchema()
 		s.nests = s.findNesting()

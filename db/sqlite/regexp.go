@@ -1,26 +1,22 @@
 package sqlite
 
 import (
-	"fmt"
 	"io"
 	"regexp"
-	"regexp/syntax"
 	"unicode/utf8"
 
 	"modernc.org/libc"
 	lib "modernc.org/sqlite/lib"
+
+	"github.com/rsqld/rsqld/db/internal/regex"
+	"github.com/rsqld/rsqld/db/internal/ucd"
 )
 
-// SQLite has the operator REGEXP but not its function. This file defines it with package regexp, whose time is linear in
-// the length of the text. The Go version may affect its results, so the function is not marked as deterministic: SQLite
-// does not accept it in an index or a generated column, whose stored values would be wrong after an upgrade. Fingerprint
-// compares the nodes of a cluster.
+// SQLite has the operator REGEXP but not its function. This file defines it with package regex, whose time is linear in
+// the length of the text. Other programs define it differently, so the function is not marked as deterministic: SQLite
+// does not accept it in an index or a generated column, whose stored values would be wrong there.
 
 const (
-	// maxExpressionBytes and maxExpressionSize are the maximum length and the maximum number of elements of a regular
-	// expression, in which a{100} has 100 elements.
-	maxExpressionBytes = 10_000
-	maxExpressionSize  = 2000
 	// cachedExpressions is the number of compiled expressions that a connection keeps.
 	cachedExpressions = 8
 	// elementEffort is the effort of compiling a byte or an element.
@@ -32,6 +28,7 @@ const (
 // expressions contains the function of a connection for REGEXP and its compiled expressions.
 type expressions struct {
 	function functionCall // Conn.regexpFunction, whose address SQLite has
+	edition  ucd.Edition
 	compiled map[string]*expression
 }
 
@@ -42,8 +39,8 @@ type expression struct {
 	err  error
 }
 
-func (c *Conn) installRegexp() error {
-	c.expressions = expressions{function: c.regexpFunction, compiled: make(map[string]*expression)}
+func (c *Conn) installRegexp(edition ucd.Edition) error {
+	c.expressions = expressions{function: c.regexpFunction, edition: edition, compiled: make(map[string]*expression)}
 	return c.createFunction("regexp", 2, innocuous, 0, c.expressions.function)
 }
 
@@ -111,41 +108,10 @@ func (c *Conn) expression(source []byte) *expression {
 	if len(c.expressions.compiled) >= cachedExpressions {
 		clear(c.expressions.compiled)
 	}
-	e := compileExpression(string(source))
-	if len(source) <= maxExpressionBytes {
+	e := new(expression)
+	e.Regexp, e.size, e.err = regex.Compile(string(source), c.expressions.edition)
+	if len(source) <= regex.MaxBytes {
 		c.expressions.compiled[string(source)] = e
 	}
 	return e
-}
-
-func compileExpression(source string) *expression {
-	if len(source) > maxExpressionBytes {
-		return &expression{err: fmt.Errorf("a regular expression of %d bytes is too long, the limit is %d", len(source), maxExpressionBytes)}
-	}
-	parsed, err := syntax.Parse(source, syntax.Perl)
-	if err != nil {
-		return &expression{err: err}
-	}
-	e := &expression{size: elements(parsed)}
-	if e.size > maxExpressionSize {
-		e.err = fmt.Errorf("a regular expression with %d elements is too large, the limit is %d", e.size, maxExpressionSize)
-		return e
-	}
-	e.Regexp, e.err = regexp.Compile(source)
-	return e
-}
-
-// elements returns approximately the number of instructions of a compiled expression.
-func elements(e *syntax.Regexp) int {
-	count := 1
-	switch e.Op {
-	case syntax.OpLiteral:
-		count = len(e.Rune)
-	case syntax.OpRepeat:
-		return elements(e.Sub[0]) * max(e.Min, e.Max, 1)
-	}
-	for _, part := range e.Sub {
-		count += elements(part)
-	}
-	return count
 }

@@ -26,7 +26,7 @@ func TestRegexp(t *testing.T) {
 	}
 	for expression, want := range map[string]string{
 		"(a": "missing closing )", "a{2,1}": "invalid repeat", "a**": "invalid", "\\1": "invalid escape", "(?=a)": "invalid",
-		strings.Repeat("a", maxExpressionBytes+1): "10001 bytes is too long", strings.Repeat("a{999}", 3): "2998 elements is too large",
+		strings.Repeat("a", 10_001): "10001 bytes is too long", strings.Repeat("a{999}", 3): "2998 elements is too large",
 		strings.Repeat("((a{30}){30}b|c)", 3): "elements is too large",
 	} {
 		if got := call(t, c, "regexp(?1, ?2)", regexpArguments(expression, "a")); !strings.Contains(got, want) {

@@ -14,6 +14,10 @@ import (
 func (l *Library) SelfTest() error { return l.selfTest() }
 
 func (l *Library) runSelfTest() error {
+	// The other tests read structures that another SQLite may not have.
+	if err := l.testVersion(); err != nil {
+		return fmt.Errorf("%w; %s", err, DescribeBuild())
+	}
 	var errs []error
 	for _, t := range []struct {
 		name string
@@ -22,6 +26,7 @@ func (l *Library) runSelfTest() error {
 		{"source", l.testSource},
 		{"clock", l.onConn(testClock)},
 		{"random", l.onConn(testRandom)},
+		{"standard library", l.onConn(testStandardLibrary)},
 		{"local time", l.onConn(testLocaltime)},
 		{"state reset", l.onConn(testCounters)},
 		{"step count", l.onConn(testSteps)},
@@ -32,13 +37,16 @@ func (l *Library) runSelfTest() error {
 		{"statement journal", l.onConn(testJournal)},
 		{"factoring", l.onConn(testFactoring)},
 		{"full-text tables", l.onConn(testFullText)},
-		{"fingerprint", func() error { _, err := l.fingerprint(); return err }},
+		{"fingerprint", func() error { _, err := l.samples(); return err }},
 	} {
 		if err := t.run(); err != nil {
 			errs = append(errs, fmt.Errorf("sqlite self-test: %s: %w", t.name, err))
 		}
 	}
-	return errors.Join(errs...)
+	if errs != nil {
+		return fmt.Errorf("%w; %s", errors.Join(errs...), DescribeBuild())
+	}
+	return nil
 }
 
 // onConn returns a function that runs a test on a new connection.

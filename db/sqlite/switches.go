@@ -36,10 +36,7 @@ func (c *Conn) SetSwitches(s Switches, recursive bool) {
 	c.setFlag(lib.SQLITE_RecTriggers, s&RecursionOn != 0 || recursive && s&RecursionOff == 0)
 	c.switches, c.lacksLocalTime = s, false
 	if on := s&LikeBlobs != 0 && c.lib.isNewest(); on != c.like.blobs && c.db != 0 {
-		// With this flag, the planner turns the prefix of a pattern into a range of texts, which excludes all blobs.
-		for _, f := range c.like.definitions {
-			f.FfuncFlags ^= lib.SQLITE_FUNC_LIKE
-		}
+		c.like.allowRanges(!on)
 		c.like.blobs = on
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -137,7 +138,8 @@ func (mg *Manager) checkRequest(request *joinpb.JoinRequest) error {
 		return fmt.Errorf("the joining node uses version %d of the join protocol, but this cluster supports version %d: use an older rsqld", request.Version, join.Version)
 	}
 	if inUse := mg.upgrader.ExecutionInUse(); !slices.ContainsFunc(request.Executions, func(x *sqlpb.Execution) bool { return proto.Equal(x, inUse) }) {
-		return fmt.Errorf("the joining node cannot execute version %d, which this cluster uses: run the rsqld of the other nodes", inUse.Version)
+		return fmt.Errorf("the joining node cannot execute version %d, which this cluster uses: "+
+			"run the rsqld of the other nodes, on their platform (%s/%s)", inUse.Version, runtime.GOOS, runtime.GOARCH)
 	}
 	if err := cluster.CheckAddress("the joiner's address", request.Address); err != nil {
 		return err

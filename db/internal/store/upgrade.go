@@ -14,6 +14,7 @@ import (
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
@@ -67,7 +68,7 @@ func (ug *Upgrader) Run(ctx context.Context) {
 	logged := ""
 	for task.Sleep(ctx, transport.UntilNext(upgradeInterval)) {
 		applied := ug.replica.Applied()
-		next, exists := ug.versions.Number(ug.engine.Execution() + 1)
+		next, exists := ug.variant(ug.engine.Execution() + 1)
 		if !exists {
 			_ = ug.replica.WaitApplied(ctx, applied+1) // after an error, sleep ends the loop
 		}
@@ -94,9 +95,18 @@ func (ug *Upgrader) awaitsRepair() bool {
 	})
 }
 
+// variant returns a version in the form that this cluster uses, if the program contains it.
+func (ug *Upgrader) variant(number uint32) (_ engine.Version, exists bool) {
+	v, exists := ug.versions.Number(number)
+	if inUse, err := ug.engine.VersionInUse(); err == nil { // a change of the version does not need the one in use
+		v = model.VariantLike(v, inUse)
+	}
+	return v, exists
+}
+
 // ExecutionInUse returns the execution version that the cluster uses, with this node's fingerprint.
 func (ug *Upgrader) ExecutionInUse() *sqlpb.Execution {
-	inUse, _ := ug.versions.Number(ug.engine.Execution()) // the leader contains it
+	inUse, _ := ug.variant(ug.engine.Execution()) // the leader contains it
 	return inUse.Execution()
 }
 
@@ -155,7 +165,7 @@ func (ug *Upgrader) Change(ctx context.Context, term raft.Term, back bool) (engi
 	if back {
 		target = inUse - 1
 	}
-	v, exists := ug.versions.Number(target)
+	v, exists := ug.variant(target)
 	var lacking []string
 	if exists {
 		lacking = ug.lackingVersion(v)

@@ -110,6 +110,13 @@ const (
 	AvoidedIDs Rule = 5
 	// RehearsedWrites: the nodes execute a long write before it is proposed, and its entry has the budget Rehearsed.
 	RehearsedWrites Rule = 5
+
+	// FixedUnicode: REGEXP knows all scripts, and no stored error depends on which characters Go can print.
+	FixedUnicode Rule = 6
+	// indexedPrefixes: under PRAGMA like_blobs, a search for a prefix can use an index.
+	indexedPrefixes Rule = 6
+	// LoadableShadows: UnobstructedShadows does not apply while foreign keys are off, as they are in every dump.
+	LoadableShadows Rule = 6
 )
 
 // SettingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/rsqld/rsqld/db/internal/ucd"
 	"github.com/rsqld/rsqld/db/internal/vector"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -38,10 +39,25 @@ const (
 type Version struct {
 	Number  uint32
 	Library *sqlite.Library
+	// unicode is the edition of the cluster, see Variants.
+	unicode ucd.Edition
+}
+
+// Variants returns the forms in which a cluster can use a version. They differ in the Unicode edition of REGEXP, and in
+// their fingerprints. New clusters use the first one. Up to release 0.4.0 the edition was that of the program's Go, and
+// a cluster keeps it.
+func Variants(v Version) []Version {
+	return []Version{{v.Number, v.Library, ucd.Unicode15}, {v.Number, v.Library, ucd.Unicode17}}
+}
+
+// VariantLike returns the variant of v for a cluster that uses another version.
+func VariantLike(v, inUse Version) Version {
+	v.unicode = inUse.unicode
+	return v
 }
 
 // Newest returns the newest version.
-func Newest() Version { return Version{NewestVersion, sqlite.Newest} }
+func Newest() Version { return Version{Number: NewestVersion, Library: sqlite.Newest} }
 
 // Versions returns the versions of a program that names the given ones, or the newest if there are none. It adds the
 // earlier versions that use the newest SQLite, because a program must open what its earlier builds have stored.
@@ -63,7 +79,7 @@ func Versions(named []Version) []Version {
 			return cmp.Compare(v.Number, n)
 		})
 		if !found {
-			all = slices.Insert(all, i, Version{number, sqlite.Newest})
+			all = slices.Insert(all, i, Version{Number: number, Library: sqlite.Newest})
 		}
 	}
 	return all
@@ -71,7 +87,7 @@ func Versions(named []Version) []Version {
 
 // Execution returns the number of the version and a hash of results that it computes.
 func (v Version) Execution() *sqlpb.Execution {
-	library := v.Library.Fingerprint()
+	library := v.Library.FingerprintWith(v.unicode)
 	results := binary.BigEndian.AppendUint32(library[:], v.Number)
 	if VectorSearch.In(v.Number) {
 		vectors := vectorFingerprint()
@@ -86,6 +102,10 @@ var vectorFingerprint = sync.OnceValue(vector.Fingerprint)
 // Options returns o with the SQLite and the functions of the version.
 func Options(v Version, o sqlite.Options) sqlite.Options {
 	o.Library, o.NoVectors = v.Library, !VectorSearch.In(v.Number)
+	o.Unicode, o.LikeRanges = v.unicode, indexedPrefixes.In(v.Number)
+	if v.unicode == ucd.Unicode15 && FixedUnicode.In(v.Number) {
+		o.Unicode = ucd.Unicode15AllScripts
+	}
 	return o
 }
 

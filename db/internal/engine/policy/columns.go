@@ -2,10 +2,10 @@ package policy
 
 import (
 	"slices"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/ucd"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
@@ -18,13 +18,13 @@ func Columns(stmt *sqlite.Stmt) []model.Column {
 	}
 	list := make([]model.Column, count)
 	for i := range list {
-		list[i] = model.Column{Name: resultName(stmt, i), DeclaredType: strings.ToUpper(stmt.ColumnDeclType(i))}
+		list[i] = model.Column{Name: resultName(stmt, i), DeclaredType: ucd.ToUpper(stmt.ColumnDeclType(i))}
 	}
 	return list
 }
 
 // resultName returns a name in UTF-8, which frames and stored results require. A restored file can have other bytes.
-// Each becomes U+FFFD, as it does in strings.ToUpper.
+// Each becomes U+FFFD, as it does in ucd.ToUpper.
 func resultName(stmt *sqlite.Stmt, i int) string {
 	name := stmt.ColumnName(i)
 	if !utf8.ValidString(name) {
@@ -56,7 +56,7 @@ func TypedColumns(conn *sqlite.Conn, stmt *sqlite.Stmt) []model.Column {
 	defer plain.Release()
 	for i := range list {
 		if list[i].DeclaredType == "" {
-			list[i].DeclaredType = strings.ToUpper(plain.ColumnDeclType(i))
+			list[i].DeclaredType = ucd.ToUpper(plain.ColumnDeclType(i))
 			list[i].Inferred = list[i].DeclaredType != ""
 		}
 	}

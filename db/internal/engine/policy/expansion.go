@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/ucd"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
@@ -203,7 +204,7 @@ func (d *definitions) load() error {
 func (d *definitions) read(database string, named map[string]*definition) error {
 	sql := "SELECT tbl_name, type, sql FROM " + database + ".sqlite_schema WHERE sql IS NOT NULL"
 	return d.query(sql, func(stmt *sqlite.Stmt) error {
-		name, kind, sql := strings.ToLower(stmt.ColumnText(0)), stmt.ColumnText(1), stmt.ColumnText(2)
+		name, kind, sql := ucd.ToLower(stmt.ColumnText(0)), stmt.ColumnText(1), stmt.ColumnText(2)
 		x := named[name]
 		if x == nil {
 			x = new(definition)

@@ -3,8 +3,8 @@ package policy
 import (
 	"maps"
 	"slices"
-	"strings"
 
+	"github.com/rsqld/rsqld/db/internal/ucd"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
@@ -65,5 +65,5 @@ func virtualColumns(create string) map[string]string {
 
 func columnName(t sqltext.Token) string {
 	name, _ := t.Name()
-	return strings.ToLower(name)
+	return ucd.ToLower(name)
 }

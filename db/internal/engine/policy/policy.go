@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/ucd"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
@@ -236,7 +237,7 @@ func (f *Analysis) Verdict() *model.PolicyError {
 
 // checkRead checks access to tables that describe the file and not its content.
 func (f *Analysis) checkRead(a sqlite.Action) *model.PolicyError {
-	table := strings.ToLower(a.Arg1)
+	table := ucd.ToLower(a.Arg1)
 	schema := table == "sqlite_master" || table == "sqlite_schema"
 	f.readsSchema = f.readsSchema || schema || table == "pragma_table_list" || table == "pragma_database_list"
 	switch {
@@ -272,7 +273,7 @@ func numberedName(column string) (base string) {
 
 // checkFunction checks for functions whose result differs between nodes or that have effects outside the database.
 func (f *Analysis) checkFunction(name string) *model.PolicyError {
-	name = strings.ToLower(name)
+	name = ucd.ToLower(name)
 	if f.aggregates > MaxAggregates {
 		return model.NotSupported(fmt.Sprintf("a statement with more than %d aggregate functions",
 			MaxAggregates), "SQLite compares each with all others; use several statements")
@@ -364,7 +365,7 @@ func checkVacuum(text string, r Role) error {
 }
 
 func refusePages(table string) *model.PolicyError {
-	return model.NotSupported("access to "+strings.ToLower(table),
+	return model.NotSupported("access to "+ucd.ToLower(table),
 		"it is the pages of one node's file, secrets of rsqld among them; use `rsqld backup` for the file")
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/ucd"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -138,7 +139,7 @@ const checkpointed = "0 AS busy, 0 AS log, 0 AS checkpointed"
 
 // checkPragma applies the policy to a PRAGMA. If ignore is set, SQLite must compile it to a statement without effect.
 func (f *Analysis) checkPragma(a sqlite.Action) (refusal *model.PolicyError, ignore bool) {
-	name := strings.ToLower(a.Arg1)
+	name := ucd.ToLower(a.Arg1)
 	use := ignored
 	if listed, known := pragmas[name]; known && a.HasArg2 {
 		use = listed.argument
@@ -246,7 +247,7 @@ func (f *Analysis) checkFixedPragma(name, argument, value string) *model.PolicyE
 // unless it is 0, and any word but on, yes and true is off.
 func pragmaSwitch(argument string) bool {
 	if argument == "" || argument[0] < '0' || argument[0] > '9' {
-		argument = strings.ToLower(argument)
+		argument = ucd.ToLower(argument)
 		return argument == "on" || argument == "yes" || argument == "true"
 	}
 	base, digits := 10, argument

@@ -33,6 +33,9 @@ func (p *Preparer) BeginShadowCheck(stmt *sqlite.Stmt) (*ShadowCheck, error) {
 	if !f.Schema || !model.UnobstructedShadows.In(f.version) || stmt.IsExplain() != 0 {
 		return nil, nil
 	}
+	if model.LoadableShadows.In(f.version) && !p.Conn.ForeignKeys() {
+		return nil, nil
+	}
 	if !f.CreatesVirtual && !f.IsAlter && !mayNameShadow(stmt.SQL()) {
 		return nil, nil
 	}

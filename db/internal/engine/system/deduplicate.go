@@ -209,6 +209,11 @@ func (t *Tables) storeResult(c *commandpb.Command, r *model.Result) error {
 	if r.Repeated || !numbered(c) || errors.Is(r.Err, model.ErrHeavy) {
 		return nil
 	}
+	if r.Err != nil && t.Follows(model.FixedUnicode) {
+		portable := *r
+		portable.Err = portableError{r.Err}
+		r = &portable
+	}
 	encoded, err := appendResult(t.session.encoded[:0], r, t.largestResult())
 	if err != nil {
 		return fmt.Errorf("encoding the result of a session's write: %w", err)

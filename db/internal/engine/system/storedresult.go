@@ -6,6 +6,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/ucd"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -62,6 +63,12 @@ func encodeColumns(list []model.Column) []*commandpb.StoredColumn {
 	}
 	return stored
 }
+
+// A portableError has the same text with every Go, even if it quotes a name with recent Unicode characters.
+type portableError struct{ err error }
+
+func (e portableError) Error() string { return ucd.EscapeUnassigned(e.err.Error()) }
+func (e portableError) Unwrap() error { return e.err }
 
 func encodeError(r *model.Result) *commandpb.StoredError {
 	stored := &commandpb.StoredError{

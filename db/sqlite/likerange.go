@@ -1,0 +1,183 @@
+package sqlite
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"unsafe"
+
+	lib "modernc.org/sqlite/lib"
+
+	"github.com/rsqld/rsqld/db/sqltext"
+)
+
+// The planner turns the prefix of a LIKE or GLOB pattern into a range of texts in an index. This build of SQLite lacks
+// the second pass over the blobs of that index, so under LikeBlobs statements are compiled without such ranges. Before
+// each run, this file compiles a statement again with them if the searched columns contain no blob. The choice depends
+// only on the statement, its arguments and the rows, so all replicas make the same one.
+
+// allowRanges tells the planner whether it may turn prefixes into ranges.
+func (l *like) allowRanges(on bool) {
+	for _, f := range l.definitions {
+		f.FfuncFlags &^= lib.SQLITE_FUNC_LIKE
+		if on {
+			f.FfuncFlags |= lib.SQLITE_FUNC_LIKE
+		}
+	}
+}
+
+// mayUseRanges reports whether a new statement calls LIKE or GLOB, and uses only ordinary tables. Virtual tables compile
+// statements of their own, and those that use the schema table cannot simply be compiled twice.
+func (s *Stmt) mayUseRanges() (calls bool) {
+	const schemaRoot = 1
+	for program := range s.programs() {
+		for _, op := range program {
+			switch op.opcode {
+			case lib.OP_VOpen, lib.OP_VUpdate:
+				return false
+			case lib.OP_OpenRead, lib.OP_OpenWrite:
+				if op.p2 == schemaRoot {
+					return false
+				}
+			case lib.OP_Function:
+				called := at[lib.TFuncDef](at[lib.Tsqlite3_context](op.p4).FpFunc)
+				calls = calls || slices.Contains(s.c.like.definitions, called)
+			}
+		}
+	}
+	return calls
+}
+
+// stepWithRanges chooses the plan of a run and makes its first step.
+func (s *Stmt) stepWithRanges() (row bool, err error) {
+	c := s.c
+	if s.ReadOnly() {
+		// While this statement is active, the choice and the run see the same rows.
+		snapshot, err := c.bound("SELECT EXISTS (SELECT 1 FROM main.sqlite_schema)")
+		if err != nil {
+			return false, err
+		}
+		defer snapshot.finalize()
+		if _, err := snapshot.step(); err != nil {
+			return false, err
+		}
+	}
+	c.like.allowRanges(true)
+	defer c.like.allowRanges(false)
+	usable, err := s.hasUsableRanges()
+	if err != nil {
+		return false, err
+	}
+	c.like.allowRanges(usable)
+	if usable || s.ranged {
+		const expired = 1 // of the bit fields, see HasJournal
+		*(c.lib.State + 1).of(s.handle) |= expired
+		s.ranged, s.cacheable = usable, false
+	}
+	return s.step()
+}
+
+// hasUsableRanges reports whether the planner would search ranges of texts, and none of their columns contains a blob.
+func (s *Stmt) hasUsableRanges() (usable bool, err error) {
+	plan, err := s.explained()
+	if err != nil {
+		return false, err
+	}
+	defer plan.finalize()
+	programs := slices.Collect(plan.programs())
+	for _, trigger := range programs[1:] {
+		if len(textRanges(trigger)) > 0 {
+			return false, nil // the statement could store a blob before its trigger runs
+		}
+	}
+	for _, r := range textRanges(programs[0]) {
+		usable, err = s.c.lacksBlobs(r)
+		if !usable || err != nil {
+			return false, err
+		}
+	}
+	return usable, nil
+}
+
+// explained returns a copy of the statement that has the program for its arguments, and does not execute it.
+func (s *Stmt) explained() (*Stmt, error) {
+	c, v := s.c, at[lib.TVdbe](s.handle)
+	plan, err := c.bound(s.SQL())
+	if err != nil {
+		return nil, err
+	}
+	outer := c.authorizer.enter(true)
+	rc := lib.Xsqlite3_stmt_explain(c.tls, plan.handle, 1)
+	c.authorizer.leave(outer)
+	for i := int32(0); i < int32(v.FnVar) && rc == lib.SQLITE_OK; i++ {
+		rc = lib.Xsqlite3_bind_value(c.tls, plan.handle, i+1, v.FaVar+uintptr(i)*unsafe.Sizeof(lib.TMem{}))
+	}
+	if rc != lib.SQLITE_OK {
+		return nil, errors.Join(c.failure(rc), plan.Finalize())
+	}
+	if _, err := plan.step(); err != nil {
+		return nil, errors.Join(err, plan.Finalize())
+	}
+	return plan, nil
+}
+
+// A textRange is a search in one column of an index. root is 0 unless the index is stored in the main database.
+type textRange struct{ root, column int32 }
+
+// textRanges returns the searches that end at a constant text, as those for a prefix do: after the seek, that text
+// replaces the last part of the key.
+func textRanges(program []operation) (ranges []textRange) {
+	roots := make(map[int32]int32)     // by cursor
+	seeks := make(map[int32]textRange) // by the register with the last part of the key
+	for i := range program {
+		switch op := &program[i]; op.opcode {
+		case lib.OP_OpenRead, lib.OP_OpenWrite, lib.OP_ReopenIdx:
+			delete(roots, op.p1)
+			if op.p3 == 0 {
+				roots[op.p1] = op.p2
+			}
+		case lib.OP_SeekGE, lib.OP_SeekGT, lib.OP_SeekLE, lib.OP_SeekLT:
+			if op.p4type == lib.P4_INT32 {
+				last := *(*int32)(unsafe.Pointer(&op.p4)) - 1
+				seeks[op.p3+last] = textRange{roots[op.p1], last}
+			}
+		case lib.OP_String8:
+			if r, ends := seeks[op.p2]; ends {
+				ranges = append(ranges, r)
+			}
+		}
+	}
+	return ranges
+}
+
+// lacksBlobs reports whether the column of a range is known to contain no blob. Blobs sort last, so one lookup in an
+// index that begins with this column tells.
+func (c *Conn) lacksBlobs(r textRange) (bool, error) {
+	var searched *lib.TIndex
+	for t := range tablesOf(c.schema(0)) {
+		for p := t.FpIndex; p != 0; p = at[lib.TIndex](p).FpNext {
+			if x := at[lib.TIndex](p); r.root != 0 && x.Ftnum == uint32(r.root) {
+				searched = x
+			}
+		}
+	}
+	if searched == nil {
+		return false, nil
+	}
+	table := at[lib.TTable](searched.FpTable)
+	column := unsafe.Slice(at[int16](searched.FaiColumn), searched.FnColumn)[r.column] // negative for an expression
+	for p := table.FpIndex; p != 0 && column >= 0; p = at[lib.TIndex](p).FpNext {
+		x := at[lib.TIndex](p)
+		if *at[int16](x.FaiColumn) != column || x.FpPartIdxWhere != 0 {
+			continue
+		}
+		name := func(p uintptr) string { return sqltext.QuoteName(goString(p)) }
+		lookup := fmt.Sprintf("SELECT 1 FROM main.%s INDEXED BY %s WHERE %s COLLATE %s >= x'' LIMIT 1",
+			name(table.FzName), name(x.FzName),
+			name(unsafe.Slice(at[lib.TColumn](table.FaCol), table.FnCol)[column].FzCnName), name(*at[uintptr](x.FazColl)))
+		lacks := true
+		err := c.eachRow(lookup, func(*Stmt) { lacks = false })
+		return lacks, err
+	}
+	return false, nil
+}

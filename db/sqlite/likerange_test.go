@@ -1,0 +1,69 @@
+package sqlite
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// Searches for a prefix find what they find in a cast to text, and read few rows unless the column has a blob.
+func TestLikeRanges(t *testing.T) {
+	for _, test := range []struct {
+		schema, search string
+		scans          bool
+	}{
+		{schema: "; CREATE INDEX i ON t(a COLLATE NOCASE)", search: "@ LIKE ?1"},
+		{schema: "; CREATE INDEX i ON t(a DESC)", search: "@ GLOB 'ab*' AND ?1 NOTNULL ORDER BY a"},
+		{schema: "; CREATE INDEX i ON t(a COLLATE NOCASE)", search: "@ LIKE ?1 ORDER BY a COLLATE NOCASE DESC"},
+		{schema: "; CREATE INDEX i ON t(b, a COLLATE NOCASE)", search: "b = 1 AND @ LIKE ?1"},
+		{schema: "WITHOUT ROWID", search: "@ GLOB 'ab*' AND ?1 NOTNULL"},
+		{schema: "", search: "a IN (SELECT a FROM t WHERE @ GLOB 'ab*' AND b = 1 OR a = ?1)"},
+		{schema: "; CREATE INDEX i ON t(ifnull(a, 0) COLLATE NOCASE)", search: "ifnull(@, 0) LIKE ?1", scans: true},
+	} {
+		c := mustOpen(t, ":memory:", Options{Create: true, BoundedText: true, LikeRanges: true})
+		mustExec(t, c, "CREATE TABLE t(a TEXT PRIMARY KEY, b DEFAULT 1) "+test.schema+`;
+			WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1000)
+			INSERT INTO t(a) SELECT 'x' || i FROM n UNION VALUES ('abc'), ('ABD')`)
+		c.SetSwitches(LikeBlobs, false)
+		prepare := func(column string) *Stmt {
+			s, _, err := c.Cached("SELECT quote(a) FROM t WHERE " + strings.ReplaceAll(test.search, "@", column))
+			if err == nil {
+				err = s.Bind(1, Value{Type: Text, Bytes: []byte("ab%")})
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			return s
+		}
+		kept, truth := prepare("a"), prepare("CAST(a AS TEXT)")
+		for i, change := range []string{
+			"SELECT 1", "INSERT INTO t(a) VALUES (x'616263'), (x'4142'), (x'5a')", "DELETE FROM t WHERE a >= x''",
+		} {
+			mustExec(t, c, change)
+			cached := prepare("a")
+			want, _ := rowSet(t, truth)
+			for _, s := range []*Stmt{kept, cached} {
+				got, steps := rowSet(t, s)
+				if scans := test.scans || i == 1; got != want || steps > 1000 != scans {
+					t.Errorf("%s, after %s: got %s in %d steps, want %s", test.search, change, got, steps, want)
+				}
+			}
+			cached.Release()
+		}
+	}
+}
+
+// rowSet runs a statement, and returns its sorted rows and its steps.
+func rowSet(t *testing.T, s *Stmt) (rows string, steps int64) {
+	t.Helper()
+	counts := make(map[string]int)
+	row, err := s.Step()
+	for ; row; row, err = s.Step() {
+		counts[s.ColumnText(0)]++
+	}
+	steps = s.Steps()
+	if resetErr := s.Reset(); err != nil || resetErr != nil {
+		t.Fatal(err, resetErr)
+	}
+	return fmt.Sprint(counts), steps
+}
