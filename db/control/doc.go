@@ -1,5 +1,5 @@
 // Package control administers an rsqld cluster from Go: it creates databases and users, changes settings, takes
-// backups, and reports the state of the nodes.
+// backups, changes the members, and reports their state.
 //
 //	admin := control.New(conn.Control) // conn is a *driver.Conn
 //	_, err := admin.CreateDatabase(ctx, "shop", control.DatabaseOptions{})
