@@ -195,3 +195,26 @@ func TestJoinCredentials(t *testing.T) {
 		}
 	}
 }
+
+// With Config.Init, equal nodes form one cluster, even if the first of the list starts last.
+func TestConfigInit(t *testing.T) {
+	t.Parallel()
+	a := newApplicants(t, 3)
+	if err := a.conns[0].Close(); err != nil {
+		t.Fatal(err)
+	}
+	init := func(c *db.Config) { c.Init = true }
+	results := []<-chan opened{a.open(t.Context(), 2, init), a.open(t.Context(), 1, init)}
+	eventually(t, "a failed attempt", func() error {
+		if a.log.count("waits for the others") == 0 {
+			return errors.New("none is logged")
+		}
+		return nil
+	})
+	first := a.await(a.open(t.Context(), 0, func(c *db.Config) { c.Init, c.PacketConn, c.Listen = true, nil, a.list[0] }))
+	for _, result := range results {
+		if n := a.await(result); n.Cluster() != first.Cluster() {
+			t.Errorf("node %s has another cluster", n.Name())
+		}
+	}
+}

@@ -212,7 +212,7 @@ func (n *Node) start() {
 	n.peers.Update()
 	for _, loop := range []func(context.Context){
 		n.followMembers, n.members.Run, n.peers.Seek, n.followLeader, n.clock.Monitor,
-		n.progress.Monitor, n.stores.MaintainSpace, n.trust.Run, n.sessions.MonitorUsers,
+		n.progress.CatchUp, n.progress.Monitor, n.stores.MaintainSpace, n.trust.Run, n.sessions.MonitorUsers,
 		n.healer.Run, n.repairer.Run, n.stores.RemoveAbandoned, n.healer.MonitorChains, n.upgrader.Run, n.verifier.Monitor,
 	} {
 		n.life.Go(func() { loop(n.life.Context()) })

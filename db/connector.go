@@ -15,6 +15,9 @@ const localClient = "embedded"
 // Its sessions use the default database, have the role admin and support all levels; writes are sent to the leader, whichever node that is. Each
 // call returns a new Connector. The caller closes it, directly or with [database/sql.DB.Close]. It works until the node
 // is closed.
+//
+// After Open, statements wait within their contexts until the node has caught up with its cluster, so they see all writes
+// that were acknowledged before. Reads at [driver.LevelLocal] never wait, and need no quorum.
 func (n *Node) Connector() *driver.Connector {
 	c, err := n.ConnectorWith(driver.Config{})
 	if err != nil {
@@ -26,6 +29,7 @@ func (n *Node) Connector() *driver.Connector {
 // ConnectorWith is Connector with a configuration. It ignores the fields Addresses, Credential, Cred, Target and
 // Spread. With a Token, the sessions have the rights of its user. Errors wrap [driver.ErrConfig].
 func (n *Node) ConnectorWith(config driver.Config) (*driver.Connector, error) {
+	config.AwaitStart = n.progress.AwaitStart
 	return driver.NewLocalConnector(n.address, config, func() (driver.Stream, error) {
 		who := identity.Principal{Name: localClient, Role: identity.RoleAdmin}
 		return n.sessions.OpenLocal(session.Local{Principal: who, Remote: n.address})

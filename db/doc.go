@@ -1,8 +1,23 @@
-// Package db is the replicated database. A [Node] consists of an engine that executes SQL deterministically, a replica of the
-// log, and a transport that connects it with members and clients.
+// Package db embeds a node of rsqld in your program. Its instances form a cluster, and each reads a replicated SQLite
+// database without a network:
 //
-// The package itself opens and closes a node, and connects its parts. They are the packages below db/internal, which
-// docs/internals.md lists.
+//	node, err := db.Open(ctx, db.Config{
+//		Data:       "data",
+//		Listen:     "10.0.0.1:4001", // the only value that differs between the instances
+//		Join:       []string{"10.0.0.1:4001", "10.0.0.2:4001", "10.0.0.3:4001"},
+//		JoinSecret: os.Getenv("JOIN_SECRET"),
+//		Init:       true,
+//		Logger:     slog.Default(),
+//	})
+//	if err != nil {
+//		return err
+//	}
+//	defer node.Close(context.Background())
+//	pool := sql.OpenDB(node.Connector())
+//	defer pool.Close()
+//
+// The instances may start in any order: the first statement waits for the cluster within its context. With only Data,
+// [Open] starts a cluster of one node. docs/embedding.md is the guide, and the sections below describe what a node does.
 //
 // # Requests
 //
@@ -61,10 +76,10 @@
 //	recover     a cluster that has lost its    an administrator (rsqld recover,  One stopped node becomes the only member, in a new
 //	            majority permanently           package offline)                  epoch. Members of the old epoch are refused.
 //
-// # Embedding
+// # Parts
 //
-// A program that opens a Node connects to it without a network through [Node.Connector], for database/sql and for the typed
-// interface of package driver.
+// This package opens and closes a node, and connects its parts: an engine that executes SQL deterministically, a replica
+// of the log, and a transport. docs/internals.md lists their packages.
 //
 // The package is for users of rsqld.
 package db

@@ -65,7 +65,7 @@ func (n *Node) becomeMember(ctx context.Context, conn net.PacketConn) (datadir.N
 		CertificateLifetime: n.config.CertificateLifetime, Clock: n.config.Clock, DefaultName: n.config.DefaultName,
 		DialSocket: n.config.DialSocket, Join: n.config.Join, JoinSecret: n.config.JoinSecret,
 		Learner: n.config.Learner, Limits: n.config.Limits, Name: n.config.Name, Settings: n.config.Settings,
-		Token: n.config.Token, TokenWait: n.config.TokenWait,
+		Token: n.config.Token, TokenWait: n.config.TokenWait, Init: n.config.Init,
 	})
 	return joiner.Run(ctx, conn)
 }

@@ -55,6 +55,9 @@ func (c *Conn) begin(ctx context.Context, o TxOptions) error {
 	if c.tx.unsent {
 		return sqlError("cannot start a transaction within a transaction")
 	}
+	if err := c.awaitLevel(ctx, o.Level); err != nil {
+		return err
+	}
 	if c.tx.state == TxNone && !o.ReadOnly && !o.Immediate {
 		if err := c.ensureReady(ctx); err != nil {
 			return err

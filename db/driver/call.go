@@ -86,6 +86,13 @@ func (r *call) run(ctx context.Context) (*Results, error) {
 				r.lostAt = time.Now()
 			}
 		}
+		if r.cameTooEarly(refused) {
+			if err := r.conn.connector.awaitStart(ctx); err != nil {
+				return nil, err
+			}
+			begun = time.Now()
+			continue
+		}
 		if r.failOver(ctx, refused) || r.leaveDropped(err) {
 			continue
 		}

@@ -75,6 +75,11 @@ func (c *Conn) execute(ctx context.Context, r Request) (*Results, error) {
 		level: cmp.Or(r.Level, c.isolation, c.level), maxStaleness: cmp.Or(r.MaxStaleness, c.connector.config.MaxStaleness),
 		acknowledged: r.Acknowledged, atomic: r.Atomic, readOnly: r.ReadOnly, heavy: r.Heavy, key: r.Key,
 	}
+	if c.tx.state == TxNone { // a transaction has waited at its beginning
+		if err := c.awaitLevel(ctx, packed.level); err != nil {
+			return nil, err
+		}
+	}
 	var results *Results
 	err = c.outlast(ctx, func() (err error) {
 		switch {

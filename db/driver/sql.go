@@ -256,6 +256,9 @@ func (c *Conn) PrepareContext(ctx context.Context, query string) (driver.Stmt, e
 		return nil, driver.ErrBadConn
 	}
 	if c.tx.state == TxNone && c.parts(query) == nil {
+		if err := c.awaitLevel(ctx, levelOf(ctx)); err != nil {
+			return nil, err
+		}
 		results, err := c.Control(ctx, "prepare", query)
 		if err != nil {
 			return nil, err

@@ -29,12 +29,13 @@ type Progress struct {
 
 	freshness freshness
 	stall     stall
+	caughtUp  chan struct{} // closed by CatchUp
 }
 
 // NewProgress returns a Progress. It starts no goroutine.
 func NewProgress(c ProgressConfig) *Progress {
 	return &Progress{
-		cluster: c.Cluster, endpoint: c.Endpoint, replica: c.Replica, self: c.Self,
+		cluster: c.Cluster, endpoint: c.Endpoint, replica: c.Replica, self: c.Self, caughtUp: make(chan struct{}),
 	}
 }
 

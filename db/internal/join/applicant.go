@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/client"
@@ -44,8 +43,13 @@ func (j *Joiner) apply(ctx context.Context, conn net.PacketConn) error {
 	if err != nil {
 		return err
 	}
+	var initing sync.WaitGroup
+	defer initing.Wait()
 	joining, stop := context.WithCancel(ctx)
 	defer stop()
+	if j.init {
+		initing.Go(func() { j.repeatInit(joining) })
+	}
 	joined := make(chan error, 1)
 	go func() { joined <- j.joinCluster(joining) }()
 	select {
@@ -61,6 +65,9 @@ func (j *Joiner) apply(ctx context.Context, conn net.PacketConn) error {
 
 // logWaiting explains how the cluster is created. It is called if no address of --join belongs to a member.
 func (j *Joiner) logWaiting() {
+	if j.init {
+		return
+	}
 	command := "rsqld init " + j.address
 	if strings.HasPrefix(j.joinSecret, "@") { // otherwise the environment contains the secret
 		command += " --join-secret " + j.joinSecret
@@ -162,35 +169,5 @@ func (a *applicant) query(ctx context.Context, address string) (*joinpb.JoinAnsw
 			err = fmt.Errorf("%s answers: %s", address, answer.Error)
 		}
 		return answer, err
-	}
-}
-
-// Init lets the node at address (host:port) create the cluster of the nodes that were started with the same join secret.
-// It returns when that node is a member. created is false if the cluster already existed.
-func Init(ctx context.Context, address, secret string) (id [16]byte, created bool, err error) {
-	if err := cluster.CheckAddress("the address", address); err != nil {
-		return id, false, err
-	}
-	known, err := ReadSecret(secret)
-	if err != nil {
-		return id, false, err
-	}
-	request := &joinpb.JoinRequest{Version: Version, Purpose: joinpb.JoinRequest_PURPOSE_INIT}
-	for {
-		answer, err := transport.Ask(ctx, address, known, request, transport.DialOptions{})
-		switch {
-		case err != nil && !created && !errors.Is(err, transport.ErrLost):
-			return id, false, err
-		case err != nil: // the node may be starting as a member
-		case answer.Error != "":
-			return id, false, errors.New(answer.Error)
-		case len(answer.Cluster) == len(id):
-			return [16]byte(answer.Cluster), created, nil
-		case answer.Founding:
-			created = true
-		}
-		if !task.Sleep(ctx, joinRetry) {
-			return id, created, errors.Join(fmt.Errorf("%s does not answer as a member yet: see its log", address), err)
-		}
 	}
 }

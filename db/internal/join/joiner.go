@@ -39,6 +39,7 @@ type Config struct {
 	Clock               func() time.Time
 	DefaultName         string
 	DialSocket          func() (net.PacketConn, error)
+	Init                bool
 	Join                []string
 	JoinSecret          string
 	Learner             bool
@@ -62,6 +63,7 @@ type Joiner struct {
 	clock               func() time.Time
 	defaultName         string
 	dialSocket          func() (net.PacketConn, error)
+	init                bool
 	join                []string
 	joinSecret          string
 	learner             bool
@@ -80,7 +82,7 @@ func New(c Config) *Joiner {
 		address: c.Address, createLog: c.CreateLog, dir: c.Dir, log: c.Log, secret: c.Secret, versions: c.Versions,
 		certificateLifetime: c.CertificateLifetime, clock: c.Clock, defaultName: c.DefaultName,
 		dialSocket: c.DialSocket, join: c.Join, joinSecret: c.JoinSecret, learner: c.Learner, limits: c.Limits,
-		name: c.Name, settings: c.Settings, token: c.Token, tokenWait: c.TokenWait,
+		name: c.Name, settings: c.Settings, token: c.Token, tokenWait: c.TokenWait, init: c.Init,
 	}
 }
 

@@ -1,9 +1,12 @@
-// Command embedded is a web service with a cluster node in its own process, so it reads its notes without a network.
-// Several instances form a cluster.
+// Command embedded is a web service with a cluster node in its own process, so it needs no database server.
+// Several instances form a cluster, and may start in any order.
 //
-//	go run ./docs/examples/embedded -data a
-//	go run ./docs/examples/embedded -data b -node localhost:4002 -listen localhost:8081 -join localhost:4001 -token @a/join-token
+//	export JOIN_SECRET=$(openssl rand -hex 16) NODES=localhost:4001,localhost:4002,localhost:4003
+//	go run ./docs/examples/embedded -join $NODES -data a -node localhost:4001 -listen localhost:8081
+//	go run ./docs/examples/embedded -join $NODES -data b -node localhost:4002 -listen localhost:8082
+//	go run ./docs/examples/embedded -join $NODES -data c -node localhost:4003 -listen localhost:8083
 //	curl -d 'buy milk' localhost:8081/notes
+//	curl localhost:8083/notes
 package main
 
 import (
@@ -12,12 +15,15 @@ import (
 	"errors"
 	"flag"
 	"log"
+	"log/slog"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/docs/examples/notes"
 )
 
@@ -28,12 +34,15 @@ func main() {
 	address := flag.String("listen", "localhost:8080", "`address` of the web service")
 	data := flag.String("data", "data", "`directory` of the node")
 	node := flag.String("node", "localhost:4001", "`address` of the node, for the other nodes")
-	join := flag.String("join", "", "`address` of a node to join; if empty, create a cluster")
-	token := flag.String("token", "", "join `token`, or @FILE")
+	join := flag.String("join", "", "`addresses` of the nodes, separated by commas; if empty, create a cluster")
+	token := flag.String("token", "", "join `token` or @FILE, instead of the variable JOIN_SECRET")
 	flag.Parse()
-	config := db.Config{Data: *data, Listen: *node, Token: *token}
+	config := db.Config{Data: *data, Listen: *node, Token: *token, Logger: slog.Default()}
 	if *join != "" {
-		config.Join = []string{*join}
+		config.Join = strings.Split(*join, ",")
+	}
+	if *join != "" && *token == "" {
+		config.JoinSecret, config.Init = os.Getenv("JOIN_SECRET"), true
 	}
 	if err := run(*address, config); err != nil {
 		log.Fatal(err)
@@ -52,7 +61,12 @@ func run(address string, config db.Config) (err error) {
 		defer cancel()
 		err = errors.Join(err, node.Close(ctx))
 	}()
-	pool := sql.OpenDB(node.Connector())
+	// A user's next request may reach another instance, and must see the previous one.
+	connector, err := node.ConnectorWith(driver.Config{Level: driver.LevelLinearizable})
+	if err != nil {
+		return err
+	}
+	pool := sql.OpenDB(connector)
 	defer pool.Close()
 	return notes.Run(ctx, address, pool)
 }
