@@ -66,7 +66,7 @@ func Open(ctx context.Context, name *Name, dialect Dialect, pragmas []string) (*
 		return nil, redact(err)
 	}
 	c := &Conn{session: session, name: name, dialect: dialect}
-	if err := c.imitate(ctx); err != nil {
+	if err := c.imitate(ctx, pragmas); err != nil {
 		return nil, errors.Join(redact(c.convert(ctx, err, 0)), c.Close())
 	}
 	for _, pragma := range pragmas {
@@ -145,6 +145,7 @@ func (c *Conn) run(ctx context.Context, text string, args []driver.NamedValue, i
 			args = args[min(len(parameters), len(args)):]
 		}
 		if isQuery && c.name.Traits.skipsInQuery(statement, rest) {
+			warnOfSkipped(statement, "it is not the last statement")
 			continue
 		}
 		if isQuery && c.name.Traits.waitsForNext(statement, rest) {

@@ -39,7 +39,7 @@ func (c *Conn) lazyRows(ctx context.Context, statement string, values []any, off
 			values[i] = bytes.Clone(blob) // the program may reuse it after Query
 		}
 	}
-	return &Rows{names: []string{}, write: func() error {
+	return &Rows{statement: statement, names: []string{}, write: func() error {
 		rows, err := c.execute(ctx, statement, values)
 		if err != nil {
 			return c.fail(ctx, err, offset)
@@ -129,6 +129,9 @@ func (r *Rows) Stored(column int) any {
 
 // Close implements [driver.Rows].
 func (r *Rows) Close() error {
+	if r.write != nil {
+		warnOfSkipped(r.statement, "the program has not called Next")
+	}
 	if r.hasRow = false; r.results == nil {
 		return nil
 	}

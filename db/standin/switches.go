@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -42,6 +43,14 @@ var (
 	})
 )
 
+// recursionVariable names the value of PRAGMA recursive_triggers with which connections begin.
+const recursionVariable = "RSQLD_RECURSIVE_TRIGGERS"
+
+var warnOfRecursion = sync.OnceFunc(func() {
+	slog.Warn("rsqld: as in SQLite, this program's triggers are not recursive, although the cluster has " +
+		"sql.recursive_triggers=on: set " + recursionVariable + " to on or off")
+})
+
 // systemZone is the local time zone of C. A program can replace that of Go.
 var systemZone = time.Local
 
@@ -55,12 +64,23 @@ func isUTC(zone *time.Location) bool {
 	return true
 }
 
-// imitate gives a new session the behaviour of the program's SQLite.
-func (c *Conn) imitate(ctx context.Context) error {
+// imitate gives a new session the behaviour of the program's SQLite. The program's pragmas will follow.
+func (c *Conn) imitate(ctx context.Context, pragmas []string) error {
 	c.switches = switches{likeBlobs: c.name.Traits.LikeBlobs, utc: isUTC(systemZone) && isUTC(time.Local)}
 	c.pragmas.busyMs = c.name.Traits.BusyMs
 	recursive, err := c.setSwitches(ctx)
-	if err == nil && recursive && !c.switches.areIgnored {
+	if err != nil {
+		return err
+	}
+	switch wanted := os.Getenv(recursionVariable); {
+	case wanted == "on", wanted == "off":
+		_, err = c.ask(ctx, "PRAGMA recursive_triggers="+wanted)
+	case wanted != "":
+		err = fmt.Errorf("%s is %q: use on or off", recursionVariable, wanted)
+	case recursive && !c.switches.areIgnored:
+		if !TurnsOn(pragmas, "recursive_triggers") {
+			warnOfRecursion()
+		}
 		_, err = c.ask(ctx, "PRAGMA recursive_triggers=off")
 	}
 	return err

@@ -1,6 +1,12 @@
 package standin
 
-import "github.com/rsqld/rsqld/db/sqltext"
+import (
+	"log/slog"
+	"strings"
+	"sync"
+
+	"github.com/rsqld/rsqld/db/sqltext"
+)
 
 // Traits are properties of a driver, and of the SQLite in it, that a [Conn] imitates.
 type Traits struct {
@@ -25,8 +31,7 @@ func (t Traits) skipsInQuery(statement, rest string) bool {
 
 // waitsForNext reports whether a statement of a Query is a write without columns that Next must execute.
 func (t Traits) waitsForNext(statement, rest string) bool {
-	if !t.LazyQueries || sqltext.Skip(rest) != "" ||
-		!sqltext.Verb(statement).Is("insert", "replace", "update", "delete", "create", "drop", "alter") {
+	if !t.LazyQueries || sqltext.Skip(rest) != "" || !isWrite(statement) {
 		return false
 	}
 	s := sqltext.NewScanner(statement)
@@ -36,4 +41,25 @@ func (t Traits) waitsForNext(statement, rest string) bool {
 		}
 	}
 	return true
+}
+
+func isWrite(statement string) bool {
+	return sqltext.Verb(statement).Is("insert", "replace", "update", "delete", "create", "drop", "alter")
+}
+
+// skipped contains the beginnings of the statements that warnOfSkipped has logged.
+var skipped sync.Map
+
+// warnOfSkipped logs a write that a Query has not executed, once for each beginning. Its first three tokens usually
+// contain its table, and never a value.
+func warnOfSkipped(statement, reason string) {
+	if !isWrite(statement) {
+		return
+	}
+	s := sqltext.NewScanner(statement)
+	beginning := strings.Join([]string{s.Next().Text, s.Next().Text, s.Next().Text}, " ")
+	if _, isLogged := skipped.LoadOrStore(beginning, true); !isLogged {
+		slog.Warn("rsqld: like the program's driver, Query has skipped a write, because "+reason+": use Exec",
+			"statement", beginning)
+	}
 }

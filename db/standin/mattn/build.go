@@ -2,8 +2,10 @@ package sqlite3
 
 import (
 	"fmt"
+	"log/slog"
 	"runtime/debug"
 	"strings"
+	"sync"
 
 	"github.com/rsqld/rsqld/db/standin"
 )
@@ -41,17 +43,30 @@ func flagOptions() map[string]option {
 	return all
 }
 
-// refusedOptions contains the options that would silently lose their effect, each with the reason.
+// refusedOptions contains the options without whose effect rsqld would answer falsely, each with the reason.
 var refusedOptions = [][2]string{
-	{"USE_LIBSQLITE3", "the compile options of the system's SQLite are unknown"},
 	{"SQLITE_SECURE_DELETE", "deleted content stays in its files and in its log"},
 	{"SQLITE_ENABLE_ICU", "its LIKE, upper and lower know only the case of ASCII letters"},
 	{"SQLITE_CASE_SENSITIVE_LIKE", "its LIKE ignores the case of ASCII letters"},
-	{"SQLITE_DQS", "it accepts strings in double quotes"},
 	{"SQLITE_LEGACY_JSON_VALID", "its json_valid(NULL) is NULL"},
 	{"SQLITE_SUBSTR_COMPATIBILITY", "its substr counts from 1"},
 	{"SQLITE_RTREE_INT_ONLY", "its R-trees store real numbers"},
 }
+
+// ignoredOptions contains the options that need not change the results of a working program.
+var ignoredOptions = [][2]string{
+	{"USE_LIBSQLITE3", "the compile options of the system's SQLite are unknown"},
+	{"SQLITE_DQS", "it accepts strings in double quotes"},
+}
+
+var warnOfOptions = sync.OnceFunc(func() {
+	for _, ignored := range ignoredOptions {
+		if o, has := options[ignored[0]]; has {
+			slog.Warn(fmt.Sprintf("rsqld ignores %s, because %s: check that the program does not depend on it, "+
+				"and build without it", o.origin, ignored[1]))
+		}
+	}
+})
 
 // buildPragmas returns the pragmas that have the effect of the options.
 func buildPragmas() (pragmas []string, err error) {
@@ -61,6 +76,7 @@ func buildPragmas() (pragmas []string, err error) {
 				"if the program does not depend on it, build without it", o.origin, refused[1])
 		}
 	}
+	warnOfOptions()
 	for _, name := range []string{"FOREIGN_KEYS", "RECURSIVE_TRIGGERS"} {
 		if o, has := options["SQLITE_DEFAULT_"+name]; has && o.value != "0" {
 			pragmas = append(pragmas, name+"=on")

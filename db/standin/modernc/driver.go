@@ -59,9 +59,7 @@ func (d *Driver) open(ctx context.Context, dsn string) (driver.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := fitToVersion(name, version); err != nil {
-		return nil, err
-	}
+	fitToVersion(name, version)
 	pragmas, err := pragmasOf(name)
 	if err != nil {
 		return nil, err

@@ -1,7 +1,9 @@
 package sqlite
 
 import (
+	"database/sql/driver"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/rsqld/rsqld/db/standin"
@@ -11,6 +13,20 @@ import (
 type rows struct {
 	standin.ValueRows
 	dialect *dialect
+}
+
+// Next implements [driver.Rows].
+func (r *rows) Next(row []driver.Value) error {
+	err := r.ValueRows.Next(row)
+	if err == nil && r.dialect.version == (standin.Version{}) && slices.ContainsFunc(row, isEmptyBlob) {
+		warnOfVersion("an empty blob is read as nil", "returns an empty slice since", 63)
+	}
+	return err
+}
+
+func isEmptyBlob(value driver.Value) bool {
+	blob, is := value.([]byte)
+	return is && len(blob) == 0
 }
 
 // ColumnTypeScanType implements [driver.RowsColumnTypeScanType].

@@ -2,9 +2,11 @@ package sqlite
 
 import (
 	"fmt"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/rsqld/rsqld/db/standin"
 )
@@ -13,7 +15,7 @@ import (
 const versionVariable = "RSQLD_MODERNC_VERSION"
 
 // ownVersion is the one that rsqld's module requires. Go raises any lower requirement of the program to it.
-var ownVersion = standin.Version{1, 61, 1}
+var ownVersion = standin.Version{1, 64, 0}
 
 // required is the version in the program's go.mod.
 var required = standin.Required("modernc.org/sqlite")
@@ -39,24 +41,32 @@ var laterKeys = []struct {
 	{"_foreign_keys", 55}, {"_fk", 55}, {"_query_only", 55},
 }
 
-// fitToVersion removes the keys that a version ignores. It fails if this matters and the version is unknown.
-func fitToVersion(name *standin.Name, v standin.Version) error {
+// fitToVersion removes the keys that a version ignores. An unknown version obeys all.
+func fitToVersion(name *standin.Name, v standin.Version) {
 	for _, k := range laterKeys {
 		switch {
 		case v.Before(k.since, 0):
 			name.Ignore(k.key)
 		case v == standin.Version{} && hasEffect(name, k.key):
-			return fmt.Errorf("modernc.org/sqlite ignores the DSN parameter %s before v1.%d.0, and this program's "+
-				"version is unknown: set %s to the version in its go.mod before the move to rsqld, or to v1.61.1 to "+
-				"obey the parameter as the stand-in of rsqld 0.3.0 does",
-				k.key, k.since, versionVariable)
+			warnOfVersion("the DSN parameter "+k.key+" is obeyed", "ignores it before", k.since)
 		}
 	}
 	if v.Before(55, 0) {
 		name.Ignore("_busy_timeout", "_timeout")
 	}
 	name.Traits.LazyPrepare = v.Before(41, 0)
-	return nil
+}
+
+// warned contains the choices that warnOfVersion has logged.
+var warned sync.Map
+
+// warnOfVersion logs a choice once. It was made for an unknown version, and the real driver has changed in 1.minor.0.
+func warnOfVersion(choice, difference string, minor int) {
+	if _, isLogged := warned.LoadOrStore(choice, true); !isLogged {
+		slog.Warn(fmt.Sprintf("rsqld: %s, but modernc.org/sqlite %s v1.%d.0: set %s to the version in the program's "+
+			"go.mod before the move to rsqld, or to v1.61.1 to keep the present behaviour",
+			choice, difference, minor, versionVariable))
+	}
 }
 
 // hasEffect reports whether a name may mean something else without a key.

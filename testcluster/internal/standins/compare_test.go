@@ -107,6 +107,7 @@ func TestSameAsTheDrivers(t *testing.T) {
 		t.Skip("-short omits the comparison, which compiles the real drivers and a published copy of the checkout")
 	}
 	original, replaced, seen := withDrivers(t), withStandins(t), map[int]bool{}
+	version := strings.TrimSpace(run(t, "calls", nil, "go", "list", "-m", "-f", "{{.Version}}", "modernc.org/sqlite"))
 	for name, tags := range builds {
 		t.Run(name, func(t *testing.T) {
 			databases := []string{"mattn", "modernc", "glebarez", "empty"}
@@ -115,7 +116,7 @@ func TestSameAsTheDrivers(t *testing.T) {
 			for _, database := range databases {
 				mapped += database + ".db=" + fmt.Sprintf(dsn, database) + ";"
 			}
-			got, files := results(t, program, mapped, "RSQLD_MODERNC_VERSION=v1.61.1")
+			got, files := results(t, program, mapped, "RSQLD_MODERNC_VERSION="+version)
 			if len(files) > 0 || len(got) != len(want) {
 				t.Errorf("the program has created %v and run %d scenarios, want %d", files, len(got), len(want))
 			}

@@ -68,11 +68,6 @@ func TestRefusedBuilds(t *testing.T) {
 	for _, test := range []struct{ tag, driver, name, want string }{
 		{"sqlite_secure_delete_fast", "sqlite3", "a.db", "sqlite_secure_delete_fast is not supported"},
 		{"icu", "sqlite3", "a.db", "icu is not supported"},
-		{"libsqlite3", "sqlite3", "a.db", "libsqlite3 is not supported"},
-		{"", "sqlite", "a.db?_fk=1", "RSQLD_MODERNC_VERSION"},
-		{"", "sqlite", "a.db?_timezone=UTC", "RSQLD_MODERNC_VERSION"},
-		{"", "sqlite", "a.db?_fk=0&_pragma=foreign_keys(1)", "RSQLD_MODERNC_VERSION"},
-		{"", "sqlite", "a.db?_fk=1&_pragma=foreign_keys(1)&_query_only=0&_busy_timeout=9", "has no database"},
 	} {
 		run(t, "calls", []string{"CGO_ENABLED=0"}, "go", "build", "-trimpath", "-tags", test.tag, "-o", program)
 		out, err := exec.CommandContext(t.Context(), program, "open", test.driver, test.name).CombinedOutput()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/standin"
 )
 
@@ -51,7 +52,9 @@ func TestConnectionsOutliveUpgrades(t *testing.T) {
 		}
 	}
 	must(early.Exec("PRAGMA busy_timeout=0; PRAGMA foreign_keys=on; CREATE TABLE t(b)"))
-	upgrade("back")
+	for range engine.NewestVersion - 4 {
+		upgrade("back")
+	}
 	expect(false)
 	if !testing.Short() {
 		upgrade()

@@ -1,6 +1,7 @@
 // Command calls makes the same calls through mattn/go-sqlite3 and modernc.org/sqlite, and prints all that a program can see of
 // their results as JSON. It knows nothing of rsqld. With the argument rates and a data source name it measures instead,
-// and with open, a driver and a name it only connects. With the build tag glebarez it uses glebarez/go-sqlite.
+// and with open, a driver, a name and queries it prints their values.
+// With the build tag glebarez it uses glebarez/go-sqlite.
 package main
 
 import (
@@ -19,10 +20,16 @@ func main() {
 		printRates(os.Args[2])
 		return
 	}
-	if len(os.Args) == 4 && os.Args[1] == "open" {
+	if len(os.Args) >= 4 && os.Args[1] == "open" {
 		db, err := sql.Open(os.Args[2], os.Args[3])
 		check(err)
 		check(db.Ping())
+		db.SetMaxIdleConns(0) // each query opens a connection
+		for _, query := range os.Args[4:] {
+			var value any
+			check(db.QueryRow(query).Scan(&value))
+			fmt.Printf("%#v", value)
+		}
 		return
 	}
 	time.Local = time.FixedZone("HERE", 2*3600)

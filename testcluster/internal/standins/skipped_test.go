@@ -1,0 +1,65 @@
+package standins
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"log"
+	"log/slog"
+	"net/url"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/standin"
+)
+
+// skippingRuns gives each run of the test its own table, because a process logs a statement only once.
+var skippingRuns int
+
+func TestSkippedWritesAreLogged(t *testing.T) {
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	config := db.Config{Data: t.TempDir(), Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
+	node, err := db.Open(t.Context(), config)
+	must(node, err)
+	defer func() { must(nil, node.Abort(context.Background())) }()
+	cred := url.QueryEscape(filepath.Join(config.Data, "admin.pem"))
+	name, err := standin.ParseName("rsqld://" + node.Address() + "/?cred=" + cred)
+	must(name, err)
+	name.Traits = standin.Traits{QueriesRunLast: true, LazyQueries: true}
+	pool := sql.OpenDB(plain{name: name})
+	defer pool.Close()
+	skippingRuns++
+	table := fmt.Sprint("t", skippingRuns)
+	must(pool.Exec("CREATE TABLE " + table + "(a)"))
+
+	defer log.SetOutput(log.Writer())
+	for _, c := range []struct {
+		query       string
+		next, warns bool
+	}{
+		{"SELECT * FROM %s; SELECT 1", true, false},
+		{"INSERT INTO %s VALUES ('secret')", true, false},
+		{"INSERT INTO %s VALUES ('secret'); SELECT 1", true, true},
+		{"INSERT INTO %s VALUES ('again'); SELECT 1", true, false},
+		{"UPDATE %s SET a = 'secret'", false, true},
+	} {
+		var logged strings.Builder
+		log.SetOutput(&logged)
+		rows, err := pool.Query(fmt.Sprintf(c.query, table))
+		must(rows, err)
+		if c.next {
+			rows.Next()
+		}
+		must(nil, rows.Close())
+		if got := logged.String(); strings.Contains(got, table) != c.warns || strings.Contains(got, "secret") {
+			t.Errorf("%+v: the log is %q", c, got)
+		}
+	}
+}
