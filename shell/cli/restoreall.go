@@ -62,6 +62,9 @@ func (a *restoreAll) run(ctx context.Context, e *Environment, t target, dir stri
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
 	r.Cluster, r.Present = c.Cluster, c.inventory
+	if err := r.ReadOrigins(ctx); err != nil {
+		return err
+	}
 	if err := a.confirm(ctx, t, r, yes); err != nil {
 		return err
 	}
@@ -100,7 +103,7 @@ func (a *restoreAll) file(
 	if err != nil || a.sameOwner {
 		return file, err
 	}
-	owner := clusterbackup.OwnershipOf(d, r.Saved, r.Present)
+	owner := r.Ownership(d)
 	err = r.CheckOwner(ctx, d.Name, owner, file.Path)
 	if !errors.Is(err, clusterbackup.ErrOtherOwner) {
 		return file, err
@@ -149,7 +152,7 @@ func (a *restoreAll) confirm(ctx context.Context, t target, r *clusterbackup.Res
 	}
 	var others, doubtful []string
 	for _, d := range r.Saved.Databases {
-		if owner := clusterbackup.OwnershipOf(d, r.Saved, r.Present); owner.IsDoubtful && !a.sameOwner {
+		if owner := r.Ownership(d); owner.IsDoubtful && !a.sameOwner {
 			doubtful = append(doubtful, d.Name)
 		} else {
 			others = append(others, owner.Strangers...)

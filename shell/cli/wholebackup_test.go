@@ -2,6 +2,7 @@ package cli
 
 import (
 	"os"
+	"strings"
 	"testing"
 )
 
@@ -42,6 +43,7 @@ func TestRestoreAllIntoReusedName(t *testing.T) {
 	// A restore gives the database a new id, and can be repeated.
 	o.must("database drop ann --yes")
 	o.must(restore)
+	o.must(`sql --database ann -c "delete from t"`)
 	o.must(restore)
 
 	o.must("database drop ann --yes")
@@ -58,8 +60,33 @@ func TestRestoreAllIntoReusedName(t *testing.T) {
 		o.fails("sql"+next+readName, 1, "no such table")
 		_, said := o.must(restore + " --same-owner")
 		mustContain(t, said, "will read its rows: ann")
+		o.must("sql" + next + ` -c "delete from t"`)
+		o.must(restore) // the flag is needed once
 		o.prints("sql"+next+readName, "ann\n")
 	}
+}
+
+func TestRestoreAllRefreshesStaging(t *testing.T) {
+	source, staging := newOperator(t, 0), newOperator(t, 0)
+	refresh := func() *world { return staging.command("restore --all --yes " + savedFrom(source)) }
+	source.withDatabases("ann", "bob")
+	refresh().output(t, 0)
+	own := staging.token("user add tester --database ann")
+	source.must(`sql --database ann -c "update t set x = 'later'"`)
+	refresh().output(t, 0)
+	staging.prints("sql"+own+readName, "later\n")
+
+	source.must("database drop ann --yes")
+	source.withDatabases("ann")
+	mustContain(t, refresh().output(t, 1), "ann: failed: the name belongs to another database now")
+
+	for i, line := range []string{"nodes", "database drop bob --yes", "upgrade --back"} {
+		staging.must(line)
+		if status, _ := staging.must("sql -c .status"); strings.Count(status, "restore.origin.") != 2-i {
+			t.Errorf("the status after %s is\n%s", line, status)
+		}
+	}
+	staging.must("restore --all --yes --same-owner " + savedFrom(source)) // the earlier version records nothing
 }
 
 func TestNameIsReusedDuringRestore(t *testing.T) {

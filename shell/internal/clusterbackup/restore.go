@@ -26,6 +26,8 @@ type Restore struct {
 	// Done names the restored databases, and Failures contains the error of each one that has failed.
 	Done     []string
 	Failures map[string]error
+
+	status map[string]string // of a node, see ReadOrigins
 }
 
 // errRecreated is the error of a database whose name has passed to another one since it was checked.
@@ -34,6 +36,9 @@ var errRecreated = errors.New("another database has taken the name during the re
 // Run restores the settings and the databases. It continues after an error that concerns only one database.
 func (r *Restore) Run(ctx context.Context) error {
 	r.Failures = make(map[string]error)
+	if err := r.ReadOrigins(ctx); err != nil {
+		return err
+	}
 	// The limit may have been lowered below the number of databases.
 	during := maps.Clone(r.Saved.Settings)
 	if most, err := strconv.Atoi(during[engine.SettingMaxDatabases]); err == nil {
@@ -93,7 +98,11 @@ func (r *Restore) restoreDatabase(ctx context.Context, d restore.Database, step 
 	if most := cmp.Or(limit, commonBytes); most > 0 && file.Size > most {
 		limit = file.Size // until it is restored
 	}
+	present, existed := databaseOf(r.Present, d.Name)
 	id, err := r.provide(ctx, d.Name, limit)
+	if err == nil && !existed { // at once, so that an interrupted restore can be repeated
+		err = r.recordOrigin(ctx, d, engine.DatabaseID(id))
+	}
 	if err != nil {
 		return err
 	}
@@ -109,13 +118,15 @@ func (r *Restore) restoreDatabase(ctx context.Context, d restore.Database, step 
 		_, err := sender.Send(ctx)
 		return err
 	})
-	present, existed := databaseOf(r.Present, d.Name)
 	final := d.MaxBytes
 	if err != nil && existed {
 		final = present.MaxBytes
 	}
 	if limit != final {
 		err = errors.Join(err, r.limit(context.WithoutCancel(ctx), d.Name, final))
+	}
+	if err == nil && existed {
+		err = r.recordOrigin(ctx, d, present.ID)
 	}
 	if err != nil {
 		return err

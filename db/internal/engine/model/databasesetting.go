@@ -18,7 +18,7 @@ const SettingLongJobs = "sql.long_jobs"
 // databaseSettingKinds are the kinds of settings of one database. All are on or off.
 var databaseSettingKinds = []string{SettingForeignKeys, SettingLongJobs}
 
-// SettingsOf returns the names of all settings that a database can have.
+// SettingsOf returns the names of the settings that change how a database behaves.
 func SettingsOf(database string) (names []string) {
 	for _, kind := range databaseSettingKinds {
 		names = append(names, kind+"."+database)
@@ -29,9 +29,19 @@ func SettingsOf(database string) (names []string) {
 // ForeignKeysSetting returns the name of the setting that overrides SettingForeignKeys in a database.
 func ForeignKeysSetting(database string) string { return SettingForeignKeys + "." + database }
 
+// OriginSetting returns the name of the setting in which a restore records where a database came from. Only clients
+// interpret its value. It holds for one cluster, so neither a backup nor a copy contains it.
+func OriginSetting(database string) string { return "restore.origin." + database }
+
+// IsOriginSetting reports whether a name is a result of OriginSetting.
+func IsOriginSetting(name string) bool { return strings.HasPrefix(name, OriginSetting("")) }
+
+// maxOriginBytes bounds the value of an OriginSetting.
+const maxOriginBytes = 128
+
 // DatabaseOfSetting returns the database to which a setting belongs. ok is false for a setting of the cluster.
 func DatabaseOfSetting(name string) (database string, ok bool) {
-	for _, prefix := range SettingsOf("") {
+	for _, prefix := range append(SettingsOf(""), OriginSetting("")) {
 		if database, ok := strings.CutPrefix(name, prefix); ok {
 			return database, true
 		}
@@ -57,6 +67,12 @@ func SplitSettings(values map[string]string) (ofCluster, ofDatabases map[string]
 func CheckSettingChanges(values map[string]string) error {
 	ofCluster, ofDatabases := SplitSettings(values)
 	for _, name := range slices.Sorted(maps.Keys(ofDatabases)) {
+		if IsOriginSetting(name) {
+			if len(ofDatabases[name]) > maxOriginBytes {
+				return fmt.Errorf("setting %q: the value has more than %d bytes", name, maxOriginBytes)
+			}
+			continue
+		}
 		if _, err := parseSwitch(cmp.Or(ofDatabases[name], "on")); err != nil {
 			return fmt.Errorf("setting %q: %w", name, err)
 		}

@@ -117,6 +117,8 @@ const (
 	indexedPrefixes Rule = 6
 	// LoadableShadows: UnobstructedShadows does not apply while foreign keys are off, as they are in every dump.
 	LoadableShadows Rule = 6
+	// RecordedOrigins: a database can have the setting restore.origin.
+	RecordedOrigins Rule = 6
 )
 
 // SettingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database
@@ -135,6 +137,9 @@ var SettingRules = map[string]Rule{
 
 // RuleOfSetting returns the rule that introduces a setting. isNew is false if all execution versions have it.
 func RuleOfSetting(name string) (r Rule, isNew bool) {
+	if IsOriginSetting(name) {
+		return RecordedOrigins, true
+	}
 	if _, ok := DatabaseOfSetting(name); ok {
 		return databaseSettings, true
 	}

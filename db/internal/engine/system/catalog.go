@@ -184,7 +184,7 @@ func (t *Tables) dropDatabase(c *commandpb.DropDatabase) error {
 			return err
 		}
 	}
-	for _, name := range model.SettingsOf(d.Name) {
+	for _, name := range append(model.SettingsOf(d.Name), model.OriginSetting(d.Name)) {
 		if t.State.DatabaseSettings[name] == "" {
 			continue
 		}

@@ -26,7 +26,7 @@ func (t *Tables) checkReturn(version uint32) error {
 			return model.Refuse(fmt.Errorf("execution version %d cannot keep the tokens of another cluster: "+
 				"replace them first, see `rsqld ca rotate`", version))
 		}
-		if r, isNew := model.RuleOfSetting(name); isNew && !r.In(version) {
+		if r, isNew := model.RuleOfSetting(name); isNew && !r.In(version) && !model.IsOriginSetting(name) {
 			return model.Refuse(fmt.Errorf("execution version %d does not have the setting %s: "+
 				"reset it first with `rsqld set %[2]s=`", version, name))
 		}
@@ -46,11 +46,23 @@ func (t *Tables) setExecution(s *commandpb.SetExecution) error {
 		if err := t.checkReturn(next.Version); err != nil {
 			return err
 		}
-		if err := t.storeSettings(map[string]string{model.SettingUpgrade: model.UpgradeManual}); err != nil {
+		if err := t.storeSettings(t.State.settingsOfReturn(next.Version)); err != nil {
 			return err
 		}
 	}
 	return t.storeExecution(next)
+}
+
+// settingsOfReturn returns the changes of settings with which the cluster goes back to a version. No operator has set
+// the origins of databases, so they are deleted instead of preventing the return.
+func (s *State) settingsOfReturn(version uint32) map[string]string {
+	changes := map[string]string{model.SettingUpgrade: model.UpgradeManual}
+	for name := range s.DatabaseSettings {
+		if model.IsOriginSetting(name) && !model.RecordedOrigins.In(version) {
+			changes[name] = ""
+		}
+	}
+	return changes
 }
 
 // storeExecution stores the version of the following entries. The batch ends with this entry, and the engine opens the

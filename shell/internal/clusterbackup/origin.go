@@ -1,0 +1,60 @@
+package clusterbackup
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/rsqld/rsqld/db/control"
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/restore"
+)
+
+// A restore records in a setting which saved database it has put under a name, so that it can be repeated after the
+// content and the tokens have changed.
+
+const (
+	// originSetting is followed by the name of the database.
+	originSetting = "restore.origin."
+	// firstWithOrigins is the first execution version that has it.
+	firstWithOrigins = 6
+)
+
+// origin returns the value of the setting. It ends with the present id, because the name could pass to another tenant
+// just before the setting is stored.
+func (r *Restore) origin(saved restore.Database, present engine.DatabaseID) string {
+	return fmt.Sprintf("%s/%d/%d", r.Saved.Cluster, saved.ID, present)
+}
+
+// ReadOrigins asks the cluster what earlier restores have recorded. It must precede Ownership.
+func (r *Restore) ReadOrigins(ctx context.Context) error {
+	if r.status != nil {
+		return nil
+	}
+	return r.administer(ctx, func(admin control.Client) (err error) {
+		r.status, err = admin.Status(ctx)
+		return err
+	})
+}
+
+func (r *Restore) isOrigin(saved restore.Database, present engine.DatabaseID) bool {
+	return r.status["setting."+originSetting+saved.Name] == r.origin(saved, present)
+}
+
+// Ownership compares a saved database with the one that has its name now, and accepts one that was restored from it.
+func (r *Restore) Ownership(d restore.Database) Ownership {
+	o := OwnershipOf(d, r.Saved, r.Present)
+	now, _ := databaseOf(r.Present, d.Name)
+	o.IsDoubtful = o.IsDoubtful && !r.isOrigin(d, now.ID)
+	return o
+}
+
+// recordOrigin stores the setting if a later restore needs it, and the cluster can.
+func (r *Restore) recordOrigin(ctx context.Context, d restore.Database, present engine.DatabaseID) error {
+	version, _ := strconv.Atoi(r.status["execution"]) // 0 if the node does not report it
+	isItself := d.ID == engine.DefaultID || r.Saved.Cluster == r.Present.Cluster && d.ID == present
+	if version < firstWithOrigins || isItself || r.isOrigin(d, present) {
+		return nil
+	}
+	return r.set(ctx, map[string]string{originSetting + d.Name: r.origin(d, present)}, nil)
+}
