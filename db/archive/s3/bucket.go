@@ -27,6 +27,7 @@ type bucket struct {
 	prefix       string // empty, or with a slash at its end
 	encryption   encrypt.ServerSide
 	stallTimeout time.Duration // see call
+	unsigned     *unsigned
 	// unconditional is set when the service has refused If-None-Match and accepted a request without it.
 	unconditional atomic.Bool
 }
@@ -44,7 +45,7 @@ func (b *bucket) Put(ctx context.Context, name string, content []byte) error {
 		case answer.StatusCode == http.StatusNotImplemented, answer.Code == minio.NotImplemented: // Backblaze B2
 		case answer.Code == minio.NoSuchKey: // some releases of MinIO
 		default:
-			return c.explain(err, "s3:PutObject")
+			return b.explain(c, err, "s3:PutObject")
 		}
 	}
 	body, err := b.get(c, name)
@@ -55,7 +56,7 @@ func (b *bucket) Put(ctx context.Context, name string, content []byte) error {
 		return err
 	}
 	if err := b.put(c, name, content, false); err != nil {
-		return c.explain(err, "s3:PutObject")
+		return b.explain(c, err, "s3:PutObject")
 	}
 	b.unconditional.Store(true)
 	return nil
@@ -92,7 +93,7 @@ func (b *bucket) Get(ctx context.Context, name string) ([]byte, error) {
 			return content, nil
 		}
 		if attempt == downloadAttempts || c.ctx.Err() != nil {
-			return nil, c.explain(fmt.Errorf("the download broke off %d times: %w", attempt, err), "s3:GetObject")
+			return nil, b.explain(c, fmt.Errorf("the download broke off %d times: %w", attempt, err), "s3:GetObject")
 		}
 	}
 }
@@ -102,7 +103,7 @@ func (b *bucket) get(c *call, name string) (io.ReadCloser, error) {
 	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
 		return nil, fmt.Errorf("%w: %w", fs.ErrNotExist, err)
 	}
-	return body, c.explain(err, "s3:GetObject, and s3:ListBucket for a missing object")
+	return body, b.explain(c, err, "s3:GetObject, and s3:ListBucket for a missing object")
 }
 
 // List implements archive.Store.
@@ -121,7 +122,7 @@ func (b *bucket) ListAfter(ctx context.Context, prefix, after string) (found []a
 	seen := make(map[string]bool)
 	for o := range b.client.ListObjectsIter(c.ctx, b.name, options) {
 		if o.Err != nil {
-			return nil, c.explain(o.Err, "s3:ListBucket")
+			return nil, b.explain(c, o.Err, "s3:ListBucket")
 		}
 		if seen[o.Key] { // such a listing may never end
 			return nil, fmt.Errorf("the object store lists %q twice: it must support the pages of ListObjectsV2", o.Key)
@@ -134,7 +135,7 @@ func (b *bucket) ListAfter(ctx context.Context, prefix, after string) (found []a
 		}
 	}
 	if err := c.ctx.Err(); err != nil { // the iterator ends without an error
-		return nil, c.explain(err, "s3:ListBucket")
+		return nil, b.explain(c, err, "s3:ListBucket")
 	}
 	slices.SortFunc(found, func(a, b archive.Object) int { return cmp.Compare(a.Name, b.Name) })
 	return found, nil
@@ -148,5 +149,18 @@ func (b *bucket) Delete(ctx context.Context, name string) error {
 	if minio.ToErrorResponse(err).Code == minio.NoSuchKey { // Amazon reports success, but not every service does
 		return nil
 	}
-	return c.explain(err, "s3:DeleteObject")
+	return b.explain(c, err, "s3:DeleteObject")
+}
+
+// explain completes the error of a call. If the store has refused an unsigned request, it says why there are no keys.
+// Services answer such a request with various statuses.
+func (b *bucket) explain(c *call, err error, permission string) error {
+	status := minio.ToErrorResponse(err).StatusCode
+	err = c.explain(err, permission)
+	if status >= http.StatusBadRequest && status < http.StatusInternalServerError {
+		if cause := b.unsigned.refused(); cause != nil {
+			return fmt.Errorf("no credentials for the object store: %v; an unsigned request fails: %w", cause, err)
+		}
+	}
+	return err
 }

@@ -20,14 +20,14 @@ const (
 )
 
 // newCredentials returns the credentials that the options select. A file is checked at once.
-func newCredentials(o Options) (*credentials.Credentials, error) {
+func newCredentials(o Options, fallback *unsigned) (*credentials.Credentials, error) {
 	switch {
 	case o.Unsigned && o.CredentialsFile != "":
 		return nil, errors.New("unsigned requests and a file with credentials exclude each other")
 	case o.Unsigned:
 		return credentials.NewStatic("", "", "", credentials.SignatureAnonymous), nil
 	}
-	keys := credentials.New(&chain{file: o.CredentialsFile})
+	keys := credentials.New(&chain{file: o.CredentialsFile, unsigned: fallback})
 	if o.CredentialsFile != "" {
 		if _, err := keys.GetWithContext(nil); err != nil {
 			return nil, err
@@ -39,9 +39,10 @@ func newCredentials(o Options) (*credentials.Credentials, error) {
 // chain is a credentials.Provider that uses the first source which is configured. The client's own chain drops all errors, and
 // then continues as another identity or as none. The client serializes the calls of the methods.
 type chain struct {
-	file    string               // the only source, if it is set
-	current credentials.Provider // nil if the last search has failed
-	pending chan found           // of a search that has outlasted its caller
+	file     string               // the only source, if it is set
+	current  credentials.Provider // nil if the last search has failed
+	pending  chan found           // of a search that has outlasted its caller
+	unsigned *unsigned            // applies if no source is configured
 }
 
 // found is the result of a search for credentials.
@@ -49,6 +50,8 @@ type found struct {
 	source credentials.Provider
 	value  credentials.Value
 	err    error
+	// absent is why no source is configured. The other fields are then empty.
+	absent error
 }
 
 func (c *chain) IsExpired() bool { return c.current == nil || c.current.IsExpired() }
@@ -74,6 +77,11 @@ func (c *chain) RetrieveWithCredContext(caller *credentials.CredContext) (creden
 	case f := <-c.pending:
 		if c.pending = nil; f.err != nil {
 			return credentials.Value{}, fmt.Errorf("no credentials for the object store: %w", f.err)
+		}
+		c.unsigned.setCause(f.absent)
+		if f.absent != nil {
+			c.current = c.unsigned
+			return c.unsigned.Retrieve()
 		}
 		c.current = f.source
 		return f.value, nil
@@ -116,8 +124,17 @@ func search(cc *credentials.CredContext, file string) found {
 	f := fromMachine(cc)
 	if f.err != nil {
 		f.err = errors.Join(fmt.Errorf("%s are not set, the %s has no keys, and %w", keyVariables, where, f.err), p.unreadable)
+		if !hasRoleVariables() {
+			return found{absent: f.err}
+		}
 	}
 	return f
+}
+
+// hasRoleVariables reports whether the environment configures the role of a pod or a container.
+func hasRoleVariables() bool {
+	return anySet("AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
+		"AWS_CONTAINER_CREDENTIALS_FULL_URI")
 }
 
 // profileKeys are keys that readProfile has found, also in files whose encoding the client cannot read.
@@ -129,7 +146,7 @@ func (*profileKeys) IsExpired() bool { return true }
 // fromMachine returns the credentials of the pod, the container or the virtual machine.
 func fromMachine(cc *credentials.CredContext) found {
 	role := new(credentials.IAM)
-	if !anySet("AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI") {
+	if !hasRoleVariables() {
 		if strings.EqualFold(os.Getenv("AWS_EC2_METADATA_DISABLED"), "true") {
 			return found{err: errors.New("AWS_EC2_METADATA_DISABLED excludes the role of the machine")}
 		}

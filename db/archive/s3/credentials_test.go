@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -42,7 +43,6 @@ func TestSources(t *testing.T) {
 		{config: "[default]\n" + keys, signer: "profile"},
 		{variables: "PROFILE=b", config: "\uFEFF[profile b]\r\n" + keys, signer: "profile"},
 		{config: "[default]\nregion = r\n", signer: "machine"},
-		{variables: "EC2_METADATA_DISABLED=TRUE", err: "AWS_EC2_METADATA_DISABLED"},
 		{variables: "ACCESS_KEY_ID=env", err: "must both be set"},
 		{variables: "PROFILE=missing", config: "[default]\n" + keys, err: "[missing]"},
 		{config: "[default]\naws_access_key_id = a\n", err: "must both be set"},
@@ -74,7 +74,10 @@ func TestSources(t *testing.T) {
 
 // TestNoRole proves that the error names all sources, and that the next call searches again.
 func TestNoRole(t *testing.T) {
-	s := newService(t, nil)
+	s := newService(t, func(w http.ResponseWriter, r *http.Request) bool {
+		return r.URL.Path == "/bucket/p/a" && r.Header.Get("Authorization") == "" &&
+			refuse(w, http.StatusForbidden, "AccessDenied")
+	})
 	setenv(t, "ACCESS_KEY_ID=", "SECRET_ACCESS_KEY=", "EC2_METADATA_SERVICE_ENDPOINT="+s.server.URL, "EC2_METADATA_DISABLED=")
 	b := s.open(Options{})
 	err := b.Put(t.Context(), "a", nil)
@@ -84,7 +87,8 @@ func TestNoRole(t *testing.T) {
 		}
 	}
 	s.seen()
-	if err := s.open(Options{Unsigned: true}).Put(t.Context(), "a", nil); err != nil || s.seen()[0].Header.Get("Authorization") != "" {
+	err = s.open(Options{Unsigned: true}).Put(t.Context(), "b", nil)
+	if err != nil || s.seen()[0].Header.Get("Authorization") != "" {
 		t.Errorf("the request is signed, or has the error %v", err)
 	}
 	setenv(t, "SHARED_CREDENTIALS_FILE="+writeFile(t, "[default]\naws_access_key_id = a\naws_secret_access_key = s\n"))
@@ -95,7 +99,7 @@ func TestNoRole(t *testing.T) {
 
 // TestSlowSearch proves that a caller need not wait for a search, and that the next one gets its result.
 func TestSlowSearch(t *testing.T) {
-	c := chain{pending: make(chan found, 1)}
+	c := chain{pending: make(chan found, 1), unsigned: new(unsigned)}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := c.RetrieveWithCredContext(&credentials.CredContext{Context: ctx}); !errors.Is(err, context.Canceled) {
@@ -134,12 +138,36 @@ func TestSettings(t *testing.T) {
 
 func TestBadEndpoints(t *testing.T) {
 	for endpoint, want := range map[string]string{
-		"http://127.0.0.1:1/storage/v1/s3": "has a path", "127.0.0.1:1": "is not like", "ftp://127.0.0.1:1": "is not like",
-		"http://127.0.0.1:1?region=x": "is not like", "http://id:hidden@127.0.0.1:1": "contains credentials",
+		"127.0.0.1:1": "is not like", "ftp://127.0.0.1:1": "is not like",
+		"id:hidden@127.0.0.1:1": "contains credentials",
 	} {
 		setenv(t, "ENDPOINT_URL="+endpoint)
 		if _, err := Open("bucket", "", Options{}); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hidden") {
 			t.Errorf("%s: %v", endpoint, err)
+		}
+	}
+}
+
+// A store without authentication works, also with parts of its endpoint that have no effect. Each gives one warning.
+func TestOpenStore(t *testing.T) {
+	for _, endpoint := range []string{"localhost:1/storage/s3", "localhost:1?key=hidden", "id:hidden@localhost:1"} {
+		s := newService(t, nil)
+		setenv(t, "ACCESS_KEY_ID=", "SECRET_ACCESS_KEY=", "EC2_METADATA_DISABLED=TRUE")
+		setenv(t, "ENDPOINT_URL=https://"+endpoint)
+		var log strings.Builder
+		b := s.open(Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		if err := errors.Join(b.Put(t.Context(), "a", nil), b.Delete(t.Context(), "a")); err != nil {
+			t.Fatalf("%s: %v", endpoint, err)
+		}
+		for _, r := range s.seen() {
+			if r.URL.Path != "/bucket/p/a" || r.Header.Get("Authorization") != "" {
+				t.Errorf("%s: a request for %s has the headers %v", endpoint, r.URL, r.Header)
+			}
+		}
+		for text, want := range map[string]int{"AWS_EC2_METADATA_DISABLED": 1, "no effect": 1, "hidden": 0} {
+			if got := strings.Count(log.String(), text); got != want {
+				t.Errorf("%s: the log has %q %d times:\n%s", endpoint, text, got, &log)
+			}
 		}
 	}
 }

@@ -3,6 +3,7 @@ package s3
 import (
 	"cmp"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"os"
@@ -28,6 +29,8 @@ type Options struct {
 	Addressing string
 	// Encryption requests encryption by the service: "aes256" for its own keys, or "kms:KEY" for a key of its key management.
 	Encryption string
+	// Logger receives warnings about settings that are ignored or missing. Default: [slog.Default].
+	Logger *slog.Logger
 }
 
 const defaultEndpoint = "https://s3.amazonaws.com"
@@ -48,7 +51,9 @@ func open(name, prefix string, o Options, transport http.RoundTripper) (archive.
 	if err != nil {
 		return nil, err
 	}
-	endpoint, err := parseEndpoint(cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), p.settings["endpoint_url"], defaultEndpoint), name)
+	o.Logger = cmp.Or(o.Logger, slog.Default())
+	given := cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), p.settings["endpoint_url"])
+	endpoint, err := parseEndpoint(cmp.Or(given, defaultEndpoint), name, o.Logger)
 	if err != nil {
 		return nil, err
 	}
@@ -57,11 +62,12 @@ func open(name, prefix string, o Options, transport http.RoundTripper) (archive.
 	if !known {
 		return nil, fmt.Errorf("the addressing %q is neither path, virtual nor auto", addressing)
 	}
-	keys, err := newCredentials(o)
+	fallback := &unsigned{logger: o.Logger}
+	keys, err := newCredentials(o, fallback)
 	if err != nil {
 		return nil, err
 	}
-	b := &bucket{name: name, prefix: strings.Trim(prefix, "/"), stallTimeout: 30 * time.Second}
+	b := &bucket{name: name, prefix: strings.Trim(prefix, "/"), stallTimeout: 30 * time.Second, unsigned: fallback}
 	if b.prefix != "" {
 		b.prefix += "/"
 	}
@@ -78,19 +84,22 @@ func open(name, prefix string, o Options, transport http.RoundTripper) (archive.
 	return b, nil
 }
 
-// parseEndpoint refuses what the client would ignore. The path may repeat the bucket, as the consoles of some services show it.
-func parseEndpoint(text, bucket string) (*url.URL, error) {
-	if strings.Contains(text, "@") { // not quoted, because it contains a secret
-		return nil, fmt.Errorf("the endpoint of the object store contains credentials: set %s", keyVariables)
-	}
+// parseEndpoint returns the scheme and the host, which are all that the client uses. The path may repeat the bucket, as
+// the consoles of some services show it.
+func parseEndpoint(text, bucket string, logger *slog.Logger) (*url.URL, error) {
 	u, err := url.Parse(text)
-	if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || u.RawQuery != "" {
+	if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" {
+		if strings.Contains(text, "@") { // not quoted, because it contains a secret
+			return nil, fmt.Errorf("the endpoint of the object store contains credentials: set %s", keyVariables)
+		}
 		return nil, fmt.Errorf("the endpoint %q of the object store is not like %s", text, defaultEndpoint)
 	}
-	if path := strings.Trim(u.Path, "/"); path != "" && path != bucket {
-		return nil, fmt.Errorf("the endpoint %q of the object store has a path, which is not supported: use an endpoint like %s://%s", text, u.Scheme, u.Host)
+	used := &url.URL{Scheme: u.Scheme, Host: u.Host}
+	if path := strings.Trim(u.Path, "/"); path != "" && path != bucket || u.User != nil || u.RawQuery != "" {
+		logger.Warn("a path, a user and a query in the endpoint of the object store have no effect",
+			"endpoint", used.String())
 	}
-	return u, nil
+	return used, nil
 }
 
 func parseEncryption(text string) (encrypt.ServerSide, error) {
