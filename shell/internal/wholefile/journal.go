@@ -1,7 +1,6 @@
 package wholefile
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -16,47 +15,52 @@ import (
 // SQLite applies NAME-wal and NAME-journal to whichever file has the name (sqlite.org/howtocorrupt.html, "Mispairing
 // database files and hot journals"). So they count as parts of the file that is replaced.
 
-// journalBeginnings are the first bytes of a write-ahead log, of a rollback journal, of one whose transaction has
-// ended, and of an empty one (sqlite.org/fileformat2.html).
-var journalBeginnings = [][]byte{{0x37, 0x7f, 0x06}, {0xd9, 0xd5, 0x05}, {0, 0, 0}, {}}
+// The first bytes of journals (sqlite.org/fileformat2.html). SQLite applies a write-ahead log and a rollback journal.
+// It ignores one whose transaction has ended, and an empty one.
+var (
+	hotBeginnings  = []string{"\x37\x7f\x06", "\xd9\xd5\x05"}
+	coldBeginnings = []string{"\x00\x00\x00", ""}
+)
 
-// journalsOf returns the files that SQLite would apply to a database. It fails if they are not SQLite's.
-func journalsOf(path string) (found []string, _ error) {
+// journalsOf returns the journals of a database, and those of them that SQLite would apply. It fails if they are not
+// SQLite's.
+func journalsOf(path string) (found, hot []string, _ error) {
 	for _, name := range []string{path + "-wal", path + "-journal"} {
-		is, err := isJournal(name)
+		begin, isFile, err := beginningOf(name)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
-			return nil, err
-		case !is:
-			return nil, fmt.Errorf("SQLite would take %s for the journal of %s: move it away, or choose another name",
-				name, path)
-		default:
+			return nil, nil, err
+		case slices.Contains(hotBeginnings, begin):
+			found, hot = append(found, name), append(hot, name)
+		case isFile && slices.Contains(coldBeginnings, begin):
 			found = append(found, name)
+		default:
+			return nil, nil, fmt.Errorf("SQLite would take %s for the journal of %s: move it away, "+
+				"or choose another name", name, path)
 		}
 	}
-	return found, nil
+	return found, hot, nil
 }
 
-func isJournal(path string) (bool, error) {
+func beginningOf(path string) (_ string, isFile bool, _ error) {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return false, err
+		return "", false, err
 	}
 	file, err := os.Open(path)
 	if err != nil {
-		return false, err
+		return "", true, err
 	}
 	begin, err := io.ReadAll(io.LimitReader(file, 3))
-	is := slices.ContainsFunc(journalBeginnings, func(b []byte) bool { return bytes.Equal(b, begin) })
-	return is, errors.Join(err, file.Close())
+	return string(begin), true, errors.Join(err, file.Close())
 }
 
 // CheckJournals returns an error if SQLite would apply the journal of an earlier database to a new one at a path.
 func CheckJournals(path string) error {
-	found, err := journalsOf(path)
-	if len(found) > 0 {
+	_, hot, err := journalsOf(path)
+	if len(hot) > 0 {
 		return fmt.Errorf("%s belongs to an earlier database, and SQLite would apply it to the new %s: "+
-			"move it away, or choose another name", found[0], path)
+			"move it away, or choose another name", hot[0], path)
 	}
 	return err
 }
@@ -80,7 +84,7 @@ func CheckRedirected(output io.Writer) error {
 // removeWithJournals removes a database that has journals. After a crash, neither it nor its successor may be there
 // with the wrong journals, so the database goes first, and each step is durable.
 func removeWithJournals(path string) error {
-	found, err := journalsOf(path)
+	found, _, err := journalsOf(path)
 	if len(found) == 0 {
 		return err
 	}

@@ -45,3 +45,20 @@ func TestJournalsOfEarlierDatabase(t *testing.T) {
 		}
 	}
 }
+
+// The journal modes TRUNCATE and PERSIST leave files that SQLite never applies.
+func TestEndedJournals(t *testing.T) {
+	for _, left := range [][2]string{{"-journal", ""}, {"-journal", "\x00\x00\x00\x00page"}, {"-wal", ""}} {
+		path := filepath.Join(t.TempDir(), "app.db")
+		if err := os.WriteFile(path+left[0], []byte(left[1]), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		file, err := Create(path, false)
+		if err == nil {
+			err = file.Finish()
+		}
+		if err != nil {
+			t.Errorf("beside %q: %v", left, err)
+		}
+	}
+}

@@ -74,7 +74,7 @@ func (w *File) vacant() error {
 	if !w.dropsJournals {
 		return CheckJournals(w.path)
 	}
-	_, err = journalsOf(w.path)
+	_, _, err = journalsOf(w.path)
 	return err
 }
 
